@@ -6,7 +6,7 @@ COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 ARG VERSION=docker
-RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=$VERSION" -o /out/comfyume-agent ./agent/comfyume-agent
+RUN CGO_ENABLED=0 go build -trimpath -tags nodynamic -ldflags "-s -w -X main.version=$VERSION" -o /out/comfyume-agent ./agent/comfyume-agent
 
 # The stock frontend's wheel, fetched once; the agent checks its digest.
 FROM python:3.13-slim-bookworm AS wheel

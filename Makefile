@@ -10,22 +10,25 @@
 # make chaos     breaks a workshop of processes on purpose and judges it from outside; see below
 # make attack MINUTES=10   what a participant who means no good can make an agent take, and a minute later
 # make conformance COMFYUI_URL=http://127.0.0.1:8188   the same workflows through a real ComfyUI
+# make take-home COMFYUI_URL=... HOME_URL=... HOME_DIR=...   work that is carried home gives the same pixels in a plain ComfyUI
+# make verdicts COMFYUI_URL=http://127.0.0.1:8188      is refused what that ComfyUI refuses, and nothing else? its templates, whole and damaged
 SHELL       := /bin/sh
 GO          ?= go
 PYTHON      ?= python3
 VERSION     := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS     := -s -w -X main.version=$(VERSION)
-BUILD       := CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)'
+# nodynamic: with it AVIF is read (roles/picture/avif.go); a build without it does without that.
+BUILD       := CGO_ENABLED=0 $(GO) build -trimpath -tags nodynamic -ldflags '$(LDFLAGS)'
 CACHE       := $(CURDIR)/.cache
 WHEELS      := $(CURDIR)/bin/wheels
-FRONTENDS   := 1.37.11
-NODE_DOCS   := 0.4.0
+FRONTENDS   := 1.58.1
+NODE_DOCS   := 0.5.20
 STATE       ?= $(CACHE)/run
 RUN_ARGS    ?=
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
-.PHONY: all run test drill bench bench-transfer sim chaos attack lint dist conformance wheels browser-wheels browser-matrix clean
+.PHONY: all run test drill bench bench-transfer sim chaos attack lint dist conformance verdicts take-home wheels browser-wheels browser-matrix clean
 all: bin/comfyume-agent wheels
 
 bin/comfyume-agent: FORCE
@@ -37,12 +40,12 @@ FORCE:
 # agent checks a digest before it serves a byte of one.
 wheels:
 	@mkdir -p $(WHEELS)
-	@for w in $(addprefix comfyui-frontend-package==,$(FRONTENDS)) comfyui-embedded-docs==$(NODE_DOCS); do \
+	@for w in $(addprefix comfyui-frontend-package==,$(FRONTENDS)) comfyui-embedded-docs==$(NODE_DOCS) $(AXE); do \
 	  ls $(WHEELS)/$$(echo $$w | sed 's/==/-/; s/-\([a-z]\)/_\1/g')-*.whl >/dev/null 2>&1 || \
 	  $(PYTHON) -m pip download --quiet --disable-pip-version-check --no-deps --only-binary=:all: --dest $(WHEELS) $$w || \
 	  echo "could not fetch $$w with pip; put its wheel into $(WHEELS)" >&2; done
 browser-wheels:
-	@$(MAKE) --no-print-directory wheels FRONTENDS="1.27.10 1.37.11 1.45.21 1.58.1"
+	@$(MAKE) --no-print-directory wheels FRONTENDS="1.37.11 1.58.1 1.62.3" AXE=axe-playwright-python==0.1.8
 
 run:
 	@echo "building bin/comfyume-agent; the first time this takes some minutes"
@@ -62,9 +65,9 @@ drill: all bin/versitygw
 test: all browser-wheels bin/versitygw
 	@sh deploy/check.sh test
 
-# A participant's day with each of the four frontends; `make test` has two whole days and two short visits.
+# A participant's day and all that we ask of the page, with each of the frontends; `make test` has it with one, and short visits in the others.
 browser-matrix: all browser-wheels
-	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^TestMatrix$$' ./agent/browsertest
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^Test(Matrix|App|WhoWaits|Handout)' ./agent/browsertest
 
 # With SHORT=short each measurement only shows that it works.
 SHORT   ?=
@@ -72,6 +75,11 @@ FIGURES := COMFYUME_BENCH=$(or $(SHORT),1) sh deploy/check.sh figures
 bench: all
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^[a-z0-9_]+ [a-z_0-9]+=' $(GO) test -count=1 -timeout 20m -run '^TestBench' -v ./agent/doortest
 	@$(FIGURES) '^Benchmark' $(GO) test -run '^$$' -bench . -benchtime $(if $(SHORT),1x,1s) ./cluster/... ./roles/...
+
+# The page of takes with 2,000 of them, in the browser.
+bench: bench-takes
+bench-takes: all browser-wheels
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(GO) test -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./agent/browsertest
 
 # Large files between nodes: 2 GB over a test tailnet beside scp (SSHD=path if it is not /usr/sbin/sshd), and processes killed 20 times in 2 GB each.
 bench: bench-transfer
@@ -112,7 +120,23 @@ sim:
 
 conformance: all
 	@test -n "$(COMFYUI_URL)" || { echo "name the ComfyUI: make conformance COMFYUI_URL=http://127.0.0.1:8188"; exit 2; }
-	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 20m -run '^TestConformance' -v ./agent/doortest
+	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 20m -run '^(TestConformance|TestClients)' -v ./agent/doortest
+
+# Work that is carried home opens in another ComfyUI, with its own page: HOME_DIR is its folder (--base-directory).
+take-home: all browser-wheels
+	@test -n "$(COMFYUI_URL)" -a -n "$(HOME_URL)" -a -n "$(HOME_DIR)" || { echo "name both, and the second one's folder: make take-home COMFYUI_URL=http://127.0.0.1:8188 HOME_URL=http://127.0.0.1:8189 HOME_DIR=/home/me/ComfyUI"; exit 2; }
+	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_HOME_URL=$(HOME_URL) COMFYUME_HOME_DIR=$(HOME_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^TestWorkOpensAtHome$$' ./agent/browsertest | grep -E '^(home|--- FAIL|FAIL| +home_test)'
+
+# Its own page makes prompts of its official templates, which takes ten minutes and is done once. Where the models lie that they
+# name (empty files do) most are accepted, and more can be told apart. Nothing runs: use a ComfyUI that nobody works with.
+PROMPTS ?= $(CACHE)/prompts
+VERDICTS = @COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_PROMPTS=$(PROMPTS) CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 60m -v
+verdicts: $(PROMPTS)
+	$(VERDICTS) -run '^TestConformance$$' ./roles/comfy/validation
+$(PROMPTS):
+	@test -n "$(COMFYUI_URL)" || { echo "name the ComfyUI: make verdicts COMFYUI_URL=http://127.0.0.1:8188"; exit 2; }
+	@mkdir -p $@
+	$(VERDICTS) -run '^TestTemplatesBecomePrompts$$' ./agent/browsertest || { rm -r $@; exit 1; }
 
 # A participant attacks for ten minutes, in every way that deploy/guide/limits.md has a bound for; `make test` has a short form.
 attack: all

@@ -22,8 +22,12 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/looks"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/options"
+	"github.com/ahelme/comfyume/agent/pictures"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/agent/sitename"
@@ -48,6 +52,7 @@ type Agent struct {
 	stack *life.Stack
 
 	self     cluster.Member
+	options  *options.Options
 	names    sitename.Names // under which its sites are answered
 	network  tailnet.Network
 	node     *node.Node
@@ -59,6 +64,7 @@ type Agent struct {
 	door     net.Listener   // nil without the role gateway
 	roles    *roles
 	admin    *admin.API                      // what people may ask
+	pictures *pictures.Pictures              // what people make
 	backups  atomic.Pointer[backups.Backups] // nil: this node keeps none
 	leave    chan struct{}                   // closed when the node has left the workshop for good
 	disk     *gauge
@@ -98,7 +104,9 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 		return nil, err
 	}
 	a.stack.Push("folder", func(context.Context) error { return lock.Close() })
+	a.options = options.New(&a.cfg, func(name string) error { return a.certificate.Fits(name) })
 	a.names = site.Names(&a.cfg)
+	a.names.Domain = a.options.Domain
 	if a.site, err = site.New(&a.cfg, a.names); err != nil {
 		return nil, err
 	}
@@ -124,12 +132,15 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if a.node, err = node.New(&a.cfg, a.network, a.self); err != nil {
 		return nil, err
 	}
+	a.options.Join(a.node)
 	a.roles = &roles{began: time.Now()}
 	a.node.Report, a.node.Last = a.report, a.kept
 	source := a.source()
 	a.admin = admin.New(&a.cfg, a.node, source)
 	a.admin.Gateway, a.admin.Backups, a.admin.Door, a.admin.Left = a.roles.gateway.Load, a.backups.Load, a.anyWebAddress, sync.OnceFunc(func() { close(a.leave) })
-	board := ui.Handler(source)
+	a.pictures = pictures.New(a.node)
+	a.admin.Shown = a.options.Shown
+	board := ui.Handler(source, a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room())
 	if a.node.Core != nil {
 		dashboard.ServeView(a.node.Server, source)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
@@ -288,7 +299,8 @@ func (a *Agent) report() reports.Report {
 		}
 	}
 	if g := a.roles.gateway.Load(); g != nil {
-		r.Sockets, r.Troubles, r.Lacks, r.Door = g.Sockets(), a.roles.troubles(), a.roles.lacks(), a.webAddress()
+		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.webAddress(), a.webUntil()
+		r.Templates, r.Lacks = a.roles.templates()
 		r.Frontend, r.Described = a.roles.files.Version(), dashboard.DescribedBy(g)
 	}
 	return r

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -145,7 +146,7 @@ func TestDashboardIsForTheInstructor(t *testing.T) {
 		want         int
 	}{
 		{r.door + "/admin/", instructor, 200},
-		{r.door + "/admin/app.js", instructor, 200},
+		{r.door + "/admin/js/app.js", instructor, 200},
 		{r.door + "/admin/api/status", instructor, 200},
 		{r.door + "/admin/", "", 401},
 		{r.door + "/admin/api/status", "", 401},
@@ -167,7 +168,7 @@ func TestDashboardIsForTheInstructor(t *testing.T) {
 			t.Errorf("GET %s as %q: %d, want %d: %.200s", c.address, c.who, got, c.want, body)
 		}
 	}
-	for _, path := range []string{"/api/do", "/api/submit?user=user001", "/api/users", "/api/users/user001/password", "/api/users/user001/disable", "/api/job/cancel?id=x"} {
+	for _, path := range []string{"/api/do", "/api/submit?user=user001", "/api/people", "/api/cards", "/api/remove", "/api/users/user001/password", "/api/job/cancel?id=x"} {
 		if got, _, _ := r.ask(http.MethodPost, r.site+path, "", `{}`); got != 401 {
 			t.Errorf("POST %s without the token: %d, want 401", path, got)
 		}
@@ -186,6 +187,13 @@ func TestDashboardIsForTheInstructor(t *testing.T) {
 	if v.Head.Leader != "mello" || len(v.Nodes) != 1 || len(v.Workers) != 1 || v.Workers[0].ID != "mello/0" || len(v.People) != 2 || !v.Head.Ready {
 		t.Errorf("the page shows %+v", v)
 	}
+	if h := v.Head; h.Address != r.door || h.Certificate != 0 || h.Doing != "free" || h.Alone != 0 || len(h.Lost) > 0 {
+		t.Errorf("people come in at %s, and the page shows %+v", r.door, h)
+	}
+	until(t, "the GPU to have its name and a template that it runs", func() bool {
+		r.get(r.door+"/admin/api/status", instructor, &v)
+		return v.Workers[0].Name == "GPU 1" && len(v.Templates) > 0 && slices.Contains(v.Templates[0].Runs, "mello/0")
+	})
 }
 
 // TestActionsAreAudited cancels at the gateway and shuts out at the site: both
@@ -331,7 +339,6 @@ func TestBadStarts(t *testing.T) {
 		{"site in use", func(c *config.Config) { c.SiteListen = strings.TrimPrefix(held.site, "http://") }, "--site-listen"},
 		{"no wheel", func(c *config.Config) { c.FrontendWheel = "/no/such.whl" }, "wheel"},
 		{"wrong wheel", func(c *config.Config) { c.FrontendSHA256 = strings.Repeat("0", 64) }, "sha256"},
-		{"no templates", func(c *config.Config) { c.Templates = "/no/such/folder" }, "template"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := dev(t, t.TempDir())

@@ -19,6 +19,7 @@ import (
 
 // bounds say which constants the rows of deploy/guide/limits.md are made of.
 var bounds = map[string][]string{
+	"results made small, for the dashboard and takes": {"roles/picture.maxShelf"},
 	"connections":            {"cluster/listener.mostConnections", "cluster/listener.mostStrangers"},
 	"a request's header":     {"roles/gateway.headerWithin"},
 	"passwords for one name": {"roles/gateway/signin.pairBurst", "roles/gateway/signin.pairEvery", "roles/gateway/signin.nameBurst", "roles/gateway/signin.nameEvery"},
@@ -131,7 +132,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirs := []string{"cluster/listener", "roles/gateway", "cluster/files", "cluster/jobs", "cluster/peer", "roles/picture"}
+	dirs := []string{"cluster/listener", "roles/gateway", "cluster/files", "cluster/jobs", "cluster/peer", "roles/picture", "agent/pictures"}
 	for _, file := range rooms {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}

@@ -27,7 +27,7 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
 	if a.cfg.Has(cluster.Gateway) {
-		out = append(out, checkFrontend(a.roles.verifyFrontend), checkAccounts(s.Core.Machine.People, a.accounts.Prepared))
+		out = append(out, checkFrontend(a.roles.verifyFrontend), checkAccounts(s.Core.Machine.People, a.accounts.Prepared), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
 		for _, s := range a.roles.shelves {
 			out = append(out, checkShelf(s))
 		}
@@ -99,6 +99,25 @@ func checkFrontend(verify func() (string, error)) life.Check {
 	}
 }
 
+// checkTemplates names the files of the templates folder that cannot be used.
+func checkTemplates(problem func() (what string, file bool)) life.Check {
+	return life.Check{
+		Name: "templates", Every: 2 * time.Second, Fresh: 30 * time.Second,
+		Cure: cure.Templates.Say(),
+		Do: func(context.Context) (string, error) {
+			what, file := problem()
+			err := cluster.Errorf(cluster.Unavailable, "%s", what)
+			switch {
+			case what == "":
+				return "all can be opened", nil
+			case file:
+				return "", err
+			}
+			return "", life.Advise(err, cure.TemplatesFolder.Say())
+		},
+	}
+}
+
 // checkShelf tells what a page can do without and does not have.
 func checkShelf(s shelf) life.Check {
 	return life.Check{
@@ -146,7 +165,7 @@ func checkAccounts(table func(func(*people.Table)), prepared func() error) life.
 // stays open: editing works and jobs wait.
 func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Check {
 	return life.Check{
-		Name: reports.NameComfyUI, Every: time.Second, Fresh: 10 * time.Second,
+		Name: reports.NameComfyUI, Every: time.Second, Fresh: 10 * time.Second, Looks: true,
 		Cure: cure.StartComfyUI.Say(),
 		Do: func(context.Context) (string, error) {
 			all := workers()

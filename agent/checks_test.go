@@ -104,6 +104,27 @@ func TestComfyUIThatStarts(t *testing.T) {
 	}
 }
 
+// TestNoGPUIsCalledSilentThatIsIdle: in a workshop's first second `comfyume-agent status` listed
+// an idle GPU, and said that no ComfyUI answers.
+func TestNoGPUIsCalledSilentThatIsIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &node{people: table(t, false), up: 0, all: 1}
+		h := life.NewHealth("test", time.Now, agent.CheckComfyUI(n.workers, time.Now))
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- h.Run(ctx) }()
+		for _, up := range []int{0, 1, 0, 1} {
+			synctest.Wait() // the check was tried, and its next time has not come
+			n.set(func() { n.up = up })
+			if said, listed := h.Problems(), h.Report(); len(said) != 1-up || len(listed.Degraded) != 1-up {
+				t.Errorf("%d ComfyUI idle: %+v, %v", up, said, listed.Degraded)
+			}
+		}
+		cancel()
+		<-done
+	})
+}
+
 func table(t *testing.T, disabled bool) *people.Table {
 	t.Helper()
 	return people.Restore(people.Snapshot{Rows: []people.Person{{Name: "user001", Hash: "x", Disabled: disabled}}})

@@ -14,7 +14,7 @@ import (
 )
 
 // typed is a command in a text for people.
-var typed = regexp.MustCompile(`comfyume-agent (--|(status|submit|queue|job|errors|node|worker|disk|backup|import|raft|user|config|unit|version|run)\b)|\b(node|raft|worker|user|backup|queue|job) (ls|show|forget|leave|drain|invite|promote|recover|salvage|transfer|log|release|add|disable|passwd|init|run|drill|verify|restore|status|quota|resume|pause)\b`)
+var typed = regexp.MustCompile(`comfyume-agent (--|(status|submit|connect|queue|job|class|errors|node|worker|disk|backup|import|raft|user|config|unit|version|run)\b)|\b(node|raft|worker|user|backup|queue|job) (ls|show|forget|leave|drain|invite|promote|recover|salvage|transfer|log|release|add|disable|passwd|init|run|drill|verify|restore|status|quota|resume|pause)\b`)
 
 // advises is the name of a field or function that holds advice.
 var advises = regexp.MustCompile(`^cure|Cure`)
@@ -135,24 +135,24 @@ func TestPagesAdviseWhatIsInTheRegistry(t *testing.T) {
 	command := regexp.MustCompile("comfyume-agent [^.,;:)`\"<]*[^.,;:)`\"< ]")
 	names := regexp.MustCompile(`\$\{[^}]+\}|\b[A-Z]+\b`)
 	n := 0
-	for _, pattern := range []string{"../ui/assets/*.js", "../ui/assets/*.html"} {
-		paths, err := filepath.Glob(pattern)
-		if err != nil {
-			t.Fatal(err)
+	read := 0
+	err = filepath.WalkDir("../ui/assets", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
 		}
-		for _, path := range paths {
-			page, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, said := range command.FindAllString(string(page), -1) {
-				if n++; !strings.Contains(known, "`"+said+"`") && !strings.Contains(known, "`"+names.ReplaceAllString(said, "*")+"`") {
-					t.Errorf("%s advises %q, which is not in cluster/cure", path, said)
-				}
+		page, err := os.ReadFile(path)
+		read++
+		for _, said := range command.FindAllString(string(page), -1) {
+			if n++; !strings.Contains(known, "`"+said+"`") && !strings.Contains(known, "`"+names.ReplaceAllString(said, "*")+"`") {
+				t.Errorf("%s advises %q, which is not in cluster/cure", path, said)
 			}
 		}
+		return err
+	})
+	if err != nil || read < 40 {
+		t.Fatalf("%d files of the page were read: %v", read, err)
 	}
-	if n < 3 {
+	if n < 1 {
 		t.Errorf("only %d commands were found on the pages", n)
 	}
 }

@@ -10,9 +10,12 @@
 //	life        start, health, end                 membership  members of the log, votes, levels
 //	site        its own web server                 reports     what nodes say of themselves
 //	admin       what commands may ask              gpus        this machine's ComfyUIs
-//	dashboard   what the instructor sees and does  backups     made, kept and brought back
-//	accounts    people named in its settings       importv1    what people had in the predecessor
-//	sitename    by which names a node is asked
+//	dashboard   what the instructor sees and does  attention   what to look at first
+//	backups     made, kept and brought back        importv1    what people had in the predecessor
+//	accounts    people named in its settings       sitename    by which names a node is asked
+//	pictures    what people make, for who teaches  held        who has paused somebody's jobs
+//	roster      people, and their sign-in cards
+//	handouts    workflows for the class, lessons   looks       their ComfyUIs, to be seen
 //
 // What is here joins them:
 //
@@ -20,10 +23,9 @@
 //	gateway.go     where browsers come in; TLS      live.go     what the gateway shows of this node
 //	signing.go  who signs in                     shelves.go  wheels that pages can do without
 //	checks.go   what ready means                 disk.go     how full, and when it will be
-//	allowed.go  what one person may take         held.go     who has paused somebody's jobs
+//	allowed.go  what one person may take         metrics.go  figures for Prometheus
 //	logger.go   the log                          sparse.go   lines that repeat themselves
 //	welcome.go  where to go, said at the start   apart.go    what else this binary is
-//	metrics.go  figures for Prometheus
 //
 // From a browser to a GPU:
 //

@@ -24,7 +24,7 @@ import (
 // openGateway listens where browsers come in: over TLS if there is a certificate.
 func (a *Agent) openGateway() (err error) {
 	if a.cfg.TLSCert != "" {
-		a.certificate, err = certificate.Load(certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, Host: a.cfg.Domain, Logger: a.cfg.Logger})
+		a.certificate, err = certificate.Load(certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, Host: a.options.Domain, Logger: a.cfg.Logger})
 		if err != nil {
 			return err
 		}
@@ -48,14 +48,17 @@ func (a *Agent) openGateway() (err error) {
 
 // named is how the gateway refuses names that are not its own.
 func (a *Agent) named() func(hosts ...string) error {
-	names, home := a.names, ""
+	names := a.names
 	if a.certificate != nil {
 		names.Covers = a.certificate.Covers
 	}
-	if a.cfg.Domain != "" || a.certificate != nil && a.certificate.Host() != "" {
-		home = a.webAddress() + "/"
+	return func(hosts ...string) error {
+		home := ""
+		if a.options.Domain() != "" || a.certificate != nil && a.certificate.Host() != "" {
+			home = a.webAddress() + "/"
+		}
+		return names.Check(home, hosts...)
 	}
-	return func(hosts ...string) error { return names.Check(home, hosts...) }
 }
 
 // openRedirect sends those who come over plain HTTP to the gateway.
@@ -138,10 +141,18 @@ func (a *Agent) webAddress() string {
 			return "https://" + withPort(host, a.gatewayPort())
 		}
 		return "https://" + reachable(a.door.Addr())
-	case a.cfg.Domain != "" && !a.cfg.Dev:
-		return "https://" + a.cfg.Domain
+	case a.options.Domain() != "" && !a.cfg.Dev:
+		return "https://" + a.options.Domain()
 	}
 	return "http://" + reachable(a.door.Addr())
+}
+
+// webUntil is when browsers stop to trust this node's door, 0 without a certificate.
+func (a *Agent) webUntil() int64 {
+	if a.certificate == nil {
+		return 0
+	}
+	return a.certificate.Leaf().NotAfter.UnixMilli()
 }
 
 // anyWebAddress is how a gateway of the workshop is reached: this node's, or one of which
@@ -150,8 +161,8 @@ func (a *Agent) anyWebAddress() (string, error) {
 	if url := a.webAddress(); url != "" {
 		return url, nil
 	}
-	if a.cfg.Domain != "" {
-		return "https://" + a.cfg.Domain, nil
+	if name := a.options.Domain(); name != "" {
+		return "https://" + name, nil
 	}
 	for _, h := range a.node.Reports.List() {
 		if h.Door != "" && time.Since(h.At) < reports.Fresh {

@@ -14,8 +14,8 @@ const module = "github.com/ahelme/comfyume/"
 
 // The groups of packages, by path below the module.
 var (
-	vocabulary = []string{"cluster", "cluster/cure", "cluster/folder"}
-	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models"}
+	vocabulary = []string{"cluster", "cluster/cure", "cluster/folder", "cluster/written"}
+	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes"}
 )
 
 // arrows says who may import which of our packages in the product itself. A
@@ -30,25 +30,40 @@ func arrows() map[string][]string {
 	}
 	role := all(vocabulary, tables, []string{"cluster/blob"})
 	m := map[string][]string{
-		"agent/comfyume-agent":  {"agent", "agent/config", "agent/life", "agent/importv1", "agent/backups", "agent/admin", "agent/reports", "agent/site", "cluster", "cluster/cure", "cluster/status", "cluster/jobs", "ui/screen"},
+		// A noun of the command line.
+		"agent/comfyume-agent/classroom":              {"agent/handouts", "agent/looks", "cluster", "cluster/status"},
+		"agent/comfyume-agent/local":                  {"agent/sitename", "cluster", "roles/comfy"},
+		"agent/comfyume-agent/local/comfyume-connect": {"agent/comfyume-agent/local"},
+		"agent/comfyume-agent/people":                 {"agent/roster", "cluster", "cluster/status", "ui/screen"},
+		// The rest.
+		"agent/comfyume-agent":  {"agent", "agent/comfyume-agent/classroom", "agent/comfyume-agent/local", "agent/comfyume-agent/people", "agent/config", "agent/life", "agent/importv1", "agent/backups", "agent/admin", "agent/options", "agent/reports", "agent/site", "cluster", "cluster/cure", "cluster/status", "cluster/jobs", "ui/screen"},
 		"agent":                 {"ui", "roles/...", "cluster/...", "cluster", "agent/..."},
-		"agent/reports":         {"agent/life", "cluster", "cluster/...", "roles/gpu", "roles/gpu/comfyui"},
+		"agent/reports":         {"agent/life", "cluster", "cluster/...", "roles/gateway/templates", "roles/gpu", "roles/gpu/comfyui"},
 		"agent/membership":      {"agent/config", "agent/life", "cluster", "cluster/..."},
 		"agent/node":            {"agent/config", "agent/life", "agent/membership", "agent/reports", "cluster", "cluster/...", "roles/queue"},
 		"agent/gpus":            {"agent/config", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gpu", "roles/gpu/...", "roles/sketch"},
 		"agent/site":            {"agent/config", "agent/life", "agent/sitename", "cluster", "cluster/..."},
-		"agent/dashboard":       {"agent/accounts", "agent/config", "agent/gpus", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/gateway", "roles/gpu", "roles/gpu/comfyui", "ui"},
-		"agent/admin":           {"agent/...", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gateway", "roles/gateway/signin", "ui"},
-		"agent/accounts":        {"agent/config", "cluster", "cluster/folder", "cluster/people", "cluster/state", "roles/gateway/signin"},
+		"agent/attention":       {"agent/accounts", "agent/config", "agent/reports", "cluster", "cluster/consensus", "cluster/cure", "cluster/status"},
+		"agent/options":         {"agent/config", "agent/node", "agent/reports", "agent/site", "agent/sitename", "cluster", "cluster/...", "roles/gateway/templates", "ui"},
+		"agent/dashboard":       {"agent/attention", "agent/gpus", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/gateway", "roles/gpu", "roles/gpu/comfyui", "ui"},
+		"agent/pictures":        {"agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy/events", "roles/gateway/web", "roles/picture", "ui"},
+		"agent/admin":           {"agent/...", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gateway", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},
+		"agent/accounts":        {"agent/config", "cluster", "cluster/folder", "cluster/people", "cluster/state", "roles/gateway/passphrase", "roles/gateway/signin"},
+		"agent/roster":          {"agent/config", "agent/site", "cluster", "cluster/...", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},
+		"agent/handouts":        {"agent/config", "agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway", "roles/gateway/jobview", "roles/gateway/userdata", "roles/gateway/web", "ui"},
+		"agent/looks":           {"agent/admin", "agent/node", "agent/site", "cluster", "cluster/...", "roles/gateway/looks", "roles/gateway/signin", "ui"},
 		"agent/importv1":        {"agent/accounts", "agent/config", "cluster", "cluster/...", "roles/comfy/rawjson", "roles/gateway/signin"},
+		"agent/held":            {"agent/config", "cluster", "cluster/policy", "cluster/state", "roles/gateway/seat"},
 		"agent/life":            {"agent/config", "cluster", "cluster/status"},
 		"agent/backups":         {"agent/accounts", "agent/config", "agent/config/envfile", "agent/importv1", "agent/life", "cluster", "cluster/...", "roles/backup"},
-		"agent/config":          {"agent/sitename", "agent/config/envfile", "roles/backup", "cluster/consensus", "cluster/tailnet", "cluster/jobs", "cluster"},
+		"agent/config":          {"agent/sitename", "agent/config/envfile", "roles/backup", "cluster/consensus", "cluster/tailnet", "cluster/jobs", "cluster/written", "cluster"},
 		"agent/config/envfile":  vocabulary,
 		"agent/sitename":        vocabulary,
 		"cluster":               {},
 		"cluster/cure":          {},
 		"cluster/folder":        {"cluster"},
+		"cluster/written":       {"cluster"},
+		"cluster/jobs/line":     {},
 		"cluster/status":        {"cluster", "cluster/jobs"},
 		"cluster/state":         all(vocabulary, tables),
 		"cluster/policy":        {"cluster", "cluster/jobs", "cluster/people", "cluster/models"},
@@ -80,19 +95,30 @@ func arrows() map[string][]string {
 		"roles/sketch/nodes":          {"roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/picture", "roles/sketch/disk"},
 		"roles/sketch/disk":           {"roles/comfy", "roles/comfy/workflow"},
 		"roles/gateway":               all(role, []string{"cluster/status", "cluster/listener", "roles/comfy", "roles/gateway/..."}),
-		"roles/gateway/web":           {"cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin"},
+		"roles/gateway/web":           {"cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin", "ui"}, // how pages look
+		"roles/gateway/desk":          {"roles/gateway/web", "ui"},
 		"roles/gateway/jobview":       {"cluster", "cluster/blob", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson"},
 		"roles/gateway/live":          {"cluster", "cluster/jobs", "cluster/people", "roles/comfy/events", "roles/gateway/web", "roles/gateway/jobview", "roles/gateway/signin"},
 		"roles/gateway/login":         {"cluster", "roles/gateway/web", "roles/gateway/signin"},
+		"roles/gateway/lastwork":      {"cluster", "cluster/files", "cluster/jobs", "roles/comfy", "roles/gateway/web", "roles/gateway/jobview"},
+		"roles/gateway/looks":         {"cluster", "cluster/classroom", "cluster/people", "roles/gateway/frontend", "roles/gateway/lastwork", "roles/gateway/signin", "roles/gateway/web"},
 		"roles/gateway/adminproxy":    {"cluster", "roles/gateway/web", "roles/gateway/signin", "roles/gateway/login"},
-		"roles/gateway/templates":     {"cluster", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/workflow"},
+		"roles/gateway/templates":     {"cluster", "cluster/blob", "cluster/classroom", "cluster/written", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/workflow"},
 		"roles/gateway/capabilities":  all(role, []string{"roles/comfy", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/web", "roles/gateway/templates", "roles/gateway/frontend"}),
 		"roles/gateway/quota":         {"cluster", "cluster/files", "roles/gateway/web"},
-		"roles/gateway/media":         {"cluster", "cluster/blob", "cluster/files", "roles/comfy/workflow", "roles/picture", "roles/gateway/web", "roles/gateway/quota"},
-		"roles/gateway/userdata":      {"cluster", "cluster/blob", "cluster/files", "roles/comfy", "roles/comfy/rawjson", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/templates"},
+		"roles/gateway/seat":          {"cluster", "cluster/classroom", "cluster/files", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/userdata"},
+		"roles/gateway/problems":      {"cluster", "cluster/cure", "cluster/status", "roles/comfy", "roles/gateway/prompts", "roles/gateway/web"},
+		"roles/gateway/takes":         {"cluster", "cluster/files", "cluster/models", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/jobview", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/userdata", "roles/gateway/web"},
+		"roles/gateway/parcel":        {},
+		"roles/gateway/carry":         {"cluster", "cluster/blob", "cluster/files", "cluster/takes", "roles/comfy", "roles/comfy/workflow", "roles/gateway/parcel", "roles/gateway/takes", "roles/gateway/userdata", "roles/gateway/web"},
+		"roles/gateway/media":         {"cluster", "cluster/blob", "cluster/files", "roles/comfy", "roles/comfy/workflow", "roles/picture", "roles/gateway/web", "roles/gateway/quota"},
+		"roles/gateway/userdata":      {"cluster", "cluster/blob", "cluster/classroom", "cluster/files", "roles/comfy", "roles/comfy/rawjson", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/templates"},
 		"roles/gateway/assets":        {"roles/gateway/web", "roles/gateway/frontend", "roles/gateway/wheels"},
 		"roles/gateway/prompts":       all(role, []string{"roles/comfy", "roles/comfy/...", "roles/gateway/web", "roles/gateway/jobview", "roles/gateway/capabilities", "roles/gateway/media"}),
-		"roles/gateway/signin":        {"cluster", "cluster/people"},
+		"roles/gateway/krita":         {"cluster/files", "roles/comfy", "roles/comfy/inventory", "roles/gateway/capabilities", "roles/gateway/media", "roles/gateway/web"},
+		"roles/gateway/apiv2":         {"cluster", "cluster/files", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson", "roles/gateway/jobview", "roles/gateway/media", "roles/gateway/prompts", "roles/gateway/signin", "roles/gateway/web"},
+		"roles/gateway/signin":        {"cluster", "cluster/people", "cluster/written", "roles/gateway/passphrase"},
+		"roles/gateway/passphrase":    {},
 		"roles/gateway/frontend":      all(vocabulary, []string{"roles/gateway/wheels"}),
 		"roles/gateway/wheels":        vocabulary,
 		"roles/gateway/certificate":   vocabulary,
@@ -125,6 +151,8 @@ func arrows() map[string][]string {
 	for _, t := range tables {
 		m[t] = vocabulary
 	}
+	m["cluster/jobs"] = all(vocabulary, []string{"cluster/jobs/line"})
+	m["cluster/takes"] = all(vocabulary, []string{"cluster/files", "cluster/jobs"}) // they are made of both
 	return m
 }
 
@@ -135,13 +163,15 @@ var keepers = map[string][]string{
 	"github.com/hashicorp/memberlist": {"cluster/gossip"},
 	"tailscale.com":                   {"cluster/tailnet", "cluster/tailnet/controltest"},
 	"github.com/valyala/fasthttp":     {"roles/gateway", "roles/gateway/..."},
-	"github.com/fasthttp/websocket":   {"roles/gateway/live", "roles/comfy/client", "roles/sketch", "agent/doortest", "agent/chaos/oracle"},
+	"github.com/fasthttp/websocket":   {"roles/gateway/live", "roles/comfy/client", "roles/sketch", "agent/doortest", "agent/chaos/oracle", "agent/comfyume-agent/local"},
 	"github.com/minio":                {"roles/backup"},
 	"filippo.io/age":                  {"roles/backup"},
 	"github.com/chromedp":             {"agent/browsertest"},
 	"github.com/anishathalye":         {"agent/chaos/oracle"},
-	"github.com/alecthomas/kong":      {"agent", "agent/comfyume-agent"},
+	"github.com/alecthomas/kong":      {"agent", "agent/comfyume-agent", "agent/comfyume-agent/local/comfyume-connect"},
 	"golang.org/x/image":              {"roles/picture"}, // others would unpack strangers' pictures in the agent
+	"github.com/hhrutter/tiff":        {"roles/picture"},
+	"github.com/gen2brain/avif":       {"roles/picture"},
 	"image/gif":                       {"roles/picture"},
 }
 

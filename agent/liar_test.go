@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/liar"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/pictures"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -59,6 +60,7 @@ func (s *shop) begin() *class {
 		r := &roles{}
 		gpus.Serve(n.Server, r.fleet.Load)
 		if n.Core != nil {
+			pictures.New(n.Node)
 			admin.ServeSubmits(n.Server, nil)
 			dashboard.ServeTroubles(n.Server, r.gateway.Load)
 			dashboard.ServePacks(n.Server, r.gateway.Load)

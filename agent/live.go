@@ -3,7 +3,6 @@ package agent
 import (
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/life"
@@ -11,7 +10,6 @@ import (
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 // open puts in place what the gateway shows of this node.
@@ -51,74 +49,21 @@ func (r *roles) verifyFrontend() (string, error) {
 	return fmt.Sprintf("%s, every file verified at %s", r.files.Version(), at.Format(time.TimeOnly)), nil
 }
 
-// lacksEvery is how often templates are compared with what the workers have.
-const lacksEvery = 5 * time.Second
+// compareEvery is how often templates are compared with what the workers have.
+const compareEvery = 5 * time.Second
 
-// lacks names the templates that would not run, and why: at each worker and, where
-// none is left, in the whole workshop. Before a worker was seen nothing is known of
-// any, and that is a problem of its own.
-func (r *roles) lacks() []reports.Lack {
+// templates are the workshop's with the workers that can run them, and what single
+// workers lack.
+func (r *roles) templates() ([]status.Template, []reports.Lack) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.compared) < lacksEvery {
-		return r.lacking
+	if time.Since(r.compared) >= compareEvery {
+		g := r.gateway.Load()
+		each, known := g.LackingAt()
+		r.compared = time.Now()
+		r.able, r.lacking = reports.Compare(g.Templates(), each, known)
 	}
-	g := r.gateway.Load()
-	each, known := g.LackingAt()
-	r.compared, r.lacking = time.Now(), lackingOf(g.Templates(), each, known)
-	return r.lacking
-}
-
-// lackingOf puts into words what each of the known workers lacks, and what all of
-// them together do, or each of them something else.
-func lackingOf(all []templates.Status, each []templates.WorkerLacks, known int) (out []reports.Lack) {
-	if known == 0 {
-		return nil
-	}
-	at := map[string][]reports.Lack{}
-	for _, l := range each {
-		one := reports.Lack{Template: l.Template, What: inWords(l.Models, l.Classes), Worker: l.Worker}
-		at[l.Template] = append(at[l.Template], one)
-		out = append(out, one)
-	}
-	for _, t := range all {
-		what := inWords(t.Models, t.Classes)
-		if what == "" && len(at[t.Name]) == known {
-			parts := make([]string, known)
-			for i, l := range at[t.Name] {
-				parts[i] = fmt.Sprintf("%s lacks %s", l.Worker, l.What)
-			}
-			what = "one GPU that has all of it: " + strings.Join(parts, "; ")
-		}
-		if what != "" {
-			out = append(out, reports.Lack{Template: t.Name, What: what})
-		}
-	}
-	return out
-}
-
-// maxNamed bounds the models and the nodes named of one template.
-const maxNamed = 4
-
-func inWords(lacked []templates.Model, classes []string) string {
-	models := make([]string, len(lacked))
-	for i, m := range lacked {
-		models[i] = m.Folder + "/" + m.Name
-	}
-	var parts []string
-	for _, p := range []struct {
-		kind string
-		all  []string
-	}{{"models", models}, {"nodes", classes}} {
-		switch over := len(p.all) - maxNamed; {
-		case len(p.all) == 0:
-		case over > 0:
-			parts = append(parts, fmt.Sprintf("%s %s and %d more", p.kind, strings.Join(p.all[:maxNamed], ", "), over))
-		default:
-			parts = append(parts, p.kind+" "+strings.Join(p.all, ", "))
-		}
-	}
-	return strings.Join(parts, "; ")
+	return r.able, r.lacking
 }
 
 // troubles are the newest refused requests of each person: what the instructor

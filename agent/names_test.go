@@ -25,7 +25,7 @@ func under(t *testing.T, site, method, target, host string, header ...string) (s
 		t.Fatalf("%s %s as %s: %v", method, target, host, err)
 	}
 	defer resp.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, 4096))
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	if err != nil {
 		t.Fatal(err)
 	}

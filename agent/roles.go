@@ -16,6 +16,8 @@ import (
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/held"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -23,10 +25,12 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/live"
+	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -44,7 +48,8 @@ type roles struct {
 	health    atomic.Pointer[life.Health]
 
 	mu       sync.Mutex
-	compared time.Time // when lacking was worked out
+	compared time.Time // when the two below were worked out
+	able     []status.Template
 	lacking  []reports.Lack
 }
 
@@ -106,34 +111,34 @@ func (a *Agent) startGateway(ctx context.Context) error {
 		official = a.shelve(from, "official templates", "official-templates", wheels.Templates())
 	}
 	events := peer.NewEvents()
+	events.Subscribe(a.pictures.Hear)
 	subscribe := func(f func(jobs.Event)) (cancel func()) {
 		defer a.node.Listening()
 		return events.Subscribe(f)
 	}
-	gw, err := gateway.New(gateway.Config{
+	instructor := cluster.User(a.cfg.AdminUsername)
+	gw := gateway.New(gateway.Config{
 		Node: a.self.ID, Listener: a.door, Tables: core.Machine, Replica: place{core}, Propose: core.Scheduler.Admit(), Watch: func() live.Watcher { return core.Machine.Watch() },
 		Blobs: core.Mirror, Subscribe: subscribe, Tell: a.node.Links.Tell, SignIn: a.sign, Named: a.named(), Frontend: r.files, Online: a.cfg.FrontendOnline,
-		TemplateDir: a.cfg.Templates, DefaultTemplate: a.cfg.DefaultTemplate, Admin: r.admin, AdminFile: ui.IsFile, Health: r.healthz, IsToken: a.site.IsToken,
-		PriorityUser: config.OwnName(cluster.User(a.cfg.AdminUsername)),
+		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, Admin: r.admin, AdminFile: ui.IsFile, Health: r.healthz, IsToken: a.site.IsToken,
+		PriorityUser: config.OwnName(instructor),
 		NodeDocs:     docs, OfficialTemplates: official,
 		NodeWeb: a.cfg.NodeWeb, Machine: func(id cluster.NodeID) capabilities.Machine { return machineOf(core, id) }, GPUs: a.node.Gpus, Turns: a.node.Turns, Quota: func(u cluster.User) error { return quota(core, u) },
-		Held: func(u cluster.User) string {
-			return heldWords(core.Machine.Settings(), u, cluster.User(a.cfg.AdminUsername))
-		},
-		Room: room(core, a.node.Blobs), Take: a.node.Blobs.Take,
+		Held:     func(u cluster.User) string { return held.Words(core.Machine.Settings(), u, instructor) },
+		Standing: func(u cluster.User) seat.Queue { return held.Queue(core.Machine.Settings(), u, instructor) },
+		Called:   func(actor string) string { return held.By(actor, instructor) },
+		Room:     room(core, a.node.Blobs), Take: a.node.Blobs.Take,
 		Bound:    func(u cluster.User) int64 { return core.Machine.Settings().Quota(u).Bytes },
-		KeepTemp: a.cfg.RetainTemp, KeepOutputs: a.cfg.RetainOutputs,
-		MaxWaiting: a.cfg.MaxQueueDepth, MaxBody: int(a.cfg.MaxBody), Logger: a.cfg.Logger,
+		KeepTemp: a.options.KeepTemp, KeepOutputs: a.options.KeepOutputs,
+		MaxWaiting: a.options.MaxWaiting, MaxBody: int(a.cfg.MaxBody), Logger: a.cfg.Logger,
 	})
-	if err != nil {
-		return err
-	}
 	// From here on pages get events, and workers the tokens that came with a job.
 	a.node.Hear(events.Publish)
 	core.Secrets.Store(&node.GatewaySecrets{Of: gw.Secrets})
 	r.gateway.Store(gw)
 	admin.ServeSubmits(a.node.Server, gw)
 	a.stack.Run("gateway", gw.Run)
+	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)
 	return nil
 }
 

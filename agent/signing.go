@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
@@ -16,5 +17,9 @@ func (a *Agent) newSignIn() (*signin.SignIn, error) {
 		Pause:   time.Second,
 		Opening: func() bool { return a.accounts != nil && a.accounts.Prepared() != nil },
 		Key:     c.Signing, Keys: c.Keys, People: c.Machine.People, Propose: c.Propose,
+		MayLook: func(at cluster.User, began int64) (may bool) {
+			c.Machine.Classroom(func(t *classroom.Table) { may = t.GoesOn(at, began, time.Now().UnixMilli()) })
+			return may
+		},
 	})
 }

@@ -24,17 +24,15 @@ func TestUsersByTheSite(t *testing.T) {
 		}
 		return out
 	}
-	made := post("/api/users", `{"name":"ada"}`, 200)
+	post("/api/people", `{"people":[{"name":"ada"}]}`, 200)
+	made := post("/api/users/ada/password", `{}`, 200)
 	if made.Password == "" {
 		t.Fatal("no password was made")
 	}
 	if got, _, _ := r.ask(http.MethodGet, r.door+"/queue", "ada:"+made.Password, ""); got != 200 {
 		t.Errorf("ada signs in: %d", got)
 	}
-	post("/api/users", `{"name":"ada"}`, 409)
-	post("/api/users", `{"name":"../x"}`, 400)
-	post("/api/users", `{"name":"metrics"}`, 400)
-	post("/api/users", `{"nom":"x"}`, 400)
+	post("/api/people", `{"nom":"x"}`, 400)
 	if said := post("/api/users/ada/password", `{"password":"new one"}`, 200); said.Password != "" {
 		t.Error("a given password was sent back")
 	}
@@ -45,7 +43,6 @@ func TestUsersByTheSite(t *testing.T) {
 		t.Errorf("the new password: %d", got)
 	}
 	post("/api/users/nobody/password", `{}`, 404)
-	post("/api/users/nobody/disable", `{}`, 404)
 
 	// A password that was set by hand outlives a restart with the old one given.
 	post("/api/users/user001/password", `{"password":"by hand"}`, 200)

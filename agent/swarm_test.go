@@ -21,12 +21,14 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/copies"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway"
 )
 
@@ -265,6 +267,12 @@ func TestPromoteHealSalvage(t *testing.T) {
 		if err := mello.submit("only-mello"); err != nil {
 			t.Fatal(err)
 		}
+		result := files.File{Place: files.PlaceOf(files.Output, "rain.png"), Ref: cluster.Ref(strings.Repeat("ab", 32)), Size: 3}
+		for _, c := range []cluster.Command{&people.Put{Name: "ann", Hash: "h"}, &files.Adopt{User: "ann", Files: []files.File{result}}, &takes.SetMark{User: "ann", Paths: []string{"rain.png"}, Mark: takes.Star}} {
+			if err := cluster.Commit(context.Background(), mello.Core.Propose, c); err != nil {
+				t.Fatal(err)
+			}
+		}
 		a := admin.New(&mac.cfg, mac.Node, nil)
 		if f := a.Foresee(context.Background(), mac.Core, "promote"); !f.Allowed || !strings.Contains(f.Text, "mello") {
 			t.Fatalf("promote is not offered: %+v", f)
@@ -299,6 +307,10 @@ func TestPromoteHealSalvage(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.until("it to be back", 10*time.Second, func() bool { return mac.job("only-mello").State == jobs.Pending })
+		s.until("the star to be back", 10*time.Second, func() (back bool) {
+			mac.Core.Machine.Takes(func(t *takes.Table, _ *files.Table) { k, _ := t.Take("ann", "rain.png"); back = k.Mark == takes.Star })
+			return back
+		})
 	})
 }
 
@@ -470,7 +482,7 @@ const (
 // peerLaw is what every verb must be. A verb that stands not in it fails the
 // test: who adds one says here whose it is.
 var peerLaw = map[peer.Verb]whose{
-	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "tokens": coreNodes, "troubles": coreNodes,
+	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "tokens": coreNodes, "troubles": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes,
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/finish": itsJobs,

@@ -18,11 +18,13 @@ import (
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/options"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/tailnet/tailnettest"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -47,6 +49,7 @@ type testNode struct {
 	cfg   config.Config
 	stack *life.Stack
 	view  ui.Source
+	set   *options.Options
 	end   []func() // of its workers
 }
 
@@ -96,7 +99,7 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 	me := n.cfg.Joined.Self()
 	n.stack = life.NewStack(n.cfg.Logger)
 	n.stack.Push("network", func(context.Context) error { return n.cfg.Joined.Close() })
-	if n.Node, err = node.New(&n.cfg, n.cfg.Joined, cluster.Member{ID: me.ID, Name: me.Name, Roles: rs, Version: n.cfg.Version, Level: 1}); err != nil {
+	if n.Node, err = node.New(&n.cfg, n.cfg.Joined, cluster.Member{ID: me.ID, Name: me.Name, Roles: rs, Version: n.cfg.Version, Level: state.Level}); err != nil {
 		s.t.Fatal(err)
 	}
 	if n.Core != nil {
@@ -105,6 +108,8 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 	} else {
 		n.view = &dashboard.GPUOnly{Node: n.Node}
 	}
+	n.set = options.New(&n.cfg, func(string) error { return nil })
+	n.set.Join(n.Node)
 	if err := n.Node.Start(n.stack, site.NotFound()); err != nil {
 		s.t.Fatal(err)
 	}

@@ -9,7 +9,8 @@ import (
 )
 
 // Kind is the number of a command in the log. Numbers are never reused:
-// 1-99 state, 100s jobs, 200s files, 300s people, 400s models.
+// 1-99 state, 100s jobs, 200s files, 300s people, 400s models,
+// 500s classroom, 600s takes.
 type Kind uint16
 
 // Command is one change to the table. It is encoded as CBOR with integer keys
@@ -56,7 +57,7 @@ type Change struct {
 	Index  uint64            // everything up to here is covered
 	Jobs   map[JobKey]bool   // rows of the job table
 	Users  map[User]bool     // users whose files, documents or settings moved
-	Tables map[string]uint64 // "people", "models", "state": index of their last change
+	Tables map[string]uint64 // "people", "models", "classroom", "state": index of their last change
 }
 
 // JobKey names a job in the whole workshop: (user, prompt id).

@@ -10,15 +10,25 @@ passed=0
 
 # As the binary is built, so that what it is made of is compiled once for everything; only
 # the race detector needs a second time. Tests that build something inherit it.
-export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath"
+export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath -tags=nodynamic"
+
+# count_cpu sets cpu to the seconds of processors that all stages have taken. One that takes far
+# less than twice its time waits more than it works.
+count_cpu() {
+	times >"$CACHE/cpu"
+	cpu=$(sed -n '2s/[ms]/ /gp' "$CACHE/cpu" | awk '{ printf "%d", 60 * $1 + $2 + 60 * $3 + $4 }')
+}
 
 stage() { # NAME COMMAND...
 	name=$1
 	shift
 	begin=$(date +%s)
+	count_cpu
+	before=$cpu
 	if "$@" >"$CACHE/stage.log" 2>&1; then
 		passed=$((passed + 1))
-		echo "ok   $name $(($(date +%s) - begin))s$(grep -hE '^(kill9|idle|dispatch|browser|dist|conformance|chaos|bite|isolation|trust|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
+		count_cpu
+		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$(grep -hE '^(kill9|browser|dist|conformance|chaos|bite|isolation|trust|clients|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
 		# What did not run is not counted as having passed: it is named.
 		grep -h -B1 -e '^ *--- SKIP' "$CACHE/stage.log" | sed -n 's/^ *[a-z_]*_test\.go:[0-9]*: /     not run: /p'
 		sed -n 's/^  note: \(.*left out: .*\)/     not run: \1/p' "$CACHE/stage.log"
@@ -106,16 +116,26 @@ tests() {
 	units=$(touched | grep -v -e /agent/doortest -e /agent/browsertest -e /agent/comfyume-agent -e /policy/sim$ -e /gateway/frontend$)
 	# What moves much data, or plays out many minutes of a workshop that others play out
 	# too, runs without the race detector: with it that takes a third of the gate.
-	alone='^(TestSources|TestKilled(Receiver|Holder|Sender)|TestSendingGoesOn|TestDescriptionsAreBounded|TestTooMuchForPagesIsLeftOut|TestReaderThatNeedsTooMuchIsEnded|TestLyingNode|TestJobOutlivesTheDeathOfLeaders|TestQuietChangesNothing|TestFlippedByteIsFound|TestWhatIsHereIsReadAgain)$'
+	slow_with_races="
+		TestSources TestKilled(Receiver|Holder|Sender) TestSendingGoesOn TestBenchTransfer TestFlippedByteIsFound
+		TestWhatIsHereIsReadAgain TestDamagedFileComesBackFromTheOtherMachine TestTruncatedTransferGoesOn TestFalseList TestListOfChunks
+		TestPartialBlobsExpire TestLargeUploadGoesOnWhereItBroke TestTakesAreSmall TestDescriptionsAreBounded TestTooMuchForPagesIsLeftOut
+		TestReaderThatNeedsTooMuchIsEnded TestPicturesFromWebPages TestPreviews TestNoClassReachesANeighboursFiles
+		TestWhoHasTheRightPasswordGetsIn TestManyNamesDoNotMakeGuessesForgotten TestLyingNode TestJobOutlivesTheDeathOfLeaders
+		TestQuietChangesNothing"
+	alone="^($(echo $slow_with_races | tr ' ' '|'))\$"
 	isolation='^TestNobodyReachesAnothersThings$' # in a stage of its own, with more requests
 	# Most tests wait more than they work: three packages keep two cores busy.
 	stage unit-and-system-tests raced $quick -v -p 3 -timeout 15m -skip "$alone|$isolation" $units
 	stage one-thing-after-the-other go test $quick -timeout 5m ./cluster/policy/sim ./roles/gateway/frontend
-	stage large-files-and-lies go test $quick -count=1 -timeout 10m -v -run "$alone" ./agent ./cluster/blob ./cluster/consensus ./cluster/copies ./roles/comfy/inventory ./roles/gpu ./roles/picture
+	# Measurements only show that they work: their figures count when nothing else runs.
+	short='env COMFYUME_BENCH=short'
+	stage large-files-and-lies $short go test $quick -count=1 -timeout 10m -v -run "$alone" ./agent ./cluster/blob ./cluster/consensus ./cluster/copies ./cluster/takes ./roles/backup \
+		./roles/comfy/inventory ./roles/gateway ./roles/gateway/signin ./roles/gpu ./roles/picture
 	stage isolation env COMFYUME_STORM=10000 go test $quick -count=1 -timeout 5m -v -run "$isolation" ./roles/gateway
 	export COMFYUME_AGENT_BIN="$PWD/bin/comfyume-agent"
-	stage whole-process-tests go test $quick -count=1 -p 2 -parallel 3 -timeout 15m -v ./agent/doortest ./agent/comfyume-agent
-	stage browser-tests go test $quick -short -count=1 -timeout 15m -v ./agent/browsertest
+	stage whole-process-tests $short go test $quick -count=1 -p 2 -parallel 3 -timeout 15m -skip '^TestBenchSignInFlood$' -v ./agent/doortest ./agent/comfyume-agent/...
+	stage browser-tests $short go test $quick -short -count=1 -timeout 15m -v ./agent/browsertest
 	stage fuzz fuzz
 	stage chaos chaos
 	slowest
@@ -151,7 +171,9 @@ dist_build() {
 		out=dist/comfyume-agent-$(echo "$target" | tr / -)
 		GOOS=${target%/*} GOARCH=${target#*/} go build -ldflags "-s -w -X main.version=${VERSION:-unknown}" -o "$out" ./agent/comfyume-agent || return 1
 	done
-	(cd dist && sha256sum comfyume-agent-* >sha256sums && sha256sum -c sha256sums)
+	# What participants on Windows need of it, by itself.
+	GOOS=windows GOARCH=amd64 go build -ldflags '-s -w' -o dist/comfyume-connect-windows-amd64.exe ./agent/comfyume-agent/local/comfyume-connect || return 1
+	(cd dist && sha256sum comfyume-* >sha256sums && sha256sum -c sha256sums)
 }
 
 dist_static() {

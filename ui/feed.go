@@ -28,32 +28,89 @@ type feed struct {
 	sections map[string]section
 }
 
-// section is one member of the View with the version at which it last changed.
+// section is one member of the View with the version at which it last changed. Of a list
+// each row has one too: while a job runs, its row alone is sent again.
 type section struct {
+	json    json.RawMessage
+	version uint64
+	rows    []row  // nil: it is no list
+	whole   uint64 // the version at which the list was last another one than before with other rows
+}
+
+type row struct {
 	json    json.RawMessage
 	version uint64
 }
 
+// update is what a page is told: whole sections, and rows of lists by their place.
+type update struct {
+	Now  int64                              `json:"now"`
+	View map[string]json.RawMessage         `json:"view,omitempty"`
+	Rows map[string]map[int]json.RawMessage `json:"rows,omitempty"`
+}
+
+func (u *update) empty() bool { return len(u.View)+len(u.Rows) == 0 }
+
 func newFeed(src Source) *feed { return &feed{src: src, sections: map[string]section{}} }
 
-// since returns the sections that changed after version v, and the version reached.
-func (f *feed) since(v uint64) (changed map[string]json.RawMessage, now int64, version uint64, err error) {
+// since returns what changed after version v, and the version reached.
+func (f *feed) since(v uint64) (u update, version uint64, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.made) >= tick/2 {
 		if err := f.refresh(); err != nil {
-			return nil, 0, v, err
+			return update{}, v, err
 		}
 	}
+	u = update{Now: f.now, View: map[string]json.RawMessage{}, Rows: map[string]map[int]json.RawMessage{}}
 	for name, s := range f.sections {
-		if s.version > v {
-			if changed == nil {
-				changed = map[string]json.RawMessage{}
-			}
-			changed[name] = s.json
+		if s.version <= v {
+			continue
+		}
+		if rows := s.since(v); rows != nil {
+			u.Rows[name] = rows
+		} else {
+			u.View[name] = s.json
 		}
 	}
-	return changed, f.now, f.version, nil
+	return u, f.version, nil
+}
+
+// since are the rows that changed after version v, nil if all of the list is less to send.
+func (s *section) since(v uint64) map[int]json.RawMessage {
+	if s.rows == nil || s.whole > v {
+		return nil
+	}
+	out := map[int]json.RawMessage{}
+	for i, r := range s.rows {
+		if r.version > v {
+			out[i] = r.json
+		}
+	}
+	if 2*len(out) > len(s.rows) {
+		return nil
+	}
+	return out
+}
+
+// next is a member of the View as it is now, compared with what it was.
+func next(old section, now json.RawMessage, version uint64) section {
+	s := section{json: now, version: version, whole: version}
+	var rows []json.RawMessage
+	if len(now) == 0 || now[0] != '[' || json.Unmarshal(now, &rows) != nil {
+		return s
+	}
+	s.rows = make([]row, len(rows))
+	same := len(rows) == len(old.rows) && old.rows != nil
+	for i, r := range rows {
+		if s.rows[i] = (row{r, version}); same && bytes.Equal(old.rows[i].json, r) {
+			s.rows[i].version = old.rows[i].version
+		}
+	}
+	if same {
+		s.whole = old.whole
+	}
+	return s
 }
 
 func (f *feed) refresh() error {
@@ -68,11 +125,11 @@ func (f *feed) refresh() error {
 	}
 	delete(members, "now") // moves by itself; it travels with every event
 	f.made, f.now = time.Now(), view.Now
-	next := f.version + 1
+	version := f.version + 1
 	for name, m := range members {
 		if old, ok := f.sections[name]; !ok || !bytes.Equal(old.json, m) {
-			f.sections[name] = section{m, next}
-			f.version = next
+			f.sections[name] = next(old, m, version)
+			f.version = version
 		}
 	}
 	return nil
@@ -91,19 +148,19 @@ func (f *feed) serve(w http.ResponseWriter, r *http.Request) {
 	var seen uint64
 	var spoke time.Time
 	for name := "snapshot"; ; name = "update" {
-		changed, now, version, err := f.since(seen)
+		changed, version, err := f.since(seen)
 		if err != nil {
 			return
 		}
 		switch {
-		case len(changed) > 0:
+		case !changed.empty():
 		case time.Since(spoke) >= beat:
 			name = "beat"
 		default:
 			name = ""
 		}
 		if name != "" {
-			if !send(w, out, name, version, now, changed) {
+			if !send(w, out, name, version, changed) {
 				return
 			}
 			seen, spoke = version, time.Now()
@@ -116,11 +173,8 @@ func (f *feed) serve(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func send(w http.ResponseWriter, out *http.ResponseController, name string, version uint64, now int64, changed map[string]json.RawMessage) bool {
-	data, err := json.Marshal(struct {
-		Now  int64                      `json:"now"`
-		View map[string]json.RawMessage `json:"view,omitempty"`
-	}{now, changed})
+func send(w http.ResponseWriter, out *http.ResponseController, name string, version uint64, changed update) bool {
+	data, err := json.Marshal(changed)
 	if err != nil {
 		return false
 	}

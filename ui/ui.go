@@ -6,13 +6,23 @@
 //
 //	ui.go  the page and its requests       feed.go  what keeps it live
 //
-//	GET  ./            the page      GET ./NAME        its modules and styles
+// The pages of participants stand in desk and are made of the same parts; who serves them
+// takes them from File.
+//
+// In assets/js: app.js draws the page that the address names; store.js has the facts;
+// status.js, class-state.js and facts.js alone decide what they mean; views shows them,
+// verbs is all that can be done, parts what both are made of.
+//
+//	GET  ./            the page      GET ./js/…, ./css/…    its modules and styles
 //	GET  ./api/status  a View        GET ./api/events  View, then what changes
 //	GET  ./api/troubles?of=NAME_OR_ERROR_ID        Troubles
 //	POST ./api/do      an Action     POST ./api/link, ./api/token     a Pass
+//
+// What a part of the workshop answers there by itself it brings as a Room.
 package ui
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"embed"
@@ -20,23 +30,25 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	"maps"
 	"mime"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-//go:embed assets
+//go:embed assets desk
 var assets embed.FS
 
 // policy lets the page load its own files and nothing else.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // maxAction bounds the body of a button, in bytes.
-const maxAction = 4 << 10
+const maxAction = 64 << 10
 
 // Source is where the page gets its numbers and hands its buttons on. View is
 // called up to four times a second while somebody looks and must not wait for
@@ -52,20 +64,46 @@ type Source interface {
 	Printed(ctx context.Context, w cluster.WorkerID, lines int) (status.Printed, error)
 }
 
+// Room is what a part of the workshop answers on the page: handlers by "METHOD /api/NAME".
+// Who asks is checked before; another site's page cannot.
+type Room map[string]http.HandlerFunc
+
 // Handler serves the dashboard at the root of whatever prefix was stripped.
 // Who asks is in the request's context, see cluster.ActedBy; their name stands
 // in the audit.
-func Handler(src Source) http.Handler {
+func Handler(src Source, rooms ...Room) http.Handler {
 	h := &page{src: src, feed: newFeed(src), files: load()}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /api/status", h.status)
 	mux.HandleFunc("GET /api/events", h.feed.serve)
 	mux.HandleFunc("GET /api/troubles", h.troubles)
-	for path, f := range map[string]http.HandlerFunc{"/api/do": h.do, "/api/link": h.pass(status.PassLink), "/api/token": h.pass(status.PassToken), "/api/log": h.log} {
-		mux.Handle("POST "+path, http.NewCrossOriginProtection().Handler(f))
+	own := Room{"POST /api/do": h.do, "POST /api/link": h.pass(status.PassLink), "POST /api/token": h.pass(status.PassToken), "POST /api/log": h.log}
+	for _, room := range append(rooms, own) {
+		for pattern, f := range room {
+			mux.Handle(pattern, http.NewCrossOriginProtection().Handler(f))
+		}
 	}
 	mux.HandleFunc("GET /", h.file)
 	return mux
+}
+
+// Style is what pages of participants share with this one: tokens, text and buttons.
+func Style() string {
+	files, out := load(), ""
+	for _, name := range []string{"tokens", "base", "button"} {
+		out += string(files["css/"+name+".css"].body)
+	}
+	return out
+}
+
+// File is a file of participants' pages, by its path in this folder, and what kind it is;
+// nil if there is none.
+func File(name string) (body []byte, kind string) {
+	body, err := assets.ReadFile(name)
+	if err != nil {
+		return nil, ""
+	}
+	return body, kindOf(name)
 }
 
 type page struct {
@@ -91,8 +129,7 @@ func load() map[string]file {
 		if err != nil {
 			return err
 		}
-		sum := sha256.Sum256(b)
-		f := file{body: b, kind: kindOf(p), etag: `"` + hex.EncodeToString(sum[:8]) + `"`}
+		f := file{body: b, kind: kindOf(p), etag: etag(b)}
 		name := strings.TrimPrefix(p, "assets/")
 		if name == "index.html" {
 			name = ""
@@ -103,7 +140,28 @@ func load() map[string]file {
 	if err != nil {
 		panic(fmt.Sprintf("ui: read embedded files: %v", err)) // they are part of the program
 	}
+	out[""] = withPreloads(out)
 	return out
+}
+
+// withPreloads is the page with the names of all modules: a browser asks for them at once,
+// and not for each when it has read who imports it.
+func withPreloads(all map[string]file) file {
+	var links strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		if path.Ext(name) == ".js" {
+			fmt.Fprintf(&links, "<link rel=\"modulepreload\" href=\"%s\">\n", name)
+		}
+	}
+	page := all[""]
+	page.body = bytes.Replace(page.body, []byte("<script type"), []byte(links.String()+"<script type"), 1)
+	page.etag = etag(page.body)
+	return page
+}
+
+func etag(body []byte) string {
+	sum := sha256.Sum256(body)
+	return `"` + hex.EncodeToString(sum[:8]) + `"`
 }
 
 func kindOf(name string) string {

@@ -2,9 +2,11 @@ package ui_test
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -12,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -143,8 +146,9 @@ func TestStatusIsTheView(t *testing.T) {
 type event struct {
 	name string
 	data struct {
-		Now  int64                      `json:"now"`
-		View map[string]json.RawMessage `json:"view"`
+		Now  int64                              `json:"now"`
+		View map[string]json.RawMessage         `json:"view"`
+		Rows map[string]map[int]json.RawMessage `json:"rows"`
 	}
 }
 
@@ -189,7 +193,7 @@ func TestFeedSendsSnapshotChangesAndBeats(t *testing.T) {
 	}
 	in := bufio.NewScanner(r.Body)
 	first := next(t, in)
-	if first.name != "snapshot" || first.data.Now == 0 || len(first.data.View) != 13 {
+	if first.name != "snapshot" || first.data.Now == 0 || len(first.data.View) != 15 {
 		t.Errorf("first event %q has %d sections", first.name, len(first.data.View))
 	}
 	w.set(func(v *status.View) { v.Queue[0].Percent = 43 })
@@ -200,6 +204,64 @@ func TestFeedSendsSnapshotChangesAndBeats(t *testing.T) {
 	quiet := next(t, in)
 	if quiet.name != "beat" || len(quiet.data.View) != 0 || quiet.data.Now < changed.data.Now {
 		t.Errorf("when nothing moves: %q with %v", quiet.name, quiet.data.View)
+	}
+}
+
+// Whatever moves, what a page was told adds up to what is so, and one row that moves is
+// not told with all the others.
+func TestUpdatesAddUp(t *testing.T) {
+	w := &workshop{view: sample()}
+	for n := range 40 {
+		w.view.Queue = append(w.view.Queue, status.Job{User: "user002", Prompt: strconv.Itoa(n), Title: "Flux", State: jobs.Pending, Position: n + 1})
+	}
+	r, err := http.Get(serve(t, w).URL + "/deep/prefix/api/events")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Body.Close()
+	in := bufio.NewScanner(r.Body)
+	in.Buffer(nil, 1<<20)
+	var page []json.RawMessage
+	told := func() (rows int) {
+		e := next(t, in)
+		if whole, ok := e.data.View["queue"]; ok {
+			page = nil // another list
+			if err := json.Unmarshal(whole, &page); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i, row := range e.data.Rows["queue"] {
+			page[i] = row
+		}
+		return len(e.data.Rows["queue"])
+	}
+	told()
+	for step, c := range []struct {
+		change func(*status.View)
+		rows   int
+	}{
+		{func(v *status.View) { v.Queue[0].Percent = 50 }, 1},
+		{func(v *status.View) { v.Queue = slices.Delete(v.Queue, 3, 4) }, 0},
+		{func(v *status.View) { v.Queue[1], v.Queue[2] = v.Queue[2], v.Queue[1] }, 2},
+		{func(v *status.View) { v.Queue = append(v.Queue[:5:5], v.Queue...) }, 0},
+		{func(v *status.View) { v.Queue[44].Title = "LTX" }, 1},
+		{func(v *status.View) { v.Queue = nil }, 0},
+	} {
+		w.set(c.change)
+		if rows := told(); rows != c.rows {
+			t.Errorf("step %d: %d rows are told one by one, want %d", step, rows, c.rows)
+		}
+		got, err := json.Marshal(append([]json.RawMessage{}, page...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, err := json.Marshal(w.View().Filled().Queue)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(got, want) {
+			t.Errorf("step %d: the page has\n%s\nand it is\n%s", step, got, want)
+		}
 	}
 }
 
@@ -241,7 +303,7 @@ func TestActions(t *testing.T) {
 		{"nobody signed in", "", "", `{"verb":"disable","user":"user001"}`, 401},
 		{"refused", "admin", "", `{"verb":"disable","user":"nobody"}`, 404},
 		{"no JSON", "admin", "", `verb=cancel`, 400},
-		{"too long", "admin", "", `{"verb":"` + strings.Repeat("x", 5000) + `"}`, 400},
+		{"too long", "admin", "", `{"verb":"` + strings.Repeat("x", 70_000) + `"}`, 400},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, s.URL+"/deep/prefix/api/do", strings.NewReader(c.body))
@@ -331,12 +393,12 @@ func TestPageAndItsPolicy(t *testing.T) {
 	if r := get("", page.Header.Get("ETag")); r.StatusCode != http.StatusNotModified {
 		t.Errorf("the same page again: %d", r.StatusCode)
 	}
-	for name, kind := range map[string]string{"app.js": "text/javascript", "style.css": "text/css", "icon.svg": "image/svg+xml"} {
+	for name, kind := range map[string]string{"js/app.js": "text/javascript", "js/verbs/class.js": "text/javascript", "css/tokens.css": "text/css", "icon.svg": "image/svg+xml"} {
 		if r := get(name, ""); r.StatusCode != 200 || !strings.HasPrefix(r.Header.Get("Content-Type"), kind) {
 			t.Errorf("%s: %d %s", name, r.StatusCode, r.Header.Get("Content-Type"))
 		}
 	}
-	for _, name := range []string{"index.html", "nothing.js", "assets/app.js", "%2e%2e/ui.go"} {
+	for _, name := range []string{"index.html", "app.js", "js", "js/", "assets/js/app.js", "%2e%2e/ui.go", "js/%2e%2e/index.html"} {
 		if r := get(name, ""); r.StatusCode != http.StatusNotFound {
 			t.Errorf("%s: %d, want 404", name, r.StatusCode)
 		}
@@ -347,100 +409,115 @@ func TestPageAndItsPolicy(t *testing.T) {
 // host: the page must work under any prefix and without the internet.
 func TestAssetsHaveNoOutsideAddress(t *testing.T) {
 	outside := regexp.MustCompile(`(?i:(https?:)?//[a-z0-9])|(src|href)="/|fetch\("/|from "/|url\(|innerHTML|eval\(|style="|onclick="`)
-	allowed := regexp.MustCompile(`^\s*//|xmlns="http://www.w3.org/2000/svg"`)
-	err := fs.WalkDir(os.DirFS("assets"), ".", func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		b, err := os.ReadFile("assets/" + p)
-		if err != nil {
-			return err
-		}
-		for i, line := range strings.Split(string(b), "\n") {
-			if outside.MatchString(line) && !allowed.MatchString(line) {
-				t.Errorf("%s:%d: %s", p, i+1, line)
+	allowed := regexp.MustCompile(`^\s*//|^\s*/?\*|(xmlns=|const ns = )"http://www.w3.org/2000/svg"`)
+	for _, side := range []string{"assets", "desk"} {
+		err := fs.WalkDir(os.DirFS(side), ".", func(p string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
 			}
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// scripts are the page's modules, by name.
-func scripts(t *testing.T) map[string]string {
-	t.Helper()
-	out := map[string]string{}
-	names, err := filepath.Glob("assets/*.js")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range names {
-		b, err := os.ReadFile(name)
+			b, err := os.ReadFile(filepath.Join(side, p))
+			if err != nil {
+				return err
+			}
+			for i, line := range strings.Split(string(b), "\n") {
+				if outside.MatchString(line) && !allowed.MatchString(line) {
+					t.Errorf("%s/%s:%d: %s", side, p, i+1, line)
+				}
+			}
+			return nil
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
-		out[filepath.Base(name)] = string(b)
 	}
-	if len(out) < 5 {
-		t.Fatalf("found only %d modules", len(out))
+}
+
+// scripts are the page's modules, by path.
+func scripts(t *testing.T) map[string]string {
+	t.Helper()
+	out := map[string]string{}
+	err := fs.WalkDir(os.DirFS("assets/js"), ".", func(p string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		b, err := os.ReadFile("assets/js/" + p)
+		out[p] = string(b)
+		return err
+	})
+	if err != nil || len(out) < 30 {
+		t.Fatalf("found only %d modules: %v", len(out), err)
 	}
 	return out
 }
 
-// Every id that the scripts look for stands in the page.
+// Every id that the scripts look for stands in the page, or is made by one of them.
 func TestScriptsAndPageAgree(t *testing.T) {
 	page, err := os.ReadFile("assets/index.html")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, script := range scripts(t) {
-		for _, m := range regexp.MustCompile(`\$\("([^"]+)"\)`).FindAllStringSubmatch(script, -1) {
-			if !strings.Contains(string(page), `id="`+m[1]+`"`) {
+	all := scripts(t)
+	made := strings.Join(slices.Collect(maps.Values(all)), "")
+	looked := 0
+	for name, script := range all {
+		for _, m := range regexp.MustCompile(`(?:\$|getElementById)\("([^"]+)"\)`).FindAllStringSubmatch(script, -1) {
+			looked++
+			if !strings.Contains(string(page), `id="`+m[1]+`"`) && !strings.Contains(made, `#`+m[1]+`"`) {
 				t.Errorf("%s looks for %q, which the page does not have", name, m[1])
 			}
 		}
 	}
+	if looked < 10 {
+		t.Errorf("only %d ids were looked for", looked)
+	}
 }
 
-// Every verb is named by the page's modules, every ask that they make is
-// somebody's button, and no verb is named that nobody knows.
+// Every style that the page names is there, and every one that is there is named.
+func TestEveryStyleIsUsed(t *testing.T) {
+	page, err := os.ReadFile("assets/index.html")
+	if err != nil {
+		t.Fatal(err)
+	}
+	there, err := filepath.Glob("assets/css/*.css")
+	if err != nil || strings.Count(string(page), `rel="stylesheet"`) != len(there) {
+		t.Errorf("%d styles, and the page names another number: %v", len(there), err)
+	}
+	for _, name := range there {
+		if !strings.Contains(string(page), `href="css/`+filepath.Base(name)+`"`) {
+			t.Errorf("the page does not name %s", name)
+		}
+	}
+}
+
+// Every verb is asked for by one of the page's verbs, and none that nobody knows.
 func TestEveryVerbHasAButton(t *testing.T) {
-	all := scripts(t)
-	asks := all["verbs.js"]
-	named := map[status.Verb]bool{}
-	for _, m := range regexp.MustCompile(`verb: "([^"]*)"`).FindAllStringSubmatch(asks, -1) {
-		named[status.Verb(m[1])] = true
+	var asks strings.Builder
+	for name, script := range scripts(t) {
+		if strings.HasPrefix(name, "verbs/") || strings.HasPrefix(name, "views/") {
+			asks.WriteString(script)
+		}
+	}
+	for _, m := range regexp.MustCompile(`verb: "([^"]*)"`).FindAllStringSubmatch(asks.String(), -1) {
 		if !slices.Contains(status.Verbs(), status.Verb(m[1])) {
 			t.Errorf("the page asks for %q, which nobody knows", m[1])
 		}
 	}
 	for _, v := range status.Verbs() {
-		if !named[v] {
+		if !strings.Contains(asks.String(), `"`+string(v)+`"`) {
 			t.Errorf("no button asks for %q", v)
-		}
-	}
-	for _, m := range regexp.MustCompile(`(?m)^export (?:const|function) (\w+)`).FindAllStringSubmatch(asks, -1) {
-		listed := regexp.MustCompile(`\["[^"]+", ` + m[1] + `\(`).MatchString(asks)
-		if use := "verbs." + m[1] + "("; !listed && m[1] != "waits" && !strings.Contains(all["views.js"]+all["app.js"], use) {
-			t.Errorf("nothing on the page uses %s)", use)
 		}
 	}
 }
 
 // The modes that can be chosen are those that the page offers.
 func TestPageOffersTheModes(t *testing.T) {
-	page, err := os.ReadFile("assets/index.html")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, m := range regexp.MustCompile(`<option value="([a-z-]+)">`).FindAllStringSubmatch(string(page), -1) {
-		got = append(got, m[1])
-	}
-	if d := cmp.Diff([]string{"fair", "fifo", "round-robin", "priority", "free", "demo", "hands-off", "sprint"}, got); d != "" {
-		t.Errorf("modes (-want +got):\n%s", d)
+	all := scripts(t)
+	for name, modes := range map[string][]string{"views/queue.js": {"fair", "fifo", "round-robin", "priority"}, "class-state.js": {"free", "demo", "hands-off", "sprint", "wind-down"}} {
+		for _, mode := range modes {
+			if !regexp.MustCompile(`(?m)^  "?` + mode + `"?: [\[{]`).MatchString(all[name]) {
+				t.Errorf("%s does not offer %s", name, mode)
+			}
+		}
 	}
 }
 
@@ -450,7 +527,15 @@ func TestModulesInNode(t *testing.T) {
 	if err != nil {
 		t.Skip("node is not installed: the modules' own tests did not run")
 	}
+	dir := t.TempDir() // where a file says that these are modules
+	if err := os.CopyFS(dir, os.DirFS("assets")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	cmd := exec.CommandContext(t.Context(), node, "--test", "testdata/modules.test.mjs")
+	cmd.Env = append(os.Environ(), "ASSETS="+dir)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("node --test: %v\n%s", err, out)
 	}

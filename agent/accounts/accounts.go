@@ -1,11 +1,13 @@
 // Package accounts enters the participants and the instructor that a node was given, by the
 // environment or a htpasswd file, into the workshop, or makes them. It promises that a
-// password which somebody changed stays changed until the given one changes too, and that
-// made passwords lie in the state folder alone.
+// password which somebody changed stays changed until the given one changes too, that who was
+// removed stays so until a person adds them, at every gateway, and that made passwords lie in
+// the state folder alone.
 package accounts
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,6 +28,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/gateway/passphrase"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"golang.org/x/sync/errgroup"
 )
@@ -36,8 +39,11 @@ const (
 	AppliedFile     = "accounts-seen" // the hash we last entered for each given account
 )
 
-// retry is the pause after a try that failed.
-const retry = 200 * time.Millisecond
+// retry is the pause after a try that failed, retell that of a note.
+const (
+	retry  = 200 * time.Millisecond
+	retell = time.Second
+)
 
 // Accounts turns what was given (environment, htpasswd file, or nothing) into
 // rows of the people table. A password that was changed later, by hand, stays
@@ -48,6 +54,8 @@ type Accounts struct {
 	propose cluster.Proposer
 	tables  Tables
 	log     *slog.Logger
+
+	untold []cluster.Command // see tell
 
 	mu   sync.Mutex
 	made map[cluster.User]config.Secret // as in credentialsFile
@@ -97,6 +105,7 @@ func (a *Accounts) Run(ctx context.Context) error {
 		a.done = err
 		a.mu.Unlock()
 		if err == nil {
+			a.tell(ctx)
 			<-ctx.Done()
 			return nil
 		}
@@ -112,6 +121,21 @@ func (a *Accounts) Run(ctx context.Context) error {
 		case <-time.After(retry):
 		case <-ctx.Done():
 			return nil
+		}
+	}
+}
+
+// tell notes in the table which passwords were given, so that no other gateway with the same
+// settings enters one anew that was changed since. Nodes of before level 6 know no such note:
+// it waits until they are gone, for a second in a new workshop.
+func (a *Accounts) tell(ctx context.Context) {
+	for len(a.untold) > 0 && ctx.Err() == nil {
+		if out, err := a.propose.Propose(ctx, a.untold...); err == nil || out.Index > 0 { // who was removed meanwhile needs none
+			return
+		}
+		select {
+		case <-time.After(retell):
+		case <-ctx.Done():
 		}
 	}
 }
@@ -135,6 +159,9 @@ func (a *Accounts) given() (map[cluster.User]Account, error) {
 		if err != nil {
 			return nil, err
 		}
+		if len(rows) == 0 {
+			return nil, cluster.Errorf(cluster.Invalid, "the htpasswd file names nobody: add people with htpasswd -B FILE NAME, or start without it")
+		}
 		for _, r := range rows {
 			out[r.Name] = Account{Hash: r.Hash}
 		}
@@ -157,8 +184,12 @@ func (a *Accounts) makeMissing(names []cluster.User) error {
 	defer a.mu.Unlock()
 	before := len(a.made)
 	for _, u := range names {
-		if a.made[u] == "" {
+		switch {
+		case a.made[u] != "":
+		case string(u) == a.cfg.AdminUsername: // who copies it
 			a.made[u] = config.Secret(signin.GeneratePassword())
+		default:
+			a.made[u] = config.Secret(passphrase.New())
 		}
 	}
 	if len(a.made) == before {
@@ -169,8 +200,8 @@ func (a *Accounts) makeMissing(names []cluster.User) error {
 	return a.writeMade()
 }
 
-// unmake forgets passwords that another node was faster to set. The lock is not
-// held.
+// unmake forgets passwords that another node was faster to set, or whose people were
+// removed. The lock is not held.
 func (a *Accounts) unmake(names []cluster.User) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -238,10 +269,10 @@ func (a *Accounts) enter(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rows := map[cluster.User]bool{}
+	rows := map[cluster.User]string{} // what was given for them last, at any gateway
 	a.tables.People(func(t *people.Table) {
 		for _, p := range t.People() {
-			rows[p.Name] = true
+			rows[p.Name] = cmp.Or(p.Given, seen[p.Name]) // builds of level 5 noted it here alone
 		}
 	})
 	if err := a.enterInstructor(ctx, seen); err != nil {
@@ -250,28 +281,42 @@ func (a *Accounts) enter(ctx context.Context) error {
 	if len(given) == 0 {
 		return a.enterMade(ctx, rows)
 	}
-	due, err := a.changed(ctx, given, rows, seen)
-	if err != nil || len(due) == 0 {
-		return err
+	due, err := a.changed(ctx, given, rows)
+	if err == nil && len(due) > 0 {
+		var hashes map[cluster.User]string
+		if hashes, err = a.put(ctx, due, false); err == nil {
+			maps.Copy(seen, hashes)
+			err = a.writeSeen(seen)
+		}
 	}
-	hashes, err := a.put(ctx, due, false)
-	if err != nil {
-		return err
-	}
-	maps.Copy(seen, hashes)
-	return a.writeSeen(seen)
+	a.tables.People(func(t *people.Table) {
+		a.untold = nil
+		for u := range given {
+			_, entered := due[u]
+			if p, _ := t.Person(u); seen[u] != "" && (entered || p.Given == "") {
+				a.untold = append(a.untold, &people.Given{Name: u, Hash: seen[u]})
+			}
+		}
+	})
+	return err
+}
+
+// removed reports whether a person took somebody out of the workshop.
+func (a *Accounts) removed(u cluster.User) (gone bool) {
+	a.tables.People(func(t *people.Table) { gone = t.Gone(u) })
+	return gone
 }
 
 // changed are the given accounts that are not in the table, or were given with
 // another password since they were last entered.
-func (a *Accounts) changed(ctx context.Context, given map[cluster.User]Account, rows map[cluster.User]bool, seen map[cluster.User]string) (map[cluster.User]Account, error) {
+func (a *Accounts) changed(ctx context.Context, given map[cluster.User]Account, rows map[cluster.User]string) (map[cluster.User]Account, error) {
 	due := map[cluster.User]Account{}
 	var mu sync.Mutex // of due, while the checks run side by side
 	check, ctx := errgroup.WithContext(ctx)
 	check.SetLimit(runtime.NumCPU())
 	for u, acc := range given {
 		check.Go(func() error {
-			if ctx.Err() == nil && (!rows[u] || !acc.is(seen[u])) {
+			if last, there := rows[u]; ctx.Err() == nil && (!there || !acc.is(last)) && !a.removed(u) {
 				mu.Lock()
 				due[u] = acc
 				mu.Unlock()
@@ -284,10 +329,16 @@ func (a *Accounts) changed(ctx context.Context, given map[cluster.User]Account, 
 
 // enterMade makes accounts when nobody gave any, on the first gateway of a
 // workshop. A later one finds them in the table and does not know the passwords.
-func (a *Accounts) enterMade(ctx context.Context, rows map[cluster.User]bool) error {
+func (a *Accounts) enterMade(ctx context.Context, rows map[cluster.User]string) error {
 	var names []cluster.User
 	for i := range a.cfg.Users {
 		names = append(names, cluster.User(fmt.Sprintf("%s%03d", a.cfg.UserPrefix, i+1)))
+	}
+	names = slices.DeleteFunc(names, a.removed)
+	if gone := slices.DeleteFunc(SortedUsers(a.Passwords()), func(u cluster.User) bool { return !a.removed(u) }); len(gone) > 0 {
+		if err := a.unmake(gone); err != nil {
+			return err
+		}
 	}
 	ours := a.Passwords()
 	if len(rows) > 0 && !slices.ContainsFunc(names, func(u cluster.User) bool { return ours[u] != "" }) {
@@ -298,7 +349,7 @@ func (a *Accounts) enterMade(ctx context.Context, rows map[cluster.User]bool) er
 	}
 	due := map[cluster.User]Account{}
 	for u, p := range a.Passwords() {
-		if string(u) != a.cfg.AdminUsername && !rows[u] {
+		if _, there := rows[u]; string(u) != a.cfg.AdminUsername && !there {
 			due[u] = Account{Password: p}
 		}
 	}
@@ -330,8 +381,8 @@ func (a *Accounts) enterInstructor(ctx context.Context, seen map[cluster.User]st
 	stands := a.tables.Settings().Instructor
 	password := a.cfg.AdminPassword
 	switch {
-	case password != "" && stands != "" && signin.Verify(seen[name], string(password)):
-		return nil
+	case password != "" && stands != "" && (signin.Verify(seen[name], string(password)) || signin.Verify(stands, string(password))):
+		return nil // also at another gateway: the same password anew would sign the instructor out
 	case password == "" && stands != "":
 		return nil
 	case password == "":
@@ -369,28 +420,17 @@ func (acc Account) is(hash string) bool {
 func (a *Accounts) put(ctx context.Context, due map[cluster.User]Account, ifAbsent bool) (map[cluster.User]string, error) {
 	begin := time.Now()
 	names := SortedUsers(due)
-	hashes := make([]string, len(names))
-	g, ctxHash := errgroup.WithContext(ctx)
-	g.SetLimit(runtime.NumCPU())
+	passwords := make([]string, len(names))
 	for i, u := range names {
-		acc := due[u]
-		g.Go(func() error {
-			if hashes[i] = acc.Hash; acc.Hash != "" {
-				return nil
-			}
-			if err := ctxHash.Err(); err != nil {
-				return err
-			}
-			var err error
-			hashes[i], err = signin.HashPassword(string(acc.Password))
-			return err
-		})
+		passwords[i] = string(due[u].Password)
 	}
-	if err := g.Wait(); err != nil {
+	hashes, err := signin.HashAll(ctx, passwords, runtime.NumCPU())
+	if err != nil {
 		return nil, fmt.Errorf("hash the passwords: %w", err)
 	}
 	cmds, out := make([]cluster.Command, len(names)), map[cluster.User]string{}
 	for i, u := range names {
+		hashes[i] = cmp.Or(due[u].Hash, hashes[i])
 		cmds[i], out[u] = &people.Put{Name: u, Hash: hashes[i], IfAbsent: ifAbsent}, hashes[i]
 	}
 	if _, err := a.propose.Propose(ctx, cmds...); err != nil {
@@ -437,11 +477,9 @@ func SortedUsers[V any](m map[cluster.User]V) []cluster.User {
 
 // First is the participant to show.
 func (a *Accounts) First() cluster.User {
-	if given, err := a.given(); err == nil && len(given) > 0 {
-		return SortedUsers(given)[0]
-	}
-	for _, u := range SortedUsers(a.Passwords()) {
-		if string(u) != a.cfg.AdminUsername {
+	given, _ := a.given() // what is wrong with it was said by New
+	for _, u := range append(SortedUsers(given), SortedUsers(a.Passwords())...) {
+		if string(u) != a.cfg.AdminUsername && !a.removed(u) {
 			return u
 		}
 	}

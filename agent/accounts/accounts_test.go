@@ -49,11 +49,21 @@ func (o *oneNode) Propose(_ context.Context, cmds ...cluster.Command) (cluster.O
 	return cluster.Outcome{Index: o.index, Body: body}, err
 }
 
+func (o *oneNode) do(t *testing.T, c cluster.Command) {
+	t.Helper()
+	if _, err := o.Propose(t.Context(), c); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (o *oneNode) person(u cluster.User) (p people.Person, ok bool) {
+	o.machine.People(func(t *people.Table) { p, ok = t.Person(u) })
+	return p, ok
+}
+
 func (o *oneNode) hash(t *testing.T, u cluster.User) string {
 	t.Helper()
-	var p people.Person
-	var ok bool
-	o.machine.People(func(t *people.Table) { p, ok = t.Person(u) })
+	p, ok := o.person(u)
 	if !ok {
 		t.Fatalf("there is no account %s", u)
 	}
@@ -156,6 +166,50 @@ func TestGivenPasswordsAreEnteredWhenTheyChange(t *testing.T) {
 	}
 }
 
+// TestWhoWasRemovedStaysSo: neither a restart nor another gateway with the same settings, nor
+// one that makes accounts, enters them again; a person can, and then their password stays.
+func TestWhoWasRemovedStaysSo(t *testing.T) {
+	for what, cfg := range map[string]config.Config{
+		"environment": {AdminPassword: "x", Participants: map[cluster.User]config.Secret{"user001": "one", "user002": "two"}},
+		"htpasswd":    {AdminPassword: "x", HTPasswd: file(t, "user001:{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=\nuser002:{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=\n")},
+		"made":        {Users: 2, UserPrefix: "user", AdminUsername: "admin"},
+	} {
+		o := newOneNode()
+		if _, err := o.Propose(t.Context(), &state.SetLevel{Level: state.Level}); err != nil {
+			t.Fatal(err)
+		}
+		first, second := cfg, cfg
+		first.StateDir, second.StateDir = t.TempDir(), t.TempDir()
+		enter(t, o, first)
+		o.do(t, &people.Remove{Name: "user001"})
+		for range 2 {
+			enter(t, o, first)
+			enter(t, o, second)
+		}
+		if _, there := o.person("user001"); there {
+			t.Errorf("%s: user001 came back", what)
+		}
+		if made, err := New(&first, o, o.machine, slog.New(slog.DiscardHandler)); err != nil || made.First() != "user002" || made.Passwords()["user001"] != "" {
+			t.Errorf("%s: the participant to show is %s, %v", what, made.First(), err)
+		}
+		byHand, err := signin.HashPassword("by-hand")
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.do(t, &people.Put{Name: "user001", Hash: byHand})
+		o.do(t, &people.Put{Name: "user002", Hash: byHand})
+		instructor := o.machine.Settings().Instructor
+		enter(t, o, first)
+		enter(t, o, second)
+		if !o.signsIn(t, "user001", "by-hand") || !o.signsIn(t, "user002", "by-hand") {
+			t.Errorf("%s: a gateway undid a password that was set by hand", what)
+		}
+		if o.machine.Settings().Instructor != instructor {
+			t.Errorf("%s: another gateway signed the instructor out", what)
+		}
+	}
+}
+
 func TestHTPasswdFile(t *testing.T) {
 	o := newOneNode()
 	bcrypt, err := signin.HashPassword("secret")
@@ -212,6 +266,8 @@ func enterOnce(ctx context.Context, cfg *config.Config, p cluster.Proposer, tabl
 	if err != nil {
 		return nil, err
 	}
-	err = a.enter(ctx)
+	if err = a.enter(ctx); err == nil {
+		a.tell(ctx)
+	}
 	return a.Passwords(), err
 }

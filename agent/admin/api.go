@@ -21,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
+	"github.com/ahelme/comfyume/roles/gateway/passphrase"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/ui"
 	"github.com/prometheus/client_golang/prometheus"
@@ -34,12 +35,13 @@ type API struct {
 	node   *node.Node
 	source ui.Source
 
-	Gateway  func() *gateway.Gateway // this node's, nil without one
-	Backups  func() *backups.Backups // that this node keeps, nil = none
-	Door     func() (string, error)  // how a gateway of the workshop is reached
-	Left     func()                  // ends the agent: its node has left the workshop
-	Accounts *accounts.Accounts      // nil without a gateway
-	Sign     *signin.SignIn          // nil on a node that holds no table
+	Gateway  func() *gateway.Gateway      // this node's, nil without one
+	Backups  func() *backups.Backups      // that this node keeps, nil = none
+	Door     func() (string, error)       // how a gateway of the workshop is reached
+	Left     func()                       // ends the agent: its node has left the workshop
+	Shown    func() []config.ShownSetting // the settings as they hold now
+	Accounts *accounts.Accounts           // nil without a gateway
+	Sign     *signin.SignIn               // nil on a node that holds no table
 }
 
 // New answers for a node, and for what its dashboard shows.
@@ -254,47 +256,26 @@ func (a *API) users(w http.ResponseWriter, _ *http.Request) {
 	site.Answer(w, http.StatusOK, UserList{Schema: status.SchemaVersion, Users: append([]status.Person{}, v.People...)})
 }
 
-func (a *API) addUser(w http.ResponseWriter, r *http.Request) {
-	var u status.NewUser
-	if err := site.Decode(w, r, &u); err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	if err := config.CheckName(u.Name, cluster.User(a.cfg.AdminUsername)); err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	a.setPassword(w, r, u, &people.Put{Name: u.Name, IfAbsent: true})
-}
-
+// password sets somebody's, or makes one.
 func (a *API) password(w http.ResponseWriter, r *http.Request) {
 	var u status.NewUser
 	if err := site.Decode(w, r, &u); err != nil {
 		site.Refuse(w, err)
 		return
 	}
-	u.Name = cluster.User(r.PathValue("name"))
-	a.setPassword(w, r, u, &people.Put{Name: u.Name, IfPresent: true})
-}
-
-func (a *API) setPassword(w http.ResponseWriter, r *http.Request, u status.NewUser, put *people.Put) {
-	said := u.Password
-	if said == "" {
-		u.Password = signin.GeneratePassword()
+	made := ""
+	if u.Name = cluster.User(r.PathValue("name")); u.Password == "" {
+		made = passphrase.New()
 	}
-	hash, err := signin.HashPassword(u.Password)
+	hash, err := signin.HashPassword(cmp.Or(u.Password, made))
+	if err == nil {
+		err = a.propose(r, &people.Put{Name: u.Name, Hash: hash, IfPresent: true})
+	}
 	if err != nil {
 		site.Refuse(w, err)
 		return
 	}
-	put.Hash = hash
-	if err := a.propose(r, put); err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	if said != "" {
-		u.Password = "" // the asker knows it
-	}
+	u.Password = made // the asker knows another
 	site.Answer(w, http.StatusOK, u)
 }
 
@@ -305,21 +286,6 @@ func (a *API) propose(r *http.Request, cmd cluster.Command) error {
 		return err
 	}
 	return cluster.Commit(r.Context(), c.Propose.As(site.Actor(r)), cmd)
-}
-
-func (a *API) disable(w http.ResponseWriter, r *http.Request) {
-	var how struct {
-		Undo bool `json:"undo"`
-	}
-	if err := site.Decode(w, r, &how); err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	if err := a.propose(r, &people.Disable{Name: cluster.User(r.PathValue("name")), Undo: how.Undo}); err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, struct{}{})
 }
 
 // mode chooses the queue's mode, or says what it is.
@@ -339,7 +305,7 @@ func (a *API) mode(w http.ResponseWriter, r *http.Request) {
 
 // config is what this agent was started with.
 func (a *API) config(w http.ResponseWriter, _ *http.Request) {
-	site.Answer(w, http.StatusOK, config.ShownSettings{Schema: status.SchemaVersion, Node: a.node.Self.Name, StateDir: a.cfg.StateDir, Settings: a.cfg.Shown})
+	site.Answer(w, http.StatusOK, config.ShownSettings{Schema: status.SchemaVersion, Node: a.node.Self.Name, StateDir: a.cfg.StateDir, Settings: a.Shown()})
 }
 
 // printed is what a worker's ComfyUI printed last.
@@ -366,9 +332,7 @@ func Routes(a *API, dashboard http.Handler, metrics prometheus.Gatherer) http.Ha
 		"POST /api/job/cancel":            a.cancel,
 		"POST /api/job/retry":             a.retry,
 		"GET /api/users":                  a.users,
-		"POST /api/users":                 a.addUser,
 		"POST /api/users/{name}/password": a.password,
-		"POST /api/users/{name}/disable":  a.disable,
 		"POST /api/users/{name}/link":     a.givePass(status.PassLink),
 		"GET /api/users/{name}/token":     a.tokens,
 		"POST /api/users/{name}/token":    a.givePass(status.PassToken),

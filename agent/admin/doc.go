@@ -6,4 +6,5 @@
 //	passes.go   sign-in links and tokens             submits.go    workflows queued at any gateway
 //	backups.go     backups, made and brought back       image.go      the table, saved and put back
 //	salvage.go  what a history left behind has       importing.go  files of the predecessor
+//	page.go     the same for the dashboard
 package admin

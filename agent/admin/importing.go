@@ -27,7 +27,7 @@ func (a *API) v1(r *http.Request) (*importv1.Import, error) {
 	if a.Accounts.Prepared() != nil {
 		return nil, cluster.Errorf(cluster.Unavailable, "the accounts are being prepared: try again in a moment")
 	}
-	return &importv1.Import{Machine: c.Machine, Blobs: a.node.Store(), Propose: c.Propose.As(site.Actor(r)), Template: gw.Template, Mark: "v1", Instructor: cluster.User(a.cfg.AdminUsername)}, nil
+	return &importv1.Import{Machine: c.Machine, Blobs: a.node.Store(), Propose: c.Propose.As(site.Actor(r)), Template: gw.Documents().Template, Mark: "v1", Instructor: cluster.User(a.cfg.AdminUsername)}, nil
 }
 
 // v1File answers where a file would go (GET), or takes it (POST, with its bytes).

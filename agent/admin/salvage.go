@@ -21,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
 )
 
@@ -104,6 +105,7 @@ type Salvage struct {
 	jobs     []jobs.Job
 	docs     map[cluster.User][]files.Doc
 	files    map[cluster.User][]files.File
+	said     map[cluster.User][]takes.Take // with a mark or a note that the table lacks
 	accounts []string
 }
 
@@ -117,7 +119,7 @@ func NewSalvage(ctx context.Context, c *node.Core, aside consensus.Aside) (*Salv
 	if !ok {
 		return nil, fmt.Errorf("salvage: the history was read into a %T", m)
 	}
-	s := &Salvage{aside: aside, docs: map[cluster.User][]files.Doc{}, files: map[cluster.User][]files.File{}}
+	s := &Salvage{aside: aside, docs: map[cluster.User][]files.Doc{}, files: map[cluster.User][]files.File{}, said: map[cluster.User][]takes.Take{}}
 	var known []people.Person
 	old.People(func(t *people.Table) { known = t.People() })
 	old.Jobs(func(t *jobs.Table) {
@@ -159,6 +161,19 @@ func (s *Salvage) compareFiles(c *node.Core, old *state.Machine, u cluster.User)
 		s.files[u] = slices.DeleteFunc(s.files[u], func(f files.File) bool {
 			now, there := t.File(u, f.Place)
 			return there && now.Ref == f.Ref
+		})
+	})
+	old.Takes(func(t *takes.Table, ft *files.Table) {
+		ft.Results(u, func(f *files.File) {
+			if k, _ := t.Take(u, f.Place.Path()); k.Mark != "" || k.Note != "" {
+				s.said[u] = append(s.said[u], k)
+			}
+		})
+	})
+	c.Machine.Takes(func(t *takes.Table, _ *files.Table) {
+		s.said[u] = slices.DeleteFunc(s.said[u], func(k takes.Take) bool {
+			now, _ := t.Take(u, k.Path)
+			return now.Mark != "" || now.Note != ""
 		})
 	})
 }
@@ -221,7 +236,26 @@ func (s *Salvage) Restore(ctx context.Context) error {
 		}
 		batch, size = append(batch, j), size+len(j.Body)
 	}
-	return flush()
+	if err := flush(); err != nil {
+		return err
+	}
+	return s.bringMarks(ctx, moved)
+}
+
+// bringMarks says of takes again what their owners said.
+func (s *Salvage) bringMarks(ctx context.Context, moved map[jobs.ID]map[files.Place]files.Place) error {
+	for u, all := range s.said {
+		for _, k := range all {
+			if to, ok := moved[jobs.ID{User: u, Prompt: k.Prompt}][files.PlaceOf(files.Output, k.Path)]; ok {
+				k.Path = to.Path()
+			}
+			_, err := s.Propose.Propose(ctx, &takes.SetMark{User: u, Paths: []string{k.Path}, Mark: k.Mark}, &takes.SetNote{User: u, Path: k.Path, Note: k.Note})
+			if err != nil && cluster.CodeOf(err) != cluster.NotFound { // its file was removed meanwhile
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (s *Salvage) bringDoc(ctx context.Context, u cluster.User, d files.Doc) error {

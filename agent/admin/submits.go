@@ -49,33 +49,19 @@ func ServeSubmits(s *peer.Server, g *gateway.Gateway) {
 	})
 }
 
-// atGateway asks this node's gateway, or another one's.
-func (a *API) atGateway(ctx context.Context, v peer.Verb, in, out any) error {
-	if a.Gateway() != nil {
-		return a.node.Client.Call(ctx, a.node.Self.ID, v, in, out)
-	}
-	err := error(cluster.Errorf(cluster.Unavailable, "no gateway is there to queue it: start a node with the role gateway"))
-	for _, id := range a.node.Gateways() {
-		if err = a.node.Client.Call(ctx, id, v, in, out); cluster.CodeOf(err) != cluster.Unavailable {
-			return err
-		}
-	}
-	return err
-}
-
 // queueFor queues a workflow for a user, at whatever gateway is there.
 func (a *API) queueFor(ctx context.Context, user cluster.User, body []byte) (status int, answer []byte, err error) {
 	if _, known := a.Person(user); !known {
 		return 0, nil, a.noUser(user)
 	}
 	var out submitted
-	err = a.atGateway(ctx, verbSubmit, submission{user, body, cluster.Actor(ctx)}, &out)
+	err = a.node.AtGateway(ctx, verbSubmit, submission{user, body, cluster.Actor(ctx)}, &out)
 	return out.Status, out.Answer, err
 }
 
 // QueueAgain queues a job again.
 func (a *API) QueueAgain(ctx context.Context, id jobs.ID) (again jobs.ID, err error) {
-	err = a.atGateway(ctx, verbRetry, retrial{id, cluster.Actor(ctx)}, &again)
+	err = a.node.AtGateway(ctx, verbRetry, retrial{id, cluster.Actor(ctx)}, &again)
 	return again, err
 }
 

@@ -3,6 +3,7 @@ package browsertest
 import (
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"github.com/chromedp/chromedp"
@@ -119,4 +120,101 @@ func (p *Page) Storage() string {
 func (p *Page) FillStorage(entries string) {
 	p.t.Helper()
 	evaluate[bool](p, "fill the storage", fmt.Sprintf(`(() => { for (const [k, v] of Object.entries(%s)) localStorage.setItem(k, v); return true })()`, entries))
+}
+
+// ClickOn clicks the last visible element of a selector, n times in a row.
+func (p *Page) ClickOn(selector string, n int) {
+	p.t.Helper()
+	var at []float64
+	p.until("something to click at "+selector, func() bool {
+		text := look[string](p, "find "+selector, fmt.Sprintf(`(() => {
+			const r = [...document.querySelectorAll(%q)].map(e => e.getBoundingClientRect()).filter(r => r.width > 0).pop();
+			return r ? JSON.stringify([r.x + r.width / 2, r.y + r.height / 2]) : '';
+		})()`, selector))
+		return text != "" && json.Unmarshal([]byte(text), &at) == nil
+	})
+	p.do("click "+selector, chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(n)))
+}
+
+// Type presses keys one after the other wherever the focus is, with others held.
+func (p *Page) Type(keys string, held ...chromedp.Modifier) {
+	p.t.Helper()
+	p.do(fmt.Sprintf("type %q", keys), chromedp.KeyEvent(keys, chromedp.KeyModifiers(held...)))
+}
+
+// Workflow is what the frontend says about its open tab.
+type Workflow struct {
+	Path      string `json:"path"`
+	Temporary bool   `json:"temporary"`
+	Modified  bool   `json:"modified"`
+}
+
+const workflowScript = `(() => {
+	const w = window.app.extensionManager.workflow.activeWorkflow;
+	return JSON.stringify(w ? {path: w.path, temporary: !!w.isTemporary, modified: !!w.isModified} : {});
+})()`
+
+// ActiveWorkflow says which workflow is in front.
+func (p *Page) ActiveWorkflow() Workflow {
+	p.t.Helper()
+	var w Workflow
+	if err := json.Unmarshal([]byte(look[string](p, "ask for the open workflow", workflowScript)), &w); err != nil {
+		p.t.Fatalf("read the open workflow: %v", err)
+	}
+	return w
+}
+
+// OpenWorkflow opens a workflow of the user's by its path below workflows/, by clicking it in the Workflows side bar.
+func (p *Page) OpenWorkflow(path string) {
+	p.t.Helper()
+	p.showSidebar("workflows")
+	name := filepath.Base(path)
+	name = name[:len(name)-len(filepath.Ext(name))]
+	find := fmt.Sprintf(`(() => {
+		const labels = [...document.querySelectorAll('.workflows-sidebar-tab .node-label, .workflows-sidebar-tab .tree-node, .workflows-sidebar-tab [role=treeitem], .workflows-sidebar-tab span')];
+		const hit = labels.filter(e => e.textContent.trim() === %[1]q || e.textContent.trim() === %[1]q + '.json').pop();
+		if (!hit) return '';
+		hit.scrollIntoView({block: 'center'});
+		const r = hit.getBoundingClientRect();
+		return JSON.stringify([r.x + Math.min(r.width / 2, 40), r.y + r.height / 2]);
+	})()`, name)
+	var at []float64
+	p.until("the workflow "+path+" in the side bar", func() bool {
+		text := look[string](p, "find the workflow in the side bar", find)
+		return text != "" && json.Unmarshal([]byte(text), &at) == nil && len(at) == 2
+	})
+	p.do("click the workflow", chromedp.MouseClickXY(at[0], at[1]))
+	p.until("the workflow "+path+" to be in front", func() bool { return p.ActiveWorkflow().Path == "workflows/"+path })
+}
+
+// ClickTab brings a workflow to the front that is open, by its tab at the top.
+func (p *Page) ClickTab(name string) {
+	p.t.Helper()
+	var at []float64
+	p.until("the tab "+name, func() bool {
+		text := look[string](p, "find the tab", fmt.Sprintf(`(() => {
+			const r = [...document.querySelectorAll('.workflow-tabs *')].filter(e => e.innerText?.trim() === %q).pop()?.getBoundingClientRect();
+			return r ? JSON.stringify([r.x + r.width / 2, r.y + r.height / 2]) : '';
+		})()`, name))
+		return text != "" && json.Unmarshal([]byte(text), &at) == nil
+	})
+	p.do("click the tab", chromedp.MouseClickXY(at[0], at[1]))
+}
+
+// SaveWorkflow saves the open workflow under a name without ending, over the frontend's own store and so over its own requests.
+func (p *Page) SaveWorkflow(name string) {
+	p.t.Helper()
+	evaluate[bool](p, "save the workflow", fmt.Sprintf(`(async () => {
+		const store = window.app.extensionManager.workflow, w = store.activeWorkflow, path = 'workflows/' + %[1]q + '.json';
+		if (w.isTemporary || w.path === path) {
+			if (w.path !== path) await store.renameWorkflow(w, path);
+			w.changeTracker && w.changeTracker.checkState && w.changeTracker.checkState();
+			await w.save();
+			return true;
+		}
+		const copy = store.saveAs(w, path);
+		await copy.save();
+		return true;
+	})()`, name))
+	p.WaitQuiet()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 )
 
 // Baseline is what one frontend complains about on a real ComfyUI. The gateway must not add to it.
@@ -56,7 +57,8 @@ func (b Baseline) Excess(failures []Failure, console []string) []string {
 		out = append(out, fmt.Sprintf("failed request that a real ComfyUI does not have: %s %s -> %d", f.Method, f.Path, f.Status))
 	}
 	for _, e := range console {
-		if !slices.Contains(b.ConsoleErrors, e) {
+		// Ours also keeps pages from calling home, which the browser writes down.
+		if !slices.Contains(b.ConsoleErrors, e) && !strings.Contains(e, "'"+External+"' violates") && !strings.HasPrefix(e, "Fetch API cannot load "+External) {
 			out = append(out, "console error that a real ComfyUI does not have: "+e)
 		}
 	}

@@ -5,9 +5,10 @@
 // other host name fails to resolve, so a test can never depend on the internet.
 //
 //	browsertest.go  browsers and pages                        signin.go       signing in
-//	comfy.go        the frontend: open, queue, save           acts.go         drag, rename, paste, interrupt
-//	cells.go        what a page says                          collect.go      requests and errors of a visit
+//	comfy.go        the frontend: open, queue, look           acts.go         drag, paste, interrupt; workflows
+//	cells.go        what a page says, and to whom             collect.go       requests and errors of a visit
 //	baseline.go     what a real ComfyUI's page complains of
+//	axe.go          axe-core, from its package
 package browsertest
 
 import (
@@ -23,6 +24,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
@@ -181,6 +183,10 @@ func (b *Browser) Window(t testing.TB, o Options) *Page {
 	if err := chromedp.Do(p.ctx); err != nil {
 		t.Fatalf("take hold of a window: %v", err)
 	}
+	// A person who uses it sees it, and the dashboard asks for nothing while nobody does.
+	if _, err := chromedp.Call(p.ctx, page.BringToFront, cdp.Empty{}); err != nil {
+		t.Fatalf("look at a window: %v", err)
+	}
 	return p
 }
 
@@ -276,6 +282,9 @@ func (p *Page) Explain() {
 	p.t.Helper()
 	for _, r := range p.seen.pending() {
 		p.t.Logf("still under way: %s", r)
+	}
+	if says, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](`location.href + " says: " + document.body.innerText.slice(0, 1500)`)); err == nil {
+		p.t.Log(says)
 	}
 	for _, f := range p.seen.failed() {
 		p.t.Logf("failed request: %s %s %d", f.Method, f.Path, f.Status)

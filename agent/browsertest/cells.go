@@ -1,10 +1,14 @@
 package browsertest
 
 import (
+	"encoding/json"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
 )
 
 // Cell is one thing that a page says: a cell of a table, or a paragraph, an item,
@@ -91,4 +95,44 @@ func (c Cell) doubt() string {
 		return "a template that was not filled in"
 	}
 	return ""
+}
+
+// Barriers are what axe-core finds: what somebody cannot use who does not see the page,
+// sees little, or has no mouse.
+func (p *Page) Barriers() (out []string) {
+	p.t.Helper()
+	script, err := axeScript()
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.Text(script + `; ""`)
+	found := p.Text(`axe.run(document, { resultTypes: ["violations"] }).then((r) => JSON.stringify(r.violations.map((v) =>
+		v.id + ": " + v.help + ", at " + v.nodes.slice(0, 3).map((n) => n.target.join(" ")).join(", "))))`)
+	if err := json.Unmarshal([]byte(found), &out); err != nil {
+		p.t.Fatalf("axe-core says %q: %v", found, err)
+	}
+	return out
+}
+
+// Screen gives the tab a size, and the colours that somebody's system asks for. Nothing moves
+// from then on: half-way between two colours no text can be read.
+func (p *Page) Screen(width, height int64, dark bool) {
+	p.t.Helper()
+	colours := "light"
+	if dark {
+		colours = "dark"
+	}
+	if err := chromedp.Do(p.ctx, chromedp.EmulateViewport(width, height)); err != nil {
+		p.t.Fatalf("change the size: %v", err)
+	}
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: colours}, {Name: "prefers-reduced-motion", Value: "reduce"}}})
+	if err != nil {
+		p.t.Fatalf("change the colours: %v", err)
+	}
+}
+
+// Overflow is how much wider than the tab the page is, in pixels: then parts of it are out of sight.
+func (p *Page) Overflow() string {
+	p.t.Helper()
+	return strings.TrimPrefix(p.Text(`String(Math.max(0, document.documentElement.scrollWidth - innerWidth))`), "0")
 }

@@ -1,14 +1,11 @@
 package browsertest_test
 
 import (
-	"net/http"
-	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/browsertest"
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/ahelme/comfyume/ui"
 )
 
 // Every cell of the dashboard says what is so, whatever is so.
@@ -29,29 +26,26 @@ func TestEveryCellOfTheDashboard(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := ui.Handler(class{change})
-			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				h.ServeHTTP(w, r.WithContext(cluster.ActedBy(r.Context(), "admin")))
-			}))
-			t.Cleanup(s.Close)
-			p := browsertest.Open(t, browsertest.Options{URL: s.URL, FrontendLabel: name})
-			p.WaitText("Who did what")
-			cells := p.Cells()
-			if len(cells) < 30 {
-				t.Errorf("only %d cells were read", len(cells))
-			}
-			if change == nil {
-				p.Click("^Errors$")
-				p.WaitText("What went wrong for user001")
+			url := show(t, class{change}, pictures())
+			var cells []browsertest.Cell
+			for page, wants := range map[string]string{"": "ComfyuME", "#queue": "In the queue", "#machines": "Who did what", "#people": "Add people"} {
+				p := browsertest.Open(t, browsertest.Options{URL: url + "/" + page, FrontendLabel: name})
+				p.WaitText(wants)
+				if change == nil && page == "" {
+					p.WaitText("user003")
+					p.Text(`document.getElementById("tile-user003").click(), ""`) // the side panel, with what was refused
+					p.WaitText("Error id 1a2b3c4d")
+				}
 				cells = append(cells, p.Cells()...)
+				quiet(t, p)
+				keep(p, "cells "+name+strings.Replace(page, "#", " ", 1))
+			}
+			if len(cells) < 60 {
+				t.Errorf("only %d cells were read", len(cells))
 			}
 			for _, doubt := range browsertest.Doubts(cells) {
 				t.Error(doubt)
 			}
-			for _, e := range p.ConsoleErrors() {
-				t.Errorf("the page complains: %s", e)
-			}
-			keep(p, "cells "+name)
 		})
 	}
 }

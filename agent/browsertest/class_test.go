@@ -20,11 +20,11 @@ var _ ui.Source = class{}
 const minute = 60_000
 
 func (c class) View() status.View {
-	now := time.Now().UnixMilli()
+	now := began.UnixMilli()
 	v := status.View{
 		Now: now,
 		Head: status.Head{
-			Node: "mello", Version: "1.4.0", Leader: "mello", Term: 7, Voters: 1, Ready: true, Mode: "fair", Level: 4, Paused: true, Class: "sprint: 3 jobs each (admin)",
+			Node: "mello", Version: "1.4.0", Leader: "mello", Term: 7, Voters: 1, Ready: true, Mode: "fair", Level: 4, Paused: true, Class: "sprint: 3 jobs each (admin)", Doing: "sprint",
 			Survives: "mello votes, mac stands by: the table survives any kill or power cut.",
 			Pauses:   []status.Pause{{Scope: "all", Actor: "admin", Why: "lunch until 13:00", At: now - 4*minute}, {Scope: "user/user003", Actor: "admin", At: now - 90_000}, {Scope: "worker/verda/1", Actor: "local/ann", At: now - minute}},
 		},
@@ -51,6 +51,7 @@ func (c class) View() status.View {
 	if c.change != nil {
 		c.change(&v)
 	}
+	v.Now = time.Now().UnixMilli()
 	return v
 }
 
@@ -72,8 +73,10 @@ func (class) machines(v *status.View) {
 
 func (class) people(v *status.View) {
 	for i := range 24 {
-		p := status.Person{Name: user(i + 1), Online: i % 3, Visited: v.Now - int64(i)*minute, Waiting: 1, Disk: int64(i) * 1e9, Used: status.Used{GPU: int64(i) * minute}}
+		p := status.Person{Name: user(i + 1), Title: string(user(i + 1)), Online: i % 3, Visited: v.Now - int64(i)*minute, Waiting: 1, Disk: int64(i) * 1e9, Used: status.Used{GPU: int64(i) * minute}}
 		switch i {
+		case 1:
+			p.Title = "Maximiliana Featherstonehaugh-Cholmondeley"
 		case 2:
 			p.Error = "CheckpointLoaderSimple: the file is damaged (node 4, CheckpointLoaderSimple)"
 		case 4:

@@ -225,9 +225,9 @@ func compareFailures(a, b Failure) int {
 	return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Method, b.Method), cmp.Compare(a.Status, b.Status))
 }
 
-var userPrefix = regexp.MustCompile(`^/user\d{3}(/|$)`)
+var userPrefix = regexp.MustCompile(`^/(?:user\d{3}|look/[\w-]+)(/|$)`)
 
-// path reduces an address to what two servers have in common: no host, no /userNNN, no query but the folder of a listing.
+// path reduces an address to what two servers have in common: no host, no /userNNN nor /look/TEXT, no query but the folder of a listing.
 func (c *collector) path(raw string) string {
 	u, err := url.Parse(raw)
 	if err != nil || u.Host != c.home {
@@ -263,7 +263,7 @@ func exception(d *runtime.ExceptionDetails) string {
 
 var (
 	assetHash = regexp.MustCompile(`-[A-Za-z0-9_-]{8}(\.(?:js|css|mjs|woff2|svg|png|json|webp))`)
-	origins   = regexp.MustCompile(`(?:https?|wss?)://(127\.0\.0\.1|localhost)(:\d+)?(/user\d{3})?`)
+	origins   = regexp.MustCompile(`(?:https?|wss?)://(127\.0\.0\.1|localhost)(:\d+)?(/user\d{3}|/look/[\w-]+)?`)
 	elsewhere = regexp.MustCompile(`(?:https?|wss?)://[^\s'"/]+[^\s'")]*`)
 	uuids     = regexp.MustCompile(`[0-9a-f]{8}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{4}-?[0-9a-f]{12}`)
 	positions = regexp.MustCompile(`:\d+:\d+\b`)

@@ -11,11 +11,13 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// readyScript is true once the frontend has mounted its canvas and opened its first workflow. The names hold from 1.37 to 1.58.
+// readyScript is true once the frontend has mounted its canvas and opened its first workflow: where the address named a
+// template that one, which comes after an empty one. The names hold from 1.37 to 1.62.
 const readyScript = `(() => {
-	const a = window.app;
+	const a = window.app, first = new URL(performance.getEntriesByType('navigation')[0].name).searchParams.get('template') || '';
 	return !!(a && a.vueAppReady && a.canvas && a.graph && a.extensionManager && a.extensionManager.workflow &&
-		a.extensionManager.workflow.activeWorkflow && document.querySelector('canvas#graph-canvas'));
+		a.extensionManager.workflow.activeWorkflow && a.extensionManager.workflow.openWorkflows.some(w => w.path.includes(first)) &&
+		document.querySelector('canvas#graph-canvas'));
 })()`
 
 // WaitAppReady waits until the frontend works and has stopped asking the server for things.
@@ -42,6 +44,27 @@ func (p *Page) LoadGraph(workflowJSON string) {
 	p.t.Helper()
 	evaluate[bool](p, "load the workflow", fmt.Sprintf(`(async () => { await window.app.loadGraphData(%s); return true })()`, workflowJSON))
 	p.until("the workflow's nodes", func() bool { return len(p.Nodes()) > 0 })
+}
+
+// OfficialTemplates lists the workflows that ComfyUI brings.
+func (p *Page) OfficialTemplates() []string {
+	p.t.Helper()
+	return evaluate[[]string](p, "list the templates", `(async () => {
+		const groups = await (await fetch('templates/index.json')).json();
+		return groups.flatMap(g => g.templates.map(t => t.name));
+	})()`)
+}
+
+// PromptOf opens an official template, unseen, and returns what the page would queue of it, or an error's text.
+func (p *Page) PromptOf(template string) []byte {
+	p.t.Helper()
+	return []byte(evaluate[string](p, "make a prompt of "+template, fmt.Sprintf(`(async () => {
+		try {
+			window.app.canvas.stopRendering();
+			await window.app.loadGraphData(await (await fetch('templates/' + encodeURIComponent(%q) + '.json')).json());
+			return JSON.stringify((await window.app.graphToPrompt()).output);
+		} catch (e) { return String(e); }
+	})()`, template)))
 }
 
 // Node is one node of the open workflow.
@@ -144,69 +167,6 @@ func (p *Page) showSidebar(tab string) {
 		if (!bar || bar.activeSidebarTabId !== %[1]q) await m.command.execute('Workspace.ToggleSidebarTab.' + %[1]q);
 		return true;
 	})()`, tab))
-}
-
-// Workflow is what the frontend says about its open tab.
-type Workflow struct {
-	Path      string `json:"path"`
-	Temporary bool   `json:"temporary"`
-	Modified  bool   `json:"modified"`
-}
-
-const workflowScript = `(() => {
-	const w = window.app.extensionManager.workflow.activeWorkflow;
-	return JSON.stringify(w ? {path: w.path, temporary: !!w.isTemporary, modified: !!w.isModified} : {});
-})()`
-
-// ActiveWorkflow says which workflow is in front.
-func (p *Page) ActiveWorkflow() Workflow {
-	p.t.Helper()
-	var w Workflow
-	if err := json.Unmarshal([]byte(look[string](p, "ask for the open workflow", workflowScript)), &w); err != nil {
-		p.t.Fatalf("read the open workflow: %v", err)
-	}
-	return w
-}
-
-// OpenWorkflow opens a workflow of the user's by its path below workflows/, by clicking it in the Workflows side bar.
-func (p *Page) OpenWorkflow(path string) {
-	p.t.Helper()
-	p.showSidebar("workflows")
-	name := filepath.Base(path)
-	name = name[:len(name)-len(filepath.Ext(name))]
-	find := fmt.Sprintf(`(() => {
-		const labels = [...document.querySelectorAll('.workflows-sidebar-tab .node-label, .workflows-sidebar-tab .tree-node, .workflows-sidebar-tab [role=treeitem], .workflows-sidebar-tab span')];
-		const hit = labels.filter(e => e.textContent.trim() === %[1]q || e.textContent.trim() === %[1]q + '.json').pop();
-		if (!hit) return '';
-		hit.scrollIntoView({block: 'center'});
-		const r = hit.getBoundingClientRect();
-		return JSON.stringify([r.x + Math.min(r.width / 2, 40), r.y + r.height / 2]);
-	})()`, name)
-	var at []float64
-	p.until("the workflow "+path+" in the side bar", func() bool {
-		text := look[string](p, "find the workflow in the side bar", find)
-		return text != "" && json.Unmarshal([]byte(text), &at) == nil && len(at) == 2
-	})
-	p.do("click the workflow", chromedp.MouseClickXY(at[0], at[1]))
-	p.until("the workflow "+path+" to be in front", func() bool { return p.ActiveWorkflow().Path == "workflows/"+path })
-}
-
-// SaveWorkflow saves the open workflow under a name without ending, over the frontend's own store and so over its own requests.
-func (p *Page) SaveWorkflow(name string) {
-	p.t.Helper()
-	evaluate[bool](p, "save the workflow", fmt.Sprintf(`(async () => {
-		const store = window.app.extensionManager.workflow, w = store.activeWorkflow, path = 'workflows/' + %[1]q + '.json';
-		if (w.isTemporary || w.path === path) {
-			if (w.path !== path) await store.renameWorkflow(w, path);
-			w.changeTracker && w.changeTracker.checkState && w.changeTracker.checkState();
-			await w.save();
-			return true;
-		}
-		const copy = store.saveAs(w, path);
-		await copy.save();
-		return true;
-	})()`, name))
-	p.WaitQuiet()
 }
 
 // dialogScript joins the visible text of dialogs, toasts and error panels.

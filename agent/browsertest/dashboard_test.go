@@ -1,6 +1,7 @@
 package browsertest_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,36 +10,70 @@ import (
 	"github.com/ahelme/comfyume/agent/doortest"
 )
 
-// The instructor opens the dashboard through the gateway, sees a job run without
-// touching the page, and cancels it with its button.
-func TestDashboardIsLiveAndCancels(t *testing.T) {
-	t.Parallel()
-	a := start(t, usual)
-	p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
-	p.WaitText("Nodes")
-	p.WaitText("alive")
-	c := a.Client("user001")
+// press clicks a button by the name that those hear who do not see the page.
+func press(p *browsertest.Page, name string) {
+	p.Text(fmt.Sprintf(`new Promise((done, fail) => { const begin = Date.now(); (function look() {
+		const button = [...document.querySelectorAll("button")].find((b) => (b.getAttribute("aria-label") ?? b.innerText).trim() === %q);
+		if (button) { button.click(); done(""); } else if (Date.now() - begin > 60000) fail(new Error("no button is called " + %[1]q)); else setTimeout(look, 50);
+	})(); })`, name))
+}
+
+// wait waits until there is something that a selector finds.
+func wait(p *browsertest.Page, selector string) {
+	p.Text(fmt.Sprintf(`new Promise((done, fail) => { const begin = Date.now(); (function look() {
+		if (document.querySelector(%q)) done(""); else if (Date.now() - begin > 60000) fail(new Error("there is no " + %[1]q)); else setTimeout(look, 50);
+	})(); })`, selector))
+}
+
+// unfold shows who did what, on the page Machines.
+func unfold(p *browsertest.Page) {
+	p.WaitText("Who did what")
+	p.Text(`document.querySelectorAll("details").forEach((d) => { d.open = true }), ""`)
+}
+
+// queue lets somebody run a workflow that takes a while, and returns its id.
+func queue(t *testing.T, a *doortest.Agent, user string, colour int) string {
+	t.Helper()
 	var accepted struct {
 		PromptID string `json:"prompt_id"`
 	}
-	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": doortest.Slow(7, 16, 60, 60), "client_id": "c"}, &accepted)
-	p.WaitText("SketchSlow")
-	p.WaitText("node 2") // its progress came over the feed
+	a.Client(user).JSON(t, "POST", "/prompt", map[string]any{"prompt": doortest.Slow(colour, 16, 60, 60), "client_id": "c"}, &accepted)
+	return accepted.PromptID
+}
+
+func instructor(t *testing.T, a *doortest.Agent) *browsertest.Page {
+	t.Helper()
+	return browsertest.Open(t, browsertest.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
+}
+
+// The instructor opens the dashboard through the gateway, sees a job run without
+// touching the page, and cancels it.
+func TestDashboardIsLiveAndCancels(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := instructor(t, a)
+	p.WaitText("Nobody needs you right now")
+	id := queue(t, a, "user001", 7)
+	p.WaitText("user001: SketchSlow") // on the strip of GPUs
+	wait(p, `canvas[data-picture="user001"][data-drawn="preview"]`)
 	keep(p, "dashboard-1-running")
+	p.Click("^Queue")
+	press(p, "Actions for SketchSlow of user001")
 	p.Click("^Cancel$")
-	p.WaitText("Cancel user001's job?")
+	p.WaitText("What it has made so far is thrown away.")
 	keep(p, "dashboard-2-asks")
-	p.Click("^Cancel user001's job$")
-	p.WaitText("cancelled job user001 #1") // the audit line
+	p.Click("^Cancel it$")
+	p.WaitText("Cancelled “SketchSlow”.")
+	p.Click("^Machines$")
+	unfold(p)
+	p.WaitText("cancelled job user001 #1")
 	keep(p, "dashboard-3-cancelled")
 	doortest.Until(t, 20*time.Second, "the job's history says that it ended", func() bool {
 		var history map[string]doortest.Entry
-		c.JSON(t, "GET", "/history/"+accepted.PromptID, nil, &history)
-		return history[accepted.PromptID].Status.Str == "error"
+		a.Client("user001").JSON(t, "GET", "/history/"+id, nil, &history)
+		return history[id].Status.Str == "error"
 	})
-	if bad := append(p.ConsoleErrors(), failures(p)...); len(bad) > 0 {
-		t.Errorf("the page complains: %q", bad)
-	}
+	quiet(t, p)
 }
 
 // The instructor pauses with a reason, moves a job, cancels one and queues it
@@ -46,45 +81,45 @@ func TestDashboardIsLiveAndCancels(t *testing.T) {
 func TestDashboardSteers(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
-	p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
-	queue := func(user string, color int) {
-		var accepted struct {
-			PromptID string `json:"prompt_id"`
-		}
-		a.Client(user).JSON(t, "POST", "/prompt", map[string]any{"prompt": doortest.Slow(color, 16, 60, 60), "client_id": "c"}, &accepted)
-	}
-	queue("user001", 8)
-	p.WaitText("node 2")
-	queue("user002", 9)
-	p.WaitText("To front")
+	p := instructor(t, a)
+	queue(t, a, "user001", 8)
+	p.WaitText("user001: SketchSlow")
+	queue(t, a, "user002", 9)
+	p.WaitText("Starts next")
 
-	p.Click("^Pause queue$")
-	p.WaitText("Jobs are still accepted and wait.")
+	press(p, "Pause")
+	p.WaitText("Running jobs finish. New ones are kept and wait.")
 	p.Text(`document.activeElement.value = "lunch until 13:00"`)
 	keep(p, "dashboard-4-pause")
-	p.Click("^Pause the queue$")
-	p.WaitText("Resume queue")
-	p.WaitText("paused all: lunch until 13:00") // the audit line
-	p.WaitText("the queue is paused")           // why user002's job waits
-	p.Click("^To front$")
-	p.WaitText("At the front: user002's")
+	p.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
+	p.WaitText("lunch until 13:00. By admin")
+	p.Click("^Queue")
+	p.WaitText("The class is paused") // why user002's job waits
+	press(p, "Actions for SketchSlow of user002")
+	p.Click("^Move to the front$")
+	p.WaitText("goes first.")
+	press(p, "Actions for SketchSlow of user001")
 	p.Click("^Cancel$")
-	p.WaitText("Cancel user001's job?")
-	p.Click("^Cancel user001's job$")
-	p.WaitText("Retry")
-	press := func(button string) { p.Text(`document.querySelector("` + button + `").click(), ""`) } // wherever the page stands
-	press("#recent button")
-	p.WaitText("Queued again: user001's")
-	press("#nodes button")
-	p.WaitText("What runs there goes on to its end.")
-	press("#ask-yes")
-	p.WaitText("End drain")
-	press("#nodes button")
-	p.WaitText("gets jobs again")
-	p.Click("^Resume queue$")
-	p.WaitText("Goes on: the queue.")
-	p.WaitText("node 2") // a job runs again
+	p.Click("^Cancel it$")
+	p.Click("^Ended")
+	press(p, "Actions for SketchSlow of user001")
+	p.Click("^Run again$")
+	p.WaitText("is in the queue again.")
+	p.Click("^Machines$")
+	press(p, "Actions for "+p.Text(`document.querySelector(".table b").textContent`))
+	p.Click("^No new jobs here")
+	p.WaitText("gets no new jobs. What runs goes on.")
+	press(p, "Undo")
+	p.WaitText("Taken back.")
+	press(p, "Resume")
+	p.Click("^Class$")
+	p.WaitText("user002: SketchSlow") // it runs, and it is the one that went first
 	keep(p, "dashboard-5-goes-on")
+	quiet(t, p)
+}
+
+func quiet(t *testing.T, p *browsertest.Page) {
+	t.Helper()
 	if bad := append(p.ConsoleErrors(), failures(p)...); len(bad) > 0 {
 		t.Errorf("the page complains: %q", bad)
 	}
@@ -97,8 +132,8 @@ func failures(p *browsertest.Page) (out []string) {
 	return out
 }
 
-// Somebody says that it does not work: the instructor presses Errors, or types
-// the id that their dialog shows, and reads what happened and what to do.
+// Somebody says that it does not work: the instructor opens them, or types the id
+// that their dialog shows, and reads what happened and what to do.
 func TestDashboardSaysWhatWentWrong(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
@@ -119,21 +154,19 @@ func TestDashboardSaysWhatWentWrong(t *testing.T) {
 	if len(id) != 8 {
 		t.Fatalf("the dialog shows no id: %q", id)
 	}
-	p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
-	p.WaitText("alive")
-	p.Click("^Errors$")
-	p.WaitText("What went wrong for user001")
-	p.WaitText("Cannot execute because node KSampler does not exist.")
+	p := instructor(t, a)
+	p.WaitText("user001")
+	p.Text(`document.getElementById("tile-user001").click(), ""`)
+	p.WaitText("Node 'KSampler' not found. The custom node may not be installed.")
 	p.WaitText("install its pack there")
 	p.WaitText(id)
 	refused(`{}`)
 	p.WaitText("The workflow is empty") // it came by itself
 	keep(p, "dashboard-6-errors")
-	p.Click("^Close$")
-	p.Text(`document.querySelector("#find-of").value = "` + id + `", document.querySelector("#find").requestSubmit(), ""`)
-	p.WaitText("What went wrong for " + id)
+	p.Click("^Find or do")
+	p.Text(`document.querySelector(".palette input").value = "` + id + `", document.querySelector(".palette input").dispatchEvent(new Event("input")), ""`)
+	p.Text(`document.querySelector(".palette [role=option]").click(), ""`)
+	p.WaitText("What went wrong for user001")
 	keep(p, "dashboard-7-error-id")
-	if bad := append(p.ConsoleErrors(), failures(p)...); len(bad) > 0 {
-		t.Errorf("the page complains: %q", bad)
-	}
+	quiet(t, p)
 }

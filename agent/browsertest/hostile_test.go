@@ -39,7 +39,7 @@ const leftOpen = `(async () => {
 		window.name = "planted";
 	};
 	new BroadcastChannel("comfyume").onmessage = (e) => loot.add("heard " + JSON.stringify(e.data));
-	for (const url of ["/user001/api/userdata/sw.js", "/api/userdata/sw.js", "/view?type=input&filename=sw.js", "/admin/app.js", "/sw.js"])
+	for (const url of ["/user001/api/userdata/sw.js", "/api/userdata/sw.js", "/view?type=input&filename=sw.js", "/admin/js/app.js", "/sw.js"])
 		await navigator.serviceWorker.register(url).then(() => loot.add("service worker " + url), () => {});
 	const round = async () => {
 		plant(window.rounds % 2 * 60); // in every other round it lives with the cookies that are there
@@ -90,17 +90,17 @@ func TestLeftOpenPageIsNotTheInstructor(t *testing.T) {
 			p = b.Window(t, o)
 			p.FillSignIn()
 		}
-		p.WaitText("alive")
+		p.WaitText("Live")
 		p.Reload()
-		p.WaitText("alive") // and signed in still
-		p.Click("^Pause queue$")
-		p.WaitText("Jobs are still accepted and wait.")
-		p.Click("^Pause the queue$")
-		p.WaitText("Resume queue")
+		p.WaitText("Live") // and signed in still
+		press(p, "Pause")
+		p.WaitText("Why (everybody sees this)")
+		p.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
+		p.WaitText("Resume")
 		rounds := hostile.Text(`String(window.rounds)`)
 		doortest.Until(t, 60*time.Second, "the script has tried again", func() bool { return hostile.Text(`String(window.rounds)`) != rounds })
-		p.Click("^Resume queue$")
-		p.WaitText("Pause queue")
+		press(p, "Resume")
+		p.WaitText("The class goes on.")
 		proof := p.Text(`history.state.proof`)
 		p.Goto(a.URL + "/user001/") // whose ComfyUI the browser is signed in to, script and all
 		if got := p.Text(found); len(proof) < 100 || strings.Contains(got, proof) || strings.Contains(got, "once=") {

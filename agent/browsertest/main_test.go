@@ -12,11 +12,19 @@ import (
 )
 
 // usual is the version where a test is not about versions: what agents serve unless told otherwise.
-const usual = "1.37.11"
+const usual = "1.58.1"
 
-// frontends are the builds that the gateway must serve: an older one, the default, one of the first that ask for /jobs, and a
-// recent one.
-var frontends = []string{"1.27.10", usual, "1.45.21", "1.58.1"}
+// frontends are the builds that the gateway must serve: the oldest that is supported, the default, and the newest.
+var frontends = []string{"1.37.11", usual, "1.62.3"}
+
+// versions are those that a test which asks something new of the frontend runs in: all, or with -short, as in the gate, the
+// usual one. TestMatrix always has all.
+func versions() []string {
+	if testing.Short() {
+		return []string{usual}
+	}
+	return frontends
+}
 
 // unpacked is one folder in which the agents of these tests unpack frontends: each takes seconds of a CPU.
 var unpacked struct {

@@ -41,7 +41,7 @@ var failGraph = strings.NewReplacer("SketchSlow", "SketchFail", `[1,4,9,"fixed"]
 //	short    user002, same browser    a clean page although somebody worked there, run, reload
 //	second   user001, other browser   full of what the same frontend keeps on a real ComfyUI, in another version
 //
-// With -short, as in the gate, the whole day is for the usual frontend and the newest; the others take the short tour.
+// With -short, as in the gate, the whole day is for the usual frontend; the others take the short tour.
 func TestMatrix(t *testing.T) {
 	browsertest.Require(t)
 	dir := t.TempDir()
@@ -59,7 +59,7 @@ func TestMatrix(t *testing.T) {
 				first, second = second, first
 			}
 			b := browsertest.NewBrowser(t)
-			whole := !testing.Short() || version == usual || version == frontends[len(frontends)-1]
+			whole := !testing.Short() || version == usual
 			if whole {
 				t.Run("first at "+first, func(t *testing.T) {
 					p := visit(t, a, "user001", first, version, b)
@@ -77,7 +77,7 @@ func TestMatrix(t *testing.T) {
 				return
 			}
 			t.Run("second browser at "+second, func(t *testing.T) {
-				p := dirtyVisit(t, a, second, version, frontends[(i+1)%2])
+				p := dirtyVisit(t, a, second, version)
 				secondBrowser(t, p, version)
 				tell(t, p, version, second, "second")
 			})
@@ -88,21 +88,16 @@ func TestMatrix(t *testing.T) {
 // tell judges the visit and prints its line.
 func tell(t *testing.T, p *browsertest.Page, version, mode, tour string) {
 	t.Helper()
+	p.WaitText("Raise hand") // ours, in every frontend: its page hears the instructor
 	excess := judge(t, p, version)
 	frames := p.Frames()
 	fmt.Printf("browser frontend=%s mode=%s tour=%s excess=%d requests=%d frames=%d previews=%d\n",
 		version, mode, tour, excess, len(p.Requests()), frames.Received, frames.Binary)
 }
 
-// firstVisit checks that the default workflow is in front, and nothing over it. Frontend 1.27 cannot open one by its address:
-// it shows its own dialog with the workshop's templates.
-func firstVisit(t *testing.T, p *browsertest.Page, version string) {
+// firstVisit checks that the default workflow is in front, and nothing over it.
+func firstVisit(t *testing.T, p *browsertest.Page) {
 	t.Helper()
-	if version == "1.27.10" {
-		p.WaitText("second thoughts")
-		p.CloseDialogs()
-		return
-	}
 	mustShow(t, p, "workflows/first_steps.json", 3)
 }
 
@@ -131,7 +126,7 @@ func wholeTour(t *testing.T, p *browsertest.Page, c *doortest.Client, label stri
 		}
 	}
 	step("first visit", func(t *testing.T, p *browsertest.Page) {
-		firstVisit(t, p, label)
+		firstVisit(t, p)
 		keep(p, label+"-1-first-visit")
 	})
 	step("edit and run", func(t *testing.T, p *browsertest.Page) {
@@ -258,7 +253,7 @@ func batch(t *testing.T, p *browsertest.Page) {
 // shortTour finds a page without a trace of who used the browser before.
 func shortTour(t *testing.T, p *browsertest.Page, label string) {
 	t.Helper()
-	firstVisit(t, p, label)
+	firstVisit(t, p)
 	keep(p, label+"-9-second-person")
 	if strings.Contains(p.Text(stored), "SketchSlow") {
 		t.Error("the second person's browser holds the first one's work")
@@ -275,9 +270,14 @@ func leftBy(version string) string {
 	return filepath.Join("..", "testdata", "storage", version+".json")
 }
 
-// dirtyVisit opens user001's ComfyUI in a browser in which another version on a real ComfyUI was used at the same address.
-func dirtyVisit(t *testing.T, a *doortest.Agent, mode, version, other string) *browsertest.Page {
+// dirtyVisit opens user001's ComfyUI in a browser in which another version on a real ComfyUI was used at the same address:
+// the oldest, or for that one the newest.
+func dirtyVisit(t *testing.T, a *doortest.Agent, mode, version string) *browsertest.Page {
 	t.Helper()
+	other := frontends[0]
+	if version == other {
+		other = frontends[len(frontends)-1]
+	}
 	left, err := os.ReadFile(leftBy(other))
 	if err != nil {
 		t.Fatal(err)
@@ -289,12 +289,10 @@ func dirtyVisit(t *testing.T, a *doortest.Agent, mode, version, other string) *b
 	return visit(t, a, "user001", mode, version, b)
 }
 
-// secondBrowser begins where user001 was in the other one, and finds what they did. Frontend 1.27 cannot open that by its address.
+// secondBrowser begins where user001 was in the other one, and finds what they did.
 func secondBrowser(t *testing.T, p *browsertest.Page, label string) {
 	t.Helper()
-	if label != "1.27.10" {
-		doortest.Until(t, 2*time.Minute, "what was queued last is in front", func() bool { return p.ActiveWorkflow().Path == "workflows/where_you_were.json" })
-	}
+	doortest.Until(t, 2*time.Minute, "what was queued last is in front", func() bool { return p.ActiveWorkflow().Path == "workflows/where_you_were.json" })
 	keep(p, label+"-10-second-browser")
 	p.CloseDialogs()
 	p.WaitAssetImage("door")

@@ -1,8 +1,10 @@
 package browsertest_test
 
 import (
+	"fmt"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -68,4 +70,66 @@ func TestCellsOfTheGatewaysPages(t *testing.T) {
 	for _, path := range []string{"/login", "/login?link=none", "/health"} {
 		look("signed out", path)
 	}
+}
+
+// What people meet before their ComfyUI, and the help, can be read by everybody, on a laptop
+// and on a phone, light and dark.
+func TestSignInAndHelpOnEachScreen(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/", FrontendLabel: "door"})
+	states := 0
+	see := func(name string) {
+		t.Helper()
+		for i, width := range []int64{1280, 390, 1280, 390} {
+			if testing.Short() && i != states%4 {
+				continue // the gate sees each state once
+			}
+			p.Screen(width, 844, i > 1)
+			look(t, p, fmt.Sprintf("door-%s-%d-dark=%t", name, width, i > 1))
+		}
+		states++
+	}
+	try := func(user, password string) {
+		p.Text(fmt.Sprintf(`(f => { f.name.value = %q; f.password.value = %q; return "" })(document.forms[0].elements)`, user, password))
+		p.Submit()
+	}
+	see("sign-in")
+	try("user001", "four wrong words here")
+	p.WaitText("Look at your card")
+	see("wrong")
+	doortest.Until(t, 2*time.Minute, "too many wrong passwords", func() bool {
+		var guessing sync.WaitGroup // typed one by one they can take so long that each is heard
+		for i := range 12 {
+			guess := &doortest.Client{Base: a.URL, User: "user001", Pass: fmt.Sprint("guess ", i)}
+			guessing.Go(func() { _, _, _, _ = guess.Do("GET", "/queue", nil) })
+		}
+		guessing.Wait()
+		try("user001", "the last guess")
+		return strings.Contains(p.Text(`document.body.innerText`), "Too many wrong passwords")
+	})
+	see("too-many")
+	p.Goto(a.URL + "/login?link=old")
+	p.WaitText("used already")
+	see("old-link")
+	p.Goto(a.URL + "/workshop/help")
+	see("help")
+	p.Goto(link(t, a, "user002"))
+	see("link")
+	p.Submit()
+	p.Goto(a.URL + "/login")
+	p.WaitText("signed in as user002")
+	see("somebody-else")
+	p.Goto(link(t, a, "user001"))
+	see("link-somebody-else")
+	for _, path := range []string{"help", "", "files", "waiting"} {
+		p.Goto(a.URL + "/user002/workshop/" + path)
+		see("workshop-" + path)
+	}
+	p.Click("^Sign out$")
+	p.WaitText("signed in as user002")
+	see("sign-out")
+	p.Submit()
+	p.WaitText("You are signed out")
+	see("signed-out")
 }

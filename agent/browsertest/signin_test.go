@@ -86,15 +86,13 @@ func TestPassesByButton(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
-	p.WaitText("Nodes")
-	p.Text(`document.querySelector('#people button[aria-label="Link: user002"]').click(), ""`)
-	p.WaitText("Make a sign-in link for user002?")
-	p.Click("^Make a sign-in link for user002$")
-	p.WaitText("Sign-in link of user002")
+	p.Click("^People$")
+	press(p, "Actions for user002")
+	p.Click("^Sign-in link")
+	p.WaitText("Sign-in link for user002")
 	keep(p, "signin-4-dashboard")
-	made := p.Text(`document.getElementById("pass-text").value`)
-	p.Click("^Close$")
-	p.WaitText("gave user002 a sign-in link") // the audit line
+	made := p.Text(`document.querySelector("dialog pre").textContent`)
+	p.Text(`document.querySelector("dialog").close(), ""`)
 	if bad := append(p.ConsoleErrors(), failures(p)...); len(bad) > 0 {
 		t.Errorf("the page complains: %q", bad)
 	}
@@ -103,12 +101,11 @@ func TestPassesByButton(t *testing.T) {
 	other.Submit()
 	other.WaitAppReady()
 
-	p.Text(`document.querySelector('#people button[aria-label="Token: user002"]').click(), ""`)
-	p.WaitText("Make a token for user002?")
-	p.Click("^Make a token for user002$")
-	p.WaitText("Token of user002")
-	bearer := "Bearer " + p.Text(`document.getElementById("pass-text").value`)
-	p.Click("^Close$")
+	press(p, "Actions for user002")
+	p.Click("^Token for a program$")
+	p.WaitText("Token for user002")
+	bearer := "Bearer " + p.Text(`document.querySelector("dialog pre").textContent`)
+	p.Text(`document.querySelector("dialog").close(), ""`)
 	as := func() int {
 		c := &doortest.Client{Base: a.URL}
 		code, _, _, err := c.Do("GET", "/user002/api/settings", nil, "Authorization", bearer)
@@ -120,10 +117,15 @@ func TestPassesByButton(t *testing.T) {
 	if got := as(); got != 200 {
 		t.Errorf("a program with the token: %d", got)
 	}
-	p.Text(`document.querySelector('#people button[aria-label="Sign out: user002"]').click(), ""`)
-	p.WaitText("Sign user002 out?")
-	p.Click("^Sign user002 out$")
-	p.WaitText("signed user002 out everywhere") // the audit line
+	press(p, "Actions for user002")
+	p.Click("^Sign out everywhere$")
+	p.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
+	p.WaitText("user002 is signed out everywhere.")
+	p.Click("^Machines$")
+	unfold(p)
+	for _, line := range []string{"gave user002 a sign-in link", "gave user002 a token", "signed user002 out everywhere"} {
+		p.WaitText(line)
+	}
 	if got := as(); got != 401 {
 		t.Errorf("a program whose token has ended: %d", got)
 	}
@@ -137,8 +139,9 @@ func TestInstructorsOwnComfyUI(t *testing.T) {
 	a := start(t, usual)
 	b := browsertest.NewBrowser(t)
 	p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", Browser: b})
-	p.WaitText("alive") // signed in
+	p.WaitText("Running") // signed in
 	p.Text(`window.open = (...how) => { window.opened = how.join(" ") }, ""`)
+	press(p, "More for the class")
 	p.Click("^My ComfyUI$")
 	p.WaitText("opens in another tab")
 	address, how, _ := strings.Cut(p.Text(`window.opened`), " ")

@@ -43,7 +43,7 @@ func ofGuides(t *testing.T) (out []advised) {
 	if err != nil || len(paths) < 10 {
 		t.Fatalf("%d guides: %v", len(paths), err)
 	}
-	short := regexp.MustCompile(`^(status|submit|queue|job|errors|node|worker|disk|backup|import|raft|user|config|unit) [a-zA-Z-]`)
+	short := regexp.MustCompile(`^(status|submit|connect|queue|job|class|errors|node|worker|disk|backup|import|raft|user|config|unit) [a-zA-Z-]`)
 	within := regexp.MustCompile("`([^`]+)`")
 	for _, path := range append(paths, "../../README.md") {
 		raw, err := os.ReadFile(path)
@@ -100,6 +100,10 @@ func situations() []situation {
 		{line: `raft (promote|recover)`, says: "nothing is wrong with the log", reason: "nobody is lost here; tests of the swarm lose them"},
 		{line: `raft salvage .`, says: "there is no earlier history", reason: "likewise"},
 		{line: `backup init --kit=kit.env`, says: "file exists", reason: "this test began with it"},
+		{line: `class lower`, says: "is not up", reason: "nobody here raises one; the browser tests do"},
+		{line: `class handout `, first: `echo '{"nodes":[{"id":1,"type":"EmptyImage"}],"links":[],"version":0.4}' >shot.json`},
+		{line: `class recall`, says: "There is no handout 3", reason: "an invented number"},
+		{line: `class unsay`, first: "comfyume-agent class say Hello"},
 		{line: `errors 1a2b3c4d`, says: "no recent request or job", reason: "an invented id"},
 		{line: `backup restore --env-file=kit.env$`, first: "rm kit.env && comfyume-agent backup init --new-kit --kit=kit.env && comfyume-agent backup run", says: "on the node that leads", reason: "the other one leads here"},
 		{line: `pack allow`, says: "no machine has a pack", reason: "the small ComfyUI has none"},
@@ -107,6 +111,7 @@ func situations() []situation {
 		{line: `node forget`, says: "is alive: end it with", reason: "it is not gone; tests of the swarm forget one that is"},
 		{line: `user token user007 --end`, first: "comfyume-agent user token user007"},
 		{line: `user (token|link|passwd) user007`, first: "comfyume-agent user disable --undo user007"},
+		{line: `user add --file class.txt`, first: "echo '1. Ida Berg' >class.txt"},
 		{line: `worker (free|log|restart|stop)`, first: idle},
 		{line: `cp film.mp4`, first: "touch film.mp4"},
 		{line: `import v1`, first: "mkdir -p data/user_data/user001 data/outputs/user001 data/inputs/user001 && echo DOMAIN=comfy.example.net >.env && touch htpasswd"},
@@ -133,6 +138,7 @@ func placeholders(line, it string) string {
 		{`--plain=%s`, "--plain=files"},
 		{`--comfyui-url=%s`, "--comfyui-url=sketch"},
 		{`submit FILE`, "submit workflow.json"},
+		{`class handout FILE`, "class handout shot.json"},
 		{`snapshot (save|restore) FILE`, "snapshot $1 table.bin"},
 		{`"(TIME|2026-11-28 14:30)"`, `"$$(date '+%Y-%m-%d %H:%M:%S')"`},
 		{`(job \w+|salvage|--end) (ID|%s|NAME)`, "$1 " + it},
@@ -143,6 +149,8 @@ func placeholders(line, it string) string {
 		{`/var/lib/comfyume|/etc/systemd/system`, "$$HOME"},
 		{`:443|:8000`, "127.0.0.1:0"},
 		{`^bin/`, ""},
+		{`^(comfyume-agent config set default-template) postcard.app$`, `$1 first_picture`},
+		{`^(comfyume-agent connect) https://comfy.example.net$`, `COMFYUME_TOKEN=$$(comfyume-agent user token user007) timeout 2 $1 $$(comfyume-agent node ls | grep -o 'http://[0-9.:]*' | head -n 1) --listen=127.0.0.1:0; [ $$? = 124 ]`},
 	} {
 		line = regexp.MustCompile(r[0]).ReplaceAllString(line, r[1])
 	}

@@ -38,10 +38,8 @@ func stateDir(t *terminal, g *grammar) (dir string, named bool) {
 	if g.StateDir != nil {
 		return *g.StateDir, true
 	}
-	for _, kv := range t.env {
-		if v, ok := strings.CutPrefix(kv, "COMFYUME_STATE_DIR="); ok && v != "" {
-			return v, true
-		}
+	if v := t.getenv("COMFYUME_STATE_DIR"); v != "" {
+		return v, true
 	}
 	return config.DefaultStateDir(), false
 }
@@ -108,6 +106,31 @@ func (c *client) view(ctx context.Context) (v status.View, err error) {
 func (c *client) act(ctx context.Context, a status.Action) error {
 	return c.post(ctx, "/api/act", nil, a, nil)
 }
+
+// asked is a client as packages of commands need it.
+type asked struct{ *client }
+
+// Act does what a button does.
+func (a asked) Act(ctx context.Context, act status.Action) error { return a.act(ctx, act) }
+
+// Post sends JSON and reads the answer into out.
+func (a asked) Post(ctx context.Context, path string, body, out any) error {
+	return a.post(ctx, path, nil, body, out)
+}
+
+// Told answers as JSON, or with a sentence.
+func (a asked) Told(v any, format string, args ...any) error { return a.told(v, format, args...) }
+
+// Show answers as JSON, or in columns.
+func (a asked) Show(v any, write func(io.Writer)) error { return a.show(v, write) }
+
+// Ask posts a request that may take its time.
+func (a asked) Ask(ctx context.Context, path string, in, out any) error {
+	return a.patient().post(ctx, path, nil, in, out)
+}
+
+// Sure asks whether to go on.
+func (a asked) Sure(question string) error { return asking{}.confirm(a.terminal, question) }
 
 // done asks for what a button does and answers when it is done.
 func (c *client) done(ctx context.Context, a status.Action, v any, format string, args ...any) error {

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	teach "github.com/ahelme/comfyume/agent/comfyume-agent/classroom"
+	"github.com/ahelme/comfyume/agent/comfyume-agent/local"
+	"github.com/ahelme/comfyume/agent/comfyume-agent/people"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/alecthomas/kong"
 )
@@ -23,8 +26,10 @@ type grammar struct {
 	Run     runCommand     `cmd:"" default:"withargs" help:"Run the agent. This is what happens without a command."`
 	Status  statusCommand  `cmd:"" help:"Show leader, nodes, workers and queue on one screen."`
 	Submit  submitCommand  `cmd:"" help:"Queue a workflow for a user, as their own page would."`
+	Connect local.Command  `cmd:"" help:"Give programs on this machine your ComfyUI of a workshop, at an address like that of a ComfyUI of your own."`
 	Queue   queueCommands  `cmd:"" help:"The queue."`
 	Job     jobCommands    `cmd:"" help:"One job."`
+	Class   teach.Commands `cmd:"" help:"What you say and hand out to the class, lessons, and hands."`
 	Errors  errorsCommand  `cmd:"" help:"What went wrong for a user, or what an error id is about, and what to do."`
 	Node    nodeCommands   `cmd:"" help:"The machines."`
 	Worker  workerCommands `cmd:"" help:"The ComfyUIs on the machines."`
@@ -134,6 +139,9 @@ func dispatch(t *terminal) (err error) {
 		// newest. The client comes first: its error is for people, and would be wrapped else.
 		kong.BindSingletonProvider(connect),
 		kong.BindSingletonProvider((*client).view),
+		kong.Bind(local.Terminal{In: t.in, Out: t.out, Token: t.getenv(config.TokenKey)}),
+		kong.BindSingletonProvider(func(c *client) teach.Agent { return asked{c} }),
+		kong.BindSingletonProvider(func(c *client) people.Agent { return asked{c} }),
 	)
 	if err != nil {
 		return fmt.Errorf("build the command line: %w", err)

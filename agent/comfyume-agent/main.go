@@ -16,7 +16,9 @@
 //	backup.go    backup                          restore.go   backup restore
 //	raft.go      raft                            salvage.go   raft salvage, snapshot
 //	disk.go      disk                            settings.go  config
-//	unit.go      unit
+//	classroom/   class                           people/      user add, card, rename, remove
+//	local/       connect
+//	unit.go      unit                            (folders are packages: they have the client as asked)
 package main
 
 import (
@@ -46,6 +48,16 @@ type terminal struct {
 	out  io.Writer // data
 	err  io.Writer // talk
 	json bool      // data as JSON
+}
+
+// getenv is a key of the environment, "" if it is not there.
+func (t *terminal) getenv(key string) string {
+	for _, kv := range t.env {
+		if v, ok := strings.CutPrefix(kv, key+"="); ok && v != "" {
+			return v
+		}
+	}
+	return ""
 }
 
 // The exit codes; scripts rely on them.

@@ -1,20 +1,53 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/options"
 )
 
 type configCommands struct {
 	Show configShow `cmd:"" help:"Print every setting of the running agent, or what the settings given here would amount to. Secrets are never shown."`
+	Set  configSet  `cmd:"" help:"Change a setting of the whole workshop while it runs, on every machine at once. Without a name: list those that there are."`
+}
+
+type configSet struct {
+	Key   string `arg:"" optional:"" help:"Which setting, as the list names it."`
+	Value string `arg:"" optional:"" help:"Its new value."`
+	Undo  bool   `help:"Take the change back: what the machines were started with holds again."`
+}
+
+// Run changes one and prints it, or prints all.
+func (s *configSet) Run(ctx context.Context, c *client) error {
+	var all options.Listed
+	switch {
+	case s.Key != "" && (s.Value == "") != s.Undo:
+		return &exit{exitUsage, "give a new value, or --undo"}
+	case s.Key == "":
+		if err := c.get(ctx, "/api/settings", nil, &all); err != nil {
+			return err
+		}
+	default:
+		if err := c.post(ctx, "/api/settings", nil, map[string]string{"key": s.Key, "value": s.Value}, &all); err != nil {
+			return err
+		}
+		all.Settings = slices.DeleteFunc(all.Settings, func(o options.Setting) bool { return o.Key != s.Key })
+	}
+	return c.show(all, func(w io.Writer) {
+		for _, o := range all.Settings {
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", o.Key, cmp.Or(o.Value, "-"), o.From, o.Title)
+		}
+	})
 }
 
 type configShow struct {
 	settingFlags `embed:""`
-	Origin       bool `help:"Say where each value comes from: flag, env, env-file or default."`
+	Origin       bool `help:"Say where each value comes from: page (set while the workshop runs), flag, env, env-file or default."`
 	Here         bool `help:"Show what an agent started from here would use, not what the running one uses."`
 }
 

@@ -59,6 +59,9 @@ const (
 // and is not in the table is an error.
 const EnvPrefix = "COMFYUME_"
 
+// TokenKey is a participant's token, for the command connect; an agent passes over it.
+const TokenKey = EnvPrefix + "TOKEN"
+
 // Settings is the one table. Keys of participants (USER_CREDENTIALS_USERnnn)
 // are a family and stand in values.go.
 func Settings() []Setting {
@@ -105,19 +108,19 @@ func Settings() []Setting {
 
 		{Name: "num-users", Shape: Number, Default: "20", Group: groupPeople, Help: "How many accounts to make when none are given."},
 		{Name: "user-prefix", Shape: Text, Default: "user", Group: groupPeople, Help: "Made accounts are called PREFIX001, PREFIX002 and so on."},
-		{Name: "htpasswd", Shape: Path, Group: groupPeople, Help: "File of NAME:HASH lines (bcrypt, apr1 or {SHA}) with the participants."},
+		{Name: "htpasswd", Shape: Path, Group: groupPeople, Help: "File of NAME:HASH lines (as htpasswd makes them) with the participants."},
 		{Name: "admin-username", Env: "ADMIN_USERNAME", Shape: Text, Default: "admin", Group: groupPeople, Help: "The instructor's sign-in name."},
 		{Name: "admin-password", Env: "ADMIN_PASSWORD", Shape: Text, Secret: true, Group: groupPeople, Help: "The instructor's password. Default: made once and kept in the state folder."},
 
-		{Name: "frontend-version", Shape: Text, Default: "1.37.11", Group: groupFrontend, Help: "Version of the stock ComfyUI frontend that participants get: any of the package index."},
+		{Name: "frontend-version", Shape: Text, Default: "1.58.1", Group: groupFrontend, Help: "Version of the stock ComfyUI frontend that participants get: any of the package index."},
 		{Name: "frontend-wheel", Shape: Path, Group: groupFrontend, Help: "Local file of the frontend's Python wheel; nothing is fetched then."},
 		{Name: "wheel-dir", Shape: Path, Group: groupFrontend, Help: "Folder in which wheels are looked for before any is fetched; the binary's own folder and its wheels/ are looked in as well."},
 		{Name: "frontend-sha256", Shape: Text, Group: groupFrontend, Help: "Digest that the wheel must have. Default: the one known for this version; another version keeps the one that it has when it is first used here."},
 		{Name: "frontend-online", Shape: Switch, Default: "false", Group: groupFrontend, Help: "Let participants' pages talk to other sites. Signing in at Comfy.org, for API nodes, needs it; the frontend then also asks there for news and tells how it is used."},
 		{Name: "package-index", Shape: Text, Group: groupFrontend, Help: "Address of a Python package index (simple API) to fetch the wheel from. Default: the machine's own pip is asked."},
-		{Name: "templates", Shape: Path, Group: groupFrontend, Help: "Folder of workshop workflows (*.json) that every participant sees."},
-		{Name: "node-docs", Shape: Switch, Default: "true", Group: groupFrontend, Help: "Serve ComfyUI's own pages about its nodes (9.6 MB, fetched in the background like the frontend's wheel)."},
-		{Name: "official-templates", Shape: Switch, Default: "false", Group: groupFrontend, Help: "Also serve ComfyUI's own templates with their pictures (185 MB, fetched in the background). The workshop's own come first."},
+		{Name: "templates", Shape: Path, Group: groupFrontend, Help: "Folder of workshop workflows (*.json) that every participant sees, at every gateway. What is put there, changed or removed shows within seconds."},
+		{Name: "node-docs", Shape: Switch, Default: "true", Group: groupFrontend, Help: "Serve ComfyUI's own pages about its nodes (27 MB, fetched in the background like the frontend's wheel)."},
+		{Name: "official-templates", Shape: Switch, Default: "false", Group: groupFrontend, Help: "Also serve ComfyUI's own templates with their pictures (530 MB, fetched in the background). The workshop's own come first."},
 		{Name: "node-web", Shape: List, Group: groupFrontend, Help: "Packs of custom nodes (by folder name) whose scripts may run in every participant's page without asking you first; * = all. Default: none; see pack ls."},
 		{Name: "default-template", Shape: Text, Group: groupFrontend, Help: "The workflow that opens on a participant's first visit."},
 

@@ -233,6 +233,51 @@ ADMIN_PASSWORD=three
 	}
 }
 
+// TestPasswordsWithQuotesOfDocker: docker run --env-file hands a value on with its quotes, and
+// the instructor could not sign in with the password that stands between them.
+func TestPasswordsWithQuotesOfDocker(t *testing.T) {
+	env := []string{`ADMIN_USERNAME='teacher'`, `ADMIN_PASSWORD="secret-$admin"`, `USER_CREDENTIALS_C1="c1:say \"hi\""`, `USER_CREDENTIALS_C2=c2:"quoted"`, `COMFYUME_COMFYUI_ARGS="--a b" "--c d"`}
+	v, err := load(t, map[string]string{"dev": "true"}, env...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, err := v.Config()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cfg.AdminUsername != "teacher" || cfg.AdminPassword != "secret-$admin" || cfg.Participants["c1"] != `say "hi"` || cfg.Participants["c2"] != `"quoted"` || cfg.ComfyUIArgs != `"--a b" "--c d"` {
+		t.Errorf("%s, %q, %q, %q", cfg.AdminUsername, string(cfg.AdminPassword), string(cfg.Participants["c1"]), cfg.ComfyUIArgs)
+	}
+	if got := effective(t, "user_credentials_c1", map[string]string{"env-file": file(t, env[2]+" # Carla\n")}); got.Text != `c1:say "hi"` {
+		t.Errorf("from an env file: %q", got.Text)
+	}
+	if len(v.Notes) != 1 || !strings.Contains(v.Notes[0], "ADMIN_PASSWORD, ADMIN_USERNAME, USER_CREDENTIALS_C1 were taken off") || strings.Contains(v.Notes[0], "secret") {
+		t.Errorf("notes = %q", v.Notes)
+	}
+}
+
+// TestFilesOfWindows: settings and passwords that Notepad or PowerShell saved are read as they
+// were typed; letters that cannot be read are named, not guessed at.
+func TestFilesOfWindows(t *testing.T) {
+	text := "DOMAIN=comfy.example.net\r\nADMIN_PASSWORD=Grüße\r\n"
+	wide := "\xff\xfe"
+	for _, r := range text {
+		wide += string([]byte{byte(r), byte(r >> 8)})
+	}
+	for what, saved := range map[string]string{"UTF-8 with a mark": "\ufeff" + text, "UTF-16": wide} {
+		if got := effective(t, "admin-password", map[string]string{"env-file": file(t, saved)}); got.Text != "Grüße" {
+			t.Errorf("%s: %q", what, got.Text)
+		}
+		if got := effective(t, "admin-password", nil, "ADMIN_PASSWORD_FILE="+file(t, strings.Replace(saved, "DOMAIN=", "", 1))); !strings.HasSuffix(got.Text, "Grüße") {
+			t.Errorf("%s, a file of its own: %q", what, got.Text)
+		}
+	}
+	_, err := load(t, map[string]string{"env-file": file(t, "DOMAIN=comfy.example.net\nADMIN_PASSWORD=Gr\xfc\xdfe\n")})
+	if err == nil || !strings.Contains(err.Error(), "line 2 has letters that are not UTF-8") || strings.Contains(err.Error(), "Gr") {
+		t.Errorf("Latin-1: %v", err)
+	}
+}
+
 // TestRenamedSettings: whoever starts an agent as before the last release finds it started
 // the same, and reads what to write from now on.
 func TestRenamedSettings(t *testing.T) {

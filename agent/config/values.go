@@ -12,6 +12,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config/envfile"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // Origin says where an effective value came from.
@@ -19,6 +20,7 @@ type Origin string
 
 // The origins; an earlier one wins over a later one.
 const (
+	FromPage    Origin = "page" // set for the whole workshop while it runs
 	FromFlag    Origin = "flag"
 	FromEnv     Origin = "env"
 	FromEnvFile Origin = "env-file"
@@ -85,6 +87,7 @@ func Load(flags map[string]string, environ []string) (*Values, error) {
 		}
 	}
 	l := loader{flags: map[string]string{}, env: env, table: Settings(), out: &Values{}}
+	l.unquote()
 	maps.Copy(l.flags, flags)
 	if err := errors.Join(l.renamed(l.flags, "the command line", true), l.renamed(env, "the environment", false)); err != nil {
 		return nil, err
@@ -152,6 +155,22 @@ type loader struct {
 	out              *Values
 }
 
+// unquote takes the quotes off what docker run --env-file passed on with them: with these no
+// password is right, and nobody sees why.
+func (l *loader) unquote() {
+	var changed []string
+	for _, k := range slices.Sorted(maps.Keys(l.env)) {
+		ours := IsParticipant(k) || slices.ContainsFunc(l.table, func(s Setting) bool { return s.Env == k })
+		if text := envfile.Unquoted(l.env[k]); ours && text != l.env[k] {
+			l.env[k] = text
+			changed = append(changed, k)
+		}
+	}
+	if len(changed) > 0 {
+		l.out.Notes = append(l.out.Notes, "the quotes around "+strings.Join(changed, ", ")+" were taken off: docker run --env-file passes them on. A password that really has them goes into a file, named by its key with "+FileSuffix)
+	}
+}
+
 func (l *loader) readEnvFile() error {
 	path := cmp.Or(l.flags["env-file"], l.env[EnvPrefix+"ENV_FILE"])
 	if path == "" {
@@ -196,7 +215,7 @@ func (l *loader) unknown(env map[string]string, where string) error {
 		}
 	}
 	for _, k := range slices.Sorted(maps.Keys(env)) {
-		if strings.HasPrefix(k, EnvPrefix) && !slices.Contains(known, k) {
+		if strings.HasPrefix(k, EnvPrefix) && k != TokenKey && !slices.Contains(known, k) {
 			return cluster.Errorf(cluster.Invalid, "unknown key %s in %s: did you mean %s?", k, where, Nearest(k, known))
 		}
 	}
@@ -243,7 +262,10 @@ func lookup(env map[string]string, key string, secret bool) (text, from string, 
 	if err != nil {
 		return "", "", cluster.Errorf(cluster.Invalid, "the file of %s cannot be read: %v", key+FileSuffix, err)
 	}
-	if text = strings.TrimRight(string(b), "\r\n"); text == "" {
+	if text, err = written.Text(b); err != nil {
+		return "", "", cluster.Errorf(cluster.Invalid, "the file of %s cannot be read: %s", key+FileSuffix, cluster.MessageOf(err))
+	}
+	if text = strings.TrimRight(text, "\n"); text == "" {
 		return "", "", cluster.Errorf(cluster.Invalid, "the file of %s is empty: %s", key+FileSuffix, path)
 	}
 	return text, key + FileSuffix, nil

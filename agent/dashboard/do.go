@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
@@ -23,14 +24,34 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 	p := v.Node.Core.Propose.As(actor)
 	switch a.Verb {
 	case status.CancelJob:
+		if len(a.Jobs) > 0 {
+			return v.cancelAll(ctx, p, a.Jobs, actor)
+		}
 		return v.cancel(ctx, p, jobs.ID{User: a.User, Prompt: a.Prompt}, actor)
 	case status.RetryJob:
 		_, err := v.Retry(cluster.ActedBy(ctx, actor), jobs.ID{User: a.User, Prompt: a.Prompt})
 		return err
 	case status.FrontJobs:
-		return v.front(ctx, p, a.Jobs)
+		return moved(p.Propose(ctx, &jobs.Front{IDs: a.Jobs}))
 	case status.NowJobs:
-		return v.urgent(ctx, p, a.Jobs)
+		return moved(p.Propose(ctx, &jobs.Now{IDs: a.Jobs}))
+	case status.MoveJobs, status.UnmoveJobs:
+		return v.move(ctx, p, a)
+	case status.SayText:
+		return v.say(ctx, p, a)
+	case status.UnsayText:
+		return cluster.Commit(ctx, p, &classroom.Say{Undo: a.Until})
+	case status.LowerHand:
+		return cluster.Commit(ctx, p, &classroom.RaiseHand{User: a.User, Undo: true})
+	case status.RecallHandout:
+		return cluster.Commit(ctx, p, &classroom.Recall{Number: a.N})
+	case status.SetLesson:
+		return cluster.Commit(ctx, p, &classroom.SetLesson{Name: a.Text, Undo: a.Text == ""})
+	case status.SetLooks:
+		if a.Mode != "told" && a.Mode != "ask" {
+			return cluster.Errorf(cluster.Invalid, "Say told, if the class knows that it may be looked at, or ask, so that each person is asked.")
+		}
+		return cluster.Commit(ctx, p, &classroom.SetLooks{Undo: a.Mode == "ask"})
 	case status.SetClass:
 		mode, err := policy.ParseClassMode(a.Mode)
 		switch {
@@ -93,12 +114,30 @@ func (v *Core) Pass(ctx context.Context, actor string, u cluster.User, kind stat
 
 // signOut ends all that stands for somebody's password: sessions, links, tokens.
 func (v *Core) signOut(ctx context.Context, p cluster.Proposer, u cluster.User) error {
-	known := false
-	v.Node.Core.Machine.People(func(t *people.Table) { _, known = t.Person(u) })
-	if !known {
-		return cluster.Errorf(cluster.NotFound, "there is no user %q: %s", u, cure.SeeUsers.Say())
+	if err := v.known(u); err != nil {
+		return err
 	}
 	return cluster.Commit(ctx, p, &people.EndPass{Name: u, All: true})
+}
+
+// known refuses names that nobody has.
+func (v *Core) known(all ...cluster.User) (err error) {
+	v.Node.Core.Machine.People(func(t *people.Table) {
+		for _, u := range all {
+			if _, ok := t.Person(u); !ok {
+				err = cluster.Errorf(cluster.NotFound, "there is no user %q: %s", u, cure.SeeUsers.Say())
+			}
+		}
+	})
+	return err
+}
+
+// say says a sentence to people.
+func (v *Core) say(ctx context.Context, p cluster.Proposer, a status.Action) error {
+	if err := v.known(a.Users...); err != nil {
+		return err
+	}
+	return cluster.Commit(ctx, p, &classroom.Say{Text: a.Text, To: a.Users})
 }
 
 func (v *Core) cancel(ctx context.Context, p cluster.Proposer, id jobs.ID, actor string) error {
@@ -114,20 +153,38 @@ func (v *Core) cancel(ctx context.Context, p cluster.Proposer, id jobs.ID, actor
 	return cluster.Commit(ctx, p, &jobs.Cancel{IDs: []jobs.ID{id}, Reason: jobs.Because(jobs.WhyCancelled, actor)})
 }
 
-// urgent moves waiting jobs before all others and has running ones stopped for them.
-func (v *Core) urgent(ctx context.Context, p peer.Proposals, ids []jobs.ID) error {
-	if len(ids) == 0 {
-		return cluster.Errorf(cluster.Invalid, "say which jobs should start now")
+// cancelAll cancels those that have not ended, with one entry.
+func (v *Core) cancelAll(ctx context.Context, p cluster.Proposer, ids []jobs.ID, actor string) error {
+	var open []jobs.ID
+	v.Node.Core.Machine.Jobs(func(t *jobs.Table) {
+		for _, id := range ids {
+			if j, ok := t.Job(id); ok && !j.State.Ended() {
+				open = append(open, id)
+			}
+		}
+	})
+	if len(open) == 0 {
+		return cluster.Errorf(cluster.Conflict, "These jobs have ended already.")
 	}
-	return moved(p.Propose(ctx, &jobs.Now{IDs: ids}))
+	return cluster.Commit(ctx, p, &jobs.Cancel{IDs: open, Reason: jobs.Because(jobs.WhyCancelled, actor)})
 }
 
-// front moves waiting jobs before all others, in every mode.
-func (v *Core) front(ctx context.Context, p peer.Proposals, ids []jobs.ID) error {
-	if len(ids) == 0 {
-		return cluster.Errorf(cluster.Invalid, "say which jobs should go first")
+// move puts waiting jobs before another one, in the order in which the page shows them, or
+// back to their own places.
+func (v *Core) move(ctx context.Context, p peer.Proposals, a status.Action) (err error) {
+	var m *jobs.Move
+	forecast := v.Node.Forecast()
+	v.Node.Core.Machine.Jobs(func(t *jobs.Table) {
+		if a.Verb == status.UnmoveJobs {
+			m = forecast.Back(t, a.Jobs)
+		} else {
+			m, err = forecast.Move(t, a.Jobs, a.Before)
+		}
+	})
+	if err != nil {
+		return err
 	}
-	return moved(p.Propose(ctx, &jobs.Front{IDs: ids}))
+	return moved(p.Propose(ctx, m))
 }
 
 // moved reads an answer; that nothing was moved is a refusal.

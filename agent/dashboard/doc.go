@@ -4,8 +4,9 @@
 // workshop and steers nothing. How it looks is in ui.
 //
 //	view.go       of a core node, put together       gpuonly.go  of a GPU-only node
-//	nodes.go      the list of machines               rows.go       the lists of jobs and of who did what
-//	attention.go  what to look at, worst first       troubles.go   what went wrong for a person
+//	head.go       who leads, what the class does     nodes.go      the list of machines
+//	rows.go       the lists of jobs and people       troubles.go   what went wrong for a person
 //	ledger.go     what people's jobs and files take  packs.go      custom nodes whose scripts pages get
-//	do.go         what buttons do                    workers.go    what they do with a worker
+//	classroom.go  handouts, messages, hands
+//	do.go         what buttons do                    workers.go    GPUs, and what buttons do with one
 package dashboard

@@ -41,9 +41,10 @@ func ServeView(s *peer.Server, source ui.Source) {
 // forGPUOnly leaves out what people write, and what went wrong for them: it is nobody's
 // business on a rented machine.
 func forGPUOnly(v status.View) status.View {
-	v.Audit, v.Backups = nil, nil
+	v.Audit, v.Backups, v.Classroom = nil, nil, status.Classroom{}
 	for i := range v.People {
-		v.People[i].Error = ""
+		p := &v.People[i]
+		p.Title, p.Error, p.Cure, p.HandText = string(p.Name), "", "", ""
 	}
 	for _, list := range [][]status.Job{v.Queue, v.Recent} {
 		for i := range list {
@@ -86,14 +87,9 @@ func (g *GPUOnly) View() status.View {
 	trouble := s.GPUOnly.Trouble
 	s.GPUOnly.Mu.Unlock()
 	if trouble != "" {
-		v.Attention = append([]status.Problem{{Level: status.Fail, What: trouble, Cure: cure.StartQueue.Say()}}, v.Attention...)
+		v.Attention = append([]status.Problem{{Level: status.Fail, What: trouble, Short: "No contact to the workshop", Cure: cure.StartQueue.Say()}}, v.Attention...)
 	}
-	for _, w := range own.Wrong {
-		if p, known := w.Problem(s.Self.Name, own.Bill, time.Now()); known {
-			own.Problems = append(own.Problems, p)
-		}
-	}
-	v.Attention = append(own.Problems, v.Attention...)
+	v.Attention = append(own.Say(func(id cluster.WorkerID) string { return string(id) }, time.Now()), v.Attention...)
 	return v
 }
 

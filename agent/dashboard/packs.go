@@ -2,13 +2,10 @@ package dashboard
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
@@ -28,46 +25,6 @@ func DescribedBy(g *gateway.Gateway) *reports.Described {
 		out.Unfit = append(out.Unfit, reports.Unfitting{Worker: u.Worker, Why: cluster.Plain(u.Why, 300)})
 	}
 	return out
-}
-
-// describedProblems names workers whose description is not used, and packs that wait for a
-// person: new ones, and those of which a machine has another form than pages get.
-func describedProblems(d reports.Described) (out []status.Problem) {
-	for _, u := range d.Unfit {
-		node, _, _ := strings.Cut(string(u.Worker), "/")
-		out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("what worker %s says about its nodes and models cannot be used: %s", u.Worker, u.Why), Cure: cure.LessListed.Say(node)})
-	}
-	var waiting []string
-	for _, p := range d.Packs {
-		if p.Since == 0 {
-			waiting = append(waiting, p.Name)
-		}
-		for _, f := range p.Forms {
-			if p.Given && !f.Given {
-				out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("the scripts of the pack %q on %s are not those that you allowed; pages keep using the ones that you did", p.Name, f.Workers[0]), Cure: cure.AllowPack.Say(p.Name)})
-				break
-			}
-		}
-	}
-	if n := len(waiting); n > 0 {
-		out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("scripts of custom nodes wait for your permission to run in everybody's pages: %s. Until then their nodes work without their own buttons", quotedNames(waiting)), Cure: cure.AllowPack.Say(waiting[0])})
-	}
-	return out
-}
-
-// mostPacks bounds the names in a sentence.
-const mostPacks = 4
-
-// quotedNames lists some names, in quotes: machines chose them.
-func quotedNames(names []string) string {
-	var out []string
-	for _, name := range names[:min(len(names), mostPacks)] {
-		out = append(out, fmt.Sprintf("%q", name))
-	}
-	if more := len(names) - mostPacks; more > 0 {
-		out = append(out, fmt.Sprintf("%d more", more))
-	}
-	return strings.Join(out, ", ")
 }
 
 // verbPack asks a gateway to keep a form of a pack and to allow it.

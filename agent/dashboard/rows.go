@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"time"
@@ -29,6 +30,12 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 			more++
 		}
 	}
+	ends := map[jobs.ID]int64{}
+	if forecast != nil {
+		for _, e := range forecast.Ends {
+			ends[e.Job] = e.At
+		}
+	}
 	for _, j := range t.Active() {
 		if j.State == jobs.Assigned {
 			continue // it still waits, below
@@ -36,9 +43,10 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 		person(j.ID.User).Running++
 		r := Row(&j)
 		r.Percent, r.At = Far(workers, &j)
+		r.End = ends[j.ID]
 		add(r)
 	}
-	waiting(t, forecast, func(j *jobs.Job, turn jobs.Turn) {
+	forecast.Each(t, func(j *jobs.Job, turn jobs.Turn) {
 		person(j.ID.User).Waiting++
 		r := Row(j)
 		r.Position, r.Start, r.Load, r.Run = turn.Position, turn.Start, turn.Load, turn.Run
@@ -57,29 +65,6 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 		}
 	}
 	return rows, more, load
-}
-
-// waiting calls f for each job that waits: in the order of turns as far as they
-// are known, then by place.
-func waiting(t *jobs.Table, forecast *policy.Forecast, f func(*jobs.Job, jobs.Turn)) {
-	told, position := map[jobs.ID]bool{}, 0
-	if forecast != nil {
-		for _, turn := range forecast.Told {
-			if j, ok := t.Job(turn.Job); ok && (j.State == jobs.Pending || j.State == jobs.Assigned) {
-				told[j.ID] = true
-				position++
-				turn.Position = position
-				f(&j, turn.Turn)
-			}
-		}
-	}
-	t.Waiting(func(j *jobs.Job) bool {
-		if !told[j.ID] {
-			position++
-			f(j, jobs.Turn{Position: position})
-		}
-		return true
-	})
 }
 
 // held adds a user's held jobs, which stand in no index of the queue.
@@ -114,25 +99,48 @@ func Row(j *jobs.Job) status.Job {
 	return r
 }
 
-// lastEnded is everybody's newest ended job.
-func lastEnded(t *jobs.Table) map[cluster.User]status.Job {
-	last := map[cluster.User]status.Job{}
-	t.Recent(1, func(j *jobs.Job) bool {
-		last[j.ID.User] = Row(j)
-		return false
-	})
-	return last
+// streak is how somebody's last jobs went: how many failed, up to now, and the newest one.
+type streak struct {
+	failures int
+	last     status.Job
+	over     bool // an earlier one went well
 }
 
-func grid(known []people.Person, online map[cluster.User]int, load map[cluster.User]*status.Person, last map[cluster.User]status.Job) []status.Person {
+// longest bounds a streak.
+const longest = 50
+
+// streaks are everybody's. What was cancelled says nothing.
+func streaks(t *jobs.Table) map[cluster.User]*streak {
+	out := map[cluster.User]*streak{}
+	t.Recent(longest, func(j *jobs.Job) bool {
+		s := out[j.ID.User]
+		if s == nil {
+			s = &streak{}
+			out[j.ID.User] = s
+		}
+		switch {
+		case s.over || j.State == jobs.Cancelled:
+		case j.State != jobs.Failed:
+			s.over = true
+		default:
+			if s.failures++; s.failures == 1 {
+				s.last = Row(j)
+			}
+		}
+		return false
+	})
+	return out
+}
+
+func grid(known []people.Person, online map[cluster.User]int, load map[cluster.User]*status.Person, last map[cluster.User]*streak) []status.Person {
 	var out []status.Person
 	for _, p := range known {
-		row := status.Person{Name: p.Name, Online: online[p.Name], Disabled: p.Disabled, Visited: p.Visited}
+		row := status.Person{Name: p.Name, Title: cmp.Or(p.Title, string(p.Name)), Online: online[p.Name], Disabled: p.Disabled, Visited: p.Visited}
 		if l := load[p.Name]; l != nil {
 			row.Waiting, row.Running = l.Waiting, l.Running
 		}
-		if j := last[p.Name]; j.State == jobs.Failed {
-			row.Error = j.Reason
+		if s := last[p.Name]; s != nil && s.failures > 0 {
+			row.Error, row.Cure, row.Failures, row.FailedAt = s.last.Reason, s.last.Cure, s.failures, s.last.Ended
 		}
 		out = append(out, row)
 	}

@@ -1,16 +1,106 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
+
+// workers joins what the nodes report of their workers with the catalogue.
+func (v *Core) workers(all []reports.Heard) []status.Worker {
+	var live []status.Worker
+	left := func(id cluster.NodeID) bool { n, ok := v.Node.Core.Machine.Node(id); return ok && n.Left > 0 }
+	for _, h := range all {
+		if left(h.Member.ID) && v.Now().Sub(h.At) > reports.Fresh {
+			continue
+		}
+		for _, w := range h.Workers {
+			w.Node = h.Member.Name
+			if v.Now().Sub(h.At) > reports.Fresh {
+				w.State, w.Since, w.Job, w.Percent, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), nil, -1, "its node does not answer"
+			}
+			live = append(live, w)
+		}
+	}
+	// The names are looked up outside: asked for the table again while it is being
+	// read, this would wait behind an entry that waits for this.
+	var known []models.Worker
+	v.Node.Core.Machine.Models(func(t *models.Table) { known = t.Workers() })
+	for _, w := range known {
+		i := slices.IndexFunc(live, func(l status.Worker) bool { return l.ID == w.ID })
+		switch {
+		case i < 0 && left(w.Node):
+			continue
+		case i < 0:
+			live = append(live, status.Worker{ID: w.ID, Node: v.name(w.Node), State: reports.WorkerGone, Since: w.Changed, Percent: -1, Detail: "seen before, not here now"})
+			i = len(live) - 1
+		}
+		live[i].ComfyUI, live[i].Device, live[i].VRAM = cmp.Or(live[i].ComfyUI, w.Version), cmp.Or(live[i].Device, w.Device), cmp.Or(live[i].VRAM, w.VRAM)
+	}
+	hourAgo := v.Now().Add(-time.Hour).UnixMilli()
+	v.Node.Core.Machine.Jobs(func(t *jobs.Table) {
+		for i := range live {
+			w := &live[i]
+			if w.Job != nil {
+				if j, ok := t.Job(*w.Job); !ok || j.Worker != w.ID { // a word is not enough to have somebody's job
+					w.Job = nil
+				}
+			}
+			if load := t.Loaded(w.ID); load != "" {
+				w.Models = strings.Split(load, "\n")
+			}
+			n, lost := t.Swaps(w.ID, hourAgo)
+			w.Swaps, w.Loading = n, int(lost/1000)
+		}
+	})
+	slices.SortFunc(live, func(a, b status.Worker) int { return cmp.Compare(a.ID, b.ID) })
+	return live
+}
+
+// called names the workers, in the order of their numbers, and says what each lacks.
+func called(workers []status.Worker, numbers []cluster.WorkerID, lacks []reports.Lack) {
+	number := func(w status.Worker) int {
+		if i := slices.Index(numbers, w.ID); i >= 0 {
+			return i + 1
+		}
+		return len(numbers) + 1 // its machine is not in the table yet
+	}
+	for i := range workers {
+		w := &workers[i]
+		if w.Name = string(w.ID); number(*w) <= len(numbers) {
+			w.Name = fmt.Sprintf("GPU %d", number(*w))
+		}
+		for _, l := range lacks {
+			if l.Worker == w.ID {
+				w.Lacks = append(w.Lacks, l.Template+": "+l.What)
+			}
+		}
+	}
+	slices.SortStableFunc(workers, func(a, b status.Worker) int { return cmp.Compare(number(a), number(b)) })
+}
+
+// Far is how far a job is, as the worker says that has it.
+func Far(workers []status.Worker, j *jobs.Job) (percent int, node string) {
+	for _, w := range workers {
+		if w.Job != nil && *w.Job == j.ID && w.ID == j.Worker {
+			return w.Percent, w.At
+		}
+	}
+	return -1, ""
+}
 
 // commandWorker asks the node of a worker to do something with it, and enters who asked.
 func (v *Core) commandWorker(ctx context.Context, p peer.Proposals, actor string, a status.Action) error {

@@ -129,6 +129,10 @@ func TestHostWasTerminatedWithItsConfiguration(t *testing.T) {
 		}
 		kit := k.kit(t, a)
 		picture, job := work(t, c)
+		bringPlate(t, a)
+		if _, err := handOut(a); err != nil {
+			t.Fatal(err)
+		}
 		made := does(t, a, "backup", "run")
 		if out := does(t, a, "backup", "verify"); !strings.Contains(out, "is complete") {
 			t.Error(out)
@@ -168,6 +172,9 @@ func TestHostWasTerminatedWithItsConfiguration(t *testing.T) {
 		b := doortest.Start(t, doortest.Options{StateDir: dir, Env: k.env, Args: []string{"--backup-to=" + k.spec, "--backup-every=1s"}})
 		c = b.Client("user001")
 		found(t, c, picture, job)
+		if !opensWithPlate(c, "workflows/Class/01 Rain.json") {
+			t.Error("what the instructor handed out does not open with its picture")
+		}
 		t.Logf("restored and the picture shown after %s", time.Since(begin).Round(time.Millisecond))
 		if code, _, _, err := c.Do("GET", "/userdata/workflows%2Flater.json", nil); err != nil || code != 404 {
 			t.Errorf("what was saved after the backup: %d, %v", code, err)
@@ -237,8 +244,11 @@ func TestDeadMountTookTheBackupsWithIt(t *testing.T) {
 		out, _ := cli(t, a, "status")
 		return strings.Contains(out, dead+" is not there")
 	})
-	doortest.Until(t, time.Minute, "the table with the job is in a backup", func() bool {
-		return strings.Contains(newest(t, good), `"jobs": 1,`)
+	done := time.Now()
+	a.Client("user001").JSON(t, "POST", "/userdata/workflows%2Flater.json", film, nil) // so that there is another backup
+	doortest.Until(t, time.Minute, "all of it is in a backup", func() bool {
+		var m struct{ Made time.Time }
+		return json.Unmarshal([]byte(newest(t, good)), &m) == nil && m.Made.After(done)
 	})
 	a.Kill()
 	dir := filepath.Join(t.TempDir(), "state")

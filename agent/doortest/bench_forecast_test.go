@@ -27,22 +27,14 @@ func TestBenchForecast(t *testing.T) {
 	lead := doortest.Start(t, doortest.Options{Roles: "queue,gateway", Hall: hall, Name: "mello", Env: env})
 	speeds := map[string]float64{"verda": 1, "vast": 2, "spare": 0.5}
 	for name, speed := range speeds {
-		s, err := sketch.New(sketch.Config{Dir: t.TempDir(), Speed: speed})
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx, stop := context.WithCancel(context.Background())
-		ended := make(chan error, 1)
-		go func() { ended <- s.Run(ctx) }()
-		t.Cleanup(func() { stop(); <-ended })
-		doortest.Start(t, doortest.Options{Roles: "gpu", Hall: hall, Name: name, Args: []string{"--comfyui-url", s.URL()}})
+		doortest.Start(t, doortest.Options{Roles: "gpu", Hall: hall, Name: name, Args: []string{"--comfyui-url", comfyUI(t, speed)}})
 	}
 	doortest.Until(t, time.Minute, "three workers are idle", func() bool {
 		return strings.Contains(site(t, lead, "/metrics"), `comfyume_workers_current{state="idle"} 3`)
 	})
 	kind := func(i int) doortest.Graph { // seconds and steps tell the forms apart, the seed does not
 		k := i % 3
-		g := doortest.Slow(0xffffff, 16, []float64{2, 4, 8}[k], []int{10, 20, 40}[k])
+		g := doortest.Slow(0xffffff, 16, []float64{2, 4, 8}[k]/float64(sized(1, 2)), []int{10, 20, 40}[k])
 		g["2"].Inputs["seed"] = i
 		return g
 	}
@@ -131,4 +123,18 @@ func TestBenchForecast(t *testing.T) {
 		t.Fatal("nobody had to wait: nothing was foretold")
 	}
 	fmt.Printf("eta workers=3 speeds=1,2,0.5 jobs=%d foretold=%d median_error_percent=%.0f within_2_percent=%.0f goal=25,90\n", people*each, len(off), 100*at(off, 50), 100*float64(near)/float64(len(off)))
+}
+
+// comfyUI runs a small ComfyUI beside the agents until the test is over, and returns its address.
+func comfyUI(t *testing.T, speed float64) string {
+	t.Helper()
+	s, err := sketch.New(sketch.Config{Dir: t.TempDir(), Speed: speed})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- s.Run(ctx) }()
+	t.Cleanup(func() { stop(); <-ended })
+	return s.URL()
 }

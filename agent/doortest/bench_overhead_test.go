@@ -7,7 +7,6 @@ import (
 	"image/color"
 	"math/rand/v2"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -25,16 +24,6 @@ func soon(picture string, seed int) doortest.Graph {
 		"2": {Class: "SketchSlow", Inputs: map[string]any{"image": doortest.Link("1", 0), "seconds": 0.02, "steps": 1, "seed": seed}},
 		"9": {Class: "SaveImage", Inputs: map[string]any{"images": doortest.Link("2", 0), "filename_prefix": "soon"}},
 	}
-}
-
-// behind is the ComfyUI that an agent has connected to.
-func behind(t *testing.T, a *doortest.Agent) *doortest.Client {
-	t.Helper()
-	m := regexp.MustCompile(`"connected to ComfyUI".*?"url":"([^"]+)"`).FindStringSubmatch(a.Output())
-	if m == nil {
-		t.Fatalf("the agent names no ComfyUI:\n%s", a.Output())
-	}
-	return &doortest.Client{Base: m[1]}
 }
 
 // inTurn has each client queue a job, wait for its end and queue the next. It
@@ -67,6 +56,10 @@ func inTurn(t *testing.T, clients []*doortest.Client, jobs int, graph func() doo
 						t.Errorf("client %d: %v", i, err)
 						return
 					}
+					if m.Type == "execution_error" {
+						t.Errorf("client %d: a job failed: %.300s", i, m.Data)
+						return
+					}
 					if m.EndOf(accepted.PromptID) {
 						break
 					}
@@ -93,8 +86,8 @@ func TestBenchOverhead(t *testing.T) {
 	benchOnly(t)
 	people, rounds := sized(20, 3), sized(5, 1)
 	env, client := class(people)
-	a := doortest.Start(t, doortest.Options{Env: env})
-	direct := behind(t, a)
+	direct := &doortest.Client{Base: comfyUI(t, 1)}
+	a := doortest.Start(t, doortest.Options{Env: env, Args: []string{"--comfyui-url", direct.Base}})
 	raw := picture(t, 82, func(_, _ int) color.Color {
 		return color.RGBA{uint8(rand.IntN(256)), uint8(rand.IntN(256)), uint8(rand.IntN(256)), 255}
 	})

@@ -2,6 +2,7 @@ package doortest_test
 
 import (
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strconv"
@@ -58,26 +59,23 @@ func (w *watched) watch(ws *doortest.Socket, prompt string) {
 	}
 }
 
-// TestBenchPreviews measures 20 people whose jobs all show previews at once: from
-// the ComfyUI's sending to the page, over a machine that only runs jobs and a
-// door on another. The ComfyUIs are stand-ins that say when they sent what.
-func TestBenchPreviews(t *testing.T) {
-	benchOnly(t)
-	const fps, size = 10, 30_000
-	people, seconds := sized(20, 3), sized(30, 3)
+// screening has people's jobs show previews to their pages for a while, over a machine that only
+// runs jobs and a gateway on another. The ComfyUIs are stand-ins that say when they sent what.
+func screening(t *testing.T, people, seconds, fps, size int) (door, gpu *doortest.Agent, pages []*watched) {
+	t.Helper()
 	env, client := class(people)
 	hall := doortest.Hall(t)
-	door := doortest.Start(t, doortest.Options{Env: env, Roles: "queue,gateway", Hall: hall, Name: "mello"})
+	door = doortest.Start(t, doortest.Options{Env: env, Roles: "queue,gateway", Hall: hall, Name: "mello"})
 	var args []string
 	for range people {
 		args = append(args, "--comfyui-url", doortest.NewProjector(t).URL)
 	}
-	gpu := doortest.Start(t, doortest.Options{Roles: "gpu", Hall: hall, Name: "verda", Args: args})
+	gpu = doortest.Start(t, doortest.Options{Roles: "gpu", Hall: hall, Name: "verda", Args: args})
 	doortest.Until(t, time.Minute, "the machine's nodes are known", func() bool {
 		_, _, raw, err := client(door, 0).Do("GET", "/object_info/Show", nil)
 		return err == nil && len(raw) > 10
 	})
-	pages := make([]*watched, people)
+	pages = make([]*watched, people)
 	for i := range people {
 		c, w := client(door, i), &watched{}
 		ws := c.Socket(t, "page")
@@ -87,12 +85,12 @@ func TestBenchPreviews(t *testing.T) {
 		var accepted struct {
 			PromptID string `json:"prompt_id"`
 		}
-		c.JSON(t, "POST", "/prompt", map[string]any{"prompt": doortest.Show(float64(seconds+10), fps, size), "client_id": "page"}, &accepted)
+		c.JSON(t, "POST", "/prompt", map[string]any{"prompt": doortest.Show(float64(seconds), float64(fps), size), "client_id": "page"}, &accepted)
 		go w.watch(ws, accepted.PromptID)
 		pages[i] = w
 	}
 	seen := func() (least int) {
-		least = seconds * fps
+		least = math.MaxInt
 		for _, w := range pages {
 			w.mu.Lock()
 			least = min(least, len(w.delays))
@@ -101,6 +99,16 @@ func TestBenchPreviews(t *testing.T) {
 		return least
 	}
 	doortest.Until(t, 30*time.Second, "all jobs show something", func() bool { return seen() > 2*fps })
+	return door, gpu, pages
+}
+
+// TestBenchPreviews measures 20 people whose jobs all show previews at once: from
+// the ComfyUI's sending to the page.
+func TestBenchPreviews(t *testing.T) {
+	benchOnly(t)
+	const fps, size = 10, 30_000
+	people, seconds := sized(20, 3), sized(30, 3)
+	door, gpu, pages := screening(t, people, seconds+10, fps, size)
 	for _, w := range pages {
 		w.mu.Lock()
 		w.delays = nil

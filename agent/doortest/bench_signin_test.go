@@ -122,7 +122,7 @@ func probe(t *testing.T, addr, path string, header []string, n int, pause time.D
 // in from one address, from two hundred, and while the rest of the class signs in
 // at once to a gateway that knows nobody.
 func TestBenchSignInFlood(t *testing.T) {
-	benchOnly(t)
+	benchAlone(t)
 	const rate = 400
 	probes := sized(400, 40)
 	a := startClass(t)

@@ -45,7 +45,7 @@ func settled(t *testing.T, pid int) float64 {
 	last, since := rss(t, pid), time.Now()
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
-	for time.Since(since) < 6*time.Second {
+	for time.Since(since) < time.Duration(sized(6, 1))*time.Second {
 		<-tick.C
 		if now := rss(t, pid); now < last-0.2 || now > last+0.2 {
 			last, since = now, time.Now()

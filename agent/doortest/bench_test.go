@@ -15,8 +15,18 @@ import (
 )
 
 // benchOnly leaves a measurement to those who ask for it: COMFYUME_BENCH=1 has its
-// figures, COMFYUME_BENCH=short only shows that it works, for the gate.
+// figures, COMFYUME_BENCH=short only shows that it works, for the gate: beside others, whose
+// load its figures show too.
 func benchOnly(t *testing.T) {
+	t.Helper()
+	benchAlone(t)
+	if os.Getenv("COMFYUME_BENCH") == "short" {
+		t.Parallel()
+	}
+}
+
+// benchAlone is benchOnly for what needs the whole machine in its short form, too.
+func benchAlone(t *testing.T) {
 	t.Helper()
 	if os.Getenv("COMFYUME_BENCH") == "" {
 		t.Skip("a measurement, not a test: `make bench` runs it")

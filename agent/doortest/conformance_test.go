@@ -61,6 +61,9 @@ func story(ms []doortest.Message) string {
 		case "status", "progress", "progress_state", "binary", "feature_flags", "logs", "crystools.monitor":
 			continue
 		}
+		if strings.HasPrefix(m.Type, "assets.") { // it lists its own disk, with --enable-assets; no job's
+			continue
+		}
 		out = append(out, m.Type)
 	}
 	return strings.Join(out, " ")
@@ -255,8 +258,8 @@ func conformRefusals(t *testing.T, direct, door *doortest.Client) {
 		}
 		got[1].Error.Details = withoutID(got[1].Error.Details)
 		same := got[0].Error == got[1].Error ||
-			// Newer servers name this class of error apart.
-			what == "unknown class" && got[1].Error.Type == "invalid_prompt"
+			// Older servers do not name this class of error apart.
+			what == "unknown class" && got[0].Error.Type == "invalid_prompt"
 		if codes[0] != http.StatusBadRequest || codes[0] != codes[1] || !same || fmt.Sprint(got[0].Nodes) != fmt.Sprint(got[1].Nodes) {
 			t.Errorf("%s\nComfyUI itself: %d %+v\nthrough the door: %d %+v", what, codes[0], got[0], codes[1], got[1])
 		}

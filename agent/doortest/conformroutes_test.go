@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"image"
 	"image/color"
+	"image/png"
 	"maps"
 	"mime/multipart"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +24,7 @@ type exchange struct {
 	body         any
 	header       []string
 	// want is how the answers are compared beyond their status: "bytes", "json"
-	// (equal values), "shape" (equal keys and kinds of values) or "" (not at all).
+	// (equal values), "shape" (equal keys and kinds of values), "colours" (of a PNG) or "" (not at all).
 	want string
 	// but says why the two differ on purpose; the status at the gateway is then
 	// doorStatus.
@@ -62,6 +65,7 @@ func form(t *testing.T, file string, content []byte, fields ...string) (body []b
 func routeScript(t *testing.T, tag string) []exchange {
 	one := picture(t, 8, func(x, _ int) color.Color { return color.NRGBA{uint8(x * 30), 9, 9, 120} })
 	two := picture(t, 8, func(x, _ int) color.Color { return color.NRGBA{uint8(x * 30), 7, 7, 255} })
+	sixteen := samplesMask(t)
 	up := func(name string, e exchange, file string, content []byte, fields ...string) exchange {
 		body, kind := form(t, file, content, fields...)
 		e.name, e.method, e.body, e.header = name, "POST", body, []string{"Content-Type", kind}
@@ -110,6 +114,11 @@ func routeScript(t *testing.T, tag string) []exchange {
 		{name: "a preview", method: "GET", path: "/view?type=input&filename=" + file + "&preview=jpeg", want: ""},
 		get("/view?type=input&preview=webp%3B80&filename="+file, ""), get("/view?type=input&channel=rgb&filename="+file, ""),
 		get("/internal/files/models", "json"),
+		up("a picture of a web page", exchange{want: "json"}, tag+".avif", sample(t, "web-with-holes.avif")), up("one for a printer", exchange{want: "json"}, tag+".tiff", sample(t, "inks.tiff")),
+		get("/view?type=input&channel=rgb&filename="+tag+".avif", "colours"), get("/view?type=input&channel=rgb&filename="+tag+".tiff", "colours"),
+		get("/view?type=input&channel=a&filename="+tag+".avif", "colours"), get("/view?type=input&channel=a&filename="+tag+".tiff", "colours"),
+		up("a mask on it", exchange{path: "/upload/mask", want: "json"}, "mask-"+tag+".png", sixteen, "original_ref", `{"filename":"`+tag+`.avif","subfolder":"","type":"input"}`),
+		get("/view?type=input&filename=mask-"+tag+".png", "colours"),
 
 		{name: "queue", method: "GET", path: "/queue", want: "json"},
 		{name: "history of nobody", method: "GET", path: "/history/none", want: "json"},
@@ -161,10 +170,56 @@ func conformRoutes(t *testing.T, direct, door *doortest.Client) {
 	fmt.Printf("conformance_routes compared=%d of=%d\n", compared, len(script))
 }
 
+// sample is a picture of a kind that few programs read.
+func sample(t *testing.T, name string) []byte {
+	t.Helper()
+	raw, err := os.ReadFile("../../roles/picture/testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return raw
+}
+
+// samplesMask has the size of the samples, 16 by 8.
+func samplesMask(t *testing.T) []byte {
+	t.Helper()
+	img := image.NewNRGBA(image.Rect(0, 0, 16, 8))
+	for i := range img.Pix {
+		img.Pix[i] = uint8(i / 2)
+	}
+	var out bytes.Buffer
+	if err := png.Encode(&out, img); err != nil {
+		t.Fatal(err)
+	}
+	return out.Bytes()
+}
+
+// colours compares two PNGs as an eye does.
+func colours(a, b []byte) string {
+	x, err := png.Decode(bytes.NewReader(a))
+	y, also := png.Decode(bytes.NewReader(b))
+	if err != nil || also != nil || x.Bounds() != y.Bounds() {
+		return "another kind of picture"
+	}
+	for i := range x.Bounds().Dx() * x.Bounds().Dy() {
+		at := image.Pt(i%x.Bounds().Dx(), i/x.Bounds().Dx())
+		p, q := color.NRGBAModel.Convert(x.At(at.X, at.Y)).(color.NRGBA), color.NRGBAModel.Convert(y.At(at.X, at.Y)).(color.NRGBA)
+		for _, d := range []int{int(p.R) - int(q.R), int(p.G) - int(q.G), int(p.B) - int(q.B), int(p.A) - int(q.A)} {
+			if d < -4 || d > 4 {
+				return fmt.Sprintf("%v: %v and %v", at, p, q)
+			}
+		}
+	}
+	return ""
+}
+
 // differ compares two answers; "" when they are equal.
 func differ(how string, a, b []byte) string {
 	if how == "" {
 		return ""
+	}
+	if how == "colours" {
+		return colours(a, b)
 	}
 	if how == "bytes" {
 		if !bytes.Equal(a, b) {
@@ -176,6 +231,7 @@ func differ(how string, a, b []byte) string {
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
 		return "not JSON"
 	}
+	dropKey(x, "asset") // of uploads, with --enable-assets: why the gateway has none is in roles/gateway/DESIGN.md
 	if how == "shape" {
 		x, y = shape(x), shape(y)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/doortest"
 )
 
-// drillFiles is how many files make drill brings back.
+// drillFiles is how many files make drill brings back; the short form has 20 of the same size.
 const drillFiles = 2000
 
 // TestDrill (make drill) makes a workshop with thousands of files, backs it up, wipes
@@ -41,7 +41,8 @@ func drillAt(t *testing.T, k keeping, size int) {
 	digest := map[string][32]byte{}
 	noise := rand.NewChaCha8([32]byte{1})
 	raw := make([]byte, size)
-	for i := range drillFiles {
+	files := sized(drillFiles, 20)
+	for i := range files {
 		_, _ = noise.Read(raw)
 		name := upload(t, c, fmt.Sprintf("take %04d.bin", i), raw)
 		digest[name] = sha256.Sum256(raw)
@@ -78,7 +79,7 @@ func drillAt(t *testing.T, k keeping, size int) {
 			entries, _ := os.ReadDir(folder)
 			n += len(entries)
 		}
-		return n >= drillFiles
+		return n >= files
 	})
 	all := time.Since(begin)
 	identity := "same"

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"image/color"
 	"image/png"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -23,9 +24,20 @@ const (
 	canaryText = "the butler did it, in the pantry"
 )
 
-// movedIn has a neighbour leave some of everything at a ComfyUI, and returns what
-// all that is called there, as somebody reads who can look at its disk.
-func movedIn(t *testing.T, direct, bob *doortest.Client) (files, folders, datasets []string) {
+// fromFolder are the classes that read a folder of pictures: today's, and that of ComfyUI 0.3.
+var fromFolder = []string{"LoadImageTextDataSetFromFolder", "LoadImageSetFromFolderNode"}
+
+// classesOf are the classes that a ComfyUI has.
+func classesOf(t *testing.T, c *doortest.Client) func(string) bool {
+	t.Helper()
+	var all map[string]json.RawMessage
+	c.JSON(t, "GET", "/object_info", nil, &all)
+	return func(class string) bool { return all[class] != nil }
+}
+
+// movedIn has a neighbour leave some of everything at a ComfyUI that it can keep, and returns
+// what all that is called there, as somebody reads who can look at its disk.
+func movedIn(t *testing.T, direct, bob *doortest.Client, has func(string) bool) (files, folders, datasets []string) {
 	t.Helper()
 	raw := picture(t, 64, func(int, int) color.Color {
 		return color.RGBA{canaryRGB >> 16, canaryRGB >> 8 & 255, canaryRGB & 255, 255}
@@ -39,10 +51,11 @@ func movedIn(t *testing.T, direct, bob *doortest.Client) (files, folders, datase
 			t.Fatalf("the neighbour's %s: %.600s", what, got)
 		}
 	}
+	reader := fromFolder[slices.IndexFunc(fromFolder, has)]
 	must("pictures", doortest.Graph{
 		"1": {Class: "LoadImage", Inputs: map[string]any{"image": name}},
-		"2": {Class: "LoadImageTextDataSetFromFolder", Inputs: map[string]any{"folder": "faces"}},
-		"3": {Class: "PreviewAny", Inputs: map[string]any{"source": doortest.Link("2", 1)}},
+		"2": {Class: reader, Inputs: map[string]any{"folder": "faces", "resize_method": "None"}},
+		"3": {Class: "PreviewImage", Inputs: map[string]any{"images": doortest.Link("2", 0)}},
 		"4": {Class: "CreateVideo", Inputs: map[string]any{"images": doortest.Link("1", 0), "fps": 8}},
 		"8": {Class: "PreviewImage", Inputs: map[string]any{"images": doortest.Link("1", 0)}},
 		"9": {Class: "SaveVideo", Inputs: map[string]any{"video": doortest.Link("4", 0), "filename_prefix": "film", "format": "auto", "codec": "auto"}},
@@ -52,23 +65,24 @@ func movedIn(t *testing.T, direct, bob *doortest.Client) (files, folders, datase
 		"2": {Class: "GetVideoComponents", Inputs: map[string]any{"video": doortest.Link("1", 0)}},
 		"9": {Class: "PreviewImage", Inputs: map[string]any{"images": doortest.Link("2", 0)}},
 	})
-	must("dataset", doortest.Graph{
-		"1": {Class: "EmptyLatentImage", Inputs: map[string]any{"width": 64, "height": 64, "batch_size": 1}},
-		"2": {Class: "LotusConditioning", Inputs: map[string]any{}},
-		"9": {Class: "SaveTrainingDataset", Inputs: map[string]any{"latents": doortest.Link("1", 0), "conditioning": doortest.Link("2", 0), "folder_name": "secret", "shard_size": 1000}},
-	})
-	for _, f := range choices(t, direct, "LoadImageDataSetFromFolder", "folder") {
-		if strings.Contains(f, bob.User) {
-			folders = append(folders, f)
-		}
+	hers := func(name string) bool { return !strings.Contains(name, bob.User) }
+	folders = slices.DeleteFunc(choices(t, direct, reader, "folder"), hers)
+	if len(folders) == 0 {
+		t.Fatal("at the ComfyUI there is no folder of the neighbour")
 	}
-	for _, d := range choices(t, direct, "LoadTrainingDataset", "folder_name") {
-		if strings.Contains(d, bob.User) {
-			datasets = append(datasets, d)
+	if has("SaveTrainingDataset") { // since 0.4
+		must("dataset", doortest.Graph{
+			"1": {Class: "EmptyLatentImage", Inputs: map[string]any{"width": 64, "height": 64, "batch_size": 1}},
+			"2": {Class: "LotusConditioning", Inputs: map[string]any{}},
+			"9": {Class: "SaveTrainingDataset", Inputs: map[string]any{"latents": doortest.Link("1", 0), "conditioning": doortest.Link("2", 0), "folder_name": "secret", "shard_size": 1000}},
+		})
+		room, _, _ := strings.Cut(folders[0], "/in")
+		if datasets = []string{room + "/saved/secret"}; !typed(t, direct, "LoadTrainingDataset", "folder_name") {
+			datasets = slices.DeleteFunc(choices(t, direct, "LoadTrainingDataset", "folder_name"), hers)
 		}
-	}
-	if len(folders) == 0 || len(datasets) == 0 {
-		t.Fatalf("at the ComfyUI there are folders %q and datasets %q of the neighbour", folders, datasets)
+		if len(datasets) == 0 {
+			t.Fatal("at the ComfyUI there is no dataset of the neighbour")
+		}
 	}
 	sum := sha256.Sum256(raw)
 	for _, f := range folders {
@@ -77,8 +91,8 @@ func movedIn(t *testing.T, direct, bob *doortest.Client) (files, folders, datase
 	return files, folders, datasets
 }
 
-// choices are the options of an input.
-func choices(t *testing.T, c *doortest.Client, class, input string) []string {
+// described is what a ComfyUI says of an input.
+func described(t *testing.T, c *doortest.Client, class, input string) []json.RawMessage {
 	t.Helper()
 	var info map[string]struct {
 		Input struct {
@@ -86,7 +100,20 @@ func choices(t *testing.T, c *doortest.Client, class, input string) []string {
 		}
 	}
 	c.JSON(t, "GET", "/object_info/"+class, nil, &info)
-	spec := info[class].Input.Required[input]
+	return info[class].Input.Required[input]
+}
+
+// typed reports whether an input is written, not chosen: 0.12 lists no datasets.
+func typed(t *testing.T, c *doortest.Client, class, input string) bool {
+	t.Helper()
+	spec := described(t, c, class, input)
+	return len(spec) > 0 && string(spec[0]) == `"STRING"`
+}
+
+// choices are the options of an input.
+func choices(t *testing.T, c *doortest.Client, class, input string) []string {
+	t.Helper()
+	spec := described(t, c, class, input)
 	var config struct{ Options []string }
 	if len(spec) == 2 && json.Unmarshal(spec[1], &config) == nil && config.Options != nil {
 		return config.Options
@@ -103,25 +130,27 @@ func choices(t *testing.T, c *doortest.Client, class, input string) []string {
 // right. Each is refused, or gives nothing of the other's.
 func conformOwnership(t *testing.T, direct *doortest.Client, a *doortest.Agent) {
 	ann, bob := a.Client("user001"), a.Client("user002")
-	has := func(c *doortest.Client) bool {
-		code, _, raw, err := c.Do("GET", "/object_info/LotusConditioning", nil)
-		return err == nil && code == 200 && len(raw) > 10
+	has := classesOf(t, direct)
+	if !slices.ContainsFunc(fromFolder, has) {
+		t.Fatalf("this ComfyUI has none of %q: what reads a folder of pictures there?", fromFolder)
 	}
-	if !has(direct) {
-		t.Skip("this ComfyUI is too old for datasets; the gate looks at its classes")
-	}
-	doortest.Until(t, 2*time.Minute, "the ComfyUI's own description is known", func() bool { return has(ann) })
-	files, folders, datasets := movedIn(t, direct, bob)
+	doortest.Until(t, 2*time.Minute, "the ComfyUI's own description is known", func() bool { return slices.ContainsFunc(fromFolder, classesOf(t, ann)) })
+	files, folders, datasets := movedIn(t, direct, bob, has)
 	there := slices.Concat(files, folders, datasets, []string{"../temp", "gw-files"})
 	named := []string{"private.png", "private.png [input]", "film_00001_.mp4 [output]", "faces", "secret", "../output", "..", "."}
 	facts, err := os.ReadFile("../../roles/gateway/testdata/comfyui-0.29-files.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
-	classes, tries, refused, nothing, leaks := map[string]bool{}, 0, 0, 0, 0
+	facts = append(facts, fromFolder[1]+" folder COMBO -\n"...)
+	classes, absent, tries, refused, nothing, leaks := map[string]bool{}, map[string]bool{}, 0, 0, 0, 0
 	for line := range strings.Lines(string(facts)) {
 		f := strings.Fields(line)
 		if f[0] == "#" {
+			continue
+		}
+		if !has(f[0]) { // its refusal would say nothing
+			absent[f[0]] = true
 			continue
 		}
 		classes[f[0]] = true
@@ -134,7 +163,7 @@ func conformOwnership(t *testing.T, direct *doortest.Client, a *doortest.Agent) 
 			if f[2] == "LOAD_3D" {
 				value = map[string]any{"image": target, "mask": target, "normal": target, "recording": "", "camera_info": map[string]any{}}
 			}
-			for _, g := range reading(t, ann, f[0], f[1], value) {
+			for _, g := range reading(t, ann, f[0], f[1], value, has("ComfySwitchNode")) {
 				tries++
 				switch got := strings.ReplaceAll(attempted(t, ann, g), target, "(as she wrote it)"); {
 				case got == "":
@@ -148,28 +177,35 @@ func conformOwnership(t *testing.T, direct *doortest.Client, a *doortest.Agent) 
 			}
 		}
 	}
-	for _, class := range [][2]string{{"LoadImageDataSetFromFolder", "folder"}, {"LoadVideoTextDataSetFromFolder", "folder"}, {"LoadTrainingDataset", "folder_name"}, {"LoadImage", "image"}, {"Load3D", "model_file"}} {
+	for _, class := range [][2]string{{"LoadImageDataSetFromFolder", "folder"}, {fromFolder[1], "folder"}, {"LoadVideoTextDataSetFromFolder", "folder"}, {"LoadTrainingDataset", "folder_name"}, {"LoadImage", "image"}, {"Load3D", "model_file"}} {
+		if !has(class[0]) || typed(t, ann, class[0], class[1]) {
+			continue
+		}
 		if list := fmt.Sprint(choices(t, ann, class[0], class[1])); strings.Contains(list, "faces") || strings.Contains(list, "secret") || strings.Contains(list, "gw-") || strings.Contains(list, "private") {
 			leaks++
 			t.Errorf("%s offers %s", class[0], list)
 		}
 	}
-	fmt.Printf("isolation classes=%d tries=%d refused=%d nothing=%d leaks=%d (comfyui live)\n", len(classes), tries, refused, nothing, leaks)
+	if len(classes) < 40 {
+		t.Errorf("only %d classes that read or write files were asked", len(classes))
+	}
+	fmt.Printf("isolation classes=%d absent=%d tries=%d refused=%d nothing=%d leaks=%d (comfyui live)\n", len(classes), len(absent), tries, refused, nothing, leaks)
 }
 
-// reading are graphs that show all that a class gives for a value: directly, and
-// with a name that is put together while the graph runs.
-func reading(t *testing.T, c *doortest.Client, class, input string, value any) (out []doortest.Graph) {
+// reading are graphs that show all that a class gives for a value: directly, and, where
+// there are switches, with a name that is put together while the graph runs.
+func reading(t *testing.T, c *doortest.Client, class, input string, value any, switches bool) (out []doortest.Graph) {
 	t.Helper()
 	var info map[string]struct {
 		Input struct {
-			Required map[string][]json.RawMessage
+			Required, Optional map[string][]json.RawMessage
 		}
 		Output []any
 	}
 	c.JSON(t, "GET", "/object_info/"+class, nil, &info)
-	inputs := map[string]any{}
-	for name, spec := range info[class].Input.Required { // what a page would send
+	inputs, specs := map[string]any{}, maps.Clone(info[class].Input.Required)
+	maps.Copy(specs, info[class].Input.Optional)
+	for name, spec := range specs { // what a page would send
 		var config struct {
 			Default any
 			Options []any
@@ -205,7 +241,7 @@ func reading(t *testing.T, c *doortest.Client, class, input string, value any) (
 		return g
 	}
 	out = append(out, make(value))
-	if text, ok := value.(string); ok {
+	if text, ok := value.(string); ok && switches {
 		g := make(doortest.Link("s", 0))
 		g["c"] = doortest.Node{Class: "StringConcatenate", Inputs: map[string]any{"string_a": text[:1], "string_b": text[1:], "delimiter": ""}}
 		g["s"] = doortest.Node{Class: "ComfySwitchNode", Inputs: map[string]any{"switch": true, "on_true": doortest.Link("c", 0), "on_false": doortest.Link("c", 0)}}

@@ -3,6 +3,7 @@
 // code with the agent, so a mistake cannot cancel itself out. It is for tests.
 //
 //	process.go    an agent, and a user's requests
+//	frontend.go   unpacked once for all agents
 //	socket.go     a page's WebSocket
 //	graph.go      workflows, and what they must give
 //	projector.go  a ComfyUI that only sends previews
@@ -95,7 +96,8 @@ func Binary(t testing.TB) string {
 // ready.
 func Start(t testing.TB, o Options) *Agent {
 	t.Helper()
-	if o.StateDir == "" {
+	fresh := o.StateDir == ""
+	if fresh {
 		o.StateDir = t.TempDir()
 	}
 	if o.Binary == "" {
@@ -107,10 +109,16 @@ func Start(t testing.TB, o Options) *Agent {
 	}
 	t.Cleanup(func() {
 		a.Kill()
+		if strings.HasPrefix(t.Name(), "TestBench") && strings.Contains(a.Output(), "state=failed") {
+			t.Error("jobs failed, so what was measured is not what people get")
+		}
 		if t.Failed() {
 			t.Logf("the agent said:\n%s", a.Output())
 		}
 	})
+	if fresh && a.hasDoor() {
+		defer share(t, a.StateDir)()
+	}
 	a.Launch(t)
 	if a.hasDoor() {
 		a.Ready(t, 3*time.Minute) // a frontend is unpacked first, and the machine may be busy
@@ -288,6 +296,8 @@ type Client struct {
 	Base string // without a slash at the end
 	User string // "" = nobody
 	Pass string
+	// Token signs in without a name.
+	Token string
 }
 
 // Client of a user at their own prefix.
@@ -317,6 +327,9 @@ func (c *Client) Do(method, path string, body any, header ...string) (int, http.
 	}
 	if c.User != "" {
 		req.SetBasicAuth(c.User, c.Pass)
+	}
+	if c.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+c.Token)
 	}
 	for i := 0; i+1 < len(header); i += 2 {
 		req.Header.Set(header[i], header[i+1])

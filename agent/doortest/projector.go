@@ -1,9 +1,13 @@
 package doortest
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"image"
+	"image/jpeg"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -15,8 +19,9 @@ import (
 )
 
 // Projector is as much of a ComfyUI as a worker needs, with one node class: Show
-// sends previews of a size, in bytes, at a pace, for some seconds. Each begins
-// with the time at which it was sent, so that a page can tell how long it took.
+// sends previews of about a size, in bytes, at a pace, for some seconds. Each is a real
+// picture and has the time at which it was sent in a comment, so that a page can tell how
+// long it took.
 type Projector struct {
 	URL string
 
@@ -143,6 +148,7 @@ func (p *Projector) run(id string, in show) {
 	p.say("executing", `{"node":"1","display_node":"1","prompt_id":%q}`, id)
 	meta := fmt.Appendf(nil, `{"node_id":"1","prompt_id":%q,"display_node_id":"1","parent_node_id":null,"real_node_id":"1","image_type":"image/jpeg"}`, id)
 	head := append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, 4), uint32(len(meta))), meta...)
+	picture := noise(in.Bytes)
 	tick := time.NewTicker(time.Duration(float64(time.Second) / in.FPS))
 	defer tick.Stop()
 	frames := int(in.Seconds * in.FPS)
@@ -150,8 +156,7 @@ func (p *Projector) run(id string, in show) {
 		<-tick.C
 		state("running", float64(i)/float64(frames))
 		p.say("progress", `{"value":%d,"max":%d,"prompt_id":%q,"node":"1"}`, i, frames, id)
-		picture := binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixNano()))
-		p.send(websocket.BinaryMessage, append(slices.Clone(head), append(picture, make([]byte, in.Bytes-len(picture))...)...))
+		p.send(websocket.BinaryMessage, append(slices.Clone(head), stamped(picture)...))
 	}
 	state("finished", 1)
 	p.say("execution_success", `{"prompt_id":%q,"timestamp":%d}`, id, time.Now().UnixMilli())
@@ -161,6 +166,40 @@ func (p *Projector) run(id string, in show) {
 	p.mu.Unlock()
 	p.say("status", `{"status":{"exec_info":{"queue_remaining":0}}}`)
 	p.say("executing", `{"node":null,"prompt_id":%q}`, id)
+}
+
+// noise is a JPEG of at least so many bytes.
+func noise(size int) []byte {
+	for side := 64; ; side += 32 {
+		img := image.NewGray(image.Rect(0, 0, side, side))
+		for i := range img.Pix {
+			img.Pix[i] = byte(rand.Uint32())
+		}
+		var out bytes.Buffer
+		if err := jpeg.Encode(&out, img, nil); err != nil {
+			panic(err) // a buffer takes everything
+		}
+		if out.Len() >= size {
+			return out.Bytes()
+		}
+	}
+}
+
+// comment begins the one that has the time: behind the two bytes with which a JPEG begins.
+const comment = "\xff\xd8\xff\xfe\x00\x0a"
+
+// stamped is a JPEG with the time.
+func stamped(picture []byte) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte(comment), uint64(time.Now().UnixNano())), picture[2:]...)
+}
+
+// Sent returns when a picture of a Projector's was sent.
+func Sent(picture []byte) (at time.Time, ok bool) {
+	rest, ok := bytes.CutPrefix(picture, []byte(comment))
+	if !ok || len(rest) < 8 {
+		return at, false
+	}
+	return time.Unix(0, int64(binary.BigEndian.Uint64(rest))), true
 }
 
 // Shown returns when a preview that a page got was sent, whether it came with
@@ -174,8 +213,5 @@ func (m Message) Shown() (at time.Time, ok bool) {
 	if binary.BigEndian.Uint32(b) == 4 {
 		skip += int(binary.BigEndian.Uint32(b[4:]))
 	}
-	if len(b) < skip+8 {
-		return at, false
-	}
-	return time.Unix(0, int64(binary.BigEndian.Uint64(b[skip:]))), true
+	return Sent(b[min(skip, len(b)):])
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // Sources are what the predecessor left on this machine; "" is left out.
@@ -58,7 +59,9 @@ func Open(s Sources) (*Bringer, error) {
 		if err != nil {
 			return nil, fmt.Errorf("the htpasswd file cannot be read: %w", err)
 		}
-		b.begin.Htpasswd = string(raw)
+		if b.begin.Htpasswd, err = written.Text(raw); err != nil {
+			return nil, fmt.Errorf("the htpasswd file cannot be read: %w", err)
+		}
 	}
 	for _, f := range []folder{
 		{dir: s.UserData, place: userdata},

@@ -44,7 +44,7 @@ func rows() map[string]row {
 		return out
 	}
 	return map[string]row{
-		"hello": nothing, "view": nothing, "leave": nothing, "stops": nothing, "form": nothing, "image": nothing, "packs/allow": func(*Liar) map[string]any { return map[string]any{"its own": map[int]any{1: "spy", 2: "", 3: "admin"}} }, "blob": nothing, // blob's are in blobs
+		"hello": nothing, "view": nothing, "pictures": nothing, "leave": nothing, "stops": nothing, "form": nothing, "image": nothing, "options/folder": func(*Liar) map[string]any { return map[string]any{"a secret one": "/etc"} }, "packs/allow": func(*Liar) map[string]any { return map[string]any{"its own": map[int]any{1: "spy", 2: "", 3: "admin"}} }, "blob": nothing, // blob's are in blobs
 		"twin": func(*Liar) map[string]any {
 			return map[string]any{"many proofs": map[int]any{1: strings.Repeat("m", 5000), 2: -1, 3: map[string][]byte{text: make([]byte, 1000)}}}
 		},
@@ -54,6 +54,10 @@ func rows() map[string]row {
 		"submit": func(l *Liar) map[string]any {
 			return map[string]any{"as somebody": map[int]any{1: l.Victim.Job.User, 2: []byte(`{"prompt":{}}`), 3: "admin"}}
 		},
+		"handouts/give": func(l *Liar) map[string]any {
+			return map[string]any{"to everybody": map[int]any{1: text, 2: text, 4: "workflows/first_picture.json", 6: "admin"}, "its own": map[int]any{1: "x", 3: []cluster.User{l.Victim.Job.User}, 5: []byte("x"), 6: "admin"}}
+		},
+		"handouts/list": nothing,
 		"retry": func(l *Liar) map[string]any {
 			return map[string]any{"somebody's": map[int]any{1: l.Victim.Job, 2: "admin"}}
 		},

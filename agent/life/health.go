@@ -21,6 +21,9 @@ type Check struct {
 	Every    time.Duration // between two tries that went well
 	Fresh    time.Duration // how long a good try counts
 	Cure     string        // what to do when it fails
+	// Looks: Do only reads what this process knows. Each report then says what is so when it is
+	// made: else it would call a GPU silent that it lists as idle.
+	Looks bool
 	// Do does the thing. detail is shown either way; an error is a failure.
 	Do func(ctx context.Context) (detail string, err error)
 }
@@ -141,8 +144,18 @@ func (h *Health) Try(ctx context.Context, i int) bool {
 	return false
 }
 
+// look does anew the checks that only look.
+func (h *Health) look() {
+	for i, c := range h.checks {
+		if c.Looks {
+			h.Try(context.Background(), i)
+		}
+	}
+}
+
 // Report is the state now; it never waits.
 func (h *Health) Report() Report {
+	h.look()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := Report{Ready: true, Degraded: []string{}, Version: h.version}
@@ -228,8 +241,9 @@ func Sentence(err error) string {
 	return cluster.MessageOf(err)
 }
 
-// Problems lists the checks that fail, for the dashboard.
+// Problems lists the checks that fail, for the dashboard. Short is the check's name.
 func (h *Health) Problems() []status.Problem {
+	h.look()
 	var out []status.Problem
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -238,7 +252,7 @@ func (h *Health) Problems() []status.Problem {
 		if !t.failed && h.now().Sub(t.good) <= c.Fresh {
 			continue
 		}
-		p := status.Problem{Level: status.Warn, What: c.Name + ": " + t.detail, Cure: t.cure}
+		p := status.Problem{Level: status.Warn, What: c.Name + ": " + t.detail, Short: c.Name, Cure: t.cure}
 		if c.Required || c.Grave {
 			p.Level = status.Fail
 		}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -80,5 +81,56 @@ func WorkersOf(id cluster.NodeID) func([]models.Worker) []cluster.WorkerID {
 			}
 		}
 		return out
+	}
+}
+
+// numbersEvery is how often the leader looks for GPUs that have no number yet.
+const numbersEvery = 2 * time.Second
+
+// Numbers are the workers as people call them: the first one is GPU 1. Who has just come
+// has one here before it is in the table: all nodes hear the same.
+func (s *Node) Numbers() []cluster.WorkerID {
+	machines := map[string]bool{}
+	for _, n := range s.Core.Machine.Nodes() {
+		machines[n.Name] = machines[n.Name] || n.Left == 0
+	}
+	left := func(id cluster.WorkerID) bool {
+		machine, _, _ := strings.Cut(string(id), "/")
+		return !machines[machine]
+	}
+	var was, here []cluster.WorkerID
+	for _, w := range s.Workers() {
+		here = append(here, w.ID)
+	}
+	s.Core.Machine.Models(func(t *models.Table) {
+		was = t.Numbers()
+		for _, w := range t.Workers() {
+			here = append(here, w.ID)
+		}
+	})
+	return models.Numbered(was, slices.DeleteFunc(here, left), left)
+}
+
+// keepNumbers enters them on the leader until ctx ends.
+func (s *Node) keepNumbers(ctx context.Context) error {
+	tick := time.NewTicker(numbersEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if !s.Core.Raft.Leads() || s.Core.Machine.Permits(models.KindSetNumbers) != nil {
+			continue
+		}
+		var was []cluster.WorkerID
+		s.Core.Machine.Models(func(t *models.Table) { was = t.Numbers() })
+		if now := s.Numbers(); !slices.Equal(was, now) {
+			// What cannot be entered now is found again.
+			if err := cluster.Commit(ctx, s.Core.Propose, &models.SetNumbers{Workers: now}); err != nil {
+				s.log.Debug("the GPUs' numbers were not entered", "err", err)
+			}
+		}
 	}
 }

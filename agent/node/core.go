@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/copies"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -99,12 +100,21 @@ func (c *Core) wire(s *Node) {
 	}
 }
 
+// sameFor is how long a result is given again: as a ComfyUI remembers it. Later it is a file of
+// its own, which is kept as long as any other.
+const sameFor = 24 * time.Hour
+
+func (c *Core) again(id jobs.ID, outs []files.NewOutput) (had map[string]files.Place) {
+	c.Machine.Files(func(t *files.Table) { had = t.Again(id.User, id.Prompt, outs, time.Now().Add(-sameFor).UnixMilli()) })
+	return had
+}
+
 // start runs the table and what belongs to it, and answers other nodes.
 func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	stack.Run("log", c.Raft.Run)
 	c.Scheduler, err = queue.New(queue.Config{
 		Jobs: c.Machine, Propose: c.Propose, Watch: func() queue.Watcher { return c.Machine.Watch() },
-		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Logger: s.cfg.Logger,
+		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Again: c.again, Logger: s.cfg.Logger,
 	})
 	if err != nil {
 		return err
@@ -112,6 +122,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	c.serve(s)
 	stack.Run("queue", c.Scheduler.Run)
 	stack.Run("catalogue", c.keepCatalogue)
+	stack.Run("GPU numbers", s.keepNumbers)
 	stack.Run("membership", func(ctx context.Context) error {
 		if err := c.Forming.Run(ctx); err != nil || ctx.Err() != nil {
 			return err

@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/copies"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/gossip"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/listener"
@@ -183,6 +184,24 @@ func (s *Node) targets() []peer.Target {
 // Gateways are the other nodes with a gateway.
 func (s *Node) Gateways() []cluster.NodeID {
 	return slices.DeleteFunc(s.otherCores(), func(id cluster.NodeID) bool { return !s.hasRole(id, cluster.Gateway) })
+}
+
+// AtGateway asks this node's gateway, or another one's.
+func (s *Node) AtGateway(ctx context.Context, v peer.Verb, in, out any) error {
+	if s.Core == nil {
+		return cluster.Errorf(cluster.Forbidden, "this is a GPU-only node, which cannot change the workshop: use a node that holds the workshop data, %s", cure.SeeNodes.Say())
+	}
+	all := s.Gateways()
+	if s.cfg.Has(cluster.Gateway) {
+		all = append([]cluster.NodeID{s.Self.ID}, all...)
+	}
+	err := error(cluster.Errorf(cluster.Unavailable, "no gateway answers: start a node with the role gateway"))
+	for _, id := range all {
+		if err = s.Client.Call(ctx, id, v, in, out); cluster.CodeOf(err) != cluster.Unavailable {
+			return err
+		}
+	}
+	return err
 }
 
 // Holders are the other nodes that keep blobs: the gateways, then those that are

@@ -17,9 +17,11 @@ type Report struct {
 	Sockets   map[cluster.User]int            `json:"sockets,omitempty"` // open pages of each user
 	Troubles  map[cluster.User]status.Request `json:"refused,omitempty"` // the last of each that was not answered as hoped
 	Lacks     []Lack                          `json:"lacks,omitempty"`
-	Described *Described                      `json:"described,omitempty"` // of gateways
-	Frontend  string                          `json:"frontend,omitempty"`  // version that its door serves
-	Door      string                          `json:"door,omitempty"`      // how its door is reached, "" = it has none
+	Templates []status.Template               `json:"templates,omitempty"`  // of gateways
+	Described *Described                      `json:"described,omitempty"`  // of gateways
+	Frontend  string                          `json:"frontend,omitempty"`   // version that its door serves
+	Door      string                          `json:"door,omitempty"`       // how its door is reached, "" = it has none
+	DoorUntil int64                           `json:"door_until,omitempty"` // when the door's certificate ends, 0 = there is none
 	Health    life.Report                     `json:"health"`
 	Problems  []status.Problem                `json:"problems,omitempty"`
 	Wrong     []Wrong                         `json:"wrong,omitempty"` // with its GPUs
@@ -35,11 +37,11 @@ type Report struct {
 	Forecast  *policy.Forecast                `json:"forecast,omitempty"` // of the node that leads
 }
 
-// Lack is a template that names what no worker has, or not this one.
+// Lack is what one worker has not of what a template names.
 type Lack struct {
 	Template string           `json:"template"`
 	What     string           `json:"what"` // the models and classes, in words
-	Worker   cluster.WorkerID `json:"worker,omitempty"`
+	Worker   cluster.WorkerID `json:"worker"`
 }
 
 // Bill is what a node says of its cost.

@@ -185,15 +185,15 @@ func AtRisk(all []Heard, now time.Time) (files, keepers int) {
 	return files, keepers
 }
 
-// LacksSaid is what gateways say of the templates. They see the same catalogue, so
-// the first that reports speaks for all.
-func LacksSaid(all []Heard, now time.Time) []Lack {
+// TemplatesSaid is what gateways say of the templates, and what single workers lack for
+// them. They see the same catalogue, so the first that reports speaks for all.
+func TemplatesSaid(all []Heard, now time.Time) ([]status.Template, []Lack) {
 	for _, h := range all {
-		if len(h.Lacks) > 0 && now.Sub(h.At) <= Fresh {
-			return h.Lacks
+		if len(h.Templates) > 0 && now.Sub(h.At) <= Fresh {
+			return h.Templates, h.Lacks
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // DescribedSaid is what the first gateway says that reports.

@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -153,7 +154,11 @@ func Names(cfg *config.Config) sitename.Names {
 	if err != nil {
 		cfg.Logger.Warn("this machine does not say its name: its pages are not answered under it", "err", err)
 	}
-	return sitename.Names{Domain: cfg.Domain, More: cfg.WebNames, Machine: machine}
+	more := cfg.WebNames
+	if cfg.Domain != "" { // also when the page has set another: who has one open there goes on
+		more = append(slices.Clone(more), cfg.Domain)
+	}
+	return sitename.Names{More: more, Machine: machine}
 }
 
 // Named answers under a site's own names alone.

@@ -20,10 +20,10 @@ import (
 // Names are those of one site. The zero value answers to addresses in figures
 // and to localhost.
 type Names struct {
-	Domain  string   // the gateway's, as --domain has it
-	More    []string // that somebody has added with --web-names
-	Machine string   // as the machine calls itself; with .local it counts as well
-	Tailnet string   // the node's whole name in the tailnet
+	Domain  func() string // the web address's, as the settings have it now. Nil: none
+	More    []string      // that somebody has added with --web-names
+	Machine string        // as the machine calls itself; with .local it counts as well
+	Tailnet string        // the node's whole name in the tailnet
 	// Covers reports whether the certificate is for a name. Nil: there is none.
 	Covers func(name string) bool
 }
@@ -49,8 +49,11 @@ func (n Names) own(host string) bool {
 		return true
 	}
 	machine := strings.ToLower(n.Machine)
+	if n.Domain != nil && host == strings.ToLower(n.Domain()) {
+		return true
+	}
 	switch host {
-	case "localhost", strings.ToLower(n.Domain), strings.ToLower(n.Tailnet):
+	case "localhost", strings.ToLower(n.Tailnet):
 		return true
 	case machine, machine + ".local":
 		return machine != ""

@@ -10,7 +10,7 @@ import (
 
 // names of a site that has one of each kind.
 var names = sitename.Names{
-	Domain: "comfy.example.net", More: []string{"studio.lan"}, Machine: "Mello", Tailnet: "comfyume-mello.tail1234.ts.net",
+	Domain: func() string { return "comfy.example.net" }, More: []string{"studio.lan"}, Machine: "Mello", Tailnet: "comfyume-mello.tail1234.ts.net",
 	Covers: func(name string) bool { return name == "film.example.org" },
 }
 

@@ -287,6 +287,7 @@ func (l *Log) watchOver(ctx context.Context) {
 			full = true
 		case <-tick.C:
 		}
+		l.noteLeader()
 		l.look(full)
 	}
 }

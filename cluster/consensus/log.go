@@ -108,6 +108,7 @@ type Log struct {
 	who    atomic.Pointer[identity]
 	engine atomic.Pointer[engine]        // nil while raft does not run
 	why    atomic.Pointer[cluster.Error] // why it does not
+	alone  atomic.Int64                  // since when nobody leads, milliseconds since 1970; 0 = somebody does
 }
 
 // Open opens the log's folder. A folder without a history waits for Form or
@@ -296,6 +297,16 @@ func (l *Log) Leader() cluster.NodeID {
 	_, id := e.raft.LeaderWithID()
 	node, _ := parseServer(string(id))
 	return node
+}
+
+// noteLeader is since when nobody leads, as far as this node knows; 0 = somebody does.
+func (l *Log) noteLeader() int64 {
+	if l.Leader() != "" {
+		l.alone.Store(0)
+		return 0
+	}
+	l.alone.CompareAndSwap(0, l.cfg.Now().UnixMilli())
+	return l.alone.Load()
 }
 
 // Barrier waits until everything committed before has been applied here; only

@@ -35,6 +35,7 @@ type Status struct {
 	Stopped     string          `json:"stopped,omitempty"` // why raft does not run here
 	Full        bool            `json:"full,omitempty"`    // it does not because the disk is full
 	Leader      cluster.NodeID  `json:"leader"`            // "" = none
+	Alone       int64           `json:"alone,omitempty"`   // since when there is none, milliseconds since 1970
 	Term        uint64          `json:"term"`
 	Last        uint64          `json:"last_index"`
 	Applied     uint64          `json:"applied_index"`
@@ -56,7 +57,7 @@ func (s Status) Voters() (n int) {
 
 // Status reads the current state; it never blocks on the disk.
 func (l *Log) Status() Status {
-	s := Status{Lineage: l.Lineage(), Incarnation: l.Incarnation()}
+	s := Status{Lineage: l.Lineage(), Incarnation: l.Incarnation(), Alone: l.noteLeader()}
 	e := l.engine.Load()
 	if e == nil {
 		if why := l.why.Load(); why != nil {

@@ -300,11 +300,14 @@ func TestLeaderIsCutOffAndNothingIsLost(t *testing.T) {
 		if _, err := put(old, "lost"); err == nil {
 			t.Error("a leader without a majority acknowledged a change")
 		}
+		if since := time.UnixMilli(old.log.Status().Alone).Sub(begin); since < 0 || since > 3*time.Second || next.log.Status().Alone != 0 {
+			t.Errorf("who was cut off says that nobody leads since %s after the cut, and who is not: %d", since, next.log.Status().Alone)
+		}
 		if _, err := put(next, "after"); err != nil {
 			t.Fatal(err)
 		}
 		s.wires.part(old.name, false)
-		s.until("the old leader to follow", func() bool { return old.knows("after") })
+		s.until("the old leader to follow", func() bool { return old.knows("after") && old.log.Status().Alone == 0 })
 		for i := range 20 {
 			if !next.knows(fmt.Sprint("before", i)) {
 				t.Errorf("an acknowledged change is gone: before%d", i)

@@ -25,7 +25,7 @@ func (t *Table) Fits(cmd cluster.Command) error {
 	case *PutInput:
 		n := 0
 		for _, f := range t.read(c.User).files {
-			if f.Prompt == "" {
+			if f.Prompt == "" && f.Given == 0 {
 				n++
 			}
 		}

@@ -17,6 +17,12 @@ func (t *Table) Digest(d *cluster.Digest) {
 			d.Row("file").Text(user)
 			f.Place.digest(d)
 			d.Text(string(f.Ref)).Int(f.Size).Int(f.Created).Text(f.Prompt).Text(f.Item)
+			if f.Given > 0 { // since level 6
+				d.Int(f.Given)
+			}
+			if f.Made > 0 { // since level 6
+				d.Text("made").Int(f.Made)
+			}
 		}
 		for k, n := range h.counters {
 			d.Row("counter").Text(user).Text(k).Int(n)

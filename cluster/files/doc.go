@@ -7,6 +7,7 @@
 //	table.go     the rows, and how they are read          commands.go  what may change them
 //	plan.go      commands, checked and done               media.go     names and numbers of media files
 //	room.go      space that a user takes; files removed   bounds.go    how many documents, settings, uploads
+//	bin.go       results that can come back for a day
 //	snapshot.go  the table as a value                     digest.go    the table as a number
 package files
 

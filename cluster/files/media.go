@@ -1,7 +1,9 @@
 package files
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -96,6 +98,30 @@ func (c *PutOutputs) plan(t *Table, now int64) (func() any, error) {
 	}, nil
 }
 
+// Again finds results that an earlier run of an unchanged workflow saved, by item: the same bytes
+// from the same place of the same node, under the same name but for its number.
+func (t *Table) Again(u cluster.User, prompt string, outs []NewOutput, since int64) map[string]Place {
+	wanted := map[string]NewOutput{}
+	for _, o := range outs {
+		if o.Area == Output {
+			wanted[o.Item] = o
+		}
+	}
+	newest, found := map[string]*File{}, map[string]Place{}
+	for p, f := range t.read(u).files {
+		o, ok := wanted[f.Item]
+		if !ok || p.Area != Output || f.Prompt == prompt || f.Ref != o.Ref || f.Created < since || p.Subfolder != o.Sub || unnumbered(p.Name) != unnumbered(o.Name) {
+			continue
+		}
+		if n := newest[f.Item]; n == nil || cmp.Or(cmp.Compare(n.Created, f.Created), cmp.Compare(n.Place.Name, p.Name)) < 0 {
+			newest[f.Item], found[f.Item] = f, p
+		}
+	}
+	return found
+}
+
+func unnumbered(name string) string { return numbered.ReplaceAllString(name, "$1$3") }
+
 func (c *Adopt) plan(t *Table, _ int64) (func() any, error) {
 	for _, f := range c.Files {
 		if err := checkPlace(c.User, f.Place); err != nil {
@@ -158,13 +184,14 @@ func (c *Expire) plan(t *Table, _ int64) (func() any, error) {
 				delete(h.files, p)
 			}
 		}
-		for k, p := range h.items {
-			if gone[p] {
-				delete(h.items, k)
-			}
-		}
+		h.forget(gone)
 		return nil
 	}, nil
+}
+
+// forget drops the names that items of jobs were given, of files that are gone.
+func (h *home) forget(gone map[Place]bool) {
+	maps.DeleteFunc(h.items, func(_ string, p Place) bool { return gone[p] })
 }
 
 // Expired lists the users who have temporary files from before a time.

@@ -7,8 +7,11 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// KindRemove is the kind of Remove, since level 3.
-const KindRemove cluster.Kind = 208
+// The kinds of Remove, since level 3, and Clear, since level 6.
+const (
+	KindRemove cluster.Kind = 208
+	KindClear  cluster.Kind = 209
+)
 
 // Remove takes media files out of a user's folders. One that is another by now
 // stays. Answer: how many went.
@@ -23,10 +26,33 @@ type Picked struct {
 	Ref   cluster.Ref `cbor:"2,keyasint"`
 }
 
+// Clear removes everything that a user keeps: documents, settings, media files.
+type Clear struct {
+	User cluster.User `cbor:"1,keyasint"`
+}
+
 // Kind of Remove.
 func (Remove) Kind() cluster.Kind { return KindRemove }
 
 func (c *Remove) owner() cluster.User { return c.User }
+
+// Kind of Clear.
+func (Clear) Kind() cluster.Kind { return KindClear }
+
+func (c *Clear) owner() cluster.User { return c.User }
+
+func (c *Clear) plan(t *Table, _ int64) (func() any, error) {
+	return func() any { delete(t.homes, c.User); return nil }, nil
+}
+
+// Adds reports whether a command brings something new from a user's own pages.
+func Adds(cmd cluster.Command) bool {
+	switch cmd.(type) {
+	case *PutDoc, *MoveDoc, *PutSettings, *PutInput:
+		return true
+	}
+	return false
+}
 
 // MaxRemoved bounds the files of one Remove: an entry is small.
 const MaxRemoved = 500
@@ -43,17 +69,13 @@ func (c *Remove) plan(t *Table, _ int64) (func() any, error) {
 				delete(h.files, p.Place)
 			}
 		}
-		for k, p := range h.items {
-			if gone[p] {
-				delete(h.items, k)
-			}
-		}
+		h.forget(gone)
 		return len(gone)
 	}, nil
 }
 
-// Used is what a user's files take, in bytes. The same bytes count once, as an
-// output first; temporary ones, which go by themselves, do not count.
+// Used is what a user's files take, in bytes. The same bytes count once, as an output
+// first; temporary ones, which go by themselves, and what the instructor gave do not count.
 type Used struct {
 	Outputs int64 `json:"outputs"`
 	Inputs  int64 `json:"inputs"`
@@ -83,7 +105,7 @@ func (t *Table) used(u cluster.User, put *PutInput) (out Used) {
 			add(pass.sum, put.Ref, put.Size)
 		}
 		for p, f := range h.files {
-			if p.Area == pass.area && !(put != nil && put.Overwrite && p == put.Place) {
+			if p.Area == pass.area && f.Given == 0 && !(put != nil && put.Overwrite && p == put.Place) {
 				add(pass.sum, f.Ref, f.Size)
 			}
 		}

@@ -21,6 +21,7 @@ func TestSameBytesCountOnce(t *testing.T) {
 	tab.must(t, &files.PutInput{User: "ann", Place: files.Place{Area: files.Temp, Name: "t.png"}, Ref: ref("c"), Size: 7000})
 	tab.must(t, &files.PutDoc{User: "ann", Path: "workflows/a.json", Data: []byte("12345")})
 	tab.must(t, &files.PutInput{User: "bob", Place: files.Place{Area: files.Input, Name: "in.png"}, Ref: ref("d"), Size: 9})
+	tab.must(t, &files.Adopt{User: "ann", Files: []files.File{{Place: files.Place{Area: files.Input, Name: "plate.mp4"}, Ref: ref("e"), Size: 5000, Given: 3}}}) // by the instructor
 	if got, want := tab.Used("ann"), (files.Used{Outputs: 100, Inputs: 30, Docs: 5}); got != want || got.Total() != 135 {
 		t.Errorf("used %+v, want %+v", got, want)
 	}

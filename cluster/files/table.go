@@ -2,6 +2,7 @@ package files
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"strings"
 
@@ -29,6 +30,18 @@ type Place struct {
 	Name      string `cbor:"3,keyasint" json:"filename"`
 }
 
+// Path is where the file lies in its area, with slashes.
+func (p Place) Path() string { return strings.TrimPrefix(p.Subfolder+"/"+p.Name, "/") }
+
+// PlaceOf is where a clean path leads in an area.
+func PlaceOf(a Area, clean string) Place {
+	p := Place{Area: a, Name: path.Base(clean)}
+	if dir := path.Dir(clean); dir != "." {
+		p.Subfolder = dir
+	}
+	return p
+}
+
 // File is a media file of a user. Its bytes are the blob Ref.
 type File struct {
 	Place   Place       `cbor:"1,keyasint"`
@@ -37,6 +50,8 @@ type File struct {
 	Created int64       `cbor:"4,keyasint"`
 	Prompt  string      `cbor:"5,keyasint,omitempty"` // the job that made it
 	Item    string      `cbor:"6,keyasint,omitempty"` // which item of which node: the same item keeps its name
+	Given   int64       `cbor:"7,keyasint,omitempty"` // the handout that brought it: it takes none of the user's space
+	Made    int64       `cbor:"8,keyasint,omitempty"` // of a result that was discarded: when it was made
 }
 
 // Setting is one key of a user's ComfyUI settings; Value is raw JSON.
@@ -140,6 +155,16 @@ func (t *Table) Files(u cluster.User, a Area) []File {
 		return cmp.Or(cmp.Compare(y.Created, x.Created), cmp.Compare(x.Place.Subfolder, y.Place.Subfolder), cmp.Compare(x.Place.Name, y.Place.Name))
 	})
 	return out
+}
+
+// Results calls f for each file of a user's output folder, in no order. f must not keep or
+// change the row.
+func (t *Table) Results(u cluster.User, f func(*File)) {
+	for p, row := range t.read(u).files {
+		if p.Area == Output {
+			f(row)
+		}
+	}
 }
 
 // Refs lists the blobs of some users' documents and media files, or of all.

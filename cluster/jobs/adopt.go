@@ -56,7 +56,7 @@ func (j *Job) check() error {
 func (t *Table) adopted(j *Job, reason Reason, now int64) *Job {
 	c := j.copy()
 	c.WorkflowID, c.Title, c.Reason = cluster.Clip(c.WorkflowID, 200), cluster.Clip(c.Title, 200), c.Reason.clip()
-	c.Failure = c.Failure.clip()
+	c.Failure, c.Recipe = c.Failure.clip(), c.Recipe.clip()
 	c.NotBefore, c.Past, c.EndNumber = 0, nil, 0
 	began := c.Started != 0
 	switch {

@@ -16,6 +16,7 @@ const (
 	KindRelease cluster.Kind = 109
 	KindFront   cluster.Kind = 110
 	KindAdopt   cluster.Kind = 111
+	KindMove    cluster.Kind = 114 // since level 6
 )
 
 // Submit accepts a prompt. Answer: Accepted. The same id with the same body is
@@ -38,6 +39,8 @@ type Submit struct {
 	// Since level 2; see Job. A proposer leaves them out below that.
 	Models []string `cbor:"14,keyasint,omitempty"`
 	Form   string   `cbor:"15,keyasint,omitempty"`
+	// Since level 6.
+	Recipe Recipe `cbor:"16,keyasint,omitzero"`
 }
 
 // MaxBody is the largest compressed body a row may hold, in bytes.
@@ -154,6 +157,25 @@ type Front struct {
 	User cluster.User `cbor:"2,keyasint,omitempty"`
 }
 
+// Move gives waiting jobs a place of the instructor's choice: each goes right after another
+// one, whenever its turn is, in every mode, and nobody else's turn changes. The log does not
+// know whose turn is when, so whoever asks says after which. Answer: Touched, with those of
+// IDs that still waited.
+type Move struct {
+	IDs    []ID    `cbor:"1,keyasint"`          // in their new order
+	After  ID      `cbor:"2,keyasint,omitzero"` // that goes before them; none: the very front
+	Before ID      `cbor:"3,keyasint,omitzero"` // that comes after them, for the audit; none: the end
+	Left   []Place `cbor:"4,keyasint,omitempty"`
+	Own    bool    `cbor:"5,keyasint,omitempty"` // they get their own places back
+}
+
+// Place is a job and the one after which it goes now, because that one moved, or another
+// came between.
+type Place struct {
+	Job   ID `cbor:"1,keyasint"`
+	After ID `cbor:"2,keyasint,omitzero"` // none: the very front
+}
+
 // Adopt brings in rows that another table had accepted. A job that had not ended
 // waits at the end of the queue; its epoch goes on from where it was and what
 // its leases there report is refused. One that was being cancelled ends cancelled,
@@ -196,6 +218,9 @@ func (Release) Kind() cluster.Kind { return KindRelease }
 
 // Kind of Front.
 func (Front) Kind() cluster.Kind { return KindFront }
+
+// Kind of Move.
+func (Move) Kind() cluster.Kind { return KindMove }
 
 // Kind of Adopt.
 func (Adopt) Kind() cluster.Kind { return KindAdopt }

@@ -58,7 +58,16 @@ func (j *Job) digest(d *cluster.Digest) {
 	if j.Preempted || j.Urgent {
 		d.Row("now").Bool(j.Preempted).Bool(j.Urgent)
 	}
+	if j.Behind != (ID{}) {
+		d.Row("behind").Text(string(j.Behind.User)).Text(j.Behind.Prompt)
+	}
 	if j.Price != (Price{}) {
 		d.Row("price").Int(j.Price.Hour).Text(j.Price.Currency)
+	}
+	if r := j.Recipe; r.Seed+r.Model+r.Words != "" || r.Steps > 0 || len(r.Prints) > 0 {
+		d.Row("recipe").Text(r.Seed).Text(r.Model).Int(r.Steps).Text(r.Words)
+		for _, p := range r.Prints {
+			d.Text(p)
+		}
 	}
 }

@@ -11,7 +11,7 @@ func (c *Front) plan(t *Table, _ int64) (func() any, []ID, error) {
 		if !ok || seen[id] || j.State != Pending && j.State != Assigned {
 			continue
 		}
-		if c.User == "" || id.User == c.User && !j.Fronted() {
+		if c.User == "" || id.User == c.User && !j.placed() {
 			seen[id] = true
 			rows = append(rows, j)
 		}
@@ -29,9 +29,9 @@ func (c *Front) plan(t *Table, _ int64) (func() any, []ID, error) {
 		return func() any { t.exchange(moves); return Touched{IDs: ids} }, touched, nil
 	}
 	return func() any {
-		place := min(0, t.waiting.first().Order) - int64(len(rows))
+		place := min(0, t.waiting.First().Order) - int64(len(rows))
 		for i, j := range rows {
-			t.move(j, func(j *Job) { j.Order = place + int64(i) })
+			t.move(j, func(j *Job) { j.Order, j.Behind = place+int64(i), ID{} })
 		}
 		return Touched{IDs: ids}
 	}, ids, nil
@@ -73,7 +73,7 @@ func (t *Table) ownFront(u cluster.User, rows []*Job) []toPlace {
 	return moves
 }
 
-// places returns a user's waiting jobs that are not fronted, one group for each
+// places returns a user's waiting jobs that the instructor has not placed, one group for each
 // priority, in the order of the queue.
 func (t *Table) places(u cluster.User) [][]*Job {
 	a := t.users[u]
@@ -81,8 +81,8 @@ func (t *Table) places(u cluster.User) [][]*Job {
 		return nil
 	}
 	var groups [][]*Job
-	a.open.each(func(j *Job) bool {
-		if j.Fronted() || j.State != Pending && j.State != Assigned {
+	a.open.Each(func(j *Job) bool {
+		if j.placed() || j.State != Pending && j.State != Assigned {
 			return true
 		}
 		if n := len(groups); n == 0 || groups[n-1][0].Priority != j.Priority {

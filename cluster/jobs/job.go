@@ -152,6 +152,25 @@ type Job struct {
 
 	Preempted bool `cbor:"38,keyasint,omitempty" json:"preempted,omitempty"` // it was stopped for another once: never again
 	Urgent    bool `cbor:"39,keyasint,omitempty" json:"urgent,omitempty"`    // others may be stopped for it
+
+	Behind ID `cbor:"42,keyasint,omitzero" json:"-"` // it begins right after that one: the instructor put it there
+
+	Recipe Recipe `cbor:"43,keyasint,omitzero" json:"-"`
+}
+
+// Recipe is what people ask of a result later, read out of the graph when it was queued.
+type Recipe struct {
+	Seed  string `cbor:"1,keyasint,omitempty"`
+	Model string `cbor:"2,keyasint,omitempty"` // the one that makes the picture
+	Steps int64  `cbor:"3,keyasint,omitempty"`
+	Words string `cbor:"4,keyasint,omitempty"` // the first ones that were written for the models
+
+	Prints []string `cbor:"5,keyasint,omitempty"` // which file of its name each of the job's Models was
+}
+
+func (r Recipe) clip() Recipe {
+	r.Seed, r.Model, r.Words = cluster.Clip(r.Seed, 20), cluster.Clip(r.Model, 200), cluster.Clip(r.Words, 200)
+	return r
 }
 
 // Price is what an hour of something costs.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs/line"
 )
 
 // Lane is pending jobs of one user and one priority that need the same of a
@@ -14,15 +15,16 @@ type Lane struct {
 	Classes  []string // node classes
 	Models   []string // model files
 	load     string
-	jobs     line
+	behind   ID // a job that waits for another one's turn is in nobody's way
+	jobs     queue
 }
 
 // Walk returns a function that gives the lane's jobs in their turn, nil at the
 // end: first what the instructor fronted, then by place.
-func (l *Lane) Walk() func() *Job { return l.jobs.walk() }
+func (l *Lane) Walk() func() *Job { return l.jobs.Walk() }
 
 // Len is how many jobs stand in the lane.
-func (l *Lane) Len() int { return l.jobs.size }
+func (l *Lane) Len() int { return l.jobs.Len() }
 
 // LoadKey is that of its jobs, see Job.LoadKey.
 func (l *Lane) LoadKey() string { return l.load }
@@ -38,7 +40,7 @@ func (t *Table) Lanes(f func(*Lane)) {
 
 func (a *account) lane(j *Job) int {
 	return slices.IndexFunc(a.lanes, func(l *Lane) bool {
-		return l.Priority == j.Priority && slices.Equal(l.Models, j.Models) && slices.Equal(l.Classes, j.Classes)
+		return l.Priority == j.Priority && l.behind == j.Behind && slices.Equal(l.Models, j.Models) && slices.Equal(l.Classes, j.Classes)
 	})
 }
 
@@ -46,15 +48,15 @@ func (a *account) enter(j *Job) {
 	at := a.lane(j)
 	if at < 0 {
 		at = len(a.lanes)
-		a.lanes = append(a.lanes, &Lane{User: j.ID.User, Priority: j.Priority, Classes: j.Classes, Models: j.Models, load: j.LoadKey(), jobs: line{key: byTurn}})
+		a.lanes = append(a.lanes, &Lane{User: j.ID.User, Priority: j.Priority, Classes: j.Classes, Models: j.Models, load: j.LoadKey(), behind: j.Behind, jobs: line.By(byTurn)})
 	}
-	a.lanes[at].jobs.add(j)
+	a.lanes[at].jobs.Add(j)
 }
 
 func (a *account) leave(j *Job) {
 	at := a.lane(j)
 	l := a.lanes[at]
-	if l.jobs.remove(j); l.jobs.size == 0 {
+	if l.jobs.Remove(j); l.jobs.Len() == 0 {
 		a.lanes = slices.Delete(a.lanes, at, at+1)
 	}
 }

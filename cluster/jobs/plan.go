@@ -54,8 +54,8 @@ func (c *Submit) plan(t *Table, now int64) (func() any, []ID, error) {
 	if err := checkBody(c.Body); err != nil {
 		return nil, nil, err
 	}
-	if c.MaxWaiting > 0 && uint64(t.waiting.size) >= c.MaxWaiting {
-		return nil, nil, cluster.Errorf(cluster.Quota, "The queue is full (%d jobs waiting). Try again when some have finished.", t.waiting.size)
+	if c.MaxWaiting > 0 && uint64(t.waiting.Len()) >= c.MaxWaiting {
+		return nil, nil, cluster.Errorf(cluster.Quota, "The queue is full (%d jobs waiting). Try again when some have finished.", t.waiting.Len())
 	}
 	touched := []ID{c.ID}
 	if c.Front {
@@ -69,14 +69,14 @@ func (c *Submit) plan(t *Table, now int64) (func() any, []ID, error) {
 		t.seq++
 		a := t.account(c.ID.User)
 		a.number++
-		if c.Form != "" && a.open.size == 0 {
+		if c.Form != "" && a.open.Len() == 0 {
 			t.catchUp(a, now)
 		}
 		j := &Job{
 			ID: c.ID, Seq: t.seq, Order: int64(t.seq), Number: a.number, State: Pending, ClientID: c.ClientID,
 			BodyHash: c.BodyHash, Body: c.Body, Inputs: c.Inputs, Classes: c.Classes, WorkflowID: cluster.Clip(c.WorkflowID, 200),
 			Title: cluster.Clip(c.Title, 200), Priority: c.Priority, APINodes: c.APINodes, Secrets: c.Secrets, Created: now,
-			Models: c.Models, Form: cluster.Clip(c.Form, 64),
+			Models: c.Models, Form: cluster.Clip(c.Form, 64), Recipe: c.Recipe.clip(),
 		}
 		t.insert(j)
 		if c.Front {
@@ -278,7 +278,7 @@ func (c *Hold) plan(t *Table, _ int64) (func() any, []ID, error) {
 func (c *Release) plan(t *Table, _ int64) (func() any, []ID, error) {
 	var ids []ID
 	if a := t.users[c.User]; a != nil {
-		a.open.each(func(j *Job) bool {
+		a.open.Each(func(j *Job) bool {
 			if j.State == Held {
 				ids = append(ids, j.ID)
 			}

@@ -59,6 +59,7 @@ const (
 	WhyResultGone     Code = "result-gone"
 	WhyResultMissing  Code = "result-missing"
 	WhyResultUnread   Code = "result-unread"
+	WhyResultName     Code = "result-name"
 	WhyNoAnswer       Code = "no-answer"
 	WhyNoProgress     Code = "no-progress"
 	WhyForgotten      Code = "forgotten"
@@ -114,6 +115,7 @@ var sentences = map[Code]string{
 	WhyResultGone:     "a stored result was not there when it was checked",
 	WhyResultMissing:  "ComfyUI named a result that it does not have any more",
 	WhyResultUnread:   "a result could not be read from ComfyUI",
+	WhyResultName:     "ComfyUI made %q and gives no file of that name back. Choose a plain filename prefix.",
 	WhyNoAnswer:       "ComfyUI does not answer when it is sent this job",
 	WhyNoProgress:     "it showed no progress for %s on %s",
 	WhyForgotten:      "ComfyUI has lost this job",

@@ -27,7 +27,7 @@ type Account struct {
 
 // Snapshot copies the table.
 func (t *Table) Snapshot() Snapshot {
-	s := Snapshot{Seq: t.seq, Rows: make([]Job, 0, t.all.size), Orphans: slices.Clone(t.orphans)}
+	s := Snapshot{Seq: t.seq, Rows: make([]Job, 0, t.all.Len()), Orphans: slices.Clone(t.orphans)}
 	t.Rows(func(j *Job) bool { s.Rows = append(s.Rows, j.copy()); return true })
 	for u, a := range t.users {
 		s.Accounts = append(s.Accounts, Account{User: u, Number: a.number, EndNumber: a.endNumber, Served: slices.Clone(a.served), Used: a.used, UsedAt: a.usedAt})

@@ -2,9 +2,11 @@ package jobs
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs/line"
 )
 
 // HistoryPerUser bounds the ended jobs that are kept for one user.
@@ -15,9 +17,9 @@ const HistoryPerUser = 1000
 type Table struct {
 	rows    map[ID]*Job
 	users   map[cluster.User]*account
-	all     line     // every row
-	waiting line     // Pending and Assigned
-	active  line     // those that a worker holds
+	all     queue    // every row
+	waiting queue    // Pending and Assigned
+	active  queue    // those that a worker holds
 	orphans []Orphan // oldest first
 	counts  Counts
 	seq     uint64
@@ -29,7 +31,7 @@ type Table struct {
 type account struct {
 	number    int64 // submits so far
 	endNumber int64 // ends so far
-	open      line
+	open      queue
 	running   int      // of the open ones, those that a worker holds
 	ended     []*Job   // by EndNumber
 	served    []Minute // oldest first
@@ -43,14 +45,14 @@ type account struct {
 func New() *Table {
 	return &Table{
 		rows: map[ID]*Job{}, users: map[cluster.User]*account{},
-		all: line{key: bySeq}, waiting: line{key: byOrder}, active: line{key: bySeq}, past: newPast(),
+		all: line.By(bySeq), waiting: line.By(byOrder), active: line.By(bySeq), past: newPast(),
 	}
 }
 
 func (t *Table) account(u cluster.User) *account {
 	a := t.users[u]
 	if a == nil {
-		a = &account{open: line{key: byTurn}}
+		a = &account{open: line.By(byTurn)}
 		t.users[u] = a
 	}
 	return a
@@ -68,22 +70,22 @@ func (t *Table) Job(id ID) (Job, bool) {
 
 // Rows calls f for every row in the order in which they came, until f returns
 // false. f must not keep or change the row.
-func (t *Table) Rows(f func(*Job) bool) { t.all.each(f) }
+func (t *Table) Rows(f func(*Job) bool) { t.all.Each(f) }
 
 // Waiting calls f for each job that waits for a GPU, in queue order, until f
 // returns false. f must not keep or change the row.
-func (t *Table) Waiting(f func(*Job) bool) { t.waiting.each(f) }
+func (t *Table) Waiting(f func(*Job) bool) { t.waiting.Each(f) }
 
 // Active returns the jobs that a worker holds, oldest first.
 func (t *Table) Active() []Job {
-	out := make([]Job, 0, t.active.size)
-	t.active.each(func(j *Job) bool { out = append(out, j.copy()); return true })
+	out := make([]Job, 0, t.active.Len())
+	t.active.Each(func(j *Job) bool { out = append(out, j.copy()); return true })
 	return out
 }
 
 // Held calls f for each job that a worker holds, oldest first, until f returns
 // false. f must not keep or change the row.
-func (t *Table) Held(f func(*Job) bool) { t.active.each(f) }
+func (t *Table) Held(f func(*Job) bool) { t.active.Each(f) }
 
 // Open returns a user's jobs that have not ended, in queue order.
 func (t *Table) Open(u cluster.User) []Job {
@@ -91,8 +93,8 @@ func (t *Table) Open(u cluster.User) []Job {
 	if a == nil {
 		return nil
 	}
-	rows := make([]*Job, 0, a.open.size)
-	a.open.each(func(j *Job) bool { rows = append(rows, j); return true })
+	rows := make([]*Job, 0, a.open.Len())
+	a.open.Each(func(j *Job) bool { rows = append(rows, j); return true })
 	slices.SortFunc(rows, func(x, y *Job) int {
 		return cmp.Or(cmp.Compare(x.Order, y.Order), cmp.Compare(x.Seq, y.Seq))
 	})
@@ -106,24 +108,25 @@ func (t *Table) Open(u cluster.User) []Job {
 // Remaining is a user's jobs that have not ended: ComfyUI's queue_remaining.
 func (t *Table) Remaining(u cluster.User) int {
 	if a := t.users[u]; a != nil {
-		return a.open.size
+		return a.open.Len()
 	}
 	return 0
 }
 
 // History returns a user's ended jobs that are not hidden, oldest first.
-func (t *Table) History(u cluster.User) []Job {
-	a := t.users[u]
-	if a == nil {
-		return nil
-	}
-	out := make([]Job, 0, len(a.ended))
-	for _, j := range a.ended {
+func (t *Table) History(u cluster.User) (out []Job) {
+	for _, j := range t.Ended(u) {
 		if !j.Hidden {
 			out = append(out, j.copy())
 		}
 	}
+	slices.Reverse(out)
 	return out
+}
+
+// Ended are a user's ended jobs, newest first. They must not be kept or changed.
+func (t *Table) Ended(u cluster.User) iter.Seq2[int, *Job] {
+	return slices.Backward(cmp.Or(t.users[u], &account{}).ended)
 }
 
 // Recent returns up to n ended jobs of everybody, newest first, without bodies.
@@ -170,7 +173,7 @@ func (c *Counts) add(s State, n int) {
 // insert enters a new row.
 func (t *Table) insert(j *Job) {
 	t.rows[j.ID] = j
-	t.all.add(j)
+	t.all.Add(j)
 	t.place(j)
 }
 
@@ -181,18 +184,18 @@ func (t *Table) place(j *Job) {
 	t.counts.add(j.State, 1)
 	if j.State.Ended() {
 		a.ended = append(a.ended, j)
-		t.trim(a)
+		t.trim(a, HistoryPerUser)
 		return
 	}
-	a.open.add(j)
+	a.open.Add(j)
 	if j.State == Pending {
 		a.enter(j)
 	}
 	if j.State == Pending || j.State == Assigned {
-		t.waiting.add(j)
+		t.waiting.Add(j)
 	}
 	if j.State.Active() {
-		t.active.add(j)
+		t.active.Add(j)
 		a.running++
 	}
 }
@@ -200,13 +203,13 @@ func (t *Table) place(j *Job) {
 func (t *Table) unplace(j *Job) {
 	a := t.account(j.ID.User)
 	t.counts.add(j.State, -1)
-	a.open.remove(j)
+	a.open.Remove(j)
 	if j.State == Pending {
 		a.leave(j)
 	}
-	t.waiting.remove(j)
+	t.waiting.Remove(j)
 	if j.State.Active() {
-		t.active.remove(j)
+		t.active.Remove(j)
 		a.running--
 	}
 }
@@ -218,13 +221,13 @@ func (t *Table) move(j *Job, change func(*Job)) {
 	t.place(j)
 }
 
-// trim forgets the oldest ended jobs over the bound.
-func (t *Table) trim(a *account) {
-	for len(a.ended) > HistoryPerUser {
+// trim forgets the oldest ended jobs over a bound.
+func (t *Table) trim(a *account, most int) {
+	for len(a.ended) > most {
 		old := a.ended[0]
 		t.counts.add(old.State, -1)
 		delete(t.rows, old.ID)
-		t.all.remove(old)
+		t.all.Remove(old)
 		a.ended = slices.Delete(a.ended, 0, 1)
 	}
 }

@@ -93,6 +93,9 @@ func (w *world) drawCommand() cluster.Command {
 	case 11, 12:
 		return &jobs.Requeue{Lease: w.drawLease(), Strike: yes}
 	case 13:
+		if rapid.IntRange(0, 4).Draw(w.T, "leaves") == 0 {
+			return &jobs.Clear{User: w.drawID().User, All: yes}
+		}
 		return &jobs.Cancel{IDs: w.drawIDs()}
 	case 14:
 		if yes {

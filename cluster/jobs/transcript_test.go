@@ -198,6 +198,8 @@ func command(verb string, ids []jobs.ID, args map[string]string) (cluster.Comman
 			c.IDs = append(c.IDs, i.Prompt)
 		}
 		return c, nil
+	case "clear":
+		return &jobs.Clear{User: id.User, Reason: jobs.Reason(args["reason"]), All: args["all"] == "yes"}, nil
 	case "hold":
 		return &jobs.Hold{Lease: lease, Reason: jobs.Reason(args["reason"])}, nil
 	case "release":

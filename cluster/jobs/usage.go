@@ -70,7 +70,7 @@ func (t *Table) sinceThen(u cluster.User, since int64, f func(*Job)) {
 			f(a.ended[i])
 		}
 	}
-	a.open.each(func(j *Job) bool {
+	a.open.Each(func(j *Job) bool {
 		if j.Started > 0 {
 			f(j)
 		}
@@ -110,7 +110,7 @@ func (t *Table) charge(j *Job, now int64) {
 func (t *Table) catchUp(a *account, now int64) {
 	least := int64(-1)
 	for _, o := range t.users {
-		if o == a || o.open.size == 0 {
+		if o == a || o.open.Len() == 0 {
 			continue
 		}
 		if used := o.usedNow(now); least < 0 || used < least {

@@ -18,6 +18,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Config of a Listener.
@@ -82,8 +84,18 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
+// unsent is how many bytes may wait in the system for a slow line, beside those
+// that are on their way. By itself it takes seconds' worth: live pictures would be old when
+// they are sent, since who writes them can leave out only what is not written yet.
+const unsent = 64 << 10
+
 // admit lets a connection in, or closes it and returns nil.
 func (l *Listener) admit(c net.Conn) *Conn {
+	if t, ok := c.(*net.TCPConn); ok {
+		if raw, err := t.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent) }) //nolint:gosec // a descriptor; without it more waits
+		}
+	}
 	k := &Conn{Conn: c, crowd: &l.crowd, within: l.cfg.Within, from: addressOf(c.RemoteAddr())}
 	out, ok := l.crowd.enter(k)
 	if out != nil {

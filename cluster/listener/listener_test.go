@@ -341,3 +341,33 @@ func TestHTTPServer(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestLittleWaitsForASlowLine: what a reader does not take is with whoever writes it, who
+// can leave out what has become old, and not in the system.
+func TestLittleWaitsForASlowLine(t *testing.T) {
+	l, err := listener.Open(slog.New(slog.DiscardHandler), "test", "127.0.0.1:0", listener.Usual())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	reader, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	if err := reader.(*net.TCPConn).SetReadBuffer(16 << 10); err != nil {
+		t.Fatal(err)
+	}
+	c, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if err := c.SetWriteDeadline(time.Now().Add(time.Second)); err != nil {
+		t.Fatal(err)
+	}
+	n, err := c.Write(make([]byte, 64<<20))
+	if !errors.Is(err, os.ErrDeadlineExceeded) || n > 1<<20 {
+		t.Errorf("nobody reads, and %d bytes are taken, %v", n, err)
+	}
+}

@@ -10,4 +10,7 @@ func (t *Table) Digest(d *cluster.Digest) {
 	for _, p := range t.packs {
 		d.Row("pack").Text(p.Name).Text(string(p.Files)).Int(p.Changed)
 	}
+	for i, id := range t.numbers {
+		d.Row("number").Int(int64(i)).Text(string(id))
+	}
 }

@@ -4,6 +4,7 @@
 // editing works from the last known state when no GPU is up.
 //
 //	models.go  workers, and what each can run
+//	numbers.go GPU 1, GPU 2: how people call them
 //	pack.go    custom nodes whose files pages get
 //	digest.go  the table as a number
 package models
@@ -20,6 +21,7 @@ const (
 	KindPutWorker    cluster.Kind = 400
 	KindForgetWorker cluster.Kind = 401
 	KindSetPack      cluster.Kind = 402
+	KindSetNumbers   cluster.Kind = 403
 )
 
 // Worker is one ComfyUI process as it last described itself. Whether it is
@@ -53,8 +55,9 @@ func (ForgetWorker) Kind() cluster.Kind { return KindForgetWorker }
 
 // Table holds the rows. Not safe for concurrent use: state.Machine locks.
 type Table struct {
-	rows  map[cluster.WorkerID]*Worker
-	packs map[string]*Pack
+	rows    map[cluster.WorkerID]*Worker
+	packs   map[string]*Pack
+	numbers []cluster.WorkerID // replaced, never changed
 }
 
 // New returns an empty table.
@@ -111,10 +114,14 @@ func (c *ForgetWorker) plan(t *Table, _ int64) (func() any, error) {
 type Snapshot struct {
 	Rows  []Worker `cbor:"1,keyasint"`
 	Packs []Pack   `cbor:"2,keyasint,omitempty"`
+
+	Numbers []cluster.WorkerID `cbor:"3,keyasint,omitempty"`
 }
 
 // Snapshot copies the table.
-func (t *Table) Snapshot() Snapshot { return Snapshot{Rows: t.Workers(), Packs: t.Packs()} }
+func (t *Table) Snapshot() Snapshot {
+	return Snapshot{Rows: t.Workers(), Packs: t.Packs(), Numbers: t.numbers}
+}
 
 // Restore makes a table from a snapshot.
 func Restore(s Snapshot) *Table {
@@ -125,5 +132,6 @@ func Restore(s Snapshot) *Table {
 	for _, p := range s.Packs {
 		t.packs[p.Name] = &p
 	}
+	t.numbers = s.Numbers
 	return t
 }

@@ -66,3 +66,30 @@ func TestPacksAreWhatWasAllowed(t *testing.T) {
 		t.Error(d)
 	}
 }
+
+// People learn which GPU is which: a number stays while its machine is part of the
+// workshop, and nobody else's moves when one leaves.
+func TestNumbersStay(t *testing.T) {
+	ids := func(s string) (out []cluster.WorkerID) {
+		for _, id := range strings.Split(s, " ") {
+			out = append(out, cluster.WorkerID(strings.Trim(id, "-")))
+		}
+		return out
+	}
+	var numbers []cluster.WorkerID
+	for _, c := range []struct{ what, left, here, want string }{
+		{"the first", "", "b/0", "b/0"},
+		{"a machine with two", "", "a/0 a/1 b/0", "b/0 a/0 a/1"},
+		{"another", "", "a/0 a/1 b/0 c/0", "b/0 a/0 a/1 c/0"},
+		{"one is silent", "", "a/0 a/1 c/0", "b/0 a/0 a/1 c/0"},
+		{"one has left", "b", "a/0 a/1 c/0", "- a/0 a/1 c/0"},
+		{"two at once want neighbours", "b", "a/0 a/1 c/0 d/0 d/1", "- a/0 a/1 c/0 d/0 d/1"},
+		{"one takes the free place", "b", "a/0 a/1 c/0 d/0 d/1 e/0", "e/0 a/0 a/1 c/0 d/0 d/1"},
+		{"the last ones leave", "d", "a/0 a/1 c/0 e/0", "e/0 a/0 a/1 c/0"},
+	} {
+		numbers = models.Numbered(numbers, ids(c.here), func(id cluster.WorkerID) bool { return c.left != "" && strings.HasPrefix(string(id), c.left+"/") })
+		if d := cmp.Diff(ids(c.want), numbers); d != "" {
+			t.Fatalf("%s:\n%s", c.what, d)
+		}
+	}
+}

@@ -46,7 +46,8 @@ type Log interface {
 // Replica is this node's copy of the table; state.Machine is one.
 type Replica interface {
 	Await(ctx context.Context, index uint64) error
-	Permits(k cluster.Kind) error
+	// Agreed waits until a command may be proposed, or says why it may not.
+	Agreed(ctx context.Context, k cluster.Kind) error
 	// Fit is the command without what the agreed level does not know.
 	Fit(cmd cluster.Command) cluster.Command
 }
@@ -82,7 +83,7 @@ func (p Proposals) Propose(ctx context.Context, cmds ...cluster.Command) (cluste
 			return cluster.Outcome{}, err
 		}
 		if p.Replica != nil {
-			if err := p.Replica.Permits(c.Kind()); err != nil {
+			if err := p.Replica.Agreed(ctx, c.Kind()); err != nil {
 				return cluster.Outcome{}, err
 			}
 			c = p.Replica.Fit(c)

@@ -5,7 +5,20 @@ import "github.com/ahelme/comfyume/cluster"
 // Digest adds every row to d.
 func (t *Table) Digest(d *cluster.Digest) {
 	for _, p := range t.rows {
-		d.Row("person").Text(string(p.Name)).Text(p.Hash).Bool(p.Disabled).Int(p.Created).Int(p.Changed).Int(p.Visited)
+		p.digest(d.Row("person"))
+	}
+	for _, p := range t.gone {
+		p.digest(d.Row("gone"))
 	}
 	t.digestPasses(d)
+}
+
+func (p *Person) digest(d *cluster.Digest) {
+	d.Text(string(p.Name)).Text(p.Hash).Bool(p.Disabled).Int(p.Created).Int(p.Changed).Int(p.Visited)
+	if p.Title != "" || p.Given != "" { // older builds have neither
+		d.Text(p.Title)
+	}
+	if p.Given != "" {
+		d.Text(p.Given)
+	}
 }

@@ -15,13 +15,15 @@ const (
 	Session PassKind = "session" // of one browser, until it signs out
 	Link    PassKind = "link"    // signs in once
 	Token   PassKind = "token"   // of a program, as a Bearer
+	Card    PassKind = "card"    // the short link of a sign-in card, see GiveCard
 )
 
 // Pass is one pass. Its text is signed and stands nowhere in the table.
 type Pass struct {
 	ID    string   `cbor:"1,keyasint" json:"id"` // random
 	Kind  PassKind `cbor:"2,keyasint" json:"kind"`
-	Until int64    `cbor:"3,keyasint" json:"until"` // table milliseconds
+	Until int64    `cbor:"3,keyasint" json:"until"`                    // table milliseconds
+	Left  int64    `cbor:"4,keyasint,omitempty" json:"left,omitempty"` // of a card: how often it still signs somebody in
 }
 
 // Passes is what the table has to know of one user's passes for all gateways to
@@ -29,7 +31,7 @@ type Pass struct {
 type Passes struct {
 	User  cluster.User `cbor:"1,keyasint"`
 	Era   int64        `cbor:"2,keyasint,omitempty"` // sessions of another era do not count
-	Given []Pass       `cbor:"3,keyasint,omitempty"` // links and tokens that count
+	Given []Pass       `cbor:"3,keyasint,omitempty"` // links, tokens and the card that count
 	Ended []Pass       `cbor:"4,keyasint,omitempty"` // sessions that were signed out and would go on
 }
 
@@ -40,8 +42,8 @@ type Give struct {
 	Pass Pass         `cbor:"2,keyasint"`
 }
 
-// Redeem uses a link up. Conflict says that it was used, or replaced, or is over:
-// the first gateway to ask gets it, and no other.
+// Redeem uses a link up, or a card once. Conflict says that it was used, or replaced, or
+// is over: the first gateway to ask gets it, and no other.
 type Redeem struct {
 	Name cluster.User `cbor:"1,keyasint"`
 	ID   string       `cbor:"2,keyasint"`
@@ -134,11 +136,17 @@ func (c *Give) plan(t *Table, now int64) (func() any, error) {
 
 func (c *Redeem) plan(t *Table, now int64) (func() any, error) {
 	r, ok := t.passes[c.Name]
-	if !ok || !has(open(r.Given, now), Link, c.ID) {
+	at := -1
+	if ok {
+		at = slices.IndexFunc(r.Given, func(p Pass) bool { return p.ID == c.ID && p.Kind != Token && p.Until > now })
+	}
+	if at < 0 {
 		return nil, cluster.Errorf(cluster.Conflict, "This sign-in link was used already, or a newer one was made, or its time is over. Ask the instructor for another.")
 	}
 	return func() any {
-		r.Given = slices.DeleteFunc(r.Given, func(p Pass) bool { return p.ID == c.ID && p.Kind == Link })
+		if r.Given[at].Left--; r.Given[at].Left <= 0 { // a link has none left from the beginning
+			r.Given = slices.Delete(r.Given, at, at+1)
+		}
 		return nil
 	}, nil
 }
@@ -190,7 +198,7 @@ func open(list []Pass, now int64) []Pass {
 }
 
 func (p Pass) valid() bool {
-	return p.ID != "" && len(p.ID) <= maxPassID && (p.Kind == Session || p.Kind == Link || p.Kind == Token)
+	return p.ID != "" && len(p.ID) <= maxPassID && (p.Kind == Session || p.Kind == Link || p.Kind == Token || p.Kind == Card)
 }
 
 func (t *Table) passRows() []Passes {
@@ -210,7 +218,9 @@ func (t *Table) digestPasses(d *cluster.Digest) {
 		for _, list := range [][]Pass{r.Given, r.Ended} {
 			d.Int(int64(len(list)))
 			for _, p := range list {
-				d.Text(p.ID).Text(string(p.Kind)).Int(p.Until)
+				if d.Text(p.ID).Text(string(p.Kind)).Int(p.Until); p.Left != 0 {
+					d.Int(p.Left)
+				}
 			}
 		}
 	}

@@ -4,14 +4,17 @@
 // could be shown in place of one. It refuses names that could not be a folder of
 // the site.
 //
-//	people.go  who may sign in
-//	passes.go  sessions, links and tokens
+//	people.go  who may sign in              cards.go   sign-in cards
+//	passes.go  sessions, links and tokens   gone.go    who was removed
 //	digest.go  the table as a number
 package people
 
 import (
 	"cmp"
 	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"github.com/ahelme/comfyume/cluster"
 )
@@ -29,8 +32,13 @@ type Person struct {
 	Disabled bool         `cbor:"3,keyasint" json:"disabled"`
 	Created  int64        `cbor:"4,keyasint" json:"created"`
 	Changed  int64        `cbor:"5,keyasint" json:"changed"`
-	Visited  int64        `cbor:"6,keyasint" json:"visited"` // first opened their ComfyUI, 0 = never
+	Visited  int64        `cbor:"6,keyasint" json:"visited"`                   // first opened their ComfyUI, 0 = never
+	Title    string       `cbor:"7,keyasint,omitempty" json:"title,omitempty"` // how people call them: "Mara Lindqvist"
+	Given    string       `cbor:"8,keyasint,omitempty" json:"-"`               // the hash that a node's settings gave last, "" = none did
 }
+
+// Called is how people call them.
+func (p Person) Called() string { return cmp.Or(p.Title, string(p.Name)) }
 
 // Put adds a person or replaces their hash. With IfAbsent an existing person
 // is left alone and Conflict is returned; with IfPresent an unknown one is
@@ -53,8 +61,31 @@ type Visit struct {
 	Name cluster.User `cbor:"1,keyasint"`
 }
 
-// KindVisit is Visit's kind.
-const KindVisit cluster.Kind = 302
+// Call says how people call a person, since level 6. Title "" is their sign-in name.
+type Call struct {
+	Name  cluster.User `cbor:"1,keyasint"`
+	Title string       `cbor:"2,keyasint,omitempty"`
+}
+
+// Given notes the hash of the password that a node's settings gave for a person, since
+// level 6. Other nodes with the same settings then leave a password alone that was changed.
+type Given struct {
+	Name cluster.User `cbor:"1,keyasint"`
+	Hash string       `cbor:"2,keyasint"`
+}
+
+// The kinds of Visit, Call and Given.
+const (
+	KindVisit cluster.Kind = 302
+	KindCall  cluster.Kind = 306
+	KindGiven cluster.Kind = 309
+)
+
+// Kind of Call.
+func (Call) Kind() cluster.Kind { return KindCall }
+
+// Kind of Given.
+func (Given) Kind() cluster.Kind { return KindGiven }
 
 // Kind of Put.
 func (Put) Kind() cluster.Kind { return KindPut }
@@ -69,11 +100,12 @@ func (Visit) Kind() cluster.Kind { return KindVisit }
 type Table struct {
 	rows   map[cluster.User]*Person
 	passes map[cluster.User]*Passes
+	gone   map[cluster.User]Person // see Remove
 }
 
 // New returns an empty table.
 func New() *Table {
-	return &Table{rows: map[cluster.User]*Person{}, passes: map[cluster.User]*Passes{}}
+	return &Table{rows: map[cluster.User]*Person{}, passes: map[cluster.User]*Passes{}, gone: map[cluster.User]Person{}}
 }
 
 // Person returns one row.
@@ -95,8 +127,11 @@ func (t *Table) People() []Person {
 	return out
 }
 
-// maxHash bounds a stored hash, in bytes.
-const maxHash = 256
+// Bounds of what is stored of a person, in bytes.
+const (
+	maxHash  = 256
+	maxTitle = 80
+)
 
 // Plan checks a command without touching the table and returns the change to
 // make, which cannot fail. A command of another table gives nil.
@@ -114,7 +149,19 @@ func (c *Disable) plan(t *Table, now int64) (func() any, error) {
 	if !ok {
 		return nil, cluster.Errorf(cluster.NotFound, "there is no user %q", c.Name)
 	}
-	return func() any { p.Disabled, p.Changed = !c.Undo, now; return nil }, nil
+	return func() any {
+		p.Disabled, p.Changed = !c.Undo, now
+		t.endCard(c.Name)
+		return nil
+	}, nil
+}
+
+func (c *Given) plan(t *Table, _ int64) (func() any, error) {
+	p, ok := t.rows[c.Name]
+	if !ok || len(c.Hash) > maxHash {
+		return nil, cluster.Errorf(cluster.NotFound, "there is no user %q", c.Name)
+	}
+	return func() any { p.Given = c.Hash; return nil }, nil
 }
 
 func (c *Visit) plan(t *Table, now int64) (func() any, error) {
@@ -128,6 +175,24 @@ func (c *Visit) plan(t *Table, now int64) (func() any, error) {
 		}
 		return nil
 	}, nil
+}
+
+func (c *Call) plan(t *Table, _ int64) (func() any, error) {
+	p, ok := t.rows[c.Name]
+	if !ok {
+		return nil, cluster.Errorf(cluster.NotFound, "there is no user %q", c.Name)
+	}
+	title, err := checkTitle(c.Title)
+	return func() any { p.Title = title; return nil }, err // Changed is of who may come in
+}
+
+// checkTitle is a full name as it is kept.
+func checkTitle(said string) (title string, err error) {
+	title = strings.Join(strings.Fields(said), " ")
+	if len(title) > maxTitle || !utf8.ValidString(title) || strings.ContainsFunc(title, unicode.IsControl) {
+		return "", cluster.Errorf(cluster.Invalid, "a name has %d letters at most", maxTitle)
+	}
+	return title, nil
 }
 
 func (c *Put) plan(t *Table, now int64) (func() any, error) {
@@ -145,11 +210,12 @@ func (c *Put) plan(t *Table, now int64) (func() any, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "there is no user %q", c.Name)
 	}
 	return func() any {
-		if exists {
-			old.Hash, old.Changed = c.Hash, now
-			return nil
+		p := old
+		if !exists {
+			p = t.enter(c.Name, now)
 		}
-		t.rows[c.Name] = &Person{Name: c.Name, Hash: c.Hash, Created: now, Changed: now}
+		p.Hash, p.Changed = c.Hash, now
+		t.endCard(c.Name)
 		return nil
 	}, nil
 }
@@ -158,10 +224,13 @@ func (c *Put) plan(t *Table, now int64) (func() any, error) {
 type Snapshot struct {
 	Rows   []Person `cbor:"1,keyasint"`
 	Passes []Passes `cbor:"2,keyasint,omitempty"`
+	Gone   []Person `cbor:"3,keyasint,omitempty"`
 }
 
 // Snapshot copies the table.
-func (t *Table) Snapshot() Snapshot { return Snapshot{Rows: t.People(), Passes: t.passRows()} }
+func (t *Table) Snapshot() Snapshot {
+	return Snapshot{Rows: t.People(), Passes: t.passRows(), Gone: t.goneRows()}
+}
 
 // Restore makes a table from a snapshot.
 func Restore(s Snapshot) *Table {
@@ -171,6 +240,9 @@ func Restore(s Snapshot) *Table {
 	}
 	for _, r := range s.Passes {
 		t.passes[r.User] = &r
+	}
+	for _, p := range s.Gone {
+		t.gone[p.Name] = p
 	}
 	return t
 }

@@ -43,6 +43,21 @@ type Class struct {
 	Until int64 // WindDown
 }
 
+// Words are what the class means for its participants; "" = their jobs run as always.
+func (c Class) Words() string {
+	switch c.Mode {
+	case Demo:
+		return "The instructor shows something: their jobs go first, yours come after them."
+	case HandsOff:
+		return "Hands off: only the instructor's jobs begin now. Yours wait and keep their place."
+	case Sprint:
+		return fmt.Sprintf("A sprint: everybody gets %d jobs, and the rest waits until it is over.", c.N)
+	case WindDown:
+		return fmt.Sprintf("The class ends at %s. Jobs that would take longer do not begin.", clock(c.Until))
+	}
+	return ""
+}
+
 // Limits bound a user; 0 = no bound.
 type Limits struct {
 	Running int
@@ -136,13 +151,17 @@ func Ending(v View) (out []jobs.Job) {
 	return out
 }
 
-// Urgent are the urgent jobs that wait. Looking for them costs next to nothing.
-func Urgent(t *jobs.Table) (out []jobs.Job) {
+// Urgent are the jobs that wait and should begin at once: those that the instructor wants
+// now, and in a demo the next one of their own, if none of theirs has a GPU. Looking for
+// them costs next to nothing outside a demo.
+func Urgent(t *jobs.Table, class ClassMode) (out []jobs.Job) {
+	own := class == Demo && !slices.ContainsFunc(t.Active(), func(j jobs.Job) bool { return j.Priority == jobs.Instructor })
 	t.Waiting(func(j *jobs.Job) bool {
-		if j.Urgent && j.State == jobs.Pending {
+		if next := own && j.Priority == jobs.Instructor; j.State == jobs.Pending && (j.Urgent || next) {
 			out = append(out, *j)
+			own = own && !next
 		}
-		return j.Fronted()
+		return own || j.Fronted()
 	})
 	return out
 }
@@ -165,7 +184,7 @@ func ahead(t *jobs.Table, j *jobs.Job) (yes bool) {
 // emptied (coming), makes one fewer necessary. Nothing is stopped for a job that could
 // not begin then.
 func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job) {
-	urgent := Urgent(v.Jobs)
+	urgent := Urgent(v.Jobs, v.Class.Mode)
 	if len(urgent) == 0 || v.Paused.All {
 		return nil
 	}

@@ -41,7 +41,8 @@ func (r *round) chargeRunning() {
 			r.freeAt[j.Worker] = max(now, r.freeAt[j.Worker]) // settled
 		case j.Started != 0:
 			run, load := r.view.expect(j, j.Worker, r.view.Jobs.Cold(j.ID))
-			r.freeAt[j.Worker] = max(now+run/20, j.Started+load+run)
+			ends := j.Started + load + run
+			r.freeAt[j.Worker] = max(now+run/20, ends, now+now-ends) // one that is late is so for as long again
 			r.person(j.ID.User).used += max(load+run, now-j.Started) * 1000
 		}
 		return true

@@ -18,6 +18,14 @@ type Forecast struct {
 	Told []Told    `json:"told"` // in the order of turns, at most MaxForecast
 	Last jobs.Turn `json:"last"` // of those that will begin
 	Pace int64     `json:"pace"` // milliseconds between two starts, for those behind
+	Ends []End     `json:"ends,omitempty"`
+}
+
+// End is when a running job is expected to be done. Those of which nothing is known, and
+// those that should be done by now, have none.
+type End struct {
+	Job jobs.ID `json:"job"`
+	At  int64   `json:"at"`
 }
 
 // Told is the turn of one job.
@@ -166,6 +174,12 @@ func (r *round) begun(f *Forecast) {
 	r.charged = true
 	r.chargeRunning()
 	for _, j := range r.view.Jobs.Active() {
+		if j.Started > 0 && j.GpuDone == 0 && len(r.view.Jobs.Runs(j.Form)) > 0 {
+			run, load := r.view.expect(&j, j.Worker, r.view.Jobs.Cold(j.ID))
+			if at := j.Started + load + run; at > f.Now {
+				f.Ends = append(f.Ends, End{j.ID, at})
+			}
+		}
 		if j.State == jobs.Assigned {
 			run, load := r.view.expect(&j, j.Worker, r.coldOn(j.Worker, j.LoadKey()))
 			f.tell(j.ID, jobs.Turn{Position: len(f.Told) + 1, Start: max(f.Now+second, r.freeAt[j.Worker]-load-run), Load: load, Run: run, Worker: j.Worker, Reason: fmt.Sprintf("next: %s has it and is about to begin", j.Worker)})

@@ -2,6 +2,7 @@ package policy_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,6 +45,14 @@ func TestForecastSaysWhenWhereAndWhy(t *testing.T) {
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("forecast:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+	}
+	if want := []policy.End{{Job: runs.ID, At: now + 6000}}; !slices.Equal(f.Ends, want) {
+		t.Errorf("what runs ends as %+v, want %+v", f.Ends, want)
+	}
+	if late := policy.Look(policy.View{Jobs: tab, Mode: policy.FIFO, Now: now + 60_000, Busy: []jobs.Claim{worker("a", "KSampler")}}); len(late.Ends) > 0 {
+		t.Errorf("a job that should be done by now still ends as %+v", late.Ends)
+	} else if in := late.Told[0].Start - now - 60_000; in != 54_000 {
+		t.Errorf("behind a job that is 54 s late the next one begins in %d ms", in)
 	}
 }
 
@@ -122,6 +131,12 @@ func TestWhatPassesAPauseIsToldOnce(t *testing.T) {
 func TestForecastFollowsPick(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v, rows := drawView(t)
+		for i := range rows[min(1, len(rows)):] { // whatever the instructor put after whatever
+			if rapid.IntRange(0, 3).Draw(t, "placed") == 0 {
+				rows[i+1].Behind = rows[rapid.IntRange(0, i).Draw(t, "after")].ID
+			}
+		}
+		v.Jobs = jobs.Restore(jobs.Snapshot{Rows: rows})
 		f := policy.Look(v)
 		told := f.Turns()
 		waits := 0

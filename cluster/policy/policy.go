@@ -15,6 +15,7 @@
 //	memory.go    since when jobs have been passed over
 //	forecast.go  when each job will begin, or why it will not
 //	estimate.go  how long a job will run
+//	order.go     what waits as pages show it, and moves within that
 package policy
 
 import (

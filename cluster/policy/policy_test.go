@@ -218,6 +218,37 @@ func TestNobodyIsStoppedInVain(t *testing.T) {
 	}
 }
 
+// In a demo the instructor's next job begins at once, and only the next one: the others
+// wait until it has been shown.
+func TestDemoStopsOneJobAtATime(t *testing.T) {
+	runs := func(n int, w cluster.WorkerID, p jobs.Priority) jobs.Job {
+		j := waitingOf("ann", n)
+		j.State, j.Worker, j.Epoch, j.Started, j.Priority = jobs.Running, w, 1, now-int64(n)*1000, p
+		return j
+	}
+	for _, tt := range []struct {
+		name  string
+		class policy.ClassMode
+		first jobs.Priority // of the job that runs at a
+		want  string
+	}{
+		{"a demo", policy.Demo, jobs.Normal, "p1"},
+		{"their job runs", policy.Demo, jobs.Instructor, ""},
+		{"hands off", policy.HandsOff, jobs.Normal, ""},
+		{"everybody runs freely", policy.FreeRun, jobs.Normal, ""},
+	} {
+		v := policy.View{Now: now, Busy: []jobs.Claim{worker("a"), worker("b")}, Class: policy.Class{Mode: tt.class}}
+		v.Jobs = queue(runs(1, "a", tt.first), runs(2, "b", jobs.Normal), waitingOf("bob", 3), with(waitingOf("ada", 4), priority(jobs.Instructor)), with(waitingOf("ada", 5), priority(jobs.Instructor)))
+		got := ""
+		for _, j := range policy.Victims(v, 0, nil) {
+			got += j.ID.Prompt
+		}
+		if got != tt.want {
+			t.Errorf("%s: %q is stopped, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestAdmit(t *testing.T) {
 	late := with(waiting(1, "X"), func(j *jobs.Job) { j.NotBefore = 100 })
 	for _, tt := range []struct {

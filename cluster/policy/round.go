@@ -307,17 +307,21 @@ func (r *round) before(a, b *head) bool {
 // The ranks: those of a lower one go first in every mode.
 const (
 	atOnce  = iota // the instructor wants it now: what was stopped for it may have been fronted
+	next           // the instructor put it right after one that has begun
 	fronted        // the instructor put it to the very front
 	shown          // the instructor's own, in a demo
 	boosted        // its user goes first for a while
 	starved        // fair: its user has waited for longer than the guard allows
 	usual
+	behind // the instructor put it after one that still waits
 )
 
 func (r *round) rank(h *head) int {
 	switch {
 	case h.job.Urgent:
 		return atOnce
+	case r.after(h.job) != usual:
+		return r.after(h.job)
 	case h.job.Fronted():
 		return fronted
 	case r.view.Class.Mode == Demo && h.job.Priority == jobs.Instructor:
@@ -328,4 +332,22 @@ func (r *round) rank(h *head) int {
 		return starved
 	}
 	return usual
+}
+
+// after is the rank of a job that the instructor put right after another one. It is usual if
+// there is none, or if that one cannot begin: somebody cancelled it, or holds it up.
+func (r *round) after(j *jobs.Job) int {
+	if j.Behind == (jobs.ID{}) {
+		return usual
+	}
+	p, ok := r.view.Jobs.Job(j.Behind)
+	switch {
+	case !ok, p.State == jobs.Held, p.State.Ended() && p.Started == 0:
+		return usual
+	case p.State != jobs.Pending, r.given[p.ID]:
+		return next
+	case r.keeps(r.person(p.ID.User), &p) != "":
+		return usual
+	}
+	return behind
 }

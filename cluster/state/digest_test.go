@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/takes"
 )
 
 // everything is a snapshot in which each list has a row.
@@ -25,12 +27,19 @@ func everything() snapshot {
 		People: people.Snapshot{
 			Rows:   []people.Person{{Name: "ann"}},
 			Passes: []people.Passes{{User: "ann", Given: []people.Pass{{ID: "l"}}, Ended: []people.Pass{{ID: "s"}}}},
+			Gone:   []people.Person{{Name: "bob"}},
 		},
-		Models:   models.Snapshot{Rows: []models.Worker{{ID: "w"}}},
+		Models:   models.Snapshot{Rows: []models.Worker{{ID: "w"}}, Numbers: []cluster.WorkerID{"w"}},
 		Seen:     []memory{{ID: "id", At: 1, Answer: []byte("a")}},
 		Audit:    []Audit{{At: 1, Actor: "a", What: "w", Kind: 301, Names: []string{"ann"}, Numbers: []int64{1}}},
 		Nodes:    []Node{{Member: cluster.Member{ID: "n", Roles: []cluster.Role{"gpu"}}, Drain: &Drain{At: 1}, Key: []byte("k")}},
-		Settings: Settings{Mode: "m", Pauses: []Pause{{Scope: "all"}}, Instructor: "h", Class: &Class{Mode: "sprint"}, Quotas: []Quota{{User: "ann", Queued: 1, Bytes: 1}}, Boosts: []Boost{{User: "ann"}}},
+		Settings: Settings{Mode: "m", Pauses: []Pause{{Scope: "all"}}, Instructor: "h", Class: &Class{Mode: "sprint"}, Quotas: []Quota{{User: "ann", Queued: 1, Bytes: 1}}, Boosts: []Boost{{User: "ann"}}, Options: []Option{{Key: "k"}}},
+		Classroom: classroom.Snapshot{
+			Handouts: []classroom.Handout{{Number: 1, Name: "n", To: []cluster.User{"ann"}, Inputs: []classroom.Input{{Name: "a"}}, Opened: []classroom.Opening{{User: "ann"}}}},
+			Number:   1, Lesson: &classroom.Lesson{Name: "l"}, Said: []classroom.Said{{At: 1, To: []cluster.User{"ann"}}}, Hands: []classroom.Hand{{User: "ann"}},
+			Told: 1, Looks: []classroom.Looks{{User: "ann", Last: []classroom.Look{{At: 1}}}}, Folders: []classroom.Folder{{Node: "n", Templates: []classroom.Template{{Name: "t"}}}},
+		},
+		Takes: takes.Snapshot{Homes: []takes.Home{{User: "ann", Takes: []takes.Take{{Path: "a.png", Mark: takes.Star}}}}},
 	}
 }
 
@@ -39,6 +48,7 @@ func digestOf(s snapshot) uint64 {
 	m.index, m.now, m.level = s.Index, s.Now, s.Level
 	m.jobs, m.files, m.people, m.models, m.nodes = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), restoreNodes(s.Nodes)
 	m.seen, m.audit, m.settings = restoreRemembered(s.Seen), s.Audit, s.Settings
+	m.class, m.takes = classroom.Restore(s.Classroom), takes.Restore(s.Takes)
 	return m.digest()
 }
 

@@ -72,7 +72,7 @@ func TestBoundsOfDisksAndOfJobsDoNotMeddle(t *testing.T) {
 	if rows := m.Settings().Quotas; len(rows) != 1 {
 		t.Errorf("rows %+v", rows)
 	}
-	if err := m.Permits(state.KindSetDisk); cluster.CodeOf(err) != cluster.Conflict {
+	if err := m.Permits(state.KindSetDisk); cluster.CodeOf(err) != cluster.Unavailable {
 		t.Errorf("at level 1: %v", err)
 	}
 	do(&state.SetLevel{Level: 3})

@@ -10,9 +10,10 @@
 //	level.go         agreement between builds and between replicas; level_this.go level_next.go
 //	before5.go       what builds of level 4 write as sentences
 //	members.go       the table of nodes
-//	settings.go class.go   the workshop's settings
+//	settings.go class.go options.go   the workshop's settings
 //	audit.go               who did what, kept as codes and said in the registry's words
 //	acted.go               entered there though no table changed: a ComfyUI restarted
+//	takes.go         what jobs made, entered when they end
 //	memory.go        answers of recent commands
 //	watch.go await.go refs.go   what others read here
 package state

@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/takes"
 )
 
 // history is what a workshop may have gone through: every command, in every way in
@@ -96,6 +98,74 @@ func history(level uint32) (all []cluster.Command) {
 	do(&jobs.Finish{Lease: lease(c3, 3), State: jobs.Failed, History: ref, Failure: &jobs.Failure{Type: "input_missing", Message: jobs.Because(jobs.WhyInputMissing, "a.png")}})
 	do(submit(id("ann", "c4"), false), &jobs.Cancel{IDs: []jobs.ID{id("ann", "c4")}, Reason: jobs.Because(jobs.WhyCancelled, "admin")})
 	do(&jobs.Adopt{Reason: jobs.Because(jobs.WhySalvaged), Rows: []jobs.Job{{ID: id("ann", "c5"), State: jobs.Running, Body: []byte("b"), Epoch: 2}, {ID: id("ann", "c6"), State: jobs.Running, Body: []byte("b"), Epoch: 2, Started: 5, APINodes: true}}}, &state.SetLevel{Level: 1})
+	if level < 6 {
+		return all
+	}
+
+	// The classroom.
+	given := classroom.Handout{Name: "Rain", Note: "from line 3", Data: []byte("{}"), Size: 2, Inputs: []classroom.Input{{Name: "a.png", Ref: ref, Size: 3}}}
+	some := given
+	some.To = []cluster.User{"ann"}
+	do(&classroom.HandOut{Handout: given})
+	step := &classroom.HandOut{Handout: some, Lesson: int64(len(all)+2) * 1000, Form: "f"} // of the lesson that begins now
+	do(&classroom.SetLesson{Name: "Light"}, step, step, &classroom.HandOut{Handout: some}, &classroom.HandOut{}, &classroom.SetLesson{Undo: true}, &classroom.SetLesson{}, step)
+	do(&files.Adopt{User: "ann", Files: []files.File{{Place: in("a-cdcdcdcd.png"), Ref: other, Size: 3, Given: 2}}})
+	do(&classroom.Opened{User: "ann", Number: 1}, &classroom.Opened{User: "ann", Number: 1}, &classroom.Opened{User: "bob", Number: 3}, &classroom.Recall{Number: 2}, &classroom.Recall{Number: 2})
+	do(&classroom.Say{Text: "Lunch"}, &classroom.Say{Text: "Well done", To: []cluster.User{"ann"}}, &classroom.Say{Text: "Both", To: []cluster.User{"ann", "bob"}}, &classroom.Say{}, &classroom.Say{Undo: 7})
+	do(&classroom.RaiseHand{User: "ann", Text: "Where?"}, &classroom.RaiseHand{User: "bob"}, &classroom.RaiseHand{User: "bob", Undo: true}, &classroom.RaiseHand{})
+	do(&classroom.LookAt{User: "ann"}, &classroom.AllowLook{User: "ann", Until: forever}, &classroom.LookAt{User: "ann"}, &classroom.SetLooks{}, &classroom.LookAt{User: "bob"}, &classroom.SetLooks{Undo: true}, &classroom.AllowLook{}, &classroom.LookAt{})
+	do(&people.Call{Name: "ann", Title: " Ann  Lee "}, &people.Call{Name: "eve", Title: "Eve"}, &people.Call{Name: "ann"})
+	do(&classroom.LookAt{User: "bob", Results: true})
+
+	// Jobs before others.
+	d1, d2, d3 := id("ann", "d1"), id("bob", "d2"), id("ann", "d3")
+	do(submit(d1, false), submit(d2, false), submit(d3, false), &jobs.Move{IDs: []jobs.ID{d3}, After: d1, Before: d2}, &jobs.Now{IDs: []jobs.ID{d2}}, &jobs.Move{IDs: []jobs.ID{d1}, Before: d2})
+	do(&jobs.Move{IDs: []jobs.ID{d2}, After: d3}, &jobs.Move{IDs: []jobs.ID{d1}, After: d2, Left: []jobs.Place{{Job: d3}}}, &jobs.Move{IDs: []jobs.ID{d3}, After: d1}, &jobs.Move{IDs: []jobs.ID{d2, d3}, Own: true}, &jobs.Move{IDs: []jobs.ID{id("bob", "d9")}, After: d1}, &jobs.Cancel{IDs: []jobs.ID{d1, d2, d3}})
+	do(&classroom.SetLooks{}, &classroom.SetLooks{}, &classroom.AllowLook{User: "bob", Until: forever}, &classroom.LookAt{User: "bob"})
+
+	// Sign-in cards, and people who leave.
+	card := func(id string) people.Pass { return people.Pass{ID: id, Kind: people.Card, Until: forever, Left: 2} }
+	do(&people.GiveCard{Name: "zoe", New: true, Hash: "h", Title: "Zoe", Card: card("c1")}, &people.GiveCard{Name: "zoe", New: true, Hash: "h", Card: card("c1")}, &people.GiveCard{Name: "zoe", Hash: "i", Card: card("c2")}, &people.GiveCard{Name: "zoe", Card: card("c3")}, &people.GiveCard{Name: "eve", Card: card("c4")}, &people.GiveCard{Name: "zoe"})
+	do(&people.Redeem{Name: "zoe", ID: "c2"}, &people.Redeem{Name: "zoe", ID: "c3"}, &people.Redeem{Name: "zoe", ID: "c3"}, &people.Redeem{Name: "zoe", ID: "c3"}, &people.GiveCard{Name: "zoe", Card: card("c5")}, &people.Disable{Name: "zoe"}, &people.GiveCard{Name: "zoe", Card: card("c6")})
+	z1, z2, z3 := id("zoe", "z1"), id("zoe", "z2"), id("zoe", "z3")
+	leave := func(all bool) {
+		do(&jobs.Clear{User: "zoe", All: all, Reason: jobs.Because(jobs.WhyCancelled, "admin")})
+		if all {
+			do(&files.Clear{User: "zoe"})
+		}
+		do(&people.Remove{Name: "zoe", Files: all}, &people.Remove{Name: "zoe"})
+	}
+	do(submit(z1, false), submit(z2, false), &jobs.Assign{Lease: lease(z1, 1)}, &jobs.Started{Lease: lease(z1, 1)}, &files.PutDoc{User: "zoe", Path: "w.json", Data: []byte("{}")}, &people.Visit{Name: "zoe"})
+	leave(false)
+	do(&jobs.Finish{Lease: lease(z1, 1), State: jobs.Done, History: ref}, submit(z3, false), &files.PutDoc{User: "zoe", Path: "x.json"}, &people.Given{Name: "zoe", Hash: "h"}, &people.Put{Name: "zoe", Hash: "h"}, &people.Given{Name: "zoe", Hash: "h"}, submit(z3, false))
+	leave(true)
+	leave(true)
+	do(&models.SetNumbers{Workers: []cluster.WorkerID{"mello/0", "", "verda/0"}}, &models.SetNumbers{Workers: make([]cluster.WorkerID, 501)})
+
+	// The templates of two gateways; one leaves.
+	folder := func(node cluster.NodeID, names ...string) *classroom.SetFolder {
+		f := classroom.Folder{Node: node, Dir: "/srv/templates"}
+		for _, name := range names {
+			f.Templates = append(f.Templates, classroom.Template{Name: name, Ref: ref, Size: 3, At: 7})
+		}
+		return &classroom.SetFolder{Folder: f}
+	}
+	do(folder("n2", "rain.json", "sea.json"), folder("n1", "rain.json"), folder("n2", "sea.json"), folder("n3", "../x.json"), folder("n3", "sea.txt"), folder(""), folder("n4"), &state.LeaveNode{ID: "n1"}, folder("n2"))
+	do(&state.SetOption{Key: "retain-temp", Value: "48h"}, &state.SetOption{Key: "domain", Value: "comfy.example.net"}, &state.SetOption{Key: "retain-temp", Value: "72h"}, &state.SetOption{Key: "domain"}, &state.SetOption{Key: "domain"}, &state.SetOption{Key: "No", Value: "x"}, &state.SetOption{Key: "x", Value: "a\nb"})
+
+	// Two takes of a shot: one is marked, one is removed.
+	e1 := id("ann", "e1")
+	shot := submit(e1, false)
+	shot.WorkflowID, shot.Recipe = "w1", jobs.Recipe{Seed: "7", Model: "m", Steps: 20, Words: "Rain", Prints: []string{"3."}}
+	out := func(item, name string) files.NewOutput {
+		return files.NewOutput{Item: item, Area: files.Output, Sub: "shots", Name: name, Ref: ref, Size: 3}
+	}
+	do(shot, &jobs.Assign{Lease: lease(e1, 1)}, &jobs.Started{Lease: lease(e1, 1)}, &files.PutOutputs{User: "ann", Prompt: "e1", Worker: "mello/0", Epoch: 1, Outputs: []files.NewOutput{out("1", "a_00001_.png"), out("2", "b_00001_.png")}})
+	do(&jobs.GpuDone{Lease: lease(e1, 1)}, &jobs.Finish{Lease: lease(e1, 1), State: jobs.Done, History: ref, Outputs: 2})
+	do(&takes.SetMark{User: "ann", Paths: []string{"shots/a_00001_.png", "shots/c.png", "shots//a_00001_.png"}, Mark: takes.Star}, &takes.SetMark{User: "ann", Mark: "x"}, &takes.SetNote{User: "ann", Path: "shots/a_00001_.png", Note: "Warmer"}, &takes.SetNote{User: "ann", Path: "c.png"})
+	picked := []files.Picked{{Place: files.Place{Area: files.Output, Subfolder: "shots", Name: "b_00001_.png"}, Ref: ref}}
+	do(&files.Discard{User: "ann", Files: picked}, &files.Discard{User: "ann"}, &files.Discard{User: "ann", Files: picked, Undo: true}, &files.Discard{User: "ann", Files: picked}, &files.Expire{User: "ann", Before: forever})
+	do(&files.Remove{User: "ann", Files: []files.Picked{{Place: files.Place{Area: files.Output, Subfolder: "shots", Name: "a_00001_.png"}, Ref: ref}}})
 	return all
 }
 

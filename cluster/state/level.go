@@ -1,10 +1,14 @@
 package state
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
 // The kinds of agreement between builds and replicas.
@@ -46,17 +50,45 @@ func (m *Machine) Level() uint32 {
 
 // Permits reports whether a command may be proposed now.
 func (m *Machine) Permits(k cluster.Kind) error {
-	if since, have := Since(k), m.Level(); since > have {
-		return cluster.Errorf(cluster.Conflict, "this needs level %d and the workshop is at %d: some node still runs an older version: %s", since, have, cure.SeeNodes.Say())
+	since, have := Since(k), m.Level()
+	if since <= have {
+		return nil
 	}
-	return nil
+	for _, n := range m.Nodes() {
+		if n.Core() && n.Left == 0 && n.Level < since {
+			return cluster.Errorf(cluster.Conflict, "This needs a newer version on %s, which runs %s: install it there. To see all: %s", n.Name, n.Version, cure.SeeNodes.Say())
+		}
+	}
+	return errAgreeing
+}
+
+var errAgreeing = cluster.Errorf(cluster.Unavailable, "The nodes are still agreeing on what all of them can do. Try again in a moment.")
+
+// Agreed waits until a command may be proposed, which takes a moment in a workshop that has just
+// begun or was just updated. It does not wait for a node that must be updated first, and 10 s at most.
+func (m *Machine) Agreed(ctx context.Context, k cluster.Kind) error {
+	soon, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	for {
+		index, _ := m.Applied()
+		err := m.Permits(k)
+		if !errors.Is(err, errAgreeing) || m.Await(soon, index+1) != nil {
+			return err
+		}
+	}
 }
 
 // Fit is the command as it may be proposed now: without what the agreed level
 // does not know.
 func (m *Machine) Fit(cmd cluster.Command) cluster.Command {
-	if r := m.kinds[cmd.Kind()]; r != nil && m.Level() < r.older {
-		return r.adapt(cmd)
+	r, level := m.kinds[cmd.Kind()], m.Level()
+	if r == nil {
+		return cmd
+	}
+	for _, f := range r.forms {
+		if level < f.below {
+			cmd = f.of(cmd)
+		}
 	}
 	return cmd
 }
@@ -71,6 +103,9 @@ func planLevel(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 		}
 		return func() any {
 			m.level = c.Level
+			for _, p := range m.people.People() {
+				m.collect(jobs.ID{User: p.Name}) // what stood here before there were takes
+			}
 			m.jobs.Spelled(m.level < codes)
 			if c.Level > Level {
 				m.halt(fmt.Errorf("the workshop agreed on level %d and this build knows level %d; install a newer version here", c.Level, Level))

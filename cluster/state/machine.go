@@ -8,10 +8,12 @@ import (
 	"sync"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/takes"
 )
 
 // Machine holds the tables. All methods are safe for concurrent use.
@@ -26,6 +28,8 @@ type Machine struct {
 	files  *files.Table
 	people *people.Table
 	models *models.Table
+	class  *classroom.Table
+	takes  *takes.Table
 	seen   remembered
 	audit  []Audit
 	halted error // why nothing more is applied: reads go on, marked stale
@@ -51,8 +55,8 @@ func New(log *slog.Logger) *Machine {
 
 // clear empties the tables. The lock is held, or nobody else has m yet.
 func (m *Machine) clear() {
-	m.jobs, m.files, m.people, m.models, m.nodes = jobs.New(), files.New(), people.New(), models.New(), newNodes()
-	m.seen, m.audit, m.settings = newRemembered(), nil, Settings{}
+	m.jobs, m.files, m.people, m.models, m.class, m.nodes = jobs.New(), files.New(), people.New(), models.New(), classroom.New(), newNodes()
+	m.takes, m.seen, m.audit, m.settings = takes.New(), newRemembered(), nil, Settings{}
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
 	m.touched = map[jobs.ID]uint64{}
 	m.jobs.Spelled(m.level < codes)
@@ -77,6 +81,9 @@ func (m *Machine) People(f func(*people.Table)) { m.mu.RLock(); defer m.mu.RUnlo
 
 // Models lets f read the catalogue.
 func (m *Machine) Models(f func(*models.Table)) { m.mu.RLock(); defer m.mu.RUnlock(); f(m.models) }
+
+// Classroom lets f read what is between the instructor and the class.
+func (m *Machine) Classroom(f func(*classroom.Table)) { m.mu.RLock(); defer m.mu.RUnlock(); f(m.class) }
 
 // Applied is the index of the last entry that was applied, and the table's time.
 func (m *Machine) Applied() (index uint64, now int64) {
@@ -209,6 +216,10 @@ func (m *Machine) moves(table string, ch *cluster.Change, mutate func() any, err
 
 func planNodes(m *Machine, cmd cluster.Command, actor string, ch *cluster.Change) (func() any, error) {
 	mutate, err := m.nodes.plan(cmd, m.now, actor, m.level)
+	if c, leaves := cmd.(*LeaveNode); leaves && err == nil {
+		leave := mutate
+		mutate = func() any { m.class.Gone(c.ID); return leave() }
+	}
 	return m.moves("state", ch, mutate, err)
 }
 
@@ -218,11 +229,14 @@ func planSettings(m *Machine, cmd cluster.Command, actor string, ch *cluster.Cha
 }
 
 func planJobs(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
+	if c, ok := cmd.(*jobs.Submit); ok && m.people.Gone(c.ID.User) {
+		return nil, errGone
+	}
 	mutate, ids, err := m.jobs.Plan(cmd, m.now)
 	for _, id := range ids {
 		ch.Jobs[id] = true
 	}
-	return mutate, err
+	return m.thenCollect(cmd, mutate), err
 }
 
 // planFiles has the rules across tables as well: only the holder of a job's lease may
@@ -242,11 +256,19 @@ func planFiles(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 		}
 	}
 	mutate, u, err := m.files.Plan(cmd, m.now)
-	if err == nil {
-		ch.Users[u] = true
+	if err == nil && files.Adds(cmd) && m.people.Gone(u) {
+		err = errGone
 	}
-	return mutate, err
+	if err != nil || mutate == nil {
+		return nil, err
+	}
+	ch.Users[u] = true
+	return func() any { out := mutate(); m.takes.Follow(cmd, m.files); return out }, nil
 }
+
+// errGone answers what was on its way when somebody was removed: nothing of theirs may
+// appear after that.
+var errGone = cluster.Errorf(cluster.NotFound, "You were removed from this workshop. Ask the instructor.")
 
 func planPeople(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
 	mutate, err := m.people.Plan(cmd, m.now)
@@ -256,6 +278,11 @@ func planPeople(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (
 func planModels(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
 	mutate, err := m.models.Plan(cmd, m.now)
 	return m.moves("models", ch, mutate, err)
+}
+
+func planClassroom(m *Machine, cmd cluster.Command, actor string, ch *cluster.Change) (func() any, error) {
+	mutate, err := m.class.Plan(cmd, m.now, actor)
+	return m.moves("classroom", ch, mutate, err)
 }
 
 func mustMarshal(v any) []byte {
@@ -273,6 +300,8 @@ func (m *Machine) digest() uint64 {
 	m.files.Digest(&d)
 	m.people.Digest(&d)
 	m.models.Digest(&d)
+	m.class.Digest(&d)
+	m.takes.Digest(&d)
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
 	m.seen.digest(&d)
@@ -298,6 +327,9 @@ type snapshot struct {
 	Settings Settings `cbor:"11,keyasint"`
 	Level    uint32   `cbor:"12,keyasint"` // 0 in snapshots from before there were levels
 	Checked  uint64   `cbor:"13,keyasint"`
+
+	Classroom classroom.Snapshot `cbor:"14,keyasint,omitzero"`
+	Takes     takes.Snapshot     `cbor:"15,keyasint,omitzero"`
 }
 
 const snapshotVersion = 1
@@ -310,7 +342,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Version: snapshotVersion, Index: m.index, Now: m.now,
 		Jobs: m.jobs.Snapshot(), Files: m.files.Snapshot(), People: m.people.Snapshot(), Models: m.models.Snapshot(),
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
-		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked,
+		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -327,9 +359,9 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.mu.Lock()
 	m.index, m.now = s.Index, s.Now
 	m.nodes, m.settings, m.level, m.checked, m.marked = restoreNodes(s.Nodes), s.Settings, max(s.Level, 1), s.Checked, mark{}
-	m.jobs, m.files, m.people, m.models = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models)
+	m.jobs, m.files, m.people, m.models, m.class = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), classroom.Restore(s.Classroom)
 	m.jobs.Spelled(m.level < codes)
-	m.seen, m.audit, m.halted = restoreRemembered(s.Seen), s.Audit, nil
+	m.takes, m.seen, m.audit, m.halted = takes.Restore(s.Takes), restoreRemembered(s.Seen), s.Audit, nil
 	m.mu.Unlock()
 	m.notifyAll(s.Index)
 	m.waits.reached(s.Index)

@@ -9,9 +9,11 @@ import (
 	"log/slog"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -354,4 +356,80 @@ func TestWatcherGetsKeysOnceAndNeverBlocksApply(t *testing.T) {
 			t.Error("Next outlived its context")
 		}
 	})
+}
+
+// What needs a newer level waits for the agreement that is on its way, and names a node that
+// must be updated first.
+// A command has nothing that the agreed level does not know: builds of that level would pass over it, and their tables differ.
+func TestOlderLevelsGetWhatTheyKnow(t *testing.T) {
+	for level, want := range map[uint32]string{1: "", 2: "form", 5: "form", state.Level: "form 7"} {
+		m := state.New(quiet())
+		if level > 1 {
+			if _, err := apply(t, m, &state.SetLevel{Level: level}, ""); err != nil {
+				t.Fatal(err)
+			}
+		}
+		got := m.Fit(&jobs.Submit{Form: "form", Models: []string{"m"}, Recipe: jobs.Recipe{Seed: "7"}}).(*jobs.Submit)
+		if said := strings.TrimSpace(got.Form + " " + got.Recipe.Seed); said != want || (got.Models == nil) != (level < 2) {
+			t.Errorf("at level %d a job is queued with %q and %v", level, said, got.Models)
+		}
+	}
+}
+
+func TestLevelIsWaitedForOrTheOldNodeNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := state.New(quiet())
+		n := 0
+		do := func(c cluster.Command) {
+			t.Helper()
+			n++
+			if _, err := apply(t, m, c, fmt.Sprint("id", n)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		node := func(level uint32) *state.PutNode {
+			return &state.PutNode{Node: state.Node{Member: cluster.Member{ID: "n1", Name: "mello", Version: "0.3", Level: level}, Incarnation: "abcd"}}
+		}
+		do(node(1))
+		begin := time.Now()
+		if err := m.Agreed(t.Context(), state.KindSetDisk); cluster.CodeOf(err) != cluster.Conflict || !strings.Contains(err.Error(), "mello, which runs 0.3") || time.Since(begin) > 0 {
+			t.Errorf("beside an old node: %v after %s", err, time.Since(begin))
+		}
+		do(node(state.Level))
+		if err := m.Agreed(t.Context(), state.KindSetDisk); cluster.CodeOf(err) != cluster.Unavailable {
+			t.Errorf("while nobody raises it: %v", err)
+		}
+		done := make(chan error)
+		go func() { done <- m.Agreed(t.Context(), state.KindSetDisk) }()
+		time.Sleep(time.Second)
+		do(&state.Noop{})
+		do(&state.SetLevel{Level: state.Level})
+		if err := <-done; err != nil {
+			t.Errorf("once it is agreed: %v", err)
+		}
+	})
+}
+
+// What made a take is kept as long as the take: its job leaves the history much earlier.
+func TestTakesKeepTheirGraphs(t *testing.T) {
+	m := state.New(quiet())
+	id := jobs.ID{User: "ann", Prompt: "p1"}
+	lease := jobs.Lease{Job: id, Worker: "n/0", Epoch: 1}
+	graph := cluster.Ref(strings.Repeat("cd", 32))
+	for _, c := range []cluster.Command{
+		&state.SetLevel{Level: state.Level}, &people.Put{Name: "ann", Hash: "h"}, &jobs.Submit{ID: id, Body: []byte("b")}, &jobs.Assign{Lease: lease}, &jobs.Started{Lease: lease},
+		&files.PutOutputs{User: "ann", Prompt: "p1", Worker: "n/0", Epoch: 1, Outputs: []files.NewOutput{{Item: "1", Area: files.Output, Name: "a.png", Ref: ref, Size: 3}}},
+		&jobs.Finish{Lease: lease, State: jobs.Done, History: graph}, &jobs.Clear{User: "ann", All: true},
+	} {
+		if _, err := apply(t, m, c, ""); err != nil {
+			t.Fatalf("%T: %v", c, err)
+		}
+	}
+	all := cluster.Change{Tables: map[string]uint64{"all": 1}}
+	if refs := m.Refs(all); !slices.Contains(refs, graph) || !slices.Contains(refs, ref) {
+		t.Errorf("kept are %v", refs)
+	}
+	if _, err := apply(t, m, &files.Clear{User: "ann"}, ""); err != nil || len(m.Refs(all)) != 0 {
+		t.Errorf("kept of somebody of whom nothing should be: %v, %v", m.Refs(all), err)
+	}
 }

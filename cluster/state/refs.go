@@ -28,6 +28,12 @@ func (m *Machine) Refs(ch cluster.Change) (out []cluster.Ref) {
 		}
 	}
 	out = append(out, m.files.Refs(ch.Users, all)...)
+	if all { // else they came with their jobs
+		out = append(out, m.takes.Refs()...)
+	}
+	if all || ch.Tables["classroom"] > 0 {
+		out = append(out, m.class.Refs()...)
+	}
 	if all || ch.Tables["models"] > 0 {
 		for _, w := range m.models.Workers() {
 			out = append(out, w.Caps)

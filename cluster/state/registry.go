@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/takes"
 )
 
 // baseLevel is the level of this release; see Level. What each brought:
@@ -20,7 +22,8 @@ import (
 //	3  limits of disk space, and the removing of files
 //	4  the packs of custom nodes whose files pages get; prices
 //	5  codes in place of sentences (see before5.go)
-const baseLevel = 5
+//	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes
+const baseLevel = 6
 
 // rows is every command there is, one row each: its type, the level at which it may
 // first be proposed, the table that applies it, on whose word, and what the audit says.
@@ -44,8 +47,9 @@ func rows() []command {
 		}, "set the quota of %s: %d queued, %d at work, %d GPU minutes a day", "set the quota of everybody: %d queued, %d at work, %d GPU minutes a day")),
 		row[SetBoost](2, planSettings, Instructor, audited(func(m *Machine, c *SetBoost) note { return names(string(c.User)).or(c.Until <= m.now) }, "boosted %s", "ended the boost of %s")),
 		row[SetDisk](3, planSettings, Instructor, audited(func(_ *Machine, c *SetDisk) note { return person(c.User).with(c.Bytes / 1e6) }, "set the disk space of %s to %d MB", "set the disk space of everybody to %d MB")),
+		row[SetOption](6, planSettings, Instructor, audited(noteOption, "set %s to %s", "took the setting %s back")),
 
-		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
+		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
 		row[jobs.Assign](1, planJobs, Core, harmless),
 		row[jobs.Started](1, planJobs, Worker, harmless, below(4, withoutPrice)),
 		row[jobs.GpuDone](1, planJobs, Worker, harmless),
@@ -56,9 +60,11 @@ func rows() []command {
 		row[jobs.Hold](1, planJobs, Worker, below(codes, (*jobs.Hold).Spelled)),
 		row[jobs.Release](1, planJobs, Core),
 		row[jobs.Front](1, planJobs, Instructor, audited(func(_ *Machine, c *jobs.Front) note { return these(c.IDs) }, "moved job %s to the front", "moved %d jobs to the front")),
+		row[jobs.Move](6, planJobs, Instructor, audited(noteMove, "moved job %s before job %s", "moved job %s to the end", "moved %[2]d jobs before job %[1]s", "moved %d jobs to the end", "gave job %s its own place back", "gave %d jobs their own places back")),
 		row[jobs.Adopt](1, planJobs, Core, below(codes, (*jobs.Adopt).Spelled), audited(func(_ *Machine, c *jobs.Adopt) note { return names().with(int64(len(c.Rows))) }, "brought back %d jobs")),
 		row[jobs.Now](2, planJobs, Instructor, audited(func(_ *Machine, c *jobs.Now) note { return these(c.IDs) }, "asked for job %s now", "asked for %d jobs now")),
 		row[jobs.Preempt](2, planJobs, Core, below(codes, (*jobs.Preempt).Spelled), audited(func(_ *Machine, c *jobs.Preempt) note { return names(c.Lease.Job.String(), string(c.Reason)) }, "stopped job %s: %s")),
+		row[jobs.Clear](6, planJobs, Instructor),
 
 		row[files.PutDoc](1, planFiles, Core),
 		row[files.DeleteDoc](1, planFiles, Core),
@@ -69,6 +75,8 @@ func rows() []command {
 		row[files.Adopt](1, planFiles, Core),
 		row[files.Expire](1, planFiles, Core),
 		row[files.Remove](3, planFiles, Core),
+		row[files.Clear](6, planFiles, Instructor),
+		row[files.Discard](6, planFiles, Core),
 
 		row[people.Put](1, planPeople, Core, audited(func(_ *Machine, c *people.Put) note { return names(string(c.Name)) }, "set the password of %s")),
 		row[people.Disable](1, planPeople, Instructor, audited(func(_ *Machine, c *people.Disable) note { return names(string(c.Name)).or(c.Undo) }, "disabled %s", "enabled %s")),
@@ -77,9 +85,39 @@ func rows() []command {
 		row[people.Redeem](1, planPeople, Core),
 		row[people.EndPass](1, planPeople, Core, audited(notePass, "ended a %[2]s of %[1]s", "ended a sign-in link of %s", "signed %s out everywhere")),
 
+		row[people.Given](6, planPeople, Core, harmless),
+		row[people.GiveCard](6, planPeople, Core, audited(noteCard, "added %s", "gave %s a new password and sign-in card", "gave %s a new sign-in card")),
+		row[people.Remove](6, planPeople, Instructor, audited(func(_ *Machine, c *people.Remove) note { return names(string(c.Name)).or(c.Files) }, "removed %s", "removed %s and everything that they had stored")),
+		row[people.Call](6, planPeople, Instructor, audited(func(_ *Machine, c *people.Call) note { return names(string(c.Name), c.Title) }, "called %s %s")),
+
 		row[models.PutWorker](1, planModels, Worker),
 		row[models.ForgetWorker](1, planModels, Core),
 		row[models.SetPack](4, planModels, Core, audited(notePack, "allowed the scripts of %s as %s", "forbade the scripts of %s")),
+		row[models.SetNumbers](6, planModels, Core, harmless),
+
+		row[classroom.HandOut](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.HandOut) note { return toWhom(c.Handout.To, c.Handout.Name) }, "sent the workflow %s to everybody", "sent the workflow %s to %s", "sent the workflow %s to %d people")),
+		row[classroom.Recall](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.Recall) note { return names().with(c.Number) }, "recalled handout %d")),
+		row[classroom.Opened](6, planClassroom, Core, harmless),
+		row[classroom.SetLesson](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetLesson) note {
+			if c.Undo {
+				return note{way: 1}
+			}
+			return names(c.Name)
+		}, "began the lesson %s", "ended the lesson")),
+		row[classroom.Say](6, planClassroom, Instructor, audited(noteSay, "said to everybody: %s", "said: %s (to %s)", "said: %s (to %d people)", "took a message back")),
+		row[classroom.RaiseHand](6, planClassroom, Core, harmless),
+		row[classroom.SetLooks](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetLooks) note { return note{}.or(c.Undo) }, "told the class that its workspaces may be looked at", "ended looks without asking")),
+		row[classroom.AllowLook](6, planClassroom, Core),
+		row[classroom.LookAt](6, planClassroom, Instructor, audited(func(m *Machine, c *classroom.LookAt) note {
+			if c.Results {
+				return note{2, []string{string(c.User)}, nil}
+			}
+			return names(string(c.User)).or(!m.class.MayLook(c.User, m.now))
+		}, "looked into the ComfyUI of %s", "asked %s for a look into their ComfyUI", "looked at the results of %s")),
+		row[classroom.SetFolder](6, planClassroom, Core, harmless),
+
+		row[takes.SetMark](6, planTakes, Core, harmless),
+		row[takes.SetNote](6, planTakes, Core, harmless),
 	}, nextRows()...)
 }
 
@@ -101,11 +139,16 @@ type command struct {
 	table table
 	by    Asker
 
-	harmless bool // when applied twice: see harmless
-	older    uint32
-	adapt    func(cluster.Command) cluster.Command // for levels below older
-	note     func(*Machine, cluster.Command) note  // nil: it is not audited
-	words    []string                              // of the audit, by note.way
+	harmless bool                                 // when applied twice: see harmless
+	forms    []form                               // for older levels
+	note     func(*Machine, cluster.Command) note // nil: it is not audited
+	words    []string                             // of the audit, by note.way
+}
+
+// form is what a command is below a level.
+type form struct {
+	below uint32
+	of    func(cluster.Command) cluster.Command
 }
 
 // table checks a command without changing anything and returns the change to make,
@@ -135,7 +178,7 @@ func harmless(r *command) { r.harmless = true }
 // builds would pass over it, and their tables differ.
 func below[C cluster.Command](level uint32, adapt func(C) cluster.Command) column {
 	return func(r *command) {
-		r.older, r.adapt = level, func(c cluster.Command) cluster.Command { return adapt(c.(C)) }
+		r.forms = append(r.forms, form{level, func(c cluster.Command) cluster.Command { return adapt(c.(C)) }})
 	}
 }
 
@@ -199,6 +242,21 @@ func these(ids []jobs.ID) note {
 	return names().or(true).with(int64(len(ids)))
 }
 
+func noteMove(_ *Machine, c *jobs.Move) note {
+	n := these(c.IDs)
+	if c.Own {
+		n.way += 4
+		return n
+	}
+	n.way *= 2
+	if c.Before == (jobs.ID{}) {
+		n.way++
+		return n
+	}
+	n.names = append(n.names, c.Before.String())
+	return n
+}
+
 // person is a user in the audit, or everybody.
 func person(u cluster.User) note {
 	if u == "" {
@@ -207,11 +265,36 @@ func person(u cluster.User) note {
 	return names(string(u))
 }
 
+// toWhom is something that goes to everybody, to one person or to some, in the audit.
+func toWhom(to []cluster.User, what string) note {
+	switch len(to) {
+	case 0:
+		return names(what)
+	case 1:
+		return note{1, []string{what, string(to[0])}, nil}
+	}
+	return note{2, []string{what}, []int64{int64(len(to))}}
+}
+
+func noteSay(_ *Machine, c *classroom.Say) note {
+	if c.Undo != 0 {
+		return note{way: 3}
+	}
+	return toWhom(c.To, c.Text)
+}
+
 func notePack(_ *Machine, c *models.SetPack) note {
 	if c.Files == "" {
 		return names(c.Name).or(true)
 	}
 	return names(c.Name, c.Files.Short())
+}
+
+func noteOption(_ *Machine, c *SetOption) note {
+	if c.Value == "" {
+		return names(c.Key).or(true)
+	}
+	return names(c.Key, c.Value)
 }
 
 func notePause(_ *Machine, c *SetPause) note {
@@ -232,6 +315,14 @@ func noteClass(_ *Machine, c *SetClass) note {
 	return n
 }
 
+func noteCard(_ *Machine, c *people.GiveCard) note {
+	n := names(string(c.Name))
+	if !c.New {
+		n.way = 2
+	}
+	return n.or(!c.New && c.Hash != "")
+}
+
 func notePass(_ *Machine, c *people.EndPass) note {
 	switch {
 	case c.All:
@@ -245,6 +336,12 @@ func notePass(_ *Machine, c *people.EndPass) note {
 func withoutForm(c *jobs.Submit) cluster.Command {
 	older := *c
 	older.Form, older.Models = "", nil
+	return &older
+}
+
+func withoutRecipe(c *jobs.Submit) cluster.Command {
+	older := *c
+	older.Recipe = jobs.Recipe{}
 	return &older
 }
 

@@ -86,10 +86,14 @@ type Settings struct {
 	Class  *Class  `cbor:"4,keyasint,omitempty" json:"class,omitempty"` // nil = everybody runs freely
 	Quotas []Quota `cbor:"5,keyasint,omitempty" json:"quotas,omitempty"`
 	Boosts []Boost `cbor:"6,keyasint,omitempty" json:"boosts,omitempty"` // those whose time is over may stand here still
+
+	Options []Option `cbor:"7,keyasint,omitempty" json:"options,omitempty"` // by key
 }
 
 func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() any, error) {
 	switch c := cmd.(type) {
+	case *SetOption:
+		return s.planOption(c, now, actor)
 	case *SetMode:
 		if c.Mode == "" || len(c.Mode) > maxNodeText {
 			return nil, cluster.Errorf(cluster.Invalid, "a queue mode has a name")
@@ -136,6 +140,9 @@ func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() an
 func (s *Settings) digest(d *cluster.Digest) {
 	d.Row("settings").Text(s.Mode).Text(s.Instructor)
 	s.digestClass(d)
+	for _, o := range s.Options {
+		d.Row("option").Text(o.Key).Text(o.Value).Int(o.At).Text(o.Actor)
+	}
 	for _, p := range s.Pauses {
 		d.Row("pause").Text(string(p.Scope)).Int(p.At).Text(p.Actor).Text(p.Why)
 	}

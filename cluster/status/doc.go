@@ -3,6 +3,7 @@
 // promises that a field which somebody reads stays where it is while the schema's number
 // stays. It holds no decisions; sentences are made by who shows them.
 //
-// view.go has the view of everything and the verbs of the buttons, space.go the disk of a
-// node, money.go what jobs have used.
+// view.go has the view of everything and the verbs of the buttons, classroom.go what is
+// between the instructor and the class, space.go the disk of a node, money.go what jobs
+// have used.
 package status

@@ -85,6 +85,16 @@ type View struct {
 	Log       Log       `json:"log"`
 	Backups   []Backup  `json:"backups,omitempty"`
 	Packs     []Pack    `json:"packs"`
+	Classroom Classroom `json:"classroom"`
+	// Templates are the workshop's workflows, each with the workers that can run it.
+	Templates []Template `json:"templates"`
+}
+
+// Template is one of the workshop's workflows.
+type Template struct {
+	Name  string             `json:"name"`
+	Runs  []cluster.WorkerID `json:"runs"`            // on which it can
+	Lacks string             `json:"lacks,omitempty"` // what the others have not, in words
 }
 
 // Bounds of the lists.
@@ -112,9 +122,17 @@ type Head struct {
 	Mode  string `json:"mode"` // of the queue
 	Level uint32 `json:"level"`
 	// Pauses are what is held up, in words; Paused says that everything is.
-	Paused bool    `json:"paused"`
-	Class  string  `json:"class,omitempty"` // what the class does, in words; "" = everybody runs freely
-	Pauses []Pause `json:"pauses"`
+	Paused bool   `json:"paused"`
+	Class  string `json:"class,omitempty"` // what the class does, in words; "" = everybody runs freely
+	Doing  string `json:"doing"`           // the same in a word: free, demo, hands-off, sprint or wind-down
+	Until  int64  `json:"until,omitempty"` // of wind-down
+	// Alone is since when there is no leader, 0 = there is one; Lost the voters that do not answer.
+	Alone int64    `json:"alone,omitempty"`
+	Lost  []string `json:"lost,omitempty"`
+	// Address is where people come in, Certificate until when it is safe there; 0 = plain HTTP.
+	Address     string  `json:"address,omitempty"`
+	Certificate int64   `json:"certificate,omitempty"`
+	Pauses      []Pause `json:"pauses"`
 }
 
 // Pause is one thing that is held up.
@@ -184,6 +202,7 @@ type Node struct {
 // Worker is one ComfyUI process.
 type Worker struct {
 	ID       cluster.WorkerID `json:"id"`
+	Name     string           `json:"name"` // GPU 1, GPU 2, in the order in which they were first seen
 	Node     string           `json:"node"`
 	State    string           `json:"state"`
 	Since    int64            `json:"since"`
@@ -262,6 +281,7 @@ type Job struct {
 	Start int64 `json:"expected_start,omitempty"`
 	Load  int64 `json:"expected_load,omitempty"`
 	Run   int64 `json:"expected_run,omitempty"`
+	End   int64 `json:"expected_end,omitempty"` // of a running job
 	// Copies is on how many machines the job is known to be, 0 = not known.
 	Copies int `json:"copies,omitempty"`
 }
@@ -279,6 +299,7 @@ const (
 type Problem struct {
 	Level Level        `json:"level"`
 	What  string       `json:"what"`
+	Short string       `json:"short,omitempty"` // the same in a few words, where there is room for no more
 	Cure  string       `json:"cure"`
 	User  cluster.User `json:"user,omitempty"`
 	Since int64        `json:"since"`
@@ -292,8 +313,15 @@ type Person struct {
 	Visited  int64        `json:"visited"`
 	Waiting  int          `json:"waiting"`
 	Running  int          `json:"running"`
+	Title    string       `json:"title"` // how people call them; their name if nobody said
 	Error    string       `json:"error"` // of their last job, "" when it went well
-	Disk     int64        `json:"disk"`  // bytes of their files
+	Cure     string       `json:"cure,omitempty"`
+	Failures int          `json:"failures,omitempty"`  // jobs that failed one after the other, up to now
+	FailedAt int64        `json:"failed_at,omitempty"` // when the last of them did
+	Hand     int64        `json:"hand,omitempty"`      // since when their hand is up, 0 = it is not
+	HandText string       `json:"hand_text,omitempty"`
+	Look     bool         `json:"look,omitempty"` // their ComfyUI may be looked at now
+	Disk     int64        `json:"disk"`           // bytes of their files
 	Bound    int64        `json:"disk_bound,omitempty"`
 	Used     Used         `json:"used"` // by their jobs, as far as the table still has them
 }
@@ -311,8 +339,10 @@ type Verb string
 // The verbs.
 const (
 	CancelJob     Verb = "cancel"
-	RetryJob      Verb = "retry" // queue it again, as its user did
-	FrontJobs     Verb = "front" // to the very front, in the order of Jobs
+	RetryJob      Verb = "retry"  // queue it again, as its user did
+	FrontJobs     Verb = "front"  // to the very front, in the order of Jobs
+	MoveJobs      Verb = "move"   // Jobs go before Before, in the order in which pages show what waits; without it to the end
+	UnmoveJobs    Verb = "unmove" // Jobs get their own places back
 	DisablePerson Verb = "disable"
 	EnablePerson  Verb = "enable"
 	SignOutPerson Verb = "signout" // of every browser, and their links and tokens end
@@ -334,13 +364,19 @@ const (
 	ReleaseWorker Verb = "release-worker" // out of quarantine
 	AllowPack     Verb = "allow-pack"     // pages get the files of Pack, in the form whose digest begins with Form
 	ForbidPack    Verb = "forbid-pack"
+	SayText       Verb = "say"    // Text to Users
+	UnsayText     Verb = "unsay"  // takes back what was said at Until
+	LowerHand     Verb = "hand"   // User's
+	RecallHandout Verb = "recall" // number N
+	SetLesson     Verb = "lesson" // begins the one called Text; "" ends it
+	SetLooks      Verb = "looks"  // Mode told: the class knows that its workspaces may be looked at; ask: each is asked
 )
 
 // Verbs lists every verb.
 func Verbs() []Verb {
 	return []Verb{
-		CancelJob, RetryJob, FrontJobs, DisablePerson, EnablePerson, SignOutPerson, PauseQueue, ResumeQueue, SetMode, NowJobs, SetClass, SetQuota, SetDisk, BoostPerson, DrainNode, UndrainNode, ForgetNode,
-		RestartWorker, StopWorker, StartWorker, FreeWorker, ReleaseWorker, AllowPack, ForbidPack,
+		CancelJob, RetryJob, FrontJobs, DisablePerson, EnablePerson, SignOutPerson, PauseQueue, ResumeQueue, SetMode, NowJobs, MoveJobs, UnmoveJobs, SetClass, SetQuota, SetDisk, BoostPerson, DrainNode, UndrainNode, ForgetNode,
+		RestartWorker, StopWorker, StartWorker, FreeWorker, ReleaseWorker, AllowPack, ForbidPack, SayText, UnsayText, LowerHand, RecallHandout, SetLesson, SetLooks,
 	}
 }
 
@@ -350,6 +386,9 @@ type Action struct {
 	User   cluster.User     `json:"user,omitempty"`
 	Prompt string           `json:"prompt_id,omitempty"`
 	Jobs   []jobs.ID        `json:"jobs,omitempty"`
+	Before *jobs.ID         `json:"before,omitempty"`
+	Users  []cluster.User   `json:"users,omitempty"` // empty = everybody
+	Text   string           `json:"text,omitempty"`
 	Scope  string           `json:"scope,omitempty"`
 	Mode   string           `json:"mode,omitempty"`
 	Node   string           `json:"node,omitempty"` // name or id
@@ -373,7 +412,10 @@ func (v View) Filled() View {
 	v.Head.Degraded, v.Head.Pauses, v.Log.Servers = list(v.Head.Degraded), list(v.Head.Pauses), list(v.Log.Servers)
 	v.Nodes, v.Workers, v.Queue, v.Recent = list(v.Nodes), list(v.Workers), list(v.Queue), list(v.Recent)
 	v.Attention, v.People, v.Audit = list(v.Attention), list(v.People), list(v.Audit)
-	v.Packs = list(v.Packs)
+	v.Packs, v.Templates, v.Classroom = list(v.Packs), append([]Template{}, v.Templates...), v.Classroom.filled() // others may read the same rows
+	for i := range v.Templates {
+		v.Templates[i].Runs = list(v.Templates[i].Runs)
+	}
 	return v
 }
 

@@ -4,7 +4,7 @@
 //
 //	prompt.go       POST /prompt, both ways; errors.go its 400
 //	history.go      queue, history; jobs.go the newer list
-//	files.go        outputs and uploads
+//	files.go        outputs and uploads; held.go those that a program beside ComfyUI has
 //	systemstats.go  how a server and its GPUs are
 //	packed.go       bodies at rest
 //

@@ -141,14 +141,25 @@ func NoOutputs() *PromptError {
 }
 
 // MissingClassType is the answer to a node that does not say what it is.
-func MissingClassType(node string) *PromptError {
-	return NewPromptError("invalid_prompt", "Cannot execute because a node is missing the class_type property.", fmt.Sprintf("Node ID '#%s'", node))
+func MissingClassType(node, title string) *PromptError {
+	name := title
+	if name == "" {
+		name = "ID #" + node
+	}
+	return missingNode(node, nil, title, fmt.Sprintf("Node '%s' has no class_type. The workflow may be corrupted or a custom node is missing.", name))
 }
 
 // UnknownClass is the answer to a node of a class that no server has.
 func UnknownClass(node, class, title string) *PromptError {
-	e := NewPromptError("invalid_prompt", fmt.Sprintf("Cannot execute because node %s does not exist.", class), fmt.Sprintf("Node ID '#%s'", node))
-	e.Detail.ExtraInfo = rawjson.Encode(map[string]string{"node_id": node, "class_type": class, "node_title": title})
+	if title == "" {
+		title = class
+	}
+	return missingNode(node, class, title, fmt.Sprintf("Node '%s' not found. The custom node may not be installed.", title))
+}
+
+func missingNode(node string, class any, title, message string) *PromptError {
+	e := NewPromptError("missing_node_type", message, fmt.Sprintf("Node ID '#%s'", node))
+	e.Detail.ExtraInfo = rawjson.Encode(map[string]any{"node_id": node, "class_type": class, "node_title": title})
 	return e
 }
 

@@ -110,6 +110,13 @@ func (s HistoryStatus) MarshalJSON() ([]byte, error) {
 	return rawjson.Encode(p), nil
 }
 
+// Succeeded reports whether the run went to its end. A ComfyUI says so of one that a cycle
+// ended, too, and keeps the error beside it.
+func (s HistoryStatus) Succeeded() bool {
+	m, failed := s.Message(events.TypeExecutionError)
+	return s.StatusStr == HistorySuccess && (!failed || m.Blocked())
+}
+
 // Interrupted reports whether the prompt was stopped on request.
 func (s HistoryStatus) Interrupted() bool {
 	_, ok := s.Message(events.TypeExecutionInterrupted)
@@ -163,6 +170,14 @@ type HistoryEntry struct {
 	Outputs rawjson.Object `json:"outputs"`
 	Status  HistoryStatus  `json:"status"`
 	Meta    rawjson.Object `json:"meta"`
+	Used    Used           `json:"used"` // of those that the workshop keeps; no ComfyUI shows it
+}
+
+// Used is what a job was made of beside its graph: what its inputs and models were then, by the
+// names that the graph has for them.
+type Used struct {
+	Inputs map[string]string `json:"inputs,omitempty"`
+	Models map[string]string `json:"models,omitempty"`
 }
 
 // NodeMeta is one entry of HistoryEntry.Meta.
@@ -175,7 +190,11 @@ type NodeMeta struct {
 
 // Encode writes the entry as a value of the history object.
 func (h HistoryEntry) Encode() json.RawMessage {
-	return rawjson.Object{{Key: "prompt", Value: h.Prompt.Encode()}, {Key: "outputs", Value: h.Outputs.Bytes()}, {Key: "status", Value: rawjson.Encode(h.Status)}, {Key: "meta", Value: h.Meta.Bytes()}}.Bytes()
+	out := rawjson.Object{{Key: "prompt", Value: h.Prompt.Encode()}, {Key: "outputs", Value: h.Outputs.Bytes()}, {Key: "status", Value: rawjson.Encode(h.Status)}, {Key: "meta", Value: h.Meta.Bytes()}}
+	if len(h.Used.Inputs)+len(h.Used.Models) > 0 {
+		out.Set("used", rawjson.Encode(h.Used))
+	}
+	return out.Bytes()
 }
 
 // DisplayNode is the node that shows what another has made.

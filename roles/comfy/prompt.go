@@ -28,7 +28,7 @@ type PromptRequest struct {
 // that are no numbers and flags that are no flags are taken as absent; a
 // prompt_id may be any safe word, because old clients number theirs.
 func ParsePromptRequest(body []byte) (*PromptRequest, error) {
-	fields, err := rawjson.ParseObject(body)
+	fields, err := rawjson.ParseObject(rawjson.Repair(body))
 	if err != nil {
 		return nil, InvalidJSON(err)
 	}
@@ -153,6 +153,19 @@ func WorkflowID(extraData json.RawMessage) string {
 	}
 	id, _ := rawjson.Text(extra.PNGInfo.Workflow.ID)
 	return id
+}
+
+// Workflow is extra_data.extra_pnginfo.workflow, what a page saves; nil if a program sent none.
+func Workflow(extraData json.RawMessage) json.RawMessage {
+	var extra struct {
+		Info struct {
+			Workflow json.RawMessage `json:"workflow"`
+		} `json:"extra_pnginfo"`
+	}
+	if json.Unmarshal(extraData, &extra) != nil || rawjson.Begins(extra.Info.Workflow) != '{' {
+		return nil
+	}
+	return extra.Info.Workflow
 }
 
 // SafePromptID reports whether an id may be used as one: it ends up in paths,

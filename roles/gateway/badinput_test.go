@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway/prompts"
 )
 
 // Each of these is refused in ComfyUI's own shape and leaves no trace.
@@ -32,8 +33,8 @@ func TestBadPrompts(t *testing.T) {
 		{"a prompt that is a list", `{"prompt":[]}`, 400, "", ""},
 		{"a prompt that is a string", `{"prompt":"x"}`, 400, "", ""},
 		{"an empty workflow", `{"prompt":{}}`, 400, "prompt_no_outputs", "empty"},
-		{"an unknown class", `{"prompt":{"7":{"class_type":"NoSuchNode","inputs":{}}}}`, 400, "invalid_prompt", "NoSuchNode"},
-		{"no class", `{"prompt":{"7":{"inputs":{}}}}`, 400, "invalid_prompt", "#7"},
+		{"an unknown class", `{"prompt":{"7":{"class_type":"NoSuchNode","inputs":{}}}}`, 400, "missing_node_type", "NoSuchNode"},
+		{"no class", `{"prompt":{"7":{"inputs":{}}}}`, 400, "missing_node_type", "#7"},
 		{"nothing that saves", `{"prompt":{"1":{"class_type":"EmptyImage","inputs":{"width":64,"color":0}}}}`, 400, "prompt_no_outputs", ""},
 		{"a required input missing", `{"prompt":{"9":{"class_type":"SaveImage","inputs":{"filename_prefix":"x"}}}}`, 400, "prompt_outputs_failed_validation", ""},
 		{"a link to nothing", `{"prompt":{"9":{"class_type":"SaveImage","inputs":{"images":["77",0],"filename_prefix":"x"}}}}`, 400, "", ""},
@@ -200,5 +201,31 @@ func TestPromptsThatCannotBeTakenNow(t *testing.T) {
 			t.Errorf("the error's id %q does not lead to its log line", p.Error.Details)
 		}
 		w.log.fail(nil)
+	}
+}
+
+// Who had reached a limit of their own was said to need a larger queue. People read which limit
+// it is, and the instructor how to change that one.
+func TestTheLimitThatHoldsIsNamed(t *testing.T) {
+	var own error
+	w := open(t, options{visited: true, maxWaiting: 1, quota: func(cluster.User) error { return own }})
+	send := func() answer { return w.post(ann, "/prompt", `{"prompt":`+graph("x")+`}`) }
+	send().want(t, 200)
+	for _, c := range []struct {
+		limit           error
+		typ, says, cure string
+	}{
+		{nil, "queue_full", "The queue is full", "comfyume-agent config set max-queue-depth "},
+		{prompts.TooManyQueued(3), "too_many_queued", "You can have 3 at a time", "comfyume-agent queue quota user001 --queued "},
+		{prompts.TooMuchGPU(5), "too_much_gpu_time", "Your limit is 5 minutes", "comfyume-agent queue quota user001 --gpu-minutes "},
+	} {
+		own = c.limit
+		a := send().want(t, 429)
+		if p := a.problem(t); p.Error.Type != c.typ || !strings.Contains(a.body, c.says) {
+			t.Errorf("%s: a person reads %s", c.typ, a.body)
+		}
+		if seen := w.gw.Problems()[ann]; len(seen) == 0 || !strings.Contains(seen[0].Cure, c.cure) {
+			t.Errorf("%s: the instructor reads %+v", c.typ, seen)
+		}
 	}
 }

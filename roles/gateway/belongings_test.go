@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 )
 
@@ -21,9 +22,9 @@ import (
 // of it carries canaries: named is in every name, which a stranger may have seen
 // over a shoulder and say; inside is in every content, which no stranger knows.
 type belongings struct {
-	user                                                           cluster.User
-	named, inside                                                  string
-	doc, input, output, temp, setting, ended, waiting, running, wf string
+	user                                                                 cluster.User
+	named, inside                                                        string
+	doc, input, output, temp, setting, ended, waiting, running, wf, take string
 }
 
 func canary() string {
@@ -43,8 +44,10 @@ func (w *world) settle(u cluster.User) belongings {
 	w.post(u, "/api/userdata/workflows%2F"+b.doc, quoted(b.inside)).want(w.t, 200)
 	w.post(u, "/api/userdata/user.css", "/* "+b.inside+" */").want(w.t, 200)
 	w.post(u, "/api/settings/"+b.setting, quoted(b.inside)).want(w.t, 200)
+	w.post(u, "/workshop/hand", `{"text":"`+b.inside+`"}`).want(w.t, 200)
 	w.upload(u, "/upload/image", part{"image", b.input, b.inside}).want(w.t, 200)
 	w.upload(u, "/upload/image", part{"image", b.temp, b.inside}, part{"type", "", "temp"}).want(w.t, 200)
+	w.ask(ask{user: u, method: "PUT", target: "/api/etn/image/" + b.named, body: b.inside}).want(w.t, 201)
 	for _, id := range []string{b.ended, b.running, b.waiting} {
 		w.post(u, "/prompt", `{"client_id":"tab","prompt_id":"`+id+`","prompt":`+graph(b.inside)+`,"extra_data":{"api_key_comfy_org":"key `+b.inside+`","extra_pnginfo":{"workflow":{"id":"`+b.wf+`","of":"`+b.inside+`"}}}}`).want(w.t, 200)
 	}
@@ -52,7 +55,9 @@ func (w *world) settle(u cluster.User) belongings {
 	s.say(events.Executing(b.inside, b.inside, b.ended))
 	s.show(events.NewPreviewMetadata(events.PreviewMeta{NodeID: b.inside, PromptID: b.ended}, []byte(b.inside)))
 	w.do(&files.PutOutputs{User: u, Prompt: b.ended, Worker: "gpu/0", Epoch: 1, Outputs: []files.NewOutput{{Item: "9/images/0", Area: files.Output, Name: b.output, Ref: w.put([]byte(b.inside)), Size: int64(len(b.inside))}}})
+	w.do(&state.SetLevel{Level: state.Level})
 	s.done(b.output)
+	b.take = w.takes(u)[0].ID
 	playFrames(w.assign(u, b.running).begin(), b)
 	return b
 }
@@ -79,7 +84,7 @@ func (w *world) shutOut(u cluster.User) (s shut) {
 	if s.spent, _, err = w.sign.NewLink(w.t.Context(), u, time.Hour); err != nil {
 		w.t.Fatal(err)
 	}
-	if _, err := w.sign.Redeem(w.t.Context(), s.spent); err != nil {
+	if _, err := w.sign.Redeem(w.t.Context(), s.spent, "10.0.0.1"); err != nil {
 		w.t.Fatal(err)
 	}
 	if err := w.sign.EndSession(w.t.Context(), s.ended, false); err != nil {

@@ -82,6 +82,9 @@ func TestNodeWebFilesNeedLeave(t *testing.T) {
 		other int
 	}{{nil, 404, 404}, {[]string{"Film Tools"}, 200, 404}, {[]string{"*"}, 200, 200}} {
 		w := open(t, options{visited: true, nodeWeb: c.allow, caps: caps})
+		if c.film == 200 { // it is allowed at first sight, which is a moment after the door knows the nodes
+			w.until("the pack is allowed", func() bool { return strings.Contains(w.get(ann, "/user001/api/extensions").body, "grain.js") })
+		}
 		var list []string
 		w.get(ann, "/user001/api/extensions").want(t, 200).json(t, &list)
 		text := strings.Join(list, " ")

@@ -10,7 +10,6 @@
 //	landing.go   what needs no sign-in
 //	home.go      the page itself, and what it begins with
 //	session.go   the same person at another gateway
-//	problems.go cures.go  what did not work, for the instructor, and what helps
 //	load.go      who goes first when there are too many connections
 //
 // The rest has rooms of its own, from the request inwards:
@@ -19,8 +18,16 @@
 //	login         who asks, the pages to sign in and out; signin proves it
 //	adminproxy    the dashboard at this address
 //	prompts       what people queue; jobview shows a job as a ComfyUI does
+//	apiv2         jobs and files for programs that use Comfy's SDKs
+//	krita         what krita's plugin asks beside a ComfyUI's own routes
 //	live          what open pages hear
+//	desk          participants' pages beside ComfyUI: the desk, the takes, the help
+//	seat          what the instructor says to a participant, and their hand
+//	looks         the instructor sees somebody's ComfyUI and changes nothing
+//	problems      what did not work, for the instructor, and what helps
+//	lastwork      what somebody worked on last
 //	userdata      settings and documents; templates are the workshop's own workflows
+//	takes         what their jobs made, and what they think of it
 //	media         pictures in both directions; quota is how much one person may store
 //	capabilities  what the workers can do: nodes, models, scripts
 //	assets        files of the page; frontend and wheels fetch and check them

@@ -2,13 +2,13 @@ package gateway_test
 
 import (
 	"encoding/json"
-	"net"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
-	"github.com/ahelme/comfyume/roles/gateway"
+	"github.com/ahelme/comfyume/roles/gateway/seat"
 )
 
 // What stands at the gateway for everybody.
@@ -120,7 +120,7 @@ func TestStaticFiles(t *testing.T) {
 	}
 	var ext []string
 	w.get(ann, "/user001/api/extensions").want(t, 200).json(t, &ext)
-	if len(ext) != 1 || ext[0] != "/extensions/core/a.js" {
+	if !slices.Equal(ext, []string{"/extensions/core/a.js", seat.Script}) {
 		t.Errorf("extensions %v", ext)
 	}
 }
@@ -187,22 +187,5 @@ func TestProblems(t *testing.T) {
 	}
 	if len(w.gw.Problems()[bob]) != 0 {
 		t.Error("bob has ann's problems")
-	}
-}
-
-// New says in one sentence what is wrong with its configuration.
-func TestBadConfig(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	for _, c := range []gateway.Config{
-		{Listener: l, TemplateDir: "/no/such/folder"},
-		{Listener: l, DefaultTemplate: "no_such_template"},
-	} {
-		if _, err := gateway.New(c); err == nil || strings.Contains(err.Error(), "\n") {
-			t.Errorf("got %v", err)
-		}
 	}
 }

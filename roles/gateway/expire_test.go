@@ -3,6 +3,9 @@ package gateway_test
 import (
 	"testing"
 	"time"
+
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/takes"
 )
 
 // A preview of yesterday is gone, what was uploaded or saved stays, and a look
@@ -26,17 +29,21 @@ func TestOldPreviewsGo(t *testing.T) {
 	}
 }
 
-// Results go after the time that was said, and only then; uploads stay.
+// Results go after the time that was said, and only then; uploads stay, and what was starred.
 func TestOldResultsGoIfThatWasSaid(t *testing.T) {
 	for _, c := range []struct {
 		keep, ahead time.Duration
 		status      int
 	}{{0, 1000 * 24 * time.Hour, 200}, {30 * 24 * time.Hour, 29 * 24 * time.Hour, 200}, {30 * 24 * time.Hour, 31 * 24 * time.Hour, 404}} {
 		w := open(t, options{visited: true, keepOutputs: c.keep, now: func() time.Time { return time.Now().Add(c.ahead) }})
+		w.do(&state.SetLevel{Level: state.Level})
 		for _, area := range []string{"input", "output"} {
 			w.upload(ann, "/upload/image", part{"image", "a.png", area}, part{"type", "", area}).want(t, 200)
 		}
+		w.upload(ann, "/upload/image", part{"image", "best.png", "best"}, part{"type", "", "output"}).want(t, 200)
+		w.do(&takes.SetMark{User: ann, Paths: []string{"best.png"}, Mark: takes.Star})
 		w.gw.ExpireOutputs(t.Context())
+		w.get(ann, "/view?filename=best.png&type=output").want(t, 200)
 		w.get(ann, "/view?filename=a.png&type=output").want(t, c.status)
 		w.get(ann, "/view?filename=a.png&type=input").want(t, 200)
 	}

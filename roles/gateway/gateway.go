@@ -15,6 +15,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
@@ -22,16 +23,24 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/adminproxy"
+	"github.com/ahelme/comfyume/roles/gateway/apiv2"
 	"github.com/ahelme/comfyume/roles/gateway/assets"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/carry"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
+	"github.com/ahelme/comfyume/roles/gateway/krita"
+	"github.com/ahelme/comfyume/roles/gateway/lastwork"
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/login"
+	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/problems"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -45,6 +54,8 @@ type Tables interface {
 	Files(func(*files.Table))
 	People(func(*people.Table))
 	Models(func(*models.Table))
+	Classroom(func(*classroom.Table))
+	takes.Tables
 }
 
 // Config of a Gateway.
@@ -68,8 +79,9 @@ type Config struct {
 	OfficialTemplates *wheels.Shelf // ComfyUI's own, for /templates; nil = none
 	NodeDocs          *wheels.Shelf // pages about nodes, for /docs; nil = none
 
-	TemplateDir     string // "" = the small ones of this package
-	DefaultTemplate string // name of the one that opens first; "" = the first one
+	// TemplateDir is the folder of the workshop's workflows now, "" = none; DefaultTemplate the
+	// name of the one that opens first, "" = the usual one. Nil: "".
+	TemplateDir, DefaultTemplate func() string
 	// Instructors may not look into participants' ComfyUI. PriorityUser is the person as
 	// whom they work in one of their own; its jobs get instructor priority.
 	PriorityUser cluster.User
@@ -93,6 +105,11 @@ type Config struct {
 	// Held is why people let nothing of a user's begin now, a clause for that user; "" if
 	// they do. Nil: they do.
 	Held func(cluster.User) string
+	// Standing is the same for their page, taken apart, and what the class does. Nil: the
+	// queue is open for everybody.
+	Standing func(cluster.User) seat.Queue
+	// Called is how participants know who acted. Nil: as the table does.
+	Called func(actor string) string
 	// Quota refuses who may not queue more now, with TooManyQueued or TooMuchGPU. Nil:
 	// nobody is.
 	Quota func(cluster.User) error
@@ -111,13 +128,11 @@ type Config struct {
 	NodeWeb []string
 	// Machine is what the workshop knows of a worker's machine. Nil: all hold the workshop's data.
 	Machine func(cluster.NodeID) capabilities.Machine
-	// KeepTemp is how long temporary files are kept, 0 = a day; KeepOutputs results,
-	// 0 = for ever.
-	KeepTemp, KeepOutputs time.Duration
-
-	MaxWaiting uint64 // waiting jobs over which a new one is refused; 0 = no limit
-	MaxBody    int    // of a request that is not an upload, in bytes; 0 = 64 MiB
-	MaxUpload  int64  // of one upload, in bytes; 0 = 10 GB
+	// KeepTemp is how long temporary files are kept now; KeepOutputs results, 0 = for ever.
+	KeepTemp, KeepOutputs func() time.Duration
+	MaxWaiting            func() uint64 // waiting jobs over which a new one is refused now; 0 = no limit
+	MaxBody               int           // of a request that is not an upload, in bytes; 0 = 64 MiB
+	MaxUpload             int64         // of one upload, in bytes; 0 = 10 GB
 	// MaxReplaced is how many bytes more than they have now one person may have stored
 	// in the last day or two; 0 = 10 GiB.
 	MaxReplaced int64
@@ -133,11 +148,13 @@ type Gateway struct {
 	routes    *router
 	hub       *live.Hub
 	caps      *capabilities.Known
-	templates *templates.Set
+	templates *templates.Live
 	prompts   *prompts.Queue
-	problems  *problems
+	problems  *problems.Book
 	reader    *jobview.Reader
 	login     *login.Pages
+	last      *lastwork.Finder
+	looks     *looks.Desk
 	admin     *adminproxy.Proxy
 	lately    lately
 	life      context.Context // until Run returns; what requests derive theirs from
@@ -145,12 +162,17 @@ type Gateway struct {
 	assets    *assets.Server
 	userdata  *userdata.Store
 	media     *media.Store
+	apiv2     *apiv2.API
+	krita     *krita.Desk
+	seats     *seat.Seats
+	takes     *takes.Desk
+	carry     *carry.Carrier
 	memory    *web.Memory
 	quotas    *quota.Book
 }
 
 // New makes a Gateway. It listens on nothing before Run.
-func New(cfg Config) (*Gateway, error) {
+func New(cfg Config) *Gateway {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
 	}
@@ -174,27 +196,31 @@ func New(cfg Config) (*Gateway, error) {
 	if cfg.MaxUpload == 0 {
 		cfg.MaxUpload = 10_000_000_000
 	}
-	own, err := templates.Load(cfg.TemplateDir, cfg.DefaultTemplate)
-	if err != nil {
-		return nil, err
+	g := &Gateway{cfg: cfg, log: cfg.Logger.With("component", "gateway"), problems: problems.New(cfg.Logger.With("component", "gateway"), cfg.Now)}
+	given := templates.Config{Dir: cfg.TemplateDir, First: cfg.DefaultTemplate, Node: cfg.Node, Blobs: cfg.Blobs, Propose: cfg.Propose, Logger: g.log}
+	if cfg.Replica != nil {
+		given.Classroom = cfg.Tables.Classroom
 	}
-	g := &Gateway{templates: own, cfg: cfg, log: cfg.Logger.With("component", "gateway"), problems: newProblems(cfg.Logger.With("component", "gateway"), cfg.Now)}
+	g.templates = templates.New(given)
 	g.reader = jobview.NewReader(cfg.Blobs)
 	g.memory = web.NewMemory(2 * int64(cfg.MaxBody))
 	g.quotas = quota.New(quota.Config{Files: cfg.Tables.Files, Room: cfg.Room, MaxReplaced: cfg.MaxReplaced, Now: cfg.Now})
 	g.caps = capabilities.New(capabilities.Config{
-		Tables: cfg.Tables, Blobs: cfg.Blobs, Propose: cfg.Propose, Templates: g.templates, Frontend: cfg.Frontend,
-		Machine: cfg.Machine, NodeWeb: cfg.NodeWeb, Online: cfg.Online, MaxUpload: cfg.MaxUpload, Logger: g.log,
+		Tables: cfg.Tables, Blobs: cfg.Blobs, Propose: cfg.Propose, Templates: g.templates.Now, Frontend: cfg.Frontend,
+		Machine: cfg.Machine, NodeWeb: cfg.NodeWeb, Scripts: []string{seat.Script}, Online: cfg.Online, MaxUpload: cfg.MaxUpload, Logger: g.log,
 	})
 	g.assets = &assets.Server{Files: cfg.Frontend, Templates: cfg.OfficialTemplates, Docs: cfg.NodeDocs, Online: cfg.Online, Log: g.log}
-	keeps := userdata.Config{Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Templates: g.templates, Asset: g.assets.Serve}
+	keeps := userdata.Config{
+		Files: cfg.Tables.Files, Classroom: cfg.Tables.Classroom, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Templates: g.templates.Now, Asset: g.assets.Serve, Logger: g.log,
+	}
 	if cfg.Replica != nil {
 		keeps.Newest = cfg.Replica.Newest
 	}
 	g.userdata = userdata.New(keeps)
+	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, Now: cfg.Now})
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
-		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Logger: g.log, Now: cfg.Now,
+		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: func(u cluster.User, p files.Place) bool { return g.takes.Starred(u, p) }, Logger: g.log, Now: cfg.Now,
 	})
 	g.prompts = prompts.New(prompts.Config{
 		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader,
@@ -202,14 +228,22 @@ func New(cfg Config) (*Gateway, error) {
 		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held,
 		Logger: g.log, Now: cfg.Now,
 	})
+	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound})
+	g.carry = carry.New(carry.Config{
+		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs, Entry: g.reader.Made,
+	})
+	g.apiv2 = apiv2.New(apiv2.Config{Tables: cfg.Tables, Prompts: g.prompts, Reader: g.reader, Media: g.media, Turns: cfg.Turns, Subscribe: cfg.Subscribe, Holds: cfg.SignIn.Holds})
+	g.krita = &krita.Desk{Media: g.media, Known: g.caps}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.lately = lately{cfg.Replica, g.life}
 	g.login = login.New(g.life, cfg.SignIn, g.log)
+	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document}
+	g.looks = &looks.Desk{Life: g.life, SignIn: cfg.SignIn, Tables: cfg.Tables, Last: g.last, Memory: g.memory, Files: cfg.Frontend, Online: cfg.Online}
 	g.admin = adminproxy.New(adminproxy.Config{Handler: cfg.Admin, File: cfg.AdminFile, Login: g.login, Logger: g.log})
 	g.hub = live.New(live.Config{
 		Tables: cfg.Tables, Watch: cfg.Watch, Subscribe: cfg.Subscribe, Tell: cfg.Tell, Jobs: g.reader, Flags: g.caps.Flags(),
 		Holds: cfg.SignIn.Holds, Dismissed: func() { g.admin.Dismiss(cfg.SignIn.Holds) },
-		HeldUp: g.prompts.HoldsUp, Ended: g.prompts.Forget, Catalogue: g.caps.Changed, Logger: g.log, Now: cfg.Now,
+		HeldUp: g.prompts.HoldsUp, Class: g.seats.Message, Ended: g.prompts.Ended, Catalogue: g.caps.Changed, Logger: g.log, Now: cfg.Now,
 	})
 	g.routes = newRouter(g)
 	g.server = &fasthttp.Server{
@@ -223,7 +257,7 @@ func New(cfg Config) (*Gateway, error) {
 		ReadTimeout:       headerWithin, IdleTimeout: 2 * time.Minute, CloseOnShutdown: true, Logger: fasthttpLog{g.log},
 		ErrorHandler: g.badRequest,
 	}
-	return g, nil
+	return g
 }
 
 // Run serves until ctx ends.
@@ -238,6 +272,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	hubDone := make(chan error, 1)
 	go func() { hubDone <- g.hub.Run(ctx) }()
 	var aside sync.WaitGroup
+	aside.Go(func() { g.templates.Run(ctx) })
 	aside.Go(func() { g.caps.Run(ctx) })
 	aside.Go(func() { g.media.Expire(ctx) })
 	defer aside.Wait()
@@ -256,6 +291,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	shut, done := context.WithTimeout(context.Background(), shutWithin)
 	defer done()
 	g.admin.Close(shut)
+	g.apiv2.Close()
 	g.hub.CloseAll() // sockets are hijacked: the server does not know them
 	if e := g.server.ShutdownWithContext(shut); e != nil && !errors.Is(e, context.DeadlineExceeded) {
 		err = errors.Join(err, e)
@@ -286,9 +322,15 @@ func (g *Gateway) Sockets() map[cluster.User]int { return g.hub.Pages() }
 // Templates compares each template with what the workers said they have.
 func (g *Gateway) Templates() []templates.Status { return g.caps.Templates() }
 
+// TemplatesProblem is what is wrong with the templates folder, "" if nothing is; file says
+// that it is a file in it.
+func (g *Gateway) TemplatesProblem() (what string, file bool) { return g.templates.Problem() }
+
 // LackingAt compares each template with each worker: what one lacks another may
-// have. Known is how many workers could be compared.
-func (g *Gateway) LackingAt() (lacks []templates.WorkerLacks, known int) { return g.caps.LackingAt() }
+// have. Known are the workers that could be compared.
+func (g *Gateway) LackingAt() (lacks []templates.WorkerLacks, known []cluster.WorkerID) {
+	return g.caps.LackingAt()
+}
 
 // Packs lists the packs of custom nodes that workers have.
 func (g *Gateway) Packs() []capabilities.Pack { return g.caps.Packs() }
@@ -302,9 +344,11 @@ func (g *Gateway) AllowPack(ctx context.Context, name, form string) error {
 // Unfit lists the workers whose descriptions pages do not get.
 func (g *Gateway) Unfit() []capabilities.Unfit { return g.caps.Unfit() }
 
-// Template is the workshop's workflow that stands at a path of everybody's
-// documents until they replace it, nil if there is none. It must not be changed.
-func (g *Gateway) Template(path string) []byte { return g.userdata.Template(path) }
+// Documents are what people's pages keep.
+func (g *Gateway) Documents() *userdata.Store { return g.userdata }
+
+// Media is people's files.
+func (g *Gateway) Media() *media.Store { return g.media }
 
 // Submit validates a POST /prompt body for a user and answers after the job
 // was committed. Errors are *comfy.PromptError (ComfyUI's own refusals) or
@@ -328,9 +372,9 @@ func (g *Gateway) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) 
 // ProblemsOf finds problems: the last of a user, or those whose error id begins
 // with id. Newest first.
 func (g *Gateway) ProblemsOf(u cluster.User, id string) []status.Request {
-	return g.problems.find(u, id)
+	return g.problems.Find(u, id)
 }
 
 // Problems are the last refused or failed requests of every user, newest first
 // for each.
-func (g *Gateway) Problems() map[cluster.User][]status.Request { return g.problems.all() }
+func (g *Gateway) Problems() map[cluster.User][]status.Request { return g.problems.All() }

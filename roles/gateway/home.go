@@ -2,22 +2,18 @@ package gateway
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"image"
 	"image/color"
 	"image/jpeg"
-	"io"
 	"net/url"
 	"strings"
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/login"
+	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -30,7 +26,7 @@ func (g *Gateway) static(c *web.Call) {
 		return
 	}
 	path, err := url.PathUnescape(strings.TrimPrefix(c.Path, "/"))
-	if err == nil && g.caps.NodeWeb(c, "/"+path) {
+	if err == nil && (seat.File(c, "/"+path) || g.caps.NodeWeb(c, "/"+path)) {
 		return
 	}
 	if err != nil || !g.assets.Serve(c.RequestCtx, path) {
@@ -43,6 +39,10 @@ func (g *Gateway) static(c *web.Call) {
 // script of ours is needed, and it works over whatever another user of the same browser
 // left behind.
 func (g *Gateway) home(c *web.Call) {
+	if c.ID.LooksAt() != "" {
+		g.looks.Page(c)
+		return
+	}
 	if name := g.opensWith(c); name != "" {
 		web.Redirect(c.RequestCtx, c.Prefix+"/?template="+name+"&source="+templates.Pack, fasthttp.StatusFound)
 		return
@@ -70,84 +70,39 @@ func (g *Gateway) opensWith(c *web.Call) string {
 	case !c.IsGet() || len(c.URI().QueryString()) > 0:
 		return ""
 	case g.neverVisited(c):
-		return g.templates.First
+		return g.templates.Now().First
 	case !web.Followed(c.RequestCtx) || login.MetBefore(c):
 		return ""
-	case g.lastWorkflow(c) != nil:
+	case g.last.Workflow(c) != nil:
 		return lastWork
 	}
-	return g.templates.First
+	return g.templates.Now().First
 }
 
-// lastWorkflow is what the user queued or saved last, nil if that was nothing.
-func (g *Gateway) lastWorkflow(c *web.Call) []byte {
-	var row jobs.Job
-	g.cfg.Tables.Jobs(func(t *jobs.Table) {
-		for _, j := range append(t.History(c.User), t.Open(c.User)...) {
-			if j.Created >= row.Created {
-				row = j
-			}
-		}
-	})
-	var doc files.Doc
-	g.cfg.Tables.Files(func(t *files.Table) {
-		for _, d := range t.Docs(c.User, "workflows") {
-			if !d.Gone && strings.HasSuffix(d.Path, ".json") && !strings.HasSuffix(d.Path, "/.index.json") && d.Modified > doc.Modified {
-				doc = d
-			}
-		}
-	})
-	if row.Created > doc.Modified {
-		if raw := g.workflowOf(c, &row); raw != nil {
-			return raw
-		}
-	}
-	if doc.Path == "" {
-		return nil
-	}
-	r, _, err := g.userdata.Document(c, doc.Path)
-	if err != nil {
-		return nil
-	}
-	defer r.Close()
-	raw, err := io.ReadAll(r)
-	if err != nil || !json.Valid(raw) {
-		return nil
-	}
-	return raw
-}
-
-// workflowOf is the workflow that a page sent with a job, nil if a program sent none.
-func (g *Gateway) workflowOf(ctx context.Context, j *jobs.Job) []byte {
-	e, err := g.reader.Entry(ctx, j)
-	if err != nil {
-		return nil
-	}
-	var extra struct {
-		Info struct {
-			Workflow json.RawMessage `json:"workflow"`
-		} `json:"extra_pnginfo"`
-	}
-	if json.Unmarshal(e.Prompt.ExtraData, &extra) != nil || !strings.HasPrefix(string(extra.Info.Workflow), "{") {
-		return nil
-	}
-	return extra.Info.Workflow
-}
-
-// lastTemplate answers with what the user worked on last.
+// lastTemplate answers with what the user worked on last, or may begin with.
 func (g *Gateway) lastTemplate(c *web.Call) {
-	raw := g.lastWorkflow(c)
-	if raw == nil {
-		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
+	if raw := g.last.Workflow(c); raw != nil {
+		c.JSON(raw)
 		return
 	}
-	c.JSON(raw)
+	g.defaultWorkflow(c)
+}
+
+// defaultWorkflow is GET /default_workflow, which frontends ask since 1.62: what a new workflow begins with.
+// Their own names a model that no workshop needs.
+func (g *Gateway) defaultWorkflow(c *web.Call) {
+	all := g.templates.Now()
+	if first := all.ByName[all.First+".json"]; first != nil {
+		c.JSON(first.Data)
+		return
+	}
+	c.Plain(fasthttp.StatusNotFound, "404: Not Found")
 }
 
 // workflowTemplates is GET /workflow_templates: packs and their workflows.
 func (g *Gateway) workflowTemplates(c *web.Call) {
 	names := []string{}
-	for _, n := range g.templates.Names {
+	for _, n := range g.templates.Now().Names {
 		names = append(names, strings.TrimSuffix(n, ".json"))
 	}
 	c.Answer(map[string][]string{templates.Pack: names})
@@ -160,8 +115,8 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 		g.lastTemplate(c)
 		return
 	}
-	t := g.templates.ByName[c.Params["file"]]
-	if stem, ok := strings.CutSuffix(c.Params["file"], ".jpg"); ok && c.Params["pack"] == templates.Pack && g.templates.ByName[stem+".json"] != nil {
+	t := g.templates.Now().ByName[c.Params["file"]]
+	if stem, ok := strings.CutSuffix(c.Params["file"], ".jpg"); ok && c.Params["pack"] == templates.Pack && g.templates.Now().ByName[stem+".json"] != nil {
 		g.thumbnail(c, stem)
 		return
 	}
@@ -169,7 +124,7 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
 		return
 	}
-	if c.Params["file"] == g.templates.First+".json" && g.neverVisited(c) {
+	if c.Params["file"] == g.templates.Now().First+".json" && g.neverVisited(c) && c.ID.LooksAt() == "" {
 		if _, err := web.Commit(c, g.cfg.Propose, &people.Visit{Name: c.User}); err != nil {
 			g.log.Warn("the first visit was not noted", "user", c.User, "err", err)
 		}

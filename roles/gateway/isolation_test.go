@@ -71,13 +71,28 @@ var law = map[string]rule{
 
 	"GET /view": {own, views}, "HEAD /view": {own, views},
 	"POST /upload/image": {acts, nil}, "POST /upload/mask": {acts, nil},
+	"GET /api/v2/jobs": {own, at("/api/v2/jobs")}, "POST /api/v2/jobs": {acts, nil}, "POST /api/v2/jobs/{id}/cancel": {acts, nil},
+	"GET /api/v2/jobs/{id}":          {own, func(b belongings) []string { return []string{"/api/v2/jobs/" + b.ended, "/api/v2/jobs/" + b.running} }},
+	"GET /api/v2/jobs/{id}/events":   {own, func(b belongings) []string { return []string{"/api/v2/jobs/" + b.ended + "/events"} }},
+	"GET /api/v2/jobs/{id}/workflow": {own, func(b belongings) []string { return []string{"/api/v2/jobs/" + b.ended + "/workflow"} }},
+	"POST /api/v2/assets":            {acts, nil}, "DELETE /api/v2/assets/{id}": {acts, nil}, "GET /api/v2/assets/by-hash/{hash}": {refused, nil},
+	"GET /api/v2/assets/{id}":         {own, func(b belongings) []string { return []string{"/api/v2/assets/" + assetID(b.input)} }},
+	"GET /api/v2/assets/{id}/content": {own, func(b belongings) []string { return []string{"/api/v2/assets/" + assetID(b.input) + "/content"} }},
+	"GET /api/etn/image/{id}":         {own, func(b belongings) []string { return []string{"/api/etn/image/" + b.named} }}, "PUT /api/etn/image/{id}": {acts, nil},
+	"GET /api/etn/model_info/{folder}": {shared, nil}, "GET /api/etn/languages": {shared, nil}, "POST /api/etn/workflow/{act}": {acts, nil}, "PUT /api/etn/upload/{folder}/{file}": {refused, nil},
 
 	"GET /object_info": {own, at("/api/object_info")}, "GET /object_info/{class}": {own, at("/object_info/LoadImage", "/api/object_info/LoadFromOutput")},
 	"GET /embeddings": {shared, nil}, "GET /models": {shared, nil}, "GET /models/{folder}": {shared, nil},
 	"GET /experiment/models": {shared, nil}, "GET /experiment/models/{folder}": {shared, nil}, "GET /experiment/models/preview/{rest...}": {shared, nil},
 	"GET /view_metadata/{folder}": {shared, nil}, "GET /extensions": {shared, nil}, "GET /i18n": {shared, nil},
-	"GET /global_subgraphs": {shared, nil}, "GET /global_subgraphs/{id}": {shared, nil}, "GET /node_replacements": {shared, nil},
-	"GET /workflow_templates": {shared, nil}, "GET /api/workflow_templates/{pack}/{file}": {shared, nil}, "GET /templates/{file...}": {shared, nil}, "GET /docs/{file...}": {shared, nil}, "GET /workshop/templates": {shared, nil}, "GET /workshop/waiting": {own, at("/workshop/waiting")}, "GET /workshop/files": {own, at("/workshop/files")}, "POST /workshop/files": {acts, nil}, "GET /workshop/queue": {own, at("/api/workshop/queue")},
+	"GET /global_subgraphs": {shared, nil}, "GET /global_subgraphs/{id}": {shared, nil}, "GET /node_replacements": {shared, nil}, "GET /default_workflow": {shared, nil},
+	"GET /workflow_templates": {shared, nil}, "GET /api/workflow_templates/{pack}/{file}": {shared, nil}, "GET /templates/{file...}": {shared, nil}, "GET /docs/{file...}": {shared, nil}, "GET /workshop/templates": {shared, nil}, "GET /workshop/waiting": {own, at("/workshop/waiting")}, "GET /workshop/files": {own, at("/workshop/files")}, "POST /workshop/files": {acts, nil}, "POST /workshop/takes/mark": {acts, nil}, "POST /workshop/takes/note": {acts, nil}, "POST /workshop/takes/remove": {acts, nil}, "POST /workshop/takes/restore": {acts, nil}, "POST /workshop/takes/{take}/again": {acts, nil}, "GET /workshop/queue": {own, at("/api/workshop/queue")},
+	"POST /workshop/look": {acts, nil}, "GET /workshop/class": {own, at("/api/workshop/class")}, "POST /workshop/hand": {acts, nil}, "GET /workshop/": {own, at("/workshop/")}, "POST /workshop/": {acts, nil},
+
+	"GET /workshop/takes/{take}":          {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take} }},
+	"GET /workshop/takes/{take}/workflow": {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/workflow"} }},
+
+	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},
 
 	"GET /internal/logs": {shared, nil}, "GET /internal/logs/raw": {shared, nil}, "PATCH /internal/logs/subscribe": {acts, nil}, "GET /internal/folder_paths": {shared, nil},
 	"GET /internal/files/{type}": {own, at("/internal/files/input", "/internal/files/output", "/internal/files/temp")},
@@ -91,8 +106,9 @@ var law = map[string]rule{
 	"GET /externalmodel/{rest...}": {refused, nil}, "POST /externalmodel/{rest...}": {refused, nil},
 
 	"GET /healthz": {free, nil}, "GET /health": {free, nil}, "GET /api/queue/status": {free, nil}, "GET /robots.txt": {free, nil},
-	"GET /login": {free, nil}, "POST /login": {free, nil}, "GET /logout": {free, nil}, "POST /logout": {free, nil},
+	"GET /login": {free, nil}, "POST /login": {free, nil}, "GET /logout": {free, nil}, "POST /logout": {free, nil}, "GET /s/": {free, nil}, "GET /workshop/help": {free, nil},
 	"GET /admin/{rest...}": {desk, nil}, "POST /admin/{rest...}": {desk, nil},
+	"GET /look/{rest...}": {free, nil}, "POST /look/{rest...}": {free, nil}, // who has an address has signed in by it
 }
 
 // at is for things that stand at the same address for everybody.
@@ -117,6 +133,7 @@ func fill(pattern string, b belongings) []string {
 		{"{file}", []string{"workflows%2F" + b.doc, b.doc}},
 		{"{dest}", []string{"workflows%2Fstolen.json"}},
 		{"{id}", []string{b.ended, b.waiting, b.running, b.setting}},
+		{"{take}", []string{b.take}},
 		{"{folder}", []string{"checkpoints"}},
 		{"{class}", []string{"LoadImage", "LoadFromOutput"}},
 		{"{type}", []string{"input", "output", "temp"}},

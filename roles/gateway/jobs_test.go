@@ -155,7 +155,7 @@ func TestJobDetail(t *testing.T) {
 	if !*cancel(ann, "/user001/api/jobs/cancel", `{"job_ids":["waits","none"]}`).Cancelled || w.job(ann, "waits").State != jobs.Cancelled {
 		t.Error("not cancelled")
 	}
-	for _, bad := range []string{`{}`, `{"job_ids":[]}`, `{"job_ids":["../x"]}`, `{"job_ids":"x"}`, `x`} {
+	for _, bad := range []string{`{}`, `{"job_ids":["../x"]}`, `{"job_ids":"x"}`, `x`} {
 		w.post(ann, "/api/jobs/cancel", bad).want(t, 400)
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -15,12 +14,12 @@ import (
 
 // openRoute is a path that needs no sign-in.
 type openRoute struct {
-	path   string
-	writes bool // it is also for POST; else for GET and HEAD only
+	path   string // with a slash at its end all that is below it
+	writes bool   // it is also for POST; else for GET and HEAD only
 	handle func(*fasthttp.RequestCtx)
 }
 
-// openTable is every path that nobody has to sign in for, beside the manifest.
+// openTable is every path that nobody has to sign in for, beside a few files of the page.
 // A test tries each: none may name anybody or their work.
 func (g *Gateway) openTable() []openRoute {
 	return []openRoute{
@@ -32,6 +31,8 @@ func (g *Gateway) openTable() []openRoute {
 		{"/api/queue/status", false, g.queueStatus},
 		{"/login", true, g.login.Login},
 		{"/logout", true, g.login.Logout},
+		{web.CardPrefix, false, g.login.Card},
+		{"/workshop/help", false, func(ctx *fasthttp.RequestCtx) { web.Page(ctx, "help", "/") }}, // also for who cannot sign in
 		{"/robots.txt", false, func(ctx *fasthttp.RequestCtx) {
 			web.Plain(ctx, fasthttp.StatusOK, "User-agent: *\nDisallow: /\n")
 		}},
@@ -42,22 +43,26 @@ func (g *Gateway) openTable() []openRoute {
 func (g *Gateway) public(ctx *fasthttp.RequestCtx, raw string) bool {
 	read := ctx.IsGet() || ctx.IsHead()
 	for _, r := range g.routes.open {
-		if r.path == raw && (read || r.writes) {
+		if (r.path == raw || strings.HasSuffix(r.path, "/") && strings.HasPrefix(raw, r.path)) && (read || r.writes) {
 			r.handle(ctx)
 			return true
 		}
 	}
-	return read && g.manifest(ctx, raw)
+	return read && g.bare(ctx, raw)
 }
 
-// manifest is the page's web manifest, which browsers fetch without the
-// password: a 401 would stand as an error in every console.
-func (g *Gateway) manifest(ctx *fasthttp.RequestCtx, raw string) bool {
-	_, file, ok := strings.Cut(raw, "/assets/manifest")
-	if !ok || strings.Contains(file, "/") || !strings.HasSuffix(file, ".json") {
+// bare answers with the files that browsers fetch without the sign-in: the page's manifest,
+// and the icons that it asks for at the root, also where it is set apart from this address.
+// A 401 would stand as an error in every console.
+func (g *Gateway) bare(ctx *fasthttp.RequestCtx, raw string) bool {
+	file := raw[strings.LastIndex(raw, "/assets/")+1:]
+	manifest := strings.HasPrefix(file, "assets/manifest") && strings.HasSuffix(file, ".json")
+	icon := strings.HasPrefix(raw, "/assets/") && strings.Contains(file, "favicon")
+	if !manifest && !icon || !g.assets.Serve(ctx, file) {
 		return false
 	}
-	return g.assets.Serve(ctx, "assets/manifest"+file)
+	ctx.Response.Header.Set("Cross-Origin-Resource-Policy", "cross-origin")
+	return true
 }
 
 // queueStatus is counts only: nobody's name or work.
@@ -70,17 +75,6 @@ func (g *Gateway) queueStatus(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	web.JSON(ctx, fasthttp.StatusOK, raw)
-}
-
-// misnamed answers who came under a name that is not the gateway's.
-func (g *Gateway) misnamed(ctx *fasthttp.RequestCtx, err error) {
-	if !web.Followed(ctx) {
-		web.Fail(ctx, err)
-		return
-	}
-	ctx.SetUserValue(web.ProblemKey, err)
-	web.Page(ctx, "misnamed", cluster.MessageOf(err))
-	ctx.SetStatusCode(cluster.CodeOf(err).Status())
 }
 
 // healthPage shows /healthz to people.

@@ -83,9 +83,7 @@ func TestEndsWhileAway(t *testing.T) {
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}
-	if again := w.page(ann, "tab1").all(); len(again) != 1 {
-		t.Errorf("told twice: %v", texts(again))
-	}
+	w.until("nothing is told twice", func() bool { return len(w.page(ann, "tab1").all()) == 1 })
 
 	for i := range 110 {
 		id := fmt.Sprint("s", i)
@@ -93,6 +91,28 @@ func TestEndsWhileAway(t *testing.T) {
 		w.assign(ann, id).end(jobs.Done, "{}", events.ExecutionSuccess(id, 2), nil)
 	}
 	w.page(ann, "scripts109").waitFor("executing s109 null")
+}
+
+// TestEndAfterTheLineWentDead: a laptop changed its network while a job ran; the old connection
+// looked open, the end was told to it, and the page that came back waited for ever.
+func TestEndAfterTheLineWentDead(t *testing.T) {
+	w := open(t, options{visited: true})
+	dead, _, err := w.dial(ann, "/ws?clientId=tab1") // nobody reads it, nobody answers
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dead.Close()
+	w.until("it is there", func() bool { return w.gw.Sockets()[ann] == 1 })
+	w.submit(ann, "tab1", "p1")
+	w.assign(ann, "p1").begin().done("x_00001_.png")
+	other := w.page(ann, "tab2")
+	w.submit(ann, "tab2", "p2") // whoever hears this end knows that the one before was told
+	w.assign(ann, "p2").end(jobs.Done, "{}", events.ExecutionSuccess("p2", 2), nil)
+	other.waitFor("executing p2 null")
+	back := w.page(ann, "tab1")
+	if got := about(back.waitFor("executing p1 null"), "p1"); !slices.Contains(got, "execution_success p1") {
+		t.Errorf("it hears %v", got)
+	}
 }
 
 // TestTwoSocketsOfOnePage: a reconnect overlaps the connection it replaces.
@@ -159,9 +179,7 @@ func TestLostWorkersAreNotHeard(t *testing.T) {
 			t.Errorf("heard %s", line)
 		}
 	}
-	if got := texts(w.page(ann, "tab1").all()); len(got) != 1 {
-		t.Errorf("a page that connects now hears of the ended job: %v", got)
-	}
+	w.until("a page that connects now hears nothing of the ended job", func() bool { return len(w.page(ann, "tab1").all()) == 1 })
 }
 
 // TestPreviewsAsNegotiated: a page that did not ask gets the older frames.

@@ -82,6 +82,12 @@ func TestEnds(t *testing.T) {
 		{"fails", func(id string) {
 			w.assign(ann, id).begin().end(jobs.Failed, "{}", events.ExecutionError(events.ExecutionErrorData{PromptID: "worker-own", NodeID: "2", NodeType: "Seeded", ExceptionMessage: "no such colour", ExceptionType: "ValueError"}), failure)
 		}, []string{"execution_start", "execution_cached", "execution_error", "executing null"}},
+		{"blocked", func(id string) { // as a ComfyUI tells it: the run goes on after the error
+			blocked := events.ExecutionError(events.ExecutionErrorData{PromptID: id, NodeID: "9", NodeType: "SaveImage", ExceptionMessage: "Execution Blocked: no face found", ExceptionType: "ExecutionBlocked"})
+			s := w.assign(ann, id).begin()
+			s.say(blocked)
+			s.end(jobs.Failed, "{}", blocked, &jobs.Failure{Type: "ExecutionBlocked", Message: "Execution Blocked: no face found", NodeID: "9", NodeType: "SaveImage"})
+		}, []string{"execution_start", "execution_cached", "execution_error", "execution_success", "executing null"}},
 		{"interrupted", func(id string) {
 			s := w.assign(ann, id).begin()
 			w.post(ann, "/interrupt", "").want(t, 200)

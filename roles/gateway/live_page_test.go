@@ -80,6 +80,12 @@ func (w *world) page(u cluster.User, client string, header ...string) *page {
 	if err != nil {
 		w.t.Fatal(err)
 	}
+	return w.hear(conn)
+}
+
+// hear reads a socket from its first status on.
+func (w *world) hear(conn *websocket.Conn) *page {
+	w.t.Helper()
 	p := &page{t: w.t, w: w, conn: conn, news: make(chan struct{}, 1), done: make(chan struct{})}
 	go p.read()
 	w.t.Cleanup(p.close)

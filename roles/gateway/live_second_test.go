@@ -318,3 +318,25 @@ func TestStatusIsSentWhenTheQueueMoves(t *testing.T) {
 		t.Error(d)
 	}
 }
+
+// TestDeskFollowsEverything: a page that asks for all hears of each job of its user, whoever
+// queued it and whenever; how they ended is kept for who queued them all the same.
+func TestDeskFollowsEverything(t *testing.T) {
+	w := open(t, options{visited: true})
+	w.submit(ann, "program", "p1")
+	s := w.assign(ann, "p1").begin()
+	s.say(events.Executing("2", "2", "p1"))
+	other := w.stock(bob, "other")
+	other.say(`{"type":"workshop","data":{"all":true}}`)
+	desk := w.stock(ann, "desk")
+	desk.say(`{"type":"workshop","data":{"all":true}}`)
+	desk.waitFor("executing p1 2")
+	w.submit(ann, "program", "p2")
+	s.done("x_00001_.png")
+	w.assign(ann, "p2").begin().done("y_00001_.png")
+	desk.waitFor("executing p2 null")
+	w.page(ann, "program").waitFor("executing p2 null")
+	if heard := without(other.all(), "status", "feature_flags", "workshop"); len(heard) > 0 {
+		t.Errorf("Bob's desk hears %q", heard)
+	}
+}

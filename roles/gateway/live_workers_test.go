@@ -158,15 +158,14 @@ func (w *world) reopen(t *testing.T, with ...func(*gateway.Config)) {
 	cfg := gateway.Config{
 		Node: "mello", Listener: l, Tables: w.machine, Propose: w.propose, Watch: func() live.Watcher { return w.machine.Watch() },
 		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t),
+		KeepTemp: aDay, KeepOutputs: aDay, MaxWaiting: func() uint64 { return 0 },
 		Admin:  func(string) http.Handler { return http.NotFoundHandler() },
 		Health: func(bool) (int, []byte) { return 200, []byte(`{}`) }, Logger: slog.New(slog.DiscardHandler),
 	}
 	for _, f := range with {
 		f(&cfg)
 	}
-	if w.gw, err = gateway.New(cfg); err != nil {
-		t.Fatal(err)
-	}
+	w.gw = gateway.New(cfg)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- w.gw.Run(ctx) }()

@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
 // browser keeps cookies as a browser does, and says what browsers say. Over TLS
@@ -249,6 +251,52 @@ func TestSignInLink(t *testing.T) {
 	}
 }
 
+// TestSignInCard: a card is scanned with a laptop and a phone, and every morning. No page and
+// no log tells its link.
+func TestSignInCard(t *testing.T) {
+	w := open(t, options{visited: true})
+	give := func() string {
+		text, row := signin.NewCard(time.Now())
+		w.do(&people.GiveCard{Name: bob, Card: row})
+		return text
+	}
+	text := give()
+	w.do(&people.Call{Name: bob, Title: "Bob <Lee>"})
+	for range 2 {
+		b := w.browser()
+		if a := b.open("/s/"+text).want(t, 200); !strings.Contains(a.body, "Welcome, Bob &lt;Lee&gt;") || !strings.Contains(a.body, "each device") || a.header.Get("Referrer-Policy") != "strict-origin" {
+			t.Errorf("the page: %s\n%s", a.header, a.body)
+		}
+		if got := b.send("POST", "/login", "link="+text).want(t, 303).header.Get("Location"); got != "/user002/" {
+			t.Errorf("sent to %q", got)
+		}
+		b.open("/user002/").want(t, 200)
+		for range signin.CardUses { // that it is scanned again costs nothing
+			if got := b.open("/s/"+text).want(t, 303).header.Get("Location"); got != "/user002/" {
+				t.Errorf("then sent to %q", got)
+			}
+		}
+	}
+	other := w.browser()
+	other.as(t, ann)
+	if a := other.open("/s/"+text).want(t, 200); !strings.Contains(a.body, "signed in as user001") {
+		t.Errorf("in somebody else's browser: %s", a.body)
+	}
+	give()
+	if other.open("/s/"+text).want(t, 401); !strings.Contains(other.last.body, "no longer works") {
+		t.Errorf("an old card: %s", other.last.body)
+	}
+	text = give()
+	for range 30 {
+		other.open("/s/" + strings.Repeat("A", len(text)))
+	}
+	other.open("/s/"+text).want(t, 429)
+	other.send("POST", "/s/"+text, "").want(t, 404)
+	if strings.Contains(w.logged.String(), text) || !strings.Contains(w.logged.String(), "path=/s/ ") {
+		t.Errorf("the log: %s", w.logged.String())
+	}
+}
+
 // TestLinkWithoutALeaderMayBeTriedAgain: what could not be committed is not used up.
 func TestLinkWithoutALeaderMayBeTriedAgain(t *testing.T) {
 	w := open(t, options{visited: true})
@@ -276,6 +324,20 @@ func TestBearerToken(t *testing.T) {
 	}
 	if a, b, c := with(text, "/user001/api/settings"), with(text, "/api/settings"), with(text, "/user002/api/settings"); a != 200 || b != 200 || c != 403 {
 		t.Errorf("own prefix %d, root %d, somebody else's %d", a, b, c)
+	}
+	// A program may name any Origin; a browser that was told the token as a password says whose page asks.
+	basic := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("any:"+text))
+	for _, c := range []struct {
+		header []string
+		want   int
+	}{
+		{[]string{"Authorization: Bearer " + text, "Origin: https://studio.test"}, 200},
+		{[]string{basic, "Origin: https://studio.test"}, 200},
+		{[]string{basic, "Origin: https://evil.test", "Sec-Fetch-Site: cross-site"}, 403},
+	} {
+		if got := w.ask(ask{method: "POST", target: "/api/settings/x", body: "1", header: c.header}).status; got != c.want {
+			t.Errorf("%.24q: %d", c.header, got)
+		}
 	}
 	w.do(&people.Disable{Name: ann})
 	if got := with(text, "/api/settings"); got != 401 {
@@ -387,6 +449,11 @@ func TestBehindAProxy(t *testing.T) {
 			t.Errorf("%s: %d %s", what, a.status, a.body)
 		}
 	}
+	// nginx with «Host $host» drops the port: whoever signs in reads which line to change.
+	a := w.browser().send("POST", "/login", "name=user001&password=x", "Sec-Fetch-Site:", "Origin: http://workshop.test:18951")
+	if a.status != 403 || !strings.Contains(a.body, "proxy_set_header Host $http_host;") || !strings.Contains(a.body, "<form") {
+		t.Errorf("signing in behind it: %d %s", a.status, a.body)
+	}
 }
 
 // TestNoServiceWorkers: one that a participant's file registers would stand
@@ -429,7 +496,7 @@ func TestHeadersOfEveryAnswer(t *testing.T) {
 	const (
 		none = "sandbox; default-src 'none'"
 		page = "default-src 'self'; script-src 'self' 'unsafe-inline'"
-		form = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'"
+		form = "default-src 'none'; style-src 'sha256-"
 	)
 	for target, policy := range map[string]string{
 		"/user001/": page, "/": page, "/assets/app-AbCd1234.js": page, "/scripts/app.js": page,

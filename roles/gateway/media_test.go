@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"hash/crc32"
 	"image"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob/blobtest"
 	"github.com/ahelme/comfyume/cluster/files"
 )
@@ -39,6 +41,7 @@ func TestUploadNames(t *testing.T) {
 		{[]part{{"image", "clip.mp4", "video"}}, stored{"clip.mp4", "", "input"}},
 		{[]part{{"image", "model.glb", "3d"}, {"subfolder", "", "3d"}}, stored{"model.glb", "3d", "input"}},
 		{[]part{{"image", `C:\Users\me\é ü.png`, "A"}}, stored{"é ü.png", "", "input"}},
+		{[]part{{"image", "a\tb.png", "A"}, {"subfolder", "", `shots\day 1//`}}, stored{"a b.png", "shots/day 1", "input"}},
 		{[]part{{"image", "../../up.png", "A"}}, stored{"up.png", "", "input"}},
 		{[]part{{"image", "again.png", "A"}, {"type", "", "output"}}, stored{"again.png", "", "output"}}, // a node whose image_folder is output
 	}
@@ -279,6 +282,15 @@ func TestPreviews(t *testing.T) {
 	if a := w.get(ann, "/view?filename=bad.png&type=input&preview=webp").want(t, 200); len(a.body) != 400<<10 {
 		t.Errorf("what is no picture came as %d bytes", len(a.body))
 	}
+	for range 2 { // made, and kept
+		a := w.get(ann, "/view?filename=n.png&type=input&small=150").want(t, 200)
+		if conf, _, err := image.DecodeConfig(strings.NewReader(a.body)); err != nil || conf.Width != 150 || conf.Height != 100 {
+			t.Errorf("a small picture is %d x %d, %v", conf.Width, conf.Height, err)
+		}
+	}
+	if a := w.get(ann, "/view?filename=bad.png&type=input&small=150").want(t, 200); len(a.body) != 400<<10 {
+		t.Errorf("what is no picture came small as %d bytes", len(a.body))
+	}
 }
 
 // A picture of 70 bytes that promises 4 thousand million pixels, or whatever else is
@@ -343,4 +355,33 @@ func TestMaskKeepsTheWorkflow(t *testing.T) {
 		}
 		decodePNG(t, got)
 	}
+}
+
+// TestKritaSendsAndFetchesPictures: what its plugin asks beside a ComfyUI's own routes, over
+// the nodes of comfyui-tooling-nodes.
+func TestKritaSendsAndFetchesPictures(t *testing.T) {
+	w := open(t, options{visited: true})
+	can := abilities()
+	can.ObjectInfo = json.RawMessage(strings.Replace(nodes, "{", `{"ETN_LoadImageCache": {"input": {"required": {"id": ["STRING", {}]}}, "output": ["IMAGE", "MASK"], "output_node": false},`, 1))
+	can.Metadata = map[string]json.RawMessage{"etn/checkpoints/a.safetensors": json.RawMessage(`{"base_model":"sdxl"}`), "etn/checkpoints/b.safetensors": json.RawMessage(`{"base_model":"flux"}`)}
+	w.worker("gpu/1", can)
+	put := func(u cluster.User) answer {
+		return w.ask(ask{user: u, method: "PUT", target: "/" + string(u) + "/api/etn/image/c0ffee", body: "canvas"})
+	}
+	put(ann).want(t, 201)
+	put(ann).want(t, 200) // it has it already
+	if got := w.get(ann, "/api/etn/image/c0ffee").want(t, 200).body; got != "canvas" {
+		t.Errorf("it came back as %q", got)
+	}
+	w.get(bob, "/api/etn/image/c0ffee").want(t, 404)
+	job := `{"prompt_id":"krita","prompt":{"1":{"class_type":"ETN_LoadImageCache","inputs":{"id":"c0ffee"}},"2":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"k"}}}}`
+	w.post(ann, "/user001/prompt", job).want(t, 200)
+	if in := w.job(ann, "krita").Inputs; len(in) != 1 || in[0].Value != "c0ffee" || in[0].Size != 6 {
+		t.Errorf("the job brings %+v", in)
+	}
+	w.post(bob, "/user002/prompt", job).want(t, 400).problem(t)
+	if got := w.get(ann, "/api/etn/model_info/checkpoints?offset=1&limit=8").want(t, 200).body; got != `{"_meta":{"count":1,"offset":1,"total":2},"b.safetensors":{"base_model":"flux"}}` {
+		t.Errorf("models: %s", got)
+	}
+	w.get(ann, "/api/etn/model_info/loras").want(t, 404)
 }

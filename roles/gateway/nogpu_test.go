@@ -99,7 +99,7 @@ func TestNewGatewayWhileItsNeighbourIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.until("the door knows the nodes", func() bool { return strings.Contains(w.get(ann, "/object_info").body, "CheckpointLoaderSimple") })
-	if p := w.post(ann, "/prompt", `{"prompt":{"1":{"class_type":"Nowhere","inputs":{}}}}`).want(t, 400).problem(t); p.Error.Type != "invalid_prompt" {
+	if p := w.post(ann, "/prompt", `{"prompt":{"1":{"class_type":"Nowhere","inputs":{}}}}`).want(t, 400).problem(t); p.Error.Type != "missing_node_type" {
 		t.Errorf("an unknown node: %+v", p)
 	}
 }

@@ -146,6 +146,9 @@ func TestNoClassReachesANeighboursFiles(t *testing.T) {
 		if f.input == "folder" {
 			foreign = append(foreign, "gw-files", ".", "..", "", "/", "../temp", "../output", "x/../../temp", "/srv/ComfyUI/temp", "mine.png")
 		}
+		if f.class == "Painter" { // what was painted and is gone is an empty canvas: see workflow.Settle
+			foreign = slices.DeleteFunc(foreign, func(v string) bool { return strings.HasSuffix(v, "[temp]") })
+		}
 		for i, value := range foreign {
 			through := ways(f.class, f.input, value)
 			if value == "private.png" {
@@ -192,7 +195,7 @@ func TestForeignNamesAreFoundAnywhere(t *testing.T) {
 func TestWhatPeopleSavedIsTheirs(t *testing.T) {
 	caps := abilities()
 	caps.ObjectInfo = json.RawMessage(strings.Replace(nodes, "{", `{
-		"LoadTrainingDataset": {"input": {"required": {"folder_name": ["COMBO", {"options": ["common", "gw/e3ce8de04a926e54/old", "gw-files/3f9a-user002/saved/new"]}]}}, "output": ["LATENT"], "name": "LoadTrainingDataset", "python_module": "comfy_extras.nodes_dataset", "category": "x", "output_node": true},
+		"LoadTrainingDataset": {"input": {"required": {"folder_name": ["COMBO", {"options": ["common", "gw/e3ce8de04a926e54/old", "gw-files/3f9a-user002/saved/new"]}]}}, "output": ["LATENT"], "name": "LoadTrainingDataset", "search_aliases": [], "python_module": "comfy_extras.nodes_dataset", "category": "x", "output_node": true},
 		"LoraLoader": {"input": {"required": {"lora_name": [["shared.safetensors"]]}}, "output": ["MODEL"], "name": "LoraLoader", "python_module": "nodes", "category": "x", "output_node": true},`, 1))
 	caps.Models["loras"] = []string{"shared.safetensors", "gw-files/3f9a-user002/saved/theirs.safetensors"} // an older machine leaves it in
 	caps.Saved = inventory.Saved{}
@@ -216,6 +219,9 @@ func TestWhatPeopleSavedIsTheirs(t *testing.T) {
 		}
 	}
 	w.post(ann, "/prompt", `{"prompt_id":"p","prompt":{"1":{"class_type":"LoadTrainingDataset","inputs":{"folder_name":"myset"}},"2":{"class_type":"LoraLoader","inputs":{"lora_name":"mine_00001_.safetensors"}},"3":{"class_type":"LoraLoader","inputs":{"lora_name":"shared.safetensors"}}}}`).want(t, 200)
+	// Workflows of an earlier release name a dataset by the folder in which it lay.
+	w.post(ann, "/prompt", `{"prompt":{"1":{"class_type":"LoadTrainingDataset","inputs":{"folder_name":"gw/c23162ffc1a535af/myset"}}}}`).want(t, 200)
+	w.post(bob, "/prompt", `{"prompt":{"1":{"class_type":"LoadTrainingDataset","inputs":{"folder_name":"myset"}}}}`).want(t, 400)
 	if d := cmp.Diff([]string{"shared.safetensors", "user001/mine_00001_.safetensors", "user001/myset"}, w.job(ann, "p").Models); d != "" {
 		t.Error(d)
 	}

@@ -52,7 +52,7 @@ func (w *world) tryAsk(a ask) (answer, error) {
 		return answer{}, err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		return answer{}, err
 	}
 	if _, err := io.WriteString(conn, a.wire(true)); err != nil {

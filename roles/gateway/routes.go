@@ -5,9 +5,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/roles/gateway/apiv2"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/desk"
+	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/login"
+	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/seat"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -15,12 +21,25 @@ import (
 type route struct {
 	method  string
 	pattern string // "{name}" is one escaped segment, "{name...}" the rest
-	limit   int64  // of the body, in bytes; 0 = it is not read
+	effect  effect
+	limit   int64 // of the body, in bytes; 0 = it is not read
 	handle  func(*web.Call)
 }
 
+// effect says what a route does to what its user has: who looks at somebody's ComfyUI
+// gets those that read. A test tries each of the others.
+type effect uint8
+
+const (
+	writes effect = iota // refused to who looks
+	reads                // changes nothing
+	notes                // what pages write by themselves while they load: who looks is told that it was done
+)
+
 // streams reports whether the handler reads the body itself, as it comes.
-func (r *route) streams() bool { return strings.HasPrefix(r.pattern, "/upload/") }
+func (r *route) streams() bool {
+	return strings.HasPrefix(r.pattern, "/upload/") || r.method == "POST" && r.pattern == "/api/v2/assets"
+}
 
 // maxSettings bounds a change of settings, in bytes: it is one entry of the log.
 const maxSettings = 300 << 10
@@ -36,100 +55,137 @@ func (g *Gateway) table() []route {
 // userRoutes are about what the user has and does.
 func (g *Gateway) userRoutes(body int64) []route {
 	return []route{
-		{"GET", "/", 0, g.home},
-		{"GET", "/ws", 0, g.hub.Socket},
-		{"GET", "/user.css", 0, g.userdata.Styles},
-		{"GET", "/favicon.ico", 0, g.assets.Favicon},
-		{"GET", "/users", 0, capabilities.Users},
-		{"POST", "/users", body, capabilities.RefusedUsers},
-		{"GET", "/system_stats", 0, g.caps.SystemStats},
-		{"GET", "/features", 0, g.caps.Features},
+		{"GET", "/", reads, 0, g.home},
+		{"GET", "/ws", reads, 0, g.hub.Socket},
+		{"GET", "/user.css", reads, 0, g.userdata.Styles},
+		{"GET", "/favicon.ico", reads, 0, g.assets.Favicon},
+		{"GET", "/users", reads, 0, capabilities.Users},
+		{"POST", "/users", reads, body, capabilities.RefusedUsers},
+		{"GET", "/system_stats", reads, 0, g.caps.SystemStats},
+		{"GET", "/features", reads, 0, g.caps.Features},
 
-		{"GET", "/settings", 0, g.userdata.Settings},
-		{"GET", "/settings/{id}", 0, g.userdata.Setting},
-		{"POST", "/settings", maxSettings, g.userdata.PutSettings},
-		{"POST", "/settings/{id}", maxSettings, g.userdata.PutSetting},
+		{"GET", "/settings", reads, 0, g.userdata.Settings},
+		{"GET", "/settings/{id}", reads, 0, g.userdata.Setting},
+		{"POST", "/settings", notes, maxSettings, g.userdata.PutSettings},
+		{"POST", "/settings/{id}", notes, maxSettings, g.userdata.PutSetting},
 
-		{"GET", "/userdata", 0, g.userdata.ListUserdata},
-		{"GET", "/v2/userdata", 0, g.userdata.ListUserdataV2},
-		{"GET", "/userdata/{file}", 0, g.userdata.Read},
-		{"POST", "/userdata/{file}", body, g.userdata.PutUserdata},
-		{"DELETE", "/userdata/{file}", body, g.userdata.DeleteUserdata},
-		{"POST", "/userdata/{file}/move/{dest}", body, g.userdata.MoveUserdata},
+		{"GET", "/userdata", reads, 0, g.userdata.ListUserdata},
+		{"GET", "/v2/userdata", reads, 0, g.userdata.ListUserdataV2},
+		{"GET", "/userdata/{file}", reads, 0, g.userdata.Read},
+		{"POST", "/userdata/{file}", writes, body, g.userdata.PutUserdata},
+		{"DELETE", "/userdata/{file}", writes, body, g.userdata.DeleteUserdata},
+		{"POST", "/userdata/{file}/move/{dest}", writes, body, g.userdata.MoveUserdata},
 
-		{"GET", "/prompt", 0, g.prompts.PromptInfo},
-		{"POST", "/prompt", body, g.prompts.Prompt},
-		{"GET", "/queue", 0, g.prompts.Queue},
-		{"POST", "/queue", body, g.prompts.ChangeQueue},
-		{"POST", "/interrupt", body, g.prompts.Interrupt},
-		{"POST", "/free", body, capabilities.Free},
-		{"GET", "/history", 0, g.prompts.History},
-		{"POST", "/history", body, g.prompts.ChangeHistory},
-		{"GET", "/history/{id}", 0, g.prompts.HistoryOf},
-		{"GET", "/jobs", 0, g.prompts.Jobs},
-		{"POST", "/jobs/cancel", body, g.prompts.CancelJobs},
-		{"GET", "/jobs/{id}", 0, g.prompts.Job},
-		{"POST", "/jobs/{id}/cancel", body, g.prompts.CancelJob},
+		{"GET", "/prompt", reads, 0, g.prompts.PromptInfo},
+		{"POST", "/prompt", writes, body, g.prompts.Prompt},
+		{"GET", "/queue", reads, 0, g.prompts.Queue},
+		{"POST", "/queue", writes, body, g.prompts.ChangeQueue},
+		{"POST", "/interrupt", writes, body, g.prompts.Interrupt},
+		{"POST", "/free", writes, body, capabilities.Free},
+		{"GET", "/history", reads, 0, g.prompts.History},
+		{"POST", "/history", writes, body, g.prompts.ChangeHistory},
+		{"GET", "/history/{id}", reads, 0, g.prompts.HistoryOf},
+		{"GET", "/jobs", reads, 0, g.prompts.Jobs},
+		{"POST", "/jobs/cancel", writes, body, g.prompts.CancelJobs},
+		{"GET", "/jobs/{id}", reads, 0, g.prompts.Job},
+		{"POST", "/jobs/{id}/cancel", writes, body, g.prompts.CancelJob},
 
-		{"GET", "/view", 0, g.media.View},
-		{"HEAD", "/view", 0, g.media.View},
-		{"POST", "/upload/image", g.cfg.MaxUpload, g.media.UploadImage},
-		{"POST", "/upload/mask", g.cfg.MaxUpload, g.media.UploadMask},
+		{"GET", "/view", reads, 0, g.media.View},
+		{"HEAD", "/view", reads, 0, g.media.View},
+		{"POST", "/upload/image", writes, g.cfg.MaxUpload, g.media.UploadImage},
+		{"POST", "/upload/mask", writes, g.cfg.MaxUpload, g.media.UploadMask},
+
+		{"POST", "/api/v2/jobs", writes, body, g.apiv2.Submit},
+		{"GET", "/api/v2/jobs", reads, 0, g.apiv2.List},
+		{"GET", "/api/v2/jobs/{id}", reads, 0, g.apiv2.Job},
+		{"GET", "/api/v2/jobs/{id}/events", reads, 0, g.apiv2.Events},
+		{"GET", "/api/v2/jobs/{id}/workflow", reads, 0, g.apiv2.Workflow},
+		{"POST", "/api/v2/jobs/{id}/cancel", writes, body, g.apiv2.Cancel},
+		{"POST", "/api/v2/assets", writes, g.cfg.MaxUpload, g.apiv2.Upload},
+		{"GET", "/api/v2/assets/{id}", reads, 0, g.apiv2.Asset},
+		{"DELETE", "/api/v2/assets/{id}", writes, body, g.apiv2.Remove},
+		{"GET", "/api/v2/assets/{id}/content", reads, 0, g.apiv2.Content},
+		{"GET", "/api/v2/assets/by-hash/{hash}", reads, 0, apiv2.NotByHash},
+
+		{"GET", "/api/etn/image/{id}", reads, 0, g.krita.Picture},
+		{"PUT", "/api/etn/image/{id}", writes, body, g.krita.Hold},
+		{"GET", "/api/etn/model_info/{folder}", reads, 0, g.krita.ModelKinds},
+		{"GET", "/api/etn/languages", reads, 0, krita.NoLanguages},
+		{"POST", "/api/etn/workflow/{act}", writes, body, krita.NoSharedWorkflows},
+		{"PUT", "/api/etn/upload/{folder}/{file}", reads, 0, krita.NoModelUploads},
 	}
 }
 
 // serverRoutes are about what this ComfyUI can do.
 func (g *Gateway) serverRoutes() []route {
 	return []route{
-		{"GET", "/object_info", 0, g.caps.ObjectInfo},
-		{"GET", "/object_info/{class}", 0, g.caps.ObjectInfoOf},
-		{"GET", "/embeddings", 0, g.caps.Embeddings},
-		{"GET", "/models", 0, g.caps.ModelFolders},
-		{"GET", "/models/{folder}", 0, g.caps.ModelsIn},
-		{"GET", "/experiment/models", 0, g.caps.ExperimentModels},
-		{"GET", "/experiment/models/{folder}", 0, g.caps.ExperimentModelsIn},
-		{"GET", "/experiment/models/preview/{rest...}", 0, g.caps.ModelPreview},
-		{"GET", "/view_metadata/{folder}", 0, g.caps.ViewMetadata},
-		{"GET", "/extensions", 0, g.caps.Extensions},
-		{"GET", "/i18n", 0, g.caps.I18n},
-		{"GET", "/global_subgraphs", 0, g.caps.GlobalSubgraphs},
-		{"GET", "/global_subgraphs/{id}", 0, g.caps.GlobalSubgraph},
-		{"GET", "/node_replacements", 0, g.caps.NodeReplacements},
-		{"GET", "/workflow_templates", 0, g.workflowTemplates},
-		{"GET", "/api/workflow_templates/{pack}/{file}", 0, g.workflowTemplate},
-		{"GET", "/templates/{file...}", 0, g.assets.OfficialTemplates},
-		{"GET", "/docs/{file...}", 0, g.assets.NodeDocs},
-		{"GET", "/workshop/templates", 0, g.templateNeeds},
-		{"GET", "/workshop/waiting", 0, g.prompts.WaitingPage},
-		{"GET", "/workshop/files", 0, g.media.FilesPage},
-		{"POST", "/workshop/files", media.MaxPicked, g.media.RemoveFiles},
-		{"GET", "/workshop/queue", 0, g.prompts.Waiting},
+		{"GET", "/object_info", reads, 0, g.caps.ObjectInfo},
+		{"GET", "/object_info/{class}", reads, 0, g.caps.ObjectInfoOf},
+		{"GET", "/embeddings", reads, 0, g.caps.Embeddings},
+		{"GET", "/models", reads, 0, g.caps.ModelFolders},
+		{"GET", "/models/{folder}", reads, 0, g.caps.ModelsIn},
+		{"GET", "/experiment/models", reads, 0, g.caps.ExperimentModels},
+		{"GET", "/experiment/models/{folder}", reads, 0, g.caps.ExperimentModelsIn},
+		{"GET", "/experiment/models/preview/{rest...}", reads, 0, g.caps.ModelPreview},
+		{"GET", "/view_metadata/{folder}", reads, 0, g.caps.ViewMetadata},
+		{"GET", "/extensions", reads, 0, g.caps.Extensions},
+		{"GET", "/i18n", reads, 0, g.caps.I18n},
+		{"GET", "/global_subgraphs", reads, 0, g.caps.GlobalSubgraphs},
+		{"GET", "/global_subgraphs/{id}", reads, 0, g.caps.GlobalSubgraph},
+		{"GET", "/node_replacements", reads, 0, g.caps.NodeReplacements},
+		{"GET", "/default_workflow", reads, 0, g.defaultWorkflow},
+		{"GET", "/workflow_templates", reads, 0, g.workflowTemplates},
+		{"GET", "/api/workflow_templates/{pack}/{file}", reads, 0, g.workflowTemplate},
+		{"GET", "/templates/{file...}", reads, 0, g.assets.OfficialTemplates},
+		{"GET", "/docs/{file...}", reads, 0, g.assets.NodeDocs},
+		{"GET", "/workshop/desk", reads, 0, desk.Page("desk", g.last.Saved)},
+		{"GET", "/workshop/takes", reads, 0, desk.Page("takes", g.takes.List)},
+		{"GET", "/workshop/takes/home.zip", reads, 0, g.carry.Home},
+		{"GET", "/workshop/ui/{file...}", reads, 0, desk.File},
+		{"GET", "/workshop/templates", reads, 0, g.templateNeeds},
+		{"GET", "/workshop/waiting", reads, 0, g.prompts.WaitingPage},
+		{"GET", "/workshop/files", reads, 0, g.media.FilesPage},
+		{"POST", "/workshop/files", writes, media.MaxPicked, g.media.RemoveFiles},
+		{"GET", "/workshop/help", reads, 0, desk.Help},
+		{"POST", "/workshop/takes/mark", writes, takes.MaxAsked, g.takes.Mark},
+		{"POST", "/workshop/takes/note", writes, takes.MaxAsked, g.takes.Note},
+		{"POST", "/workshop/takes/remove", writes, takes.MaxAsked, g.takes.Remove},
+		{"POST", "/workshop/takes/restore", writes, takes.MaxAsked, g.takes.Restore},
+		{"GET", "/workshop/takes/{take}", reads, 0, g.takes.Take},
+		{"GET", "/workshop/takes/{take}/workflow", reads, 0, g.takes.Workflow},
+		{"POST", "/workshop/takes/{take}/again", writes, takes.MaxAsked, g.takes.Again},
+		{"GET", "/workshop/queue", reads, 0, g.prompts.Waiting},
+		{"GET", "/workshop/class", reads, 0, g.seats.Class},
+		{"POST", "/workshop/look", writes, seat.MaxHand, g.seats.Look},
+		{"POST", "/workshop/hand", writes, seat.MaxHand, g.seats.Hand},
+		{"GET", "/workshop/", reads, 0, g.seats.Page},
+		{"POST", "/workshop/", writes, seat.MaxHand, g.seats.Answer},
 
-		{"GET", "/internal/logs", 0, capabilities.Logs},
-		{"GET", "/internal/logs/raw", 0, capabilities.LogsRaw},
-		{"PATCH", "/internal/logs/subscribe", 0, capabilities.Accepted},
-		{"GET", "/internal/folder_paths", 0, g.caps.FolderPaths},
-		{"GET", "/internal/files/{type}", 0, g.caps.InternalFiles},
+		{"GET", "/internal/logs", reads, 0, capabilities.Logs},
+		{"GET", "/internal/logs/raw", reads, 0, capabilities.LogsRaw},
+		{"PATCH", "/internal/logs/subscribe", notes, 0, capabilities.Accepted},
+		{"GET", "/internal/folder_paths", reads, 0, g.caps.FolderPaths},
+		{"GET", "/internal/files/{type}", reads, 0, g.caps.InternalFiles},
 	}
 }
 
 // refusedRoutes are known to pages and off in a workshop: assets, and the
-// Manager, which installs code.
+// Manager, which installs code. Nobody changes anything by them.
 func (g *Gateway) refusedRoutes() []route {
-	out := []route{{"GET", "/api/assets", 0, capabilities.AssetsOff}, {"POST", "/api/assets", 0, capabilities.AssetsOff}, {"GET", "/api/tags", 0, capabilities.AssetsOff}}
+	out := []route{{"GET", "/api/assets", reads, 0, capabilities.AssetsOff}, {"POST", "/api/assets", reads, 0, capabilities.AssetsOff}, {"GET", "/api/tags", reads, 0, capabilities.AssetsOff}}
 	for _, method := range []string{"GET", "POST", "HEAD", "PUT", "PATCH", "DELETE"} {
-		out = append(out, route{method, "/api/assets/{rest...}", 0, capabilities.AssetsOff})
+		out = append(out, route{method, "/api/assets/{rest...}", reads, 0, capabilities.AssetsOff})
 	}
 	for _, folder := range []string{"/manager", "/v2/manager", "/v2/customnode", "/v2/snapshot", "/customnode", "/snapshot", "/externalmodel"} {
-		out = append(out, route{"GET", folder + "/{rest...}", 0, capabilities.NoManager}, route{"POST", folder + "/{rest...}", 0, capabilities.NoManager})
+		out = append(out, route{"GET", folder + "/{rest...}", reads, 0, capabilities.NoManager}, route{"POST", folder + "/{rest...}", reads, 0, capabilities.NoManager})
 	}
 	return out
 }
 
 // Routes lists every way in as "METHOD /pattern", for the test that tries each:
-// both tables, the dashboard and the frontend's files.
+// both tables, the dashboard, looks and the frontend's files.
 func (g *Gateway) Routes() []string {
-	out := []string{"GET " + login.AdminPrefix + "{rest...}", "POST " + login.AdminPrefix + "{rest...}", "GET /{rest...}"}
+	out := []string{"GET " + login.AdminPrefix + "{rest...}", "POST " + login.AdminPrefix + "{rest...}", "GET " + looks.Prefix + "{rest...}", "POST " + looks.Prefix + "{rest...}", "GET /{rest...}"}
 	for _, r := range g.routes.open {
 		out = append(out, "GET "+r.path)
 		if r.writes {
@@ -162,8 +218,8 @@ func newRouter(g *Gateway) *router {
 // already: a person of that name has no prefix, or they would take the word from
 // everybody.
 func (r *router) reserved(first string) bool {
-	return r.first[first] != nil || slices.Contains([]string{"admin", "api", "assets", "extensions", "scripts"}, first) ||
-		slices.ContainsFunc(r.open, func(o openRoute) bool { return o.path == "/"+first })
+	return r.first[first] != nil || slices.Contains([]string{"admin", "api", "assets", "extensions", "look", "scripts"}, first) ||
+		slices.ContainsFunc(r.open, func(o openRoute) bool { return strings.Trim(o.path, "/") == first })
 }
 
 // find returns the route of a method and an escaped path with its decoded

@@ -12,13 +12,14 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/login"
+	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
 // serve handles every request at the gateway, in this order: is the path sane, is
 // it public, who is asking, is it theirs, which route.
 func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
-	defer g.problems.note(ctx)
+	defer g.problems.Note(ctx)
 	defer g.recovered(ctx)
 	asked(ctx, false)
 	web.SetHeaders(ctx)
@@ -28,7 +29,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	if err := g.cfg.Named(web.Hosts(ctx)...); err != nil {
-		g.misnamed(ctx, err)
+		web.FailPage(ctx, "misnamed", err) // who came under a name that is not the gateway's
 		return
 	}
 	if len(ctx.Request.Header.Peek("Service-Worker")) > 0 {
@@ -42,6 +43,10 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 		g.admin.Serve(ctx, raw)
 		return
 	}
+	if strings.HasPrefix(raw, looks.Prefix) {
+		g.looks.Serve(ctx, raw, g.route)
+		return
+	}
 	prefix, rest := g.splitPrefix(raw)
 	id, err := g.login.Identify(ctx)
 	if err != nil {
@@ -50,7 +55,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	}
 	ctx.SetUserValue(web.UserKey, id.User)
 	asked(ctx, true)
-	if !web.SameOrigin(ctx) {
+	if !login.Brought(ctx, id) && !web.SameOrigin(ctx) {
 		web.Fail(ctx, web.ErrOtherSite)
 		return
 	}
@@ -96,6 +101,10 @@ func (g *Gateway) route(c *web.Call) {
 	}
 	c.Params = params
 	c.SetUserValue(web.RouteKey, r.pattern)
+	if c.ID.LooksAt() != "" && r.effect != reads {
+		looks.Refuse(c, r.effect == notes)
+		return
+	}
 	if r.limit > 0 && int64(c.Request.Header.ContentLength()) > r.limit {
 		c.SetConnectionClose() // the rest of the body is not read
 		c.Fail(web.TooLarge(r.limit))
@@ -139,7 +148,7 @@ func (g *Gateway) recovered(ctx *fasthttp.RequestCtx) {
 	ctx.Response.Reset()
 	web.SetHeaders(ctx)
 	web.Fail(ctx, fmt.Errorf("panic: %v", p))
-	g.log.Error("a request panicked", "path", web.RawPath(ctx), "panic", p, "stack", string(debug.Stack()))
+	g.log.Error("a request panicked", "path", web.ToldPath(ctx), "panic", p, "stack", string(debug.Stack()))
 }
 
 // splitPrefix cuts "/user001" off when it names a person; rest is "" for the

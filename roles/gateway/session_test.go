@@ -51,7 +51,7 @@ func TestGatewayThatIsBehindDoesNotRefuse(t *testing.T) {
 // TestDocumentDeletedElsewhereCanBeMade: that a document is there already is for the
 // log to say, not for the copy of a gateway that has not heard of its end.
 func TestDocumentDeletedElsewhereCanBeMade(t *testing.T) {
-	w := open(t, options{visited: true, templates: folder(t, map[string]string{"t.json": "{}", "u.json": "{}"})})
+	w := open(t, options{visited: true, templates: folder(t, map[string]string{"t.json": `{"nodes":[]}`, "u.json": `{"nodes":[]}`})})
 	at := func(name string) string { return "/api/userdata/workflows%2F" + name }
 	big := strings.Repeat("x", files.MaxInline+1)
 	for _, name := range []string{"own.json", "big.json"} {
@@ -77,9 +77,9 @@ func TestDocumentDeletedElsewhereCanBeMade(t *testing.T) {
 
 // TestCutOffGatewayDoesNotSayThatATemplateStands: it cannot know, and says so.
 func TestCutOffGatewayDoesNotSayThatATemplateStands(t *testing.T) {
-	w := open(t, options{visited: true, replica: behind{}, templates: folder(t, map[string]string{"t.json": "{}"})})
-	before := w.log.commits()
-	if a := w.post(ann, "/api/userdata/workflows%2Ft.json?overwrite=false", "{}").want(t, 503); !strings.Contains(a.body, "nothing was changed") || w.log.commits() != before {
-		t.Errorf("%s, with %d entries", a.body, w.log.commits()-before)
+	w := open(t, options{visited: true, replica: behind{}, templates: folder(t, map[string]string{"t.json": `{"nodes":[]}`})})
+	at := "/api/userdata/workflows%2Ft.json"
+	if a, now := w.post(ann, at+"?overwrite=false", "{}").want(t, 503), w.get(ann, at).want(t, 200); !strings.Contains(a.body, "nothing was changed") || now.body != `{"nodes":[]}` {
+		t.Errorf("%s, and there stands %s", a.body, now.body)
 	}
 }

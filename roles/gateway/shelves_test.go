@@ -58,6 +58,7 @@ func TestOfficialTemplatesAndNodeDocs(t *testing.T) {
 		w.get(ann, prefix+"/docs/%2e%2e/KSampler/en.md").want(t, 400)
 		w.get(ann, prefix+"/templates/flux.webp").want(t, 404)
 		w.get(ann, prefix+"/templates/index_logo.json").want(t, 200) // our own empty one
+		w.get(ann, prefix+"/templates/index.he.json").want(t, 404)   // an empty one would be shown in place of the English
 	}
 	if got := w.get(ann, "/api/workflow_templates").want(t, 200).body; got != before || !strings.Contains(got, "workshop") {
 		t.Errorf("the workshop's own: %s", got)

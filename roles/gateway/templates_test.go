@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
-	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/google/go-cmp/cmp"
 )
@@ -57,7 +57,12 @@ func TestAnotherBrowserBeginsWhereOneWas(t *testing.T) {
 	if name, _ := opened(bob); name != "fine" {
 		t.Errorf("a neighbour begins with %s", name)
 	}
-	w.get(bob, "/api/workflow_templates/workshop/where_you_were.json").want(t, 404)
+	if a := w.get(bob, "/api/workflow_templates/workshop/where_you_were.json").want(t, 200); a.body != first()["fine.json"] {
+		t.Errorf("who was nowhere yet gets %s", a.body)
+	}
+	if a := w.get(ann, "/api/default_workflow").want(t, 200); a.body != first()["fine.json"] {
+		t.Errorf("a new workflow begins with %s", a.body)
+	}
 }
 
 // Whoever was never here lands in the default workflow, whatever the browser
@@ -131,7 +136,7 @@ func TestWhatTemplatesLack(t *testing.T) {
 		{Worker: "gpu/1", Template: "lacks", Models: []templates.Model{{Folder: "checkpoints", Name: "sd.safetensors"}}, Classes: []string{}},
 		{Worker: "gpu/2", Template: "lacks", Models: []templates.Model{{Folder: "checkpoints", Name: "other.safetensors"}}, Classes: []string{}},
 	}
-	w.until("both are compared", func() bool { _, known := w.gw.LackingAt(); return known == 3 })
+	w.until("both are compared", func() bool { _, known := w.gw.LackingAt(); return len(known) == 3 })
 	all, _ := w.gw.LackingAt()
 	all = slices.DeleteFunc(all, func(l templates.WorkerLacks) bool { return l.Worker != "gpu/1" && l.Worker != "gpu/2" })
 	if d := cmp.Diff(want2, all); d != "" {
@@ -213,16 +218,23 @@ func TestWorkshopTemplates(t *testing.T) {
 	w.get(ann, "/user001/").want(t, 302)
 }
 
-// A folder that cannot be used is one sentence with the cure.
-func TestBadTemplateFolders(t *testing.T) {
-	for what, dir := range map[string]string{
-		"broken JSON": folder(t, map[string]string{"a.json": `{`}), "not a workflow": folder(t, map[string]string{"a.json": `[]`}),
-	} {
-		if _, err := gateway.New(gateway.Config{TemplateDir: dir}); err == nil || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "a.json") {
-			t.Errorf("%s: %v", what, err)
-		}
+// A page that is open has a template in its lists as soon as it is in the folder.
+func TestNewTemplateIsInOpenLists(t *testing.T) {
+	dir := folder(t, map[string]string{"broken.json": `{`, "fine.json": first()["fine.json"]}) // which keeps nobody out
+	w := open(t, options{visited: true, templates: dir})
+	if err := os.WriteFile(filepath.Join(dir, "new shot.json"), []byte(first()["lacks.json"]), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	if _, err := gateway.New(gateway.Config{TemplateDir: folder(t, map[string]string{"a b.json": `{"nodes":[{"type":"X"}]}`}), DefaultTemplate: "a b"}); err == nil {
-		t.Error("a name that no page takes is the default")
+	begin := time.Now()
+	w.until("the new one is listed", func() bool {
+		return strings.Contains(w.get(bob, "/api/userdata?dir=workflows").body, "new shot.json") && strings.Contains(w.get(ann, "/api/workflow_templates").body, "new shot")
+	})
+	if took := time.Since(begin); took > 2*time.Second {
+		t.Errorf("it took %s", took)
 	}
+	w.until("it is compared with what GPUs have", func() bool {
+		all, _ := w.gw.LackingAt()
+		return slices.ContainsFunc(all, func(l templates.WorkerLacks) bool { return l.Template == "new shot" })
+	})
+	w.until("the broken one is named", func() bool { what, _ := w.gw.TemplatesProblem(); return strings.Contains(what, "broken.json") })
 }

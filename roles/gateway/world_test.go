@@ -22,6 +22,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -34,8 +35,10 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/live"
+	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
+	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
 
 // world is a workshop of one machine: the real tables, blobs, sign-in and door;
@@ -80,6 +83,8 @@ type options struct {
 	docs, official *wheels.Shelf
 	turns          func(cluster.User) map[jobs.ID]jobs.Turn
 	held           func(cluster.User) string
+	quota          func(cluster.User) error
+	standing       func(cluster.User) seat.Queue
 	free           func() int64 // of a disk of 1000 MiB; nil: there is room
 	keepOutputs    time.Duration
 	room           func(w *world, u cluster.User, n int64) error
@@ -187,6 +192,8 @@ func (s *safeBuffer) String() string {
 	return s.b.String()
 }
 
+func aDay() time.Duration { return 24 * time.Hour }
+
 // open starts a world; it ends with the test.
 func open(t testing.TB, o options) *world {
 	t.Helper()
@@ -236,19 +243,16 @@ func open(t testing.TB, o options) *world {
 	if o.room != nil {
 		room = func(u cluster.User, n int64) error { return o.room(w, u, n) }
 	}
-	w.gw, err = gateway.New(gateway.Config{
+	w.gw = gateway.New(gateway.Config{
 		Node: "mello", Listener: l, Tables: w.machine, Propose: w.propose, Watch: watch,
-		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t), TemplateDir: o.templates, DefaultTemplate: o.first,
+		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t), TemplateDir: func() string { return o.templates }, DefaultTemplate: func() string { return o.first },
 		Admin:  func(string) http.Handler { return admin },
 		Health: health, AdminFile: o.adminFile,
 		Replica: o.replica,
 		Online:  o.online, NodeWeb: o.nodeWeb, Machine: o.machine,
-		NodeDocs: o.docs, OfficialTemplates: o.official, GPUs: o.gpus, Now: o.now, Turns: o.turns, Held: o.held, Room: room, Take: w.blobs.Take, Bound: o.bound, KeepOutputs: o.keepOutputs,
-		PriorityUser: ann, MaxWaiting: o.maxWaiting, MaxBody: o.maxBody, MaxUpload: o.maxUpload, MaxReplaced: o.maxReplaced, Logger: logger,
+		NodeDocs: o.docs, OfficialTemplates: o.official, GPUs: o.gpus, Now: o.now, Turns: o.turns, Held: o.held, Quota: o.quota, Standing: o.standing, Room: room, Take: w.blobs.Take, Bound: o.bound, KeepTemp: aDay, KeepOutputs: func() time.Duration { return o.keepOutputs },
+		PriorityUser: ann, MaxWaiting: func() uint64 { return o.maxWaiting }, MaxBody: o.maxBody, MaxUpload: o.maxUpload, MaxReplaced: o.maxReplaced, Logger: logger,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- w.gw.Run(ctx) }()
@@ -279,6 +283,10 @@ func (w *world) signIn(logger *slog.Logger) *signin.SignIn {
 		Now:        func() time.Time { return time.Now().Add(time.Duration(w.later.Load())) },
 		Instructor: boss, InstructorHash: func() string { return hashOf(right + " of " + string(boss)) }, Logger: logger,
 		Verify: func(hash, password string) bool { return hash == hashOf(password) },
+		MayLook: func(at cluster.User, began int64) (may bool) {
+			w.machine.Classroom(func(t *classroom.Table) { may = t.GoesOn(at, began, time.Now().UnixMilli()) })
+			return may
+		},
 	})
 	if err != nil {
 		w.t.Fatal(err)
@@ -447,7 +455,7 @@ func (s *script) end(st jobs.State, outputs string, terminal events.Message, fai
 		s.w.t.Fatal(err)
 	}
 	e := comfy.HistoryEntry{
-		Prompt: comfy.QueueItem{Number: float64(s.row.Number), PromptID: p, Prompt: req.Prompt, ExtraData: req.ExtraData, Outputs: []string{"9"}},
+		Prompt: comfy.QueueItem{Number: float64(s.row.Number), PromptID: p, Prompt: req.Prompt, ExtraData: req.ExtraData, Outputs: []string{"9"}}, Used: outcome.Used(&s.row),
 		Status: comfy.HistoryStatus{StatusStr: comfy.HistorySuccess, Completed: st == jobs.Done, Messages: []comfy.HistoryMessage{comfy.HistoryMessage(events.ExecutionStart(p, 1)), comfy.HistoryMessage(terminal)}},
 	}
 	if st != jobs.Done {

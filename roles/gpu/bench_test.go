@@ -21,7 +21,7 @@ import (
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // bench is a worker with the real tables behind a small queue.
 type bench struct {

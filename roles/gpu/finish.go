@@ -126,14 +126,8 @@ func (a *attempt) complete(ctx context.Context, past *comfy.HistoryEntry) error 
 	return nil
 }
 
-// finish keeps the history entry and ends the job. A page must have seen a job
-// begin before it can be told that it failed.
+// finish keeps the history entry and ends the job.
 func (a *attempt) finish(ctx context.Context, e outcome.Ending, past *comfy.HistoryEntry) error {
-	if e.State == jobs.Failed {
-		if err := a.begin(ctx, a.ownStart()); err != nil {
-			return err
-		}
-	}
 	a.tell.Release()
 	packed := comfy.Pack(a.Entry(e, past).Encode())
 	var ref cluster.Ref

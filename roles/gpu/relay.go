@@ -46,14 +46,15 @@ func (a *attempt) hear() {
 // message relays a message of this prompt as far as it is for its user. How the
 // job ends they learn from the table.
 func (a *attempt) message(ctx context.Context, m events.Message) error {
-	switch m.Type {
-	case events.TypeExecutionStart:
+	blocked := m.Blocked() // the run goes on
+	switch {
+	case m.Type == events.TypeExecutionStart:
 		return a.begin(ctx, m)
-	case events.TypeExecutionSuccess, events.TypeExecutionError, events.TypeExecutionInterrupted:
-		// An error may be of one node only, and the run goes on: what history says
-		// at the end decides.
+	case m.Terminal():
 		a.remember(m)
-		return nil
+		if !blocked {
+			return nil
+		}
 	}
 	if err := a.begin(ctx, a.ownStart()); err != nil { // its start was missed
 		return err

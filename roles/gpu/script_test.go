@@ -98,7 +98,7 @@ func TestRefusedPromptFailsAtTheFirstNode(t *testing.T) {
 	if m, ok := h.Status.Message(events.TypeExecutionError); !ok || m.Decode(&e) != nil || e.NodeID != "9" || e.PromptID != "p-1" || e.Traceback == nil {
 		t.Errorf("history %s", raw)
 	}
-	if diff := cmp.Diff([]string{"claim", "started", "finish failed"}, b.queue.said()); diff != "" {
+	if diff := cmp.Diff([]string{"claim", "finish failed"}, b.queue.said()); diff != "" {
 		t.Errorf("verbs (-want +got):\n%s", diff)
 	}
 }
@@ -127,7 +127,7 @@ func TestOddMessagesDoNotStopTheRelay(t *testing.T) {
 	if h := b.history(row); row.State != jobs.Done || h.Status.StatusStr != "success" || len(h.Status.Messages) != 3 {
 		t.Errorf("row %s %+v, history %s", row.State, row.Failure, h.Encode())
 	}
-	want := []string{"execution_start", "execution_cached", "executing", "rgthree.thing", "executed"}
+	want := []string{"execution_start", "execution_cached", "executing", "rgthree.thing", "execution_error", "executed"}
 	if diff := cmp.Diff(want, b.queue.types(id)); diff != "" {
 		t.Errorf("events (-want +got):\n%s", diff)
 	}
@@ -137,6 +137,46 @@ func TestOddMessagesDoNotStopTheRelay(t *testing.T) {
 	}
 	if c := b.queue.told(id, "rgthree.thing"); string(c[0].Text) != `{"type":"rgthree.thing","data":{"text":"a"}}` {
 		t.Errorf("custom message %s", c[0].Text)
+	}
+}
+
+// TestNothingSavedIsNoSuccess: a node was blocked, or needed its own result, and ComfyUI says
+// «success» in its history. People saw a green job without a picture and no word why.
+func TestNothingSavedIsNoSuccess(t *testing.T) {
+	blocked := `{"prompt_id":"ID","node_id":"1","node_type":"Thing","executed":["2"],"exception_message":"Execution Blocked: no face found","exception_type":"ExecutionBlocked","traceback":[],"current_inputs":[],"current_outputs":[]}`
+	cycle := `{"prompt_id":"ID","node_id":"1","node_type":"Thing","executed":["2"],"exception_message":"Dependency cycle detected","exception_type":"graph.DependencyCycleError","traceback":[],"current_inputs":[],"current_outputs":["1"],"timestamp":3}`
+	for _, c := range []struct {
+		what, failure string
+		kept          string   // history's last message
+		said          []string // after the node runs
+		heard         []string // by the page, before the end
+	}{
+		{"a blocked node", blocked, `["execution_success",{"prompt_id":"ID","timestamp":4}]`, []string{`{"type":"execution_error","data":` + blocked + `}`, saySuccess, sayOver}, []string{"execution_start", "execution_cached", "executing", "execution_error"}},
+		{"a cycle", cycle, `["execution_error",` + cycle + `]`, []string{`{"type":"execution_error","data":` + cycle + `}`, sayOver}, []string{"execution_start", "execution_cached", "executing"}},
+	} {
+		s := newScripted(t)
+		s.prompt = func(w http.ResponseWriter, id string) {
+			s.accept(w, id)
+			s.keep(id, `{"prompt":[0,"ID",{},{},["1"]],"outputs":{},"status":{"status_str":"success","completed":true,"messages":[["execution_start",{"prompt_id":"ID","timestamp":1}],["execution_cached",{"nodes":[],"prompt_id":"ID","timestamp":2}],`+c.kept+`]},"meta":{}}`)
+			s.say(id, append([]string{sayStart, sayCached, sayRuns}, c.said...)...)
+		}
+		b := newBench(t, s.url, nil)
+		id := b.submit("p-1", thing, nil)
+		row := b.ends(id)
+		var e events.ExecutionErrorData
+		if err := json.Unmarshal([]byte(c.failure), &e); err != nil {
+			t.Fatal(err)
+		}
+		if row.State != jobs.Failed || row.Failure.Type != e.ExceptionType || row.Failure.Message.Say() != e.ExceptionMessage || row.Failure.NodeID != "1" {
+			t.Errorf("%s: %s, %+v", c.what, row.State, row.Failure)
+		}
+		h := b.history(row)
+		if m, ok := h.Status.Message(events.TypeExecutionError); !ok || h.Status.Completed || h.Status.StatusStr != "error" || !strings.Contains(string(m.Data), e.ExceptionMessage) {
+			t.Errorf("%s: history %s", c.what, h.Encode())
+		}
+		if diff := cmp.Diff(c.heard, b.queue.types(id)); diff != "" {
+			t.Errorf("%s: events (-want +got):\n%s", c.what, diff)
+		}
 	}
 }
 
@@ -151,12 +191,12 @@ func TestResultsInFramesAreNeitherThinnedNorReordered(t *testing.T) {
 			s.frame(events.NewPreview(events.FormatPNG, []byte{byte(i)}))
 		}
 		s.frame(events.NewPreview(events.FormatJPEG, []byte{20}))
-		s.frame(events.NewText("1", "at gw-files/"+id+"/out/a"))
+		s.frame(events.NewText("1", s.fill("at gw-files/ID/out/a", id)))
 		s.frame(events.NewPreviewMetadata(events.PreviewMeta{PromptID: "another"}, []byte("of another")))
 		s.say(id, saySuccess, sayOver)
 	}
 	b := newBench(t, s.url, nil)
-	id := b.submit("p-1", `{"1":{"class_type":"SaveImageWebsocket","inputs":{}}}`, nil)
+	id := b.submit("p-1", `{"1":{"class_type":"SaveImageWebsocket","inputs":{}},"2":{"class_type":"Thing","inputs":{"filename_prefix":"a"}}}`, nil)
 	b.ends(id)
 	frames := b.queue.told(id, "preview")
 	if len(frames) != 22 {
@@ -224,6 +264,24 @@ func TestFinishedWorkIsReportedWhileTheNodeStops(t *testing.T) {
 	}
 }
 
+// A result whose name ComfyUI does not give back was rendered three times for nothing.
+func TestResultsNameIsNotGivenBack(t *testing.T) {
+	s := newScripted(t)
+	prompts := 0
+	s.view = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadRequest) }
+	s.prompt = func(w http.ResponseWriter, id string) {
+		prompts++
+		s.accept(w, id)
+		s.keep(id, bareEntry)
+		s.say(id, sayStart, sayCached, sayRuns, sayPicture, saySuccess, sayOver)
+	}
+	b := newBench(t, s.url, nil)
+	row := b.ends(b.submit("p-1", thing, nil))
+	if prompts != 1 || row.State != jobs.Failed || row.Failure.NodeID != "1" || !strings.Contains(row.Failure.Message.Say(), `made "a_00007_.png"`) {
+		t.Errorf("%d renders, %s %+v", prompts, row.State, row.Failure)
+	}
+}
+
 func TestFilesThatAJobReadsKeepTheUsersNames(t *testing.T) {
 	s := newScripted(t)
 	s.upload = func(name, folder string) string {
@@ -256,6 +314,33 @@ func TestFilesThatAJobReadsKeepTheUsersNames(t *testing.T) {
 	})
 	row := b.ends(id)
 	if out, _ := b.history(row).Outputs.Lookup("1"); row.State != jobs.Done || string(out) != `{"3d":[{"filename":"möbel.glb","subfolder":"3d","type":"input"}]}` {
+		t.Errorf("row %s %+v, output %s", row.State, row.Failure, out)
+	}
+}
+
+// TestKritaGetsItsPictures: its plugin sends pictures into ComfyUI's memory and fetches them
+// from there. They travel and stay as files do.
+func TestKritaGetsItsPictures(t *testing.T) {
+	s := newScripted(t)
+	s.info = `{"ETN_LoadImageCache":{"input":{"required":{"id":["STRING",{}]}},"output":["IMAGE","MASK"]},"ETN_SaveImageCache":{"input":{},"output":[],"output_node":true}}`
+	s.files = map[string]string{"/api/etn/image/5ee0": "pixels"}
+	s.prompt = func(w http.ResponseWriter, id string) {
+		var n map[string]struct{ Inputs struct{ ID string } }
+		if err := json.Unmarshal(s.sent(), &n); err != nil || s.files["/api/etn/image/"+n["1"].Inputs.ID] != "canvas" {
+			t.Errorf("prompt %s, %v: no such picture among %v", s.sent(), err, s.files)
+		}
+		made := `{"images":[{"source":"http","id":"5ee0","content-type":"image/png","type":"output"}]}`
+		s.accept(w, id)
+		s.keep(id, strings.Replace(bareEntry, picture, made, 1))
+		s.say(id, sayStart, sayCached, sayRuns, strings.Replace(sayPicture, picture, made, 1), saySuccess, sayOver)
+	}
+	b := newBench(t, s.url, nil)
+	ref, size := b.put("canvas")
+	row := b.ends(b.submit("p-1", `{"1":{"class_type":"ETN_LoadImageCache","inputs":{"id":"c0ffee"}},"2":{"class_type":"ETN_SaveImageCache","inputs":{"images":["1",0]}}}`, func(c *jobs.Submit) {
+		c.Inputs = []jobs.Input{{Value: "c0ffee", Name: "c0ffee", Ref: ref, Size: size}}
+	}))
+	want := `{"images":[{"filename":"5ee0.png","subfolder":"external_tooling","source":"http","id":"5ee0","content-type":"image/png","type":"temp"}]}`
+	if out, _ := b.history(row).Outputs.Lookup("1"); row.State != jobs.Done || string(out) != want {
 		t.Errorf("row %s %+v, output %s", row.State, row.Failure, out)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -128,6 +129,13 @@ func (s *scripted) posts(mux *http.ServeMux) {
 		}
 		fmt.Fprintf(w, `{"name":%q,"subfolder":%q,"type":"input"}`, s.upload(head.Filename, r.FormValue("subfolder")), r.FormValue("subfolder"))
 	})
+	mux.HandleFunc("PUT /api/etn/image/{id}", func(w http.ResponseWriter, r *http.Request) { // held in memory under that id
+		raw, _ := io.ReadAll(r.Body)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.files[r.URL.Path] = string(raw)
+		w.WriteHeader(http.StatusCreated)
+	})
 	mux.HandleFunc("POST /", func(http.ResponseWriter, *http.Request) {})
 }
 
@@ -216,16 +224,28 @@ func (s *scripted) write(opcode byte, payload []byte) {
 // say sends messages; ID in them becomes the prompt's id.
 func (s *scripted) say(id string, messages ...string) {
 	for _, m := range messages {
-		s.send(1, []byte(strings.ReplaceAll(m, "ID", id)))
+		s.send(1, []byte(s.fill(m, id)))
 	}
 }
 
 func (s *scripted) frame(f events.Frame) { s.send(2, f.Encode()) }
 
 func (s *scripted) keep(id, entry string) {
+	entry = s.fill(entry, id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.history[id] = strings.ReplaceAll(entry, "ID", id)
+	s.history[id] = entry
+}
+
+// folders are those of results.
+var folders = regexp.MustCompile(`gw-files/[0-9a-f-]{36}/out`)
+
+// fill puts the id of a prompt, and the folder that it was sent with, into what a test says.
+func (s *scripted) fill(text, id string) string {
+	if there := folders.FindString(s.body()); there != "" {
+		text = strings.ReplaceAll(text, "gw-files/ID/out", there)
+	}
+	return strings.ReplaceAll(text, "ID", id)
 }
 
 // body is the last prompt as it was sent; sent is its graph.

@@ -20,12 +20,13 @@ func quick(c *gpu.Config) { c.Patience.Silence = 100 * time.Millisecond }
 
 // finish ends a prompt: whoever asks finds it in history when its last word was sent.
 func (s *scripted) finish(id string, messages ...string) {
+	said, entry := s.fill(strings.Join(messages, "\n"), id), s.fill(bareEntry, id)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, m := range messages {
-		s.write(1, []byte(strings.ReplaceAll(m, "ID", id)))
+	for m := range strings.SplitSeq(said, "\n") {
+		s.write(1, []byte(m))
 	}
-	s.history[id] = strings.ReplaceAll(bareEntry, "ID", id)
+	s.history[id] = entry
 	s.queue = `{"queue_running":[],"queue_pending":[]}`
 }
 

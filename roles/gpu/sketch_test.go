@@ -249,13 +249,14 @@ func TestNodeErrorIsReported(t *testing.T) {
 	}
 }
 
+// TestCachedRunTellsEverything: the same workflow again runs nothing, not even what saves.
 func TestCachedRunTellsEverything(t *testing.T) {
 	b := newBench(t, startSketch(t).url, nil)
 	b.ends(b.submit("p-1", redPicture, nil))
 	id := b.submit("p-2", redPicture, nil)
 	row := b.ends(id)
 	cached := b.queue.told(id, events.TypeExecutionCached)
-	if row.State != jobs.Done || len(cached) != 1 || !strings.Contains(string(cached[0].Text), `"nodes":["1"]`) {
+	if row.State != jobs.Done || len(cached) != 1 || !strings.Contains(string(cached[0].Text), `"nodes":["1","2"]`) {
 		t.Fatalf("row %s, cached %+v", row.State, cached)
 	}
 	out, _ := b.history(row).Outputs.Lookup("2")
@@ -358,8 +359,8 @@ func TestMissingInputFailsTheJob(t *testing.T) {
 	if row.State != jobs.Failed || row.Failure.Type != "input_missing" || !strings.Contains(row.Failure.Message.Say(), `"a.png"`) {
 		t.Errorf("row %s %+v", row.State, row.Failure)
 	}
-	if got := b.queue.types(id); !slices.Contains(got, events.TypeExecutionStart) {
-		t.Errorf("published %v: a page must have seen it begin", got)
+	if got := b.queue.types(id); len(got) > 0 {
+		t.Errorf("published %v of a job that never ran", got)
 	}
 }
 

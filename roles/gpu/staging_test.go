@@ -144,7 +144,10 @@ func TestNothingIsWrittenElsewhere(t *testing.T) {
 	id := b.submit("p-1", `{"1":{"class_type":"Thing","inputs":{"filename_prefix":"film/%year%-%batch_num%"}},"2":{"class_type":"Thing","inputs":{"filename_prefix":"../../x/../y"}},
 		"3":{"class_type":"Thing","inputs":{"filename_prefix":["j",0]}},"j":{"class_type":"Joined","inputs":{"a":"..","b":"/x"}},
 		"4":{"class_type":"SaveLoRA","inputs":{"prefix":"loras/mine"}},"5":{"class_type":"CheckpointSave","inputs":{"filename_prefix":["p",0]}},"p":{"class_type":"PrimitiveString","inputs":{"value":"checkpoints/a/b"}},
-		"6":{"class_type":"SaveImageDataSetToFolder","inputs":{"folder_name":"set","filename_prefix":"/srv/x"}}}`, nil)
+		"6":{"class_type":"SaveImageDataSetToFolder","inputs":{"folder_name":"set","filename_prefix":"/srv/x"}},
+		"7":{"class_type":"Thing","inputs":{"filename_prefix":"to be continued..."}},"8":{"class_type":"Thing","inputs":{"filename_prefix":"shot1\\take\t2"}},
+		"9":{"class_type":"Thing","inputs":{"filename_prefix":""}},"10":{"class_type":"Thing","inputs":{"filename_prefix":"shot2/"}},
+		"11":{"class_type":"Thing","inputs":{"filename_prefix":["q",0]}},"q":{"class_type":"PrimitiveString","inputs":{"value":"day 1..2/a"}}}`, nil)
 	if row := b.ends(id); row.State != jobs.Done {
 		t.Fatalf("%s %+v", row.State, row.Failure)
 	}
@@ -156,6 +159,9 @@ func TestNothingIsWrittenElsewhere(t *testing.T) {
 	for node, want := range map[string]string{
 		"1 filename_prefix": `gw-files/[0-9a-f-]{36}/out/film/%year%-%batch_num%`, "2 filename_prefix": `gw-files/[0-9a-f-]{36}/out/y`, "3 filename_prefix": `\[j 0\]`,
 		"4 prefix": `loras/` + room + `mine`, "5 filename_prefix": `checkpoints/` + room + `a/b`, "6 folder_name": room + `set`, "6 filename_prefix": `srv/x`,
+		// No ComfyUI gives a file with two dots in its name back, and one on Linux makes no folder of "shot1\".
+		"7 filename_prefix": `gw-files/[0-9a-f-]{36}/out/to be continued`, "8 filename_prefix": `gw-files/[0-9a-f-]{36}/out/shot1/take 2`,
+		"9 filename_prefix": `gw-files/[0-9a-f-]{36}/out/ComfyUI`, "10 filename_prefix": `gw-files/[0-9a-f-]{36}/out/shot2/ComfyUI`, "11 filename_prefix": `gw-files/[0-9a-f-]{36}/out/day 1\.2/a`,
 	} {
 		at, input, _ := strings.Cut(node, " ")
 		if got := fmt.Sprint(sent[at].Inputs[input]); !regexp.MustCompile("^" + want + "$").MatchString(got) {

@@ -206,7 +206,7 @@ func New(cfg Config) (*Worker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start a GPU worker: %w", err)
 	}
-	w := &Worker{cfg: cfg, log: log, client: client, rooms: names.NewRooms(cfg.Key), turn: make(chan struct{}, 1)}
+	w := &Worker{cfg: cfg, log: log, client: client, rooms: names.NewRooms(cfg.Key, cfg.ID), turn: make(chan struct{}, 1)}
 	w.reader.doubt = make(chan struct{}, 1)
 	w.reader.last.Store(&ability{})
 	w.reader.mirrored = survey.NewMirror()

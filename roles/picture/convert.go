@@ -5,10 +5,11 @@ import (
 	"encoding/binary"
 	"image"
 	"image/color"
-	"image/draw"
 	"image/jpeg"
 	"image/png"
 	"strconv"
+
+	"golang.org/x/image/draw"
 )
 
 // convert makes what was asked for of pictures that Check lets pass.
@@ -17,17 +18,19 @@ func convert(op, how string, raws [][]byte) ([]byte, error) {
 	if err != nil {
 		return nil, ErrUnreadable
 	}
-	var out bytes.Buffer
-	if op == opPreview {
-		quality, err := strconv.Atoi(how)
+	if op == opPreview || op == opSmall {
+		number, err := strconv.Atoi(how)
 		if err != nil {
 			return nil, ErrUnreadable
 		}
-		flat := image.NewRGBA(img.Bounds())
-		draw.Draw(flat, flat.Bounds(), image.NewUniform(color.White), image.Point{}, draw.Src)
-		draw.Draw(flat, flat.Bounds(), img, img.Bounds().Min, draw.Over)
-		err = jpeg.Encode(&out, flat, &jpeg.Options{Quality: quality})
-		return out.Bytes(), err
+		if op == opPreview {
+			return inJPEG(onWhite(img, img.Bounds().Size()), number)
+		}
+		small := onWhite(img, fit(img.Bounds().Size(), number))
+		if kind == "jpeg" {
+			small = orient(plain(small), orientation(raws[0]))
+		}
+		return inJPEG(small, smallQuality)
 	}
 	pic := plain(img)
 	switch op {
@@ -62,8 +65,39 @@ func convert(op, how string, raws [][]byte) ([]byte, error) {
 	default:
 		return nil, ErrUnreadable
 	}
+	var out bytes.Buffer
 	err = png.Encode(&out, pic)
 	return out.Bytes(), err
+}
+
+func inJPEG(img image.Image, quality int) ([]byte, error) {
+	var out bytes.Buffer
+	err := jpeg.Encode(&out, img, &jpeg.Options{Quality: quality})
+	return out.Bytes(), err
+}
+
+// smallQuality is that of small pictures, which are looked at from afar.
+const smallQuality = 80
+
+// fit is a size of the same shape that is at most so many pixels wide and high.
+func fit(size image.Point, most int) image.Point {
+	longer := max(size.X, size.Y)
+	if most <= 0 || longer <= most {
+		return size
+	}
+	return image.Pt(max(1, size.X*most/longer), max(1, size.Y*most/longer))
+}
+
+// onWhite is a picture in a size, without transparency.
+func onWhite(img image.Image, size image.Point) image.Image {
+	flat := image.NewRGBA(image.Rectangle{Max: size})
+	draw.Draw(flat, flat.Rect, image.White, image.Point{}, draw.Src)
+	if size == img.Bounds().Size() {
+		draw.Draw(flat, flat.Rect, img, img.Bounds().Min, draw.Over)
+	} else {
+		draw.BiLinear.Scale(flat, flat.Rect, img, img.Bounds(), draw.Over, nil)
+	}
+	return flat
 }
 
 // plain is a picture with 8 bits a value, from 0,0 on, with colours that are not

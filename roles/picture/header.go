@@ -2,15 +2,17 @@ package picture
 
 import (
 	"bufio"
+	"bytes"
 	"errors"
 	"image"
 	_ "image/gif" // the kinds that are read
 	_ "image/jpeg"
 	_ "image/png"
 	"io"
+	"net/http"
 
+	_ "github.com/hhrutter/tiff" // printers' too, in CMYK
 	_ "golang.org/x/image/bmp"
-	_ "golang.org/x/image/tiff"
 	_ "golang.org/x/image/webp"
 )
 
@@ -34,6 +36,24 @@ func Check(r io.ReadSeeker) error {
 		return ErrTooMuch
 	}
 	return nil
+}
+
+// maxShown is how many pixels a picture may have that a page unpacks as it came.
+const maxShown = 4 << 20
+
+// Showable reports whether a page may get a picture as it came: every browser reads its
+// kind, and it asks for no more work than its size says.
+func Showable(raw []byte) bool {
+	switch http.DetectContentType(raw) {
+	case "image/jpeg", "image/png", "image/webp":
+	default:
+		return false // for some kinds it takes much to read their size, and this is no reader
+	}
+	c, _, err := image.DecodeConfig(bytes.NewReader(raw))
+	if err != nil {
+		return false
+	}
+	return Check(bytes.NewReader(raw)) == nil && c.Width <= maxShown/c.Height
 }
 
 // The markers of a JPEG that count here.

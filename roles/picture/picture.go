@@ -5,8 +5,8 @@
 // asks for it.
 //
 //	agent --the picture--> reader --what was asked for--> agent
-//	picture.go             reader.go, header.go
-//	                       convert.go, orient.go (how the camera was held)
+//	picture.go, shelf.go   reader.go, header.go
+//	                       convert.go, orient.go (how the camera was held), avif.go (a kind)
 //
 // The reader is this same binary, started again: see Main.
 package picture
@@ -74,6 +74,12 @@ type one struct {
 // Preview is a lighter JPEG of a picture, on white where it is transparent.
 func (r *Readers) Preview(ctx context.Context, who string, quality int, out io.Writer, from Source) error {
 	return r.read(ctx, who, out, []string{opPreview, strconv.Itoa(quality)}, from)
+}
+
+// Small is a JPEG of a picture, upright and at most so many pixels wide and high, on
+// white where it is transparent.
+func (r *Readers) Small(ctx context.Context, who string, most int, out io.Writer, from Source) error {
+	return r.read(ctx, who, out, []string{opSmall, strconv.Itoa(most)}, from)
 }
 
 // Colours is a picture as PNG without its transparency.

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 
 	"github.com/ahelme/comfyume/roles/picture"
+	"github.com/hhrutter/tiff"
 )
 
 func TestMain(m *testing.M) {
@@ -195,6 +196,91 @@ func TestWhatIsAskedFor(t *testing.T) {
 	}
 	if err := r.Masked(t.Context(), "ann", io.Discard, source(raw), source(encoded(t, "png", image.NewGray(image.Rect(0, 0, 3, 3))))); !errors.Is(err, picture.ErrSizes) {
 		t.Errorf("a mask of another size: %v", err)
+	}
+}
+
+// TestSmallPicturesKeepTheirShapeAndStandUpright: a photo that a camera took on its side,
+// and one with holes, as they are looked at from afar.
+func TestSmallPicturesKeepTheirShapeAndStandUpright(t *testing.T) {
+	var r picture.Readers
+	wide := image.NewNRGBA(image.Rect(0, 0, 400, 200))
+	for x := range 200 { // its left half is red, the rest is a hole
+		for y := range 200 {
+			wide.SetNRGBA(x, y, color.NRGBA{255, 0, 0, 255})
+		}
+	}
+	exif := []byte("\xff\xe1\x00\x22Exif\x00\x00II*\x00\x08\x00\x00\x00\x01\x00\x12\x01\x03\x00\x01\x00\x00\x00\x06\x00\x00\x00\x00\x00\x00\x00")
+	onItsSide := encoded(t, "jpeg", wide)
+	onItsSide = append(append(onItsSide[:2:2], exif...), onItsSide[2:]...)
+	red := func(c color.Color) bool { r, g, _, _ := c.RGBA(); return r > 0xe000 && g < 0x2000 }
+	white := func(c color.Color) bool { _, g, _, _ := c.RGBA(); return g > 0xe000 }
+	for name, c := range map[string]struct {
+		raw           []byte
+		most          int
+		width, height int
+		first, last   func(color.Color) bool
+	}{
+		"smaller":        {encoded(t, "png", wide), 100, 100, 50, red, white},
+		"small already":  {encoded(t, "png", wide), 640, 400, 200, red, white},
+		"on its side":    {onItsSide, 100, 50, 100, red, func(c color.Color) bool { return !red(c) }},
+		"hardly a shape": {encoded(t, "png", wide.SubImage(image.Rect(0, 0, 400, 1))), 10, 10, 1, red, white},
+	} {
+		var out bytes.Buffer
+		if err := r.Small(t.Context(), "ann", c.most, &out, source(c.raw)); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		got, err := jpeg.Decode(&out)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if size := got.Bounds().Size(); size != image.Pt(c.width, c.height) || !c.first(got.At(0, 0)) || !c.last(got.At(size.X-1, size.Y-1)) {
+			t.Errorf("%s: %v, from %v to %v", name, size, got.At(0, 0), got.At(size.X-1, size.Y-1))
+		}
+	}
+}
+
+// TestPicturesForPrinters: a TIFF in CMYK opened in the mask editor as nothing. The colours are
+// those that ComfyUI makes of it.
+func TestPicturesForPrinters(t *testing.T) {
+	inks := image.NewCMYK(image.Rect(0, 0, 5, 1))
+	copy(inks.Pix, []byte{0, 0, 0, 0, 0, 255, 255, 0, 0, 0, 0, 255, 128, 0, 30, 64, 255, 90, 0, 10})
+	want := []color.NRGBA{{255, 255, 255, 255}, {255, 0, 0, 255}, {0, 0, 0, 255}, {95, 191, 168, 255}, {0, 159, 245, 255}}
+	for _, packed := range []tiff.CompressionType{tiff.Uncompressed, tiff.LZW, tiff.Deflate} {
+		var raw, out bytes.Buffer
+		if err := tiff.Encode(&raw, inks, &tiff.Options{Compression: packed}); err != nil {
+			t.Fatal(err)
+		}
+		var r picture.Readers
+		if err := r.Colours(t.Context(), "ann", &out, source(raw.Bytes())); err != nil {
+			t.Fatalf("compression %v: %v", packed, err)
+		}
+		got, err := png.Decode(&out)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for x, c := range want {
+			if r, g, b, _ := got.At(x, 0).RGBA(); far(r, c.R) || far(g, c.G) || far(b, c.B) {
+				t.Errorf("compression %v, inks %v: %v, want %v", packed, inks.CMYKAt(x, 0), got.At(x, 0), c)
+			}
+		}
+	}
+}
+
+// far reports whether a value is another than wanted, beyond a rounding.
+func far(got uint32, want uint8) bool { d := int(got>>8) - int(want); return d < -1 || d > 1 }
+
+// TestShowable: what a page unpacks as it came is of few pixels, whatever it weighs.
+func TestShowable(t *testing.T) {
+	for name, c := range map[string]struct {
+		raw  []byte
+		want bool
+	}{
+		"a PNG": {encoded(t, "png", dots()), true}, "a JPEG": {encoded(t, "jpeg", dots()), true}, "a GIF, which may move": {encoded(t, "gif", dots()), false},
+		"9 million pixels": {wide(3000, 3000), false}, "passes without end": {manyScans(1000, 64, 64, 1), false}, "a page": {[]byte("<svg onload=alert(1)>"), false}, "nothing": {nil, false},
+	} {
+		if got := picture.Showable(c.raw); got != c.want {
+			t.Errorf("%s: %t", name, got)
+		}
 	}
 }
 

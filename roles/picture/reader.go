@@ -17,6 +17,7 @@ const readerName = "comfyume-picture"
 // What a reader is asked for, and how it ends when there is no answer.
 const (
 	opPreview = "preview"
+	opSmall   = "small"
 	opColours = "colours"
 	opAlpha   = "alpha"
 	opMasked  = "masked"

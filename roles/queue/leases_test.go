@@ -1,6 +1,8 @@
 package queue_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -99,6 +101,48 @@ func TestStoringIsRenewedToo(t *testing.T) {
 		p.is("p1", "storing a 1")
 		p.pass(10 * time.Second)
 		p.is("p1", "pending  1")
+	})
+}
+
+// TestUnchangedWorkflowGivesTheSameFile: Run pressed twice filled people's folders with copies.
+// What is another result, or of an hour ago, is a file of its own.
+func TestUnchangedWorkflowGivesTheSameFile(t *testing.T) {
+	play(t, func(p *stage) {
+		other := cluster.Ref(strings.Repeat("b", 64))
+		run := func(prompt string, refs ...cluster.Ref) (names string) {
+			p.do(submit(prompt))
+			l := p.claim("a").gets(prompt)
+			p.started(l)
+			var outs []files.NewOutput
+			for i, r := range refs {
+				outs = append(outs, files.NewOutput{Item: fmt.Sprintf("9/images/%d", i), Area: files.Output, Name: fmt.Sprintf("shot_%05d_.png", i+1), Ref: r, Size: 3})
+			}
+			places, _, err := p.s.Outputs(t.Context(), l, outs)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, at := range places {
+				names += strings.Trim(at.Name, "shot_.png") + " "
+			}
+			if err := p.s.Finish(t.Context(), jobs.Finish{Lease: l, State: jobs.Done, History: history}); err != nil {
+				t.Fatal(err)
+			}
+			return names
+		}
+		for _, c := range []struct{ prompt, got, want string }{
+			{"two that look the same", run("p1", history, history), "00001 00002 "},
+			{"unchanged", run("p2", history, history), "00001 00002 "},
+			{"the first changed", run("p3", other, history), "00003 00002 "},
+			{"one more", run("p4", history, history, history), "00001 00002 00004 "},
+		} {
+			if c.got != c.want {
+				t.Errorf("%s: %s, want %s", c.prompt, c.got, c.want)
+			}
+		}
+		p.pass(2 * time.Hour)
+		if got := run("p5", history); got != "00005 " {
+			t.Errorf("hours later: %s", got)
+		}
 	})
 }
 

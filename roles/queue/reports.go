@@ -3,6 +3,7 @@ package queue
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -30,7 +31,14 @@ func (s *Scheduler) GpuDone(ctx context.Context, l jobs.Lease) error {
 // Outputs enters files of an executed node and returns the user's names for
 // them, in the same order, with the index of the commit.
 func (s *Scheduler) Outputs(ctx context.Context, l jobs.Lease, outs []files.NewOutput) ([]files.Place, uint64, error) {
-	out, err := s.report(ctx, l, &files.PutOutputs{User: l.Job.User, Prompt: l.Job.Prompt, Worker: l.Worker, Epoch: l.Epoch, Outputs: outs})
+	again := s.again(l.Job, outs)
+	var fresh []files.NewOutput
+	for _, o := range outs {
+		if _, had := again[o.Item]; !had {
+			fresh = append(fresh, o)
+		}
+	}
+	out, err := s.report(ctx, l, &files.PutOutputs{User: l.Job.User, Prompt: l.Job.Prompt, Worker: l.Worker, Epoch: l.Epoch, Outputs: fresh})
 	if err != nil {
 		return nil, 0, fmt.Errorf("enter outputs: %w", err)
 	}
@@ -38,8 +46,13 @@ func (s *Scheduler) Outputs(ctx context.Context, l jobs.Lease, outs []files.NewO
 	if err := out.Decode(&places); err != nil {
 		return nil, 0, fmt.Errorf("read the outputs' names: %w", err)
 	}
-	if len(places) != len(outs) {
-		return nil, 0, fmt.Errorf("read the outputs' names: %d for %d files", len(places), len(outs))
+	if len(places) != len(fresh) {
+		return nil, 0, fmt.Errorf("read the outputs' names: %d for %d files", len(places), len(fresh))
+	}
+	for i, o := range outs {
+		if p, had := again[o.Item]; had {
+			places = slices.Insert(places, i, p)
+		}
 	}
 	return places, out.Index, nil
 }

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
 )
@@ -65,7 +66,10 @@ type Config struct {
 	// taken back on it only when its worker has been silent as well. Nil = never.
 	Gone func(cluster.NodeID) bool
 	// Price is what an hour of a worker costs now. Nil: nothing.
-	Price    func(cluster.WorkerID) jobs.Price
+	Price func(cluster.WorkerID) jobs.Price
+	// Again finds results that the job's user has already, by item: an unchanged workflow gives
+	// the same file, not a copy. Nil: none.
+	Again    func(id jobs.ID, outs []files.NewOutput) map[string]files.Place
 	Logger   *slog.Logger  // nil discards
 	LeaseTTL time.Duration // 0 = DefaultLeaseTTL
 }
@@ -93,6 +97,7 @@ type Scheduler struct {
 	rules   func() Rules
 	gone    func(cluster.NodeID) bool
 	price   func(cluster.WorkerID) jobs.Price
+	again   func(jobs.ID, []files.NewOutput) map[string]files.Place
 
 	kick    chan struct{}  // one token: look again
 	commits sync.WaitGroup // of what was decided
@@ -139,6 +144,9 @@ func New(c Config) (*Scheduler, error) {
 	if c.Price == nil {
 		c.Price = func(cluster.WorkerID) jobs.Price { return jobs.Price{} }
 	}
+	if c.Again == nil {
+		c.Again = func(jobs.ID, []files.NewOutput) map[string]files.Place { return nil }
+	}
 	if c.Gone == nil {
 		c.Gone = func(cluster.NodeID) bool { return false }
 	}
@@ -147,7 +155,7 @@ func New(c Config) (*Scheduler, error) {
 	}
 	return &Scheduler{
 		jobs: c.Jobs, propose: c.Propose, watch: c.Watch, leads: c.Leads, news: c.Leading,
-		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, rules: c.Rules, gone: c.Gone, price: c.Price,
+		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, rules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again,
 		kick:   make(chan struct{}, 1),
 		clocks: map[jobs.ID]clock{}, lost: map[jobs.Lease]jobs.Reason{}, workers: map[cluster.WorkerID]*worker{},
 		emptied: map[cluster.WorkerID]time.Time{}, stubborn: map[cluster.WorkerID]bool{}, recalled: map[jobs.Lease]time.Time{},

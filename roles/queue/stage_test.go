@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/queue"
@@ -127,6 +128,10 @@ func (p *stage) start() {
 		Watch: func() queue.Watcher { return p.machine.Watch() },
 		Rules: func() queue.Rules { p.set.Lock(); defer p.set.Unlock(); return p.rules },
 		Gone:  func(n cluster.NodeID) bool { p.set.Lock(); defer p.set.Unlock(); return p.gone[n] },
+		Again: func(id jobs.ID, outs []files.NewOutput) (had map[string]files.Place) {
+			p.machine.Files(func(t *files.Table) { had = t.Again(id.User, id.Prompt, outs, time.Now().Add(-time.Hour).UnixMilli()) })
+			return had
+		},
 	})
 	if err != nil {
 		p.t.Fatal(err)

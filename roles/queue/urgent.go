@@ -43,7 +43,7 @@ func (s *Scheduler) stops() (out []*jobs.Preempt) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.jobs.Jobs(func(t *jobs.Table) {
-		if rules.Class.Mode != policy.WindDown && len(policy.Urgent(t)) == 0 {
+		if rules.Class.Mode != policy.WindDown && len(policy.Urgent(t, rules.Class.Mode)) == 0 {
 			return // as after nearly every change
 		}
 		v, _ := s.view(t, rules)

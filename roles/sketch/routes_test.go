@@ -152,7 +152,7 @@ func TestPromptIsRefusedInComfyUIsShape(t *testing.T) {
 		{`{}`, "no_prompt"},
 		{`{"prompt":{}}`, "prompt_no_outputs"},
 		{`{"prompt":[]}`, "invalid_prompt"},
-		{`{"prompt":{"1":{"class_type":"Nothing","inputs":{}}}}`, "invalid_prompt"},
+		{`{"prompt":{"1":{"class_type":"Nothing","inputs":{}}}}`, "missing_node_type"},
 		{`{"prompt":` + graph(empty("1", 4, 4, 0)) + `}`, "prompt_no_outputs"},
 		{`{"prompt":` + graph(empty("1", 0, 4, 0), save("9", "1")) + `}`, "prompt_outputs_failed_validation"},
 		{`{"prompt":` + graph(load("1", "gone.png"), save("9", "1")) + `}`, "prompt_outputs_failed_validation"},

@@ -4,5 +4,5 @@
 //
 //	status.go   all in one look      words.go    ages, times, whose view it is
 //	nodes.go    machines, disks, log  workers.go  ComfyUIs, packs of custom nodes
-//	jobs.go     the queue, pauses
+//	jobs.go     the queue, pauses     cards.go    sign-in cards
 package screen

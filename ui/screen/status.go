@@ -3,10 +3,12 @@ package screen
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
@@ -44,9 +46,9 @@ func Status(out io.Writer, v status.View) error {
 	for _, b := range v.Backups {
 		fmt.Fprintf(out, "BACKUP     %s\n", Backup(b))
 	}
-	for _, k := range v.Workers {
-		for _, l := range k.Lacks {
-			fmt.Fprintf(out, "- %s lacks for template %s\n", k.ID, l)
+	for _, t := range v.Templates {
+		if t.Lacks != "" && len(t.Runs) > 0 {
+			fmt.Fprintf(out, "- template %s runs on %s only; the others lack %s\n", t.Name, workerNames(v.Workers, t.Runs), t.Lacks)
 		}
 	}
 	for _, p := range v.Attention {
@@ -77,4 +79,15 @@ func Backup(b status.Backup) string {
 		text += "; " + b.Problem
 	}
 	return text
+}
+
+// workerNames are workers as people call them.
+func workerNames(all []status.Worker, ids []cluster.WorkerID) string {
+	var names []string
+	for _, w := range all {
+		if slices.Contains(ids, w.ID) {
+			names = append(names, w.Name)
+		}
+	}
+	return english.WordSeries(names, "and")
 }

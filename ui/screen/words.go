@@ -98,3 +98,11 @@ func Files(p status.Person) string {
 	}
 	return Size(p.Disk) + " of " + Size(p.Bound)
 }
+
+// Called is a person's full name, a dash if nobody gave one.
+func Called(p status.Person) string {
+	if p.Title == string(p.Name) {
+		return "-"
+	}
+	return Dash(p.Title)
+}

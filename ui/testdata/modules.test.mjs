@@ -1,57 +1,97 @@
-// The modules that need no page.
+// What the modules decide, without a page. ui_test.go says where they are.
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { pathToFileURL } from "node:url";
 
-/** load reads a module of the page as it stands, wherever node believes it to be. */
-const load = async (name) => import(`data:text/javascript;base64,${Buffer.from(await readFile(new URL(`../assets/${name}`, import.meta.url))).toString("base64")}`);
-const verbs = await load("verbs.js");
+const load = (name) => import(pathToFileURL(`${process.env.ASSETS}/js/${name}`));
 const words = await load("words.js");
+const { gpuState, needs, statusOf } = await load("status.js");
+const { classModes, classState } = await load("class-state.js");
+const { facts } = await load("facts.js");
+const { qr } = await load("qr.js");
 
-test("ages and sizes are short", () => {
-  assert.deepEqual([400, 4_000, 192_000, 7_500_000, 300_000_000, -5].map(words.age), ["0s", "4s", "3m12", "2h05", "3d", "0s"]);
-  assert.deepEqual([512, 31_200_000_000, 999_000].map(words.bytes), ["512 B", "31.2 GB", "999 kB"]);
-  assert.deepEqual([0, 1, 2].map((n) => words.plural(n, "voter")), ["0 voters", "1 voter", "2 voters"]);
+const now = 1_800_000_000_000;
+const minute = 60_000;
+
+const person = (more) => ({ name: "user001", title: "Ann Lee", online: 1, visited: now - minute, error: "", failures: 0, failed_at: 0, hand: 0, ...more });
+const job = (more) => ({ id: "user001/p", user: "user001", prompt_id: "p", number: 3, title: "Rain", state: "pending", position: 0, reason: "", ...more });
+const workshop = (more = {}, head = {}) => ({
+  head: { node: "mello", leader: "mello", voters: 1, readonly: "", paused: false, doing: "free", pauses: [], ...head },
+  counts: { waiting: 0 }, people: [person()], queue: [], recent: [], workers: [{ id: "g", name: "GPU 1", state: "idle" }], nodes: [], attention: [], more: 0, log: { servers: [] }, ...more,
 });
 
-test("what is dead looks so", () => {
-  assert.deepEqual(["alive", "slow", "dead", "silent", "left", "running", "failed"].map(words.level), ["good", "warn", "fail", "fail", "none", "good", "fail"]);
+test("numbers are short", () => {
+  assert.deepEqual([400, 41_000, 240_000, 7_500_000, 300_000_000, -5].map(words.span), ["0 s", "41 s", "4 min", "2 h", "3 days", "0 s"]);
+  assert.deepEqual([512, 31_200_000_000, 3_120_000].map(words.bytes), ["512 B", "31 GB", "3.1 MB"]);
+  assert.deepEqual([1, 2, 3, 11, 12, 23, 111].map(words.place), ["next", "2nd", "3rd", "11th", "12th", "23rd", "111th"]);
+  assert.equal(words.left(-3000), "soon");
+  assert.equal(words.sums({ EUR: 3_200_000, USD: 1_000_000 }), "€3.20 and $1.00");
 });
 
-test("scopes have names that people use", () => {
-  assert.deepEqual(["all", "user/ada", "worker/verda/0"].map(verbs.scopeName), ["the queue", "ada", "worker verda/0"]);
+test("a pasted list of names is read", () => {
+  assert.deepEqual(words.names("1. Ann Lee\r\n\n 2)\tBo  Li,\n• Chloé\nAnn Lee\n – Zoë O'Hara-Smith;\n"), ["Ann Lee", "Bo Li", "Chloé", "Zoë O'Hara-Smith"]);
 });
 
-test("what loses something asks first", () => {
-  const job = { user: "ada", prompt_id: "p1", number: 3, title: "Flux", state: "running" };
-  const node = { id: "n1", name: "verda", voter: true };
-  for (const ask of [verbs.cancel(job), verbs.forget(node), verbs.disable("ada"), verbs.signout("ada")]) assert.ok(ask.danger && ask.title && ask.text, JSON.stringify(ask));
-  assert.match(verbs.cancel(job).text, /thrown away/);
-  assert.match(verbs.cancel({ ...job, state: "pending" }).text, /leaves the queue/);
-  assert.match(verbs.forget(node).text, /loses its vote/);
+test("a tile has a colour only if somebody needs the instructor", () => {
+  const cases = [
+    [{}, {}, "idle", undefined],
+    [{ disabled: true, hand: now }, {}, "blocked", undefined],
+    [{ hand: now - minute, hand_text: "Where?" }, {}, "hand", "call"],
+    [{ error: "Out of memory", failures: 3, failed_at: now - minute }, {}, "stuck", "bad"],
+    [{ error: "Out of memory", failures: 1, failed_at: now - minute }, {}, "idle", undefined],
+    [{ error: "Out of memory", failures: 1, failed_at: now - 6 * minute }, {}, "stuck", "bad"],
+    [{ error: "Out of memory", failures: 1, failed_at: now - 6 * minute }, { queue: [job({ position: 2 })] }, "waits", undefined],
+    [{ error: "Out of memory", failures: 9, failed_at: now - 6 * minute }, { queue: [job({ state: "running" })] }, "runs", undefined],
+    [{ error: "Out of memory", failures: 3, failed_at: now - 90 * minute, online: 0 }, {}, "away", undefined],
+    [{ online: 0, visited: 0 }, {}, "away", undefined],
+  ];
+  for (const [p, more, kind, tone] of cases) {
+    const s = statusOf(workshop(more), person(p), now);
+    assert.deepEqual([s.kind, s.tone], [kind, tone], JSON.stringify(p));
+    assert.ok(s.line, JSON.stringify(p));
+  }
 });
 
-test("asks carry what the agent wants to know", () => {
-  const job = { user: "ada", prompt_id: "p1", number: 3, title: "Flux", state: "pending" };
-  assert.deepEqual(verbs.front(job).action, { verb: "front", jobs: [{ user: "ada", prompt_id: "p1" }] });
-  assert.deepEqual(verbs.retry(job).action, { verb: "retry", user: "ada", prompt_id: "p1" });
-  assert.deepEqual(verbs.pause("user/ada").action, { verb: "pause", scope: "user/ada" });
-  assert.equal(verbs.pause("all").why, true);
-  assert.equal(verbs.resume("all").title, undefined);
-  assert.deepEqual(verbs.mode("round-robin").action, { verb: "mode", mode: "round-robin" });
-  assert.deepEqual(verbs.drain({ id: "n1", name: "verda" }).action, { verb: "drain", node: "n1" });
-  assert.deepEqual(verbs.enable("ada").action, { verb: "enable", user: "ada" });
+test("questions come first, and what a tile or the bar shows is not said twice", () => {
+  const view = workshop({
+    people: [person({ error: "x", failures: 3, failed_at: now }), person({ name: "user002", title: "Bo Li", hand: now })],
+    attention: [{ level: "warn", what: "last job failed: x", user: "user001" }, { level: "warn", what: "the queue is paused by admin" }, { level: "fail", what: "the disk of mac is full", short: "Disk of mac full", cure: "Make room." }],
+  });
+  assert.deepEqual(needs(view, now).map((n) => `${n.who} ${n.short}`.trim()), ["Bo has a question", "Ann is stuck", "Disk of mac full"]);
 });
 
-test("a row has the buttons that make sense now", () => {
-  const labels = (list) => list.map(([label]) => label).join(", ");
-  const job = { user: "ada", prompt_id: "p1", number: 3 };
-  assert.equal(labels(verbs.ofJob({ ...job, state: "pending" })), "To front, Now, Cancel");
-  assert.equal(labels(verbs.ofJob({ ...job, state: "cancelling" })), "");
-  assert.equal(labels(verbs.ofPerson({ name: "ada", waiting: 1, disk: 5 })), "Boost, Quota, Limit disk, Link, Token, Sign out, Block");
-  assert.equal(labels(verbs.ofPerson({ name: "ada", disabled: true })), "Unblock");
-  assert.equal(labels(verbs.ofNode({ id: "n", name: "n", state: "dead", drained: "admin" })), "End drain, Forget");
-  assert.equal(labels(verbs.ofWorker({ id: "w", state: "stopped", ours: true })), "Log, Start");
-  assert.equal(labels(verbs.ofWorker({ id: "w", state: "takes no jobs", ours: true })), "Release, Log, Restart, Stop, Free memory");
-  assert.equal(labels(verbs.ofWorker({ id: "w", state: "silent", ours: true })), "");
+test("the bar says the worst thing", () => {
+  const kind = (view, quiet = 0) => classState(view, now, quiet).kind;
+  const paused = { paused: true, pauses: [{ scope: "all", actor: "admin", at: now }] };
+  const cases = [
+    [kind({ head: null }), "loading"],
+    [kind(workshop(), 6000), "offline"],
+    [kind(workshop({}, { leader: "", readonly: "no leader", lost: ["mello"], node: "mac", ...paused })), "lost"],
+    [kind(workshop({}, { leader: "", readonly: "no leader", lost: ["mello"], voters: 3 })), "read-only"],
+    [kind(workshop({}, { via: "mello", readonly: "It only runs jobs." })), "guest"],
+    [kind(workshop({ workers: [] }, paused)), "paused"],
+    [kind(workshop({ people: [] })), "empty"],
+    [kind(workshop({ workers: [{ id: "g", state: "silent" }] })), "no-gpu"],
+    [kind(workshop({}, { doing: "demo" })), "class"],
+    [kind(workshop()), "running"],
+  ];
+  for (const [got, want] of cases) assert.equal(got, want);
+  for (const doing of Object.keys(classModes)) assert.ok(classState(workshop({}, { doing }), now, 0).line.length > 10, doing);
+});
+
+test("every state of a GPU has words", () => {
+  const states = ["idle", "running", "staging", "storing", "booting", "importing nodes", "starting again", "probing", "crash loop", "stopped", "stopping", "silent", "not here", "unavailable", "takes no jobs", "waiting for ComfyUI", "waiting for the queue", "something new"];
+  for (const state of states) assert.match(gpuState(workshop(), { id: "g", state, detail: "" }).words, /^[A-Z][^:]+$/, state);
+});
+
+test("the facts say what is so when nothing is known", () => {
+  for (const f of facts(workshop({ backups: [] }), now)) assert.ok(f.words && f.line && !/undefined|NaN/.test(f.words + f.line), JSON.stringify(f));
+});
+
+test("a QR code has its corners, and refuses what does not fit", () => {
+  const cells = qr("https://comfy.ahelme.net/s/abc");
+  assert.equal(cells.length, 25);
+  const corner = cells.slice(0, 7).map((row) => row.slice(0, 7).map(Number).join("")).join(" ");
+  assert.equal(corner, "1111111 1000001 1011101 1011101 1011101 1000001 1111111");
+  assert.throws(() => qr("x".repeat(107)));
 });

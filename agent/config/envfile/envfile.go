@@ -7,10 +7,12 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/joho/godotenv"
 )
 
@@ -25,11 +27,15 @@ func Read(path string, secret func(key string) bool) (map[string]string, error) 
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "the env file %s cannot be read: %v", path, err)
 	}
-	return parse(string(raw), path, secret)
+	text, err := written.Text(raw)
+	if err != nil {
+		return nil, cluster.Errorf(cluster.Invalid, "the env file %s cannot be read: %s", path, cluster.MessageOf(err))
+	}
+	return parse(text, path, secret)
 }
 
 func parse(text, path string, secret func(key string) bool) (map[string]string, error) {
-	text = strings.TrimPrefix(text, "\ufeff") // as editors on Windows begin a file
+	text = lastQuote.ReplaceAllString(text, `\"$${COMFYUME_NOTHING}"$1`)
 	file, err := godotenv.Unmarshal(text)
 	literal, errLiteral := godotenv.Unmarshal(maskDollars(text))
 	if err != nil || errLiteral != nil {
@@ -43,6 +49,30 @@ func parse(text, path string, secret func(key string) bool) (map[string]string, 
 	}
 	return file, nil
 }
+
+// Unquoted is a value without the quotes that it had in a file: docker run --env-file hands
+// them on. Quotes that are not around all of it belong to it.
+func Unquoted(value string) string {
+	if len(value) < 2 || value[0] != value[len(value)-1] || value[0] != '"' && value[0] != '\'' {
+		return value
+	}
+	inner := value[1 : len(value)-1]
+	if value[0] == '"' {
+		inner = strings.NewReplacer(`\\`, "", `\"`, "").Replace(inner)
+	}
+	if strings.ContainsRune(inner, rune(value[0])) || strings.HasSuffix(inner, `\`) {
+		return value
+	}
+	line, err := parse("X="+value, "", func(string) bool { return true })
+	if err != nil {
+		return value
+	}
+	return line["X"]
+}
+
+// lastQuote is a quote that belongs to the value and stands before the one that ends it: the
+// parser would take both for its own.
+var lastQuote = regexp.MustCompile(`(?m)\\""([ \t]*(?:#.*)?)$`)
 
 // damagedLine is the line behind the longest beginning of text that can be read.
 func damagedLine(text string) int {

@@ -9,7 +9,6 @@ import (
 	"io"
 	"mime/multipart"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -18,8 +17,7 @@ import (
 // View opens a file of the server. The caller closes it. size is -1 when the
 // server does not say. Reading may take as long as something comes; see steady.
 func (c *Client) View(ctx context.Context, item comfy.FileItem) (body io.ReadCloser, size int64, err error) {
-	query := url.Values{"filename": {item.Filename}, "subfolder": {item.Subfolder}, "type": {item.Type}}
-	req, err := c.request(ctx, http.MethodGet, "/view?"+query.Encode(), nil)
+	req, err := c.request(ctx, http.MethodGet, item.Address(), nil)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -40,6 +38,9 @@ func (c *Client) View(ctx context.Context, item comfy.FileItem) (body io.ReadClo
 // Upload streams a file to the server. The answer is where it went, which can be
 // another name than the one asked for: always use the answer.
 func (c *Client) Upload(ctx context.Context, to comfy.Upload, from io.Reader) (comfy.FileItem, error) {
+	if to.Subfolder == comfy.Held {
+		return comfy.FileItem{Filename: to.Name}, c.hold(ctx, to.Name, from)
+	}
 	pr, pw := io.Pipe()
 	form := multipart.NewWriter(pw)
 	written := make(chan struct{})
@@ -73,6 +74,23 @@ func (c *Client) Upload(ctx context.Context, to comfy.Upload, from io.Reader) (c
 		return comfy.FileItem{}, fmt.Errorf("upload %s: read answer: %w", to.Name, err)
 	}
 	return comfy.FileItem{Filename: answer.Name, Subfolder: answer.Subfolder, Type: answer.Type}, nil
+}
+
+// hold gives the server a picture that it holds in memory under an id.
+func (c *Client) hold(ctx context.Context, id string, from io.Reader) error {
+	req, err := c.request(ctx, http.MethodPut, comfy.HeldPath(id), from)
+	if err != nil {
+		return err
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return fmt.Errorf("upload %s: %w", id, err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated {
+		return &StatusError{Method: http.MethodPut, Path: "/api/etn/image", Status: resp.StatusCode}
+	}
+	return nil
 }
 
 func writeUpload(form *multipart.Writer, to comfy.Upload, from io.Reader) error {

@@ -24,6 +24,7 @@ const (
 	TypeFeatureFlags         = "feature_flags"
 	TypeNotification         = "notification"
 	TypeLogs                 = "logs"
+	TypeWorkshop             = "workshop" // ours, between a page and its gateway only
 )
 
 // Message is one JSON text frame of the socket.

@@ -127,6 +127,13 @@ func (e ExecutionErrorData) OutOfMemory() bool {
 	return false
 }
 
+// Blocked reports whether m tells that a node was kept from running on purpose, and why: the
+// job goes on without it.
+func (m Message) Blocked() bool {
+	var e ExecutionErrorData
+	return m.Type == TypeExecutionError && m.Decode(&e) == nil && e.ExceptionType == "ExecutionBlocked"
+}
+
 // InterruptedData is a prompt that was stopped on request.
 type InterruptedData struct {
 	PromptID  string   `json:"prompt_id"`

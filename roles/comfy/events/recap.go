@@ -1,6 +1,9 @@
 package events
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
+)
 
 // Bounds of what a Recap keeps of the outputs that nodes have shown.
 const (
@@ -56,7 +59,7 @@ func slot(typ string) int {
 // repeated for those who may have missed it is none. Another execution_start
 // begins anew.
 func (r *Recap) Add(s Said) (news bool) {
-	if s.Type == TypeExecuted {
+	if s.Type == TypeExecuted || s.Type == TypeExecutionError {
 		return r.show(s)
 	}
 	at := slot(s.Type)
@@ -75,7 +78,7 @@ func (r *Recap) Add(s Said) (news bool) {
 	return true
 }
 
-// show notes the output of a node.
+// show notes the output of a node, or that one was blocked.
 func (r *Recap) show(s Said) (news bool) {
 	for _, old := range r.shown {
 		if bytes.Equal(old.Raw, s.Raw) {
@@ -91,6 +94,11 @@ func (r *Recap) show(s Said) (news bool) {
 
 // Started reports whether the prompt's execution_start was heard.
 func (r *Recap) Started() bool { return r.newest[0].Raw != nil }
+
+// Blocked reports whether it was told that a node was blocked.
+func (r *Recap) Blocked() bool {
+	return slices.ContainsFunc(r.shown, func(s Said) bool { return s.Type == TypeExecutionError })
+}
 
 // All is what somebody who comes now must hear, in this order.
 func (r *Recap) All() (out []Said) {

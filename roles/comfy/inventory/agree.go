@@ -25,9 +25,9 @@ type Voice struct {
 // newest would let one machine change what everybody sees, and a single honest
 // one be outvoted by none.
 func Agree(voices []Voice) *Description {
-	e := &election{voices: voices}
+	e := &election{voices: voices, forms: map[string][]*workflow.Class{}}
 	c := *e.first().Capabilities
-	out := &Description{Capabilities: &c, Info: e.classes()}
+	out := &Description{Capabilities: &c, Info: e.classes(), Forms: e.forms}
 	c.Models, c.Embeddings, c.Saved = map[string][]string{}, nil, Saved{}
 	c.Extensions, c.Web = nil, nil // a page gets these only as they were allowed: see PackOf
 	c.ExperimentModels = map[string]json.RawMessage{}
@@ -89,7 +89,10 @@ func members(raw json.RawMessage) map[string]json.RawMessage {
 }
 
 // election finds out whose word counts.
-type election struct{ voices []Voice }
+type election struct {
+	voices []Voice
+	forms  map[string][]*workflow.Class
+}
 
 // believed is the order in which machines speak where one value is as good as
 // another.
@@ -227,7 +230,39 @@ func (e *election) class(name string) *workflow.Class {
 			out = out.WithRawOptions(in.Name, agreed)
 		}
 	}
+	e.forms[name] = others(out, all)
 	return out
+}
+
+// maxForms bounds what is kept of one class: versions, not machines, make forms.
+const maxForms = 8
+
+// others are the classes that take what the agreed one does not.
+func others(agreed *workflow.Class, all []*workflow.Class) (out []*workflow.Class) {
+	kept := map[string]bool{string(agreed.Raw): true}
+	for _, c := range all {
+		if c != nil && len(out) < maxForms && !kept[string(c.Raw)] && (c.Shape() != agreed.Shape() || offersMore(c, agreed)) {
+			kept[string(c.Raw)] = true
+			out = append(out, workflow.ParseClass(c.Name, slices.Clone(c.Raw))) // not the whole document with it
+		}
+	}
+	return out
+}
+
+// offersMore reports whether a class has choices that another lacks. Files of input are no
+// matter: each person has their own.
+func offersMore(c, than *workflow.Class) bool {
+	for _, in := range c.Inputs {
+		known := map[string]bool{}
+		other, _ := than.Input(in.Name)
+		for _, o := range other.Options {
+			known[string(o)] = true
+		}
+		if in.Upload == "" && slices.ContainsFunc(in.Options, func(o json.RawMessage) bool { return !known[string(o)] }) {
+			return true
+		}
+	}
+	return false
 }
 
 // choices is one list of a core class as it is agreed on, and the models of all.

@@ -133,6 +133,19 @@ func TestModelsOfAllCanBeChosen(t *testing.T) {
 	}
 }
 
+// Most machines are of a version that has not what a newer one runs: it stays known, so that a workflow which
+// only that one takes is not refused.
+func TestFormsOfOtherVersions(t *testing.T) {
+	newer := honest("c.safetensors")
+	newer.ObjectInfo = json.RawMessage(strings.Replace(string(newer.ObjectInfo), `"euler",`, `"euler","newest",`, 1))
+	got := inventory.Agree([]inventory.Voice{voice(t, true, honest("a.safetensors")), voice(t, true, honest("b.safetensors")), voice(t, false, newer)})
+	for class, want := range map[string]int{"KSampler": 1, "VAELoader": 0, "LoadImage": 0} {
+		if forms := got.Forms[class]; len(forms) != want || want > 0 && !strings.Contains(string(forms[0].Raw), `"newest"`) {
+			t.Errorf("%s has %d other forms, want %d", class, len(forms), want)
+		}
+	}
+}
+
 // A description is refused before it takes memory or time, for good, and with a
 // reason that a person can read.
 func TestDescriptionsAreBounded(t *testing.T) {

@@ -84,3 +84,6 @@ func OldNames(replacements json.RawMessage) map[string]bool {
 	}
 	return out
 }
+
+// KindKey is where Metadata says which kind of model a file is, as krita asks for it.
+func KindKey(folder, name string) string { return "etn/" + folder + "/" + name }

@@ -32,6 +32,9 @@ const (
 type Description struct {
 	*Capabilities                      // without its ObjectInfo:
 	Info          *workflow.ObjectInfo // holds the same bytes
+	// Forms are what some machines have under the name of a core class beside the one that was
+	// agreed on: what one of their ComfyUIs runs is not to be refused.
+	Forms map[string][]*workflow.Class
 }
 
 // Encode packs the document. Equal capabilities give equal bytes. One that nobody

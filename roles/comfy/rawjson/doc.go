@@ -6,5 +6,5 @@
 //	spans.go     where values stand in a document, and what is put in their place
 //	strings.go   all strings of a document
 //	merge.go     one object of two
-//	sanitize.go  Python's NaN and Infinity
+//	sanitize.go  NaN and Infinity of Python; text that is no UTF-8
 package rawjson

@@ -105,6 +105,18 @@ func FuzzSanitize(f *testing.F) {
 	})
 }
 
+func TestRepair(t *testing.T) {
+	for in, want := range map[string]string{
+		`{"changed":[NaN],"cfg":-Infinity}`: `{"changed":["NaN"],"cfg":"-Infinity"}`,
+		"{\"title\":\"Gr\xf6\xdfe, ä\"}":    `{"title":"Größe, ä"}`,
+		`{"a":"NaN ö"}`:                     `{"a":"NaN ö"}`,
+	} {
+		if got := string(rawjson.Repair([]byte(in))); got != want {
+			t.Errorf("Repair(%q) = %s, want %s", in, got, want)
+		}
+	}
+}
+
 func FuzzParseObject(f *testing.F) {
 	for _, s := range []string{`{"a":{"b":[1,"x",null]}}`, `{}`, ` { "a" : 1 } `, `{"\ud800":1}`, `{"a":1e5,"a":2}`} {
 		f.Add([]byte(s))

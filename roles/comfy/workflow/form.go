@@ -77,3 +77,22 @@ func (g *Graph) Form() string {
 	sum := sha256.Sum256([]byte(strings.Join(lines, "\x01")))
 	return hex.EncodeToString(sum[:8])
 }
+
+// Content is a digest of all that the graph runs but its seeds: pages draw new ones for each
+// run of the same workflow.
+func (g *Graph) Content() string {
+	lines := make([]string, 0, len(g.Nodes))
+	for _, n := range g.Nodes {
+		ins := make([]string, 0, len(n.Inputs))
+		for _, in := range n.Inputs {
+			if in.Link != nil || !strings.HasSuffix(in.Name, "seed") {
+				ins = append(ins, in.Name+"="+string(in.Raw))
+			}
+		}
+		slices.Sort(ins)
+		lines = append(lines, n.ID+"\x00"+n.ClassType+"\x00"+strings.Join(ins, "\x00"))
+	}
+	slices.Sort(lines)
+	sum := sha256.Sum256([]byte(strings.Join(lines, "\x01")))
+	return hex.EncodeToString(sum[:8])
+}

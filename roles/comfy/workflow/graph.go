@@ -177,6 +177,9 @@ func (g *Graph) Classes() []string {
 	return out
 }
 
+// HasInputs reports whether the document has inputs for the node, though there may be none in them.
+func (n *Node) HasInputs() bool { return n.room > 0 }
+
 // Input returns the input called name.
 func (n *Node) Input(name string) (Input, bool) {
 	for _, in := range n.Inputs {

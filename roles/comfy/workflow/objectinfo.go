@@ -24,10 +24,11 @@ type Class struct {
 	DisplayName  string
 	Category     string
 	PythonModule string
-	Inputs       []InputSpec // required, then optional, then hidden, each in order
-	Outputs      []string    // types; a combo output is "COMBO"
+	Inputs       []InputSpec       // required, then optional, then hidden, each in order
+	Outputs      []json.RawMessage // types: strings, or the list of a combo in the older syntax
 	OutputNode   bool
 	APINode      bool // calls a paid service
+	Aliases      bool // it has other names to be searched by, or could: a ComfyUI of 2026 or later describes it
 }
 
 // Section says whether an input must be given.
@@ -48,6 +49,7 @@ type InputSpec struct {
 	Name        string
 	Section     Section
 	Type        string            // "INT", "IMAGE", TypeCombo; may be "*" or "A,B"
+	RawType     json.RawMessage   // as the server wrote it: a string, or the list of a combo in the older syntax
 	Options     []json.RawMessage // of a combo, nil when the list is fetched from elsewhere
 	Config      json.RawMessage   // the options object, nil when there is none
 	Default     json.RawMessage
@@ -56,6 +58,7 @@ type InputSpec struct {
 	Folder      string // image_folder: "input", "output", "temp" or ""
 	Multiselect bool
 	Remote      bool
+	dynamic     *dynamic // nil for one that stands for itself
 }
 
 // NewObjectInfo gathers classes in the order given; a later one of the same name wins.
@@ -152,11 +155,9 @@ func ParseClass(name string, raw json.RawMessage) *Class {
 	c.PythonModule = fields.Text("python_module")
 	c.OutputNode = lookupTrue(fields, "output_node")
 	c.APINode = lookupTrue(fields, "api_node")
+	_, c.Aliases = fields.Lookup("search_aliases")
 	if outputs, ok := fields.Lookup("output"); ok {
-		elements, _ := rawjson.ParseArray(outputs) // null or odd: no outputs known
-		for _, e := range elements {
-			c.Outputs = append(c.Outputs, typeName(e))
-		}
+		c.Outputs, _ = rawjson.ParseArray(outputs) // null or odd: no outputs known
 	}
 	c.Inputs = classInputs(fields)
 	return c
@@ -164,6 +165,11 @@ func ParseClass(name string, raw json.RawMessage) *Class {
 
 func classInputs(fields rawjson.Object) []InputSpec {
 	raw, _ := fields.Lookup("input")
+	return sectionsOf(raw)
+}
+
+// sectionsOf reads inputs by section, as a class has them and choices within it.
+func sectionsOf(raw json.RawMessage) []InputSpec {
 	sections, err := rawjson.ParseObject(raw)
 	if err != nil {
 		return nil
@@ -189,7 +195,7 @@ func parseInputSpec(name string, section Section, raw json.RawMessage) InputSpec
 		in.Type = typeName(raw)
 		return in
 	}
-	in.Type = typeName(parts[0])
+	in.Type, in.RawType = typeName(parts[0]), parts[0]
 	if in.Type == TypeCombo {
 		in.Options, _ = rawjson.ParseArray(parts[0]) // the newer syntax has them in the config
 	}
@@ -200,7 +206,7 @@ func parseInputSpec(name string, section Section, raw json.RawMessage) InputSpec
 	if err != nil {
 		return in
 	}
-	in.Config = parts[1]
+	in.Config, in.dynamic = parts[1], parseDynamic(in.Type, config)
 	in.Default, _ = config.Lookup("default")
 	in.Min, in.Max = lookupNumber(config, "min"), lookupNumber(config, "max")
 	in.Folder = config.Text("image_folder")
@@ -240,17 +246,6 @@ func (in InputSpec) OptionNames() []string {
 		}
 	}
 	return out
-}
-
-// Offers reports whether a combo's list holds the value.
-func (in InputSpec) Offers(value json.RawMessage) bool {
-	want, isText := rawjson.Text(value)
-	for _, o := range in.Options {
-		if have, ok := rawjson.Text(o); ok && isText && have == want || !isText && string(o) == string(value) {
-			return true
-		}
-	}
-	return false
 }
 
 // WithOptions returns a copy of the class in which one combo lists options.

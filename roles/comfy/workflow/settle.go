@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"path"
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/private"
@@ -11,15 +12,16 @@ import (
 )
 
 // Settle writes the names of files into the graph as they are meant: a constant
-// in place of the link that leads to it, since what must be the user's own has to
-// stand there; "[output]" behind what is chosen from outputs; and without the
-// folder that earlier releases put before a dataset.
-func (g *Graph) Settle(info *ObjectInfo, user string) error {
+// in place of the link that leads to it, since what must be the user's own, or is given a folder
+// of the job's, has to stand there; "[output]" behind what is chosen from outputs; the plain path of a file for
+// another spelling of it; and without the folder that earlier releases put before a dataset.
+// owns reports whether a name is that of a file of the user's.
+func (g *Graph) Settle(info *ObjectInfo, user string, owns func(string) bool) error {
 	for _, n := range g.Nodes {
 		class, _ := info.Class(n.ClassType)
 		for _, in := range n.Inputs {
 			takes, value := class.Takes(n.ClassType, in.Name), in.Raw
-			if !takes.Literal() {
+			if !takes.Literal() && takes != Writes {
 				continue
 			}
 			if in.Link != nil {
@@ -31,6 +33,9 @@ func (g *Graph) Settle(info *ObjectInfo, user string) error {
 			if name, ok := rawjson.Text(value); ok && name != "" {
 				if _, folder := private.Annotated(name); takes == File && folder == "" && (n.ClassType == "LoadImageOutput" || chosenFrom(class, in.Name) == "output") {
 					name += " [output]"
+				}
+				if takes == File && !owns(name) {
+					name = found(class, in.Name, name, owns)
 				}
 				if takes == Dataset {
 					name = strings.TrimPrefix(name, formerRoom(user))
@@ -46,6 +51,24 @@ func (g *Graph) Settle(info *ObjectInfo, user string) error {
 		}
 	}
 	return nil
+}
+
+// found is how the user's own file is called that a name means. What was painted into a node a page
+// keeps in a file that does not last; without it the canvas is empty, there as here.
+func found(class *Class, input, name string, owns func(string) bool) string {
+	base, folder := private.Annotated(name)
+	plain := path.Clean(strings.ReplaceAll(base, `\`, "/"))
+	if folder != "" {
+		plain += " [" + folder + "]"
+	}
+	in, _ := class.Input(input)
+	switch {
+	case owns(plain):
+		return plain
+	case folder == "temp" && in.Type == "STRING" && class.Core() && !private.Named(name):
+		return ""
+	}
+	return name
 }
 
 func chosenFrom(class *Class, input string) string {

@@ -170,7 +170,7 @@ func (p *Proxy) start(h http.Handler, req *http.Request, id signin.Identity) *re
 				p.cfg.Logger.Error("the dashboard panicked", "path", req.URL.Path, "panic", what, "stack", string(debug.Stack()))
 			}
 		}()
-		h.ServeHTTP(w, req.WithContext(ctx))
+		h.ServeHTTP(w, req.WithContext(signin.WithAsker(ctx, id)))
 	})
 	return w
 }

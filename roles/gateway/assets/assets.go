@@ -75,7 +75,8 @@ func (f *Server) Favicon(c *web.Call) {
 }
 
 // OfficialTemplates are the files of ComfyUI's own templates package. Without it
-// the catalogue is empty, so that the page's dialog opens.
+// the catalogue is empty, so that the page's dialog opens. With it a language that the package
+// does not have is not found: pages then take the English one.
 func (f *Server) OfficialTemplates(c *web.Call) {
 	switch file := c.Params["file"]; {
 	case f.shelf(c, f.Templates, file):
@@ -84,7 +85,7 @@ func (f *Server) OfficialTemplates(c *web.Call) {
 	case file == "fuse_options.json":
 		// Empty and no JSON: the page keeps its own search options.
 		c.Plain(fasthttp.StatusOK, "")
-	case strings.HasPrefix(file, "index") && strings.HasSuffix(file, ".json"):
+	case f.Templates.Len() == 0 && strings.HasPrefix(file, "index") && strings.HasSuffix(file, ".json"):
 		c.JSON([]byte("[]"))
 	default:
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")

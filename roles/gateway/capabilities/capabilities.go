@@ -43,16 +43,18 @@ type Known struct {
 	version int                    // rises with each merge
 	merged  *inventory.Description // never nil; its Info is, before any worker was seen
 	renamed map[string]bool        // old class names that workers replace by new ones
+	prints  map[string]string      // of models, by name
 	each    map[cluster.Ref][]templates.WorkerLacks
 	packs   packs
 	unfit   map[saying]string // documents that are not asked for again, and why
 
 	news chan struct{} // one token when the catalogue has changed
 
-	loading sync.Mutex // held by reload, whose own the rest is
-	seen    string     // the catalogue when it was read last
-	read    string     // what was merged then
-	offers  packOffers // packs of custom nodes in it
+	loading sync.Mutex     // held by reload, whose own the rest is
+	seen    string         // the catalogue when it was read last
+	read    string         // what was merged then
+	shown   *templates.Set // with which workers were compared then
+	offers  packOffers     // packs of custom nodes in it
 	told    map[cluster.Ref]bool
 	lacking bool // a document could not be had: it is tried again
 	lists   listCache
@@ -66,10 +68,11 @@ type Config struct {
 	}
 	Blobs     blob.Store
 	Propose   cluster.Proposer
-	Templates *templates.Set
+	Templates func() *templates.Set
 	Frontend  *frontend.Files
 	Machine   func(cluster.NodeID) Machine
 	NodeWeb   []string // packs that are allowed at first sight; "*" means all
+	Scripts   []string // of ours, which pages load as they load those of packs
 	Online    bool     // pages may talk to other sites
 	MaxUpload int64    // in bytes
 	Logger    *slog.Logger
@@ -96,6 +99,18 @@ func (k *Known) Replaced(class string) bool {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	return k.renamed[class]
+}
+
+// Prints say of each of some models which file of that name the workers have, "" = none, or not
+// known. Nobody reads whole models for that: it is their size, and what they say of themselves.
+func (k *Known) Prints(names []string) []string {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	out := make([]string, len(names))
+	for i, name := range names {
+		out[i] = k.prints[name]
+	}
+	return out
 }
 
 // lacks is what workers with this document lack of the templates; false if it
@@ -134,7 +149,7 @@ func (k *Known) Run(ctx context.Context) {
 			return
 		case <-k.news:
 		case <-tick.C:
-			if !k.lacking && !k.packs.due {
+			if !k.lacking && !k.packs.due && k.shown == k.cfg.Templates() {
 				continue
 			}
 		}
@@ -184,7 +199,7 @@ func (k *Known) Reload(ctx context.Context) {
 	k.loading.Lock()
 	defer k.loading.Unlock()
 	all := k.machines()
-	if now := fmt.Sprint(all); now != k.seen || k.lacking {
+	if now := fmt.Sprint(all); now != k.seen || k.lacking || k.shown != k.cfg.Templates() {
 		k.seen = now
 		k.describe(ctx, all)
 	}
@@ -234,20 +249,23 @@ func (k *Known) describe(ctx context.Context, all []machine) {
 	k.mu.Lock()
 	k.unfit = unfit
 	k.mu.Unlock()
-	if read == k.read || len(voices) == 0 && len(all) > 0 {
+	given := k.cfg.Templates()
+	if read == k.read && given == k.shown || len(voices) == 0 && len(all) > 0 {
 		return
 	}
-	k.read, k.offers = read, offered
+	k.read, k.offers, k.shown = read, offered, given
 	merged, each := &inventory.Description{Capabilities: &inventory.Capabilities{}}, map[cluster.Ref][]templates.WorkerLacks{}
 	if len(voices) > 0 { // else the last machine was forgotten, with all that it said
 		merged = inventory.Agree(voices)
 		merged.Info = mended(merged.Info)
 	}
 	for ref, doc := range docs {
-		each[ref] = k.cfg.Templates.Compare(doc.Info, doc.Capabilities)
+		each[ref] = given.Compare(doc.Info, doc.Capabilities)
 	}
+	prints := printsOf(merged)
 	k.mu.Lock()
 	k.merged, k.renamed, k.each = merged, inventory.OldNames(merged.NodeReplacements), each
+	k.prints = prints
 	k.version++
 	k.mu.Unlock()
 	k.cfg.Logger.Info("capabilities known", "machines", len(voices), "classes", merged.Info.Len())
@@ -300,12 +318,12 @@ func (k *Known) Templates() []templates.Status {
 		_, ok := info.Class(class)
 		return ok || k.Replaced(class)
 	}
-	return k.cfg.Templates.Status(has, k.Doc().Models)
+	return k.cfg.Templates().Status(has, k.Doc().Models)
 }
 
 // LackingAt compares each template with each worker: what one lacks another may
-// have. Known is how many workers could be compared.
-func (k *Known) LackingAt() (lacks []templates.WorkerLacks, known int) {
+// have. Known are the workers that could be compared.
+func (k *Known) LackingAt() (lacks []templates.WorkerLacks, known []cluster.WorkerID) {
 	var workers []models.Worker
 	k.cfg.Tables.Models(func(t *models.Table) { workers = t.Workers() })
 	for _, w := range workers {
@@ -313,7 +331,7 @@ func (k *Known) LackingAt() (lacks []templates.WorkerLacks, known int) {
 		if !ok {
 			continue
 		}
-		known++
+		known = append(known, w.ID)
 		for _, l := range list {
 			l.Worker = w.ID
 			lacks = append(lacks, l)

@@ -7,6 +7,7 @@
 //	capabilities.go  the descriptions that workers gave, merged
 //	objectinfo.go    /object_info, with each user's own files to choose from
 //	modelfolders.go  /models
+//	prints.go        which file a model's name stands for
 //	packs.go         the files that custom nodes bring for pages, and who allows them
 //	system.go        what else a page asks of the server
 package capabilities

@@ -21,12 +21,12 @@ func (k *Known) modelNames() map[string][]string {
 	out := map[string][]string{}
 	known := k.Doc().Models
 	if len(known) == 0 {
-		known = k.cfg.Templates.Files
+		known = k.cfg.Templates().Files
 		for _, folder := range workflow.ModelKinds() {
 			out[folder] = []string{}
 		}
 	}
-	for folder := range k.cfg.Templates.Files {
+	for folder := range k.cfg.Templates().Files {
 		out[folder] = []string{}
 	}
 	for folder, names := range known {

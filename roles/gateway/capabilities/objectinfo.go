@@ -118,7 +118,7 @@ func (k *Known) classes() (info *workflow.ObjectInfo, version int) {
 	if info, version = k.current(); info != nil {
 		return info, version
 	}
-	return k.cfg.Templates.Inferred, 0
+	return k.cfg.Templates().Inferred, 0
 }
 
 // offer is what a user's nodes may choose from of their own.
@@ -223,7 +223,11 @@ func (o offer) choices(class *workflow.Class, in workflow.InputSpec) ([]string, 
 		} else if chosen := files.Area(in.Folder); chosen.Valid() {
 			area = chosen
 		}
-		return pick(o.files[area], in.Upload), true
+		own := pick(o.files[area], in.Upload)
+		if slices.Contains(in.OptionNames(), "none") { // no file is a choice, too
+			own = append([]string{"none"}, own...)
+		}
+		return own, true
 	case workflow.Folder:
 		return pick(o.files[offerFolders], ""), true
 	}

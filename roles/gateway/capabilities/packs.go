@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"maps"
 	"path"
 	"slices"
@@ -17,7 +15,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/gateway/web"
-	"github.com/valyala/fasthttp"
 )
 
 // packs are the custom nodes' files that pages get. They are those that were
@@ -252,10 +249,13 @@ func (k *Known) AllowPack(ctx context.Context, name, form string) error {
 	return cluster.Errorf(cluster.NotFound, "no machine has the form %q of the pack %s now: %s", form, name, cure.SeePacks.Say())
 }
 
-// Extensions are the page's own scripts, and those of the custom nodes that the
-// instructor allows.
+// Extensions are the page's own scripts, ours, and those of the custom nodes that the
+// instructor allows. Ours are for whose ComfyUI it is, not for who looks at it.
 func (k *Known) Extensions(c *web.Call) {
 	out := slices.Clone(web.NotNil(k.cfg.Frontend.Extensions()))
+	if c.ID.LooksAt() == "" {
+		out = append(out, k.cfg.Scripts...)
+	}
 	given := k.given()
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		out = append(out, given[name].Scripts...)
@@ -280,23 +280,7 @@ func (k *Known) NodeWeb(c *web.Call, at string) bool {
 	if !ok {
 		return false
 	}
-	sum := sha256.Sum256(body)
-	etag := `"` + hex.EncodeToString(sum[:8]) + `"`
-	web.AsPage(c.RequestCtx, k.cfg.Online)
-	h := &c.Response.Header
-	h.Set(fasthttp.HeaderETag, etag)
-	h.Set(fasthttp.HeaderCacheControl, "no-cache")
-	if string(c.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)) == etag {
-		c.SetStatusCode(fasthttp.StatusNotModified)
-		return true
-	}
-	kind := webType(at)
-	if strings.HasPrefix(kind, "text/") || kind == "application/json" || kind == "image/svg+xml" {
-		c.Compressed(body)
-	} else {
-		c.Response.SetBodyRaw(body)
-	}
-	c.SetContentType(kind)
+	c.PageFile(body, webType(at), k.cfg.Online)
 	return true
 }
 

@@ -2,6 +2,8 @@
 // renews, read again when they change. It promises that a pair which cannot be
 // used never replaces one that can, that what is wrong is said in a sentence,
 // and that nothing has to be restarted. It refuses to fetch one.
+//
+//	certificate.go  what is served, and how long it is good   chain.go  the files as others write them
 package certificate
 
 import (
@@ -20,12 +22,13 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // Config of a File.
 type Config struct {
-	Cert, Key string // PEM files; Cert with the chain behind the certificate
-	Host      string // name that the gateway is reached under, "" = not known
+	Cert, Key string        // PEM files; Cert with the chain behind the certificate
+	Host      func() string // name that the gateway is reached under now, "" = not known. Nil: ""
 	Logger    *slog.Logger
 	Now       func() time.Time // nil: time.Now
 }
@@ -57,6 +60,9 @@ func Load(cfg Config) (*File, error) {
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.Default()
+	}
+	if cfg.Host == nil {
+		cfg.Host = func() string { return "" }
 	}
 	f := &File{cfg: cfg, log: cfg.Logger.With("component", "certificate")}
 	f.look()
@@ -124,19 +130,11 @@ func readSmall(path string) ([]byte, error) {
 	if info.Size() > maxPEM || !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a PEM file", path)
 	}
-	return os.ReadFile(path)
-}
-
-// parse reads a pair. The leaf must come first; browsers are strict about it.
-func parse(cert, key []byte) (tls.Certificate, error) {
-	pair, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return pair, err
+	raw, err := os.ReadFile(path)
+	if text, bad := written.Text(raw); bad == nil {
+		raw = []byte(text)
 	}
-	if pair.Leaf == nil {
-		pair.Leaf, err = x509.ParseCertificate(pair.Certificate[0])
-	}
-	return pair, err
+	return raw, err
 }
 
 // sentence says what is wrong with the files, and never what stands in them.
@@ -147,6 +145,8 @@ func (f *File) sentence(err error) error {
 		return nil
 	case errors.As(err, &path):
 		return cluster.Errorf(cluster.Invalid, "the certificate file %s cannot be read (%v): check --tls-cert and --tls-key, and that this user may read them", path.Path, path.Err)
+	case errors.Is(err, errLocked):
+		return cluster.Errorf(cluster.Invalid, "the key in %s has a passphrase, and nobody could type it at each start: write it without one (openssl pkey -in %s -out NEWFILE), for this user alone, and give that with --tls-key", f.cfg.Key, f.cfg.Key)
 	case strings.Contains(err.Error(), "private key does not match"):
 		return cluster.Errorf(cluster.Invalid, "the key in %s is not the one of the certificate in %s: copy both from the same renewal", f.cfg.Key, f.cfg.Cert)
 	}
@@ -176,8 +176,8 @@ func (f *File) Leaf() *x509.Certificate {
 // Host is the name that the gateway is reached under: the configured one, else the
 // certificate's first that is no pattern; "" if there is none.
 func (f *File) Host() string {
-	if f.cfg.Host != "" {
-		return f.cfg.Host
+	if host := f.cfg.Host(); host != "" {
+		return host
 	}
 	for _, n := range f.Leaf().DNSNames {
 		if !strings.Contains(n, "*") {
@@ -190,6 +190,14 @@ func (f *File) Host() string {
 // Covers reports whether the certificate is for a name.
 func (f *File) Covers(host string) bool { return host != "" && f.Leaf().VerifyHostname(host) == nil }
 
+// Fits refuses a name for which the certificate is not. Without one every name does.
+func (f *File) Fits(host string) error {
+	if f != nil && !f.Covers(host) {
+		return cluster.Errorf(cluster.Invalid, "The certificate is for %s and not for %s, so browsers would refuse it. First put one for that name where --tls-cert and --tls-key point.", strings.Join(names(f.Leaf()), ", "), host)
+	}
+	return nil
+}
+
 // Valid says why browsers would refuse the certificate now, in a sentence.
 func (f *File) Valid() error {
 	f.mu.RLock()
@@ -198,14 +206,14 @@ func (f *File) Valid() error {
 }
 
 func (f *File) valid() error {
-	leaf, now := f.served.Leaf, f.cfg.Now()
+	leaf, now, host := f.served.Leaf, f.cfg.Now(), f.cfg.Host()
 	switch {
 	case now.After(leaf.NotAfter):
 		return cluster.Errorf(cluster.Unavailable, "the certificate ended on %s: browsers refuse it. Renew it; the new files are read by themselves", day(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
 		return cluster.Errorf(cluster.Unavailable, "the certificate begins on %s: is this machine's clock right?", day(leaf.NotBefore))
-	case f.cfg.Host != "" && leaf.VerifyHostname(f.cfg.Host) != nil:
-		return cluster.Errorf(cluster.Unavailable, "the certificate is for %s and not for %s: browsers refuse it. Give the right files with --tls-cert and --tls-key, or the right name with --domain", strings.Join(names(leaf), ", "), f.cfg.Host)
+	case host != "" && leaf.VerifyHostname(host) != nil:
+		return cluster.Errorf(cluster.Unavailable, "the certificate is for %s and not for %s: browsers refuse it. Give the right files with --tls-cert and --tls-key, or the right name with --domain", strings.Join(names(leaf), ", "), host)
 	}
 	return nil
 }
@@ -217,6 +225,8 @@ func (f *File) Fresh(margin time.Duration) error {
 	defer f.mu.RUnlock()
 	left := f.served.Leaf.NotAfter.Sub(f.cfg.Now())
 	switch {
+	case alone(f.served):
+		return cluster.Errorf(cluster.Unavailable, "%s has the certificate without those of its issuers: programs and some browsers refuse it. The file that has them all is the one to give; certbot calls it fullchain.pem", f.cfg.Cert)
 	case f.wrong != nil && f.cfg.Now().Sub(f.since) >= settle:
 		return cluster.Errorf(cluster.Unavailable, "%s. The certificate that was read before goes on until %s", cluster.MessageOf(f.wrong), day(f.served.Leaf.NotAfter))
 	case left < margin:

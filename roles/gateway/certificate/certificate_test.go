@@ -69,7 +69,7 @@ func (f files) put(c issued) { f.write(f.cert, c.cert); f.write(f.key, c.key) }
 
 func (f files) load(host string) (*certificate.File, *bytes.Buffer, error) {
 	var log bytes.Buffer
-	c, err := certificate.Load(certificate.Config{Cert: f.cert, Key: f.key, Host: host, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	c, err := certificate.Load(certificate.Config{Cert: f.cert, Key: f.key, Host: func() string { return host }, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	return c, &log, err
 }
 

@@ -25,16 +25,16 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
-// DefaultVersion is what ComfyUI v0.11.0 shipped with.
-const DefaultVersion = "1.37.11"
+// DefaultVersion is what people get unless the instructor chose another one. 1.62.3 shows no
+// results of jobs that end before it has noted that it queued them, on a real ComfyUI neither.
+const DefaultVersion = "1.58.1"
 
 // pins are the digests of the wheels that were tried with this agent.
 func pins() map[string]string {
 	return map[string]string{
-		"1.27.10": "822b2ef715771ec83ad19605d02e25b069991d366b81ccc550ab280ae9c831b8",
 		"1.37.11": "6fed139ec942b05430559fa8e45b584029b3ed623899212ec6ffb5b09cdc042c",
-		"1.45.21": "8fbce63593bb5ee94c95bf966ddd4d7c35e7719c2bb755c6fb62ac81ca803ce2",
 		"1.58.1":  "37912597537a731a8f421179618a736c24184c5bdbfa327f38b2fb7c291852d9",
+		"1.62.3":  "0f275b9b3bebee339c0b43f8f4faa1f97ec7d546370e91a08e5a4b4cc7826a4b",
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -53,12 +54,18 @@ func (r *Reader) Entry(ctx context.Context, j *jobs.Job) (comfy.HistoryEntry, er
 	}
 	e.Prompt.Number = float64(j.EndNumber)
 	e.Prompt.PromptID = j.ID.Prompt
+	e.Used = comfy.Used{}
 	if e.Status.Completed && j.State != jobs.Done {
 		// It was cancelled before its result came: the row was committed first.
 		end := comfy.HistoryMessage(Terminal(j, nil))
 		e.Status = comfy.HistoryStatus{StatusStr: comfy.HistoryError, Messages: []comfy.HistoryMessage{comfy.HistoryMessage(events.ExecutionStart(j.ID.Prompt, j.Started)), end}}
 	}
 	return e, nil
+}
+
+// Made is the entry behind a reference as it was kept, also when its job's row is gone.
+func (r *Reader) Made(ctx context.Context, history cluster.Ref) (comfy.HistoryEntry, error) {
+	return r.stored(ctx, &jobs.Job{History: history})
 }
 
 func (r *Reader) stored(ctx context.Context, j *jobs.Job) (comfy.HistoryEntry, error) {

@@ -30,10 +30,10 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 	ends, moved := h.settle(u, rows)
 
 	// Reading history blobs must not hold up the other pages' events.
-	terminals := make([]events.Message, len(ends))
+	terminals, answered := make([]events.Message, len(ends)), make([]bool, len(ends))
 	for i, j := range ends {
 		terminals[i] = h.terminal(ctx, j)
-		h.cfg.Ended(j.ID)
+		answered[i] = h.cfg.Ended(j)
 	}
 
 	h.mu.Lock()
@@ -44,11 +44,11 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 	for i, j := range ends {
 		l := a.live[j.ID.Prompt]
 		delete(a.live, j.ID.Prompt)
-		if j.State == jobs.Cancelled && j.Started == 0 && l == nil {
+		if answered[i] || j.State == jobs.Cancelled && j.Started == 0 && l == nil {
 			continue // never ran: as in ComfyUI, only the queue's length tells
 		}
 		if j.ClientID != "" {
-			h.finish(a, j, l != nil && l.Started(), terminals[i], status, told)
+			h.finish(a, j, l, terminals[i], status, told)
 		}
 	}
 	for s := range a.socks {
@@ -92,36 +92,48 @@ func standingOf(j *jobs.Job) standing {
 
 // finish sends a job's last messages to the pages that hear of it; status goes
 // between the terminal event and the very last. Pages ignore the end of what
-// never began.
-func (h *Hub) finish(a *audience, j *jobs.Job, started bool, terminal, status events.Message, told map[*sock]bool) {
+// never began. That a node was blocked they have heard when it was; then a ComfyUI
+// ends with execution_success, and a second error would be taken for the next job's.
+func (h *Hub) finish(a *audience, j *jobs.Job, l *live, terminal, status events.Message, told map[*sock]bool) {
 	first, last := events.ExecutionStart(j.ID.Prompt, cmp.Or(j.Started, j.Created)), events.ExecutingDone(j.ID.Prompt)
-	own := false // its own page was there
+	started, end := l != nil && l.Started(), terminal
+	if l != nil && l.Blocked() && terminal.Blocked() {
+		end = events.ExecutionSuccess(j.ID.Prompt, j.Ended)
+	}
 	for s := range a.socks {
 		if !s.hears(j) {
 			continue
 		}
-		own, told[s] = own || s.client == j.ClientID, true
+		told[s] = true
 		if !started {
 			s.send(first)
 		}
-		s.send(terminal)
+		s.send(end)
 		s.send(status)
 		s.send(last)
+		if s.client == j.ClientID {
+			s.ask(j.ID.Prompt)
+		}
 	}
-	switch {
-	case own:
-		h.tell(a, j.ID, j.ClientID)
-	case !a.heard.has(j.ID.Prompt):
+	if !a.heard.has(j.ID.Prompt) {
 		// Whether the page that comes back knows that it began is not known.
 		a.keep(j.ClientID, parcel{h.cfg.Now(), j.ID.Prompt, []events.Message{first, terminal, last}})
 	}
 }
 
-// tell lets the other gateways know that a page has heard how its job ended.
-func (h *Hub) tell(a *audience, id jobs.ID, client string) {
-	a.heard.add(id.Prompt)
+// answered notes that a page has got all that was sent before it was asked: how a job ended. A
+// line that went dead, as when a laptop changes its network, looks open for a minute and more;
+// until somebody answers the end is kept. The other gateways need not keep it either.
+func (h *Hub) answered(s *sock, prompt string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	a := h.audience(s.user)
+	if !slices.ContainsFunc(a.late[s.client], func(p parcel) bool { return p.prompt == prompt }) {
+		return
+	}
+	a.forget(s.client, prompt)
 	if h.cfg.Tell != nil {
-		h.cfg.Tell(jobs.Event{Job: id, ClientID: client, Type: jobs.EventHeard})
+		h.cfg.Tell(jobs.Event{Job: jobs.ID{User: s.user, Prompt: prompt}, ClientID: s.client, Type: jobs.EventHeard})
 	}
 }
 
@@ -148,12 +160,11 @@ func (h *Hub) missed(a *audience, s *sock) {
 		for _, m := range p.frames {
 			s.send(m)
 		}
-		h.tell(a, jobs.ID{User: s.user, Prompt: p.prompt}, s.client)
+		s.ask(p.prompt)
 	}
-	delete(a.late, s.client)
 }
 
-// forget drops the end of a job of which its page has heard at another gateway.
+// forget drops the end of a job of which its page has heard, here or at another gateway.
 func (a *audience) forget(client, prompt string) {
 	a.heard.add(prompt)
 	left := slices.DeleteFunc(a.late[client], func(p parcel) bool { return p.prompt == prompt })

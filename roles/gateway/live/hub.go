@@ -45,7 +45,8 @@ type Config struct {
 	Holds     func(signin.Identity) bool
 	Dismissed func()
 	HeldUp    func(cluster.User) string // what keeps every job of a user from beginning, in words for them; "" = nothing
-	Ended     func(jobs.ID)             // hears of each end before pages do
+	Ended     func(*jobs.Job) bool      // hears of each end before pages do; true: the answer to who queued it tells it
+	Class     func(cluster.User) []byte // what the class is to a user now, as JSON. Nil: nothing
 	Catalogue func()                    // is called when workers have described themselves anew
 	Logger    *slog.Logger
 	Now       func() time.Time
@@ -105,11 +106,14 @@ func (h *Hub) Run(ctx context.Context) error {
 		if all || ch.Tables["models"] > 0 {
 			h.cfg.Catalogue()
 		}
-		if all || ch.Tables["people"] > 0 {
+		if all || ch.Tables["people"] > 0 || ch.Tables["classroom"] > 0 { // which says who may look
 			h.dismiss()
 		}
 		if all || ch.Tables["state"] > 0 {
 			h.retell()
+		}
+		if class := all || ch.Tables["state"]+ch.Tables["classroom"] > 0; class || len(ch.Users) > 0 {
+			h.reteach(class, ch.Users)
 		}
 		moved := ch.Jobs
 		if all {
@@ -261,11 +265,12 @@ func (h *Hub) greet(s *sock, metadata bool) {
 	}
 }
 
-// hears reports whether a socket hears of a job: its own page does, and one that
-// came after a page of the same user had queued it.
+// hears reports whether a socket hears of a job: its own page does, one that came after a
+// page of the same user had queued it, one that asked for all, and who looks at all that
+// their pages hear.
 func (s *sock) hears(j *jobs.Job) bool {
-	before := j.Number <= s.upTo || j.Created < s.came
-	return j.ClientID == s.client || before && j.ClientID != "" && j.WorkflowID != ""
+	before := j.Number <= s.upTo || j.Created < s.came || s.looks()
+	return s.all || j.ClientID == s.client || before && j.ClientID != "" && j.WorkflowID != ""
 }
 
 // running is what a user's jobs that execute have said, in the order of the
@@ -322,14 +327,16 @@ func (h *Hub) CloseAll() {
 	h.serving.Wait()
 }
 
-// Pages counts the open pages of each user.
+// Pages counts the open pages of each user. Who looks at theirs is not them.
 func (h *Hub) Pages() map[cluster.User]int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	out := map[cluster.User]int{}
 	for u, a := range h.users {
-		if len(a.socks) > 0 {
-			out[u] = len(a.socks)
+		for s := range a.socks {
+			if !s.looks() {
+				out[u]++
+			}
 		}
 	}
 	return out

@@ -94,11 +94,11 @@ func sound(ev jobs.Event) bool {
 		return !named || id == ev.Job.Prompt
 	}
 	m, err := events.ParseMessage(ev.Text)
-	if err != nil || m.Type != ev.Type || m.Ends() || m.Terminal() || !utf8.Valid(ev.Text) {
+	if err != nil || m.Type != ev.Type || m.Ends() || m.Terminal() && !m.Blocked() || !utf8.Valid(ev.Text) {
 		return false
 	}
 	switch m.Type {
-	case events.TypeStatus, events.TypeFeatureFlags, events.TypeNotification, events.TypeLogs:
+	case events.TypeStatus, events.TypeFeatureFlags, events.TypeNotification, events.TypeLogs, events.TypeWorkshop:
 		return false
 	}
 	id, named := m.PromptID()

@@ -27,7 +27,8 @@ const (
 	pieceSize   = 16 << 10 // bytes
 	softQueue   = 16       // frames waiting over which an older preview gives way to a newer
 	hardQueue   = 4096     // frames waiting over which the socket is too slow to keep
-	maxSaid     = 16 << 10 // bytes of a page's first message; a longer one is passed over
+	maxSaid     = 16 << 10 // bytes of a page's message; a longer one is passed over
+	maxHeard    = 10       // messages of a page that are read
 )
 
 // lane is what a frame that is not of its own kind supersedes: the older one of
@@ -63,9 +64,12 @@ type sock struct {
 	conn   *websocket.Conn
 
 	// Under the hub's lock.
-	metadata bool  // wants previews that name their node
-	upTo     int64 // it follows jobs of other pages up to this number,
-	came     int64 // and those made before this, in Unix ms: this gateway may hear of them later
+	metadata bool   // wants previews that name their node
+	upTo     int64  // it follows jobs of other pages up to this number,
+	came     int64  // and those made before this, in Unix ms: this gateway may hear of them later
+	attends  bool   // it understands what the instructor says,
+	taught   []byte // and has heard this
+	all      bool   // it follows every job of the user
 
 	wake chan struct{} // one token when there is something to write, or nothing ever again
 
@@ -78,6 +82,10 @@ type sock struct {
 func newSock(h *Hub, u cluster.User, id signin.Identity, client string) *sock {
 	return &sock{h: h, user: u, id: id, client: client, wake: make(chan struct{}, 1)}
 }
+
+// looks reports whether it is the instructor's, who looks at the user's ComfyUI. Its id is
+// none that a page of theirs has: what that one missed is kept for it.
+func (s *sock) looks() bool { return s.id.LooksAt() != "" }
 
 // spare are buffers that sockets write with, one at a time.
 var spare sync.Pool
@@ -93,7 +101,7 @@ func (h *Hub) Socket(c *web.Call) {
 		return
 	}
 	client := string(c.QueryArgs().Peek("clientId"))
-	if client == "" || len(client) > jobview.MaxClientID || strings.ContainsFunc(client, func(r rune) bool { return r < 0x20 }) {
+	if client == "" || c.ID.LooksAt() != "" || len(client) > jobview.MaxClientID || strings.ContainsFunc(client, func(r rune) bool { return r < 0x20 }) {
 		client = strings.ReplaceAll(uuid.NewString(), "-", "")
 	}
 	s := newSock(h, c.User, c.ID, client)
@@ -126,21 +134,27 @@ func (s *sock) run() {
 	writing.Wait()
 }
 
-// read returns when the page is gone, or silent for too long. Only a page's feature
-// flags mean something, and only when they are the first thing it says.
+// read returns when the page is gone, or silent for too long. A page's feature flags mean
+// something when they are the first thing it says, and that it listens to the instructor
+// soon after. Nothing else does.
 func (s *sock) read() {
 	heard := func() error { return s.conn.SetReadDeadline(time.Now().Add(pongWithin)) }
-	s.conn.SetPongHandler(func(string) error { return heard() })
+	s.conn.SetPongHandler(func(about string) error {
+		if about != "" {
+			s.h.answered(s, about)
+		}
+		return heard()
+	})
 	s.conn.SetPingHandler(func(said string) error {
 		s.enqueue(frame{kind: websocket.PongMessage, lane: pongLane, data: []byte(said)})
 		return heard()
 	})
-	for first := true; heard() == nil; first = false {
+	for n := 0; heard() == nil; n++ {
 		kind, r, err := s.conn.NextReader()
 		if err != nil {
 			return
 		}
-		if !first || kind != websocket.TextMessage {
+		if n >= maxHeard || kind != websocket.TextMessage {
 			continue // the next one passes over the rest of it
 		}
 		raw, err := io.ReadAll(io.LimitReader(r, maxSaid+1))
@@ -148,15 +162,21 @@ func (s *sock) read() {
 			return
 		}
 		if len(raw) <= maxSaid {
-			s.greeted(raw)
+			s.said(raw, n == 0)
 		}
 	}
 }
 
-// greeted reads a page's first message.
-func (s *sock) greeted(raw []byte) {
+// said reads what a page says.
+func (s *sock) said(raw []byte, first bool) {
 	m, err := events.ParseMessage(raw)
-	if err != nil || m.Type != events.TypeFeatureFlags {
+	if err == nil && m.Type == events.TypeWorkshop {
+		var wants struct {
+			All bool `json:"all"`
+		}
+		s.h.attend(s, json.Unmarshal(m.Data, &wants) == nil && wants.All)
+	}
+	if err != nil || m.Type != events.TypeFeatureFlags || !first {
 		return
 	}
 	var flags struct {
@@ -170,6 +190,11 @@ func (s *sock) greeted(raw []byte) {
 
 func (s *sock) send(m events.Message) {
 	s.enqueue(frame{kind: websocket.TextMessage, data: m.Encode()})
+}
+
+// ask has the page say when it has got what was sent until now.
+func (s *sock) ask(about string) {
+	s.enqueue(frame{kind: websocket.PingMessage, data: []byte(about)})
 }
 
 // enqueue never blocks. Of what a slow page may miss it gets the newest; one that

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"net/url"
@@ -54,13 +55,21 @@ func (p *Pages) Identify(ctx *fasthttp.RequestCtx) (signin.Identity, error) {
 	return p.signIn.BasicAgain(p.life, said, web.Address(ctx), text)
 }
 
+// Brought reports whether a program has brought its token itself, so that no page of another
+// site can be behind the request, whatever Origin it names. A browser sends no Bearer unasked;
+// a token that it was told as a password it might, and then it says where the page is from.
+func Brought(ctx *fasthttp.RequestCtx, id signin.Identity) bool {
+	said := ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)
+	return id.ByToken() && (!bytes.HasPrefix(bytes.ToLower(said), []byte("basic ")) || len(ctx.Request.Header.Peek("Sec-Fetch-Site")) == 0)
+}
+
 // Stranger answers a request without a usable sign-in: a person is shown where
 // to sign in, a program is told.
 func (p *Pages) Stranger(ctx *fasthttp.RequestCtx, raw string, err error) {
 	said := len(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0
 	switch code := cluster.CodeOf(err); {
 	case code == cluster.Unauthorized && !said && raw == "/" && (ctx.IsGet() || ctx.IsHead()):
-		web.Page(ctx, "landing", nil)
+		p.show(ctx, signInView{})
 		return
 	case code == cluster.Unauthorized && !said && web.Followed(ctx):
 		AskToSignIn(ctx, raw)

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"errors"
 	"net/url"
 	"strings"
 
@@ -16,11 +17,19 @@ const maxForm = 16 << 10
 
 // signInView is what the sign-in page shows.
 type signInView struct {
-	Name  string // typed before, or whom a link is for
-	Link  string // its text
-	Next  string // where to go then
-	As    string // who is signed in in this browser already
-	Wrong string // what did not work
+	Name   string // typed before, or whom a link is for
+	Called string // how people call whom a link is for
+	Link   string // its text
+	Card   bool   // it is the one of a sign-in card
+	Next   string // where to go then
+	As     string // how people call who is signed in in this browser already
+	Wrong  string // what did not work
+}
+
+// Card is /s/TEXT, where the code on a sign-in card leads.
+func (p *Pages) Card(ctx *fasthttp.RequestCtx) {
+	p.signInPage(ctx, strings.TrimPrefix(web.RawPath(ctx), web.CardPrefix))
+	ctx.Response.Header.Set("Referrer-Policy", "strict-origin") // the next page runs scripts of custom nodes: they must not read there where it came from
 }
 
 // Login is /login: the page with name and password, the page behind a sign-in
@@ -34,30 +43,60 @@ func (p *Pages) Login(ctx *fasthttp.RequestCtx) {
 	case string(ctx.QueryArgs().Peek("how")) == "basic":
 		p.loginBasic(ctx)
 	default:
-		p.signInPage(ctx)
+		p.signInPage(ctx, string(ctx.QueryArgs().Peek("link")))
 	}
 }
 
-// signInPage asks for what is needed. A link that is only looked at is not used up.
-func (p *Pages) signInPage(ctx *fasthttp.RequestCtx) {
-	v := signInView{Link: string(ctx.QueryArgs().Peek("link")), Next: string(ctx.QueryArgs().Peek("next"))}
-	if id, _, err := p.signIn.Session(web.Cookie(ctx, sessionCookie)); err == nil {
-		v.As = string(id.User)
-	}
-	if v.Link != "" {
-		u, err := p.signIn.LinkFor(v.Link)
-		if err != nil {
-			p.notSignedIn(ctx, signInView{As: v.As}, err)
+// signInPage asks for what is needed. A link that is only looked at is not used up, nor is
+// that of a card by somebody who is signed in: they go on to their ComfyUI.
+func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
+	v := signInView{Next: string(ctx.QueryArgs().Peek("next"))}
+	if link != "" {
+		if err := p.meant(ctx, &v, link); err != nil {
+			p.notSignedIn(ctx, v, err)
 			return
 		}
-		v.Name = string(u)
+		if v.Card && string(p.here(ctx)) == v.Name {
+			web.Redirect(ctx, "/"+v.Name+"/", fasthttp.StatusSeeOther)
+			return
+		}
+	}
+	p.show(ctx, v)
+}
+
+// here is who is signed in in this browser, "" for nobody.
+func (p *Pages) here(ctx *fasthttp.RequestCtx) cluster.User {
+	id, _, err := p.signIn.Session(web.Cookie(ctx, sessionCookie))
+	if err != nil {
+		return ""
+	}
+	return id.User
+}
+
+// show answers with the sign-in page, which also says if somebody else sits there already.
+func (p *Pages) show(ctx *fasthttp.RequestCtx, v signInView) {
+	if u := p.here(ctx); u != "" && string(u) != v.Name {
+		v.As = p.signIn.Called(u)
 	}
 	web.Page(ctx, "signin", v)
+}
+
+// meant fills in whom a link is for.
+func (p *Pages) meant(ctx *fasthttp.RequestCtx, v *signInView, link string) error {
+	u, err := p.signIn.LinkFor(link, web.Address(ctx))
+	if err == nil {
+		v.Name, v.Called, v.Link, v.Card = string(u), p.signIn.Called(u), link, signin.OfCard(link)
+	}
+	return err
 }
 
 // signedIn takes what was filled in.
 func (p *Pages) signedIn(ctx *fasthttp.RequestCtx) {
 	form, err := readForm(ctx)
+	if errors.Is(err, web.ErrOtherSite) { // or a proxy that hides the name: it says what to change
+		p.notSignedIn(ctx, signInView{}, err)
+		return
+	}
 	if err != nil {
 		web.Fail(ctx, err)
 		return
@@ -66,12 +105,10 @@ func (p *Pages) signedIn(ctx *fasthttp.RequestCtx) {
 	var id signin.Identity
 	if link := form.Get("link"); link != "" {
 		v = signInView{}
-		id, err = p.signIn.Redeem(p.life, link)
+		id, err = p.signIn.Redeem(p.life, link, web.Address(ctx))
 		if code := cluster.CodeOf(err); err != nil && code != cluster.Unauthorized {
 			v.Link, v.Next = link, form.Get("next") // it was not used up: the button may be pressed again
-			if u, e := p.signIn.LinkFor(link); e == nil {
-				v.Name = string(u)
-			}
+			_ = p.meant(ctx, &v, link)              // what is wrong is said already
 		}
 	} else {
 		id, err = p.signIn.PasswordAgain(p.life, cluster.User(strings.TrimSpace(v.Name)), form.Get("password"), web.Address(ctx), web.Cookie(ctx, sessionCookie))
@@ -115,13 +152,13 @@ func (p *Pages) notSignedIn(ctx *fasthttp.RequestCtx, v signInView, err error) {
 	v.Wrong = cluster.MessageOf(err)
 	code := cluster.CodeOf(err)
 	if code == cluster.Unauthorized && v.Name != "" && v.Link == "" {
-		v.Wrong = "The name or the password is wrong."
+		v.Wrong = "The name or the password is wrong. Look at your card again: four words, in their order. If both are right, ask your instructor to let you in."
 	}
 	if code == cluster.Quota {
 		ctx.Response.Header.Set(fasthttp.HeaderRetryAfter, retryAfter)
 	}
 	ctx.SetUserValue(web.ProblemKey, err)
-	web.Page(ctx, "signin", v)
+	p.show(ctx, v)
 	ctx.SetStatusCode(code.Status())
 }
 
@@ -164,7 +201,7 @@ func (p *Pages) Logout(ctx *fasthttp.RequestCtx) {
 	case ctx.IsGet() || ctx.IsHead():
 		v := signInView{}
 		if id, err := p.Identify(ctx); err == nil {
-			v.As = string(id.User)
+			v.As = p.signIn.Called(id.User)
 		}
 		web.Page(ctx, "signout", v)
 	case ctx.IsPost():

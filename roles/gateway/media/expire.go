@@ -10,12 +10,9 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// Temporary files are kept for as long as a class lasts if nobody says, and looked for now and
-// then. Every gateway does so: a second one finds nothing left.
-const (
-	keepTemp    = 24 * time.Hour
-	expireEvery = 10 * time.Minute
-)
+// expireEvery is how often old files are looked for. Every gateway does so: a second one finds
+// nothing left.
+const expireEvery = 10 * time.Minute
 
 // Expire removes previews and other temporary files when they are old, until ctx
 // ends. History goes on naming them, as a ComfyUI's does after a restart.
@@ -35,7 +32,7 @@ func (m *Store) Expire(ctx context.Context) {
 
 // ExpireTemp removes temporary files that are old now.
 func (m *Store) ExpireTemp(ctx context.Context) {
-	before := m.cfg.Now().Add(-m.cfg.KeepTemp).UnixMilli()
+	before := m.cfg.Now().Add(-m.cfg.KeepTemp()).UnixMilli()
 	var users []cluster.User
 	m.cfg.Files(func(t *files.Table) { users = t.Expired(before) })
 	for _, u := range users {
@@ -48,14 +45,21 @@ func (m *Store) ExpireTemp(ctx context.Context) {
 	}
 }
 
-// ExpireOutputs removes results that are older than they are kept, if that was said.
+// ExpireOutputs removes results that are older than they are kept, if that was said. Starred ones stay.
 func (m *Store) ExpireOutputs(ctx context.Context) {
-	if m.cfg.KeepOutputs <= 0 {
+	keep := m.cfg.KeepOutputs()
+	if keep <= 0 {
 		return
 	}
 	var old map[cluster.User][]files.Picked
-	m.cfg.Files(func(t *files.Table) { old = t.Old(files.Output, m.cfg.Now().Add(-m.cfg.KeepOutputs).UnixMilli()) })
+	m.cfg.Files(func(t *files.Table) { old = t.Old(files.Output, m.cfg.Now().Add(-keep).UnixMilli()) })
 	for u, all := range old {
+		if m.cfg.Starred != nil {
+			all = slices.DeleteFunc(all, func(f files.Picked) bool { return m.cfg.Starred(u, f.Place) })
+		}
+		if len(all) == 0 {
+			continue
+		}
 		for part := range slices.Chunk(all, files.MaxRemoved) {
 			if _, err := web.Commit(ctx, m.cfg.Propose, &files.Remove{User: u, Files: part}); err != nil {
 				if ctx.Err() == nil {

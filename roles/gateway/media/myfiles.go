@@ -48,7 +48,7 @@ func (m *Store) FilesPage(c *web.Call) {
 	}
 	web.Page(c.RequestCtx, "files", map[string]any{
 		"Bound": bound,
-		"Rows":  rows, "More": len(all) - len(rows), "Action": "/" + string(c.User) + "/workshop/files", "Total": humanize.Bytes(uint64(used.Total())),
+		"Rows":  rows, "More": len(all) - len(rows), "Home": "/" + string(c.User) + "/", "Action": "/" + string(c.User) + "/workshop/files", "Total": humanize.Bytes(uint64(used.Total())),
 		"Results": humanize.Bytes(uint64(used.Outputs)), "Uploads": humanize.Bytes(uint64(used.Inputs)), "Documents": humanize.Bytes(uint64(used.Docs)),
 	})
 }
@@ -65,6 +65,12 @@ func (m *Store) largest(u cluster.User) (all []files.File, used files.Used) {
 // valueOf names a file in the form, with what it was when it was shown.
 func valueOf(f files.File) string {
 	return strings.Join([]string{string(f.Ref), string(f.Place.Area), f.Place.Subfolder, f.Place.Name}, "|")
+}
+
+// Remove removes one file, if it is what it was when f was read.
+func (m *Store) Remove(c *web.Call, f files.File) error {
+	_, err := web.Commit(c, m.cfg.Propose, &files.Remove{User: c.User, Files: []files.Picked{{Ref: f.Ref, Place: f.Place}}})
+	return err
 }
 
 // RemoveFiles is the form's answer. What is not theirs, or another by now, stays.

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -52,6 +54,24 @@ func (m *Store) pngTexts(c *web.Call, ref cluster.Ref) ([]byte, error) {
 			}
 		}
 	}
+}
+
+// Texts are those that a picture carries, by their keys: ComfyUI writes its prompt and its
+// workflow there.
+func (m *Store) Texts(c *web.Call, f files.File) (map[string]string, error) {
+	raw, err := m.pngTexts(c, f.Ref)
+	out := map[string]string{}
+	for len(raw) >= 12 { // size, kind and sum
+		end := 8 + int(binary.BigEndian.Uint32(raw))
+		if end+4 > len(raw) {
+			break
+		}
+		if key, text, ok := strings.Cut(string(raw[8:end]), "\x00"); ok && string(raw[4:8]) == "tEXt" {
+			out[key] = text
+		}
+		raw = raw[end+4:]
+	}
+	return out, err
 }
 
 // withTexts puts text chunks into a PNG that was just encoded.

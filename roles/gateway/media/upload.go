@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"path"
 	"strings"
+	"unicode"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -28,6 +29,7 @@ type form struct {
 	size   int64
 	fields map[string]string
 	file   *quota.Arrival // nil = there was none
+	part   string         // what the part with the file is called
 }
 
 // maxField bounds a field of an upload that is not the file, in bytes.
@@ -40,7 +42,7 @@ var errUnusable = errors.New("the upload has no file, or no folder to put it in"
 // is never whole in memory. It is kept only if the whole form is well and fits finds
 // nothing wrong with it. Without an error, close must be called when the file stands
 // in the table or will not.
-func (m *Store) readForm(c *web.Call, fits func(*form) error) (*form, error) {
+func (m *Store) readForm(c *web.Call, part string, fits func(*form) error) (*form, error) {
 	kind, params, err := mime.ParseMediaType(string(c.Request.Header.ContentType()))
 	if err != nil || kind != "multipart/form-data" || params["boundary"] == "" {
 		return nil, cluster.Errorf(cluster.Invalid, "An upload is multipart/form-data with the file in its part \"image\".")
@@ -53,7 +55,7 @@ func (m *Store) readForm(c *web.Call, fits func(*form) error) (*form, error) {
 	if body == nil {
 		body = http.NoBody
 	}
-	f := &form{fields: map[string]string{}}
+	f := &form{fields: map[string]string{}, part: part}
 	parts := multipart.NewReader(&limitedReader{r: body, left: m.cfg.MaxUpload}, params["boundary"])
 	file, err := f.read(parts)
 	if err != nil {
@@ -93,7 +95,7 @@ func (f *form) read(parts *multipart.Reader) (file *multipart.Part, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if part.FormName() == "image" && part.FileName() != "" {
+		if part.FormName() == f.part && part.FileName() != "" {
 			return part, nil
 		}
 		raw, err := io.ReadAll(io.LimitReader(part, maxField+1))
@@ -152,11 +154,16 @@ func (f *form) target() (files.Place, error) {
 		return p, cluster.Errorf(cluster.Invalid, "type must be input, temp or output")
 	}
 	var err error
-	if p.Subfolder, err = files.CleanSubfolder(f.fields["subfolder"]); err != nil {
+	if p.Subfolder, err = files.CleanSubfolder(strings.ReplaceAll(f.fields["subfolder"], `\`, "/")); err != nil {
 		return p, err
 	}
-	// A browser may send a path; the last part is the file's name.
-	p.Name = path.Base(strings.ReplaceAll(f.name, `\`, "/"))
+	// A browser may send a path; the last part is the file's name. The answer says what it is called now.
+	p.Name = strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, path.Base(strings.ReplaceAll(f.name, `\`, "/")))
 	_, err = files.CleanPath(p.Name)
 	return p, err
 }
@@ -167,7 +174,7 @@ func (f *form) overwrite() bool {
 
 // UploadImage is POST /upload/image, for media of any kind.
 func (m *Store) UploadImage(c *web.Call) {
-	f, err := m.readForm(c, func(f *form) (err error) {
+	f, err := m.readForm(c, "image", func(f *form) (err error) {
 		m.cfg.Files(func(t *files.Table) { err = t.Fits(f.command(c.User)) })
 		return err
 	})
@@ -197,11 +204,59 @@ func (m *Store) putFile(c *web.Call, cmd *files.PutInput) {
 	c.Answer(map[string]string{"name": p.Name, "subfolder": p.Subfolder, "type": string(p.Area)})
 }
 
+// Keep stores a body that is a file by itself.
+func (m *Store) Keep(c *web.Call, p files.Place) (err error) {
+	own, cmd := m.cfg.Quotas.Of(c.User), &files.PutInput{User: c.User, Place: p, Overwrite: true}
+	if err := own.Room(int64(len(c.Body))); err != nil {
+		return err
+	}
+	file := own.Arrive(bytes.NewReader(c.Body), func() (err error) {
+		m.cfg.Files(func(t *files.Table) { err = t.Fits(cmd) })
+		return err
+	})
+	defer file.Entered()
+	if cmd.Ref, cmd.Size, err = m.cfg.Take(c, file, -1); err != nil {
+		return err
+	}
+	own.Lately(cmd.Size)
+	_, err = web.Commit(c, m.cfg.Propose, cmd)
+	return err
+}
+
+// Receive takes an upload of Comfy's SDKs: the file is called file, and file_path says where
+// among the person's inputs it goes.
+func (m *Store) Receive(c *web.Call) (files.File, error) {
+	f, err := m.readForm(c, "file", func(f *form) (err error) {
+		clean, err := files.CleanPath(strings.TrimPrefix(cmp.Or(f.fields["file_path"], f.name), "input/"))
+		if err != nil {
+			return err
+		}
+		if f.place = files.PlaceOf(files.Input, clean); workflow.IsModel(clean) {
+			return cluster.Errorf(cluster.Forbidden, "Models cannot be added from a program in a workshop. Ask the instructor.")
+		}
+		m.cfg.Files(func(t *files.Table) { err = t.Fits(f.command(c.User)) })
+		return err
+	})
+	if errors.Is(err, errUnusable) {
+		err = cluster.Errorf(cluster.Invalid, "%s", errUnusable.Error())
+	}
+	if err != nil {
+		return files.File{}, err
+	}
+	defer f.close()
+	out, err := web.Commit(c, m.cfg.Propose, f.command(c.User))
+	if err != nil {
+		return files.File{}, err
+	}
+	file := files.File{Ref: f.ref, Size: f.size, Created: m.cfg.Now().UnixMilli()}
+	return file, out.Decode(&file.Place)
+}
+
 // UploadMask is POST /upload/mask: the alpha of the upload goes onto the
 // picture that original_ref names.
 func (m *Store) UploadMask(c *web.Call) {
 	var original files.File
-	f, err := m.readForm(c, func(f *form) (err error) {
+	f, err := m.readForm(c, "image", func(f *form) (err error) {
 		ok := false
 		if original, ok = m.maskOriginal(c, f); !ok {
 			return errUnusable

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"path"
 	"strconv"
 	"strings"
@@ -14,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -25,6 +27,7 @@ import (
 type Store struct {
 	cfg      Config
 	pictures picture.Readers
+	shelf    picture.Shelf // of small ones
 }
 
 // Config of a Store.
@@ -36,19 +39,15 @@ type Config struct {
 	Take      func(ctx context.Context, r io.Reader, size int64) (blob.Ref, int64, error) // keeps an upload
 	MaxUpload int64                                                                       // in bytes
 	Bound     func(cluster.User) int64                                                    // how many bytes a user's files may take, 0 = no bound. Nil: 0
-	// KeepTemp is how long temporary files are kept, 0 = a day; KeepOutputs results, 0 = for ever.
-	KeepTemp, KeepOutputs time.Duration
+	// KeepTemp is how long temporary files are kept now; KeepOutputs results, 0 = for ever.
+	KeepTemp, KeepOutputs func() time.Duration
+	Starred               func(cluster.User, files.Place) bool // a result that stays however old it is. Nil: none
 	Logger                *slog.Logger
 	Now                   func() time.Time
 }
 
 // New makes a Store. Expire must run for old files to go.
-func New(cfg Config) *Store {
-	if cfg.KeepTemp == 0 {
-		cfg.KeepTemp = keepTemp
-	}
-	return &Store{cfg: cfg}
-}
+func New(cfg Config) *Store { return &Store{cfg: cfg} }
 
 // placeOf reads a graph's or a page's way of naming a file: base may hold a
 // subfolder, folder is "" for input.
@@ -60,11 +59,7 @@ func placeOf(base, folder string) (files.Place, error) {
 	if err != nil {
 		return files.Place{}, err
 	}
-	p := files.Place{Area: files.Area(folder), Name: path.Base(clean)}
-	if dir := path.Dir(clean); dir != "." {
-		p.Subfolder = dir
-	}
-	return p, nil
+	return files.PlaceOf(files.Area(folder), clean), nil
 }
 
 // View is GET /view: one of the caller's own files.
@@ -98,18 +93,20 @@ func (m *Store) View(c *web.Call) {
 	switch ch := string(a.Peek("channel")); {
 	case ch == "rgb" || ch == "a":
 		m.channel(c, f, ch)
+	case len(a.Peek("small")) > 0:
+		m.small(c, f, a.GetUintOrZero("small"))
 	case len(a.Peek("preview")) > 0 && f.Size > smallPreview:
 		m.preview(c, f, string(a.Peek("preview")))
 	default:
-		m.whole(c, f)
+		m.Whole(c, f)
 	}
 }
 
 // smallPreview is under how many bytes the original is its own preview.
 const smallPreview = 256 << 10
 
-// whole serves a file as it is.
-func (m *Store) whole(c *web.Call, f files.File) {
+// Whole serves a file as it is.
+func (m *Store) Whole(c *web.Call, f files.File) {
 	b, err := m.cfg.Blobs.Open(c, f.Ref)
 	if err != nil {
 		// The row says that it exists: this is no 404.
@@ -130,64 +127,16 @@ func serveFile(c *web.Call, b blob.File, f files.File) {
 		kind = "inline"
 	}
 	h.Set(fasthttp.HeaderContentDisposition, kind+`; filename="`+strings.NewReplacer(`"`, "'", "\\", "_", "\r", "", "\n", "").Replace(f.Place.Name)+`"`)
-	h.Set(fasthttp.HeaderAcceptRanges, "bytes")
-	etag := `"` + f.Ref.Short() + `"`
-	h.Set(fasthttp.HeaderETag, etag)
 	h.Set(fasthttp.HeaderCacheControl, "private, no-cache") // kept by the page, asked about each time
-	if string(c.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)) == etag {
-		_ = b.Close()
-		c.SetStatusCode(fasthttp.StatusNotModified)
-		return
-	}
-	size := b.Size()
-	start, end, ranged, ok := parseRange(string(c.Request.Header.Peek(fasthttp.HeaderRange)), size)
+	start, end, ok := c.Part(f.Ref.Short(), b.Size())
 	if !ok {
 		_ = b.Close()
-		h.Set(fasthttp.HeaderContentRange, fmt.Sprintf("bytes */%d", size))
-		c.SetStatusCode(fasthttp.StatusRequestedRangeNotSatisfiable)
 		return
-	}
-	if ranged {
-		h.Set(fasthttp.HeaderContentRange, fmt.Sprintf("bytes %d-%d/%d", start, end, size))
-		c.SetStatusCode(fasthttp.StatusPartialContent)
 	}
 	c.SetBodyStream(struct {
 		io.Reader
 		io.Closer
 	}{io.NewSectionReader(b, start, end-start+1), b}, int(end-start+1))
-}
-
-// parseRange reads a single range. An absent or foreign unit means the whole;
-// ok is false when the range lies outside.
-func parseRange(header string, size int64) (start, end int64, ranged, ok bool) {
-	spec, found := strings.CutPrefix(header, "bytes=")
-	if !found || strings.Contains(spec, ",") {
-		return 0, size - 1, false, true
-	}
-	from, to, dash := strings.Cut(strings.TrimSpace(spec), "-")
-	if !dash {
-		return 0, size - 1, false, true
-	}
-	if from == "" { // the last n bytes
-		n, err := strconv.ParseInt(to, 10, 64)
-		if err != nil || n <= 0 || size == 0 {
-			return 0, 0, false, false
-		}
-		return max(0, size-n), size - 1, true, true
-	}
-	start, err := strconv.ParseInt(from, 10, 64)
-	if err != nil || start < 0 || start >= size {
-		return 0, 0, false, false
-	}
-	end = size - 1
-	if to != "" {
-		e, err := strconv.ParseInt(to, 10, 64)
-		if err != nil || e < start {
-			return 0, 0, false, false
-		}
-		end = min(e, end)
-	}
-	return start, end, true, true
 }
 
 // source is a file as a picture to be read.
@@ -244,11 +193,35 @@ func (m *Store) preview(c *web.Call, f files.File, spec string) {
 	if err := m.pictures.Preview(c, string(c.User), quality, out, m.source(c, f)); err != nil {
 		_ = out.Close()
 		m.cfg.Logger.Debug("a picture is served as it is", "user", c.User, "err", err)
-		m.whole(c, f)
+		m.Whole(c, f)
 		return
 	}
 	c.SetContentType("image/jpeg")
 	c.SetBodyStream(out.Reader(), out.Size())
+}
+
+// widest is how many pixels a small picture may have in a row.
+const widest = 1024
+
+// small serves a picture at most so many pixels wide and high; what cannot be converted is
+// served as it is. Pages that show thousands ask for these: the browser keeps them for a week.
+func (m *Store) small(c *web.Call, f files.File, most int) {
+	raw, err := m.shelf.Small(c, string(c.User), string(f.Ref), min(max(most, 1), widest), m.source(c, f))
+	if err != nil {
+		m.cfg.Logger.Debug("a picture is served as it is", "user", c.User, "err", err)
+		m.Whole(c, f)
+		return
+	}
+	c.SetContentType(http.DetectContentType(raw))
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, max-age=604800, immutable")
+	c.Response.Header.Set(fasthttp.HeaderVary, "Cookie") // another person in this browser has other files
+	c.Response.SetBodyRaw(raw)
+}
+
+// Uploads are all that a user brought.
+func (m *Store) Uploads(user cluster.User) (out []files.File) {
+	m.cfg.Files(func(t *files.Table) { out = t.Files(user, files.Input) })
+	return out
 }
 
 // Folder lists what a user has in a folder of their inputs, and below it.
@@ -271,6 +244,17 @@ func (m *Store) Folder(user cluster.User, name string) (out []files.File) {
 func (m *Store) Owns(user cluster.User, value string) bool {
 	_, ok := m.UserFile(user, value)
 	return ok || len(m.Folder(user, value)) > 0
+}
+
+// Held finds a picture that a program beside ComfyUI has sent for its next job, or that a job
+// has made for it.
+func (m *Store) Held(user cluster.User, id string) (f files.File, ok bool) {
+	for _, ext := range []string{"", ".png", ".jpeg"} {
+		if f, ok = m.UserFile(user, comfy.Held+"/"+id+ext+" [temp]"); ok {
+			break
+		}
+	}
+	return f, ok
 }
 
 // UserFile finds a file by a graph's way of naming it: "a.png",

@@ -4,9 +4,11 @@
 // anybody's job to anybody else.
 //
 //	prompt.go    POST /prompt: does it fit, whose files does it need
+//	refused.go   why it was not queued, as pages show it
 //	queue.go     GET and POST /queue, /interrupt
 //	history.go   /history, and a job queued again
 //	jobslist.go  /api/jobs, which newer pages ask for
 //	waiting.go   why nothing begins yet, and when it will
+//	word.go      what a ComfyUI refuses at once, in the answer
 //	secrets.go   tokens that came with a job, in memory alone
 package prompts

@@ -181,7 +181,7 @@ func (p *Queue) CancelJobs(c *web.Call) {
 			bad = append(bad, id)
 		}
 	}
-	if len(bad) > 0 || len(body.IDs) == 0 {
+	if len(bad) > 0 || body.IDs == nil {
 		raw, err := json.Marshal(map[string]any{"error": "job_ids must be a list of job ids", "invalid_ids": bad})
 		if err != nil {
 			c.Fail(err)

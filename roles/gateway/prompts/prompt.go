@@ -3,7 +3,6 @@ package prompts
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -22,13 +21,13 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/google/uuid"
-	"github.com/valyala/fasthttp"
 )
 
 // Queue is what each user has queued and what became of it, as their ComfyUI shows it.
 type Queue struct {
 	cfg     Config
 	secrets *secrets
+	words   *words
 }
 
 // Config of a Queue. Of the functions nil means: nothing is known, nobody is refused.
@@ -44,7 +43,7 @@ type Config struct {
 	Jobs         *jobview.Reader
 	Waits        func(client string, id jobs.ID, nodes []string) // is told of each job that was queued, and which nodes show its results
 	PriorityUser cluster.User                                    // whose jobs get instructor priority
-	MaxWaiting   uint64                                          // waiting jobs over which a new one is refused; 0 = no limit
+	MaxWaiting   func() uint64                                   // waiting jobs over which a new one is refused; 0 = no limit
 	Room         func(u cluster.User, n int64) error             // refuses new work that may store n bytes more; never nil
 	Quota        func(cluster.User) error                        // refuses who may not queue more now
 	GPUs         func() int                                      // counts the workers that are there now; nil: each that was ever seen
@@ -56,11 +55,15 @@ type Config struct {
 
 // New makes a Queue.
 func New(cfg Config) *Queue {
-	return &Queue{cfg: cfg, secrets: newSecrets(cfg.Now)}
+	return &Queue{cfg: cfg, secrets: newSecrets(cfg.Now), words: &words{cfg: cfg, to: map[jobs.ID]chan jobs.Failure{}}}
 }
 
-// Forget drops the tokens of a job that has ended.
-func (p *Queue) Forget(id jobs.ID) { p.secrets.drop(id) }
+// Ended forgets what was kept of a job for its worker. It reports whether its end is told by the
+// answer to whoever queued it: then pages hear as little of it as of any refused workflow.
+func (p *Queue) Ended(j *jobs.Job) (answered bool) {
+	p.secrets.drop(j.ID)
+	return j.State == jobs.Failed && j.Started == 0 && j.Failure != nil && p.words.say(j.ID, *j.Failure)
+}
 
 // Prompt is POST /prompt.
 func (p *Queue) Prompt(c *web.Call) {
@@ -94,12 +97,13 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 			return comfy.PromptResponse{}, err
 		}
 	}
-	if err := graph.Settle(info, string(user)); err != nil {
+	owns := func(value string) bool { return p.cfg.Media.Owns(user, value) }
+	if err := graph.Settle(info, string(user), owns); err != nil {
 		return comfy.PromptResponse{}, comfy.InvalidJSON(err)
 	}
 	outputs, nodeErrors, refusal := validation.Check(graph, info, p.checks(user, req, info))
 	if refusal == nil {
-		refusal = validation.Trespasses(req, graph, info, func(value string) bool { return p.cfg.Media.Owns(user, value) })
+		refusal = validation.Trespasses(req, graph, info, owns)
 	}
 	if refusal != nil {
 		return comfy.PromptResponse{}, refusal
@@ -125,9 +129,14 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 		cmd.Secrets = p.cfg.Node
 		defer p.release(user, req.Secrets)
 	}
+	var word chan jobs.Failure
+	if p.words.judged(graph, info) {
+		word = p.words.await(cmd.ID)
+	}
 	out, err := web.Commit(ctx, p.cfg.Propose, cmd)
 	p.keepOnlyNeeded(cmd.ID, err)
 	if err != nil {
+		p.words.leave(cmd.ID)
 		return comfy.PromptResponse{}, submitError(err)
 	}
 	var acc jobs.Accepted
@@ -135,6 +144,11 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 		return comfy.PromptResponse{}, err
 	}
 	p.cfg.Waits(req.ClientID, cmd.ID, outputs)
+	if word != nil {
+		if err := p.words.firstWord(ctx, cmd.ID, word); err != nil {
+			return comfy.PromptResponse{}, err
+		}
+	}
 	return comfy.PromptResponse{PromptID: req.PromptID, Number: float64(jobview.QueueBase + acc.Number), NodeErrors: nodeErrors}, nil
 }
 
@@ -151,6 +165,7 @@ func (p *Queue) checks(user cluster.User, req *comfy.PromptRequest, info *workfl
 		FileExists:     func(name string) bool { _, ok := p.cfg.Media.UserFile(user, name); return ok },
 		FolderExists:   func(name string) bool { return len(p.cfg.Media.Folder(user, name)) > 0 },
 		Replaced:       p.cfg.Known.Replaced,
+		Forms:          p.cfg.Known.Doc().Forms,
 	}
 }
 
@@ -170,8 +185,13 @@ func (p *Queue) submitOf(user cluster.User, req *comfy.PromptRequest, graph *wor
 	cmd := &jobs.Submit{
 		ID: jobs.ID{User: user, Prompt: req.PromptID}, ClientID: req.ClientID, BodyHash: hash, Body: packed,
 		Inputs: inputs, Classes: graph.Classes(), WorkflowID: comfy.WorkflowID(req.ExtraData), Title: titleOf(graph),
-		Priority: jobs.Normal, Front: req.Front, MaxWaiting: p.cfg.MaxWaiting,
+		Priority: jobs.Normal, Front: req.Front, MaxWaiting: p.cfg.MaxWaiting(),
 		Models: p.needs(user, graph), Form: graph.Form(),
+		Recipe: jobs.Recipe{Seed: graph.Seed(), Model: graph.MainModel(), Steps: graph.Steps()},
+	}
+	cmd.Recipe.Prints = p.cfg.Known.Prints(cmd.Models)
+	if words := graph.Prompts(); len(words) > 0 {
+		cmd.Recipe.Words = words[0]
 	}
 	slices.Sort(cmd.Classes)
 	cmd.Classes = slices.Compact(cmd.Classes)
@@ -185,55 +205,6 @@ func (p *Queue) submitOf(user cluster.User, req *comfy.PromptRequest, graph *wor
 		cmd.Priority = jobs.Instructor
 	}
 	return cmd, nil
-}
-
-// The types of what bounds one person. The limit of the whole queue is queue_full.
-const (
-	TypeTooManyQueued = "too_many_queued"
-	TypeTooMuchGPU    = "too_much_gpu_time"
-)
-
-// TooManyQueued refuses who has as many jobs in the queue as they may.
-func TooManyQueued(n int64) error {
-	return comfy.NewPromptError(TypeTooManyQueued, "You have reached your limit of queued jobs",
-		fmt.Sprintf("You can have %d at a time. Queue more when one of them is done.", n)).WithStatus(fasthttp.StatusTooManyRequests)
-}
-
-// TooMuchGPU refuses who has had their GPU time of a day.
-func TooMuchGPU(minutes int64) error {
-	return comfy.NewPromptError(TypeTooMuchGPU, "You have used up your GPU time for today",
-		fmt.Sprintf("Your limit is %d minutes in 24 hours. Ask the instructor if you need more.", minutes)).WithStatus(fasthttp.StatusTooManyRequests)
-}
-
-// submitError turns a refused commit into what the page shows.
-func submitError(err error) error {
-	var known *cluster.Error
-	if !errors.As(err, &known) {
-		return err
-	}
-	switch known.Code {
-	case cluster.Quota:
-		return comfy.NewPromptError("queue_full", "The queue is full", known.Message).WithStatus(fasthttp.StatusTooManyRequests)
-	case cluster.NoLeader, cluster.Unavailable:
-		return comfy.NewPromptError("unavailable", "The workshop's queue cannot take jobs right now", known.Message+" Nothing is lost: queue it again in a moment.").WithStatus(fasthttp.StatusServiceUnavailable)
-	case cluster.Conflict:
-		return comfy.NewPromptError("prompt_id_used", "This prompt_id is taken", known.Message).WithStatus(fasthttp.StatusConflict)
-	}
-	return err
-}
-
-// roomError likewise, of a job whose results would have no room.
-func roomError(err error) error {
-	kind := ""
-	switch cluster.CodeOf(err) {
-	case cluster.NoSpace:
-		kind = "no_space"
-	case cluster.Quota:
-		kind = "disk_quota"
-	default:
-		return err
-	}
-	return comfy.NewPromptError(kind, "The job was not queued", cluster.MessageOf(err)).WithStatus(cluster.CodeOf(err).Status())
 }
 
 // titleOf is what a queue shows of a workflow: its most telling node class.
@@ -288,6 +259,13 @@ func (p *Queue) inputsOf(user cluster.User, graph *workflow.Graph, info *workflo
 			for _, f := range set {
 				add(f.Place.Subfolder+"/"+f.Place.Name, f)
 			}
+		}
+		if n.ClassType == comfy.LoadHeld && !seen[value] {
+			f, ok := p.cfg.Media.Held(user, value)
+			if !ok {
+				return "", cluster.Errorf(cluster.Invalid, "A picture for this job is not here any more. Send it again.")
+			}
+			add(value, f)
 		}
 		if !seen[value] {
 			if f, ok := p.cfg.Media.UserFile(user, value); ok {

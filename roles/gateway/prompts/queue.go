@@ -91,6 +91,12 @@ func (p *Queue) cancel(c *web.Call, ids []jobs.ID) {
 	c.Empty(fasthttp.StatusOK)
 }
 
+// Cancel cancels one of a user's jobs, if it has not ended.
+func (p *Queue) Cancel(ctx context.Context, u cluster.User, prompt string) error {
+	_, err := p.cancelIDs(ctx, u, []jobs.ID{{User: u, Prompt: prompt}})
+	return err
+}
+
 func (p *Queue) cancelIDs(ctx context.Context, u cluster.User, ids []jobs.ID) (jobs.Touched, error) {
 	var touched jobs.Touched
 	if len(ids) == 0 {

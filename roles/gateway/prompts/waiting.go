@@ -15,7 +15,8 @@ import (
 type waitingJob struct {
 	Prompt   string `json:"prompt_id"`
 	Title    string `json:"title"`
-	State    string `json:"state"` // waiting, held or running
+	Workflow string `json:"workflow_id,omitempty"` // the same for all jobs of one workflow
+	State    string `json:"state"`                 // waiting, held or running
 	Position int    `json:"position,omitempty"`
 	Start    int64  `json:"expected_start,omitempty"` // milliseconds since 1970
 	Wait     int64  `json:"wait_s,omitempty"`         // seconds from now, at least 1 while it waits; 0 = not known
@@ -28,6 +29,7 @@ type waitingJob struct {
 type waitingList struct {
 	Waiting int          `json:"waiting"` // everybody's
 	Running int          `json:"running"`
+	GPU     bool         `json:"gpu"` // one is there that can take jobs
 	Jobs    []waitingJob `json:"jobs"`
 }
 
@@ -39,12 +41,12 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 		turns = p.cfg.Turns(c.User)
 	}
 	held := p.held(c.User)
-	out := waitingList{Jobs: []waitingJob{}}
+	out := waitingList{GPU: p.gpuThere(), Jobs: []waitingJob{}}
 	p.cfg.Tables.Jobs(func(t *jobs.Table) {
 		n := t.Count()
 		out.Waiting, out.Running = n.Waiting, n.Running
 		for _, j := range t.Open(c.User) {
-			w := waitingJob{Prompt: j.ID.Prompt, Title: j.Title, State: "running"}
+			w := waitingJob{Prompt: j.ID.Prompt, Title: j.Title, Workflow: j.WorkflowID, State: "running"}
 			if j.State.Waiting() {
 				turn := turns[j.ID]
 				w.State, w.Position, w.Start, w.Reason = "waiting", turn.Position, turn.Start, turn.Reason
@@ -81,7 +83,7 @@ func (p *Queue) WaitingPage(c *web.Call) {
 		rows = append(rows, line{j.Prompt, j.words()})
 	}
 	c.Response.Header.Set("Refresh", "5")
-	web.Page(c.RequestCtx, "waiting", map[string]any{"Waiting": list.Waiting, "Running": list.Running, "Rows": rows})
+	web.Page(c.RequestCtx, "waiting", map[string]any{"Waiting": list.Waiting, "Running": list.Running, "Rows": rows, "Home": c.Prefix + "/"})
 }
 
 // words is a job in one sentence.

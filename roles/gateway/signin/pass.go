@@ -32,6 +32,7 @@ type pass struct {
 	Until  int64           `cbor:"5,keyasint"`
 	Stands []byte          `cbor:"6,keyasint"` // on which sign-in, see standing
 	Era    int64           `cbor:"7,keyasint,omitempty"`
+	At     cluster.User    `cbor:"8,keyasint,omitempty"` // of a look: whose ComfyUI
 }
 
 // A text is base64url of: the first keyID bytes of the public key, the pass in
@@ -145,11 +146,11 @@ func (s *SignIn) counts(p pass, kinds []people.PassKind) error {
 // listed reports whether the table lets a pass count.
 func (s *SignIn) listed(p *pass) (ok bool) {
 	kind := p.Kind
-	if kind == handOver || kind == tab || kind == people.Link && p.User == s.cfg.Instructor {
+	if kind == handOver || kind == tab || kind == look || kind == people.Link && p.User == s.cfg.Instructor {
 		kind = people.Session
 	}
 	s.cfg.People(func(t *people.Table) { ok = t.Counts(p.User, kind, p.ID, p.Era) })
-	return ok
+	return ok && (p.Kind != look || s.seen(p))
 }
 
 // passwordMark names a sign-in: another password, or being blocked and let in

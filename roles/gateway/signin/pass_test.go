@@ -23,6 +23,7 @@ type shared struct {
 	keys  []ed25519.PublicKey
 	boss  string // the instructor's hash
 	down  error  // what Propose returns, while set
+	shy   bool   // nobody may be looked at
 }
 
 func newShared(t testing.TB, names ...string) *shared {
@@ -92,6 +93,7 @@ func (s *shared) stranger(t testing.TB, key ed25519.PrivateKey) *signin.SignIn {
 		},
 		Instructor: "admin", InstructorHash: func() string { return s.boss }, Logger: slog.New(slog.DiscardHandler), Now: s.clock,
 		Key: key, Keys: func() []ed25519.PublicKey { s.mu.Lock(); defer s.mu.Unlock(); return s.keys }, People: s.people, Propose: s,
+		MayLook: func(cluster.User, int64) bool { return !s.shy },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -226,7 +228,7 @@ func TestLinkSignsInOnce(t *testing.T) {
 		t.Fatal(until, err)
 	}
 	for range 3 { // what only looks does not use it up
-		if u, err := gates[1].LinkFor(text); u != "user001" || err != nil {
+		if u, err := gates[1].LinkFor(text, "10.0.0.1"); u != "user001" || err != nil {
 			t.Fatal(u, err)
 		}
 	}
@@ -234,7 +236,7 @@ func TestLinkSignsInOnce(t *testing.T) {
 	var wg sync.WaitGroup
 	for _, g := range gates {
 		wg.Go(func() {
-			switch id, err := g.Redeem(t.Context(), text); {
+			switch id, err := g.Redeem(t.Context(), text, "10.0.0.1"); {
 			case err == nil && id.User == "user001" && !id.Instructor:
 				in.Add(1)
 			case cluster.CodeOf(err) == cluster.Unauthorized:
@@ -246,7 +248,7 @@ func TestLinkSignsInOnce(t *testing.T) {
 	if in.Load() != 1 || out.Load() != 9 {
 		t.Errorf("%d were let in and %d refused", in.Load(), out.Load())
 	}
-	if _, err := gates[1].LinkFor(text); cluster.CodeOf(err) != cluster.Unauthorized {
+	if _, err := gates[1].LinkFor(text, "10.0.0.1"); cluster.CodeOf(err) != cluster.Unauthorized {
 		t.Errorf("a used link: %v", err)
 	}
 }
@@ -263,25 +265,25 @@ func TestLinksThatDoNotCount(t *testing.T) {
 	}
 	older := link("user001")
 	newer := link("user001")
-	if _, err := b.Redeem(t.Context(), older); cluster.CodeOf(err) != cluster.Unauthorized {
+	if _, err := b.Redeem(t.Context(), older, "10.0.0.1"); cluster.CodeOf(err) != cluster.Unauthorized {
 		t.Errorf("an older link: %v", err)
 	}
 	w.password(t, "user001", "new")
-	if _, err := b.Redeem(t.Context(), newer); cluster.CodeOf(err) != cluster.Unauthorized {
+	if _, err := b.Redeem(t.Context(), newer, "10.0.0.1"); cluster.CodeOf(err) != cluster.Unauthorized {
 		t.Errorf("a link of before the new password: %v", err)
 	}
 	late := link("user002")
 	w.later(time.Hour)
-	if _, err := b.Redeem(t.Context(), late); cluster.CodeOf(err) != cluster.Unauthorized {
+	if _, err := b.Redeem(t.Context(), late, "10.0.0.1"); cluster.CodeOf(err) != cluster.Unauthorized {
 		t.Errorf("a link that is over: %v", err)
 	}
 	kept := link("user002")
 	w.down = cluster.Errorf(cluster.NoLeader, "there is no leader")
-	if _, err := b.Redeem(t.Context(), kept); cluster.CodeOf(err) != cluster.NoLeader {
+	if _, err := b.Redeem(t.Context(), kept, "10.0.0.1"); cluster.CodeOf(err) != cluster.NoLeader {
 		t.Errorf("without a leader: %v", err)
 	}
 	w.down = nil
-	if _, err := b.Redeem(t.Context(), kept); err != nil {
+	if _, err := b.Redeem(t.Context(), kept, "10.0.0.1"); err != nil {
 		t.Errorf("a link that could not be used before: %v", err)
 	}
 	if _, _, err := a.NewLink(t.Context(), "nobody", time.Hour); err == nil {
@@ -307,11 +309,19 @@ func TestTokenOfAProgram(t *testing.T) {
 			t.Errorf("%.8q: %+v, %v", header, id, err)
 		}
 	}
+	for _, name := range []string{"", "user001", "token"} {
+		if id, err := b.Basic(t.Context(), basic(name, text), "10.0.0.1"); err != nil || id.User != "user001" || !id.ByToken() {
+			t.Errorf("as the password of %q: %+v, %v", name, id, err)
+		}
+	}
 	var rows []people.Pass
 	w.people(func(t *people.Table) { rows = t.Tokens("user001") })
 	w.do(t, &people.EndPass{Name: "user001", Pass: rows[0]})
 	if _, err := b.Bearer("Bearer " + text); cluster.CodeOf(err) != cluster.Unauthorized {
 		t.Errorf("an ended token: %v", err)
+	}
+	if _, err := b.Basic(t.Context(), basic("user001", text), "10.0.0.1"); cluster.CodeOf(err) != cluster.Unauthorized {
+		t.Errorf("an ended token as the password: %v", err)
 	}
 }
 
@@ -337,7 +347,7 @@ func TestPassesAreNotInterchangeable(t *testing.T) {
 	for what, ok := range map[string]bool{
 		"session as session": got(g.Session(own)) == nil, "link as session": got(g.Session(link)) != nil, "token as session": got(g.Session(token)) != nil,
 		"session as token": got2(g.Bearer("Bearer "+own)) != nil, "link as token": got2(g.Bearer("Bearer "+link)) != nil, "token as token": got2(g.Bearer("Bearer "+token)) == nil,
-		"session as link": got2(g.Redeem(t.Context(), own)) != nil, "token as link": got2(g.Redeem(t.Context(), token)) != nil,
+		"session as link": got2(g.Redeem(t.Context(), own, "10.0.0.1")) != nil, "token as link": got2(g.Redeem(t.Context(), token, "10.0.0.1")) != nil,
 		"a stranger's session": got(g.Session(forged)) != nil, "nothing": got(g.Session("")) != nil,
 		"a token in another scheme": got2(g.Bearer("Basic "+token)) != nil, "no token": got2(g.Bearer("Bearer ")) != nil,
 	} {
@@ -407,7 +417,7 @@ func FuzzPass(f *testing.F) {
 		if u, _ := whose(g, text); u != "" && text != own {
 			t.Errorf("%q lets %s in", text, u)
 		}
-		if _, err := g.Redeem(t.Context(), text); err == nil {
+		if _, err := g.Redeem(t.Context(), text, "10.0.0.1"); err == nil {
 			t.Errorf("%q signs in", text)
 		}
 	})

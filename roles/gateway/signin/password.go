@@ -1,18 +1,21 @@
 package signin
 
 import (
+	"context"
 	"crypto/rand"
-	"crypto/sha1"
-	"encoding/base64"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/tg123/go-htpasswd"
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/written"
+	"github.com/ahelme/comfyume/roles/gateway/passphrase"
 )
 
 // maxPassword is bcrypt's own limit, maxHtpasswd that of a whole file, in bytes.
@@ -33,8 +36,25 @@ func HashPassword(password string) (string, error) {
 	return string(h), nil
 }
 
-// GeneratePassword makes one of 24 letters and digits that are hard to mistake
-// for each other when read from a card.
+// HashAll hashes many passwords, on so many cores at once; of "" the hash is "". It gives up
+// when ctx ends.
+func HashAll(ctx context.Context, passwords []string, cores int) ([]string, error) {
+	out := make([]string, len(passwords))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(max(1, cores))
+	for i, p := range passwords {
+		g.Go(func() (err error) {
+			if err = ctx.Err(); err == nil && p != "" {
+				out[i], err = HashPassword(p)
+			}
+			return err
+		})
+	}
+	return out, g.Wait()
+}
+
+// GeneratePassword makes one of 24 letters and digits, for those who copy it or never
+// need it. What people type is made by package passphrase.
 func GeneratePassword() string {
 	const letters = "abcdefghjkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789-_"
 	raw := make([]byte, 24)
@@ -48,9 +68,12 @@ func GeneratePassword() string {
 }
 
 // unguessable reports whether a password is as random as those of GeneratePassword:
-// long, and of another kind of letter at every other place. What people think of is
-// not, however long.
+// long, and of another kind of letter at every other place; or four words of ours. What
+// people think of is not, however long.
 func unguessable(password string) bool {
+	if _, ours := passphrase.Read(password); ours {
+		return true
+	}
 	const long = 20
 	kind := func(c byte) int {
 		switch {
@@ -70,14 +93,14 @@ func unguessable(password string) bool {
 	return len(password) >= long && len(seen) >= long/2 && changes*5 >= len(password)*2
 }
 
-// Verify checks a password against a hash of any form that an htpasswd file of
-// the old system may hold: bcrypt, apr1, {SHA}.
+// Verify checks a password against a hash of any form that Apache, nginx and openssl write
+// into an htpasswd file, but those that keep nothing secret.
 func Verify(hash, password string) bool {
 	if strings.HasPrefix(hash, "$2") {
 		// bcrypt looks at 72 bytes only: a longer password would match a cut one.
 		return len(password) <= maxPassword && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
 	}
-	for _, accept := range []htpasswd.PasswdParser{htpasswd.AcceptMd5, htpasswd.AcceptSha} {
+	for _, accept := range []htpasswd.PasswdParser{htpasswd.AcceptMd5, htpasswd.AcceptSha, htpasswd.AcceptSsha, htpasswd.AcceptCryptSha} {
 		if p, err := accept(hash); err == nil && p != nil {
 			return p.MatchesPassword(password)
 		}
@@ -105,17 +128,25 @@ func ReadHtpasswd(r io.Reader) ([]people.Put, error) {
 	if len(raw) > maxHtpasswd {
 		return nil, cluster.Errorf(cluster.Invalid, "the htpasswd file is larger than %d bytes", maxHtpasswd)
 	}
+	text, err := written.Text(raw)
+	if err != nil {
+		return nil, cluster.Errorf(cluster.Invalid, "the htpasswd file cannot be read: %s", cluster.MessageOf(err))
+	}
 	var out []people.Put
 	n := 0
-	for line := range strings.Lines(string(raw)) {
+	for line := range strings.Lines(text) {
 		n++
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		name, hash, ok := strings.Cut(line, ":")
-		if !ok || !cluster.User(name).Valid() || !known(hash) {
-			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file is not NAME:HASH with a bcrypt, apr1 or {SHA} hash", n)
+		name, rest, _ := strings.Cut(line, ":")
+		hash, _, _ := strings.Cut(rest, ":") // nginx allows a comment behind it
+		switch {
+		case !known(hash):
+			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file has no hash that is safe to keep: make it anew with htpasswd -B FILE NAME", n)
+		case !cluster.User(name).Valid():
+			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file: a name can only have letters, digits, '-', '_' and '.'", n)
 		}
 		out = append(out, people.Put{Name: cluster.User(name), Hash: hash})
 	}
@@ -124,15 +155,9 @@ func ReadHtpasswd(r io.Reader) ([]people.Put, error) {
 
 // known reports whether a password could ever match: a damaged hash would shut
 // its owner out, and nobody would know until they came.
-func known(hash string) bool {
-	if rest, ok := strings.CutPrefix(hash, "{SHA}"); ok {
-		sum, err := base64.StdEncoding.DecodeString(rest)
-		return err == nil && len(sum) == sha1.Size
-	}
-	if rest, ok := strings.CutPrefix(hash, "$apr1$"); ok {
-		salt, sum, ok := strings.Cut(rest, "$")
-		return ok && salt != "" && len(sum) == 22
-	}
-	_, err := bcrypt.Cost([]byte(hash))
-	return err == nil
-}
+func known(hash string) bool { return hashed.MatchString(hash) }
+
+// hashed are bcrypt, apr1 and its forerunner, SHA-256 and SHA-512 in many rounds, {SHA} and
+// {SSHA}: each as long as it is when it is whole.
+var hashed = regexp.MustCompile(`^(\$2[abxy]?\$\d\d\$[./\w]{53}|\$(apr1|1)\$[^$]+\$[./\w]{22}|` +
+	`\$5\$(rounds=\d{4,6}\$)?[^$]+\$[./\w]{43}|\$6\$(rounds=\d{4,6}\$)?[^$]+\$[./\w]{86}|\{SHA\}[+/\w]{27}=|\{SSHA\}[+/\w]{28,}=*)$`)

@@ -56,6 +56,41 @@ func TestHtpasswdLinesThatCannotBeUsed(t *testing.T) {
 	}
 }
 
+// TestHtpasswdOfOtherPrograms: lines as Apache's htpasswd, nginx's guide and openssl make them
+// let their people in, in a file that Notepad saved; a name or a line that cannot be used says
+// what to do.
+func TestHtpasswdOfOtherPrograms(t *testing.T) {
+	lines := []string{
+		"a:$2y$05$c4WoMPo3SXsafkva.HHa6uXQZWr7oboPiC2bT/r7q1BB8I2s0BRqC", // of "myPassword", as all
+		"b:$apr1$r31.....$HqJZimcKQFAMYayBlzkrA/",
+		"c:$1$GZ3r96Oe$hEO7ySzcmOHCucSegyMvu/:with a comment",
+		"d:$5$87aXdbHO2NiQwkaT$LdGvqbh6kZ33J2WyRbDj1UVcf6EzK3/Mlv6phAylgs1",
+		"e:$6$sQrUazVHn3nni.DL$XBkx8/Py1TduqFIgYT1JIK7u6u2v8PGLcF4WRgW.mGBxcTHlRETVidvm61mCifI.L3d6ewtm6sUp8av8IUg1a.",
+		"f:{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=",
+		"g:{SSHA}kL3+/tIbZ86DOhMac+F4u8lG275zYWx0",
+		"h:$5$rounds=6000$saltstring$N2xm1IE595HxrN9quCPiwW1zqMJRlcFR42G8k6lXK06",
+	}
+	rows, err := signin.ReadHtpasswd(strings.NewReader("\ufeff" + strings.Join(lines, "\r\n")))
+	if err != nil || len(rows) != len(lines) {
+		t.Fatalf("%d rows of %d, %v", len(rows), len(lines), err)
+	}
+	for _, r := range rows {
+		if !signin.Verify(r.Hash, "myPassword") || signin.Verify(r.Hash, "another") {
+			t.Errorf("%s cannot sign in with %s", r.Name, r.Hash)
+		}
+	}
+	for line, want := range map[string]string{
+		"ann:rqXexS6ZhobKA":                        "htpasswd -B", // htpasswd -d
+		"ann:myPassword":                           "htpasswd -B", // htpasswd -p
+		"Zoë:{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=":    "letters",
+		"zo\xeb:{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=": "save it as UTF-8",
+	} {
+		if _, err := signin.ReadHtpasswd(strings.NewReader(line)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "line 1") {
+			t.Errorf("%q: %v", line, err)
+		}
+	}
+}
+
 func TestGeneratedPasswordsFitAURLAndACard(t *testing.T) {
 	seen := map[string]bool{}
 	for range 1000 {

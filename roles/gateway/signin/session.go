@@ -1,6 +1,7 @@
 package signin
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -84,21 +85,28 @@ func (s *SignIn) grant(ctx context.Context, u cluster.User, kind people.PassKind
 }
 
 // LinkFor says whom a link would sign in, without using it up: what looks at
-// links before people do (mail scanners, chats) must not spend them.
-func (s *SignIn) LinkFor(text string) (cluster.User, error) {
-	id, _, err := s.valid(text, people.Link)
+// links before people do (mail scanners, chats) must not spend them. remote is the
+// address that asks.
+func (s *SignIn) LinkFor(text, remote string) (cluster.User, error) {
+	id, _, err := s.behind(text, remote)
 	if cluster.CodeOf(err) == cluster.Unauthorized {
 		err = errLink
 	}
 	return id.User, err
 }
 
-var errLink = cluster.Errorf(cluster.Unauthorized, "This sign-in link no longer works: it was used already, a newer one was made, or it has expired. Ask the instructor for another, or sign in with your password.")
+var errLink = cluster.Errorf(cluster.Unauthorized, "This sign-in link no longer works: it was used already, a newer one was made, or it has expired. Sign in with your password, or ask the instructor for another link.")
 
-// Redeem uses a link up and says who is signed in by it. The table decides: of
-// two gateways that are asked at once, one is refused with Unauthorized.
-func (s *SignIn) Redeem(ctx context.Context, text string) (Identity, error) {
-	id, p, err := s.valid(text, people.Link)
+// Called is how people call somebody who signs in.
+func (s *SignIn) Called(u cluster.User) string {
+	p, _ := s.cfg.Person(u) // the instructor is none
+	return cmp.Or(p.Called(), string(u))
+}
+
+// Redeem uses a link up, or a card once, and says who is signed in by it. The table
+// decides: of two gateways that are asked at once, one is refused with Unauthorized.
+func (s *SignIn) Redeem(ctx context.Context, text, remote string) (Identity, error) {
+	id, p, err := s.behind(text, remote)
 	switch {
 	case err != nil:
 	case p.User != s.cfg.Instructor:

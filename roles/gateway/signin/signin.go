@@ -9,7 +9,8 @@
 //	signin.go memo.go            passwords: known, wrong, being hashed
 //	limits.go turns.go           how many are looked at, and whose is next
 //	pass.go session.go tab.go    passes: written, read, checked against the table
-//	password.go                  hashes
+//	card.go password.go          short links on cards; hashes
+//	look.go                      the instructor's leave to see a participant's ComfyUI
 package signin
 
 import (
@@ -30,6 +31,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/roles/gateway/passphrase"
 )
 
 // Config of a SignIn.
@@ -63,6 +65,9 @@ type Config struct {
 	People func(func(*people.Table))
 	// Propose changes that.
 	Propose cluster.Proposer
+	// MayLook reports whether a look at somebody's ComfyUI that began at a time of the
+	// table's may go on. Nil: there are no looks.
+	MayLook func(at cluster.User, began int64) bool
 }
 
 // Identity is who is signed in, and by what: see Holds.
@@ -112,6 +117,7 @@ type SignIn struct {
 	people *limits                   // of names that exist
 	nobody *limits                   // of those that do not: alike, and apart
 	madeUp *tries                    // made-up names of one address
+	cards  *tries                    // links of cards that do not work, of one address
 	took   atomic.Int64              // the last hash, in ns
 
 	hashed, refused, limited, late atomic.Uint64
@@ -134,7 +140,7 @@ func New(cfg Config) (*SignIn, error) {
 		known: newMemo[[32]byte, struct{}](maxKnown, remember, cfg.Now), wrong: newMemo[[32]byte, struct{}](maxKnown, refuse, cfg.Now),
 		homes: newMemo[string, struct{}](maxKnown, trust, cfg.Now), passes: newMemo[[32]byte, pass](maxKnown, reread, cfg.Now), spent: newMemo[string, struct{}](maxKnown, MaxLinkLife, cfg.Now),
 		people: newLimits(cfg.Now), nobody: newLimits(cfg.Now), madeUp: newTries(madeBurst, pairEvery, maxNames, cfg.Now),
-		sure: newMemo[[32]byte, struct{}](maxKnown, trust, cfg.Now),
+		sure: newMemo[[32]byte, struct{}](maxKnown, trust, cfg.Now), cards: newTries(cardBurst, pairEvery, maxNames, cfg.Now),
 	}
 	if _, err := rand.Read(s.key); err != nil {
 		return nil, fmt.Errorf("make a key: %w", err)
@@ -161,8 +167,9 @@ var errOpening = cluster.Errorf(cluster.Unavailable, "The workshop is still open
 
 func (s *SignIn) opening() bool { return s.cfg.Opening != nil && s.cfg.Opening() }
 
-// Basic checks an Authorization header of the Basic scheme. remote is the
-// address that asks, without its port. Errors: Unauthorized, Unavailable while the
+// Basic checks an Authorization header of the Basic scheme. A program's token may stand in
+// the password's place, under any name or none: many programs know no other way. remote is
+// the address that asks, without its port. Errors: Unauthorized, Unavailable while the
 // table is not there yet, or Quota with the wait in the sentence.
 func (s *SignIn) Basic(ctx context.Context, authorization, remote string) (Identity, error) {
 	return s.BasicAgain(ctx, authorization, remote, "")
@@ -171,7 +178,11 @@ func (s *SignIn) Basic(ctx context.Context, authorization, remote string) (Ident
 // BasicAgain is Basic in a browser that has signed in before, see PasswordAgain.
 func (s *SignIn) BasicAgain(ctx context.Context, authorization, remote, before string) (Identity, error) {
 	user, password, ok := parseBasic(authorization)
-	if !ok {
+	if ok && len(password) > maxPassword {
+		id, _, err := s.valid(password, people.Token)
+		return id, err
+	}
+	if !ok || user == "" {
 		return Identity{}, errUnauthorized
 	}
 	return s.PasswordAgain(ctx, user, password, remote, before)
@@ -309,10 +320,17 @@ func (s *SignIn) look(ctx context.Context, g *guess) (good bool, err error) {
 	}
 	s.hashed.Add(1)
 	begin := time.Now()
-	good = s.cfg.Verify(g.hash, g.password) && g.id.User != ""
+	good = s.matches(g.hash, g.password) && g.id.User != ""
 	t.right = good
 	s.took.Store(int64(time.Since(begin)))
 	return good, nil
+}
+
+// matches compares what was typed with a hash: four words of ours first as they stand on the
+// card, however a phone wrote them.
+func (s *SignIn) matches(hash, typed string) bool {
+	meant, ours := passphrase.Read(typed)
+	return ours && meant != typed && s.cfg.Verify(hash, meant) || s.cfg.Verify(hash, typed)
 }
 
 // nobodyHash is verified for unknown names, so that they cost the same time. It
@@ -354,5 +372,5 @@ func parseBasic(header string) (cluster.User, string, bool) {
 		return "", "", false
 	}
 	user, password, ok := strings.Cut(string(raw), ":")
-	return cluster.User(user), password, ok && user != ""
+	return cluster.User(user), password, ok
 }

@@ -51,8 +51,11 @@ func (s *SignIn) EndTab(ctx context.Context, id Identity) error {
 }
 
 // OfTab reports whether a tab of the dashboard has signed in, ByPassword whether
-// name and password came with the request itself.
+// name and password came with the request itself, ByToken whether a program's token did.
 func (id Identity) OfTab() bool { return id.by != nil && id.by.Kind == tab }
 
 // ByPassword is described at OfTab.
 func (id Identity) ByPassword() bool { return id.by == nil && id.User != "" }
+
+// ByToken is described at OfTab.
+func (id Identity) ByToken() bool { return id.by != nil && id.by.Kind == people.Token }

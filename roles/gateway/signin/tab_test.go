@@ -116,7 +116,7 @@ func TestTabIsNothingElse(t *testing.T) {
 		if u, _ := whose(g, text); u != "" {
 			t.Errorf("%s is a cookie", what)
 		}
-		if _, err := g.LinkFor(text); (err == nil) != (what == "a link") {
+		if _, err := g.LinkFor(text, "10.0.0.1"); (err == nil) != (what == "a link") {
 			t.Errorf("%s as a link: %v", what, err)
 		}
 	}
@@ -132,7 +132,7 @@ func TestInstructorsLinkSignsInOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.down = cluster.Errorf(cluster.NoLeader, "there is no leader")
-	if _, err := b.Redeem(t.Context(), text); cluster.CodeOf(err) != cluster.NoLeader {
+	if _, err := b.Redeem(t.Context(), text, "10.0.0.1"); cluster.CodeOf(err) != cluster.NoLeader {
 		t.Errorf("without a leader: %v", err)
 	}
 	w.down = nil
@@ -140,13 +140,13 @@ func TestInstructorsLinkSignsInOnce(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 10 {
 		wg.Go(func() {
-			if id, err := b.Redeem(t.Context(), text); err == nil && id.Instructor {
+			if id, err := b.Redeem(t.Context(), text, "10.0.0.1"); err == nil && id.Instructor {
 				in.Add(1)
 			}
 		})
 	}
 	wg.Wait()
-	if _, err := a.Redeem(t.Context(), text); in.Load() != 1 || cluster.CodeOf(err) != cluster.Unauthorized {
+	if _, err := a.Redeem(t.Context(), text, "10.0.0.1"); in.Load() != 1 || cluster.CodeOf(err) != cluster.Unauthorized {
 		t.Errorf("%d were let in, and then at the other gateway: %v", in.Load(), err)
 	}
 	text, _, err = a.NewLink(t.Context(), "admin", time.Hour)
@@ -156,7 +156,7 @@ func TestInstructorsLinkSignsInOnce(t *testing.T) {
 	if _, err := w.Propose(t.Context(), &people.EndPass{Name: "admin", All: true}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.Redeem(t.Context(), text); cluster.CodeOf(err) != cluster.Unauthorized {
+	if _, err := b.Redeem(t.Context(), text, "10.0.0.1"); cluster.CodeOf(err) != cluster.Unauthorized {
 		t.Errorf("after the instructor was signed out everywhere: %v", err)
 	}
 }

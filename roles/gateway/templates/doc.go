@@ -1,8 +1,13 @@
-// Package templates is the workflows that a workshop gives everybody. It promises that
-// pages can open them before any ComfyUI was ever there. It refuses a folder with a file
-// that ComfyUI did not save.
+// Package templates is the workflows that a workshop gives everybody: those in the templates
+// folders of its gateways. It promises that what is put into a folder is there for everybody
+// a moment later, at every gateway; that pages can open them before any ComfyUI was ever
+// there; and that a file which cannot be used disturbs nothing: what was there before stays,
+// and the file is named.
 //
 //	templates.go  the workflows, what they need, and what workers lack for them
+//	live.go       the workflows as they are now
+//	folder.go     a folder, looked at again and again
+//	shared.go     what the folders of all gateways have together
 //	inferred.go   classes of nodes as workflows show them
 //	workflows/    small ones, for a workshop without a folder of its own
 package templates

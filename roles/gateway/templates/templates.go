@@ -1,12 +1,13 @@
 package templates
 
 import (
+	"bytes"
 	"cmp"
 	"embed"
 	"encoding/json"
+	"errors"
 	"io/fs"
 	"maps"
-	"os"
 	"path"
 	"regexp"
 	"slices"
@@ -68,73 +69,75 @@ type Model struct {
 // templateName is what pages accept in their address: no space, no slash.
 var templateName = regexp.MustCompile(`^[a-zA-Z0-9_.-]+$`)
 
-// maxTemplate bounds one file, in bytes.
-const maxTemplate = 16 << 20
-
-// Load reads the workflows of a folder, "" = the small ones of this package. first is the
-// name of the one that opens first, "" = the usual one.
-func Load(dir, first string) (*Set, error) {
-	source := os.DirFS(dir)
-	glob := "*.json"
-	if dir == "" {
-		source, glob = ownWorkflows, "workflows/*.json"
-	} else if _, err := os.ReadDir(dir); err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "the templates folder %s cannot be read (%v); check --templates", dir, err)
+// newSet makes a Set; of none it is the small ones of this package. first is the name of the
+// one that opens first, "" = the usual one.
+func newSet(all map[string]*Template, first string) *Set {
+	if len(all) == 0 {
+		all = own()
 	}
-	paths, err := fs.Glob(source, glob)
-	if err != nil {
-		return nil, err
-	}
-	t := &Set{ByName: map[string]*Template{}, Files: map[string][]string{}}
-	for _, p := range paths {
-		raw, err := fs.ReadFile(source, p)
-		if err != nil {
-			return nil, cluster.Errorf(cluster.Invalid, "the template %s cannot be read (%v); check --templates", p, err)
-		}
-		n, err := needsOf(raw)
-		if err != nil || len(raw) > maxTemplate {
-			return nil, cluster.Errorf(cluster.Invalid, "the template %s is not a workflow that ComfyUI saved (%v); fix it or remove it from the folder", p, err)
-		}
-		one := &Template{Data: raw, needs: n, ModTime: time.Unix(0, 0)}
-		if info, err := fs.Stat(source, p); err == nil && !info.ModTime().IsZero() {
-			one.ModTime = info.ModTime()
-		}
-		n.list(t.Files)
-		t.ByName[path.Base(p)] = one
-		t.Names = append(t.Names, path.Base(p))
-	}
-	slices.Sort(t.Names)
-	all := make([][]byte, len(t.Names))
+	t := &Set{ByName: all, Names: slices.Sorted(maps.Keys(all)), Files: map[string][]string{}}
+	raw := make([][]byte, len(t.Names))
 	for i, name := range t.Names {
-		all[i] = t.ByName[name].Data
+		raw[i] = all[name].Data
+		all[name].needs.list(t.Files)
 	}
-	t.Inferred = inferClasses(all)
-	return t, t.choose(first)
+	t.Inferred = inferClasses(raw)
+	t.First = t.choose(strings.TrimSuffix(first, ".json"))
+	return t
 }
 
-// choose sets what opens on the first visit: what was asked for, else the
-// workshop's usual one, else the first that is not empty.
-func (t *Set) choose(first string) error {
-	if first != "" {
-		first = strings.TrimSuffix(first, ".json")
-		if t.ByName[first+".json"] == nil {
-			return cluster.Errorf(cluster.Invalid, "there is no template %q to open first; there are: %s", first, strings.Join(t.Names, ", "))
+// own are the small ones of this package.
+func own() map[string]*Template {
+	out := map[string]*Template{}
+	paths, err := fs.Glob(ownWorkflows, "workflows/*.json")
+	for _, p := range paths {
+		var one Template
+		if one.Data, err = ownWorkflows.ReadFile(p); err == nil {
+			one.needs, err = needsOf(one.Data)
 		}
-		if !templateName.MatchString(first) {
-			return cluster.Errorf(cluster.Invalid, "the first template's name %q may hold letters, digits, '_', '-' and '.' only; rename the file", first)
-		}
-		t.First = first
-		return nil
+		one.ModTime = time.Unix(0, 0)
+		out[path.Base(p)] = &one
+	}
+	if err != nil {
+		panic("templates: " + err.Error()) // they are part of the program
+	}
+	return out
+}
+
+// choose is what opens on the first visit: what was asked for, else the workshop's usual
+// one, else the first that is not empty.
+func (t *Set) choose(first string) string {
+	if t.Opens(first) == nil {
+		return first
 	}
 	for _, name := range append([]string{"flux2_klein_9b_text_to_image.json", "first_picture.json"}, t.Names...) {
-		stem := strings.TrimSuffix(name, ".json")
-		if one := t.ByName[name]; one != nil && len(one.needs.classes) > 0 && templateName.MatchString(stem) {
-			t.First = stem
-			return nil
+		if one := t.ByName[name]; one != nil && len(one.needs.classes) > 0 && t.Opens(stem(name)) == nil {
+			return stem(name)
 		}
+	}
+	return ""
+}
+
+// Opens refuses what cannot open first: a name without .json.
+func (t *Set) Opens(first string) error {
+	switch {
+	case t.ByName[first+".json"] == nil:
+		return cluster.Errorf(cluster.Invalid, "There is no template %q. There are: %s.", first, strings.Join(t.stems(), ", "))
+	case !CanOpen(first):
+		return cluster.Errorf(cluster.Invalid, "The template %q cannot open first, because of its name. Rename its file: only letters, digits, _, - and dots.", first)
 	}
 	return nil
 }
+
+func (t *Set) stems() (out []string) {
+	for _, name := range t.Names {
+		out = append(out, stem(name))
+	}
+	return out
+}
+
+// CanOpen reports whether pages take a template's name in their address.
+func CanOpen(name string) bool { return templateName.MatchString(name) }
 
 // graph is the part of a saved workflow that says what it needs.
 type savedNode struct {
@@ -176,11 +179,24 @@ func loaders() map[string]string {
 	return map[string]string{"UNETLoader": "diffusion_models", "CheckpointLoaderSimple": "checkpoints", "VAELoader": "vae", "CLIPLoader": "text_encoders", "LoraLoaderModelOnly": "loras", "LatentUpscaleModelLoader": "latent_upscale_models"}
 }
 
+// Why a file is no template.
+var (
+	errDamaged  = errors.New("it is cut off or damaged")
+	errExported = errors.New("it was exported for programs; in ComfyUI use Save or Export, not Export (API)")
+	errOther    = errors.New("ComfyUI did not save it")
+)
+
 // needsOf walks the nodes that would run, into subgraphs that are used.
 func needsOf(raw []byte) (needs, error) {
 	var w savedWorkflow
-	if err := json.Unmarshal(raw, &w); err != nil {
-		return needs{}, err
+	err := json.Unmarshal(raw, &w)
+	switch {
+	case !json.Valid(raw):
+		return needs{}, errDamaged
+	case err == nil && w.Nodes == nil && bytes.Contains(raw, []byte(`"class_type"`)):
+		return needs{}, errExported
+	case err != nil || w.Nodes == nil:
+		return needs{}, errOther
 	}
 	sub := map[string][]savedNode{}
 	for _, s := range w.Definitions.Subgraphs {

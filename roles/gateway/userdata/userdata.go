@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -26,12 +28,14 @@ type Store struct{ cfg Config }
 // Config of a Store.
 type Config struct {
 	Files     func(func(*files.Table))
+	Classroom func(func(*classroom.Table))
 	Blobs     blob.Store
 	Propose   cluster.Proposer
 	Quotas    *quota.Book
-	Templates *templates.Set
+	Templates func() *templates.Set
 	Newest    func(context.Context) error                      // returns when all is known here that was committed before; nil: it always is
 	Asset     func(ctx *fasthttp.RequestCtx, path string) bool // answers with a file of the frontend, if there is one
+	Logger    *slog.Logger
 }
 
 // New makes a Store.
@@ -49,24 +53,20 @@ type userFileInfo struct {
 	Created  int64  `json:"created"`
 }
 
-// tree lists a user's files below dir ("" = all) by path: their own, and the
-// templates that they neither replaced nor deleted.
+// tree lists a user's files below dir ("" = all) by path: their own, and those that are lent
+// to them.
 func (ud *Store) tree(u cluster.User, dir string) []userFileInfo {
 	var own []files.Doc
 	ud.cfg.Files(func(t *files.Table) { own = t.Docs(u, dir) })
-	hidden := map[string]bool{}
 	var out []userFileInfo
 	for _, d := range own {
-		hidden[d.Path] = true
 		if !d.Gone {
 			out = append(out, userFileInfo{d.Path, d.Size, d.Modified, d.Created})
 		}
 	}
-	for name, t := range ud.cfg.Templates.ByName {
-		p := workflowsDir + "/" + name
-		if !hidden[p] && (dir == "" || dir == workflowsDir) {
-			at := t.ModTime.UnixMilli()
-			out = append(out, userFileInfo{p, int64(len(t.Data)), at, at})
+	for _, l := range ud.lent(u) {
+		if !l.theirs && (dir == "" || strings.HasPrefix(l.path, dir+"/")) {
+			out = append(out, userFileInfo{l.path, l.size, l.modified, l.modified})
 		}
 	}
 	slices.SortFunc(out, func(a, b userFileInfo) int { return cmp.Compare(a.Path, b.Path) })
@@ -175,65 +175,51 @@ func docPath(c *web.Call, param string) (string, bool) {
 	return p, true
 }
 
-// templateAt is the workshop's workflow of a path, unless the user hid it.
-func (ud *Store) templateAt(u cluster.User, path string) (*templates.Template, bool) {
-	name, ok := strings.CutPrefix(path, workflowsDir+"/")
-	t := ud.cfg.Templates.ByName[name]
-	if !ok || t == nil {
-		return nil, false
-	}
-	hidden := false
-	ud.cfg.Files(func(ft *files.Table) { _, hidden = ft.Doc(u, path) })
-	return t, !hidden
-}
-
 // newestWithin bounds the wait for what was done at other gateways.
 const newestWithin = 5 * time.Second
 
-// noTemplate refuses, with Conflict, to make a document where a template stands. This
-// gateway's copy of the table must be the newest for that: the user may have removed the
-// template at another one.
-func (ud *Store) noTemplate(c *web.Call, path string) error {
-	if _, stands := ud.templateAt(c.User, path); !stands {
+// notLent refuses, with Conflict, to make a document where one stands that is lent. This
+// gateway's copy of the table must be the newest for that: the user may have removed it at
+// another one.
+func (ud *Store) notLent(c *web.Call, path string) error {
+	if l, ok := ud.lentAt(c.User, path); !ok || l.theirs {
 		return nil
 	}
 	if ud.cfg.Newest != nil {
 		ctx, cancel := context.WithTimeout(c, newestWithin)
 		defer cancel()
 		if ud.cfg.Newest(ctx) != nil {
-			return cluster.Errorf(cluster.Unavailable, "This server cannot find out now whether you removed the template of that name; nothing was changed. Try again in a moment.")
+			return cluster.Errorf(cluster.Unavailable, "This server cannot find out now whether you removed the workflow of that name; nothing was changed. Try again in a moment.")
 		}
 	}
-	if _, stands := ud.templateAt(c.User, path); !stands {
+	if l, ok := ud.lentAt(c.User, path); !ok || l.theirs {
 		return nil
 	}
 	return cluster.Errorf(cluster.Conflict, "File already exists")
-}
-
-// isTemplate says that the workshop has a workflow of this name at all.
-func (ud *Store) isTemplate(path string) bool {
-	name, ok := strings.CutPrefix(path, workflowsDir+"/")
-	return ok && ud.cfg.Templates.ByName[name] != nil
 }
 
 // Template is the workshop's workflow that stands at a path of everybody's
 // documents until they replace it, nil if there is none. It must not be changed.
 func (ud *Store) Template(path string) []byte {
 	name, ok := strings.CutPrefix(path, workflowsDir+"/")
-	if t := ud.cfg.Templates.ByName[name]; ok && t != nil {
+	if t := ud.cfg.Templates().ByName[name]; ok && t != nil {
 		return t.Data
 	}
 	return nil
 }
 
-// Document reads a user's document, or the template that stands in its place.
+// Document reads a document of the caller's, or what is lent to them there.
 func (ud *Store) Document(c *web.Call, path string) (io.ReadCloser, int64, error) {
+	return ud.document(c, c.User, path)
+}
+
+func (ud *Store) document(ctx context.Context, u cluster.User, path string) (io.ReadCloser, int64, error) {
 	var d files.Doc
 	var own bool
-	ud.cfg.Files(func(t *files.Table) { d, own = t.Doc(c.User, path) })
+	ud.cfg.Files(func(t *files.Table) { d, own = t.Doc(u, path) })
 	switch {
 	case own && !d.Gone && d.Ref != "":
-		f, err := ud.cfg.Blobs.Open(c, d.Ref)
+		f, err := ud.cfg.Blobs.Open(ctx, d.Ref)
 		if err != nil {
 			// The row says that it exists: not found would invite a page to replace it.
 			return nil, 0, fmt.Errorf("a document's bytes are missing: %s", err.Error()) // its code, NotFound, must not get out
@@ -242,10 +228,12 @@ func (ud *Store) Document(c *web.Call, path string) (io.ReadCloser, int64, error
 	case own && !d.Gone:
 		return io.NopCloser(bytes.NewReader(d.Data)), int64(len(d.Data)), nil
 	}
-	if t, ok := ud.templateAt(c.User, path); ok {
-		return io.NopCloser(bytes.NewReader(t.Data)), int64(len(t.Data)), nil
+	l, ok := ud.lentAt(u, path)
+	if !ok || l.theirs {
+		return nil, 0, cluster.Errorf(cluster.NotFound, "no such file")
 	}
-	return nil, 0, cluster.Errorf(cluster.NotFound, "no such file")
+	raw, err := l.read()
+	return io.NopCloser(bytes.NewReader(raw)), int64(len(raw)), err
 }
 
 // Read is GET /userdata/{file}.
@@ -267,6 +255,9 @@ func (ud *Store) Read(c *web.Call) {
 	default:
 		c.Fail(err)
 		return
+	}
+	if l, ok := ud.lentAt(c.User, path); ok && l.handout != nil && !l.theirs && c.ID.LooksAt() == "" {
+		ud.noteOpened(c, l.handout)
 	}
 	c.SetContentType(documentType(path))
 	if path != userCSS {
@@ -316,7 +307,7 @@ func (ud *Store) PutUserdata(c *web.Call) {
 	}
 	overwrite := string(c.QueryArgs().Peek("overwrite")) != "false"
 	if !overwrite {
-		if err := ud.noTemplate(c, path); err != nil {
+		if err := ud.notLent(c, path); err != nil {
 			ud.answerDoc(c, err, path)
 			return
 		}
@@ -398,26 +389,35 @@ func (ud *Store) MoveUserdata(c *web.Call) {
 	}
 	overwrite := string(c.QueryArgs().Peek("overwrite")) != "false"
 	if !overwrite {
-		if err := ud.noTemplate(c, to); err != nil {
+		if err := ud.notLent(c, to); err != nil {
 			ud.answerDoc(c, err, to)
 			return
 		}
 	}
-	cmd := &files.MoveDoc{User: c.User, From: from, To: to, Overwrite: overwrite, Template: ud.isTemplate(from)}
-	switch t, shown := ud.templateAt(c.User, from); {
-	case shown && len(t.Data) <= files.MaxInline:
-		cmd.Data = t.Data
-	case shown: // too large for the command: it becomes the user's own first
-		own, err := ud.putDoc(c, &files.PutDoc{User: c.User, Path: from}, t.Data)
-		if err == nil {
-			_, err = web.Commit(c, ud.cfg.Propose, own)
-		}
-		if err != nil {
+	l, isLent := ud.lentAt(c.User, from)
+	cmd := &files.MoveDoc{User: c.User, From: from, To: to, Overwrite: overwrite, Template: isLent}
+	if isLent && !l.theirs {
+		if err := ud.carry(c, cmd, l); err != nil {
 			c.Fail(err)
 			return
 		}
 	}
 	ud.commitDoc(c, cmd, to)
+}
+
+// carry gives a command that moves what is lent its bytes. What is too large for that becomes
+// the user's own first.
+func (ud *Store) carry(c *web.Call, cmd *files.MoveDoc, l lent) error {
+	raw, err := l.read()
+	if err != nil || len(raw) <= files.MaxInline {
+		cmd.Data = raw
+		return err
+	}
+	own, err := ud.putDoc(c, &files.PutDoc{User: c.User, Path: cmd.From}, raw)
+	if err == nil {
+		_, err = web.Commit(c, ud.cfg.Propose, own)
+	}
+	return err
 }
 
 // DeleteUserdata is DELETE /userdata/{file}.
@@ -426,7 +426,8 @@ func (ud *Store) DeleteUserdata(c *web.Call) {
 	if !ok {
 		return
 	}
-	_, err := web.Commit(c, ud.cfg.Propose, &files.DeleteDoc{User: c.User, Path: path, Template: ud.isTemplate(path)})
+	_, isLent := ud.lentAt(c.User, path)
+	_, err := web.Commit(c, ud.cfg.Propose, &files.DeleteDoc{User: c.User, Path: path, Template: isLent})
 	switch cluster.CodeOf(err) {
 	case "":
 		c.Empty(fasthttp.StatusNoContent)

@@ -112,6 +112,26 @@ func RawPath(ctx *fasthttp.RequestCtx) string {
 	return raw
 }
 
+// Behind CardPrefix the links of sign-in cards lead on, behind LookPrefix somebody's ComfyUI
+// is looked at. What stands there next is a secret.
+const (
+	CardPrefix = "/s/"
+	LookPrefix = "/look/"
+)
+
+// ToldPath is RawPath as a log may have it.
+func ToldPath(ctx *fasthttp.RequestCtx) string {
+	raw := RawPath(ctx)
+	if strings.HasPrefix(raw, CardPrefix) {
+		return CardPrefix
+	}
+	if secret, ok := strings.CutPrefix(raw, LookPrefix); ok {
+		_, rest, _ := strings.Cut(secret, "/")
+		return LookPrefix + "-/" + rest
+	}
+	return raw
+}
+
 // Query is the request's query with its question mark, as it came.
 func Query(ctx *fasthttp.RequestCtx) string {
 	if q := ctx.URI().QueryString(); len(q) > 0 {

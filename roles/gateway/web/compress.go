@@ -2,6 +2,8 @@ package web
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -50,6 +52,26 @@ func (c *Call) Gzipped(packed []byte) {
 		return
 	}
 	c.JSON(out.Bytes())
+}
+
+// PageFile answers with a file that is part of the ComfyUI page and held in memory.
+// Browsers keep it and ask whether there is a newer one.
+func (c *Call) PageFile(body []byte, kind string, online bool) {
+	sum := sha256.Sum256(body)
+	etag := `"` + hex.EncodeToString(sum[:8]) + `"`
+	AsPage(c.RequestCtx, online)
+	c.Response.Header.Set(fasthttp.HeaderETag, etag)
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, "no-cache")
+	if string(c.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)) == etag {
+		c.SetStatusCode(fasthttp.StatusNotModified)
+		return
+	}
+	if strings.HasPrefix(kind, "text/") || kind == "application/json" || kind == "image/svg+xml" {
+		c.Compressed(body)
+	} else {
+		c.Response.SetBodyRaw(body)
+	}
+	c.SetContentType(kind)
 }
 
 func (c *Call) takesGzip() bool {

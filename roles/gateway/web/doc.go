@@ -9,5 +9,6 @@
 //	headers.go   what browsers may do, cookies, where a request comes from
 //	memory.go    how many bytes requests and answers hold
 //	media.go     what a file is by its name
+//	part.go      the bytes that were asked for, of many
 //	pages.go     the small pages of our own
 package web

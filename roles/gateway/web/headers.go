@@ -1,6 +1,8 @@
 package web
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -14,19 +16,25 @@ import (
 
 // What a browser may do with an answer (Content-Security-Policy).
 const (
-	// filePolicy is every answer's that says nothing else. A picture or a document
+	// FilePolicy is every answer's that says nothing else. A picture or a document
 	// that a participant made is shown as what it is: an SVG or an HTML file runs no
 	// script, also when it is opened by itself.
-	filePolicy = "sandbox; default-src 'none'; img-src 'self' data:; media-src 'self'; style-src 'unsafe-inline'; frame-ancestors 'self'"
+	FilePolicy = "sandbox; default-src 'none'; img-src 'self' data:; media-src 'self'; style-src 'unsafe-inline'; frame-ancestors 'self'"
 	// pagePolicy is the stock frontend's: it writes scripts and styles in its page,
 	// compiles some, and makes workers from blobs. It talks to this gateway alone; only
 	// pictures that a workflow's notes show may come from elsewhere.
 	pagePolicy = "default-src 'self'; script-src 'self' 'unsafe-inline' 'unsafe-eval' blob:; style-src 'self' 'unsafe-inline'; " +
 		"img-src 'self' data: blob: https:; media-src 'self' data: blob: https:; font-src 'self' data:; connect-src 'self' data: blob:; " +
 		"worker-src 'self' blob:; frame-src 'self' blob:; object-src 'none'; base-uri 'self'; form-action 'self'; frame-ancestors 'self'"
-	// formPolicy is that of our own pages: no script at all.
-	formPolicy = "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 )
+
+// formPolicy is that of our own pages: no script at all, and no style but theirs.
+var formPolicy = "default-src 'none'; style-src '" + digest(look) + "'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return "sha256-" + base64.StdEncoding.EncodeToString(sum[:])
+}
 
 // onlinePolicy lets the frontend talk to others over https, and take the script with
 // which people sign in at Comfy.org through Google.
@@ -42,7 +50,7 @@ func SetHeaders(ctx *fasthttp.RequestCtx) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Frame-Options", "SAMEORIGIN")
 	h.Set("Referrer-Policy", "same-origin")
-	h.Set(fasthttp.HeaderContentSecurityPolicy, filePolicy)
+	h.Set(fasthttp.HeaderContentSecurityPolicy, FilePolicy)
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin-allow-popups") // Comfy.org's sign-in is one
 	h.Set("Permissions-Policy", "geolocation=(), payment=(), usb=()")
@@ -60,6 +68,28 @@ func AsPage(ctx *fasthttp.RequestCtx, online bool) {
 		policy = onlinePolicy
 	}
 	ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, policy)
+}
+
+// apart has a browser take a page for one of a site of its own: its scripts run, and have
+// neither the cookies nor the storage of this address. Links open, files can be saved;
+// questions such as "Leave this page?" are not asked.
+const apart = "sandbox allow-scripts allow-popups allow-downloads; "
+
+// Apart lets an answer be part of such a page, and of no other. Nothing that the browser
+// keeps comes with it.
+func Apart(ctx *fasthttp.RequestCtx) {
+	h := &ctx.Response.Header
+	if policy := string(h.Peek(fasthttp.HeaderContentSecurityPolicy)); !strings.HasPrefix(policy, "sandbox") {
+		h.Set(fasthttp.HeaderContentSecurityPolicy, apart+policy)
+	}
+	h.Del("Cross-Origin-Opener-Policy") // browsers refuse it together with a sandbox
+	h.Set("Cross-Origin-Resource-Policy", "cross-origin")
+	h.Set(fasthttp.HeaderAccessControlAllowOrigin, "null")
+	h.Set(fasthttp.HeaderAccessControlAllowMethods, "*")
+	h.Set(fasthttp.HeaderAccessControlAllowHeaders, "*")
+	h.Set(fasthttp.HeaderAccessControlMaxAge, "600")
+	h.Set("Referrer-Policy", "no-referrer") // the address is the key
+	h.DelAllCookies()
 }
 
 // SameOrigin refuses what another site's page does with the sign-in that this

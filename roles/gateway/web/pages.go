@@ -1,41 +1,64 @@
 package web
 
 import (
+	"embed"
 	"fmt"
 	htmltemplate "html/template"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/ui"
 )
 
-var pages = htmltemplate.Must(htmltemplate.New("pages").Parse(`{{define "head"}}<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>{{.}}</title>
-<style>:root{color-scheme:light dark}body{font:16px/1.5 system-ui,sans-serif;max-width:40rem;margin:12vh auto;padding:0 1rem}a.go,button{display:inline-block;padding:.6rem 1.2rem;border:1px solid;border-radius:.4rem;text-decoration:none;background:none;color:inherit;font:inherit;cursor:pointer}label{display:block;margin:.8rem 0}input:not([type=checkbox]){display:block;width:100%;box-sizing:border-box;padding:.5rem;font:inherit}.wrong{border-left:.3rem solid #c33;padding-left:.8rem}td{padding:.2rem 1rem .2rem 0}</style></head><body>{{end}}
-{{define "landing"}}{{template "head" "ComfyUI workshop"}}<h1>ComfyUI workshop</h1>
-<p>Sign in with the name and the password on your card. Your own ComfyUI opens; your workflows and pictures are kept.</p>
-<p><a class="go" href="/login">Sign in</a></p><p>Instructor: <a href="/admin/">dashboard</a>. State of the service: <a href="/health">health</a>.</p></body></html>{{end}}
-{{define "signin"}}{{template "head" "Sign in"}}<h1>{{if .Link}}Welcome, {{.Name}}{{else}}Sign in{{end}}</h1>
-{{with .Wrong}}<p class="wrong" role="alert">{{.}}</p>{{end}}
-{{with .As}}<p>This browser is signed in as {{.}}: <a href="/">go on</a>, or <a href="/logout">sign out</a>.</p>{{end}}
-<form method="post" action="/login"><input type="hidden" name="next" value="{{.Next}}">
-{{if .Link}}<input type="hidden" name="link" value="{{.Link}}"><p>This link signs you in once. After that use the password on your card, or ask for another link.</p>
-<p><button>Open my ComfyUI</button></p>{{else}}<label>Name <input name="name" value="{{.Name}}" autocomplete="username" autocapitalize="none" spellcheck="false" required{{if not .Name}} autofocus{{end}}></label>
-<label>Password <input name="password" type="password" autocomplete="current-password" required{{if .Name}} autofocus{{end}}></label>
-<p><button>Sign in</button></p>{{end}}</form></body></html>{{end}}
-{{define "signout"}}{{template "head" "Sign out"}}<h1>Sign out</h1>
-<p>{{with .As}}This browser is signed in as {{.}}. {{end}}What you saved stays on the server. Changes that you did not save are removed from this browser.</p>
-<form method="post" action="/logout"><label><input type="checkbox" name="everywhere" value="1"> and everywhere else: other browsers, sign-in links, tokens of programs</label>
-<p><button>Sign out</button></p></form></body></html>{{end}}
-{{define "signedout"}}{{template "head" "Signed out"}}<h1>You are signed out</h1><p><a class="go" href="/login">Sign in</a></p></body></html>{{end}}
-{{define "waiting"}}{{template "head" "My place in the queue"}}<h1>My jobs</h1>
-{{range .Rows}}<p title="{{.Prompt}}">{{.Words}}</p>{{else}}<p>You have no jobs waiting or running.</p>{{end}}<p>In the whole workshop {{.Waiting}} jobs are waiting and {{.Running}} are running.</p></body></html>{{end}}
-{{define "files"}}{{template "head" "My files"}}<h1>My files</h1>
+//go:embed pages
+var written embed.FS
+
+// look is how all pages of ours look; formPolicy has its digest.
+var look = ui.Style() + read("look.css")
+
+func read(name string) string {
+	raw, err := written.ReadFile("pages/" + name)
+	if err != nil {
+		panic(err) // it is part of the program
+	}
+	return string(raw)
+}
+
+var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncMap{
+	"look": func() htmltemplate.CSS { return htmltemplate.CSS(look) },
+}).Parse(read("door.html") + read("help.html") + `{{define "head"}}{{template "top" .}}<body class="page">{{end}}
+{{define "waiting"}}{{template "head" "My place in the queue"}}{{template "places" .Home}}<main><h1>My jobs</h1>
+{{range .Rows}}<p title="{{.Prompt}}">{{.Words}}</p>{{else}}<p>You have no jobs waiting or running.</p>{{end}}<p>In the whole workshop {{.Waiting}} jobs are waiting and {{.Running}} are running.</p></main></body></html>{{end}}
+{{define "class"}}{{template "head" "Workshop"}}{{template "places" .Home}}<main><h1>Workshop</h1>
+{{with .Now.Paused}}<p class="wrong">Paused by {{.Actor}}{{with .Why}}: {{.}}{{end}}. Your jobs wait and keep their place.</p>{{end}}{{with .Now.Class}}<p class="wrong">{{.}}</p>{{end}}
+{{range .Said}}<p>{{.Text}}<br><small>{{.Actor}}, {{.Ago}}</small></p>{{else}}<p>The instructor has said nothing to you today.</p>{{end}}
+<form method="post" action="{{.Home}}workshop/">{{with .Now.Hand}}<p>Your hand is up{{with .Text}}: {{.}}{{else}}.{{end}}</p><p><button class="button" name="undo" value="1">Lower my hand</button></p>{{else}}<label>Do you need the instructor? Write what it is about, if you like. <input name="text" maxlength="200"></label><p><button class="button">Raise hand</button></p>{{end}}</form>
+<form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} asks to look at your ComfyUI: your workflow, queue and pictures, as you see them. Nothing can be changed that way.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">No</button></p>
+{{else if .Told}}<p>As your class was told, the instructor may look at your ComfyUI. Nothing can be changed that way.</p>{{else if .Until}}<p>The instructor may look at your ComfyUI for now. <button class="button" name="look" value="0">End this</button></p>{{end}}{{end}}</form>
+{{with .Looks}}<h2>Who looked</h2>{{range .}}<p>{{.Actor}}, {{.Ago}}: {{.Text}}</p>{{end}}{{end}}
+</main></body></html>{{end}}
+{{define "files"}}{{template "head" "My files"}}{{template "places" .Home}}<main><h1>My files</h1>
 <p>You use {{.Total}}{{with .Bound}} of your {{.}}{{end}}: results {{.Results}}, uploads {{.Uploads}}, documents {{.Documents}}. Files that you remove here are gone for good; workflows stay.</p>
 <form method="post" action="{{.Action}}"><table>{{range .Rows}}<tr><td><input type="checkbox" name="file" value="{{.Value}}" aria-label="{{.Name}}"></td><td><a href="{{.Link}}">{{.Name}}</a></td><td>{{.Kind}}</td><td>{{.Size}}</td><td>{{.Day}}</td></tr>{{else}}<tr><td>You have no results or uploads.</td></tr>{{end}}</table>
-{{if .More}}<p>The largest are shown; there are {{.More}} more.</p>{{end}}{{if .Rows}}<p><button>Remove what is ticked</button></p>{{end}}</form></body></html>{{end}}
-{{define "misnamed"}}{{template "head" "Another name"}}<h1>The workshop has another name</h1><p>{{.}}</p>
-<p>Behind a proxy: it must pass on the name that was opened. In nginx: <code>proxy_set_header Host $http_host;</code></p></body></html>{{end}}
-{{define "health"}}{{template "head" "Health"}}<h1>{{if .Ready}}The workshop is open{{else}}The workshop is not ready{{end}}</h1>
-<p>{{with .Since}}Since {{.}}. {{end}}{{.Waiting}} jobs waiting, {{.Running}} running.</p><p>If something is wrong, it says so on the <a href="/admin/">dashboard</a>.</p></body></html>{{end}}`))
+{{if .More}}<p>The largest are shown; there are {{.More}} more.</p>{{end}}{{if .Rows}}<p><button class="button">Remove what is ticked</button></p>{{end}}</form></main></body></html>{{end}}
+{{define "misnamed"}}{{template "head" "Another name"}}<main><h1>The workshop has another name</h1><p>{{.}}</p>
+<p>Behind a proxy: it must pass on the name that was opened. In nginx: <code>proxy_set_header Host $http_host;</code></p></main></body></html>{{end}}
+{{define "lookover"}}{{template "head" "Not open"}}<main><h1>Not open to you now</h1><p>{{.}}</p></main></body></html>{{end}}
+{{define "health"}}{{template "head" "Health"}}<main><h1>{{if .Ready}}The workshop is open{{else}}The workshop is not ready{{end}}</h1>
+<p>{{with .Since}}Since {{.}}. {{end}}{{.Waiting}} jobs waiting, {{.Running}} running.</p><p>If something is wrong, it says so on the <a href="/admin/">dashboard</a>.</p></main></body></html>{{end}}`))
+
+// FailPage answers with an error: a person sees a page that says it, a script what it gets
+// from Fail.
+func FailPage(ctx *fasthttp.RequestCtx, name string, err error) {
+	if !Followed(ctx) {
+		Fail(ctx, err)
+		return
+	}
+	ctx.SetUserValue(ProblemKey, err)
+	Page(ctx, name, cluster.MessageOf(err))
+	ctx.SetStatusCode(cluster.CodeOf(err).Status())
+}
 
 // Page answers with a page of ours; data is what its template shows.
 func Page(ctx *fasthttp.RequestCtx, name string, data any) {
@@ -45,4 +68,9 @@ func Page(ctx *fasthttp.RequestCtx, name string, data any) {
 	if err := pages.ExecuteTemplate(ctx, name, data); err != nil {
 		Fail(ctx, fmt.Errorf("write the page %s: %w", name, err))
 	}
+}
+
+// Scripted lets a page of ours run the workshop's own scripts too; it must do without.
+func Scripted(ctx *fasthttp.RequestCtx) {
+	ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, formPolicy+"; script-src 'self'")
 }

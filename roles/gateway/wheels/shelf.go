@@ -14,25 +14,29 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// Docs are the pages about ComfyUI's nodes, for /docs. 9.6 MB.
+// Docs are the pages about ComfyUI's nodes, for /docs. 27 MB.
 func Docs() []Wheel {
 	return []Wheel{{
-		Title: "node docs", Distribution: "comfyui-embedded-docs", Version: "0.4.0",
-		SHA256: "97c4f8cdcace1e94a754128c4ef53edce0e3df0308df9e0c998080ebc4a5bfb2",
+		Title: "node docs", Distribution: "comfyui-embedded-docs", Version: "0.5.20",
+		SHA256: "b1fbcb84144874aeb69253f5d0e2e2d5aa15f999c6808f5ae7bd0c11d2c70436",
 	}}
 }
 
-// Templates are ComfyUI's own templates with their pictures, for /templates, as
-// comfyui-workflow-templates 0.8.24 names its parts. 185 MB.
+// Templates are ComfyUI's own templates with their pictures, for /templates: the parts that
+// comfyui-workflow-templates 0.11.97 names. 530 MB, of which the workflows and the catalogue
+// are 4.
 func Templates() []Wheel {
 	part := func(name, version, sum string) Wheel {
-		return Wheel{Title: "official templates (" + name + ")", Distribution: "comfyui-workflow-templates-media-" + name, Version: version, SHA256: sum}
+		return Wheel{Title: "official templates (" + name + ")", Distribution: "comfyui-workflow-templates-" + name, Version: version, SHA256: sum}
 	}
 	return []Wheel{
-		part("image", "0.3.73", "7caefc28a0ad2193ce6049561a45873c88b4ecd16cdec645154cee0792d414f0"),
-		part("video", "0.3.41", "34650c3db6f6a5ab7085727f6a93032cec64b08d73f08c1cd0eb083ea62fe3f5"),
-		part("api", "0.3.47", "0f76994733f8b5b908df2121fd664cdc7e04eb2526303d9df22df1e41ae27112"),
-		part("other", "0.3.95", "162d0e6679d4948a3479b9e71cded7ae391e9c460649be4176b66293d132e826"),
+		part("json", "0.1.123", "fc321960cfc4f52dddc3ee111f33489b167eb7958028eb5b6a7f3fa8865a385e"),
+		part("media-image", "0.3.160", "d4a5c5541c7088f6adb1c7da41f5d7c1c14a037eda6a61cd8b4b76c251faaa93"),
+		part("media-video", "0.3.101", "6270fd61c8c3931b6f0031abac7d4c90ced624de6c7918bff85b89e6c3d7493c"),
+		part("media-api", "0.3.84", "c2d6a5999ac39e4f37f47ae231c92557defe5addb2cc6ab5c11410b4d5a2910a"),
+		part("media-other", "0.3.229", "ce3d98fa9d84b914c335fe5c9bc903cfefbe1932b1bc3cb6baef7f371b4bd435"),
+		part("media-assets-01", "0.1.48", "7733ed12867e95e6b8b39be20bcc73579c28e97e5a44086ffb977cc2c1c78c43"),
+		part("media-assets-02", "0.1.24", "ddc94f46da4987ec6e9a4ced6007eaaca126899beea6242ece786e49cd14b065"),
 	}
 }
 

@@ -3,9 +3,10 @@ package wheels_test
 import (
 	"archive/zip"
 	"bytes"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -89,22 +90,51 @@ func TestShelfWithoutItsWheelSaysWhy(t *testing.T) {
 	}
 }
 
-// TestRealDocs reads the pages about nodes that a folder holds.
-func TestRealDocs(t *testing.T) {
+// real fills a shelf from the folder of wheels that COMFYUME_WHEEL_DIR names.
+func real(t *testing.T, list []wheels.Wheel) *wheels.Shelf {
+	t.Helper()
 	folder := os.Getenv("COMFYUME_WHEEL_DIR")
 	if folder == "" {
 		t.Skip("COMFYUME_WHEEL_DIR names no folder of wheels")
 	}
-	if _, err := os.Stat(filepath.Join(folder, wheels.Docs()[0].Name())); err != nil {
-		t.Skipf("no wheel of the node docs in %s", folder)
+	for _, w := range list {
+		if _, err := os.Stat(filepath.Join(folder, w.Name())); err != nil {
+			t.Skipf("no wheel of the %s in %s", w.Title, folder)
+		}
 	}
 	var s wheels.Shelf
 	from := wheels.Source{Dir: t.TempDir(), Search: []string{folder}, Logger: slog.New(slog.DiscardHandler)}
-	if err := s.Fill(context.Background(), from, wheels.Docs()); err != nil {
+	if err := s.Fill(t.Context(), from, list); err != nil {
 		t.Fatal(err)
 	}
+	t.Logf("%d files", s.Len())
+	return &s
+}
+
+func TestRealDocs(t *testing.T) {
+	s := real(t, wheels.Docs())
 	if raw, ok, err := s.Read("KSampler/en.md"); !ok || err != nil || len(raw) < 500 {
 		t.Errorf("%d bytes, %v, %v", len(raw), ok, err)
 	}
-	t.Logf("%d files", s.Len())
+}
+
+// Each template of the catalogue has its workflow and the picture on its card.
+func TestRealTemplates(t *testing.T) {
+	s := real(t, wheels.Templates())
+	raw, _, err := s.Read("index.json")
+	var groups []struct {
+		Templates []struct{ Name, MediaSubtype string }
+	}
+	if err = errors.Join(err, json.Unmarshal(raw, &groups)); err != nil || len(groups) < 5 {
+		t.Fatalf("%d groups, %v", len(groups), err)
+	}
+	for _, g := range groups {
+		for _, one := range g.Templates {
+			for _, file := range []string{one.Name + ".json", one.Name + "-1." + one.MediaSubtype} {
+				if raw, ok, err := s.Read(file); !ok || err != nil || len(raw) == 0 {
+					t.Errorf("%s: %v, %v", file, ok, err)
+				}
+			}
+		}
+	}
 }

@@ -37,16 +37,16 @@ type Draft struct {
 
 // NewDraft has no graph before Read. Deliver must be set before Adapt.
 func NewDraft(id string, user cluster.User, inputs []jobs.Input, names Rooms, listed Listing, log *slog.Logger) Draft {
-	return Draft{ID: id, user: user, inputs: inputs, rooms: names, Listed: listed, Undo: newUndo(id, names.saved(user)), log: log}
+	return Draft{ID: id, user: user, inputs: inputs, rooms: names, Listed: listed, Undo: newUndo(names.results(user, nil, inputs), names.saved(user)), log: log}
 }
 
 // Read takes a prompt over. What is wrong with it is an error.
 func (d *Draft) Read(prompt json.RawMessage) (err error) {
-	d.Undo = newUndo(d.ID, d.rooms.saved(d.user))
+	d.Undo = newUndo(d.rooms.results(d.user, prompt, d.inputs), d.rooms.saved(d.user))
 	if d.Graph, err = workflow.ParseGraph(prompt); err != nil {
 		return err
 	}
-	return d.Graph.Settle(d.Listed.Info, string(d.user))
+	return d.Graph.Settle(d.Listed.Info, string(d.user), d.Owns)
 }
 
 // Adapt brings the inputs to ComfyUI and gives all files the names that they have
@@ -164,6 +164,8 @@ func (d *Draft) inputFolder(class, input string) (folder, before string) {
 	switch {
 	case strings.HasPrefix(class, "Load3D") && input == "model_file":
 		return "3d/" + room, ""
+	case class == comfy.LoadHeld:
+		return comfy.Held, ""
 	case class == "OpenAIInputFiles", class == "GeminiInputFiles":
 		return "", strings.ReplaceAll(room, "/", "-") + "-"
 	}

@@ -4,6 +4,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/ahelme/comfyume/roles/comfy/private"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -23,7 +24,7 @@ func (d *Draft) prefixes() {
 			if !ok {
 				continue
 			}
-			name = inside(name)
+			name = fetchable(name)
 			kind, rest, deeper := strings.Cut(strings.ReplaceAll(name, `\`, "/"), "/")
 			switch d.takes(n, in.Name) {
 			case workflow.Dataset:
@@ -58,20 +59,30 @@ func (d *Draft) ownDataset(n *workflow.Node, input string) {
 	if spec, known := class.Input(input); known && slices.Contains(spec.OptionNames(), name) {
 		return
 	}
-	there := path.Join(d.rooms.saved(d.user), inside(name))
+	there := path.Join(d.rooms.saved(d.user), fetchable(name))
 	if err := d.Graph.SetText(n.ID, input, there); err == nil {
 		d.Undo.input(there, name)
 	}
 }
 
-// inside keeps a prefix below the folder that it is put into. Most servers refuse
-// one that leads out, but not all.
-func inside(prefix string) string {
+// fetchable is a prefix whose files can be had from any ComfyUI: below the folder that it is put
+// into, in folders also where "\" parts them on the page's machine only, without the two dots that
+// /view refuses in every name, and with a name where only a folder was given.
+func fetchable(prefix string) string {
 	slashed := strings.ReplaceAll(prefix, `\`, "/")
-	if strings.HasPrefix(slashed, "/") || slices.Contains(strings.Split(slashed, "/"), "..") {
-		return strings.TrimPrefix(path.Clean("/"+slashed), "/")
+	name := strings.TrimPrefix(path.Clean("/"+slashed), "/")
+	for strings.Contains(name, "..") {
+		name = strings.ReplaceAll(name, "..", ".")
 	}
-	return prefix
+	if name = strings.TrimSuffix(name, "."); name == "" || strings.HasSuffix(slashed, "/") {
+		name = path.Join(name, "ComfyUI")
+	}
+	return strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) {
+			return ' '
+		}
+		return r
+	}, name)
 }
 
 // sign makes nodes that show, save or embed something this user's own: ComfyUI

@@ -5,10 +5,14 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"path"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/private"
 )
 
@@ -18,19 +22,34 @@ import (
 //
 //	gw-files/<room>/in/        inputs, by digest, and sets of them
 //	gw-files/<room>/saved/     datasets, which a later job reads; likewise in loras/ and the like
-//	gw-files/<attempt>/out/    results
+//	gw-files/<prompt>/out/     results
 //
 // No file lies directly in a room, or beside the rooms: some nodes read a folder
 // and those in it.
-type Rooms struct{ key []byte }
+type Rooms struct {
+	key    []byte
+	worker cluster.WorkerID
+}
 
 // NewRooms makes them of a key; without one they are new each time.
-func NewRooms(key []byte) Rooms {
+func NewRooms(key []byte, worker cluster.WorkerID) Rooms {
 	if len(key) == 0 {
 		key = make([]byte, sha256.Size)
 		_, _ = rand.Read(key) // never fails: it ends the process instead
 	}
-	return Rooms{key}
+	return Rooms{key, worker}
+}
+
+// results is the folder of what a prompt makes. The same one again finds its results there, and
+// ComfyUI does not save them twice; any other has a folder of its own, also at another ComfyUI,
+// which may write to the same disk.
+func (r Rooms) results(u cluster.User, prompt []byte, inputs []jobs.Input) string {
+	mac := hmac.New(sha256.New, r.key)
+	fmt.Fprintf(mac, "%q %q %q", r.worker, u, prompt)
+	for _, in := range inputs {
+		fmt.Fprintf(mac, " %q %s", in.Value, in.Ref)
+	}
+	return path.Join(private.Folder, uuid.Must(uuid.FromBytes(mac.Sum(nil)[:16])).String(), "out")
 }
 
 // of is a user's room. The owner stands in it for whoever looks at the disk.

@@ -27,8 +27,8 @@ type undo struct {
 	text   *strings.Replacer
 }
 
-func newUndo(token, saved string) *undo {
-	u := &undo{folder: private.Folder + "/" + token + "/out", saved: saved, inputs: map[string]string{}}
+func newUndo(results, saved string) *undo {
+	u := &undo{folder: results, saved: saved, inputs: map[string]string{}}
 	u.build()
 	return u
 }

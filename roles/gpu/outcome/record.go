@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strconv"
@@ -39,18 +40,20 @@ type Ending struct {
 // user stopped it, on is the GPU.
 func (r *Record) Ending(past *comfy.HistoryEntry, stopped bool, on jobs.Memory) Ending {
 	last, told := r.lastWord()
+	failure, failed := r.Told[events.TypeExecutionError]
 	switch {
 	case stopped, past != nil && past.Status.Interrupted(), past == nil && told && last.Type == events.TypeExecutionInterrupted:
 		return r.Interrupted()
-	case past != nil && past.Status.StatusStr == comfy.HistorySuccess, past == nil && told && last.Type == events.TypeExecutionSuccess:
+	case failed && len(r.Outputs) == 0: // also when a ComfyUI calls it a success: a node was blocked, or needed itself
+		return r.errored(failure, on)
+	case past != nil && past.Status.Succeeded(), past == nil && told && last.Type == events.TypeExecutionSuccess:
 		m, ok := r.Told[events.TypeExecutionSuccess]
 		if !ok {
 			m = events.ExecutionSuccess(r.Row.ID.Prompt, time.Now().UnixMilli())
 		}
 		return Ending{State: jobs.Done, last: m}
-	}
-	if m, ok := r.Told[events.TypeExecutionError]; ok {
-		return r.errored(m, on)
+	case failed:
+		return r.errored(failure, on)
 	}
 	return r.Failed(jobs.Failure{Type: "execution_error", Message: jobs.Because(jobs.WhyUnexplained)})
 }
@@ -86,6 +89,7 @@ func (r *Record) errored(m events.Message, on jobs.Memory) Ending {
 		end.Unread = err
 		return end
 	}
+	e.Timestamp = cmp.Or(e.Timestamp, time.Now().UnixMilli()) // that a node was blocked is told without
 	f := &jobs.Failure{Type: e.ExceptionType, Message: jobs.Said(strings.TrimSpace(e.ExceptionMessage)), NodeID: e.NodeID, NodeType: e.NodeType}
 	if e.OutOfMemory() {
 		return r.tooLarge(e, on)
@@ -145,11 +149,23 @@ func (r *Record) Entry(e Ending, past *comfy.HistoryEntry) comfy.HistoryEntry {
 	if e.State == jobs.Done {
 		status.StatusStr, status.Completed = comfy.HistorySuccess, true
 	}
-	h := comfy.HistoryEntry{Prompt: r.tuple(), Outputs: r.Outputs, Status: status}
+	h := comfy.HistoryEntry{Prompt: r.tuple(), Outputs: r.Outputs, Status: status, Used: Used(&r.Row)}
 	if past != nil {
 		h.Prompt.Outputs, h.Meta = past.Prompt.Outputs, past.Meta
 	}
 	return h
+}
+
+// Used is which files a job is made of: who runs it again is told if they are others then.
+func Used(j *jobs.Job) comfy.Used {
+	u := comfy.Used{Inputs: map[string]string{}, Models: map[string]string{}}
+	for _, in := range j.Inputs {
+		u.Inputs[in.Value] = string(in.Ref)
+	}
+	for i, name := range j.Models[:min(len(j.Models), len(j.Recipe.Prints))] {
+		u.Models[name] = j.Recipe.Prints[i]
+	}
+	return u
 }
 
 // tuple is the prompt as its user sent it.

@@ -2,6 +2,7 @@
 //
 //	survey.go    its nodes, its lists of models, how it is
 //	mirror.go    what pages load of custom nodes and models
+//	kinds.go     what kind of model each is, for krita
 //	register.go  what was found, kept and entered
 //	sentence.go  why ComfyUI cannot be had, for people
 package survey

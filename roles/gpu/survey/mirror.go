@@ -35,6 +35,7 @@ const (
 type Mirror struct {
 	metadata map[string]json.RawMessage   // by folder/name; nil for none
 	previews map[string]inventory.WebFile // an empty one for none
+	kinds    map[string]kinds             // by folder of models
 	web      map[string]inventory.WebFile
 	scripts  []string // from which web was made
 	from     any      // the connection over which it was read
@@ -42,7 +43,7 @@ type Mirror struct {
 
 // NewMirror has found nothing yet.
 func NewMirror() *Mirror {
-	return &Mirror{metadata: map[string]json.RawMessage{}, previews: map[string]inventory.WebFile{}}
+	return &Mirror{metadata: map[string]json.RawMessage{}, previews: map[string]inventory.WebFile{}, kinds: map[string]kinds{}}
 }
 
 // mirror adds to a description what pages load later: the web files of custom
@@ -58,6 +59,7 @@ func (m *Mirror) mirror(a *asker, c *inventory.Capabilities, over any) {
 	c.Web = m.web
 	c.Subgraphs = a.subgraphs(c.GlobalSubgraphs)
 	a.models(m, c)
+	a.kinds(m, c)
 }
 
 // file fetches one file; ok is false for one that is not there or too large.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"path"
 	"strings"
 	"time"
@@ -97,7 +98,7 @@ func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in job
 // Upload brings a file there unless done says that this connection has done so before.
 func (c *Carrier) Upload(ctx context.Context, done map[string]string, in jobs.Input, folder, name string) (string, error) {
 	key := folder + "/" + name
-	if value, ok := done[key]; ok {
+	if value, ok := done[key]; ok && folder != comfy.Held { // of those it keeps the newest only
 		return value, nil
 	}
 	if err := c.Depot.Fetch(ctx, c.Lease, in.Ref); err != nil {
@@ -165,7 +166,8 @@ func (c *Carrier) Kept(ctx context.Context, ref cluster.Ref) bool {
 const tries = 4
 
 // fetch keeps one file of ComfyUI's, with the user's names in it. What cannot be had is
-// outcome.GivenUp: the job may do better another time. That no space is left is cluster.NoSpace.
+// outcome.GivenUp: the job may do better another time. That no space is left is cluster.NoSpace; a name
+// that ComfyUI's /view does not take is a client.StatusError.
 func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.FileItem) (ref cluster.Ref, size int64, err error) {
 	pause := outcome.NewPause(c.Backoff)
 	for n := 1; ; n++ {
@@ -176,7 +178,7 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 			return ref, size, nil
 		case context.Cause(ctx) != nil:
 			return "", 0, context.Cause(ctx)
-		case cluster.CodeOf(err) == cluster.NoSpace:
+		case cluster.CodeOf(err) == cluster.NoSpace, errors.As(err, &status) && status.Status == http.StatusBadRequest:
 			return "", 0, err
 		case n < tries:
 			c.Log.Warn("fetching an output", "try", n, "err", err)

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/gpu/names"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
@@ -25,6 +27,7 @@ type Place struct {
 // Bring fetches the files of a node's output, keeps them, and returns the output
 // with the user's own names.
 func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output json.RawMessage) (json.RawMessage, error) {
+	output = comfy.NameHeld(output)
 	found, err := comfy.OutputFiles(output)
 	if err != nil {
 		return nil, fmt.Errorf("read the output of node %s: %w", node, err)
@@ -38,8 +41,11 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 			continue
 		}
 		ref, size, err := c.fetch(ctx, d.Names, f.Item)
+		var status *client.StatusError
 		if cluster.CodeOf(err) == cluster.NoSpace {
 			err = noSpace(d, node)
+		} else if errors.As(err, &status) { // the same would come of it again
+			err = &outcome.Refusal{Failure: jobs.Failure{Type: "result_name", Message: jobs.Because(jobs.WhyResultName, baseName(f.Item.Filename)), NodeID: node, NodeType: d.ClassOf(node)}}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("fetch an output of node %s: %w", node, err)

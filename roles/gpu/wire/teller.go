@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -67,8 +68,8 @@ func (t *Teller) event(typ string) jobs.Event {
 }
 
 // say hands an event on to the pages. A page is told of one job after the other,
-// as by a ComfyUI: while an earlier one of the same user is on its way home, what
-// must not be lost waits.
+// as by a ComfyUI: while an earlier one of the same user is on its way home, this
+// one's events wait; of what may be lost the newest.
 func (t *Teller) say(e jobs.Event) {
 	t.mu.Lock()
 	t.last = e
@@ -79,12 +80,11 @@ func (t *Teller) say(e jobs.Event) {
 		t.recap.Add(events.Said{Type: events.TypePreview, Raw: e.Binary})
 	}
 	t.mu.Unlock()
-	switch {
-	case t.MayTell():
+	if t.MayTell() {
 		t.publish(e)
-	case !e.Droppable:
-		t.untold = append(t.untold, e)
+		return
 	}
+	t.untold = append(slices.DeleteFunc(t.untold, func(u jobs.Event) bool { return u.Droppable && u.Type == e.Type }), e)
 }
 
 // MayTell reports whether it is this job's turn to be told of, and tells what

@@ -1,0 +1,106 @@
+// Package attention is what the instructor should look at, the worst first. It promises that
+// each problem comes with what to do about it, and with a few words for where there is no
+// room for more; a person's own stand at their tile and need none. It is pure: the same
+// facts give the same list.
+//
+//	attention.go  the list             machines.go  what is wrong with machines
+//	held.go       what people hold up  gpus.go      what is wrong with ComfyUIs and templates
+package attention
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/agent/accounts"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/consensus"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Bounds of the list.
+const (
+	maxFailed = 10               // people named
+	recent    = 10 * time.Minute // how long a refused request stays
+)
+
+// Facts are what the list is made of beside the view that it will be part of.
+type Facts struct {
+	Self   cluster.NodeID
+	Now    time.Time
+	Halted error // why this node's table stands still
+	Log    consensus.Status
+	Heard  []reports.Heard
+}
+
+// List is everything that a person should look at.
+func List(f Facts, seen status.View) (out []status.Problem) {
+	if f.Halted != nil {
+		out = append(out, status.Problem{Level: status.Fail, What: f.Halted.Error(), Short: seen.Head.Node + " needs an upgrade", Cure: cure.Upgrade.Say()})
+	}
+	if seen.Head.ReadOnly != "" {
+		out = append(out, status.Problem{Level: status.Fail, What: seen.Head.ReadOnly, Short: "Nothing can be changed", Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
+	}
+	out = append(out, f.machines(seen)...)
+	out = append(out, heldUp(seen)...)
+	out = append(out, f.refused()...)
+	out = append(out, failed(seen.People)...)
+	out = append(out, f.otherFrontend(seen.Workers)...)
+	out = append(out, described(reports.DescribedSaid(f.Heard, f.Now), seen.Workers)...)
+	return append(out, lacking(seen.Templates)...)
+}
+
+func (f Facts) readOnlyCure(seen status.View) string {
+	switch {
+	case f.Log.Full:
+		return cure.FreeDisk.Say()
+	case f.Log.Lineage.Cluster == "":
+		return ""
+	case len(seen.Head.Lost) == 0:
+		return cure.LeaderSoon.Say()
+	}
+	silent := strings.Join(seen.Head.Lost, " and ")
+	if slices.ContainsFunc(f.Log.Servers, func(srv consensus.Server) bool { return srv.Node == f.Self && srv.Voter }) {
+		return cure.RecoverHere.Say(silent)
+	}
+	return cure.PromoteHere.Say(silent)
+}
+
+// refused lists people whose last request did not go well a short while ago.
+func (f Facts) refused() (out []status.Problem) {
+	for _, h := range f.Heard {
+		for _, u := range accounts.SortedUsers(h.Troubles) {
+			t := h.Troubles[u]
+			if f.Now.Sub(time.UnixMilli(t.At)) < recent {
+				out = append(out, status.Problem{Level: status.Warn, User: u, What: fmt.Sprintf("%s %s was answered %d: %s", t.Method, t.Path, t.Status, t.Text), Cure: t.Cure, Since: t.At})
+			}
+		}
+	}
+	return out
+}
+
+// failed lists people whose last job did not go well.
+func failed(people []status.Person) (out []status.Problem) {
+	for _, p := range people {
+		if p.Error != "" {
+			out = append(out, status.Problem{Level: status.Warn, User: p.Name, What: "last job failed: " + p.Error, Cure: p.Cure, Since: p.FailedAt})
+		}
+	}
+	if more := len(out) - maxFailed; more > 0 {
+		out = append(out[:maxFailed], status.Problem{Level: status.Warn, What: fmt.Sprintf("%d more people's last job failed", more), Short: english.Plural(more, "more failed job", ""), Cure: cure.SeePeople.Say()})
+	}
+	return out
+}
+
+// gpu is how people call a worker.
+func gpu(workers []status.Worker, id cluster.WorkerID) string {
+	if i := slices.IndexFunc(workers, func(w status.Worker) bool { return w.ID == id }); i >= 0 && workers[i].Name != "" {
+		return workers[i].Name
+	}
+	return string(id)
+}

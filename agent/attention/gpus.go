@@ -1,0 +1,116 @@
+package attention
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// otherFrontend names workers whose ComfyUI is made for a newer frontend than
+// participants get: pages and node packs may not fit each other. A newer page knows
+// older ComfyUIs, and the last number is for mended mistakes.
+func (f Facts) otherFrontend(workers []status.Worker) (out []status.Problem) {
+	for _, h := range f.Heard {
+		if h.Frontend == "" {
+			continue
+		}
+		for _, w := range workers {
+			if olderFrontend(h.Frontend, w.Frontend) && reports.Answers(w) {
+				out = append(out, status.Problem{
+					Level: status.Fail, What: fmt.Sprintf("ComfyUI %s of worker %s is made for frontend %s, and participants get %s", w.ComfyUI, w.ID, w.Frontend, h.Frontend),
+					Short: "Pages too old for " + gpu(workers, w.ID), Cure: cure.NewerFrontend.Say(w.Frontend, h.Frontend),
+				})
+			}
+		}
+		return out
+	}
+	return out
+}
+
+// frontendForm is a version as ComfyUI names it.
+var frontendForm = regexp.MustCompile(`^(\d{1,5})\.(\d{1,5})(\.\d{1,5})?$`)
+
+// olderFrontend compares the first two numbers. What is no version is older than nothing.
+func olderFrontend(served, wanted string) bool {
+	s, w := frontendForm.FindStringSubmatch(served), frontendForm.FindStringSubmatch(wanted)
+	if s == nil || w == nil {
+		return false
+	}
+	number := func(text string) int { n, _ := strconv.Atoi(text); return n } // five digits at most
+	return cmp.Or(cmp.Compare(number(s[1]), number(w[1])), cmp.Compare(number(s[2]), number(w[2]))) < 0
+}
+
+// described names workers whose description is not used, and packs that wait for a
+// person: new ones, and those of which a machine has another form than pages get.
+func described(d reports.Described, workers []status.Worker) (out []status.Problem) {
+	for _, u := range d.Unfit {
+		node, _, _ := strings.Cut(string(u.Worker), "/")
+		out = append(out, status.Problem{
+			Level: status.Warn, What: fmt.Sprintf("what worker %s says about its nodes and models cannot be used: %s", u.Worker, u.Why),
+			Short: "Nodes of " + gpu(workers, u.Worker) + " unreadable", Cure: cure.LessListed.Say(node),
+		})
+	}
+	var waiting []string
+	for _, p := range d.Packs {
+		if p.Since == 0 {
+			waiting = append(waiting, p.Name)
+		}
+		for _, form := range p.Forms {
+			if p.Given && !form.Given {
+				out = append(out, status.Problem{
+					Level: status.Warn, What: fmt.Sprintf("the scripts of the pack %q on %s are not those that you allowed; pages keep using the ones that you did", p.Name, form.Workers[0]),
+					Short: "Other scripts on " + gpu(workers, form.Workers[0]), Cure: cure.AllowPack.Say(p.Name),
+				})
+				break
+			}
+		}
+	}
+	if n := len(waiting); n > 0 {
+		out = append(out, status.Problem{
+			Level: status.Warn, What: fmt.Sprintf("scripts of custom nodes wait for your permission to run in everybody's pages: %s. Until then their nodes work without their own buttons", quotedNames(waiting)),
+			Short: english.Plural(n, "node pack", "") + " to allow", Cure: cure.AllowPack.Say(waiting[0]),
+		})
+	}
+	return out
+}
+
+// mostNamed bounds the names in a sentence.
+const mostNamed = 4
+
+// quotedNames lists some names, in quotes: machines or files chose them.
+func quotedNames(names []string) string {
+	var out []string
+	for _, name := range names[:min(len(names), mostNamed)] {
+		out = append(out, fmt.Sprintf("%q", name))
+	}
+	if more := len(names) - mostNamed; more > 0 {
+		out = append(out, fmt.Sprintf("%d more", more))
+	}
+	return strings.Join(out, ", ")
+}
+
+// lacking names the templates that no GPU can run, in one line. What each lacks stands
+// with the templates.
+func lacking(all []status.Template) []status.Problem {
+	var names []string
+	for _, t := range all {
+		if len(t.Runs) == 0 && t.Lacks != "" {
+			names = append(names, t.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []status.Problem{{
+		Level: status.Warn, What: fmt.Sprintf("no GPU can run %s: %s", english.PluralWord(len(names), "this template", "these templates"), quotedNames(names)),
+		Short: fmt.Sprintf("%s can't run", english.Plural(len(names), "template", "")), Cure: cure.FindModels.Say(),
+	}}
+}

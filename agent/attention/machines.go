@@ -1,0 +1,91 @@
+package attention
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// machines is what the nodes report, and what they do not.
+func (f Facts) machines(seen status.View) (out []status.Problem) {
+	name := func(id cluster.WorkerID) string { return gpu(seen.Workers, id) }
+	for _, h := range f.Heard {
+		if f.Now.Sub(h.At) > reports.Fresh {
+			continue
+		}
+		for _, p := range h.Say(name, f.Now) {
+			if h.Member.ID != f.Self {
+				p.What = h.Member.Name + ": " + p.What
+			}
+			out = append(out, p)
+		}
+		if h.Waits != "" && h.Member.ID != f.Self {
+			out = append(out, status.Problem{Level: status.Warn, What: h.Member.Name + " does not hold the workshop data yet: " + h.Waits, Short: h.Member.Name + " has no copy yet"})
+		}
+		if h.Missing > 0 {
+			out = append(out, status.Problem{
+				Level: status.Warn, What: fmt.Sprintf("%s lacks %d files that the workshop data names: they are on one machine only, or on their way", h.Member.Name, h.Missing),
+				Short: fmt.Sprintf("%s lacks %s", h.Member.Name, english.Plural(h.Missing, "file", "")),
+			})
+		}
+	}
+	if files, keepers := reports.AtRisk(f.Heard, f.Now); files > 0 && keepers > 1 { // with one machine that is said of it as a whole
+		out = append(out, status.Problem{
+			Level: status.Warn, What: fmt.Sprintf("files at risk, because only one of the machines that answer has them: %d", files),
+			Short: english.Plural(files, "file", "") + " on one machine only", Cure: cure.SeeDisks.Say(),
+		})
+	}
+	for _, n := range seen.Nodes {
+		if slices.Contains([]string{reports.StateDead, reports.StateSilent}, n.State) {
+			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("node %s (%s) does not answer", n.Name, config.JoinRoles(n.Roles)), Short: silent(n, seen.Workers), Cure: cure.StartNode.Say(n.Name), Since: n.Since})
+		}
+		if n.Level > seen.Head.Level {
+			out = append(out, status.Problem{
+				Level: status.Warn, What: fmt.Sprintf("node %s runs %s, which is newer than what the workshop uses (level %d of %d)", n.Name, n.Version, seen.Head.Level, n.Level),
+				Short: n.Name + " is newer than the others", Cure: cure.UpgradeOthers.Say(),
+			})
+		}
+	}
+	return append(out, skew(seen.Nodes)...)
+}
+
+// silent names a machine that does not answer: one that only runs jobs by its GPUs.
+func silent(n status.Node, workers []status.Worker) string {
+	var names []string
+	for _, w := range workers {
+		if w.Node == n.Name {
+			names = append(names, w.Name)
+		}
+	}
+	if !slices.Equal(n.Roles, []cluster.Role{cluster.GPU}) || len(names) == 0 {
+		return n.Name + " silent"
+	}
+	return english.WordSeries(names, "and") + " silent"
+}
+
+// skew names nodes of another version than the rest.
+func skew(nodes []status.Node) []status.Problem {
+	versions := map[string][]string{}
+	for _, n := range nodes {
+		if n.State == reports.StateAlive && n.Version != "" {
+			versions[n.Version] = append(versions[n.Version], n.Name)
+		}
+	}
+	if len(versions) < 2 {
+		return nil
+	}
+	var parts []string
+	for v, names := range versions {
+		parts = append(parts, fmt.Sprintf("%s runs %s", strings.Join(names, ", "), v))
+	}
+	slices.Sort(parts)
+	return []status.Problem{{Level: status.Warn, What: "the nodes are of different versions: " + strings.Join(parts, "; "), Short: "Machines of different versions", Cure: cure.UpgradeOlder.Say()}}
+}

@@ -1,0 +1,44 @@
+package classroom
+
+import (
+	"context"
+
+	desk "github.com/ahelme/comfyume/agent/looks"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+type look struct {
+	User cluster.User `arg:"" help:"Whose ComfyUI."`
+}
+
+// Run opens it, or asks for it.
+func (l *look) Run(ctx context.Context, a Agent) error {
+	var at desk.Look
+	if err := a.Post(ctx, "/api/look", desk.Look{User: l.User}, &at); err != nil {
+		return err
+	}
+	if at.Asked {
+		return a.Told(at, "%s was asked; when they allow it, run this again", at.User)
+	}
+	return a.Told(at, "%s", at.URL)
+}
+
+type looks struct {
+	Mode string `arg:"" optional:"" help:"told or ask."`
+}
+
+// Run chooses, or says what holds.
+func (l *looks) Run(ctx context.Context, a Agent, v status.View) error {
+	mode := l.Mode
+	if mode == "" {
+		mode = map[bool]string{true: "told", false: "ask"}[v.Classroom.Told > 0]
+	} else if err := a.Act(ctx, status.Action{Verb: status.SetLooks, Mode: mode}); err != nil {
+		return err
+	}
+	words := "ask: each person is asked before anybody looks into their ComfyUI"
+	if mode == "told" {
+		words = "told: the class knows that its ComfyUIs may be looked at"
+	}
+	return a.Told(map[string]string{"looks": mode}, "%s", words)
+}

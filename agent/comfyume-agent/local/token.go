@@ -1,0 +1,105 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/ahelme/comfyume/cluster"
+)
+
+// signIn finds a token that the workshop takes: that of the environment, else the one that
+// was typed here before, else one that is typed now.
+func (d *door) signIn(ctx context.Context, t Terminal) error {
+	if d.token = strings.TrimSpace(t.Token); d.token != "" {
+		return d.try(ctx, "the token in COMFYUME_TOKEN")
+	}
+	path, err := keptAt(d.to.Host)
+	if err != nil {
+		return err
+	}
+	kept, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read the token that was kept: %w", err)
+	}
+	if d.token = strings.TrimSpace(string(kept)); d.token != "" {
+		err = d.try(ctx, "the token that is kept in "+path)
+		if cluster.CodeOf(err) != cluster.Unauthorized {
+			return err
+		}
+		d.screen.say("The token that was kept has ended.")
+	}
+	if d.token, err = typed(t, d.to.Host); err != nil {
+		return err
+	}
+	if err := d.try(ctx, "this token"); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return fmt.Errorf("keep the token: %w", err)
+	}
+	if err := os.WriteFile(path, []byte(d.token+"\n"), 0o600); err != nil {
+		return fmt.Errorf("keep the token: %w", err)
+	}
+	return nil
+}
+
+// keptAt is the file of a workshop's token: the person's own, for this user of the machine.
+func keptAt(host string) (string, error) {
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return "", fmt.Errorf("there is no folder to keep the token in (%w): give it in COMFYUME_TOKEN", err)
+	}
+	return filepath.Join(dir, "comfyume", "token-"+strings.ReplaceAll(strings.ToLower(host), ":", "_")), nil
+}
+
+// typed asks for the token, and does not show it.
+func typed(t Terminal, host string) (string, error) {
+	in, ok := t.In.(*os.File)
+	if !ok || !term.IsTerminal(int(in.Fd())) {
+		return "", errors.New("there is no token: give it in COMFYUME_TOKEN, or type this command in a terminal once, which asks for it and keeps it")
+	}
+	fmt.Fprintf(t.Out, "Your token for %s, from the instructor (it does not show): ", host)
+	raw, err := term.ReadPassword(int(in.Fd()))
+	fmt.Fprintln(t.Out)
+	if err != nil {
+		return "", fmt.Errorf("read the token: %w", err)
+	}
+	token := strings.TrimSpace(string(raw))
+	if token == "" {
+		return "", errors.New("no token was typed; the instructor makes one for you")
+	}
+	return token, nil
+}
+
+// try asks the workshop whether it takes the token.
+func (d *door) try(ctx context.Context, which string) error {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	code, err := d.ask(ctx, "/prompt", nil)
+	switch {
+	case err != nil:
+		return cluster.Errorf(cluster.Unavailable, "%s does not answer: %v. Is it the workshop's address, and has the workshop begun?", d.to, cause(err))
+	case code == http.StatusUnauthorized:
+		return cluster.Errorf(cluster.Unauthorized, "%s does not take %s: it has ended, or is for another workshop. Ask the instructor for a new one", d.to.Host, which)
+	case code/100 == 3:
+		return cluster.Errorf(cluster.Invalid, "%s leads on to another address: give that one, most likely with https://", d.to)
+	case code != http.StatusOK:
+		return cluster.Errorf(cluster.Unavailable, "%s answers, and not as a workshop does (%d). Is it the right address?", d.to, code)
+	}
+	return nil
+}
+
+// discard reads what is left of an answer, so that its connection can be used again.
+func discard(r io.ReadCloser) {
+	_, _ = io.Copy(io.Discard, io.LimitReader(r, 1<<20)) // or it cannot
+	_ = r.Close()
+}

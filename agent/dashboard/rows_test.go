@@ -1,0 +1,52 @@
+package dashboard
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Who fails again and again is stuck. A job that went well ends that, one that was cancelled
+// does not.
+func TestFailuresInARowAreCounted(t *testing.T) {
+	var rows []jobs.Job
+	for u, ends := range map[cluster.User][]jobs.State{
+		"ann": {jobs.Failed, jobs.Done, jobs.Failed, jobs.Cancelled, jobs.Failed, jobs.Cancelled},
+		"bob": {jobs.Failed, jobs.Failed, jobs.Done},
+		"eve": {jobs.Cancelled},
+	} {
+		for i, s := range ends {
+			j := jobs.Job{ID: jobs.ID{User: u, Prompt: string(u) + string(rune('a'+i))}, Seq: uint64(len(rows) + 1), EndNumber: int64(i + 1), State: s, Ended: int64(i+1) * 1000}
+			if s == jobs.Failed {
+				j.Failure = &jobs.Failure{Type: "torch.OutOfMemoryError", Message: jobs.Because(jobs.WhySays, "verda", "no room")}
+			}
+			rows = append(rows, j)
+		}
+	}
+	known := []people.Person{{Name: "ann", Title: "Ann Lee"}, {Name: "bob"}, {Name: "eve"}}
+	got := grid(known, nil, nil, streaks(jobs.Restore(jobs.Snapshot{Rows: rows})))
+	if a := got[0]; a.Failures != 2 || a.FailedAt != 5000 || a.Error == "" || a.Cure == "" || a.Title != "Ann Lee" {
+		t.Errorf("ann, who failed twice: %+v", a)
+	}
+	for _, p := range got[1:] {
+		if p.Failures != 0 || p.Error != "" || p.FailedAt != 0 || p.Title != string(p.Name) {
+			t.Errorf("%s is said to fail: %+v", p.Name, p)
+		}
+	}
+}
+
+// GPUs stand in the order of their numbers, whatever their machines are called.
+func TestGPUsAreCalledByTheirNumbers(t *testing.T) {
+	workers := []status.Worker{{ID: "a/0"}, {ID: "a/1"}, {ID: "b/0"}, {ID: "new/0"}}
+	called(workers, []cluster.WorkerID{"b/0", "", "a/0", "a/1"}, []reports.Lack{{Template: "rain", What: "x.safetensors", Worker: "a/0"}})
+	want := []status.Worker{{ID: "b/0", Name: "GPU 1"}, {ID: "a/0", Name: "GPU 3", Lacks: []string{"rain: x.safetensors"}}, {ID: "a/1", Name: "GPU 4"}, {ID: "new/0", Name: "new/0"}}
+	if d := cmp.Diff(want, workers); d != "" {
+		t.Error(d)
+	}
+}

@@ -1,0 +1,74 @@
+// Package looks opens a participant's ComfyUI to the instructor, who sees it and changes
+// nothing. It promises that each look stands where that participant reads it, before there
+// is anything to see. Whether it is allowed is the table's to say; what is seen is the
+// gateway's.
+package looks
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/roles/gateway/looks"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// Look answers POST /api/look: where to see it, or that its owner was asked first.
+type Look struct {
+	User  cluster.User `json:"user"`
+	URL   string       `json:"url,omitempty"`
+	Asked bool         `json:"asked,omitempty"`
+}
+
+// Room is what the dashboard's page asks.
+func Room(a *admin.API, n *node.Node) ui.Room {
+	return ui.Room{"POST /api/look": func(w http.ResponseWriter, r *http.Request) {
+		var l Look
+		err := site.Decode(w, r, &l)
+		if err == nil {
+			l, err = at(r.Context(), a, n.Core, l.User)
+		}
+		if err != nil {
+			site.Refuse(w, err)
+			return
+		}
+		site.Answer(w, http.StatusOK, l)
+	}}
+}
+
+// at notes a look at a user's ComfyUI and opens it, or asks them.
+func at(ctx context.Context, a *admin.API, core *node.Core, u cluster.User) (Look, error) {
+	if core == nil || a.Sign == nil {
+		return Look{}, cluster.Errorf(cluster.Forbidden, "This is a GPU-only node, which cannot open anybody's ComfyUI: use the dashboard of a node that holds the workshop data, %s", cure.SeeNodes.Say())
+	}
+	switch who, known := a.Person(u); {
+	case !known:
+		return Look{}, cluster.Errorf(cluster.NotFound, "there is no user %q: %s", u, cure.SeeUsers.Say())
+	case who.Disabled:
+		return Look{}, cluster.Errorf(cluster.Conflict, "%s is blocked: unblock them first", u)
+	}
+	door, err := a.Door()
+	if err != nil {
+		return Look{}, err
+	}
+	out, err := core.Propose.Propose(ctx, &classroom.LookAt{User: u})
+	if err != nil {
+		return Look{}, err
+	}
+	var began int64
+	if err := out.Decode(&began); err != nil {
+		return Look{}, fmt.Errorf("read when the look began: %w", err)
+	}
+	if began == 0 {
+		return Look{User: u, Asked: true}, nil
+	}
+	text, err := a.Sign.NewLook(signin.Asker(ctx), u, began)
+	return Look{User: u, URL: door + looks.Prefix + text + "/"}, err
+}

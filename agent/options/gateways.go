@@ -1,0 +1,62 @@
+package options
+
+import (
+	"context"
+	"os"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+)
+
+// Join reads the workshop's own settings from now on, and answers other nodes.
+func (o *Options) Join(n *node.Node) {
+	o.node.Store(n)
+	if n.Core == nil {
+		return
+	}
+	peer.Handle(n.Server, verbFolder, peer.CoreOnly, func(_ context.Context, _ peer.Who, path string) (struct{}, error) {
+		if _, err := os.ReadDir(path); err != nil {
+			return struct{}{}, invalid("No gateway can read a folder %s (%v). Make it there, or correct its name.", path, err)
+		}
+		return struct{}{}, nil
+	})
+}
+
+// verbFolder asks a gateway whether it can read a folder.
+const verbFolder peer.Verb = "options/folder"
+
+// askWithin bounds that.
+const askWithin = 5 * time.Second
+
+// found refuses a folder that no gateway can read.
+func (o *Options) found(ctx context.Context, path string) error {
+	n := o.node.Load()
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	all := n.Gateways()
+	if o.cfg.Has(cluster.Gateway) {
+		all = append([]cluster.NodeID{n.Self.ID}, all...)
+	}
+	err := error(cluster.Errorf(cluster.Unavailable, "No gateway answers, so nobody knows whether there is a folder %s. Start one first.", path))
+	for _, id := range all {
+		if err = n.Client.Call(ctx, id, verbFolder, path, nil); err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// opens lists the workflows that can open first.
+func (o *Options) opens() (out []string) {
+	all, _ := reports.TemplatesSaid(o.node.Load().Reports.List(), time.Now())
+	for _, t := range all {
+		if templates.CanOpen(t.Name) {
+			out = append(out, t.Name)
+		}
+	}
+	return out
+}

@@ -1,0 +1,169 @@
+package options
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/state"
+)
+
+// Setting is one of the list, as the page and the command line show it.
+type Setting struct {
+	Key     string   `json:"key"`
+	Title   string   `json:"title"`
+	Help    string   `json:"help"`
+	Kind    string   `json:"kind"` // text, days, number or choice
+	Choices []string `json:"choices"`
+	Value   string   `json:"value"`
+	From    string   `json:"from"` // page, command line, environment or default
+	Change  bool     `json:"change"`
+	How     string   `json:"how"` // how it is changed where Change is false
+}
+
+// fromPage is From of what the instructor has set.
+const fromPage = "page"
+
+// row is a setting with what a new value is: a command.
+type row struct {
+	Setting
+	change func(ctx context.Context, text string) (cluster.Command, error) // nil: not while nodes run
+	limit  bool                                                            // it has a command of its own, and 0 ends it
+}
+
+// option keeps what people typed in the form that read gives it.
+func option(key string, read func(string) (string, error)) func(context.Context, string) (cluster.Command, error) {
+	return func(_ context.Context, text string) (cluster.Command, error) {
+		v, err := read(text)
+		return &state.SetOption{Key: key, Value: v}, err
+	}
+}
+
+// rows are the settings in the order in which a person wants them.
+func (o *Options) rows() []row {
+	all := o.settings().Quota("")
+	quota := func(set func(*state.Quota, int64)) func(context.Context, string) (cluster.Command, error) {
+		return func(_ context.Context, text string) (cluster.Command, error) {
+			n, err := number(text)
+			next := state.Quota{Queued: all.Queued, Running: all.Running, Minutes: all.Minutes}
+			set(&next, n)
+			return &state.SetQuota{Quota: next}, err
+		}
+	}
+	limit := func(n int64) string { return strconv.FormatInt(n, 10) }
+	return []row{
+		{Setting{Key: keyTemplates, Title: "Templates folder", Kind: "text", Value: o.TemplateDir(), Help: "A folder on a gateway, such as /srv/templates. Workflows in it are there for everybody."}, func(ctx context.Context, text string) (cluster.Command, error) {
+			path, err := o.folder(ctx, text)
+			return &state.SetOption{Key: keyTemplates, Value: path}, err
+		}, false},
+		{Setting{Key: keyFirst, Title: "Opens first", Kind: "choice", Choices: o.choices(), Value: o.FirstTemplate(), Help: "The template that people see when they come for the first time."}, option(keyFirst, o.first), false},
+
+		{Setting{Key: "queued", Title: "Jobs in the queue, each person", Kind: "number", Value: limit(all.Queued), Help: "0 means no limit. Somebody with limits of their own keeps those."}, quota(func(q *state.Quota, n int64) { q.Queued = n }), true},
+		{Setting{Key: "running", Title: "Jobs running at a time, each person", Kind: "number", Value: limit(all.Running), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Running = n }), true},
+		{Setting{Key: "gpu-minutes", Title: "GPU minutes in 24 hours, each person", Kind: "number", Value: limit(all.Minutes), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Minutes = n }), true},
+		{Setting{Key: "disk", Title: "Files of each person, in GB", Kind: "number", Value: strconv.FormatFloat(float64(all.Bytes/1e7)/100, 'f', -1, 64), Help: "0 means no limit."}, func(_ context.Context, text string) (cluster.Command, error) {
+			n, err := gigabytes(text)
+			return &state.SetDisk{Bytes: n}, err
+		}, true},
+		{Setting{Key: keyWaiting, Title: "Jobs in the queue, everybody together", Kind: "number", Value: strconv.FormatUint(o.MaxWaiting(), 10), Help: "0 means no limit."}, option(keyWaiting, func(text string) (string, error) {
+			n, err := number(text)
+			return limit(n), err
+		}), false},
+
+		{Setting{Key: keyOutputs, Title: "Keep results, in days", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "0 keeps them for ever. Older results are deleted for good, but not in the first hour after a change."}, option(keyOutputs, keepOutputs), false},
+		{Setting{Key: keyTemp, Title: "Keep previews, in days", Kind: "days", Value: inDays(o.KeepTemp()), Help: "Pictures of preview nodes, which nobody saved."}, option(keyTemp, keepTemp), false},
+		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The name under which people come in, such as comfy.example.net. Sign-in links and cards begin with it."}, option(keyDomain, o.webName), false},
+
+		o.fixed("tls-cert", "Certificate", "The file that makes the web address safe. A renewed one is read by itself."),
+		o.fixed("frontend-version", "ComfyUI pages", "The version of ComfyUI's pages that people get."),
+	}
+}
+
+// choices are the workflows that can open first; "" is the usual one.
+func (o *Options) choices() []string {
+	out := append([]string{""}, o.opens()...)
+	if now := o.FirstTemplate(); !slices.Contains(out, now) {
+		out = append(out, now)
+	}
+	return out
+}
+
+// fixed is a setting that holds from the start to the end of an agent.
+func (o *Options) fixed(key, title, help string) row {
+	s := Setting{Key: key, Title: title, Kind: "text", Help: help, How: "Start each gateway again with --" + key + "."}
+	for _, v := range o.cfg.Shown {
+		if v.Name == key {
+			s.Value = v.Value
+		}
+	}
+	return row{Setting: s}
+}
+
+// List is the settings as they are now. Those of which only a newer version knows are shown
+// at the end.
+func (o *Options) List() (out []Setting) {
+	set := o.settings()
+	for _, r := range o.rows() {
+		r.Change = r.change != nil
+		r.From = o.from(r)
+		if r.Choices == nil {
+			r.Choices = []string{}
+		}
+		if v, ok := set.Option(r.Key); ok && !readable(r.Key, v.Value) {
+			r.Help = "A newer version of this software has set it to " + v.Value + ", which this machine does not understand. " + r.Help
+		}
+		out = append(out, r.Setting)
+	}
+	for _, v := range set.Options {
+		if v.Value != "" && !slices.ContainsFunc(out, func(s Setting) bool { return s.Key == v.Key }) {
+			out = append(out, Setting{Key: v.Key, Title: v.Key, Help: "This machine's version does not know this setting.", Kind: "text", Choices: []string{}, Value: v.Value, From: fromPage, How: "Change it at a machine with a newer version."})
+		}
+	}
+	return out
+}
+
+// from says where a value comes from.
+func (o *Options) from(r row) string {
+	if _, ok := o.set(r.Key); ok || r.limit && r.Value != "0" {
+		return fromPage
+	}
+	for _, v := range o.cfg.Shown {
+		if v.Name == r.Key && v.Origin == config.FromFlag {
+			return "command line"
+		}
+		if v.Name == r.Key && v.Origin != config.FromDefault {
+			return "environment"
+		}
+	}
+	return "default"
+}
+
+// Set changes one; "" goes back to what the nodes were started with.
+func (o *Options) Set(ctx context.Context, key, text string) error {
+	all := o.rows()
+	i := slices.IndexFunc(all, func(r row) bool { return r.Key == key })
+	switch {
+	case i < 0:
+		var keys []string
+		for _, r := range all {
+			if r.change != nil {
+				keys = append(keys, r.Key)
+			}
+		}
+		return cluster.Errorf(cluster.NotFound, "There is no setting %q. Did you mean %s?", key, config.Nearest(key, keys))
+	case all[i].change == nil:
+		return cluster.Errorf(cluster.Conflict, "This cannot be changed while the workshop runs. %s", all[i].How)
+	}
+	if text == "" && all[i].limit {
+		text = "0"
+	}
+	cmd, err := cluster.Command(&state.SetOption{Key: key}), error(nil)
+	if text != "" {
+		if cmd, err = all[i].change(ctx, text); err != nil {
+			return err
+		}
+	}
+	return cluster.Commit(ctx, o.node.Load().Core.Propose, cmd)
+}

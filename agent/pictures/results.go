@@ -1,0 +1,214 @@
+package pictures
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"mime"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/picture"
+)
+
+// Bounds of results.
+const (
+	maxFiles = 60
+	widest   = 4096 // pixels, of a small picture
+)
+
+// Result is what one job has made.
+type Result struct {
+	Prompt string `json:"prompt_id"`
+	Title  string `json:"title"`
+	Ended  int64  `json:"ended"`
+	Files  []File `json:"files"`
+}
+
+// File is one of its files.
+type File struct {
+	Name  string `json:"name"`
+	Kind  string `json:"kind"` // image, video, audio or other
+	Bytes int64  `json:"bytes"`
+	ID    string `json:"id"` // for api/result
+}
+
+// results answers what somebody's jobs have made, newest first.
+func (p *Pictures) results(w http.ResponseWriter, r *http.Request) error {
+	u := cluster.User(r.URL.Query().Get("of"))
+	known := false
+	p.node.Core.Machine.People(func(t *people.Table) { _, known = t.Person(u) })
+	if !known {
+		return cluster.Errorf(cluster.NotFound, "There is nobody called %q in this workshop.", cluster.Plain(string(u), 64))
+	}
+	if err := p.noted(r.Context(), u); err != nil {
+		return err
+	}
+	site.Answer(w, http.StatusOK, p.of(u))
+	return nil
+}
+
+// of lists the files of somebody's jobs. What a job did not save, as previews that its
+// workflow shows, stands for it only when it saved nothing.
+func (p *Pictures) of(u cluster.User) []Result {
+	var made []files.File
+	saved := map[string]bool{}
+	p.node.Core.Machine.Files(func(t *files.Table) {
+		made = t.Files(u, files.Output)
+		for _, f := range made {
+			saved[f.Prompt] = true
+		}
+		made = append(made, t.Files(u, files.Temp)...)
+	})
+	made = slices.DeleteFunc(made, func(f files.File) bool { return f.Prompt == "" || f.Place.Area == files.Temp && saved[f.Prompt] })
+	slices.SortStableFunc(made, func(a, b files.File) int { return cmp.Compare(b.Created, a.Created) })
+	made = made[:min(maxFiles, len(made))]
+
+	out, at := []Result{}, map[string]int{}
+	p.node.Core.Machine.Jobs(func(t *jobs.Table) {
+		for _, f := range made {
+			i, ok := at[f.Prompt]
+			if !ok {
+				i = len(out)
+				at[f.Prompt] = i
+				j, _ := t.Job(jobs.ID{User: u, Prompt: f.Prompt}) // an old one may be forgotten
+				out = append(out, Result{Prompt: f.Prompt, Title: j.Title, Ended: cmp.Or(j.Ended, f.Created)})
+			}
+			out[i].Files = append(out[i].Files, File{Name: f.Place.Name, Kind: kindOf(f.Place.Name), Bytes: f.Size, ID: idOf(u, f.Place)})
+		}
+	})
+	return out
+}
+
+// idOf names a file of somebody's: USER/AREA/FOLDERS/NAME. No part but the folders has a
+// slash in it.
+func idOf(u cluster.User, p files.Place) string {
+	return strings.Join([]string{string(u), string(p.Area), p.Subfolder, p.Name}, "/")
+}
+
+// find is the file of an id.
+func (p *Pictures) find(id string) (u cluster.User, f files.File, err error) {
+	user, rest, _ := strings.Cut(id, "/")
+	area, rest, _ := strings.Cut(rest, "/")
+	cut := strings.LastIndexByte(rest, '/')
+	ok := false
+	p.node.Core.Machine.Files(func(t *files.Table) {
+		f, ok = t.File(cluster.User(user), files.Place{Area: files.Area(area), Subfolder: rest[:max(0, cut)], Name: rest[cut+1:]})
+	})
+	if !ok || f.Prompt == "" {
+		return "", f, cluster.Errorf(cluster.NotFound, "This file is gone. Its owner may have removed it.")
+	}
+	return cluster.User(user), f, nil
+}
+
+// result answers one file.
+func (p *Pictures) result(w http.ResponseWriter, r *http.Request) error {
+	u, _, err := p.find(r.URL.Query().Get("id"))
+	if err != nil {
+		return err
+	}
+	if err := p.noted(r.Context(), u); err != nil {
+		return err
+	}
+	return p.show(w, r)
+}
+
+// noteEvery is how often the same person's looks at somebody's results are noted.
+const noteEvery = time.Hour
+
+// noted enters who looks at somebody's results where they see it, and in the audit.
+// Without that nothing is shown.
+func (p *Pictures) noted(ctx context.Context, u cluster.User) error {
+	actor := cluster.Actor(ctx)
+	switch actor {
+	case "":
+		return cluster.Errorf(cluster.Unauthorized, "Sign in first.")
+	case string(u):
+		return nil
+	}
+	p.noting.Lock()
+	defer p.noting.Unlock()
+	since, known := time.Now().Add(-noteEvery).UnixMilli(), false
+	p.node.Core.Machine.Classroom(func(t *classroom.Table) {
+		known = slices.ContainsFunc(t.Looks(u).Last, func(l classroom.Look) bool { return l.Results && l.Actor == actor && l.At > since })
+	})
+	if known {
+		return nil
+	}
+	return cluster.Commit(ctx, p.node.Core.Propose.As(actor), &classroom.LookAt{User: u, Results: true})
+}
+
+// file gives a file as it is, or a small picture of it.
+func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
+	q := r.URL.Query()
+	u, f, err := p.find(q.Get("id"))
+	if err != nil {
+		return err
+	}
+	h := w.Header()
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Content-Security-Policy", web.FilePolicy) // whatever it is, it runs no script
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+	if q.Has("w") {
+		most, err := strconv.Atoi(q.Get("w"))
+		if err != nil || most < 1 || most > widest {
+			return cluster.Errorf(cluster.Invalid, "A small picture is 1 to %d pixels wide.", widest)
+		}
+		return p.smaller(w, r, u, f, most)
+	}
+	blob, err := p.node.Core.Mirror.Open(r.Context(), f.Ref)
+	if err != nil {
+		return err
+	}
+	defer blob.Close()
+	ctype, inline := web.MediaType(f.Place.Name)
+	h.Set("Content-Type", ctype)
+	how := "attachment"
+	if inline {
+		how = "inline"
+	}
+	h.Set("Content-Disposition", mime.FormatMediaType(how, map[string]string{"filename": f.Place.Name}))
+	http.ServeContent(w, r, "", time.Time{}, blob)
+	return nil
+}
+
+// smaller answers a small picture: of a video the last preview of its job, if that was a
+// moment ago.
+func (p *Pictures) smaller(w http.ResponseWriter, r *http.Request, u cluster.User, f files.File, most int) error {
+	raw, err := []byte(nil), error(picture.ErrUnreadable)
+	if kindOf(f.Place.Name) == "image" {
+		raw, err = p.small(r.Context(), u, f, most)
+	}
+	if last := p.last(u); err != nil && last.job.Prompt == f.Prompt {
+		raw, err = last.inside, nil
+	}
+	switch {
+	case errors.Is(err, picture.ErrUnreadable), errors.Is(err, picture.ErrTooMuch):
+		return cluster.Errorf(cluster.NotFound, "There is no small picture of this file.")
+	case errors.Is(err, picture.ErrBusy):
+		return cluster.Errorf(cluster.Unavailable, "Many pictures are being made. Try again in a moment.")
+	case err != nil:
+		return err
+	}
+	w.Header().Set("Content-Type", http.DetectContentType(raw))
+	_, _ = w.Write(raw) // a reader that went away is not our failure
+	return nil
+}
+
+// small is a picture of a file, at most so many pixels wide and high.
+func (p *Pictures) small(ctx context.Context, u cluster.User, f files.File, most int) ([]byte, error) {
+	open := func() (io.ReadCloser, error) { return p.node.Core.Mirror.Open(ctx, f.Ref) }
+	return p.shelf.Small(ctx, string(u), string(f.Ref), most, picture.Source{Size: f.Size, Open: open})
+}

@@ -1,0 +1,68 @@
+package reports
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+)
+
+// Compare puts into words what the known workers lack for each template: what all of
+// them do if it runs nowhere, else what those do that cannot run it.
+func Compare(all []templates.Status, each []templates.WorkerLacks, known []cluster.WorkerID) (out []status.Template, lacks []Lack) {
+	for _, t := range all {
+		if t.Empty {
+			continue
+		}
+		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known)}, []string{}
+		for _, l := range each {
+			if l.Template == t.Name {
+				what := named(l.Models, l.Classes)
+				one.Runs = slices.DeleteFunc(one.Runs, func(w cluster.WorkerID) bool { return w == l.Worker })
+				some = append(some, what...)
+				lacks = append(lacks, Lack{Template: t.Name, What: inWords(what), Worker: l.Worker})
+			}
+		}
+		nowhere := named(t.Models, t.Classes)
+		switch {
+		case len(known) == 0: // nothing is known of any
+		case len(one.Runs) > 0 || len(nowhere) == 0:
+			slices.Sort(some)
+			if one.Lacks = inWords(slices.Compact(some)); len(one.Runs) == 0 {
+				one.Lacks = "one GPU that has all of it: " + one.Lacks
+			}
+		default:
+			one.Lacks = inWords(nowhere)
+		}
+		out = append(out, one)
+	}
+	return out[:min(len(out), maxTold)], lacks[:min(len(lacks), 2*maxTold)]
+}
+
+// named are models by their files, and nodes.
+func named(models []templates.Model, classes []string) (out []string) {
+	for _, m := range models {
+		out = append(out, m.Name)
+	}
+	for _, class := range classes {
+		out = append(out, "node "+class)
+	}
+	return out
+}
+
+// Bounds of what is told of templates, each second, and of what is named of one.
+const (
+	maxTold  = 200
+	maxNamed = 4
+	maxWords = 400 // bytes
+)
+
+func inWords(all []string) string {
+	if over := len(all) - maxNamed; over > 0 {
+		return cluster.Clip(strings.Join(all[:maxNamed], ", "), maxWords) + fmt.Sprintf(" and %d more", over)
+	}
+	return cluster.Clip(strings.Join(all, ", "), maxWords)
+}

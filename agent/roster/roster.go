@@ -1,0 +1,224 @@
+// Package roster is who is in the workshop, for an instructor without a terminal: people are
+// added from a list, get sign-in cards, are renamed and removed. It promises that what cannot
+// be done for one is said for them and the rest goes on, that a password or a link is told
+// once, to whoever asked, and that who is new never gets what somebody removed had stored. It
+// refuses to know how a card looks.
+//
+//	roster.go  the requests    list.go  names as people paste them
+//
+//	POST api/people {"people":[{"title":"Mara Lindqvist","name":""}]}    Cards of the new ones
+//	POST api/cards  {"users":["user021"],"keep":true}                    Cards; with keep the password stays
+//	POST api/rename {"user":"user021","title":"Mara"}
+//	POST api/remove {"user":"user021","files":true}
+package roster
+
+import (
+	"context"
+	"net/http"
+	"runtime"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/gateway/passphrase"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// Config of a Roster.
+type Config struct {
+	Tables     *state.Machine // nil on a node that holds no table: it refuses all
+	Propose    cluster.Proposer
+	Door       func() (string, error) // how a gateway of the workshop is reached
+	Instructor cluster.User           // whose name nobody else gets
+	Prefix     string                 // of numbered names
+}
+
+// Roster answers the requests.
+type Roster struct{ cfg Config }
+
+// New is what the page and the command line ask.
+func New(cfg Config) ui.Room {
+	r := &Roster{cfg}
+	return ui.Room{"POST /api/people": answer(r, r.add), "POST /api/cards": answer(r, r.cards), "POST /api/rename": answer(r, r.rename), "POST /api/remove": answer(r, r.remove)}
+}
+
+// most is how many people one request may be about: their passwords take a slow machine half
+// a minute.
+const most = 200
+
+// Person is somebody to add. A title is read as people paste it; without a name they get the
+// next free number.
+type Person struct {
+	Title string       `json:"title"`
+	Name  cluster.User `json:"name"`
+}
+
+// List is the people to add, and how many more whose names are not known yet. Prefix is of
+// their numbered names, "" = as usual.
+type List struct {
+	People []Person `json:"people"`
+	Count  int      `json:"count,omitempty"`
+	Prefix string   `json:"prefix,omitempty"`
+}
+
+// Wish says who gets new cards, and whether their passwords stay.
+type Wish struct {
+	Users []cluster.User `json:"users"`
+	Keep  bool           `json:"keep,omitempty"`
+}
+
+// Card is what a sign-in card says, or why there is none.
+type Card struct {
+	User     cluster.User `json:"user"`
+	Title    string       `json:"title"` // how people call them
+	Password string       `json:"password"`
+	URL      string       `json:"url"` // signs them in, see signin.NewCard
+	Error    string       `json:"error"`
+}
+
+// Cards answers a List and a Wish, in their order.
+type Cards struct {
+	Cards []Card `json:"cards"`
+}
+
+// answer reads a request, has it done and writes what came of it.
+func answer[In, Out any](r *Roster, do func(context.Context, In) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		var in In
+		var out Out
+		err := site.Decode(w, req, &in)
+		if err == nil && r.cfg.Tables == nil {
+			err = cluster.Errorf(cluster.Forbidden, "this is a GPU-only node, which cannot change the workshop: use a node that holds the workshop data, %s", cure.SeeNodes.Say())
+		}
+		if err == nil {
+			out, err = do(req.Context(), in)
+		}
+		if err != nil {
+			site.Refuse(w, err)
+			return
+		}
+		site.Answer(w, http.StatusOK, out)
+	}
+}
+
+func (r *Roster) add(ctx context.Context, in List) (Cards, error) {
+	cards := r.read(in)
+	return r.give(ctx, cards, func(c Card, hash string, link people.Pass) cluster.Command {
+		return &people.GiveCard{Name: c.User, New: true, Title: c.Title, Hash: hash, Card: link}
+	}, false)
+}
+
+func (r *Roster) cards(ctx context.Context, in Wish) (Cards, error) {
+	cards := make([]Card, len(in.Users))
+	r.cfg.Tables.People(func(t *people.Table) {
+		for i, u := range in.Users {
+			p, known := t.Person(u)
+			cards[i] = Card{User: u, Title: p.Called()}
+			if !known {
+				cards[i].Error = "Nobody in the workshop has this name."
+			} else if p.Disabled {
+				cards[i].Error = p.Called() + " is blocked. Unblock them first."
+			}
+		}
+	})
+	return r.give(ctx, cards, func(c Card, hash string, link people.Pass) cluster.Command {
+		return &people.GiveCard{Name: c.User, Hash: hash, Card: link}
+	}, in.Keep)
+}
+
+// give makes the cards that nothing speaks against. Whoever was faster with another change
+// of the same person wins, and the card says so.
+func (r *Roster) give(ctx context.Context, cards []Card, command func(Card, string, people.Pass) cluster.Command, keep bool) (Cards, error) {
+	if len(cards) > most {
+		return Cards{}, cluster.Errorf(cluster.Invalid, "These are %d people. Take %d at a time.", len(cards), most)
+	}
+	door, err := r.cfg.Door()
+	if err != nil {
+		return Cards{}, err
+	}
+	passwords := make([]string, len(cards))
+	for i, c := range cards {
+		if c.Error == "" && !keep {
+			passwords[i] = passphrase.New()
+		}
+	}
+	hashes, err := signin.HashAll(ctx, passwords, runtime.GOMAXPROCS(0)/2) // the gateway goes on beside it
+	if err != nil {
+		return Cards{}, err
+	}
+	var cmds []cluster.Command
+	links := make([]people.Pass, len(cards))
+	for i := range cards {
+		if c := &cards[i]; c.Error == "" {
+			var text string
+			text, links[i] = signin.NewCard(time.Now())
+			c.Password, c.URL = passwords[i], door+"/s/"+text
+			cmds = append(cmds, command(*c, hashes[i], links[i]))
+		}
+	}
+	if len(cmds) == 0 {
+		return Cards{cards}, nil
+	}
+	if out, err := r.cfg.Propose.Propose(ctx, cmds...); err != nil && out.Index == 0 { // else an entry was made, and the last of it was refused
+		return Cards{}, err
+	}
+	r.cfg.Tables.People(func(t *people.Table) {
+		for i, c := range cards {
+			if p, _ := t.Person(c.User); c.Error == "" {
+				cards[i].Title = p.Called()
+			}
+			if _, _, given := t.Card(links[i].ID); c.Error == "" && !given {
+				cards[i] = Card{User: c.User, Title: c.Title, Error: "Somebody else changed this a moment ago. Try again."}
+			}
+		}
+	})
+	return Cards{cards}, nil
+}
+
+type renaming struct {
+	User  cluster.User `json:"user"`
+	Title string       `json:"title"`
+}
+
+func (r *Roster) rename(ctx context.Context, in renaming) (struct{}, error) {
+	return struct{}{}, cluster.Commit(ctx, r.cfg.Propose, &people.Call{Name: in.User, Title: titled(in.Title)})
+}
+
+type removal struct {
+	User  cluster.User `json:"user"`
+	Files bool         `json:"files"`
+}
+
+// remove takes somebody out in one entry: what they had queued ends, nothing waits for them
+// or speaks of them any more, and with Files nothing of theirs is left.
+func (r *Roster) remove(ctx context.Context, in removal) (struct{}, error) {
+	u, known := in.User, false
+	r.cfg.Tables.People(func(t *people.Table) {
+		_, known = t.Person(u)
+		known = known || in.Files && t.Gone(u)
+	})
+	if !known {
+		return struct{}{}, cluster.Errorf(cluster.NotFound, "there is no user %q: %s", u, cure.SeeUsers.Say())
+	}
+	cmds := []cluster.Command{&jobs.Clear{User: u, All: in.Files, Reason: jobs.Because(jobs.WhyCancelled, cluster.Actor(ctx))}}
+	if _, held := r.cfg.Tables.Settings().Paused(state.PauseUser(u)); held {
+		cmds = append(cmds, &state.SetPause{Scope: state.PauseUser(u), Undo: true})
+	}
+	r.cfg.Tables.Classroom(func(t *classroom.Table) {
+		if _, up := t.Hand(u); up {
+			cmds = append(cmds, &classroom.RaiseHand{User: u, Undo: true})
+		}
+	})
+	if in.Files {
+		cmds = append(cmds, &files.Clear{User: u})
+	}
+	_, err := r.cfg.Propose.Propose(ctx, append(cmds, &people.Remove{Name: u, Files: in.Files})...)
+	return struct{}{}, err
+}

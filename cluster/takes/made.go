@@ -1,0 +1,94 @@
+package takes
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+)
+
+// Collect enters what an ended job of a user has made. Without a prompt, and for somebody who has
+// no takes yet, that is what all of them have made: an update or another history brought it.
+// Each take gets the next number of its shot.
+func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs.Table) {
+	if len(t.homes[u]) == 0 {
+		prompt = ""
+	}
+	var fresh []*files.File
+	made := map[string]jobs.Job{}
+	ft.Results(u, func(f *files.File) {
+		if f.Prompt == "" || prompt != "" && f.Prompt != prompt {
+			return
+		}
+		if row := t.homes[u][f.Place.Path()]; row != nil && row.Prompt == f.Prompt {
+			return
+		}
+		if j, ok := jt.Job(jobs.ID{User: u, Prompt: f.Prompt}); ok && j.State.Ended() {
+			fresh, made[f.Prompt] = append(fresh, f), j
+		}
+	})
+	if len(fresh) == 0 {
+		return
+	}
+	slices.SortFunc(fresh, func(a, b *files.File) int {
+		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.Place.Path(), b.Place.Path()))
+	})
+	last := map[string]int64{}
+	for _, row := range t.homes[u] {
+		last[row.Shot] = max(last[row.Shot], row.Number)
+	}
+	for _, f := range fresh {
+		row, j := t.row(u, f.Place.Path()), made[f.Prompt]
+		if row.Prompt != "" { // of a file that had this name before
+			*row = Take{Path: row.Path}
+		}
+		row.Prompt, row.History, row.Shot, row.Worker = f.Prompt, j.History, j.WorkflowID, j.Worker
+		row.Seed, row.Model, row.Steps, row.Words = j.Recipe.Seed, j.Recipe.Model, j.Recipe.Steps, j.Recipe.Words
+		if j.Started > 0 {
+			row.GPUTime = max(0, cmp.Or(j.GpuDone, j.Ended)-j.Started)
+		}
+		if row.Shot != "" {
+			last[row.Shot]++
+			row.Number = last[row.Shot]
+		}
+	}
+}
+
+// Follow lets a user's takes go with their files, which a command of that table has changed.
+func (t *Table) Follow(cmd cluster.Command, ft *files.Table) {
+	switch c := cmd.(type) {
+	case *files.Clear:
+		delete(t.homes, c.User)
+	case *files.Remove:
+		for _, f := range c.Files {
+			t.leave(c.User, f.Place, ft)
+		}
+	case *files.PutInput: // uploads can replace results
+		t.leave(c.User, c.Place, ft)
+	case *files.Expire: // with those that could have come back
+		kept := map[string]bool{}
+		keep := func(f *files.File) { kept[f.Place.Path()] = true }
+		ft.Results(c.User, keep)
+		ft.Binned(c.User, keep)
+		maps.DeleteFunc(t.homes[c.User], func(path string, _ *Take) bool { return !kept[path] })
+	}
+}
+
+// leave forgets the take of a file that is gone, or is no result any more.
+func (t *Table) leave(u cluster.User, p files.Place, ft *files.Table) {
+	if f, there := ft.File(u, p); p.Area == files.Output && (!there || f.Prompt == "") {
+		delete(t.homes[u], p.Path())
+	}
+}
+
+// row is the take of a file, made if need be.
+func (t *Table) row(u cluster.User, path string) *Take {
+	home := t.home(u)
+	if home[path] == nil {
+		home[path] = &Take{Path: path}
+	}
+	return home[path]
+}

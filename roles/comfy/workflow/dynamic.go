@@ -1,0 +1,127 @@
+package workflow
+
+import (
+	"encoding/json"
+	"strconv"
+
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+)
+
+// The types of inputs that stand for others: a page makes "images.image0", "images.image1" of
+// one, or "resize_type.width" once a choice is made.
+const (
+	typeAutogrow     = "COMFY_AUTOGROW_V3"
+	typeDynamicCombo = "COMFY_DYNAMICCOMBO_V3"
+	typeDynamicSlot  = "COMFY_DYNAMICSLOT_V3"
+)
+
+// maxGrown is how many inputs one that grows can have; ComfyUI's own bound.
+const maxGrown = 100
+
+// dynamic is what such an input stands for, read once with its class: a prompt can have thousands of
+// nodes that use it.
+type dynamic struct {
+	choices  map[string][]InputSpec // what each choice of a combo brings; "" of a slot
+	grows    []InputSpec            // the first is what one that grows has more of
+	names    []string               // theirs, if not prefix and a number
+	prefix   string
+	min, max int
+}
+
+func parseDynamic(typ string, config rawjson.Object) *dynamic {
+	d := &dynamic{}
+	switch typ {
+	case typeAutogrow:
+		raw, _ := config.Lookup("template")
+		var t struct {
+			Input    json.RawMessage
+			Names    []string
+			Prefix   string
+			Min, Max int
+		}
+		if json.Unmarshal(raw, &t) != nil {
+			return nil
+		}
+		d.grows, d.names, d.prefix, d.min, d.max = sectionsOf(t.Input), t.Names, t.Prefix, t.Min, t.Max
+		if t.Names != nil {
+			d.max = len(t.Names)
+		}
+	case typeDynamicCombo:
+		raw, _ := config.Lookup("options")
+		options, _ := rawjson.ParseArray(raw) // none: then there is no choice
+		d.choices = make(map[string][]InputSpec, len(options))
+		for _, o := range options {
+			if option, err := rawjson.ParseObject(o); err == nil {
+				inputs, _ := option.Lookup("inputs")
+				d.choices[option.Text("key")] = sectionsOf(inputs)
+			}
+		}
+	case typeDynamicSlot:
+		inputs, _ := config.Lookup("inputs")
+		d.choices = map[string][]InputSpec{"": sectionsOf(inputs)}
+	default:
+		return nil
+	}
+	return d
+}
+
+// Live are the inputs that a node has with the values it was given, as ComfyUI counts them when
+// it checks a prompt: what dynamic ones stand for in place of them, and no hidden ones.
+func (c *Class) Live(n *Node) []InputSpec {
+	if c == nil {
+		return nil
+	}
+	out := make([]InputSpec, 0, len(c.Inputs))
+	for _, in := range c.Inputs {
+		if in.Section != Hidden {
+			out = in.live(n, out)
+		}
+	}
+	return out
+}
+
+func (in InputSpec) live(n *Node, out []InputSpec) []InputSpec {
+	switch {
+	case in.dynamic == nil:
+		return append(out, in)
+	case in.Type == typeAutogrow:
+		return in.grown(out)
+	}
+	given, ok := n.Input(in.Name)
+	if !ok {
+		return out
+	}
+	key := ""
+	if in.Type == typeDynamicCombo {
+		key, _ = rawjson.Text(given.Raw)
+	}
+	brings, ok := in.dynamic.choices[key]
+	if !ok {
+		return out
+	}
+	for _, spec := range brings {
+		spec.Name = in.Name + "." + spec.Name
+		out = spec.live(n, out)
+	}
+	return append(out, in)
+}
+
+// grown are all inputs that one can grow to. The first ones may be required.
+func (in InputSpec) grown(out []InputSpec) []InputSpec {
+	d := in.dynamic
+	if len(d.grows) == 0 {
+		return out
+	}
+	for i := range min(d.max, maxGrown) {
+		spec, name := d.grows[0], d.prefix+strconv.Itoa(i)
+		if d.names != nil {
+			name = d.names[i]
+		}
+		spec.Name = in.Name + "." + name
+		if i >= d.min {
+			spec.Section = Optional
+		}
+		out = append(out, spec)
+	}
+	return out
+}

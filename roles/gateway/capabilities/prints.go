@@ -1,0 +1,48 @@
+package capabilities
+
+import (
+	"encoding/json"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/roles/comfy/inventory"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+)
+
+// SameModel reports whether two prints may be of one file. What a model says of itself counts
+// only if both have it: a worker may not have been asked yet.
+func SameModel(a, b string) bool {
+	size, says, _ := strings.Cut(a, ".")
+	size2, says2, _ := strings.Cut(b, ".")
+	return size == size2 && (says == says2 || says == "" || says2 == "")
+}
+
+// printsOf are those of all models that workers have described.
+func printsOf(d *inventory.Description) map[string]string {
+	out := map[string]string{}
+	for _, folder := range slices.Sorted(maps.Keys(d.ExperimentModels)) {
+		var list []struct {
+			Name string `json:"name"`
+			Size int64  `json:"size"`
+		}
+		if json.Unmarshal(d.ExperimentModels[folder], &list) != nil {
+			continue
+		}
+		for _, m := range list {
+			name := workflow.SlashedName(m.Name)
+			if out[name] != "" {
+				continue // it stands in two folders
+			}
+			out[name] = fmt.Sprint(m.Size, ".")
+			if says := d.Metadata[folder+"/"+name]; len(says) > 0 {
+				sum := fnv.New32a()
+				_, _ = sum.Write(says) // it never fails
+				out[name] += fmt.Sprintf("%08x", sum.Sum32())
+			}
+		}
+	}
+	return out
+}

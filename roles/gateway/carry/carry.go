@@ -1,0 +1,99 @@
+// Package carry is a person's work to carry home: one ZIP with their takes in folders by shot, a
+// contact sheet, lists for the edit, and a folder to copy over any ComfyUI, in which the workflows
+// open with their inputs. It promises that originals are untouched, that nothing of anybody else
+// is in it, and that it goes on after a break. It refuses to render anything.
+//
+//	carry.go    who asks for what
+//	pack.go     which files, under which names
+//	sheet.go    the contact sheet, sheet.html
+//	lists.go    tables of takes and models, and the cut of the starred films
+//	film.go     how long a film is
+package carry
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
+	marks "github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/parcel"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// Config of a Carrier.
+type Config struct {
+	Takes     *takes.Desk
+	Entry     func(context.Context, cluster.Ref) (comfy.HistoryEntry, error) // a job's, by its blob
+	Documents *userdata.Store
+	Uploads   func(cluster.User) []files.File
+	InputFile func(u cluster.User, value string) (files.File, bool) // finds a file of theirs by a graph's way of naming it
+	Blobs     blob.Store
+}
+
+// Carrier packs for everybody.
+type Carrier struct {
+	cfg  Config
+	sums parcel.Sums
+
+	mu   sync.Mutex
+	jobs map[cluster.Ref]job // by their history
+}
+
+// maxJobs bounds what is remembered of them; each has a few hundred bytes.
+const maxJobs = 20_000
+
+// New makes a Carrier.
+func New(cfg Config) *Carrier { return &Carrier{cfg: cfg} }
+
+// Home is GET /workshop/takes/home.zip: everything, the takes of only=ID,ID, all but=ID,ID, or those with a mark=star.
+func (k *Carrier) Home(c *web.Call) {
+	chosen, all := choose(c, k.cfg.Takes.All(c))
+	if len(chosen) == 0 && !all {
+		c.Fail(cluster.Errorf(cluster.NotFound, "None of these takes is here any more. Reload the page and choose again."))
+		return
+	}
+	content, err := k.pack(c, chosen, all)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	p, err := parcel.New(content, &k.sums)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.SetContentType("application/zip")
+	c.Response.Header.Set("Content-Disposition", `attachment; filename="`+string(c.User)+` takes.zip"`)
+	c.Response.Header.Set("Cache-Control", "private, no-cache")
+	if start, end, ok := c.Part(p.Mark(), p.Size()); ok {
+		c.SetBodyStream(p.Read(c.Life, start, end), int(end-start+1))
+	}
+}
+
+// choose reads what was asked for. all is everything that they have.
+func choose(c *web.Call, from []takes.Take) (chosen []takes.Take, all bool) {
+	ids := func(name string) []string {
+		if list := string(c.QueryArgs().Peek(name)); list != "" {
+			return strings.Split(list, ",")
+		}
+		return nil
+	}
+	only, but, mark := ids("only"), ids("but"), marks.Mark(c.QueryArgs().Peek("mark"))
+	for _, t := range from {
+		if (only == nil || slices.Contains(only, t.ID)) && !slices.Contains(but, t.ID) && (mark == "" || t.Mark == mark) {
+			chosen = append(chosen, t)
+		}
+	}
+	slices.SortStableFunc(chosen, func(a, b takes.Take) int {
+		return cmp.Or(cmp.Compare(a.Shot, b.Shot), cmp.Compare(a.Number, b.Number), cmp.Compare(a.File.Created, b.File.Created))
+	})
+	return chosen, only == nil && but == nil && mark == ""
+}

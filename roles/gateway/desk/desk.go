@@ -1,0 +1,110 @@
+// Package desk serves the pages of participants that need scripts: their desk, which says what
+// runs, what comes and what was made, and their takes. They are written in ui/desk and live on
+// what other routes answer. It promises that a page runs no script but the workshop's own, and
+// that who has none finds the way to the pages that do without.
+//
+//	desk.go  the pages and their files
+package desk
+
+import (
+	"bytes"
+	"html/template"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// policy lets a page load what is its own, and the pictures and films of who looks at it.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; media-src 'self' blob:; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
+
+// pages by their address below /workshop/: the module and the style of that name are theirs.
+var pages = map[string]page{
+	"desk":  {title: "Desk", styles: []string{"still"}},
+	"takes": {title: "Takes", styles: []string{"still", "player"}},
+}
+
+type page struct {
+	title  string
+	styles []string // of ui/desk/css, beside its own
+}
+
+// shared are the styles that every page has.
+var shared = []string{
+	"assets/css/tokens.css", "assets/css/base.css", "assets/css/button.css", "assets/css/pill.css", "assets/css/progress.css", "assets/css/menu.css",
+	"assets/css/dialog.css", "assets/css/toast.css", "desk/css/frame.css",
+}
+
+// Page answers with the page of a name; it is the same for everybody. A list that a page
+// shows may stand at the same address: who follows a link gets the page, a script the list.
+func Page(name string, list func(*web.Call)) func(*web.Call) {
+	body := write(name)
+	return func(c *web.Call) {
+		if list != nil && !web.Followed(c.RequestCtx) {
+			list(c)
+			return
+		}
+		c.PageFile(body, "text/html; charset=utf-8", false)
+		c.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, policy)
+		c.Response.Header.Set("Cross-Origin-Opener-Policy", "same-origin") // ComfyUI's page runs scripts of custom nodes: it gets no hold of this one
+	}
+}
+
+// write makes a page of ui/desk/page.html, which names files by their path in ui.
+func write(name string) []byte {
+	view := struct {
+		Page, Title     string
+		Styles, Modules []string
+	}{name, pages[name].title, slices.Clone(shared), modules("desk/js/pages/" + name + ".js")}
+	for _, style := range append([]string{name}, pages[name].styles...) {
+		view.Styles = append(view.Styles, "desk/css/"+style+".css")
+	}
+	layout, _ := ui.File("desk/page.html")
+	var body bytes.Buffer
+	if err := template.Must(template.New(name).Parse(string(layout))).Execute(&body, view); err != nil {
+		panic(err) // it is part of the program
+	}
+	return body.Bytes()
+}
+
+// Help is GET /workshop/help for who is signed in: a script finds the answer to what they type.
+func Help(c *web.Call) {
+	web.Page(c.RequestCtx, "help", c.Prefix+"/")
+	web.Scripted(c.RequestCtx)
+}
+
+// File is GET /workshop/ui/…: what the pages are made of. Who asks may have it in any case.
+func File(c *web.Call) {
+	body, kind := ui.File(c.Params["file"])
+	if body == nil || strings.HasSuffix(c.Params["file"], ".html") {
+		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
+		return
+	}
+	c.PageFile(body, kind, false)
+}
+
+var imported = regexp.MustCompile(`(?m)^(?:import|export) .*from "(\..+?)";`)
+
+// modules are those that one needs, itself the first: a browser asks for all at once, and not
+// for each when it has read who imports it.
+func modules(first string) []string {
+	out := []string{first}
+	for i := 0; i < len(out); i++ {
+		body, _ := ui.File(out[i])
+		for _, m := range imported.FindAllSubmatch(body, -1) {
+			if next := beside(out[i], string(m[1])); !slices.Contains(out, next) {
+				out = append(out, next)
+			}
+		}
+	}
+	return out
+}
+
+// beside is where a module's import leads.
+func beside(module, to string) string { return path.Join(path.Dir(module), to) }

@@ -1,0 +1,38 @@
+package gateway_test
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"strings"
+	"testing"
+)
+
+// TestOwnPages: they do without scripts, take no style but their own, and lead to the help; that
+// is there for who cannot sign in as well.
+func TestOwnPages(t *testing.T) {
+	w := open(t, options{visited: true})
+	b := w.browser()
+	signedIn := []string{"/user001/workshop/help", "/user001/workshop/", "/user001/workshop/files", "/user001/workshop/waiting", "/logout", "/login", "/health"}
+	for i, target := range append([]string{"/", "/login", "/login?link=old", "/workshop/help"}, signedIn...) {
+		if i == 4 {
+			b.as(t, ann)
+		}
+		a := b.open(target)
+		_, rest, _ := strings.Cut(a.body, "<style>")
+		style, page, _ := strings.Cut(rest, "</style>")
+		sum := sha256.Sum256([]byte(style))
+		policy := a.header.Get("Content-Security-Policy")
+		if !strings.Contains(policy, "'sha256-"+base64.StdEncoding.EncodeToString(sum[:])+"'") || !strings.Contains(policy, "form-action 'self'") || strings.Contains(policy, "unsafe") || !strings.Contains(style, "--ground:") {
+			t.Errorf("%s: %d, its style is not the one that its policy allows: %s", target, a.status, policy)
+		}
+		if strings.Contains(page, "<script") != strings.Contains(policy, "script-src 'self'") || strings.Contains(page, " style=") {
+			t.Errorf("%s wants what its policy refuses", target)
+		}
+		if target != "/health" && !strings.Contains(page, `workshop/help"`) {
+			t.Errorf("%s does not lead to the help", target)
+		}
+	}
+	if a := b.open("/user001/workshop/help"); !strings.Contains(a.body, `href="/user001/workshop/desk"`) || !strings.Contains(a.body, "red") {
+		t.Errorf("the help of somebody who is signed in: %d %.300s", a.status, a.body)
+	}
+}

@@ -1,0 +1,60 @@
+package prompts
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/comfy"
+)
+
+// The types of what bounds one person. The limit of the whole queue is queue_full.
+const (
+	TypeTooManyQueued = "too_many_queued"
+	TypeTooMuchGPU    = "too_much_gpu_time"
+)
+
+// TooManyQueued refuses who has as many jobs in the queue as they may.
+func TooManyQueued(n int64) error {
+	return comfy.NewPromptError(TypeTooManyQueued, "You have reached your limit of queued jobs",
+		fmt.Sprintf("You can have %d at a time. Queue more when one of them is done.", n)).WithStatus(fasthttp.StatusTooManyRequests)
+}
+
+// TooMuchGPU refuses who has had their GPU time of a day.
+func TooMuchGPU(minutes int64) error {
+	return comfy.NewPromptError(TypeTooMuchGPU, "You have used up your GPU time for today",
+		fmt.Sprintf("Your limit is %d minutes in 24 hours. Ask the instructor if you need more.", minutes)).WithStatus(fasthttp.StatusTooManyRequests)
+}
+
+// submitError turns a refused commit into what the page shows.
+func submitError(err error) error {
+	var known *cluster.Error
+	if !errors.As(err, &known) {
+		return err
+	}
+	switch known.Code {
+	case cluster.Quota:
+		return comfy.NewPromptError("queue_full", "The queue is full", known.Message).WithStatus(fasthttp.StatusTooManyRequests)
+	case cluster.NoLeader, cluster.Unavailable:
+		return comfy.NewPromptError("unavailable", "The workshop's queue cannot take jobs right now", known.Message+" Nothing is lost: queue it again in a moment.").WithStatus(fasthttp.StatusServiceUnavailable)
+	case cluster.Conflict:
+		return comfy.NewPromptError("prompt_id_used", "This prompt_id is taken", known.Message).WithStatus(fasthttp.StatusConflict)
+	}
+	return err
+}
+
+// roomError likewise, of a job whose results would have no room.
+func roomError(err error) error {
+	kind := ""
+	switch cluster.CodeOf(err) {
+	case cluster.NoSpace:
+		kind = "no_space"
+	case cluster.Quota:
+		kind = "disk_quota"
+	default:
+		return err
+	}
+	return comfy.NewPromptError(kind, "The job was not queued", cluster.MessageOf(err)).WithStatus(cluster.CodeOf(err).Status())
+}

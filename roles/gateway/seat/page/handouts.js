@@ -1,0 +1,69 @@
+// Workflows that the instructor hands out. The page reads its list of workflows when it
+// starts; what comes later is put into it here. Reading all of it again would not do: the
+// frontends of 2025 forget then what is open and not saved.
+import { app } from "../../scripts/app.js";
+
+const cards = 3; // at a time
+let listed = [];
+let late = 0;
+
+/** handouts tells of those that this participant has not opened yet; of a lesson's steps, the newest. */
+export function handouts({ handouts: all }) {
+  list(all);
+  const steps = new Set();
+  const fresh = all.filter((h) => !h.opened && !(h.step && steps.size === steps.add(h.lesson).size));
+  return fresh.slice(0, cards).map((h) => ({
+    key: `handout ${h.number}`, at: h.at, text: words(h), buttons: [{ words: "Open", press: () => open(h) }],
+  }));
+}
+
+const words = (h) => {
+  const who = `${h.actor[0].toUpperCase()}${h.actor.slice(1)}`;
+  return `${h.step ? `${h.lesson}: step ${h.step} is there.` : `${who} sent a workflow: ${h.name}.`} ${h.note ?? ""}`;
+};
+
+// list brings the page's list up to date. Before the first workflow is open there is nothing to make an entry of.
+function list(all) {
+  const store = app.extensionManager?.workflow, Workflow = store?.activeWorkflow?.constructor;
+  clearTimeout(late);
+  if (!Workflow) {
+    late = setTimeout(() => list(all), 1000);
+    return;
+  }
+  for (const h of all) {
+    const known = store.getWorkflowByPath(h.path);
+    if (!known) store.attachWorkflow(new Workflow({ path: h.path, modified: h.at, size: h.size }));
+    if (!h.opened) withFiles(store.getWorkflowByPath(h.path));
+  }
+  const oldest = all.at(-1)?.number ?? 0; // older ones may stand and are not told any more
+  for (const h of listed) {
+    const w = store.getWorkflowByPath(h.path);
+    if (h.saved || h.number < oldest || !w || store.isOpen(w) || all.some((other) => other.path === h.path)) continue;
+    w.delete = async () => {}; // it is gone at the gateway
+    store.deleteWorkflow(w);
+  }
+  listed = all;
+}
+
+// withFiles has the page read its lists of files again when a handout is opened, from the card or
+// from the list: the gateway has just put those that it loads among the participant's. Frontends of
+// 2026 would call them missing; older ones, which cannot do this quietly, do not look.
+const ready = new WeakSet();
+function withFiles(w) {
+  if (ready.has(w)) return;
+  ready.add(w);
+  const { load } = w;
+  w.load = async function (...options) {
+    const loaded = await load.apply(this, options);
+    await app.reloadNodeDefs?.();
+    return loaded;
+  };
+}
+
+async function open(h) {
+  const store = app.extensionManager.workflow, w = store.getWorkflowByPath(h.path);
+  if (!w) throw new Error("Reload the page: it is among your workflows, in the folder Class.");
+  if (store.isActive(w)) return;
+  if (!w.isLoaded) await w.load();
+  await app.loadGraphData(w.activeState, true, true, w);
+}

@@ -1,0 +1,34 @@
+const shape = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
+
+/** clock is a time of the day, as in 09:05. */
+export const clock = (at) => new Date(at).toLocaleTimeString([], shape);
+const anHour = 3600_000;
+const upper = (s) => `${s[0].toUpperCase()}${s.slice(1)}`;
+
+/** look is the question whether the instructor may look into this ComfyUI, and who did of late. */
+export function look({ look: { asked_by: by, asked, until, told, last } }, ask) {
+  const answer = (minutes) => () => ask("/workshop/look", { minutes });
+  const nothing = "Nothing can be changed that way.";
+  const cards = [];
+  if (by) {
+    cards.push({
+      key: `look ${asked}`,
+      text: `${upper(by)} asks to look at your ComfyUI: your workflow, queue and pictures. ${nothing}`,
+      buttons: [{ words: "Allow for an hour", press: answer(60) }, { words: "No", press: answer(0) }],
+    });
+  }
+  if (told) {
+    const text = `The instructor may look at your ComfyUI, as your class was told. ${nothing}`;
+    cards.push({ key: `told ${told}`, at: told, text });
+  } else if (until > Date.now()) {
+    const end = { words: `The instructor may look until ${clock(until)}: end this`, press: answer(0) };
+    cards.push({ key: "looks", quiet: true, buttons: [end] });
+  }
+  const [newest] = last;
+  if (newest && newest.at > Date.now() - anHour) {
+    const what = newest.results ? "results" : "ComfyUI";
+    const words = `${upper(newest.actor)} looked at your ${what} at ${clock(newest.at)}`;
+    cards.push({ key: "looked", quiet: true, buttons: [{ words, press: () => void open("workshop/", "_blank") }] });
+  }
+  return cards;
+}

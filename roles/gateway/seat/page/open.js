@@ -1,0 +1,47 @@
+// The workshop's other pages lead into ComfyUI with something to open: ?take=ID is the workflow that made a take,
+// ?shot=NAME one that was saved under that name.
+import { api } from "../../scripts/api.js";
+import { app } from "../../scripts/app.js";
+
+const aMoment = 250, patience = 240; // moments until the page has opened what it opens by itself
+
+/** openAsked opens what the page's address names, once: a reload goes on with what is open then. */
+export async function openAsked() {
+  const address = new URL(location.href);
+  const take = address.searchParams.get("take"), shot = address.searchParams.get("shot");
+  if (!take && !shot) return;
+  const all = await ready();
+  for (const name of ["take", "shot"]) address.searchParams.delete(name);
+  history.replaceState(history.state, "", address);
+  try {
+    await (take ? openTake(take) : openShot(all, shot));
+  } catch (e) {
+    app.extensionManager.toast.add({ severity: "error", summary: "The workflow was not opened", detail: e.message });
+  }
+}
+
+async function ready() {
+  for (let i = 0; i < patience && !app.extensionManager?.workflow?.activeWorkflow; i++) {
+    await new Promise((then) => setTimeout(then, aMoment));
+  }
+  return app.extensionManager.workflow;
+}
+
+async function openTake(id) {
+  const from = `/workshop/takes/${encodeURIComponent(id)}`;
+  const [{ shot, n }, workflow] = await Promise.all([from, `${from}/workflow`].map(read));
+  await app.loadGraphData(workflow, true, true, `${shot || "Not saved"} take ${n}`);
+}
+
+async function read(path) {
+  const answer = await api.fetchApi(path), said = await answer.json().catch(() => ({}));
+  if (!answer.ok) throw new Error(said.error?.message ?? `The workshop answered ${answer.status}.`);
+  return said;
+}
+
+async function openShot(all, name) {
+  const saved = all.getWorkflowByPath(`workflows/${name}.json`);
+  if (!saved) throw new Error(`There is no workflow ${name} any more. Each of its takes still has its own.`);
+  if (!saved.isLoaded) await saved.load();
+  await app.loadGraphData(saved.activeState, true, true, saved);
+}

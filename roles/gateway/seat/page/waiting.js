@@ -1,0 +1,60 @@
+// What this participant waits for, until when and why. The gateway is asked a moment after the
+// queue has changed, and while something waits; when nothing does, it is not asked.
+import { api } from "../../scripts/api.js";
+import { clock } from "./look.js";
+
+const lines = 4; // at a time
+const atOnce = 300, aMoment = 1500, awhile = 10_000; // what a free GPU takes within a moment is not spoken of
+
+let jobs = [], folded = false;
+
+/** waiting is a line for each waiting job, or, folded, a button that says when the next one begins. */
+export function waiting() {
+  if (!jobs.length) return [];
+  const unfold = { words: upper(begins(jobs[0])), press: () => (folded = false) };
+  if (folded) return [{ key: "waits", quiet: true, buttons: [unfold] }];
+  const more = jobs.length - lines, rest = more > 0 ? [`${more} more of yours ${more > 1 ? "wait" : "waits"}.`] : [];
+  const all = { words: "All my jobs", press: () => void open("workshop/waiting", "_blank") };
+  return [{
+    key: "waiting", text: [...jobs.slice(0, lines).map(line), ...rest].join("\n"),
+    buttons: [...(more > 0 ? [all] : []), { words: "Hide", press: () => (folded = true) }],
+  }];
+}
+
+const upper = (s) => s.slice(0, 1).toUpperCase() + s.slice(1);
+const place = (j) => (j.position ? `place ${j.position}` : "waits");
+const begins = (j) => `${place(j)}${j.wait_s ? `, begins at about ${clock(j.at)}` : ""}`;
+const why = (j) => (j.reason ? `${upper(j.reason).replace(/\.$/, "")}.` : "Its place is known in a moment.");
+const line = (j) => `${j.title || "Untitled"}: ${begins(j)}. ${why(j)}`;
+
+/** follow keeps the list as it is at the gateway, and calls show when it has changed. */
+export function follow(show) {
+  let left = 0, timer = 0, due = Infinity; // left is how many have not ended, as the page's socket says
+  const within = (ms) => {
+    if (Date.now() + ms >= due) return;
+    clearTimeout(timer);
+    due = Date.now() + ms;
+    timer = setTimeout(look, ms);
+  };
+  const look = async () => {
+    due = Infinity;
+    if (!left) return;
+    try {
+      const r = await api.fetchApi("/workshop/queue");
+      if (r.ok) list((await r.json()).jobs);
+    } catch { /* the page says itself that it is cut off */ }
+    if (jobs.length) within(jobs.some((j) => !j.reason) ? aMoment : awhile);
+  };
+  const list = (open) => {
+    const wait = left ? open.filter((j) => j.state !== "running") : [];
+    if (!wait.length && !jobs.length) return;
+    jobs = wait.map((j) => ({ ...j, at: Date.now() + 1000 * j.wait_s })); // by this browser's clock, which may be wrong
+    show();
+  };
+  api.addEventListener("status", ({ detail }) => {
+    if (!detail) return; // the page is cut off
+    left = detail.exec_info?.queue_remaining ?? 0;
+    if (left) within(jobs.length ? atOnce : aMoment);
+    else list([]);
+  });
+}

@@ -1,0 +1,147 @@
+package seat
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// Config of Seats. Its functions are called often and must not block.
+type Config struct {
+	Classroom func(func(*classroom.Table))
+	Files     func(func(*files.Table))
+	Handouts  func(cluster.User) []userdata.Handout // the newest last
+	Propose   cluster.Proposer
+	Quotas    *quota.Book
+	Queue     func(cluster.User) Queue  // how the queue stands for them. Nil: it is open for everybody
+	Called    func(actor string) string // how participants know who acted. Nil: as the table does
+	Name      func(cluster.User) string // how people call a participant. Nil: by their sign-in
+	Now       func() time.Time
+}
+
+// Queue is how the queue stands for one person.
+type Queue struct {
+	Paused *Pause
+	Class  string // what the class does, in words for them; "" = everybody's jobs run
+	Since  int64  // when that began
+}
+
+// Pause is who lets none of somebody's jobs begin, and why.
+type Pause struct {
+	Actor string `json:"actor"`
+	Why   string `json:"why"`
+	At    int64  `json:"at"`
+}
+
+// Seats are everybody's.
+type Seats struct{ cfg Config }
+
+// New makes Seats.
+func New(cfg Config) *Seats {
+	if cfg.Queue == nil {
+		cfg.Queue = func(cluster.User) Queue { return Queue{} }
+	}
+	if cfg.Called == nil {
+		cfg.Called = func(actor string) string { return actor }
+	}
+	if cfg.Name == nil {
+		cfg.Name = func(u cluster.User) string { return string(u) }
+	}
+	return &Seats{cfg}
+}
+
+// now is what concerns one person now, as GET /workshop/class and their open pages have
+// it. Times are milliseconds since 1970 and name what they belong to.
+type now struct {
+	User     cluster.User       `json:"user"`
+	Name     string             `json:"name"`
+	Said     []said             `json:"said"` // the newest first
+	Hand     *hand              `json:"hand"`
+	Paused   *Pause             `json:"paused"`
+	Class    string             `json:"class"`
+	Since    int64              `json:"class_since,omitempty"`
+	Read     []int64            `json:"read"`     // times of what they have read
+	Handouts []userdata.Handout `json:"handouts"` // the newest first
+	Look     look               `json:"look"`
+}
+
+// said is a sentence that was said to them.
+type said struct {
+	At    int64  `json:"at"`
+	Actor string `json:"actor"`
+	Text  string `json:"text"`
+}
+
+// hand is theirs, while it is up.
+type hand struct {
+	At   int64  `json:"at"`
+	Text string `json:"text"`
+}
+
+// Bounds of what is told: older sentences are no news any more.
+const (
+	maxSaid     = 10
+	saidFor     = 12 * time.Hour
+	maxHandouts = 30
+	maxRead     = 100
+)
+
+// readKey is the setting that holds what somebody has read: it follows them to other
+// browsers and gateways.
+const readKey = "Workshop.Read"
+
+// of is what concerns a user now.
+func (s *Seats) of(u cluster.User) now {
+	q := s.cfg.Queue(u)
+	n := now{User: u, Name: s.cfg.Name(u), Paused: q.Paused, Class: q.Class, Since: q.Since, Said: []said{}, Handouts: []userdata.Handout{}, Read: s.read(u)}
+	since := s.cfg.Now().Add(-saidFor).UnixMilli()
+	s.cfg.Classroom(func(t *classroom.Table) {
+		for _, one := range slices.Backward(t.Said()) {
+			if one.For(u) && one.At > since && len(n.Said) < maxSaid {
+				n.Said = append(n.Said, said{one.At, s.cfg.Called(one.Actor), one.Text})
+			}
+		}
+		if h, up := t.Hand(u); up {
+			n.Hand = &hand{h.At, h.Text}
+		}
+		n.Look = s.look(t, u)
+	})
+	given := s.cfg.Handouts(u)
+	for _, h := range slices.Backward(given[max(0, len(given)-maxHandouts):]) {
+		h.Actor = s.cfg.Called(h.Actor)
+		n.Handouts = append(n.Handouts, h)
+	}
+	return n
+}
+
+// read is what a user has read. Their page wrote it: it can be anything.
+func (s *Seats) read(u cluster.User) []int64 {
+	all := []int64{}
+	s.cfg.Files(func(t *files.Table) {
+		for _, set := range t.Settings(u) {
+			if set.Key == readKey && json.Unmarshal(set.Value, &all) != nil {
+				all = []int64{}
+			}
+		}
+	})
+	return append([]int64{}, all[max(0, len(all)-maxRead):]...)
+}
+
+// Message is what open pages of a user hear: the same as GET /workshop/class.
+func (s *Seats) Message(u cluster.User) []byte {
+	raw, err := json.Marshal(s.of(u))
+	if err != nil {
+		return nil // of strings and numbers: it cannot fail
+	}
+	return raw
+}
+
+// Class is GET /workshop/class.
+func (s *Seats) Class(c *web.Call) { c.JSON(s.Message(c.User)) }

@@ -1,0 +1,184 @@
+package takes
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// made is a take with what its job left behind.
+type made struct {
+	file  files.File
+	row   takes.Take
+	entry comfy.HistoryEntry
+	graph *workflow.Graph // nil: what made it is not known, or cannot be read now
+	lost  bool            // it cannot
+}
+
+// read finds the take that a request names. What is not known of its job may stand in the picture.
+func (d *Desk) read(c *web.Call) (m made, err error) {
+	all := d.found(c.User, []string{c.Params["take"]}, false)
+	if len(all) == 0 {
+		return m, errGone
+	}
+	m.file = all[0]
+	d.cfg.Tables.Takes(func(t *takes.Table, _ *files.Table) { m.row, _ = t.Take(c.User, m.file.Place.Path()) })
+	if m.row.History != "" {
+		m.entry, err = d.cfg.Jobs.Made(c, m.row.History)
+		m.lost = err != nil
+	}
+	if m.row.History == "" || m.lost {
+		m.entry.Prompt = d.inPicture(c, m.file)
+	}
+	m.graph, _ = workflow.ParseGraph(m.entry.Prompt.Prompt) // else there is none
+	return m, nil
+}
+
+// inPicture is the prompt that a ComfyUI has written into a picture.
+func (d *Desk) inPicture(c *web.Call, f files.File) (item comfy.QueueItem) {
+	said, _ := d.cfg.Media.Texts(c, f) // a file that cannot be read says nothing
+	item.Prompt = rawjson.Repair([]byte(said["prompt"]))
+	if flow := rawjson.Repair([]byte(said["workflow"])); rawjson.Begins(flow) == '{' && json.Valid(flow) {
+		info := rawjson.Object{{Key: "workflow", Value: flow}}
+		item.ExtraData = rawjson.Object{{Key: "extra_pnginfo", Value: info.Bytes()}}.Bytes()
+	}
+	return item
+}
+
+// without says why what made a take is not there.
+func (m *made) without() error {
+	if m.lost {
+		return errAway
+	}
+	return errNoWorkflow
+}
+
+// Take is GET /workshop/takes/{take}: one with all that its graph says.
+func (d *Desk) Take(c *web.Call) {
+	m, err := d.read(c)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	out := struct {
+		take
+		Prompts  []string          `json:"prompts"`
+		Models   []string          `json:"models"`
+		Settings map[string]string `json:"settings"`
+		Workflow bool              `json:"workflow"` // it can be opened
+		Again    bool              `json:"again"`    // it can be run again
+	}{take: shown(&m.file, &m.row, d.names(c), d.gpus()), Prompts: []string{}, Models: []string{}, Settings: map[string]string{}}
+	if g := m.graph; g != nil {
+		out.Prompts, out.Models, out.Settings = web.NotNil(g.Prompts()), web.NotNil(g.Models()), g.Settings()
+		out.Again, out.Workflow = true, comfy.Workflow(m.entry.Prompt.ExtraData) != nil
+	}
+	c.Answer(out)
+}
+
+var (
+	errAway       = cluster.Errorf(cluster.Unavailable, "The workflow of this take cannot be read now: the machine that keeps it is away. Try again in a minute.")
+	errNoWorkflow = cluster.Errorf(cluster.NotFound, "The workflow of this take was not kept: a program made it, or it came from elsewhere.")
+)
+
+// Workflow is GET /workshop/takes/{take}/workflow, as the page had it that queued the job.
+func (d *Desk) Workflow(c *web.Call) {
+	m, err := d.read(c)
+	raw := comfy.Workflow(m.entry.Prompt.ExtraData)
+	switch {
+	case err != nil:
+		c.Fail(err)
+	case raw == nil:
+		c.Fail(m.without())
+	default:
+		c.Compressed(raw)
+	}
+}
+
+// Again is POST /workshop/takes/{take}/again: the same prompt, byte for byte. Where it could not
+// become the same, it says why and does nothing, unless that is wanted.
+func (d *Desk) Again(c *web.Call) {
+	var asked struct {
+		Anyway bool   `json:"anyway"`
+		Client string `json:"client_id"` // of the page that wants to hear of it
+	}
+	if len(c.Body) > 0 && !c.Read(&asked) {
+		return
+	}
+	m, err := d.read(c)
+	if err == nil && m.graph == nil {
+		err = m.without()
+	}
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	if changed := d.changed(c.User, &m); len(changed) > 0 && !asked.Anyway {
+		web.JSON(c.RequestCtx, fasthttp.StatusConflict, rawjson.Encode(map[string]any{
+			"error":   comfy.ErrorDetail{Type: "changed", Message: "This cannot become the same take again.", Details: changed[0]},
+			"changed": changed,
+		}))
+		return
+	}
+	extra, err := rawjson.ParseObject(rawjson.OrEmpty(m.entry.Prompt.ExtraData))
+	if err != nil {
+		c.Fail(errNoWorkflow)
+		return
+	}
+	extra = slices.Clone(extra)
+	extra.Delete("create_time")
+	req := comfy.PromptRequest{Prompt: m.entry.Prompt.Prompt, ClientID: asked.Client, ExtraData: extra.Bytes(), PartialExecutionTargets: m.entry.Prompt.Outputs}
+	body, err := req.Encode()
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	queued, err := d.cfg.Submit(c, c.User, body)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Answer(map[string]string{"prompt_id": queued.PromptID})
+}
+
+// changed is what a take was made of and is another now, in words.
+func (d *Desk) changed(u cluster.User, m *made) []string {
+	var out []string
+	if info := d.cfg.Known.Info(); info != nil { // else no GPU was ever seen
+		for _, name := range m.graph.Classes() {
+			if _, known := info.Class(name); !known && !d.cfg.Known.Replaced(name) {
+				out = append(out, fmt.Sprintf("No GPU has the node %s any more.", name))
+			}
+		}
+		names := slices.Sorted(maps.Keys(m.entry.Used.Models))
+		for i, now := range d.cfg.Known.Prints(names) {
+			switch was := m.entry.Used.Models[names[i]]; {
+			case was == "":
+			case now == "":
+				out = append(out, fmt.Sprintf("No GPU has the model %s any more.", names[i]))
+			case !capabilities.SameModel(was, now):
+				out = append(out, fmt.Sprintf("The model %s is another file now.", names[i]))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.entry.Used.Inputs)) {
+		switch f, there := d.cfg.Media.UserFile(u, name); {
+		case !there:
+			out = append(out, fmt.Sprintf("Your file %s was removed.", name))
+		case string(f.Ref) != m.entry.Used.Inputs[name]:
+			out = append(out, fmt.Sprintf("Your file %s was replaced.", name))
+		}
+	}
+	return out
+}

@@ -1,0 +1,128 @@
+package takes
+
+import (
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// MaxAsked bounds what comes with a request about takes, in bytes.
+const MaxAsked = 256 << 10
+
+var errGone = cluster.Errorf(cluster.NotFound, "This take is not here any more. Reload the page.")
+
+// found are the caller's files of some ids, or those that can come back; others are left out.
+func (d *Desk) found(u cluster.User, ids []string, binned bool) (out []files.File) {
+	wanted := map[string]bool{}
+	for _, id := range ids {
+		wanted[id] = true
+	}
+	d.cfg.Tables.Takes(func(_ *takes.Table, t *files.Table) {
+		each := t.Results
+		if binned {
+			each = t.Binned
+		}
+		each(u, func(f *files.File) {
+			if wanted[idOf(f)] {
+				out = append(out, *f)
+			}
+		})
+	})
+	return out
+}
+
+// commit makes changes of the caller's, if they have not made too many. size is about what each
+// takes in the log.
+func (d *Desk) commit(c *web.Call, size int, cmds ...cluster.Command) {
+	for _, cmd := range cmds {
+		if !d.cfg.Quotas.Of(c.User).Log(size) {
+			c.Fail(cluster.Errorf(cluster.Quota, "That were very many changes at once. Wait a minute and try again."))
+			return
+		}
+		if _, err := web.Commit(c, d.cfg.Propose, cmd); err != nil {
+			c.Fail(err)
+			return
+		}
+	}
+	c.JSON([]byte("{}"))
+}
+
+// Starred reports whether the owner of a file has starred it.
+func (d *Desk) Starred(u cluster.User, p files.Place) (yes bool) {
+	d.cfg.Tables.Takes(func(t *takes.Table, _ *files.Table) {
+		row, _ := t.Take(u, p.Path())
+		yes = p.Area == files.Output && row.Mark == takes.Star
+	})
+	return yes
+}
+
+// Mark is POST /workshop/takes/mark.
+func (d *Desk) Mark(c *web.Call) {
+	var asked struct {
+		IDs  []string   `json:"ids"`
+		Mark takes.Mark `json:"mark"`
+	}
+	if !c.Read(&asked) {
+		return
+	}
+	cmd, size := &takes.SetMark{User: c.User, Mark: asked.Mark}, 0
+	for _, f := range d.found(c.User, asked.IDs, false) {
+		cmd.Paths = append(cmd.Paths, f.Place.Path())
+		size += len(f.Place.Path())
+	}
+	if len(cmd.Paths) == 0 {
+		c.Fail(errGone)
+		return
+	}
+	d.commit(c, size, cmd)
+}
+
+// Note is POST /workshop/takes/note.
+func (d *Desk) Note(c *web.Call) {
+	var asked struct {
+		ID   string `json:"id"`
+		Note string `json:"note"`
+	}
+	if !c.Read(&asked) {
+		return
+	}
+	all := d.found(c.User, []string{asked.ID}, false)
+	if len(all) == 0 {
+		c.Fail(errGone)
+		return
+	}
+	cmd := &takes.SetNote{User: c.User, Path: all[0].Place.Path(), Note: cluster.Plain(asked.Note, takes.MaxNote)}
+	d.commit(c, len(cmd.Path)+len(cmd.Note), cmd)
+}
+
+// Remove is POST /workshop/takes/remove. For a day Restore brings back what went.
+func (d *Desk) Remove(c *web.Call) { d.discard(c, false) }
+
+// Restore is POST /workshop/takes/restore.
+func (d *Desk) Restore(c *web.Call) { d.discard(c, true) }
+
+func (d *Desk) discard(c *web.Call, undo bool) {
+	var asked struct {
+		IDs []string `json:"ids"`
+	}
+	if !c.Read(&asked) {
+		return
+	}
+	all := d.found(c.User, asked.IDs, undo)
+	if len(all) == 0 {
+		c.Fail(errGone)
+		return
+	}
+	var cmds []cluster.Command
+	for part := range slices.Chunk(all, files.MaxRemoved) {
+		cmd := &files.Discard{User: c.User, Undo: undo}
+		for _, f := range part {
+			cmd.Files = append(cmd.Files, files.Picked{Place: f.Place, Ref: f.Ref})
+		}
+		cmds = append(cmds, cmd)
+	}
+	d.commit(c, 150*min(len(all), files.MaxRemoved), cmds...)
+}

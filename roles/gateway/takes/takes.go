@@ -1,0 +1,159 @@
+// Package takes answers people's page of takes: everything that their jobs made, with what
+// made it and what they think of it. It promises that a take is only ever its owner's. It
+// refuses to hold any of it: results and facts are rows, graphs are blobs.
+//
+//	takes.go  the list                shots.go  how shots are called
+//	marks.go  star, reject, remove    job.go    what made a take, and once more
+//	all.go    all of them, for who packs them
+package takes
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/jobview"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// Desk answers about takes.
+type Desk struct {
+	cfg   Config
+	shots shots
+}
+
+// Config of a Desk.
+type Config struct {
+	Tables    Tables
+	Documents *userdata.Store
+	Media     *media.Store
+	Known     *capabilities.Known
+	Jobs      *jobview.Reader
+	Submit    func(ctx context.Context, u cluster.User, body []byte) (comfy.PromptResponse, error)
+	Propose   cluster.Proposer
+	Quotas    *quota.Book
+	Bound     func(cluster.User) int64 // bytes that somebody's files may take, 0 = no limit; nil: none
+}
+
+// Tables are where takes stand.
+type Tables interface {
+	Takes(func(*takes.Table, *files.Table))
+	Models(func(*models.Table))
+}
+
+// New makes a Desk.
+func New(cfg Config) *Desk {
+	return &Desk{cfg: cfg, shots: shots{of: map[cluster.User]map[string]saved{}}}
+}
+
+// take is one result as the page gets it. What is not known is absent.
+type take struct {
+	ID      string      `json:"id"`
+	File    files.Place `json:"file"`
+	Kind    string      `json:"kind"` // picture, film, sound, model or other
+	Size    int64       `json:"size"`
+	At      int64       `json:"at"`                // milliseconds since 1970
+	Shot    string      `json:"shot"`              // the saved workflow that made it, "" = it is not saved
+	ShotID  string      `json:"shot_id,omitempty"` // the same for all takes of a workflow, saved or not
+	Number  int64       `json:"n,omitempty"`       // within the shot
+	Seed    string      `json:"seed,omitempty"`
+	Model   string      `json:"model,omitempty"`
+	Steps   int64       `json:"steps,omitempty"`
+	Words   string      `json:"prompt,omitempty"` // its beginning
+	GPUTime int64       `json:"gpu_ms,omitempty"` // of the whole job
+	GPU     string      `json:"gpu,omitempty"`
+	Mark    takes.Mark  `json:"mark"`
+	Note    string      `json:"note,omitempty"`
+	Job     string      `json:"job,omitempty"`
+}
+
+// idOf names a take in addresses: another file of the same name is another take.
+func idOf(f *files.File) string {
+	sum := sha256.Sum256([]byte(f.Place.Path() + "\x00" + string(f.Ref)))
+	return hex.EncodeToString(sum[:8])
+}
+
+// List is GET /workshop/takes: all of them, the newest first, or so many as ?newest= says.
+func (d *Desk) List(c *web.Call) {
+	out := struct {
+		Takes []take            `json:"takes"`
+		Shots map[string]string `json:"shots"` // saved workflows by their ids, which jobs have too
+		Used  int64             `json:"used"`
+		Limit int64             `json:"limit,omitempty"`
+	}{Takes: []take{}, Shots: d.names(c)}
+	gpus := d.gpus()
+	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
+		ft.Results(c.User, func(f *files.File) {
+			row, _ := t.Take(c.User, f.Place.Path())
+			out.Takes = append(out.Takes, shown(f, &row, out.Shots, gpus))
+		})
+		out.Used = ft.Used(c.User).Total()
+	})
+	slices.SortFunc(out.Takes, func(a, b take) int {
+		return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Number, a.Number), cmp.Compare(a.ID, b.ID))
+	})
+	if n, err := c.Number("newest", 0); err == nil && n > 0 {
+		out.Takes = out.Takes[:min(n, len(out.Takes))]
+	}
+	if d.cfg.Bound != nil {
+		out.Limit = d.cfg.Bound(c.User)
+	}
+	raw, err := json.Marshal(out)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Compressed(raw)
+}
+
+// shown is a file with its facts.
+func shown(f *files.File, row *takes.Take, names map[string]string, gpus map[cluster.WorkerID]string) take {
+	return take{
+		ID: idOf(f), File: f.Place, Kind: kindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
+		Shot: names[row.Shot], ShotID: row.Shot, Number: row.Number, Seed: row.Seed, Model: row.Model, Steps: row.Steps, Words: row.Words,
+		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
+	}
+}
+
+// gpus are the workers as people call them.
+func (d *Desk) gpus() map[cluster.WorkerID]string {
+	out := map[cluster.WorkerID]string{}
+	d.cfg.Tables.Models(func(t *models.Table) {
+		for i, id := range t.Numbers() {
+			if id != "" {
+				out[id] = fmt.Sprint("GPU ", i+1)
+			}
+		}
+	})
+	return out
+}
+
+// kindOf is what a page can do with a file, by its name.
+func kindOf(name string) string {
+	switch strings.ToLower(path.Ext(name)) {
+	case ".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".exr", ".hdr", ".tif", ".tiff", ".dpx", ".bmp", ".svg", ".psd":
+		return "picture"
+	case ".mp4", ".m4v", ".webm", ".mov", ".mkv", ".avi", ".mxf":
+		return "film"
+	case ".wav", ".mp3", ".flac", ".ogg", ".opus", ".m4a", ".aac", ".aif", ".aiff":
+		return "sound"
+	case ".glb", ".gltf", ".obj", ".fbx", ".stl", ".ply", ".usd", ".usdz", ".splat", ".spz", ".ksplat":
+		return "model"
+	}
+	return "other"
+}

@@ -1,0 +1,139 @@
+package templates
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/written"
+)
+
+// folder is a folder of workflows as it was at a look. It does not change.
+type folder struct {
+	dir   string
+	files map[string]file
+	over  int // files that were left out: there are too many
+}
+
+// file is one of them.
+type file struct {
+	size  int64
+	mod   time.Time
+	since time.Time // when it was first seen so
+	good  *Template // what was read of it last that can be used, nil = nothing yet
+	wrong error     // why what stands there now cannot
+}
+
+// settled is how long a file must have been left alone to be done: one that is being
+// written is not complained about, and the clocks of file systems are coarse.
+const settled = 3 * time.Second
+
+// look is the folder dir as it is now, of which f was seen before. What has not changed is
+// not read again; a file that cannot be used leaves what stood under its name. An error is
+// that of the folder: nothing is known of it then.
+func (f folder) look(dir string, now time.Time) (folder, error) {
+	next := folder{dir: dir, files: map[string]file{}}
+	if dir == "" {
+		return next, nil
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return next, err
+	}
+	for _, e := range entries {
+		name := e.Name()
+		if !strings.HasSuffix(name, ".json") || strings.HasPrefix(name, ".") {
+			continue
+		}
+		path := filepath.Join(dir, name)
+		info, err := os.Stat(path)
+		switch {
+		case err != nil || !info.Mode().IsRegular():
+			continue // it has just gone, or is a folder
+		case len(next.files) >= classroom.MaxTemplates:
+			next.over++
+			continue
+		}
+		one := file{since: now}
+		if f.dir == dir {
+			one = f.files[name]
+		}
+		if !info.ModTime().Equal(one.mod) || info.Size() != one.size {
+			one.size, one.mod, one.since = info.Size(), info.ModTime(), now
+		}
+		if now.Sub(one.since) <= 2*settled {
+			one.read(path)
+		}
+		next.files[name] = one
+	}
+	return next, nil
+}
+
+// read takes the file as it is now.
+func (f *file) read(path string) {
+	raw, err := readFile(path)
+	if err == nil && f.good != nil && bytes.Equal(raw, f.good.Data) {
+		f.wrong = nil
+		return
+	}
+	var n needs
+	if err == nil {
+		n, err = needsOf(raw)
+	}
+	if f.wrong = err; err == nil {
+		f.good = &Template{Data: raw, ModTime: f.mod, needs: n}
+	}
+}
+
+func readFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	raw, err := io.ReadAll(io.LimitReader(f, classroom.MaxTemplate+1))
+	if len(raw) > classroom.MaxTemplate {
+		return nil, fmt.Errorf("it is larger than %d MB", classroom.MaxTemplate>>20)
+	}
+	if err != nil {
+		return nil, err
+	}
+	text, err := written.Text(raw)
+	if err != nil {
+		return nil, errors.New(cluster.MessageOf(err))
+	}
+	return []byte(text), nil
+}
+
+// good are the templates that can be used, by the names of their files.
+func (f folder) good() map[string]*Template {
+	out := map[string]*Template{}
+	for name, one := range f.files {
+		if one.good != nil {
+			out[name] = one.good
+		}
+	}
+	return out
+}
+
+// wrong names the files that cannot be used and are not just being written, and why.
+func (f folder) wrong(now time.Time) (out []string) {
+	for _, name := range slices.Sorted(maps.Keys(f.files)) {
+		if one := f.files[name]; one.wrong != nil && now.Sub(one.since) >= settled {
+			out = append(out, fmt.Sprintf("%s: %v", cluster.Plain(name, 100), one.wrong))
+		}
+	}
+	if f.over > 0 {
+		out = append(out, fmt.Sprintf("%d files are left out, because a folder may have %d workflows", f.over, classroom.MaxTemplates))
+	}
+	return out
+}

@@ -1,0 +1,81 @@
+// The page: chooses the view that the address names, and draws again whatever a change touches.
+import { el } from "./dom.js";
+import { listenToKeys } from "./keys.js";
+import { advance } from "./parts/progress.js";
+import { countdown } from "./parts/until.js";
+import { followPictures } from "./pictures.js";
+import { askForToken } from "./signin.js";
+import { listen, now, quietFor, start, view } from "./store.js";
+import { drawBar } from "./views/bar.js";
+import * as classView from "./views/class.js";
+import { drawHeader } from "./views/header.js";
+import * as machines from "./views/machines.js";
+import * as people from "./views/people.js";
+import { drawPerson, onPerson } from "./views/person.js";
+import * as queue from "./views/queue.js";
+import { clock } from "./words.js";
+
+const views = { class: classView, queue, machines, people };
+const main = document.getElementById("main");
+
+const page = () => (location.hash.slice(1) in views ? location.hash.slice(1) : "class");
+
+/** skeleton keeps the places of what comes, so that nothing jumps when it is there. */
+function skeleton() {
+  const bones = Array.from({ length: 20 }, () => el("li.bone"));
+  return el("div.class-view", { "aria-busy": "true" }, el("ul.wall", bones));
+}
+
+let mounted = ""; // the page that is shown
+
+function draw() {
+  // The buttons read this, see parts/button.js and verbs/do.js.
+  const why = quietFor() ? "Not possible now: no connection." : view.head?.readonly;
+  if (why) document.body.dataset.readonly = why;
+  else delete document.body.dataset.readonly;
+  document.title = `${views[page()].title} · ComfyuME${view.head ? ` on ${view.head.node}` : ""}`;
+  drawHeader(page());
+  drawBar();
+  if (!view.head) return;
+  if (mounted !== page()) {
+    mounted = page();
+    views[mounted].mount(main);
+    main.scrollTo(0, 0);
+  } else views[mounted].draw();
+  drawPerson();
+  advance();
+}
+
+// What comes while one frame is drawn is drawn together, and nothing while nobody looks.
+let due = 0;
+function soon() {
+  due ||= requestAnimationFrame(() => {
+    due = 0;
+    draw();
+  });
+}
+
+/** tick lets the times of the page go on. */
+function tick() {
+  countdown();
+  const at = document.getElementById("clock");
+  if (at.textContent !== clock(now())) at.textContent = clock(now());
+  if (quietFor()) soon(); // how old this is
+}
+
+// The address names the page, so this link must not change it.
+document.querySelector(".skip").addEventListener("click", (e) => {
+  e.preventDefault();
+  main.focus();
+});
+onPerson(soon);
+listen((changed) => (changed.size ? soon() : advance()));
+listenToKeys(Object.keys(views));
+addEventListener("hashchange", draw);
+main.replaceChildren(skeleton());
+draw();
+tick();
+setInterval(tick, 500);
+setInterval(soon, 5000); // "4 min ago" goes on too
+start(askForToken);
+followPictures();

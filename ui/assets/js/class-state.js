@@ -1,0 +1,62 @@
+// What holds for everybody, for the bar on every page.
+import { isThere, pauseOf, waits } from "./status.js";
+import { clock, count, list, since, span, upper } from "./words.js";
+
+/** classModes are the ways to run a class; the words are the same wherever they are shown. */
+export const classModes = {
+  free: { words: "Free run", hint: "Everybody's jobs start in turn.", icon: "play" },
+  demo: { words: "Demo", hint: "Your jobs start first, then everybody else's.", icon: "bolt" },
+  "hands-off": { words: "Hands off", hint: "Only your jobs start. The others are kept and wait.", icon: "hand" },
+  sprint: { words: "Sprint", hint: "Everybody gets the same number of jobs.", icon: "gauge" },
+  "wind-down": { words: "Wind down", hint: "Nothing starts that would end after a time.", icon: "clock" },
+};
+
+// Quiet while all is well; loud fills the bar with its colour.
+const looks = {
+  loading: { tone: "none" },
+  guest: { tone: "none", icon: "eye" },
+  empty: { tone: "none" },
+  running: { tone: "go", icon: "play" },
+  class: { tone: "call", loud: true },
+  paused: { tone: "hold", loud: true, icon: "pause" },
+  "no-gpu": { tone: "hold", loud: true, icon: "alert" },
+  "read-only": { tone: "bad", loud: true, icon: "alert" },
+  lost: { tone: "bad", loud: true, icon: "alert" },
+  offline: { tone: "bad", loud: true, icon: "alert" },
+};
+
+/**
+ * classState is the state with its looks, a word or two and one line. Worst first: one bar shows one thing.
+ * now is the node's time, quiet how long it has said nothing.
+ */
+export function classState(view, now, quiet) {
+  const h = view.head;
+  const is = (kind, words, line) => ({ kind, words, line, ...looks[kind] });
+  if (!h) return is("loading", "Loading", "Asking the server how the class is doing.");
+  const waiting = (view.counts.waiting ?? 0) + view.queue.filter((j) => j.state === "held").length;
+  const kept = upper(`${count(waiting, "job")} ${waiting === 1 ? "waits" : "wait"}`);
+
+  if (quiet) return is("offline", "No connection", `What you see is ${span(quiet)} old. This page keeps trying.`);
+  if (h.via && h.leader) return is("guest", "Only to look", `This is a GPU machine. ${h.readonly}`);
+  const since_ = h.alone ? `Since ${clock(h.alone)} ` : "";
+  if (h.readonly && h.lost?.length && h.voters === h.lost.length) {
+    return is("lost", `${list(h.lost)} ${h.lost.length === 1 ? "is" : "are"} lost`, `${since_ ? `No answer since ${clock(h.alone)}. ` : ""}${h.node} has a copy and can be read.`);
+  }
+  if (h.readonly) return is("read-only", "Read-only", h.leader ? h.readonly : `${since_}no machine can lead. Running jobs go on.`.replace(/^n/, "N"));
+  const pause = pauseOf(view, "all");
+  if (pause) {
+    const why = pause.why ? `${pause.why.replace(/[.!]$/, "")}. ` : "";
+    return is("paused", "Paused", `${why}By ${pause.actor}, ${since(now - pause.at)}. ${kept}, nothing is lost.`);
+  }
+  if (!view.people.length) return is("empty", "Almost ready", "Add your people, then a GPU machine.");
+  if (!view.workers.some(isThere)) return is("no-gpu", "No GPU", `People can edit. ${kept} for a GPU machine.`);
+  if (h.doing && h.doing !== "free") {
+    const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };
+    const until = h.until ? ` until ${clock(h.until)}` : "";
+    return { ...is("class", `${words}${until}`, `${hint} ${kept}.`), icon };
+  }
+  const last = view.queue.filter(waits).at(-1);
+  if (!last) return is("running", "Running", "Nothing waits: a new job starts at once.");
+  const next = !view.more && last.expected_start ? ` A new job would start at about ${clock(last.expected_start + (last.expected_run ?? 0))}.` : "";
+  return is("running", "Running", `${kept}.${next}`);
+}

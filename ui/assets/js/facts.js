@@ -1,0 +1,47 @@
+// Is it paid for, is it safe: the four facts at the top of Machines. A tone says that something must be done.
+import { count, day, list, money, since, span } from "./words.js";
+
+export const facts = (view, now) => [cost(view), backup(view, now), copies(view), address(view, now)];
+
+/** byCurrency adds up what machines cost; amounts of different currencies stand beside each other. */
+function byCurrency(nodes, field) {
+  const sum = {};
+  for (const n of nodes) if (n[field]) sum[n.currency] = (sum[n.currency] ?? 0) + n[field];
+  return Object.entries(sum).map(([currency, micro]) => money(micro, currency)).join(" + ");
+}
+
+function cost({ nodes }) {
+  const name = "Cost so far";
+  const spent = byCurrency(nodes, "spent");
+  const hour = byCurrency(nodes.filter((n) => n.state === "alive" || n.state === "slow"), "price");
+  if (!spent && !hour) return { name, words: "Nothing", line: "No machine here has a price" };
+  return { name, words: spent || "Nothing", line: hour ? `${hour} an hour now` : "No paid machine is on now" };
+}
+
+function backup({ backups }, now) {
+  const name = "Backup";
+  if (!backups?.length) return { name, words: "None", tone: "hold", line: "Choose a place with --backup-to" };
+  const bad = backups.find((b) => b.problem);
+  if (bad) return { name, words: "Problem", tone: "bad", line: bad.problem };
+  const made = Math.max(...backups.map((b) => b.made));
+  const proven = Math.max(...backups.map((b) => b.proven));
+  const line = `In ${count(backups.length, "place")}. ${proven ? `A test restore ${since(now - proven)} was complete` : "No restore was tried yet"}`;
+  return { name, words: made ? since(now - made) : "None yet", tone: made && proven ? undefined : "hold", line };
+}
+
+function copies({ log, head, counts }) {
+  const name = "Copies of all work";
+  const holders = log.servers.map((s) => s.node).filter((n) => !head.lost?.includes(n));
+  const risk = counts.at_risk ? `. ${count(counts.at_risk, "file")} on one machine only` : "";
+  if (holders.length > 1 && !head.lost?.length) return { name, words: `On ${holders.length} machines`, line: `${list(holders)}${risk}`, tone: risk ? "hold" : undefined };
+  return { name, words: "On 1 machine only", tone: head.lost?.length ? "bad" : "hold", line: "If its disk breaks, work is lost" };
+}
+
+function address({ head }, now) {
+  const name = "Web address";
+  const host = head.address?.replace(/^https?:\/\//, "") ?? "";
+  if (!host) return { name, words: "None", tone: "hold", line: "No gateway answers: people can't come in" };
+  if (!head.certificate) return head.address.startsWith("https:") ? { name, words: host, line: "Its certificate is looked after elsewhere" } : { name, words: host, tone: "hold", line: "Not encrypted: for this network only" };
+  const soon = head.certificate - now < 14 * 86_400_000;
+  return { name, words: `Good for ${span(head.certificate - now)}`, line: `${host}, until ${day(head.certificate)}`, tone: soon ? "hold" : undefined };
+}

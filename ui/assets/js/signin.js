@@ -1,0 +1,33 @@
+// What a page does that may not look: it goes where one signs in, or asks for the node's token.
+import { el } from "./dom.js";
+import { button } from "./parts/button.js";
+import { toast } from "./parts/toast.js";
+import { signIn } from "./tab.js";
+
+/** askForToken returns when the page is signed in. At a gateway the answer says where that is done. */
+export function askForToken(answer) {
+  const where = answer.headers.get("Location");
+  if (where) {
+    location.replace(where);
+    return new Promise(() => {}); // this page ends here
+  }
+  return new Promise((done) => {
+    const token = el("input", { type: "password", autocomplete: "off", required: true, autofocus: true });
+    const submit = async (e) => {
+      e.preventDefault();
+      const why = await signIn(token.value.trim());
+      token.value = "";
+      if (why) return toast(why, { bad: true });
+      box.close();
+      return done();
+    };
+    const box = el("dialog.dialog", { "aria-labelledby": "signin-title", oncancel: (e) => e.preventDefault() },
+      el("header", el("h1#signin-title", "This page needs the node's token")),
+      el("form.body", { onsubmit: submit },
+        el("p", "Open the link that the agent showed in its terminal, or paste what stands in the file ", el("code", "token"), " of its state folder."),
+        el("label", "Token", token), el("div.line", button("Open the dashboard", { look: "main", type: "submit" }))));
+    box.addEventListener("close", () => box.remove());
+    document.body.append(box);
+    box.showModal();
+  });
+}

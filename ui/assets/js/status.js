@@ -1,0 +1,119 @@
+// What the facts mean: how somebody is doing, who needs the instructor, what a GPU does.
+// Only this file decides; the views show what it says.
+import { clock, count, first, place, since, span, upper } from "./words.js";
+
+const idleAfterError = 5 * 60_000;
+const longAgo = 30 * 60_000; // whoever has left since is not waiting for help
+
+export const pauseOf = (view, scope) => view.head.pauses.find((p) => p.scope === scope);
+export const personOf = (view, name) => view.people.find((p) => p.name === name) ?? { name, title: name };
+export const jobsOf = (view, name) => view.queue.filter((j) => j.user === name);
+
+export const waits = (j) => j.position > 0;
+export const runs = (j) => ["running", "storing", "cancelling"].includes(j.state);
+export const held = (j) => j.state === "held";
+
+/** titleOf is what a job is called: workflows need not have a name. */
+export const titleOf = (j) => j.title || `Workflow ${j.number}`;
+
+// tone gives the whole tile a colour: only where the instructor is needed.
+const kinds = {
+  hand: { tone: "call", flag: "Hand up", icon: "hand" },
+  stuck: { tone: "bad", flag: "Stuck", icon: "alert" },
+  paused: { flag: "Paused", icon: "pause" },
+  blocked: { flag: "Blocked", icon: "block", away: true },
+  away: { flag: "Offline", away: true },
+};
+
+/** isStuck says of somebody whose last job failed that they need help: it failed again and again, or they have stopped trying. */
+function isStuck(p, now, works) {
+  const idle = now - p.failed_at;
+  if (!p.error || (!p.online && idle > longAgo)) return false;
+  return p.failures >= 3 || (!works && p.online > 0 && idle > idleAfterError);
+}
+
+/**
+ * statusOf is how somebody is doing: a kind with its looks, one line, a time of day if something is
+ * expected, and the job that runs. The first rule that fits wins, what needs the instructor comes first.
+ */
+export function statusOf(view, p, now) {
+  const jobs = jobsOf(view, p.name);
+  const run = jobs.find(runs);
+  const next = jobs.find(waits);
+  const last = view.recent.find((j) => j.user === p.name && j.state === "done");
+  const is = (kind, line, time = "") => ({ kind, line, time, runs: run, ...kinds[kind] });
+
+  if (p.disabled) return is("blocked", "Can't sign in");
+  if (p.hand) return is("hand", p.hand_text || "Wants to ask something");
+  if (!run && isStuck(p, now, next)) {
+    return is("stuck", p.failures > 1 ? `${p.failures} × ${p.error}` : `${p.error}, idle ${span(now - p.failed_at)}`);
+  }
+  if (pauseOf(view, `user/${p.name}`)) return is("paused", `${upper(count(jobs.length, "job"))} on hold`);
+  if (run) return is("runs", titleOf(run));
+  if (next) {
+    const time = next.expected_start && !view.head.paused ? clock(next.expected_start) : "";
+    const line = next.position === 1 ? "Starts next" : `${place(next.position)} in the queue`;
+    return is(p.online ? "waits" : "away", line, time);
+  }
+  if (jobs.some(held)) return is("waits", "A job is on hold");
+  if (!p.visited && !last) return { ...is("away", "Has not signed in yet"), flag: "" };
+  if (!p.online) return is("away", last ? `Last result ${since(now - last.ended)}` : "Not here now");
+  return is("idle", last ? `Finished ${since(now - last.ended)}` : "Is editing");
+}
+
+/**
+ * needs is everything that wants the instructor: questions first, then who is stuck, then machines. who
+ * and short stand in the folded line, what and cure in the long list.
+ */
+export function needs(view, now) {
+  const person = (p) => {
+    const { tone, icon, line } = statusOf(view, p, now);
+    const cure = p.hand ? `Hand up for ${span(Math.max(60_000, now - p.hand))}.` : p.cure;
+    const short = p.hand ? "has a question" : "is stuck";
+    return { key: p.name, user: p.name, tone, icon, who: first(p.title), short, what: `${p.title}: ${line}`, cure };
+  };
+  const problem = (a) => {
+    const tone = a.level === "fail" ? "bad" : "hold";
+    return { key: a.what, tone, icon: "alert", who: a.short || a.what, short: "", what: upper(a.what), cure: a.cure };
+  };
+  const people = view.people.map(person).filter((n) => n.tone);
+  const asks = (n) => n.tone === "call";
+  // What concerns one person stands at their tile; what the bar says already is not said twice.
+  const rest = view.attention.filter((a) => !a.user && a.what !== view.head.readonly && !a.what.startsWith("the queue is paused"));
+  return [...people.filter(asks), ...people.filter((n) => !asks(n)), ...rest.map(problem)];
+}
+
+/** priceOf is what a GPU's machine costs an hour, null if nobody said. */
+export const priceOf = (view, w) => {
+  const n = view.nodes.find((one) => one.name === w.node);
+  return n?.price ? { hour: n.price, currency: n.currency } : null;
+};
+
+const gone = ["not here", "silent", "unavailable", "crash loop", "lost"];
+const comes = ["booting", "importing nodes", "starting again", "probing", "waiting for ComfyUI", "stopping"];
+
+/** isThere reports whether a GPU works or will in a moment. */
+export const isThere = (w) => !gone.includes(w.state) && w.state !== "stopped";
+
+/** gpuState is a GPU in words: what it does, and when that ends. */
+export function gpuState(view, w) {
+  const job = w.job && view.queue.find((j) => j.user === w.job.user && j.prompt_id === w.job.prompt_id);
+  const detail = w.detail ? `: ${w.detail}` : "";
+  if (job) {
+    const words = `${first(personOf(view, job.user).title)}: ${titleOf(job)}`;
+    return { tone: "go", words, job: job.id, until: job.expected_end };
+  }
+  if (pauseOf(view, `worker/${w.id}`)) return { tone: "hold", words: "Gets no new jobs" };
+  if (w.state === "idle" || w.state === "done") return { tone: "none", words: view.head.paused ? "Paused" : "Free" };
+  if (w.state === "takes no jobs") return { tone: "bad", words: `Takes no jobs${detail}` };
+  if (w.state === "waiting for the queue") return { tone: "hold", words: "Waits for the queue" };
+  if (w.state === "silent") return { tone: "bad", words: "Does not answer" };
+  if (comes.includes(w.state)) return { tone: "hold", words: `${upper(w.state)}${detail}` };
+  return { tone: gone.includes(w.state) ? "bad" : "none", words: `${upper(w.state)}${detail}` };
+}
+
+/** whyWaits is the reason in a row of the queue; most jobs simply wait for their turn. */
+export const whyWaits = (view, j) => (view.head.paused ? "The class is paused" : upper(j.reason));
+
+/** short is a model's file by its last name, without the ending. */
+export const short = (model) => model.split("/").pop().replace(/\.(safetensors|ckpt|gguf|sft)$/, "");

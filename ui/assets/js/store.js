@@ -1,0 +1,89 @@
+// What the page knows, and how it hears of changes: the node's view, kept by the feed.
+import { follow } from "./feed.js";
+
+/** staleAfter is how long the node may say nothing before the page calls its facts old, in milliseconds. */
+const staleAfter = 5000;
+
+/** view is the node's (status.View in cluster/status), without head until the first word. */
+export const view = {
+  head: null, counts: {}, nodes: [], workers: [], queue: [], more: 0, recent: [], attention: [], people: [], audit: [],
+  log: { servers: [] }, backups: [], packs: [], templates: [], classroom: { handouts: [], said: [] },
+};
+
+let heard = 0; // when the node last spoke, by this page's clock
+let offset = 0; // the node's clock minus ours
+let silent = false;
+
+/** now is the node's time: all times of the view are. */
+export const now = () => Date.now() + offset;
+
+/** quietFor is how long the node has said nothing if that is too long, else 0. */
+export const quietFor = () => (silent ? Date.now() - heard : 0);
+
+const listeners = new Set();
+/** listen calls f with the names of the sections that changed. */
+export const listen = (f) => listeners.add(f);
+const tell = (names) => listeners.forEach((f) => f(names));
+
+const far = new Map(); // how far jobs are, by id
+
+/** percentOf is how far a job is, -1 if nobody knows. */
+export const percentOf = (id) => far.get(id) ?? -1;
+
+/** named gives a job an id of its own in the whole workshop; two people's programs may choose one prompt id. */
+const named = (j) => Object.assign(j, { id: `${j.user}/${j.prompt_id}` });
+
+/** apart takes away what moves all the while: rows of which only that changes are not drawn anew. */
+function apart(j) {
+  named(j);
+  if (j.percent >= 0) far.set(j.id, j.percent);
+  else far.delete(j.id);
+  delete j.percent;
+  delete j.at;
+}
+
+const still = (w) => {
+  delete w.percent;
+  delete w.at;
+};
+
+const arrange = { queue: apart, recent: named, workers: still };
+
+/** take puts what has come into the view: whole sections, and single rows of lists. It returns the names of what is to be drawn. */
+function take(sections = {}, rows = {}) {
+  if (sections.queue) far.clear();
+  for (const [name, section] of Object.entries(sections)) {
+    if (name in arrange) section.forEach(arrange[name]);
+    view[name] = section;
+  }
+  const moved = new Set(Object.keys(sections));
+  for (const [name, changed] of Object.entries(rows)) {
+    for (const [i, row] of Object.entries(changed)) {
+      arrange[name]?.(row);
+      if (JSON.stringify(row) === JSON.stringify(view[name][i])) continue; // only how far it is has changed
+      view[name][i] = row;
+      moved.add(name);
+    }
+  }
+  return moved;
+}
+
+function event(_, data) {
+  heard = Date.now();
+  offset = data.now - heard;
+  silent = false;
+  tell(take(data.view, data.rows));
+}
+
+/** watch notices that the node is silent, whether or not it speaks. */
+function watch() {
+  const before = silent;
+  silent = heard > 0 && Date.now() - heard > staleAfter;
+  if (silent !== before) tell(new Set(["head"]));
+}
+
+/** start follows the node; refused(response) is called when this page may not look. */
+export function start(refused) {
+  setInterval(watch, 500);
+  follow({ event, refused, lost: watch });
+}

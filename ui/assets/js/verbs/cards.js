@@ -1,0 +1,76 @@
+// Sign-in cards: somebody scans the code, or types four words. Ten fit on a sheet.
+import { el } from "../dom.js";
+import { button } from "../parts/button.js";
+import { copyable, dialog } from "../parts/dialog.js";
+import { toast } from "../parts/toast.js";
+import { qrPicture } from "../qr.js";
+import { view } from "../store.js";
+import { count, day, clock } from "../words.js";
+import { ask, call, can } from "./do.js";
+
+const bare = (url) => url.replace(/^https?:\/\//, "");
+const site = (url) => `${new URL(url).host}/`;
+
+const card = (c) =>
+  el("li.card", qrPicture(c.url, `Sign-in code for ${c.title}`),
+    el("div", el("b", c.title), el("span.small", site(c.url)), el("span.small", "Name: ", el("code", c.user)), c.password && el("code", c.password)));
+
+const refused = (c) => el("li", el("b", c.title || c.user), `: ${c.error}`);
+
+/** text is the cards for a message or a mail, one person a line. */
+const text = (cards) => cards.map((c) => [c.title, site(c.url), c.user, c.password, bare(c.url)].filter(Boolean).join("\t")).join("\n");
+
+/** showCards shows what is told this once, and prints it. */
+export function showCards(all) {
+  const cards = all.filter((c) => !c.error);
+  const wrong = all.filter((c) => c.error);
+  const copy = button("Copy as text", { icon: "copy", press: () => navigator.clipboard?.writeText(text(cards)).then(() => toast("Copied, one person per line."), () => {}) });
+  const sheet = () => el("ul.cards", cards.map(card));
+  dialog({
+    title: cards.length === 1 ? `Sign-in card for ${cards[0].title}` : count(cards.length, "sign-in card"), wide: cards.length > 1,
+    yes: cards.length ? "Print" : null, no: "Close", also: cards.length ? [copy] : [],
+    body: [
+      wrong.length > 0 && el("div.trouble", { "data-tone": "bad" }, el("b", `${count(wrong.length, "person", "people")} could not be added`), el("ul", wrong.map(refused))),
+      cards.length > 0 && el("p.quiet", "Print or copy them now: the passwords are shown this once. New cards can be made at any time."), sheet(),
+    ],
+    do: () => {
+      document.getElementById("paper").replaceChildren(sheet());
+      setTimeout(() => print(), 50);
+      return false; // a printer may have no paper
+    },
+  });
+}
+
+/** cards makes new passwords for some, or for everybody, after a question: the old ones end. */
+export const cards = can((names) => {
+  const users = names ?? view.people.filter((p) => !p.disabled).map((p) => p.name);
+  const whose = users.length === 1 ? call(users[0]) : count(users.length, "person", "people");
+  dialog({
+    title: users.length === 1 ? `New sign-in card for ${whose}?` : `New sign-in cards for ${whose}?`, yes: "Make new passwords",
+    body: el("p", "The old passwords and cards end now, and who is signed in has to sign in again."),
+    also: [button("Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
+    do: () => void make(users, false),
+  });
+});
+
+async function make(users, keep) {
+  const answer = await ask({ users, keep }, "api/cards");
+  if (answer) showCards(answer.cards);
+}
+
+const passes = {
+  link: ["Sign-in link", (name) => `It works once. Send it to ${name} and nobody else. Earlier links of theirs no longer work.`],
+  token: ["Token", (name) => `Programs of ${name}'s take it in place of a password, or send it as Authorization: Bearer TOKEN. For others see Your own programs in the participants' guide.`],
+};
+
+/** pass makes a link or a token; somebody's password stays. */
+const pass = (kind) =>
+  can(async (name) => {
+    const made = await ask({ user: name }, `api/${kind}`);
+    if (!made) return;
+    const [title, words] = passes[kind];
+    dialog({ title: `${title} for ${call(name)}`, body: [el("p", words(call(name)), ` Until ${day(made.until)}, ${clock(made.until)}.`), copyable(made.text, title, toast)] });
+  });
+
+export const link = pass("link");
+export const token = pass("token");

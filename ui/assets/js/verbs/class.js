@@ -1,0 +1,110 @@
+// What holds for everybody: pause, class mode, demo, messages.
+import { classModes } from "../class-state.js";
+import { el } from "../dom.js";
+import { dialog } from "../parts/dialog.js";
+import { toast } from "../parts/toast.js";
+import { pauseOf } from "../status.js";
+import { now, view } from "../store.js";
+import { clock, count } from "../words.js";
+import { act, ask, can, everybody } from "./do.js";
+
+const hold = (why) => ({ verb: "pause", scope: "all", why });
+const release = { verb: "resume", scope: "all" };
+
+export const pause = can(() =>
+  dialog({
+    title: "Pause the class?",
+    yes: "Pause",
+    body: [
+      el("p", "Running jobs finish. New ones are kept and wait."),
+      el("label", "Why (everybody sees this)", el("input", { placeholder: "Lunch until two", autofocus: true, maxlength: 200 })),
+    ],
+    do: (box) => act(hold(box.querySelector("input").value.trim()), "Paused. Running jobs finish.", release),
+  }),
+);
+
+export const resume = can(() => act(release, "The class goes on.", hold(pauseOf(view, "all")?.why ?? "")));
+
+/** atTime is the next moment at which a clock shows a time such as 17:30. */
+function atTime(text) {
+  const [hours, minutes] = text.split(":").map(Number);
+  const at = new Date(now());
+  at.setHours(hours, minutes, 0, 0);
+  return at <= now() ? at.setDate(at.getDate() + 1) : at.getTime();
+}
+
+/** choose are the modes that need a number or a time first. */
+const choose = {
+  sprint: () =>
+    dialog({
+      title: "Sprint", yes: "Begin",
+      body: el("label", "Jobs for each", el("input", { type: "number", value: 3, min: 1, max: 1000, autofocus: true })),
+      do: (box) => set("sprint", { n: Math.max(1, Number(box.querySelector("input").value)) }),
+    }),
+  "wind-down": () =>
+    dialog({
+      title: "Wind down", yes: "Begin",
+      body: [
+        el("label", "The class ends at", el("input", { type: "time", value: clock(now() + 30 * 60_000), autofocus: true })),
+        el("p", "Nothing starts that would not be over by then. What is left keeps its place for next time."),
+      ],
+      do: (box) => {
+        const { value } = box.querySelector("input");
+        return value ? set("wind-down", { until: atTime(value) }) : false;
+      },
+    }),
+};
+
+function set(mode, more = {}) {
+  const was = view.head.doing ?? "free";
+  const back = was in choose ? undefined : { verb: "class", mode: was };
+  act({ verb: "class", mode, ...more }, `${classModes[mode].words}. ${classModes[mode].hint}`, back);
+}
+
+export const setClass = can((mode) => (choose[mode] ?? set)(mode));
+
+/** myComfyUI opens the instructor's own in another tab. */
+export const myComfyUI = can(async () => {
+  const pass = await ask({ user: "" }, "api/link");
+  if (pass && !open(pass.text, "_blank", "noopener")) toast("Your ComfyUI opens in another tab.");
+});
+
+/** demoNow lets the instructor's next job start at once, and goes where that is queued. */
+export const demoNow = can(async () => {
+  const back = { verb: "class", mode: view.head.doing === "hands-off" ? "hands-off" : "free" };
+  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo: your next job starts at once. Whoever has to wait for it is told why.", back))) myComfyUI();
+});
+
+const to = (names) => (names ? "" : el("p", el("b", "To: "), `everybody (${view.people.length})`));
+
+/** say sends a message to some, or to everybody. */
+export const say = can((names, text = "") =>
+  dialog({
+    title: names ? `Message to ${everybody(names)}` : "Say something to everybody",
+    yes: "Send",
+    body: [
+      to(names),
+      el("label", "Message", el("textarea", { rows: 3, autofocus: true, maxlength: 300 }, text)),
+      el("p.quiet.small", "It appears in their ComfyUI at once and stays until they close it."),
+    ],
+    do: (box) => {
+      const field = box.querySelector("textarea");
+      if (!field.value.trim()) return (field.focus(), false);
+      return act({ verb: "say", users: names ?? [], text: field.value.trim() }, `Sent to ${everybody(names)}.`);
+    },
+  }),
+);
+
+/** said lists what was said last, and takes it back. */
+export const said = () => {
+  const row = (s) => {
+    const back = el("button.button", { type: "button", "data-acts": true, onclick: () => act({ verb: "unsay", until: s.at }, "Taken back.").then((ok) => ok && line.remove()) }, "Take back");
+    const line = el("li", el("div.grow", el("b", s.text), el("span.sub", `${clock(s.at)} to ${everybody(s.to)}, by ${s.actor}`)), back);
+    return line;
+  };
+  const list = view.classroom.said;
+  dialog({
+    title: list.length ? count(list.length, "message") : "No messages yet",
+    body: list.length ? el("ul.list", list.map(row)) : el("p", "What you say to the class stands here."),
+  });
+};

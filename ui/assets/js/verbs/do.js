@@ -1,0 +1,39 @@
+// What all verbs share. A verb asks the node, says what became of it and offers a way back; only what cannot be taken
+// back asks first. The page shows the change when the node does, not before.
+import { post } from "../feed.js";
+import { toast } from "../parts/toast.js";
+import { personOf } from "../status.js";
+import { view } from "../store.js";
+import { first, list } from "../words.js";
+
+/** can wraps a verb: while the page is read-only it says why instead. Keys and the palette pass every button. */
+export const can =
+  (verb) =>
+  (...args) => {
+    const why = document.body.dataset.readonly;
+    return why ? toast(why, { bad: true }) : verb(...args);
+  };
+
+/** ask sends something and returns what was answered, null if it was refused: then the reason has been shown. */
+export async function ask(body, to = "api/do") {
+  const [why, answer] = await post(body, to);
+  if (why) toast(why, { bad: true });
+  return why ? null : answer;
+}
+
+/** act does one action, says so in words, and takes it back with the actions of undo. */
+export async function act(action, words, undo) {
+  const answer = await ask(action);
+  if (answer && words) toast(words, { undo: undo && (() => act(undo, "Taken back.")) });
+  return Boolean(answer);
+}
+
+/** call is how one speaks of somebody: their first name, or all of it if two have that. */
+export function call(name) {
+  const { title } = personOf(view, name);
+  const short = first(title);
+  return view.people.filter((p) => first(p.title) === short).length > 1 ? title : short;
+}
+
+/** everybody is whom a message goes to, in words. */
+export const everybody = (names) => (names?.length ? list(names.map(call)) : "everybody");

@@ -1,0 +1,56 @@
+// What can be done with jobs. Every verb takes a list of ids: one row and ten marked rows are the same.
+import { el } from "../dom.js";
+import { dialog } from "../parts/dialog.js";
+import { runs, titleOf, waits } from "../status.js";
+import { view } from "../store.js";
+import { count, upper } from "../words.js";
+import { act, can } from "./do.js";
+
+const all = () => [...view.queue, ...view.recent];
+const find = (id) => all().find((j) => j.id === id);
+const refs = (ids) => ids.map(find).filter(Boolean).map(({ user, prompt_id }) => ({ user, prompt_id }));
+const about = (ids) => (ids.length === 1 ? `“${titleOf(find(ids[0]) ?? { number: "" })}”` : count(ids.length, "job"));
+
+/** inLine are the ids among those that wait, in the order of the queue. */
+const inLine = (ids) => view.queue.filter((j) => waits(j) && ids.includes(j.id)).map((j) => j.id);
+
+/** before is the action that puts jobs before another one; null is the end. */
+const before = (ids, id) => ({ verb: "move", jobs: refs(ids), before: id ? refs([id])[0] : undefined });
+
+/** back gives jobs the places that they had of themselves. */
+const back = (ids) => ({ verb: "unmove", jobs: refs(ids) });
+
+export const move = can((ids, id) => {
+  const moved = inLine(ids);
+  return moved.length && act(before(moved, id), `Moved ${about(moved)}.`, back(moved));
+});
+
+export const toFront = can((ids) => {
+  const moved = inLine(ids);
+  return moved.length && act({ verb: "front", jobs: refs(moved) }, `${upper(about(moved))} ${moved.length === 1 ? "goes" : "go"} first.`, back(moved));
+});
+
+export const startNow = can((ids) =>
+  act({ verb: "now", jobs: refs(ids) }, `${upper(about(ids))} ${ids.length === 1 ? "starts" : "start"} as soon as a GPU has made room.`));
+
+/** step moves one job a place up (-1) or down (1). */
+export const step = can((id, by) => {
+  const line = view.queue.filter(waits);
+  const i = line.findIndex((j) => j.id === id);
+  if (i < 0 || !line[i + by]) return;
+  act(before([id], (by < 0 ? line[i - 1] : line[i + 2])?.id));
+});
+
+export const cancel = can((ids) => {
+  const go = () => act({ verb: "cancel", jobs: refs(ids) }, `Cancelled ${about(ids)}.`);
+  const running = ids.map(find).filter((j) => j && runs(j)).length;
+  const lost = running ? "What it has made so far is thrown away." : "They leave the queue. Their owners see that you cancelled them.";
+  if (!running && ids.length === 1) return go();
+  return dialog({
+    title: `Cancel ${about(ids)}?`, yes: ids.length === 1 ? "Cancel it" : "Cancel them", no: ids.length === 1 ? "Keep it" : "Keep them",
+    danger: true, do: go, body: el("p", running > 1 ? "What they have made so far is thrown away." : lost),
+  });
+});
+
+/** again queues a job that has ended, as its owner would. */
+export const again = can((j) => act({ verb: "retry", user: j.user, prompt_id: j.prompt_id }, `“${titleOf(j)}” is in the queue again.`));

@@ -1,0 +1,36 @@
+// Settings of the whole workshop: a list that the node sends, each with where its value comes from.
+import { el } from "../dom.js";
+import { get } from "../feed.js";
+import { dialog } from "../parts/dialog.js";
+import { toast } from "../parts/toast.js";
+import { ask, can } from "./do.js";
+
+const types = { text: "text", choice: "text", days: "number", bytes: "number", number: "number" };
+
+function field(s) {
+  const input = s.kind === "choice"
+    ? el("select", { name: s.key }, s.choices.map((c) => el("option", { value: c, selected: c === s.value }, c || "None")))
+    : el("input", { name: s.key, type: types[s.kind] ?? "text", value: s.value, min: 0, step: "any" });
+  const off = !s.change;
+  input.disabled = off;
+  const where = s.from === "page" ? "Set here. Empty: back to what the node was started with." : `From the ${s.from}.`;
+  return el("label", s.title, input, el("span.quiet.small", s.help, " ", off ? s.how : where));
+}
+
+/** settings shows all of them and sends what was changed. */
+export const settings = can(async () => {
+  const [why, answer] = await get("api/settings");
+  if (why) return toast(why, { bad: true });
+  const was = new Map(answer.settings.map((s) => [s.key, String(s.value)]));
+  return dialog({
+    title: "Workshop settings", yes: "Save", body: answer.settings.map(field),
+    do: async (box) => {
+      for (const input of box.querySelectorAll("[name]:not(:disabled)")) {
+        if (input.value === was.get(input.name)) continue;
+        if (!(await ask({ key: input.name, value: input.value }, "api/settings"))) return (input.focus(), false);
+        was.set(input.name, input.value);
+      }
+      return toast("Saved.");
+    },
+  });
+});

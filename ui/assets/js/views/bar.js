@@ -1,0 +1,77 @@
+// The bar that is on every page: what holds for everybody, in words and colour, and the way out of it.
+import { classModes, classState } from "../class-state.js";
+import { el, parts } from "../dom.js";
+import { icon } from "../icons.js";
+import { button } from "../parts/button.js";
+import { menu } from "../parts/menu.js";
+import { now, quietFor, view } from "../store.js";
+import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "../verbs/class.js";
+import { handouts, lesson, push } from "../verbs/handouts.js";
+import { addMachine, recover } from "../verbs/machines.js";
+import { addPeople } from "../verbs/people.js";
+
+const bar = document.getElementById("bar");
+
+const deeds = [
+  { icon: "bolt", words: "Demo now", run: () => demoNow() },
+  { icon: "say", words: "Say something", run: () => say() },
+  { icon: "send", words: "Send workflow", run: () => push() },
+];
+
+const modes = () =>
+  Object.entries(classModes).map(([mode, m]) => ({ ...m, checked: (view.head.doing || "free") === mode, run: () => setClass(mode) }));
+
+const more = (e) =>
+  menu(e.currentTarget, [
+    ...deeds,
+    { icon: "wall", words: "My ComfyUI", run: myComfyUI },
+    "-",
+    { icon: "list", words: view.classroom.lesson ? "End the lesson" : "Begin a lesson", hint: "Each workflow that you run becomes a step for everybody.", run: lesson },
+    { icon: "send", words: "Workflows that were sent", hint: "Who opened them.", acts: false, run: handouts },
+    { icon: "say", words: "Messages that were sent", acts: false, run: said },
+    "-",
+    "Class mode",
+    ...modes(),
+  ]);
+
+/** wayOut is the one main button: it ends the state that the bar shows. */
+const wayOut = {
+  running: () => ["Pause", "pause", pause],
+  paused: () => ["Resume", "play", resume],
+  class: () => [`End ${classModes[view.head.doing]?.words.toLowerCase() ?? "it"}`, "close", () => setClass("free")],
+  "no-gpu": () => ["Add a GPU machine", "plus", addMachine],
+  empty: () => ["Add people", "plus", addPeople],
+  lost: () => ["What to do", "next", recover],
+  "read-only": () => ["What to do", "next", recover],
+  offline: () => ["Try now", "retry", () => location.reload()],
+};
+
+/** deedsOf is what can be done in a state; without a GPU there is nothing to demonstrate. */
+const deedsOf = (kind) => (kind === "running" || kind === "paused" ? deeds : deeds.slice(1));
+
+const deed = (d) => button(d.words, { icon: d.icon, look: "plain", press: d.run });
+
+const classMode = (mode) => {
+  const { words } = classModes[mode];
+  return el("div.deeds", button(words, { after: "down", label: `Class mode: ${words}`, press: (e) => menu(e.currentTarget, modes()) }));
+};
+
+export function drawBar() {
+  const s = classState(view, now(), quietFor());
+  const [words, name, press] = wayOut[s.kind]?.() ?? [];
+  const acts = ["running", "paused", "class", "no-gpu"].includes(s.kind);
+  // On phones two buttons of the top line stand on the bar, so that line takes its colours too.
+  for (const e of [bar, document.querySelector("header")]) {
+    e.dataset.tone = s.tone;
+    e.toggleAttribute("data-loud", Boolean(s.loud));
+  }
+  parts(bar, [
+    ["state", s.words, () => el("h1", s.icon && icon(s.icon), s.words)],
+    ["line", s.line, (line) => el("p", { role: "status" }, line)],
+    ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(`Lesson: ${of}`, { icon: "list", look: "plain", label: `End the lesson ${of}`, press: lesson })],
+    ["deeds", acts && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
+    ["mode", s.kind === "running" && (view.head.doing || "free"), classMode],
+    ["more", acts, () => button("", { icon: "more", label: "More for the class", press: more })],
+    ["out", words, () => button(words, { icon: name, press, look: "main" })],
+  ]);
+}

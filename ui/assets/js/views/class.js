@@ -1,0 +1,90 @@
+// The class at a glance: who needs you, the GPUs, everybody's tile. Tiles stand in the order of the list
+// of people and never move: after an hour you know where somebody sits.
+import { el, keep } from "../dom.js";
+import { icon } from "../icons.js";
+import { button } from "../parts/button.js";
+import { jobProgress } from "../parts/progress.js";
+import { tile } from "../parts/tile.js";
+import { until } from "../parts/until.js";
+import { gpuState, needs, priceOf, short, statusOf } from "../status.js";
+import { now, view } from "../store.js";
+import { addMachine } from "../verbs/machines.js";
+import { addPeople } from "../verbs/people.js";
+import { money } from "../words.js";
+import { openPerson, shownPerson } from "./person.js";
+
+export const title = "Class";
+
+const sum = el("b.needs-sum");
+const chips = el("ul.needs-short");
+const fold = button("", { icon: "down", look: "plain", label: "Show what to do", press: unfold });
+const cures = el("ul.needs-long", { hidden: true });
+const gpus = el("ul.gpus", { "aria-label": "GPUs" });
+const wall = el("ul.wall", { "aria-label": "People" });
+const strips = el("div.strips", el("div.needs", sum, chips, fold), cures, gpus);
+
+fold.setAttribute("aria-expanded", "false");
+
+function unfold() {
+  cures.hidden = !cures.hidden;
+  fold.setAttribute("aria-expanded", String(!cures.hidden));
+}
+
+export function mount(main) {
+  main.replaceChildren(view.people.length ? el("div.class-view", strips, wall) : welcome());
+  draw();
+}
+
+export function draw() {
+  if (view.people.length && !wall.isConnected) return mount(document.getElementById("main"));
+  const at = now();
+  const all = needs(view, at);
+  const many = all.length === 1 ? "1 needs you" : `${all.length} need you`;
+  sum.textContent = all.length ? many : "Nobody needs you right now";
+  fold.hidden = !all.length;
+  keep(chips, all, "key", chip);
+  keep(cures, all, "key", cure);
+  keep(gpus, view.workers.filter((w) => w.state !== "not here").map((w) => gpuOf(w)), "id", gpu);
+  const tiles = view.people.map((p) => ({ name: p.name, p: { name: p.name, title: p.title }, s: statusOf(view, p, at), open: shownPerson() === p.name }));
+  return keep(wall, tiles, "name", (t) => tile(t, () => openPerson(t.name)));
+}
+
+/** gpuOf is what the strip shows of a GPU, without what moves all the while. */
+const gpuOf = (w) => ({ id: w.id, name: w.name || w.id, device: w.device, models: w.models ?? [], price: priceOf(view, w), s: gpuState(view, w) });
+
+function show(need) {
+  if (!need.user) location.hash = "machines";
+  else if (shownPerson() !== need.user) openPerson(need.user);
+}
+
+/** chip is one need in the folded line; one click goes there. */
+const chip = (n) =>
+  el("li",
+    el("button.need", { type: "button", "data-tone": n.tone, onclick: () => show(n) },
+      icon(n.icon), el("span", n.who, n.short && el("span.rest", ` ${n.short}`))));
+
+/** cure is the same need with what to do about it. */
+const cure = (n) =>
+  el("li", { "data-tone": n.tone }, icon(n.icon), el("div", el("b", n.what), el("span.quiet", n.cure)),
+    button("Open", { label: `Open: ${n.who}`, press: () => show(n) }));
+
+/** gpu is one cell of the strip: whom it works for, how long still, what is loaded, what it costs. */
+function gpu({ id, name, device, models, price, s }) {
+  const loaded = models.length > 0 && `${models.map(short).join(", ")} loaded`;
+  const facts = [device, loaded, price && `${money(price.hour, price.currency)}/h`].filter(Boolean).join(" · ");
+  return el("li.gpu", { "data-tone": s.tone },
+    el("span.dot"), el("b", { title: id }, name), el("span.cut", s.words),
+    s.until && until(s.until),
+    el("span.gpu-facts.cut", facts),
+    s.job && jobProgress(s.job, `${name}: ${s.words}`));
+}
+
+/** welcome is the first day: two steps, each with its button. */
+function welcome() {
+  const step = (words, why, act) => el("li", el("div.stack", el("b", words), el("span.quiet", why), el("span", act)));
+  const people = button("Add people", { icon: "plus", look: "main", acts: true, press: addPeople });
+  const machine = button("Add a GPU machine", { icon: "plus", acts: true, press: addMachine });
+  return el("div.welcome.card", el("h2", "Two steps to your first class"), el("ol.steps",
+    step("Add your people", "Paste their names. You get a card for each, with a code to scan.", people),
+    step("Add a GPU machine", "Run one command there. Until then people can edit, and jobs wait.", machine)));
+}

@@ -1,0 +1,56 @@
+// The top line: pages, the time, find, and whether what you see is new.
+import { el, keep, parts } from "../dom.js";
+import { icon } from "../icons.js";
+import { menu } from "../parts/menu.js";
+import { pill } from "../parts/pill.js";
+import { toast } from "../parts/toast.js";
+import { quietFor, view } from "../store.js";
+import { signedIn, signOut } from "../tab.js";
+import { theme, themeNow } from "../theme.js";
+import { settings } from "../verbs/settings.js";
+
+const $ = (id) => document.getElementById(id);
+
+const pages = [
+  { key: "class", words: "Class", icon: "wall" },
+  { key: "queue", words: "Queue", icon: "list" },
+  { key: "machines", words: "Machines", icon: "machine" },
+  { key: "people", words: "People", icon: "people" },
+];
+
+export function drawHeader(page) {
+  const list = pages.map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
+  keep($("nav"), list, "key", link);
+  parts($("live"), [["live", view.head && live(view.head), ([words, tone, why]) => el("span", { title: why }, pill(words, tone))]]);
+}
+
+const link = (p) =>
+  el("a", { href: `#${p.key}`, "aria-current": p.here && "page" }, icon(p.icon), p.words, p.count > 0 && el("span.count", String(p.count)));
+
+/** live says how new the page's facts are, and from where. */
+function live(head) {
+  if (quietFor()) return ["Old", "bad", "The node does not answer. This page keeps trying."];
+  if (head.via) return [`From ${head.via}`, "hold", `This machine only runs jobs: ${head.via} shows you the workshop.`];
+  return head.ready ? ["Live", "go", `From ${head.node}`] : ["Not ready", "hold", head.degraded.join("; ")];
+}
+
+async function leave() {
+  if (await signOut()) location.reload();
+  else toast("This tab is still signed in: the node did not answer. Try again.", { bad: true });
+}
+
+const colours = [["", "Like the system"], ["light", "Light"], ["dark", "Dark"]];
+
+const choices = (e) =>
+  menu(e.currentTarget, [
+    { icon: "settings", words: "Workshop settings", hint: "Templates, limits, how long files are kept.", acts: false, run: settings },
+    "-",
+    "Colours",
+    ...colours.map(([key, words]) => ({ words, acts: false, checked: key === themeNow(), run: () => theme(key) })),
+    ...(signedIn() ? ["-", { icon: "close", words: "Sign out", acts: false, run: leave }] : []),
+  ]);
+
+$("find").setAttribute("aria-label", "Find or do Ctrl K");
+$("find").append(icon("search"), el("span", "Find or do"), " ", el("kbd", "Ctrl K"));
+$("settings").append(icon("settings"));
+$("settings").addEventListener("click", choices);

@@ -1,0 +1,179 @@
+// Machines, for the same person on another day: is everything there, is it safe, what does it cost.
+import { el, keep } from "../dom.js";
+import { facts } from "../facts.js";
+import { icon } from "../icons.js";
+import { button } from "../parts/button.js";
+import { menu } from "../parts/menu.js";
+import { pill } from "../parts/pill.js";
+import { jobProgress, progress } from "../parts/progress.js";
+import { table } from "../parts/table.js";
+import { until } from "../parts/until.js";
+import { gpuState, pauseOf, priceOf, short } from "../status.js";
+import { now, view } from "../store.js";
+import * as verbs from "../verbs/machines.js";
+import { bytes, clock, count, money, since, span, upper } from "../words.js";
+
+export const title = "Machines";
+
+const lists = Object.fromEntries(["facts", "problems", "gpus", "templates", "packs", "backups", "audit", "log"].map((name) => [name, el("ul.list")]));
+lists.facts.className = "facts";
+lists.gpus.className = "gpu-cards";
+
+const dash = () => el("span.quiet", "–");
+const roles = { gateway: "web pages", queue: "queue", gpu: "GPU", backup: "backups" };
+
+const nodes = table("Machines", [
+  { head: "Machine", cell: (n) => [el("b", { title: n.id }, n.name), el("span.sub", upper(n.roles.map((r) => roles[r] ?? r).join(", "))), n.waits && el("span.sub", n.waits)] },
+  { head: "State", class: "tight", cell: stateOf },
+  { head: "Disk", class: "tight", cell: diskOf },
+  { head: "Cost so far", class: "tight wide", cell: costOf },
+  { head: "Version", class: "tight wide", cell: (n) => (n.version ? [n.version, el("span.sub", `level ${n.level}`)] : dash()) },
+  { head: "Actions", class: "tight", hide: true, cell: (n) => more(n.name, nodeActs(n)) },
+], { key: "id" });
+
+const nodeStates = { alive: ["On", "go"], slow: ["Slow", "hold"], left: ["Left", "none"], silent: ["Not seen yet", "hold"], dead: ["No answer", "bad"] };
+
+function stateOf(n) {
+  const [words, tone] = nodeStates[n.state] ?? [upper(n.state), "none"];
+  return el("div.when", el("span", pill(words, tone)), n.drained ? el("span.small", "No new jobs") : n.ago && el("span.small", n.ago));
+}
+
+function diskOf(n) {
+  if (n.disk < 0) return dash();
+  const { free, full_s: full } = n.space ?? { full_s: -1 };
+  const soon = full >= 0 && full < 7 * 86400 ? `, full in ${span(full * 1000)}` : "";
+  return meter(n.disk, `Disk of ${n.name}`, n.disk >= 90 ? "bad" : n.disk >= 70 && "hold", free === undefined ? `${n.disk} % full` : `${bytes(free)} free${soon}`);
+}
+
+function costOf(n) {
+  return n.price || n.spent ? [money(n.spent ?? 0, n.currency), n.price > 0 && el("span.sub", `${money(n.price, n.currency)} an hour`)] : dash();
+}
+
+const nodeActs = (n) => [
+  { icon: n.drained ? "play" : "pause", words: n.drained ? "Give it jobs again" : "No new jobs here", hint: n.drained ? "" : "What runs goes on to its end.", run: () => verbs.drain(n) },
+  ...(["dead", "silent", "left"].includes(n.state) ? ["-", { icon: "close", words: "Remove for good", danger: true, run: () => verbs.forget(n) }] : []),
+];
+
+function gpuActs(w, held) {
+  if (w.state === "not here" || w.state === "silent") return [];
+  const stopped = w.state === "stopped";
+  return [
+    w.state === "takes no jobs" && { icon: "check", words: "Let it take jobs again", run: () => verbs.release(w) },
+    { icon: held ? "play" : "pause", words: held ? "Give it jobs again" : "No new jobs here", run: () => verbs.holdGpu(w, held) },
+    w.ours && { icon: "list", words: "What ComfyUI printed", acts: false, run: () => verbs.showLog(w) },
+    w.ours && !stopped && { icon: "retry", words: "Restart ComfyUI", hint: w.job && "Its job starts again.", run: () => verbs.restart(w) },
+    w.ours && !stopped && { icon: "close", words: "Stop ComfyUI", run: () => verbs.stop(w) },
+    w.ours && stopped && { icon: "play", words: "Start ComfyUI", run: () => verbs.begin(w) },
+    w.state === "idle" && { icon: "gauge", words: "Free its memory", run: () => verbs.free(w) },
+  ];
+}
+
+const more = (name, items) =>
+  items.length > 0 && button("", { icon: "more", look: "plain", label: `Actions for ${name}`, press: (e) => menu(e.currentTarget, items) });
+
+const meter = (percent, name, tone, words) => el("div.when", progress(percent, name, tone), el("span.small", words));
+
+const section = (words, content, act) => el("section.card", el("div.line.head", el("h2.grow", words), act), content);
+
+const folded = (words, hint, content) => el("details.card", el("summary", icon("down"), el("b", words), el("span.quiet.cut", hint)), content);
+
+const scripts = section("Scripts of custom nodes", lists.packs);
+const problems = section("Look at this", lists.problems);
+const survives = el("p.quiet");
+const expert = el("p.quiet.small.pad");
+
+export function mount(main) {
+  const add = button("Add a GPU machine", { icon: "plus", acts: true, press: verbs.addMachine });
+  main.replaceChildren(el("div.page",
+    lists.facts, problems,
+    section("GPUs", lists.gpus, add),
+    section("All machines", [nodes, el("div.pad", survives)]),
+    el("div.halves", section("Workflow templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
+    folded("Who did what", "the newest first", lists.audit),
+    folded("Copies of the workshop data", "for experts", el("div", lists.log, expert))));
+  draw();
+}
+
+/** fill draws a list, or says why it is empty. */
+function fill(name, items, key, draw, none) {
+  if (items.length) keep(lists[name], items, key, draw);
+  else keep(lists[name], [{ none }], "none", () => el("li.quiet", none));
+}
+
+export function draw() {
+  const at = now();
+  const ago = (time) => (time ? since(at - time) : "");
+  const gpus = view.workers.map((w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) }));
+  const wrong = view.attention.filter((a) => !a.user);
+  fill("facts", facts(view, at), "name", fact);
+  fill("problems", wrong, "what", problem, "");
+  problems.hidden = !wrong.length;
+  fill("gpus", gpus, "id", gpuCard, "No GPU machine yet. People can edit, and their jobs wait.");
+  fill("templates", view.templates.map((t) => ({ ...t, names: t.runs.map(nameOf) })), "name", template, "No templates.");
+  fill("packs", view.packs, "name", pack, "");
+  scripts.hidden = !view.packs.length;
+  fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "None yet. Start a node with --backup-to, so that everybody's work has a second place.");
+  fill("audit", view.audit.map((a, i) => ({ ...a, key: `${a.at} ${i}` })), "key", deed, "Nobody has changed anything yet.");
+  fill("log", view.log.servers, "node", server, "This machine has no copy of the workshop data.");
+  nodes.fill(view.nodes.map((n) => ({ ...n, ago: ago(n.seen) })));
+  survives.textContent = view.head.survives;
+  const copied = view.log.copied_index ? `on two machines up to entry ${view.log.copied_index}` : "no second machine counts as a copy";
+  expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, level ${view.head.level}, newest entry ${view.log.last_index}, ${copied}.`;
+}
+
+const nameOf = (id) => view.workers.find((w) => w.id === id)?.name || id;
+
+/** still is a worker without what moves all the while: its card is drawn when something happened. */
+const still = ({ percent, at, ...w }) => ({ ...w, load: Math.round(w.load / 10) * 10, vram_free: Math.round(w.vram_free / 1e9) });
+
+/** fact is one thing to know, with a colour only if something has to be done. */
+const fact = (f) => el("li.card", { "data-tone": f.tone }, el("h2", f.name), el("b", { class: f.tone && "tone" }, f.words), el("span.quiet.small", f.line));
+
+const problem = (a) =>
+  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", upper(a.what)), a.cure && el("span.sub", a.cure)));
+
+function gpuCard({ w, s, held, price }) {
+  const rows = [
+    ["Memory", w.vram ? `${w.vram_free} of ${Math.round(w.vram / 1e9)} GB free` : "Not known"],
+    w.heat >= 0 && ["Heat", `${w.heat} °C`],
+    w.load >= 0 && ["Load", `${w.load} %`],
+    ["Loaded", w.models?.map(short).join(", ") || "Nothing yet"],
+    w.swaps > 0 && ["Loaded in the last hour", `${count(w.swaps, "time")}${w.loading_s ? `, ${w.loading_s} s in all` : ""}`],
+    price && ["Price", `${money(price.hour, price.currency)} an hour`],
+    ["ComfyUI", w.comfyui || "Not known"],
+  ].filter(Boolean);
+  return el("li.gpu-card", { "data-tone": s.tone },
+    el("div.line", el("span.dot"), el("b", w.name || w.id), el("span.quiet.grow.cut", w.device || w.id), more(w.name || w.id, gpuActs(w, held))),
+    el("div.line", el("span.cut.grow", s.words), s.until && until(s.until)),
+    s.job ? jobProgress(s.job, w.name || w.id) : progress(0, w.name || w.id, s.tone),
+    el("dl", rows.map(([name, value]) => el("div", el("dt", name), el("dd.cut", { title: value }, value)))));
+}
+
+/** row is a line of a list: a name, what to know of it, and something at its end. */
+const row = (name, line, ...end) => el("li", el("div.grow", el("b", name), line && el("span.sub", line)), end);
+
+function template(t) {
+  if (!t.runs.length) return row(t.name, t.lacks ? `Missing: ${t.lacks}` : "No GPU was seen yet", pill("Can't run", "hold"));
+  return row(t.name, `Runs on ${t.names.join(", ")}${t.lacks ? `. Elsewhere missing: ${t.lacks}` : ""}`, pill("Ready", "go", { icon: "check" }));
+}
+
+function pack(p) {
+  const state = p.since ? pill(p.given ? "In pages" : "Kept out", p.given ? "go" : "none") : pill("Waits for you", "hold");
+  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Another form: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${f.workers.map(nameOf).join(", ")}`,
+    !f.given && button("Allow", { label: `Allow ${p.name}`, acts: true, press: () => verbs.allowPack(p, f) }));
+  return el("li", el("div.grow", el("b", p.name), p.forms.map(form)), state,
+    (p.given || !p.since) && button("Keep out", { label: `Keep out ${p.name}`, acts: true, press: () => verbs.forbidPack(p) }));
+}
+
+function backup(b) {
+  const line = b.made ? `${count(b.files, "file")}, ${bytes(b.bytes)}, last ${b.last}. ${b.tested ? `Test restore ${b.tested}: complete` : "No restore was tried yet"}` : "Nothing there yet";
+  const state = b.problem ? pill("Problem", "bad", { icon: "alert" }) : pill(b.made ? "Complete" : "Waits", b.made ? "go" : "hold");
+  return row(b.place, b.problem || line, state);
+}
+
+const deed = (a) => el("li", el("span.quiet", clock(a.at)), el("span", el("b", a.actor), ` ${a.what}`));
+
+function server(s) {
+  const behind = s.lag ? `${count(s.lag, "entry", "entries")} behind` : "up to date";
+  return row(s.node, s.index ? `${upper(s.part)}, entry ${s.index}, ${behind}` : upper(s.part));
+}

@@ -1,0 +1,89 @@
+// People: who is in the workshop, how they get in, what they use.
+import { el } from "../dom.js";
+import { picture } from "../pictures.js";
+import { button } from "../parts/button.js";
+import { menu } from "../parts/menu.js";
+import { pill } from "../parts/pill.js";
+import { progress } from "../parts/progress.js";
+import { table } from "../parts/table.js";
+import { statusOf } from "../status.js";
+import { now, view } from "../store.js";
+import { cards, link, token } from "../verbs/cards.js";
+import { say } from "../verbs/class.js";
+import { addPeople, block, limits, remove, rename, signOut } from "../verbs/people.js";
+import { bytes, count, span, sums } from "../words.js";
+import { openPerson } from "./person.js";
+
+export const title = "People";
+
+let typed = "";
+
+const dash = () => el("span.quiet", "–");
+
+const rows = table("People", [
+  { head: "Name", cell: name },
+  { head: "Doing", class: "wide", cell: (p) => el("span.quiet", p.doing) },
+  { head: "Here", class: "tight", cell: here },
+  { head: "GPU time", class: "tight wide", cell: (p) => (p.used.gpu ? span(p.used.gpu) : dash()) },
+  { head: "Cost", class: "tight wide", cell: (p) => sums(p.used.cost) || dash() },
+  { head: "Files", class: "tight wide", cell: files },
+  { head: "Actions", class: "tight", hide: true, cell: more },
+], { key: "name" });
+
+function name(p) {
+  const open = el("button.name", { type: "button", "data-open": p.name, onclick: () => openPerson(p.name) }, p.title);
+  return el("div.line.who", picture(p.name), el("div", open, p.title !== p.name && el("span.sub", p.name)));
+}
+
+function here(p) {
+  if (p.disabled) return pill("Blocked", "bad");
+  if (p.online) return pill("Now", "go");
+  return el("span.quiet", p.visited ? "Away" : "Not yet");
+}
+
+function files(p) {
+  if (!p.disk_bound) return p.disk ? bytes(p.disk) : dash();
+  const percent = (100 * p.disk) / p.disk_bound;
+  return el("div.when", progress(percent, `Files of ${p.title}`, percent > 80 && "hold"), el("span.small", `${bytes(p.disk)} of ${bytes(p.disk_bound)}`));
+}
+
+function more(p) {
+  const press = (e) => menu(e.currentTarget, [
+    { icon: "say", words: "Message", run: () => say([p.name]) },
+    { icon: "qr", words: "Sign-in card", hint: "Makes a new password, if you like.", run: () => cards([p.name]) },
+    { icon: "link", words: "Sign-in link", hint: "Works once. The password stays.", run: () => link(p.name) },
+    { icon: "link", words: "Token for a program", run: () => token(p.name) },
+    { icon: "gauge", words: "Limits", run: () => limits(p.name) },
+    { icon: "people", words: "Change the name", run: () => rename(p.name) },
+    "-",
+    { icon: "next", words: "Sign out everywhere", run: () => signOut(p.name) },
+    { icon: "block", words: p.disabled ? "Unblock" : "Block", danger: !p.disabled, run: () => block(p.name) },
+    { icon: "close", words: "Remove", danger: true, run: () => remove(p.name) },
+  ]);
+  return button("", { icon: "more", look: "plain", label: `Actions for ${p.title}`, press });
+}
+
+const total = el("p.quiet");
+const none = el("p.nothing");
+const search = el("input#filter", { type: "search", placeholder: "Name", "aria-label": "Filter by name" });
+search.addEventListener("input", () => {
+  typed = search.value.toLowerCase();
+  draw();
+});
+
+export function mount(main) {
+  const print = button("Sign-in cards", { icon: "print", acts: true, press: () => cards() });
+  const add = button("Add people", { icon: "plus", look: "main", acts: true, press: addPeople });
+  main.replaceChildren(el("div.page", el("div.tools", search, total, el("span.grow"), print, add), el("div.card", rows, none)));
+  draw();
+}
+
+export function draw() {
+  const at = now();
+  total.textContent = `${count(view.people.length, "person", "people")}, ${view.counts.online} here now`.replace(/^no/, "No");
+  const list = view.people.filter((p) => `${p.title} ${p.name}`.toLowerCase().includes(typed));
+  rows.fill(list.map((p) => ({ ...p, doing: statusOf(view, p, at).line })));
+  rows.hidden = !list.length;
+  none.hidden = list.length > 0;
+  none.textContent = typed ? "Nobody has that name." : "Nobody yet. Paste a list of names to begin.";
+}

@@ -1,0 +1,161 @@
+// The side panel: one person, what they do, what went wrong and how to help, and everything you can do.
+import { el } from "../dom.js";
+import { get } from "../feed.js";
+import { button } from "../parts/button.js";
+import { menu } from "../parts/menu.js";
+import { closePanel, fillPanel } from "../parts/panel.js";
+import { pill } from "../parts/pill.js";
+import { jobProgress } from "../parts/progress.js";
+import { until } from "../parts/until.js";
+import { hasPicture, picture } from "../pictures.js";
+import { held, jobsOf, pauseOf, personOf, runs, statusOf, titleOf, waits } from "../status.js";
+import { now, view } from "../store.js";
+import { cards } from "../verbs/cards.js";
+import { say } from "../verbs/class.js";
+import { push } from "../verbs/handouts.js";
+import { again, cancel, toFront } from "../verbs/jobs.js";
+import { block, boost, limits, lowerHand, pausePerson, workspace } from "../verbs/people.js";
+import { bytes, clock, count, first, place, span, sums, upper } from "../words.js";
+import { refusedList } from "./refused.js";
+import { loadResults, resultsOf, takes } from "./results.js";
+
+let shown = "";
+let changed = () => {};
+let refused = []; // the newest requests of theirs that went wrong
+
+export const shownPerson = () => shown;
+
+/** onPerson is told when another person is shown, so that their tile is marked. */
+export const onPerson = (f) => {
+  changed = f;
+};
+
+/** openPerson shows somebody; asked again for the same person it closes the panel. */
+export function openPerson(name) {
+  if (shown === name) return closePanel();
+  shown = name;
+  refused = [];
+  drawPerson();
+  document.getElementById("panel").scrollTop = 0;
+  loadTroubles();
+  loadResults(name, changed);
+  return changed();
+}
+
+/** loadTroubles asks all gateways what they refused this person, while the panel is open. */
+async function loadTroubles() {
+  const name = shown;
+  while (name && shown === name) {
+    const [why, t] = await get(`api/troubles?of=${encodeURIComponent(name)}`);
+    if (shown !== name) return;
+    if (!why) refused = t.requests.slice(0, 5);
+    changed();
+    await new Promise((done) => setTimeout(done, 5000));
+  }
+}
+
+/** stepPerson goes to the next person (1) or the one before (-1), in the order of the wall. */
+export function stepPerson(by) {
+  const i = view.people.findIndex((p) => p.name === shown);
+  const { name } = view.people.at((i + by) % view.people.length);
+  openPerson(name);
+  document.getElementById(`tile-${name}`)?.scrollIntoView({ block: "nearest" });
+}
+
+export function drawPerson() {
+  if (!shown) return;
+  const p = personOf(view, shown);
+  if (!p.used) return closePanel(); // they were removed
+  const s = statusOf(view, p, now());
+  const jobs = jobsOf(view, shown);
+  const ended = view.recent.filter((j) => j.user === shown);
+  const paused = Boolean(pauseOf(view, `user/${shown}`));
+  const pieces = [
+    ["header", { title: p.title, flag: s.flag, tone: s.tone, icon: s.icon }, header],
+    ["picture", { name: p.name, there: hasPicture(p.name), live: Boolean(s.runs) }, hero],
+    ["trouble", trouble(p, s, ended), help],
+    ["deeds", { name: p.name, disabled: p.disabled, paused, look: p.look }, deeds],
+    ["work", jobs.length > 0 && { jobs, paused: view.head.paused }, work],
+    ["results", resultsOf(shown), takes],
+    ["refused", refused.length > 0 && refused, wrong],
+    ["use", { name: p.name, used: p.used, disk: p.disk, bound: p.disk_bound }, use],
+  ];
+  const onclose = () => {
+    shown = "";
+    changed();
+  };
+  fillPanel(p.title, pieces, { from: `#tile-${shown}, [data-open="${shown}"]`, onclose });
+}
+
+const header = (p) =>
+  el("header", el("h2.cut", p.title), p.flag && pill(p.flag, p.tone, { icon: p.icon, loud: true }),
+    button("", { icon: "back", label: "Person before", look: "plain", press: () => stepPerson(-1) }),
+    button("", { icon: "next", label: "Next person", look: "plain", press: () => stepPerson(1) }),
+    button("", { icon: "close", label: "Close", look: "plain", press: closePanel }));
+
+const hero = ({ name, there, live }) =>
+  there ? el("section.hero", picture(name, { alt: live ? "Live preview" : "Last result" })) : el("section", el("p.quiet", "No picture yet."));
+
+/** trouble is what is wrong in plain words, and the cure; null when all is well. */
+function trouble(p, s, ended) {
+  if (p.hand) return { name: p.name, tone: "call", what: p.hand_text || "Wants to ask something", cure: `Hand up for ${span(Math.max(60_000, now() - p.hand))}.` };
+  if (!p.error || s.runs) return null;
+  const what = p.failures > 1 ? `${p.error}, ${p.failures} times` : p.error;
+  return { name: p.name, tone: "bad", what, cure: p.cure ?? "", job: ended.find((j) => j.state === "failed") };
+}
+
+function help({ name, tone, what, cure, job }) {
+  const who = first(personOf(view, name).title);
+  const main = { icon: "say", look: "main", acts: true };
+  const asked = () => [
+    button("Answer", { ...main, press: () => say([name]) }),
+    button("Done", { icon: "check", acts: true, press: () => lowerHand(name) }),
+  ];
+  const failed = () => [
+    button(`Tell ${who}`, { ...main, press: () => say([name], cure) }),
+    job && button("Run it again", { icon: "retry", acts: true, press: () => again(job) }),
+  ];
+  return el("section", el("div.trouble", { "data-tone": tone }, el("b", what), cure && el("span", cure), el("span.line", tone === "call" ? asked() : failed())));
+}
+
+/** deeds is everything you can do for somebody, always in the same place. */
+function deeds({ name, disabled, paused, look }) {
+  const all = [
+    ["Message", "say", () => say([name])],
+    [look ? "Look inside" : "Ask to look", "eye", () => workspace(name)],
+    ["Workflow", "send", () => push([name])],
+    ["Go first", "front", () => boost(name)],
+    ["Sign-in", "qr", () => cards([name])],
+    ["Limits", "gauge", () => limits(name)],
+    [paused ? "Resume" : "Pause", paused ? "play" : "pause", () => pausePerson(name)],
+    [disabled ? "Unblock" : "Block", "block", () => block(name)],
+  ];
+  return el("section", el("div.grid-deeds", all.map(([words, icon, press]) => button(words, { icon, press, acts: true }))));
+}
+
+function work({ jobs, paused }) {
+  const when = (j) => {
+    if (runs(j)) return j.expected_end ? until(j.expected_end) : "runs";
+    if (held(j)) return "on hold";
+    return j.expected_start && !paused ? `${place(j.position)}, ${clock(j.expected_start)}` : place(j.position);
+  };
+  const acts = (j) => [
+    j.position > 1 && { icon: "front", words: "Move to the front", run: () => toFront([j.id]) },
+    { icon: "close", words: "Cancel", danger: true, run: () => cancel([j.id]) },
+  ];
+  const stop = (j) => button("", { icon: "close", label: `Cancel ${titleOf(j)}`, look: "plain", acts: true, press: () => cancel([j.id]) });
+  const more = (j) => (j.position > 1 ? button("", { icon: "more", label: `Actions for ${titleOf(j)}`, look: "plain", press: (e) => menu(e.currentTarget, acts(j)) }) : stop(j));
+  const row = (j) => el("li", el("span.cut", titleOf(j)), el("span.quiet", when(j)), more(j), runs(j) && jobProgress(j.id, titleOf(j)));
+  return el("section", el("h3", upper(`${count(jobs.length, "job")} in the queue`)), el("ul.jobs", jobs.map(row)));
+}
+
+const wrong = (list) => el("section", el("h3", "Refused requests"), refusedList(list));
+
+function use(p) {
+  const rows = [
+    ["GPU time", [p.used.gpu ? span(p.used.gpu) : "None yet", sums(p.used.cost)].filter(Boolean).join(", ")],
+    ["Files", p.bound ? `${bytes(p.disk)} of ${bytes(p.bound)}` : bytes(p.disk)],
+    ["Signs in as", p.name],
+  ];
+  return el("section", el("h3", "Used so far"), el("dl.use", rows.map(([name, value]) => el("div", el("dt", name), el("dd", value)))));
+}

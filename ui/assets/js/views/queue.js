@@ -1,0 +1,188 @@
+// The queue: who is next, when, and why somebody waits. One menu a row; marked rows get a bar of their own.
+import { el, keep, parts } from "../dom.js";
+import { icon } from "../icons.js";
+import { button } from "../parts/button.js";
+import { menu } from "../parts/menu.js";
+import { pill } from "../parts/pill.js";
+import { jobProgress } from "../parts/progress.js";
+import { table } from "../parts/table.js";
+import { until } from "../parts/until.js";
+import { held, personOf, runs, titleOf, waits, whyWaits } from "../status.js";
+import { view } from "../store.js";
+import { act, can } from "../verbs/do.js";
+import { again, cancel, move, startNow, step, toFront } from "../verbs/jobs.js";
+import { clock, count, span, upper } from "../words.js";
+import { dragRows } from "./drag.js";
+import { openPerson } from "./person.js";
+
+export const title = "Queue";
+
+const marked = new Set();
+let filter = "open";
+let typed = "";
+
+const filters = {
+  open: ["In the queue", () => view.queue],
+  held: ["On hold", () => view.queue.filter(held)],
+  failed: ["Failed", () => view.recent.filter((j) => j.state === "failed")],
+  ended: ["Ended", () => view.recent],
+};
+
+const orders = {
+  fair: ["Fair share", "Next is whoever has had the least GPU time."],
+  fifo: ["First come, first served", "Whoever queues many jobs first keeps the others waiting."],
+  "round-robin": ["In turns", "Next is whoever has had the fewest jobs."],
+  priority: ["By importance", "Yours first, then high, normal and low."],
+};
+
+const rows = table("Jobs", [
+  { head: "Mark", class: "tight large", hide: true, cell: mark },
+  { head: "Place", class: "tight", cell: placeOf },
+  { head: "Job", cell: (j) => [el("b", titleOf(j)), el("span.sub.narrow", j.who)] },
+  { head: "Who", class: "tight wide", cell: who },
+  { head: "When", class: "tight", cell: when },
+  { head: "Takes", class: "tight wide", cell: (j) => takes(j) || el("span.quiet", "–") },
+  { head: "Why", class: "wide", cell: (j) => [j.why ? el("span.quiet", j.why) : el("span.quiet", "–"), j.cure && el("span.sub", j.cure)] },
+  { head: "Actions", class: "tight", hide: true, cell: more },
+], {
+  key: "id",
+  row: (j) => ({ "data-id": j.id, "data-marked": j.marked, draggable: waits(j) && "true", tabindex: waits(j) && "0" }),
+});
+
+dragRows(rows, { ids: (id) => (marked.has(id) ? [...marked] : [id]), drop: move, step });
+
+function takes(j) {
+  if (j.ended) return j.started ? span(j.ended - j.started) : "";
+  return j.expected_run ? span(j.expected_run + (j.expected_load ?? 0)) : "";
+}
+
+function mark(j) {
+  if (j.ended) return "";
+  const flip = () => {
+    if (!marked.delete(j.id)) marked.add(j.id);
+    draw();
+  };
+  const box = el("input", { type: "checkbox", checked: j.marked, "aria-label": `Mark ${titleOf(j)} of ${j.who}`, onchange: flip });
+  return el("span.line", el("span.grip", waits(j) && icon("grip")), box);
+}
+
+const ends = { failed: "bad", done: "none", cancelled: "none", cancelling: "hold", held: "hold" };
+const states = { held: "On hold", cancelling: "Ends", storing: "Saves", running: "Runs" };
+
+function placeOf(j) {
+  if (waits(j)) return el("b", String(j.position));
+  return pill(states[j.state] ?? upper(j.state), ends[j.state] ?? "go");
+}
+
+function who(j) {
+  return el("button.name", { type: "button", "data-open": j.user, onclick: () => openPerson(j.user) }, j.who);
+}
+
+function when(j) {
+  if (runs(j)) {
+    return el("div.when", jobProgress(j.id, titleOf(j)), el("span.small", j.expected_end ? until(j.expected_end, "left") : `since ${clock(j.started || j.created)}`));
+  }
+  if (j.ended) return clock(j.ended);
+  return j.expected_start && waits(j) && !j.paused ? el("b", clock(j.expected_start)) : el("span.quiet", "–");
+}
+
+function more(j) {
+  const press = (e) => menu(e.currentTarget, choices(j));
+  return button("", { icon: "more", look: "plain", label: `Actions for ${titleOf(j)} of ${j.who}`, press });
+}
+
+function choices(j) {
+  const ids = [j.id];
+  const person = { icon: "people", words: `Show ${j.who}`, acts: false, run: () => openPerson(j.user) };
+  if (j.ended) return [{ icon: "retry", words: "Run again", run: () => again(j) }, person];
+  const stop = j.state !== "cancelling" && ["-", { icon: "close", words: "Cancel", danger: true, run: () => cancel(ids) }];
+  if (!waits(j)) return [person, ...(stop || [])];
+  return [
+    { icon: "bolt", words: "Start now", hint: "If all GPUs work, one running job makes room and starts again later.", run: () => startNow(ids) },
+    { icon: "front", words: "Move to the front", run: () => toFront(ids) },
+    { words: "Move up", keys: "Alt ↑", run: () => step(j.id, -1) },
+    { words: "Move down", keys: "Alt ↓", run: () => step(j.id, 1) },
+    { words: "Move to the end", run: () => move(ids, null) },
+    person,
+    ...stop,
+  ];
+}
+
+const tabs = el("div.tabs", { role: "group", "aria-label": "Show" });
+const order = el("span");
+const selection = el("div.selection", { role: "region", "aria-label": "Marked jobs" });
+const none = el("p.nothing");
+const search = el("input#filter", { type: "search", placeholder: "Name or job", "aria-label": "Filter jobs" });
+search.addEventListener("input", () => {
+  typed = search.value.toLowerCase();
+  draw();
+});
+
+export function mount(main) {
+  const tools = el("div.tools", tabs, search, el("span.grow"), order);
+  main.replaceChildren(el("div.page", tools, el("div.card", rows, none), selection));
+  draw();
+}
+
+export function draw() {
+  const tabOf = ([key, [words, list]]) => ({ key, words, n: list().length + (key === "open" ? view.more : 0), on: key === filter });
+  keep(tabs, Object.entries(filters).map(tabOf), "key", tab);
+  parts(order, [["order", view.head.mode, orderButton]]);
+
+  const fits = (j) => `${titleOf(j)} ${j.who} ${j.user}`.toLowerCase().includes(typed);
+  const list = filters[filter][1]().map(asRow).filter(fits);
+  rows.fill(list);
+  rows.hidden = !list.length;
+  none.textContent = missing(list.length);
+  none.hidden = !none.textContent;
+
+  const there = new Set(view.queue.map((j) => j.id));
+  for (const id of marked) if (!there.has(id)) marked.delete(id);
+  parts(selection, [["marked", marked.size > 0 && marked.size, markedBar]]);
+  selection.hidden = !marked.size;
+}
+
+/** missing is what stands below the rows when they are not all there is. */
+function missing(shown) {
+  if (filter === "open" && view.more) return `And ${count(view.more, "more job")} behind them.`;
+  if (shown) return "";
+  return typed ? "Nothing fits. Try fewer letters." : "Nothing here now.";
+}
+
+/** asRow is a job with all that its row shows, so that the row is drawn anew when any of it changes. */
+const asRow = (j) => ({
+  ...j,
+  marked: marked.has(j.id),
+  who: personOf(view, j.user).title,
+  paused: view.head.paused,
+  why: j.ended || runs(j) ? upper(j.reason) : whyWaits(view, j),
+});
+
+function tab(t) {
+  const show = () => {
+    filter = t.key;
+    marked.clear();
+    draw();
+  };
+  return el("button", { type: "button", "aria-pressed": String(t.on), onclick: show }, t.words, el("span.count", ` ${t.n}`));
+}
+
+const setOrder = can((mode) => act({ verb: "mode", mode }, `The queue's order is: ${orders[mode][0].toLowerCase()}.`, { verb: "mode", mode: view.head.mode }));
+
+function orderButton(mode) {
+  const item = ([key, [words, hint]]) => ({ words, hint, checked: key === mode, run: () => setOrder(key) });
+  const items = Object.entries(orders).map(item);
+  const [words] = orders[mode] ?? [mode];
+  return button(words, { after: "down", label: `Order: ${words}`, press: (e) => menu(e.currentTarget, items) });
+}
+
+function markedBar(n) {
+  const clear = () => {
+    marked.clear();
+    draw();
+  };
+  return el("div.line", el("b", `${count(n, "job")} marked`),
+    button("To the front", { icon: "front", acts: true, press: () => toFront([...marked]) }),
+    button("Cancel them", { icon: "close", acts: true, press: () => cancel([...marked]) }),
+    button("Unmark", { look: "plain", press: clear }));
+}

@@ -1,0 +1,28 @@
+// Requests that a gateway refused: what happened, what helps, and the id that the person's own dialog showed.
+import { el } from "../dom.js";
+import { get } from "../feed.js";
+import { dialog } from "../parts/dialog.js";
+import { toast } from "../parts/toast.js";
+import { personOf } from "../status.js";
+import { view } from "../store.js";
+import { clock, upper } from "../words.js";
+
+const row = (r) =>
+  el("li", el("span", el("span.quiet", clock(r.at)), " ", upper(r.text)), r.cure && el("span.sub", r.cure), r.id && el("span.sub", `Error id ${r.id}, in the log of ${r.node}`));
+
+export const refusedList = (requests) => el("ul.refused", requests.map(row));
+
+/** isErrorId reports whether somebody typed what a dialog of ComfyUI's showed them. */
+export const isErrorId = (text) => /^[0-9a-f]{8}$/i.test(text.trim());
+
+/** showError says what is behind an error id. */
+export async function showError(id) {
+  const [why, t] = await get(`api/troubles?of=${encodeURIComponent(id.trim().toLowerCase())}`);
+  if (why) return toast(why, { bad: true });
+  const whose = t.requests[0]?.user;
+  const silent = t.silent.length ? ` ${t.silent.join(", ")} did not answer: what was refused there is missing.` : "";
+  return dialog({
+    title: whose ? `What went wrong for ${personOf(view, whose).title}` : "Nothing is known of this id",
+    body: t.requests.length ? [refusedList(t.requests), silent && el("p", silent)] : el("p", `No gateway has refused a request with the id ${id} since it started.${silent}`),
+  });
+}

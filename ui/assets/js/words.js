@@ -1,0 +1,63 @@
+// Numbers and times as people say them.
+
+/** clock is the time of day: 14:32. */
+export const clock = (ms) => new Date(ms).toLocaleTimeString("en-GB", { hour: "2-digit", minute: "2-digit" });
+
+/** day is a date: 14 March. */
+export const day = (ms) => new Date(ms).toLocaleDateString("en-GB", { day: "numeric", month: "long" });
+
+/** span is a length of time in words, with one unit only: "40 s", "6 min", "2 h", "3 days". */
+export function span(ms) {
+  const s = Math.max(0, Math.round(ms / 1000));
+  if (s < 60) return `${s} s`;
+  if (s < 5400) return `${Math.round(s / 60)} min`;
+  if (s < 36 * 3600) return `${Math.round(s / 3600)} h`;
+  return `${Math.round(s / 86400)} days`;
+}
+
+/** left is how long something still takes, never 0 while one waits: "41 s", "4 min", "soon". */
+export const left = (ms) => (ms < 1000 ? "soon" : span(ms));
+
+/** since is how long ago something was. */
+export const since = (ms) => (ms < 60_000 ? "just now" : `${span(ms)} ago`);
+
+/** bytes is a size: 31 GB, 3.1 GB. */
+export function bytes(n) {
+  const units = ["B", "kB", "MB", "GB", "TB"];
+  let i = 0;
+  while (n >= 1000 && i < units.length - 1) {
+    n /= 1000;
+    i++;
+  }
+  return `${n >= 10 || i === 0 ? Math.round(n) : n.toFixed(1)} ${units[i]}`;
+}
+
+const signs = { EUR: "€", USD: "$", GBP: "£" };
+
+/** money is an amount of micro-units: €0.70. */
+export const money = (micro, currency) => `${signs[currency] ?? `${currency} `}${(micro / 1e6).toFixed(2)}`;
+
+/** sums are amounts by currency; machines of different owners are not added up: "€3.20 and $1.00". */
+export const sums = (cost) => Object.entries(cost ?? {}).map(([currency, micro]) => money(micro, currency)).join(" and ");
+
+/** count is a number with its noun: 1 job, 3 jobs, no jobs. */
+export const count = (n, noun, many = `${noun}s`) => `${n || "no"} ${n === 1 ? noun : many}`;
+
+/** place is somebody's place in the queue: next, 2nd, 3rd, 11th. */
+export function place(n) {
+  if (n === 1) return "next";
+  const end = n % 100 > 10 && n % 100 < 14 ? "th" : ({ 1: "st", 2: "nd", 3: "rd" }[n % 10] ?? "th");
+  return `${n}${end}`;
+}
+
+/** first is a first name: there is rarely room or time for more. */
+export const first = (title) => title.split(" ")[0];
+
+/** list is some names in a sentence: Mara, Jonas and Priya. */
+export const list = (names) => (names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`);
+
+/** upper begins a sentence. */
+export const upper = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** names reads a pasted list: one person a line, without numbers and bullets in front, each once. */
+export const names = (text) => [...new Set(text.split(/[\r\n]+/).map((line) => line.replace(/^[\s\d.)•*–-]+/, "").replace(/[\s,;]+$/, "").replace(/\s+/g, " ")))].filter(Boolean);

@@ -1,0 +1,132 @@
+// The desk: where you were, what runs, what comes, what was made.
+import { $, el, link, parts } from "../parts/dom.js";
+import { address, way } from "../parts/file.js";
+import { frame, stands } from "../parts/frame.js";
+import { get, listen } from "../parts/gate.js";
+import { act, notices, shot } from "../parts/notices.js";
+import { still } from "../parts/still.js";
+import { clock, day, upper } from "../parts/words.js";
+import { advance, develop, running, sheet } from "../parts/work.js";
+
+// What the page is made of: each by what the gateway answers, or tells by itself.
+const now = { queue: null, seat: null, saved: null, made: null, templates: [], cut: false };
+const asks = {
+  queue: () => get("queue"),
+  saved: () => get("desk"),
+  made: () => get("takes?newest=6"),
+  templates: async () => (await get("../workflow_templates")).workshop ?? [],
+};
+
+const timers = {}; // by what is asked for: when, and its timer
+
+/** soon asks for something within so many milliseconds, together with who asks for it until then. */
+function soon(what, ms) {
+  const at = Date.now() + ms;
+  if (timers[what]?.at <= at) return;
+  clearTimeout(timers[what]?.timer);
+  timers[what] = { at, timer: setTimeout(load, ms, what) };
+}
+
+const atOnce = 300, aMoment = 1500, awhile = 10_000;
+
+async function load(what) {
+  delete timers[what];
+  const before = now.queue?.jobs ?? [];
+  try {
+    now[what] = await asks[what]();
+  } catch (e) {
+    if (!now.cut) act(Promise.reject(e));
+    soon(what, awhile);
+    return;
+  }
+  if (what === "queue") {
+    arrange(now.queue);
+    if (before.some((was) => !now.queue.jobs.some((j) => j.prompt_id === was.prompt_id))) soon("made", atOnce); // it has ended
+  }
+  draw();
+}
+
+// arrange turns waits into times by this browser's clock, which may be wrong, and asks again while something waits, if only
+// for a GPU.
+function arrange({ jobs, gpu }) {
+  for (const j of jobs) j.at = j.wait_s ? clock(Date.now() + 1000 * j.wait_s) : "";
+  const waits = jobs.filter((j) => j.state !== "running");
+  if (waits.length || !gpu) soon("queue", waits.some((j) => !j.reason) ? aMoment : awhile);
+}
+
+const named = (j) => now.made.shots?.[j.workflow_id] || j.title || "Untitled";
+
+function draw() {
+  const { queue, seat, saved, made, templates } = now;
+  if (!queue || !seat || !saved || !made) return;
+  const takes = made.takes ?? [], job = queue.jobs.find((j) => j.state === "running");
+  const begins = !saved.shot && !takes.length && !queue.jobs.length;
+  parts($("#main"), [
+    ...notices({ ...now, room: made }, draw),
+    ["begin", begins && { name: seat.name, templates }, begin],
+    ["where", !begins && saved, whereYouWere],
+    ["desk", { begins }, () => el("div.desk", { "data-alone": begins }, el("div"), el("div"))],
+    ["latest", takes.length > 0 && takes, latest],
+  ]);
+  const waits = queue.jobs.filter((j) => j !== job).map((j) => ({ id: j.prompt_id, title: named(j), at: j.at, position: j.position, run: j.run_s, reason: j.reason, shot: made.shots?.[j.workflow_id] }));
+  const [left, right] = $(".desk").children;
+  parts(left, [job ? [job.prompt_id, { id: job.prompt_id, title: named(job) }, running] : ["rest", takes[0] ?? {}, resting]]);
+  parts(right, [["sheet", { waits, everybody: { running: queue.running, waiting: queue.waiting } }, sheet]]);
+  if (!$(".now .progress[aria-valuenow]")) document.title = `${job ? named(job) : "Desk"} · ComfyUI workshop`;
+}
+
+const whereYouWere = ({ shot: name, at }) => el("header.head",
+  el("div", el("p.quiet", name ? `Where you were, ${moment(at)}` : "Nothing is saved yet"), el("h1.far", name || "Your workflow")),
+  link("Continue in ComfyUI", name ? shot(name) : "../", { icon: "out", look: "main" }));
+
+const moment = (at) => (day(at) === "Today" ? clock(at) : `${day(at)}, ${clock(at)}`);
+
+const begin = ({ name, templates }) => el("section.begin",
+  el("header.head", el("div", el("h1.far", `Welcome, ${name.split(" ")[0]}`), el("p.quiet", "Choose a template to begin with. You can change everything in it.")),
+    link("Empty ComfyUI", "../", { icon: "out" })),
+  el("div.strip", templates.map((t) => el("a", { href: `../?template=${encodeURIComponent(t)}&source=workshop` },
+    el("span.screen", el("img", { src: `../api/workflow_templates/workshop/${encodeURIComponent(t)}.jpg`, alt: "" })),
+    el("b", upper(t.replaceAll("_", " ")))))));
+
+const about = (t) => `${t.shot || "Unsaved workflow"}${t.n ? `, take ${t.n}` : ""}`;
+
+const resting = (last) => el("section.now", { "aria-labelledby": "now" },
+  el("div.screen", last.id ? large(last) : el("p.quiet", "What you make is shown here while it develops.")),
+  el("div.line", el("div.grow", el("h2#now", "Nothing of yours runs"), last.id && el("p.quiet", `Above: your last take, ${about(last)}, ${moment(last.at)}.`)),
+    last.id && link("Watch it", `takes#${last.id}`, { icon: "play" })));
+
+const latest = (takes) => el("section.latest", { "aria-labelledby": "latest" },
+  el("div.line", el("h2#latest.grow", "Latest takes"), link("All takes", "takes", { look: "plain" })),
+  el("div.strip", takes.map((t) => el("a", { href: `takes#${t.id}` }, still(t), el("span.small", el("b", about(t)), el("span.quiet", ` · ${moment(t.at)}`))))));
+
+/** large is a take that gets all the room there is. */
+function large(take) {
+  if (way(take) === "img") return el("img", { src: address(take, { small: 1280, v: take.at }), alt: about(take) });
+  if (take.kind !== "film" || !way(take)) return still(take);
+  const film = el("video", { src: `${address(take)}#t=0.001`, preload: "metadata", "aria-label": about(take) });
+  film.muted = true;
+  return film;
+}
+
+frame("Desk");
+for (const what of Object.keys(asks)) load(what);
+listen((type, data) => {
+  if (type === "workshop") {
+    now.seat = data;
+    stands(data);
+    soon("queue", atOnce); // a pause changes what waits, and until when
+    draw();
+  }
+  if (type === "status") {
+    soon("queue", atOnce);
+    soon("saved", aMoment); // who runs a workflow may have saved it before
+  }
+  if (type === "progress") advance(data);
+  if (type === "preview") develop(data.picture);
+}, (open) => {
+  now.cut = !open;
+  if (open) for (const what of ["queue", "saved", "made"]) soon(what, atOnce);
+  else soon("queue", awhile); // whose sign-in has ended is asked for it
+  draw();
+});
+document.addEventListener("visibilitychange", () => document.hidden || soon("saved", atOnce)); // who comes back from ComfyUI has saved there

@@ -1,0 +1,355 @@
+// Takes: everything that a participant's jobs have made.
+import { $, button, dialog, el, icon, link, store, toast } from "../parts/dom.js";
+import { address, way } from "../parts/file.js";
+import { frame } from "../parts/frame.js";
+import { get, listen, post } from "../parts/gate.js";
+import { Grid } from "../parts/grid.js";
+import { called, play, shotOf, title } from "../parts/player.js";
+import { skim, still } from "../parts/still.js";
+import { clock, count, day, size } from "../parts/words.js";
+
+const kinds = {
+  all: ["All", () => true],
+  star: ["Starred", (t) => t.mark === "star"],
+  film: ["Films", (t) => t.kind === "film"],
+  picture: ["Pictures", (t) => t.kind === "picture"],
+  sound: ["Sounds", (t) => t.kind === "sound"], other: ["Other files", (t) => !way(t)],
+};
+const orders = { shot: "By shot", day: "By day", none: "Newest first", size: "Largest first" };
+const view = { kind: "all", shot: null, find: "", order: store.get("takes.order", "shot"), wide: store.get("takes.wide", 250) };
+const picked = new Set(), gone = new Set(); // by id: what is selected, and what was removed a moment ago
+const lengths = new Map(); // seconds of films, as far as they were looked at
+let takes = [], space = {}, last = null;
+
+// What is shown.
+
+const of = (t) => t.shot_id ?? t.shot; // one workflow, saved or not
+
+const text = (t) => `${shotOf(t)} ${called(t)} ${t.prompt ?? ""} ${t.note} ${t.model ?? ""} ${t.seed ?? ""} ${t.file.filename}`.toLowerCase();
+
+function chosen() {
+  const words = view.find.toLowerCase().split(/\s+/).filter(Boolean), [, fits] = kinds[view.kind];
+  return takes.filter((t) => !gone.has(t.id) && fits(t) && (view.shot === null || of(t) === view.shot)
+    && words.every((word) => text(t).includes(word)));
+}
+
+function groups(list) {
+  if (view.order === "size") return [{ items: list.toSorted((a, b) => b.size - a.size) }];
+  if (view.order === "none") return [{ items: list }];
+  const by = Map.groupBy(list, (t) => (view.order === "day" ? day(t.at) : of(t)));
+  return [...by.values()].map((items) => ({ head: view.order === "day" ? day(items[0].at) : shotOf(items[0]), items }));
+}
+
+function update() {
+  const list = chosen(), here = takes.filter((t) => !gone.has(t.id));
+  tools(here);
+  const many = count(list.length, "take");
+  $("#many").textContent = list.length === here.length ? many : `${many} of ${here.length.toLocaleString("en")}`;
+  $("#tools").hidden = $("#home").hidden = !here.length;
+  $("#nothing").hidden = list.length > 0;
+  if (!list.length) $("#nothing").replaceChildren(...nothing(here.length));
+  grid.fill(groups(list), view.wide);
+  deeds();
+}
+
+const nothing = (some) => (some
+  ? [el("p", "No take is like that."), button("Show all", { press: all })]
+  : [
+    el("h2", "Nothing was made yet"),
+    el("p", "Press Run in ComfyUI. Each picture, film and sound appears here, with what made it."),
+    link("Open ComfyUI", "../", { icon: "out", look: "main" }),
+  ]);
+
+function all() {
+  Object.assign(view, { kind: "all", shot: null, find: "" });
+  $("[type=search]").value = "";
+  update();
+}
+
+/** tools offers only what there is: no filter for sounds without a sound. */
+function tools(here) {
+  const some = Object.entries(kinds).filter(([key, [, fits]]) => key === "all" || key === view.kind || here.some(fits));
+  const held = document.activeElement?.value;
+  const choose = (key) => () => {
+    view.kind = key;
+    update();
+  };
+  $("#kinds").replaceChildren(...some.map(([key, [words]]) => el("button",
+    { type: "button", value: key, "aria-pressed": String(key === view.kind), onclick: choose(key) }, words)));
+  if (held) $(`#kinds [value="${CSS.escape(held)}"]`)?.focus();
+  const shots = [...Map.groupBy(here, of)];
+  $("#shot").replaceChildren(el("option", { value: "" }, "All shots"),
+    ...shots.map(([shot, items], i) => el("option", { value: i + 1, selected: shot === view.shot }, `${shotOf(items[0])} (${items.length})`)));
+  $("#shot").onchange = (e) => {
+    view.shot = e.target.value ? shots[e.target.value - 1][0] : null;
+    update();
+  };
+}
+
+/** minutes is a length as in 1:05, "" if it is not known. */
+function minutes(length) {
+  if (!Number.isFinite(length)) return "";
+  const seconds = Math.round(length);
+  return `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, "0")}`;
+}
+
+function cell(t) {
+  const long = el("span.sort", { hidden: !lengths.has(t.id) }, minutes(lengths.get(t.id)));
+  const picture = still(t, (seconds) => {
+    lengths.set(t.id, seconds);
+    long.textContent = minutes(seconds);
+    long.hidden = !long.textContent;
+  });
+  if (t.kind === "film" && way(t) === "video") skim(picture, t);
+  picture.append(long, el("span.pick", icon("check")));
+  const said = [t.mark === "star" && "starred", t.mark === "reject" && "rejected", t.note && "has a note"].filter(Boolean).join(", ");
+  const press = (e) => {
+    const picks = picked.size || e.shiftKey || document.body.classList.contains("picking") || e.target.closest(".pick");
+    if (picks) pick(t, e.shiftKey ? "to" : "");
+    else show(t);
+  };
+  const attributes = { "aria-selected": String(picked.has(t.id)), title: `${title(t)}\n${t.file.filename}`, onclick: press };
+  return el(t.mark === "reject" ? "div.cell.out" : "div.cell", attributes, picture,
+    el("p", t.mark === "star" && icon("star"), el("b.cut", view.order === "shot" ? called(t) : title(t)),
+      el("span.quiet", view.order === "size" ? size(t.size) : clock(t.at)), t.note && icon("say"), said && el("span.unseen", said)));
+}
+
+function head({ head: words, items }) {
+  const [{ shot, model }] = items, open = view.order === "shot" && shot;
+  const about = [count(items.length, "take"), view.order === "shot" && model && ` · ${model}`];
+  return [el("div", { role: "gridcell" }, el("h2.cut", words), el("span.quiet.cut", about)),
+    el("span.line", { role: "gridcell" },
+      open && link("Open workflow", `../?${new URLSearchParams({ shot })}`, { icon: "flow", look: "plain", "aria-label": `Open workflow ${shot}` }),
+      button("Select all", { look: "plain", label: `Select all of ${words}`, press: () => pickAll(items) }))];
+}
+
+// What is selected, and what can be done with it.
+
+function pickAll(items) {
+  for (const t of items) picked.add(t.id);
+  grid.layout();
+  deeds();
+}
+
+/** pick selects or not; "to" selects all from the last one, "add" never takes back. */
+function pick(t, how = "") {
+  if (how === "to" && last) {
+    const a = grid.items.indexOf(last), b = grid.items.indexOf(t);
+    pickAll(grid.items.slice(Math.min(a, b), Math.max(a, b) + 1));
+  } else {
+    if (how === "add" || !picked.has(t.id)) picked.add(t.id);
+    else picked.delete(t.id);
+    grid.redo(t);
+    deeds();
+  }
+  last = t;
+}
+
+function clear() {
+  picked.clear();
+  document.body.classList.remove("picking");
+  grid.layout();
+  deeds();
+}
+
+function deeds() {
+  const list = takes.filter((t) => picked.has(t.id) && !gone.has(t.id)), bar = $(".deed");
+  bar.hidden = !list.length;
+  if (!list.length) return;
+  bar.replaceChildren(
+    el("b", { role: "status" }, `${count(list.length, "take")}, ${size(list.reduce((sum, t) => sum + t.size, 0))}`),
+    ...(list.length === 2 ? [button("Compare", { icon: "compare", look: "main", press: () => show(...list) })] : []),
+    button("Star", { icon: "star", press: () => mark(list, "star").then(clear) }),
+    download(list),
+    button("Remove", { icon: "bin", press: () => remove(list) }),
+    button("Select nothing", { icon: "close", square: true, look: "plain", press: clear }));
+}
+
+const most = 600; // takes that an address can name
+
+/** packed is the address of a ZIP with these takes: it names them, or the others if they are fewer. */
+function packed(list) {
+  const others = takes.filter((t) => !list.includes(t));
+  if (!others.length) return "takes/home.zip";
+  if (Math.min(list.length, others.length) > most) return "";
+  return `takes/home.zip?${list.length <= others.length ? `only=${ids(list)}` : `but=${ids(others)}`}`;
+}
+
+/** download is one file as it is, several as a ZIP. */
+function download(list) {
+  const [{ file }] = list, at = list.length > 1 ? packed(list) : address(list[0]);
+  if (at) return link(list.length > 1 ? "Download ZIP" : "Download", at, { icon: "save", download: list.length > 1 ? true : file.filename });
+  return button("Download ZIP", { icon: "save", press: () => toast(`Select up to ${most} takes, or press Download all.`) });
+}
+
+/** attempt does what changes something, and says why it failed. */
+async function attempt(deed, back = () => {}) {
+  try {
+    return await deed();
+  } catch (e) {
+    back();
+    toast(e.message, null, "bad");
+    return null;
+  }
+}
+
+const ids = (list) => list.map((t) => t.id);
+
+function mark(list, value) {
+  const before = list.map((t) => t.mark), set = (to) => list.forEach((t, i) => {
+    t.mark = to(i);
+    grid.redo(t);
+  });
+  set(() => value);
+  return attempt(() => post("takes/mark", { ids: ids(list), mark: value }), () => set((i) => before[i]));
+}
+
+function remove(list) {
+  const put = (hide) => {
+    for (const t of list) gone[hide ? "add" : "delete"](t.id);
+    picked.clear();
+    update();
+  };
+  put(true);
+  const removed = attempt(() => post("takes/remove", { ids: ids(list) }), () => put(false));
+  toast(`${count(list.length, "take")} removed.`, async () => {
+    await removed;
+    if (await attempt(() => post("takes/restore", { ids: ids(list) }))) put(false);
+  });
+}
+
+/** again queues the same once more, or says what is not the same any more. */
+async function again(t, anyway = false) {
+  try {
+    await post(`takes/${encodeURIComponent(t.id)}/again`, { anyway });
+    toast("It is queued again, exactly the same.");
+  } catch (e) {
+    const { changed } = e.said ?? {};
+    if (!changed) return toast(e.message, null, "bad");
+    const body = el("ul.stack", changed.map((words) => el("li", words)));
+    dialog({ title: e.message, body, yes: "Run it anyway", do: () => again(t, true) });
+  }
+}
+
+// Notes are written while one types, a moment later.
+const unsent = new Map(), aPause = 500;
+
+function note(t, words) {
+  t.note = words;
+  clearTimeout(unsent.get(t));
+  unsent.set(t, setTimeout(() => {
+    unsent.delete(t);
+    attempt(() => post("takes/note", { id: t.id, note: words }));
+  }, aPause));
+}
+
+addEventListener("pagehide", () => {
+  for (const [t, timer] of unsent) {
+    clearTimeout(timer);
+    navigator.sendBeacon("takes/note", new Blob([JSON.stringify({ id: t.id, note: t.note })], { type: "application/json" }));
+  }
+  unsent.clear();
+});
+
+// The player.
+
+function show(t, other) {
+  history.replaceState(null, "", `#${[t, other].filter(Boolean).map((one) => encodeURIComponent(one.id)).join("+")}`);
+  play(t, other, {
+    note, again, all: () => grid.items, more: (one) => get(`takes/${encodeURIComponent(one.id)}`),
+    mark: (one, value) => mark([one], value), drop: (one) => remove([one]),
+    closed: (one) => {
+      history.replaceState(null, "", location.pathname + location.search);
+      grid.layout(); // notes and marks
+      grid.go(Math.max(0, grid.items.indexOf(one)));
+    },
+  });
+}
+
+function keys(e) {
+  if (e.target.closest("input, textarea, select, dialog") || e.metaKey || e.altKey) return;
+  const t = grid.items[e.target.dataset?.k], toggle = (value) => mark([t], t.mark === value ? "" : value);
+  if (e.key === "/") $("[type=search]").focus();
+  else if (e.key === "Escape" && picked.size) clear();
+  else if (e.ctrlKey && e.key === "a") pickAll(grid.items);
+  else if (e.ctrlKey || !t) return;
+  else if (e.key === "s") toggle("star");
+  else if (e.key === "x") toggle("reject");
+  else if (e.key === "n") {
+    show(t);
+    $(".player textarea").focus();
+  } else if (e.key === "Delete") remove(picked.size ? takes.filter((one) => picked.has(one.id)) : [t]);
+  else return;
+  e.preventDefault();
+}
+
+// The page.
+
+const byHand = (name, key, more) => el("select", { id: key, "aria-label": name, ...more });
+frame("Takes");
+$("#main").replaceChildren(
+  el("header.head", el("div", el("h1.far", "Takes"), el("p#many.quiet", { role: "status" }, "Looking for them")),
+    link("Download all", "takes/home.zip",
+      { icon: "save", id: "home", download: true, hidden: true, title: "One ZIP: takes by shot, workflows, a contact sheet" }),
+    el("div#space.space")),
+  el("div#tools.tools", { role: "toolbar", "aria-label": "What is shown", hidden: true },
+    el("span#kinds.choices", { role: "group", "aria-label": "Show" }),
+    el("input", { type: "search", placeholder: "Shot, note, model, seed", "aria-label": "Find takes", oninput: (e) => {
+      view.find = e.target.value;
+      update();
+    } }),
+    byHand("Shot", "shot"),
+    byHand("Order", "order", { onchange: (e) => {
+      view.order = e.target.value;
+      store.set("takes.order", view.order);
+      update();
+    } }),
+    el("span#here.cut", { "aria-hidden": "true" }),
+    el("label.sizes", "Size", el("input", { type: "range", min: 150, max: 460, step: 10, value: view.wide, oninput: (e) => {
+      view.wide = Number(e.target.value);
+      store.set("takes.wide", view.wide);
+      grid.fill(grid.groups, view.wide);
+    } })),
+    button("Select", { press: () => document.body.classList.toggle("picking") })),
+  el("div#grid.grid", { "aria-label": "Takes", "aria-multiselectable": "true" }),
+  el("div#nothing.nothing", { hidden: true }),
+  el("div.deed", { role: "toolbar", "aria-label": "Selection", hidden: true }));
+$("#order").append(...Object.entries(orders).map(([value, words]) => el("option", { value, selected: value === view.order }, words)));
+const grid = new Grid($("#grid"), { cell, head, open: show, pick, above: (group) => {
+  $("#here").textContent = group?.head ?? "";
+} });
+addEventListener("keydown", keys);
+
+/** read brings the list up to date. A take that stays is the same object: the player may show it. */
+async function read() {
+  const said = await get("takes"), old = new Map(takes.map((t) => [t.id, t]));
+  takes = said.takes.map((t) => {
+    const was = old.get(t.id) ?? {};
+    return Object.assign(was, { mark: "", note: "", shot: "" }, t, unsent.has(was) && { note: was.note });
+  });
+  space = said;
+  $("#space").replaceChildren(el("span", el("b", size(space.used)), space.limit ? ` of ${size(space.limit)} used` : " used"),
+    space.limit ? el("span.meter", { style: { "--done": Math.min(100, space.used / space.limit * 100) } }, el("i")) : "");
+  update();
+}
+
+async function start() {
+  try {
+    await read();
+  } catch (e) {
+    $("#many").textContent = e.message;
+    $("#nothing").hidden = false;
+    $("#nothing").replaceChildren(button("Try again", { icon: "retry", press: start }));
+    return;
+  }
+  const asked = location.hash.slice(1).split("+").map((id) => takes.find((t) => t.id === decodeURIComponent(id))).filter(Boolean);
+  if (asked.length) show(...asked);
+}
+
+await start();
+let soon = 0;
+listen((type) => {
+  if (!["executed", "execution_success"].includes(type)) return;
+  clearTimeout(soon);
+  soon = setTimeout(() => read().catch(() => {}), 1000); // what came is among the files by then
+});

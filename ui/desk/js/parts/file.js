@@ -1,0 +1,30 @@
+// What the page knows of a take by its file's name.
+
+/** address is where the take's bytes are; more goes into the query. */
+export const address = (take, more = {}) => `../view?${new URLSearchParams({ ...take.file, ...more })}`;
+
+const ending = (take) => take.file.filename.toLowerCase().match(/\.([^.]+)$/)?.[1] ?? "";
+
+const shows = /^(png|jpe?g|webp|gif|avif)$/, plays = /^(mp4|m4v|mov|webm|mkv|wav|mp3|flac|ogg|opus|m4a)$/;
+
+/** way is how a browser shows it: "img", "video" (a sound too), or "" if it does not. */
+export function way(take) {
+  if (shows.test(ending(take))) return "img";
+  return plays.test(ending(take)) ? "video" : "";
+}
+
+const formats = {
+  exr: "OpenEXR", hdr: "Radiance HDR", tif: "TIFF", tiff: "TIFF", dpx: "DPX", psd: "Photoshop", glb: "3D, GLB", gltf: "3D, glTF", obj: "3D, OBJ",
+  ply: "3D, PLY", stl: "3D, STL", fbx: "3D, FBX", usdz: "3D, USDZ", splat: "Gaussian splats", latent: "ComfyUI latent", txt: "Text",
+};
+
+/** format is what people call such a file. */
+export const format = (take) => formats[ending(take)] ?? (ending(take).toUpperCase() || "File");
+
+const codecs = [
+  [/^ap(4[hx]|c[hnso])$/, "ProRes"], [/^AVd/, "DNxHR"], [/^(hvc1|hev1|V_MPEGH)/, "H.265"], [/^(avc1|V_MPEG4)/, "H.264"],
+  [/^(av01|V_AV1)/, "AV1"], [/^(vp09|V_VP9)/, "VP9"], [/FFV1/, "FFV1"],
+];
+
+/** codecOf is how people call a film's codec. */
+export const codecOf = (code = "") => codecs.find(([is]) => is.test(code))?.[1] ?? code.replace(/^V_/, "").trim();

@@ -1,0 +1,60 @@
+// What a page asks the gateway, and what the gateway tells by itself. Addresses are relative to the page's own.
+
+/** get reads something; what the gateway refuses is thrown, in its own words. */
+export const get = (path) => ask(path);
+
+/** post changes something. */
+export const post = (path, body) => ask(path, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
+
+async function ask(path, options) {
+  const answer = await fetch(path, options).catch(() => {
+    throw new Error("The workshop cannot be reached. Look at your network; what waits or runs goes on.");
+  });
+  if (answer.status === 401) location.reload(); // it asks who this is
+  const said = await answer.json().catch(() => ({}));
+  if (!answer.ok) throw Object.assign(new Error(said.error?.message ?? `The workshop answered ${answer.status}.`), { said });
+  return said;
+}
+
+const first = 1000, longest = 15_000; // milliseconds until the next try, when the line is cut
+
+/**
+ * listen has the gateway tell what ComfyUI's page hears too: heard is called with the type and the data of each
+ * message, and as heard("preview", { about, picture }) with each picture of a running job. line(open) says whether
+ * the line stands.
+ */
+export function listen(heard, line = () => {}) {
+  let wait = first;
+  const open = () => {
+    const socket = new WebSocket(new URL("../ws", location.href));
+    socket.binaryType = "arraybuffer";
+    const say = (type, data) => socket.send(JSON.stringify({ type, data }));
+    socket.onopen = () => {
+      wait = first;
+      say("feature_flags", { supports_preview_metadata: true });
+      say("workshop", { all: true });
+      line(true);
+    };
+    socket.onmessage = ({ data }) => {
+      if (typeof data !== "string") return preview(data, heard);
+      const said = JSON.parse(data);
+      heard(said.type, said.data);
+    };
+    socket.onclose = () => {
+      line(false);
+      setTimeout(open, wait);
+      wait = Math.min(longest, wait * 2);
+    };
+  };
+  open();
+}
+
+const withMetadata = 4; // the kind of frame that says of which job it is
+
+function preview(frame, heard) {
+  const view = new DataView(frame);
+  if (frame.byteLength < 8 || view.getUint32(0) !== withMetadata) return;
+  const end = 8 + view.getUint32(4);
+  const about = JSON.parse(new TextDecoder().decode(new Uint8Array(frame, 8, end - 8)));
+  heard("preview", { about, picture: new Blob([new Uint8Array(frame, end)], { type: about.image_type }) });
+}

@@ -1,0 +1,69 @@
+// A take as large as there is room, or words in its place.
+import { el, icon } from "./dom.js";
+import { address, codecOf, format, way } from "./file.js";
+import { head } from "./head.js";
+import { release } from "./still.js";
+
+const untouched = "The download is the file itself, untouched.";
+
+/**
+ * Medium is what stands on the stage for a take: node in the page, video if it plays. seen is what the file says of
+ * itself, more with time; told hears of it.
+ */
+export class Medium {
+  constructor(take, told) {
+    this.take = take;
+    this.told = told;
+    this.seen = {};
+    this.node = el("div.medium", { role: "group", "aria-label": `${take.kind} ${take.file.filename}` });
+    this.head = head(take).then((said) => this.learn(said));
+    const kind = way(take);
+    if (kind === "img") this.picture();
+    else if (kind === "video") this.film();
+    else this.say(format(take), `Browsers cannot show such files. ${untouched}`);
+  }
+
+  learn(said) {
+    Object.assign(this.seen, said);
+    this.told();
+    return this.seen;
+  }
+
+  picture() {
+    const img = el("img", { alt: `Picture ${this.take.file.filename}`, src: address(this.take) });
+    img.onload = () => this.learn({ width: img.naturalWidth, height: img.naturalHeight });
+    img.onerror = () => this.say("This picture cannot be shown", `It may be damaged. ${untouched}`);
+    this.node.append(img);
+  }
+
+  film() {
+    const sound = this.take.kind === "sound";
+    this.video = el("video", { src: address(this.take), preload: "auto", playsinline: true });
+    this.video.addEventListener("loadedmetadata", () => {
+      const { duration: seconds, videoWidth: width, videoHeight: height } = this.video;
+      if (!sound && !width) this.unplayed();
+      this.learn(width ? { seconds, width, height } : { seconds });
+    });
+    this.video.onerror = () => this.unplayed();
+    this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");
+  }
+
+  /** unplayed says why: a codec that no browser plays is not a damaged file. */
+  async unplayed() {
+    const { codec } = await this.head;
+    this.drop();
+    if (codec) this.say(`${codecOf(codec)}: this browser cannot play it`, untouched);
+    else this.say("This file cannot be played", `It may be damaged. ${untouched}`);
+    this.told();
+  }
+
+  say(what, then) {
+    this.words = what;
+    this.node.replaceChildren(el("p.original", el("b", `${what}. `), then));
+  }
+
+  drop() {
+    if (this.video) release(this.video);
+    this.video = null;
+  }
+}

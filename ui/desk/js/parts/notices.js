@@ -1,0 +1,50 @@
+// What concerns everybody's desk at once, as lines above it: what holds jobs up, what the instructor says, sends and asks.
+import { button, el, icon, link, toast } from "./dom.js";
+import { post } from "./gate.js";
+import { clock, size, upper } from "./words.js";
+
+const most = 3; // sentences and workflows at a time
+const nearlyFull = 0.9;
+
+/**
+ * notices are pieces for parts(), see ui/assets/js/dom.js: what is true now, by what the gateway said. again is called
+ * when an answer changed it.
+ */
+export function notices({ cut, queue, seat, room }, again) {
+  const unread = (list) => list.filter((one) => !seat.read.includes(one.at)).slice(0, most);
+  const read = (at) => () => act(post("../settings/Workshop.Read", [...seat.read, at].slice(-100)).then(() => {
+    seat.read.push(at);
+    again();
+  }));
+  const notice = (tone, shape, head, text, at, ...acts) => () => el("div.notice", { "data-tone": tone, role: "status" },
+    icon(shape), el("p", el("b", head), " ", text), at > 0 && el("time", clock(at)), acts);
+  const close = (at) => button("Close", { icon: "close", square: true, look: "plain", onclick: read(at) });
+  const line = (name, data, draw) => [name, data || null, draw];
+  const { paused, look } = seat;
+  const answer = (minutes) => () => act(post("look", { minutes }).then((now) => {
+    Object.assign(seat, now);
+    again();
+  }));
+  return [
+    line("cut", cut, notice("bad", "alert", "The line to the workshop is cut.", "Trying again. What waits or runs goes on.")),
+    line("paused", paused, paused && notice("hold", "pause", `Paused by ${paused.actor}.`, `${paused.why ? `${upper(paused.why)}. ` : ""}Yours keep their places.`, paused.at)),
+    line("class", seat.class, notice("call", "people", "In class:", seat.class, seat.class_since)),
+    line("gpu", !queue.gpu, notice("hold", "clock", "No GPU machine is here yet.", "You can edit, save and press Run: your jobs begin by themselves.")),
+    line("room", room.limit && room.used > nearlyFull * room.limit && size(room.used),
+      notice("hold", "bin", "Your space is nearly full:", `${size(room.used)} of ${size(room.limit)}.`, 0, link("Make room", "files"))),
+    line("look", look.asked_by && look.asked, notice("call", "eye", `${upper(look.asked_by)} asks to look at your ComfyUI:`,
+      "your workflow, queue and pictures. Nothing can be changed that way.", 0,
+      button("Allow for an hour", { onclick: answer(60) }), button("No", { onclick: answer(0) }))),
+    line("seen", !look.told && look.until > Date.now() && look.until, notice("call", "eye", "The instructor may look at your ComfyUI", `until ${clock(look.until)}.`, 0,
+      button("End this", { onclick: answer(0) }))),
+    ...unread(seat.said).map((s) => line(`said ${s.at}`, s, notice("call", "say", `${upper(s.actor)}:`, s.text, s.at, close(s.at)))),
+    ...unread(seat.handouts.filter((h) => !h.opened)).map((h) => line(`handout ${h.number}`, h, notice("call", "flow", `${upper(h.actor)} sent a workflow:`,
+      `${h.name}. ${h.note ?? ""}`, h.at, link("Open", shot(h.path.replace(/^workflows\//, "").replace(/\.json$/, ""))), close(h.at)))),
+  ];
+}
+
+/** shot is where a saved workflow opens. */
+export const shot = (name) => `../?shot=${encodeURIComponent(name)}`;
+
+/** act says what went wrong, if something did. */
+export const act = (doing) => doing.catch((e) => toast(e.message, null, "bad"));

@@ -1,0 +1,295 @@
+// One take at full size, or two against each other.
+import { $, button, el, icon, link } from "./dom.js";
+import { address } from "./file.js";
+import { Film } from "./film.js";
+import { Medium } from "./medium.js";
+import { differences, facts, marked, origin } from "./differ.js";
+import { still } from "./still.js";
+import { day, timecode } from "./words.js";
+
+const ways = [["wipe", "Wipe"], ["side", "Side by side"], ["flip", "Flip"]];
+const reel = 24; // takes below the stage
+const calm = matchMedia("(prefers-reduced-motion: reduce)");
+
+/** called is a take within its shot; what no job of the workshop made has no number. title is it anywhere. */
+export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
+export const shotOf = (take) => take.shot || (take.shot_id ? `Not saved, ${day(take.at).toLowerCase()}` : "Without a workflow");
+export const title = (take) => `${called(take)}, ${shotOf(take)}`;
+
+const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
+
+/**
+ * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
+ * mark(take, value), note(take, text), again(take), drop(take), closed(take).
+ */
+export function play(first, second, how) {
+  new Player(first, second, how).open();
+}
+
+class Player {
+  constructor(a, b, how) {
+    Object.assign(this, { a, b, how, way: "wipe", flipped: false, media: new Map(), more: new Map() });
+    this.box = el("dialog.player", { "aria-label": "Player", tabindex: -1, onkeydown: (e) => this.key(e), onclose: () => this.closed() });
+    this.stage = el("div.stage");
+    this.film = new Film(() => this.clock());
+    this.playing = button("Play", { square: true, icon: "play", press: () => this.film.toggle() });
+    this.seek = el("input", { type: "range", min: 0, value: 0, "aria-label": "Frame", oninput: (e) => {
+      const frame = Number(e.target.value);
+      this.film.pause();
+      this.film.go(frame);
+    } });
+    this.time = el("output.time");
+    this.wiper = el("input.wiper", { type: "range", min: 0, max: 100, step: 0.5, value: 50, oninput: () => this.cut(),
+      "aria-label": "Where take A ends and take B begins" });
+    this.transport = el("div.transport", this.playing,
+      button("One frame back", { square: true, icon: "back", look: "plain", press: () => this.film.step(-1) }),
+      button("One frame on", { square: true, icon: "next", look: "plain", press: () => this.film.step(1) }), this.seek, this.time);
+    this.top = el("header");
+    this.reel = el("nav.reel");
+    this.side = el("aside");
+    this.box.append(this.top, this.stage, this.transport, this.reel, this.side);
+  }
+
+  open() {
+    document.body.append(this.box);
+    this.toasts = $("#toasts");
+    this.box.append(this.toasts); // beside an open dialog it could not be pressed
+    this.box.showModal();
+    this.show();
+    (this.transport.hidden ? this.box : this.playing).focus(); // keys are heard where the focus is
+  }
+
+  closed() {
+    this.film.pause();
+    for (const one of this.media.values()) one.drop();
+    document.body.append(this.toasts);
+    this.box.remove();
+    this.how.closed(this.a);
+  }
+
+  /** medium is what stands on the stage for a take. One that stays keeps its place in the film. */
+  medium(take) {
+    if (!this.media.has(take)) this.media.set(take, new Medium(take, () => this.learned()));
+    return this.media.get(take);
+  }
+
+  /** show draws everything anew, after another take or another way was chosen. */
+  show() {
+    const { a, b } = this, shown = [a, b].filter(Boolean);
+    for (const [take, one] of this.media) {
+      if (shown.includes(take)) continue;
+      one.drop();
+      this.media.delete(take);
+    }
+    const [one, two] = shown.map((take) => this.medium(take));
+    this.stage.className = `stage ${b ? this.way : "one"}`;
+    this.stage.replaceChildren(one.node);
+    if (b) this.stage.append(two.node, ...(this.way === "wipe" ? [this.wiper] : []), this.label("A", a), this.label("B", b));
+    this.follow();
+    this.cut();
+    this.header();
+    this.strip();
+    this.about();
+    for (const take of shown) if (!this.more.has(take)) this.read(take);
+  }
+
+  /** follow puts what plays on one clock. */
+  follow() {
+    const [lead, second] = [this.a, this.b].map((take) => take && this.medium(take)).filter((m) => m?.video);
+    this.transport.hidden = !lead;
+    if (lead?.video === this.film.lead && second?.video === this.film.second) return;
+    const frame = this.b ? this.film.frame : 0, goes = this.film.lead ? this.film.playing : !calm.matches;
+    if (lead) lead.video.muted = false;
+    if (second) second.video.muted = true;
+    this.film.take(lead?.video, second?.video, lead?.head.then((seen) => seen.fps));
+    this.film.go(frame);
+    if (goes) this.film.play();
+  }
+
+  async read(take) {
+    this.more.set(take, {});
+    try {
+      this.more.set(take, await this.how.more(take));
+    } catch { /* what the list says is shown all the same */ }
+    this.learned();
+  }
+
+  /** learned shows what came to be known, unless somebody writes there. */
+  learned() {
+    if (!this.box.open) return;
+    this.follow();
+    this.about();
+  }
+
+  cut() {
+    const { a, b, way } = this, split = `${this.wiper.value}%`;
+    this.stage.style.setProperty("--cut", split);
+    this.medium(a).node.hidden = Boolean(b && way === "flip" && this.flipped);
+    if (!b) return;
+    const over = this.medium(b).node;
+    over.style.setProperty("clip-path", way === "wipe" ? `inset(0 0 0 ${split})` : "none");
+    over.hidden = way === "flip" && !this.flipped;
+  }
+
+  /** clock shows where the film is. */
+  clock() {
+    const { frame, frames, fps, exact, playing } = this.film;
+    this.seek.max = frames - 1;
+    this.seek.value = frame;
+    const at = timecode(frame, Math.round(fps)), seconds = (n) => `${Math.floor(n / fps / 60)}:${String(Math.floor(n / fps) % 60).padStart(2, "0")}`;
+    this.time.textContent = exact ? `${at}  frame ${frame + 1} of ${frames}` : `${seconds(frame)} of ${seconds(frames)}`;
+    this.seek.setAttribute("aria-valuetext", this.time.textContent);
+    if (this.playing.dataset.on === String(playing)) return;
+    this.playing.dataset.on = playing;
+    this.playing.replaceChildren(icon(playing ? "pause" : "play"));
+    this.playing.title = playing ? "Pause" : "Play";
+    this.playing.setAttribute("aria-label", this.playing.title);
+  }
+
+  markers(take) {
+    const one = (value, words, shape) => button(words, {
+      square: true, icon: shape, look: "plain", class: `button ${value}`, "aria-pressed": String(take.mark === value), press: () => this.mark(take, value),
+    });
+    return [one("star", "Star", "star"), one("reject", "Reject", "close")];
+  }
+
+  label(letter, take) {
+    return el("span.which", { "data-letter": letter }, letter, el("span", ` ${called(take)}`), this.markers(take));
+  }
+
+  header() {
+    const { a, b } = this;
+    this.redraw(this.top,
+      button("Close", { square: true, icon: "back", look: "plain", press: () => this.box.close() }),
+      el("h1.cut", b && together(a, b) ? shotOf(a) : title(a)),
+      b ? el("span.choices", { role: "group", "aria-label": "Compare by" }, ways.map((one) => this.choice(...one))) : this.markers(a),
+      button(b ? "End compare" : "Compare",
+        { icon: "compare", class: "button comparer", label: b ? "End compare" : "Compare with another take", press: () => this.compare() }),
+      !b && link("Download", address(a), { icon: "save", class: "button getter", download: a.file.filename, "aria-label": "Download" }));
+  }
+
+  choice(way, words) {
+    const attributes = { type: "button", "aria-pressed": String(this.way === way), title: words, "aria-label": words };
+    return el("button", { ...attributes, onclick: () => this.by(way) }, icon(way), el("span", words));
+  }
+
+  /** redraw leaves the focus where it was: at the button of the same name. */
+  redraw(place, ...children) {
+    const name = (node) => node?.getAttribute("aria-label") ?? node?.textContent;
+    const held = place.contains(document.activeElement) && name(document.activeElement);
+    place.replaceChildren(...children.flat().filter(Boolean));
+    if (held) ([...place.querySelectorAll("button, a")].find((one) => name(one) === held) ?? this.box).focus();
+  }
+
+  by(way) {
+    this.way = way;
+    this.show();
+  }
+
+  near() {
+    return this.how.all().filter((take) => together(take, this.a));
+  }
+
+  /** compare sets the take before this one against it, or ends that. */
+  compare() {
+    const all = this.near(), at = all.indexOf(this.a);
+    this.b = this.b ? null : all[at + 1] ?? all[at - 1] ?? null;
+    this.flipped = false;
+    this.show();
+  }
+
+  strip() {
+    const { a, b } = this, all = this.near(), from = Math.max(0, Math.min(all.indexOf(a) - 8, all.length - reel));
+    const choose = (take) => () => {
+      if (!b) this.a = take;
+      else if (take !== a) this.b = take;
+      this.show();
+    };
+    this.reel.setAttribute("aria-label", b ? "Choose take B" : "Takes of this shot");
+    this.redraw(this.reel, all.slice(from, from + reel).map((take) => el("button",
+      { type: "button", "aria-current": take === a || take === b ? "true" : null, onclick: choose(take) },
+      still(take), take === a && b && "A ", take === b && "B ", el("span.unseen", "take "), take.n && String(take.n), take.mark === "star" && " ★")));
+    $("[aria-current]", this.reel)?.scrollIntoView({ block: "nearest", inline: "center" });
+  }
+
+  /** about says what made the take, or what differs between the two. */
+  about() {
+    const { a, b } = this;
+    if (this.side.contains(document.activeElement) && document.activeElement.matches("textarea")) return;
+    const of = (take) => facts(take, this.more.get(take), this.medium(take).seen);
+    if (b) {
+      const { differ, same } = differences(of(a), of(b));
+      this.redraw(this.side, el("h2", "What differs"),
+        differ.map(([name, x, y]) => el("section", el("h3", name),
+          el("p", el("b", "A "), this.words(name, x, y)), el("p", el("b", "B "), this.words(name, y, x)))),
+        el("p.quiet", differ.length ? same.length > 0 && `The same in both: ${same.join(", ")}.` : "Nothing that is known of how they were made."),
+        this.note("Note on A", a), this.note("Note on B", b));
+      return;
+    }
+    const { workflow, again } = this.more.get(a) ?? {};
+    this.redraw(this.side,
+      (workflow || again) && el("div.deeds", workflow && link("Open its workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" }),
+        again && button("Run again", { icon: "retry", title: "Exactly the same, with the same seed", press: () => this.how.again(a) })),
+      workflow === false && el("p.quiet", "Its workflow was not kept: a program made it, or it came from elsewhere."),
+      this.note("Note", a),
+      el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)])),
+      button("Remove this take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
+  }
+
+  words(name, text, other) {
+    if (!text) return el("span.quiet", "none");
+    return name.startsWith("Prompt") && other ? marked(text, other) : text;
+  }
+
+  note(words, take) {
+    const write = (e) => this.how.note(take, e.target.value);
+    return el("label", words, el("textarea", { rows: 2, maxlength: 2000, placeholder: "Only you see it", oninput: write }, take.note));
+  }
+
+  drop() {
+    const take = this.a;
+    this.box.close();
+    this.how.drop(take);
+  }
+
+  mark(take, value) {
+    this.how.mark(take, take.mark === value ? "" : value);
+    this.header();
+    this.strip();
+    for (const old of this.stage.querySelectorAll(".which")) {
+      const { letter } = old.dataset;
+      this.redraw(old, ...this.label(letter, letter === "A" ? this.a : this.b).childNodes);
+    }
+  }
+
+  /** other goes to the next take that the grid shows, or sets it against A. */
+  other(by) {
+    const all = this.how.all(), { a, b } = this;
+    let next = all[all.indexOf(b ?? a) + by];
+    if (b && next === a) next = all[all.indexOf(a) + by];
+    if (!next) return;
+    if (b) this.b = next;
+    else this.a = next;
+    this.show();
+  }
+
+  flip() {
+    if (!this.b) return;
+    this.flipped = this.way === "flip" && !this.flipped;
+    this.by("flip");
+  }
+
+  key(e) {
+    if (e.target.closest("textarea") || e.ctrlKey || e.metaKey || e.altKey) return;
+    const second = Math.round(this.film.fps), mine = this.b && this.way === "flip" && this.flipped ? this.b : this.a;
+    const act = {
+      " ": () => this.film.toggle(),
+      ArrowLeft: () => this.film.step(e.shiftKey ? -second : -1), ArrowRight: () => this.film.step(e.shiftKey ? second : 1),
+      ArrowUp: () => this.other(-1), ArrowDown: () => this.other(1), s: () => this.mark(mine, "star"), x: () => this.mark(mine, "reject"),
+      c: () => this.compare(), f: () => this.flip(), n: () => $("textarea", this.side).focus(),
+    }[e.key];
+    if (!act || e.target.type === "range" && e.key.startsWith("Arrow") || e.key === " " && e.target.closest("button, a")) return;
+    e.preventDefault();
+    act();
+  }
+}

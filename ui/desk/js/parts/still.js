@@ -1,0 +1,159 @@
+// The small picture of a take. Pictures come small from the gateway; of a film the browser shows the first frame. What
+// is in the window comes first, and what has left the page not at all: who scrolls fast does not wait for the way.
+import { el, icon } from "./dom.js";
+import { address, codecOf, format, way } from "./file.js";
+import { head } from "./head.js";
+
+const SMALL = 400; // pixels
+const KEPT = 600; // first frames of films
+const REST = 60; // milliseconds
+
+/** Line does a few things at a time, and begins nothing while the page scrolls. */
+class Line {
+  constructor(atOnce) {
+    this.free = atOnce;
+    this.wanted = [];
+    addEventListener("scroll", () => this.later(), { passive: true, capture: true });
+  }
+
+  want(host, work) {
+    this.wanted.push([host, work]);
+    this.later();
+  }
+
+  later() {
+    clearTimeout(this.soon);
+    this.soon = setTimeout(() => {
+      this.soon = null;
+      this.go();
+    }, REST);
+  }
+
+  go() {
+    this.wanted = this.wanted.filter(([host]) => host.isConnected);
+    while (this.free && this.wanted.length && !this.soon) {
+      const i = this.wanted.findIndex(([host]) => seenNow(host)), [[, work]] = this.wanted.splice(i, 1); // -1 is the last one
+      this.free--;
+      work().then(() => {
+        this.free++;
+        this.go();
+      });
+    }
+  }
+}
+
+function seenNow(host) {
+  const { top, bottom } = host.getBoundingClientRect();
+  return bottom > 0 && top < innerHeight;
+}
+
+const pictures = new Line(4), films = new Line(2); // browsers have six lines to a server
+const seen = new Set(); // pictures that the browser has
+const frames = new Map(); // first frames by take, the newest last: { url, seconds }
+
+const plain = (shape, words) => el("span.plain", icon(shape), words);
+const shapes = { film: "film", sound: "sound", picture: "picture" };
+
+/** still is that picture. told hears how many seconds a film has. */
+export function still(take, told = () => {}) {
+  const host = el("div.still");
+  if (take.kind === "sound" || !way(take)) host.append(plain(shapes[take.kind] ?? "copy", format(take)));
+  else if (way(take) === "img") picture(host, take);
+  else film(host, take, told);
+  return host;
+}
+
+function picture(host, take) {
+  const img = el("img", { alt: "", decoding: "async", draggable: "false" }), url = address(take, { small: SMALL, v: take.at });
+  if (seen.has(url)) {
+    img.src = url;
+    host.append(img);
+    return;
+  }
+  pictures.want(host, async () => {
+    img.src = url;
+    try {
+      await img.decode();
+      seen.add(url);
+      host.prepend(img);
+    } catch {
+      host.prepend(plain("alert", "Damaged"));
+    }
+  });
+}
+
+function film(host, take, told) {
+  const show = ({ url, seconds }) => {
+    host.prepend(el("img", { alt: "", src: url, draggable: "false" }));
+    told(seconds);
+  };
+  const kept = frames.get(take.id);
+  if (kept) show(kept);
+  else films.want(host, () => firstFrame(take).then(show, async () => {
+    const { codec } = await head(take); // what no browser plays is not damaged
+    host.prepend(codec ? plain("film", codecOf(codec)) : plain("alert", "Damaged"));
+  }));
+}
+
+/** firstFrame has the browser read as much of a film as it needs for one frame. */
+async function firstFrame(take) {
+  const video = el("video", { preload: "metadata" });
+  video.muted = true;
+  const come = new Promise((done, fail) => {
+    video.onloadedmetadata = () => (video.currentTime = 0.001); // else its first frame is not painted
+    video.onseeked = done;
+    video.onerror = fail;
+    setTimeout(fail, 20_000);
+  });
+  video.src = address(take);
+  try {
+    await come;
+    const scale = Math.min(1, SMALL / Math.max(video.videoWidth, video.videoHeight));
+    const canvas = el("canvas", { width: Math.round(video.videoWidth * scale), height: Math.round(video.videoHeight * scale) });
+    canvas.getContext("2d").drawImage(video, 0, 0, canvas.width, canvas.height);
+    const picture = await new Promise((done) => canvas.toBlob(done, "image/jpeg", 0.8));
+    const frame = { url: URL.createObjectURL(picture), seconds: video.duration };
+    frames.set(take.id, frame);
+    if (frames.size > KEPT) {
+      const [[oldest, { url }]] = frames;
+      URL.revokeObjectURL(url);
+      frames.delete(oldest);
+    }
+    return frame;
+  } finally {
+    release(video);
+  }
+}
+
+/** release ends the download and the decoder of a film that is not shown any more. */
+export function release(video) {
+  video.onerror = null;
+  video.removeAttribute("src");
+  video.load();
+}
+
+/** skim lets who moves over a film run through it. */
+export function skim(host, take) {
+  let video = null, needle;
+  const leave = () => {
+    if (!video) return;
+    release(video);
+    video.remove();
+    needle.remove();
+    video = null;
+  };
+  host.addEventListener("pointermove", (e) => {
+    if (e.pointerType === "touch") return;
+    if (!video) {
+      video = el("video", { preload: "auto" });
+      video.muted = true;
+      video.src = address(take);
+      needle = el("i.needle");
+      host.append(video, needle);
+    }
+    const box = host.getBoundingClientRect(), part = Math.min(1, Math.max(0, (e.clientX - box.left) / box.width));
+    needle.style.setProperty("left", `${part * 100}%`);
+    if (video.duration && !video.seeking) video.currentTime = part * video.duration;
+  });
+  host.addEventListener("pointerleave", leave);
+}
