@@ -49,8 +49,12 @@ func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist) time.Dur
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			if n, _ := list.Join([]string{netip.AddrPortFrom(a, g.cfg.Port).String()}); n > 0 {
+			to := []string{netip.AddrPortFrom(a, g.cfg.Port).String()}
+			if n, _ := list.Join(to); n > 0 {
 				answers.Add(1)
+				// A node that has restarted learns from the first exchange that it is down as dead.
+				// Its objection goes to nodes at random, and one that it missed kept it dead for 15 s.
+				_, _ = list.Join(to)
 			}
 		})
 	}
