@@ -132,7 +132,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirs := []string{"cluster/listener", "roles/gateway", "cluster/files", "cluster/jobs", "cluster/peer", "roles/picture", "agent/pictures"}
+	dirs := []string{"cluster/listener", "roles/gateway", "cluster/files", "cluster/jobs", "cluster/dailies", "cluster/peer", "roles/picture", "agent/pictures"}
 	for _, file := range rooms {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}

@@ -15,7 +15,7 @@ const module = "github.com/ahelme/comfyume/"
 // The groups of packages, by path below the module.
 var (
 	vocabulary = []string{"cluster", "cluster/cure", "cluster/folder", "cluster/written"}
-	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes"}
+	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes", "cluster/dailies"}
 )
 
 // arrows says who may import which of our packages in the product itself. A
@@ -31,7 +31,7 @@ func arrows() map[string][]string {
 	role := all(vocabulary, tables, []string{"cluster/blob"})
 	m := map[string][]string{
 		// A noun of the command line.
-		"agent/comfyume-agent/classroom":              {"agent/handouts", "agent/looks", "cluster", "cluster/status"},
+		"agent/comfyume-agent/classroom":              {"agent/config", "agent/handouts", "agent/looks", "cluster", "cluster/status"},
 		"agent/comfyume-agent/local":                  {"agent/sitename", "cluster", "roles/comfy"},
 		"agent/comfyume-agent/local/comfyume-connect": {"agent/comfyume-agent/local"},
 		"agent/comfyume-agent/people":                 {"agent/roster", "cluster", "cluster/status", "ui/screen"},
@@ -124,7 +124,7 @@ func arrows() map[string][]string {
 		"roles/gateway/certificate":   vocabulary,
 		"roles/backup":                {"cluster", "cluster/blob", "cluster/cure"},
 		"roles/backup/s3test":         {},
-		"roles/queue":                 all(role, []string{"cluster/policy"}),
+		"roles/queue":                 all(role, []string{"cluster/policy/night", "cluster/policy"}),
 		"roles/gpu":                   all(role, []string{"roles/comfy", "roles/comfy/...", "roles/gpu/names", "roles/gpu/outcome", "roles/gpu/survey", "roles/gpu/transfer", "roles/gpu/wire"}),
 		"roles/gpu/names":             {"cluster", "cluster/jobs", "roles/comfy", "roles/comfy/...", "roles/gpu/embedded", "roles/gpu/outcome"},
 		"roles/gpu/outcome":           {"cluster", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson"},
@@ -137,6 +137,8 @@ func arrows() map[string][]string {
 		"roles/gpu/sensors":           {},
 		"ui":                          {"cluster", "cluster/status"},
 		"ui/screen":                   {"cluster", "cluster/cure", "cluster/status"},
+		"cluster/policy/night":        {"cluster", "cluster/dailies", "cluster/jobs", "cluster/policy"},
+		"roles/gateway/dailies":       {"cluster", "cluster/dailies", "cluster/jobs", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/prompts", "roles/gateway/quota", "roles/gateway/takes", "roles/gateway/web"},
 		// Programs that drive or measure the product from outside.
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},
 		"cluster/policy/sim/policycheck": {},
@@ -153,6 +155,7 @@ func arrows() map[string][]string {
 	}
 	m["cluster/jobs"] = all(vocabulary, []string{"cluster/jobs/line"})
 	m["cluster/takes"] = all(vocabulary, []string{"cluster/files", "cluster/jobs"}) // they are made of both
+	m["cluster/dailies"] = all(vocabulary, []string{"cluster/jobs"})
 	return m
 }
 

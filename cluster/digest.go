@@ -56,6 +56,16 @@ func (d *Digest) Bytes(b []byte) *Digest {
 	return d.Int(int64(len(b))).Int(int64(crc32.Checksum(b, castagnoli)))
 }
 
+// Value adds a whole row as it is stored. A field that comes later must be left out when it is
+// empty, or builds with and without it differ.
+func (d *Digest) Value(v any) *Digest {
+	raw, err := Marshal(v)
+	if err != nil {
+		panic(err) // a defect of a type, found by every test
+	}
+	return d.Bytes(raw)
+}
+
 func (d *Digest) end() {
 	if d.row != 0 {
 		d.total += d.row ^ d.row>>29

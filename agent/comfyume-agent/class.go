@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/comfyume-agent/classroom"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize"
@@ -48,14 +49,9 @@ func (q *queueClass) Run(ctx context.Context, c *client) error {
 
 // clockTime reads HH:MM as the next such time of this machine's clock.
 func clockTime(s string) (int64, error) {
-	at, err := time.ParseInLocation("15:04", s, time.Local)
+	at, err := classroom.NextTime(s, time.Now())
 	if err != nil {
-		return 0, &exit{exitUsage, fmt.Sprintf("%q is not a time: use one such as 17:30", s)}
-	}
-	now := time.Now()
-	at = time.Date(now.Year(), now.Month(), now.Day(), at.Hour(), at.Minute(), 0, 0, time.Local)
-	if !at.After(now) {
-		at = at.AddDate(0, 0, 1)
+		return 0, &exit{exitUsage, err.Error()}
 	}
 	return at.UnixMilli(), nil
 }

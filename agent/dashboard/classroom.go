@@ -35,6 +35,7 @@ func (v *Core) classroom(grid []status.Person) (out status.Classroom) {
 			}
 		}
 	})
+	out.Dailies = v.dailies()
 	slices.Reverse(out.Handouts)
 	slices.Reverse(out.Said)
 	return out

@@ -47,6 +47,8 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 		return cluster.Commit(ctx, p, &classroom.Recall{Number: a.N})
 	case status.SetLesson:
 		return cluster.Commit(ctx, p, &classroom.SetLesson{Name: a.Text, Undo: a.Text == ""})
+	case status.PlanDailies:
+		return v.planNight(ctx, p, a.Night)
 	case status.SetLooks:
 		if a.Mode != "told" && a.Mode != "ask" {
 			return cluster.Errorf(cluster.Invalid, "Say told, if the class knows that it may be looked at, or ask, so that each person is asked.")

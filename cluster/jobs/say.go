@@ -48,6 +48,7 @@ const (
 	WhyMoreMemory    Code = "more-memory"
 	WhySignIn        Code = "sign-in"
 	WhySalvaged      Code = "salvaged"
+	WhyDailyYields   Code = "daily-yields"
 )
 
 // These are what a worker says when it gives a job back.
@@ -107,6 +108,7 @@ var sentences = map[Code]string{
 	WhyMoreMemory:    "it was too large for the memory of %s; it goes to a GPU with more",
 	WhySignIn:        "sign in again",
 	WhySalvaged:      "brought back from a history that was left behind",
+	WhyDailyYields:   "this daily gave its GPU back; it is rendered later",
 
 	WhyUnsent:         "ComfyUI stopped before it was sent this job",
 	WhyStoppedHere:    "ComfyUI stopped while running this job",

@@ -13,12 +13,15 @@ type Minute struct {
 	N  int64 `cbor:"2,keyasint"`
 }
 
-// RunningOf is how many jobs of a user a worker holds.
-func (t *Table) RunningOf(u cluster.User) int {
-	if a := t.users[u]; a != nil {
-		return a.running
-	}
-	return 0
+// RunningOf is how many jobs of a user a worker holds, without dailies.
+func (t *Table) RunningOf(u cluster.User) (n int) {
+	t.active.Each(func(j *Job) bool {
+		if j.ID.User == u && j.Priority != Overnight {
+			n++
+		}
+		return true
+	})
+	return n
 }
 
 // Served is how many jobs a worker ran for a user that ended in the hour before

@@ -32,7 +32,6 @@ type account struct {
 	number    int64 // submits so far
 	endNumber int64 // ends so far
 	open      queue
-	running   int      // of the open ones, those that a worker holds
 	ended     []*Job   // by EndNumber
 	served    []Minute // oldest first
 	lanes     []*Lane  // of the open ones, those that are pending
@@ -196,7 +195,6 @@ func (t *Table) place(j *Job) {
 	}
 	if j.State.Active() {
 		t.active.Add(j)
-		a.running++
 	}
 }
 
@@ -210,7 +208,6 @@ func (t *Table) unplace(j *Job) {
 	t.waiting.Remove(j)
 	if j.State.Active() {
 		t.active.Remove(j)
-		a.running--
 	}
 }
 

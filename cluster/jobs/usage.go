@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"math/bits"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -37,14 +38,7 @@ func (t *Table) Began(u cluster.User) int64 {
 // in milliseconds, as far as their rows are kept.
 func (t *Table) HadSince(u cluster.User, since, now int64) (had int64) {
 	t.sinceThen(u, since, func(j *Job) {
-		end := j.GpuDone
-		if end == 0 {
-			end = j.Ended
-		}
-		if end == 0 {
-			end = now
-		}
-		had += max(0, end-max(j.Started, since))
+		had += max(0, cmp.Or(j.GpuDone, j.Ended, now)-max(j.Started, since))
 	})
 	return had
 }
@@ -59,19 +53,19 @@ func (t *Table) BegunSince(u cluster.User, since int64) (n int) {
 	return n
 }
 
-// sinceThen calls f for a user's jobs that had a GPU after a moment.
+// sinceThen calls f for a user's jobs that had a GPU after a moment, but for dailies.
 func (t *Table) sinceThen(u cluster.User, since int64, f func(*Job)) {
 	a := t.users[u]
 	if a == nil {
 		return
 	}
 	for i := len(a.ended) - 1; i >= 0 && a.ended[i].Ended >= since; i-- {
-		if a.ended[i].Started > 0 {
+		if a.ended[i].Started > 0 && a.ended[i].Priority != Overnight {
 			f(a.ended[i])
 		}
 	}
 	a.open.Each(func(j *Job) bool {
-		if j.Started > 0 {
+		if j.Started > 0 && j.Priority != Overnight {
 			f(j)
 		}
 		return true
@@ -98,7 +92,7 @@ func fade(used, minutes int64) int64 {
 
 // charge settles what the running attempt of j has had.
 func (t *Table) charge(j *Job, now int64) {
-	if j.Started == 0 || j.Form == "" {
+	if j.Started == 0 || j.Form == "" || j.Priority == Overnight {
 		return
 	}
 	a := t.account(j.ID.User)

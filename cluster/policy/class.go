@@ -85,9 +85,9 @@ func (r *round) blocks(p *person) string {
 }
 
 // keeps is why this job of theirs may not begin now, "" if it may. What the instructor
-// wants now passes the class's and the user's bounds, and no pause.
+// wants now, and a daily, pass the class's and the user's bounds, and no pause.
 func (r *round) keeps(p *person, j *jobs.Job) string {
-	if j.Urgent && !r.view.Paused.Users[p.name] {
+	if (j.Urgent || j.Priority == jobs.Overnight) && !r.view.Paused.Users[p.name] {
 		return ""
 	}
 	return r.blocks(p)
@@ -114,12 +114,11 @@ func (r *round) bound(p *person) {
 // holds is why this job may not begin in the class as it is, "" if it may.
 func (r *round) holds(j *jobs.Job, w cluster.WorkerID) string {
 	v := r.view
-	switch v.Class.Mode {
-	case HandsOff:
-		if j.Priority != jobs.Instructor && !j.Urgent {
-			return "hands off: only the instructor's jobs begin now"
-		}
-	case WindDown:
+	switch {
+	case j.Priority == jobs.Overnight: // it has the night's own hours
+	case v.Class.Mode == HandsOff && j.Priority != jobs.Instructor && !j.Urgent:
+		return "hands off: only the instructor's jobs begin now"
+	case v.Class.Mode == WindDown:
 		run, load := v.expect(j, w, r.coldOn(w, j.LoadKey()))
 		if v.Now+run+load > v.Class.Until {
 			return "winding down: it would not be over before " + clock(v.Class.Until)
@@ -140,7 +139,7 @@ func Ending(v View) (out []jobs.Job) {
 		return nil
 	}
 	for _, j := range v.Jobs.Active() {
-		if !j.Preemptible(true) {
+		if !j.Preemptible(true) || j.Priority == jobs.Overnight {
 			continue
 		}
 		run, load := v.expect(&j, j.Worker, v.Jobs.Cold(j.ID))
@@ -168,11 +167,8 @@ func Urgent(t *jobs.Table, class ClassMode) (out []jobs.Job) {
 
 // ahead reports whether a job was given to a worker that still runs another.
 func ahead(t *jobs.Table, j *jobs.Job) (yes bool) {
-	if j.State != jobs.Assigned {
-		return false
-	}
 	t.Held(func(o *jobs.Job) bool {
-		yes = o.Worker == j.Worker && o.Started != 0 && o.GpuDone == 0
+		yes = j.State == jobs.Assigned && o.Worker == j.Worker && o.Started != 0 && o.GpuDone == 0
 		return !yes
 	})
 	return yes

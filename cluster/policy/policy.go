@@ -120,7 +120,7 @@ func Admit(v View, j jobs.Job) (jobs.Assign, bool) {
 	r := newRound(&v)
 	r.run()
 	h := &head{person: r.person(j.ID.User), job: &j, load: j.LoadKey(), next: func() *jobs.Job { return nil }}
-	if len(r.idle) == 0 || r.blocks(h.person) != "" || !r.feasible(h) {
+	if len(r.idle) == 0 || !r.feasible(h) {
 		return jobs.Assign{}, false
 	}
 	r.give(h, r.choose(h))

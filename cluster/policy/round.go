@@ -313,13 +313,16 @@ const (
 	boosted        // its user goes first for a while
 	starved        // fair: its user has waited for longer than the guard allows
 	usual
-	behind // the instructor put it after one that still waits
+	behind    // the instructor put it after one that still waits
+	overnight // a daily that has lost its worker
 )
 
 func (r *round) rank(h *head) int {
 	switch {
 	case h.job.Urgent:
 		return atOnce
+	case h.job.Priority == jobs.Overnight:
+		return overnight
 	case r.after(h.job) != usual:
 		return r.after(h.job)
 	case h.job.Fronted():

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
@@ -39,7 +40,8 @@ func everything() snapshot {
 			Number:   1, Lesson: &classroom.Lesson{Name: "l"}, Said: []classroom.Said{{At: 1, To: []cluster.User{"ann"}}}, Hands: []classroom.Hand{{User: "ann"}},
 			Told: 1, Looks: []classroom.Looks{{User: "ann", Last: []classroom.Look{{At: 1}}}}, Folders: []classroom.Folder{{Node: "n", Templates: []classroom.Template{{Name: "t"}}}},
 		},
-		Takes: takes.Snapshot{Homes: []takes.Home{{User: "ann", Takes: []takes.Take{{Path: "a.png", Mark: takes.Star}}}}},
+		Dailies: dailies.Snapshot{Rows: []dailies.Daily{{Wish: dailies.Wish{Changes: []dailies.Change{{}}}}}, Night: dailies.Night{Plan: dailies.Plan{Until: 1}, Shares: []dailies.Share{{}}}},
+		Takes:   takes.Snapshot{Homes: []takes.Home{{User: "ann", Takes: []takes.Take{{Path: "a.png", Mark: takes.Star}}}}},
 	}
 }
 
@@ -49,6 +51,7 @@ func digestOf(s snapshot) uint64 {
 	m.jobs, m.files, m.people, m.models, m.nodes = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), restoreNodes(s.Nodes)
 	m.seen, m.audit, m.settings = restoreRemembered(s.Seen), s.Audit, s.Settings
 	m.class, m.takes = classroom.Restore(s.Classroom), takes.Restore(s.Takes)
+	m.dailies = dailies.Restore(s.Dailies)
 	return m.digest()
 }
 

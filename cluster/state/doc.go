@@ -16,4 +16,5 @@
 //	takes.go         what jobs made, entered when they end
 //	memory.go        answers of recent commands
 //	watch.go await.go refs.go   what others read here
+//	dailies.go  a daily and its job change together
 package state

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
@@ -166,6 +167,15 @@ func history(level uint32) (all []cluster.Command) {
 	picked := []files.Picked{{Place: files.Place{Area: files.Output, Subfolder: "shots", Name: "b_00001_.png"}, Ref: ref}}
 	do(&files.Discard{User: "ann", Files: picked}, &files.Discard{User: "ann"}, &files.Discard{User: "ann", Files: picked, Undo: true}, &files.Discard{User: "ann", Files: picked}, &files.Expire{User: "ann", Before: forever})
 	do(&files.Remove{User: "ann", Files: []files.Picked{{Place: files.Place{Area: files.Output, Subfolder: "shots", Name: "a_00001_.png"}, Ref: ref}}})
+
+	// A daily makes room once, and is rendered at the second try.
+	d, first, second := id("ann", "d"), id("ann", "d-1"), id("ann", "d-2")
+	do(&dailies.Ask{Wish: dailies.Wish{Job: *submit(d, false), Draft: "a.png", Changes: []dailies.Change{{Name: "steps", From: "4", To: "30"}}, Guess: 9}}, &dailies.Ask{})
+	do(&dailies.SetNight{Plan: dailies.Plan{Until: 1}}, &dailies.SetNight{Plan: dailies.Plan{Until: 9e7, Budget: 5000}})
+	do(&dailies.Begin{ID: d}, &dailies.Begin{ID: d, Try: 1}, &jobs.Assign{Lease: lease(first, 1)}, &jobs.Started{Lease: lease(first, 1)})
+	do(&dailies.Yield{ID: d}, &dailies.Yield{ID: d}, &jobs.Finish{Lease: lease(first, 1), State: jobs.Cancelled, History: ref})
+	do(&dailies.Begin{ID: d, Try: 2}, &jobs.Assign{Lease: lease(second, 1)}, &jobs.Started{Lease: lease(second, 1)}, &jobs.Finish{Lease: lease(second, 1), State: jobs.Done, History: ref})
+	do(&dailies.Withdraw{ID: d}, &dailies.Withdraw{ID: d}, &dailies.SetNight{})
 	return all
 }
 

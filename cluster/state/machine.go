@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
@@ -21,18 +22,19 @@ type Machine struct {
 	kinds registry
 	log   *slog.Logger
 
-	mu     sync.RWMutex
-	now    int64 // table time, never goes back
-	index  uint64
-	jobs   *jobs.Table
-	files  *files.Table
-	people *people.Table
-	models *models.Table
-	class  *classroom.Table
-	takes  *takes.Table
-	seen   remembered
-	audit  []Audit
-	halted error // why nothing more is applied: reads go on, marked stale
+	mu      sync.RWMutex
+	now     int64 // table time, never goes back
+	index   uint64
+	jobs    *jobs.Table
+	files   *files.Table
+	people  *people.Table
+	models  *models.Table
+	class   *classroom.Table
+	takes   *takes.Table
+	dailies *dailies.Table
+	seen    remembered
+	audit   []Audit
+	halted  error // why nothing more is applied: reads go on, marked stale
 
 	nodes    *nodes
 	settings Settings
@@ -56,7 +58,7 @@ func New(log *slog.Logger) *Machine {
 // clear empties the tables. The lock is held, or nobody else has m yet.
 func (m *Machine) clear() {
 	m.jobs, m.files, m.people, m.models, m.class, m.nodes = jobs.New(), files.New(), people.New(), models.New(), classroom.New(), newNodes()
-	m.takes, m.seen, m.audit, m.settings = takes.New(), newRemembered(), nil, Settings{}
+	m.takes, m.dailies, m.seen, m.audit, m.settings = takes.New(), &dailies.Table{}, newRemembered(), nil, Settings{}
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
 	m.touched = map[jobs.ID]uint64{}
 	m.jobs.Spelled(m.level < codes)
@@ -236,7 +238,8 @@ func planJobs(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (fu
 	for _, id := range ids {
 		ch.Jobs[id] = true
 	}
-	return m.thenCollect(cmd, mutate), err
+	mutate = m.thenCollect(cmd, mutate)
+	return func() any { out := mutate(); m.dailies.Follow(cmd, m.jobs, m.now); return out }, err
 }
 
 // planFiles has the rules across tables as well: only the holder of a job's lease may
@@ -302,6 +305,7 @@ func (m *Machine) digest() uint64 {
 	m.models.Digest(&d)
 	m.class.Digest(&d)
 	m.takes.Digest(&d)
+	m.dailies.Digest(&d)
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
 	m.seen.digest(&d)
@@ -330,6 +334,7 @@ type snapshot struct {
 
 	Classroom classroom.Snapshot `cbor:"14,keyasint,omitzero"`
 	Takes     takes.Snapshot     `cbor:"15,keyasint,omitzero"`
+	Dailies   dailies.Snapshot   `cbor:"16,keyasint,omitzero"`
 }
 
 const snapshotVersion = 1
@@ -343,6 +348,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Jobs: m.jobs.Snapshot(), Files: m.files.Snapshot(), People: m.people.Snapshot(), Models: m.models.Snapshot(),
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
+		Dailies: m.dailies.Snapshot(),
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -361,7 +367,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.nodes, m.settings, m.level, m.checked, m.marked = restoreNodes(s.Nodes), s.Settings, max(s.Level, 1), s.Checked, mark{}
 	m.jobs, m.files, m.people, m.models, m.class = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), classroom.Restore(s.Classroom)
 	m.jobs.Spelled(m.level < codes)
-	m.takes, m.seen, m.audit, m.halted = takes.Restore(s.Takes), restoreRemembered(s.Seen), s.Audit, nil
+	m.takes, m.dailies, m.seen, m.audit, m.halted = takes.Restore(s.Takes), dailies.Restore(s.Dailies), restoreRemembered(s.Seen), s.Audit, nil
 	m.mu.Unlock()
 	m.notifyAll(s.Index)
 	m.waits.reached(s.Index)

@@ -30,6 +30,7 @@ func (m *Machine) Refs(ch cluster.Change) (out []cluster.Ref) {
 	out = append(out, m.files.Refs(ch.Users, all)...)
 	if all { // else they came with their jobs
 		out = append(out, m.takes.Refs()...)
+		out = append(out, m.dailies.Refs()...)
 	}
 	if all || ch.Tables["classroom"] > 0 {
 		out = append(out, m.class.Refs()...)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
@@ -22,7 +23,7 @@ import (
 //	3  limits of disk space, and the removing of files
 //	4  the packs of custom nodes whose files pages get; prices
 //	5  codes in place of sentences (see before5.go)
-//	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes
+//	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes, dailies
 const baseLevel = 6
 
 // rows is every command there is, one row each: its type, the level at which it may
@@ -118,6 +119,12 @@ func rows() []command {
 
 		row[takes.SetMark](6, planTakes, Core, harmless),
 		row[takes.SetNote](6, planTakes, Core, harmless),
+
+		row[dailies.Ask](6, planDailies, Core),
+		row[dailies.Withdraw](6, planDailies, Core),
+		row[dailies.Begin](6, planDailies, Core, harmless),
+		row[dailies.Yield](6, planDailies, Core),
+		row[dailies.SetNight](6, planDailies, Instructor, audited(func(_ *Machine, c *dailies.SetNight) note { return note{}.or(c.Until == 0) }, "planned the dailies", "stopped the dailies")),
 	}, nextRows()...)
 }
 

@@ -8,6 +8,27 @@ type Classroom struct {
 	Lesson   *Lesson   `json:"lesson,omitempty"` // that writes itself down now
 	Said     []Said    `json:"said"`             // the newest first
 	Told     int64     `json:"told,omitempty"`   // since when the class knows that its workspaces may be looked at, 0 = it does not
+	Dailies  Dailies   `json:"dailies"`
+}
+
+// Night is when dailies are rendered, in milliseconds since 1970, and for how much.
+type Night struct {
+	From     int64  `json:"from"`
+	Until    int64  `json:"until"`
+	Budget   int64  `json:"budget"` // micro-units of Currency, or without one milliseconds of GPU time; 0 = no limit
+	Currency string `json:"currency"`
+}
+
+// Dailies is the newest night, and what waits for one.
+type Dailies struct {
+	Night
+	Spent     int64 `json:"spent"` // in the budget's unit
+	Done      int64 `json:"done"`
+	Failed    int64 `json:"failed"`
+	Rendering int   `json:"rendering"`
+	Waiting   int   `json:"waiting"`
+	People    int   `json:"people"`   // whose dailies wait
+	Expected  int64 `json:"expected"` // milliseconds of GPU time for those, judged by their drafts
 }
 
 // Handout is a workflow that the instructor has sent to people.

@@ -364,19 +364,20 @@ const (
 	ReleaseWorker Verb = "release-worker" // out of quarantine
 	AllowPack     Verb = "allow-pack"     // pages get the files of Pack, in the form whose digest begins with Form
 	ForbidPack    Verb = "forbid-pack"
-	SayText       Verb = "say"    // Text to Users
-	UnsayText     Verb = "unsay"  // takes back what was said at Until
-	LowerHand     Verb = "hand"   // User's
-	RecallHandout Verb = "recall" // number N
-	SetLesson     Verb = "lesson" // begins the one called Text; "" ends it
-	SetLooks      Verb = "looks"  // Mode told: the class knows that its workspaces may be looked at; ask: each is asked
+	SayText       Verb = "say"     // Text to Users
+	UnsayText     Verb = "unsay"   // takes back what was said at Until
+	LowerHand     Verb = "hand"    // User's
+	RecallHandout Verb = "recall"  // number N
+	SetLesson     Verb = "lesson"  // begins the one called Text; "" ends it
+	PlanDailies   Verb = "dailies" // in Night; without one they stop
+	SetLooks      Verb = "looks"   // Mode told: the class knows that its workspaces may be looked at; ask: each is asked
 )
 
 // Verbs lists every verb.
 func Verbs() []Verb {
 	return []Verb{
 		CancelJob, RetryJob, FrontJobs, DisablePerson, EnablePerson, SignOutPerson, PauseQueue, ResumeQueue, SetMode, NowJobs, MoveJobs, UnmoveJobs, SetClass, SetQuota, SetDisk, BoostPerson, DrainNode, UndrainNode, ForgetNode,
-		RestartWorker, StopWorker, StartWorker, FreeWorker, ReleaseWorker, AllowPack, ForbidPack, SayText, UnsayText, LowerHand, RecallHandout, SetLesson, SetLooks,
+		RestartWorker, StopWorker, StartWorker, FreeWorker, ReleaseWorker, AllowPack, ForbidPack, SayText, UnsayText, LowerHand, RecallHandout, SetLesson, SetLooks, PlanDailies,
 	}
 }
 
@@ -398,6 +399,7 @@ type Action struct {
 	Pack   string           `json:"pack,omitempty"`
 	Form   string           `json:"form,omitempty"`  // "" = the only one that pages do not have
 	Lines  int              `json:"lines,omitempty"` // of a log; 0 = all that is kept
+	Night  Night            `json:"night,omitzero"`
 	// Numbers of class, quota and boost; Until is milliseconds since 1970.
 	N       int64 `json:"n,omitempty"`
 	Queued  int64 `json:"queued,omitempty"`

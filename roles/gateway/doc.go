@@ -28,6 +28,7 @@
 //	lastwork      what somebody worked on last
 //	userdata      settings and documents; templates are the workshop's own workflows
 //	takes         what their jobs made, and what they think of it
+//	dailies       takes that are rendered again by night
 //	media         pictures in both directions; quota is how much one person may store
 //	capabilities  what the workers can do: nodes, models, scripts
 //	assets        files of the page; frontend and wheels fetch and check them

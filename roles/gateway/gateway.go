@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/assets"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/carry"
+	"github.com/ahelme/comfyume/roles/gateway/dailies"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
@@ -56,6 +57,7 @@ type Tables interface {
 	Models(func(*models.Table))
 	Classroom(func(*classroom.Table))
 	takes.Tables
+	dailies.Tables
 }
 
 // Config of a Gateway.
@@ -166,6 +168,7 @@ type Gateway struct {
 	krita     *krita.Desk
 	seats     *seat.Seats
 	takes     *takes.Desk
+	dailies   *dailies.Desk
 	carry     *carry.Carrier
 	memory    *web.Memory
 	quotas    *quota.Book
@@ -229,6 +232,7 @@ func New(cfg Config) *Gateway {
 		Logger: g.log, Now: cfg.Now,
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound})
+	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now}
 	g.carry = carry.New(carry.Config{
 		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs, Entry: g.reader.Made,
 	})

@@ -92,6 +92,9 @@ var law = map[string]rule{
 	"GET /workshop/takes/{take}":          {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take} }},
 	"GET /workshop/takes/{take}/workflow": {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/workflow"} }},
 
+	"GET /workshop/takes/{take}/settings": {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/settings"} }},
+	"GET /workshop/dailies":               {own, at("/workshop/dailies")}, "POST /workshop/takes/{take}/daily": {acts, nil}, "POST /workshop/dailies/{id}/remove": {acts, nil},
+
 	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},
 
 	"GET /internal/logs": {shared, nil}, "GET /internal/logs/raw": {shared, nil}, "PATCH /internal/logs/subscribe": {acts, nil}, "GET /internal/folder_paths": {shared, nil},

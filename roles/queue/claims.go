@@ -178,7 +178,7 @@ func (s *Scheduler) view(t *jobs.Table, rules Rules) (policy.View, map[cluster.W
 		}
 	}
 	byWorker := map[cluster.WorkerID]*claim{}
-	idle, soon := s.asking(held, v.NearlyDone)
+	idle, soon := s.asking(held, held.nearly(v.NearlyDone))
 	for _, c := range idle {
 		v.Idle = append(v.Idle, c.Claim)
 		byWorker[c.Worker] = c

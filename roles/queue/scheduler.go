@@ -9,6 +9,7 @@
 //	leases.go    jobs of workers that are gone     held.go      which worker has which jobs
 //	ahead.go     jobs given early, taken back     urgent.go    jobs stopped for urgent ones
 //	forecast.go  when waiting jobs will begin     workers.go   what is known of each worker
+//	night.go     dailies, when a GPU has nothing else to do
 package queue
 
 import (
@@ -21,6 +22,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
@@ -46,6 +48,7 @@ var errStopping = cluster.Errorf(cluster.Unavailable, "this node is stopping")
 // Reader gives a look at the job table; state.Machine is one.
 type Reader interface {
 	Jobs(f func(*jobs.Table))
+	Dailies(f func(*dailies.Table, *jobs.Table))
 }
 
 // Watcher tells what moved; state.Watcher is one.
@@ -259,6 +262,7 @@ func (s *Scheduler) pass(ctx context.Context) {
 	s.unstage(ctx)
 	s.dispatch(ctx)
 	s.urge(ctx)
+	s.night(ctx)
 }
 
 // follower keeps claims for the length of a lease, in case this node is about

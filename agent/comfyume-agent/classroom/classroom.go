@@ -3,7 +3,7 @@
 // what it did. It refuses to know how an agent is reached.
 //
 //	classroom.go  say, unsay, hands, lower     handouts.go  handout, handouts, recall, lesson
-//	looks.go      look, looks
+//	looks.go      look, looks                  dailies.go   dailies
 package classroom
 
 import (
@@ -41,6 +41,7 @@ type Commands struct {
 	Lesson   lesson  `cmd:"" help:"Begin a lesson, in which each run of your own ComfyUI is handed out as the next step."`
 	Look     look    `cmd:"" help:"Print where somebody's ComfyUI can be seen, without changing anything there; or ask them first."`
 	Looks    looks   `cmd:"" help:"Print or choose who allows such looks: each person (ask), or nobody has to, because the class was told (told)."`
+	Dailies  dailies `cmd:"" help:"Print how the dailies stand, or plan the night in which they are rendered."`
 }
 
 type say struct {

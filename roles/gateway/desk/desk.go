@@ -26,8 +26,9 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
-	"desk":  {title: "Desk", styles: []string{"still"}},
-	"takes": {title: "Takes", styles: []string{"still", "player"}},
+	"desk":    {title: "Desk", styles: []string{"still"}},
+	"dailies": {title: "Dailies", styles: []string{"still"}},
+	"takes":   {title: "Takes", styles: []string{"still", "player"}},
 }
 
 type page struct {

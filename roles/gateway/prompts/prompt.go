@@ -2,7 +2,6 @@ package prompts
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -87,29 +86,9 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 		// It stands in the row; a page's own is a UUID.
 		return comfy.PromptResponse{}, comfy.NewPromptError("invalid_client_id", "The client_id cannot be used", fmt.Sprintf("Use at most %d bytes.", jobview.MaxClientID))
 	}
-	info := p.cfg.Known.Info()
-	graph, err := workflow.ParseGraph(req.Prompt)
+	w, err := p.check(user, req)
 	if err != nil {
-		return comfy.PromptResponse{}, comfy.InvalidJSON(err)
-	}
-	if info != nil { // a refusal shows what can be chosen
-		if info, err = p.cfg.Known.Offered(user).Apply(info, graph.Classes()); err != nil {
-			return comfy.PromptResponse{}, err
-		}
-	}
-	owns := func(value string) bool { return p.cfg.Media.Owns(user, value) }
-	if err := graph.Settle(info, string(user), owns); err != nil {
-		return comfy.PromptResponse{}, comfy.InvalidJSON(err)
-	}
-	outputs, nodeErrors, refusal := validation.Check(graph, info, p.checks(user, req, info))
-	if refusal == nil {
-		refusal = validation.Trespasses(req, graph, info, owns)
-	}
-	if refusal != nil {
-		return comfy.PromptResponse{}, refusal
-	}
-	if err := p.cfg.Room(user, 0); err != nil {
-		return comfy.PromptResponse{}, roomError(err)
+		return comfy.PromptResponse{}, err
 	}
 	if p.cfg.Quota != nil {
 		if err := p.cfg.Quota(user); err != nil {
@@ -119,7 +98,7 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 	if req.PromptID == "" {
 		req.PromptID = uuid.NewString()
 	}
-	cmd, err := p.submitOf(user, req, graph, info)
+	cmd, err := p.submitOf(user, req, w.graph, w.info)
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
@@ -130,7 +109,7 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 		defer p.release(user, req.Secrets)
 	}
 	var word chan jobs.Failure
-	if p.words.judged(graph, info) {
+	if p.words.judged(w.graph, w.info) {
 		word = p.words.await(cmd.ID)
 	}
 	out, err := web.Commit(ctx, p.cfg.Propose, cmd)
@@ -143,13 +122,64 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 	if err := out.Decode(&acc); err != nil {
 		return comfy.PromptResponse{}, err
 	}
-	p.cfg.Waits(req.ClientID, cmd.ID, outputs)
+	p.cfg.Waits(req.ClientID, cmd.ID, w.outputs)
 	if word != nil {
 		if err := p.words.firstWord(ctx, cmd.ID, word); err != nil {
 			return comfy.PromptResponse{}, err
 		}
 	}
-	return comfy.PromptResponse{PromptID: req.PromptID, Number: float64(jobview.QueueBase + acc.Number), NodeErrors: nodeErrors}, nil
+	return comfy.PromptResponse{PromptID: req.PromptID, Number: float64(jobview.QueueBase + acc.Number), NodeErrors: w.nodeErrors}, nil
+}
+
+// checked is a workflow of which at least a part can run.
+type checked struct {
+	graph      *workflow.Graph
+	info       *workflow.ObjectInfo // nil: no worker is known
+	outputs    []string
+	nodeErrors comfy.NodeErrors // of the parts that cannot
+}
+
+// Prepare makes the job of a request without queueing it. Nobody will be there when it runs, so all
+// of it must be able to. Errors are those of Submit.
+func (p *Queue) Prepare(user cluster.User, req *comfy.PromptRequest) (*jobs.Submit, error) {
+	w, err := p.check(user, req)
+	if err != nil {
+		return nil, err
+	}
+	if len(w.nodeErrors) > 0 {
+		return nil, comfy.OutputsFailed(w.nodeErrors, nil)
+	}
+	req.PromptID = uuid.NewString()
+	return p.submitOf(user, req, w.graph, w.info)
+}
+
+// check refuses what a ComfyUI would, what is not the user's, and who has no room for results.
+func (p *Queue) check(user cluster.User, req *comfy.PromptRequest) (checked, error) {
+	info := p.cfg.Known.Info()
+	graph, err := workflow.ParseGraph(req.Prompt)
+	if err != nil {
+		return checked{}, comfy.InvalidJSON(err)
+	}
+	if info != nil { // a refusal shows what can be chosen
+		if info, err = p.cfg.Known.Offered(user).Apply(info, graph.Classes()); err != nil {
+			return checked{}, err
+		}
+	}
+	owns := func(value string) bool { return p.cfg.Media.Owns(user, value) }
+	if err := graph.Settle(info, string(user), owns); err != nil {
+		return checked{}, comfy.InvalidJSON(err)
+	}
+	outputs, nodeErrors, refusal := validation.Check(graph, info, p.checks(user, req, info))
+	if refusal == nil {
+		refusal = validation.Trespasses(req, graph, info, owns)
+	}
+	if refusal != nil {
+		return checked{}, refusal
+	}
+	if err := p.cfg.Room(user, 0); err != nil {
+		return checked{}, roomError(err)
+	}
+	return checked{graph, info, outputs, nodeErrors}, nil
 }
 
 // checks are what a workflow is held against. While this gateway does not know
@@ -298,21 +328,6 @@ func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
-}
-
-// PromptInfo is GET /prompt.
-func (p *Queue) PromptInfo(c *web.Call) {
-	raw, err := json.Marshal(map[string]any{"exec_info": map[string]int{"queue_remaining": p.remaining(c.User)}})
-	if err != nil {
-		c.Fail(err)
-		return
-	}
-	c.JSON(raw)
-}
-
-func (p *Queue) remaining(u cluster.User) (n int) {
-	p.cfg.Tables.Jobs(func(t *jobs.Table) { n = t.Remaining(u) })
-	return n
 }
 
 // Secrets returns the tokens that came with a job, for its worker.

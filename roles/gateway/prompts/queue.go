@@ -108,3 +108,18 @@ func (p *Queue) cancelIDs(ctx context.Context, u cluster.User, ids []jobs.ID) (j
 	}
 	return touched, out.Decode(&touched)
 }
+
+// PromptInfo is GET /prompt.
+func (p *Queue) PromptInfo(c *web.Call) {
+	raw, err := json.Marshal(map[string]any{"exec_info": map[string]int{"queue_remaining": p.remaining(c.User)}})
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.JSON(raw)
+}
+
+func (p *Queue) remaining(u cluster.User) (n int) {
+	p.cfg.Tables.Jobs(func(t *jobs.Table) { n = t.Remaining(u) })
+	return n
+}

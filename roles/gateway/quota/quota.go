@@ -72,6 +72,9 @@ func (s *Person) Change() (done func()) {
 	return s.changing.Unlock
 }
 
+// ErrTooMany is for whom Log refuses.
+var ErrTooMany = cluster.Errorf(cluster.Quota, "That was too many changes at once. Wait a minute and try again.")
+
 // Log reports whether n bytes more may go into the log now, and counts them.
 func (s *Person) Log(n int) bool {
 	now := s.all.cfg.Now()

@@ -82,28 +82,57 @@ func (d *Desk) Take(c *web.Call) {
 	}{take: shown(&m.file, &m.row, d.names(c), d.gpus()), Prompts: []string{}, Models: []string{}, Settings: map[string]string{}}
 	if g := m.graph; g != nil {
 		out.Prompts, out.Models, out.Settings = web.NotNil(g.Prompts()), web.NotNil(g.Models()), g.Settings()
-		out.Again, out.Workflow = true, comfy.Workflow(m.entry.Prompt.ExtraData) != nil
+		out.Again, out.Workflow = true, true
 	}
 	c.Answer(out)
 }
 
 var (
 	errAway       = cluster.Errorf(cluster.Unavailable, "The workflow of this take cannot be read now: the machine that keeps it is away. Try again in a minute.")
-	errNoWorkflow = cluster.Errorf(cluster.NotFound, "The workflow of this take was not kept: a program made it, or it came from elsewhere.")
+	errNoWorkflow = cluster.Errorf(cluster.NotFound, "The workflow of this take was not kept: it came from elsewhere.")
 )
 
-// Workflow is GET /workshop/takes/{take}/workflow, as the page had it that queued the job.
+// Workflow is GET /workshop/takes/{take}/workflow, as the page had it that queued the job;
+// else the prompt, which ComfyUI opens too.
 func (d *Desk) Workflow(c *web.Call) {
 	m, err := d.read(c)
 	raw := comfy.Workflow(m.entry.Prompt.ExtraData)
 	switch {
 	case err != nil:
 		c.Fail(err)
+	case raw == nil && m.graph != nil:
+		c.Compressed(m.entry.Prompt.Prompt)
 	case raw == nil:
 		c.Fail(m.without())
 	default:
 		c.Compressed(raw)
 	}
+}
+
+// Draft is a take as something to run again.
+type Draft struct {
+	Take    takes.Take
+	Graph   *workflow.Graph
+	Request comfy.PromptRequest // that made it, for no page
+	Changed []string            // what it was made of and is another now, a sentence each
+}
+
+// Draft reads the caller's take that the route's {take} names. NotFound: it is gone, or what made it
+// was not kept; Unavailable: the machine that keeps that is away.
+func (d *Desk) Draft(c *web.Call) (Draft, error) {
+	m, err := d.read(c)
+	if err != nil {
+		return Draft{}, err
+	}
+	extra, err := rawjson.ParseObject(rawjson.OrEmpty(m.entry.Prompt.ExtraData))
+	if err != nil || m.graph == nil {
+		return Draft{}, m.without()
+	}
+	extra.Delete("create_time")
+	extra.Delete("client_id")
+	m.row.Path = m.file.Place.Path() // a file that was brought has no row
+	req := comfy.PromptRequest{Prompt: m.entry.Prompt.Prompt, ExtraData: extra.Bytes(), PartialExecutionTargets: m.entry.Prompt.Outputs}
+	return Draft{m.row, m.graph, req, d.changed(c.User, &m)}, nil
 }
 
 // Again is POST /workshop/takes/{take}/again: the same prompt, byte for byte. Where it could not
@@ -116,30 +145,20 @@ func (d *Desk) Again(c *web.Call) {
 	if len(c.Body) > 0 && !c.Read(&asked) {
 		return
 	}
-	m, err := d.read(c)
-	if err == nil && m.graph == nil {
-		err = m.without()
-	}
+	draft, err := d.Draft(c)
 	if err != nil {
 		c.Fail(err)
 		return
 	}
-	if changed := d.changed(c.User, &m); len(changed) > 0 && !asked.Anyway {
+	if changed := draft.Changed; len(changed) > 0 && !asked.Anyway {
 		web.JSON(c.RequestCtx, fasthttp.StatusConflict, rawjson.Encode(map[string]any{
 			"error":   comfy.ErrorDetail{Type: "changed", Message: "This cannot become the same take again.", Details: changed[0]},
 			"changed": changed,
 		}))
 		return
 	}
-	extra, err := rawjson.ParseObject(rawjson.OrEmpty(m.entry.Prompt.ExtraData))
-	if err != nil {
-		c.Fail(errNoWorkflow)
-		return
-	}
-	extra = slices.Clone(extra)
-	extra.Delete("create_time")
-	req := comfy.PromptRequest{Prompt: m.entry.Prompt.Prompt, ClientID: asked.Client, ExtraData: extra.Bytes(), PartialExecutionTargets: m.entry.Prompt.Outputs}
-	body, err := req.Encode()
+	draft.Request.ClientID = asked.Client
+	body, err := draft.Request.Encode()
 	if err != nil {
 		c.Fail(err)
 		return

@@ -6,6 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -39,7 +40,7 @@ func (d *Desk) found(u cluster.User, ids []string, binned bool) (out []files.Fil
 func (d *Desk) commit(c *web.Call, size int, cmds ...cluster.Command) {
 	for _, cmd := range cmds {
 		if !d.cfg.Quotas.Of(c.User).Log(size) {
-			c.Fail(cluster.Errorf(cluster.Quota, "That were very many changes at once. Wait a minute and try again."))
+			c.Fail(quota.ErrTooMany)
 			return
 		}
 		if _, err := web.Commit(c, d.cfg.Propose, cmd); err != nil {

@@ -5,6 +5,7 @@ import { now, view } from "./store.js";
 import { theme } from "./theme.js";
 import { cards } from "./verbs/cards.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "./verbs/class.js";
+import { planDailies } from "./verbs/dailies.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
 import { addMachine } from "./verbs/machines.js";
 import { addPeople, toldOfLooks } from "./verbs/people.js";
@@ -24,6 +25,7 @@ export const commands = () => [
     ["send", "Send a workflow to everybody", () => push()],
     view.head.paused ? ["play", "Resume the class", resume, "P"] : ["pause", "Pause the class", pause, "P"],
     ["list", view.classroom.lesson ? `End the lesson “${view.classroom.lesson.name}”` : "Begin a lesson", lesson, "Your runs become steps"],
+    ["clock", "Plan the dailies", planDailies, "Starred drafts, rendered by night"],
     ["send", "Workflows that were sent", handouts],
     ["say", "Messages that were sent", said],
   ]),

@@ -7,7 +7,7 @@ const staleAfter = 5000;
 /** view is the node's (status.View in cluster/status), without head until the first word. */
 export const view = {
   head: null, counts: {}, nodes: [], workers: [], queue: [], more: 0, recent: [], attention: [], people: [], audit: [],
-  log: { servers: [] }, backups: [], packs: [], templates: [], classroom: { handouts: [], said: [] },
+  log: { servers: [] }, backups: [], packs: [], templates: [], classroom: { handouts: [], said: [], dailies: { until: 0 } },
 };
 
 let heard = 0; // when the node last spoke, by this page's clock

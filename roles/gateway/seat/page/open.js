@@ -30,7 +30,8 @@ async function ready() {
 async function openTake(id) {
   const from = `/workshop/takes/${encodeURIComponent(id)}`;
   const [{ shot, n }, workflow] = await Promise.all([from, `${from}/workflow`].map(read));
-  await app.loadGraphData(workflow, true, true, `${shot || "Not saved"} take ${n}`);
+  const name = `${shot || "Not saved"} take ${n ?? ""}`.trim();
+  await (workflow.nodes ? app.loadGraphData(workflow, true, true, name) : app.loadApiJson(workflow, name));
 }
 
 async function read(path) {

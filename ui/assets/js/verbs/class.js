@@ -26,11 +26,11 @@ export const pause = can(() =>
 export const resume = can(() => act(release, "The class goes on.", hold(pauseOf(view, "all")?.why ?? "")));
 
 /** atTime is the next moment at which a clock shows a time such as 17:30. */
-function atTime(text) {
+export function atTime(text, after = now()) {
   const [hours, minutes] = text.split(":").map(Number);
-  const at = new Date(now());
+  const at = new Date(after);
   at.setHours(hours, minutes, 0, 0);
-  return at <= now() ? at.setDate(at.getDate() + 1) : at.getTime();
+  return at <= after ? at.setDate(at.getDate() + 1) : at.getTime();
 }
 
 /** choose are the modes that need a number or a time first. */

@@ -8,7 +8,8 @@ import { jobProgress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
 import { held, personOf, runs, titleOf, waits, whyWaits } from "../status.js";
-import { view } from "../store.js";
+import { now, view } from "../store.js";
+import { dailiesWords, planDailies, stopDailies } from "../verbs/dailies.js";
 import { act, can } from "../verbs/do.js";
 import { again, cancel, move, startNow, step, toFront } from "../verbs/jobs.js";
 import { clock, count, span, upper } from "../words.js";
@@ -111,6 +112,7 @@ function choices(j) {
 const tabs = el("div.tabs", { role: "group", "aria-label": "Show" });
 const order = el("span");
 const selection = el("div.selection", { role: "region", "aria-label": "Marked jobs" });
+const night = el("div");
 const none = el("p.nothing");
 const search = el("input#filter", { type: "search", placeholder: "Name or job", "aria-label": "Filter jobs" });
 search.addEventListener("input", () => {
@@ -120,7 +122,7 @@ search.addEventListener("input", () => {
 
 export function mount(main) {
   const tools = el("div.tools", tabs, search, el("span.grow"), order);
-  main.replaceChildren(el("div.page", tools, el("div.card", rows, none), selection));
+  main.replaceChildren(el("div.page", tools, night, el("div.card", rows, none), selection));
   draw();
 }
 
@@ -128,6 +130,9 @@ export function draw() {
   const tabOf = ([key, [words, list]]) => ({ key, words, n: list().length + (key === "open" ? view.more : 0), on: key === filter });
   keep(tabs, Object.entries(filters).map(tabOf), "key", tab);
   parts(order, [["order", view.head.mode, orderButton]]);
+  const { dailies } = view.classroom, planned = dailies.until > now();
+  night.hidden = !dailies.waiting && dailies.until < now() - 12 * 3_600_000;
+  parts(night, [["dailies", !night.hidden && { words: dailiesWords(dailies), planned }, dailiesLine]]);
 
   const fits = (j) => `${titleOf(j)} ${j.who} ${j.user}`.toLowerCase().includes(typed);
   const list = filters[filter][1]().map(asRow).filter(fits);
@@ -141,6 +146,10 @@ export function draw() {
   parts(selection, [["marked", marked.size > 0 && marked.size, markedBar]]);
   selection.hidden = !marked.size;
 }
+
+const dailiesLine = ({ words, planned }) => el("div.tools", el("p.grow", words),
+  button(planned ? "Change the plan" : "Plan the dailies", { icon: "clock", acts: true, press: planDailies }),
+  planned && button("Stop the dailies", { acts: true, press: stopDailies }));
 
 /** missing is what stands below the rows when they are not all there is. */
 function missing(shown) {

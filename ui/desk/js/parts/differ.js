@@ -4,7 +4,9 @@ import { codecOf, format } from "./file.js";
 import { about, clock, day, size } from "./words.js";
 
 const names = { cfg: "Guidance", sampler_name: "Sampler", length: "Frames" }; // others are called as they are
-const called = (key) => names[key] ?? key[0].toUpperCase() + key.slice(1).replaceAll("_", " ");
+
+/** setting is how people call an input of a node. */
+export const setting = (key) => names[key] ?? key[0].toUpperCase() + key.slice(1).replaceAll("_", " ");
 
 /** facts are [name, words], in the order in which people ask. more is GET takes/ID; seen is what the file itself says. */
 export function facts(take, more = {}, seen = {}) {
@@ -12,7 +14,7 @@ export function facts(take, more = {}, seen = {}) {
   const models = more.models?.length ? more.models : [take.model];
   return [
     ...(more.prompts ?? []).map((text, i) => [i ? `Prompt ${i + 1}` : "Prompt", text]),
-    ["Seed", take.seed ?? seed], ["Steps", take.steps ?? steps], ...Object.entries(settings).map(([key, value]) => [called(key), value]),
+    ["Seed", take.seed ?? seed], ["Steps", take.steps ?? steps], ...Object.entries(settings).map(([key, value]) => [setting(key), value]),
     [models.length > 1 ? "Models" : "Model", models.join(", ")],
     ["Size", seen.width && `${seen.width} × ${seen.height}`], ["Length", long(seen)],
   ].filter(([, words]) => words !== undefined && words !== "").map(([name, words]) => [name, String(words)]);

@@ -230,7 +230,7 @@ class Player {
     this.redraw(this.side,
       (workflow || again) && el("div.deeds", workflow && link("Open its workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" }),
         again && button("Run again", { icon: "retry", title: "Exactly the same, with the same seed", press: () => this.how.again(a) })),
-      workflow === false && el("p.quiet", "Its workflow was not kept: a program made it, or it came from elsewhere."),
+      workflow === false && el("p.quiet", "Its workflow was not kept: it came from elsewhere."),
       this.note("Note", a),
       el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)])),
       button("Remove this take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
@@ -243,7 +243,7 @@ class Player {
 
   note(words, take) {
     const write = (e) => this.how.note(take, e.target.value);
-    return el("label", words, el("textarea", { rows: 2, maxlength: 2000, placeholder: "Only you see it", oninput: write }, take.note));
+    return el("label", words, el("textarea", { rows: 2, maxlength: 500, placeholder: "Only you see it", oninput: write }, take.note));
   }
 
   drop() {

@@ -1,0 +1,93 @@
+package classroom
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+type dailies struct {
+	From   string `placeholder:"HH:MM" help:"When they begin. Default: now."`
+	Until  string `placeholder:"HH:MM" xor:"end" help:"When they end, such as 07:00."`
+	Budget string `placeholder:"AMOUNT" help:"What they may take: money (\"20 EUR\") or GPU time (90m, 4h). Default: no limit."`
+	Stop   bool   `xor:"end" help:"End them now. What is not done waits for the next night."`
+}
+
+// Run plans the night, ends it, or says how it stands.
+func (d *dailies) Run(ctx context.Context, a Agent, v status.View) (err error) {
+	now, was := time.UnixMilli(v.Now), v.Classroom.Dailies
+	if *d == (dailies{}) {
+		return a.Told(was, "%d waiting, %d rendering, %d done, %d failed; %s spent\n%s", was.Waiting, was.Rendering, was.Done, was.Failed, amount(was.Spent, was.Currency), hours(was.Night, now))
+	}
+	var n status.Night
+	if !d.Stop {
+		if n, err = d.night(now); err != nil {
+			return err
+		}
+	}
+	if err := a.Act(ctx, status.Action{Verb: status.PlanDailies, Night: n}); err != nil {
+		return err
+	}
+	return a.Told(n, "%s", hours(n, now))
+}
+
+func (d *dailies) night(from time.Time) (n status.Night, err error) {
+	if d.Until == "" {
+		return n, errors.New("say when the dailies end, such as --until 07:00")
+	}
+	if d.From != "" {
+		if from, err = NextTime(d.From, from); err != nil {
+			return n, err
+		}
+	}
+	until, err := NextTime(d.Until, from)
+	if err != nil {
+		return n, err
+	}
+	n.From, n.Until = from.UnixMilli(), until.UnixMilli()
+	if span, err := time.ParseDuration(d.Budget); err == nil {
+		n.Budget = span.Milliseconds()
+	} else if money, err := config.ParsePrice(strings.ToUpper(d.Budget)); err == nil {
+		n.Budget, n.Currency = money.Hour, money.Currency
+	}
+	if d.Budget != "" && n.Budget <= 0 {
+		return n, fmt.Errorf(`%q is not a budget: use money, such as "20 EUR", or GPU time, such as 90m`, d.Budget)
+	}
+	return n, nil
+}
+
+// NextTime is the first moment after another at which the clock shows a time such as 17:30.
+func NextTime(clock string, after time.Time) (time.Time, error) {
+	at, err := time.Parse("15:04", clock)
+	if err != nil {
+		return at, fmt.Errorf("%q is not a time: use one such as 17:30", clock)
+	}
+	at = time.Date(after.Year(), after.Month(), after.Day(), at.Hour(), at.Minute(), 0, 0, after.Location())
+	if !at.After(after) {
+		at = at.AddDate(0, 0, 1)
+	}
+	return at, nil
+}
+
+func hours(n status.Night, now time.Time) string {
+	if n.Until <= now.UnixMilli() {
+		return "no night is planned, so dailies wait. To plan one: comfyume-agent class dailies --until 07:00"
+	}
+	limit := "without a limit"
+	if n.Budget > 0 {
+		limit = "for at most " + amount(n.Budget, n.Currency)
+	}
+	return fmt.Sprintf("dailies render from %s until %s, %s", time.UnixMilli(n.From).Format("Mon 15:04"), time.UnixMilli(n.Until).Format("Mon 15:04"), limit)
+}
+
+func amount(n int64, currency string) string {
+	if currency == "" {
+		return fmt.Sprintf("%s of GPU time", (time.Duration(n) * time.Millisecond).Round(time.Second))
+	}
+	return status.Money(n, currency)
+}

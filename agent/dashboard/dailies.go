@@ -1,0 +1,38 @@
+package dashboard
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// dailies is what people have asked for, and the newest night.
+func (v *Core) dailies() (out status.Dailies) {
+	v.Node.Core.Machine.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+		n, people := t.Night(v.Now().UnixMilli()), map[cluster.User]bool{}
+		out = status.Dailies{Night: status.Night(n.Plan), Spent: n.Spent, Done: n.Done, Failed: n.Failed}
+		for _, d := range t.All() {
+			if d.State == dailies.Rendering {
+				out.Rendering++
+			} else if !d.State.Ended() {
+				out.Waiting, out.Expected, people[d.Job.ID.User] = out.Waiting+1, out.Expected+d.Guess, true
+			}
+		}
+		out.People = len(people)
+	})
+	return out
+}
+
+// planNight refuses a budget in money that no GPU would take anything of.
+func (v *Core) planNight(ctx context.Context, p cluster.Proposer, n status.Night) error {
+	priced := func(h reports.Heard) bool { return h.Bill != nil && h.Bill.Price.Currency == n.Currency }
+	if n.Currency != "" && !slices.ContainsFunc(v.Node.Reports.List(), priced) {
+		return cluster.Errorf(cluster.Invalid, "No GPU machine has a price in %.3s, so this budget would never run out. Give the budget in GPU time, or start the machines with --gpu-price.", n.Currency)
+	}
+	return cluster.Commit(ctx, p, &dailies.SetNight{Plan: dailies.Plan(n)})
+}

@@ -1,0 +1,89 @@
+// Dailies: starred drafts to ask for by day, and by morning each render beside its draft.
+import { setting } from "../parts/differ.js";
+import { $, button, el, icon, link, parts } from "../parts/dom.js";
+import { frame } from "../parts/frame.js";
+import { get, listen, post } from "../parts/gate.js";
+import { act } from "../parts/notices.js";
+import { called, shotOf, title } from "../parts/player.js";
+import { still } from "../parts/still.js";
+import { tonight } from "../parts/tonight.js";
+import { clock, count } from "../parts/words.js";
+
+const pathOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/");
+
+function hours({ from, until, open, spent_percent: spent }) {
+  if (!until) return "No night is planned yet. What you ask for waits until the instructor plans one.";
+  if (!open) return `They render from ${clock(from)} until ${clock(until)}. Everybody gets an equal share.`;
+  const budget = spent ? ` ${spent} % of the budget is spent; what does not fit waits for the next night.` : "";
+  return `They render until ${clock(until)}, whenever a GPU has nothing else to do.${budget}`;
+}
+
+const head = ({ words, ids }) => el("header.head", el("div", el("h1.far", "Dailies"), el("p.quiet", words)),
+  ids.length > 0 && link("Download with contact sheet", `takes/home.zip?only=${ids}`, { icon: "save", download: true }));
+
+const starred = (shots) => el("section.stack", el("h2", "Starred drafts"), shots.map((takes) => el("div.shot",
+  el("div.line", el("h3.grow", shotOf(takes[0])),
+    button(`Render ${count(takes.length, "take")} tonight`, { look: "main", press: () => tonight(takes, read) })),
+  el("div.drafts", takes.map((t) => el("button", { type: "button", onclick: () => tonight([t], read) },
+    still(t), called(t)))))));
+
+const states = {
+  waiting: ["clock", "Waiting"], yielding: ["clock", "Waiting"], rendering: ["play", "Rendering"],
+  failed: ["alert", "Failed"], cancelled: ["close", "Stopped"], done: ["check", "No new take"],
+};
+
+const blank = (shape, words) => el("div.still", el("span.plain", icon(shape), words));
+
+function daily({ id, draft, name, made, changes, state, why }) {
+  const result = made.find((t) => t.kind === draft?.kind) ?? made[0];
+  const remove = () => act(post(`dailies/${id}/remove`, {}).then(read));
+  const again = draft && !["rendering", "yielding"].includes(state);
+  return el("li.daily",
+    el("figure", draft ? still(draft) : blank("bin", "Removed"), el("figcaption", "Draft")),
+    el("figure", result ? still(result) : blank(...states[state]), el("figcaption", result ? called(result) : "Daily")),
+    el("h3", draft ? title(draft) : name),
+    el("p.quiet", changes.map((c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · ")),
+    why && el("p", why),
+    el("div.line",
+      result && link(draft ? "Compare" : "Watch", `takes#${result.id}${draft ? `+${draft.id}` : ""}`, { icon: "compare" }),
+      again && button(state === "waiting" ? "Change" : "Ask again", { press: () => tonight([draft], read) }),
+      button(state === "rendering" ? "Stop" : "Take off the list", { look: "plain", press: remove })));
+}
+
+const sheet = (words) => (list) => el("section.stack", el("h2", words), el("ul.dailies", list.map(daily)));
+
+const nothing = () => el("div.shot", el("h2", "Draft by day, render by night"),
+  el("p", "Star the takes that you like. Here you give them more steps, a larger size or a better model, ",
+    "and they are rendered again after class."),
+  el("div.line", link("Go to my takes", "takes", { icon: "star", look: "main" })));
+
+async function read() {
+  const [night, { takes }] = await Promise.all([get("dailies"), get("takes")]);
+  const all = night.dailies.map((d) => ({
+    ...d, name: d.draft, draft: takes.find((t) => pathOf(t) === d.draft),
+    made: takes.filter((t) => d.job && t.job === d.job),
+  }));
+  // One job makes a whole batch: its takes are one draft.
+  const jobs = new Set(all.flatMap((d) => [d.draft?.job, d.job]));
+  const drafts = takes.filter((t) => t.mark === "star" && t.job && !jobs.has(t.job) && jobs.add(t.job));
+  const some = (list) => list.length > 0 && list;
+  parts($("#main"), [
+    ["head", { words: hours(night), ids: all.flatMap((d) => d.made.map((t) => t.id)).slice(0, 600) }, head],
+    ["starred", some([...Map.groupBy(drafts, (t) => t.shot_id).values()]), starred],
+    ["open", some(all.filter((d) => !d.job).reverse()), sheet("To be rendered")],
+    ["ended", some(all.filter((d) => d.job)), sheet("Contact sheet")],
+    ["nothing", !all.length && !drafts.length, nothing],
+  ]);
+}
+
+frame("Dailies");
+act(read());
+const quietly = () => document.hidden || read().catch(() => {}); // it is tried again
+let soon = 0;
+listen((type) => {
+  if (type !== "status") return;
+  clearTimeout(soon);
+  soon = setTimeout(quietly, 500);
+});
+setInterval(quietly, 30_000); // the night's hours come with no message
+document.addEventListener("visibilitychange", quietly);

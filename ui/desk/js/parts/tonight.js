@@ -1,0 +1,45 @@
+// Asking for dailies: which settings differ from the draft's.
+import { dialog, el, toast } from "./dom.js";
+import { setting } from "./differ.js";
+import { get, post } from "./gate.js";
+import { called, shotOf } from "./player.js";
+import { count } from "./words.js";
+
+function field(s) {
+  const input = s.options
+    ? el("select", [...new Set([s.value, ...s.options])].map((value) => el("option", value)))
+    : el("input", { type: "number", step: "any", placeholder: `${s.value}, as in the draft` });
+  input.name = s.name;
+  const change = () => {
+    if (input.value === "" || input.value === s.value) return [];
+    return { node: s.node, input: s.input, value: s.options ? input.value : Number(input.value) };
+  };
+  const label = el("label", el("span", setting(s.name), el("span.quiet", ` · ${s.of}`)), input);
+  return { main: s.main, change, label };
+}
+
+/** tonight asks for dailies of takes of one shot; asked is called when some were taken. */
+export async function tonight(takes, asked) {
+  const said = await get(`takes/${takes[0].id}/settings`).catch((e) => void toast(e.message, null, "bad"));
+  if (!said) return;
+  const fields = said.settings.map(field), labels = (main) => fields.filter((f) => f.main === main).map((f) => f.label);
+  let left = takes;
+  dialog({
+    title: `${takes.length > 1 ? count(takes.length, "take") : called(takes[0])} of ${shotOf(takes[0])}`,
+    yes: "Add to my dailies",
+    body: [
+      el("p", "Fill in what should differ. Seed, prompt and everything else stay as they are. ",
+        "With most models another size changes the composition."),
+      labels(true),
+      labels(false).length > 0 && el("details", el("summary", "Other settings"), el("div.stack", labels(false))),
+    ],
+    do: async () => {
+      const changes = fields.flatMap((f) => f.change()), refused = new Map();
+      for (const t of left) await post(`takes/${t.id}/daily`, { changes }).catch((e) => refused.set(t, e.message));
+      left = [...refused.keys()];
+      asked();
+      if (left.length) toast(`Not added: ${left.map(called).join(", ")}. ${refused.get(left[0])}`, null, "bad");
+      return !left.length;
+    },
+  });
+}
