@@ -32,6 +32,8 @@ var bounds = map[string][]string{
 	"workflows and documents":                          {"cluster/files.MaxDocs", "cluster/files.MaxInline", "cluster/files.MaxDocsInline"},
 	"a workflow in the queue":                          {"cluster/jobs.MaxBody"},
 	"workflows and documents, on the disk":             {"cluster/files.MaxDocsBytes"},
+	"dailies that wait":                                {"cluster/dailies.MaxOpen", "cluster/dailies.MaxBytes"},
+	"unfinished uploads":                               {"roles/gateway/uploads.MaxUnfinished"},
 	"uploads":                                          {"cluster/files.MaxUploads"},
 	"files that were replaced or removed, which can be brought back for a day": {"roles/gateway/quota.maxReplaced"},
 	"pixels":                               {"roles/picture.MaxPixels"},

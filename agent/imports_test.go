@@ -139,6 +139,8 @@ func arrows() map[string][]string {
 		"ui/screen":                   {"cluster", "cluster/cure", "cluster/status"},
 		"cluster/policy/night":        {"cluster", "cluster/dailies", "cluster/jobs", "cluster/policy"},
 		"roles/gateway/dailies":       {"cluster", "cluster/dailies", "cluster/jobs", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/prompts", "roles/gateway/quota", "roles/gateway/takes", "roles/gateway/web"},
+		"roles/gpu/proxies":           {"cluster/blob", "cluster/files", "roles/gpu/sandbox", "roles/picture"},
+		"roles/gateway/uploads":       {"cluster", "cluster/files", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/web"},
 		// Programs that drive or measure the product from outside.
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},
 		"cluster/policy/sim/policycheck": {},

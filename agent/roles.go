@@ -130,7 +130,7 @@ func (a *Agent) startGateway(ctx context.Context) error {
 		Room:     room(core, a.node.Blobs), Take: a.node.Blobs.Take,
 		Bound:    func(u cluster.User) int64 { return core.Machine.Settings().Quota(u).Bytes },
 		KeepTemp: a.options.KeepTemp, KeepOutputs: a.options.KeepOutputs,
-		MaxWaiting: a.options.MaxWaiting, MaxBody: int(a.cfg.MaxBody), Logger: a.cfg.Logger,
+		MaxWaiting: a.options.MaxWaiting, MaxBody: int(a.cfg.MaxBody), UploadDir: filepath.Join(a.cfg.StateDir, "uploads"), Logger: a.cfg.Logger,
 	})
 	// From here on pages get events, and workers the tokens that came with a job.
 	a.node.Hear(events.Publish)

@@ -34,9 +34,30 @@ func frames(t *testing.T) []byte {
 // keepResult puts a file among somebody's results, as a custom node may that saves by itself.
 func keepResult(t *testing.T, c *doortest.Client, folder, name string, content []byte) {
 	t.Helper()
+	upload(t, c, map[string]string{"type": "output", "subfolder": folder}, name, content)
+}
+
+// render has a job save a file, and waits for its end.
+func render(t *testing.T, c *doortest.Client, name string, content []byte) {
+	t.Helper()
+	upload(t, c, nil, name, content)
+	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": map[string]any{"1": map[string]any{"class_type": "SketchCopy", "inputs": map[string]any{"file": name}}}}, nil)
+	allEnded(t, c)
+}
+
+func allEnded(t *testing.T, c *doortest.Client) {
+	t.Helper()
+	doortest.Until(t, 2*time.Minute, "all jobs have ended", func() bool {
+		_, _, said, err := c.Do("GET", "/prompt", nil)
+		return err == nil && bytes.Contains(said, []byte(`"queue_remaining":0`))
+	})
+}
+
+func upload(t *testing.T, c *doortest.Client, fields map[string]string, name string, content []byte) {
+	t.Helper()
 	var body bytes.Buffer
 	w := multipart.NewWriter(&body)
-	for key, value := range map[string]string{"type": "output", "subfolder": folder} {
+	for key, value := range fields {
 		if err := w.WriteField(key, value); err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +238,8 @@ const scrolled = `new Promise((done) => {
 	requestAnimationFrame(go);
 })`
 
-// TestBenchTakes measures the page with 2,000 takes, 500 of them films.
+// TestBenchTakes measures the page with 2,000 takes, 500 of them films. The newest fifth, which is what it
+// scrolls through, is made by jobs and so has posters.
 func TestBenchTakes(t *testing.T) {
 	all := 2000
 	switch os.Getenv("COMFYUME_BENCH") {
@@ -234,10 +256,14 @@ func TestBenchTakes(t *testing.T) {
 	}
 	for i := range all {
 		tail := binary.BigEndian.AppendUint32([]byte("\x00\x00\x00\x0cfree"), uint32(i)) // makes it another file
+		name, content := fmt.Sprintf("picture %d.png", i), photos[i%4]
 		if i%4 == 0 {
-			keepResult(t, ann, fmt.Sprint("scene ", i/100), fmt.Sprintf("film %d.mp4", i), append(bytes.Clone(film), tail...))
+			name, content = fmt.Sprintf("film %d.mp4", i), film
+		}
+		if content = append(bytes.Clone(content), tail...); i < all-all/5 {
+			keepResult(t, ann, fmt.Sprint("scene ", i/100), name, content)
 		} else {
-			keepResult(t, ann, fmt.Sprint("scene ", i/100), fmt.Sprintf("picture %d.png", i), append(bytes.Clone(photos[i%4]), tail...))
+			render(t, ann, name, content)
 		}
 	}
 	p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/user001/workshop/", User: "user001", Password: ann.Pass, FrontendLabel: "takes"})

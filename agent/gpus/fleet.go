@@ -28,6 +28,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
+	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
 )
@@ -35,11 +36,12 @@ import (
 // Fleet is this node's ComfyUIs and the workers that drive them: those that are
 // there already, by address, and those that it starts itself.
 type Fleet struct {
-	node  *node.Node
-	cfg   *config.Config
-	log   *slog.Logger
-	meter *meter
-	dog   *watchdog
+	proxies *proxies.Maker
+	node    *node.Node
+	cfg     *config.Config
+	log     *slog.Logger
+	meter   *meter
+	dog     *watchdog
 
 	mu      sync.Mutex
 	all     []*worker
@@ -104,7 +106,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	cfg := gpu.Config{
 		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush,
 		Register: func(ctx context.Context, row models.Worker) error { return work.Register(ctx, row) }, Logger: f.cfg.Logger,
-		Key: key, Version: f.cfg.ComfyUIVersion, Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
+		Proxies: f.proxies.Make, Key: key, Version: f.cfg.ComfyUIVersion, Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
 	}
 	if w.process != nil {
 		cfg.Process, cfg.Dial = w.process, w.process.Dial

@@ -69,6 +69,8 @@ type NewOutput struct {
 	Name string      `cbor:"4,keyasint"` // the worker's name, e.g. "ComfyUI_00007_.png"
 	Ref  cluster.Ref `cbor:"5,keyasint"`
 	Size int64       `cbor:"6,keyasint"`
+	// With Proxies nothing is entered: the file that was entered for Item gets them, if it is still there.
+	Proxies Proxies `cbor:"7,keyasint,omitzero"`
 }
 
 // PutOutputs enters outputs of a job that Lease holds (state checks it against

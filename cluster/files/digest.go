@@ -20,6 +20,9 @@ func (t *Table) Digest(d *cluster.Digest) {
 			if f.Given > 0 { // since level 6
 				d.Int(f.Given)
 			}
+			if f.Proxies != (Proxies{}) { // since level 6
+				d.Value(f.Proxies)
+			}
 			if f.Made > 0 { // since level 6
 				d.Text("made").Int(f.Made)
 			}

@@ -9,6 +9,7 @@
 //	room.go      space that a user takes; files removed   bounds.go    how many documents, settings, uploads
 //	bin.go       results that can come back for a day
 //	snapshot.go  the table as a value                     digest.go    the table as a number
+//	proxies.go   what pages show in place of a result
 package files
 
 import (

@@ -74,7 +74,7 @@ var numbered = regexp.MustCompile(`^(.*)_(\d{5,9})_?(\.[^.]*)?$`)
 
 func (c *PutOutputs) plan(t *Table, now int64) (func() any, error) {
 	for _, o := range c.Outputs {
-		if o.Area == Input || o.Item == "" || len(o.Item) > maxPath || !o.Ref.Valid() || o.Size < 0 {
+		if o.Area == Input || o.Item == "" || len(o.Item) > maxPath || !o.Ref.Valid() || o.Size < 0 || !o.Proxies.valid() {
 			return nil, cluster.Errorf(cluster.Invalid, "not an output")
 		}
 		if err := checkPlace(c.User, Place{o.Area, o.Sub, o.Name}); err != nil {
@@ -87,6 +87,12 @@ func (c *PutOutputs) plan(t *Table, now int64) (func() any, error) {
 		for i, o := range c.Outputs {
 			key := c.Prompt + "\x00" + o.Item
 			p, had := h.items[key]
+			if o.Proxies.Poster != "" {
+				if f := h.files[p]; f != nil && f.Ref == o.Ref {
+					f.Proxies, places[i] = o.Proxies, p
+				}
+				continue
+			}
 			if !had {
 				p = h.nextName(o)
 				h.items[key] = p

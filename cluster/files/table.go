@@ -52,6 +52,7 @@ type File struct {
 	Item    string      `cbor:"6,keyasint,omitempty"` // which item of which node: the same item keeps its name
 	Given   int64       `cbor:"7,keyasint,omitempty"` // the handout that brought it: it takes none of the user's space
 	Made    int64       `cbor:"8,keyasint,omitempty"` // of a result that was discarded: when it was made
+	Proxies Proxies     `cbor:"9,keyasint,omitzero"`
 }
 
 // Setting is one key of a user's ComfyUI settings; Value is raw JSON.
@@ -179,7 +180,7 @@ func (t *Table) Refs(users map[cluster.User]bool, all bool) (out []cluster.Ref) 
 			}
 		}
 		for _, f := range h.files {
-			out = append(out, f.Ref)
+			out = append(append(out, f.Ref), f.Proxies.Refs()...)
 		}
 	}
 	return out

@@ -72,7 +72,7 @@ func rows() []command {
 		row[files.MoveDoc](1, planFiles, Core),
 		row[files.PutSettings](1, planFiles, Core),
 		row[files.PutInput](1, planFiles, Core),
-		row[files.PutOutputs](1, planFiles, Worker),
+		row[files.PutOutputs](1, planFiles, Worker, below(6, (*files.PutOutputs).WithoutProxies)),
 		row[files.Adopt](1, planFiles, Core),
 		row[files.Expire](1, planFiles, Core),
 		row[files.Remove](3, planFiles, Core),

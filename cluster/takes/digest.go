@@ -8,6 +8,9 @@ func (t *Table) Digest(d *cluster.Digest) {
 		for _, k := range home {
 			d.Row("take").Text(string(u)).Text(k.Path).Text(k.Prompt).Text(string(k.History)).Text(k.Shot).Int(k.Number).Text(k.Seed).Text(k.Model)
 			d.Int(k.Steps).Int(k.GPUTime).Text(string(k.Worker)).Text(string(k.Mark)).Text(k.Note)
+			if k.Price.Hour != 0 || k.Price.Currency != "" {
+				d.Value(k.Price)
+			}
 			if k.Words != "" {
 				d.Text(k.Words)
 			}

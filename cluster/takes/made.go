@@ -45,7 +45,7 @@ func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs
 		if row.Prompt != "" { // of a file that had this name before
 			*row = Take{Path: row.Path}
 		}
-		row.Prompt, row.History, row.Shot, row.Worker = f.Prompt, j.History, j.WorkflowID, j.Worker
+		row.Prompt, row.History, row.Shot, row.Worker, row.Price = f.Prompt, j.History, j.WorkflowID, j.Worker, j.Price
 		row.Seed, row.Model, row.Steps, row.Words = j.Recipe.Seed, j.Recipe.Model, j.Recipe.Steps, j.Recipe.Words
 		if j.Started > 0 {
 			row.GPUTime = max(0, cmp.Or(j.GpuDone, j.Ended)-j.Started)

@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
 // The kinds of this table, all since level 6.
@@ -35,6 +36,7 @@ type Take struct {
 	Words   string           `cbor:"13,keyasint,omitempty"` // the first ones that were written for the models
 	GPUTime int64            `cbor:"9,keyasint,omitempty"`  // milliseconds, of the whole job
 	Worker  cluster.WorkerID `cbor:"10,keyasint,omitempty"`
+	Price   jobs.Price       `cbor:"14,keyasint,omitzero"` // of that worker
 	Mark    Mark             `cbor:"11,keyasint,omitempty"`
 	Note    string           `cbor:"12,keyasint,omitempty"`
 }

@@ -48,6 +48,7 @@ func (w *world) settle(u cluster.User) belongings {
 	w.upload(u, "/upload/image", part{"image", b.input, b.inside}).want(w.t, 200)
 	w.upload(u, "/upload/image", part{"image", b.temp, b.inside}, part{"type", "", "temp"}).want(w.t, 200)
 	w.ask(ask{user: u, method: "PUT", target: "/api/etn/image/" + b.named, body: b.inside}).want(w.t, 201)
+	w.post(u, "/workshop/uploads", `{"name":"`+b.inside+`.mov","size":9}`).want(w.t, 200)
 	titled := strings.Replace(graph(b.inside), `"class_type"`, `"_meta":{"title":"`+b.inside+`"},"class_type"`, 1)
 	for _, id := range []string{b.ended, b.running, b.waiting} {
 		w.post(u, "/prompt", `{"client_id":"tab","prompt_id":"`+id+`","prompt":`+titled+`,"extra_data":{"api_key_comfy_org":"key `+b.inside+`","extra_pnginfo":{"workflow":{"id":"`+b.wf+`","of":"`+b.inside+`"}}}}`).want(w.t, 200)

@@ -29,6 +29,7 @@
 //	userdata      settings and documents; templates are the workshop's own workflows
 //	takes         what their jobs made, and what they think of it
 //	dailies       takes that are rendered again by night
+//	uploads       large files in parts, which go on after a break
 //	media         pictures in both directions; quota is how much one person may store
 //	capabilities  what the workers can do: nodes, models, scripts
 //	assets        files of the page; frontend and wheels fetch and check them

@@ -43,6 +43,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/uploads"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
@@ -135,6 +136,7 @@ type Config struct {
 	MaxWaiting            func() uint64 // waiting jobs over which a new one is refused now; 0 = no limit
 	MaxBody               int           // of a request that is not an upload, in bytes; 0 = 64 MiB
 	MaxUpload             int64         // of one upload, in bytes; 0 = 10 GB
+	UploadDir             string        // where unfinished uploads lie, on the disk of Blobs
 	// MaxReplaced is how many bytes more than they have now one person may have stored
 	// in the last day or two; 0 = 10 GiB.
 	MaxReplaced int64
@@ -169,6 +171,7 @@ type Gateway struct {
 	seats     *seat.Seats
 	takes     *takes.Desk
 	dailies   *dailies.Desk
+	uploads   *uploads.Desk
 	carry     *carry.Carrier
 	memory    *web.Memory
 	quotas    *quota.Book
@@ -233,6 +236,7 @@ func New(cfg Config) *Gateway {
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound})
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now}
+	g.uploads = &uploads.Desk{Dir: cfg.UploadDir, Most: cfg.MaxUpload, Media: g.media, Quotas: g.quotas}
 	g.carry = carry.New(carry.Config{
 		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs, Entry: g.reader.Made,
 	})
@@ -279,6 +283,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	aside.Go(func() { g.templates.Run(ctx) })
 	aside.Go(func() { g.caps.Run(ctx) })
 	aside.Go(func() { g.media.Expire(ctx) })
+	aside.Go(func() { g.uploads.Expire(ctx) })
 	defer aside.Wait()
 	defer cancel()
 	served := make(chan error, 1)

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/uploads"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -158,6 +159,11 @@ func (g *Gateway) serverRoutes() []route {
 		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},
 		{"GET", "/workshop/dailies", reads, 0, desk.Page("dailies", g.dailies.List)},
 		{"POST", "/workshop/dailies/{id}/remove", writes, takes.MaxAsked, g.dailies.Withdraw},
+		{"GET", "/workshop/uploads", reads, 0, desk.Page("uploads", g.uploads.List)},
+		{"POST", "/workshop/uploads", writes, uploads.MaxAsked, g.uploads.Begin},
+		{"PUT", "/workshop/uploads/{id}", writes, uploads.Part, g.uploads.Put},
+		{"POST", "/workshop/uploads/{id}/finish", writes, uploads.MaxAsked, g.uploads.Finish},
+		{"POST", "/workshop/uploads/{id}/cancel", writes, uploads.MaxAsked, g.uploads.Cancel},
 		{"GET", "/workshop/queue", reads, 0, g.prompts.Waiting},
 		{"GET", "/workshop/class", reads, 0, g.seats.Class},
 		{"POST", "/workshop/look", writes, seat.MaxHand, g.seats.Look},

@@ -3,6 +3,7 @@ package gateway_test
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
@@ -61,6 +62,7 @@ type world struct {
 
 // options of a world; the zero value is two users, a GPU seen, own templates.
 type options struct {
+	uploads        string // the folder of unfinished ones
 	templates      string
 	first          string
 	noGPU          bool
@@ -244,7 +246,8 @@ func open(t testing.TB, o options) *world {
 		room = func(u cluster.User, n int64) error { return o.room(w, u, n) }
 	}
 	w.gw = gateway.New(gateway.Config{
-		Node: "mello", Listener: l, Tables: w.machine, Propose: w.propose, Watch: watch,
+		UploadDir: cmp.Or(o.uploads, t.TempDir()),
+		Node:      "mello", Listener: l, Tables: w.machine, Propose: w.propose, Watch: watch,
 		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t), TemplateDir: func() string { return o.templates }, DefaultTemplate: func() string { return o.first },
 		Admin:  func(string) http.Handler { return admin },
 		Health: health, AdminFile: o.adminFile,

@@ -38,6 +38,8 @@ func (a *attempt) report(ctx context.Context) error {
 			return outcome.GiveUp(false, jobs.WhyResultGone)
 		}
 	}
+	a.busy.Store(true)
+	a.AddProxies(ctx, a.w.cfg.Proxies)
 	a.recall(past)
 	end := a.Ending(past, a.stopping(), a.w.memory())
 	if end.Unread != nil {

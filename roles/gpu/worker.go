@@ -92,7 +92,8 @@ type Config struct {
 	Blobs blob.Store // of this machine; required
 	// Depot brings bytes between Blobs and the machines that keep them. Nil means
 	// that Blobs is such a machine's.
-	Depot transfer.Depot
+	Depot   transfer.Depot
+	Proxies transfer.MakeProxies // nil: results get none
 	// Secrets asks the gateway that took a submit in for the user's tokens; false
 	// when they are gone. Nil means that they always are.
 	Secrets func(ctx context.Context, l jobs.Lease) (map[string]string, bool, error)

@@ -54,6 +54,7 @@ const maxJobs = 20_000
 func New(cfg Config) *Carrier { return &Carrier{cfg: cfg} }
 
 // Home is GET /workshop/takes/home.zip: everything, the takes of only=ID,ID, all but=ID,ID, or those with a mark=star.
+// With until=MILLISECONDS later takes are left out, so that a download can go on while jobs end.
 func (k *Carrier) Home(c *web.Call) {
 	chosen, all := choose(c, k.cfg.Takes.All(c))
 	if len(chosen) == 0 && !all {
@@ -87,13 +88,17 @@ func choose(c *web.Call, from []takes.Take) (chosen []takes.Take, all bool) {
 		return nil
 	}
 	only, but, mark := ids("only"), ids("but"), marks.Mark(c.QueryArgs().Peek("mark"))
+	until := int64(c.QueryArgs().GetUintOrZero("until"))
 	for _, t := range from {
+		if until > 0 && t.File.Created > until {
+			continue
+		}
 		if (only == nil || slices.Contains(only, t.ID)) && !slices.Contains(but, t.ID) && (mark == "" || t.Mark == mark) {
 			chosen = append(chosen, t)
 		}
 	}
 	slices.SortStableFunc(chosen, func(a, b takes.Take) int {
-		return cmp.Or(cmp.Compare(a.Shot, b.Shot), cmp.Compare(a.Number, b.Number), cmp.Compare(a.File.Created, b.File.Created))
+		return cmp.Or(cmp.Compare(a.Shot, b.Shot), cmp.Compare(a.Number, b.Number), cmp.Compare(a.File.Created, b.File.Created), cmp.Compare(a.ID, b.ID))
 	})
 	return chosen, only == nil && but == nil && mark == ""
 }

@@ -28,6 +28,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 var pages = map[string]page{
 	"desk":    {title: "Desk", styles: []string{"still"}},
 	"dailies": {title: "Dailies", styles: []string{"still"}},
+	"uploads": {title: "Uploads"},
 	"takes":   {title: "Takes", styles: []string{"still", "player"}},
 }
 

@@ -109,6 +109,9 @@ func (f *form) read(parts *multipart.Reader) (file *multipart.Part, err error) {
 	}
 }
 
+// ErrTooLarge refuses a file over MaxUpload.
+var ErrTooLarge = cluster.Errorf(cluster.TooLarge, "This file is larger than the workshop accepts. Tell the instructor if you need it.")
+
 type limitedReader struct {
 	r    io.Reader
 	left int64
@@ -116,7 +119,7 @@ type limitedReader struct {
 
 func (l *limitedReader) Read(p []byte) (int, error) {
 	if l.left <= 0 {
-		return 0, cluster.Errorf(cluster.TooLarge, "This file is larger than the workshop accepts. Tell the instructor if you need it.")
+		return 0, ErrTooLarge
 	}
 	n, err := l.r.Read(p[:min(int64(len(p)), l.left)])
 	l.left -= int64(n)
@@ -157,15 +160,21 @@ func (f *form) target() (files.Place, error) {
 	if p.Subfolder, err = files.CleanSubfolder(strings.ReplaceAll(f.fields["subfolder"], `\`, "/")); err != nil {
 		return p, err
 	}
-	// A browser may send a path; the last part is the file's name. The answer says what it is called now.
-	p.Name = strings.Map(func(r rune) rune {
+	p.Name, err = PlainName(f.name)
+	return p, err
+}
+
+// PlainName is what an upload is called here, or Invalid. A browser may send a path; the last part is
+// the file's name.
+func PlainName(name string) (string, error) {
+	name = strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
 			return ' '
 		}
 		return r
-	}, path.Base(strings.ReplaceAll(f.name, `\`, "/")))
-	_, err = files.CleanPath(p.Name)
-	return p, err
+	}, path.Base(strings.ReplaceAll(name, `\`, "/")))
+	_, err := files.CleanPath(name)
+	return name, err
 }
 
 func (f *form) overwrite() bool {
@@ -205,22 +214,33 @@ func (m *Store) putFile(c *web.Call, cmd *files.PutInput) {
 }
 
 // Keep stores a body that is a file by itself.
-func (m *Store) Keep(c *web.Call, p files.Place) (err error) {
-	own, cmd := m.cfg.Quotas.Of(c.User), &files.PutInput{User: c.User, Place: p, Overwrite: true}
-	if err := own.Room(int64(len(c.Body))); err != nil {
-		return err
+func (m *Store) Keep(c *web.Call, p files.Place) error {
+	_, err := m.Enter(c, files.PutInput{Place: p, Size: int64(len(c.Body)), Overwrite: true}, bytes.NewReader(c.Body))
+	return err
+}
+
+// Enter stores a file of the caller's, within their limits, and returns where it stands. Of cmd
+// Place, Size and Overwrite count.
+func (m *Store) Enter(c *web.Call, cmd files.PutInput, from io.Reader) (p files.Place, err error) {
+	cmd.User = c.User
+	own := m.cfg.Quotas.Of(c.User)
+	if err := own.Room(cmd.Size); err != nil {
+		return p, err
 	}
-	file := own.Arrive(bytes.NewReader(c.Body), func() (err error) {
-		m.cfg.Files(func(t *files.Table) { err = t.Fits(cmd) })
+	file := own.Arrive(from, func() (err error) {
+		m.cfg.Files(func(t *files.Table) { err = t.Fits(&cmd) })
 		return err
 	})
 	defer file.Entered()
 	if cmd.Ref, cmd.Size, err = m.cfg.Take(c, file, -1); err != nil {
-		return err
+		return p, err
 	}
 	own.Lately(cmd.Size)
-	_, err = web.Commit(c, m.cfg.Propose, cmd)
-	return err
+	out, err := web.Commit(c, m.cfg.Propose, &cmd)
+	if err == nil {
+		err = out.Decode(&p)
+	}
+	return p, err
 }
 
 // Receive takes an upload of Comfy's SDKs: the file is called file, and file_path says where

@@ -93,6 +93,12 @@ func (m *Store) View(c *web.Call) {
 	switch ch := string(a.Peek("channel")); {
 	case ch == "rgb" || ch == "a":
 		m.channel(c, f, ch)
+	case len(a.Peek("poster")) > 0:
+		m.standIn(c, f.Proxies.Poster, "poster.jpg")
+	case len(a.Peek("proxy")) > 0 && f.Proxies.Millis > 0:
+		m.standIn(c, f.Proxies.Proxy, "proxy.mp4")
+	case len(a.Peek("proxy")) > 0:
+		m.standIn(c, f.Proxies.Proxy, "proxy.jpg")
 	case len(a.Peek("small")) > 0:
 		m.small(c, f, a.GetUintOrZero("small"))
 	case len(a.Peek("preview")) > 0 && f.Size > smallPreview:
@@ -100,6 +106,15 @@ func (m *Store) View(c *web.Call) {
 	default:
 		m.Whole(c, f)
 	}
+}
+
+// standIn serves a poster or a proxy. Its type goes by the name given here, whatever a worker sent.
+func (m *Store) standIn(c *web.Call, ref cluster.Ref, name string) {
+	if ref == "" {
+		c.Empty(fasthttp.StatusNotFound)
+		return
+	}
+	m.Whole(c, files.File{Place: files.Place{Name: name}, Ref: ref})
 }
 
 // smallPreview is under how many bytes the original is its own preview.

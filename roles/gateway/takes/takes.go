@@ -17,6 +17,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -63,23 +64,28 @@ func New(cfg Config) *Desk {
 
 // take is one result as the page gets it. What is not known is absent.
 type take struct {
-	ID      string      `json:"id"`
-	File    files.Place `json:"file"`
-	Kind    string      `json:"kind"` // picture, film, sound, model or other
-	Size    int64       `json:"size"`
-	At      int64       `json:"at"`                // milliseconds since 1970
-	Shot    string      `json:"shot"`              // the saved workflow that made it, "" = it is not saved
-	ShotID  string      `json:"shot_id,omitempty"` // the same for all takes of a workflow, saved or not
-	Number  int64       `json:"n,omitempty"`       // within the shot
-	Seed    string      `json:"seed,omitempty"`
-	Model   string      `json:"model,omitempty"`
-	Steps   int64       `json:"steps,omitempty"`
-	Words   string      `json:"prompt,omitempty"` // its beginning
-	GPUTime int64       `json:"gpu_ms,omitempty"` // of the whole job
-	GPU     string      `json:"gpu,omitempty"`
-	Mark    takes.Mark  `json:"mark"`
-	Note    string      `json:"note,omitempty"`
-	Job     string      `json:"job,omitempty"`
+	ID       string      `json:"id"`
+	File     files.Place `json:"file"`
+	Kind     string      `json:"kind"` // picture, film, sound, model or other
+	Size     int64       `json:"size"`
+	At       int64       `json:"at"`                // milliseconds since 1970
+	Shot     string      `json:"shot"`              // the saved workflow that made it, "" = it is not saved
+	ShotID   string      `json:"shot_id,omitempty"` // the same for all takes of a workflow, saved or not
+	Number   int64       `json:"n,omitempty"`       // within the shot
+	Seed     string      `json:"seed,omitempty"`
+	Model    string      `json:"model,omitempty"`
+	Steps    int64       `json:"steps,omitempty"`
+	Words    string      `json:"prompt,omitempty"` // its beginning
+	GPUTime  int64       `json:"gpu_ms,omitempty"` // of the whole job
+	GPU      string      `json:"gpu,omitempty"`
+	Mark     takes.Mark  `json:"mark"`
+	Note     string      `json:"note,omitempty"`
+	Cost     int64       `json:"cost,omitempty"` // of the whole job, in micro-units
+	Currency string      `json:"currency,omitempty"`
+	Poster   bool        `json:"poster,omitempty"` // /view has one, with poster=1
+	Proxy    bool        `json:"proxy,omitempty"`  // likewise
+	Millis   int64       `json:"length_ms,omitempty"`
+	Job      string      `json:"job,omitempty"`
 }
 
 // idOf names a take in addresses: another file of the same name is another take.
@@ -127,6 +133,8 @@ func shown(f *files.File, row *takes.Take, names map[string]string, gpus map[clu
 		ID: idOf(f), File: f.Place, Kind: kindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
 		Shot: names[row.Shot], ShotID: row.Shot, Number: row.Number, Seed: row.Seed, Model: row.Model, Steps: row.Steps, Words: row.Words,
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
+		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
+		Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,
 	}
 }
 

@@ -59,8 +59,9 @@ type Carrier struct {
 	// Enter enters stored files and returns the user's names in the same order.
 	Enter func(ctx context.Context, out []files.NewOutput) ([]files.Place, error)
 
-	Placed map[comfy.FileItem]Place // files brought home
-	keys   map[string]int           // items named so far
+	Placed  map[comfy.FileItem]Place // files brought home
+	entered []files.NewOutput
+	keys    map[string]int // items named so far
 }
 
 // BringThere uploads one file under a name, with patience for a ComfyUI that is

@@ -3,4 +3,5 @@
 //
 //	carrier.go  one file, up or down
 //	results.go  the files of a node's output, under the user's names
+//	proxies.go  their posters and proxies
 package transfer

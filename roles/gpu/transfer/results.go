@@ -67,6 +67,7 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 		if err != nil {
 			return nil, fmt.Errorf("enter outputs of node %s: %w", node, err)
 		}
+		c.entered = append(c.entered, fresh...)
 		for i, item := range items {
 			c.Placed[item] = Place{places[i], fresh[i].Ref}
 		}

@@ -157,6 +157,11 @@ func sketchClasses() []Class {
 			},
 		},
 		{
+			Name: "SketchCopy", display: "Sketch: save a file", category: "sketch", module: "custom_nodes.sketch", output: true, outputs: []string{}, Run: sketchCopy,
+			description: "Saves one of your uploads as a result, untouched: films, EXR and sound without a GPU.",
+			inputs:      []input{{name: "file", section: workflow.Required, typ: "STRING", config: `{"default":""}`}},
+		},
+		{
 			Name: "SketchFail", display: "Sketch: fail", category: "sketch", module: "custom_nodes.sketch", outputs: []string{"IMAGE"}, Run: sketchFail,
 			description: "Fails in a way of choice: an exception, out of memory, a node that ignores interruption, a process that ends.",
 			inputs:      []input{image1("image"), combo("mode", "raise", "oom", "hang", "exit")},

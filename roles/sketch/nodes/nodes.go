@@ -163,6 +163,24 @@ func saveImage(c *Call) (Result, error) {
 	return c.save("output", c.text("filename_prefix"), png.DefaultCompression)
 }
 
+func sketchCopy(c *Call) (Result, error) {
+	where, err := c.Studio.Folders.Annotated(c.text("file"))
+	if err != nil {
+		return Result{}, Raise("FileNotFoundError", "Invalid file")
+	}
+	if info, err := os.Stat(where); err != nil || info.Size() > 100<<20 {
+		return Result{}, Raise("OSError", "the file is not there, or has more than 100 MB")
+	}
+	dir := c.Studio.Folders.Path("output")
+	body, unread := os.ReadFile(where)
+	number, err := disk.NextNumber(dir, "copy")
+	name := fmt.Sprintf("copy_%05d_%s", number, filepath.Ext(where))
+	if unread != nil || err != nil || disk.WriteFile(filepath.Join(dir, name), body) != nil {
+		return Result{}, Raise("OSError", "the file cannot be copied")
+	}
+	return Result{UI: rawjson.Encode(map[string]any{"images": []comfy.FileItem{{Filename: name, Type: "output"}}})}, nil
+}
+
 // save writes the batch below a folder, numbered on from what is there.
 func (c *Call) save(folder, prefix string, level png.CompressionLevel) (Result, error) {
 	m := c.image("images")

@@ -1,6 +1,6 @@
 // The desk: where you were, what runs, what comes, what was made.
 import { $, el, link, parts } from "../parts/dom.js";
-import { address, way } from "../parts/file.js";
+import { address, shown, way } from "../parts/file.js";
 import { frame, stands } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
 import { act, notices, shot } from "../parts/notices.js";
@@ -101,9 +101,10 @@ const latest = (takes) => el("section.latest", { "aria-labelledby": "latest" },
 
 /** large is a take that gets all the room there is. */
 function large(take) {
-  if (way(take) === "img") return el("img", { src: address(take, { small: 1280, v: take.at }), alt: about(take) });
+  const src = take.proxy ? shown(take) : address(take, { small: 1280, v: take.at });
+  if (way(take) === "img") return el("img", { src, alt: about(take) });
   if (take.kind !== "film" || !way(take)) return still(take);
-  const film = el("video", { src: `${address(take)}#t=0.001`, preload: "metadata", "aria-label": about(take) });
+  const film = el("video", { src: `${shown(take)}#t=0.001`, preload: "metadata", "aria-label": about(take) });
   film.muted = true;
   return film;
 }

@@ -165,14 +165,16 @@ function deeds() {
     button("Select nothing", { icon: "close", square: true, look: "plain", press: clear }));
 }
 
+const everything = () => `takes/home.zip?until=${takes[0]?.at ?? 0}`;
+
 const most = 600; // takes that an address can name
 
 /** packed is the address of a ZIP with these takes: it names them, or the others if they are fewer. */
 function packed(list) {
   const others = takes.filter((t) => !list.includes(t));
-  if (!others.length) return "takes/home.zip";
+  if (!others.length) return everything();
   if (Math.min(list.length, others.length) > most) return "";
-  return `takes/home.zip?${list.length <= others.length ? `only=${ids(list)}` : `but=${ids(others)}`}`;
+  return `${everything()}&${list.length <= others.length ? `only=${ids(list)}` : `but=${ids(others)}`}`;
 }
 
 /** download is one file as it is, several as a ZIP. */
@@ -328,6 +330,7 @@ async function read() {
     return Object.assign(was, { mark: "", note: "", shot: "" }, t, unsent.has(was) && { note: was.note });
   });
   space = said;
+  $("#home").href = everything();
   $("#space").replaceChildren(el("span", el("b", size(space.used)), space.limit ? ` of ${size(space.limit)} used` : " used"),
     space.limit ? el("span.meter", { style: { "--done": Math.min(100, space.used / space.limit * 100) } }, el("i")) : "");
   update();

@@ -1,7 +1,7 @@
 // What made a take, and what differs between two, in words.
 import { el } from "./dom.js";
 import { codecOf, format } from "./file.js";
-import { about, clock, day, size } from "./words.js";
+import { about, clock, day, money, size } from "./words.js";
 
 const names = { cfg: "Guidance", sampler_name: "Sampler", length: "Frames" }; // others are called as they are
 
@@ -33,6 +33,7 @@ export function origin(take, seen = {}) {
   return [
     ["File", kind.filter(Boolean).join(", ")],
     ["Made", `${day(at)}, ${clock(at)}${ms ? `, in ${about(ms / 1000)} on ${gpu || "a GPU"}` : ""}`],
+    ...(take.cost ? [["Cost", `${take.cost < 1e4 ? "under " : ""}${money(Math.max(1e4, take.cost), take.currency)}`]] : []),
   ];
 }
 

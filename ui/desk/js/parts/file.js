@@ -3,12 +3,16 @@
 /** address is where the take's bytes are; more goes into the query. */
 export const address = (take, more = {}) => `../view?${new URLSearchParams({ ...take.file, ...more })}`;
 
+/** shown is where a page gets it from: its proxy, if it has one. */
+export const shown = (take) => address(take, take.proxy ? { proxy: 1 } : {});
+
 const ending = (take) => take.file.filename.toLowerCase().match(/\.([^.]+)$/)?.[1] ?? "";
 
 const shows = /^(png|jpe?g|webp|gif|avif)$/, plays = /^(mp4|m4v|mov|webm|mkv|wav|mp3|flac|ogg|opus|m4a)$/;
 
 /** way is how a browser shows it: "img", "video" (a sound too), or "" if it does not. */
 export function way(take) {
+  if (take.proxy) return take.length_ms ? "video" : "img";
   if (shows.test(ending(take))) return "img";
   return plays.test(ending(take)) ? "video" : "";
 }

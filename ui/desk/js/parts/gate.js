@@ -6,13 +6,16 @@ export const get = (path) => ask(path);
 /** post changes something. */
 export const post = (path, body) => ask(path, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
 
-async function ask(path, options) {
+/** ask is either. What it throws has the status, 0 if nothing was answered. */
+export async function ask(path, options) {
   const answer = await fetch(path, options).catch(() => {
-    throw new Error("The workshop cannot be reached. Look at your network; what waits or runs goes on.");
+    const words = "The workshop cannot be reached. Look at your network; what waits or runs goes on.";
+    throw Object.assign(new Error(words), { status: 0 });
   });
   if (answer.status === 401) location.reload(); // it asks who this is
   const said = await answer.json().catch(() => ({}));
-  if (!answer.ok) throw Object.assign(new Error(said.error?.message ?? `The workshop answered ${answer.status}.`), { said });
+  const { ok, status } = answer;
+  if (!ok) throw Object.assign(new Error(said.error?.message ?? `The workshop answered ${status}.`), { said, status });
   return said;
 }
 

@@ -1,6 +1,6 @@
 // A take as large as there is room, or words in its place.
 import { el, icon } from "./dom.js";
-import { address, codecOf, format, way } from "./file.js";
+import { codecOf, format, shown, way } from "./file.js";
 import { head } from "./head.js";
 import { release } from "./still.js";
 
@@ -21,6 +21,7 @@ export class Medium {
     if (kind === "img") this.picture();
     else if (kind === "video") this.film();
     else this.say(format(take), `Browsers cannot show such files. ${untouched}`);
+    if (take.proxy) this.node.append(el("p.proxy", `8-bit proxy. ${untouched}`));
   }
 
   learn(said) {
@@ -30,19 +31,19 @@ export class Medium {
   }
 
   picture() {
-    const img = el("img", { alt: `Picture ${this.take.file.filename}`, src: address(this.take) });
-    img.onload = () => this.learn({ width: img.naturalWidth, height: img.naturalHeight });
+    const img = el("img", { alt: `Picture ${this.take.file.filename}`, src: shown(this.take) });
+    img.onload = () => this.take.proxy || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
     img.onerror = () => this.say("This picture cannot be shown", `It may be damaged. ${untouched}`);
     this.node.append(img);
   }
 
   film() {
     const sound = this.take.kind === "sound";
-    this.video = el("video", { src: address(this.take), preload: "auto", playsinline: true });
+    this.video = el("video", { src: shown(this.take), preload: "auto", playsinline: true });
     this.video.addEventListener("loadedmetadata", () => {
       const { duration: seconds, videoWidth: width, videoHeight: height } = this.video;
       if (!sound && !width) this.unplayed();
-      this.learn(width ? { seconds, width, height } : { seconds });
+      this.learn(width && !this.take.proxy ? { seconds, width, height } : { seconds });
     });
     this.video.onerror = () => this.unplayed();
     this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");

@@ -1,7 +1,8 @@
-// The small picture of a take. Pictures come small from the gateway; of a film the browser shows the first frame. What
+// The small picture of a take. It is the poster that its GPU machine made. Without one, pictures come small from the
+// gateway, and of a film the browser shows the first frame. What
 // is in the window comes first, and what has left the page not at all: who scrolls fast does not wait for the way.
 import { el, icon } from "./dom.js";
-import { address, codecOf, format, way } from "./file.js";
+import { address, codecOf, format, shown, way } from "./file.js";
 import { head } from "./head.js";
 
 const SMALL = 400; // pixels
@@ -57,14 +58,17 @@ const shapes = { film: "film", sound: "sound", picture: "picture" };
 /** still is that picture. told hears how many seconds a film has. */
 export function still(take, told = () => {}) {
   const host = el("div.still");
-  if (take.kind === "sound" || !way(take)) host.append(plain(shapes[take.kind] ?? "copy", format(take)));
+  if (take.length_ms) told(take.length_ms / 1000);
+  if (take.poster) picture(host, take);
+  else if (take.kind === "sound" || !way(take)) host.append(plain(shapes[take.kind] ?? "copy", format(take)));
   else if (way(take) === "img") picture(host, take);
   else film(host, take, told);
   return host;
 }
 
 function picture(host, take) {
-  const img = el("img", { alt: "", decoding: "async", draggable: "false" }), url = address(take, { small: SMALL, v: take.at });
+  const img = el("img", { alt: "", decoding: "async", draggable: "false" });
+  const url = address(take, take.poster ? { poster: take.id } : { small: SMALL, v: take.at });
   if (seen.has(url)) {
     img.src = url;
     host.append(img);
@@ -147,7 +151,7 @@ export function skim(host, take) {
     if (!video) {
       video = el("video", { preload: "auto" });
       video.muted = true;
-      video.src = address(take);
+      video.src = shown(take);
       needle = el("i.needle");
       host.append(video, needle);
     }

@@ -1,0 +1,164 @@
+// Package uploads takes large files in parts, so that one goes on where it broke off: after a lost
+// line, a closed laptop or a restart of this gateway. It promises that a part which was answered is
+// on the disk, that a file has its name only when it is whole, and that what is begun counts against
+// its person's space. It refuses to share parts with other gateways: there an upload begins anew.
+//
+//	uploads.go  the routes      spool.go  unfinished files on this machine's disk
+package uploads
+
+import (
+	"cmp"
+	"io"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// Bounds of one person's uploads.
+const (
+	Part          = 4 << 20 // bytes of each part but the last
+	MaxAsked      = 4 << 10 // bytes of any other request
+	MaxUnfinished = 10
+	KeptFor       = 48 * time.Hour // after the last part
+	maxListed     = 200
+)
+
+// Desk answers about uploads. All exported fields are required; Expire must run for old ones to go.
+type Desk struct {
+	Dir    string // where unfinished ones lie
+	Most   int64  // bytes of one file
+	Media  *media.Store
+	Quotas *quota.Book
+
+	locks sync.Map // *sync.Mutex by cluster.User
+}
+
+// List is GET /workshop/uploads: the caller's newest input files, and what is unfinished.
+func (d *Desk) List(c *web.Call) {
+	type file struct {
+		Name string `json:"name"`
+		Size int64  `json:"size"`
+		At   int64  `json:"at"`
+	}
+	all, list := d.Media.Uploads(c.User), []file{}
+	slices.SortStableFunc(all, func(a, b files.File) int { return cmp.Compare(b.Created, a.Created) })
+	for _, f := range all[:min(len(all), maxListed)] {
+		list = append(list, file{f.Place.Path(), f.Size, f.Created})
+	}
+	c.Answer(map[string]any{"files": list, "unfinished": d.unfinished(c.User)})
+}
+
+// Begin is POST /workshop/uploads with {"name", "size", "mark"}; mark tells two files of one name
+// and size apart. It answers {"id", "have", "part"}: the same file again has the same id, and have
+// bytes of it need not be sent.
+func (d *Desk) Begin(c *web.Call) {
+	var asked source
+	if !c.Read(&asked) {
+		return
+	}
+	defer d.lock(c.User)()
+	u, err := d.begin(c.User, asked)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Answer(map[string]any{"id": u.ID, "have": u.Have, "part": Part})
+}
+
+func (d *Desk) begin(user cluster.User, s source) (u upload, err error) {
+	if s.Name, err = media.PlainName(s.Name); err != nil {
+		return u, err
+	}
+	all, coming := d.unfinished(user), s.Size
+	for _, u := range all {
+		if u.source == s {
+			return u, nil
+		}
+		coming += u.Size
+	}
+	switch {
+	case s.Size <= 0:
+		return u, cluster.Errorf(cluster.Invalid, "This file is empty.")
+	case s.Size > d.Most:
+		return u, media.ErrTooLarge
+	case len(all) >= MaxUnfinished:
+		return u, cluster.Errorf(cluster.Quota, "You have %d unfinished uploads. Finish or cancel one of them first.", len(all))
+	}
+	if err := d.Quotas.Of(user).Room(coming); err != nil {
+		return u, err
+	}
+	return d.create(user, s)
+}
+
+// Put is PUT /workshop/uploads/{id}?at=BYTE with the next part. It answers {"have"}, also to a part
+// that is not the next, which changes nothing: its first answer may have been lost.
+func (d *Desk) Put(c *web.Call) {
+	d.with(c, func(u upload) (any, error) {
+		if at, err := c.Number("at", -1); err != nil || int64(at) != u.Have {
+			return u, nil
+		}
+		if want := min(Part, u.Size-u.Have); int64(len(c.Body)) != want {
+			return nil, cluster.Errorf(cluster.Invalid, "This part must have %d bytes.", want)
+		}
+		if err := d.Quotas.Of(c.User).Room(u.Size); err != nil { // at its end it is copied into the store
+			return nil, err
+		}
+		err := u.add(c.Body)
+		return u, err
+	})
+}
+
+// Finish is POST /workshop/uploads/{id}/finish. It answers {"name"}, by which loader nodes offer the
+// file. If it is refused the parts stay.
+func (d *Desk) Finish(c *web.Call) {
+	d.with(c, func(u upload) (any, error) {
+		if u.Have < u.Size {
+			return nil, cluster.Errorf(cluster.Conflict, "Only %s of this file has arrived. Choose it again to send the rest.", web.InBytes(u.Have))
+		}
+		f, err := os.Open(u.path)
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		place, err := d.Media.Enter(c, files.PutInput{Place: files.Place{Area: files.Input, Name: u.Name}, Size: u.Size}, io.LimitReader(f, u.Size))
+		if err != nil {
+			return nil, err
+		}
+		return map[string]string{"name": place.Name}, u.remove()
+	})
+}
+
+// Cancel is POST /workshop/uploads/{id}/cancel.
+func (d *Desk) Cancel(c *web.Call) {
+	d.with(c, func(u upload) (any, error) { return struct{}{}, u.remove() })
+}
+
+// with answers with what do makes of the caller's upload that the route names.
+func (d *Desk) with(c *web.Call, do func(upload) (any, error)) {
+	defer d.lock(c.User)()
+	all := d.unfinished(c.User)
+	i := slices.IndexFunc(all, func(u upload) bool { return u.ID == c.Params["id"] })
+	if i < 0 {
+		c.Fail(cluster.Errorf(cluster.NotFound, "This upload is not here any more. Choose the file again."))
+		return
+	}
+	said, err := do(all[i])
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Answer(said)
+}
+
+func (d *Desk) lock(u cluster.User) (unlock func()) {
+	l, _ := d.locks.LoadOrStore(u, new(sync.Mutex))
+	l.(*sync.Mutex).Lock()
+	return l.(*sync.Mutex).Unlock
+}

@@ -1,0 +1,187 @@
+package proxies
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+	"github.com/ahelme/comfyume/roles/picture"
+)
+
+// formats are ffmpeg's readers by a file's ending. It is never left to guess: a playlist that is
+// called film.mp4 would make it read other files.
+var formats = map[string]string{
+	".mp4": "mov", ".m4v": "mov", ".mov": "mov", ".webm": "matroska", ".mkv": "matroska", ".avi": "avi", ".mxf": "mxf",
+	".exr": "exr_pipe", ".dpx": "dpx_pipe", ".tif": "tiff_pipe", ".tiff": "tiff_pipe",
+}
+
+const (
+	maxSource = 4 << 30  // bytes: it is copied for ffmpeg, which cannot read the state folder
+	heavy     = 50 << 20 // bytes, over which a film gets a proxy whatever its codec
+	proxySide = 1920     // pixels
+)
+
+// Films reports whether this machine can make posters and proxies of films.
+func Films() bool {
+	_, a := exec.LookPath("ffmpeg")
+	_, b := exec.LookPath("ffprobe")
+	return a == nil && b == nil
+}
+
+// bench is a folder in which ffmpeg works on one result, called "in".
+type bench struct {
+	dir    *os.Root
+	user   *sandbox.User
+	blobs  blob.Store
+	format string
+}
+
+func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutput, format string) (made files.Proxies, err error) {
+	select {
+	case m.turn <- struct{}{}:
+		defer func() { <-m.turn }()
+	case <-ctx.Done():
+		return made, context.Cause(ctx)
+	}
+	users, err := sandbox.FindUsers(m.user)
+	if err != nil {
+		return made, err
+	}
+	dir, err := os.MkdirTemp("", "comfyume-proxy-")
+	if err != nil {
+		return made, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	b := bench{blobs: blobs, format: format}
+	if b.dir, err = os.OpenRoot(dir); err != nil {
+		return made, err
+	}
+	defer b.dir.Close()
+	if b.user, err = users.For(dir); err != nil {
+		return made, err
+	}
+	defer b.user.Release()
+	if err := b.lay(ctx, of.Ref); err != nil {
+		return made, err
+	}
+	if strings.HasSuffix(format, "_pipe") {
+		return b.picture(ctx)
+	}
+	return b.film(ctx, of.Size)
+}
+
+func (b *bench) lay(ctx context.Context, ref blob.Ref) error {
+	from, err := b.blobs.Open(ctx, ref)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to, err := b.dir.Create("in")
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, from)
+	return errors.Join(err, to.Close(), b.user.Own(b.dir.Name()))
+}
+
+func (b *bench) picture(ctx context.Context) (made files.Proxies, err error) {
+	if made.Poster, err = b.still(ctx, files.PosterSide); err == nil {
+		made.Proxy, err = b.still(ctx, proxySide)
+	}
+	return made, err
+}
+
+func (b *bench) film(ctx context.Context, size int64) (made files.Proxies, err error) {
+	var facts struct {
+		Streams []struct {
+			Codec  string `json:"codec_name"`
+			Pixels string `json:"pix_fmt"`
+		}
+		Format struct {
+			Seconds float64 `json:"duration,string"`
+		}
+	}
+	said, err := b.run(ctx, "ffprobe", "-v", "quiet", "-select_streams", "v:0", "-show_entries", "stream=codec_name,pix_fmt:format=duration", "-of", "json")
+	if err != nil || json.Unmarshal(said, &facts) != nil || len(facts.Streams) == 0 {
+		return made, cmp.Or(err, errors.New("it has no picture"))
+	}
+	if made.Poster, err = b.still(ctx, files.PosterSide); err != nil {
+		return made, err
+	}
+	made.Millis = max(1, int64(min(facts.Format.Seconds, 1e6)*1000))
+	s := facts.Streams[0]
+	plays := slices.Contains([]string{"h264", "vp8", "vp9"}, s.Codec) && s.Pixels == "yuv420p" && (b.format == "mov" || b.format == "matroska")
+	if plays && size <= heavy {
+		return made, nil
+	}
+	// Every frame stays, so that frame 17 is the original's; a key frame each twelve makes steps quick.
+	made.Proxy, err = b.write(ctx, "-map", "0:v:0", "-map", "0:a:0?", "-vf", fit(proxySide), "-c:v", "libx264", "-preset", "veryfast",
+		"-crf", "20", "-g", "12", "-pix_fmt", "yuv420p", "-c:a", "aac", "-ac", "2", "-movflags", "+faststart", "-f", "mp4")
+	return made, err
+}
+
+func fit(side int) string {
+	return fmt.Sprintf("scale='min(%d,iw)':'min(%[1]d,ih)':force_original_aspect_ratio=decrease:force_divisible_by=2", side)
+}
+
+func (b *bench) still(ctx context.Context, side int) (blob.Ref, error) {
+	return b.write(ctx, "-frames:v", "1", "-vf", fit(side), "-pix_fmt", "yuvj420p", "-q:v", "3", "-f", "mjpeg")
+}
+
+// write has ffmpeg make a file, and keeps it.
+func (b *bench) write(ctx context.Context, how ...string) (blob.Ref, error) {
+	if _, err := b.run(ctx, "ffmpeg", append(how, "-nostdin", "-threads", "4", "-map_metadata", "-1", "-fs", fmt.Sprint(files.MaxProxy), "-y", "out")...); err != nil {
+		return "", err
+	}
+	f, err := b.dir.OpenFile("out", os.O_RDONLY|syscall.O_NONBLOCK, 0) // whatever was put there: no link leads out, no pipe holds us
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() >= files.MaxProxy {
+		return "", cmp.Or(err, errors.New("ffmpeg made nothing, or too much"))
+	}
+	ref, _, err := b.blobs.Put(ctx, f, info.Size())
+	return ref, err
+}
+
+// run returns the beginning of what a program printed. Errors have none of it: a file's tags hold prompts.
+func (b *bench) run(ctx context.Context, program string, how ...string) ([]byte, error) {
+	path, err := exec.LookPath(program)
+	if err != nil {
+		return nil, err
+	}
+	args := []string{path, "-protocol_whitelist", "file", "-max_pixels", fmt.Sprint(picture.MaxPixels), "-f", b.format}
+	if b.format == "exr_pipe" {
+		args = append(args, "-apply_trc", "iec61966_2_1") // its light is linear; screens want sRGB
+	}
+	var said beginning
+	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, []string{"-i", "in"}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: &said})
+	if err != nil {
+		return nil, err
+	}
+	defer context.AfterFunc(ctx, p.Kill)()
+	if err := p.Wait(); err != nil {
+		return nil, fmt.Errorf("%s: %w", program, cmp.Or(context.Cause(ctx), err))
+	}
+	return said, nil
+}
+
+type beginning []byte
+
+func (b *beginning) Write(p []byte) (int, error) {
+	*b = append(*b, p[:min(len(p), 4096-len(*b))]...)
+	return len(p), nil
+}

@@ -1,0 +1,88 @@
+// Uploads: footage of many gigabytes, which goes on where it broke off.
+import { $, button, el, keep, link, toast } from "../parts/dom.js";
+import { frame } from "../parts/frame.js";
+import { get, post } from "../parts/gate.js";
+import { act } from "../parts/notices.js";
+import { send } from "../parts/send.js";
+import { clock, day, size } from "../parts/words.js";
+
+const chosen = new Set(); // in this tab: { key, name, size, stop, id, have, waits, trouble }
+let there = { files: [], unfinished: [] }, line = Promise.resolve(), keys = 0;
+
+function add(files) {
+  for (const file of files) {
+    const one = { key: ++keys, name: file.name, size: file.size, have: 0, stop: new AbortController() };
+    for (const old of chosen) if (old.trouble && old.name === one.name) chosen.delete(old);
+    chosen.add(one);
+    line = line.then(() => carry(file, one));
+  }
+  draw();
+}
+
+async function carry(file, one) {
+  try {
+    const { name } = await send(file, (news) => draw(Object.assign(one, news)), one.stop.signal);
+    chosen.delete(one);
+    toast(`${name} is uploaded. Press R in ComfyUI, and loader nodes offer it.`);
+  } catch (e) {
+    one.trouble = e.message;
+  }
+  await read().catch(draw);
+}
+
+async function cancel({ key, id }) {
+  const one = [...chosen].find((c) => c.key === key);
+  one?.stop.abort();
+  chosen.delete(one);
+  draw();
+  if (id) await post(`uploads/${id}/cancel`, {});
+  await read();
+}
+
+function words(u) {
+  const far = `${size(u.have)} of ${size(u.size)}`;
+  if (u.trouble) return u.trouble;
+  if (!u.stop) return `Stopped at ${far}. Choose the same file again to send the rest.`;
+  if (u.waits) return `No connection, at ${far}. It goes on by itself.`;
+  return u.have === u.size ? "It has arrived and is being stored." : far;
+}
+
+const coming = (u) => el("li", el("b", u.name),
+  el("button.button", { type: "button", "aria-label": `Cancel ${u.name}`, onclick: () => act(cancel(u)) }, "Cancel"),
+  el("span.meter", { style: { "--done": (100 * u.have) / (u.size || 1) } }, el("i")),
+  el(u.trouble ? "p.refused" : "p.quiet", { role: u.trouble && "alert" }, words(u)));
+
+const stored = (f) => el("li", el("b", f.name), el("span.quiet", `${size(f.size)} · ${day(f.at)}, ${clock(f.at)}`));
+
+function draw() {
+  const left = there.unfinished.filter((u) => ![...chosen].some((c) => c.id === u.id));
+  keep($("#coming"), [...chosen, ...left.map((u) => ({ ...u, key: u.id }))], "key", coming);
+  keep($("#stored"), there.files, "name", stored);
+  $("#files").hidden = !there.files.length;
+}
+
+async function read() {
+  there = await get("uploads");
+  draw();
+}
+
+const picker = el("input", { type: "file", multiple: true, hidden: true, onchange: () => {
+  add(picker.files);
+  picker.value = "";
+} });
+frame("Uploads");
+$("#main").replaceChildren(
+  el("header.head", el("div", el("h1.far", "Uploads"), el("p.quiet", "If an upload breaks off, it goes on where it was."))),
+  el("div.drop", el("p", "Drop footage, pictures or sound here."), picker,
+    button("Choose files", { icon: "up", look: "main", press: () => picker.click() })),
+  el("ul#coming.rows", { "aria-label": "On their way" }),
+  el("section#files.stack", { hidden: true },
+    el("div.line", el("h2.grow", "Latest uploads"), link("Remove files", "files", { look: "plain" })),
+    el("ul#stored.rows")));
+addEventListener("dragover", (e) => e.preventDefault());
+addEventListener("drop", (e) => {
+  e.preventDefault();
+  add(e.dataTransfer.files);
+});
+addEventListener("beforeunload", (e) => [...chosen].some((c) => !c.trouble) && e.preventDefault());
+act(read());

@@ -1,0 +1,30 @@
+// A file on its way, part by part. It waits out what passes by itself, such as a lost line.
+import { ask, post } from "./gate.js";
+
+const passing = [0, 404, 408, 502, 503, 504]; // 404: another gateway answers now
+const longest = 15_000, forOnePart = 300_000; // milliseconds
+
+/** send resolves to the gateway's last answer. told({ id, have, waits }) hears how far it is; signal ends it. */
+export async function send(file, told, signal) {
+  for (let pause = 500; ; pause = Math.min(longest, pause * 2)) {
+    signal.throwIfAborted();
+    try {
+      const { id, part, have } = await post("uploads", { name: file.name, size: file.size, mark: `${file.lastModified}` });
+      for (let at = have; at < file.size; pause = 500) {
+        told({ id, have: at, waits: false });
+        const body = await file.slice(at, at + part).arrayBuffer().catch(() => {
+          throw new Error("The file was changed or moved, or is a folder. Choose it again.");
+        });
+        const either = AbortSignal.any([signal, AbortSignal.timeout(forOnePart)]);
+        at = (await ask(`uploads/${id}?at=${at}`, { method: "PUT", body, signal: either })).have ?? at;
+      }
+      told({ id, have: file.size, waits: false });
+      signal.throwIfAborted();
+      return await post(`uploads/${id}/finish`, {});
+    } catch (e) {
+      if (signal.aborted || !passing.includes(e.status)) throw e;
+      told({ waits: true });
+      await new Promise((done) => setTimeout(done, pause));
+    }
+  }
+}
