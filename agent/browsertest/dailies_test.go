@@ -65,7 +65,7 @@ func TestDailies(t *testing.T) {
 
 	board := instructor(t, a)
 	board.ClickOn(`a[href="#queue"]`, 1)
-	board.WaitText("2 dailies waiting, of 1 person")
+	board.WaitText("2 dailies waiting, from 1 person")
 	board.Click("^Plan the dailies$")
 	wait(board, "dialog [required]")
 	board.Text(`document.querySelector("dialog [required]").value = new Date(Date.now() + 8 * 3600e3).toTimeString().slice(0, 5)`)

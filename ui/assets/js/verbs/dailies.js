@@ -12,10 +12,11 @@ const unit = (currency) => (currency ? 1e6 : 60_000);
 /** dailiesWords is how they stand, in a few sentences. */
 export function dailiesWords(d) {
   const waiting = `${upper(count(d.waiting, "daily", "dailies"))} waiting`;
+  const needed = amount(Math.max(1000, d.expected));
   const limit = d.budget ? `for at most ${amount(d.budget, d.currency)}` : "without a limit";
   const made = [`${d.done} done`, d.rendering && `${d.rendering} rendering`, d.failed && `${d.failed} failed`];
   return [
-    d.waiting ? `${waiting}, of ${count(d.people, "person", "people")}: roughly ${amount(d.expected)}.` : `${waiting}.`,
+    d.waiting ? `${waiting}, from ${count(d.people, "person", "people")}: roughly ${needed}.` : `${waiting}.`,
     d.until > now() ? `They render from ${clock(d.from)} until ${clock(d.until)}, ${limit}.` : "No night is planned.",
     (d.spent || d.done) && `${made.filter(Boolean).join(", ")}; ${amount(d.spent, d.currency)} spent.`,
   ].filter(Boolean).join(" ");

@@ -2,7 +2,7 @@
 import { dialog, el, toast } from "./dom.js";
 import { setting } from "./differ.js";
 import { get, post } from "./gate.js";
-import { called, shotOf } from "./player.js";
+import { called } from "./player.js";
 import { count } from "./words.js";
 
 function field(s) {
@@ -25,7 +25,7 @@ export async function tonight(takes, asked) {
   const fields = said.settings.map(field), labels = (main) => fields.filter((f) => f.main === main).map((f) => f.label);
   let left = takes;
   dialog({
-    title: `${takes.length > 1 ? count(takes.length, "take") : called(takes[0])} of ${shotOf(takes[0])}`,
+    title: `Render ${takes.length > 1 ? count(takes.length, "take") : called(takes[0])} tonight`,
     yes: "Add to my dailies",
     body: [
       el("p", "Fill in what should differ. Seed, prompt and everything else stay as they are. ",
