@@ -28,7 +28,7 @@ RUN_ARGS    ?=
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
-.PHONY: all run test drill bench bench-transfer sim chaos attack lint dist conformance verdicts take-home wheels browser-wheels browser-matrix clean
+.PHONY: all run test drill bench bench-transfer sim chaos attack lint dist conformance verdicts take-home real-models wheels browser-wheels browser-matrix clean
 all: bin/comfyume-agent wheels
 
 bin/comfyume-agent: FORCE
@@ -121,6 +121,11 @@ sim:
 conformance: all
 	@test -n "$(COMFYUI_URL)" || { echo "name the ComfyUI: make conformance COMFYUI_URL=http://127.0.0.1:8188"; exit 2; }
 	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 20m -run '^(TestConformance|TestClients)' -v ./agent/doortest
+
+# A model travels to three real ComfyUIs on the CPU, which make the right pixels with it. COMFYUI_DIR has main.py and .venv.
+real-models: all browser-wheels
+	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-models COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
+	@COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES) '^models ' $(GO) test -trimpath -count=1 -timeout 20m -p 1 -run 'InARealComfyUI$$' -v ./agent/doortest ./agent/browsertest
 
 # Work that is carried home opens in another ComfyUI, with its own page: HOME_DIR is its folder (--base-directory).
 take-home: all browser-wheels

@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/looks"
+	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/options"
 	"github.com/ahelme/comfyume/agent/pictures"
@@ -63,6 +64,7 @@ type Agent struct {
 	sign     *signin.SignIn // nil on a node that holds no table
 	door     net.Listener   // nil without the role gateway
 	roles    *roles
+	models   *models.Models
 	admin    *admin.API                      // what people may ask
 	pictures *pictures.Pictures              // what people make
 	backups  atomic.Pointer[backups.Backups] // nil: this node keeps none
@@ -139,8 +141,9 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.admin = admin.New(&a.cfg, a.node, source)
 	a.admin.Gateway, a.admin.Backups, a.admin.Door, a.admin.Left = a.roles.gateway.Load, a.backups.Load, a.anyWebAddress, sync.OnceFunc(func() { close(a.leave) })
 	a.pictures = pictures.New(a.node)
+	a.models = models.New(&a.cfg, a.node)
 	a.admin.Shown = a.options.Shown
-	board := ui.Handler(source, a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room())
+	board := ui.Handler(source, a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room())
 	if a.node.Core != nil {
 		dashboard.ServeView(a.node.Server, source)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)

@@ -40,8 +40,10 @@ func room(c *node.Core, store *blob.Dir) func(u cluster.User, n int64) error {
 		if bound == 0 {
 			return nil
 		}
+		models := c.Machine.Catalogue().Owned(u)
 		c.Machine.Files(func(t *files.Table) {
-			if used := t.Used(u); used.Total()+n > bound || used.Total() == bound {
+			used := t.Used(u)
+			if used.Inputs += models; used.Total()+n > bound || used.Total() == bound {
 				err = used.Over(u, n, bound)
 			}
 		})

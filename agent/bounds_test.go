@@ -34,6 +34,7 @@ var bounds = map[string][]string{
 	"workflows and documents, on the disk":             {"cluster/files.MaxDocsBytes"},
 	"dailies that wait":                                {"cluster/dailies.MaxOpen", "cluster/dailies.MaxBytes"},
 	"unfinished uploads":                               {"roles/gateway/uploads.MaxUnfinished"},
+	"own models":                                       {"roles/gateway/ownmodels.MaxOwned", "cluster/catalogue.MaxOfOne"},
 	"uploads":                                          {"cluster/files.MaxUploads"},
 	"files that were replaced or removed, which can be brought back for a day": {"roles/gateway/quota.maxReplaced"},
 	"pixels":                               {"roles/picture.MaxPixels"},
@@ -134,7 +135,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirs := []string{"cluster/listener", "roles/gateway", "cluster/files", "cluster/jobs", "cluster/dailies", "cluster/peer", "roles/picture", "agent/pictures"}
+	dirs := []string{"cluster/listener", "roles/gateway", "cluster/files", "cluster/jobs", "cluster/dailies", "cluster/catalogue", "cluster/peer", "roles/picture", "agent/pictures"}
 	for _, file := range rooms {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}

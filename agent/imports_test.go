@@ -15,7 +15,7 @@ const module = "github.com/ahelme/comfyume/"
 // The groups of packages, by path below the module.
 var (
 	vocabulary = []string{"cluster", "cluster/cure", "cluster/folder", "cluster/written"}
-	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes", "cluster/dailies"}
+	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes", "cluster/dailies", "cluster/catalogue"}
 )
 
 // arrows says who may import which of our packages in the product itself. A
@@ -31,21 +31,21 @@ func arrows() map[string][]string {
 	role := all(vocabulary, tables, []string{"cluster/blob"})
 	m := map[string][]string{
 		// A noun of the command line.
-		"agent/comfyume-agent/classroom":              {"agent/config", "agent/handouts", "agent/looks", "cluster", "cluster/status"},
+		"agent/comfyume-agent/classroom":              {"cluster/cure", "agent/config", "agent/handouts", "agent/looks", "cluster", "cluster/status"},
 		"agent/comfyume-agent/local":                  {"agent/sitename", "cluster", "roles/comfy"},
 		"agent/comfyume-agent/local/comfyume-connect": {"agent/comfyume-agent/local"},
 		"agent/comfyume-agent/people":                 {"agent/roster", "cluster", "cluster/status", "ui/screen"},
 		// The rest.
-		"agent/comfyume-agent":  {"agent", "agent/comfyume-agent/classroom", "agent/comfyume-agent/local", "agent/comfyume-agent/people", "agent/config", "agent/life", "agent/importv1", "agent/backups", "agent/admin", "agent/options", "agent/reports", "agent/site", "cluster", "cluster/cure", "cluster/status", "cluster/jobs", "ui/screen"},
+		"agent/comfyume-agent":  {"agent/comfyume-agent/model", "agent", "agent/comfyume-agent/classroom", "agent/comfyume-agent/local", "agent/comfyume-agent/people", "agent/config", "agent/life", "agent/importv1", "agent/backups", "agent/admin", "agent/options", "agent/reports", "agent/site", "cluster", "cluster/cure", "cluster/status", "cluster/jobs", "ui/screen"},
 		"agent":                 {"ui", "roles/...", "cluster/...", "cluster", "agent/..."},
 		"agent/reports":         {"agent/life", "cluster", "cluster/...", "roles/gateway/templates", "roles/gpu", "roles/gpu/comfyui"},
 		"agent/membership":      {"agent/config", "agent/life", "cluster", "cluster/..."},
 		"agent/node":            {"agent/config", "agent/life", "agent/membership", "agent/reports", "cluster", "cluster/...", "roles/queue"},
-		"agent/gpus":            {"agent/config", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gpu", "roles/gpu/...", "roles/sketch"},
+		"agent/gpus":            {"roles/library", "agent/config", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gpu", "roles/gpu/...", "roles/sketch"},
 		"agent/site":            {"agent/config", "agent/life", "agent/sitename", "cluster", "cluster/..."},
 		"agent/attention":       {"agent/accounts", "agent/config", "agent/reports", "cluster", "cluster/consensus", "cluster/cure", "cluster/status"},
 		"agent/options":         {"agent/config", "agent/node", "agent/reports", "agent/site", "agent/sitename", "cluster", "cluster/...", "roles/gateway/templates", "ui"},
-		"agent/dashboard":       {"agent/attention", "agent/gpus", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/gateway", "roles/gpu", "roles/gpu/comfyui", "ui"},
+		"agent/dashboard":       {"agent/models", "roles/library/dispatch", "agent/attention", "agent/gpus", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/gateway", "roles/gpu", "roles/gpu/comfyui", "ui"},
 		"agent/pictures":        {"agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy/events", "roles/gateway/web", "roles/picture", "ui"},
 		"agent/admin":           {"agent/...", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gateway", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},
 		"agent/accounts":        {"agent/config", "cluster", "cluster/folder", "cluster/people", "cluster/state", "roles/gateway/passphrase", "roles/gateway/signin"},
@@ -64,7 +64,7 @@ func arrows() map[string][]string {
 		"cluster/folder":        {"cluster"},
 		"cluster/written":       {"cluster"},
 		"cluster/jobs/line":     {},
-		"cluster/status":        {"cluster", "cluster/jobs"},
+		"cluster/status":        {"cluster/catalogue", "cluster", "cluster/jobs"},
 		"cluster/state":         all(vocabulary, tables),
 		"cluster/policy":        {"cluster", "cluster/jobs", "cluster/people", "cluster/models"},
 		"cluster/policy/sim":    {"cluster", "cluster/jobs", "cluster/policy"},
@@ -94,7 +94,7 @@ func arrows() map[string][]string {
 		"roles/sketch":                {"roles/comfy", "roles/comfy/events", "roles/comfy/rawjson", "roles/comfy/validation", "roles/comfy/workflow", "roles/sketch/disk", "roles/sketch/nodes"},
 		"roles/sketch/nodes":          {"roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/picture", "roles/sketch/disk"},
 		"roles/sketch/disk":           {"roles/comfy", "roles/comfy/workflow"},
-		"roles/gateway":               all(role, []string{"cluster/status", "cluster/listener", "roles/comfy", "roles/gateway/..."}),
+		"roles/gateway":               all(role, []string{"cluster/hub", "cluster/status", "cluster/listener", "roles/comfy", "roles/gateway/..."}),
 		"roles/gateway/web":           {"cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin", "ui"}, // how pages look
 		"roles/gateway/desk":          {"roles/gateway/web", "ui"},
 		"roles/gateway/jobview":       {"cluster", "cluster/blob", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson"},
@@ -105,12 +105,12 @@ func arrows() map[string][]string {
 		"roles/gateway/adminproxy":    {"cluster", "roles/gateway/web", "roles/gateway/signin", "roles/gateway/login"},
 		"roles/gateway/templates":     {"cluster", "cluster/blob", "cluster/classroom", "cluster/written", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/workflow"},
 		"roles/gateway/capabilities":  all(role, []string{"roles/comfy", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/web", "roles/gateway/templates", "roles/gateway/frontend"}),
-		"roles/gateway/quota":         {"cluster", "cluster/files", "roles/gateway/web"},
+		"roles/gateway/quota":         {"cluster/catalogue", "cluster", "cluster/files", "roles/gateway/web"},
 		"roles/gateway/seat":          {"cluster", "cluster/classroom", "cluster/files", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/userdata"},
 		"roles/gateway/problems":      {"cluster", "cluster/cure", "cluster/status", "roles/comfy", "roles/gateway/prompts", "roles/gateway/web"},
 		"roles/gateway/takes":         {"cluster", "cluster/files", "cluster/models", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/jobview", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/userdata", "roles/gateway/web"},
 		"roles/gateway/parcel":        {},
-		"roles/gateway/carry":         {"cluster", "cluster/blob", "cluster/files", "cluster/takes", "roles/comfy", "roles/comfy/workflow", "roles/gateway/parcel", "roles/gateway/takes", "roles/gateway/userdata", "roles/gateway/web"},
+		"roles/gateway/carry":         {"cluster/catalogue", "cluster", "cluster/blob", "cluster/files", "cluster/takes", "roles/comfy", "roles/comfy/workflow", "roles/gateway/parcel", "roles/gateway/takes", "roles/gateway/userdata", "roles/gateway/web"},
 		"roles/gateway/media":         {"cluster", "cluster/blob", "cluster/files", "roles/comfy", "roles/comfy/workflow", "roles/picture", "roles/gateway/web", "roles/gateway/quota"},
 		"roles/gateway/userdata":      {"cluster", "cluster/blob", "cluster/classroom", "cluster/files", "roles/comfy", "roles/comfy/rawjson", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/templates"},
 		"roles/gateway/assets":        {"roles/gateway/web", "roles/gateway/frontend", "roles/gateway/wheels"},
@@ -124,7 +124,7 @@ func arrows() map[string][]string {
 		"roles/gateway/certificate":   vocabulary,
 		"roles/backup":                {"cluster", "cluster/blob", "cluster/cure"},
 		"roles/backup/s3test":         {},
-		"roles/queue":                 all(role, []string{"cluster/policy/night", "cluster/policy"}),
+		"roles/queue":                 all(role, []string{"roles/queue/arrivals", "cluster/policy/night", "cluster/policy"}),
 		"roles/gpu":                   all(role, []string{"roles/comfy", "roles/comfy/...", "roles/gpu/names", "roles/gpu/outcome", "roles/gpu/survey", "roles/gpu/transfer", "roles/gpu/wire"}),
 		"roles/gpu/names":             {"cluster", "cluster/jobs", "roles/comfy", "roles/comfy/...", "roles/gpu/embedded", "roles/gpu/outcome"},
 		"roles/gpu/outcome":           {"cluster", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson"},
@@ -140,7 +140,17 @@ func arrows() map[string][]string {
 		"cluster/policy/night":        {"cluster", "cluster/dailies", "cluster/jobs", "cluster/policy"},
 		"roles/gateway/dailies":       {"cluster", "cluster/dailies", "cluster/jobs", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/prompts", "roles/gateway/quota", "roles/gateway/takes", "roles/gateway/web"},
 		"roles/gpu/proxies":           {"cluster/blob", "cluster/files", "roles/gpu/sandbox", "roles/picture"},
-		"roles/gateway/uploads":       {"cluster", "cluster/files", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/web"},
+		"roles/gateway/uploads":       {"cluster/people", "cluster/catalogue", "roles/gateway/ownmodels", "cluster", "cluster/files", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/web"},
+		"cluster/weights":             {"cluster/catalogue"},
+		"cluster/hub":                 {"cluster", "cluster/catalogue"},
+		"roles/library/download":      {"cluster", "cluster/catalogue"},
+		"roles/library":               {"cluster", "cluster/catalogue", "cluster/folder", "cluster/hub", "cluster/weights", "roles/comfy/private", "roles/comfy/workflow", "roles/library/download"},
+		"roles/library/dispatch":      {"cluster/cure", "cluster", "cluster/catalogue", "cluster/hub", "cluster/status", "roles/library"},
+		"agent/comfyume-agent/model":  {"cluster/status"},
+		"agent/models":                {"agent/config", "agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy/private", "roles/comfy/workflow", "roles/gateway/templates", "roles/library", "roles/library/dispatch", "ui"},
+		"roles/gateway/ownmodels":     {"cluster", "cluster/catalogue", "cluster/hub", "cluster/status", "cluster/weights", "roles/comfy/private", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/quota", "roles/gateway/web"},
+		"cluster/weights/weightstest": {},
+		"roles/queue/arrivals":        {"cluster/jobs", "cluster/policy"},
 		// Programs that drive or measure the product from outside.
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},
 		"cluster/policy/sim/policycheck": {},

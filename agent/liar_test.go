@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/liar"
+	modelfiles "github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/pictures"
 	"github.com/ahelme/comfyume/cluster"
@@ -59,6 +60,9 @@ func (s *shop) begin() *class {
 	for _, n := range append(slices.Clone(c.cores), c.g1) {
 		r := &roles{}
 		gpus.Serve(n.Server, r.fleet.Load)
+		if files := modelfiles.New(&n.cfg, n.Node); n.Core != nil {
+			n.stack.Run("models", files.Run)
+		}
 		if n.Core != nil {
 			pictures.New(n.Node)
 			admin.ServeSubmits(n.Server, nil)

@@ -71,6 +71,7 @@ func (a *Agent) startRoles(ctx context.Context) (err error) {
 			return err
 		}
 		a.admin.Sign = a.sign
+		a.stack.Run("models", a.models.Run)
 	}
 	if a.cfg.Has(cluster.Gateway) {
 		if err := a.startGateway(ctx); err != nil {
@@ -78,7 +79,7 @@ func (a *Agent) startRoles(ctx context.Context) (err error) {
 		}
 	}
 	if a.cfg.Has(cluster.GPU) {
-		f, err := gpus.Start(&a.cfg, a.node, a.stack)
+		f, err := gpus.Start(&a.cfg, a.node, a.stack, a.models.Library)
 		a.roles.fleet.Store(f)
 		return err
 	}
@@ -122,7 +123,7 @@ func (a *Agent) startGateway(ctx context.Context) error {
 		Blobs: core.Mirror, Subscribe: subscribe, Tell: a.node.Links.Tell, SignIn: a.sign, Named: a.named(), Frontend: r.files, Online: a.cfg.FrontendOnline,
 		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, Admin: r.admin, AdminFile: ui.IsFile, Health: r.healthz, IsToken: a.site.IsToken,
 		PriorityUser: config.OwnName(instructor),
-		NodeDocs:     docs, OfficialTemplates: official,
+		NodeDocs:     docs, OfficialTemplates: official, Models: a.models.All,
 		NodeWeb: a.cfg.NodeWeb, Machine: func(id cluster.NodeID) capabilities.Machine { return machineOf(core, id) }, GPUs: a.node.Gpus, Turns: a.node.Turns, Quota: func(u cluster.User) error { return quota(core, u) },
 		Held:     func(u cluster.User) string { return held.Words(core.Machine.Settings(), u, instructor) },
 		Standing: func(u cluster.User) seat.Queue { return held.Queue(core.Machine.Settings(), u, instructor) },
@@ -138,6 +139,7 @@ func (a *Agent) startGateway(ctx context.Context) error {
 	r.gateway.Store(gw)
 	admin.ServeSubmits(a.node.Server, gw)
 	a.stack.Run("gateway", gw.Run)
+	a.stack.Run("models of templates", a.models.AtGateway(gw.TemplateSet))
 	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)
 	return nil
 }

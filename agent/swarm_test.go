@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/gpus"
+	modelfiles "github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
@@ -487,6 +488,7 @@ var peerLaw = map[peer.Verb]whose{
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/finish": itsJobs,
 	"work/requeue": itsJobs, "work/noroom": itsJobs, "work/hold": itsJobs, "work/secrets": itsJobs,
+	"models/do": coreNodes, "models/report": itsOwn, "models/bytes": itsFiles,
 	"blob": itsFiles, "hello": anyNodes, "view": anyNodes,
 }
 
@@ -497,6 +499,7 @@ func TestVerbsAreRefusedToStrangers(t *testing.T) {
 		a := s.start("a", "queue,gateway")
 		s.settled(1, 1)
 		admin.ServeSubmits(a.Server, nil)
+		modelfiles.New(&a.cfg, a.Node)
 		gpus.Serve(a.Server, func() *gpus.Fleet { return nil })
 		dashboard.ServeTroubles(a.Server, func() *gateway.Gateway { return nil })
 		gpu := s.start("verda", "gpu")

@@ -126,7 +126,10 @@ func NewSalvage(ctx context.Context, c *node.Core, aside consensus.Aside) (*Salv
 		t.Rows(func(j *jobs.Job) bool { s.jobs = append(s.jobs, *j); return true })
 	})
 	c.Machine.Jobs(func(t *jobs.Table) {
-		s.jobs = slices.DeleteFunc(s.jobs, func(j jobs.Job) bool { _, there := t.Job(j.ID); return there })
+		s.jobs = slices.DeleteFunc(s.jobs, func(j jobs.Job) bool {
+			_, there := t.Job(j.ID)
+			return there || j.Priority == jobs.Overnight && !j.State.Ended() // its night, which would start it, stays behind
+		})
 	})
 	for _, p := range known {
 		s.compareFiles(c, old, p.Name)

@@ -284,6 +284,11 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 
 // names are people's own names for their files, and their documents.
 func (b *Backups) names() (list []backup.File, docs []backup.Doc) {
+	for _, m := range b.core.Machine.Catalogue().Models() {
+		if m.Kept { // a user's name cannot begin so
+			list = append(list, backup.File{Path: path.Join("_models", m.Folder, m.InJobs()), Ref: m.SHA256})
+		}
+	}
 	var users []cluster.User
 	b.core.Machine.People(func(t *people.Table) {
 		for _, p := range t.People() {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 )
 
@@ -217,4 +218,13 @@ func (p *Page) SaveWorkflow(name string) {
 		return true;
 	})()`, name))
 	p.WaitQuiet()
+}
+
+// Block makes the requests fail whose address has this pattern.
+func (p *Page) Block(pattern string) {
+	p.t.Helper()
+	blocked := network.SetBlockedURLsParams{URLPatterns: []*network.BlockPattern{{URLPattern: pattern, Block: true}}}
+	if _, err := chromedp.Call(p.ctx, network.SetBlockedURLs, blocked); err != nil {
+		p.t.Fatalf("block %s: %v", pattern, err)
+	}
 }

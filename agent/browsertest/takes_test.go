@@ -266,10 +266,32 @@ func TestBenchTakes(t *testing.T) {
 			render(t, ann, name, content)
 		}
 	}
-	p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/user001/workshop/", User: "user001", Password: ann.Pass, FrontendLabel: "takes"})
-	p.Goto(a.URL + "/user001/workshop/takes")
-	first := p.Text(firstScreen)
-	fmt.Printf("takes count=%d names_ms=%s frames_per_second=%s\n", all, first, p.Text(scrolled))
+	before := peakMB(t, a, true)
+	for visit := range 1 + all/1000 { // each with an empty cache; the first while Chromium is still starting
+		t.Run(fmt.Sprint(visit), func(t *testing.T) {
+			p := browsertest.Open(t, browsertest.Options{URL: a.URL + "/user001/workshop/", User: "user001", Password: ann.Pass, FrontendLabel: "takes"})
+			p.Goto(a.URL + "/user001/workshop/takes")
+			first, frames := p.Text(firstScreen), p.Text(scrolled)
+			fmt.Printf("takes count=%d names_ms=%s frames_per_second=%s rss_more_mb=%d\n", all, first, frames, peakMB(t, a, false)-before)
+		})
+	}
+}
+
+// peakMB is the most memory that the agent has had since it was last counted anew.
+func peakMB(t *testing.T, a *doortest.Agent, anew bool) int {
+	t.Helper()
+	dir, kb := fmt.Sprintf("/proc/%d/", a.PID()), 0
+	if anew {
+		if err := os.WriteFile(dir+"clear_refs", []byte("5"), 0o600); err != nil {
+			t.Skipf("memory cannot be measured here: %v", err)
+		}
+	}
+	raw, _ := os.ReadFile(dir + "status")
+	_, rest, _ := bytes.Cut(raw, []byte("VmHWM:"))
+	if _, err := fmt.Sscan(string(rest), &kb); err != nil {
+		t.Fatal(err)
+	}
+	return kb >> 10
 }
 
 // photo is a picture as large as models make them, in pixels and in bytes.

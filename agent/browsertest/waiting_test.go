@@ -74,3 +74,39 @@ func listed(t *testing.T, c *doortest.Client) []openJob {
 	}
 	return list.Jobs
 }
+
+// What a program queued has no drawing, and opens all the same. And if one of our scripts does not load, ComfyUI is as ever.
+func TestComfyUIWithAndWithoutOurScripts(t *testing.T) {
+	browsertest.Require(t)
+	for _, version := range versions() {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			a := start(t, version)
+			mine := a.Client("user001")
+			mine.JSON(t, "POST", "/prompt", map[string]any{"prompt": doortest.Slow(0x305070, 16, 0, 2)}, nil)
+			allEnded(t, mine)
+			var made struct{ Takes []struct{ ID string } }
+			mine.JSON(t, "GET", "/workshop/takes", nil, &made)
+			p := deskPage(t, a, "help")
+			p.Goto(a.URL + "/user001/?take=" + made.Takes[0].ID)
+			p.WaitAppReady()
+			p.WaitText("Not saved take")
+			doortest.Until(t, time.Minute, "the take's nodes are there", func() bool {
+				return p.Text(`String(app.graph.nodes.some((n) => n.type === "SketchSlow"))`) == "true"
+			})
+
+			p.Block("*://*:*/*/extensions/workshop/waiting.js")
+			p.Reload()
+			p.WaitAppReady()
+			p.CloseDialogs()
+			p.LoadGraph(slowGraph(0.1, 1, 3, "randomize"))
+			p.WaitSettled()
+			p.QueueByButton()
+			p.WaitFrame("execution_success", 1)
+			keep(p, "without-"+version)
+			if said := p.Text(`document.body.innerText`); strings.Contains(said, "My desk") || strings.Contains(said, "extensions/workshop") {
+				t.Errorf("the page says %s", said)
+			}
+		})
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"math/big"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"os/exec"
@@ -29,6 +30,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/ahelme/comfyume/cluster/weights/weightstest"
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
@@ -106,6 +108,9 @@ func situations() []situation {
 		{line: `class unsay`, first: "comfyume-agent class say Hello"},
 		{line: `errors 1a2b3c4d`, says: "no recent request or job", reason: "an invented id"},
 		{line: `backup restore --env-file=kit.env$`, first: "rm kit.env && comfyume-agent backup init --new-kit --kit=kit.env && comfyume-agent backup run", says: "on the node that leads", reason: "the other one leads here"},
+		{line: `model prefetch .`, says: "There is no template", reason: "those of the small ComfyUI load none; TestModelsTravel has one"},
+		{line: `model share`, says: "There is no model", reason: "nobody here brings one; TestModelsTravel does"},
+		{line: `model (show tint|fetch tint$|accept tint)`, first: "comfyume-agent model fetch loras/tint.safetensors --link $LINK"},
 		{line: `pack allow`, says: "no machine has a pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "on the node that leads", reason: "the other one leads here, and the guide says where it is done"},
 		{line: `node forget`, says: "is alive: end it with", reason: "it is not gone; tests of the swarm forget one that is"},
@@ -122,6 +127,8 @@ func situations() []situation {
 func placeholders(line, it string) string {
 	for _, r := range [][2]string{
 		{`%s --(queued|disk|gpu-minutes)`, "user007 --$1"},
+		{`(model \w+) %s`, "$1 tint"},
+		{`(LINK|SHA256)`, "$$$1"},
 		{`queue mode %s`, "queue mode fair"},
 		{`queue resume %s`, "queue resume user/user003"},
 		{`(worker \w+) %s`, "$1 verda-1/0"},
@@ -168,8 +175,13 @@ func TestAdvisedCommands(t *testing.T) {
 		t.Fatalf("only %d commands were found", len(all))
 	}
 	p := newTypist(t, "workshop")
+	model := weightstest.Noise(1, 999)
+	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(model) }))
+	defer origin.Close()
+	p.env = append(p.env, "LINK="+origin.URL, "SHA256="+weightstest.Sum(model))
+	p.must("mkdir models")
 	hall := " --network=loopback --loopback-dir=$HOME/hall --gateway-listen=127.0.0.1:0 --site-listen=127.0.0.1:0 --log-format=json"
-	p.begin("comfyume-agent --roles=queue,gateway,gpu --hostname=verda-1 --comfyui-dir=$HOME/ComfyUI --comfyui-args=--cpu --node-docs=false --backup-to=dir:$HOME/keep --state-dir=$HOME/verda-1" + hall)
+	p.begin("comfyume-agent --roles=queue,gateway,gpu --hostname=verda-1 --comfyui-dir=$HOME/ComfyUI --comfyui-args=--cpu --models-dir=$HOME/models --node-docs=false --backup-to=dir:$HOME/keep --state-dir=$HOME/verda-1" + hall)
 	p.begin("comfyume-agent --roles=queue --hostname=mello --state-dir=$HOME/mello" + hall)
 	p.env = append(p.env, "COMFYUME_STATE_DIR="+p.home+"/verda-1")
 	p.until("comfyume-agent node ls", `(?m)^mello .*alive`)

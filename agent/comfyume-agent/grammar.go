@@ -10,6 +10,7 @@ import (
 
 	teach "github.com/ahelme/comfyume/agent/comfyume-agent/classroom"
 	"github.com/ahelme/comfyume/agent/comfyume-agent/local"
+	"github.com/ahelme/comfyume/agent/comfyume-agent/model"
 	"github.com/ahelme/comfyume/agent/comfyume-agent/people"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/alecthomas/kong"
@@ -33,6 +34,7 @@ type grammar struct {
 	Errors  errorsCommand  `cmd:"" help:"What went wrong for a user, or what an error id is about, and what to do."`
 	Node    nodeCommands   `cmd:"" help:"The machines."`
 	Worker  workerCommands `cmd:"" help:"The ComfyUIs on the machines."`
+	Model   model.Commands `cmd:"" help:"Model files: what there is, fetching, verifying."`
 	Pack    packCommands   `cmd:"" help:"Packs of custom nodes whose scripts run in participants' pages."`
 	Disk    diskCommand    `cmd:"" help:"The machines' disks: how full, until when, and what is kept there."`
 	Backup  backupCommands `cmd:"" help:"Backups of the whole workshop, on the node that was started with --backup-to."`
@@ -141,6 +143,8 @@ func dispatch(t *terminal) (err error) {
 		kong.BindSingletonProvider((*client).view),
 		kong.Bind(local.Terminal{In: t.in, Out: t.out, Token: t.getenv(config.TokenKey)}),
 		kong.BindSingletonProvider(func(c *client) teach.Agent { return asked{c} }),
+		kong.Bind(model.Progress{Out: t.err}),
+		kong.BindSingletonProvider(func(c *client) model.Agent { return asked{c} }),
 		kong.BindSingletonProvider(func(c *client) people.Agent { return asked{c} }),
 	)
 	if err != nil {

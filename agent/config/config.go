@@ -98,7 +98,9 @@ type Config struct {
 	ComfyUIEnv     []string // keys of the environment that it gets besides the harmless ones
 	ComfyUIVersion string   // that is demanded, "" = any
 	WorkersPerGPU  int
-	ModelDirs      []string      // folders with checkpoints/, loras/ and so on
+	ModelDirs      []string // folders with checkpoints/, loras/ and so on
+	HFToken        Secret
+	CivitaiToken   Secret
 	NoProgress     time.Duration // 0 = the worker's own
 
 	Price        jobs.Price
@@ -178,7 +180,7 @@ func (v *Values) Config() (Config, error) {
 		ProbeListen: v.Text("probe-listen"), Wake: v.Text("wake"), WakeReplicas: int(must(parseNumber(v.Text("wake-replicas")))), WakeToken: Secret(v.Text("wake-token")),
 		Network: v.Text("network"), LoopbackDir: Absolute(v.Text("loopback-dir")), Vote: consensus.Vote(v.Text("voter")), Form: must(parseSwitch(v.Text("form"))),
 		Profile: consensus.Profile(v.Text("raft-profile")), ControlURL: v.Text("control-url"), AdminLogins: parseList(v.Text("admin-login")),
-		AuthKey: Secret(v.Text("ts-authkey")), ClientSecret: Secret(v.Text("ts-client-secret")),
+		AuthKey: Secret(v.Text("ts-authkey")), ClientSecret: Secret(v.Text("ts-client-secret")), HFToken: Secret(v.Text("hf-token")), CivitaiToken: Secret(v.Text("civitai-token")),
 	}
 	if err := c.LogLevel.UnmarshalText([]byte(v.Text("log-level"))); err != nil {
 		return Config{}, cluster.Errorf(cluster.Invalid, "--log-level: %v", err)

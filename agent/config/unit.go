@@ -170,6 +170,9 @@ func (w *unitWriter) folders() {
 		}
 		w.line("StateDirectory=%s\nStateDirectoryMode=%s", strings.Join(made, " "), mode)
 	}
+	for _, d := range c.ModelDirs {
+		w.line("ReadWritePaths=%s", quoted("-"+d)) // models are fetched into it; a share may come later
+	}
 	for _, d := range named {
 		w.line("ReadWritePaths=%s", quoted(d))
 		w.notes = append(w.notes, fmt.Sprintf("the folder %s must be there before the start, and %s must be able to write to it", d, w.user))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/attention"
+	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
@@ -13,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/library/dispatch"
 	"github.com/ahelme/comfyume/ui"
 )
 
@@ -90,6 +92,7 @@ func (v *Core) View() status.View {
 	out.Counts.AtRisk, _ = reports.AtRisk(all, now)
 	out.Packs = reports.DescribedSaid(all, now).Packs
 	out.Attention = attention.List(attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all}, out)
+	out.Attention = append(out.Attention, dispatch.Attention(models.World(v.Node))...)
 	out.Audit = v.audit()
 	return out
 }

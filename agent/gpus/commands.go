@@ -279,8 +279,6 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 				out = append(out, reports.Wrong{Kind: reports.WrongLoops, Worker: w.id, Text: s.Problem, Since: s.Since.UnixMilli()})
 			} else if s.Unlisted != "" {
 				out = append(out, reports.Wrong{Kind: reports.WrongUnlisted, Worker: w.id, Text: s.Unlisted})
-			} else if s.Pointers != "" {
-				out = append(out, reports.Wrong{Kind: reports.WrongPointers, Worker: w.id, Text: s.Pointers})
 			}
 		}
 		if n := w.gpu.Missed(); n > 1 {

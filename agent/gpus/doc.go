@@ -10,4 +10,5 @@
 //	meter.go       what the machine has cost so far
 //	watch.go       a rented machine that is idle, or about to be taken away
 //	serverless.go  containers that come and go with the jobs
+//	library.go     the machine's model files, and its workers
 package gpus

@@ -31,16 +31,19 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
+	"github.com/ahelme/comfyume/roles/library"
 )
 
 // Fleet is this node's ComfyUIs and the workers that drive them: those that are
 // there already, by address, and those that it starts itself.
 type Fleet struct {
-	proxies *proxies.Maker
 	node    *node.Node
 	cfg     *config.Config
 	log     *slog.Logger
 	meter   *meter
+	proxies *proxies.Maker
+	library *library.Library // nil without folders of models
+	own     []string         // the folder of people's own models, if it is one by itself
 	dog     *watchdog
 
 	mu      sync.Mutex
@@ -107,6 +110,9 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush,
 		Register: func(ctx context.Context, row models.Worker) error { return work.Register(ctx, row) }, Logger: f.cfg.Logger,
 		Proxies: f.proxies.Make, Key: key, Version: f.cfg.ComfyUIVersion, Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
+	}
+	if f.library != nil {
+		cfg.Queue = wary{work, f.library}
 	}
 	if w.process != nil {
 		cfg.Process, cfg.Dial = w.process, w.process.Dial
@@ -251,7 +257,7 @@ func (f *Fleet) launch(c card, users sandbox.Users, port int) (*worker, error) {
 	var err error
 	w.process, err = comfyui.New(comfyui.Config{
 		Name: string(w.id), Dir: f.cfg.ComfyUIDir, Python: f.cfg.ComfyUIPython, Args: strings.Fields(f.cfg.ComfyUIArgs), Port: port,
-		Work: filepath.Join(f.rooms(), number), ModelDirs: f.cfg.ModelDirs,
+		Work: filepath.Join(f.rooms(), number), ModelDirs: slices.Concat(f.cfg.ModelDirs, f.own),
 		Env: append(sandbox.Environment(os.Environ(), f.cfg.ComfyUIEnv), c.env...), Users: users, Logger: f.cfg.Logger,
 		Busy: func() bool { return w.gpu.Busy() },
 	})

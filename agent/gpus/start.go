@@ -13,15 +13,22 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/listener"
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
+	"github.com/ahelme/comfyume/roles/library"
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
 // Start starts the workers of the ComfyUIs that are named by address, and lets the
 // fleet start the others.
-func Start(cfg *config.Config, n *node.Node, stack *life.Stack) (*Fleet, error) {
+func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(library.Config) *library.Library) (*Fleet, error) {
 	f := &Fleet{cfg: cfg, node: n, proxies: proxies.New(cfg.ComfyUIUser), log: cfg.Logger.With("component", "gpus")}
 	if !proxies.Films() {
 		f.log.Info("ffmpeg is not installed here, so pages cannot show ProRes and EXR results: apt-get install ffmpeg")
+	}
+	if err := f.openLibrary(open); err != nil {
+		return nil, err
+	}
+	if f.library != nil {
+		stack.Run("model files", f.library.Run)
 	}
 	urls := slices.Clone(cfg.ComfyUIURLs)
 	if len(urls) == 0 && cfg.ComfyUIDir == "" {

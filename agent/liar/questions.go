@@ -57,6 +57,16 @@ func rows() map[string]row {
 		"handouts/give": func(l *Liar) map[string]any {
 			return map[string]any{"to everybody": map[int]any{1: text, 2: text, 4: "workflows/first_picture.json", 6: "admin"}, "its own": map[int]any{1: "x", 3: []cluster.User{l.Victim.Job.User}, 5: []byte("x"), 6: "admin"}}
 		},
+		"models/bytes": nothing,
+		"models/do": func(*Liar) map[string]any {
+			return map[string]any{"as the instructor": map[string]any{"verb": "terms", "Actor": "admin"}}
+		},
+		"models/report": func(*Liar) map[string]any {
+			holds := func(name, trouble string) any {
+				return map[int]any{1: map[int]any{1: "id-g1", 2: []any{map[int]any{2: "loras", 3: name, 12: trouble}}}, 2: []any{map[int]any{3: -1, 4: -1}}}
+			}
+			return map[string]any{"of another machine": holds("a.safetensors", "pointer"), "a name": holds(text+".safetensors", ""), "a trouble": holds("a.safetensors", text)}
+		},
 		"handouts/list": nothing,
 		"retry": func(l *Liar) map[string]any {
 			return map[string]any{"somebody's": map[int]any{1: l.Victim.Job, 2: "admin"}}

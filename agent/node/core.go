@@ -41,8 +41,9 @@ type Core struct {
 	Sweep      *upkeep.Sweep  // nil likewise
 	Scrub      *upkeep.Scrub  // nil likewise
 	receiver   *peer.Receiver
-	Secrets    atomic.Pointer[GatewaySecrets] // nil without a gateway
-	Signing    ed25519.PrivateKey             // of sessions and sign-in links that this node gives
+	Arrival    atomic.Pointer[func(model string) (string, time.Time)] // see queue.Config; set by package models
+	Secrets    atomic.Pointer[GatewaySecrets]                         // nil without a gateway
+	Signing    ed25519.PrivateKey                                     // of sessions and sign-in links that this node gives
 }
 
 // GatewaySecrets is where this node's gateway keeps users' tokens.
@@ -109,12 +110,19 @@ func (c *Core) again(id jobs.ID, outs []files.NewOutput) (had map[string]files.P
 	return had
 }
 
+func (c *Core) arrival(model string) (words string, at time.Time) {
+	if f := c.Arrival.Load(); f != nil {
+		return (*f)(model)
+	}
+	return "", at
+}
+
 // start runs the table and what belongs to it, and answers other nodes.
 func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	stack.Run("log", c.Raft.Run)
 	c.Scheduler, err = queue.New(queue.Config{
 		Jobs: c.Machine, Propose: c.Propose, Watch: func() queue.Watcher { return c.Machine.Watch() },
-		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Again: c.again, Logger: s.cfg.Logger,
+		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Again: c.again, Arrival: c.arrival, Logger: s.cfg.Logger,
 	})
 	if err != nil {
 		return err
@@ -217,6 +225,7 @@ func (c *Core) Waits() string {
 func (c *Core) rules() queue.Rules {
 	set := c.Machine.Settings()
 	r := queue.Rules{
+		Models:   *c.Machine.Catalogue(),
 		Mode:     cmp.Or(policy.Mode(set.Mode), policy.Default),
 		Paused:   policy.Pause{Users: map[cluster.User]bool{}, Workers: map[cluster.WorkerID]bool{}},
 		Draining: map[cluster.NodeID]bool{}, Kinds: map[cluster.WorkerID]string{}, Boosted: map[cluster.User]bool{},

@@ -165,7 +165,7 @@ const (
 	WrongIdle     wrongKind = "idle"
 	WrongLoops    wrongKind = "loops"
 	WrongUnlisted wrongKind = "unlisted"
-	WrongPointers wrongKind = "pointers"
+	WrongPointers wrongKind = "pointers" // of machines from before the catalogue
 	WrongAside    wrongKind = "aside"
 	WrongDeaf     wrongKind = "deaf"
 	WrongOurUser  wrongKind = "our-user"

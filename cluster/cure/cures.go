@@ -103,7 +103,7 @@ const (
 	GPUAgain        Cure = "it is checked again every half minute"
 	StartComfyUI    Cure = "start ComfyUI, or check --comfyui-url; jobs wait until it answers"
 	WaitComfyUI     Cure = "it is starting; to see what it prints: `comfyume-agent worker log %s`"
-	FindModels      Cure = "put them where ComfyUI finds them; the list is read again every few minutes"
+	FindModels      Cure = "Machines says what each lacks. To fetch their models: `comfyume-agent model prefetch`"
 	FetchLFS        Cure = "fetch the real files, with git lfs pull or from the model's page"
 	NewerFrontend   Cure = "start the gateways with --frontend-version=%s, or the workers with the ComfyUI of %s"
 	Frontend        Cure = "restart this agent, so that it unpacks the frontend again; without internet, give --frontend-wheel"
@@ -136,7 +136,7 @@ const (
 	ConnectAgain   Cure = "Connect the input again at the node that is red."
 	RightKind      Cure = "Connect an output of the right kind at the node that is red."
 	NoLoop         Cure = "Take out the loop at the node that is red."
-	OtherChoice    Cure = "No GPU machine has that model or choice: choose another at the node that is red, or put the model where ComfyUI finds it."
+	OtherChoice    Cure = "No GPU machine has that model or choice: choose another at the node that is red, or use *Fetch a model* under Machines."
 	ChangeValue    Cure = "Change the value at the node that is red."
 	ChooseFile     Cure = "Choose or upload the file again at the node that is red."
 	ByItself       Cure = "This usually fixes itself; if not, Attention names the node that is missing."
@@ -152,4 +152,19 @@ const (
 	OtherName      Cure = "A file of that name is there already: save under another name."
 	OffHere        Cure = "This is switched off in a workshop; nothing is broken."
 	Unreadable     Cure = "The page or program sent something that cannot be read: reload the page."
+)
+
+// Of models and dailies.
+const (
+	SeeModels     Cure = "To see them: `comfyume-agent model ls`"
+	FetchAnew     Cure = "To fetch it anew: `comfyume-agent model fetch %s`"
+	FetchOrAccept Cure = "If the file is the one you want: `comfyume-agent model accept %s`. To fetch it anew: `comfyume-agent model fetch %s`"
+	GiveLink      Cure = "Give a link that has the file: `comfyume-agent model fetch %s --link LINK`"
+	GiveDigest    Cure = "Name the right file: `comfyume-agent model fetch %s --sha256 SHA256`"
+	OpenGate      Cure = "Accept its terms at %s and start the GPU machines with that account's HF_TOKEN (or CIVITAI_TOKEN). Then: `comfyume-agent model fetch %s`"
+	RoomForModels Cure = "Make room, and it goes on by itself. To see what nobody uses: `comfyume-agent model ls --unused`"
+	MountModels   Cure = "Mount the machine's --models-dir, or correct its permissions. It goes on by itself."
+	ModelRetried  Cure = "It is tried again by itself."
+	AnswerAsk     Cure = "Fetch or remove it under Machines, Models."
+	PlanDailies   Cure = "To plan one: `comfyume-agent class dailies --until 07:00`"
 )

@@ -63,6 +63,7 @@ type Daily struct {
 	Started int64       `cbor:"12,keyasint,omitempty"` // since when it has a GPU that is not charged yet, 0 = it has none
 	Price   jobs.Price  `cbor:"13,keyasint,omitzero"`  // of that GPU
 	Why     jobs.Reason `cbor:"14,keyasint,omitempty"` // it failed
+	Least   int64       `cbor:"15,keyasint,omitempty"` // milliseconds that an attempt has had without coming to its end
 }
 
 // Try names the nth job that is made of the daily, from 1.

@@ -31,6 +31,7 @@ func (t *Table) follow(d *Daily, j *jobs.Job, now int64) {
 	}
 	if d.Started > 0 && started != d.Started {
 		t.night.charge(d, now)
+		d.Least = max(d.Least, now-d.Started)
 	}
 	d.Started, d.Price = started, j.Price
 	switch {

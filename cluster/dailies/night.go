@@ -42,8 +42,8 @@ type Night struct {
 	Shares []Share `cbor:"13,keyasint,omitempty"` // replaced, never changed
 }
 
-// Share is the GPU time that somebody's dailies have had in a night, without what they lost by
-// making room for others.
+// Share is the GPU time that somebody's dailies have had in a night, without what each lost
+// the first time that it made room for others.
 type Share struct {
 	User   cluster.User `cbor:"1,keyasint"`
 	Millis int64        `cbor:"2,keyasint"`
@@ -64,7 +64,7 @@ func (t *Table) Night(now int64) Night {
 func (n *Night) charge(d *Daily, now int64) {
 	had := Share{d.Job.ID.User, now - d.Started}
 	n.Spent += n.Cost(d.Price, had.Millis)
-	if d.State == Yielding {
+	if d.State == Yielding && d.Tries == 1 { // once only: its owner can stop it with a job of their own
 		return
 	}
 	n.Shares = slices.Clone(n.Shares)

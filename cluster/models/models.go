@@ -1,4 +1,4 @@
-// Package models is the catalogue: which ComfyUI workers there are and what
+// Package models is the table of which ComfyUI workers there are and what
 // each can run, and which custom nodes' files participants' pages get. The heavy
 // part (object_info, model lists, the files) is a blob that the row names, so
 // editing works from the last known state when no GPU is up.

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -186,7 +187,7 @@ func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job
 	}
 	active := v.Jobs.Active()
 	active = slices.DeleteFunc(active, func(j jobs.Job) bool { return ahead(v.Jobs, &j) })
-	slices.SortStableFunc(active, func(a, b jobs.Job) int { return int(max(b.Started, b.Assigned) - max(a.Started, a.Assigned)) })
+	slices.SortStableFunc(active, func(a, b jobs.Job) int { return cmp.Compare(v.loss(&a), v.loss(&b)) })
 	r := newRound(&v)
 	idle := r.idle
 	for _, u := range urgent {
@@ -218,4 +219,12 @@ func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job
 		active = slices.Delete(active, i, i+1)
 	}
 	return out
+}
+
+// loss is what stopping a job throws away, in milliseconds. A daily would stop for the stopped job anyway.
+func (v *View) loss(j *jobs.Job) int64 {
+	if j.Priority == jobs.Overnight {
+		return -1
+	}
+	return v.Now - max(j.Started, j.Assigned)
 }

@@ -126,7 +126,7 @@ func play(v View) *Forecast {
 		at := earliest(r, pool)
 		c := pool[at]
 		r.view.Now = max(f.Now, r.freeAt[c.Worker])
-		r.idle, r.busy = []jobs.Claim{c}, others(pool, at)
+		r.idle, r.busy = []jobs.Claim{c}, slices.Delete(slices.Clone(pool), at, at+1)
 		h := r.first(func(h *head) bool { return r.keeps(h.person, h.job) == "" && r.may(c, h.job) })
 		if h == nil {
 			pool = slices.Delete(pool, at, at+1)
@@ -151,10 +151,6 @@ func earliest(r *round, pool []jobs.Claim) int {
 		}
 	}
 	return best
-}
-
-func others(pool []jobs.Claim, at int) []jobs.Claim {
-	return slices.Delete(slices.Clone(pool), at, at+1)
 }
 
 // instead is who goes before h on the one idle worker, h if nobody does.
@@ -268,7 +264,8 @@ func (r *round) stuck(f *Forecast) {
 	all := r.view.workers()
 	r.view.Jobs.Waiting(func(j *jobs.Job) bool {
 		if _, told := known[j.ID]; !told && len(f.Told) < MaxForecast {
-			f.tell(j.ID, jobs.Turn{Position: len(f.Told) + 1, Run: unknownRun, Reason: r.lacks(j, all)})
+			run, _ := r.view.expect(j, "", false)
+			f.tell(j.ID, jobs.Turn{Position: len(f.Told) + 1, Run: run, Reason: r.lacks(j, all)})
 		}
 		return len(f.Told) < MaxForecast
 	})
@@ -303,11 +300,14 @@ func (r *round) lacks(j *jobs.Job, all []jobs.Claim) string {
 	return r.lacksModel(j, all)
 }
 
+// LacksModel begins the reason of a job that waits for a model and nothing else.
+const LacksModel = "waiting for a GPU node that has the model "
+
 // lacksModel is said of a job that only workers which are away could run.
 func (r *round) lacksModel(j *jobs.Job, all []jobs.Claim) string {
 	for _, c := range all {
 		if m := r.view.unlisted(c, j.Models); m != "" {
-			return "waiting for a GPU node that has the model " + m + ": the one that has it is not here"
+			return LacksModel + m + ": the one that has it is not here"
 		}
 	}
 	return "waiting for a GPU node that has what it needs"

@@ -41,7 +41,7 @@ func TestForecastSaysWhenWhereAndWhy(t *testing.T) {
 	want := []string{
 		"p6 #1 in 6 load 0 run 10: next: a is free in about 6 s",
 		"p7 #2 in 16 load 25 run 40: one job goes before it; a is free in about 16 s and loads ltx then, about 25 s",
-		fmt.Sprintf("p8 #3 in %d load 0 run 30: waiting for a GPU node that has Missing", -now/1000),
+		fmt.Sprintf("p8 #3 in %d load 0 run 10: waiting for a GPU node that has Missing", -now/1000),
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("forecast:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

@@ -32,15 +32,5 @@ func ParseMode(s string) (Mode, error) {
 	if slices.Contains(Modes(), m) {
 		return m, nil
 	}
-	return "", cluster.Errorf(cluster.Invalid, "There is no queue mode %q. Use %s.", s, choice())
-}
-
-// choice is "fifo, round-robin or priority".
-func choice() string {
-	var names []string
-	for _, m := range Modes() {
-		names = append(names, string(m))
-	}
-	last := len(names) - 1
-	return strings.Join(names[:last], ", ") + " or " + names[last]
+	return "", cluster.Errorf(cluster.Invalid, "There is no queue mode %q. Use fair, fifo, round-robin or priority.", s)
 }

@@ -16,5 +16,5 @@
 //	takes.go         what jobs made, entered when they end
 //	memory.go        answers of recent commands
 //	watch.go await.go refs.go   what others read here
-//	dailies.go  a daily and its job change together
+//	dailies.go  a daily and its job change together      catalogue.go  model files
 package state

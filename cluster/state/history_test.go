@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -176,6 +177,14 @@ func history(level uint32) (all []cluster.Command) {
 	do(&dailies.Yield{ID: d}, &dailies.Yield{ID: d}, &jobs.Finish{Lease: lease(first, 1), State: jobs.Cancelled, History: ref})
 	do(&dailies.Begin{ID: d, Try: 2}, &jobs.Assign{Lease: lease(second, 1)}, &jobs.Started{Lease: lease(second, 1)}, &jobs.Finish{Lease: lease(second, 1), State: jobs.Done, History: ref})
 	do(&dailies.Withdraw{ID: d}, &dailies.Withdraw{ID: d}, &dailies.SetNight{})
+
+	// A model is removed from a machine, and goes with its owner.
+	lora := catalogue.Model{ID: catalogue.ID{Owner: "ann", Folder: "loras", Name: "a.safetensors"}, Remove: []cluster.NodeID{"n2"}}
+	held := func(c ...catalogue.Copy) *catalogue.Hold {
+		return &catalogue.Hold{Holding: catalogue.Holding{Node: "n2", Copies: c}}
+	}
+	do(&catalogue.Put{Model: lora, Deed: catalogue.Removed}, &catalogue.Put{Model: lora}, held(catalogue.Copy{ID: lora.ID}), held(catalogue.Copy{}), held())
+	do(&catalogue.SetTerms{Terms: catalogue.Terms{Country: "DE"}}, &catalogue.SetTerms{Terms: catalogue.Terms{Country: "Germany"}}, &files.Clear{User: "ann"})
 	return all
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -22,19 +23,20 @@ type Machine struct {
 	kinds registry
 	log   *slog.Logger
 
-	mu      sync.RWMutex
-	now     int64 // table time, never goes back
-	index   uint64
-	jobs    *jobs.Table
-	files   *files.Table
-	people  *people.Table
-	models  *models.Table
-	class   *classroom.Table
-	takes   *takes.Table
-	dailies *dailies.Table
-	seen    remembered
-	audit   []Audit
-	halted  error // why nothing more is applied: reads go on, marked stale
+	mu        sync.RWMutex
+	now       int64 // table time, never goes back
+	index     uint64
+	jobs      *jobs.Table
+	files     *files.Table
+	people    *people.Table
+	models    *models.Table
+	class     *classroom.Table
+	takes     *takes.Table
+	dailies   *dailies.Table
+	catalogue *catalogue.Table
+	seen      remembered
+	audit     []Audit
+	halted    error // why nothing more is applied: reads go on, marked stale
 
 	nodes    *nodes
 	settings Settings
@@ -60,7 +62,7 @@ func (m *Machine) clear() {
 	m.jobs, m.files, m.people, m.models, m.class, m.nodes = jobs.New(), files.New(), people.New(), models.New(), classroom.New(), newNodes()
 	m.takes, m.dailies, m.seen, m.audit, m.settings = takes.New(), &dailies.Table{}, newRemembered(), nil, Settings{}
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
-	m.touched = map[jobs.ID]uint64{}
+	m.touched, m.catalogue = map[jobs.ID]uint64{}, &catalogue.Table{}
 	m.jobs.Spelled(m.level < codes)
 }
 
@@ -81,7 +83,7 @@ func (m *Machine) Files(f func(*files.Table)) { m.mu.RLock(); defer m.mu.RUnlock
 // People lets f read the people table.
 func (m *Machine) People(f func(*people.Table)) { m.mu.RLock(); defer m.mu.RUnlock(); f(m.people) }
 
-// Models lets f read the catalogue.
+// Models lets f read what workers can do.
 func (m *Machine) Models(f func(*models.Table)) { m.mu.RLock(); defer m.mu.RUnlock(); f(m.models) }
 
 // Classroom lets f read what is between the instructor and the class.
@@ -220,7 +222,7 @@ func planNodes(m *Machine, cmd cluster.Command, actor string, ch *cluster.Change
 	mutate, err := m.nodes.plan(cmd, m.now, actor, m.level)
 	if c, leaves := cmd.(*LeaveNode); leaves && err == nil {
 		leave := mutate
-		mutate = func() any { m.class.Gone(c.ID); return leave() }
+		mutate = func() any { m.class.Gone(c.ID); m.catalogue.Left(c.ID); return leave() }
 	}
 	return m.moves("state", ch, mutate, err)
 }
@@ -266,6 +268,10 @@ func planFiles(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 		return nil, err
 	}
 	ch.Users[u] = true
+	if _, all := cmd.(*files.Clear); all {
+		theirs := mutate
+		mutate = func() any { m.catalogue.Clear(u); return theirs() }
+	}
 	return func() any { out := mutate(); m.takes.Follow(cmd, m.files); return out }, nil
 }
 
@@ -306,6 +312,7 @@ func (m *Machine) digest() uint64 {
 	m.class.Digest(&d)
 	m.takes.Digest(&d)
 	m.dailies.Digest(&d)
+	m.catalogue.Digest(&d)
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
 	m.seen.digest(&d)
@@ -335,6 +342,7 @@ type snapshot struct {
 	Classroom classroom.Snapshot `cbor:"14,keyasint,omitzero"`
 	Takes     takes.Snapshot     `cbor:"15,keyasint,omitzero"`
 	Dailies   dailies.Snapshot   `cbor:"16,keyasint,omitzero"`
+	Catalogue catalogue.Snapshot `cbor:"17,keyasint,omitzero"`
 }
 
 const snapshotVersion = 1
@@ -348,7 +356,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Jobs: m.jobs.Snapshot(), Files: m.files.Snapshot(), People: m.people.Snapshot(), Models: m.models.Snapshot(),
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
-		Dailies: m.dailies.Snapshot(),
+		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(),
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -363,7 +371,7 @@ func (m *Machine) Restore(r io.Reader) error {
 		return fmt.Errorf("snapshot of version %d, level %d is newer than this build; upgrade this node", s.Version, s.Level)
 	}
 	m.mu.Lock()
-	m.index, m.now = s.Index, s.Now
+	m.index, m.now, m.catalogue = s.Index, s.Now, catalogue.Restore(s.Catalogue)
 	m.nodes, m.settings, m.level, m.checked, m.marked = restoreNodes(s.Nodes), s.Settings, max(s.Level, 1), s.Checked, mark{}
 	m.jobs, m.files, m.people, m.models, m.class = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), classroom.Restore(s.Classroom)
 	m.jobs.Spelled(m.level < codes)

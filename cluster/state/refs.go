@@ -35,6 +35,9 @@ func (m *Machine) Refs(ch cluster.Change) (out []cluster.Ref) {
 	if all || ch.Tables["classroom"] > 0 {
 		out = append(out, m.class.Refs()...)
 	}
+	if all || ch.Tables["catalogue"] > 0 {
+		out = append(out, m.catalogue.Refs()...)
+	}
 	if all || ch.Tables["models"] > 0 {
 		for _, w := range m.models.Workers() {
 			out = append(out, w.Caps)

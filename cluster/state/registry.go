@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -23,7 +24,7 @@ import (
 //	3  limits of disk space, and the removing of files
 //	4  the packs of custom nodes whose files pages get; prices
 //	5  codes in place of sentences (see before5.go)
-//	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes, dailies
+//	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes, dailies, the catalogue
 const baseLevel = 6
 
 // rows is every command there is, one row each: its type, the level at which it may
@@ -125,6 +126,10 @@ func rows() []command {
 		row[dailies.Begin](6, planDailies, Core, harmless),
 		row[dailies.Yield](6, planDailies, Core),
 		row[dailies.SetNight](6, planDailies, Instructor, audited(func(_ *Machine, c *dailies.SetNight) note { return note{}.or(c.Until == 0) }, "planned the dailies", "stopped the dailies")),
+
+		row[catalogue.Put](6, planCatalogue, Core, audited(noteModel, catalogue.Deeds()...)),
+		row[catalogue.Hold](6, planCatalogue, Core, harmless),
+		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the settings for models")),
 	}, nextRows()...)
 }
 

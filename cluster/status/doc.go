@@ -5,5 +5,5 @@
 //
 // view.go has the view of everything and the verbs of the buttons, classroom.go what is
 // between the instructor and the class, space.go the disk of a node, money.go what jobs
-// have used.
+// have used, models.go the model files.
 package status

@@ -30,6 +30,7 @@
 //	takes         what their jobs made, and what they think of it
 //	dailies       takes that are rendered again by night
 //	uploads       large files in parts, which go on after a break
+//	ownmodels     models that people bring or ask for
 //	media         pictures in both directions; quota is how much one person may store
 //	capabilities  what the workers can do: nodes, models, scripts
 //	assets        files of the page; frontend and wheels fetch and check them

@@ -15,8 +15,10 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -36,6 +38,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
 	"github.com/ahelme/comfyume/roles/gateway/problems"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
@@ -57,6 +60,7 @@ type Tables interface {
 	People(func(*people.Table))
 	Models(func(*models.Table))
 	Classroom(func(*classroom.Table))
+	Catalogue() *catalogue.Table
 	takes.Tables
 	dailies.Tables
 }
@@ -100,6 +104,8 @@ type Config struct {
 	// IsToken reports whether a text is the node's own token, with which programs
 	// look into it. Nil: none is.
 	IsToken func(text string) bool
+	// Models is how far machines are with model files. Nil: not known.
+	Models func(context.Context) (status.Models, error)
 	// GPUs counts the workers that are there now. Nil: a worker that was ever seen
 	// counts as there.
 	GPUs func() int
@@ -172,6 +178,7 @@ type Gateway struct {
 	takes     *takes.Desk
 	dailies   *dailies.Desk
 	uploads   *uploads.Desk
+	models    *ownmodels.Desk
 	carry     *carry.Carrier
 	memory    *web.Memory
 	quotas    *quota.Book
@@ -210,7 +217,7 @@ func New(cfg Config) *Gateway {
 	g.templates = templates.New(given)
 	g.reader = jobview.NewReader(cfg.Blobs)
 	g.memory = web.NewMemory(2 * int64(cfg.MaxBody))
-	g.quotas = quota.New(quota.Config{Files: cfg.Tables.Files, Room: cfg.Room, MaxReplaced: cfg.MaxReplaced, Now: cfg.Now})
+	g.quotas = quota.New(quota.Config{Files: cfg.Tables.Files, Catalogue: cfg.Tables.Catalogue, Room: cfg.Room, MaxReplaced: cfg.MaxReplaced, Now: cfg.Now})
 	g.caps = capabilities.New(capabilities.Config{
 		Tables: cfg.Tables, Blobs: cfg.Blobs, Propose: cfg.Propose, Templates: g.templates.Now, Frontend: cfg.Frontend,
 		Machine: cfg.Machine, NodeWeb: cfg.NodeWeb, Scripts: []string{seat.Script}, Online: cfg.Online, MaxUpload: cfg.MaxUpload, Logger: g.log,
@@ -236,9 +243,10 @@ func New(cfg Config) *Gateway {
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound})
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now}
-	g.uploads = &uploads.Desk{Dir: cfg.UploadDir, Most: cfg.MaxUpload, Media: g.media, Quotas: g.quotas}
+	g.models = &ownmodels.Desk{Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil), Take: cfg.Take, Propose: cfg.Propose, Quotas: g.quotas}
+	g.uploads = &uploads.Desk{Dir: cfg.UploadDir, Most: cfg.MaxUpload, Media: g.media, Models: g.models, People: cfg.Tables.People, Quotas: g.quotas}
 	g.carry = carry.New(carry.Config{
-		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs, Entry: g.reader.Made,
+		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs, Entry: g.reader.Made, Catalogue: cfg.Tables.Catalogue,
 	})
 	g.apiv2 = apiv2.New(apiv2.Config{Tables: cfg.Tables, Prompts: g.prompts, Reader: g.reader, Media: g.media, Turns: cfg.Turns, Subscribe: cfg.Subscribe, Holds: cfg.SignIn.Holds})
 	g.krita = &krita.Desk{Media: g.media, Known: g.caps}
@@ -330,6 +338,9 @@ func (g *Gateway) Sockets() map[cluster.User]int { return g.hub.Pages() }
 
 // Templates compares each template with what the workers said they have.
 func (g *Gateway) Templates() []templates.Status { return g.caps.Templates() }
+
+// TemplateSet is the workshop's workflows now.
+func (g *Gateway) TemplateSet() *templates.Set { return g.templates.Now() }
 
 // TemplatesProblem is what is wrong with the templates folder, "" if nothing is; file says
 // that it is a file in it.

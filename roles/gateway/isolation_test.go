@@ -82,8 +82,8 @@ var law = map[string]rule{
 	"GET /api/etn/model_info/{folder}": {shared, nil}, "GET /api/etn/languages": {shared, nil}, "POST /api/etn/workflow/{act}": {acts, nil}, "PUT /api/etn/upload/{folder}/{file}": {refused, nil},
 
 	"GET /object_info": {own, at("/api/object_info")}, "GET /object_info/{class}": {own, at("/object_info/LoadImage", "/api/object_info/LoadFromOutput")},
-	"GET /embeddings": {shared, nil}, "GET /models": {shared, nil}, "GET /models/{folder}": {shared, nil},
-	"GET /experiment/models": {shared, nil}, "GET /experiment/models/{folder}": {shared, nil}, "GET /experiment/models/preview/{rest...}": {shared, nil},
+	"GET /embeddings": {shared, nil}, "GET /models": {shared, nil}, "GET /models/{folder}": {own, at("/models/checkpoints")},
+	"GET /experiment/models": {shared, nil}, "GET /experiment/models/{folder}": {own, at("/experiment/models/checkpoints")}, "GET /experiment/models/preview/{rest...}": {shared, nil},
 	"GET /view_metadata/{folder}": {shared, nil}, "GET /extensions": {shared, nil}, "GET /i18n": {shared, nil},
 	"GET /global_subgraphs": {shared, nil}, "GET /global_subgraphs/{id}": {shared, nil}, "GET /node_replacements": {shared, nil}, "GET /default_workflow": {shared, nil},
 	"GET /workflow_templates": {shared, nil}, "GET /api/workflow_templates/{pack}/{file}": {shared, nil}, "GET /templates/{file...}": {shared, nil}, "GET /docs/{file...}": {shared, nil}, "GET /workshop/templates": {shared, nil}, "GET /workshop/waiting": {own, at("/workshop/waiting")}, "GET /workshop/files": {own, at("/workshop/files")}, "POST /workshop/files": {acts, nil}, "POST /workshop/takes/mark": {acts, nil}, "POST /workshop/takes/note": {acts, nil}, "POST /workshop/takes/remove": {acts, nil}, "POST /workshop/takes/restore": {acts, nil}, "POST /workshop/takes/{take}/again": {acts, nil}, "GET /workshop/queue": {own, at("/api/workshop/queue")},
@@ -97,6 +97,9 @@ var law = map[string]rule{
 
 	"GET /workshop/uploads": {own, at("/workshop/uploads")}, "POST /workshop/uploads": {acts, nil}, "PUT /workshop/uploads/{id}": {acts, nil},
 	"POST /workshop/uploads/{id}/finish": {acts, nil}, "POST /workshop/uploads/{id}/cancel": {acts, nil},
+
+	"GET /workshop/models": {own, at("/workshop/models")}, "GET /workshop/models/licences": {own, at("/workshop/models/licences")},
+	"POST /workshop/models": {acts, nil}, "POST /workshop/models/ask": {acts, nil}, "POST /workshop/models/remove": {acts, nil},
 
 	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},
 

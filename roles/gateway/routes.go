@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/uploads"
@@ -164,6 +165,11 @@ func (g *Gateway) serverRoutes() []route {
 		{"PUT", "/workshop/uploads/{id}", writes, uploads.Part, g.uploads.Put},
 		{"POST", "/workshop/uploads/{id}/finish", writes, uploads.MaxAsked, g.uploads.Finish},
 		{"POST", "/workshop/uploads/{id}/cancel", writes, uploads.MaxAsked, g.uploads.Cancel},
+		{"GET", "/workshop/models", reads, 0, g.models.List},
+		{"GET", "/workshop/models/licences", reads, 0, g.models.Licences},
+		{"POST", "/workshop/models", writes, ownmodels.MaxAsked, g.models.Fetch},
+		{"POST", "/workshop/models/ask", writes, ownmodels.MaxAsked, g.models.Ask},
+		{"POST", "/workshop/models/remove", writes, ownmodels.MaxAsked, g.models.Remove},
 		{"GET", "/workshop/queue", reads, 0, g.prompts.Waiting},
 		{"GET", "/workshop/class", reads, 0, g.seats.Class},
 		{"POST", "/workshop/look", writes, seat.MaxHand, g.seats.Look},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/uploads"
 )
 
@@ -47,10 +48,13 @@ func TestUploadGoesOnAfterTheGatewayDiedInAPart(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	w = open(t, options{visited: true, uploads: dir})
+	open(t, options{visited: true, uploads: dir}).ask(partOf(ann, id, uploads.Part, rest)).want(t, 404) // another ann
+	w.reopen(t, func(c *gateway.Config) { c.UploadDir = dir })
 	w.ask(partOf(ann, id, w.beginUpload(ann, "A001.mov", len(film)).Have, rest)).want(t, 200)
 	w.get(ann, "/view?type=input&filename=A001.mov").want(t, 404)
-	w.post(ann, "/workshop/uploads/"+id+"/finish", "").want(t, 200)
+	for range 2 { // its first answer was lost
+		w.post(ann, "/workshop/uploads/"+id+"/finish", "").want(t, 200)
+	}
 	if w.get(ann, "/view?type=input&filename=A001.mov").want(t, 200).body != film {
 		t.Error("it is another file")
 	}

@@ -135,8 +135,7 @@ func (a *attempt) leave() {
 	close(a.left)
 	a.w.delist(a)
 	if a.Saves {
-		a.w.reader.saved.Store(true)
-		a.w.doubted()
+		a.w.Relist()
 	}
 	if again {
 		a.w.recheck()

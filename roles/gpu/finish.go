@@ -39,7 +39,7 @@ func (a *attempt) report(ctx context.Context) error {
 		}
 	}
 	a.busy.Store(true)
-	a.AddProxies(ctx, a.w.cfg.Proxies)
+	a.AddProxies(a.ctx, a.w.cfg.Proxies) // not ctx: a node that stops needs its last seconds to finish
 	a.recall(past)
 	end := a.Ending(past, a.stopping(), a.w.memory())
 	if end.Unread != nil {

@@ -122,6 +122,13 @@ type unreadable struct{ error }
 
 func (u *unreadable) Unwrap() error { return u.error }
 
+// Relist has ComfyUI's lists read at once, and the worker claim anew: its model files are others.
+func (w *Worker) Relist() {
+	w.reader.saved.Store(true)
+	w.doubted()
+	w.recheck()
+}
+
 // doubted has it read again soon.
 func (w *Worker) doubted() {
 	select {

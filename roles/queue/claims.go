@@ -2,6 +2,7 @@ package queue
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -171,7 +172,8 @@ func (s *Scheduler) decide() []grant {
 // The lock is held.
 func (s *Scheduler) view(t *jobs.Table, rules Rules) (policy.View, map[cluster.WorkerID]*claim) {
 	held := holding(t)
-	v := policy.View{Jobs: t, Now: time.Now().UnixMilli(), Mode: rules.Mode, Paused: rules.Paused, Draining: rules.Draining, Passed: s.memory.Passed(), Kinds: rules.Kinds, Class: rules.Class, Boosted: rules.Boosted, Limits: rules.Limits, Listed: s.listed}
+	v := policy.View{Jobs: t, Now: time.Now().UnixMilli(), Mode: rules.Mode, Paused: rules.Paused, Draining: rules.Draining, Passed: s.memory.Passed(), Kinds: rules.Kinds, Class: rules.Class, Boosted: rules.Boosted, Limits: rules.Limits}
+	v.Listed = func(model string) bool { return s.listed(model) || rules.Models.Wanted(model) }
 	for _, c := range s.claims {
 		if c.inFlight {
 			v.Coming = append(v.Coming, jobs.Assign{Lease: c.lease})
@@ -180,11 +182,11 @@ func (s *Scheduler) view(t *jobs.Table, rules Rules) (policy.View, map[cluster.W
 	byWorker := map[cluster.WorkerID]*claim{}
 	idle, soon := s.asking(held, held.nearly(v.NearlyDone))
 	for _, c := range idle {
-		v.Idle = append(v.Idle, c.Claim)
+		v.Idle = append(v.Idle, rules.current(c.Claim))
 		byWorker[c.Worker] = c
 	}
 	for _, c := range soon {
-		v.Soon = append(v.Soon, c.Claim)
+		v.Soon = append(v.Soon, rules.current(c.Claim))
 		byWorker[c.Worker] = c
 	}
 	if len(byWorker) > 0 {
@@ -242,4 +244,15 @@ func (s *Scheduler) settle(g grant) bool {
 // held reports whether the lease is the row's and the job still goes on.
 func held(j *jobs.Job, l jobs.Lease) bool {
 	return j.Epoch == l.Epoch && j.Worker == l.Worker && j.State.Active()
+}
+
+// current is a claim without the models whose names mean other bytes by now.
+func (r *Rules) current(c jobs.Claim) jobs.Claim {
+	for _, name := range r.Models.Outdated(c.Node) {
+		if c.Models[name] {
+			c.Models = maps.Clone(c.Models)
+			c.Models[name] = false
+		}
+	}
+	return c
 }

@@ -1,11 +1,13 @@
 package queue
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
+	"github.com/ahelme/comfyume/roles/queue/arrivals"
 )
 
 // forecastFor is how long a forecast is good while the
@@ -25,6 +27,8 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 	if !s.moved.Swap(false) && s.forecast != nil && now.Sub(s.forecastAt) < forecastFor {
 		return s.forecast
 	}
+	var awaited map[int][]string
+	workers := map[cluster.WorkerID]bool{}
 	s.jobs.Jobs(func(t *jobs.Table) {
 		v, byWorker := s.view(t, rules)
 		v.Coming = nil // to those who read it, a job waits until its worker is in the table
@@ -39,7 +43,12 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 		}
 		s.forecast, s.forecastAt = policy.Look(v), now
 		s.nameStubborn(t, s.forecast)
+		awaited = arrivals.Lacked(&v, s.forecast)
+		for _, c := range slices.Concat(v.Idle, v.Soon, v.Busy) {
+			workers[c.Worker] = true
+		}
 	})
+	arrivals.Tell(s.forecast, awaited, len(workers), s.arrival) // which reads the table itself
 	return s.forecast
 }
 

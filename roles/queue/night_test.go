@@ -141,6 +141,10 @@ func TestDailyThatTakesFarLongerStopsAtTheBudgetOrAtDawn(t *testing.T) {
 				if n, _ := p.night(); n.Spent < 500_000 || n.Spent > 510_000 {
 					t.Errorf("%d spent, want 50 cents", n.Spent)
 				}
+				p.do(&dailies.SetNight{})
+				p.dusk(time.Duration(10+cents)*time.Minute, cents)
+				p.pass(time.Minute)
+				p.dailiesAre("waiting 1") // it does not take the next night too
 			})
 		})
 	}

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -70,6 +71,9 @@ type Config struct {
 	Gone func(cluster.NodeID) bool
 	// Price is what an hour of a worker costs now. Nil: nothing.
 	Price func(cluster.WorkerID) jobs.Price
+	// Arrival says how a model stands that jobs wait for, and when it should be there, if that is known.
+	// Nil, or no words: nothing is known.
+	Arrival func(model string) (words string, at time.Time)
 	// Again finds results that the job's user has already, by item: an unchanged workflow gives
 	// the same file, not a copy. Nil: none.
 	Again    func(id jobs.ID, outs []files.NewOutput) map[string]files.Place
@@ -86,6 +90,7 @@ type Rules struct {
 	Class    policy.Class
 	Boosted  map[cluster.User]bool
 	Limits   func(cluster.User) policy.Limits // nil: nobody is bounded
+	Models   catalogue.Table                  // jobs wait for those that machines are to fetch
 }
 
 // Scheduler runs the queue. All methods are safe for concurrent use.
@@ -100,6 +105,7 @@ type Scheduler struct {
 	rules   func() Rules
 	gone    func(cluster.NodeID) bool
 	price   func(cluster.WorkerID) jobs.Price
+	arrival func(string) (string, time.Time)
 	again   func(jobs.ID, []files.NewOutput) map[string]files.Place
 
 	kick    chan struct{}  // one token: look again
@@ -150,6 +156,9 @@ func New(c Config) (*Scheduler, error) {
 	if c.Again == nil {
 		c.Again = func(jobs.ID, []files.NewOutput) map[string]files.Place { return nil }
 	}
+	if c.Arrival == nil {
+		c.Arrival = func(string) (string, time.Time) { return "", time.Time{} }
+	}
 	if c.Gone == nil {
 		c.Gone = func(cluster.NodeID) bool { return false }
 	}
@@ -158,7 +167,7 @@ func New(c Config) (*Scheduler, error) {
 	}
 	return &Scheduler{
 		jobs: c.Jobs, propose: c.Propose, watch: c.Watch, leads: c.Leads, news: c.Leading,
-		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, rules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again,
+		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, rules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again, arrival: c.Arrival,
 		kick:   make(chan struct{}, 1),
 		clocks: map[jobs.ID]clock{}, lost: map[jobs.Lease]jobs.Reason{}, workers: map[cluster.WorkerID]*worker{},
 		emptied: map[cluster.WorkerID]time.Time{}, stubborn: map[cluster.WorkerID]bool{}, recalled: map[jobs.Lease]time.Time{},

@@ -125,10 +125,11 @@ func (p *stage) start() {
 	p.news = make(chan bool)
 	s, err := queue.New(queue.Config{
 		Jobs: p.machine, Propose: p.log, Leads: p.leads.Load, Leading: p.news,
-		Watch: func() queue.Watcher { return p.machine.Watch() },
-		Rules: func() queue.Rules { p.set.Lock(); defer p.set.Unlock(); return p.rules },
-		Gone:  func(n cluster.NodeID) bool { p.set.Lock(); defer p.set.Unlock(); return p.gone[n] },
-		Price: func(cluster.WorkerID) jobs.Price { return jobs.Price{Hour: 3e6, Currency: "EUR"} },
+		Watch:   func() queue.Watcher { return p.machine.Watch() },
+		Rules:   func() queue.Rules { p.set.Lock(); defer p.set.Unlock(); return p.rules },
+		Gone:    func(n cluster.NodeID) bool { p.set.Lock(); defer p.set.Unlock(); return p.gone[n] },
+		Arrival: arrival,
+		Price:   func(cluster.WorkerID) jobs.Price { return jobs.Price{Hour: 3e6, Currency: "EUR"} },
 		Again: func(id jobs.ID, outs []files.NewOutput) (had map[string]files.Place) {
 			p.machine.Files(func(t *files.Table) { had = t.Again(id.User, id.Prompt, outs, time.Now().Add(-time.Hour).UnixMilli()) })
 			return had

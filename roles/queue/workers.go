@@ -35,11 +35,11 @@ func (s *Scheduler) saw(id cluster.WorkerID, now time.Time) {
 	w.seen = now
 }
 
-// listed reports whether any worker that is remembered has a model file. The lock
+// listed reports whether any worker that is remembered has a model file, if only a damaged one. The lock
 // is held.
 func (s *Scheduler) listed(model string) bool {
 	for _, w := range s.workers {
-		if w.claim.Models[model] {
+		if _, listed := w.claim.Models[model]; listed {
 			return true
 		}
 	}

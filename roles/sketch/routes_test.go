@@ -127,7 +127,7 @@ func TestObjectInfoListsMyFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"EmptyImage", "LoadImage", "ImageScale", "ImageInvert", "ImageBlend", "ImageCrop", "PreviewImage", "SaveImage", "SketchSlow", "SketchFail"}
+	want := []string{"EmptyImage", "LoadImage", "ImageScale", "ImageInvert", "ImageBlend", "ImageCrop", "PreviewImage", "SaveImage", "SketchSlow", "SketchCopy", "SketchFail"}
 	if diff := cmp.Diff(want, info.Names()); diff != "" {
 		t.Error(diff)
 	}

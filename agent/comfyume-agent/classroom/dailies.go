@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -76,7 +77,7 @@ func NextTime(clock string, after time.Time) (time.Time, error) {
 
 func hours(n status.Night, now time.Time) string {
 	if n.Until <= now.UnixMilli() {
-		return "no night is planned, so dailies wait. To plan one: comfyume-agent class dailies --until 07:00"
+		return "no night is planned, so dailies wait. " + cure.PlanDailies.Say()
 	}
 	limit := "without a limit"
 	if n.Budget > 0 {

@@ -94,13 +94,13 @@ func (v *View) turns(night dailies.Night) (waiting []*dailies.Daily, promised in
 func (v *View) expect(d *dailies.Daily) int64 {
 	runs := v.Jobs.Runs(d.Job.Form)
 	if len(runs) == 0 {
-		return max(1000, d.Guess)
+		return max(1000, d.Guess, d.Least)
 	}
 	sum := int64(0)
 	for _, r := range runs {
 		sum += r.Millis
 	}
-	return max(1, sum/int64(len(runs)))
+	return max(1, sum/int64(len(runs)), d.Least)
 }
 
 // inUse reports whether somebody has had a job on the worker a moment ago, in this night.
@@ -147,7 +147,7 @@ func Stops(v View) (out []*dailies.Yield) {
 	})
 	for _, r := range all {
 		at := slices.IndexFunc(v.Busy, func(c jobs.Claim) bool { return c.Worker == r.job.Worker })
-		if !over {
+		if !over && (r.job.Started == 0 || night.Pays(r.job.Price)) { // one that lost its worker goes to any other
 			if at < 0 || v.served(append(slices.Clone(free), v.Busy[at])) <= v.served(free) {
 				continue
 			}

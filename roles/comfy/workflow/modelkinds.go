@@ -1,5 +1,10 @@
 package workflow
 
+import (
+	"cmp"
+	"strings"
+)
+
 // ModelKinds are ComfyUI's own kinds of model folders. Packs add others.
 func ModelKinds() []string {
 	return []string{
@@ -7,4 +12,30 @@ func ModelKinds() []string {
 		"frame_interpolation", "geometry_estimation", "gligen", "hypernetworks", "latent_upscale_models", "loras", "model_patches", "optical_flow", "photomaker",
 		"style_models", "text_encoders", "upscale_models", "vae", "vae_approx",
 	}
+}
+
+// ModelKind is what ComfyUI calls a folder of models: two old names mean newer ones (its folder_paths.py).
+func ModelKind(folder string) string {
+	switch folder {
+	case "unet":
+		return "diffusion_models"
+	case "clip":
+		return "text_encoders"
+	}
+	return folder
+}
+
+// loaded says which folder a list of ComfyUI's own loaders shows, which object_info does not: by class and
+// input, else by the input alone, as packs call theirs too.
+var loaded = map[string]string{
+	"ckpt_name": "checkpoints", "lora_name": "loras", "vae_name": "vae", "unet_name": "diffusion_models", "clip_name": "text_encoders",
+	"text_encoder": "text_encoders", "control_net_name": "controlnet", "style_model_name": "style_models", "gligen_name": "gligen",
+	"hypernetwork_name": "hypernetworks", "audio_encoder_name": "audio_encoders", "photomaker_model_name": "photomaker",
+	"CLIPVisionLoader.clip_name": "clip_vision", "UpscaleModelLoader.model_name": "upscale_models", "ModelPatchLoader.name": "model_patches",
+	"LatentUpscaleModelLoader.model_name": "latent_upscale_models", "FrameInterpolationModelLoader.model_name": "frame_interpolation",
+}
+
+// Loads is the kind of model folder that an input chooses from, "" if none is known.
+func Loads(class, input string) string {
+	return cmp.Or(loaded[class+"."+input], loaded[strings.TrimRight(input, "1234")])
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
@@ -65,6 +66,7 @@ type Config struct {
 	Tables interface {
 		Models(func(*models.Table))
 		Files(func(*files.Table))
+		Catalogue() *catalogue.Table
 	}
 	Blobs     blob.Store
 	Propose   cluster.Proposer

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -54,9 +55,43 @@ func (k *Known) ModelsIn(c *web.Call) {
 	c.Answer(web.NotNil(slices.Concat(names, k.savedModels(c.User, folder))))
 }
 
-// savedModels are the model files that a user's nodes left on workers.
+// savedModels are the model files that a user's nodes left on workers, and those that are on their way.
 func (k *Known) savedModels(u cluster.User, folder string) []string {
-	return k.Doc().Saved[string(u)]["models/"+folder]
+	return beyond(k.modelNames()[folder], k.Doc().Saved[string(u)]["models/"+folder], k.wanted(u)[folder])
+}
+
+// wanted are, by folder, the models that machines are to fetch for everybody or for this user. They can be
+// chosen before any machine has them: jobs wait.
+func (k *Known) wanted(u cluster.User) map[string][]string {
+	out := map[string][]string{}
+	for _, m := range k.cfg.Tables.Catalogue().Models() {
+		if m.Wanted != 0 && (m.Owner == "" || m.Owner == u) {
+			out[m.Folder] = append(out[m.Folder], m.Name)
+		}
+	}
+	return out
+}
+
+// Owns reports whether a name in a user's workflow means a model that they have brought.
+func (k *Known) Owns(u cluster.User, name string) bool {
+	return k.cfg.Tables.Catalogue().Wanted(inventory.SavedBy(string(u), name)) && !k.Shares(name)
+}
+
+// Shares reports whether workers offer everybody a model of that name: in a job it means that one.
+func (k *Known) Shares(name string) bool {
+	for _, names := range k.Doc().Models {
+		if slices.Contains(names, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// beyond are the names of some lists that another lacks, sorted, each once.
+func beyond(have []string, lists ...[]string) []string {
+	out := slices.DeleteFunc(slices.Concat(lists...), func(name string) bool { return slices.Contains(have, name) })
+	slices.Sort(out)
+	return slices.Compact(out)
 }
 
 // FolderPaths is GET /internal/folder_paths: pages ask it whether there is such a folder

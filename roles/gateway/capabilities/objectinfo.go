@@ -123,8 +123,9 @@ func (k *Known) classes() (info *workflow.ObjectInfo, version int) {
 
 // offer is what a user's nodes may choose from of their own.
 type offer struct {
-	files map[files.Area][]string // in the root of an area; two more lists stand under names of their own
-	saved map[string][]string     // by "Class.input": what earlier jobs of theirs have left at some ComfyUI
+	files  map[files.Area][]string // in the root of an area; two more lists stand under names of their own
+	saved  map[string][]string     // by "Class.input": what earlier jobs of theirs have left at some ComfyUI
+	wanted map[string][]string     // see Known.wanted
 }
 
 const (
@@ -134,7 +135,7 @@ const (
 
 // Offered lists what of a user's files ComfyUI would list.
 func (k *Known) Offered(u cluster.User) offer {
-	out := offer{files: map[files.Area][]string{}, saved: k.Doc().Saved[string(u)]}
+	out := offer{files: map[files.Area][]string{}, saved: k.Doc().Saved[string(u)], wanted: k.wanted(u)}
 	k.cfg.Tables.Files(func(t *files.Table) {
 		for _, area := range []files.Area{files.Input, files.Output} {
 			for _, f := range t.Files(u, area) {
@@ -176,6 +177,9 @@ func (o offer) key(version int) [32]byte {
 	}
 	for _, list := range slices.Sorted(maps.Keys(o.saved)) {
 		add(list, o.saved[list])
+	}
+	for _, folder := range slices.Sorted(maps.Keys(o.wanted)) {
+		add(folder, o.wanted[folder])
 	}
 	return [32]byte(h.Sum(nil))
 }
@@ -231,7 +235,10 @@ func (o offer) choices(class *workflow.Class, in workflow.InputSpec) ([]string, 
 	case workflow.Folder:
 		return pick(o.files[offerFolders], ""), true
 	}
-	own := slices.DeleteFunc(slices.Clone(o.saved[class.Name+"."+in.Name]), func(name string) bool { return Offers(class, in.Name, name) })
+	if in.Type != workflow.TypeCombo {
+		return nil, false
+	}
+	own := beyond(in.OptionNames(), o.saved[class.Name+"."+in.Name], o.wanted[workflow.Loads(class.Name, in.Name)])
 	return append(in.OptionNames(), own...), len(own) > 0
 }
 

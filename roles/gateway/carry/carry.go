@@ -19,6 +19,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	marks "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -36,6 +37,7 @@ type Config struct {
 	Uploads   func(cluster.User) []files.File
 	InputFile func(u cluster.User, value string) (files.File, bool) // finds a file of theirs by a graph's way of naming it
 	Blobs     blob.Store
+	Catalogue func() *catalogue.Table
 }
 
 // Carrier packs for everybody.

@@ -10,17 +10,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
 
 // lists are the files about the others. at is when the newest take was made.
-func lists(list []packed, at int64) []parcel.File {
+func lists(list []packed, at int64, model func(string) catalogue.Model) []parcel.File {
 	out := []parcel.File{
 		written("Contact sheet.html", at, sheet(list)),
 		written("Takes.csv", at, takesTable(list)),
-		written("Models.csv", at, modelsTable(list)),
+		written("Models.csv", at, modelsTable(list, model)),
 	}
 	if edl := cut(list); edl != nil {
 		out = append(out, written("Starred films.edl", at, edl))
@@ -39,16 +40,17 @@ func takesTable(list []packed) []byte {
 	return table(rows)
 }
 
-func modelsTable(list []packed) []byte {
+func modelsTable(list []packed, model func(string) catalogue.Model) []byte {
 	used := map[string]int64{}
 	for _, t := range list {
 		for _, m := range t.Models {
 			used[m]++
 		}
 	}
-	rows := [][]string{{"Model", "Takes"}}
-	for m, n := range used {
-		rows = append(rows, []string{m, number(n)})
+	rows := [][]string{{"Model", "Takes", "Folder", "Bytes", "SHA-256", "Link", "Licence", "Licence page"}}
+	for name, n := range used {
+		m := model(name)
+		rows = append(rows, []string{name, number(n), m.Folder, number(m.Size), string(m.SHA256), cmp.Or(m.Pinned, m.Link), m.Licence.Name, m.Licence.Link})
 	}
 	slices.SortFunc(rows[1:], func(a, b []string) int { return cmp.Compare(a[0], b[0]) })
 	return table(rows)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -88,7 +89,9 @@ func (k *Carrier) pack(c *web.Call, chosen []takes.Take, all bool) ([]parcel.Fil
 	for _, at := range sorted(inputs) {
 		out = append(out, k.stored(c.Life, comfyui+string(at.Area)+"/"+parcel.Path(at.Path()), inputs[at]))
 	}
-	return append(out, lists(list, newest)...), nil
+	known := k.cfg.Catalogue()
+	model := func(name string) catalogue.Model { return known.Loaded(c.User, name) }
+	return append(out, lists(list, newest, model)...), nil
 }
 
 // nameOf is the name of a take below its folder: its shot, its number, and what it was called.

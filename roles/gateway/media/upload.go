@@ -227,12 +227,10 @@ func (m *Store) Enter(c *web.Call, cmd files.PutInput, from io.Reader) (p files.
 	if err := own.Room(cmd.Size); err != nil {
 		return p, err
 	}
-	file := own.Arrive(from, func() (err error) {
-		m.cfg.Files(func(t *files.Table) { err = t.Fits(&cmd) })
-		return err
-	})
-	defer file.Entered()
-	if cmd.Ref, cmd.Size, err = m.cfg.Take(c, file, -1); err != nil {
+	if m.cfg.Files(func(t *files.Table) { err = t.Fits(&cmd) }); err != nil {
+		return p, err
+	}
+	if cmd.Ref, cmd.Size, err = m.cfg.Take(c, from, cmd.Size); err != nil {
 		return p, err
 	}
 	own.Lately(cmd.Size)

@@ -307,13 +307,15 @@ func (p *Queue) inputsOf(user cluster.User, graph *workflow.Graph, info *workflo
 	return out, err
 }
 
-// needs are the models that a job loads. What its user has saved at one machine is
+// needs are the models that a job loads. What its user has brought, or saved at one machine, is
 // theirs, whatever others call by that name.
 func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
 	out := graph.Models()
 	info, saved := p.cfg.Known.Info(), p.cfg.Known.Doc().Saved[string(user)]
-	if len(saved) == 0 {
-		return out
+	for i, name := range out {
+		if p.cfg.Known.Owns(user, name) {
+			out[i] = inventory.SavedBy(string(user), name)
+		}
 	}
 	for _, n := range graph.Nodes {
 		for _, in := range n.Inputs {

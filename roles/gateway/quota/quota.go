@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -32,6 +33,7 @@ type Book struct {
 // Config of a Book.
 type Config struct {
 	Files       func(func(*files.Table))
+	Catalogue   func() *catalogue.Table
 	Room        func(u cluster.User, n int64) error // refuses, with NoSpace or Quota, n bytes more
 	MaxReplaced int64                               // bytes more than they have now that one person may have stored lately; 0 = 10 GiB
 	Now         func() time.Time
@@ -100,10 +102,13 @@ func (s *Person) Room(n int64) error {
 	return s.NotReplaced(n)
 }
 
+// Space is Room without the limit on what was replaced.
+func (s *Person) Space(n int64) error { return s.all.cfg.Room(s.user, n) }
+
 // NotReplaced refuses bytes of somebody who has replaced or removed too many.
 func (s *Person) NotReplaced(n int64) error {
-	var have int64
-	s.all.cfg.Files(func(t *files.Table) { have = t.Used(s.user).Total() })
+	have := s.all.cfg.Catalogue().Owned(s.user)
+	s.all.cfg.Files(func(t *files.Table) { have += t.Used(s.user).Total() })
 	if s.Lately(0)+n > have+s.all.cfg.MaxReplaced {
 		return cluster.Errorf(cluster.Quota, "You have replaced or removed more than %s since yesterday, which stays on the workshop's disk for a day. Small changes are saved; try again tomorrow with large files, or ask the instructor.", web.InBytes(s.all.cfg.MaxReplaced))
 	}

@@ -48,6 +48,7 @@ type needs struct {
 	classes []string
 	models  []Model
 	named   []Model // models, and those that nodes name which do not run: a page looks for all
+	links   map[Model]string
 }
 
 // list adds the files that the workflow names to lists by folder.
@@ -150,6 +151,7 @@ type savedNode struct {
 		Models []struct {
 			Name      string `json:"name"`
 			Directory string `json:"directory"`
+			URL       any    `json:"url"`
 		} `json:"models"`
 	} `json:"properties"`
 }
@@ -202,7 +204,7 @@ func needsOf(raw []byte) (needs, error) {
 	for _, s := range w.Definitions.Subgraphs {
 		sub[s.ID] = s.Nodes
 	}
-	var n needs
+	n := needs{links: map[Model]string{}}
 	entered := map[string]bool{}
 	var walk func([]savedNode)
 	walk = func(nodes []savedNode) {
@@ -227,6 +229,8 @@ func needsOf(raw []byte) (needs, error) {
 			for _, m := range node.Properties.Models {
 				if m.Name != "" && m.Directory != "" {
 					n.named = append(n.named, Model{m.Directory, m.Name})
+					link, _ := m.URL.(string)
+					n.links[Model{m.Directory, m.Name}] = max(link, n.links[Model{m.Directory, m.Name}]) // the same in whatever order
 				}
 			}
 		}
@@ -280,6 +284,17 @@ func (n needs) lacking(has func(class string) bool, there map[string][]string) (
 		}
 	}
 	return lacked, classes
+}
+
+// Loads calls f for each model that a template loads when it runs, in the order of the templates' names.
+// link is "" if the template names none.
+func (t *Set) Loads(f func(template string, m Model, link string)) {
+	for _, name := range t.Names {
+		n := t.ByName[name].needs
+		for _, m := range n.models {
+			f(stem(name), Model{workflow.ModelKind(m.Folder), workflow.SlashedName(m.Name)}, n.links[m])
+		}
+	}
 }
 
 // stem is a template's name without its ending.

@@ -11,13 +11,16 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/people"
 )
 
 // source is a file on somebody's machine.
 type source struct {
-	Name string `json:"name"`
-	Size int64  `json:"size"`
-	Mark string `json:"mark"`
+	Name   string `json:"name"`
+	Size   int64  `json:"size"`
+	Mark   string `json:"mark"`
+	Folder string `json:"folder,omitempty"` // of a model; "" = it is an input
+	Since  int64  `json:"since"`            // when its person was added: who gets their name later does not get this
 }
 
 // upload is a folder USER/ID with the files "source" and "bytes".
@@ -36,16 +39,22 @@ func (d *Desk) create(user cluster.User, s source) (upload, error) {
 	return u, unwritten(err)
 }
 
+func (d *Desk) since(user cluster.User) int64 {
+	var p people.Person
+	d.People(func(t *people.Table) { p, _ = t.Person(user) })
+	return p.Created
+}
+
 // unfinished are somebody's. What cannot be read is none, and goes when it is old.
 func (d *Desk) unfinished(user cluster.User) []upload {
-	out := []upload{}
+	out, since := []upload{}, d.since(user)
 	all, _ := os.ReadDir(filepath.Join(d.Dir, string(user)))
 	for _, e := range all {
 		dir := filepath.Join(d.Dir, string(user), e.Name())
 		u := upload{ID: e.Name(), path: filepath.Join(dir, "bytes")}
 		raw, _ := os.ReadFile(filepath.Join(dir, "source"))
 		info, err := os.Stat(u.path)
-		if err != nil || json.Unmarshal(raw, &u.source) != nil {
+		if err != nil || json.Unmarshal(raw, &u.source) != nil || u.Since != since {
 			continue
 		}
 		if u.Have = info.Size(); u.Have != u.Size {

@@ -15,8 +15,11 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -35,9 +38,18 @@ type Desk struct {
 	Dir    string // where unfinished ones lie
 	Most   int64  // bytes of one file
 	Media  *media.Store
+	People func(func(*people.Table))
+	Models *ownmodels.Desk
 	Quotas *quota.Book
 
 	locks sync.Map // *sync.Mutex by cluster.User
+	last  sync.Map // the finished by cluster.User that came last: its answer may have been lost
+}
+
+// finished answers Finish.
+type finished struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
 }
 
 // List is GET /workshop/uploads: the caller's newest input files, and what is unfinished.
@@ -55,7 +67,7 @@ func (d *Desk) List(c *web.Call) {
 	c.Answer(map[string]any{"files": list, "unfinished": d.unfinished(c.User)})
 }
 
-// Begin is POST /workshop/uploads with {"name", "size", "mark"}; mark tells two files of one name
+// Begin is POST /workshop/uploads with {"name", "size", "mark"}, and "folder" for a model; mark tells two files of one name
 // and size apart. It answers {"id", "have", "part"}: the same file again has the same id, and have
 // bytes of it need not be sent.
 func (d *Desk) Begin(c *web.Call) {
@@ -76,6 +88,7 @@ func (d *Desk) begin(user cluster.User, s source) (u upload, err error) {
 	if s.Name, err = media.PlainName(s.Name); err != nil {
 		return u, err
 	}
+	s.Since = d.since(user)
 	all, coming := d.unfinished(user), s.Size
 	for _, u := range all {
 		if u.source == s {
@@ -91,8 +104,13 @@ func (d *Desk) begin(user cluster.User, s source) (u upload, err error) {
 	case len(all) >= MaxUnfinished:
 		return u, cluster.Errorf(cluster.Quota, "You have %d unfinished uploads. Finish or cancel one of them first.", len(all))
 	}
-	if err := d.Quotas.Of(user).Room(coming); err != nil {
+	if err := cmp.Or(d.Quotas.Of(user).Space(coming), d.Quotas.Of(user).NotReplaced(s.Size)); err != nil {
 		return u, err
+	}
+	if s.Folder != "" {
+		if err := d.Models.Fits(catalogue.ID{Owner: user, Folder: s.Folder, Name: s.Name}, s.Size); err != nil {
+			return u, err
+		}
 	}
 	return d.create(user, s)
 }
@@ -116,7 +134,7 @@ func (d *Desk) Put(c *web.Call) {
 }
 
 // Finish is POST /workshop/uploads/{id}/finish. It answers {"name"}, by which loader nodes offer the
-// file. If it is refused the parts stay.
+// file. If it is refused the parts stay, unless they are no model.
 func (d *Desk) Finish(c *web.Call) {
 	d.with(c, func(u upload) (any, error) {
 		if u.Have < u.Size {
@@ -127,11 +145,17 @@ func (d *Desk) Finish(c *web.Call) {
 			return nil, err
 		}
 		defer f.Close()
-		place, err := d.Media.Enter(c, files.PutInput{Place: files.Place{Area: files.Input, Name: u.Name}, Size: u.Size}, io.LimitReader(f, u.Size))
+		place := files.Place{Area: files.Input, Name: u.Name}
+		if u.Folder == "" {
+			place, err = d.Media.Enter(c, files.PutInput{Place: place, Size: u.Size}, io.LimitReader(f, u.Size))
+		} else if err = d.Models.Enter(c, catalogue.ID{Owner: c.User, Folder: u.Folder, Name: u.Name}, f, u.Size); cluster.CodeOf(err) == cluster.Invalid {
+			_ = u.remove() // else it goes when it is old
+		}
 		if err != nil {
 			return nil, err
 		}
-		return map[string]string{"name": place.Name}, u.remove()
+		d.last.Store(c.User, finished{u.ID, place.Name})
+		return finished{u.ID, place.Name}, u.remove()
 	})
 }
 
@@ -143,6 +167,10 @@ func (d *Desk) Cancel(c *web.Call) {
 // with answers with what do makes of the caller's upload that the route names.
 func (d *Desk) with(c *web.Call, do func(upload) (any, error)) {
 	defer d.lock(c.User)()
+	if last, ok := d.last.Load(c.User); ok && last.(finished).ID == c.Params["id"] && string(c.Method()) == "POST" {
+		c.Answer(last)
+		return
+	}
 	all := d.unfinished(c.User)
 	i := slices.IndexFunc(all, func(u upload) bool { return u.ID == c.Params["id"] })
 	if i < 0 {

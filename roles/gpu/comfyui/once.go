@@ -31,7 +31,7 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 		p.end = nil
 		p.mu.Unlock()
 	}()
-	p.note(func(s *State) { s.Phase, s.Problem, s.Lacks, s.Unlisted, s.Pointers = Booting, "", nil, "", "" })
+	p.note(func(s *State) { s.Phase, s.Problem, s.Lacks, s.Unlisted = Booting, "", nil, "" })
 	paths, err := p.lay()
 	if err != nil {
 		return false, err
@@ -210,11 +210,6 @@ func (p *Process) check(ctx context.Context) {
 	files, err := Models(p.cfg.ModelDirs)
 	if err != nil || len(files) == 0 {
 		return
-	}
-	if empty, err := Pointers(p.cfg.ModelDirs); err == nil && len(empty) > 0 {
-		p.note(func(s *State) {
-			s.Pointers = fmt.Sprintf("%d files are Git LFS pointers, such as %s/%s", len(empty), empty[0].Folder, empty[0].Name)
-		})
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()

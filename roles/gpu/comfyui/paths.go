@@ -12,10 +12,6 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// A model folder's key in extra_model_paths.yaml is the folder's own name; these
-// two old names mean the newer ones, as in ComfyUI's folder_paths.
-var renamed = map[string]string{"unet": "diffusion_models", "clip": "text_encoders"}
-
 // modelEndings are those of files that ComfyUI lists as models.
 var modelEndings = []string{".ckpt", ".pt", ".pt2", ".bin", ".pth", ".safetensors", ".pkl", ".sft"}
 
@@ -31,10 +27,7 @@ func ModelFolders(dir string) (map[string][]string, error) {
 		if err != nil || !info.IsDir() || strings.HasPrefix(e.Name(), ".") {
 			continue
 		}
-		key := e.Name()
-		if now, ok := renamed[key]; ok {
-			key = now
-		}
+		key := workflow.ModelKind(e.Name())
 		out[key] = append(out[key], e.Name())
 	}
 	return out, nil
@@ -92,7 +85,6 @@ type Model struct {
 	Folder string // as ComfyUI calls it
 	Name   string // below the folder, with slashes
 	Size   int64
-	path   string
 }
 
 // Models lists the model files of dirs.
@@ -133,28 +125,13 @@ func models(out []Model, key, root string) ([]Model, error) {
 		if err != nil {
 			return err
 		}
-		out = append(out, Model{key, filepath.ToSlash(rel), info.Size(), path})
+		out = append(out, Model{key, filepath.ToSlash(rel), info.Size()})
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the models folder: %w", err)
 	}
 	return out, nil
-}
-
-// Pointers are the files that only say where a model is: Git clones them in its place
-// when it lacks LFS. ComfyUI lists them, and a job that loads one fails.
-func Pointers(dirs []string) (out []Model, err error) {
-	files, err := Models(dirs)
-	for _, f := range files {
-		if f.Size > 1024 {
-			continue
-		}
-		if raw, err := os.ReadFile(f.path); err == nil && strings.HasPrefix(string(raw), "version https://git-lfs.github.com/spec/") {
-			out = append(out, f)
-		}
-	}
-	return out, err
 }
 
 // Unlisted are the files that lie in the models folders and that ComfyUI does

@@ -45,8 +45,6 @@ type State struct {
 	Lacks []string
 	// Unlisted says that model files are not found by ComfyUI.
 	Unlisted string
-	// Pointers says that model files are not models but what Git LFS leaves in their place.
-	Pointers string
 }
 
 // Config of a Process.

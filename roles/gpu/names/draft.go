@@ -37,12 +37,12 @@ type Draft struct {
 
 // NewDraft has no graph before Read. Deliver must be set before Adapt.
 func NewDraft(id string, user cluster.User, inputs []jobs.Input, names Rooms, listed Listing, log *slog.Logger) Draft {
-	return Draft{ID: id, user: user, inputs: inputs, rooms: names, Listed: listed, Undo: newUndo(names.results(user, nil, inputs), names.saved(user)), log: log}
+	return Draft{ID: id, user: user, inputs: inputs, rooms: names, Listed: listed, Undo: newUndo(names.results(user, nil, inputs), names.Saved(user)), log: log}
 }
 
 // Read takes a prompt over. What is wrong with it is an error.
 func (d *Draft) Read(prompt json.RawMessage) (err error) {
-	d.Undo = newUndo(d.rooms.results(d.user, prompt, d.inputs), d.rooms.saved(d.user))
+	d.Undo = newUndo(d.rooms.results(d.user, prompt, d.inputs), d.rooms.Saved(d.user))
 	if d.Graph, err = workflow.ParseGraph(prompt); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func (r Rooms) Sift(c *inventory.Capabilities, info *workflow.ObjectInfo) Listin
 	l := Listing{saved: map[cluster.User]map[string]string{}}
 	c.Saved = inventory.Saved{}
 	private := func(list, name string) bool {
-		if u, own, ok := r.whose(name); ok {
+		if u, own, ok := r.Whose(name); ok {
 			c.Saved.Add(string(u), list, own)
 			if l.saved[u] == nil {
 				l.saved[u] = map[string]string{}

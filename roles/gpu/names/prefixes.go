@@ -17,7 +17,7 @@ var modelFolders = []string{"checkpoints", "clip", "diffusion_models", "loras", 
 // another's, and a save node never answers from another user's cache. What a later
 // job reads, datasets and models, lies in the room of its user.
 func (d *Draft) prefixes() {
-	saved := d.rooms.saved(d.user)
+	saved := d.rooms.Saved(d.user)
 	for _, n := range d.Graph.Nodes {
 		for _, in := range n.Inputs {
 			name, ok := n.Text(in.Name)
@@ -59,7 +59,7 @@ func (d *Draft) ownDataset(n *workflow.Node, input string) {
 	if spec, known := class.Input(input); known && slices.Contains(spec.OptionNames(), name) {
 		return
 	}
-	there := path.Join(d.rooms.saved(d.user), fetchable(name))
+	there := path.Join(d.rooms.Saved(d.user), fetchable(name))
 	if err := d.Graph.SetText(n.ID, input, there); err == nil {
 		d.Undo.input(there, name)
 	}

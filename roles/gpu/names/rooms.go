@@ -60,11 +60,13 @@ func (r Rooms) of(u cluster.User) string {
 }
 
 func (r Rooms) inputs(u cluster.User) string { return path.Join(private.Folder, r.of(u), "in") }
-func (r Rooms) saved(u cluster.User) string  { return path.Join(private.Folder, r.of(u), "saved") }
 
-// whose reads what a ComfyUI lists as "gw-files/<room>/saved/name", perhaps below
+// Saved is the folder, below one of ComfyUI's, of what stays there for a user's later jobs.
+func (r Rooms) Saved(u cluster.User) string { return path.Join(private.Folder, r.of(u), "saved") }
+
+// Whose reads what a ComfyUI lists as "gw-files/<room>/saved/name", perhaps below
 // another folder. ok is false for all that no user of this key has saved.
-func (r Rooms) whose(listed string) (u cluster.User, name string, ok bool) {
+func (r Rooms) Whose(listed string) (u cluster.User, name string, ok bool) {
 	before, rest, found := strings.Cut(strings.ReplaceAll(listed, `\`, "/"), private.Folder+"/")
 	room, name, saved := strings.Cut(rest, "/saved/")
 	_, owner, _ := strings.Cut(room, "-")

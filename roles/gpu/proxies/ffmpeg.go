@@ -48,12 +48,6 @@ type bench struct {
 }
 
 func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutput, format string) (made files.Proxies, err error) {
-	select {
-	case m.turn <- struct{}{}:
-		defer func() { <-m.turn }()
-	case <-ctx.Done():
-		return made, context.Cause(ctx)
-	}
 	users, err := sandbox.FindUsers(m.user)
 	if err != nil {
 		return made, err

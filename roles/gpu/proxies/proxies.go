@@ -25,11 +25,10 @@ const light = 128 << 10
 type Maker struct {
 	pictures picture.Readers
 	user     string
-	turn     chan struct{} // held while ffmpeg runs: the processors are the renders' first
 }
 
 // New makes a Maker whose ffmpeg runs as that OS user; see sandbox.FindUsers.
-func New(user string) *Maker { return &Maker{user: user, turn: make(chan struct{}, 1)} }
+func New(user string) *Maker { return &Maker{user: user} }
 
 // Make puts them into blobs, which has the result. Of what needs or can have none it returns the zero
 // value; with an error it returns what was made before.

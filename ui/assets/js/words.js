@@ -1,7 +1,7 @@
 // Numbers and times as people say them.
 
 /** clock is the time of day: 14:32. */
-export const clock = (ms) => new Date(ms).toLocaleTimeString("en-GB", { hour: "2-digit", minute: "2-digit" });
+export const clock = (ms) => new Date(ms).toTimeString().slice(0, 5); // a locale's formatter is slow to make
 
 /** day is a date: 14 March. */
 export const day = (ms) => new Date(ms).toLocaleDateString("en-GB", { day: "numeric", month: "long" });

@@ -15,12 +15,13 @@ import { draw } from "./cards.js";
 import { hand } from "./hand.js";
 import { handouts } from "./handouts.js";
 import { look } from "./look.js";
+import { followModels, models } from "./models.js";
 import { openAsked } from "./open.js";
 import { queue, said } from "./said.js";
 import { follow, waiting } from "./waiting.js";
 import { pages } from "./ways.js";
 
-const parts = [said, queue, look, handouts, waiting, pages, hand];
+const parts = [said, queue, look, handouts, models, waiting, pages, hand];
 
 let now = null;
 
@@ -36,6 +37,7 @@ async function ask(path, body) {
   const said = await r.json().catch(() => ({}));
   if (!r.ok) throw new Error(said.error?.message ?? `The workshop answered ${r.status}.`);
   if (said.read) now = said; // it answered with how things stand
+  return said;
 }
 
 function close(card) {
@@ -44,6 +46,7 @@ function close(card) {
 }
 
 follow(show);
+followModels(show);
 openAsked();
 
 // The gateway tells only pages that said on their socket that they understand it: others

@@ -39,7 +39,7 @@ export const planDailies = can(() => {
       el("label", "From (empty: now)", from), el("label", "Until", until),
       el("label", "Budget (empty: no limit)", budget), el("label", "Counted in", of),
       el("p.quiet", "Everybody gets an equal share, and any other job goes first. ",
-        "The budget counts rendering only: a rented machine costs money until you stop it."),
+        "A GPU machine must stay up. The budget counts rendering only: a rented machine costs money until you stop it."),
     ],
     do: () => {
       if (![from, until, budget].every((field) => field.reportValidity())) return false;

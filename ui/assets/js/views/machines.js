@@ -11,7 +11,9 @@ import { until } from "../parts/until.js";
 import { gpuState, pauseOf, priceOf, short } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/machines.js";
+import { prefetch } from "../verbs/models.js";
 import { bytes, clock, count, money, since, span, upper } from "../words.js";
+import { followModels, gapOf, modelsCard } from "./models.js";
 
 export const title = "Machines";
 
@@ -89,9 +91,11 @@ export function mount(main) {
     section("GPUs", lists.gpus, add),
     section("All machines", [nodes, el("div.pad", survives)]),
     el("div.halves", section("Workflow templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
+    modelsCard,
     folded("Who did what", "the newest first", lists.audit),
     folded("Copies of the workshop data", "for experts", el("div", lists.log, expert))));
   draw();
+  followModels(draw);
 }
 
 /** fill draws a list, or says why it is empty. */
@@ -109,7 +113,7 @@ export function draw() {
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
   fill("gpus", gpus, "id", gpuCard, "No GPU machine yet. People can edit, and their jobs wait.");
-  fill("templates", view.templates.map((t) => ({ ...t, names: t.runs.map(nameOf) })), "name", template, "No templates.");
+  fill("templates", view.templates.map((t) => ({ ...t, ...gapOf(t.name), names: t.runs.map(nameOf) })), "name", template, "No templates.");
   fill("packs", view.packs, "name", pack, "");
   scripts.hidden = !view.packs.length;
   fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "None yet. Start a node with --backup-to, so that everybody's work has a second place.");
@@ -153,8 +157,13 @@ function gpuCard({ w, s, held, price }) {
 const row = (name, line, ...end) => el("li", el("div.grow", el("b", name), line && el("span.sub", line)), end);
 
 function template(t) {
-  if (!t.runs.length) return row(t.name, t.lacks ? `Missing: ${t.lacks}` : "No GPU was seen yet", pill("Can't run", "hold"));
-  return row(t.name, `Runs on ${t.names.join(", ")}${t.lacks ? `. Elsewhere missing: ${t.lacks}` : ""}`, pill("Ready", "go", { icon: "check" }));
+  const lacks = t.lacks || t.damaged || !t.runs.length;
+  const line = (words, state) => row(t.name, [words, t.warning && `. ${t.warning}`],
+    lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state);
+  if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU was seen yet", pill("Can't run", "hold"));
+  if (t.damaged) return line(`A copy of ${t.damaged} is damaged`, pill("Damaged", "bad"));
+  const state = t.warning ? pill("Licence", "hold") : pill("Ready", "go", { icon: "check" });
+  return line(`Runs on ${t.names.join(", ")}${t.lacks ? `. Elsewhere missing: ${t.lacks}` : ""}`, state);
 }
 
 function pack(p) {

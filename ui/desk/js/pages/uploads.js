@@ -2,6 +2,7 @@
 import { $, button, el, keep, link, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, post } from "../parts/gate.js";
+import { folderOf, myModels, readModels } from "../parts/models.js";
 import { act } from "../parts/notices.js";
 import { send } from "../parts/send.js";
 import { clock, day, size } from "../parts/words.js";
@@ -9,9 +10,15 @@ import { clock, day, size } from "../parts/words.js";
 const chosen = new Set(); // in this tab: { key, name, size, stop, id, have, waits, trouble }
 let there = { files: [], unfinished: [] }, line = Promise.resolve(), keys = 0;
 
-function add(files) {
+function add([...files]) {
+  const models = files.filter((f) => /\.(safetensors|ckpt|pth?|gguf)$/i.test(f.name));
+  enqueue(files.filter((f) => !models.includes(f)));
+  if (models.length) folderOf(models, (folder) => enqueue(models, folder));
+}
+
+function enqueue(files, folder) {
   for (const file of files) {
-    const one = { key: ++keys, name: file.name, size: file.size, have: 0, stop: new AbortController() };
+    const one = { key: ++keys, folder, name: file.name, size: file.size, have: 0, stop: new AbortController() };
     for (const old of chosen) if (old.trouble && old.name === one.name) chosen.delete(old);
     chosen.add(one);
     line = line.then(() => carry(file, one));
@@ -21,7 +28,7 @@ function add(files) {
 
 async function carry(file, one) {
   try {
-    const { name } = await send(file, (news) => draw(Object.assign(one, news)), one.stop.signal);
+    const { name } = await send(file, one.folder, (news) => draw(Object.assign(one, news)), one.stop.signal);
     chosen.delete(one);
     toast(`${name} is uploaded. Press R in ComfyUI, and loader nodes offer it.`);
   } catch (e) {
@@ -62,6 +69,7 @@ function draw() {
 }
 
 async function read() {
+  readModels();
   there = await get("uploads");
   draw();
 }
@@ -73,9 +81,10 @@ const picker = el("input", { type: "file", multiple: true, hidden: true, onchang
 frame("Uploads");
 $("#main").replaceChildren(
   el("header.head", el("div", el("h1.far", "Uploads"), el("p.quiet", "If an upload breaks off, it goes on where it was."))),
-  el("div.drop", el("p", "Drop footage, pictures or sound here."), picker,
+  el("div.drop", el("p", "Drop footage, pictures, sound or models here."), picker,
     button("Choose files", { icon: "up", look: "main", press: () => picker.click() })),
   el("ul#coming.rows", { "aria-label": "On their way" }),
+  myModels,
   el("section#files.stack", { hidden: true },
     el("div.line", el("h2.grow", "Latest uploads"), link("Remove files", "files", { look: "plain" })),
     el("ul#stored.rows")));

@@ -4,12 +4,18 @@ import { ask, post } from "./gate.js";
 const passing = [0, 404, 408, 502, 503, 504]; // 404: another gateway answers now
 const longest = 15_000, forOnePart = 300_000; // milliseconds
 
-/** send resolves to the gateway's last answer. told({ id, have, waits }) hears how far it is; signal ends it. */
-export async function send(file, told, signal) {
+/**
+ * send resolves to the gateway's last answer. folder is a model's, else undefined. told({ id, have, waits }) hears
+ * how far it is; signal ends it.
+ */
+export async function send(file, folder, told, signal) {
+  let whole = ""; // its id, when all parts are there: the answer to finish may get lost
   for (let pause = 500; ; pause = Math.min(longest, pause * 2)) {
     signal.throwIfAborted();
     try {
-      const { id, part, have } = await post("uploads", { name: file.name, size: file.size, mark: `${file.lastModified}` });
+      if (whole) return await post(`uploads/${whole}/finish`, {});
+      const source = { name: file.name, size: file.size, mark: `${file.lastModified}`, folder };
+      const { id, part, have } = await post("uploads", source);
       for (let at = have; at < file.size; pause = 500) {
         told({ id, have: at, waits: false });
         const body = await file.slice(at, at + part).arrayBuffer().catch(() => {
@@ -20,9 +26,11 @@ export async function send(file, told, signal) {
       }
       told({ id, have: file.size, waits: false });
       signal.throwIfAborted();
+      whole = id;
       return await post(`uploads/${id}/finish`, {});
     } catch (e) {
       if (signal.aborted || !passing.includes(e.status)) throw e;
+      if (e.status === 404) whole = "";
       told({ waits: true });
       await new Promise((done) => setTimeout(done, pause));
     }

@@ -1,0 +1,230 @@
+package models
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/comfy/private"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+)
+
+// do runs at the leader. It answers with the models that the action was about, as they are after it.
+func (m *Models) do(ctx context.Context, a status.ModelAction) (status.Models, error) {
+	if a.Verb == "terms" {
+		a.Terms.Country = strings.ToUpper(a.Terms.Country)
+		err := m.commit(ctx, &catalogue.SetTerms{Terms: a.Terms})
+		return m.view(), err
+	}
+	out := m.view()
+	chosen, err := choose(out.Models, a)
+	if err != nil || a.Verb == "show" {
+		return status.Models{Models: chosen, Terms: out.Terms}, err
+	}
+	for _, one := range chosen {
+		if err := m.doWith(ctx, a, one); err != nil {
+			return out, err
+		}
+	}
+	out = m.view()
+	out.Models = slices.DeleteFunc(out.Models, func(now status.Model) bool {
+		return !slices.ContainsFunc(chosen, func(was status.Model) bool { return was.ID == now.ID })
+	})
+	return out, nil
+}
+
+// view adds what jobs say of the models.
+func (m *Models) view() status.Models {
+	w, used, since := World(m.node), map[string]int{}, time.Now().AddDate(0, 0, -7).UnixMilli()
+	m.node.Core.Machine.Jobs(func(t *jobs.Table) {
+		t.Rows(func(j *jobs.Job) bool {
+			for _, name := range j.Models {
+				if j.Created > since {
+					used[name]++
+				}
+			}
+			return true
+		})
+	})
+	all := m.dispatcher.View(w)
+	for i := range all {
+		all[i].Jobs = used[all[i].InJobs()]
+		all[i].Breaks = breaks(all[i])
+	}
+	return status.Models{Models: all, Terms: w.Terms()}
+}
+
+func breaks(m status.Model) string {
+	var out []string
+	if len(m.Templates) > 0 {
+		out = append(out, fmt.Sprintf("It is needed by %s.", english.WordSeries(m.Templates, "and")))
+	}
+	if m.Jobs > 0 {
+		out = append(out, fmt.Sprintf("%s used it in the last week.", english.Plural(m.Jobs, "job", "")))
+	}
+	if m.Owner != "" {
+		out = append(out, fmt.Sprintf("It belongs to %s.", m.Owner))
+	}
+	if m.Link == "" {
+		out = append(out, "No link is known to fetch it again.")
+	}
+	return strings.Join(out, " ")
+}
+
+// choose finds the models that an action names, in its order.
+func choose(all []status.Model, a status.ModelAction) (out []status.Model, err error) {
+	where := func(is func(status.Model) bool) []status.Model {
+		return slices.DeleteFunc(slices.Clone(all), func(m status.Model) bool { return !is(m) })
+	}
+	switch {
+	case len(a.Names) > 1 && a.Link+a.SHA256 != "":
+		return nil, cluster.Errorf(cluster.Invalid, "A link or a SHA-256 is of one model. Name only that one.")
+	case len(a.Names) > 0:
+	case a.Verb == "show":
+		return all, nil
+	case a.Verb == "verify":
+		return where(func(m status.Model) bool { return m.State != status.ModelMissing }), nil
+	case a.Verb == "prefetch":
+		out = where(func(m status.Model) bool { return len(m.Templates) > 0 })
+		slices.SortStableFunc(out, func(a, b status.Model) int { return cmp.Compare(a.Templates[0], b.Templates[0]) })
+	default:
+		return nil, cluster.Errorf(cluster.Invalid, "Name a model. %s", cure.SeeModels.Say())
+	}
+	for _, name := range a.Names {
+		found := where(func(m status.Model) bool {
+			if a.Verb == "prefetch" {
+				return slices.Contains(m.Templates, strings.TrimSuffix(name, ".json"))
+			}
+			return m.Key == name || m.Name == name || m.Name == name+path.Ext(m.Name)
+		})
+		switch {
+		case len(found) == 0 && a.Verb == "prefetch":
+			return nil, cluster.Errorf(cluster.NotFound, "There is no template %.80q that loads a model. %s", name, cure.SeeModels.Say())
+		case len(found) == 0 && a.Verb == "fetch" && a.Link != "":
+			folder, file, _ := strings.Cut(name, "/")
+			found = []status.Model{{Model: catalogue.Model{ID: catalogue.ID{Folder: workflow.ModelKind(folder), Name: file}}}}
+			known := slices.Contains(workflow.ModelKinds(), found[0].Folder) || len(where(func(m status.Model) bool { return m.Folder == folder })) > 0
+			if !known {
+				return nil, cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder %.60q. Name the model as FOLDER/FILE, such as loras/grain.safetensors.", folder)
+			}
+		case len(found) == 0:
+			return nil, cluster.Errorf(cluster.NotFound, "There is no model %.80q; a new one needs --link. %s", name, cure.SeeModels.Say())
+		case len(found) > 1 && a.Verb != "prefetch":
+			return nil, cluster.Errorf(cluster.Invalid, "Several models are called that. Say which, such as %s or %s.", found[0].Key, found[1].Key)
+		}
+		for _, m := range found {
+			if !slices.ContainsFunc(out, func(o status.Model) bool { return o.ID == m.ID }) {
+				out = append(out, m)
+			}
+		}
+	}
+	return out, nil
+}
+
+// placeable refuses a name under which machines would not find the file again.
+func placeable(id catalogue.ID) error {
+	if private.Named(id.Name) {
+		return cluster.Errorf(cluster.Invalid, "%.60q cannot be the name of a model. Use a plain file name.", id.Name)
+	}
+	return id.Check()
+}
+
+func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Model) error {
+	edit := func(deed catalogue.Deed, change func(*catalogue.Model)) error {
+		return m.edit(ctx, one.ID, deed, change)
+	}
+	switch a.Verb {
+	case "fetch":
+		return m.fetch(ctx, a, one.ID)
+	case "prefetch":
+		return m.prefetch(ctx, one.ID, a.First)
+	case "cancel":
+		return edit(catalogue.Cancelled, func(row *catalogue.Model) { row.Wanted = 0 })
+	case "verify":
+		return edit(catalogue.Verified, func(row *catalogue.Model) { row.Verify = time.Now().UnixMicro() })
+	case "keep":
+		if one.SHA256 == "" && !one.Inert() {
+			return errPickle(one.ID)
+		}
+		return edit(catalogue.Stored, func(row *catalogue.Model) { row.Keep = true })
+	case "accept":
+		c, err := agreed(one)
+		if err != nil {
+			return err
+		}
+		return edit(catalogue.Accepted, func(row *catalogue.Model) {
+			if row.SHA256 != c.SHA256 { // its link has other bytes
+				row.Link, row.Pinned, row.Kept = "", "", false
+			}
+			row.Size, row.SHA256, row.Witness = c.Size, c.SHA256, catalogue.ByInstructor
+		})
+	case "share":
+		return m.share(ctx, one)
+	case "rm":
+		if one.Breaks != "" && !a.Force {
+			return cluster.Errorf(cluster.Conflict, "%s was not removed. %s To remove it all the same, add --force.", one.Name, one.Breaks)
+		}
+		if one.Owner != "" {
+			return m.commit(ctx, &catalogue.Put{Model: one.Model, Drop: true, Deed: catalogue.Removed})
+		}
+		return edit(catalogue.Removed, func(row *catalogue.Model) {
+			if row.AskedBy != "" {
+				row.Link, row.AskedBy, row.Facts = "", "", catalogue.Facts{}
+			}
+			row.Wanted, row.Keep, row.Kept, row.Remove = 0, false, false, nil
+			for _, c := range one.Copies {
+				row.Remove = append(row.Remove, c.Node)
+			}
+		})
+	}
+	return cluster.Errorf(cluster.Invalid, "there is no action %.40q for models", a.Verb)
+}
+
+func errPickle(id catalogue.ID) error {
+	return cluster.Errorf(cluster.Invalid, "A file like %s can run code, so it is copied only with a SHA-256 that you vouch for. Give it with --sha256, or accept the copy that a machine has first.", id.Name)
+}
+
+// agreed is what all machines that have read their copy have.
+func agreed(m status.Model) (one status.ModelCopy, err error) {
+	for _, c := range m.Copies {
+		if c.SHA256 == "" || c.State == status.ModelMissing {
+			continue
+		}
+		if one.SHA256 != "" && one.SHA256 != c.SHA256 {
+			return one, cluster.Errorf(cluster.Conflict, "%s and %s have different files. Fetch the model with the --sha256 of the right one.", one.Name, c.Name)
+		}
+		one = c
+	}
+	if one.SHA256 == "" {
+		err = cluster.Errorf(cluster.Conflict, "No machine has read a sound copy of %s yet.", m.Name)
+	}
+	return one, err
+}
+
+func (m *Models) share(ctx context.Context, one status.Model) error {
+	all := one.Model
+	all.Owner, all.Version, all.Wanted = "", 0, time.Now().UnixMicro()
+	switch {
+	case one.Owner == "":
+		return cluster.Errorf(cluster.Conflict, "Everybody has %s already.", one.Name)
+	case !one.Kept:
+		return cluster.Errorf(cluster.Conflict, "%s has not arrived at the gateway yet. Share it when it has.", one.Name)
+	case slices.ContainsFunc(m.view().Models, func(o status.Model) bool { return o.ID == all.ID }):
+		return cluster.Errorf(cluster.Conflict, "The workshop has another %s. Remove that one first.", all.String())
+	}
+	if err := m.commit(ctx, &catalogue.Put{Model: all, Deed: catalogue.Shared}); err != nil {
+		return err
+	}
+	return m.commit(cluster.ActedBy(ctx, ""), &catalogue.Put{Model: one.Model, Drop: true})
+}

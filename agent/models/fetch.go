@@ -1,0 +1,87 @@
+package models
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/hub"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// prefetch passes over what the instructor should decide by name: a participant's link, a pickle that
+// nobody vouches for, and a model of whose name another file is in use.
+func (m *Models) prefetch(ctx context.Context, id catalogue.ID, first bool) error {
+	copies := m.dispatcher.Sound(World(m.node), id)
+	return m.edit(ctx, id, catalogue.Fetched, func(row *catalogue.Model) {
+		other := slices.ContainsFunc(copies, func(c catalogue.Copy) bool { return row.Size > 0 && c.Size != row.Size })
+		if row.Wanted != 0 || !other && row.AskedBy == "" && (row.SHA256 != "" || row.Inert()) {
+			want(row, first)
+		}
+	})
+}
+
+func want(row *catalogue.Model, first bool) {
+	now := time.Now()
+	if row.Wanted, row.Remove = now.UnixMicro(), nil; first {
+		row.Wanted -= 2 * now.Truncate(time.Minute).UnixMicro() // before the firsts of earlier minutes, and in the order named
+	}
+	row.Keep = row.Keep || row.Link != "" && !hub.Lasts(row.Link)
+}
+
+func (m *Models) fetch(ctx context.Context, a status.ModelAction, id catalogue.ID) error {
+	if err := placeable(id); err != nil {
+		return err
+	}
+	w, sum := World(m.node), cluster.Ref(strings.ToLower(a.SHA256))
+	next, copies := w.Model(id), m.dispatcher.Sound(w, id)
+	if sum != "" && sum != next.SHA256 {
+		next.Size, next.SHA256, next.Witness, next.Pinned = 0, sum, catalogue.ByInstructor, ""
+		if i := slices.IndexFunc(copies, func(c catalogue.Copy) bool { return c.SHA256 == sum }); i >= 0 {
+			next.Size = copies[i].Size
+		}
+	}
+	if a.Link != "" {
+		if err := m.relink(ctx, &next, a.Link, sum != "", next.Kept || len(copies) > 0); err != nil {
+			return err
+		}
+	} else if next.Link != "" && next.Size == 0 {
+		facts, _ := m.hub.Look(ctx, hub.LinkOf(next)) // the machines say what is wrong
+		next.Learn(facts)
+	}
+	if next.SHA256 == "" && !id.Inert() {
+		return errPickle(id)
+	}
+	return m.edit(ctx, id, catalogue.Fetched, func(row *catalogue.Model) {
+		row.Kept = row.Kept && row.SHA256 == next.SHA256
+		row.Link, row.AskedBy, row.Facts = next.Link, next.AskedBy, next.Facts
+		want(row, a.First)
+	})
+}
+
+// relink asks a link now, so that a wrong one is refused before anything changes. named: the instructor has
+// given the digest; there: the workshop has a file of this name.
+func (m *Models) relink(ctx context.Context, row *catalogue.Model, link string, named, there bool) (err error) {
+	was := row.Link
+	if row.Link, err = hub.Clean(link); err != nil {
+		return err
+	}
+	row.AskedBy, row.Pinned = row.Owner, ""
+	facts, err := m.hub.Look(ctx, hub.LinkOf(*row))
+	other := facts.SHA256 != "" && facts.SHA256 != row.SHA256 || facts.Size > 0 && row.Size > 0 && facts.Size != row.Size
+	switch t := catalogue.TroubleOf(err); {
+	case t != "" && t != catalogue.Gated && !t.Passes(): // else GPU machines may do better
+		return cluster.Errorf(cluster.Invalid, "%s cannot be fetched from this link: %s.", row.Name, t.Error())
+	case named && other:
+		return cluster.Errorf(cluster.Invalid, "The file at this link has another SHA-256 than the one you gave.")
+	case !named && there && facts.SHA256 == "" && row.Link != was:
+		return cluster.Errorf(cluster.Conflict, "The workshop has a file called %s, and this link does not say whether it has the same. Give its SHA-256 too, or remove the old file first.", row.Name)
+	case other:
+		row.Facts = catalogue.Facts{}
+	}
+	row.Learn(facts)
+	return nil
+}

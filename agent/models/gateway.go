@@ -1,0 +1,101 @@
+package models
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/hub"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+)
+
+// AtGateway returns a gateway's part, which runs until ctx ends.
+func (m *Models) AtGateway(now func() *templates.Set) func(context.Context) error {
+	return func(ctx context.Context) error {
+		var entered *templates.Set
+		tried := map[cluster.Ref]time.Time{}
+		m.rounds(ctx, func() {
+			if set := now(); set != entered && m.enter(ctx, set) == nil {
+				entered = set
+			}
+		}, func() { m.keepAll(ctx, tried) })
+		return nil
+	}
+}
+
+// enter writes into the catalogue what the templates load.
+func (m *Models) enter(ctx context.Context, set *templates.Set) error {
+	users, links := map[catalogue.ID][]string{}, map[catalogue.ID]string{}
+	for _, row := range m.node.Core.Machine.Catalogue().Models() {
+		users[row.ID] = nil
+	}
+	set.Loads(func(template string, model templates.Model, link string) {
+		if id := (catalogue.ID{Folder: model.Folder, Name: model.Name}); placeable(id) == nil {
+			if users[id] = append(users[id], template); links[id] == "" {
+				links[id], _ = hub.Clean(link) // else it has none
+			}
+		}
+	})
+	for id, names := range users {
+		err := m.edit(ctx, id, catalogue.Noted, func(row *catalogue.Model) {
+			row.Templates = names
+			if link := links[id]; link != "" && link != row.Link && row.Wanted == 0 && !row.Keep && row.Witness != catalogue.ByInstructor {
+				row.Link, row.AskedBy, row.Facts = link, "", catalogue.Facts{}
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepAll brings models that are to be kept from a GPU machine to the workshop's files. From there they
+// reach the other holders and the backups as every file does.
+func (m *Models) keepAll(ctx context.Context, tried map[cluster.Ref]time.Time) {
+	t := m.node.Core.Machine.Catalogue()
+	for _, row := range t.Models() {
+		if !row.Keep || row.Kept || row.SHA256 == "" || time.Since(tried[row.SHA256]) < 5*time.Minute {
+			continue
+		}
+		if slices.ContainsFunc(m.node.Gateways(), func(id cluster.NodeID) bool { return id < m.node.Self.ID && !m.node.Gone(id) }) {
+			return // that one does it
+		}
+		for _, h := range t.Holdings() {
+			if c, _ := h.Copy(row.ID); c.SHA256 != row.SHA256 || c.Size != row.Size || c.Trouble != "" || m.node.Gone(h.Node) {
+				continue
+			}
+			err := m.keep(ctx, h.Node, row)
+			if err == nil {
+				break
+			}
+			tried[row.SHA256] = time.Now()
+			m.log.Warn("a model is not backed up yet", "model", row.String(), "err", err)
+		}
+	}
+}
+
+func (m *Models) keep(ctx context.Context, from cluster.NodeID, row catalogue.Model) error {
+	if m.node.Blobs.Room(2*row.Size) != nil {
+		return errors.New("it would take more than half of the room that this gateway has for people's work")
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute+time.Duration(row.Size)*time.Microsecond) // 1 MB a second
+	defer cancel()
+	r, err := m.bytesOf(ctx, from, row.SHA256, 0, row.Size)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	sum, _, err := m.node.Blobs.Take(ctx, io.LimitReader(r, row.Size), row.Size)
+	if err != nil {
+		return err
+	}
+	if sum != row.SHA256 {
+		return catalogue.WrongDigest
+	}
+	return m.edit(ctx, row.ID, catalogue.Noted, func(now *catalogue.Model) { now.Kept = now.Kept || now.Keep && now.SHA256 == sum })
+}

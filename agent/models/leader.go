@@ -1,0 +1,150 @@
+package models
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/hub"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/roles/library"
+	"github.com/ahelme/comfyume/roles/library/dispatch"
+)
+
+// World is what a core node's tables say of models and machines now.
+func World(n *node.Node) dispatch.World {
+	m := n.Core.Machine
+	w := dispatch.World{Table: m.Catalogue(), Names: map[cluster.NodeID]string{}, Drained: map[cluster.NodeID]bool{}, Awaited: map[string]bool{}}
+	for _, row := range m.Nodes() {
+		if w.Drained[row.ID] = row.Drain != nil || row.Left > 0; row.Left > 0 {
+			continue
+		}
+		if w.Names[row.ID] = row.Name; (slices.Contains(row.Roles, cluster.Gateway) || slices.Contains(row.Roles, cluster.Backup)) && !n.Gone(row.ID) {
+			w.Keepers = append(w.Keepers, row.ID)
+		}
+	}
+	m.Jobs(func(t *jobs.Table) {
+		t.Lanes(func(l *jobs.Lane) {
+			for _, name := range l.Models {
+				w.Awaited[name] = true
+			}
+		})
+	})
+	return w
+}
+
+func (m *Models) leads() error {
+	if !m.node.Core.Raft.Leads() {
+		return cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+	}
+	return nil
+}
+
+func (m *Models) hear(_ context.Context, who peer.Who, r library.Report) (library.Orders, error) {
+	if err := m.leads(); err != nil {
+		return library.Orders{}, err
+	}
+	if m.called.Store(true); m.current.Load() != m.node.Core.Raft.Status().Term {
+		return library.Orders{Again: true}, nil
+	}
+	w := World(m.node)
+	if w.Names[who.Node] == "" {
+		return library.Orders{}, cluster.Errorf(cluster.Forbidden, "this node is not in the workshop")
+	}
+	return m.dispatcher.Hear(w, who.Node, r)
+}
+
+// Run keeps the catalogue up to date while this node leads, until ctx ends.
+func (m *Models) Run(ctx context.Context) error {
+	asked := map[hub.Link]time.Time{}
+	m.rounds(ctx, func() {
+		if m.leads() != nil {
+			return
+		}
+		// A new leader's table may be behind, and files are deleted by what it says.
+		if term := m.node.Core.Raft.Status().Term; m.called.Load() && m.current.Load() != term {
+			if m.dispatcher.Reset(); m.node.Core.CaughtUp(ctx) == nil {
+				m.current.Store(term)
+			}
+		}
+		for _, cmd := range m.dispatcher.Tidy(World(m.node)) {
+			if err := m.commit(ctx, cmd); err != nil {
+				m.log.Debug("the catalogue is brought up to date later", "err", err)
+			}
+		}
+	}, func() { m.lookUp(ctx, asked) })
+	return nil
+}
+
+// rounds does each of some things once a second, none waiting for another, as soon as all nodes have a catalogue.
+func (m *Models) rounds(ctx context.Context, all ...func()) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for _, do := range all {
+		running.Go(func() {
+			for {
+				select {
+				case <-ctx.Done():
+					return
+				case <-time.After(library.Beat):
+				}
+				if m.node.Core.Machine.Permits(catalogue.KindPut) == nil {
+					do()
+				}
+			}
+		})
+	}
+}
+
+// lookAgain is when a link is asked again that told nothing.
+const lookAgain = 10 * time.Minute
+
+// lookUp asks the links of models whose size is not known.
+func (m *Models) lookUp(ctx context.Context, asked map[hub.Link]time.Time) {
+	for link, at := range asked {
+		if time.Since(at) > lookAgain {
+			delete(asked, link)
+		}
+	}
+	for _, row := range m.node.Core.Machine.Catalogue().Models() {
+		link := hub.LinkOf(row)
+		if row.Link == "" || row.Size > 0 || !asked[link].IsZero() || m.leads() != nil {
+			continue
+		}
+		facts, _ := m.hub.Look(ctx, link) // whoever fetches it is told why
+		if m.edit(ctx, row.ID, catalogue.Noted, func(now *catalogue.Model) {
+			if now.Link == row.Link && now.Size == 0 {
+				now.Learn(facts)
+			}
+		}) != nil || m.node.Core.Machine.Catalogue().Model(row.ID).Size == 0 {
+			asked[link] = time.Now()
+		}
+	}
+}
+
+// edit changes a row, or makes it, also if others do so at the same moment.
+func (m *Models) edit(ctx context.Context, id catalogue.ID, deed catalogue.Deed, change func(*catalogue.Model)) (err error) {
+	for range 5 {
+		was := m.node.Core.Machine.Catalogue().Model(id)
+		row := was
+		if change(&row); reflect.DeepEqual(row, was) {
+			return nil
+		}
+		if err = m.commit(ctx, &catalogue.Put{Model: row, Deed: deed}); cluster.CodeOf(err) != cluster.Conflict {
+			break
+		}
+	}
+	return err
+}
+
+func (m *Models) commit(ctx context.Context, cmd cluster.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	return cluster.Commit(ctx, m.node.Core.Propose, cmd)
+}

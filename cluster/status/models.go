@@ -1,0 +1,67 @@
+package status
+
+import (
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+)
+
+// Models answers GET /api/models.
+type Models struct {
+	Models []Model         `json:"models"` // by ID
+	Terms  catalogue.Terms `json:"terms"`
+}
+
+// Model is a row of the catalogue, or a file that only machines know.
+type Model struct {
+	catalogue.Model
+	Key     string      `json:"id"` // what commands take
+	State   ModelState  `json:"state"`
+	Words   string      `json:"words"`             // the same for people
+	Cure    string      `json:"cure,omitempty"`    // if somebody must do something
+	Warning string      `json:"warning,omitempty"` // of its licence
+	Backup  string      `json:"backup"`            // what backups have of it
+	Jobs    int         `json:"jobs"`              // of the last week that load it
+	Breaks  string      `json:"breaks,omitempty"`  // what removing it would cost, as sentences
+	Copies  []ModelCopy `json:"copies"`
+}
+
+// ModelCopy is a model at one machine.
+type ModelCopy struct {
+	Node   cluster.NodeID `json:"node"`
+	Name   string         `json:"name"` // the machine's
+	State  ModelState     `json:"state"`
+	Words  string         `json:"words"`
+	SHA256 cluster.Ref    `json:"sha256,omitempty"`
+	Size   int64          `json:"size"`
+	Have   int64          `json:"have,omitempty"`  // bytes, while it is coming
+	Speed  int64          `json:"speed,omitempty"` // bytes a second
+	Left   int64          `json:"left,omitempty"`  // seconds, 0 = not known
+}
+
+// ModelState is of a copy. That of a model is the first in this order that any of its copies has.
+type ModelState string
+
+// The states.
+const (
+	ModelComing     ModelState = "coming"
+	ModelFailed     ModelState = "failed"
+	ModelDamaged    ModelState = "damaged"
+	ModelWaiting    ModelState = "waiting"
+	ModelRemoving   ModelState = "removing"
+	ModelChecking   ModelState = "checking"
+	ModelUnverified ModelState = "unverified" // it looks sound, and no digest is known to hold it against
+	ModelVerified   ModelState = "verified"
+	ModelMissing    ModelState = "missing" // of a copy: its machine is away
+)
+
+// ModelAction is the body of POST /api/models, which answers with the Models that it was about.
+type ModelAction struct {
+	Verb   string   `json:"verb"`            // show, fetch, prefetch, cancel, verify, accept, keep, share, rm, terms
+	Names  []string `json:"names,omitempty"` // ids or file names; templates for prefetch. None is all for show, verify and prefetch
+	Link   string   `json:"link,omitempty"`
+	SHA256 string   `json:"sha256,omitempty"`
+	First  bool     `json:"first,omitempty"` // before all other downloads
+	Force  bool     `json:"force,omitempty"` // remove it although something breaks
+
+	Terms catalogue.Terms `json:"terms,omitzero"`
+}

@@ -1,0 +1,215 @@
+// Package dispatch tells each GPU machine which models to fetch, and from where. It runs at the leader
+// and knows only what machines have reported since. It promises that one machine at a time fetches a file
+// from outside, and only if nobody inside can give it. It refuses to touch a file or the log.
+//
+//	dispatch.go  reports and orders         view.go  the catalogue as people see it
+//	tidy.go      what follows for the table
+package dispatch
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/hub"
+	"github.com/ahelme/comfyume/roles/library"
+)
+
+const (
+	atOnce    = 2 // fetches of one machine: the first model should be there early, not all of them late
+	goneAfter = library.OrdersHold + 10*time.Second
+	// gather is how long a new leader listens before it gives a link out: somebody may be fetching it.
+	gather = 3 * library.Beat
+	// hashWithin is how long a copy without a digest is waited for, at a machine that reports nothing new.
+	hashWithin = 30 * time.Minute
+)
+
+// World is what a decision depends on, beside the reports.
+type World struct {
+	*catalogue.Table
+	Names   map[cluster.NodeID]string
+	Drained map[cluster.NodeID]bool // they fetch nothing, and nothing is taken from them that has another source
+	Keepers []cluster.NodeID        // have the workshop's files, and behind them its backups
+	Awaited map[string]bool         // models of jobs that wait, as jobs name them
+}
+
+// Dispatcher is safe for concurrent use. The zero value knows no machine.
+type Dispatcher struct {
+	mu       sync.Mutex
+	since    time.Time // of the first report
+	machines map[cluster.NodeID]*machine
+}
+
+type machine struct {
+	catalogue.Holding
+	fetches map[catalogue.ID]library.Progress
+	ordered map[catalogue.ID]cluster.NodeID // from where
+	heard   time.Time
+	changed time.Time // its holding
+	noted   time.Time // its holding last went into the table
+}
+
+// Reset forgets all machines: another node leads.
+func (d *Dispatcher) Reset() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.since, d.machines = time.Time{}, nil
+}
+
+// here are the machines that report, in one order. The lock is held.
+func (d *Dispatcher) here() []*machine {
+	maps.DeleteFunc(d.machines, func(_ cluster.NodeID, m *machine) bool { return time.Since(m.heard) > goneAfter })
+	return slices.SortedFunc(maps.Values(d.machines), func(a, b *machine) int { return cmp.Compare(a.Node, b.Node) })
+}
+
+// Hear takes a machine's report, which is believed of that machine alone, and answers it.
+func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (library.Orders, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.machines == nil {
+		d.since, d.machines = time.Now(), map[cluster.NodeID]*machine{}
+	}
+	m := d.machines[node]
+	if r.Holding != nil {
+		if err := r.Holding.Check(); err != nil {
+			return library.Orders{}, err
+		}
+		m = cmp.Or(m, &machine{})
+		if !slices.Equal(m.Copies, r.Holding.Copies) {
+			m.changed = time.Now()
+		}
+		m.Holding, d.machines[node] = *r.Holding, m
+	}
+	if m == nil {
+		return library.Orders{Again: true}, nil
+	}
+	m.Node, m.heard, m.fetches = node, time.Now(), map[catalogue.ID]library.Progress{}
+	for _, p := range r.Fetches {
+		p.Size = min(max(p.Size, 0), catalogue.MaxSize)
+		p.Have, p.Speed = min(max(p.Have, 0), p.Size), min(max(p.Speed, 0), catalogue.MaxSize)
+		m.fetches[p.ID] = p
+	}
+	o := library.Orders{Rate: w.Terms().Rate, Fetch: d.fetches(w, m)}
+	for _, c := range m.Copies {
+		row := w.Model(c.ID)
+		shared := c.SHA256 != "" && slices.ContainsFunc(o.Fetch, func(f library.Fetch) bool { return f.SHA256 == c.SHA256 }) // it is copied first
+		if slices.Contains(row.Remove, node) || c.Owner != "" && row.Version == 0 && !shared {
+			o.Remove = append(o.Remove, c.ID)
+		}
+		if row.Judge(c) != c.Trouble {
+			o.Wrong = append(o.Wrong, c)
+		}
+		if unread(row, c) {
+			o.Verify = append(o.Verify, catalogue.Copy{ID: c.ID, Verified: row.Verify})
+		}
+	}
+	return o, nil
+}
+
+func unread(row catalogue.Model, c catalogue.Copy) bool {
+	return c.SHA256 == "" && c.Trouble == "" || c.SHA256 != "" && row.Verify != 0 && c.Verified != row.Verify
+}
+
+// lacks are the wanted models of which a machine has no good copy, the most urgent first.
+func (w World) lacks(m *machine) (out []catalogue.Model) {
+	for _, row := range w.Models() {
+		if c, has := m.Copy(row.ID); row.Wanted != 0 && (!has || row.Judge(c) != "") {
+			out = append(out, row)
+		}
+	}
+	rank := func(m catalogue.Model) int {
+		switch {
+		case m.Wanted < 0:
+			return 0
+		case w.Awaited[m.InJobs()]:
+			return 1
+		}
+		return 2
+	}
+	slices.SortStableFunc(out, func(a, b catalogue.Model) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Wanted, b.Wanted))
+	})
+	return out
+}
+
+func (d *Dispatcher) fetches(w World, m *machine) (out []library.Fetch) {
+	ordered, theirs := map[catalogue.ID]cluster.NodeID{}, false
+	for _, row := range w.lacks(m) {
+		f := library.Fetch{ID: row.ID, Try: row.Wanted}
+		if len(ordered) < atOnce && !w.Drained[m.Node] {
+			f.From = d.source(w, m, row)
+		}
+		if f.From == library.Outside && row.Owner != "" { // a participant's link may send a byte a minute
+			if theirs {
+				f.From = ""
+			}
+			theirs = true
+		}
+		if f.From != "" {
+			f.Size, f.SHA256, f.Verify, ordered[row.ID] = row.Size, row.SHA256, row.Verify, f.From
+		}
+		if f.From == library.Outside {
+			f.Link = hub.LinkOf(row)
+		}
+		out = append(out, f)
+	}
+	m.ordered = ordered
+	return out
+}
+
+// source is from where a machine gets a model now, "" if it has to wait.
+func (d *Dispatcher) source(w World, m *machine, row catalogue.Model) cluster.NodeID {
+	mine := m.fetches[row.ID]
+	inside := d.holders(w, m, row)
+	if row.Kept {
+		inside = append(inside, w.Keepers...)
+	}
+	taken := false // somebody else brings it in
+	for _, o := range d.here() {
+		if o == m || w.Drained[o.Node] {
+			continue
+		}
+		if c, has := o.Copy(row.ID); has && row.Judge(c) == "" && (c.SHA256 == "" || row.SHA256 == "") && time.Since(o.changed) < hashWithin {
+			taken = true // or has it, and its digest will be known soon
+		}
+		if p := o.fetches[row.ID]; o.ordered[row.ID] == library.Outside || p.From == library.Outside && time.Since(d.since) < gather {
+			if taken = true; p.Have > 0 && row.SHA256 != "" && row.Size > 0 && row.Owner == "" {
+				inside = append(inside, o.Node)
+			}
+		}
+	}
+	all := inside
+	taken = taken && m.ordered[row.ID] != library.Outside
+	if !taken && row.Link != "" && (mine.From == library.Outside || time.Since(d.since) >= gather) {
+		all = append(all, library.Outside)
+	}
+	if mine.Try == row.Wanted {
+		all = slices.DeleteFunc(all, func(n cluster.NodeID) bool { return slices.Contains(mine.Refuses, n) })
+	}
+	if slices.Contains(all, mine.From) {
+		return mine.From // what works is not broken off
+	}
+	return cmp.Or(all...)
+}
+
+// holders have the very bytes, under whatever name; first is the machine that asks. The lock is held.
+func (d *Dispatcher) holders(w World, asks *machine, row catalogue.Model) (out []cluster.NodeID) {
+	same := func(c catalogue.Copy) bool {
+		// A participant's link can name any digest, also that of another's own model.
+		return c.SHA256 == row.SHA256 && c.Size == row.Size && c.Trouble == "" && (c.Owner == "" || c.Owner == row.AskedBy)
+	}
+	for _, o := range d.here() {
+		switch {
+		case row.SHA256 == "" || !slices.ContainsFunc(o.Copies, same) || w.Drained[o.Node] && (row.Link != "" || row.Kept):
+		case o == asks:
+			out = slices.Insert(out, 0, o.Node)
+		default:
+			out = append(out, o.Node)
+		}
+	}
+	return out
+}

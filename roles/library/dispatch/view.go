@@ -1,0 +1,227 @@
+package dispatch
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/library"
+)
+
+var byWeight = []status.ModelState{
+	status.ModelComing, status.ModelFailed, status.ModelDamaged, status.ModelWaiting, status.ModelRemoving, status.ModelChecking,
+	status.ModelUnverified, status.ModelVerified, status.ModelMissing,
+}
+
+// View is every model that the table or a machine knows.
+func (d *Dispatcher) View(w World) []status.Model {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	ids, holdings := map[catalogue.ID]bool{}, d.holdings(w)
+	for _, row := range w.Models() {
+		ids[row.ID] = true
+	}
+	for _, h := range holdings {
+		for _, c := range h.Copies {
+			ids[c.ID] = true
+		}
+	}
+	out := []status.Model{}
+	for id := range ids {
+		out = append(out, d.shown(w, w.Model(id), holdings))
+	}
+	slices.SortFunc(out, func(a, b status.Model) int { return cmp.Compare(a.Key, b.Key) })
+	return out
+}
+
+func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Holding) status.Model {
+	m := status.Model{Model: row, Key: row.String(), Warning: w.Warning(row), State: status.ModelMissing, Words: "on no machine", Copies: []status.ModelCopy{}}
+	for _, h := range holdings {
+		if c, advice := d.copyAt(w, row, h); c.State != "" {
+			m.Copies, m.Cure, m.Size = append(m.Copies, c), cmp.Or(m.Cure, advice), cmp.Or(m.Size, c.Size)
+		}
+	}
+	slices.SortStableFunc(m.Copies, func(a, b status.ModelCopy) int {
+		return cmp.Or(slices.Index(byWeight, a.State)-slices.Index(byWeight, b.State), cmp.Compare(a.Name, b.Name))
+	})
+	m.Backup = backup(row)
+	var alike []string
+	for _, c := range m.Copies {
+		if c.Words == m.Copies[0].Words {
+			alike = append(alike, c.Name)
+			m.State, m.Words = c.State, strings.Join(alike, ", ")+": "+c.Words
+		}
+	}
+	if m.State == status.ModelMissing && row.Wanted != 0 {
+		m.Words = "it is fetched when a GPU machine with --models-dir is connected"
+	} else if m.State == status.ModelMissing && row.AskedBy != "" {
+		m.Words = fmt.Sprintf("%s asks for it", row.AskedBy)
+	}
+	return m
+}
+
+func backup(row catalogue.Model) string {
+	switch {
+	case row.Kept:
+		return "the file, with the workshop's other files"
+	case row.Keep:
+		return "not yet: it needs a GPU machine that has it, and twice its size free at the gateway"
+	case row.Link != "":
+		return "its link and SHA-256"
+	}
+	return "none"
+}
+
+// copyAt has no State if the machine neither has the model nor is to get it.
+func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (out status.ModelCopy, advice string) {
+	c, there := h.Copy(row.ID)
+	m, wrong := d.machines[h.Node], row.Judge(c)
+	out = status.ModelCopy{Node: h.Node, Name: w.Names[h.Node], SHA256: c.SHA256, Size: c.Size}
+	switch {
+	case m != nil && row.Wanted != 0 && !w.Drained[h.Node] && (!there || wrong != ""):
+		return d.coming(w, row, m, out)
+	case !there:
+	case m == nil:
+		out.State, out.Words = status.ModelMissing, "the machine is away"
+	case slices.Contains(row.Remove, h.Node):
+		out.State, out.Words = status.ModelRemoving, "being removed; if this lasts, the agent may not write there"
+	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable):
+		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), cureOf(row, wrong)
+	case unread(row, c):
+		out.State, out.Words = status.ModelChecking, "in use, and being read for its SHA-256"
+	case row.SHA256 == "":
+		out.State, out.Words = status.ModelUnverified, "looks sound; no SHA-256 is known to compare with"
+	case row.SHA256 != c.SHA256:
+		out.State, out.Words = status.ModelUnverified, "in use, but another file than the one at its link"
+	case row.Witness == catalogue.ByMachine:
+		out.State, out.Words = status.ModelUnverified, "the same as the first copy; its source names no SHA-256"
+	default:
+		out.State, out.Words = status.ModelVerified, "verified"
+	}
+	return out, advice
+}
+
+func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status.ModelCopy) (_ status.ModelCopy, advice string) {
+	p, sums := m.fetches[row.ID], map[string]bool{}
+	for _, o := range d.here() {
+		if c, has := o.Copy(row.ID); has && row.Judge(c) == "" {
+			sums[string(c.SHA256)] = true
+		}
+	}
+	out.State = status.ModelFailed
+	switch failure := m.Failure(row.ID); {
+	case p.Size > 0 && failure == "":
+		from := w.Names[p.From]
+		if p.From == library.Outside {
+			from = "its link"
+		}
+		out.State, out.Size, out.Have, out.Speed = status.ModelComing, p.Size, p.Have, p.Speed
+		out.Words = fmt.Sprintf("%d %% from %s", 100*p.Have/p.Size, from)
+		if p.Speed > 0 {
+			out.Left = min((p.Size-p.Have)/p.Speed+1, 1e7)
+			out.Words += fmt.Sprintf(", %s/s, %s left", humanize.Bytes(uint64(p.Speed)), time.Duration(out.Left)*time.Second)
+		}
+	case failure != "" && p.Try == row.Wanted && (m.ordered[row.ID] == "" || failure.Passes()):
+		out.Words, advice = failure.Error(), cureOf(row, failure)
+	case len(sums) > 1 && !sums[""]:
+		out.Words, advice = "other machines have different files of this name", cure.GiveDigest.Say(row.String())
+	case len(sums) == 0 && row.Link == "" && !row.Kept && len(d.holders(w, m, row)) == 0:
+		out.Words, advice = "no machine that is here has it, and no link is known", cureOf(row, catalogue.NoFile)
+	default:
+		out.State, out.Words = status.ModelWaiting, "waits for its turn"
+	}
+	return out, advice
+}
+
+// cureOf is what to do about a trouble of a model.
+func cureOf(row catalogue.Model, t catalogue.Trouble) string {
+	switch id := row.String(); {
+	case t == catalogue.Gated:
+		return cure.OpenGate.Say(cmp.Or(row.Licence.Link, row.Link), id)
+	case t == catalogue.DiskFull:
+		return cure.RoomForModels.Say()
+	case t == catalogue.Unwritable || t == catalogue.Unreadable:
+		return cure.MountModels.Say()
+	case t.Passes():
+		return cure.ModelRetried.Say()
+	case row.Link == "" || row.Wanted != 0:
+		return cure.GiveLink.Say(id)
+	case t == catalogue.WrongDigest:
+		return cure.FetchOrAccept.Say(id, id)
+	}
+	return cure.FetchAnew.Say(row.String())
+}
+
+// Arrival is what somebody reads whose job waits for a model, and when the first machine should have it,
+// zero if nobody knows. There are no words for a model that is neither wanted nor damaged.
+func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	name, holdings := path.Base(inJobs), d.holdings(w)
+	for _, row := range w.Models() {
+		if row.InJobs() != inJobs || row.Wanted == 0 {
+			continue
+		}
+		m := d.shown(w, row, holdings)
+		words = fmt.Sprintf("waiting for the model %s (%s)", name, m.Words)
+		for _, c := range m.Copies {
+			if ready := time.Now().Add(time.Duration(c.Left) * time.Second); c.Left > 0 && (at.IsZero() || ready.Before(at)) {
+				words, at = fmt.Sprintf("%s has %d %% of %s, ready at %s", c.Name, 100*c.Have/c.Size, name, ready.Format("15:04")), ready
+			}
+		}
+		return words, at
+	}
+	for _, m := range d.here() {
+		for _, c := range m.Copies {
+			if c.InJobs() != inJobs {
+				continue
+			}
+			if row := w.Model(c.ID); row.Judge(c) != "" {
+				return fmt.Sprintf("the model %s is damaged on %s (%s); tell the instructor", name, w.Names[m.Node], row.Judge(c).Error()), at
+			}
+		}
+	}
+	return "", at
+}
+
+// Attention is what the instructor must know, from the table alone: one line a machine and kind.
+func Attention(w World) (out []status.Problem) {
+	add := func(all []status.Problem) {
+		if len(all) > 1 {
+			all[0].What += fmt.Sprintf(" (and %d more)", len(all)-1)
+		}
+		out = append(out, all[:min(1, len(all))]...)
+	}
+	for _, h := range w.Holdings() {
+		var damaged, failed []status.Problem
+		name := w.Names[h.Node]
+		for _, c := range slices.Concat(h.Copies, h.Failed) {
+			row := w.Model(c.ID)
+			switch t := row.Judge(c); {
+			case name == "" || t == "" || row.Owner != "" && !t.Passes(): // its owner reads that
+			case row.Wanted == 0 && has(h, c.ID):
+				damaged = append(damaged, status.Problem{Level: status.Warn, Short: name + " has a damaged model", Cure: cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
+			case row.Wanted != 0 && c.Trouble != "" && c.Trouble == h.Failure(c.ID):
+				failed = append(failed, status.Problem{Level: status.Warn, Short: name + " cannot fetch a model", Cure: cureOf(row, t), What: fmt.Sprintf("machine %s cannot fetch %q: %s", name, c.Name, t.Error())})
+			}
+		}
+		add(damaged)
+		add(failed)
+	}
+	var asked []status.Problem
+	for _, row := range w.Models() {
+		if row.AskedBy != "" && row.Owner == "" && row.Wanted == 0 {
+			asked = append(asked, status.Problem{Level: status.Warn, Short: "A model is asked for", What: fmt.Sprintf("%s asks for the model %q", row.AskedBy, row.Name), Cure: cure.AnswerAsk.Say()})
+		}
+	}
+	add(asked)
+	return out
+}

@@ -1,0 +1,309 @@
+package library
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/hub"
+	"github.com/ahelme/comfyume/cluster/weights"
+	"github.com/ahelme/comfyume/roles/library/download"
+)
+
+// fetch is a model that was ordered. The library's lock guards it.
+type fetch struct {
+	Fetch
+	stop    func() // nil while no attempt runs
+	file    *download.File
+	at      string // its path, once that is chosen
+	trouble catalogue.Trouble
+	anew    bool                         // it was thrown away once
+	refuses map[cluster.NodeID]time.Time // until when
+
+	counted     time.Time
+	have, speed int64
+}
+
+// restAfter is how long a source is left alone after trouble that may pass.
+const restAfter = 20 * time.Second
+
+func (f *fetch) progress() Progress {
+	p := Progress{ID: f.ID, Try: f.Try}
+	for source, until := range f.refuses {
+		if time.Now().Before(until) {
+			p.Refuses = append(p.Refuses, source)
+		}
+	}
+	if f.stop != nil {
+		p.From = f.From
+	}
+	if f.file == nil {
+		return p
+	}
+	if have, since := f.file.Have(), time.Since(f.counted); since >= Beat/2 {
+		speed := (have - f.have) * 1000 / since.Milliseconds()
+		f.counted, f.have, f.speed = time.Now(), have, (3*cmp.Or(f.speed, speed)+speed)/4
+		if speed > 0 {
+			f.trouble = ""
+		}
+	}
+	p.Have, p.Size, p.Speed = f.have, f.file.Size(), f.speed
+	return p
+}
+
+// follow lets exactly the ordered fetches run. What has come of one that only waits stays.
+func (l *Library) follow(ctx context.Context, running *sync.WaitGroup, o Orders) {
+	l.limit.SetLimit(cmp.Or(rate.Limit(o.Rate), rate.Inf))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for id, f := range l.fetches {
+		switch i := slices.IndexFunc(o.Fetch, func(o Fetch) bool { return o.ID == id }); {
+		case f.stop != nil && (i < 0 || o.Fetch[i] != f.Fetch):
+			f.stop()
+		case i < 0:
+			delete(l.fetches, id)
+			running.Go(func() { download.Abandon(f.at, 0) })
+		case o.Fetch[i].Try != f.Try:
+			f.Try, f.trouble = o.Fetch[i].Try, ""
+			clear(f.refuses)
+		}
+	}
+	for _, order := range o.Fetch {
+		f := cmp.Or(l.fetches[order.ID], &fetch{refuses: map[cluster.NodeID]time.Time{}})
+		if order.From == "" || order.ID.Check() != nil || f.stop != nil || time.Now().Before(f.refuses[order.From]) || l.has(order) {
+			continue
+		}
+		ctx, stop := context.WithCancel(ctx)
+		f.Fetch, f.stop, l.fetches[order.ID] = order, stop, f
+		running.Go(func() {
+			defer stop()
+			l.ended(ctx, f, l.attempt(ctx, f, order))
+		})
+	}
+}
+
+// has reports whether what is ordered has come since the report. The lock is held.
+func (l *Library) has(o Fetch) bool {
+	for _, f := range l.files {
+		if f.ID == o.ID {
+			return f.Trouble == "" && !f.Wrong
+		}
+	}
+	return false
+}
+
+func (l *Library) halt() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.fetches {
+		if f.stop != nil {
+			f.stop()
+		}
+	}
+}
+
+// errAgain ends an attempt for which no source is to blame.
+var errAgain = errors.New("it is begun anew")
+
+func (l *Library) ended(ctx context.Context, f *fetch, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	f.stop, f.file = nil, nil
+	switch trouble := catalogue.TroubleOf(err); {
+	case err == nil:
+		delete(l.fetches, f.ID)
+		l.cfg.Logger.Info("model fetched", "model", f.ID.String(), "from", f.From)
+		select {
+		case l.news <- struct{}{}:
+		default:
+		}
+	case ctx.Err() == nil && !errors.Is(err, errAgain):
+		if trouble != f.trouble {
+			l.cfg.Logger.Warn("a model was not fetched", "model", f.ID.String(), "from", f.From, "err", err)
+		}
+		later, _ := errors.AsType[hub.Later](err)
+		if f.trouble, f.refuses[f.From] = trouble, time.Now().Add(max(restAfter, time.Duration(later))); !trouble.Passes() {
+			f.refuses[f.From] = time.Now().AddDate(1, 0, 0) // until somebody asks again
+		}
+	}
+}
+
+func (l *Library) attempt(ctx context.Context, f *fetch, o Fetch) error {
+	if o.Size == 0 { // this machine may have a token that the leader has not
+		facts, err := l.cfg.Hub.Look(ctx, o.Link)
+		if err != nil {
+			return err
+		}
+		o.Size, o.SHA256 = facts.Size, cmp.Or(o.SHA256, facts.SHA256)
+	}
+	part, at, err := l.begin(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer part.Close()
+	had := part.Have()
+	l.mu.Lock()
+	f.file, f.at, f.have, f.speed, f.counted = part, at, had, 0, time.Now()
+	l.mu.Unlock()
+	sum, err := part.Fill(ctx, l.source(o), l.limit)
+	if err != nil {
+		if part.Have() == 0 {
+			part.Discard() // or a closed gate would hold 40 GB
+		}
+		return err
+	}
+	trouble := weights.Check(at, part, o.Size)
+	if trouble == "" && o.SHA256 != "" && sum != o.SHA256 {
+		trouble = catalogue.WrongDigest
+	}
+	if trouble == "" {
+		return l.name(part, at, catalogue.Copy{ID: o.ID, Size: o.Size, SHA256: sum, Verified: o.Verify})
+	}
+	part.Discard()
+	if had > 0 && !f.anew { // the wrong bytes may be another source's
+		f.anew = true
+		return errAgain
+	}
+	return trouble
+}
+
+// begin opens the file in the place of the one that it replaces, else in the first folder that takes it.
+func (l *Library) begin(ctx context.Context, o Fetch) (*download.File, string, error) {
+	into, below := l.cfg.Into, path.Join(o.ID.Folder, o.ID.Name)
+	if o.ID.Owner != "" {
+		into, below = l.cfg.Own, path.Join(o.ID.Folder, l.cfg.Rooms.Saved(o.ID.Owner), o.ID.Name)
+	}
+	l.scan()
+	l.mu.Lock()
+	here, replaces := l.has(o), ""
+	for at, f := range l.files {
+		if f.ID == o.ID {
+			replaces = at
+		}
+	}
+	l.mu.Unlock()
+	if here { // another machine has put it onto the share
+		return nil, "", errAgain
+	}
+	var failed error
+	for _, dir := range into {
+		at := replaces
+		if at == "" {
+			at = filepath.Join(dir, below)
+			makeFolders(dir, path.Dir(below))
+		}
+		part, err := download.Open(ctx, at, o.Size, cmp.Or(string(o.SHA256), o.Link.URL))
+		if errors.Is(err, download.ErrBusy) {
+			return nil, "", errAgain
+		}
+		if err == nil {
+			return part, at, nil
+		}
+		failed = errors.Join(failed, err)
+	}
+	return nil, "", failed
+}
+
+// makeFolders never makes dir itself, which may be a share that is not mounted yet. What fails shows when
+// the file is opened.
+func makeFolders(dir, below string) {
+	for name := range strings.SplitSeq(below, "/") {
+		if dir = filepath.Join(dir, name); os.Mkdir(dir, 0o755) == nil {
+			_ = os.Chmod(dir, 0o755) // whatever the umask: ComfyUI is another user
+		}
+	}
+}
+
+func (l *Library) source(o Fetch) download.Source {
+	return func(ctx context.Context, from, to int64) (io.ReadCloser, bool, error) {
+		if o.From == Outside {
+			return l.cfg.Hub.Range(ctx, o.Link, o.Size, from, to)
+		}
+		r, err := l.cfg.Peer(ctx, o.From, o.SHA256, from, to)
+		return r, false, err
+	}
+}
+
+// name puts a verified file in its place. One that stood there and looks sound is set aside: it may be
+// somebody's only copy of another model.
+func (l *Library) name(part *download.File, at string, c catalogue.Copy) error {
+	l.looking.Lock()
+	defer l.looking.Unlock()
+	if old, err := os.Stat(at); err == nil && c.Owner == "" && look(at, old.Size()) == "" {
+		aside := fmt.Sprintf("%s.replaced-%d", at, time.Now().Unix())
+		if os.Rename(at, aside) != nil {
+			return catalogue.Unwritable
+		}
+		l.cfg.Logger.Warn("another file had this model's name; delete it if nobody needs it", "path", aside)
+	}
+	if err := part.Name(at); err != nil {
+		return err
+	}
+	info, err := os.Stat(at)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.enter(at, &file{Copy: c, Stamp: stampOf(info)})
+	l.dirty = true
+	return nil
+}
+
+var errNotHere = cluster.Errorf(cluster.NotFound, "this model is not here")
+
+func (l *Library) open(sum cluster.Ref, from int64) (io.ReadCloser, error) {
+	found := ""
+	l.mu.Lock()
+	for at, f := range l.files {
+		if f.SHA256 == sum && f.Trouble == "" {
+			found = at
+		}
+	}
+	l.mu.Unlock()
+	f, err := os.Open(found)
+	if err != nil {
+		return nil, errNotHere
+	}
+	if _, err := f.Seek(from, io.SeekStart); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// Send writes the bytes from..to-1 of a model, also of one that is still coming. NotFound: nothing was written.
+func (l *Library) Send(ctx context.Context, w io.Writer, sum cluster.Ref, from, to int64) error {
+	if !sum.Valid() || from < 0 {
+		return errNotHere
+	}
+	if f, err := l.open(sum, from); err == nil {
+		defer f.Close()
+		_, err = io.CopyN(w, f, to-from)
+		return err
+	}
+	var part *download.File
+	l.mu.Lock()
+	for _, f := range l.fetches {
+		if f.SHA256 == sum && f.From == Outside {
+			part = cmp.Or(part, f.file)
+		}
+	}
+	l.mu.Unlock()
+	if part == nil {
+		return errNotHere
+	}
+	return part.Send(ctx, w, from, to)
+}

@@ -1,0 +1,197 @@
+// Package library is the model files of one GPU machine. It promises that a file which it fetches has
+// its name only when it is verified, that a damaged one is known to the machine's workers from their
+// start, and that a model which somebody put there is never deleted unasked. It refuses to decide what to
+// fetch, and from where: that is dispatch, at the leader.
+//
+//	library.go  report, and do as ordered       wire.go   what the two say to each other
+//	files.go    what lies in the folders        digest.go reading it, beside the renders
+//	fetch.go    one model on its way, and handing it on
+package library
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/hub"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/library/download"
+)
+
+// Config of a Library. All of it is required.
+type Config struct {
+	Node   cluster.NodeID
+	Dirs   []string // as ComfyUI reads them; they may come and go
+	Into   []string // of those: downloads go into the first that takes them
+	Own    []string // likewise for people's own models
+	Memory string   // the file in which digests are remembered
+	Rooms  Rooms
+	Hub    Hub
+	Leader func(context.Context, Report) (Orders, error)
+	Peer   func(ctx context.Context, node cluster.NodeID, sum cluster.Ref, from, to int64) (io.ReadCloser, error) // also of this one
+	// Rendering reports whether a job runs here.
+	Rendering func() bool
+	// Changed hears that there are other files, or others are unfit. stale: ComfyUI may have loaded bytes
+	// that are no longer those of their name.
+	Changed func(ctx context.Context, stale bool)
+	Logger  *slog.Logger
+}
+
+// Rooms are the folders, below one of ComfyUI's, whose files only their owner is offered.
+type Rooms interface {
+	Saved(cluster.User) string
+	Whose(listed string) (u cluster.User, name string, ok bool)
+}
+
+// Hub is the way to links; see hub.Client.
+type Hub interface {
+	Look(context.Context, hub.Link) (catalogue.Facts, error)
+	Range(ctx context.Context, l hub.Link, size, from, to int64) (body io.ReadCloser, whole bool, err error)
+}
+
+// Library is safe for concurrent use.
+type Library struct {
+	cfg   Config
+	limit *rate.Limiter
+	news  chan struct{} // one token: report now
+
+	looking sync.Mutex // held while the folders are read or changed; before mu
+
+	mu      sync.Mutex
+	files   map[string]*file // by path
+	away    map[string]*file // remembered, and in a folder that is not there now
+	fetches map[catalogue.ID]*fetch
+	dirty   bool // files has what Memory has not
+	changed bool // Changed is due, and
+	stale   bool // with what
+}
+
+// New looks at the beginning of every file that it does not remember.
+func New(cfg Config) *Library {
+	l := &Library{cfg: cfg, limit: download.NewLimit(), news: make(chan struct{}, 1), fetches: map[catalogue.ID]*fetch{}}
+	l.recall()
+	l.scan()
+	l.changed, l.stale = false, false
+	return l
+}
+
+// lookEvery is how soon a file that somebody has put there is seen, or a share that was mounted.
+const lookEvery = 3 * time.Second
+
+// Run works until ctx ends.
+func (l *Library) Run(ctx context.Context) error {
+	var aside sync.WaitGroup
+	defer aside.Wait()
+	aside.Go(func() {
+		for pause(ctx, lookEvery, nil) {
+			began := time.Now()
+			l.scan()
+			pause(ctx, 10*time.Since(began), nil) // a slow share is there for ComfyUI
+		}
+	})
+	aside.Go(func() { l.digests(ctx) })
+	var told catalogue.Holding
+	lapse := time.AfterFunc(OrdersHold, l.halt)
+	defer lapse.Stop()
+	for more := true; more; more = pause(ctx, Beat, l.news) {
+		now, fetches := l.report()
+		r := Report{Fetches: fetches}
+		if !now.Equal(told) {
+			r.Holding = &now
+		}
+		soon, cancel := context.WithTimeout(ctx, 5*time.Second)
+		orders, err := l.cfg.Leader(soon, r)
+		cancel()
+		if err != nil {
+			l.cfg.Logger.Debug("the leader has not heard of this machine's models", "err", err)
+		}
+		if told = (catalogue.Holding{}); err == nil && !orders.Again {
+			told = now
+			lapse.Reset(OrdersHold)
+			l.judge(orders)
+			l.remove(orders.Remove)
+			l.follow(ctx, &aside, orders)
+		}
+		l.settle(ctx)
+	}
+	return nil
+}
+
+func pause(ctx context.Context, d time.Duration, or <-chan struct{}) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	case <-or:
+	}
+	return ctx.Err() == nil
+}
+
+func (l *Library) report() (h catalogue.Holding, all []Progress) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	h.Node = l.cfg.Node
+	for _, f := range l.files {
+		h.Copies = append(h.Copies, f.Copy)
+	}
+	for id, f := range l.fetches {
+		if all = append(all, f.progress()); f.trouble != "" {
+			h.Failed = append(h.Failed, catalogue.Copy{ID: id, Trouble: f.trouble})
+		}
+	}
+	slices.SortFunc(h.Copies, byName)
+	slices.SortFunc(h.Failed, byName)
+	h.Copies, h.Failed = h.Copies[:min(len(h.Copies), catalogue.MaxCopies)], h.Failed[:min(len(h.Failed), catalogue.MaxFailed)]
+	return h, all
+}
+
+// judge takes in what the catalogue says of the files.
+func (l *Library) judge(o Orders) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, f := range l.files {
+		if wrong := slices.Contains(o.Wrong, f.Copy); wrong != f.Wrong {
+			f.Wrong, l.dirty, l.changed = wrong, true, true
+		}
+		for _, v := range o.Verify {
+			if v.ID == f.ID {
+				f.verify = v.Verified
+			}
+		}
+	}
+}
+
+// Unfit names, as jobs do, the files that no job may load here.
+func (l *Library) Unfit() (out []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	sound := map[string]bool{}
+	for _, f := range l.files {
+		sound[f.InJobs()] = sound[f.InJobs()] || f.Trouble == "" && !f.Wrong
+	}
+	for _, f := range l.files {
+		// Jobs name no folder: half a download in downloads/ must not count for the checkpoint.
+		if (f.Trouble != "" || f.Wrong) && (!sound[f.InJobs()] || slices.Contains(workflow.ModelKinds(), f.Folder)) {
+			out = append(out, f.InJobs())
+		}
+	}
+	return out
+}
+
+// settle passes on what has changed: to the disk, and to the workers.
+func (l *Library) settle(ctx context.Context) {
+	l.remember()
+	l.mu.Lock()
+	changed, stale := l.changed, l.stale
+	l.changed, l.stale = false, false
+	l.mu.Unlock()
+	if changed {
+		l.cfg.Changed(ctx, stale)
+	}
+}

@@ -1,0 +1,83 @@
+// What the instructor does with model files.
+import { el } from "../dom.js";
+import { dialog } from "../parts/dialog.js";
+import { toast } from "../parts/toast.js";
+import { bytes, upper } from "../words.js";
+import { ask, can } from "./do.js";
+
+async function send(verb, action, words) {
+  const answer = await ask({ verb, ...action }, "api/models");
+  if (answer) toast(words);
+  return Boolean(answer);
+}
+
+const one = (verb, words, more) => can((m) => send(verb, { names: [m.id], ...more }, `${m.name} ${words}.`));
+
+export const fetchModel = one("fetch", "is fetched onto every GPU machine");
+export const first = one("fetch", "goes before all other downloads", { first: true });
+export const cancel = one("cancel", "is no longer fetched");
+export const verify = one("verify", "is read again");
+export const accept = one("accept", "is accepted as it is");
+export const keep = one("keep", "goes into the backups");
+export const share = one("share", "is shared with everybody");
+export const prefetch = can((name) => send("prefetch", { names: [name] }, `The models of ${name} are fetched.`));
+
+export const remove = can((m) => dialog({
+  title: `Remove ${m.name}?`, yes: "Remove", danger: true,
+  body: [el("p", "It is deleted on every GPU machine."), el("p", m.breaks || "No template or recent job uses it.")],
+  do: () => send("rm", { names: [m.id], force: true }, `${m.name} is removed.`),
+}));
+
+const kinds = ["loras", "checkpoints", "diffusion_models", "text_encoders", "vae", "controlnet", "upscale_models"];
+
+/** byLink fetches a new model, or one that is known from another place. */
+export const byLink = can((m) => {
+  const link = el("input", { type: "url", required: true, autofocus: true });
+  const folder = el("input", { required: true, list: "model-folders" });
+  const name = el("input", { required: true }), sum = el("input", { pattern: "[0-9a-fA-F]{64}" });
+  link.oninput = () => (name.defaultValue = link.value.split("?")[0].split("/").pop());
+  dialog({
+    title: m ? `Fetch ${m.name}` : "Fetch a model", yes: "Fetch",
+    body: [
+      el("label", "Link to the file", link),
+      !m && [el("label", "Folder", folder), el("label", "File name", name)],
+      el("label", "SHA-256, if you know it", sum),
+      el("datalist#model-folders", kinds.map((value) => el("option", { value }))),
+    ],
+    do: (box) => [...box.querySelectorAll("input")].every((field) => field.reportValidity())
+      && send("fetch", { names: [m?.id ?? `${folder.value}/${name.value}`], link: link.value, sha256: sum.value },
+        "It is fetched onto every GPU machine."),
+  });
+});
+
+export function details(m) {
+  const out = (href, words = href) => el("a", { href, target: "_blank", rel: "noreferrer" }, words);
+  const rows = [
+    ["Size", m.size > 0 && bytes(m.size)],
+    ["SHA-256", m.sha256 && `${m.sha256} (from the ${m.sha256_from})`],
+    ["Link", m.link],
+    ["Licence", m.licence.link && [out(m.licence.link, m.licence.name || "See its page"), m.licence.gated && ", gated"]],
+    ["In backups", upper(m.backup)],
+    ...m.copies.map((c) => [`On ${c.name}`, [upper(c.words), c.sha256 && c.sha256 !== m.sha256 && `. It has ${c.sha256}`]]),
+  ];
+  const row = ([name, words]) => el("div", el("dt", el("b", name)), el("dd", words || "Not known"));
+  dialog({ title: m.name, wide: true, body: el("dl.stack.model", rows.map(row)) });
+}
+
+export const terms = can((was) => {
+  const country = el("input", { value: was.country, maxlength: 2, placeholder: "DE", autofocus: true });
+  const commercial = el("input", { type: "checkbox", checked: was.commercial });
+  const limit = el("input", { type: "number", min: 1, value: was.rate / 1e6 || null });
+  dialog({
+    title: "Licences and speed", yes: "Save",
+    body: [
+      el("label", "Country of the workshop, two letters", country),
+      el("label.inline", commercial, "What people make here is used commercially"),
+      el("p.quiet", "Models whose page names such a limit are marked. No mark is no permission: read the licence."),
+      el("label", "Megabytes a second that each machine may fetch (empty: no limit)", limit),
+    ],
+    do: () => send("terms", {
+      terms: { country: country.value, commercial: commercial.checked, rate: Math.round(limit.value * 1e6) },
+    }, "Saved."),
+  });
+});

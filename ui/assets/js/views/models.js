@@ -1,0 +1,98 @@
+// The model files, on the page Machines. They are asked of the leader while that page is open.
+import { el } from "../dom.js";
+import { get } from "../feed.js";
+import { button } from "../parts/button.js";
+import { menu } from "../parts/menu.js";
+import { pill } from "../parts/pill.js";
+import { progress } from "../parts/progress.js";
+import { table } from "../parts/table.js";
+import { view } from "../store.js";
+import * as verbs from "../verbs/models.js";
+import { bytes, count, upper } from "../words.js";
+
+let known = { models: [], terms: {} }, asking = false;
+
+// In the order in which they are listed.
+const tones = {
+  failed: "bad", damaged: "bad", coming: "hold", waiting: "hold", missing: "hold", removing: "none", checking: "none",
+  unverified: "none", verified: "go",
+};
+const unused = (m) => !m.templates && !m.jobs && m.state !== "missing";
+
+function about(m) {
+  const uses = [...(m.templates ?? []), m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "not used"];
+  const facts = [m.folder, m.size && bytes(m.size), m.owner && `${m.owner}'s own`, m.licence.name, ...uses];
+  const coming = m.copies.filter((c) => c.state === "coming");
+  return el("div.model", el("b", m.name), el("span.sub", facts.filter(Boolean).join(" · ")),
+    coming.length ? coming.map((c) => [progress((100 * c.have) / c.size, `${m.name} on ${c.name}`, "go"),
+      el("span.small", `${c.name}: ${c.words}`)]) : el("span.small", m.words),
+    m.asked_by && !m.wanted && el("span.sub", m.link),
+    m.cure && el("span.sub", m.cure), m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning));
+}
+
+function choices(m) {
+  const item = (when, words, verb, more) => when && { words, run: () => verb(m), ...more };
+  const read = m.copies.some((c) => c.sha256), under = ["coming", "waiting"].includes(m.state);
+  return [
+    item(true, "Details", verbs.details, { acts: false }),
+    item(!under && (m.link || read), m.state === "failed" ? "Try again" : "Fetch onto every GPU machine", verbs.fetchModel),
+    item(under, "Fetch this first", verbs.first),
+    item(!m.owner, "Fetch from a link", verbs.byLink),
+    item(m.wanted !== 0 && !m.owner, "Stop fetching it", verbs.cancel),
+    item(read, "Verify", verbs.verify),
+    item(read && ["damaged", "unverified"].includes(m.state), "Accept the file as it is", verbs.accept),
+    item(read && !m.keep, "Put it into the backups", verbs.keep),
+    item(m.owner, "Share with everybody", verbs.share),
+    "-", item(true, "Remove", verbs.remove, { danger: true }),
+  ].filter(Boolean);
+}
+
+const rows = table("Models", [
+  { head: "Model", cell: about },
+  { head: "State", class: "tight large", cell: (m) => pill(upper(m.state), tones[m.state]) },
+  { head: "Actions", class: "tight", hide: true, cell: (m) => button("", {
+    icon: "more", look: "plain", label: `Actions for ${m.id}`, press: (e) => menu(e.currentTarget, choices(m)),
+  }) },
+], { key: "id" });
+rows.hidden = true;
+const sum = el("p.quiet.pad", "Looking for them.");
+
+export const modelsCard = el("section.card",
+  el("div.line.head.wrap", el("h2.grow", "Models"),
+    button("Licences and speed", { look: "plain", acts: true, press: () => verbs.terms(known.terms) }),
+    button("Fetch a model", { icon: "plus", acts: true, press: () => verbs.byLink() })),
+  rows, sum);
+
+const total = (list) => bytes(list.reduce((n, m) => n + m.size, 0));
+
+function inAll(all) {
+  if (!all.length) return "No template loads a model, and no machine has one in its --models-dir.";
+  const spare = all.filter(unused);
+  return `${upper(count(all.length, "model"))}, ${total(all)}.${spare.length ? ` Not used: ${total(spare)}.` : ""}`;
+}
+
+/** gapOf is what the catalogue says of a template: how much is yet to be asked for, and of its licences. */
+export function gapOf(template) {
+  const its = known.models.filter((m) => m.templates?.includes(template));
+  const gap = its.filter((m) => !m.wanted), absent = gap.filter((m) => ["missing", "damaged"].includes(m.state));
+  return {
+    fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Fetch ${total(absent)}` : "Fetch"),
+    damaged: its.find((m) => m.state === "damaged")?.name, warning: its.find((m) => m.warning)?.warning,
+  };
+}
+
+/** followModels keeps the card up to date while it is in the page, and calls changed after each look. */
+export async function followModels(changed) {
+  if (asking) return;
+  for (asking = true; modelsCard.isConnected; await new Promise((done) => setTimeout(done, 1500))) {
+    modelsCard.hidden = Boolean(view.head.via);
+    if (document.hidden || modelsCard.hidden) continue;
+    const [why, said] = await get("api/models"), place = (m) => Object.keys(tones).indexOf(m.state);
+    if (!why) known = said;
+    rows.fill(known.models.toSorted((a, b) => place(a) - place(b)));
+    rows.hidden = Boolean(why) || !known.models.length;
+    sum.textContent = why || inAll(known.models);
+    changed();
+  }
+  asking = false;
+}
