@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -126,6 +127,7 @@ func dispatch(t *terminal) (err error) {
 			panic(p)
 		}
 	}()
+	var unreached error // it is for people, and kong would put the name of a type before it
 	parser, err := kong.New(g,
 		kong.Name("comfyume-agent"),
 		kong.Description("One program turns a few machines into a ComfyUI workshop. Try it here: comfyume-agent --dev\n\n"+
@@ -138,8 +140,11 @@ func dispatch(t *terminal) (err error) {
 		kong.Bind(t, g),
 		kong.BindTo(context.Background(), (*context.Context)(nil)),
 		// A command that wants a client has an agent to talk to, one that wants a view has its
-		// newest. The client comes first: its error is for people, and would be wrapped else.
-		kong.BindSingletonProvider(connect),
+		// newest.
+		kong.BindSingletonProvider(func() (c *client, _ error) {
+			c, unreached = connect(t, g)
+			return c, unreached
+		}),
 		kong.BindSingletonProvider((*client).view),
 		kong.Bind(local.Terminal{In: t.in, Out: t.out, Token: t.getenv(config.TokenKey)}),
 		kong.BindSingletonProvider(func(c *client) teach.Agent { return asked{c} }),
@@ -155,5 +160,6 @@ func dispatch(t *terminal) (err error) {
 		return &exit{exitUsage, err.Error() + "\nSee comfyume-agent --help"}
 	}
 	t.json = g.JSON
-	return k.Run()
+	err = k.Run()
+	return cmp.Or(unreached, err)
 }

@@ -103,12 +103,12 @@ func (Later) Error() string { return catalogue.Throttled.Error() }
 // Unwrap is what kind of trouble it is.
 func (Later) Unwrap() error { return catalogue.Throttled }
 
-// get follows redirects itself; passed sees the headers of each answer on the way. It begins at the
+// ask follows redirects itself; passed sees the headers of each answer on the way. It begins at the
 // link each time, so a signed address that has expired is never used again.
-func (c *Client) get(ctx context.Context, l Link, byteRange string, passed func(*http.Response)) (*http.Response, error) {
+func (c *Client) ask(ctx context.Context, method string, l Link, byteRange string, passed func(*http.Response)) (*http.Response, error) {
 	first, err := url.Parse(l.URL)
 	for at, hops := first, 0; err == nil && hops < 10; hops++ {
-		req := (&http.Request{Method: http.MethodGet, URL: at, Header: http.Header{"User-Agent": {"comfyume-agent"}}}).WithContext(ctx)
+		req := (&http.Request{Method: method, URL: at, Header: http.Header{"User-Agent": {"comfyume-agent"}}}).WithContext(ctx)
 		if byteRange != "" {
 			req.Header.Set("Range", byteRange)
 		}
@@ -154,7 +154,7 @@ func refusal(r *http.Response) error {
 // Range opens the bytes from..to-1 of a file that must have size bytes. whole says that the server knows
 // no ranges, and the body is all of the file.
 func (c *Client) Range(ctx context.Context, l Link, size, from, to int64) (body io.ReadCloser, whole bool, err error) {
-	r, err := c.get(ctx, l, fmt.Sprintf("bytes=%d-%d", from, to-1), func(*http.Response) {})
+	r, err := c.ask(ctx, http.MethodGet, l, fmt.Sprintf("bytes=%d-%d", from, to-1), func(*http.Response) {})
 	if err != nil {
 		return nil, false, err
 	}

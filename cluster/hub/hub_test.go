@@ -105,3 +105,28 @@ func TestLinksAreStoredWithoutSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestDigestsThatMustBeAskedFor(t *testing.T) {
+	sum := strings.Repeat("a", 64)
+	file := func(kb float64, digit string) string {
+		return fmt.Sprintf(`{"sizeKB":%g,"hashes":{"SHA256":%q}}`, kb, strings.Repeat(digit, 64))
+	}
+	at := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/api/v1/model-versions/1":
+			fmt.Fprintf(w, `{"files":[%s,%s]}`, file(1, "B"), file(0.5, "A"))
+		case r.URL.Path == "/api/v1/model-versions/2":
+			fmt.Fprintf(w, `{"files":[%s,%s]}`, file(0.5, "B"), file(0.5, "A"))
+		case r.Method == http.MethodHead:
+			w.Header().Set("ETag", `"`+sum+`"`)
+			w.Header().Set("X-Repo-Commit", sum[:40])
+		default:
+			_, _ = w.Write(make([]byte, 512))
+		}
+	})
+	for path, want := range map[string]string{"/org/repo/resolve/main/a": sum, "/api/download/models/1?fp=fp16": sum, "/api/download/models/2": "", "/a": ""} {
+		if f, err := hub.New(nil).Look(t.Context(), hub.Link{URL: at + path, Near: true}); err != nil || string(f.SHA256) != want {
+			t.Errorf("%s: %+v, %v", path, f, err)
+		}
+	}
+}
