@@ -97,6 +97,7 @@ type situation struct{ line, first, says, reason string }
 // situations of commands that need one; the first that matches counts.
 func situations() []situation {
 	const idle = `until comfyume-agent worker free verda-1/0; do sleep 0.2; done` // it answers
+	const undrain = "comfyume-agent node drain --undo verda-1"
 	return []situation{
 		{line: `raft transfer$`, says: "the only node that votes", reason: "two machines have one vote"},
 		{line: `raft (promote|recover)`, says: "nothing is wrong with the log", reason: "nobody is lost here; tests of the swarm lose them"},
@@ -110,7 +111,8 @@ func situations() []situation {
 		{line: `backup restore --env-file=kit.env$`, first: "rm kit.env && comfyume-agent backup init --new-kit --kit=kit.env && comfyume-agent backup run", says: "on the node that leads", reason: "the other one leads here"},
 		{line: `model prefetch .`, says: "There is no template", reason: "those of the small ComfyUI load none; TestModelsTravel has one"},
 		{line: `model share`, says: "There is no model", reason: "nobody here brings one; TestModelsTravel does"},
-		{line: `model (show tint|fetch tint$|accept tint)`, first: "comfyume-agent model fetch loras/tint.safetensors --link $LINK"},
+		{line: `model (show tint|fetch tint$|accept tint)`, first: undrain + " && comfyume-agent model fetch loras/tint.safetensors --link $LINK"},
+		{line: `model fetch`, first: undrain},
 		{line: `pack allow`, says: "no machine has a pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "on the node that leads", reason: "the other one leads here, and the guide says where it is done"},
 		{line: `node forget`, says: "is alive: end it with", reason: "it is not gone; tests of the swarm forget one that is"},
@@ -191,7 +193,7 @@ func TestAdvisedCommands(t *testing.T) {
 	p.saves("user007", "documents/workflows/shot1.json")
 	p.must("comfyume-agent backup init --kit=kit.env && comfyume-agent backup run")
 	// What undoes or ends the workshop is typed when all else was.
-	last := []string{"backup restore", "snapshot restore", "node forget", "node leave"}
+	last := []string{"model rm", "backup restore", "snapshot restore", "node forget", "node leave"}
 	rank := func(a advised) int {
 		return slices.IndexFunc(last, func(s string) bool { return strings.Contains(a.line, s) })
 	}

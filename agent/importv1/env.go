@@ -239,7 +239,7 @@ func v1Dropped() []v1Reason {
 		{[]string{"DEBUG", "VERBOSE_LOGS", "QM_LOG_LEVEL"}, "what is logged is said by COMFYUME_LOG_LEVEL alone"},
 		{[]string{"SERVERLESS_*"}, "a serverless container runs this agent itself: deploy/guide/gpu.md"},
 		{[]string{"R2_*"}, "backups are set up anew: deploy/guide/backup.md"},
-		{[]string{"HF_TOKEN", "HF_HOME", "NTFY_TOPIC"}, "this version has no setting for it"},
+		{[]string{"HF_HOME", "NTFY_TOPIC"}, "this version has no setting for it"},
 		{[]string{"WORKER_*", "LOCAL_GPU_DEVICE"}, "the agent of a GPU machine looks after its workers itself: deploy/guide/gpu.md"},
 		{[]string{"ENABLE_VRAM_MONITORING", "VRAM_*"}, "a GPU's memory is watched without a setting"},
 		{[]string{"ENV_VERSION", "ENV_DATE", "ENV_FILE_PATH", "PROJECT_NAME"}, "it only described the old installation"},

@@ -142,7 +142,7 @@ func TestExtraEnvKeysCrashedTheStart(t *testing.T) { // predecessor 72
 		"USER_ID_PREFIX": "COMFYUME_USER_PREFIX=user", "USER_CREDENTIALS_USER001": "=user001", "USER_CREDENTIALS_USER002": "=user002",
 		"ADMIN_USERNAME": "ADMIN_USERNAME=boss", "ADMIN_PASSWORD": "ADMIN_PASSWORD=(set, not shown)", "MODELS_PATH": "COMFYUME_MODELS_DIR=" + dir + "/data/models",
 		"WORKFLOWS_PATH": "COMFYUME_TEMPLATES=" + dir + "/data/workflows", "NUM_WORKERS": "COMFYUME_WORKERS_PER_GPU=7", "COMFYUI_URL": "COMFYUME_COMFYUI_URL=http://localhost:8188",
-		"R2_ACCESS_KEY_ID": "R2_ACCESS_KEY_ID=(set, not shown)", "R2_SECRET_ACCESS_KEY": "R2_SECRET_ACCESS_KEY=(set, not shown)",
+		"HF_TOKEN": "HF_TOKEN=(set, not shown)", "R2_ACCESS_KEY_ID": "R2_ACCESS_KEY_ID=(set, not shown)", "R2_SECRET_ACCESS_KEY": "R2_SECRET_ACCESS_KEY=(set, not shown)",
 	}
 	for k, v := range want {
 		if used[k] != v {
@@ -183,7 +183,7 @@ func TestTheNewEnvFileStartsANode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, foreign := range []string{"user001:", "topsecret-redis", "topsecret-hf", "topsecret-serverless", "topsecret-others"} {
+	for _, foreign := range []string{"user001:", "topsecret-redis", "topsecret-serverless", "topsecret-others"} {
 		if strings.Contains(string(text), foreign) {
 			t.Error("the new file holds secrets that no setting takes")
 		}

@@ -164,7 +164,7 @@ func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Mo
 			return err
 		}
 		return edit(catalogue.Accepted, func(row *catalogue.Model) {
-			if row.SHA256 != c.SHA256 { // its link has other bytes
+			if row.SHA256 != "" && row.SHA256 != c.SHA256 || row.Size > 0 && row.Size != c.Size { // its link has other bytes
 				row.Link, row.Pinned, row.Kept = "", "", false
 			}
 			row.Size, row.SHA256, row.Witness = c.Size, c.SHA256, catalogue.ByInstructor

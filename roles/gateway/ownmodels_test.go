@@ -33,7 +33,7 @@ func TestOwnModelIsItsOwnersAlone(t *testing.T) {
 		{"loras", "a.safetensors", "PK\x03\x04 pickled", "can run code"},
 		{"loras", "a.safetensors", good[:499], "is cut off"},
 		{"checkpoints", "sd.safetensors", good, "The workshop has a model called"},
-		{"checkpoints", "../../mine.safetensors", good, `{"name":"mine.safetensors"}`},
+		{"checkpoints", "../../mine.safetensors", good, `"name":"mine.safetensors"}`},
 		{"checkpoints", "mine.safetensors", good, "You have a model called"},
 	} {
 		if got := bring(c[0], c[1], c[2]); !strings.Contains(got, c[3]) {

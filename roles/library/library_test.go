@@ -307,3 +307,15 @@ func TestNeitherSlowLinksOfAParticipantNorALiarHoldTheWorkshopsModelUp(t *testin
 		}
 	})
 }
+
+func TestDrainedMachineSaysWhyNothingComes(t *testing.T) {
+	inShop(t, func(s *shop) {
+		s.drained.Store(true)
+		a := s.start("a", s.t.TempDir())
+		s.edit(lora, s.wanted)
+		s.reads("a is drained, so it fetches nothing. comfyume-agent node drain --undo a")
+		s.drained.Store(false)
+		s.reads("a: verified")
+		s.have(a)
+	})
+}

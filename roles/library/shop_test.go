@@ -34,6 +34,7 @@ type shop struct {
 	asked      atomic.Int64
 	answer     func(nth int64) (stalls bool, err error) // nil: all is well
 	noRanges   bool
+	drained    atomic.Bool // machine a
 
 	mu    sync.Mutex
 	table catalogue.Table
@@ -48,7 +49,7 @@ func inShop(t *testing.T, play func(*shop)) {
 func (s *shop) world() dispatch.World {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return dispatch.World{Table: new(s.table), Names: map[cluster.NodeID]string{"a": "a", "b": "b", "c": "c"}}
+	return dispatch.World{Table: new(s.table), Drained: map[cluster.NodeID]bool{"a": s.drained.Load()}, Names: map[cluster.NodeID]string{"a": "a", "b": "b", "c": "c"}}
 }
 
 func (s *shop) do(cmd cluster.Command) error {

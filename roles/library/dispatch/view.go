@@ -62,6 +62,11 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 	}
 	if m.State == status.ModelMissing && row.Wanted != 0 {
 		m.Words = "it is fetched when a GPU machine with --models-dir is connected"
+		for _, o := range d.here() {
+			if w.Drained[o.Node] {
+				m.Words, m.Cure = w.Names[o.Node]+" is drained, so it fetches nothing", cure.Undrain.Say(w.Names[o.Node])
+			}
+		}
 	} else if m.State == status.ModelMissing && row.AskedBy != "" {
 		m.Words = fmt.Sprintf("%s asks for it", row.AskedBy)
 	}
