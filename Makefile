@@ -7,6 +7,8 @@
 # make sim       the queue's modes in virtual time; TRACE=file SEED=n keeps one seed's events and checks its figures
 # make lint      formatting, go vet, staticcheck and more; what did not change is not looked at again
 # make dist      static binaries for three platforms, with checksums
+# make image     builds the two images, with Docker or buildah, and runs a job through them
+# make from-nothing COMFYUI_DIR=/opt/ComfyUI   a blank Debian becomes a GPU machine by an invitation's script
 # make chaos     breaks a workshop of processes on purpose and judges it from outside; see below
 # make attack MINUTES=10   what a participant who means no good can make an agent take, and a minute later
 # make conformance COMFYUI_URL=http://127.0.0.1:8188   the same workflows through a real ComfyUI
@@ -28,7 +30,7 @@ RUN_ARGS    ?=
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
-.PHONY: all run test drill bench bench-transfer sim chaos attack lint dist conformance verdicts take-home real-models wheels browser-wheels browser-matrix clean
+.PHONY: all run test drill bench bench-transfer sim chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
 all: bin/comfyume-agent wheels
 
 bin/comfyume-agent: FORCE
@@ -127,6 +129,23 @@ real-models: all browser-wheels
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-models COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
 	@COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES) '^models ' $(GO) test -trimpath -count=1 -timeout 20m -p 1 -run 'InARealComfyUI$$' -v ./agent/doortest ./agent/browsertest
 
+# Rehearsal, packs and an update on real ComfyUIs. COMFYUI_DIR is a Git clone with a .venv that everybody may read.
+real-software: all
+	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-software COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
+	@$(REAL) '^(rehearsal|packs|update) ' $(GO) test -trimpath -count=1 -timeout 60m -parallel 1 -run '^Test(RehearsalNames|PacksAre|ComfyUIIs)' -v ./agent/doortest
+
+# As root: an invitation's script in a blank Debian, three times. COMFYUI_DIR is a clone with the tag v0.29.0.
+DEBIAN ?= $(CACHE)/debian
+REAL    = OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES)
+from-nothing: all $(DEBIAN)
+	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make from-nothing COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
+	@COMFYUME_TEST_DEBIAN=$(DEBIAN) $(REAL) '^from_nothing ' $(GO) test -trimpath -count=1 -timeout 60m -run '^TestFromNothing$$' -v ./agent/doortest
+$(DEBIAN):
+	@mkdir -p $(CACHE) && debootstrap --variant=minbase --include=ca-certificates bookworm $@.new >/dev/null && mv $@.new $@
+
+image: wheels
+	@VERSION='$(VERSION)' DEBIAN='$(DEBIAN)' COMFYUI_DIR='$(COMFYUI_DIR)' bash deploy/image.sh
+
 # Work that is carried home opens in another ComfyUI, with its own page: HOME_DIR is its folder (--base-directory).
 take-home: all browser-wheels
 	@test -n "$(COMFYUI_URL)" -a -n "$(HOME_URL)" -a -n "$(HOME_DIR)" || { echo "name both, and the second one's folder: make take-home COMFYUI_URL=http://127.0.0.1:8188 HOME_URL=http://127.0.0.1:8189 HOME_DIR=/home/me/ComfyUI"; exit 2; }
@@ -137,7 +156,7 @@ take-home: all browser-wheels
 PROMPTS ?= $(CACHE)/prompts
 VERDICTS = @COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_PROMPTS=$(PROMPTS) CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 60m -v
 verdicts: $(PROMPTS)
-	$(VERDICTS) -run '^TestConformance$$' ./roles/comfy/validation
+	$(VERDICTS) -run '^TestConformance$$' ./roles/comfy/validation ./roles/comfy/saved
 $(PROMPTS):
 	@test -n "$(COMFYUI_URL)" || { echo "name the ComfyUI: make verdicts COMFYUI_URL=http://127.0.0.1:8188"; exit 2; }
 	@mkdir -p $@

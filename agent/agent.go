@@ -21,12 +21,17 @@ import (
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
+	"github.com/ahelme/comfyume/agent/doctor"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/looks"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/notify"
+	"github.com/ahelme/comfyume/agent/operator"
 	"github.com/ahelme/comfyume/agent/options"
 	"github.com/ahelme/comfyume/agent/pictures"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -65,6 +70,9 @@ type Agent struct {
 	door     net.Listener   // nil without the role gateway
 	roles    *roles
 	models   *models.Models
+	operator *operator.Operator
+	invites  *invite.Desk
+	notifier *notify.Notifier
 	admin    *admin.API                      // what people may ask
 	pictures *pictures.Pictures              // what people make
 	backups  atomic.Pointer[backups.Backups] // nil: this node keeps none
@@ -106,6 +114,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 		return nil, err
 	}
 	a.stack.Push("folder", func(context.Context) error { return lock.Close() })
+	doctor.Remember(&a.cfg)
 	a.options = options.New(&a.cfg, func(name string) error { return a.certificate.Fits(name) })
 	a.names = site.Names(&a.cfg)
 	a.names.Domain = a.options.Domain
@@ -142,8 +151,14 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.admin.Gateway, a.admin.Backups, a.admin.Door, a.admin.Left = a.roles.gateway.Load, a.backups.Load, a.anyWebAddress, sync.OnceFunc(func() { close(a.leave) })
 	a.pictures = pictures.New(a.node)
 	a.models = models.New(&a.cfg, a.node)
+	a.operator = operator.New(&a.cfg, a.node, a.models.Do)
+	a.invites = &invite.Desk{Config: &a.cfg, Node: a.node, Door: a.anyWebAddress, Models: a.models.Do}
+	if a.notifier, err = notify.New(&a.cfg, source.View); err != nil {
+		return nil, err
+	}
 	a.admin.Shown = a.options.Shown
-	board := ui.Handler(source, a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room())
+	board := ui.Handler(source, a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
+		a.operator.Room(), a.invites.Room(), doctor.Room(&a.cfg, a.node, source.View), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeView(a.node.Server, source)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
@@ -172,13 +187,16 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err := a.startBackups(); err != nil {
 		return nil, err
 	}
-	if err := gpus.StartServerless(&a.cfg, a.node, a.stack, func() bool { f := a.roles.fleet.Load(); return f != nil && f.HasJob() }); err != nil {
+	if err := serverless.Start(&a.cfg, a.stack, func() bool { f := a.roles.fleet.Load(); return f != nil && f.HasJob() }, a.operator.Wanted); err != nil {
 		return nil, err
 	}
 
 	// What tells about it all.
 	a.health = life.NewHealth(cfg.Version, time.Now, a.checks()...)
 	a.stack.Run("health", a.health.Run)
+	if len(cfg.NotifyTo) > 0 {
+		a.stack.Run("messages", a.notifier.Run)
+	}
 	registry := prometheus.NewRegistry()
 	if err := newMetrics(registry, source, a.health, a.space); err != nil {
 		return nil, fmt.Errorf("register the metrics: %w", err)
@@ -289,7 +307,7 @@ func (a *Agent) report() reports.Report {
 	if c := a.node.Core; c != nil {
 		r.Hears = a.node.Reports.Hears(time.Now())
 		status := c.Raft.Status()
-		r.Log, r.Waits = &status, c.Waits()
+		r.Log, r.Waits, r.Concerns = &status, c.Waits(), a.operator.Concerns()
 		if c.Scheduler != nil {
 			r.Forecast = c.Scheduler.Forecast()
 		}

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -22,7 +23,7 @@ func (a *Agent) checks() []life.Check {
 	out := []life.Check{}
 	s := a.node
 	if s.Core != nil {
-		out = append(out, checkCommit(s.Core.Propose, s.Core.Waits))
+		out = append(out, checkCommit(s.Core.Propose, func() string { return cmp.Or(s.Core.Waits(), s.Core.Machine.Beginning()) }))
 	} else {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
@@ -40,6 +41,9 @@ func (a *Agent) checks() []life.Check {
 	}
 	if a.certificate != nil {
 		out = append(out, checkCertificate(a.certificate), checkRenewal(a.certificate))
+	}
+	if len(a.cfg.NotifyTo) > 0 {
+		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Cure: cure.Notify.Say(), Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})
 	}
 	out = append(out, checkDisk(a.disk.look))
 	switch {
@@ -187,6 +191,8 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 			switch {
 			case up > 0:
 				return fmt.Sprintf("%d of %d workers answer", up, len(all)), nil
+			case len(all) == 1 && all[0].State == reports.WorkerSetUp:
+				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "%s is still being set up", all[0].ID), cure.SeeSoftware.Say())
 			case coming != "":
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI starts: %s", strings.Join(down, "; ")), cure.WaitComfyUI.Say(coming))
 			}

@@ -14,7 +14,7 @@ import (
 )
 
 // typed is a command in a text for people.
-var typed = regexp.MustCompile(`comfyume-agent (--|(status|submit|connect|queue|job|class|errors|node|worker|model|disk|backup|import|raft|user|config|unit|version|run)\b)|\b(node|raft|worker|user|backup|queue|job) (ls|show|forget|leave|drain|invite|promote|recover|salvage|transfer|log|release|add|disable|passwd|init|run|drill|verify|restore|status|quota|resume|pause)\b`)
+var typed = regexp.MustCompile(`comfyume-agent (--|(status|submit|connect|queue|job|class|errors|node|worker|model|disk|backup|import|raft|user|config|unit|version|run|doctor|rehearse|comfyui|pack|cost|timetable|notify)\b)|\b(node|raft|worker|user|backup|queue|job) (ls|show|forget|leave|drain|invite|promote|recover|salvage|transfer|log|release|add|disable|passwd|init|run|drill|verify|restore|status|quota|resume|pause)\b`)
 
 // advises is the name of a field or function that holds advice.
 var advises = regexp.MustCompile(`^cure|Cure`)
@@ -23,7 +23,7 @@ var advises = regexp.MustCompile(`^cure|Cure`)
 func elsewhere() map[string]string {
 	return map[string]string{
 		"agent/config/settings.go":        "help of settings: TestCommandsOfTheGuides reads it",
-		"agent/config/unit.go":            "comments of a file",
+		"agent/config/service/unit.go":    "comments of a file",
 		"agent/importv1/env.go":           "comments of a file",
 		"agent/backups/verbs.go":          "comments of a file",
 		"cluster/state/members.go":        "builds of level 4 keep these words: see before5.go",

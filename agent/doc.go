@@ -16,6 +16,8 @@
 //	pictures    what people make, for who teaches  held        who has paused somebody's jobs
 //	roster      people, and their sign-in cards
 //	handouts    workflows for the class, lessons   looks       their ComfyUIs, to be seen
+//	invite      the script for a blank machine     operator    software, rehearsal, timetable, money
+//	doctor      what is wrong, and the cure        notify      messages for who is not looking
 //
 // What is here joins them:
 //

@@ -39,7 +39,7 @@ func large() map[string]struct {
 		"cluster/gossip":       {1800, "memberlist and what it lacks"},
 		"cluster/jobs":         {2500, "one table"},
 		"cluster/peer":         {2600, "streams, what workers ask, and links are read together"},
-		"cluster/state":        {2290, "the tables as one state: each new table brings its rows of the registry"},
+		"cluster/state":        {2330, "the tables as one state: each new table brings its rows of the registry"},
 		"cluster/tailnet":      {2400, "three networks with the same promises"},
 		"roles/backup":         {2100, "the format of backups and its three places"},
 		"roles/gpu":            {2500, "one job from its assignment to its end"},

@@ -15,7 +15,7 @@ const module = "github.com/ahelme/comfyume/"
 // The groups of packages, by path below the module.
 var (
 	vocabulary = []string{"cluster", "cluster/cure", "cluster/folder", "cluster/written"}
-	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes", "cluster/dailies", "cluster/catalogue"}
+	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes", "cluster/dailies", "cluster/catalogue", "cluster/operations"}
 )
 
 // arrows says who may import which of our packages in the product itself. A
@@ -36,12 +36,12 @@ func arrows() map[string][]string {
 		"agent/comfyume-agent/local/comfyume-connect": {"agent/comfyume-agent/local"},
 		"agent/comfyume-agent/people":                 {"agent/roster", "cluster", "cluster/status", "ui/screen"},
 		// The rest.
-		"agent/comfyume-agent":  {"agent/comfyume-agent/model", "agent", "agent/comfyume-agent/classroom", "agent/comfyume-agent/local", "agent/comfyume-agent/people", "agent/config", "agent/life", "agent/importv1", "agent/backups", "agent/admin", "agent/options", "agent/reports", "agent/site", "cluster", "cluster/cure", "cluster/status", "cluster/jobs", "ui/screen"},
+		"agent/comfyume-agent":  {"agent/comfyume-agent/plan", "agent/config/service", "agent/doctor", "agent/gpus/software", "cluster/operations", "agent/comfyume-agent/model", "agent", "agent/comfyume-agent/classroom", "agent/comfyume-agent/local", "agent/comfyume-agent/people", "agent/config", "agent/life", "agent/importv1", "agent/backups", "agent/admin", "agent/options", "agent/reports", "agent/site", "cluster", "cluster/cure", "cluster/status", "cluster/jobs", "ui/screen"},
 		"agent":                 {"ui", "roles/...", "cluster/...", "cluster", "agent/..."},
 		"agent/reports":         {"agent/life", "cluster", "cluster/...", "roles/gateway/templates", "roles/gpu", "roles/gpu/comfyui"},
 		"agent/membership":      {"agent/config", "agent/life", "cluster", "cluster/..."},
 		"agent/node":            {"agent/config", "agent/life", "agent/membership", "agent/reports", "cluster", "cluster/...", "roles/queue"},
-		"agent/gpus":            {"roles/library", "agent/config", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gpu", "roles/gpu/...", "roles/sketch"},
+		"agent/gpus":            {"agent/gpus/software", "roles/library", "agent/config", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gpu", "roles/gpu/...", "roles/sketch"},
 		"agent/site":            {"agent/config", "agent/life", "agent/sitename", "cluster", "cluster/..."},
 		"agent/attention":       {"agent/accounts", "agent/config", "agent/reports", "cluster", "cluster/consensus", "cluster/cure", "cluster/status"},
 		"agent/options":         {"agent/config", "agent/node", "agent/reports", "agent/site", "agent/sitename", "cluster", "cluster/...", "roles/gateway/templates", "ui"},
@@ -56,7 +56,7 @@ func arrows() map[string][]string {
 		"agent/held":            {"agent/config", "cluster", "cluster/policy", "cluster/state", "roles/gateway/seat"},
 		"agent/life":            {"agent/config", "cluster", "cluster/status"},
 		"agent/backups":         {"agent/accounts", "agent/config", "agent/config/envfile", "agent/importv1", "agent/life", "cluster", "cluster/...", "roles/backup"},
-		"agent/config":          {"agent/sitename", "agent/config/envfile", "roles/backup", "cluster/consensus", "cluster/tailnet", "cluster/jobs", "cluster/written", "cluster"},
+		"agent/config":          {"cluster/operations", "agent/sitename", "agent/config/envfile", "roles/backup", "cluster/consensus", "cluster/tailnet", "cluster/jobs", "cluster/written", "cluster"},
 		"agent/config/envfile":  vocabulary,
 		"agent/sitename":        vocabulary,
 		"cluster":               {},
@@ -64,7 +64,7 @@ func arrows() map[string][]string {
 		"cluster/folder":        {"cluster"},
 		"cluster/written":       {"cluster"},
 		"cluster/jobs/line":     {},
-		"cluster/status":        {"cluster/catalogue", "cluster", "cluster/jobs"},
+		"cluster/status":        {"cluster/operations", "cluster/catalogue", "cluster", "cluster/jobs"},
 		"cluster/state":         all(vocabulary, tables),
 		"cluster/policy":        {"cluster", "cluster/jobs", "cluster/people", "cluster/models"},
 		"cluster/policy/sim":    {"cluster", "cluster/jobs", "cluster/policy"},
@@ -94,7 +94,7 @@ func arrows() map[string][]string {
 		"roles/sketch":                {"roles/comfy", "roles/comfy/events", "roles/comfy/rawjson", "roles/comfy/validation", "roles/comfy/workflow", "roles/sketch/disk", "roles/sketch/nodes"},
 		"roles/sketch/nodes":          {"roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/picture", "roles/sketch/disk"},
 		"roles/sketch/disk":           {"roles/comfy", "roles/comfy/workflow"},
-		"roles/gateway":               all(role, []string{"cluster/hub", "cluster/status", "cluster/listener", "roles/comfy", "roles/gateway/..."}),
+		"roles/gateway":               all(role, []string{"roles/comfy/workflow", "cluster/hub", "cluster/status", "cluster/listener", "roles/comfy", "roles/gateway/..."}),
 		"roles/gateway/web":           {"cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin", "ui"}, // how pages look
 		"roles/gateway/desk":          {"roles/gateway/web", "ui"},
 		"roles/gateway/jobview":       {"cluster", "cluster/blob", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson"},
@@ -151,6 +151,25 @@ func arrows() map[string][]string {
 		"roles/gateway/ownmodels":     {"cluster", "cluster/catalogue", "cluster/hub", "cluster/status", "cluster/weights", "roles/comfy/private", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/quota", "roles/gateway/web"},
 		"cluster/weights/weightstest": {},
 		"roles/queue/arrivals":        {"cluster/jobs", "cluster/policy"},
+		// What it takes to run a workshop between classes.
+		"agent/comfyume-agent/plan": {"agent/invite", "cluster", "cluster/cure", "cluster/operations", "cluster/status", "ui/screen"},
+		"agent/config/service":      {"agent/config", "cluster"},
+		"agent/doctor":              {"agent/config", "agent/life", "agent/node", "agent/operator/rehearsal", "agent/reports", "agent/site", "roles/comfy/private", "roles/comfy/workflow", "roles/gateway/certificate", "roles/gpu/comfyui", "roles/gpu/install", "roles/gpu/sensors", "ui", "cluster", "cluster/..."},
+		"agent/gpus/serverless":     {"agent/config", "agent/life", "cluster", "cluster/..."},
+		"agent/gpus/software":       {"agent/config", "roles/gpu/comfyui", "roles/gpu/install", "roles/gpu/sensors", "cluster", "cluster/..."},
+		"agent/invite":              {"agent/config", "agent/life", "agent/node", "agent/site", "roles/gateway/wheels", "roles/gpu/install", "ui", "cluster", "cluster/..."},
+		"agent/notify":              {"agent/config", "agent/reports", "cluster", "cluster/..."},
+		"agent/operator":            {"agent/config", "agent/gpus", "agent/node", "agent/operator/day", "agent/operator/packs", "agent/operator/rehearsal", "agent/operator/setup", "agent/operator/verda", "agent/operator/world", "agent/reports", "agent/site", "ui", "cluster", "cluster/..."},
+		"agent/operator/day":        {"agent/config", "agent/operator/world", "agent/reports", "cluster", "cluster/..."},
+		"agent/operator/packs":      {"agent/operator/world", "roles/gpu/sandbox", "cluster", "cluster/..."},
+		"agent/operator/rehearsal":  {"agent/life", "agent/operator/world", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow", "roles/gateway", "roles/gateway/jobview", "roles/picture", "cluster", "cluster/..."},
+		"agent/operator/setup":      {"agent/life", "agent/operator/rehearsal", "agent/operator/world", "cluster", "cluster/..."},
+		"agent/operator/verda":      {"cluster", "cluster/..."},
+		"agent/operator/world":      {"agent/reports", "cluster", "cluster/..."},
+		"roles/comfy/saved":         {"roles/comfy/rawjson", "roles/comfy/workflow"},
+		"roles/gateway/ownpacks":    {"cluster/operations", "cluster/status", "roles/gateway/quota", "roles/gateway/web"},
+		"roles/gpu/install":         {"cluster/folder", "cluster/operations", "roles/gpu/sandbox"},
+		"roles/gpu/turns":           {"cluster/jobs", "roles/gpu"},
 		// Programs that drive or measure the product from outside.
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},
 		"cluster/policy/sim/policycheck": {},
@@ -168,6 +187,7 @@ func arrows() map[string][]string {
 	m["cluster/jobs"] = all(vocabulary, []string{"cluster/jobs/line"})
 	m["cluster/takes"] = all(vocabulary, []string{"cluster/files", "cluster/jobs"}) // they are made of both
 	m["cluster/dailies"] = all(vocabulary, []string{"cluster/jobs"})
+	m["cluster/operations"] = m["cluster/dailies"]
 	return m
 }
 

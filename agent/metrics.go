@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/ui"
@@ -18,7 +19,7 @@ type metrics struct {
 	health *life.Health
 	space  func() *status.Space
 
-	info, jobs, online, people, workers, nodes, ready, check, checkAge, index, copied, leads, voters, writable, disk, diskFree, diskFull, files, missing, damaged, scrubbed, atRisk, made, proven, kept *prometheus.Desc
+	info, jobs, online, people, workers, nodes, ready, check, checkAge, index, copied, leads, voters, writable, disk, diskFree, diskFull, files, missing, damaged, scrubbed, atRisk, made, proven, kept, attention, price *prometheus.Desc
 }
 
 func desc(name, help string, labels ...string) *prometheus.Desc {
@@ -29,31 +30,33 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 func newMetrics(reg prometheus.Registerer, source ui.Source, h *life.Health, space func() *status.Space) error {
 	m := &metrics{
 		source: source, health: h, space: space,
-		info:     desc("agent_info", "Always 1; its labels say which build runs.", "version"),
-		jobs:     desc("jobs_current", "Jobs by state.", "state"),
-		online:   desc("people_online_current", "People with an open page."),
-		people:   desc("people_current", "People who may sign in."),
-		workers:  desc("workers_current", "ComfyUI workers by state.", "state"),
-		ready:    desc("health_ready", "1 when this node can take work."),
-		check:    desc("health_check_ok", "1 when a check went well lately.", "check"),
-		checkAge: desc("health_check_age_seconds", "Since a check last went well, -1 = never.", "check"),
-		nodes:    desc("nodes_current", "Machines of the workshop by state.", "state"),
-		index:    desc("log_last_index", "Index of the newest entry of the log."),
-		copied:   desc("log_copied_index", "Index up to which entries are on two machines, 0 = not known here."),
-		leads:    desc("log_leader", "1 on the node that leads."),
-		voters:   desc("log_voters_current", "Nodes that vote."),
-		writable: desc("log_writable", "1 when changes can be made, as far as this node knows."),
-		disk:     desc("disk_used_ratio", "Share of the state folder's disk that is used."),
-		files:    desc("files_here_current", "Files that the workshop data names and that are kept here."),
-		missing:  desc("files_missing_current", "Files that the workshop data names and that should be here and are not."),
-		damaged:  desc("files_damaged_total", "Files that were found damaged when they were read again."),
-		scrubbed: desc("files_scrubbed_timestamp_seconds", "When every file had been read again last, since 1970; 0 = never."),
-		atRisk:   desc("files_at_risk_current", "Files that are on one machine only, as far as this node knows."),
-		made:     desc("backup_last_success_timestamp_seconds", "When the last whole backup was made, since 1970; 0 = none yet.", "place"),
-		proven:   desc("backup_last_proven_restore_timestamp_seconds", "When a drill last brought everything back, since 1970; 0 = never.", "place"),
-		kept:     desc("backup_in_order", "1 when the backups of a target are OK.", "place"),
-		diskFree: desc("disk_free_bytes", "What is free of the state folder's disk."),
-		diskFull: desc("disk_full_seconds", "Until the state folder's disk is 90 % full if it grows on as in the last hours, +Inf = it does not grow."),
+		info:      desc("agent_info", "Always 1; its labels say which build runs.", "version"),
+		jobs:      desc("jobs_current", "Jobs by state.", "state"),
+		online:    desc("people_online_current", "People with an open page."),
+		people:    desc("people_current", "People who may sign in."),
+		workers:   desc("workers_current", "ComfyUI workers by state.", "state"),
+		ready:     desc("health_ready", "1 when this node can take work."),
+		check:     desc("health_check_ok", "1 when a check went well lately.", "check"),
+		checkAge:  desc("health_check_age_seconds", "Since a check last went well, -1 = never.", "check"),
+		nodes:     desc("nodes_current", "Machines of the workshop by state.", "state"),
+		index:     desc("log_last_index", "Index of the newest entry of the log."),
+		copied:    desc("log_copied_index", "Index up to which entries are on two machines, 0 = not known here."),
+		leads:     desc("log_leader", "1 on the node that leads."),
+		voters:    desc("log_voters_current", "Nodes that vote."),
+		writable:  desc("log_writable", "1 when changes can be made, as far as this node knows."),
+		disk:      desc("disk_used_ratio", "Share of the state folder's disk that is used."),
+		files:     desc("files_here_current", "Files that the workshop data names and that are kept here."),
+		missing:   desc("files_missing_current", "Files that the workshop data names and that should be here and are not."),
+		damaged:   desc("files_damaged_total", "Files that were found damaged when they were read again."),
+		scrubbed:  desc("files_scrubbed_timestamp_seconds", "When every file had been read again last, since 1970; 0 = never."),
+		atRisk:    desc("files_at_risk_current", "Files that are on one machine only, as far as this node knows."),
+		made:      desc("backup_last_success_timestamp_seconds", "When the last whole backup was made, since 1970; 0 = none yet.", "place"),
+		proven:    desc("backup_last_proven_restore_timestamp_seconds", "When a drill last brought everything back, since 1970; 0 = never.", "place"),
+		kept:      desc("backup_in_order", "1 when the backups of a target are OK.", "place"),
+		attention: desc("attention_current", "Problems that need a person, by cause: those that --notify tells.", "cause"),
+		price:     desc("cost_per_hour", "What the machines cost that are on.", "currency"),
+		diskFree:  desc("disk_free_bytes", "What is free of the state folder's disk."),
+		diskFull:  desc("disk_full_seconds", "Until the state folder's disk is 90 % full if it grows on as in the last hours, +Inf = it does not grow."),
 	}
 	for _, c := range []prometheus.Collector{m, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})} {
 		if err := reg.Register(c); err != nil {
@@ -65,7 +68,7 @@ func newMetrics(reg prometheus.Registerer, source ui.Source, h *life.Health, spa
 
 // Describe lists the figures.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.info, m.jobs, m.online, m.people, m.workers, m.nodes, m.ready, m.check, m.checkAge, m.index, m.copied, m.leads, m.voters, m.writable, m.disk, m.diskFree, m.diskFull, m.files, m.missing, m.damaged, m.scrubbed, m.atRisk, m.made, m.proven, m.kept} {
+	for _, d := range []*prometheus.Desc{m.info, m.jobs, m.online, m.people, m.workers, m.nodes, m.ready, m.check, m.checkAge, m.index, m.copied, m.leads, m.voters, m.writable, m.disk, m.diskFree, m.diskFull, m.files, m.missing, m.damaged, m.scrubbed, m.atRisk, m.made, m.proven, m.kept, m.attention, m.price} {
 		ch <- d
 	}
 }
@@ -124,6 +127,26 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 		gauge(m.kept, number(b.Problem == ""), b.Place)
 	}
 	m.collectDisk(ch, gauge)
+	m.collectNeeds(v, gauge)
+}
+
+func (m *metrics) collectNeeds(v status.View, gauge func(d *prometheus.Desc, v float64, labels ...string)) {
+	causes, prices := map[string]float64{}, map[string]float64{}
+	for _, p := range v.Attention {
+		if p.Cause != "" {
+			causes[p.Cause]++
+		}
+	}
+	for _, n := range v.Nodes {
+		if n.Price > 0 && n.State == reports.StateAlive {
+			prices[n.Currency] += float64(n.Price) / 1e6
+		}
+	}
+	for d, all := range map[*prometheus.Desc]map[string]float64{m.attention: causes, m.price: prices} {
+		for label, n := range all {
+			gauge(d, n, label)
+		}
+	}
 }
 
 // collectDisk leaves out what is not known.

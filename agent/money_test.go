@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"log/slog"
 	"testing"
 	"time"
 
@@ -9,12 +10,13 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // A machine's price is shared by its workers, and a job keeps the one at which it began.
 func TestCostOfJobsAtTheirMachinesPrice(t *testing.T) {
-	s := &node.Node{Reports: reports.New()}
+	s := &node.Node{Reports: reports.New(), Core: &node.Core{Machine: state.New(slog.Default())}}
 	for _, h := range []reports.Heard{
 		{Report: reports.Report{Member: cluster.Member{ID: "a"}, Workers: []status.Worker{{ID: "a/0"}, {ID: "a/1"}}, Bill: &reports.Bill{Price: jobs.Price{Hour: 2_000_000, Currency: "EUR"}}}},
 		{Report: reports.Report{Member: cluster.Member{ID: "b"}, Workers: []status.Worker{{ID: "b/0"}}, Bill: &reports.Bill{Price: jobs.Price{Hour: 3_600_000, Currency: "USD"}}}},

@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/agent/held"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -72,6 +73,7 @@ func (a *Agent) startRoles(ctx context.Context) (err error) {
 		}
 		a.admin.Sign = a.sign
 		a.stack.Run("models", a.models.Run)
+		a.stack.Run("operator", a.operator.Run)
 	}
 	if a.cfg.Has(cluster.Gateway) {
 		if err := a.startGateway(ctx); err != nil {
@@ -79,7 +81,7 @@ func (a *Agent) startRoles(ctx context.Context) (err error) {
 		}
 	}
 	if a.cfg.Has(cluster.GPU) {
-		f, err := gpus.Start(&a.cfg, a.node, a.stack, a.models.Library)
+		f, err := gpus.Start(&a.cfg, a.node, a.stack, a.models.Library, a.operator)
 		a.roles.fleet.Store(f)
 		return err
 	}
@@ -123,7 +125,7 @@ func (a *Agent) startGateway(ctx context.Context) error {
 		Blobs: core.Mirror, Subscribe: subscribe, Tell: a.node.Links.Tell, SignIn: a.sign, Named: a.named(), Frontend: r.files, Online: a.cfg.FrontendOnline,
 		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, Admin: r.admin, AdminFile: ui.IsFile, Health: r.healthz, IsToken: a.site.IsToken,
 		PriorityUser: config.OwnName(instructor),
-		NodeDocs:     docs, OfficialTemplates: official, Models: a.models.All,
+		NodeDocs:     docs, OfficialTemplates: official, Models: a.models.All, Packs: a.operator.Do, Binary: a.invites.Binaries.Open,
 		NodeWeb: a.cfg.NodeWeb, Machine: func(id cluster.NodeID) capabilities.Machine { return machineOf(core, id) }, GPUs: a.node.Gpus, Turns: a.node.Turns, Quota: func(u cluster.User) error { return quota(core, u) },
 		Held:     func(u cluster.User) string { return held.Words(core.Machine.Settings(), u, instructor) },
 		Standing: func(u cluster.User) seat.Queue { return held.Queue(core.Machine.Settings(), u, instructor) },
@@ -138,6 +140,7 @@ func (a *Agent) startGateway(ctx context.Context) error {
 	core.Secrets.Store(&node.GatewaySecrets{Of: gw.Secrets})
 	r.gateway.Store(gw)
 	admin.ServeSubmits(a.node.Server, gw)
+	(&rehearsal.Stage{Gateway: gw, Tables: core.Machine, Propose: core.Propose, Blobs: core.Mirror, Own: a.admin.Own}).Serve(a.node.Server)
 	a.stack.Run("gateway", gw.Run)
 	a.stack.Run("models of templates", a.models.AtGateway(gw.TemplateSet))
 	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)

@@ -18,7 +18,9 @@ import (
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/operator"
 	"github.com/ahelme/comfyume/agent/options"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
@@ -44,13 +46,14 @@ type shop struct {
 // testNode is one running node.
 type testNode struct {
 	*node.Node
-	shop  *shop
-	name  string
-	cfg   config.Config
-	stack *life.Stack
-	view  ui.Source
-	set   *options.Options
-	end   []func() // of its workers
+	shop     *shop
+	name     string
+	cfg      config.Config
+	stack    *life.Stack
+	view     ui.Source
+	operator *operator.Operator
+	set      *options.Options
+	end      []func() // of its workers
 }
 
 // inVirtualTime runs f in a bubble; everything it started is stopped after it.
@@ -110,8 +113,15 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 	}
 	n.set = options.New(&n.cfg, func(string) error { return nil })
 	n.set.Join(n.Node)
+	n.operator = operator.New(&n.cfg, n.Node, nil)
+	if bill := (reports.Bill{Price: n.cfg.Price, Since: time.Now().UnixMilli()}); bill.Price.Hour > 0 {
+		n.Report = func() reports.Report { return reports.Report{Member: n.Self, Bill: &bill} }
+	}
 	if err := n.Node.Start(n.stack, site.NotFound()); err != nil {
 		s.t.Fatal(err)
+	}
+	if n.Core != nil {
+		n.stack.Run("operator", n.operator.Run)
 	}
 	s.nodes[name] = n
 	return n

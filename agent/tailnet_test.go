@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -43,8 +43,8 @@ func TestWholePathOverTheTailnet(t *testing.T) {
 	cfgC.AuthKey = config.Secret(control.NewKey(controltest.KeyOptions{Tags: []string{cluster.TagCore}}))
 	c := start(t, cfgC)
 
-	var invitation admin.Invitation
-	status, body, _ := a.ask(http.MethodPost, a.site+"/api/node/invite?ttl=1h", "token", "")
+	var invitation invite.Invitation
+	status, body, _ := a.ask(http.MethodPost, a.site+"/api/invite", "token", `{"ttl":"1h"}`)
 	if status != http.StatusOK {
 		t.Fatalf("invite: %d %s", status, body)
 	}

@@ -62,6 +62,9 @@ func whichComfyUI(c *config.Config) string {
 		return "none on this node: jobs wait until a GPU joins"
 	}
 	var all []string
+	if c.Installs() {
+		all = append(all, "installed and started here, which may take minutes; "+cure.SeeSoftware.Say())
+	}
 	if c.ComfyUIDir != "" {
 		all = append(all, fmt.Sprintf("started from %s, which may take minutes; %s", c.ComfyUIDir, cure.SeeWorkers.Say()))
 	}

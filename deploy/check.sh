@@ -28,7 +28,7 @@ stage() { # NAME COMMAND...
 	if "$@" >"$CACHE/stage.log" 2>&1; then
 		passed=$((passed + 1))
 		count_cpu
-		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$(grep -hE '^(kill9|browser|dist|conformance|chaos|bite|isolation|trust|clients|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
+		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$(grep -hE '^(kill9|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|notify|cost|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
 		# What did not run is not counted as having passed: it is named.
 		grep -h -B1 -e '^ *--- SKIP' "$CACHE/stage.log" | sed -n 's/^ *[a-z_]*_test\.go:[0-9]*: /     not run: /p'
 		sed -n 's/^  note: \(.*left out: .*\)/     not run: \1/p' "$CACHE/stage.log"
@@ -122,7 +122,7 @@ tests() {
 		TestPartialBlobsExpire TestLargeUploadGoesOnWhereItBroke TestTakesAreSmall TestDescriptionsAreBounded TestTooMuchForPagesIsLeftOut
 		TestReaderThatNeedsTooMuchIsEnded TestPicturesFromWebPages TestPreviews TestNoClassReachesANeighboursFiles
 		TestWhoHasTheRightPasswordGetsIn TestManyNamesDoNotMakeGuessesForgotten TestLyingNode TestJobOutlivesTheDeathOfLeaders
-		TestQuietChangesNothing"
+		TestQuietChangesNothing TestCostsOfThreeProviders"
 	alone="^($(echo $slow_with_races | tr ' ' '|'))\$"
 	isolation='^TestNobodyReachesAnothersThings$' # in a stage of its own, with more requests
 	# Most tests wait more than they work: three packages keep two cores busy.

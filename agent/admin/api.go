@@ -343,7 +343,6 @@ func Routes(a *API, dashboard http.Handler, metrics prometheus.Gatherer) http.Ha
 		"GET /api/config":                 a.config,
 		"POST /api/node/forget":           a.forget,
 		"POST /api/node/leave":            a.leave,
-		"POST /api/node/invite":           a.invite,
 		"GET /api/raft/take":              a.forecast,
 		"POST /api/raft/take":             a.take,
 		"POST /api/raft/transfer":         a.transfer,

@@ -11,8 +11,8 @@ import (
 	"github.com/ahelme/comfyume/ui"
 )
 
-// Room is what the dashboard asks for as the command line does: the command for a new GPU
-// machine, taking over where nobody leads, and who is in the workshop.
+// Room is what the dashboard asks for as the command line does: taking
+// over where nobody leads, and who is in the workshop.
 func (a *API) Room() ui.Room {
 	people := roster.Config{Door: a.Door, Instructor: cluster.User(a.cfg.AdminUsername), Prefix: a.cfg.UserPrefix}
 	if c := a.node.Core; c != nil {
@@ -20,7 +20,6 @@ func (a *API) Room() ui.Room {
 	}
 	room := roster.New(people)
 	maps.Copy(room, ui.Room{
-		"POST /api/invite": func(w http.ResponseWriter, r *http.Request) { a.invite(w, with(r, "ttl", "24h")) },
 		"GET /api/takeover": func(w http.ResponseWriter, r *http.Request) {
 			a.forecast(w, with(r, "verb", a.takeover()))
 		},

@@ -42,9 +42,8 @@ func (a *API) Pass(ctx context.Context, u cluster.User, kind status.PassKind, li
 		return Pass{}, cluster.Errorf(cluster.Forbidden, "this is a GPU-only node, which cannot sign people in: make the %s on a node that holds the workshop data, %s", kind, cure.SeeNodes.Say())
 	}
 	own := config.OwnName(cluster.User(a.cfg.AdminUsername))
-	u = cmp.Or(u, own)
-	if _, known := a.Person(u); !known && u == own {
-		if err := a.addOwn(ctx, own); err != nil {
+	if u = cmp.Or(u, own); u == own {
+		if _, err := a.Own(ctx); err != nil {
 			return Pass{}, err
 		}
 	}
@@ -63,14 +62,18 @@ func (a *API) Pass(ctx context.Context, u cluster.User, kind status.PassKind, li
 	return p, err
 }
 
-// addOwn gives the instructor a ComfyUI. Nobody knows its password: links open it.
-func (a *API) addOwn(ctx context.Context, own cluster.User) error {
+// Own gives the instructor a ComfyUI, unless they have one. Nobody knows its password: links open it.
+func (a *API) Own(ctx context.Context) (cluster.User, error) {
+	own := config.OwnName(cluster.User(a.cfg.AdminUsername))
+	if _, known := a.Person(own); known {
+		return own, nil
+	}
 	hash, err := signin.HashPassword(signin.GeneratePassword())
 	if err != nil {
-		return fmt.Errorf("the instructor's own ComfyUI: %w", err)
+		return own, fmt.Errorf("the instructor's own ComfyUI: %w", err)
 	}
 	_, err = a.node.Core.Propose.Propose(ctx, &people.Put{Name: own, Hash: hash, IfAbsent: true})
-	return err
+	return own, err
 }
 
 // givePass answers POST /api/users/{name}/link and /token, with ?ttl=.

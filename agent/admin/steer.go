@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/membership"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/site"
@@ -60,53 +59,6 @@ func (a *API) leave(w http.ResponseWriter, r *http.Request) {
 	}
 	site.Answer(w, http.StatusOK, struct{}{})
 	a.Left()
-}
-
-// Invitation answers POST /api/node/invite.
-type Invitation struct {
-	Key     string    `json:"key"`
-	Expires time.Time `json:"expires"`
-	Command string    `json:"command"`
-}
-
-// invite mints a key with which one machine joins as a worker.
-func (a *API) invite(w http.ResponseWriter, r *http.Request) {
-	inv, err := a.mint(r)
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	site.Answer(w, http.StatusOK, inv)
-}
-
-func (a *API) mint(r *http.Request) (Invitation, error) {
-	if _, err := a.core(); err != nil {
-		return Invitation{}, err
-	}
-	ttl, err := time.ParseDuration(r.URL.Query().Get("ttl"))
-	if err != nil || ttl <= 0 {
-		return Invitation{}, cluster.Errorf(cluster.Invalid, "--ttl takes a duration such as 24h")
-	}
-	cfg := a.cfg
-	run := cure.JoinGPU.Say("http://127.0.0.1:8188")
-	if cfg.ControlURL != "" {
-		run += " --control-url=" + cfg.ControlURL
-	}
-	switch {
-	case cfg.Dev:
-		return Invitation{}, cluster.Errorf(cluster.Conflict, "this workshop was started with --dev and has no other nodes: start it with --network=loopback or on a tailnet")
-	case cfg.Network == config.NetLoopback:
-		return Invitation{Command: run + " --network=loopback --loopback-dir=" + cfg.LoopbackDir + " --state-dir=DIR", Expires: time.Now().Add(ttl)}, nil
-	case cfg.ClientSecret == "":
-		return Invitation{}, cluster.Errorf(cluster.Invalid, "keys are minted with the tailnet's OAuth client: set COMFYUME_TS_CLIENT_SECRET (scope auth_keys, tag %s) on this node; or make a key by hand in the tailnet's admin console (ephemeral, pre-approved, tag %s)", cluster.TagGPU, cluster.TagGPU)
-	}
-	key, expires, err := tailnet.MintKey(r.Context(), tailnet.MintConfig{
-		ClientSecret: string(cfg.ClientSecret), BaseURL: cfg.TailnetAPI, Tags: []string{cluster.TagGPU}, TTL: ttl, Ephemeral: true, Description: "comfyume gpu node",
-	})
-	if err != nil {
-		return Invitation{}, err
-	}
-	return Invitation{Key: key, Expires: expires, Command: "COMFYUME_TS_AUTHKEY=" + key + " " + run}, nil
 }
 
 // transfer hands leadership to another voter.

@@ -44,7 +44,7 @@ func List(f Facts, seen status.View) (out []status.Problem) {
 		out = append(out, status.Problem{Level: status.Fail, What: f.Halted.Error(), Short: seen.Head.Node + " needs an upgrade", Cure: cure.Upgrade.Say()})
 	}
 	if seen.Head.ReadOnly != "" {
-		out = append(out, status.Problem{Level: status.Fail, What: seen.Head.ReadOnly, Short: "Nothing can be changed", Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
+		out = append(out, status.Problem{Level: status.Fail, What: seen.Head.ReadOnly, Cause: "read-only", Short: "Nothing can be changed", Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
 	}
 	out = append(out, f.machines(seen)...)
 	out = append(out, heldUp(seen)...)

@@ -27,6 +27,9 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 			}
 			out = append(out, p)
 		}
+		if h.Member.Name == seen.Head.Leader {
+			out = append(out, h.Concerns...)
+		}
 		if h.Waits != "" && h.Member.ID != f.Self {
 			out = append(out, status.Problem{Level: status.Warn, What: h.Member.Name + " does not hold the workshop data yet: " + h.Waits, Short: h.Member.Name + " has no copy yet"})
 		}

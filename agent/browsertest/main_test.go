@@ -1,19 +1,14 @@
 package browsertest_test
 
 import (
-	"encoding/json"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/agent/browsertest"
 	"github.com/ahelme/comfyume/agent/doortest"
-	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // usual is the version where a test is not about versions: what agents serve unless told otherwise.
@@ -60,27 +55,7 @@ func start(t *testing.T, version string, args ...string) *doortest.Agent {
 	if err := os.Symlink(unpacked.dir, filepath.Join(state, "frontend")); err != nil {
 		t.Fatal(err)
 	}
-	a := doortest.Start(t, doortest.Options{StateDir: state, Args: append([]string{"--frontend-version", version}, args...)})
-	doortest.Until(t, time.Minute, "the workshop has its node's level", func() bool { return levelled(a) })
-	return a
-}
-
-// levelled is false in a new workshop's first second, in which it keeps only what the oldest version knows: no seed of a take.
-func levelled(a *doortest.Agent) bool {
-	addr, _ := os.ReadFile(filepath.Join(a.StateDir, "site"))
-	token, _ := os.ReadFile(filepath.Join(a.StateDir, "token"))
-	req, err := http.NewRequest("GET", "http://"+strings.TrimSpace(string(addr))+"/api/status", nil)
-	if err != nil {
-		return false
-	}
-	req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	r, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return false
-	}
-	defer r.Body.Close()
-	var v status.View
-	return json.NewDecoder(r.Body).Decode(&v) == nil && len(v.Nodes) > 0 && v.Head.Level > 1 && v.Head.Level == v.Nodes[0].Level
+	return doortest.Start(t, doortest.Options{StateDir: state, Args: append([]string{"--frontend-version", version}, args...)})
 }
 
 // visit opens the gateway as one user, at their prefix or at the root, and signs in there.

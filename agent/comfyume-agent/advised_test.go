@@ -113,6 +113,11 @@ func situations() []situation {
 		{line: `model share`, says: "There is no model", reason: "nobody here brings one; TestModelsTravel does"},
 		{line: `model (show tint|fetch tint$|accept tint)`, first: undrain + " && comfyume-agent model fetch loras/tint.safetensors --link $LINK"},
 		{line: `model fetch`, first: undrain},
+		{line: `pack (show|approve|rm) `, first: "comfyume-agent pack add file://$HOME/grain"},
+		{line: `doctor$`, says: "(?s)OK +disk.*The class can", reason: "its exit code tells of what it finds: here ComfyUI has no user of its own"},
+		{line: `rehearse( first_picture)?$`, first: undrain + " && comfyume-agent queue resume && comfyume-agent queue class free && " + idle, says: "first_picture +verda-1/0 +passed", reason: "the doctor has the last word, also on this machine's disk"},
+		{line: `comfyui (update|rollback)`, says: "No machine is on that installs|nothing to roll back", reason: "TestComfyUIIsInstalledUpdatedAndRolledBack has such a machine"},
+		{line: `unit --launchd`, first: "touch mac.env"},
 		{line: `pack allow`, says: "no machine has a pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "on the node that leads", reason: "the other one leads here, and the guide says where it is done"},
 		{line: `node forget`, says: "is alive: end it with", reason: "it is not gone; tests of the swarm forget one that is"},
@@ -130,6 +135,11 @@ func placeholders(line, it string) string {
 	for _, r := range [][2]string{
 		{`%s --(queued|disk|gpu-minutes)`, "user007 --$1"},
 		{`(model \w+) %s`, "$1 tint"},
+		{`LINK_OR_NAME`, "file://$$HOME/grain"},
+		{`(pack (show|rm)) %s`, "$1 grain"},
+		{`(pack approve) .*`, "$1 grain $$(git -C grain rev-parse HEAD)"},
+		{`rehearse %s`, "rehearse first_picture"},
+		{`cost price %s`, "cost price verda-1"},
 		{`(LINK|SHA256)`, "$$$1"},
 		{`queue mode %s`, "queue mode fair"},
 		{`queue resume %s`, "queue resume user/user003"},
@@ -181,9 +191,9 @@ func TestAdvisedCommands(t *testing.T) {
 	origin := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(model) }))
 	defer origin.Close()
 	p.env = append(p.env, "LINK="+origin.URL, "SHA256="+weightstest.Sum(model))
-	p.must("mkdir models")
+	p.must("mkdir models grain && cd grain && touch __init__.py && git init && git add . && git -c user.name=a -c user.email=a@example.net commit -ma")
 	hall := " --network=loopback --loopback-dir=$HOME/hall --gateway-listen=127.0.0.1:0 --site-listen=127.0.0.1:0 --log-format=json"
-	p.begin("comfyume-agent --roles=queue,gateway,gpu --hostname=verda-1 --comfyui-dir=$HOME/ComfyUI --comfyui-args=--cpu --models-dir=$HOME/models --node-docs=false --backup-to=dir:$HOME/keep --state-dir=$HOME/verda-1" + hall)
+	p.begin("comfyume-agent --roles=queue,gateway,gpu --hostname=verda-1 --comfyui-dir=$HOME/ComfyUI --comfyui-args=--cpu --models-dir=$HOME/models --node-docs=false --notify=$LINK --backup-to=dir:$HOME/keep --state-dir=$HOME/verda-1" + hall)
 	p.begin("comfyume-agent --roles=queue --hostname=mello --state-dir=$HOME/mello" + hall)
 	p.env = append(p.env, "COMFYUME_STATE_DIR="+p.home+"/verda-1")
 	p.until("comfyume-agent node ls", `(?m)^mello .*alive`)

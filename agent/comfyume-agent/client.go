@@ -118,6 +118,11 @@ func (a asked) Post(ctx context.Context, path string, body, out any) error {
 	return a.post(ctx, path, nil, body, out)
 }
 
+// Get reads JSON into out.
+func (a asked) Get(ctx context.Context, path string, out any) error {
+	return a.get(ctx, path, nil, out)
+}
+
 // Told answers as JSON, or with a sentence.
 func (a asked) Told(v any, format string, args ...any) error { return a.told(v, format, args...) }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/agent/comfyume-agent/local"
 	"github.com/ahelme/comfyume/agent/comfyume-agent/model"
 	"github.com/ahelme/comfyume/agent/comfyume-agent/people"
+	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/alecthomas/kong"
 )
@@ -25,26 +26,32 @@ type grammar struct {
 	Timeout  time.Duration `default:"30s" help:"How long to wait for a running agent's answer."`
 	JSON     bool          `name:"json" help:"Answer as JSON."`
 
-	Run     runCommand     `cmd:"" default:"withargs" help:"Run the agent. This is what happens without a command."`
-	Status  statusCommand  `cmd:"" help:"Show leader, nodes, workers and queue on one screen."`
-	Submit  submitCommand  `cmd:"" help:"Queue a workflow for a user, as their own page would."`
-	Connect local.Command  `cmd:"" help:"Give programs on this machine your ComfyUI of a workshop, at an address like that of a ComfyUI of your own."`
-	Queue   queueCommands  `cmd:"" help:"The queue."`
-	Job     jobCommands    `cmd:"" help:"One job."`
-	Class   teach.Commands `cmd:"" help:"What you say and hand out to the class, lessons, and hands."`
-	Errors  errorsCommand  `cmd:"" help:"What went wrong for a user, or what an error id is about, and what to do."`
-	Node    nodeCommands   `cmd:"" help:"The machines."`
-	Worker  workerCommands `cmd:"" help:"The ComfyUIs on the machines."`
-	Model   model.Commands `cmd:"" help:"Model files: what there is, fetching, verifying."`
-	Pack    packCommands   `cmd:"" help:"Packs of custom nodes whose scripts run in participants' pages."`
-	Disk    diskCommand    `cmd:"" help:"The machines' disks: how full, until when, and what is kept there."`
-	Backup  backupCommands `cmd:"" help:"Backups of the whole workshop, on the node that was started with --backup-to."`
-	Import  importCommands `cmd:"" help:"Import from another installation."`
-	Raft    raftCommands   `cmd:"" help:"The replicated log that holds the workshop's data."`
-	User    userCommands   `cmd:"" help:"Who may sign in."`
-	Config  configCommands `cmd:"" help:"The settings."`
-	Unit    unitCommand    `cmd:"" help:"Print the systemd unit of a node with these settings."`
-	Version versionCommand `cmd:"" help:"Print the version of this build."`
+	Run       runCommand     `cmd:"" default:"withargs" help:"Run the agent. This is what happens without a command."`
+	Status    statusCommand  `cmd:"" help:"Show leader, nodes, workers and queue on one screen."`
+	Submit    submitCommand  `cmd:"" help:"Queue a workflow for a user, as their own page would."`
+	Connect   local.Command  `cmd:"" help:"Give programs on this machine your ComfyUI of a workshop, at an address like that of a ComfyUI of your own."`
+	Queue     queueCommands  `cmd:"" help:"The queue."`
+	Job       jobCommands    `cmd:"" help:"One job."`
+	Class     teach.Commands `cmd:"" help:"What you say and hand out to the class, lessons, and hands."`
+	Errors    errorsCommand  `cmd:"" help:"What went wrong for a user, or what an error id is about, and what to do."`
+	Node      nodeCommands   `cmd:"" help:"The machines."`
+	Worker    workerCommands `cmd:"" help:"The ComfyUIs on the machines."`
+	Model     model.Commands `cmd:"" help:"Model files: what there is, fetching, verifying."`
+	Pack      plan.Pack      `cmd:"" help:"Packs of custom nodes: what was asked for, environments, scripts for pages."`
+	ComfyUI   comfyCommands  `cmd:"" name:"comfyui" help:"The version of ComfyUI that machines install."`
+	Doctor    doctorCommand  `cmd:"" help:"Say what is wrong with this machine and the workshop, and the cure. Exits with 1 on a fault, 3 on a warning."`
+	Rehearse  plan.Rehearse  `cmd:"" help:"Run every template on every GPU machine, and say whether the class can begin."`
+	Timetable plan.Timetable `cmd:"" help:"What happens by the clock."`
+	Cost      plan.Cost      `cmd:"" help:"What machines cost, and the budget."`
+	Notify    plan.Notify    `cmd:"" help:"Messages for who is not looking."`
+	Disk      diskCommand    `cmd:"" help:"The machines' disks: how full, until when, and what is kept there."`
+	Backup    backupCommands `cmd:"" help:"Backups of the whole workshop, on the node that was started with --backup-to."`
+	Import    importCommands `cmd:"" help:"Import from another installation."`
+	Raft      raftCommands   `cmd:"" help:"The replicated log that holds the workshop's data."`
+	User      userCommands   `cmd:"" help:"Who may sign in."`
+	Config    configCommands `cmd:"" help:"The settings."`
+	Unit      unitCommand    `cmd:"" help:"Print the systemd unit of a node with these settings."`
+	Version   versionCommand `cmd:"" help:"Print the version of this build."`
 }
 
 // settingFlags are the flags of the settings table: a pointer to a struct that
@@ -113,7 +120,7 @@ type left int
 func dispatch(t *terminal) (err error) {
 	g := &grammar{
 		Run: runCommand{settingFlags: newSettingFlags()}, Config: configCommands{Show: configShow{settingFlags: newSettingFlags()}},
-		Unit: unitCommand{settingFlags: newSettingFlags()}, Worker: newWorkerCommands(),
+		Doctor: doctorCommand{newSettingFlags()}, Unit: unitCommand{settingFlags: newSettingFlags()}, Worker: newWorkerCommands(),
 		Job: jobCommands{Cancel: jobAct{verb: "cancel"}, Retry: jobAct{verb: "retry"}}, Raft: raftCommands{Promote: raftTake{verb: "promote"}, Recover: raftTake{verb: "recover"}},
 	}
 	defer func() {
@@ -148,7 +155,8 @@ func dispatch(t *terminal) (err error) {
 		kong.BindSingletonProvider((*client).view),
 		kong.Bind(local.Terminal{In: t.in, Out: t.out, Token: t.getenv(config.TokenKey)}),
 		kong.BindSingletonProvider(func(c *client) teach.Agent { return asked{c} }),
-		kong.Bind(model.Progress{Out: t.err}),
+		kong.Bind(model.Progress{Out: t.err}, plan.Talk{Writer: t.err}),
+		kong.BindSingletonProvider(func(c *client) plan.Agent { return asked{c} }),
 		kong.BindSingletonProvider(func(c *client) model.Agent { return asked{c} }),
 		kong.BindSingletonProvider(func(c *client) people.Agent { return asked{c} }),
 	)

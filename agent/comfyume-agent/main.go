@@ -11,13 +11,13 @@
 //	queue.go     queue ls, pause, resume, mode   class.go     queue class, quota, boost
 //	jobs.go      job                             errors.go    errors
 //	nodes.go     node                            drain.go     node drain
-//	workers.go   worker                          packs.go     pack
+//	workers.go   worker                          doctor.go    doctor, comfyui install
 //	users.go     user                            passes.go    user link, token, signout
 //	backup.go    backup                          restore.go   backup restore
 //	raft.go      raft                            salvage.go   raft salvage, snapshot
 //	disk.go      disk                            settings.go  config
 //	classroom/   class                           people/      user add, card, rename, remove
-//	local/       connect
+//	local/       connect                         plan/        rehearse, comfyui, pack, timetable, cost
 //	unit.go      unit                            (folders are packages: they have the client as asked)
 package main
 
@@ -29,6 +29,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent"
+	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
 	"github.com/ahelme/comfyume/cluster"
 )
 
@@ -96,6 +97,9 @@ func command(t *terminal) int {
 	}
 	if e, ok := errors.AsType[*exit](err); ok {
 		return e.code
+	}
+	if code, ok := errors.AsType[plan.Exit](err); ok {
+		return int(code)
 	}
 	switch cluster.CodeOf(err) {
 	case cluster.NotFound:

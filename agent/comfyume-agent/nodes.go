@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"time"
 
-	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -15,12 +14,12 @@ import (
 )
 
 type nodeCommands struct {
-	Ls     nodeList   `cmd:"" help:"List the machines of the workshop."`
-	Show   nodeShow   `cmd:"" help:"Show one machine."`
-	Drain  nodeDrain  `cmd:"" help:"Drain a machine: it gets no new jobs, and this waits until the running ones are done."`
-	Forget nodeForget `cmd:"" help:"Remove a machine that is gone from the workshop for good."`
-	Invite nodeInvite `cmd:"" help:"Make a key with which one rented machine can join."`
-	Leave  nodeLeave  `cmd:"" help:"Remove this machine from the workshop for good, and stop its agent."`
+	Ls     nodeList    `cmd:"" help:"List the machines of the workshop."`
+	Show   nodeShow    `cmd:"" help:"Show one machine."`
+	Drain  nodeDrain   `cmd:"" help:"Drain a machine: it gets no new jobs, and this waits until the running ones are done."`
+	Forget nodeForget  `cmd:"" help:"Remove a machine that is gone from the workshop for good."`
+	Invite plan.Invite `cmd:"" help:"Print the script that makes one blank machine a GPU machine of this workshop."`
+	Leave  nodeLeave   `cmd:"" help:"Remove this machine from the workshop for good, and stop its agent."`
 }
 
 type nodeList struct{}
@@ -98,27 +97,6 @@ func takesAway(n status.Node, core string) string {
 		}
 	}
 	return "It is a GPU-only node and holds no workshop data; jobs that run there start again elsewhere."
-}
-
-type nodeInvite struct {
-	GPU bool          `name:"gpu" required:"" help:"The machine will run jobs (role gpu). Other nodes are not invited: they join with a key of your own."`
-	TTL time.Duration `name:"ttl" default:"24h" help:"How long the key can be used to join."`
-}
-
-func (i *nodeInvite) Run(ctx context.Context, c *client) error {
-	var inv admin.Invitation
-	if err := c.post(ctx, "/api/node/invite", url.Values{"ttl": {i.TTL.String()}}, struct{}{}, &inv); err != nil {
-		return err
-	}
-	if c.json {
-		return c.emit(inv)
-	}
-	if inv.Key != "" {
-		fmt.Fprintf(c.err, "The key lets one machine join and is shown only once; it expires at %s.\n", inv.Expires.Format(time.DateTime))
-		fmt.Fprintf(c.out, "key      %s\n", inv.Key)
-	}
-	fmt.Fprintf(c.out, "command  %s\n", inv.Command)
-	return nil
 }
 
 type nodeLeave struct{ asking }

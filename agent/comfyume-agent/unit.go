@@ -6,11 +6,12 @@ import (
 	"os/user"
 	"path/filepath"
 
-	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/config/service"
 )
 
 type unitCommand struct {
 	settingFlags `embed:""`
+	Launchd      bool   `help:"Print a job of launchd instead, for a Mac."`
 	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user that runs the agent. Default: root where the agent starts ComfyUI or has a hook, else comfyume."`
 	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Most memory that the node may use, ComfyUI included, e.g. 2GiB, or none. Default: half of this machine's, or 15/16 where the agent starts ComfyUI."`
 }
@@ -27,7 +28,10 @@ func (c *unitCommand) Run(t *terminal, g *grammar) error {
 	if real, err := filepath.EvalSymlinks(binary); err == nil {
 		binary = real
 	}
-	unit, err := values.Unit(config.Unit{Binary: binary, User: c.OSUser, Memory: c.Memory})
+	unit, err := service.Systemd(values, service.Unit{Binary: binary, User: c.OSUser, Memory: c.Memory})
+	if c.Launchd {
+		unit, err = service.Launchd(values, binary, t.getenv("HOME"))
+	}
 	if err != nil {
 		return &exit{exitUsage, err.Error()}
 	}
@@ -35,7 +39,7 @@ func (c *unitCommand) Run(t *terminal, g *grammar) error {
 		return t.emit(map[string]any{"unit": unit.Text, "user": unit.User, "notes": unit.Notes})
 	}
 	fmt.Fprint(t.out, unit.Text)
-	if _, err := user.Lookup(unit.User); err != nil {
+	if _, err := user.Lookup(unit.User); err != nil && !c.Launchd {
 		unit.Notes = append(unit.Notes, fmt.Sprintf("there is no user %s on this machine yet: useradd --system --shell /usr/sbin/nologin %s", unit.User, unit.User))
 	}
 	for _, note := range unit.Notes {

@@ -23,8 +23,8 @@ func (v *Values) Backups() (Config, error) {
 	return c, v.backupTo(&c)
 }
 
-// keepFolders are the places of backups on this machine.
-func (c *Config) keepFolders() (out []string) {
+// KeepFolders are the places of backups on this machine.
+func (c *Config) KeepFolders() (out []string) {
 	for _, t := range c.BackupTo {
 		if f := t.Folder(); f != "" {
 			out = append(out, f)

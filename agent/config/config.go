@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 	"github.com/ahelme/comfyume/roles/backup"
 )
@@ -96,7 +97,10 @@ type Config struct {
 	ComfyUIPort    int      // of the first process
 	ComfyUIUser    string   // OS user, "" = chosen
 	ComfyUIEnv     []string // keys of the environment that it gets besides the harmless ones
-	ComfyUIVersion string   // that is demanded, "" = any
+	ComfyUIVersion string   // that is installed, or demanded of one that is there; "" = any
+	ComfyUISource  string   // Git repository
+	Share          string   // mount point, "" = none
+	PackRegistry   string
 	WorkersPerGPU  int
 	ModelDirs      []string // folders with checkpoints/, loras/ and so on
 	HFToken        Secret
@@ -130,6 +134,11 @@ type Config struct {
 	Notify   func(state string) error
 	Watchdog time.Duration
 
+	VerdaID, VerdaSecret Secret
+	NotifyTo             []Secret
+	NotifySecret         Secret
+	NotifyAfter          time.Duration
+
 	LogLevel  slog.Level
 	LogFormat string
 	Logger    *slog.Logger // nil: slog.Default
@@ -159,10 +168,10 @@ func (c *Config) Tag() string {
 func (v *Values) Config() (Config, error) {
 	c := Config{
 		Dev: must(parseSwitch(v.Text("dev"))), StateDir: Absolute(v.Text("state-dir")), Hostname: v.Text("hostname"),
-		Grace: must(parseDuration(v.Text("grace"))), SiteListen: v.Text("site-listen"), SiteFixed: v.given("site-listen"),
+		Grace: must(parseDuration(v.Text("grace"))), SiteListen: v.Text("site-listen"), SiteFixed: v.Given("site-listen"),
 		Domain: strings.ToLower(v.Text("domain")), WebNames: parseList(v.Text("web-names")), TLSCert: Absolute(v.Text("tls-cert")), TLSKey: Absolute(v.Text("tls-key")), RedirectListen: v.Text("redirect-listen"),
 		GatewayListen: v.Text("gateway-listen"), MaxQueueDepth: must(parseNumber(v.Text("max-queue-depth"))),
-		MaxBody: must(parseSize(v.Text("max-body"))), Users: int(must(parseNumber(v.Text("num-users")))),
+		MaxBody: must(ParseSize(v.Text("max-body"))), Users: int(must(parseNumber(v.Text("num-users")))),
 		UserPrefix: v.Text("user-prefix"), HTPasswd: Absolute(v.Text("htpasswd")), AdminUsername: v.Text("admin-username"),
 		AdminPassword: Secret(v.Text("admin-password")), FrontendVersion: v.Text("frontend-version"),
 		FrontendWheel: Absolute(v.Text("frontend-wheel")), WheelDir: Absolute(v.Text("wheel-dir")), FrontendSHA256: strings.ToLower(v.Text("frontend-sha256")), FrontendOnline: must(parseSwitch(v.Text("frontend-online"))),
@@ -181,6 +190,12 @@ func (v *Values) Config() (Config, error) {
 		Network: v.Text("network"), LoopbackDir: Absolute(v.Text("loopback-dir")), Vote: consensus.Vote(v.Text("voter")), Form: must(parseSwitch(v.Text("form"))),
 		Profile: consensus.Profile(v.Text("raft-profile")), ControlURL: v.Text("control-url"), AdminLogins: parseList(v.Text("admin-login")),
 		AuthKey: Secret(v.Text("ts-authkey")), ClientSecret: Secret(v.Text("ts-client-secret")), HFToken: Secret(v.Text("hf-token")), CivitaiToken: Secret(v.Text("civitai-token")),
+		TailnetAPI: v.Text("control-url"), ComfyUISource: v.Text("comfyui-source"), Share: Absolute(v.Text("share")), PackRegistry: v.Text("pack-registry"),
+		VerdaID: Secret(v.Text("verda-client-id")), VerdaSecret: Secret(v.Text("verda-client-secret")),
+		NotifySecret: Secret(v.Text("notify-secret")), NotifyAfter: must(parseDuration(v.Text("notify-after"))),
+	}
+	for _, to := range parseList(v.Text("notify")) {
+		c.NotifyTo = append(c.NotifyTo, Secret(to))
 	}
 	if err := c.LogLevel.UnmarshalText([]byte(v.Text("log-level"))); err != nil {
 		return Config{}, cluster.Errorf(cluster.Invalid, "--log-level: %v", err)
@@ -203,6 +218,9 @@ func (v *Values) Config() (Config, error) {
 	}
 	if c.Participants, err = Participants(v.Credentials); err != nil {
 		return Config{}, err
+	}
+	if len(c.ModelDirs) == 0 && c.UsualModels() != "" {
+		c.ModelDirs = []string{c.UsualModels()}
 	}
 	return c, c.Validate()
 }
@@ -241,8 +259,8 @@ func (c *Config) Validate() error {
 		return bad("--dev --roles=%s: a workshop on one machine alone needs the roles queue and gateway", JoinRoles(c.Roles))
 	case c.Form && !c.Has(cluster.Queue):
 		return bad("--form --roles=%s: only a node with the role queue can form a workshop", JoinRoles(c.Roles))
-	case c.Has(cluster.GPU) && !c.Dev && len(c.ComfyUIURLs) == 0 && c.ComfyUIDir == "":
-		return bad("the role gpu needs a ComfyUI: give --comfyui-dir=FOLDER to have it started here, or --comfyui-url=http://127.0.0.1:8188 for one that runs (--comfyui-url=sketch is our own small one)")
+	case c.Has(cluster.GPU) && !c.Dev && len(c.ComfyUIURLs) == 0 && !c.Starts():
+		return bad("the role gpu needs a ComfyUI: give --comfyui-dir=FOLDER to have it started here, or --comfyui-url=http://127.0.0.1:8188 for one that runs (--comfyui-url=sketch is our own small one); --comfyui-version=0.29.0 installs one")
 	case !c.Has(cluster.GPU) && len(c.ComfyUIURLs) > 0:
 		return bad("--comfyui-url is given but --roles=%s has no gpu: add gpu, or leave the address out", JoinRoles(c.Roles))
 	case !c.Has(cluster.GPU) && c.ProbeListen != "":
@@ -259,10 +277,12 @@ func (c *Config) Validate() error {
 		return bad("--wake is for a node that can lead the queue, and --roles=%s has no queue: give it there", JoinRoles(c.Roles))
 	case !c.Has(cluster.GPU) && c.ComfyUIDir != "":
 		return bad("--comfyui-dir is given but --roles=%s has no gpu: add gpu, or leave the folder out", JoinRoles(c.Roles))
-	case c.ComfyUIDir != "" && (c.WorkersPerGPU < 1 || c.WorkersPerGPU > 3):
+	case c.Starts() && (c.WorkersPerGPU < 1 || c.WorkersPerGPU > 3):
 		return bad("--workers-per-gpu=%d: one to three processes share a GPU", c.WorkersPerGPU)
-	case c.ComfyUIDir != "" && (c.ComfyUIPort < 1 || c.ComfyUIPort > 65000):
+	case c.Starts() && (c.ComfyUIPort < 1 || c.ComfyUIPort > 65000):
 		return bad("--comfyui-port=%d: use a port of 1 to 65000", c.ComfyUIPort)
+	case len(c.NotifyTo) > 0 && !c.Core():
+		return bad("--notify is for a node that holds the workshop data: give it to the gateway")
 	case c.StateDir == "":
 		return bad("--state-dir is empty: name a folder")
 	case c.AdminUsername == "" || !cluster.User(c.AdminUsername).Valid():
@@ -273,6 +293,9 @@ func (c *Config) Validate() error {
 		return bad("--num-users=%d: at most 999", c.Users)
 	case !cluster.User(c.UserPrefix + "001").Valid():
 		return bad("--user-prefix=%s: use letters and digits", c.UserPrefix)
+	}
+	if _, err := operations.ParseVersion(c.ComfyUIVersion); c.Installs() && err != nil {
+		return bad("--comfyui-version: %v", err)
 	}
 	for _, arg := range strings.Fields(c.ComfyUIArgs) {
 		name, _, _ := strings.Cut(arg, "=")
@@ -375,7 +398,8 @@ func parseDuration(s string) (time.Duration, error) {
 	return d, nil
 }
 
-func parseSize(s string) (int64, error) {
+// ParseSize reads a number of bytes.
+func ParseSize(s string) (int64, error) {
 	n, err := humanize.ParseBytes(s)
 	if err != nil || n == 0 || n > 1<<50 {
 		return 0, errors.New("use a size such as 64MiB or 10GB")

@@ -5,6 +5,6 @@
 // settings.go is the table; values.go reads it (who wins over whom stands there), also by the
 // names of the last release (renamed.go); envfile reads files. config.go is what the rest of a
 // node gets, and its rules; names.go (which names people can have), price.go and backupto.go (where
-// backups go) read single values; unit.go writes the systemd unit of a node so set, with
-// limits.go for the memory that there is.
+// backups go) read single values; limits.go is the memory that there is, software.go where ComfyUI comes
+// from. The package service writes the unit of a node so set.
 package config

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // MemoryLimit is how many bytes this process may use by the control groups that
@@ -46,3 +47,8 @@ func MemoryLimit(root string) int64 {
 	}
 	return least
 }
+
+// Opening is how long the manager waits for a node that gives no sign while it
+// opens. One that gives signs may take as long as it needs: a person may have to
+// open a link first, or another machine to be started.
+const Opening = 2 * time.Minute

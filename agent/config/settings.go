@@ -46,7 +46,7 @@ const (
 	groupFrontend = "ComfyUI frontend and templates"
 	GroupGPU      = "GPU"
 	groupKeep     = "Backups"
-	groupLog      = "Logs"
+	groupLog      = "Logs and messages"
 )
 
 // The redirect's words: no listener at all, and the default beside a gateway on 443.
@@ -132,7 +132,12 @@ func Settings() []Setting {
 		{Name: "comfyui-args", Shape: Text, Group: GroupGPU, Help: "More arguments for ComfyUI, separated by spaces, e.g. --comfyui-args=\"--cpu --lowvram\"."},
 		{Name: "comfyui-user", Shape: Text, Group: GroupGPU, Help: "OS user that runs all ComfyUIs of this machine. Default: each has one of its own if the agent runs as root, else the agent's."},
 		{Name: "comfyui-env", Shape: List, Group: GroupGPU, Help: "Names of environment variables that ComfyUI gets besides harmless ones such as PATH and CUDA_..., e.g. HF_TOKEN. Every workflow can read them."},
-		{Name: "comfyui-version", Shape: Text, Group: GroupGPU, Help: "Version that ComfyUI must have: workers with another one take no jobs. Default: any."},
+		{Name: "comfyui-version", Shape: Text, Group: GroupGPU, Help: "Release of ComfyUI that the agent installs and starts, e.g. 0.29.0. With --comfyui-dir or --comfyui-url: the version that this ComfyUI must have to get jobs."},
+		{Name: "comfyui-source", Shape: Text, Default: "https://github.com/Comfy-Org/ComfyUI", Group: GroupGPU, Help: "Git repository from which ComfyUI is installed."},
+		{Name: "share", Shape: Path, Group: GroupGPU, Help: "Where a volume is mounted that outlives this machine. ComfyUI waits for it. Models and what was installed are kept there for the next machine."},
+		{Name: "pack-registry", Shape: Text, Default: "https://raw.githubusercontent.com/Comfy-Org/ComfyUI-Manager/main/extension-node-map.json", Group: GroupGPU, Help: "On queue nodes: the list in which packs of custom nodes are looked up."},
+		{Name: "verda-client-id", Shape: Text, Secret: true, Group: GroupGPU, Help: "On queue nodes: client of Verda's API, from which prices are read."},
+		{Name: "verda-client-secret", Shape: Text, Secret: true, Group: GroupGPU, Help: "Secret of that client."},
 		{Name: "models-dir", Shape: List, Group: GroupGPU, Help: "Folders with models (checkpoints/, loras/ and so on) that this machine's ComfyUIs read, separated by commas. Models are fetched into the first that has room."},
 		{Name: "hf-token", Env: "HF_TOKEN", Shape: Text, Secret: true, Group: GroupGPU, Help: "Token for gated models at Hugging Face."},
 		{Name: "civitai-token", Env: "CIVITAI_TOKEN", Shape: Text, Secret: true, Group: GroupGPU, Help: "Token for models at Civitai."},
@@ -148,6 +153,9 @@ func Settings() []Setting {
 		{Name: "wake-token", Shape: Text, Secret: true, Group: GroupGPU, Help: "Key that the platform asks for, sent as a Bearer token."},
 		{Name: "no-progress", Shape: Duration, Default: "10m", Group: GroupGPU, Help: "How long a running job may show no progress before it is stopped and ComfyUI restarted; four times as long while the GPU is busy."},
 
+		{Name: "notify", Shape: List, Group: groupLog, Help: "Where this node reports what needs a person: https://HOST/PATH (a webhook), ntfy://ntfy.sh/TOPIC, smtp://NAME:PASSWORD@HOST:587?from=ADDRESS&to=ADDRESS."},
+		{Name: "notify-secret", Shape: Text, Secret: true, Group: groupLog, Help: "Key with which webhooks are signed."},
+		{Name: "notify-after", Shape: Duration, Default: "2m", Group: groupLog, Help: "How long a problem must last, or be over, before it is reported."},
 		{Name: "log-level", Shape: Text, Default: "info", Words: []string{"debug", "info", "warn", "error"}, Group: groupLog, Help: "The least that is logged: debug, info, warn or error."},
 		{Name: "log-format", Shape: Text, Default: "auto", Words: []string{"auto", "text", "json"}, Group: groupLog, Help: "auto (text, in colour on a terminal), text or json."},
 	}

@@ -37,7 +37,7 @@ type Value struct {
 
 // Shown is the text for people: a secret is named, never shown.
 func (v Value) Shown() string {
-	if v.Secret && v.Text != "" {
+	if (v.Secret || v.Name == "notify") && v.Text != "" { // whoever knows a topic or a webhook can use it
 		return "(set, not shown)"
 	}
 	return WithoutPasswords(v.Text)
@@ -326,8 +326,9 @@ func (v *Values) Text(name string) string {
 	panic("agent: no setting is called " + name) // a defect, found by every test
 }
 
-// given reports whether somebody set it.
-func (v *Values) given(name string) bool {
+// Given reports whether somebody set it.
+// Given reports whether somebody set it.
+func (v *Values) Given(name string) bool {
 	return slices.ContainsFunc(v.rows, func(r Value) bool { return r.Name == name && r.Origin != FromDefault })
 }
 
@@ -351,7 +352,7 @@ func (s Setting) Check(v Value) error {
 	case Duration:
 		_, err = parseDuration(v.Text)
 	case Size:
-		_, err = parseSize(v.Text)
+		_, err = ParseSize(v.Text)
 	case Text, Path, List:
 	}
 	if err != nil {

@@ -30,7 +30,9 @@ func (v *Core) dailies() (out status.Dailies) {
 
 // planNight refuses a budget in money that no GPU would take anything of.
 func (v *Core) planNight(ctx context.Context, p cluster.Proposer, n status.Night) error {
-	priced := func(h reports.Heard) bool { return h.Bill != nil && h.Bill.Price.Currency == n.Currency }
+	priced := func(h reports.Heard) bool {
+		return len(h.Workers) > 0 && v.Node.Price(h.Workers[0].ID).Currency == n.Currency
+	}
 	if n.Currency != "" && !slices.ContainsFunc(v.Node.Reports.List(), priced) {
 		return cluster.Errorf(cluster.Invalid, "No GPU machine has a price in %.3s, so this budget would never run out. Give the budget in GPU time, or start the machines with --gpu-price.", n.Currency)
 	}

@@ -44,6 +44,9 @@ func (v *Core) nodes(s consensus.Status, all []reports.Heard) []status.Node {
 			r.Price, r.Currency = b.Price.Hour, b.Price.Currency
 			r.Spent = b.Spent - b.Spent%10_000 // whole cents: a number that moves all the while would be sent all the while
 		}
+		if paid := v.Node.Core.Machine.Operations().Ledger.Last(h.Member.ID); paid.Node != "" && (h.Bill == nil || paid.Price != h.Bill.Price) {
+			r.Price, r.Currency, r.Spent = paid.Price.Hour, paid.Price.Currency, paid.Cost(0, paid.Until)
+		}
 		if v.Now().Sub(h.At) <= reports.Fresh && h.Ended.IsZero() {
 			r.State, r.Since, r.Door = reports.StateAlive, 0, h.Door
 			continue // it is seen now: a time that moves all the while would be sent all the while

@@ -42,7 +42,7 @@ func (v *Core) workers(all []reports.Heard) []status.Worker {
 	for _, w := range known {
 		i := slices.IndexFunc(live, func(l status.Worker) bool { return l.ID == w.ID })
 		switch {
-		case i < 0 && left(w.Node):
+		case i < 0 && (left(w.Node) || models.EnvironmentOf(w.ID) >= 0):
 			continue
 		case i < 0:
 			live = append(live, status.Worker{ID: w.ID, Node: v.name(w.Node), State: reports.WorkerGone, Since: w.Changed, Percent: -1, Detail: "seen before, not here now"})

@@ -58,7 +58,7 @@ func TestConnectionsThatSayNothing(t *testing.T) {
 		ann.JSON(t, "GET", "/api/settings", nil, nil)
 		fresh := &http.Client{Transport: &http.Transport{}, Timeout: 10 * time.Second}
 		resp, err := fresh.Get(a.URL + "/healthz")
-		if got := status(t, resp, err); got != http.StatusOK {
+		if got := statusOf(t, resp, err); got != http.StatusOK {
 			t.Errorf("/healthz: %d", got)
 		}
 	}

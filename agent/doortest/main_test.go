@@ -11,6 +11,9 @@ import (
 // Pictures are read in processes of their own, which are this binary again.
 func TestMain(m *testing.M) {
 	reader.Main()
+	if os.Args[0] == "sketch" {
+		standIn(os.Args[1], os.Args[2])
+	}
 	code := m.Run()
 	doortest.Clean()
 	os.Exit(code)

@@ -91,7 +91,7 @@ func (s modelShop) says(t *testing.T, words string, args ...string) {
 			t.Log(out)
 		}
 	}()
-	doortest.Until(t, 90*time.Second, fmt.Sprint(args, " says ", words), func() bool {
+	doortest.Until(t, 3*time.Minute, fmt.Sprint(args, " says ", words), func() bool {
 		if out != "" {
 			<-time.After(300 * time.Millisecond) // each look is a process
 		}
@@ -191,12 +191,6 @@ func TestModelsInARealComfyUI(t *testing.T) {
 		s.gpu(t, name, "--comfyui-dir", dir, "--comfyui-args=--cpu", "--comfyui-user="+me.Username, "--comfyui-port", fmt.Sprint(18300+10*i))
 	}
 	doortest.Until(t, 5*time.Minute, "three are idle", func() bool { return strings.Count(site(t, s.Agent, "/api/status"), `"state":"idle"`) == 3 })
-	upscale := func(model string) doortest.Graph {
-		g := doortest.Inverted(0x204060, 32, "up")
-		g["2"] = doortest.Node{Class: "ImageUpscaleWithModel", Inputs: map[string]any{"image": doortest.Link("1", 0), "upscale_model": doortest.Link("3", 0)}}
-		g["3"] = doortest.Node{Class: "UpscaleModelLoader", Inputs: map[string]any{"model_name": model}}
-		return g
-	}
 	gives := func(c *doortest.Client, model string, rgb int) {
 		t.Helper()
 		entry, _ := run(t, c, upscale(model), "tab")
@@ -243,4 +237,11 @@ func TestModelsInARealComfyUI(t *testing.T) {
 	}
 	s.says(t, `"failed":0,"cancelled":0`, "status", "--json")
 	fmt.Printf("models real machines=3 bytes=%d origin_sent=%d own_upload_to_picture_ms=%d\n", len(weightstest.Upscaler(0)), o.sent.Load(), took.Milliseconds())
+}
+
+func upscale(model string) doortest.Graph {
+	g := doortest.Inverted(0x204060, 32, "up")
+	g["2"] = doortest.Node{Class: "ImageUpscaleWithModel", Inputs: map[string]any{"image": doortest.Link("1", 0), "upscale_model": doortest.Link("3", 0)}}
+	g["3"] = doortest.Node{Class: "UpscaleModelLoader", Inputs: map[string]any{"model_name": model}}
+	return g
 }

@@ -26,7 +26,7 @@ func visitor(t *testing.T) *http.Client {
 	return &http.Client{Jar: jar, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 }
 
-func status(t *testing.T, resp *http.Response, err error) int {
+func statusOf(t *testing.T, resp *http.Response, err error) int {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -45,11 +45,11 @@ func TestSignInAtEveryGateway(t *testing.T) {
 	b := doortest.Start(t, doortest.Options{Roles: "gateway", Hall: hall, Name: "annex"})
 	in := func(c *http.Client, door string, form url.Values) int {
 		resp, err := c.PostForm(door+"/login", form)
-		return status(t, resp, err)
+		return statusOf(t, resp, err)
 	}
 	settings := func(c *http.Client, door string) int {
 		resp, err := c.Get(door + "/user001/api/settings")
-		return status(t, resp, err)
+		return statusOf(t, resp, err)
 	}
 	card := url.Values{"name": {"user001"}, "password": {a.Client("user001").Pass}}
 
@@ -65,7 +65,7 @@ func TestSignInAtEveryGateway(t *testing.T) {
 		return settings(one, b.URL) == 200 && settings(two, a.URL) == 200
 	})
 	resp, err := one.PostForm(b.URL+"/logout", nil)
-	if got := status(t, resp, err); got != 200 {
+	if got := statusOf(t, resp, err); got != 200 {
 		t.Fatalf("signing out: %d", got)
 	}
 	copied := visitor(t) // somebody had copied the cookie before
@@ -78,7 +78,7 @@ func TestSignInAtEveryGateway(t *testing.T) {
 	}
 	cookies := copied.Jar.Cookies(home)
 	resp, err = copied.PostForm(b.URL+"/logout", nil)
-	if got := status(t, resp, err); got != 200 {
+	if got := statusOf(t, resp, err); got != 200 {
 		t.Fatal(got)
 	}
 	copied.Jar.SetCookies(home, cookies)

@@ -73,7 +73,7 @@ func enters(t *testing.T, a *doortest.Agent, link, home string) {
 	}
 	for i, want := range []int{303, 401} {
 		resp, err := visitor(t).PostForm(a.URL+"/login", url.Values{"link": {text}})
-		if got := status(t, resp, err); got != want || i == 0 && !strings.HasPrefix(resp.Header.Get("Location"), home) {
+		if got := statusOf(t, resp, err); got != want || i == 0 && !strings.HasPrefix(resp.Header.Get("Location"), home) {
 			t.Errorf("try %d of %.40s: %d to %q, want %d to %s", i+1, link, got, resp.Header.Get("Location"), want, home)
 		}
 	}

@@ -1,14 +1,17 @@
 package gpus
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -21,6 +24,7 @@ import (
 const (
 	verbCommand peer.Verb = "gpu/care"
 	VerbLog     peer.Verb = "gpu/log"
+	verbRelease peer.Verb = "gpu/release"
 	verbLeave   peer.Verb = "gpu/leave"
 )
 
@@ -60,6 +64,11 @@ func Drain(ctx context.Context, c *peer.Client, at cluster.NodeID, within int64,
 	return c.Call(ctx, at, verbLeave, leaveAsk{Within: within, Undo: undo, Actor: actor}, nil)
 }
 
+// Release has a machine run its idle hook as soon as it has no job.
+func Release(ctx context.Context, c *peer.Client, at cluster.NodeID) error {
+	return c.Call(ctx, at, verbRelease, struct{}{}, nil)
+}
+
 // Serve lets core nodes look after this node's ComfyUIs.
 func Serve(s *peer.Server, started func() *Fleet) {
 	fleet := func() (*Fleet, error) {
@@ -82,6 +91,13 @@ func Serve(s *peer.Server, started func() *Fleet) {
 		}
 		return f.printed(in)
 	})
+	peer.Handle(s, verbRelease, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (struct{}, error) {
+		f, err := fleet()
+		if err == nil {
+			f.dog.released.Store(true)
+		}
+		return struct{}{}, err
+	})
 	peer.Handle(s, verbLeave, peer.CoreOnly, func(_ context.Context, _ peer.Who, in leaveAsk) (struct{}, error) {
 		f, err := fleet()
 		if err == nil {
@@ -93,11 +109,17 @@ func Serve(s *peer.Server, started func() *Fleet) {
 
 // obey does what a person asks for with a worker.
 func (f *Fleet) obey(ctx context.Context, in command) error {
-	w, err := f.find(in.Worker)
-	if err != nil {
-		return err
+	_, err := f.find(in.Worker)
+	f.log.Info("asked for by a person", "worker", in.Worker, "what", in.Do, "actor", in.Actor)
+	for _, w := range f.everyone() {
+		if w.id == in.Worker && err == nil {
+			err = w.obey(ctx, in)
+		}
 	}
-	f.log.Info("asked for by a person", "worker", w.id, "what", in.Do, "actor", in.Actor)
+	return err
+}
+
+func (w *worker) obey(ctx context.Context, in command) error {
 	switch in.Do {
 	case status.FreeWorker:
 		if w.gpu.Busy() {
@@ -136,6 +158,9 @@ const maxPrinted = 2000
 
 // printed is what a worker's ComfyUI printed last.
 func (f *Fleet) printed(in LogAsk) (status.Printed, error) {
+	if f.keeper != nil && len(f.workers()) == 0 {
+		return status.Printed{Worker: in.Worker, Lines: []status.Line{{At: time.Now().UnixMilli(), Text: "[comfyume] ComfyUI has not been started yet: " + cure.SeeSoftware.Say()}}}, nil
+	}
 	w, err := f.find(in.Worker)
 	if err != nil {
 		return status.Printed{}, err
@@ -147,9 +172,16 @@ func (f *Fleet) printed(in LogAsk) (status.Printed, error) {
 	if in.Lines <= 0 || in.Lines > maxPrinted {
 		in.Lines = maxPrinted
 	}
-	for _, l := range w.process.Tail(in.Lines) {
-		out.Lines = append(out.Lines, status.Line{At: l.At.UnixMilli(), Text: l.Text})
+	for _, o := range f.everyone() {
+		if o.id != w.id {
+			continue
+		}
+		for _, l := range o.process.Tail(in.Lines) {
+			out.Lines = append(out.Lines, status.Line{At: l.At.UnixMilli(), Text: o.label() + l.Text})
+		}
 	}
+	slices.SortStableFunc(out.Lines, func(a, b status.Line) int { return cmp.Compare(a.At, b.At) })
+	out.Lines = out.Lines[max(0, len(out.Lines)-in.Lines):]
 	return out, nil
 }
 
@@ -188,7 +220,7 @@ func (f *Fleet) leaveWithin(in leaveAsk) {
 		w.gpu.Cordon(gpu.Leaving, l.why)
 	}
 	l.stop = time.AfterFunc(within, func() {
-		for _, w := range f.workers() {
+		for _, w := range f.everyone() {
 			w.gpu.HandBack(jobs.Because(jobs.WhyDrained, in.Actor))
 		}
 	}).Stop
@@ -202,7 +234,7 @@ func (f *Fleet) reclaimed(notice string) {
 		f.leave.stop()
 	}
 	f.leave = &leaving{why: "This machine is about to be taken away: " + notice + ".", forGood: true}
-	all := append([]*worker(nil), f.all...)
+	all := slices.Concat(f.all, f.beside)
 	f.mu.Unlock()
 	f.log.Warn("this machine is about to be taken away: its jobs go back to the queue", "notice", notice)
 	for _, w := range all {
@@ -215,11 +247,11 @@ func (f *Fleet) reclaimed(notice string) {
 func (f *Fleet) absent() status.Worker {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	why := f.trouble
-	if why == "" {
-		why = "it looks for a GPU"
+	state, why := reports.WorkerNone, cmp.Or(f.trouble, "it looks for a GPU")
+	if f.users != nil && f.trouble == "" {
+		state, why = reports.WorkerSetUp, ""
 	}
-	return status.Worker{ID: cluster.WorkerID(f.node.Self.Name + "/0"), State: reports.WorkerNone, Percent: -1, Load: sensors.Unknown, Heat: sensors.Unknown, Detail: why}
+	return status.Worker{ID: cluster.WorkerID(f.node.Self.Name + "/0"), State: state, Percent: -1, Load: sensors.Unknown, Heat: sensors.Unknown, Detail: why}
 }
 
 // row completes what a page shows of a worker whose ComfyUI was started here.
@@ -273,10 +305,10 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	}
 	out = append(out, f.exposed()...)
 	out = append(out, f.dog.idleFor(f.meter)...)
-	for _, w := range f.workers() {
+	for _, w := range f.everyone() {
 		if w.process != nil {
 			if s := w.process.State(); s.Phase == comfyui.Looping {
-				out = append(out, reports.Wrong{Kind: reports.WrongLoops, Worker: w.id, Text: s.Problem, Since: s.Since.UnixMilli()})
+				out = append(out, reports.Wrong{Kind: reports.WrongLoops, Worker: w.id, Text: w.label() + s.Problem, Since: s.Since.UnixMilli()})
 			} else if s.Unlisted != "" {
 				out = append(out, reports.Wrong{Kind: reports.WrongUnlisted, Worker: w.id, Text: s.Unlisted})
 			}
@@ -284,7 +316,7 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 		if n := w.gpu.Missed(); n > 1 {
 			out = append(out, reports.Wrong{Kind: reports.WrongDeaf, Worker: w.id, Times: n})
 		}
-		if why := w.gpu.CordonedFor(); why != "" && leave == nil {
+		if why := w.gpu.CordonedFor(); why != "" && why != switching && why != releasing && leave == nil {
 			out = append(out, reports.Wrong{Kind: reports.WrongAside, Worker: w.id, Text: why})
 		}
 	}

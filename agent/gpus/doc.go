@@ -9,6 +9,6 @@
 //	exposed.go     what workflows can reach on this machine that is not theirs
 //	meter.go       what the machine has cost so far
 //	watch.go       a rented machine that is idle, or about to be taken away
-//	serverless.go  containers that come and go with the jobs
+//	beside.go      further ComfyUIs of a worker: environments, a version on trial
 //	library.go     the machine's model files, and its workers
 package gpus

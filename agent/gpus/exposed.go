@@ -23,7 +23,7 @@ func (f *Fleet) exposed() (out []reports.Wrong) {
 	}
 	var open []string
 	for _, dir := range append([]string{f.cfg.ComfyUIDir, filepath.Join(f.cfg.ComfyUIDir, "custom_nodes")}, f.cfg.ModelDirs...) {
-		if users.MayWrite(dir) {
+		if filepath.IsAbs(dir) && users.MayWrite(dir) {
 			open = append(open, dir)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"path"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -17,7 +18,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
-	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/gpus/software"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -28,9 +29,11 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
+	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
+	"github.com/ahelme/comfyume/roles/gpu/turns"
 	"github.com/ahelme/comfyume/roles/library"
 )
 
@@ -45,10 +48,13 @@ type Fleet struct {
 	library *library.Library // nil without folders of models
 	own     []string         // the folder of people's own models, if it is one by itself
 	dog     *watchdog
+	keeper  *software.Keeper // nil unless ComfyUI is started here
 
 	mu      sync.Mutex
 	all     []*worker
-	trouble string // why there are no workers yet
+	beside  []*worker // further ComfyUIs, each with the id of the worker whose GPU it shares
+	port    int       // the last that was given out
+	trouble string    // why there are no workers yet
 	cards   []sensors.GPU
 	sensed  time.Time
 	blind   string // why the cards cannot be read
@@ -61,8 +67,11 @@ type worker struct {
 	id      cluster.WorkerID
 	gpu     *gpu.Worker
 	process *comfyui.Process // nil when others started it
-	card    int              // index of its GPU, -1 = not known
-	spent   atomic.Int64     // processor time that was seen last, in milliseconds
+	card    card
+	turns   *turns.Worker
+	member  *turns.Member
+	extra   *software.Extra // nil for a worker's plain ComfyUI
+	spent   atomic.Int64    // processor time that was seen last, in milliseconds
 }
 
 // workers are those that there are now.
@@ -70,6 +79,13 @@ func (f *Fleet) workers() []*worker {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Clone(f.all)
+}
+
+// everyone is the workers and the ComfyUIs beside them.
+func (f *Fleet) everyone() []*worker {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Concat(f.all, f.beside)
 }
 
 // find looks for a worker by its id, or the number after the node's name.
@@ -84,7 +100,7 @@ func (f *Fleet) find(id cluster.WorkerID) (*worker, error) {
 
 // attach builds a worker for a ComfyUI that is there already.
 func (f *Fleet) attach(url string) (*worker, error) {
-	w := &worker{id: f.nextID(), card: -1}
+	w := &worker{id: f.nextID(), card: card{index: -1}}
 	return w, f.enlist(w, url, 1)
 }
 
@@ -114,6 +130,10 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	if f.library != nil {
 		cfg.Queue = wary{work, f.library}
 	}
+	if f.cfg.Installs() {
+		cfg.Version = "" // the workshop may have moved on
+	}
+	w.join(&cfg, n.Self.Name)
 	if w.process != nil {
 		cfg.Process, cfg.Dial = w.process, w.process.Dial
 	}
@@ -128,6 +148,10 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if w.extra != nil {
+		f.beside = append(f.beside, w)
+		return nil
+	}
 	f.all = append(f.all, w)
 	if f.leave != nil {
 		w.gpu.Cordon(gpu.Leaving, f.leave.why)
@@ -137,7 +161,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 
 // standing is what was said of the jobs that run.
 func (f *Fleet) standing() (out []jobs.Event) {
-	for _, w := range f.workers() {
+	for _, w := range f.everyone() {
 		out = append(out, w.gpu.Standing()...)
 	}
 	return out
@@ -153,6 +177,7 @@ func (f *Fleet) supervise(ctx context.Context) error {
 	cards, users, err := f.survey(ctx)
 	for err != nil {
 		f.unavailable(err)
+		f.keeper.NoGPU(err)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -161,28 +186,33 @@ func (f *Fleet) supervise(ctx context.Context) error {
 		cards, users, err = f.survey(ctx)
 	}
 	f.mu.Lock()
-	f.users = &users
+	f.users, f.trouble = &users, ""
 	f.mu.Unlock()
+	base, err := f.keeper.SetUp(ctx)
+	if err != nil {
+		return nil // it tries until ctx ends
+	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var drivers, processes sync.WaitGroup
 	defer processes.Wait()
 	defer stop()
-	port := f.cfg.ComfyUIPort
 	for _, c := range cards {
 		for range f.cfg.WorkersPerGPU {
-			port = freePort(port)
-			w, err := f.launch(c, users, port)
+			w := &worker{id: f.nextID(), card: c}
+			err := f.launch(w, base, "", path.Base(string(w.id)))
+			if err == nil {
+				err = f.enlist(w, w.process.URL(), f.cfg.WorkersPerGPU)
+			}
 			if err != nil {
 				f.unavailable(err)
 				break
 			}
-			port++
 			processes.Go(func() { _ = w.process.Run(running) }) // ends with running only
 			drivers.Go(func() { _ = w.gpu.Run(ctx) })
 		}
 	}
-	<-ctx.Done()
+	f.keeper.Keep(ctx, base, machine{f, ctx.Done()})
 	drivers.Wait()
 	return nil
 }
@@ -200,13 +230,13 @@ func (f *Fleet) unavailable(err error) {
 
 // card is one GPU on which ComfyUI is started.
 type card struct {
-	index int
+	index int      // -1 = not known
 	env   []string // which of them ComfyUI sees
 }
 
 // rooms is the folder with the working folders of the ComfyUIs that are started
 // here. It lies beside the state folder, not in it: ComfyUI may not look in there.
-func (f *Fleet) rooms() string { return f.cfg.StateDir + "-comfyui" }
+func (f *Fleet) rooms() string { return f.cfg.Rooms() }
 
 // survey finds the GPUs, and the users that shall run ComfyUI.
 func (f *Fleet) survey(ctx context.Context) ([]card, sandbox.Users, error) {
@@ -217,7 +247,7 @@ func (f *Fleet) survey(ctx context.Context) ([]card, sandbox.Users, error) {
 	if err != nil {
 		return nil, users, err
 	}
-	if slices.Contains(strings.Fields(f.cfg.ComfyUIArgs), "--cpu") || runtime.GOOS == "darwin" {
+	if f.cfg.OnCPU() || runtime.GOOS == "darwin" {
 		return []card{{index: -1}}, users, nil
 	}
 	all, tool, err := sensors.Reader{}.Read(ctx)
@@ -250,35 +280,18 @@ func freePort(port int) int {
 	return port
 }
 
-// launch makes the process and its worker. Neither runs yet.
-func (f *Fleet) launch(c card, users sandbox.Users, port int) (*worker, error) {
-	w := &worker{id: f.nextID(), card: c.index}
-	_, number, _ := strings.Cut(string(w.id), "/")
-	var err error
+// launch makes a worker's process, with a working folder of that name. It does not run yet.
+func (f *Fleet) launch(w *worker, from install.Base, packs, room string) (err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.port = freePort(max(f.port+1, f.cfg.ComfyUIPort))
 	w.process, err = comfyui.New(comfyui.Config{
-		Name: string(w.id), Dir: f.cfg.ComfyUIDir, Python: f.cfg.ComfyUIPython, Args: strings.Fields(f.cfg.ComfyUIArgs), Port: port,
-		Work: filepath.Join(f.rooms(), number), ModelDirs: slices.Concat(f.cfg.ModelDirs, f.own),
-		Env: append(sandbox.Environment(os.Environ(), f.cfg.ComfyUIEnv), c.env...), Users: users, Logger: f.cfg.Logger,
-		Busy: func() bool { return w.gpu.Busy() },
+		Name: string(w.id), Dir: from.Dir, Python: from.Python, PackDir: packs, Args: strings.Fields(f.cfg.ComfyUIArgs), Port: f.port,
+		Work: filepath.Join(f.rooms(), room), ModelDirs: slices.Concat(f.cfg.ModelDirs, f.own),
+		Env: append(sandbox.Environment(os.Environ(), f.cfg.ComfyUIEnv), w.card.env...), Users: *f.users, Logger: f.cfg.Logger,
+		Busy: func() bool { return slices.Contains(f.everyone(), w) && w.gpu.Busy() },
 	})
-	if err != nil {
-		return nil, err
-	}
-	return w, f.enlist(w, w.process.URL(), f.cfg.WorkersPerGPU)
-}
-
-// withoutSecrets is an environment for the admin's own commands: nothing in it is
-// the agent's own setting, of which some are passwords and keys, or its line to the
-// service manager. Foreign code gets far less: see sandbox.Environment.
-func withoutSecrets(env []string) []string {
-	ours := map[string]bool{}
-	for _, s := range config.Settings() {
-		ours[s.Env], ours[s.Env+"_FILE"] = true, true
-	}
-	return slices.DeleteFunc(slices.Clone(env), func(kv string) bool {
-		key, _, _ := strings.Cut(kv, "=")
-		return ours[key] || strings.HasPrefix(key, config.EnvPrefix) || config.ParticipantKey.MatchString(key) || strings.HasPrefix(key, "TS_") || life.OfManager(key)
-	})
+	return err
 }
 
 // enoughWork is how much processor time between two looks is a sign of work, and
@@ -292,7 +305,7 @@ const (
 // shows no progress.
 func (f *Fleet) working(w *worker) bool {
 	f.mu.Lock()
-	i := slices.IndexFunc(f.cards, func(g sensors.GPU) bool { return g.Index == w.card })
+	i := slices.IndexFunc(f.cards, func(g sensors.GPU) bool { return g.Index == w.card.index })
 	busy := i >= 0 && f.cards[i].Load > idleLoad && time.Since(f.sensed) < time.Minute
 	f.mu.Unlock()
 	if busy || w.process == nil {
@@ -343,11 +356,11 @@ func (f *Fleet) gauge(w *worker) (sensors.GPU, bool) {
 	if time.Since(f.sensed) > senseLater {
 		return sensors.GPU{}, false
 	}
-	if w.card < 0 && len(f.cards) == 1 && w.process == nil {
+	if w.card.index < 0 && len(f.cards) == 1 && w.process == nil {
 		return f.cards[0], true
 	}
 	for _, g := range f.cards {
-		if g.Index == w.card {
+		if g.Index == w.card.index {
 			return g, true
 		}
 	}
@@ -356,7 +369,7 @@ func (f *Fleet) gauge(w *worker) (sensors.GPU, bool) {
 
 // HasJob reports whether any of this node's workers has a job.
 func (f *Fleet) HasJob() bool {
-	return slices.ContainsFunc(f.workers(), func(w *worker) bool { return w.gpu.Busy() })
+	return slices.ContainsFunc(f.everyone(), func(w *worker) bool { return w.gpu.Busy() })
 }
 
 func (f *Fleet) isReclaimed() bool {
@@ -371,6 +384,11 @@ func (f *Fleet) Rows() (out []status.Worker) {
 		return nil
 	}
 	for _, w := range f.workers() {
+		for _, o := range f.everyone() {
+			if o.id == w.id && o.gpu.Busy() && !w.gpu.Busy() {
+				w = o
+			}
+		}
 		s := w.gpu.Status()
 		row := status.Worker{
 			ID: w.id, State: string(s.Phase), Since: s.Since.UnixMilli(), ComfyUI: s.Version, Device: s.Device,

@@ -27,7 +27,7 @@ func (f *Fleet) openLibrary(open func(library.Config) *library.Library) error {
 	if len(cfg.Into) == 0 {
 		cfg.Into = cfg.Dirs
 	}
-	if cfg.Own = cfg.Into; f.cfg.ComfyUIDir != "" && len(f.cfg.ComfyUIURLs) == 0 {
+	if cfg.Own = cfg.Into; f.cfg.Starts() && len(f.cfg.ComfyUIURLs) == 0 {
 		// On a share nobody would delete them when this machine has gone.
 		own := filepath.Join(f.rooms(), "models")
 		if os.MkdirAll(own, 0o755) == nil && os.Chmod(own, 0o755) == nil { // else starting ComfyUI says what is wrong there
@@ -47,7 +47,7 @@ func (f *Fleet) openLibrary(open func(library.Config) *library.Library) error {
 func (f *Fleet) relist(ctx context.Context, stale bool) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	for _, w := range f.workers() {
+	for _, w := range f.everyone() {
 		if stale {
 			_ = w.gpu.Free(ctx) // a ComfyUI that does not run has nothing loaded
 		}

@@ -8,18 +8,28 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/gpus/software"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/listener"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/library"
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
+// Leader is what a machine asks of the node that leads, beside jobs.
+type Leader interface {
+	// Report says how far its software is, and returns what it shall be.
+	Report(context.Context, operations.Report) (operations.Orders, error)
+	// Needed reports whether an idle machine shall stay; false if nobody answers.
+	Needed(context.Context) bool
+}
+
 // Start starts the workers of the ComfyUIs that are named by address, and lets the
 // fleet start the others.
-func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(library.Config) *library.Library) (*Fleet, error) {
+func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(library.Config) *library.Library, leader Leader) (*Fleet, error) {
 	f := &Fleet{cfg: cfg, node: n, proxies: proxies.New(cfg.ComfyUIUser), log: cfg.Logger.With("component", "gpus")}
 	if !proxies.Films() {
 		f.log.Info("ffmpeg is not installed here, so pages cannot show ProRes and EXR results: apt-get install ffmpeg")
@@ -31,7 +41,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		stack.Run("model files", f.library.Run)
 	}
 	urls := slices.Clone(cfg.ComfyUIURLs)
-	if len(urls) == 0 && cfg.ComfyUIDir == "" {
+	if len(urls) == 0 && !cfg.Starts() {
 		urls = []string{config.SketchURL}
 	}
 	for _, url := range urls {
@@ -48,7 +58,9 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		stack.Run("worker "+string(w.id), w.gpu.Run)
 	}
 	stack.Run("GPU sensors", f.sense)
-	if cfg.ComfyUIDir != "" {
+	if cfg.Starts() {
+		f.keeper = software.New(cfg, leader.Report)
+		stack.Run("software", f.keeper.Run)
 		stack.Run("ComfyUI", f.supervise)
 	}
 	var err error
@@ -56,7 +68,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		return nil, err
 	}
 	stack.Run("meter", f.meter.run)
-	f.dog = &watchdog{f: f, contact: n.Contact, now: time.Now, run: runHook}
+	f.dog = &watchdog{f: f, contact: n.Contact, now: time.Now, run: runHook, needed: leader.Needed}
 	stack.Run("watchdog", f.dog.watch)
 	standing := f.standing
 	n.Standing.Store(&standing)

@@ -2,15 +2,15 @@ package gpus
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 )
 
@@ -22,6 +22,10 @@ type watchdog struct {
 	contact func() time.Time // when the workshop was heard of last
 	now     func() time.Time
 	run     func(ctx context.Context, event, command string) error
+	needed  func(context.Context) bool // a class is on, or dailies are to come
+
+	released atomic.Bool // the timetable or the budget has ended its work
+	asked    time.Time   // needed, last
 
 	began time.Time
 	mu    sync.Mutex
@@ -60,9 +64,9 @@ func (w *watchdog) look(ctx context.Context) {
 		w.worked(now)
 		w.idle = false
 	}
-	if idle := now.Sub(w.lastJob()); !w.idle && idle >= cfg.IdleAfter && cfg.IdleHook != "" {
-		w.idle = true
-		w.hook(ctx, "idle", cfg.IdleHook, "no job has run here for "+idle.Round(time.Second).String())
+	released := w.released.Swap(false)
+	if idle := now.Sub(w.lastJob()); !w.idle && cfg.IdleHook != "" && (released || idle >= cfg.IdleAfter && w.spare(ctx, now)) {
+		w.idle = w.release(ctx, "no job has run here for "+idle.Round(time.Second).String())
 	}
 	heard := w.contact()
 	if heard.Before(w.began) {
@@ -77,6 +81,26 @@ func (w *watchdog) look(ctx context.Context) {
 	}
 }
 
+// spare asks once a minute whether the workshop can do without this machine.
+func (w *watchdog) spare(ctx context.Context, now time.Time) bool {
+	if now.Sub(w.asked) < time.Minute {
+		return false
+	}
+	w.asked = now
+	return !w.needed(ctx)
+}
+
+const releasing = "Its idle hook runs."
+
+// release runs the idle hook while no job can begin here, unless one just has.
+func (w *watchdog) release(ctx context.Context, why string) (ran bool) {
+	defer machine{Fleet: w.f}.cordon(releasing)()
+	if ran = !w.f.HasJob(); ran {
+		w.hook(ctx, "idle", w.f.cfg.IdleHook, why)
+	}
+	return ran
+}
+
 func (w *watchdog) worked(at time.Time) { w.mu.Lock(); w.busy = at; w.mu.Unlock() }
 
 func (w *watchdog) lastJob() time.Time { w.mu.Lock(); defer w.mu.Unlock(); return w.busy }
@@ -88,21 +112,8 @@ func (w *watchdog) hook(ctx context.Context, event, command, why string) {
 	}
 }
 
-// hookWithin bounds a hook's run.
-const hookWithin = 5 * time.Minute
-
-// runHook runs the admin's command in a shell.
 func runHook(ctx context.Context, event, command string) error {
-	ctx, cancel := context.WithTimeout(ctx, hookWithin)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "sh", "-c", command) //nolint:gosec // the admin's own
-	cmd.Env = append(withoutSecrets(os.Environ()), "COMFYUME_EVENT="+event)
-	cmd.WaitDelay = time.Second
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(out[:min(len(out), 500)])))
-	}
-	return nil
+	return life.Hook(ctx, command, "COMFYUME_EVENT="+event)
 }
 
 // noticeWithin bounds one question to a cloud's metadata server.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
@@ -22,6 +23,7 @@ func dog(t *testing.T, cfg config.Config) (w *watchdog, now *time.Time, ran *[]s
 	clock, all := time.Unix(1_800_000_000, 0), []string{}
 	f := &Fleet{cfg: &cfg, log: cfg.Logger}
 	w = &watchdog{f: f, contact: func() time.Time { return time.Time{} }, now: func() time.Time { return clock }}
+	w.needed = func(context.Context) bool { return false }
 	w.run = func(_ context.Context, event, command string) error {
 		all = append(all, event+": "+command)
 		return nil
@@ -110,8 +112,21 @@ func TestNoticesOfProviders(t *testing.T) {
 }
 
 func TestHookGetsNoneOfOurKeys(t *testing.T) {
-	got := withoutSecrets([]string{"PATH=/bin", "ADMIN_PASSWORD=x", "ADMIN_PASSWORD_FILE=y", "COMFYUME_ANYTHING=z", "TS_AUTHKEY=k", "USER_CREDENTIALS_USER001=u:p", "HF_TOKEN=t", "VERDA_TOKEN=kept", "NOTIFY_SOCKET=/run/systemd/notify", "WATCHDOG_USEC=1", "WATCHDOG_PID=1"})
+	got := life.WithoutSecrets([]string{"PATH=/bin", "ADMIN_PASSWORD=x", "ADMIN_PASSWORD_FILE=y", "COMFYUME_ANYTHING=z", "TS_AUTHKEY=k", "USER_CREDENTIALS_USER001=u:p", "HF_TOKEN=t", "VERDA_TOKEN=kept", "NOTIFY_SOCKET=/run/systemd/notify", "WATCHDOG_USEC=1", "WATCHDOG_PID=1"})
 	if strings.Join(got, " ") != "PATH=/bin VERDA_TOKEN=kept" {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestIdleHookWaitsForTheEndOfTheClass(t *testing.T) {
+	w, now, ran := dog(t, config.Config{IdleAfter: 30 * time.Minute, IdleHook: "off"})
+	w.needed = func(context.Context) bool { return true }
+	*now = now.Add(time.Hour)
+	if w.look(t.Context()); len(*ran) != 0 {
+		t.Fatal("it ran in the lunch break")
+	}
+	w.released.Store(true)
+	if w.look(t.Context()); len(*ran) != 1 {
+		t.Errorf("released, %v ran", *ran)
 	}
 }

@@ -96,7 +96,7 @@ func (s *Node) Numbers() []cluster.WorkerID {
 	}
 	left := func(id cluster.WorkerID) bool {
 		machine, _, _ := strings.Cut(string(id), "/")
-		return !machines[machine]
+		return !machines[machine] || models.EnvironmentOf(id) >= 0
 	}
 	var was, here []cluster.WorkerID
 	for _, w := range s.Workers() {

@@ -66,8 +66,12 @@ func (s *Node) Turns(u cluster.User) map[jobs.ID]jobs.Turn {
 // of that machine. The job that begins there keeps it, since the machine may go.
 func (s *Node) Price(id cluster.WorkerID) jobs.Price {
 	for _, h := range s.Reports.List() {
-		if h.Bill != nil && slices.ContainsFunc(h.Workers, func(w status.Worker) bool { return w.ID == id }) {
-			return jobs.Price{Hour: h.Bill.Price.Hour / int64(len(h.Workers)), Currency: h.Bill.Price.Currency}
+		if slices.ContainsFunc(h.Workers, func(w status.Worker) bool { return w.ID == id }) {
+			p := s.Core.Machine.Operations().Ledger.Last(h.Member.ID).Price
+			if p.Currency == "" && h.Bill != nil { // it has just come
+				p = h.Bill.Price
+			}
+			return jobs.Price{Hour: p.Hour / int64(len(h.Workers)), Currency: p.Currency}
 		}
 	}
 	return jobs.Price{}

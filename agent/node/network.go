@@ -39,9 +39,11 @@ func Join(ctx context.Context, cfg *config.Config, login func(url string)) (tail
 		}
 		name = "comfyume-" + host
 	}
+	// An invitation's key opens once, so its machine keeps its identity for the next start.
+	forgets := !cfg.Core() && (cfg.AuthKey == "" || cfg.ProbeListen != "")
 	return tailnet.Tailnet(ctx, tailnet.Config{
 		Dir: filepath.Join(cfg.StateDir, "tailnet"), Hostname: name, AuthKey: string(cfg.AuthKey), ClientSecret: string(cfg.ClientSecret),
-		Tags: []string{cfg.Tag()}, Ephemeral: !cfg.Core(), ControlURL: cfg.ControlURL, APIURL: cfg.TailnetAPI, Logger: cfg.Logger, Approve: login,
+		Tags: []string{cfg.Tag()}, Ephemeral: forgets, ControlURL: cfg.ControlURL, APIURL: cfg.TailnetAPI, Logger: cfg.Logger, Approve: login,
 	})
 }
 

@@ -134,7 +134,7 @@ func ownWorker(who peer.Who, w status.Worker, now time.Time) status.Worker {
 // ownState is a state that workers have; one that nobody knows is that of a worker
 // which takes no jobs.
 func ownState(s string) string {
-	if slices.Contains(gpu.Phases(), gpu.Phase(s)) || slices.Contains(comfyui.Phases(), comfyui.Phase(s)) || s == WorkerNone {
+	if slices.Contains(gpu.Phases(), gpu.Phase(s)) || slices.Contains(comfyui.Phases(), comfyui.Phase(s)) || s == WorkerNone || s == WorkerSetUp {
 		return s
 	}
 	return string(gpu.Cordoned)

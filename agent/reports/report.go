@@ -24,10 +24,11 @@ type Report struct {
 	DoorUntil int64                           `json:"door_until,omitempty"` // when the door's certificate ends, 0 = there is none
 	Health    life.Report                     `json:"health"`
 	Problems  []status.Problem                `json:"problems,omitempty"`
-	Wrong     []Wrong                         `json:"wrong,omitempty"` // with its GPUs
-	Hears     []cluster.NodeID                `json:"hears,omitempty"` // machines that only run jobs, which reported to it a moment ago
-	Log       *consensus.Status               `json:"log,omitempty"`   // of core nodes
-	Disk      int                             `json:"disk"`            // per cent used, -1 = unknown
+	Concerns  []status.Problem                `json:"concerns,omitempty"` // of the workshop, from the node that leads
+	Wrong     []Wrong                         `json:"wrong,omitempty"`    // with its GPUs
+	Hears     []cluster.NodeID                `json:"hears,omitempty"`    // machines that only run jobs, which reported to it a moment ago
+	Log       *consensus.Status               `json:"log,omitempty"`      // of core nodes
+	Disk      int                             `json:"disk"`               // per cent used, -1 = unknown
 	Space     *status.Space                   `json:"space,omitempty"`
 	Lost      []string                        `json:"lost,omitempty"`    // some of Missing, by the beginning of their names
 	Missing   int                             `json:"missing"`           // blobs that it should hold and does not

@@ -14,22 +14,37 @@ import (
 // Short. gpu is how people call a worker.
 func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []status.Problem) {
 	for _, p := range r.Problems {
-		p.Short = r.short(p.Short, r.Member.Name)
+		p.Cause, p.Short = r.cause(p.Short), r.short(p.Short, r.Member.Name)
 		out = append(out, p)
 	}
 	for _, w := range r.Wrong {
 		p, known := w.Problem(r.Member.Name, r.Bill, now)
-		if !known {
+		if !known || w.Kind == NameComfyUI && len(r.Workers) == 1 && r.Workers[0].State == WorkerSetUp { // the leader tells how far it is
 			continue
 		}
 		whose := r.Member.Name
 		if w.Worker != "" && w.Kind != NameComfyUI {
 			whose = gpu(w.Worker)
 		}
-		p.Short = r.short(string(w.Kind), whose)
+		p.Cause, p.Short = r.cause(string(w.Kind)), r.short(string(w.Kind), whose)
 		out = append(out, p)
 	}
 	return out
+}
+
+// cause is "" for what is not worth a message.
+func (r *Report) cause(kind string) string {
+	switch wrongKind(kind) {
+	case "backup", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops:
+		return kind + "@" + r.Member.Name
+	case WrongIdle: // it is over when the machine has gone
+		return kind + " " + r.Member.Name
+	case NameComfyUI:
+		if slices.Contains(r.Member.Roles, cluster.Gateway) {
+			return status.NoGPU
+		}
+	}
+	return ""
 }
 
 // short is what is wrong in a few words; %s is the machine, or its GPU.
@@ -47,6 +62,7 @@ func (r *Report) short(kind, whose string) string {
 		"certificate":        "Certificate of %s not valid",
 		"renewal":            "Certificate of %s ends soon",
 		"backup":             "Backup on %s needs you",
+		"notify":             "Messages of %s don't arrive",
 		"scrub":              "Files on %s not checked",
 		"templates":          "Template on %s can't be read",
 		"node docs":          "No help pages for nodes on %s",

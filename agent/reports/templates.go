@@ -2,10 +2,12 @@ package reports
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
@@ -17,6 +19,7 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 		if t.Empty {
 			continue
 		}
+		known, each := withEnvironments(t.Name, known, each)
 		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known)}, []string{}
 		for _, l := range each {
 			if l.Template == t.Name {
@@ -40,6 +43,24 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 		out = append(out, one)
 	}
 	return out[:min(len(out), maxTold)], lacks[:min(len(lacks), 2*maxTold)]
+}
+
+// withEnvironments leaves the environments out. What one of them can run, its machine can.
+func withEnvironments(template string, known []cluster.WorkerID, each []templates.WorkerLacks) (workers []cluster.WorkerID, lacks []templates.WorkerLacks) {
+	able := map[string]bool{}
+	for _, id := range known {
+		if models.EnvironmentOf(id) < 0 {
+			workers = append(workers, id)
+		} else if !slices.ContainsFunc(each, func(l templates.WorkerLacks) bool { return l.Worker == id && l.Template == template }) {
+			able[path.Dir(string(id))] = true
+		}
+	}
+	for _, l := range each {
+		if models.EnvironmentOf(l.Worker) < 0 && !able[path.Dir(string(l.Worker))] {
+			lacks = append(lacks, l)
+		}
+	}
+	return workers, lacks
 }
 
 // named are models by their files, and nodes.

@@ -12,7 +12,7 @@ import (
 
 // Starts reports whether a worker's ComfyUI is on its way, as far as that is known.
 func Starts(w status.Worker) bool {
-	return slices.Contains([]string{string(comfyui.Booting), string(comfyui.Importing), string(comfyui.Again), string(gpu.Probing)}, w.State)
+	return slices.Contains([]string{string(comfyui.Booting), string(comfyui.Importing), string(comfyui.Again), string(gpu.Probing), WorkerSetUp}, w.State)
 }
 
 // Doing says of a worker that takes no jobs what it does instead, since when and why.
@@ -43,7 +43,7 @@ func roundly(d time.Duration) string {
 // Answers reports whether a worker can take jobs, now or next.
 func Answers(w status.Worker) bool {
 	switch w.State {
-	case WorkerGone, WorkerSilent, WorkerNone:
+	case WorkerGone, WorkerSilent, WorkerNone, WorkerSetUp:
 		return false
 	}
 	switch comfyui.Phase(w.State) {
@@ -68,7 +68,8 @@ func AtHand(w status.Worker, now time.Time) bool {
 // States of workers beside the gpu role's own phases and those of a ComfyUI that
 // was started here.
 const (
-	WorkerGone   = "not here"    // only the catalogue knows it
-	WorkerSilent = "silent"      // its node has not reported for a while
-	WorkerNone   = "unavailable" // its node has no GPU, or cannot start ComfyUI
+	WorkerGone   = "not here"     // only the catalogue knows it
+	WorkerSilent = "silent"       // its node has not reported for a while
+	WorkerSetUp  = "being set up" // its ComfyUI is not installed yet
+	WorkerNone   = "unavailable"  // its node has no GPU, or cannot start ComfyUI
 )

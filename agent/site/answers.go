@@ -1,6 +1,7 @@
 package site
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 
@@ -46,4 +47,24 @@ func Actor(r *http.Request) string {
 		name = "dashboard"
 	}
 	return "local/" + name
+}
+
+// Asked answers a request's JSON with that of a function's result, or with its refusal. A GET asks with the
+// zero value.
+func Asked[In, Out any](do func(context.Context, In) (Out, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var in In
+		if r.Method == http.MethodPost {
+			if err := Decode(w, r, &in); err != nil {
+				Refuse(w, err)
+				return
+			}
+		}
+		out, err := do(r.Context(), in)
+		if err != nil {
+			Refuse(w, err)
+			return
+		}
+		Answer(w, http.StatusOK, out)
+	}
 }

@@ -130,7 +130,7 @@ const (
 // A workflow or a request that was refused.
 const (
 	ReloadNoPrompt Cure = "The page sent no workflow: reload it."
-	InstallPack    Cure = "No GPU machine has that node: install its pack there, or use a workflow without it."
+	InstallPack    Cure = "No GPU machine has that node: use *Add a pack* under Machines, or a workflow without it."
 	AddOutput      Cure = "Add a node that saves or shows something, such as Save Image, and connect it."
 	FillInput      Cure = "Connect or fill in the input at the node that is red."
 	ConnectAgain   Cure = "Connect the input again at the node that is red."
@@ -167,4 +167,57 @@ const (
 	ModelRetried  Cure = "It is tried again by itself."
 	AnswerAsk     Cure = "Fetch or remove it under Machines, Models."
 	PlanDailies   Cure = "To plan one: `comfyume-agent class dailies --until 07:00`"
+)
+
+// Of a machine that is being set up, and what the doctor finds.
+const (
+	Doctor        Cure = "To see what is wrong: `comfyume-agent doctor`"
+	DoctorThere   Cure = "On that machine: `comfyume-agent doctor`"
+	AddGPU        Cure = "Start one, or use *Add a GPU machine*: `comfyume-agent node invite --gpu`"
+	OtherBinary   Cure = "Put comfyume-agent-linux-amd64 of the same version beside the gateway's own binary, and invite again."
+	SeeSoftware   Cure = "see `comfyume-agent comfyui ls`"
+	LastLines     Cure = "%s Its last lines are under Machines, and in `comfyume-agent comfyui ls`"
+	OtherImage    Cure = "It is tried again by itself. If it goes on, rent the machine with Ubuntu 22.04 or 24.04."
+	MountShare    Cure = "At the provider, share the volume with this machine and check its address; ComfyUI starts when it is mounted. If it is a plain folder, make an empty file .comfyume-share in it."
+	Driver        Cure = "Rent the machine with an image that has the NVIDIA driver for CUDA 13, or install that driver and reboot."
+	InstallAgain  Cure = "It is tried again by itself. It needs 15 GB of disk, and must reach pypi.org and download.pytorch.org."
+	RightSource   Cure = "Check that this version exists, and that the machine reaches its repository. It is tried again by itself."
+	NotStarting   Cure = "If its driver is too old, rent the machine with a newer image. After an update, use *Roll back*."
+	EndTrial      Cure = "To end the trial: `comfyume-agent comfyui rollback`"
+	RestartWorker Cure = "Read why with `comfyume-agent worker log %s`; then `comfyume-agent worker restart %s`"
+	StartAgent    Cure = "Only this machine was looked at. If its agent does not start, its log says why: journalctl -u comfyume"
+	Hangs         Cure = "A share that has gone or a driver hangs. Mount the share again, or reboot the machine."
+	MakeRoom      Cure = "Free space there, or enlarge the disk; see `comfyume-agent disk` and `comfyume-agent model ls --unused`"
+	SetClock      Cure = "On the machine whose clock is wrong: timedatectl set-ntp true"
+	OpenOutgoing  Cure = "Let the machine's firewall pass outgoing TCP to port 443 and outgoing UDP."
+	FreePort      Cure = "Stop that program (ss -ltnp names it), or give the agent another port."
+	SetDNS        Cure = "Add an A record for that name, with this machine's public address."
+	UseTLS        Cure = "Give --tls-cert and --tls-key, unless a proxy in front of it encrypts."
+	Leftovers     Cure = "Delete them, unless you still want those models."
+	OtherUse      Cure = "Another program uses the GPU; nvidia-smi names it. End it."
+	RightFolder   Cure = "Start the agent with --models-dir at the folder that has them, or mount the volume where it looks."
+	ReplaceModel  Cure = "Fetch it anew; `comfyume-agent model ls` prints the command for it."
+	RightComfyUI  Cure = "Correct --comfyui-dir, or give --comfyui-version in its place."
+	RightVolume   Cure = "Mount the volume that has your models. If this one is meant, a rehearsal that passes accepts it: `comfyume-agent rehearse`"
+	OneAgent      Cure = "Stop one of the two agents, or give it a ComfyUI of its own with --comfyui-url."
+	DiskForAll    Cure = "For everybody: `comfyume-agent config set disk 50`; for one: `comfyume-agent queue quota %s --disk 50GB`"
+	BackupTo      Cure = "Start a gateway or backup node with --backup-to."
+)
+
+// Of rehearsals, packs, the timetable, money and messages.
+const (
+	Rehearse      Cure = "*Rehearse* under Plan, or `comfyume-agent rehearse`"
+	SeeRehearsal  Cure = "Its report says why: under Plan, or `comfyume-agent rehearse --last`"
+	StopRehearsal Cure = "To stop it: `comfyume-agent rehearse --stop`"
+	MendTemplate  Cure = "Get what is missing, or correct the template; then `comfyume-agent rehearse %s`"
+	AddPack       Cure = "Use *Add a pack* under Machines with the name of that node, or change the template."
+	AnswerPack    Cure = "See what it brings under Machines, or with `comfyume-agent pack show %s`"
+	ApprovePack   Cure = "It can do whatever ComfyUI can on the GPU machines. If you trust it: `comfyume-agent pack approve %s %s`"
+	BrokenPack    Cure = "The other packs go on. To read why: `comfyume-agent pack show %s`; to dismiss this: `comfyume-agent pack rm %s`"
+	SeeTimetable  Cure = "To see them: `comfyume-agent timetable`"
+	RaiseBudget   Cure = "To allow more: *Set the budget* under Plan, or with your amount `comfyume-agent cost budget 300 EUR`"
+	SetPrice      Cure = "Give its price in the budget's currency, such as `comfyume-agent cost price %s 0.70 EUR`"
+	DeleteMachine Cure = "Delete it at its provider: Verda also bills a machine that is shut down."
+	VerdaClient   Cure = "Check COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET. Known prices go on counting."
+	Notify        Cure = "check that address of --notify; then, on that node: `comfyume-agent notify test`"
 )

@@ -1,7 +1,10 @@
 package models
 
 import (
+	"fmt"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -63,4 +66,22 @@ func Numbered(was, here []cluster.WorkerID, left func(cluster.WorkerID) bool) []
 		out = out[:len(out)-1]
 	}
 	return out[:min(len(out), maxNumbers)]
+}
+
+// Eight GPUs have at most 24 workers. Under the numbers after those a machine describes its environments
+// of custom nodes, which are no GPUs: their jobs run as its workers'.
+const (
+	firstEnvironment = 24
+	MaxEnvironments  = 8
+)
+
+// EnvironmentID is the row in which a machine describes the environment with a number.
+func EnvironmentID(machine string, number int) cluster.WorkerID {
+	return cluster.WorkerID(fmt.Sprint(machine, "/", firstEnvironment+number))
+}
+
+// EnvironmentOf is that number, below 0 for the row of a worker.
+func EnvironmentOf(id cluster.WorkerID) int {
+	n, _ := strconv.Atoi(path.Base(string(id))) // 0 without one
+	return n - firstEnvironment
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
@@ -41,6 +42,11 @@ func everything() snapshot {
 			Number:   1, Lesson: &classroom.Lesson{Name: "l"}, Said: []classroom.Said{{At: 1, To: []cluster.User{"ann"}}}, Hands: []classroom.Hand{{User: "ann"}},
 			Told: 1, Looks: []classroom.Looks{{User: "ann", Last: []classroom.Look{{At: 1}}}}, Folders: []classroom.Folder{{Node: "n", Templates: []classroom.Template{{Name: "t"}}}},
 		},
+		Operations: operations.Table{
+			Software:  operations.Software{Packs: []operations.Pack{{}}, Environments: []operations.Environment{{Packs: []operations.Pin{{}}}}},
+			Rehearsal: operations.Rehearsal{Runs: []operations.Run{{}}}, Timetable: operations.Timetable{Steps: []operations.Step{{}}},
+			Ledger: operations.Ledger{Rentals: []operations.Rental{{}}, Charges: []operations.Charge{{}}},
+		},
 		Catalogue: catalogue.Snapshot{Models: []catalogue.Model{{}}, Holdings: []catalogue.Holding{{Copies: []catalogue.Copy{{}}}}},
 		Dailies:   dailies.Snapshot{Rows: []dailies.Daily{{Wish: dailies.Wish{Changes: []dailies.Change{{}}}}}, Night: dailies.Night{Plan: dailies.Plan{Until: 1}, Shares: []dailies.Share{{}}}},
 		Takes:     takes.Snapshot{Homes: []takes.Home{{User: "ann", Takes: []takes.Take{{Path: "a.png", Mark: takes.Star}}}}},
@@ -54,6 +60,7 @@ func digestOf(s snapshot) uint64 {
 	m.seen, m.audit, m.settings = restoreRemembered(s.Seen), s.Audit, s.Settings
 	m.class, m.takes = classroom.Restore(s.Classroom), takes.Restore(s.Takes)
 	m.dailies, m.catalogue = dailies.Restore(s.Dailies), catalogue.Restore(s.Catalogue)
+	m.operations = s.Operations
 	return m.digest()
 }
 
@@ -91,7 +98,7 @@ func TestDigestNoticesEveryField(t *testing.T) {
 			v.SetString(v.String() + "x")
 		case reflect.Bool:
 			v.SetBool(!v.Bool())
-		case reflect.Int64:
+		case reflect.Int, reflect.Int64:
 			v.SetInt(v.Int() + 1)
 		case reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 			v.SetUint(v.Uint() + 1)

@@ -17,4 +17,5 @@
 //	memory.go        answers of recent commands
 //	watch.go await.go refs.go   what others read here
 //	dailies.go  a daily and its job change together      catalogue.go  model files
+//	operations.go  software, rehearsal, timetable and money
 package state

@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/takes"
@@ -185,6 +186,19 @@ func history(level uint32) (all []cluster.Command) {
 	}
 	do(&catalogue.Put{Model: lora, Deed: catalogue.Removed}, &catalogue.Put{Model: lora}, held(catalogue.Copy{ID: lora.ID}), held(catalogue.Copy{}), held())
 	do(&catalogue.SetTerms{Terms: catalogue.Terms{Country: "DE"}}, &catalogue.SetTerms{Terms: catalogue.Terms{Country: "Germany"}}, &files.Clear{User: "ann"})
+	if level < 7 {
+		return all
+	}
+
+	// Of two changes from one revision the second is refused. A job is charged for each attempt.
+	for range 2 {
+		do(&operations.SetSoftware{Software: operations.Software{Trial: "0.29.0"}, Name: "0.29.0"}, &operations.SetRehearsal{Rehearsal: operations.Rehearsal{Began: 1}},
+			&operations.SetTimetable{Timetable: operations.Timetable{Steps: []operations.Step{{ID: 1, At: 5, Do: operations.End}}}})
+	}
+	price, paid := jobs.Price{Hour: 36e6, Currency: "EUR"}, id("ann", "paid")
+	do(&operations.SetBudget{Budget: operations.Budget{Amount: 9, Currency: "EUR"}}, &operations.Meter{Rentals: []operations.Rental{{Node: "n2", Until: 9, Price: price}}})
+	do(submit(paid, false), &jobs.Assign{Lease: lease(paid, 1)}, &jobs.Started{Lease: lease(paid, 1), Price: price}, &jobs.Requeue{Lease: lease(paid, 1)})
+	do(&jobs.Assign{Lease: lease(paid, 2)}, &jobs.Started{Lease: lease(paid, 2), Price: price}, &jobs.Finish{Lease: lease(paid, 2), State: jobs.Done, History: ref})
 	return all
 }
 

@@ -62,6 +62,15 @@ func (m *Machine) Permits(k cluster.Kind) error {
 	return errAgreeing
 }
 
+// Beginning is why a workshop that has just been formed takes no work yet, else "": below its level a job
+// would lose what only later levels keep.
+func (m *Machine) Beginning() string {
+	if m.Level() > 1 || !errors.Is(m.Permits(KindSetClass), errAgreeing) {
+		return ""
+	}
+	return "the workshop is being formed"
+}
+
 var errAgreeing = cluster.Errorf(cluster.Unavailable, "The nodes are still agreeing on what all of them can do. Try again in a moment.")
 
 // Agreed waits until a command may be proposed, which takes a moment in a workshop that has just

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
@@ -23,20 +24,21 @@ type Machine struct {
 	kinds registry
 	log   *slog.Logger
 
-	mu        sync.RWMutex
-	now       int64 // table time, never goes back
-	index     uint64
-	jobs      *jobs.Table
-	files     *files.Table
-	people    *people.Table
-	models    *models.Table
-	class     *classroom.Table
-	takes     *takes.Table
-	dailies   *dailies.Table
-	catalogue *catalogue.Table
-	seen      remembered
-	audit     []Audit
-	halted    error // why nothing more is applied: reads go on, marked stale
+	mu         sync.RWMutex
+	now        int64 // table time, never goes back
+	index      uint64
+	jobs       *jobs.Table
+	files      *files.Table
+	people     *people.Table
+	models     *models.Table
+	class      *classroom.Table
+	takes      *takes.Table
+	dailies    *dailies.Table
+	catalogue  *catalogue.Table
+	operations operations.Table
+	seen       remembered
+	audit      []Audit
+	halted     error // why nothing more is applied: reads go on, marked stale
 
 	nodes    *nodes
 	settings Settings
@@ -62,7 +64,7 @@ func (m *Machine) clear() {
 	m.jobs, m.files, m.people, m.models, m.class, m.nodes = jobs.New(), files.New(), people.New(), models.New(), classroom.New(), newNodes()
 	m.takes, m.dailies, m.seen, m.audit, m.settings = takes.New(), &dailies.Table{}, newRemembered(), nil, Settings{}
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
-	m.touched, m.catalogue = map[jobs.ID]uint64{}, &catalogue.Table{}
+	m.touched, m.catalogue, m.operations = map[jobs.ID]uint64{}, &catalogue.Table{}, operations.Table{}
 	m.jobs.Spelled(m.level < codes)
 }
 
@@ -222,7 +224,12 @@ func planNodes(m *Machine, cmd cluster.Command, actor string, ch *cluster.Change
 	mutate, err := m.nodes.plan(cmd, m.now, actor, m.level)
 	if c, leaves := cmd.(*LeaveNode); leaves && err == nil {
 		leave := mutate
-		mutate = func() any { m.class.Gone(c.ID); m.catalogue.Left(c.ID); return leave() }
+		mutate = func() any {
+			m.class.Gone(c.ID)
+			m.catalogue.Left(c.ID)
+			m.operations.Ledger.Left(c.ID, m.now)
+			return leave()
+		}
 	}
 	return m.moves("state", ch, mutate, err)
 }
@@ -240,7 +247,7 @@ func planJobs(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (fu
 	for _, id := range ids {
 		ch.Jobs[id] = true
 	}
-	mutate = m.thenCollect(cmd, mutate)
+	mutate = m.thenCharge(ids, m.thenCollect(cmd, mutate))
 	return func() any { out := mutate(); m.dailies.Follow(cmd, m.jobs, m.now); return out }, err
 }
 
@@ -313,6 +320,7 @@ func (m *Machine) digest() uint64 {
 	m.takes.Digest(&d)
 	m.dailies.Digest(&d)
 	m.catalogue.Digest(&d)
+	m.operations.Digest(&d)
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
 	m.seen.digest(&d)
@@ -339,10 +347,11 @@ type snapshot struct {
 	Level    uint32   `cbor:"12,keyasint"` // 0 in snapshots from before there were levels
 	Checked  uint64   `cbor:"13,keyasint"`
 
-	Classroom classroom.Snapshot `cbor:"14,keyasint,omitzero"`
-	Takes     takes.Snapshot     `cbor:"15,keyasint,omitzero"`
-	Dailies   dailies.Snapshot   `cbor:"16,keyasint,omitzero"`
-	Catalogue catalogue.Snapshot `cbor:"17,keyasint,omitzero"`
+	Classroom  classroom.Snapshot `cbor:"14,keyasint,omitzero"`
+	Takes      takes.Snapshot     `cbor:"15,keyasint,omitzero"`
+	Dailies    dailies.Snapshot   `cbor:"16,keyasint,omitzero"`
+	Catalogue  catalogue.Snapshot `cbor:"17,keyasint,omitzero"`
+	Operations operations.Table   `cbor:"18,keyasint,omitzero"`
 }
 
 const snapshotVersion = 1
@@ -356,7 +365,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Jobs: m.jobs.Snapshot(), Files: m.files.Snapshot(), People: m.people.Snapshot(), Models: m.models.Snapshot(),
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
-		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(),
+		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(), Operations: m.operations,
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -371,7 +380,7 @@ func (m *Machine) Restore(r io.Reader) error {
 		return fmt.Errorf("snapshot of version %d, level %d is newer than this build; upgrade this node", s.Version, s.Level)
 	}
 	m.mu.Lock()
-	m.index, m.now, m.catalogue = s.Index, s.Now, catalogue.Restore(s.Catalogue)
+	m.index, m.now, m.catalogue, m.operations = s.Index, s.Now, catalogue.Restore(s.Catalogue), s.Operations
 	m.nodes, m.settings, m.level, m.checked, m.marked = restoreNodes(s.Nodes), s.Settings, max(s.Level, 1), s.Checked, mark{}
 	m.jobs, m.files, m.people, m.models, m.class = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), classroom.Restore(s.Classroom)
 	m.jobs.Spelled(m.level < codes)

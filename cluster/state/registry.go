@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
@@ -25,7 +26,8 @@ import (
 //	4  the packs of custom nodes whose files pages get; prices
 //	5  codes in place of sentences (see before5.go)
 //	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes, dailies, the catalogue
-const baseLevel = 6
+//	7  operations: software, the rehearsal, the timetable, the ledger
+const baseLevel = 7
 
 // rows is every command there is, one row each: its type, the level at which it may
 // first be proposed, the table that applies it, on whose word, and what the audit says.
@@ -130,6 +132,12 @@ func rows() []command {
 		row[catalogue.Put](6, planCatalogue, Core, audited(noteModel, catalogue.Deeds()...)),
 		row[catalogue.Hold](6, planCatalogue, Core, harmless),
 		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the settings for models")),
+
+		row[operations.SetSoftware](7, planOperations, Core, audited(noteSoftware, operations.Deeds()...)),
+		row[operations.SetRehearsal](7, planOperations, Core, audited(func(_ *Machine, c *operations.SetRehearsal) note { return note{}.or(c.Ended != 0) }, "began a rehearsal", "stopped the rehearsal")),
+		row[operations.SetTimetable](7, planOperations, Core, audited(func(*Machine, *operations.SetTimetable) note { return note{} }, "changed the timetable")),
+		row[operations.SetBudget](7, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "lifted the budget")),
+		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set the price of a machine")),
 	}, nextRows()...)
 }
 

@@ -6,4 +6,6 @@
 // view.go has the view of everything and the verbs of the buttons, classroom.go what is
 // between the instructor and the class, space.go the disk of a node, money.go what jobs
 // have used, models.go the model files.
+//
+//	plan.go       software, rehearsal, timetable, costs, and the doctor's list
 package status

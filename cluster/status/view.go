@@ -303,7 +303,13 @@ type Problem struct {
 	Cure  string       `json:"cure"`
 	User  cluster.User `json:"user,omitempty"`
 	Since int64        `json:"since"`
+	// Cause names it, if it is worth a message to somebody who is not looking: KIND, KIND@NODE if only that
+	// node can know of it, KIND#STAGE if it is told again at each stage.
+	Cause string `json:"cause,omitempty"`
 }
+
+// NoGPU is the Cause of a workshop in which no GPU works.
+const NoGPU = "no-gpu"
 
 // Person is one cell of the people grid.
 type Person struct {

@@ -33,6 +33,7 @@ type Peer struct {
 	Addr   netip.Addr // where it listens and from where it dials
 	Tags   []string   // what it is, as the network vouches for it
 	Online bool       // as the network knows it; it may be late
+	Relay  string     // through which it is being reached, "" = directly or not at all
 }
 
 // Identity is who stands behind a remote address.

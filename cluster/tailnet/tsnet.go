@@ -147,6 +147,9 @@ func peer(p *ipnstate.PeerStatus) Peer {
 			q.Addr = a
 		}
 	}
+	if p.Active && p.CurAddr == "" && p.PeerRelay == "" {
+		q.Relay = p.Relay
+	}
 	if p.Tags != nil {
 		q.Tags = p.Tags.AsSlice()
 	}

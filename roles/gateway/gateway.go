@@ -24,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/adminproxy"
 	"github.com/ahelme/comfyume/roles/gateway/apiv2"
 	"github.com/ahelme/comfyume/roles/gateway/assets"
@@ -39,6 +40,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
+	"github.com/ahelme/comfyume/roles/gateway/ownpacks"
 	"github.com/ahelme/comfyume/roles/gateway/problems"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
@@ -106,6 +108,10 @@ type Config struct {
 	IsToken func(text string) bool
 	// Models is how far machines are with model files. Nil: not known.
 	Models func(context.Context) (status.Models, error)
+	// Packs asks the leader for one, or how they stand. Nil: there are none.
+	Packs func(context.Context, status.Order) (status.Plan, error)
+	// Binary opens the agent that has a SHA-256, for new machines. Nil: none is served.
+	Binary func(sum string) (io.ReadCloser, error)
 	// GPUs counts the workers that are there now. Nil: a worker that was ever seen
 	// counts as there.
 	GPUs func() int
@@ -179,6 +185,7 @@ type Gateway struct {
 	dailies   *dailies.Desk
 	uploads   *uploads.Desk
 	models    *ownmodels.Desk
+	packs     *ownpacks.Desk
 	carry     *carry.Carrier
 	memory    *web.Memory
 	quotas    *quota.Book
@@ -244,6 +251,7 @@ func New(cfg Config) *Gateway {
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound})
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now}
 	g.models = &ownmodels.Desk{Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil), Take: cfg.Take, Propose: cfg.Propose, Quotas: g.quotas}
+	g.packs = &ownpacks.Desk{Leader: cfg.Packs, Quotas: g.quotas}
 	g.uploads = &uploads.Desk{Dir: cfg.UploadDir, Most: cfg.MaxUpload, Media: g.media, Models: g.models, People: cfg.Tables.People, Quotas: g.quotas}
 	g.carry = carry.New(carry.Config{
 		Takes: g.takes, Documents: g.userdata, InputFile: g.media.UserFile, Uploads: g.media.Uploads, Blobs: cfg.Blobs, Entry: g.reader.Made, Catalogue: cfg.Tables.Catalogue,
@@ -376,6 +384,14 @@ func (g *Gateway) Media() *media.Store { return g.media }
 func (g *Gateway) Submit(ctx context.Context, user cluster.User, body []byte) (comfy.PromptResponse, error) {
 	return g.prompts.Submit(ctx, user, body)
 }
+
+// Prepare makes the job of a request without queueing it. Errors are those of Submit.
+func (g *Gateway) Prepare(user cluster.User, req *comfy.PromptRequest) (*jobs.Submit, error) {
+	return g.prompts.Prepare(user, req)
+}
+
+// Classes are those that workers have; nil while none is known.
+func (g *Gateway) Classes() *workflow.ObjectInfo { return g.caps.Info() }
 
 // Secrets returns the tokens that came with a job, for its worker.
 func (g *Gateway) Secrets(ctx context.Context, id jobs.ID) (map[string]string, bool) {

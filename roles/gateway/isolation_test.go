@@ -99,6 +99,7 @@ var law = map[string]rule{
 	"POST /workshop/uploads/{id}/finish": {acts, nil}, "POST /workshop/uploads/{id}/cancel": {acts, nil},
 
 	"GET /workshop/models": {own, at("/workshop/models")}, "GET /workshop/models/licences": {own, at("/workshop/models/licences")},
+	"GET /workshop/packs": {own, at("/workshop/packs")}, "POST /workshop/packs": {acts, nil}, "GET /workshop/agent/": {free, nil},
 	"POST /workshop/models": {acts, nil}, "POST /workshop/models/ask": {acts, nil}, "POST /workshop/models/remove": {acts, nil},
 
 	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},

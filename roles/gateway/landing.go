@@ -2,11 +2,13 @@ package gateway
 
 import (
 	"encoding/json"
+	"path"
 	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -33,10 +35,23 @@ func (g *Gateway) openTable() []openRoute {
 		{"/logout", true, g.login.Logout},
 		{web.CardPrefix, false, g.login.Card},
 		{"/workshop/help", false, func(ctx *fasthttp.RequestCtx) { web.Page(ctx, "help", "/") }}, // also for who cannot sign in
+		{"/workshop/agent/", false, g.binary},
 		{"/robots.txt", false, func(ctx *fasthttp.RequestCtx) {
 			web.Plain(ctx, fasthttp.StatusOK, "User-agent: *\nDisallow: /\n")
 		}},
 	}
+}
+
+// binary is the agent itself, for who knows its digest: the script of an invitation.
+func (g *Gateway) binary(ctx *fasthttp.RequestCtx) {
+	if sum := cluster.Ref(path.Base(web.RawPath(ctx))); g.cfg.Binary != nil && sum.Valid() {
+		if f, err := g.cfg.Binary(string(sum)); err == nil {
+			ctx.SetContentType("application/octet-stream")
+			ctx.SetBodyStream(f, -1)
+			return
+		}
+	}
+	web.Plain(ctx, fasthttp.StatusNotFound, "404: Not Found")
 }
 
 // public answers the few paths that need no sign-in, and says whether it did.

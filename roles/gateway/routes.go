@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
+	"github.com/ahelme/comfyume/roles/gateway/ownpacks"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/uploads"
@@ -170,6 +171,8 @@ func (g *Gateway) serverRoutes() []route {
 		{"POST", "/workshop/models", writes, ownmodels.MaxAsked, g.models.Fetch},
 		{"POST", "/workshop/models/ask", writes, ownmodels.MaxAsked, g.models.Ask},
 		{"POST", "/workshop/models/remove", writes, ownmodels.MaxAsked, g.models.Remove},
+		{"GET", "/workshop/packs", reads, 0, g.packs.List},
+		{"POST", "/workshop/packs", writes, ownpacks.MaxAsked, g.packs.Ask},
 		{"GET", "/workshop/queue", reads, 0, g.prompts.Waiting},
 		{"GET", "/workshop/class", reads, 0, g.seats.Class},
 		{"POST", "/workshop/look", writes, seat.MaxHand, g.seats.Look},

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"encoding/json"
 	"strconv"
 
@@ -22,6 +23,7 @@ const maxGrown = 100
 // nodes that use it.
 type dynamic struct {
 	choices  map[string][]InputSpec // what each choice of a combo brings; "" of a slot
+	first    string                 // of the choices
 	grows    []InputSpec            // the first is what one that grows has more of
 	names    []string               // theirs, if not prefix and a number
 	prefix   string
@@ -52,6 +54,7 @@ func parseDynamic(typ string, config rawjson.Object) *dynamic {
 		d.choices = make(map[string][]InputSpec, len(options))
 		for _, o := range options {
 			if option, err := rawjson.ParseObject(o); err == nil {
+				d.first = cmp.Or(d.first, option.Text("key"))
 				inputs, _ := option.Lookup("inputs")
 				d.choices[option.Text("key")] = sectionsOf(inputs)
 			}
@@ -124,4 +127,29 @@ func (in InputSpec) grown(out []InputSpec) []InputSpec {
 		out = append(out, spec)
 	}
 	return out
+}
+
+// Brings are the inputs that come with a choice of a dynamic combo.
+func (in InputSpec) Brings(choice json.RawMessage) []InputSpec {
+	if key, ok := rawjson.Text(choice); ok && in.dynamic != nil {
+		return in.dynamic.choices[key]
+	}
+	return nil
+}
+
+// Initial is the value with which a page makes an input's widget; nil if that is not known.
+func (in InputSpec) Initial() json.RawMessage {
+	switch {
+	case in.Default != nil:
+		return in.Default
+	case in.dynamic != nil:
+		return rawjson.Encode(in.dynamic.first)
+	case len(in.Options) > 0:
+		return in.Options[0]
+	case in.Type == "IMAGECOMPARE":
+		return rawjson.Encode([]string{"", ""})
+	case in.Type == "STRING":
+		return rawjson.Encode("")
+	}
+	return nil
 }

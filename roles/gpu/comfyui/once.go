@@ -22,6 +22,9 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 	defer end(nil)
 	p.mu.Lock()
 	p.end, p.spoke = end, time.Now()
+	if p.next != "" {
+		p.cfg.Dir, p.cfg.Python = p.next, FindPython(p.next)
+	}
 	if !p.wanted { // asked for just now
 		end(&asked{"stopped"})
 	}

@@ -56,6 +56,7 @@ type Config struct {
 	Port      int      // on 127.0.0.1. Required
 	Work      string   // this process's own inputs, outputs and temporary files. Required
 	ModelDirs []string // folders with checkpoints/, loras/ and so on
+	PackDir   string   // a further folder of custom nodes, "" = none
 	Env       []string // KEY=value; no secrets of the agent's
 	Users     sandbox.Users
 	// Busy reports whether a job is there: then a silent ComfyUI is left alone.
@@ -110,6 +111,7 @@ type Process struct {
 	mu     sync.Mutex
 	state  State
 	wanted bool
+	next   string                  // the folder of its next start, "" = the same
 	end    context.CancelCauseFunc // of the run that is on; nil when none is
 	spoke  time.Time               // when it last printed something
 	ends   []time.Time             // of runs that were not steady
@@ -129,7 +131,7 @@ func New(cfg Config) (*Process, error) {
 	}
 	cfg.Pace.fill()
 	if cfg.Python == "" {
-		cfg.Python = findPython(cfg.Dir)
+		cfg.Python = FindPython(cfg.Dir)
 	}
 	p := &Process{cfg: cfg, log: cfg.Logger.With("component", "comfyui", "worker", cfg.Name), wanted: true, kick: make(chan struct{}, 1)}
 	var err error
@@ -140,8 +142,8 @@ func New(cfg Config) (*Process, error) {
 	return p, nil
 }
 
-// findPython looks for the environment that people make beside ComfyUI.
-func findPython(dir string) string {
+// FindPython looks for the environment that people make beside ComfyUI.
+func FindPython(dir string) string {
 	for _, venv := range []string{".venv", "venv"} {
 		if path := filepath.Join(dir, venv, "bin", "python"); exists(path) {
 			return path
@@ -185,6 +187,14 @@ func (p *Process) Tail(n int) []Line { return p.out.tail(n) }
 // Restart ends the process, politely at first, and starts it again. It also
 // starts one that was stopped, and ends the pause of a crash loop.
 func (p *Process) Restart(why string) { p.want(true, why) }
+
+// Move restarts it from another folder, with the Python in there.
+func (p *Process) Move(dir string) {
+	p.mu.Lock()
+	p.next = dir
+	p.mu.Unlock()
+	p.want(p.isWanted(), "switched to "+filepath.Base(dir))
+}
 
 // Stop ends the process until Start or Restart.
 func (p *Process) Stop(why string) { p.want(false, why) }

@@ -93,6 +93,9 @@ func (p *Process) lay() (paths string, err error) {
 	if err != nil {
 		return "", fmt.Errorf("%w; check --models-dir", err)
 	}
+	if p.cfg.PackDir != "" {
+		text = fmt.Appendf(text, "comfyume_packs:\n  custom_nodes: %s\n", quote(p.cfg.PackDir))
+	}
 	if user.Wary() {
 		section, err := closeDoor(parent)
 		if err != nil {

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -222,4 +223,22 @@ func size(s string) int64 {
 		return Unknown
 	}
 	return n
+}
+
+var cudaVersion = regexp.MustCompile(`CUDA (?:UMD )?Version *: *([0-9]+\.[0-9]+)`)
+
+// Driver is the newest that this machine's driver can run, as "CUDA 12.8"; the tool's name if it does not
+// say, "" without one.
+func Driver(ctx context.Context) string {
+	_, tool, err := Reader{}.Read(ctx)
+	if err != nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	out, _ := exec.CommandContext(ctx, string(tool)).Output() // it has just answered
+	if m := cudaVersion.FindSubmatch(out); m != nil {
+		return "CUDA " + string(m[1])
+	}
+	return string(tool)
 }

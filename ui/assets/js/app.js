@@ -12,10 +12,11 @@ import { drawHeader } from "./views/header.js";
 import * as machines from "./views/machines.js";
 import * as people from "./views/people.js";
 import { drawPerson, onPerson } from "./views/person.js";
+import * as plan from "./views/plan.js";
 import * as queue from "./views/queue.js";
 import { clock } from "./words.js";
 
-const views = { class: classView, queue, machines, people };
+const views = { class: classView, queue, machines, people, plan };
 const main = document.getElementById("main");
 
 const page = () => (location.hash.slice(1) in views ? location.hash.slice(1) : "class");

@@ -8,6 +8,8 @@ import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "./verbs/
 import { planDailies } from "./verbs/dailies.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
 import { addMachine } from "./verbs/machines.js";
+import { planDay, rehearse } from "./verbs/plan.js";
+import { addPack } from "./verbs/software.js";
 import { addPeople, toldOfLooks } from "./verbs/people.js";
 import { settings } from "./verbs/settings.js";
 import { openPerson } from "./views/person.js";
@@ -32,6 +34,9 @@ export const commands = () => [
   ...group("Class mode", Object.entries(classModes).map(([mode, m]) => [m.icon, m.words, () => setClass(mode), m.hint])),
   ...group("Workshop", [
     ["plus", "Add a GPU machine", addMachine],
+    ["plus", "Add a pack of custom nodes", addPack],
+    ["play", "Rehearse", rehearse],
+    ["clock", "Plan a day", planDay],
     ["plus", "Add people", addPeople],
     ["print", "New sign-in cards", () => cards()],
     ["eye", view.classroom.told ? "Ask before you look into workspaces" : "The class was told that you may look", toldOfLooks],

@@ -1,7 +1,7 @@
 // Is it paid for, is it safe: the four facts at the top of Machines. A tone says that something must be done.
-import { count, day, list, money, since, span } from "./words.js";
+import { count, day, list, money, since, span, sums } from "./words.js";
 
-export const facts = (view, now) => [cost(view), backup(view, now), copies(view), address(view, now)];
+export const facts = (view, now, costs) => [cost(view, costs), backup(view, now), copies(view), address(view, now)];
 
 /** byCurrency adds up what machines cost; amounts of different currencies stand beside each other. */
 function byCurrency(nodes, field) {
@@ -10,9 +10,9 @@ function byCurrency(nodes, field) {
   return Object.entries(sum).map(([currency, micro]) => money(micro, currency)).join(" + ");
 }
 
-function cost({ nodes }) {
+function cost({ nodes }, costs) {
   const name = "Cost so far";
-  const spent = byCurrency(nodes, "spent");
+  const spent = sums(costs?.spent) || byCurrency(nodes, "spent"); // the leader knows of machines that have left
   const hour = byCurrency(nodes.filter((n) => n.state === "alive" || n.state === "slow"), "price");
   if (!spent && !hour) return { name, words: "Nothing", line: "No machine here has a price" };
   return { name, words: spent || "Nothing", line: hour ? `${hour} an hour now` : "No paid machine is on now" };

@@ -90,7 +90,7 @@ export const priceOf = (view, w) => {
 };
 
 const gone = ["not here", "silent", "unavailable", "crash loop", "lost"];
-const comes = ["booting", "importing nodes", "starting again", "probing", "waiting for ComfyUI", "stopping"];
+const comes = ["being set up", "booting", "importing nodes", "starting again", "probing", "waiting for ComfyUI", "stopping"];
 
 /** isThere reports whether a GPU works or will in a moment. */
 export const isThere = (w) => !gone.includes(w.state) && w.state !== "stopped";

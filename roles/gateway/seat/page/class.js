@@ -17,11 +17,12 @@ import { handouts } from "./handouts.js";
 import { look } from "./look.js";
 import { followModels, models } from "./models.js";
 import { openAsked } from "./open.js";
+import { followPacks, packs } from "./packs.js";
 import { queue, said } from "./said.js";
 import { follow, waiting } from "./waiting.js";
 import { pages } from "./ways.js";
 
-const parts = [said, queue, look, handouts, models, waiting, pages, hand];
+const parts = [said, queue, look, handouts, models, packs, waiting, pages, hand];
 
 let now = null;
 
@@ -47,6 +48,7 @@ function close(card) {
 
 follow(show);
 followModels(show);
+followPacks(show);
 openAsked();
 
 // The gateway tells only pages that said on their socket that they understand it: others

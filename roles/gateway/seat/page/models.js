@@ -7,7 +7,7 @@ const wanted = new Map(); // by link: { name, folder, link, words }
 const read = new Set(); // licences, by their model
 let licences = {}, loaded = [];
 
-function nodes() {
+export function nodes() {
   const graph = app.rootGraph ?? app.graph;
   return [graph, ...(graph?.subgraphs?.values() ?? [])].flatMap((g) => g?.nodes ?? []);
 }

@@ -1,28 +1,55 @@
 // Machines: add one, take one away, look into one, and what to do when one is lost.
 import { el } from "../dom.js";
-import { get, post } from "../feed.js";
+import { get } from "../feed.js";
 import { copyable, dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { view } from "../store.js";
-import { clock, list } from "../words.js";
+import { clock, day, list } from "../words.js";
 import { act, ask, can } from "./do.js";
 
 const step = (...children) => el("li", el("div.stack", ...children));
 
-/** addMachine is one dialog with one text: no address, no port, no order of commands to keep in mind. */
-export const addMachine = can(async () => {
-  const [why, invitation] = await post({}, "api/invite");
-  const text = why
-    ? el("div.trouble", { "data-tone": "hold" }, el("b", "This node can't make an invitation"), el("span", why))
-    : [copyable(invitation.command, "Command", toast), el("span.quiet.small", `The key is good for one machine, until ${clock(Date.parse(invitation.expires))}.`)];
+const invitations = {
+  script: ["A virtual machine with Ubuntu (Verda, Lambda)", "Paste this as its startup script, or user data"],
+  container: ["A container (RunPod, Vast.ai)", "Paste this as its start command"],
+  command: ["A machine that has the agent and a running ComfyUI", "Run this there"],
+};
+
+/** addMachine ends in one text: no address, no port, no order of commands to keep in mind. */
+export const addMachine = can(() => {
+  const kind = el("select", Object.entries(invitations).map(([value, [words]]) => el("option", { value }, words)));
+  const share = el("input", { placeholder: "HOST:/PATH, or /workspace" }), price = el("input", { placeholder: "0.70 EUR" });
+  const models = el("input", { type: "checkbox", checked: true });
+  const blank = el("div.stack",
+    el("label", "Shared volume, if you have one", share), el("label", "Price per hour, if you know it", price),
+    el("label.inline", models, "Fetch the models of all templates"));
+  kind.onchange = () => (blank.hidden = kind.value === "command");
   dialog({
-    title: "Add a GPU machine",
-    body: el("ol.steps",
-      step(el("b", "Start a machine with a GPU"), el("span.quiet", "Linux with the NVIDIA driver, ComfyUI and its models, and comfyume-agent. It needs no open port.")),
-      step(el("b", "Run this there"), text),
-      step(el("b", "It stands here when it is ready"), el("span.quiet", "A GPU appears under Machines, and the jobs that wait begin."))),
+    title: "Add a GPU machine", yes: "Make the text", body: [el("label", "What is it?", kind), blank],
+    do: async (box) => {
+      const volume = share.value.trim(), mounted = volume.startsWith("/");
+      const settings = { share: mounted ? volume : "", "gpu-price": price.value.trim().toUpperCase() };
+      const wish = { nfs: mounted ? "" : volume, settings, no_models: blank.hidden || !models.checked };
+      const made = await ask(wish, "api/invite");
+      if (made) box.addEventListener("close", () => showInvitation(made, kind.value));
+      return Boolean(made);
+    },
   });
 });
+
+function showInvitation(made, kind) {
+  const until = Date.parse(made.expires);
+  dialog({
+    title: "Add a GPU machine", wide: true,
+    body: [(made.notes ?? []).map((note) => el("p.trouble", { "data-tone": "hold" }, note)), el("ol.steps",
+      step(el("b", "Rent a machine with a GPU"),
+        el("span.quiet", "With the NVIDIA driver, and 50 GB of disk beside the models. It needs no open port.")),
+      step(el("b", invitations[kind][1]), copyable(made[kind], "Text to paste", toast),
+        made.key && el("span.quiet.small", `It is good for one machine, until ${day(until)}, ${clock(until)}.`)),
+      step(el("b", "Watch it under Machines"),
+        el("span.quiet", "If it is not there two minutes after it has booted, read its log at the provider.")))],
+  });
+}
 
 /** recover tells somebody under pressure what is safe, what goes on, and the next step. */
 export async function recover() {

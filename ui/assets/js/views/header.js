@@ -16,6 +16,7 @@ const pages = [
   { key: "queue", words: "Queue", icon: "list" },
   { key: "machines", words: "Machines", icon: "machine" },
   { key: "people", words: "People", icon: "people" },
+  { key: "plan", words: "Plan", icon: "clock" },
 ];
 
 export function drawHeader(page) {

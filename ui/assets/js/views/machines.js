@@ -1,19 +1,22 @@
 // Machines, for the same person on another day: is everything there, is it safe, what does it cost.
-import { el, keep } from "../dom.js";
+import { el } from "../dom.js";
 import { facts } from "../facts.js";
 import { icon } from "../icons.js";
 import { button } from "../parts/button.js";
-import { menu } from "../parts/menu.js";
+import { fill as fillList, folded, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { jobProgress, progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
+import { followPlan, plan } from "../plan.js";
 import { gpuState, pauseOf, priceOf, short } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/machines.js";
 import { prefetch } from "../verbs/models.js";
+import { setPrice } from "../verbs/plan.js";
 import { bytes, clock, count, money, since, span, upper } from "../words.js";
 import { followModels, gapOf, modelsCard } from "./models.js";
+import { drawSoftware, packsCard, softwareCard } from "./software.js";
 
 export const title = "Machines";
 
@@ -53,6 +56,7 @@ function costOf(n) {
 
 const nodeActs = (n) => [
   { icon: n.drained ? "play" : "pause", words: n.drained ? "Give it jobs again" : "No new jobs here", hint: n.drained ? "" : "What runs goes on to its end.", run: () => verbs.drain(n) },
+  n.roles.includes("gpu") && { icon: "gauge", words: "Set its price", run: () => setPrice(n) },
   ...(["dead", "silent", "left"].includes(n.state) ? ["-", { icon: "close", words: "Remove for good", danger: true, run: () => verbs.forget(n) }] : []),
 ];
 
@@ -70,14 +74,7 @@ function gpuActs(w, held) {
   ];
 }
 
-const more = (name, items) =>
-  items.length > 0 && button("", { icon: "more", look: "plain", label: `Actions for ${name}`, press: (e) => menu(e.currentTarget, items) });
-
 const meter = (percent, name, tone, words) => el("div.when", progress(percent, name, tone), el("span.small", words));
-
-const section = (words, content, act) => el("section.card", el("div.line.head", el("h2.grow", words), act), content);
-
-const folded = (words, hint, content) => el("details.card", el("summary", icon("down"), el("b", words), el("span.quiet.cut", hint)), content);
 
 const scripts = section("Scripts of custom nodes", lists.packs);
 const problems = section("Look at this", lists.problems);
@@ -89,27 +86,27 @@ export function mount(main) {
   main.replaceChildren(el("div.page",
     lists.facts, problems,
     section("GPUs", lists.gpus, add),
+    softwareCard,
     section("All machines", [nodes, el("div.pad", survives)]),
     el("div.halves", section("Workflow templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
+    packsCard,
     modelsCard,
     folded("Who did what", "the newest first", lists.audit),
     folded("Copies of the workshop data", "for experts", el("div", lists.log, expert))));
   draw();
   followModels(draw);
+  followPlan(packsCard, draw);
 }
 
-/** fill draws a list, or says why it is empty. */
-function fill(name, items, key, draw, none) {
-  if (items.length) keep(lists[name], items, key, draw);
-  else keep(lists[name], [{ none }], "none", () => el("li.quiet", none));
-}
+const fill = (name, ...how) => fillList(lists[name], ...how);
 
 export function draw() {
   const at = now();
   const ago = (time) => (time ? since(at - time) : "");
   const gpus = view.workers.map((w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) }));
   const wrong = view.attention.filter((a) => !a.user);
-  fill("facts", facts(view, at), "name", fact);
+  drawSoftware();
+  fill("facts", facts(view, at, plan?.costs), "name", fact);
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
   fill("gpus", gpus, "id", gpuCard, "No GPU machine yet. People can edit, and their jobs wait.");
@@ -128,7 +125,7 @@ export function draw() {
 const nameOf = (id) => view.workers.find((w) => w.id === id)?.name || id;
 
 /** still is a worker without what moves all the while: its card is drawn when something happened. */
-const still = ({ percent, at, ...w }) => ({ ...w, load: Math.round(w.load / 10) * 10, vram_free: Math.round(w.vram_free / 1e9) });
+const still = ({ percent, at, ...w }) => ({ ...w, load: w.load < 0 ? -1 : Math.round(w.load / 10) * 10, vram_free: Math.round(w.vram_free / 1e9) });
 
 /** fact is one thing to know, with a colour only if something has to be done. */
 const fact = (f) => el("li.card", { "data-tone": f.tone }, el("h2", f.name), el("b", { class: f.tone && "tone" }, f.words), el("span.quiet.small", f.line));
@@ -152,9 +149,6 @@ function gpuCard({ w, s, held, price }) {
     s.job ? jobProgress(s.job, w.name || w.id) : progress(0, w.name || w.id, s.tone),
     el("dl", rows.map(([name, value]) => el("div", el("dt", name), el("dd.cut", { title: value }, value)))));
 }
-
-/** row is a line of a list: a name, what to know of it, and something at its end. */
-const row = (name, line, ...end) => el("li", el("div.grow", el("b", name), line && el("span.sub", line)), end);
 
 function template(t) {
   const lacks = t.lacks || t.damaged || !t.runs.length;

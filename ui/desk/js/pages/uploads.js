@@ -3,6 +3,7 @@ import { $, button, el, keep, link, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, post } from "../parts/gate.js";
 import { folderOf, myModels, readModels } from "../parts/models.js";
+import { myPacks, readPacks } from "../parts/packs.js";
 import { act } from "../parts/notices.js";
 import { send } from "../parts/send.js";
 import { clock, day, size } from "../parts/words.js";
@@ -84,7 +85,7 @@ $("#main").replaceChildren(
   el("div.drop", el("p", "Drop footage, pictures, sound or models here."), picker,
     button("Choose files", { icon: "up", look: "main", press: () => picker.click() })),
   el("ul#coming.rows", { "aria-label": "On their way" }),
-  myModels,
+  myModels, myPacks,
   el("section#files.stack", { hidden: true },
     el("div.line", el("h2.grow", "Latest uploads"), link("Remove files", "files", { look: "plain" })),
     el("ul#stored.rows")));
@@ -95,3 +96,4 @@ addEventListener("drop", (e) => {
 });
 addEventListener("beforeunload", (e) => [...chosen].some((c) => !c.trouble) && e.preventDefault());
 act(read());
+readPacks();

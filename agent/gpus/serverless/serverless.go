@@ -1,4 +1,15 @@
-package gpus
+// Package serverless is containers that come and go with the jobs.
+//
+// A serverless platform starts a container when a request comes and ends it when
+// none is open. Its load balancer is blind: jobs never go through it. The agent
+// in the container dials out and claims like any other, and two things keep the
+// platform content:
+//
+//	GET  /      answers its probe at once, as /health does
+//	POST /work  stays open until this replica has nothing to do
+//
+// On the other side the node that leads keeps one request open per wanted replica.
+package serverless
 
 import (
 	"context"
@@ -6,8 +17,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,19 +24,8 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/life"
-	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster/listener"
 )
-
-// A serverless platform starts a container when a request comes and ends it when
-// none is open. Its load balancer is blind: jobs never go through it. The agent
-// in the container dials out and claims like any other, and two things keep the
-// platform content:
-//
-//	GET  /      answers its probe at once
-//	POST /work  stays open until this replica has nothing to do
-//
-// On the other side the node that leads keeps one request open per wanted replica.
 
 // The pace of a replica's open request: it gives the agent time to join and get a
 // first job, and the next job time to come.
@@ -47,7 +45,9 @@ type replica struct {
 
 func (r *replica) run(ctx context.Context) error {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	for _, probe := range []string{"GET /{$}", "GET /health"} { // Verda's command line sets the second
+		mux.HandleFunc(probe, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	}
 	mux.HandleFunc("POST /work", r.work)
 	base, cut := context.WithCancel(context.Background())
 	defer cut()
@@ -171,7 +171,7 @@ func (w *waker) tell(ctx context.Context, want int) {
 		return
 	}
 	pause := wakeAgain
-	if err := w.command(ctx, want); err != nil {
+	if err := life.Hook(ctx, w.target, "COMFYUME_REPLICAS="+strconv.Itoa(want)); err != nil {
 		w.log.Warn("the wake command failed", "err", err)
 		pause = wakeAfterFail
 	}
@@ -198,20 +198,8 @@ func (w *waker) hold(ctx context.Context) error {
 	return nil
 }
 
-func (w *waker) command(ctx context.Context, want int) error {
-	ctx, cancel := context.WithTimeout(ctx, hookWithin)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "sh", "-c", w.target) //nolint:gosec // the admin's own
-	cmd.Env = append(withoutSecrets(os.Environ()), "COMFYUME_REPLICAS="+strconv.Itoa(want))
-	cmd.WaitDelay = time.Second
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(out[:min(len(out), 300)])))
-	}
-	return nil
-}
-
-// StartServerless starts what was asked for.
-func StartServerless(cfg *config.Config, n *node.Node, stack *life.Stack, working func() bool) error {
+// Start starts what was asked for. wanted is how many replicas there is work for, 0 unless this node leads.
+func Start(cfg *config.Config, stack *life.Stack, working func() bool, wanted func() int) error {
 	if addr := cfg.ProbeListen; addr != "" {
 		ln, err := listener.Open(cfg.Logger, "probe-listen", addr, listener.Usual())
 		if err != nil {
@@ -220,8 +208,8 @@ func StartServerless(cfg *config.Config, n *node.Node, stack *life.Stack, workin
 		r := &replica{ln: ln, joins: replicaJoins, rests: replicaRests, working: working}
 		stack.Run("platform's probe", r.run)
 	}
-	if cfg.Wake != "" && n.Core != nil {
-		w := &waker{target: cfg.Wake, token: cfg.WakeToken, most: cfg.WakeReplicas, wanted: n.Core.OpenJobs, log: cfg.Logger, client: &http.Client{}}
+	if cfg.Wake != "" {
+		w := &waker{target: cfg.Wake, token: cfg.WakeToken, most: cfg.WakeReplicas, wanted: wanted, log: cfg.Logger, client: &http.Client{}}
 		stack.Run("wake", w.run)
 	}
 	return nil

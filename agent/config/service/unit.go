@@ -1,4 +1,8 @@
-package config
+// Package service writes what keeps an agent running: a systemd unit, or a job of launchd for the Mac. It
+// promises that neither has a secret in it. It refuses to install them.
+//
+//	unit.go  systemd      launchd.go  launchd
+package service
 
 import (
 	"fmt"
@@ -11,18 +15,19 @@ import (
 
 	"github.com/shirou/gopsutil/v4/mem"
 
+	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
 )
 
 // Unit is what a systemd unit needs beside the settings.
 type Unit struct {
 	Binary string // absolute path of the agent
-	User   string // "" chooses: root where ComfyUI is started as another user, else ServiceUser
+	User   string // "" chooses: root where ComfyUI is started as another user, else User
 	Memory string // a size, "none", or "" for a share of this machine's
 }
 
-// ServiceUser runs the agent where nothing needs root.
-const ServiceUser = "comfyume"
+// User runs the agent where nothing needs root.
+const User = "comfyume"
 
 // serviceState is the state folder of a service that was given no other.
 const serviceState = "/var/lib/comfyume"
@@ -37,11 +42,6 @@ const (
 	stopSlack  = 15 * time.Second
 )
 
-// Opening is how long the manager waits for a node that gives no sign while it
-// opens. One that gives signs may take as long as it needs: a person may have to
-// open a link first, or another machine to be started.
-const Opening = 2 * time.Minute
-
 // Written is a unit, the user it runs as, and what is to be done before it can start.
 type Written struct {
 	Text  string
@@ -49,14 +49,14 @@ type Written struct {
 	Notes []string
 }
 
-// Unit writes the systemd unit of a node with these settings. Flags and
+// Systemd writes the systemd unit of a node with these settings. Flags and
 // environment become its command line; secrets do not: Notes name them.
-func (v *Values) Unit(u Unit) (Written, error) {
+func Systemd(v *config.Values, u Unit) (Written, error) {
 	c, err := v.Config()
 	if err != nil {
 		return Written{}, err
 	}
-	if !v.given("state-dir") {
+	if !v.Given("state-dir") {
 		c.StateDir = serviceState // whoever asks for the unit has a default of their own
 	}
 	memory, err := memoryMax(u.Memory, &c)
@@ -65,8 +65,8 @@ func (v *Values) Unit(u Unit) (Written, error) {
 	}
 	w := unitWriter{c: &c, v: v, binary: u.Binary, user: u.User, memory: memory}
 	if w.user == "" {
-		w.user = ServiceUser
-		if c.Has(cluster.GPU) && (c.ComfyUIDir != "" || c.IdleHook != "" || c.DeadManHook != "") {
+		w.user = User
+		if c.Has(cluster.GPU) && (c.Starts() || c.IdleHook != "" || c.DeadManHook != "") {
 			w.user = "root"
 		}
 	}
@@ -75,8 +75,8 @@ func (v *Values) Unit(u Unit) (Written, error) {
 }
 
 type unitWriter struct {
-	c                    *Config
-	v                    *Values
+	c                    *config.Config
+	v                    *config.Values
 	binary, user, memory string
 	text                 strings.Builder
 	notes                []string
@@ -89,7 +89,7 @@ func (w *unitWriter) line(format string, args ...any) {
 func (w *unitWriter) write() {
 	c := w.c
 	w.line("# Written by comfyume-agent unit. Change what is yours in a drop-in: systemctl edit comfyume")
-	w.line("[Unit]\nDescription=ComfyuME node (%s)\nDocumentation=https://github.com/ahelme/comfyume", JoinRoles(c.Roles))
+	w.line("[Unit]\nDescription=ComfyuME node (%s)\nDocumentation=https://github.com/ahelme/comfyume", config.JoinRoles(c.Roles))
 	w.line("Wants=network-online.target\nAfter=network-online.target remote-fs.target\nRequiresMountsFor=%s", quoted(c.StateDir))
 	w.line("StartLimitIntervalSec=10min\nStartLimitBurst=20")
 	w.line("\n[Service]\nType=notify\nNotifyAccess=main\nExecStart=%s", w.command())
@@ -97,7 +97,7 @@ func (w *unitWriter) write() {
 		w.line("# Secrets, one KEY=value a line, e.g. ADMIN_PASSWORD=...; mode 0600.\nEnvironmentFile=-%s", SecretsFile)
 	}
 	w.line("User=%s\nSyslogIdentifier=comfyume", w.user)
-	w.line("# The node says when it can take work, and while it opens that it still does something.\nTimeoutStartSec=%.0f", Opening.Seconds())
+	w.line("# The node says when it can take work, and while it opens that it still does something.\nTimeoutStartSec=%.0f", config.Opening.Seconds())
 	w.line("# A node that hangs is started again; what all of it was doing is in the journal then.\nWatchdogSec=%.0f", signOfLife.Seconds())
 	w.line("# Not after an end that somebody asked for (0), or with settings that cannot work (2).\nRestart=always\nRestartSec=2\nRestartPreventExitStatus=0 2")
 	w.line("# The agent ends its ComfyUIs itself, and puts their jobs back first.\nKillMode=mixed\nTimeoutStopSec=%.0f", (c.Grace + stopSlack).Seconds())
@@ -113,25 +113,33 @@ func (w *unitWriter) write() {
 }
 
 // starts reports whether this node starts ComfyUI.
-func (w *unitWriter) starts() bool { return w.c.Has(cluster.GPU) && w.c.ComfyUIDir != "" }
+func (w *unitWriter) starts() bool { return w.c.Has(cluster.GPU) && w.c.Starts() }
 
 // command is the line that starts the agent as it is set here.
 func (w *unitWriter) command() string {
-	words := []string{quoted(w.binary), "run", quoted("--state-dir=" + w.c.StateDir)}
-	for _, r := range w.v.rows {
-		if r.Secret || r.Shown() != r.Text || r.Name == "state-dir" || r.Origin == FromDefault || r.Origin == FromEnvFile {
+	words := w.arguments()
+	for i := range words {
+		words[i] = quoted(words[i])
+	}
+	return strings.Join(words, " \\\n  ")
+}
+
+func (w *unitWriter) arguments() []string {
+	words := []string{w.binary, "run", "--state-dir=" + w.c.StateDir}
+	for _, r := range w.v.All() {
+		if r.Secret || r.Shown() != r.Text || r.Name == "state-dir" || r.Origin == config.FromDefault || r.Origin == config.FromEnvFile {
 			continue
 		}
 		text := r.Text
 		switch {
-		case r.Shape == Path:
-			text = Absolute(text)
+		case r.Shape == config.Path:
+			text = config.Absolute(text)
 		case r.Name == "models-dir":
 			text = strings.Join(w.c.ModelDirs, ",")
 		}
-		words = append(words, quoted("--"+r.Name+"="+text))
+		words = append(words, "--"+r.Name+"="+text)
 	}
-	return strings.Join(words, " \\\n  ")
+	return words
 }
 
 // quoted is a word as systemd reads it back.
@@ -159,8 +167,8 @@ func (w *unitWriter) folders() {
 			named = append(named, d)
 		}
 	}
-	named = append(named, c.keepFolders()...)
-	if c.Network == NetLoopback && !c.Dev {
+	named = append(named, c.KeepFolders()...)
+	if c.Network == config.NetLoopback && !c.Dev {
 		named = append(named, c.LoopbackDir)
 	}
 	if len(made) > 0 {
@@ -170,7 +178,10 @@ func (w *unitWriter) folders() {
 		}
 		w.line("StateDirectory=%s\nStateDirectoryMode=%s", strings.Join(made, " "), mode)
 	}
-	for _, d := range c.ModelDirs {
+	for _, d := range append([]string{c.Share}, c.ModelDirs...) {
+		if d == "" || c.Share != "" && strings.HasPrefix(d, c.Share+"/") {
+			continue
+		}
 		w.line("ReadWritePaths=%s", quoted("-"+d)) // models are fetched into it; a share may come later
 	}
 	for _, d := range named {
@@ -195,7 +206,7 @@ func (w *unitWriter) fence() {
 	if !w.below("/tmp", "/var/tmp") {
 		w.line("PrivateTmp=yes")
 	}
-	w.line("ProtectKernelTunables=yes\nProtectKernelModules=yes\nProtectKernelLogs=yes\nProtectClock=yes\nProtectHostname=yes")
+	w.line("ProtectKernelTunables=yes\nProtectKernelModules=yes\nProtectKernelLogs=yes\nProtectHostname=yes")
 	if !w.starts() {
 		w.line("ProtectControlGroups=yes")
 	}
@@ -204,7 +215,8 @@ func (w *unitWriter) fence() {
 		w.line("SystemCallArchitectures=native\nSystemCallFilter=@system-service\nSystemCallErrorNumber=EPERM\nUMask=0077")
 	}
 	if !w.c.Has(cluster.GPU) {
-		w.line("PrivateDevices=yes\nProtectProc=invisible\nRemoveIPC=yes")
+		// ProtectClock implies a list of allowed devices (systemd.exec(5)), which would close the GPUs.
+		w.line("PrivateDevices=yes\nProtectClock=yes\nProtectProc=invisible\nRemoveIPC=yes")
 	}
 }
 
@@ -238,13 +250,13 @@ func low(addr string) bool {
 // below reports whether something that the node needs lies under one of the folders.
 func (w *unitWriter) below(tops ...string) bool {
 	c := w.c
-	all := append([]string{w.binary, c.StateDir, c.ComfyUIDir, c.ComfyUIPython}, append(c.ModelDirs, c.keepFolders()...)...)
-	if c.Network == NetLoopback && !c.Dev {
+	all := append([]string{w.binary, c.StateDir, c.ComfyUIDir, c.ComfyUIPython}, append(c.ModelDirs, c.KeepFolders()...)...)
+	if c.Network == config.NetLoopback && !c.Dev {
 		all = append(all, c.LoopbackDir)
 	}
-	for _, r := range w.v.rows {
-		if r.Shape == Path && r.Name != "loopback-dir" {
-			all = append(all, Absolute(r.Text))
+	for _, r := range w.v.All() {
+		if r.Shape == config.Path && r.Name != "loopback-dir" {
+			all = append(all, config.Absolute(r.Text))
 		}
 	}
 	return slices.ContainsFunc(all, func(path string) bool {
@@ -255,41 +267,41 @@ func (w *unitWriter) below(tops ...string) bool {
 // secrets names what was set here and must be brought to the service otherwise.
 func (w *unitWriter) secrets() {
 	for _, r := range w.v.All() {
-		if r.Shown() != r.Text && (r.Origin == FromEnv || r.Origin == FromFlag) {
+		if r.Shown() != r.Text && (r.Origin == config.FromEnv || r.Origin == config.FromFlag) {
 			key := r.Key
-			if r.Origin == FromFlag { // an address with a password in it
+			if r.Origin == config.FromFlag { // an address with a password in it
 				key = r.Env
 			}
 			w.notes = append(w.notes, fmt.Sprintf("%s is set here and not written into the unit: put it into %s (mode 0600)", key, SecretsFile))
 		}
 	}
-	if path := Absolute(w.v.Text("env-file")); path != "" {
+	if path := config.Absolute(w.v.Text("env-file")); path != "" {
 		w.notes = append(w.notes, fmt.Sprintf("%s must be able to read %s", w.user, path))
 	}
 }
 
 // memoryMax is the bound of the unit's memory, ComfyUI included. By itself it
 // leaves the machine something: a node that only holds the table needs little.
-func memoryMax(text string, c *Config) (string, error) {
+func memoryMax(text string, c *config.Config) (string, error) {
 	const none = "none"
 	switch {
 	case text == none:
 		return "infinity", nil
 	case text != "":
-		n, err := parseSize(text)
+		n, err := config.ParseSize(text)
 		if err != nil || n < 256<<20 {
 			return "", cluster.Errorf(cluster.Invalid, "--memory-max=%s: use a size of 256MiB or more, such as 2GiB, or none", text)
 		}
 		return mebibytes(n), nil
 	}
-	all := MemoryLimit("/")
+	all := config.MemoryLimit("/")
 	if m, err := mem.VirtualMemory(); err == nil && (all == 0 || int64(m.Total) < all) { //nolint:gosec // no machine has that much
 		all = int64(m.Total) //nolint:gosec // likewise
 	}
 	switch {
 	case all == 0:
 		return "infinity", nil
-	case c.Has(cluster.GPU) && c.ComfyUIDir != "":
+	case c.Has(cluster.GPU) && c.Starts():
 		return mebibytes(all / 16 * 15), nil
 	}
 	return mebibytes(max(all/2, 512<<20)), nil

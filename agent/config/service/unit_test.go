@@ -1,6 +1,8 @@
-package config_test
+package service_test
 
 import (
+	"encoding/xml"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,9 +11,10 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/config/service"
 )
 
-func unit(t *testing.T, flags map[string]string, env []string, u config.Unit) config.Written {
+func unit(t *testing.T, flags map[string]string, env []string, u service.Unit) service.Written {
 	t.Helper()
 	v, err := config.Load(flags, env)
 	if err != nil {
@@ -20,7 +23,7 @@ func unit(t *testing.T, flags map[string]string, env []string, u config.Unit) co
 	if u.Binary == "" {
 		u.Binary = "/usr/local/bin/comfyume-agent"
 	}
-	w, err := v.Unit(u)
+	w, err := service.Systemd(v, u)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,49 +35,49 @@ func unit(t *testing.T, flags map[string]string, env []string, u config.Unit) co
 func TestUnitOfEachNode(t *testing.T) {
 	for name, c := range map[string]struct {
 		flags     map[string]string
-		unit      config.Unit
+		unit      service.Unit
 		user      string
 		has, lack []string
 	}{
 		"core": {
 			map[string]string{"roles": "gateway,queue"},
-			config.Unit{Memory: "2GiB"},
-			config.ServiceUser,
+			service.Unit{Memory: "2GiB"},
+			service.User,
 			[]string{"StateDirectory=comfyume", "StateDirectoryMode=0700", "CapabilityBoundingSet=CAP_NET_BIND_SERVICE", "AmbientCapabilities=CAP_NET_BIND_SERVICE", "ProtectHome=yes", "PrivateTmp=yes", "PrivateDevices=yes", "ProtectControlGroups=yes", "MemoryMax=2048M", "TimeoutStopSec=45", "KillMode=mixed", "Type=notify", "WatchdogSec=90", "Restart=always"},
 			[]string{"OOMPolicy", "Delegate", "ReadWritePaths"},
 		},
 		"queue alone listens nowhere": {
 			map[string]string{"roles": "queue", "grace": "2m"},
-			config.Unit{Memory: "none"},
-			config.ServiceUser,
+			service.Unit{Memory: "none"},
+			service.User,
 			[]string{"CapabilityBoundingSet=", "MemoryMax=infinity", "TimeoutStopSec=135"},
 			nil,
 		},
 		"starts ComfyUI as another user": {
 			map[string]string{"roles": "gpu", "comfyui-dir": "/opt/ComfyUI", "models-dir": "/mnt/sfs/models,/mnt/more"},
-			config.Unit{},
+			service.Unit{},
 			"root",
 			[]string{"StateDirectory=comfyume comfyume-comfyui", "StateDirectoryMode=0711", "CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_CHOWN CAP_DAC_OVERRIDE CAP_KILL", "OOMPolicy=continue", "Delegate=yes", "TasksMax=infinity", "ProtectHome=read-only", "  --models-dir=/mnt/sfs/models,/mnt/more"},
 			[]string{"PrivateDevices", "SystemCallFilter", "UMask", "AmbientCapabilities", "ProtectControlGroups"},
 		},
 		"starts ComfyUI as itself": {
 			map[string]string{"roles": "gpu", "comfyui-dir": "/opt/ComfyUI"},
-			config.Unit{User: "comfyui"},
+			service.Unit{User: "comfyui"},
 			"comfyui",
 			[]string{"CapabilityBoundingSet=", "AmbientCapabilities="},
 			nil,
 		},
 		"drives a ComfyUI": {
 			map[string]string{"roles": "gpu", "comfyui-url": "http://127.0.0.1:8188"},
-			config.Unit{},
-			config.ServiceUser,
+			service.Unit{},
+			service.User,
 			[]string{"SystemCallFilter=@system-service"},
 			[]string{"PrivateDevices", "OOMPolicy"},
 		},
 		"folders elsewhere": {
 			map[string]string{"roles": "gateway,queue", "state-dir": "/srv/work shop", "backup-to": "dir:/mnt/backup", "templates": "/home/ann/flows", "wheel-dir": "/tmp/wheels"},
-			config.Unit{},
-			config.ServiceUser,
+			service.Unit{},
+			service.User,
 			[]string{`ReadWritePaths="/srv/work shop"`, "ReadWritePaths=/mnt/backup", "ProtectHome=read-only"},
 			[]string{"StateDirectory", "PrivateTmp"},
 		},
@@ -85,7 +88,7 @@ func TestUnitOfEachNode(t *testing.T) {
 				t.Errorf("it runs as %s, want %s", w.User, c.user)
 			}
 			lines := strings.Split(strings.ReplaceAll(w.Text, " \\\n", "\n"), "\n")
-			for _, want := range append(c.has, "User="+c.user, "NoNewPrivileges=yes", "ProtectSystem=strict", "EnvironmentFile=-"+config.SecretsFile) {
+			for _, want := range append(c.has, "User="+c.user, "NoNewPrivileges=yes", "ProtectSystem=strict", "EnvironmentFile=-"+service.SecretsFile) {
 				if !slices.Contains(lines, want) {
 					t.Errorf("it lacks the line %s", want)
 				}
@@ -110,7 +113,7 @@ func TestUnitKeepsWhatWasSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := unit(t, map[string]string{"roles": "gpu", "comfyui-url": "http://ann:topsecret@127.0.0.1:8188", "idle-hook": `echo "100%" $HOME`, "env-file": file},
-		[]string{"ADMIN_PASSWORD=topsecret", "COMFYUME_TS_AUTHKEY=topsecret", "COMFYUME_HOSTNAME=verda-1", "COMFYUME_GRACE=5s"}, config.Unit{User: "gpu"})
+		[]string{"ADMIN_PASSWORD=topsecret", "COMFYUME_TS_AUTHKEY=topsecret", "COMFYUME_HOSTNAME=verda-1", "COMFYUME_GRACE=5s"}, service.Unit{User: "gpu"})
 	for _, want := range []string{"  --hostname=verda-1", "  --grace=5s", "  \"--idle-hook=echo \\\"100%%\\\" $$HOME\"", "  --env-file=" + file} {
 		if !strings.Contains(w.Text, want) {
 			t.Errorf("it lacks %s", want)
@@ -132,7 +135,7 @@ func TestUnitKeepsWhatWasSet(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, bad := range []string{"lots", "1MiB", "-1"} {
-		if _, err := v.Unit(config.Unit{Memory: bad}); err == nil || !strings.Contains(err.Error(), "--memory-max="+bad) {
+		if _, err := service.Systemd(v, service.Unit{Memory: bad}); err == nil || !strings.Contains(err.Error(), "--memory-max="+bad) {
 			t.Errorf("memory %q: %v", bad, err)
 		}
 	}
@@ -160,12 +163,23 @@ func TestSystemdReadsTheUnit(t *testing.T) {
 		{"roles": "gateway,queue", "backup-to": "dir:/mnt/backup", "state-dir": "/srv/work shop"},
 		{"roles": "gpu", "comfyui-dir": "/opt/ComfyUI", "idle-hook": `echo "100%" $HOME; shutdown -h now`},
 	} {
-		w := unit(t, flags, nil, config.Unit{Binary: binary})
+		w := unit(t, flags, nil, service.Unit{Binary: binary})
 		if out, err := check(w.Text); err != nil || out != "" {
 			t.Errorf("%v: %v\n%s\n%s", flags, err, out, w.Text)
 		}
 		if out, err := check(strings.Replace(w.Text, "WatchdogSec=90", "WatchdogSec=soon", 1)); err == nil && out == "" {
 			t.Error("systemd-analyze finds nothing wrong with a unit that is wrong")
 		}
+	}
+}
+
+func TestLaunchd(t *testing.T) {
+	v, _ := config.Load(map[string]string{"roles": "queue,backup", "backup-to": "dir:/Volumes/A & <B>"}, []string{"COMFYUME_TS_AUTHKEY=topsecret"})
+	w, err := service.Launchd(v, "/usr/local/bin/comfyume-agent", "/Users/me")
+	var list struct {
+		Words []string `xml:"dict>array>string"`
+	}
+	if err = errors.Join(err, xml.Unmarshal([]byte(w.Text), &list)); err != nil || !slices.Contains(list.Words, "--backup-to=dir:/Volumes/A & <B>") || strings.Contains(w.Text, "topsecret") || len(w.Notes) != 1 {
+		t.Errorf("%v: %+v", err, w)
 	}
 }

@@ -1,0 +1,51 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
+	"github.com/ahelme/comfyume/agent/doctor"
+	"github.com/ahelme/comfyume/agent/gpus/software"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+type doctorCommand struct {
+	settingFlags `embed:""`
+}
+
+// Run asks the agent. If there is none, or it is still opening, it looks at this machine by itself.
+func (d *doctorCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
+	var found status.Checkup
+	c, silent := connect(t, g)
+	if silent == nil {
+		silent = c.get(ctx, "/api/doctor", nil, &found)
+	}
+	if dir, _ := stateDir(t, g); silent != nil {
+		cfg, err := doctor.Settings(dir, d.given(g), t.env)
+		if err != nil {
+			return &exit{exitUsage, err.Error()}
+		}
+		found = doctor.Alone(ctx, &cfg, silent.Error(), !away(silent))
+	}
+	return cmp.Or(t.show(found, func(w io.Writer) { plan.Checkup(w, found, true) }), map[status.Level]error{status.Fail: plan.Exit(exitFailed), status.Warn: plan.Exit(exitDegraded)}[found.Level])
+}
+
+type comfyCommands struct {
+	plan.ComfyUI `embed:""`
+	Install      comfyInstall `cmd:"" hidden:"" help:"Install the ComfyUI that the environment's settings name, without starting it: for images."`
+}
+
+type comfyInstall struct{}
+
+func (*comfyInstall) Run(ctx context.Context, t *terminal, g *grammar) error {
+	dir, _ := stateDir(t, g)
+	cfg, err := doctor.Settings(dir, nil, t.env)
+	if err == nil {
+		_, err = software.Installer(&cfg).ComfyUI(ctx, cfg.ComfyUIVersion, func(p operations.Phase) { fmt.Fprintln(t.err, p) })
+	}
+	return err
+}

@@ -1,0 +1,190 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Timetable is that noun. Its times are those of the machine on which it is typed.
+type Timetable struct {
+	Ls   stepList   `cmd:"" default:"1" help:"List the steps."`
+	Day  classDay   `cmd:"" help:"Plan a day: warm-up half an hour before, free run, wind-down in the last ten minutes, end."`
+	Add  stepAdd    `cmd:"" help:"Add one step."`
+	Move stepMove   `cmd:"" help:"Move a step to another time."`
+	Skip stepSkip   `cmd:"" help:"Leave a step out."`
+	Rm   stepRemove `cmd:"" help:"Remove a step."`
+}
+
+// When is a time as people type it.
+type When struct {
+	Day  string `arg:"" help:"today, tomorrow, or a date such as 2027-01-18."`
+	Time string `arg:"" help:"Such as 09:00."`
+}
+
+func (w When) millis() (int64, error) {
+	if i := slices.Index([]string{"today", "tomorrow"}, w.Day); i >= 0 {
+		w.Day = time.Now().AddDate(0, 0, i).Format(time.DateOnly)
+	}
+	t, err := time.ParseInLocation("2006-01-02 15:04", w.Day+" "+w.Time, time.Local)
+	if err != nil {
+		return 0, errors.New("give the day as today, tomorrow or 2027-01-18, and the time as 09:00")
+	}
+	return t.UnixMilli(), nil
+}
+
+func clock(millis int64) string { return time.UnixMilli(millis).Format("Mon 2 Jan 15:04 MST") }
+
+// Numbered is the step that a command is about.
+type Numbered struct {
+	Step int64 `arg:"" help:"Its number in the list."`
+}
+
+type (
+	stepList   struct{}
+	stepRemove struct{ Numbered }
+	classDay   struct {
+		When
+		Until    string `arg:"" help:"When it ends, such as 17:00."`
+		Machines int64  `default:"1" help:"How many GPU machines it needs."`
+	}
+	stepAdd struct {
+		When
+		Step string `arg:"" help:"warm-up, free, demo, hands-off, sprint, wind-down or end."`
+		N    int64  `arg:"" optional:"" help:"Machines of a warm-up, or jobs each of a sprint. Default: 1."`
+	}
+	stepMove struct {
+		Numbered
+		When
+	}
+	stepSkip struct {
+		Numbered
+		Undo bool `help:"Have it done after all."`
+	}
+)
+
+// steps gives an order, unless its time was not understood, and prints the timetable.
+func steps(ctx context.Context, a Agent, o status.Order, unread error) error {
+	if unread != nil {
+		return unread
+	}
+	p, err := order(ctx, a, o)
+	if err != nil {
+		return err
+	}
+	return a.Show(map[string]any{"steps": p.Steps}, func(w io.Writer) {
+		fmt.Fprintln(w, "STEP\tWHEN\tSTATE\tWHAT")
+		for _, s := range p.Steps {
+			state := "to come"
+			if s.Skipped {
+				state = "skipped"
+			} else if s.Done {
+				state = "over"
+			}
+			fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", s.ID, clock(s.At), state, s.Words)
+		}
+	})
+}
+
+// Run lists them.
+func (*stepList) Run(ctx context.Context, a Agent) error { return steps(ctx, a, status.Order{}, nil) }
+
+// Run plans it.
+func (c *classDay) Run(ctx context.Context, a Agent) error {
+	from, err := c.millis()
+	until, bad := When{c.Day, c.Until}.millis()
+	return steps(ctx, a, status.Order{Verb: "timetable/day", At: from, Until: until, N: c.Machines}, cmp.Or(err, bad))
+}
+
+// Run adds it.
+func (c *stepAdd) Run(ctx context.Context, a Agent) error {
+	at, err := c.millis()
+	return steps(ctx, a, status.Order{Verb: "timetable/add", At: at, Name: c.Step, N: c.N}, err)
+}
+
+// Run moves it.
+func (c *stepMove) Run(ctx context.Context, a Agent) error {
+	at, err := c.millis()
+	return steps(ctx, a, status.Order{Verb: "timetable/move", At: at, Step: c.Step}, err)
+}
+
+// Run skips it.
+func (c *stepSkip) Run(ctx context.Context, a Agent) error {
+	return steps(ctx, a, status.Order{Verb: map[bool]string{false: "timetable/skip", true: "timetable/unskip"}[c.Undo], Step: c.Step}, nil)
+}
+
+// Run removes it.
+func (c *stepRemove) Run(ctx context.Context, a Agent) error {
+	return steps(ctx, a, status.Order{Verb: "timetable/remove", Step: c.Step}, nil)
+}
+
+// Cost is that noun.
+type Cost struct {
+	Ls     costList `cmd:"" default:"1" help:"Print what was spent, by machine, day and person, and the forecast."`
+	Budget budget   `cmd:"" help:"Set what machines may cost. When it is spent, paid machines finish their jobs and get no more."`
+	Price  price    `cmd:"" help:"Say what an hour of a machine costs, whatever it or its provider says."`
+}
+
+type (
+	costList struct{}
+	budget   struct {
+		Amount []string `arg:"" help:"Such as 200 EUR, or none."`
+		Since  string   `placeholder:"DAY" help:"From which day on it counts. Default: as before, else today."`
+	}
+	price struct {
+		Node   string   `arg:"" help:"Name of the machine."`
+		Amount []string `arg:"" help:"Such as 0.70 EUR."`
+	}
+)
+
+// Run prints them.
+func (*costList) Run(ctx context.Context, a Agent) error {
+	p, err := order(ctx, a, status.Order{})
+	if err != nil {
+		return err
+	}
+	c := p.Costs
+	return a.Show(c, func(w io.Writer) {
+		fmt.Fprintf(w, "spent\t%s\nof that, idle\t%s\nan hour now\t%s\n", c.Spent, c.Idle, c.Hour)
+		if c.Until > 0 {
+			fmt.Fprintf(w, "forecast\t%s by %s\n", c.Forecast, clock(c.Until))
+		}
+		if b := c.Budget; b.Amount > 0 {
+			fmt.Fprintf(w, "budget\t%s of %s spent since %s\n", status.Money(c.Used, b.Currency), status.Money(b.Amount, b.Currency), clock(b.From))
+		}
+		if c.RunsOut > 0 {
+			fmt.Fprintf(w, "lasts until\t%s\n", clock(c.RunsOut))
+		}
+		for i, lines := range [][]status.CostLine{c.Machines, c.Days, c.People} {
+			if len(lines) > 0 {
+				fmt.Fprintf(w, "\n%s\tTIME\tCOST\n", []string{"MACHINE", "DAY", "PERSON"}[i])
+			}
+			for _, l := range lines {
+				fmt.Fprintf(w, "%s\t%s\t%s\n", l.Name, span(l.Millis), l.Cost)
+			}
+		}
+	})
+}
+
+// Run sets it.
+func (c *budget) Run(ctx context.Context, a Agent) (err error) {
+	o := status.Order{Verb: "cost/budget", Amount: strings.TrimPrefix(strings.Join(c.Amount, " "), "none")}
+	if c.Since != "" {
+		if o.At, err = (When{c.Since, "00:00"}).millis(); err != nil {
+			return err
+		}
+	}
+	return tell(ctx, a, o)
+}
+
+// Run sets it.
+func (c *price) Run(ctx context.Context, a Agent) error {
+	return tell(ctx, a, status.Order{Verb: "cost/price", Name: c.Node, Amount: strings.Join(c.Amount, " ")})
+}

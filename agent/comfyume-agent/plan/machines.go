@@ -1,0 +1,128 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/invite"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Invite is node invite.
+type Invite struct {
+	GPU      bool              `name:"gpu" required:"" help:"The machine will run jobs (role gpu). Other nodes are not invited: they join with a key of your own."`
+	TTL      time.Duration     `name:"ttl" default:"24h" help:"How long the key can be used to join."`
+	NFS      string            `name:"nfs" placeholder:"HOST:/PATH" help:"Shared volume to mount, for models and the installed ComfyUI."`
+	Set      map[string]string `mapsep:"none" placeholder:"FLAG=VALUE" help:"A setting of the machine's agent, e.g. --set gpu-price='0.70 EUR'. May be repeated."`
+	NoModels bool              `help:"Do not ask for the models of the templates."`
+	As       string            `enum:"script,container,command" default:"script" help:"script: for a startup script or cloud-init. container: the same as a start command. command: for a machine that has the agent and a running ComfyUI."`
+}
+
+// Run prints the text and nothing else, so that it can go into a file.
+func (i *Invite) Run(ctx context.Context, a Agent, t Talk) error {
+	var inv invite.Invitation
+	if err := a.Ask(ctx, "/api/invite", invite.Wish{TTL: i.TTL.String(), NFS: i.NFS, Settings: i.Set, NoModels: i.NoModels || i.As == "command"}, &inv); err != nil {
+		return err
+	}
+	if inv.Key != "" {
+		inv.Notes = append(inv.Notes, "Its key lets one machine join, until "+inv.Expires.Local().Format(time.DateTime)+".")
+	}
+	for _, note := range inv.Notes {
+		fmt.Fprintln(t, note)
+	}
+	return a.Told(inv, "%s", strings.TrimSpace(map[string]string{"script": inv.Script, "container": inv.Container, "command": inv.Command}[i.As]))
+}
+
+// ComfyUI is that noun, as far as it needs an agent.
+type ComfyUI struct {
+	Ls       versions `cmd:"" help:"List the machines' versions, and how far each is with installing."`
+	Update   update   `cmd:"" help:"Install a version beside the one that runs, rehearse it, and switch if it passes."`
+	Rollback rollback `cmd:"" help:"Go back to the version before, or end a trial."`
+}
+
+type (
+	versions struct{}
+	rollback struct{}
+	update   struct {
+		Version string `arg:"" help:"A release, such as 0.29.0."`
+		Force   bool   `help:"Switch without a rehearsal."`
+	}
+)
+
+func doing(t status.Task) string {
+	if t.Left > 0 {
+		return fmt.Sprintf("%s, about %d min left", t.Words, (t.Left+59)/60)
+	}
+	return t.Words
+}
+
+func failure(w io.Writer, t status.Task) {
+	if t.Failed {
+		fmt.Fprintf(w, "\n%s says:\n  | %s\n-> %s\n", t.Node, strings.Join(t.Lines, "\n  | "), t.Cure)
+	}
+}
+
+func machines(a Agent, p status.Plan) error {
+	return a.Show(map[string]any{"software": p.Software, "machines": p.Machines}, func(w io.Writer) {
+		fmt.Fprintln(w, "MACHINE\tCOMFYUI\tSTATE")
+		for _, m := range p.Machines {
+			fmt.Fprintf(w, "%s\t%s\t%s\n", m.Node, cmp.Or(m.Version, "-"), doing(m.Task))
+		}
+		for _, m := range p.Machines {
+			failure(w, m.Task)
+		}
+	})
+}
+
+// Run lists them.
+func (*versions) Run(ctx context.Context, a Agent) error {
+	p, err := order(ctx, a, status.Order{})
+	if err != nil {
+		return err
+	}
+	return machines(a, p)
+}
+
+// Run goes back.
+func (*rollback) Run(ctx context.Context, a Agent) error {
+	return tell(ctx, a, status.Order{Verb: "comfyui/rollback"})
+}
+
+// Run waits for the verdict. The trial goes on if this command is ended.
+func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
+	if u.Force {
+		return tell(ctx, a, status.Order{Verb: "comfyui/switch", Name: u.Version})
+	}
+	p, err := follow(ctx, a, t, status.Order{Verb: "comfyui/update", Name: u.Version}, func(p status.Plan) string {
+		line := "trying " + u.Version
+		for _, m := range p.Machines {
+			if line += "; " + m.Node + ": " + string(m.Phase); m.Failed && strings.HasPrefix(m.Words, p.Software.Trial) {
+				return ""
+			}
+		}
+		if p.Software.Trial == "" {
+			return ""
+		} else if p.Rehearsal.Running() {
+			return p.Rehearsal.Words
+		}
+		return line
+	})
+	switch {
+	case err != nil:
+		return err
+	case p.Software.Trial != "":
+		return errors.Join(machines(a, p), errors.New("nothing was changed, and machines go on trying. "+cure.EndTrial.Say()))
+	case p.Software.Version != strings.TrimPrefix(u.Version, "v"):
+		return errors.Join(a.Show(p, func(w io.Writer) { report(w, p.Rehearsal) }), errors.New(u.Version+" did not pass, so nothing was changed"))
+	}
+	return a.Show(p, func(w io.Writer) {
+		report(w, p.Rehearsal)
+		fmt.Fprintf(w, "Machines switch to %s when their jobs are done.\n", p.Software.Version)
+	})
+}

@@ -1,0 +1,168 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui/screen"
+	"github.com/dustin/go-humanize"
+)
+
+// Pack is that noun.
+type Pack struct {
+	Ls       packList     `cmd:"" help:"List the packs that were asked for, the environments, and the packs that bring scripts for pages."`
+	Add      packAdd      `cmd:"" help:"Have a pack read, or a newer commit of one, and print what it brings. Nothing is installed."`
+	Show     packShow     `cmd:"" help:"Print what a pack brings."`
+	Approve  packApprove  `cmd:"" help:"Install the commit that was read, into an environment on every GPU machine."`
+	Rm       packRemove   `cmd:"" help:"Decline a pack, or take it out."`
+	Rollback packRollback `cmd:"" help:"Undo the last change of an environment."`
+	Allow    packAllow    `cmd:"" help:"Allow a pack's files in participants' pages, as they are now. If a machine changes them, allow them again."`
+	Forbid   packForbid   `cmd:"" help:"Stop giving a pack's files to pages. Its nodes go on working."`
+}
+
+// Named is the pack that a command is about.
+type Named struct {
+	Pack string `arg:"" help:"Pack, as pack ls calls it."`
+}
+
+type (
+	packList   struct{}
+	packShow   struct{ Named }
+	packRemove struct{ Named }
+	packForbid struct{ Named }
+	packAdd    struct {
+		Pack   string `arg:"" help:"Its name, the name of one of its nodes, or the link of its repository."`
+		Commit string `help:"A tag, branch or whole commit. Default: the newest."`
+	}
+	packApprove struct {
+		Named
+		Commit string `arg:"" help:"The commit, as pack show prints it."`
+		Into   string `placeholder:"ENVIRONMENT" help:"Default: common, or one of its own if it changes libraries."`
+	}
+	packRollback struct {
+		Environment string `arg:"" help:"As pack ls calls it."`
+	}
+	packAllow struct {
+		Named
+		Form string `arg:"" optional:"" help:"Form, as pack ls calls it, where machines have several."`
+	}
+)
+
+// Run lists them. The scripts are known without a leader.
+func (*packList) Run(ctx context.Context, a Agent, t Talk, v status.View) error {
+	p, err := order(ctx, a, status.Order{})
+	if err != nil {
+		fmt.Fprintln(t, err)
+	}
+	return a.Show(map[string]any{"packs": v.Packs, "asked": p.Packs, "environments": p.Environments}, func(w io.Writer) {
+		for _, one := range p.Packs {
+			fmt.Fprintf(w, "%s\t%.10s\t%s\n", one.Name, one.Commit, one.Words)
+		}
+		for _, e := range p.Environments {
+			fmt.Fprintf(w, "\nenvironment %s\n", e.Name)
+			for _, pin := range e.Packs {
+				fmt.Fprintf(w, "  has %s\t%.10s\n", pin.Name, pin.Commit)
+			}
+			for _, t := range e.On {
+				fmt.Fprintf(w, "  on %s\t%s\n", t.Node, t.Words)
+				failure(w, t)
+			}
+		}
+		if len(p.Packs) > 0 {
+			fmt.Fprintln(w)
+		}
+		screen.Packs(w, v)
+	})
+}
+
+// Run waits until it is read.
+func (c *packAdd) Run(ctx context.Context, a Agent, t Talk) error {
+	name := ""
+	p, err := follow(ctx, a, t, status.Order{Verb: "pack/ask", Name: c.Pack, Commit: c.Commit}, func(p status.Plan) string {
+		if name, _, _ = strings.Cut(cmp.Or(p.Words, name), ":"); find(p, name).State == operations.Reading {
+			return "reading " + name
+		}
+		return ""
+	})
+	if err != nil {
+		return err
+	}
+	if one := find(p, name); one.State == operations.Unreadable {
+		return fmt.Errorf("%s: %s", one.Link, one.Said)
+	}
+	return (&packShow{Named{name}}).Run(ctx, a)
+}
+
+func find(p status.Plan, name string) status.AskedPack {
+	if i := slices.IndexFunc(p.Packs, func(o status.AskedPack) bool { return strings.EqualFold(o.Name, name) }); i >= 0 {
+		return p.Packs[i]
+	}
+	return status.AskedPack{}
+}
+
+// Run prints it.
+func (c *packShow) Run(ctx context.Context, a Agent) error {
+	all, err := order(ctx, a, status.Order{})
+	p := find(all, c.Pack)
+	if p.Name == "" {
+		return cmp.Or(err, error(cluster.Errorf(cluster.NotFound, "Nobody has asked for a pack %q: %s", c.Pack, cure.SeePacks.Say())))
+	}
+	return a.Show(p, func(w io.Writer) {
+		row := func(name string, lines ...string) {
+			fmt.Fprintf(w, "%s\t%s\n", name, strings.ReplaceAll(cmp.Or(strings.Join(lines, "\n"), "-"), "\n", "\n\t"))
+		}
+		row(p.Name, strings.TrimSpace(p.Words+"\n"+p.Said))
+		row("asked by", strings.Trim(fmt.Sprint(p.AskedBy), "[]"))
+		row("from", p.Link)
+		row("commit", p.Commit)
+		row("size", humanize.Bytes(uint64(p.Bytes)))
+		row("requires", strings.Join(p.Requirements, ", "))
+		row("libraries", p.Changes...)
+		row("its code", p.Does...)
+		row("names hosts", strings.Join(p.Hosts, ", "))
+		row("environment", p.Into)
+		if p.State == operations.Asked {
+			fmt.Fprintf(w, "\n%s\n", cure.ApprovePack.Say(p.Name, p.Commit[:10]))
+		}
+	})
+}
+
+// Run approves it.
+func (c *packApprove) Run(ctx context.Context, a Agent) error {
+	return tell(ctx, a, status.Order{Verb: "pack/approve", Name: c.Pack, Commit: c.Commit, Into: c.Into})
+}
+
+// Run removes it.
+func (c *packRemove) Run(ctx context.Context, a Agent) error {
+	return tell(ctx, a, status.Order{Verb: "pack/remove", Name: c.Pack})
+}
+
+// Run rolls it back.
+func (c *packRollback) Run(ctx context.Context, a Agent) error {
+	return tell(ctx, a, status.Order{Verb: "pack/rollback", Name: c.Environment})
+}
+
+// Run allows its scripts.
+func (c *packAllow) Run(ctx context.Context, a Agent) error {
+	return scripts(ctx, a, status.Action{Verb: status.AllowPack, Pack: c.Pack, Form: c.Form}, "pages get %s when they are reloaded")
+}
+
+// Run forbids them.
+func (c *packForbid) Run(ctx context.Context, a Agent) error {
+	return scripts(ctx, a, status.Action{Verb: status.ForbidPack, Pack: c.Pack}, "pages no longer get %s when they are reloaded")
+}
+
+func scripts(ctx context.Context, a Agent, act status.Action, words string) error {
+	if err := a.Ask(ctx, "/api/act", act, nil); err != nil {
+		return err
+	}
+	return a.Told(map[string]string{"pack": act.Pack, "done": string(act.Verb)}, words, act.Pack)
+}

@@ -1,0 +1,165 @@
+// Package plan is the commands with which a workshop is prepared. It promises that each does what a button
+// does. It refuses to know how an agent is reached.
+//
+//	plan.go   doctor's list, rehearse, notify     machines.go  node invite, comfyui
+//	packs.go  pack                                day.go       timetable, cost
+package plan
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize"
+)
+
+// Agent is the one that commands talk to, and the terminal that they answer at.
+type Agent interface {
+	// Ask posts JSON and reads the answer into out; Get only reads.
+	Ask(ctx context.Context, path string, body, out any) error
+	Get(ctx context.Context, path string, out any) error
+	// Told answers with v as JSON, or with a sentence; Show with v, or with columns.
+	Told(v any, format string, args ...any) error
+	Show(v any, write func(io.Writer)) error
+}
+
+// Talk is where progress and notes go.
+type Talk struct{ io.Writer }
+
+// Exit ends a command that has said everything, with a code.
+type Exit int
+
+func (Exit) Error() string { return "" }
+
+func order(ctx context.Context, a Agent, o status.Order) (p status.Plan, err error) {
+	_, o.Zone = time.Now().Zone()
+	err = a.Ask(ctx, "/api/plan", o, &p)
+	return p, err
+}
+
+// tell gives an order, and says what became of it.
+func tell(ctx context.Context, a Agent, o status.Order) error {
+	p, err := order(ctx, a, o)
+	if err != nil {
+		return err
+	}
+	return a.Told(p, "%s", p.Words)
+}
+
+// follow gives an order and asks until look has no more progress to tell.
+func follow(ctx context.Context, a Agent, t Talk, o status.Order, look func(status.Plan) string) (status.Plan, error) {
+	for last := ""; ; o = (status.Order{}) {
+		p, err := order(ctx, a, o)
+		if err != nil {
+			return p, err
+		}
+		now := look(p)
+		if now == "" {
+			return p, nil
+		} else if now != last {
+			fmt.Fprintln(t, now)
+		}
+		last = now
+		time.Sleep(500 * time.Millisecond)
+	}
+}
+
+func span(millis int64) string {
+	d := time.Duration(millis) * time.Millisecond
+	if d < 10*time.Second {
+		return fmt.Sprintf("%.1fs", d.Seconds())
+	}
+	return d.Round(time.Second).String()
+}
+
+// Checkup writes the doctor's list, with or without what is well.
+func Checkup(w io.Writer, c status.Checkup, all bool) {
+	for _, f := range c.Findings {
+		if all || f.Level != status.OK {
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", strings.ToUpper(string(f.Level)), f.Check, cmp.Or(f.Node, "workshop"), f.What)
+		}
+		if f.Cure != "" {
+			fmt.Fprintf(w, "\t\t\t-> %s\n", f.Cure)
+		}
+	}
+	fmt.Fprintf(w, "\n%s\n", c.Words)
+}
+
+// Rehearse is that command.
+type Rehearse struct {
+	Templates []string `arg:"" optional:"" name:"template" help:"Only these. Default: all."`
+	Last      bool     `xor:"what" help:"Print the last report instead."`
+	Stop      bool     `xor:"what" help:"Stop the rehearsal that is on."`
+}
+
+// Run waits for the end, and fails unless the class can begin.
+func (r *Rehearse) Run(ctx context.Context, a Agent, t Talk) error {
+	o := status.Order{Verb: "rehearsal/begin", Names: r.Templates}
+	if r.Stop {
+		return tell(ctx, a, status.Order{Verb: "rehearsal/stop"})
+	} else if r.Last {
+		o.Verb = ""
+	}
+	p, err := follow(ctx, a, t, o, func(p status.Plan) string {
+		if r.Last || !p.Rehearsal.Running() {
+			return ""
+		}
+		for _, l := range p.Rehearsal.Lines {
+			if l.Result == "" && l.Words != "" {
+				return fmt.Sprintf("%s %s on %s: %s", p.Rehearsal.Words, l.Template, l.Worker, l.Words)
+			}
+		}
+		return p.Rehearsal.Words
+	})
+	var c status.Checkup
+	if err = cmp.Or(err, a.Get(ctx, "/api/doctor", &c)); err != nil {
+		return err
+	}
+	err = a.Show(map[string]any{"rehearsal": p.Rehearsal, "doctor": c}, func(w io.Writer) { report(w, p.Rehearsal); Checkup(w, c, false) })
+	if err == nil && !r.Last && (!p.Rehearsal.Passed || c.Level == status.Fail) {
+		return Exit(1)
+	}
+	return err
+}
+
+func report(w io.Writer, r status.Rehearsal) {
+	fmt.Fprintln(w, "TEMPLATE\tWORKER\tRESULT\tTIME\tPEAK MEMORY\t")
+	for _, l := range r.Lines {
+		took, memory := "-", "-"
+		if l.Result == operations.Passed {
+			took, memory = span(l.Millis), humanize.Bytes(uint64(l.VRAM))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", l.Template, l.Worker, cmp.Or(l.Result, "to come"), took, memory, l.Words)
+		if l.Cure != "" {
+			fmt.Fprintf(w, "\t\t\t\t\t-> %s\n", l.Cure)
+		}
+	}
+	if len(r.Sizes) > 0 {
+		fmt.Fprintf(w, "\nHow many GPUs: %s, replayed\nGPUS\tUSUAL WAIT\tLONG WAIT\tCOST\tSPEED\n", r.Class)
+	}
+	for _, s := range r.Sizes {
+		fmt.Fprintf(w, "%d x %s\t%s\t%s\t%s\t%s\n", s.GPUs, s.Device, span(s.Median), span(s.Long), s.Cost, map[bool]string{true: "as rehearsed", false: "as on that day"}[s.Measured])
+	}
+	fmt.Fprintln(w)
+}
+
+// Notify is that noun.
+type Notify struct {
+	Test notifyTest `cmd:"" help:"Send a message to each address of this node's --notify."`
+}
+
+type notifyTest struct{}
+
+// Run fails unless all took it.
+func (*notifyTest) Run(ctx context.Context, a Agent) error {
+	var sent map[string][]string
+	if err := a.Ask(ctx, "/api/notify", struct{}{}, &sent); err != nil {
+		return err
+	}
+	return a.Told(sent, "sent to %s", strings.Join(sent["to"], ", "))
+}

@@ -1,0 +1,37 @@
+package service
+
+import (
+	"html"
+	"path/filepath"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/config"
+)
+
+// Label is the job's name at launchd.
+const Label = "net.comfyume.agent"
+
+// Launchd writes the property list of a job that runs while its user is signed in, and logs into the
+// folder Library/Logs of their home. launchd reads no file of secrets: the agent does, with --env-file.
+func Launchd(v *config.Values, binary, home string) (Written, error) {
+	c, err := v.Config()
+	if err != nil {
+		return Written{}, err
+	}
+	w := unitWriter{c: &c, v: v, binary: binary, user: "you"}
+	w.line(`<?xml version="1.0" encoding="UTF-8"?>`+"\n"+`<plist version="1.0"><dict>`+"\n<key>Label</key><string>%s</string>\n<key>ProgramArguments</key><array>", Label)
+	for _, word := range w.arguments() {
+		w.line("  <string>%s</string>", html.EscapeString(word))
+	}
+	w.line("</array>\n<key>RunAtLoad</key><true/>\n<key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>")
+	w.line("<key>ExitTimeOut</key><integer>%.0f</integer>", (c.Grace + stopSlack).Seconds())
+	for _, key := range []string{"StandardOutPath", "StandardErrorPath"} {
+		w.line("<key>%s</key><string>%s</string>", key, html.EscapeString(filepath.Join(home, "Library", "Logs", "comfyume.log")))
+	}
+	w.line("</dict></plist>")
+	w.secrets()
+	for i, note := range w.notes {
+		w.notes[i] = strings.Replace(note, SecretsFile, "a file that --env-file names", 1)
+	}
+	return Written{Text: w.text.String(), Notes: w.notes}, nil
+}

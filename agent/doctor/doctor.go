@@ -1,0 +1,178 @@
+// Package doctor says in one list whether a machine and its workshop are fit for a class: what was looked at,
+// how it is, and the cure. It promises to change nothing, to come back although a disk or a driver hangs, and
+// that no advice comes from a rented machine. It works without an agent too, for the machine alone.
+//
+//	doctor.go    the list, and each fault's cure     machine.go   disk, clock, network, certificate, leftovers
+//	gpu.go       driver, share, models, ComfyUI      workshop.go  what only all machines together show
+//	settings.go  those of the last start
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize/english"
+)
+
+// fault is what a machine can find. As a code it travels; level and cure are added where it is shown.
+type fault string
+
+// sign is one line of a machine.
+type sign struct {
+	Check string
+	Fault fault // "" = none
+	What  string
+}
+
+func well(format string, args ...any) []sign { return ill("", format, args...) }
+
+func ill(f fault, format string, args ...any) []sign {
+	return []sign{{Fault: f, What: fmt.Sprintf(format, args...)}}
+}
+
+type remedy struct {
+	level status.Level
+	cure  cure.Cure
+}
+
+func remedies() map[fault]remedy {
+	return map[fault]remedy{
+		"":          {status.OK, ""},
+		"hangs":     {status.Fail, cure.Hangs},
+		"filling":   {status.Warn, cure.MakeRoom},
+		"full":      {status.Fail, cure.MakeRoom},
+		"clock":     {status.Fail, cure.SetClock},
+		"control":   {status.Warn, cure.OpenOutgoing},
+		"port":      {status.Fail, cure.FreePort},
+		"dns":       {status.Fail, cure.SetDNS},
+		"invalid":   {status.Fail, cure.Certificate},
+		"renew":     {status.Warn, cure.Renew},
+		"plain":     {status.Warn, cure.UseTLS},
+		"leftovers": {status.Warn, cure.Leftovers},
+		"driver":    {status.Fail, cure.Driver},
+		"vram":      {status.Warn, cure.OtherUse},
+		"unmounted": {status.Fail, cure.MountShare},
+		"no-folder": {status.Fail, cure.MountModels},
+		"elsewhere": {status.Fail, cure.RightFolder},
+		"damaged":   {status.Fail, cure.ReplaceModel},
+		"pointer":   {status.Fail, cure.FetchLFS},
+		"comfyui":   {status.Fail, cure.StartComfyUI},
+		"no-main":   {status.Fail, cure.RightComfyUI},
+	}
+}
+
+// chart is what a machine says.
+type chart struct {
+	Signs   []sign
+	Now     int64    // its clock at the end
+	Share   string   // the mark of its volume
+	Comfies []string // the ComfyUIs that it drives, as HOST:PORT
+}
+
+// patient is this machine.
+type patient struct {
+	*config.Config
+	running bool
+	share   atomic.Value // string
+}
+
+type check struct {
+	name string
+	look func(*patient, context.Context) []sign
+}
+
+func checks() []check {
+	return []check{
+		{"disk", (*patient).disks},
+		{"tailnet", (*patient).control},
+		{"clock", nil}, // control compares it
+		{"ports", (*patient).ports},
+		{"certificate", (*patient).certificate},
+		{"DNS", (*patient).dns},
+		{"driver", (*patient).driver},
+		{"VRAM", nil}, // driver reads it
+		{"share", (*patient).mounted},
+		{"models", (*patient).models},
+		{"ComfyUI", (*patient).comfyUI},
+		{"leftovers", (*patient).leftovers},
+	}
+}
+
+// within is how long all checks may take. One that hangs in the kernel is left behind.
+const within = 8 * time.Second
+
+func examine(ctx context.Context, cfg *config.Config, running bool) chart {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	p, all := &patient{Config: cfg, running: running}, slices.DeleteFunc(checks(), func(c check) bool { return c.look == nil })
+	found := make([]chan []sign, len(all)) // one send each
+	for i, c := range all {
+		found[i] = make(chan []sign, 1)
+		go func() { found[i] <- c.look(p, ctx) }()
+	}
+	out := chart{Comfies: p.comfies()}
+	for i, c := range all {
+		signs := ill("hangs", "no answer within %s", within)
+		select {
+		case signs = <-found[i]:
+		case <-ctx.Done():
+			if len(found[i]) > 0 {
+				signs = <-found[i]
+			}
+		}
+		for _, s := range signs {
+			s.Check = cmp.Or(s.Check, c.name)
+			out.Signs = append(out.Signs, s)
+		}
+	}
+	out.Share, _ = p.share.Load().(string)
+	out.Now = time.Now().UnixMilli()
+	return out
+}
+
+// findings are a machine's signs, as far as this build knows them. Those of a rented one are in quotes.
+func (c chart) findings(node string, believed bool) (out []status.Finding) {
+	for _, s := range c.Signs[:min(len(c.Signs), 60)] {
+		r, known := remedies()[s.Fault]
+		if !known || !slices.ContainsFunc(checks(), func(c check) bool { return c.name == s.Check }) {
+			continue
+		}
+		if s.What = cluster.Plain(s.What, 400); !believed {
+			s.What = strconv.Quote(s.What)
+		}
+		out = append(out, status.Finding{Check: s.Check, Node: node, Level: r.level, What: s.What, Cure: r.cure.Say()})
+	}
+	return out
+}
+
+// Alone examines a machine whose agent does not answer, and says why it does not.
+func Alone(ctx context.Context, cfg *config.Config, why string, running bool) status.Checkup {
+	agent := status.Finding{Check: "agent", Node: "this machine", Level: status.Warn, What: why, Cure: cure.StartAgent.Say()}
+	return sum(append(examine(ctx, cfg, running).findings(agent.Node, true), agent), "Nothing here stands in the way.", "This machine is not fit yet")
+}
+
+func sum(all []status.Finding, good, bad string) status.Checkup {
+	order := []status.Level{status.Fail, status.Warn, status.OK}
+	slices.SortStableFunc(all, func(a, b status.Finding) int { return slices.Index(order, a.Level) - slices.Index(order, b.Level) })
+	count := map[status.Level]int{}
+	for _, f := range all {
+		count[f.Level]++
+	}
+	out := status.Checkup{Level: all[0].Level, Words: good, Findings: all}
+	if n := count[status.Fail]; n > 0 {
+		out.Words = fmt.Sprintf("%s: %s to fix.", bad, english.Plural(n, "thing", ""))
+	}
+	if n := count[status.Warn]; n > 0 {
+		out.Words += fmt.Sprintf(" %s.", english.Plural(n, "warning", ""))
+	}
+	return out
+}

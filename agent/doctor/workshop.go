@@ -1,0 +1,238 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/operator/rehearsal"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+)
+
+const verbExamine peer.Verb = "doctor"
+
+// Room lets other nodes examine this one, and is what the page and the command line ask. It needs no leader.
+func Room(cfg *config.Config, n *node.Node, view func() status.View) ui.Room {
+	peer.Handle(n.Server, verbExamine, peer.CoreOnly, func(ctx context.Context, _ peer.Who, _ struct{}) (chart, error) {
+		return examine(ctx, cfg, true), nil
+	})
+	return ui.Room{"GET /api/doctor": site.Asked(func(ctx context.Context, _ struct{}) (status.Checkup, error) {
+		w := &ward{View: view(), node: n}
+		if n.Core == nil {
+			w.found = examine(ctx, cfg, true).findings(n.Self.Name, true)
+			w.workers()
+			w.attention()
+			return sum(w.found, "Nothing here stands in the way.", "This machine or its workshop is not fit yet"), nil
+		}
+		w.machines(ctx)
+		for _, look := range []func(){w.workers, w.templates, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
+			look()
+		}
+		return sum(w.found, "The class can begin.", "The class cannot begin yet"), nil
+	})}
+}
+
+// ward is one look at the whole workshop.
+type ward struct {
+	status.View
+	node  *node.Node
+	found []status.Finding
+}
+
+// note adds a finding; advice is "" for none.
+func (w *ward) note(level status.Level, check, node, what, advice string) {
+	w.found = append(w.found, status.Finding{Check: check, Node: node, Level: level, What: what, Cure: advice})
+}
+
+// machines has each examine itself, and compares their clocks, volumes and ComfyUIs.
+func (w *ward) machines(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, within+4*time.Second)
+	defer cancel()
+	nodes := slices.DeleteFunc(slices.Clone(w.Nodes), func(n status.Node) bool { return n.State != reports.StateAlive })
+	charts, errs := make([]chart, len(nodes)), make([]error, len(nodes))
+	var all sync.WaitGroup
+	for i, n := range nodes {
+		all.Go(func() {
+			errs[i] = w.node.Client.Call(ctx, n.ID, verbExamine, struct{}{}, &charts[i])
+			charts[i].Now -= time.Now().UnixMilli()
+		})
+	}
+	all.Wait()
+	shares, drivers := w.node.Core.Machine.Operations().Rehearsal.Shares, map[string]string{}
+	for i, n := range nodes {
+		c := charts[i]
+		if errs[i] != nil {
+			w.note(status.Warn, "agent", n.Name, "it could not be examined: "+life.Sentence(errs[i]), cure.DoctorThere.Say())
+			continue
+		}
+		w.note(status.OK, "version", n.Name, "agent "+n.Version, "")
+		w.found = append(w.found, c.findings(n.Name, n.Part != "")...)
+		if off := (time.Duration(c.Now) * time.Millisecond).Abs(); off > tolerable {
+			w.note(status.Fail, "clock", n.Name, fmt.Sprintf("the clock is %s off that of %s", off.Round(time.Second), w.Head.Node), cure.SetClock.Say())
+		}
+		if c.Share != "" && shares == nil {
+			shares = []string{c.Share}
+		} else if c.Share != "" && !slices.Contains(shares, c.Share) {
+			w.note(status.Warn, "share", n.Name, "it has another volume than the other machines, or than the last rehearsal had", cure.RightVolume.Say())
+		}
+		for _, place := range c.Comfies[:min(len(c.Comfies), peer.MaxWorkers)] {
+			if other := drivers[place]; other != "" {
+				w.note(status.Fail, "ComfyUI", n.Name, fmt.Sprintf("%s and %s drive the same ComfyUI", other, n.Name), cure.OneAgent.Say())
+			}
+			drivers[place] = n.Name
+		}
+	}
+	peers, _ := w.node.Reach.Peers(ctx) // then nobody answered either
+	for _, p := range peers {
+		if p.Relay != "" && p.Online {
+			w.note(status.Warn, "tailnet", p.Name, "it is reached through the relay "+p.Relay+", which is slow for films and models", cure.OpenOutgoing.Say())
+		}
+	}
+}
+
+// workers names each. Those of a machine that was given back are no fault.
+func (w *ward) workers() {
+	up := 0
+	for _, k := range w.Workers {
+		switch drained := slices.ContainsFunc(w.Nodes, func(n status.Node) bool { return n.Name == k.Node && n.Drained != "" }); {
+		case drained || k.State == reports.WorkerGone || k.State == reports.WorkerSilent:
+		case reports.Answers(k):
+			up++
+			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("%s takes jobs: %s on %s", k.ID, k.ComfyUI, k.Device), "")
+		case reports.Starts(k):
+			w.note(status.Warn, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.SeeSoftware.Say())
+		case k.Ours:
+			w.note(status.Fail, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.RestartWorker.Say(k.ID, k.ID))
+		case k.State != reports.WorkerNone:
+			w.note(status.Fail, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.StartComfyUI.Say())
+		}
+	}
+	if up == 0 {
+		w.note(status.Fail, "GPUs", "", "no GPU takes jobs", cure.AddGPU.Say())
+	}
+}
+
+func (w *ward) templates() {
+	runs := 0
+	for _, t := range w.Templates {
+		level, advice := status.Fail, cure.FindModels
+		if len(t.Runs) > 0 {
+			runs, level = runs+1, status.Warn
+		}
+		if strings.Contains(t.Lacks, "node ") {
+			advice = cure.AddPack
+		}
+		if t.Lacks != "" {
+			w.note(level, "templates", "", fmt.Sprintf("%s runs on %s; missing: %s", t.Name, english.Plural(len(t.Runs), "GPU", ""), t.Lacks), advice.Say())
+		}
+	}
+	if runs > 0 {
+		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d have their nodes and models", runs, len(w.Templates)), "")
+	}
+}
+
+// digests finds sound files that are not the ones meant: two VAEs go by one name.
+func (w *ward) digests() {
+	t := w.node.Core.Machine.Catalogue()
+	for _, h := range t.Holdings() {
+		n, _ := w.node.Core.Machine.Node(h.Node)
+		for _, c := range h.Copies {
+			if row := t.Model(c.ID); c.Owner == "" && !w.node.Gone(h.Node) && (c.Trouble == catalogue.Rotten || c.SHA256 != "" && row.SHA256 != "" && c.SHA256 != row.SHA256) {
+				w.note(status.Fail, "models", n.Name, fmt.Sprintf("%q is another file than the one that is meant: its SHA-256 differs", c.Name), cure.FetchOrAccept.Say(row.String(), row.String()))
+			}
+		}
+	}
+}
+
+// quotas names who has nothing left. A limit of 0 is none here.
+func (w *ward) quotas() {
+	const little = 10e6 // bytes: not one film
+	var disk, minutes []string
+	m := w.node.Core.Machine
+	set := m.Settings()
+	m.Jobs(func(t *jobs.Table) {
+		for _, p := range w.People {
+			if q := set.Quota(p.Name); !p.Disabled && q.Bytes > 0 && q.Bytes-p.Disk < little {
+				disk = append(disk, string(p.Name))
+			} else if !p.Disabled && q.Minutes > 0 && t.HadSince(p.Name, w.Now-24*3_600_000, w.Now) >= q.Minutes*60_000 {
+				minutes = append(minutes, string(p.Name))
+			}
+		}
+	})
+	if disk != nil {
+		w.note(status.Fail, "quotas", "", "no disk space is left for "+strings.Join(disk, ", "), cure.DiskForAll.Say(disk[0]))
+	}
+	if minutes != nil {
+		w.note(status.Warn, "quotas", "", "no GPU time is left for "+strings.Join(minutes, ", "), cure.MoreGPUTime.Say(minutes[0]))
+	}
+}
+
+func (w *ward) backups() {
+	if len(w.Backups) == 0 {
+		w.note(status.Warn, "backups", "", "there are none", cure.BackupTo.Say())
+	}
+	for _, b := range w.Backups {
+		last := b.Place + ": none yet"
+		if b.Made > 0 {
+			last = b.Place + ": the last one " + humanize.Time(time.UnixMilli(b.Made))
+		}
+		switch {
+		case b.Problem != "":
+			w.note(status.Fail, "backups", b.Node, last+"; "+b.Problem, cure.BackupAgain.Say())
+		case b.Made == 0:
+			w.note(status.Warn, "backups", b.Node, last, cure.BackupFirst.Say())
+		case w.Now-b.Proven > 7*24*3_600_000:
+			w.note(status.Warn, "backups", b.Node, last+", and no restore was proven in the last week", cure.BackupDrill.Say())
+		default:
+			w.note(status.OK, "backups", b.Node, last+", last proven restore "+humanize.Time(time.UnixMilli(b.Proven)), "")
+		}
+	}
+}
+
+func (w *ward) rehearsed() {
+	t := w.node.Core.Machine.Operations()
+	r := rehearsal.Report(t.Rehearsal)
+	missed := slices.ContainsFunc(w.Templates, func(t status.Template) bool {
+		return !slices.ContainsFunc(r.Runs, func(run operations.Run) bool { return run.Template == t.Name })
+	})
+	switch ours := r.Trial == "" || r.Trial == t.Software.Version; {
+	case ours && r.Count(operations.Failed, operations.Refused) > 0:
+		w.note(status.Fail, "rehearsal", "", r.Words, cure.SeeRehearsal.Say())
+	case !ours || !r.Passed:
+		w.note(status.Warn, "rehearsal", "", r.Words, cure.Rehearse.Say())
+	case time.Since(time.UnixMilli(r.Ended)) > 7*24*time.Hour:
+		w.note(status.Warn, "rehearsal", "", "the last was "+humanize.Time(time.UnixMilli(r.Ended)), cure.Rehearse.Say())
+	case missed:
+		w.note(status.Warn, "rehearsal", "", r.Words+" Not all templates were in it.", cure.Rehearse.Say())
+	default:
+		w.note(status.OK, "rehearsal", "", humanize.Time(time.UnixMilli(r.Ended))+": "+r.Words, "")
+	}
+}
+
+// attention adds what the dashboard warns of, unless it has been said above.
+func (w *ward) attention() {
+	for _, p := range w.Attention {
+		kind, _, _ := strings.Cut(p.Cause, "@")
+		said := slices.Contains([]string{"backup", "certificate", "renewal", reports.NameDisk, status.NoGPU}, kind) ||
+			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || strings.HasSuffix(p.Short, "a damaged model")
+		if p.User == "" && !said {
+			w.note(p.Level, "dashboard", "", p.What, p.Cure)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package software
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/roles/gpu/comfyui"
+	"github.com/ahelme/comfyume/roles/gpu/install"
+	"github.com/ahelme/comfyume/roles/gpu/sensors"
+)
+
+// NoGPU notes that the machine cannot begin.
+func (k *Keeper) NoGPU(err error) {
+	k.tell(operations.SetUp)(operations.Driver)
+	k.failed(operations.SetUp, err)
+}
+
+// SetUp returns ComfyUI when it can be started. Its only error is that of ctx.
+func (k *Keeper) SetUp(ctx context.Context) (install.Base, error) {
+	k.locked(func() { delete(k.report.Tasks, operations.SetUp) })
+	Sweep(k.cfg.Rooms(), Passing)
+	for !k.prepared() {
+		if !Rest(ctx, time.Second) {
+			return install.Base{}, ctx.Err()
+		}
+	}
+	base := install.Base{Dir: k.cfg.ComfyUIDir, Python: cmp.Or(k.cfg.ComfyUIPython, comfyui.FindPython(k.cfg.ComfyUIDir))}
+	k.insist(ctx, operations.SetUp, func(tell install.Tell) (err error) {
+		if usual := k.cfg.UsualModels(); slices.Contains(k.cfg.ModelDirs, usual) {
+			err = os.MkdirAll(usual, 0o755)
+		}
+		if err != nil || !k.cfg.Installs() {
+			return err
+		}
+		if !k.cfg.OnCPU() {
+			if k.in.Torch = sensors.Driver(ctx); k.in.Torch == "" && runtime.GOOS == "linux" {
+				return errors.New("the GPU's driver does not answer, so PyTorch cannot be chosen for it")
+			}
+		}
+		version := k.wanted(ctx)
+		if base.Dir, err = k.in.ComfyUI(ctx, version, tell); err == nil {
+			base.Python = install.PythonOf(base.Dir)
+			k.locked(func() { k.report.Version = version })
+		}
+		return err
+	})
+	return base, ctx.Err()
+}
+
+// wanted is the workshop's version, else this machine's own. A leader of an older build never says.
+func (k *Keeper) wanted(ctx context.Context) string {
+	var o *operations.Orders
+	for range 100 {
+		if k.locked(func() { o = k.orders }); o != nil || !Rest(ctx, 200*time.Millisecond) {
+			break
+		}
+	}
+	return cmp.Or(cmp.Or(o, &operations.Orders{}).Version, strings.TrimPrefix(k.cfg.ComfyUIVersion, "v"))
+}
+
+// Journal is the file of the state folder in which an invitation's script says how far it is with what the
+// agent may not do: system packages and the mount. Its own lines begin with "== ".
+const Journal = "prepare.log"
+
+// prepared reports whether that script, if there is one, is done, and the share is there.
+func (k *Keeper) prepared() bool {
+	tell := k.tell(operations.SetUp)
+	if raw, err := os.ReadFile(filepath.Join(k.cfg.StateDir, Journal)); err == nil && !bytes.HasSuffix(raw, []byte("== done\n")) {
+		text, failed := strings.CutSuffix(string(raw), "== failed\n")
+		if _, rest, mounts := strings.Cut(text, "== share\n"); mounts {
+			tell(operations.Share)
+			text = rest
+		} else {
+			tell(operations.Packages)
+		}
+		if failed {
+			k.failed(operations.SetUp, errors.New(text))
+		}
+		return false
+	}
+	if k.cfg.Share == "" {
+		return true
+	}
+	tell(operations.Share)
+	mark, err := install.Mark(k.cfg.Share)
+	if err != nil {
+		k.failed(operations.SetUp, err)
+	}
+	k.locked(func() { k.report.Share = mark })
+	return err == nil
+}

@@ -1,0 +1,63 @@
+package invite
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"sync"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway/wheels"
+)
+
+// Binaries are the agents that a gateway serves: itself, and those beside it that are called as make dist
+// calls them. They are read when they are first asked for, and again when a file has changed.
+type Binaries struct {
+	mu   sync.Mutex
+	sums map[string]string // by path, size and time
+}
+
+func paths() map[string]string {
+	self, _ := os.Executable() // else there are none
+	out := map[string]string{}
+	for machine, arch := range map[string]string{"x86_64": "amd64", "aarch64": "arm64"} {
+		if out[machine] = filepath.Join(filepath.Dir(self), "comfyume-agent-linux-"+arch); runtime.GOOS == "linux" && runtime.GOARCH == arch {
+			out[machine] = self
+		}
+	}
+	return out
+}
+
+// Digests are theirs, by `uname -m`.
+func (b *Binaries) Digests() map[string]string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	out, sums := map[string]string{}, map[string]string{}
+	for machine, path := range paths() {
+		info, err := os.Stat(path)
+		if err != nil {
+			continue
+		}
+		key := fmt.Sprint(path, info.Size(), info.ModTime())
+		if sums[key] = b.sums[key]; sums[key] == "" {
+			sums[key], err = wheels.Sum(path)
+		}
+		if err == nil {
+			out[machine] = sums[key]
+		}
+	}
+	b.sums = sums
+	return out
+}
+
+// Open opens the one with a digest, or fails with NotFound.
+func (b *Binaries) Open(sum string) (io.ReadCloser, error) {
+	for machine, its := range b.Digests() {
+		if its == sum {
+			return os.Open(paths()[machine])
+		}
+	}
+	return nil, cluster.Errorf(cluster.NotFound, "There is no such file.")
+}

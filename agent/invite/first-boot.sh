@@ -1,0 +1,83 @@
+#!/bin/bash
+# Makes this Ubuntu or Debian machine a GPU machine of {{.Door}}. Run it as root; again does no harm.
+set -eu
+umask 022
+export DEBIAN_FRONTEND=noninteractive
+agent=/usr/local/bin/comfyume-agent state=/var/lib/comfyume secrets=/etc/comfyume/environment
+flags=(--state-dir="$state" --env-file="$secrets"{{range .Flags}} {{word .}}{{end}})
+case $(uname -m) in
+{{- range $machine, $sum := .Digests}}
+{{$machine}}) sum={{$sum}} ;;
+{{- end}}
+*) echo "The gateway has no agent for $(uname -m)." >&2; exit 1 ;;
+esac
+
+settings() { cat "$agent" /etc/comfyume/* /etc/systemd/system/comfyume.service 2>/dev/null | sha256sum; }
+before=$(settings)
+mkdir -p /etc/comfyume "$state"{{with .Share}} {{word .}}{{end}}
+chmod 700 /etc/comfyume "$state"
+# The key opens once. For gated models, put HF_TOKEN=... on a line after it: one that can only read,
+# since at most providers every program on the machine can read this script.
+cat >"$secrets.new" <<'END'
+COMFYUME_TS_AUTHKEY={{.Key}}
+END
+grep -svxFf "$secrets.new" "$secrets" | grep -v ^COMFYUME_TS_AUTHKEY= >"$secrets.kept" || true
+cat "$secrets.new" >>"$secrets.kept"
+chmod 600 "$secrets.kept"
+mv "$secrets.kept" "$secrets"
+rm "$secrets.new"
+
+packages() {
+  [ "$(dpkg-query -W -f '${db:Status-Abbrev}\n' "$@" 2>/dev/null | grep -c '^ii $')" = $# ] && return
+  dpkg --configure -a || true # after a kill
+  apt-get -q update && apt-get -qy -o DPkg::Lock::Timeout=300 --fix-broken install &&
+    apt-get -qy -o DPkg::Lock::Timeout=300 --no-install-recommends install "$@"
+}
+right() { echo "$sum  $1" | sha256sum --check --status 2>/dev/null; }
+fetch() {
+  curl --version >/dev/null 2>&1 || packages curl ca-certificates
+  curl -fsS --speed-time 60 -o "$agent.new" {{word .Door}}"/workshop/agent/$sum" && right "$agent.new" &&
+    chmod 755 "$agent.new" && mv "$agent.new" "$agent"
+}
+until right "$agent" || fetch; do
+  echo "The agent could not be fetched. If the gateway was updated, make a new invitation. Trying again." >&2
+  sleep 15
+done
+
+# What the agent may not do runs beside it, at every boot. The dashboard shows how far it is.
+steps() {
+  { nvidia-smi && nvidia-modprobe -u -c0; } >/dev/null 2>&1 || true # the agent may not load the driver
+  # gcc is for PyTorch's kernels, ffmpeg for previews of films.
+  packages git ca-certificates python3 python3-dev gcc libc6-dev libgomp1 libgl1 ffmpeg{{if .NFS}} nfs-common{{end}} || return
+{{- if .NFS}}
+  echo "== share"
+  mountpoint -q {{word .Share}} || timeout 60 mount -t nfs -o nconnect=16,acdirmax=3 {{word .NFS}} {{word .Share}}
+{{- end}}
+}
+prepare() {
+  until steps >"$1" 2>&1; do echo "== failed" >>"$1"; sleep 15; done
+  echo "== done" >>"$1"
+}
+printf '%s\n' "export DEBIAN_FRONTEND=noninteractive" "$(declare -f packages steps prepare)" \
+  "prepare $state/prepare.log" >/etc/comfyume/prepare
+touch "$state/prepare.log"
+
+if [ -d /run/systemd/system ]; then
+  printf '%s\n' '[Unit]' 'Wants=network-online.target' 'After=network-online.target' '[Service]' \
+    'ExecStart=/bin/bash /etc/comfyume/prepare' '[Install]' 'WantedBy=multi-user.target' \
+    >/etc/systemd/system/comfyume-prepare.service
+  "$agent" unit "${flags[@]}" >/etc/systemd/system/comfyume.service
+  systemctl daemon-reload
+  systemctl enable comfyume-prepare comfyume
+  systemctl reset-failed comfyume 2>/dev/null || true
+  sync
+  verb=restart # a corrected invitation must take hold
+  [ "$before" != "$(settings)" ] || verb=start
+  exec systemctl "$verb" --no-block comfyume-prepare comfyume
+fi
+# A container: this script becomes the agent, unless one answers.
+answer=0
+"$agent" status --state-dir="$state" >/dev/null 2>&1 || answer=$?
+[ "$answer" = 4 ] || exit 0
+flock -n /etc/comfyume bash /etc/comfyume/prepare &
+exec "$agent" run "${flags[@]}"

@@ -1,0 +1,193 @@
+// Package invite is how a blank machine becomes a GPU machine: one script for the provider's console, and the
+// agent's own binary, which gateways serve by its digest. It promises that the script's one secret opens once,
+// and that running it again does no harm. It refuses to rent anything.
+//
+//	invite.go  the key and the script (first-boot.sh)     binaries.go  the agent, for each platform
+package invite
+
+import (
+	"cmp"
+	"context"
+	_ "embed"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/cluster/tailnet"
+	"github.com/ahelme/comfyume/roles/gpu/install"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// Wish is the body of POST /api/invite. All of it may be empty.
+type Wish struct {
+	TTL      string            `json:"ttl"`      // of the key; 24h
+	NFS      string            `json:"nfs"`      // HOST:/PATH, mounted as the share
+	Settings map[string]string `json:"settings"` // of the machine's agent, by flag
+	NoModels bool              `json:"no_models"`
+}
+
+// Invitation answers it.
+type Invitation struct {
+	Key       string    `json:"key"`
+	Expires   time.Time `json:"expires"`
+	Script    string    `json:"script"`
+	Container string    `json:"container"` // the same in one line, as a container's start command
+	Command   string    `json:"command"`   // for a machine that has the agent and a running ComfyUI
+	Notes     []string  `json:"notes"`
+}
+
+// Desk makes invitations.
+type Desk struct {
+	Config   *config.Config
+	Node     *node.Node
+	Door     func() (string, error)
+	Models   func(context.Context, status.ModelAction) (status.Models, error)
+	Binaries Binaries
+}
+
+const verbOffer peer.Verb = "invite/binaries"
+
+// offer is where a gateway is, and the digests of what it serves, by `uname -m`.
+type offer struct {
+	Door    string
+	Digests map[string]string
+}
+
+// Room adds the desk to its node, and is what the page and the command line ask.
+func (d *Desk) Room() ui.Room {
+	peer.Handle(d.Node.Server, verbOffer, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (offer, error) {
+		door, err := d.Door()
+		return offer{door, d.Binaries.Digests()}, err
+	})
+	return ui.Room{"POST /api/invite": site.Asked(d.invite)}
+}
+
+func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
+	cfg := d.Config
+	ttl, err := time.ParseDuration(cmp.Or(w.TTL, "24h"))
+	switch {
+	case err != nil || ttl <= 0:
+		return out, cluster.Errorf(cluster.Invalid, "--ttl takes a duration such as 24h")
+	case cfg.Dev:
+		return out, cluster.Errorf(cluster.Conflict, "this workshop was started with --dev and has no other nodes: start it with --network=loopback or on a tailnet")
+	}
+	s := script{NFS: strings.TrimSpace(w.NFS)}
+	if err := d.Node.AtGateway(ctx, verbOffer, struct{}{}, &s.offer); err != nil {
+		return out, err
+	}
+	table := d.Node.Core.Machine.Operations()
+	if table.Ledger.Spent() {
+		return out, cluster.Errorf(cluster.Quota, "The budget is spent, so no machine is invited. %s", cure.RaiseBudget.Say())
+	}
+	reach := map[string]string{"control-url": cfg.ControlURL}
+	if cfg.Network == config.NetLoopback {
+		reach = map[string]string{"network": cfg.Network, "loopback-dir": cfg.LoopbackDir}
+	}
+	if err := s.set(reach, map[string]string{"comfyui-version": cmp.Or(table.Software.Version, install.Tested)}, w.Settings); err != nil {
+		return out, err
+	}
+	if out, err = d.mint(ctx, ttl); err != nil {
+		return out, err
+	}
+	s.Key = out.Key
+	if out.Script, err = s.text(); err != nil {
+		return out, err
+	}
+	out.Container = fmt.Sprintf(`bash -c 'umask 077; echo %s | base64 -d >/root/first-boot && exec bash /root/first-boot'`, base64.StdEncoding.EncodeToString([]byte(out.Script)))
+	if s.Digests["x86_64"] == "" {
+		out.Notes = append(out.Notes, "Most GPU machines are x86, and the gateway has no agent for those. "+cure.OtherBinary.Say())
+	}
+	if w.NoModels {
+		return out, nil
+	}
+	if _, err := d.Models(ctx, status.ModelAction{Verb: "prefetch"}); err != nil {
+		out.Notes = append(out.Notes, "Not all models of the templates are asked for: "+life.Sentence(err))
+	}
+	return out, nil
+}
+
+func (d *Desk) mint(ctx context.Context, ttl time.Duration) (out Invitation, err error) {
+	cfg, run := d.Config, cure.JoinGPU.Say("http://127.0.0.1:8188")
+	switch {
+	case cfg.Network == config.NetLoopback:
+		return Invitation{Command: run + " --network=loopback --loopback-dir=" + cfg.LoopbackDir + " --state-dir=DIR", Expires: time.Now().Add(ttl)}, nil
+	case cfg.ClientSecret == "":
+		return out, cluster.Errorf(cluster.Invalid, "keys are minted with the tailnet's OAuth client: set COMFYUME_TS_CLIENT_SECRET (scope auth_keys, tag %s) on this node; or make a key by hand in the tailnet's admin console (ephemeral, pre-approved, tag %s)", cluster.TagGPU, cluster.TagGPU)
+	case cfg.ControlURL != "":
+		run += " --control-url=" + cfg.ControlURL
+	}
+	out.Key, out.Expires, err = tailnet.MintKey(ctx, tailnet.MintConfig{
+		ClientSecret: string(cfg.ClientSecret), BaseURL: cfg.TailnetAPI, Tags: []string{cluster.TagGPU}, TTL: ttl, Ephemeral: true, Description: "comfyume gpu node",
+	})
+	out.Command = "COMFYUME_TS_AUTHKEY=" + out.Key + " " + run
+	return out, err
+}
+
+//go:embed first-boot.sh
+var firstBoot string
+
+// script is what goes into it.
+type script struct {
+	offer
+	Key, NFS, Share string
+	Flags           []string
+}
+
+var (
+	nfsForm = regexp.MustCompile(`^(\w[\w.-]*:/[\w./-]*)?$`)
+	oneLine = regexp.MustCompile(`^[ -~]*$`) // Verda's console mangles all but ASCII
+)
+
+// set takes the machine's settings, the later over the earlier. They are checked here as they will be there,
+// where nobody would read the refusal.
+func (s *script) set(layers ...map[string]string) error {
+	if !nfsForm.MatchString(s.NFS) {
+		return cluster.Errorf(cluster.Invalid, "Name the volume as HOST:/PATH, such as nfs.fin-01.datacrunch.io:/models-1a2b3c4d.")
+	}
+	flags := map[string]string{"roles": "gpu"}
+	if s.NFS != "" {
+		flags["share"] = "/mnt/share"
+	}
+	for _, layer := range layers {
+		for name, value := range layer {
+			known := slices.ContainsFunc(config.Settings(), func(s config.Setting) bool { return s.Name == name && !s.Secret })
+			if !known || slices.Contains([]string{"roles", "dev", "state-dir", "env-file"}, name) || !oneLine.MatchString(value) || config.WithoutPasswords(value) != value {
+				return cluster.Errorf(cluster.Invalid, "An invitation cannot set %.40q so. It takes the flags of a GPU machine, in plain ASCII and without passwords.", name)
+			}
+			if value != "" {
+				flags[name] = value
+			}
+		}
+	}
+	if s.Share = flags["share"]; s.Share != "" && !path.IsAbs(s.Share) {
+		return cluster.Errorf(cluster.Invalid, "The share is a folder of the new machine, such as /workspace.")
+	}
+	for _, name := range slices.Sorted(maps.Keys(flags)) {
+		s.Flags = append(s.Flags, "--"+name+"="+flags[name])
+	}
+	values, err := config.Load(flags, nil)
+	if err == nil {
+		_, err = values.Config()
+	}
+	return err
+}
+
+func (s *script) text() (string, error) {
+	var b strings.Builder
+	err := template.Must(template.New("").Funcs(template.FuncMap{"word": cure.Word}).Parse(firstBoot)).Execute(&b, s)
+	return b.String(), err
+}

@@ -1,0 +1,181 @@
+// Package notify tells a person who is not looking what needs them. It promises one message for each cause,
+// with its cure, and one when it is over, also across a restart; and that a target which is down delays
+// nothing but its own messages. It reads the dashboard's view and touches nothing else, so it works without
+// a leader, and no job can notice it.
+//
+//	notify.go  what to say, and when      targets.go  webhook, ntfy, e-mail
+package notify
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/folder"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Message is what a webhook gets, as JSON.
+type Message struct {
+	Workshop string       `json:"workshop"` // its web address, else the node's name
+	Cause    string       `json:"cause"`    // the same in the message that says it is over
+	Over     bool         `json:"over"`
+	Level    status.Level `json:"level"`
+	Title    string       `json:"title"`
+	Text     string       `json:"text"` // with the cure
+}
+
+// Notifier is that of one node.
+type Notifier struct {
+	cfg     *config.Config
+	view    func() status.View
+	targets []*target
+
+	mu      sync.Mutex
+	open    map[string]Message   // by cause, without its stage
+	changed map[string]time.Time // since when the view says otherwise
+}
+
+// New refuses a target that cannot be read, without repeating it: it may have a password.
+func New(cfg *config.Config, view func() status.View) (*Notifier, error) {
+	n := &Notifier{cfg: cfg, view: view, open: map[string]Message{}, changed: map[string]time.Time{}}
+	for i, to := range cfg.NotifyTo {
+		t, err := newTarget(string(to), string(cfg.NotifySecret))
+		if err != nil {
+			return nil, cluster.Errorf(cluster.Invalid, "--notify, address %d: %v", i+1, err)
+		}
+		t.file = filepath.Join(cfg.StateDir, fmt.Sprintf("told-%.4x.json", sha256.Sum256([]byte(to))))
+		raw, _ := os.ReadFile(t.file)
+		if json.Unmarshal(raw, &t.told) != nil || t.told == nil {
+			t.told = map[string]Message{}
+		}
+		maps.Copy(n.open, t.told)
+		n.targets = append(n.targets, t)
+	}
+	return n, nil
+}
+
+// Run looks and tells until ctx ends.
+func (n *Notifier) Run(ctx context.Context) error {
+	pace := min(5*time.Second, n.cfg.NotifyAfter/2)
+	var all sync.WaitGroup
+	defer all.Wait()
+	repeat := func(do func() error) {
+		for pause := pace; ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(pause):
+			}
+			if pause = min(2*pause, 5*time.Minute); do() == nil {
+				pause = pace
+			}
+		}
+	}
+	for _, t := range n.targets {
+		all.Go(func() { repeat(func() error { return n.tell(ctx, t) }) })
+	}
+	repeat(func() error { n.look(n.view()); return nil })
+	return nil
+}
+
+// look opens the causes that have lasted, and closes those that have been gone as long.
+func (n *Notifier) look(v status.View) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	now, changed := map[string]Message{}, map[string]time.Time{}
+	for _, p := range v.Attention {
+		key, _, _ := strings.Cut(p.Cause, "#")
+		if _, open := n.open[key]; key == "" || key == status.NoGPU && !open && v.Counts.Waiting == 0 { // as it is every night
+			continue
+		}
+		now[key] = Message{Workshop: cmp.Or(v.Head.Address, v.Head.Node), Cause: p.Cause, Level: p.Level, Title: p.Short, Text: strings.TrimSpace(p.What + "\n\n" + p.Cure)}
+	}
+	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(now)), maps.Keys(n.open)) {
+		m, is := now[key]
+		if m.Cause == n.open[key].Cause || !is && unseen(v, key) {
+			continue
+		}
+		if since := cmp.Or(n.changed[key], time.Now()); time.Since(since) < n.cfg.NotifyAfter {
+			changed[key] = since
+		} else if is {
+			n.open[key] = m
+		} else {
+			delete(n.open, key)
+		}
+	}
+	n.changed = changed
+}
+
+// unseen reports whether who would know of a cause is silent: then it is not known to be over.
+func unseen(v status.View, cause string) bool {
+	_, node, _ := strings.Cut(cause, "@")
+	return v.Head.Leader == "" || slices.ContainsFunc(v.Nodes, func(n status.Node) bool { return n.Name == node && n.State != reports.StateAlive })
+}
+
+// tell brings a target up to date.
+func (n *Notifier) tell(ctx context.Context, t *target) error {
+	n.mu.Lock()
+	due := maps.Clone(n.open)
+	n.mu.Unlock()
+	for key, m := range t.told {
+		if is, open := due[key]; !open {
+			due[key] = Message{Workshop: m.Workshop, Cause: m.Cause, Over: true, Level: status.OK, Title: "Resolved: " + m.Title, Text: "This is over: " + m.Title + "."}
+		} else if is.Cause == m.Cause {
+			delete(due, key)
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(due)) {
+		if err := t.send(ctx, due[key]); err != nil {
+			return err
+		}
+		if t.told[key] = due[key]; due[key].Over {
+			delete(t.told, key)
+		}
+		raw, _ := json.Marshal(t.told)
+		_ = folder.Write(t.file, raw) // on a full disk it is said again after a restart
+	}
+	return nil
+}
+
+// Test sends each target a message now, and names them.
+func (n *Notifier) Test(ctx context.Context, _ struct{}) (sent struct {
+	To []string `json:"to"`
+}, err error,
+) {
+	if len(n.targets) == 0 {
+		return sent, cluster.Errorf(cluster.Conflict, "This node tells nobody: start it with --notify.")
+	}
+	head := n.view().Head
+	for _, t := range n.targets {
+		sent.To = append(sent.To, t.name)
+		_ = t.send(ctx, Message{Workshop: cmp.Or(head.Address, head.Node), Cause: "test", Level: status.OK, Title: "Test", Text: "Messages of the workshop reach you here."}) // see Err
+	}
+	return sent, n.Err()
+}
+
+// Err says which targets did not take their last message.
+func (n *Notifier) Err() error {
+	var all []string
+	for _, t := range n.targets {
+		if why := t.failed.Load(); why != nil {
+			all = append(all, t.name+": "+*why)
+		}
+	}
+	if all == nil {
+		return nil
+	}
+	return cluster.Errorf(cluster.Unavailable, "messages do not reach %s", strings.Join(all, "; "))
+}

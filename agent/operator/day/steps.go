@@ -1,0 +1,116 @@
+package day
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/policy"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize/english"
+)
+
+// Do edits the timetable.
+func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
+	return "The timetable is changed.", c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
+		t := table.Timetable
+		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), past)
+		if t.Steps, err = edit(t.Steps, o); err == nil && len(t.Steps) > operations.MaxSteps {
+			err = cluster.Errorf(cluster.Quota, "The timetable has %d steps already. Remove some.", operations.MaxSteps)
+		}
+		slices.SortStableFunc(t.Steps, func(a, b operations.Step) int { return cmp.Compare(a.At, b.At) })
+		return &operations.SetTimetable{Timetable: t}, err
+	})
+}
+
+func past(s operations.Step) bool { return s.Done && world.Now()-s.At > 24*hour }
+
+var errOver = cluster.Errorf(cluster.Invalid, "That time is over. Choose one that is still to come.")
+
+func edit(steps []operations.Step, o status.Order) ([]operations.Step, error) {
+	now, i := world.Now(), slices.IndexFunc(steps, func(s operations.Step) bool { return s.ID == o.Step })
+	switch verb := path.Base(o.Verb); {
+	case o.N < 0 || o.N > 100:
+		return nil, cluster.Errorf(cluster.Invalid, "Use a number from 1 to 100.")
+	case verb == "day":
+		return addDay(steps, o)
+	case (verb == "add" || verb == "move") && o.At < now-minute:
+		return nil, errOver
+	case verb == "add" && words(operations.Step{Do: o.Name}) == "":
+		return nil, cluster.Errorf(cluster.Invalid, "There is no step %.30q. Use warm-up, free, demo, hands-off, sprint, wind-down or end.", o.Name)
+	case verb == "add":
+		return add(steps, operations.Step{At: o.At, Do: o.Name, N: max(1, o.N)}), nil
+	case i < 0:
+		return nil, cluster.Errorf(cluster.NotFound, "There is no step %d. %s", o.Step, cure.SeeTimetable.Say())
+	case verb == "remove":
+		return slices.Delete(steps, i, i+1), nil
+	case steps[i].Done:
+		return nil, cluster.Errorf(cluster.Conflict, "This step is over. Add a new one.")
+	case verb == "move":
+		steps[i].At = o.At
+	case verb == "skip" || verb == "unskip":
+		steps[i].Skipped = verb == "skip"
+	default:
+		return nil, world.Unknown(o)
+	}
+	return steps, nil
+}
+
+func addDay(steps []operations.Step, o status.Order) ([]operations.Step, error) {
+	overlaps := func(c operations.Class) bool {
+		return c.From < o.Until && o.At-30*minute < c.Until && c.Until > world.Now()
+	}
+	switch {
+	case o.Until-o.At < 15*minute || o.Until-o.At > 23*hour:
+		return nil, cluster.Errorf(cluster.Invalid, "A class ends after it begins, and lasts between 15 minutes and 23 hours.")
+	case o.Until <= world.Now():
+		return nil, errOver
+	case slices.ContainsFunc(operations.Timetable{Steps: steps}.Classes(), overlaps):
+		return nil, cluster.Errorf(cluster.Conflict, "A class is planned for that time already. Move or remove its steps.")
+	}
+	soon := func(at int64) int64 { return max(at, world.Now()) }
+	return add(steps, operations.Step{At: soon(o.At - 30*minute), Do: operations.WarmUp, N: max(1, o.N)}, operations.Step{At: soon(o.At), Do: string(policy.FreeRun)},
+		operations.Step{At: soon(o.Until - 10*minute), Do: string(policy.WindDown)}, operations.Step{At: o.Until, Do: operations.End}), nil
+}
+
+func add(steps []operations.Step, more ...operations.Step) []operations.Step {
+	for _, s := range more {
+		for _, o := range steps {
+			s.ID = max(s.ID, o.ID)
+		}
+		if s.ID++; s.Do != operations.WarmUp && s.Do != string(policy.Sprint) {
+			s.N = 0
+		}
+		steps = append(steps, s)
+	}
+	return steps
+}
+
+// words say what a step does; "" for one that there is not.
+func words(s operations.Step) string {
+	return map[string]string{
+		operations.WarmUp:       "Warm up " + english.Plural(int(s.N), "GPU machine", "") + ": fetch and load the models",
+		string(policy.FreeRun):  "Free run: everybody's jobs take turns",
+		string(policy.Demo):     "Demo: your jobs go first",
+		string(policy.HandsOff): "Hands off: only your jobs begin",
+		string(policy.Sprint):   "Sprint: " + english.Plural(int(s.N), "job", "") + " each",
+		string(policy.WindDown): "Wind down: only jobs that end in time begin",
+		operations.End:          "End: paid machines are drained and run their idle hook",
+	}[s.Do]
+}
+
+// Show adds the steps.
+func (c *Clock) Show(p *status.Plan, _ status.Order) {
+	for _, s := range slices.DeleteFunc(slices.Clone(c.Operations().Timetable.Steps), past) {
+		line := status.Step{Step: s, Words: words(s)}
+		if s.Do == operations.End && !s.Done && s.At < world.Now()+12*hour && c.dailies(12*hour) {
+			line.Words += ", after the dailies"
+		}
+		p.Steps = append(p.Steps, line)
+	}
+}

@@ -1,0 +1,81 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/peer"
+)
+
+const (
+	verbReport peer.Verb = "operator/report"
+	verbNeeded peer.Verb = "operator/needed"
+)
+
+type heard struct {
+	operations.Report
+	at time.Time
+}
+
+// Report tells the leader how far this machine's software is, and returns what it shall be.
+func (o *Operator) Report(ctx context.Context, r operations.Report) (out operations.Orders, err error) {
+	err = o.atLeader(ctx, verbReport, r.Bounded(), &out)
+	return out, err
+}
+
+// Needed reports whether this machine shall stay although it is idle; false if nobody answers.
+func (o *Operator) Needed(ctx context.Context) (needed bool) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return o.atLeader(ctx, verbNeeded, struct{}{}, &needed) == nil && needed
+}
+
+func (o *Operator) serveMachines() {
+	core := o.node.Core
+	peer.Handle(o.node.Server, verbReport, peer.Workers, func(_ context.Context, who peer.Who, r operations.Report) (operations.Orders, error) {
+		if !core.Raft.Leads() {
+			return operations.Orders{}, errFollows
+		}
+		if n, known := core.Machine.Node(who.Node); !known || n.Left > 0 {
+			return operations.Orders{}, cluster.Errorf(cluster.Forbidden, "this node is not in the workshop")
+		}
+		o.mu.Lock()
+		o.heard[who.Node] = heard{r.Bounded(), time.Now()}
+		o.mu.Unlock()
+		return o.packs.Orders(), nil
+	})
+	peer.Handle(o.node.Server, verbNeeded, peer.Workers, func(_ context.Context, who peer.Who, _ struct{}) (bool, error) {
+		n, _ := core.Machine.Node(who.Node)
+		return n.Drain == nil && (o.clock.Needed() || o.setup.GetsOn(n.Name)), nil
+	})
+}
+
+func (o *Operator) machines() (out []world.Machine) {
+	nodes, said := o.node.Core.Machine.Nodes(), o.node.Reports.List()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.DeleteFunc(o.heard, func(_ cluster.NodeID, h heard) bool { return time.Since(h.at) > 3*reports.Fresh })
+	for _, n := range nodes {
+		if n.Left > 0 || !n.HasRole(cluster.GPU) {
+			continue
+		}
+		m := world.Machine{Node: n}
+		if i := slices.IndexFunc(said, func(h reports.Heard) bool { return h.Member.ID == n.ID }); i >= 0 {
+			h := &said[i]
+			m.Here, m.Seen, m.Workers, m.Bill = time.Since(h.At) <= reports.Fresh && h.Ended.IsZero(), h.At.UnixMilli(), h.Workers, h.Bill
+		}
+		if m.Here {
+			m.Report = o.heard[n.ID].Report
+		}
+		out = append(out, m)
+	}
+	slices.SortStableFunc(out, func(a, b world.Machine) int { return cmp.Compare(a.Name, b.Name) })
+	return out
+}

@@ -1,0 +1,232 @@
+// Package operator runs the workshop between classes: it joins the leader's desks to a node. It promises that
+// whichever node is asked, the leader answers; that a new leader goes on from the table; and that no desk
+// waits for another, nor any job for a desk. It refuses to decide: the desks do.
+//
+//	operator.go  orders and rounds                 machines.go  what GPU machines say, and are told
+//	setup/       first jobs, ComfyUI's version     rehearsal/   every template on every machine
+//	packs/       custom nodes                      day/         the timetable and money
+package operator
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"log/slog"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/operator/day"
+	"github.com/ahelme/comfyume/agent/operator/packs"
+	"github.com/ahelme/comfyume/agent/operator/rehearsal"
+	"github.com/ahelme/comfyume/agent/operator/setup"
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// desk is one duty of the leader. Its methods may be called at the same time.
+type desk interface {
+	Round(context.Context) error // once a second
+	Do(context.Context, status.Order) (words string, err error)
+	Show(*status.Plan, status.Order)
+	Concerns() []status.Problem
+}
+
+// Operator is one node's part.
+type Operator struct {
+	node     *node.Node
+	log      *slog.Logger
+	desks    map[string]desk // by the first word of their verbs; none on a node without the table
+	packs    *packs.Desk
+	setup    *setup.Desk
+	clock    *day.Clock
+	prices   *verda.Client
+	concerns atomic.Pointer[[]status.Problem]
+
+	mu    sync.Mutex
+	heard map[cluster.NodeID]heard
+
+	doing sync.Mutex
+	last  order // which comes again if its answer is late
+}
+
+const verbOrder peer.Verb = "operator/order"
+
+type order struct {
+	status.Order
+	ID, Actor, Words string
+}
+
+// New adds the verbs to a node. On a core node Run must run too.
+func New(cfg *config.Config, n *node.Node, models func(context.Context, status.ModelAction) (status.Models, error)) *Operator {
+	o := &Operator{node: n, log: cfg.Logger.With("component", "operator"), heard: map[cluster.NodeID]heard{}}
+	if n.Core == nil {
+		return o
+	}
+	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines}
+	stage := rehearsal.Remote(n.AtGateway)
+	o.prices = &verda.Client{URL: verda.API, ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)}
+	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}}
+	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Offer: o.prices.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
+		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+		defer cancel()
+		return gpus.Command(ctx, n.Client, at, id, status.FreeWorker, "the rehearsal")
+	}}
+	o.clock = &day.Clock{
+		World: w, Warm: stage.Warm, Release: func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },
+		Prefetch: func(ctx context.Context) { _, _ = models(ctx, status.ModelAction{Verb: "prefetch"}) }, // what does not come has its own line
+	}
+	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Models: models}
+	o.desks = map[string]desk{
+		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": o.clock, "cost": &day.Money{World: w, Provider: o.prices},
+	}
+	peer.Handle(n.Server, verbOrder, peer.CoreOnly, o.obey)
+	o.serveMachines()
+	return o
+}
+
+// Room is what the dashboard's page and the command line ask.
+func (o *Operator) Room() ui.Room {
+	return ui.Room{"POST /api/plan": site.Asked(o.Do), "GET /api/plan": func(w http.ResponseWriter, r *http.Request) {
+		site.Asked(func(ctx context.Context, a status.Order) (status.Plan, error) {
+			a.Zone, _ = strconv.Atoi(r.URL.Query().Get("zone")) // else UTC
+			return o.Do(ctx, a)
+		})(w, r)
+	}}
+}
+
+// Do has the leader carry out an order, audited under the actor of ctx.
+func (o *Operator) Do(ctx context.Context, a status.Order) (out status.Plan, err error) {
+	if o.node.Core == nil {
+		return out, cluster.Errorf(cluster.Forbidden, "This is a GPU-only node: ask one that holds the workshop data, %s", cure.SeeNodes.Say())
+	}
+	if err := o.node.Core.Machine.Agreed(ctx, operations.KindSetSoftware); err != nil {
+		return out, err
+	}
+	var raw []byte
+	if err = o.atLeader(ctx, verbOrder, order{Order: a, ID: rand.Text(), Actor: cluster.Actor(ctx)}, &raw); err == nil {
+		err = json.Unmarshal(raw, &out)
+	}
+	return out, err
+}
+
+func (o *Operator) atLeader(ctx context.Context, v peer.Verb, in, out any) error {
+	return o.node.Lead.Do(ctx, func(ctx context.Context, leader cluster.NodeID, _ bool) error {
+		return o.node.Client.Call(ctx, leader, v, in, out)
+	})
+}
+
+var errFollows = cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+
+func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) (_ []byte, err error) {
+	if !o.node.Core.Raft.Leads() {
+		return nil, errFollows
+	}
+	plan := status.Plan{Machines: []status.SetUp{}, Packs: []status.AskedPack{}, Environments: []status.Environment{}, Steps: []status.Step{}}
+	if in.Verb != "" {
+		if plan.Words, err = o.once(cluster.ActedBy(ctx, in.Actor), in); err != nil {
+			return nil, err
+		}
+	}
+	for name, d := range o.desks {
+		if in.User == "" || name == "pack" {
+			d.Show(&plan, in.Order)
+		}
+	}
+	return json.Marshal(plan)
+}
+
+func (o *Operator) once(ctx context.Context, in order) (_ string, err error) {
+	d := o.desks[path.Dir(in.Verb)]
+	switch {
+	case d == nil:
+		return "", world.Unknown(in.Order)
+	case in.Verb == "pack/ask": // harmless when repeated, and it may wait for the registry
+		return d.Do(ctx, in.Order)
+	}
+	o.doing.Lock()
+	defer o.doing.Unlock()
+	if o.last.ID != in.ID {
+		if in.Words, err = d.Do(ctx, in.Order); err != nil {
+			return "", err
+		}
+		o.last = in
+	}
+	return o.last.Words, nil
+}
+
+// settle is how long a new leader listens before it acts: machines have yet to report to it.
+const settle = 3 * time.Second
+
+// Run makes the rounds while this node leads, until ctx ends.
+func (o *Operator) Run(ctx context.Context) error {
+	rounds := []func(context.Context) error{o.packs.Read, o.gather, func(ctx context.Context) error {
+		return o.prices.Refresh(ctx, cmp.Or(o.node.Core.Machine.Operations().Ledger.Budget.Currency, "EUR"))
+	}}
+	for _, d := range o.desks {
+		rounds = append(rounds, d.Round)
+	}
+	var all sync.WaitGroup
+	defer all.Wait()
+	for _, round := range rounds {
+		all.Go(func() {
+			for followed := time.Now(); ; {
+				select {
+				case <-ctx.Done():
+					return
+				case <-time.After(time.Second):
+				}
+				if c := o.node.Core; !c.Raft.Leads() || c.Machine.Level() < state.Since(operations.KindMeter) {
+					followed = time.Now()
+				} else if time.Since(followed) >= settle {
+					if err := round(ctx); err != nil {
+						o.log.Debug("left for the next round", "err", err)
+					}
+				}
+			}
+		})
+	}
+	return nil
+}
+
+func (o *Operator) gather(context.Context) error {
+	var all []status.Problem
+	for _, name := range slices.Sorted(maps.Keys(o.desks)) {
+		all = append(all, o.desks[name].Concerns()...)
+	}
+	o.concerns.Store(&all)
+	return nil
+}
+
+// Concerns are what the instructor should look at; none unless this node leads.
+func (o *Operator) Concerns() []status.Problem {
+	if all := o.concerns.Load(); all != nil && o.node.Core.Raft.Leads() {
+		return *all
+	}
+	return nil
+}
+
+// Wanted is how many machines --wake shall ask for; 0 unless this node leads.
+func (o *Operator) Wanted() int {
+	if o.node.Core == nil || !o.node.Core.Raft.Leads() {
+		return 0
+	}
+	return o.clock.Wanted(o.node.Core.OpenJobs())
+}

@@ -1,0 +1,178 @@
+// Package packs takes a pack of custom nodes from somebody's wish into an environment. It promises that only
+// the commit which the instructor saw is installed, that nothing of a pack runs before that, and that one
+// which breaks its environment everywhere is taken out. It refuses to call a pack safe.
+//
+//	packs.go     asking, approving, rolling back     rounds.go  what machines are told, and what they found
+//	registry.go  from a name to a repository         read.go    what is in a commit
+package packs
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Desk is the leader's.
+type Desk struct {
+	*world.World
+	Registry Registry
+
+	worked [models.MaxEnvironments]int64 // the revision of each that has run somewhere; Round's own
+}
+
+// common is the environment of packs that get along.
+const common = "common"
+
+// Do does what a participant or the instructor asks.
+func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error) {
+	edit := func(deed operations.Deed, change func(*operations.Software, *operations.Pack) (string, error)) (string, error) {
+		err = d.EditSoftware(ctx, deed, o.Name, func(s *operations.Software) (err error) {
+			p := s.Pack(o.Name)
+			if p == nil {
+				return cluster.Errorf(cluster.NotFound, "Nobody has asked for a pack %.60q: %s", o.Name, cure.SeePacks.Say())
+			}
+			words, err = change(s, p)
+			return err
+		})
+		return words, err
+	}
+	switch o.Verb {
+	case "pack/ask":
+		return d.ask(ctx, o)
+	case "pack/approve":
+		return edit(operations.DidApprove, func(s *operations.Software, p *operations.Pack) (string, error) { return d.approve(s, p, o) })
+	case "pack/remove":
+		return edit(operations.DidRemove, remove)
+	case "pack/rollback":
+		return "Machines go back to what " + o.Name + " was before its last change.", d.EditSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
+			e := s.Environment(o.Name)
+			if e == nil {
+				return cluster.Errorf(cluster.NotFound, "There is no environment %.60q: %s", o.Name, cure.SeePacks.Say())
+			}
+			set(s, e, e.Before)
+			return nil
+		})
+	}
+	return "", world.Unknown(o)
+}
+
+func (d *Desk) ask(ctx context.Context, o status.Order) (words string, err error) {
+	var pin operations.Pin
+	if known := d.Operations().Software.Pack(o.Name); known != nil {
+		pin = known.Pin
+	} else if pin, err = d.Registry.Find(ctx, o.Name, o.Names, o.User == ""); err != nil {
+		return "", err
+	}
+	if o.Commit != "" && !operations.ValidName(o.Commit) {
+		return "", cluster.Errorf(cluster.Invalid, "Name a tag, a branch or a whole commit.")
+	}
+	err = d.EditSoftware(ctx, operations.DidAsk, pin.Name, func(s *operations.Software) error {
+		p := s.Pack(pin.Name)
+		switch {
+		case p == nil:
+			if err := makeRoom(s, o.User); err != nil {
+				return err
+			}
+			s.Packs = append(s.Packs, operations.Pack{Pin: pin, State: operations.Reading, Ref: o.Commit})
+			p = s.Pack(pin.Name)
+		case o.User == "" || p.State == operations.Unreadable && s.Home(p.Name) == nil:
+			if !strings.EqualFold(p.Link, pin.Link) {
+				p.AskedBy = nil // they asked for another
+			}
+			*p = operations.Pack{Pin: operations.Pin{Name: p.Name, Link: pin.Link}, State: operations.Reading, Ref: o.Commit, AskedBy: p.AskedBy}
+		case !strings.EqualFold(p.Link, pin.Link): // else many would seem to ask for somebody's fake
+			return cluster.Errorf(cluster.Conflict, "Another pack called %s was asked for, from %s. Tell the instructor which you need.", p.Name, p.Link)
+		}
+		if o.User != "" && !slices.Contains(p.AskedBy, o.User) && len(p.AskedBy) < 25 {
+			p.AskedBy = append(slices.Clone(p.AskedBy), o.User)
+		}
+		words = p.Name + ": " + d.standing(*s, *p) + "."
+		return nil
+	})
+	return words, err
+}
+
+// makeRoom refuses a wish too many, and lets the oldest go that came to nothing.
+func makeRoom(s *operations.Software, u cluster.User) error {
+	open := 0
+	for _, p := range s.Packs {
+		if (p.State == operations.Reading || p.State == operations.Asked) && slices.Index(p.AskedBy, u) == 0 {
+			open++
+		}
+	}
+	over := slices.IndexFunc(s.Packs, func(p operations.Pack) bool {
+		return p.State != operations.Reading && p.State != operations.Asked && s.Home(p.Name) == nil
+	})
+	switch {
+	case open >= operations.MaxAsked:
+		return cluster.Errorf(cluster.Quota, "You have asked for %d packs already. Wait for the instructor's answer.", open)
+	case len(s.Packs) < operations.MaxPacks:
+	case over < 0:
+		return cluster.Errorf(cluster.Quota, "The list of packs is full. The instructor must remove some.")
+	default:
+		s.Packs = slices.Delete(s.Packs, over, over+1)
+	}
+	return nil
+}
+
+func (d *Desk) approve(s *operations.Software, p *operations.Pack, o status.Order) (string, error) {
+	into := cmp.Or(o.Into, d.shown(*s, *p).Into)
+	switch {
+	case p.Commit == "":
+		return "", cluster.Errorf(cluster.Conflict, "%s cannot be approved: %s.", p.Name, d.standing(*s, *p))
+	case len(o.Commit) < 7 || !strings.HasPrefix(p.Commit, o.Commit):
+		return "", cluster.Errorf(cluster.Conflict, "That is not the commit of %s that was read. %s", p.Name, cure.AnswerPack.Say(p.Name))
+	case !operations.ValidName(into):
+		return "", cluster.Errorf(cluster.Invalid, "Call an environment by letters, digits and dashes.")
+	}
+	if s.Environment(into) == nil {
+		n := len(s.Environments)
+		if n < models.MaxEnvironments {
+			s.Environments = append(s.Environments, operations.Environment{})
+		} else if n = slices.IndexFunc(s.Environments, func(e operations.Environment) bool { return len(e.Packs) == 0 }); n < 0 {
+			return "", cluster.Errorf(cluster.Quota, "There are %d environments, and each takes memory. Put the pack into one of them.", models.MaxEnvironments)
+		}
+		s.Environments[n] = operations.Environment{Name: into, Number: n}
+	}
+	if e := s.Environment(into); !slices.Contains(e.Packs, p.Pin) {
+		set(s, e, append(operations.Without(e.Packs, p.Name), p.Pin))
+	}
+	p.State, p.Said = operations.Approved, ""
+	return "Machines install " + p.Name + " into the environment " + into + ".", nil
+}
+
+// remove takes a pack out, or declines it. Of an installed one with a newer commit that waits, it declines that.
+func remove(s *operations.Software, p *operations.Pack) (string, error) {
+	e, was := s.Home(p.Name), p.State
+	if p.State = operations.Declined; e == nil || was != operations.Approved && was != operations.Declined {
+		return p.Name + " is declined.", nil
+	}
+	set(s, e, operations.Without(e.Packs, p.Name))
+	return p.Name + " is taken out when its running jobs are done.", nil
+}
+
+// set gives an environment other packs. A pack is in one environment only, and its row says whether it is.
+func set(s *operations.Software, e *operations.Environment, packs []operations.Pin) {
+	for _, pin := range packs {
+		if other := s.Home(pin.Name); other != nil && other != e {
+			other.Before, other.Packs, other.Revision = other.Packs, operations.Without(other.Packs, pin.Name), s.Revision+1
+		}
+	}
+	e.Before, e.Packs, e.Revision = e.Packs, packs, s.Revision+1
+	for i := range s.Packs {
+		p := &s.Packs[i]
+		if home := s.Home(p.Name); home != nil && slices.Contains(home.Packs, p.Pin) {
+			p.State = operations.Approved
+		} else if p.State == operations.Approved {
+			p.State = operations.Declined
+		}
+	}
+}

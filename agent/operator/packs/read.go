@@ -1,0 +1,164 @@
+package packs
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+)
+
+// sign is something that a pack's files suggest. It is found by patterns: code that wants to hide, does.
+type sign struct {
+	code, words string
+	file, text  *regexp.Regexp
+}
+
+var signs = sync.OnceValue(func() []sign {
+	re := regexp.MustCompile
+	return []sign{
+		{"programs", "starts other programs", nil, re(`\bsubprocess\b|\bos\.(system|popen|exec|spawn)`)},
+		{"eval", "runs text as code", nil, re(`(^|[^.\w])(eval|exec)\(`)},
+		{"network", "uses the network", nil, re(`(import|from) +(requests|urllib|httpx|socket|huggingface_hub)\b|ClientSession`)},
+		{"pickle", "opens files that can run code", nil, re(`pickle\.load|torch\.load|marshal\.load`)},
+		{"pip", "installs libraries by itself, which fails here", nil, re(`['"]pip['"], *['"]install`)},
+		{"routes", "adds web routes, which pages cannot reach here", nil, re(`routes\.(get|post)\(`)},
+		{"scripts", "has scripts for pages, which you allow separately", re(`\.js$`), nil},
+		{"binaries", "has compiled code, which nobody can read", re(`\.(so|pyc|pyd|dll|exe|whl)$`), nil},
+		{"install", "has an install.py, which is not run", re(`^install\.py$`), nil},
+		{"modules", "has Git submodules, which are not fetched", re(`^\.gitmodules$`), nil},
+		{"links", "has requirements that are links or options, which are left out", nil, nil},
+	}
+})
+
+var host = regexp.MustCompile(`["']https?://([a-z0-9][a-z0-9.-]{2,60})`)
+
+// Bounds of a pack.
+const (
+	maxBytes        = 1 << 30
+	maxCode         = 32 << 20 // of its Python
+	maxRequirements = 2000     // bytes
+)
+
+// Read reads the next pack that was asked for. It may take minutes.
+func (d *Desk) Read(ctx context.Context) error {
+	all := d.Operations().Software.Packs
+	i := slices.IndexFunc(all, func(p operations.Pack) bool { return p.State == operations.Reading })
+	if i < 0 {
+		return nil
+	}
+	read := all[i]
+	read.State = operations.Asked
+	if err := inspect(ctx, &read); err != nil {
+		read = all[i]
+		read.State, read.Said = operations.Unreadable, cluster.Plain(err.Error(), 300)
+	}
+	return d.EditSoftware(ctx, operations.DidAsk, read.Name, func(s *operations.Software) error {
+		if e := s.Home(read.Name); e != nil && slices.Contains(e.Packs, read.Pin) {
+			read.State = operations.Approved // nothing is new
+		}
+		if p := s.Pack(read.Name); p != nil && p.State == operations.Reading && p.Link == read.Link && p.Ref == read.Ref {
+			read.AskedBy = p.AskedBy
+			*p = read
+		}
+		return nil
+	})
+}
+
+// repository is a bare one: nothing of a pack is written out as a file, or filtered by its own attributes.
+type repository string
+
+// git returns what it printed, up to maxCode. It knows nobody's credentials, and can write and hold only so much.
+func (r repository) git(ctx context.Context, in string, args ...string) (string, error) {
+	cmd := exec.CommandContext(ctx, "sh", append([]string{"-c", `ulimit -f 1000000; exec git "$@"`, "sh", "-c", "fetch.unpackLimit=1"}, args...)...)
+	cmd.Env = append(sandbox.Environment(os.Environ(), []string{"GIT_SSL_CAINFO"}), "HOME="+string(r), "GIT_DIR="+string(r), "GIT_TERMINAL_PROMPT=0", "GIT_ALLOC_LIMIT=256m")
+	out, said := &bounded{}, &bounded{}
+	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = string(r), strings.NewReader(in), out, said, time.Second
+	if err := cmd.Run(); err != nil {
+		return "", errors.New(cmp.Or(said.text.String(), "it is too large, or took too long"))
+	}
+	return out.text.String(), nil
+}
+
+type bounded struct{ text strings.Builder }
+
+func (b *bounded) Write(p []byte) (int, error) {
+	if b.text.Len() > maxCode {
+		return 0, io.ErrShortWrite
+	}
+	return b.text.Write(p)
+}
+
+// inspect fetches the commit that is asked for, and notes what is in it.
+func inspect(ctx context.Context, p *operations.Pack) error {
+	if _, err := exec.LookPath("git"); err != nil {
+		return errors.New("git is not installed on the machine that leads: apt-get install git")
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	dir, err := os.MkdirTemp("", "comfyume-pack-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	git := func(in string, args ...string) (out string) {
+		if err == nil {
+			out, err = repository(dir).git(ctx, in, args...)
+		}
+		return out
+	}
+	git("", "init", "--quiet", "--bare")
+	git("", "fetch", "--quiet", "--depth=1", "--", p.Link, cmp.Or(p.Ref, "HEAD"))
+	p.Commit = strings.TrimSpace(git("", "rev-parse", "FETCH_HEAD^{commit}"))
+	var names, code []string
+	for line := range strings.SplitSeq(git("", "ls-tree", "-rlz", "FETCH_HEAD"), "\x00") {
+		about, name, _ := strings.Cut(line, "\t")
+		if f := strings.Fields(about); len(f) == 4 && f[1] == "blob" {
+			size, _ := strconv.ParseInt(f[3], 10, 48)
+			if names, p.Bytes = append(names, name), p.Bytes+size; strings.HasSuffix(name, ".py") {
+				code = append(code, f[2]+"\n")
+			}
+		}
+	}
+	requirements := ""
+	if slices.Contains(names, "requirements.txt") {
+		requirements = git("", "cat-file", "blob", "FETCH_HEAD:requirements.txt")
+	}
+	text := git(strings.Join(code, ""), "cat-file", "--batch")
+	if err != nil {
+		return err
+	}
+	return describe(p, names, text, requirements)
+}
+
+func describe(p *operations.Pack, names []string, code, requirements string) error {
+	var others bool
+	switch p.Requirements, others = operations.Requirements(requirements); {
+	case !slices.Contains(names, "__init__.py"):
+		return errors.New("it has no __init__.py, so ComfyUI would not load it")
+	case p.Bytes > maxBytes || len(strings.Join(p.Requirements, " ")) > maxRequirements:
+		return errors.New("it is over 1 GB, or has too many requirements")
+	}
+	for _, s := range signs() {
+		if s.text != nil && s.text.MatchString(code) || s.file != nil && slices.ContainsFunc(names, s.file.MatchString) || s.code == "links" && others {
+			p.Signs = append(p.Signs, s.code)
+		}
+	}
+	for _, m := range host.FindAllStringSubmatch(code, 10_000) {
+		if !slices.Contains(p.Hosts, m[1]) && len(p.Hosts) < 10 {
+			p.Hosts = append(p.Hosts, m[1])
+		}
+	}
+	return nil
+}

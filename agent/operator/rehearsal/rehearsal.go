@@ -1,0 +1,225 @@
+// Package rehearsal runs every template on every GPU machine, as jobs of the instructor's own: the way that
+// the class's jobs will go. It promises that a template passes only when its files have arrived and were
+// read, and that one which fails holds up no other. The queue learns their durations as it does any job's.
+//
+//	rehearsal.go  the runs, one after the other on each GPU     stage.go   the gateway's part
+//	report.go     what came of them                             replay.go  how many GPUs the last class needed
+package rehearsal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Desk is the leader's.
+type Desk struct {
+	*world.World
+	Stage Remote
+	Turns func(cluster.User) map[jobs.ID]jobs.Turn
+	Offer func(device string) jobs.Price // of one such GPU for rent, if that is known
+	// Free empties a worker's memory and cache, so that a run's figures are its own.
+	Free func(context.Context, cluster.NodeID, cluster.WorkerID) error
+
+	peaks       map[jobs.ID]int64 // Round's own
+	began, last int64             // of this node's unbroken rounds: before them no machine reported to it
+
+	mu    sync.Mutex
+	sized status.Rehearsal // Class and Sizes, of the one that Ended
+}
+
+// Do begins or stops one.
+func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
+	switch o.Verb {
+	case "rehearsal/begin":
+		return "The rehearsal has begun.", d.Begin(ctx, d.Machines(), o.Names, "")
+	case "rehearsal/stop":
+		return "The rehearsal is stopped.", d.stop(ctx)
+	}
+	return "", world.Unknown(o)
+}
+
+// Begin plans some templates, or all, for one worker of each kind of GPU on each machine: machines differ
+// in their models too.
+func (d *Desk) Begin(ctx context.Context, on []world.Machine, only []string, trial string) error {
+	var names []string
+	if err := d.Stage(ctx, verbTemplates, only, &names); err != nil {
+		return err
+	}
+	var runs []operations.Run
+	for _, name := range names {
+		for _, m := range on {
+			workers := m.Ready()
+			if trial != "" {
+				workers = m.Workers // the update may be the cure for a ComfyUI that does not start
+			}
+			for _, w := range slices.CompactFunc(slices.Clone(workers), func(a, b status.Worker) bool { return a.Device == b.Device }) {
+				runs = append(runs, operations.Run{Template: name, Worker: w.ID, Device: w.Device})
+			}
+		}
+	}
+	return d.Edit(ctx, func(t operations.Table) (cluster.Command, error) {
+		r := t.Rehearsal
+		switch {
+		case r.Running():
+			return nil, cluster.Errorf(cluster.Conflict, "A rehearsal is on. %s", cure.StopRehearsal.Say())
+		case len(runs) == 0:
+			return nil, cluster.Errorf(cluster.Conflict, "No GPU takes jobs now, so nothing can be rehearsed. %s", cure.Doctor.Say())
+		case len(runs) > operations.MaxRuns:
+			return nil, cluster.Errorf(cluster.TooLarge, "That would be %d jobs. Name the templates that you need.", len(runs))
+		}
+		r.Began, r.Ended, r.Trial, r.Runs = world.Now(), 0, trial, runs
+		return &operations.SetRehearsal{Rehearsal: r}, nil
+	})
+}
+
+func (d *Desk) stop(ctx context.Context) error {
+	return d.Edit(ctx, func(t operations.Table) (cluster.Command, error) {
+		r := t.Rehearsal
+		if !r.Running() {
+			return nil, nil
+		}
+		r.Ended, r.Runs = world.Now(), slices.Clone(r.Runs)
+		for i := range r.Runs {
+			r.Runs[i].Result = cmp.Or(r.Runs[i].Result, operations.Stopped)
+		}
+		return &operations.SetRehearsal{Rehearsal: r}, nil
+	})
+}
+
+// Round moves each GPU's run on.
+func (d *Desk) Round(ctx context.Context) error {
+	if world.Now()-d.last > 5*away {
+		d.began = world.Now()
+	}
+	d.last = world.Now()
+	t := d.Operations()
+	r, machines, busy := t.Rehearsal, d.Machines(), map[cluster.WorkerID]bool{}
+	if err := d.sweep(ctx, r, machines); err != nil || !r.Running() {
+		d.peaks = nil
+		return err
+	}
+	if r.Trial != "" && r.Trial != t.Software.Trial {
+		return d.stop(ctx)
+	}
+	if r.Runs = slices.Clone(r.Runs); d.peaks == nil {
+		d.peaks = map[jobs.ID]int64{}
+	}
+	var errs []error
+	for i := range r.Runs {
+		if run := &r.Runs[i]; run.Result == "" && !busy[run.Worker] {
+			errs = append(errs, d.step(ctx, run, machineOf(machines, run.Worker), cue{ID: fmt.Sprint(prefix, r.Began, "-", i), Trial: r.Trial}))
+			run.Said, busy[run.Worker] = cluster.Plain(run.Said, 400), run.Result == ""
+		}
+	}
+	if r.Count("") == 0 {
+		if r.Ended = world.Now(); passed(r) {
+			r.Shares = nil
+			for _, m := range machines {
+				if m.Report.Share != "" {
+					r.Shares = append(r.Shares, m.Report.Share)
+				}
+			}
+		}
+	}
+	if !slices.Equal(r.Runs, t.Rehearsal.Runs) {
+		errs = append(errs, d.Commit(ctx, &operations.SetRehearsal{Rehearsal: r}))
+	}
+	return errors.Join(errs...)
+}
+
+const prefix = "rehearsal-" // of its jobs' ids
+
+func machineOf(all []world.Machine, w cluster.WorkerID) (found world.Machine) {
+	for _, m := range all {
+		if m.Name == path.Dir(string(w)) && m.Seen >= found.Seen {
+			found = m
+		}
+	}
+	return found
+}
+
+// away is how long a machine may be silent before its jobs are given up.
+const away = 60_000
+
+// sweep cancels the jobs of runs that are over, and those that wait for one machine which has gone: they
+// would wait for ever, and wake paid machines.
+func (d *Desk) sweep(ctx context.Context, r operations.Rehearsal, machines []world.Machine) error {
+	var ids []jobs.ID
+	look := func(j *jobs.Job) bool {
+		if len(j.Classes) == 0 || j.Priority != jobs.Instructor || j.ClientID != client || j.State == jobs.Cancelling {
+			return true
+		}
+		over := strings.HasPrefix(j.ID.Prompt, prefix) && (!r.Running() || j.Created < r.Began ||
+			slices.ContainsFunc(r.Runs, func(run operations.Run) bool { return run.Job == j.ID && run.Result != "" }))
+		address := j.Classes[len(j.Classes)-1]
+		worker := address[strings.LastIndex(address, " ")+1:]
+		if over || world.Now()-max(d.began, machineOf(machines, cluster.WorkerID(worker)).Seen) > 2*away {
+			ids = append(ids, j.ID)
+		}
+		return true
+	}
+	d.Jobs(func(t *jobs.Table) { t.Waiting(look); t.Held(look) })
+	if len(ids) == 0 {
+		return nil
+	}
+	return d.Commit(ctx, &jobs.Cancel{IDs: ids, Reason: jobs.Because(jobs.WhyCancelled, "the rehearsal")})
+}
+
+// patience is how long a run's job may wait while its GPU does nothing else and no model is on its way.
+const patience = 2 * 60_000
+
+func (d *Desk) step(ctx context.Context, run *operations.Run, m world.Machine, c cue) error {
+	j, queued := d.Job(run.Job)
+	var w status.Worker
+	if i := slices.IndexFunc(m.Workers, func(w status.Worker) bool { return w.ID == run.Worker }); i >= 0 {
+		w = m.Workers[i]
+	}
+	if j.Started > 0 {
+		d.peaks[j.ID] = max(d.peaks[j.ID], w.VRAM-w.VRAMFree)
+	}
+	switch {
+	case j.State == jobs.Done:
+		run.Millis, run.VRAM = cmp.Or(j.GpuDone, j.Ended)-j.Started, d.peaks[j.ID]
+		return d.Stage(ctx, verbLook, *run, run)
+	case j.State == jobs.Failed && j.Failure != nil:
+		run.Result, run.Said = operations.Failed, strings.TrimPrefix(j.Failure.NodeType+": "+j.Failure.Message.Say(), ": ")
+	case j.State.Ended() || !queued && run.Job.Prompt != "":
+		run.Result = operations.Stopped
+	case world.Now()-max(d.began, m.Seen) > away:
+		run.Result, run.Said = operations.Failed, "its machine does not answer"
+	case !queued:
+		_ = d.Free(ctx, m.ID, run.Worker) // not while it runs somebody's job
+		c.Run = *run
+		return d.Stage(ctx, verbQueue, c, run)
+	case j.State == jobs.Pending && w.Job == nil && world.Now()-max(j.Created, w.Since) > patience && !d.coming(m, j.Models):
+		run.Result, run.Said = operations.Failed, "it did not begin: "+d.Turns(j.ID.User)[j.ID].Reason
+	}
+	return nil
+}
+
+// coming reports whether a machine is still fetching one of some models.
+func (d *Desk) coming(m world.Machine, models []string) bool {
+	t := d.Catalogue()
+	var h catalogue.Holding
+	if i := slices.IndexFunc(t.Holdings(), func(h catalogue.Holding) bool { return h.Node == m.ID }); i >= 0 {
+		h = t.Holdings()[i]
+	}
+	return m.Drain == nil && slices.ContainsFunc(t.Models(), func(row catalogue.Model) bool {
+		_, has := h.Copy(row.ID)
+		return row.Wanted != 0 && slices.Contains(models, row.InJobs()) && !has && h.Failure(row.ID) == ""
+	})
+}

@@ -1,0 +1,76 @@
+package rehearsal
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize/english"
+)
+
+func passed(r operations.Rehearsal) bool {
+	return r.Count(operations.Passed) > 0 && r.Count(operations.Passed, operations.Skipped) == len(r.Runs)
+}
+
+// Report puts a rehearsal into words.
+func Report(r operations.Rehearsal) status.Rehearsal {
+	out := status.Rehearsal{Rehearsal: r, Passed: passed(r), Lines: []status.Run{}, Sizes: []status.Sizing{}}
+	var bad []string
+	for _, run := range r.Runs {
+		line := status.Run{Run: run, Words: run.Said}
+		switch run.Result {
+		case operations.Passed:
+			if line.Words = english.Plural(run.Files, "file", "") + " delivered and read"; run.Unplayed > 0 {
+				line.Words = fmt.Sprintf("%s delivered; %d could not be played here, so open it in My ComfyUI", english.Plural(run.Files, "file", ""), run.Unplayed)
+			}
+		case operations.Refused, operations.Failed:
+			line.Cure, bad = cure.MendTemplate.Say(run.Template), append(bad, run.Template)
+		}
+		out.Lines = append(out.Lines, line)
+	}
+	out.Words = fmt.Sprintf("%d of %s passed.", r.Count(operations.Passed), english.Plural(len(r.Runs), "run", ""))
+	switch {
+	case r.Began == 0:
+		out.Words = "There has been no rehearsal yet."
+	case r.Running():
+		out.Words = fmt.Sprintf("%d of %s done.", len(r.Runs)-r.Count(""), english.Plural(len(r.Runs), "run", ""))
+	case bad != nil:
+		out.Words += " Not working: " + strings.Join(slices.Compact(bad), ", ") + "."
+	case r.Count(operations.Stopped) > 0:
+		out.Words += " It was stopped."
+	case r.Count(operations.Skipped) > 0:
+		out.Words += " The rest was skipped."
+	}
+	if r.Trial != "" {
+		out.Words = "Trial of ComfyUI " + r.Trial + ": " + out.Words
+	}
+	return out
+}
+
+// Show adds the report, with why a run waits.
+func (d *Desk) Show(p *status.Plan, _ status.Order) {
+	r := d.Operations().Rehearsal
+	p.Rehearsal = Report(r)
+	for i, run := range r.Runs {
+		if j, ok := d.Job(run.Job); ok && run.Result == "" {
+			p.Rehearsal.Lines[i].Words = cmp.Or(d.Turns(j.ID.User)[j.ID].Reason, string(j.State))
+		}
+	}
+	if r.Ended == 0 {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.sized.Ended != r.Ended {
+		d.sized.Ended = r.Ended
+		d.sized.Class, d.sized.Sizes = d.sizes(r)
+	}
+	p.Rehearsal.Class, p.Rehearsal.Sizes = d.sized.Class, append(p.Rehearsal.Sizes, d.sized.Sizes...)
+}
+
+// Concerns has none: whoever rehearses reads the report, and the doctor repeats it.
+func (d *Desk) Concerns() []status.Problem { return nil }

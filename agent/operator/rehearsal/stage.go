@@ -1,0 +1,230 @@
+package rehearsal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway"
+	"github.com/ahelme/comfyume/roles/gateway/jobview"
+	"github.com/ahelme/comfyume/roles/picture"
+)
+
+const (
+	verbTemplates peer.Verb = "rehearsal/templates"
+	verbQueue     peer.Verb = "rehearsal/queue"
+	verbLook      peer.Verb = "rehearsal/look"
+
+	client = "rehearsal" // of all jobs that are queued here
+)
+
+// cue asks for a run's job. Asking again finds the same.
+type cue struct {
+	Run       operations.Run
+	ID, Trial string
+	Small     bool // a picture that needs no model, in place of a template
+}
+
+// Remote asks the Stage of some gateway.
+type Remote func(ctx context.Context, v peer.Verb, in, out any) error
+
+// First queues a small picture for one worker.
+func (r Remote) First(ctx context.Context, w cluster.WorkerID, id string) error {
+	var run operations.Run
+	if err := r(ctx, verbQueue, cue{Run: operations.Run{Worker: w}, ID: id, Small: true}, &run); err != nil || run.Result == "" {
+		return err
+	}
+	return errors.New(run.Said)
+}
+
+// Warm queues the template that opens first, if it can run, so that its models are in a worker's memory.
+func (r Remote) Warm(ctx context.Context, w cluster.WorkerID, class int64) error {
+	return r(ctx, verbQueue, cue{Run: operations.Run{Worker: w}, ID: fmt.Sprint("warm-up-", class, "-", crc32.ChecksumIEEE([]byte(w)))}, nil)
+}
+
+// Stage is a gateway's part: only it knows templates, nodes and files.
+type Stage struct {
+	Gateway *gateway.Gateway
+	Tables  *state.Machine
+	Propose cluster.Proposer
+	Blobs   blob.Store
+	Own     func(context.Context) (cluster.User, error) // the instructor's own ComfyUI, made if there is none
+
+	pictures picture.Readers
+}
+
+// Serve answers the leader.
+func (s *Stage) Serve(at *peer.Server) {
+	peer.Handle(at, verbTemplates, peer.CoreOnly, s.templates)
+	peer.Handle(at, verbQueue, peer.CoreOnly, s.queue)
+	peer.Handle(at, verbLook, peer.CoreOnly, s.look)
+}
+
+func (s *Stage) templates(_ context.Context, _ peer.Who, only []string) (all []string, _ error) {
+	for _, t := range s.Gateway.Templates() {
+		if !t.Empty {
+			all = append(all, t.Name)
+		}
+	}
+	for _, name := range only {
+		if !slices.Contains(all, name) {
+			return nil, cluster.Errorf(cluster.NotFound, "There is no template %.60q. There are: %s.", name, strings.Join(all, ", "))
+		}
+	}
+	if len(only) > 0 {
+		return only, nil
+	}
+	return all, nil
+}
+
+const small = `{"1":{"class_type":"EmptyImage","inputs":{"width":64,"height":64,"batch_size":1,"color":0}},"2":{"class_type":"PreviewImage","inputs":{"images":["1",0]}}}`
+
+func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, error) {
+	user, err := s.Own(ctx)
+	run := c.Run
+	if err != nil {
+		return run, err
+	}
+	req, title := &comfy.PromptRequest{Prompt: []byte(small), ClientID: client}, "First job of "+string(run.Worker)
+	if !c.Small {
+		if s.Gateway.Classes() == nil {
+			return run, cluster.Errorf(cluster.Unavailable, "this gateway has not learnt ComfyUI's nodes yet")
+		}
+		title = "Rehearsal: " + run.Template
+		if run.Template == "" {
+			run.Template, title = s.Gateway.TemplateSet().First, "Warm-up"
+		}
+		if run.Result, run.Said = s.prompt(req, user, run.Template, c); run.Result != "" {
+			return run, nil
+		}
+	}
+	job, err := s.Gateway.Prepare(user, req)
+	switch {
+	case err != nil:
+		run.Result, run.Said = operations.Refused, refusal(err)
+		return run, nil
+	case job.APINodes:
+		run.Result, run.Said = operations.Skipped, "it calls a paid service"
+		return run, nil
+	}
+	// Its classes give way to the address: a machine that lacks one fails it, and does not let it wait.
+	job.ID.Prompt, job.BodyHash, job.Title, job.Classes = c.ID, c.ID, title, append(s.ofPacks(job.Classes), operations.Address(run.Worker, c.Trial))
+	if len(job.Classes) > 1 && c.Trial != "" {
+		run.Result, run.Said = operations.Skipped, "it needs custom nodes, which a version on trial does not have"
+		return run, nil
+	}
+	run.Job = job.ID
+	return run, cluster.Commit(ctx, s.Propose, job)
+}
+
+// ofPacks are the classes by which a job finds its environment.
+func (s *Stage) ofPacks(classes []string) []string {
+	return slices.DeleteFunc(classes, func(name string) bool {
+		c, ok := s.Gateway.Classes().Class(name)
+		return !ok || s.Tables.Operations().Software.Home(strings.TrimPrefix(c.PythonModule, "custom_nodes.")) == nil
+	})
+}
+
+// prompt fills a request from a template, or says why it is not run. Seeds are new: ComfyUI would answer
+// from its cache.
+func (s *Stage) prompt(req *comfy.PromptRequest, user cluster.User, name string, c cue) (operations.Result, string) {
+	t, info := s.Gateway.TemplateSet().ByName[name+".json"], s.Gateway.Classes()
+	if t == nil || info == nil {
+		return operations.Refused, "the gateway does not know this template or its nodes now"
+	}
+	nodes, err := saved.Prompt(t.Data, info)
+	if err != nil {
+		return operations.Refused, err.Error()
+	}
+	for _, n := range nodes {
+		class, _ := info.Class(n.Class)
+		for input, raw := range n.Inputs {
+			spec, _ := class.Input(input)
+			if file, ok := rawjson.Text(raw); ok && spec.Upload != "" && !s.Gateway.Media().Owns(user, file) {
+				return operations.Skipped, fmt.Sprintf("it loads %q; upload a file of that name in My ComfyUI to have it rehearsed", file)
+			}
+			if spec.Type == "INT" && strings.HasSuffix(input, "seed") && workflow.ParseLink(raw) == nil {
+				n.Inputs[input] = rawjson.Encode(crc32.ChecksumIEEE([]byte(c.ID)) >> 2)
+			}
+		}
+	}
+	req.Prompt = rawjson.Encode(nodes)
+	return "", ""
+}
+
+// refusal is the first complaint about a workflow.
+func refusal(err error) string {
+	e, ok := errors.AsType[*comfy.PromptError](err)
+	if !ok {
+		return life.Sentence(err)
+	}
+	for _, id := range slices.Sorted(maps.Keys(e.Nodes)) {
+		if n := e.Nodes[id]; len(n.Errors) > 0 {
+			return fmt.Sprintf("%s: %s: %s", n.ClassType, n.Errors[0].Message, n.Errors[0].Details)
+		}
+	}
+	return e.Detail.Message
+}
+
+// look judges a job that is done by the files that have arrived here.
+func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (operations.Run, error) {
+	var j jobs.Job
+	if s.Tables.Jobs(func(t *jobs.Table) { j, _ = t.Job(run.Job) }); j.State != jobs.Done {
+		return run, cluster.Errorf(cluster.Unavailable, "this gateway has not heard of its end yet")
+	}
+	entry, err := jobview.NewReader(s.Blobs).Entry(ctx, &j)
+	if err == nil && len(entry.Outputs) == 0 {
+		err = errors.New("it ran, and gave no result")
+	}
+	for _, node := range entry.Outputs {
+		all, _ := comfy.OutputFiles(node.Value) // a text has none
+		for _, f := range all {
+			played, bad := s.play(ctx, j.ID.User, f.Item)
+			if run.Files++; bad != nil {
+				err = fmt.Errorf("%s: %s", f.Item.Filename, life.Sentence(bad))
+			} else if !played {
+				run.Unplayed++
+			}
+		}
+	}
+	if run.Result = operations.Passed; err != nil {
+		run.Result, run.Said = operations.Failed, err.Error()
+	}
+	return run, ctx.Err()
+}
+
+// play reads a picture. A film was read by ffmpeg where it was made, if it has a poster.
+func (s *Stage) play(ctx context.Context, u cluster.User, item comfy.FileItem) (played bool, err error) {
+	f, ok := s.Gateway.Media().UserFile(u, path.Join(item.Subfolder, item.Filename)+" ["+item.Type+"]")
+	if !ok || f.Size == 0 {
+		return false, errors.New("it has not arrived, or is empty")
+	}
+	from := picture.Source{Size: f.Size, Open: func() (io.ReadCloser, error) { return s.Blobs.Open(ctx, f.Ref) }}
+	if slices.Contains([]string{".png", ".jpg", ".jpeg"}, strings.ToLower(path.Ext(item.Filename))) && f.Proxies.Poster == "" {
+		if err := s.pictures.Small(ctx, string(u), 64, io.Discard, from); err == nil || errors.Is(err, picture.ErrUnreadable) {
+			return true, err
+		}
+	}
+	r, err := from.Open()
+	if err != nil {
+		return false, err
+	}
+	return f.Proxies.Poster != "", r.Close()
+}

@@ -1,0 +1,174 @@
+// Package setup follows each GPU machine to its first job, and moves the workshop to another version of
+// ComfyUI. It promises that a machine is called ready only when a picture has come back from it, and that
+// an update which fails its rehearsal changes nothing.
+//
+//	setup.go  a machine's phases      version.go  trial, switch, rollback
+package setup
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/operator/rehearsal"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize"
+)
+
+// Desk is the leader's.
+type Desk struct {
+	*world.World
+	Rehearsals *rehearsal.Desk
+	Models     func(context.Context, status.ModelAction) (status.Models, error)
+
+	mu    sync.Mutex
+	after map[string]status.Task // how far machines are whose ComfyUI runs, by the id of their first job
+}
+
+// firstJob begins its prompt id: a new leader finds the same job.
+func firstJob(m world.Machine) string {
+	return fmt.Sprintf("first-job-%.8x", sha256.Sum256(fmt.Append(nil, m.ID, m.Joined)))
+}
+
+// Round looks after new machines, and after a trial.
+func (d *Desk) Round(ctx context.Context) error {
+	after := map[string]status.Task{}
+	for _, m := range d.Machines() {
+		if !m.Report.Installs || m.Report.Tasks[operations.SetUp].Phase != operations.Ready {
+			continue
+		}
+		t := d.beyond(m)
+		if t.Phase != operations.Ready {
+			var more bool
+			if t, more = d.fetching(ctx, m); !more {
+				t = d.prove(ctx, m)
+			}
+		}
+		after[firstJob(m)] = t
+	}
+	d.mu.Lock()
+	d.after = after
+	d.mu.Unlock()
+	return d.try(ctx)
+}
+
+func (d *Desk) beyond(m world.Machine) status.Task {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if t, ok := d.after[firstJob(m)]; ok {
+		return t
+	}
+	return world.Task(m.Name, operations.Progress{Phase: operations.Models})
+}
+
+// fetching is how far a machine is with the workshop's models, and whether any are still to come.
+func (d *Desk) fetching(ctx context.Context, m world.Machine) (status.Task, bool) {
+	t := world.Task(m.Name, operations.Progress{Phase: operations.Models})
+	all, err := d.Models(ctx, status.ModelAction{Verb: "show"})
+	var size, left, speed int64
+	var failures []string
+	more := err != nil
+	for _, model := range all.Models {
+		if model.Wanted == 0 || model.Owner != "" || m.Drain != nil {
+			continue
+		}
+		c := status.ModelCopy{State: status.ModelWaiting}
+		if i := slices.IndexFunc(model.Copies, func(c status.ModelCopy) bool { return c.Node == m.ID }); i >= 0 {
+			c = model.Copies[i]
+		}
+		switch size += model.Size; c.State {
+		case status.ModelComing, status.ModelWaiting, status.ModelMissing:
+			more, left, speed = true, left+max(0, model.Size-c.Have), speed+c.Speed
+		case status.ModelFailed:
+			failures = append(failures, model.Name+": "+c.Words)
+		}
+	}
+	if !more && failures != nil {
+		return world.Task(m.Name, operations.Progress{Phase: operations.Models, Failed: true, Lines: failures}), true
+	}
+	if t.Left = 0; speed > 0 {
+		t.Left = left/speed + 1
+	}
+	t.Words += fmt.Sprintf(", %s of %s", humanize.Bytes(uint64(size-left)), humanize.Bytes(uint64(size)))
+	return t, more
+}
+
+// prove has a small picture made there. Any other job that it has done proves as much.
+func (d *Desk) prove(ctx context.Context, m world.Machine) status.Task {
+	p, queued, tries := operations.Progress{Phase: operations.FirstJob}, false, 0
+	d.Jobs(func(t *jobs.Table) {
+		t.Rows(func(j *jobs.Job) bool {
+			if j.State == jobs.Done && j.Ended >= m.Joined && path.Dir(string(j.Worker)) == m.Name {
+				p = operations.Progress{Phase: operations.Ready}
+				return false
+			}
+			if !strings.HasPrefix(j.ID.Prompt, firstJob(m)) {
+				return true
+			}
+			if tries, queued = tries+1, queued || !j.State.Ended() || world.Now()-j.Ended < 60_000; j.Failure != nil {
+				p.Failed, p.Lines = true, []string{j.Failure.Message.Say()}
+			}
+			return true
+		})
+	})
+	if ready := m.Ready(); p.Phase != operations.Ready && !queued && tries < 5 && len(ready) > 0 {
+		if err := d.Rehearsals.Stage.First(ctx, ready[0].ID, fmt.Sprint(firstJob(m), "-", tries)); err != nil {
+			p.Failed, p.Lines = true, []string{life.Sentence(err)}
+		}
+	}
+	return world.Task(m.Name, p)
+}
+
+// Show adds the versions, and what each machine is at.
+func (d *Desk) Show(p *status.Plan, _ status.Order) {
+	s := d.Operations().Software
+	p.Software = s
+	for _, m := range d.Machines() {
+		first, starts := m.Report.Tasks[operations.SetUp]
+		if !starts {
+			continue
+		}
+		t := world.Task(m.Name, first)
+		if first.Phase == operations.Ready && m.Report.Installs {
+			t = d.beyond(m)
+		}
+		for _, other := range [][2]string{{operations.TrialKey(s.Trial), s.Trial + " on trial"}, {operations.VersionKey(s.Version), "switching to " + s.Version}} {
+			if its, ok := m.Report.Tasks[other[0]]; ok {
+				t = world.Task(m.Name, its)
+				t.Words = other[1] + ": " + t.Words
+			}
+		}
+		p.Machines = append(p.Machines, status.SetUp{Task: t, Version: m.Report.Version})
+	}
+}
+
+// GetsOn reports whether a machine is installing or fetching, and has not failed at it: it has no jobs, yet is not idle.
+func (d *Desk) GetsOn(name string) bool {
+	var p status.Plan
+	d.Show(&p, status.Order{})
+	return slices.ContainsFunc(p.Machines, func(m status.SetUp) bool {
+		return m.Node == name && !m.Failed && m.Left > 0 && m.Phase != operations.FirstJob
+	})
+}
+
+// Concerns are the machines that do not get on. A missing GPU, model, and a ComfyUI of the owner's that keeps
+// ending have their own lines.
+func (d *Desk) Concerns() (out []status.Problem) {
+	var p status.Plan
+	d.Show(&p, status.Order{})
+	for _, m := range p.Machines {
+		if m.Failed && m.Phase != operations.Driver && m.Phase != operations.Models && (m.Phase != operations.Starting || m.Version != "") {
+			out = append(out, status.Problem{Level: status.Fail, Cause: "set-up@" + m.Node, Short: m.Node + " can't be set up", What: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)})
+		}
+	}
+	return out
+}

@@ -1,0 +1,86 @@
+package setup
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+func (d *Desk) installers() []world.Machine {
+	return slices.DeleteFunc(d.Machines(), func(m world.Machine) bool { return m.Report.Version == "" || m.Drain != nil })
+}
+
+// Do begins a trial, switches without one, or takes back the last of either.
+func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
+	s := d.Operations().Software
+	version, err := operations.ParseVersion(o.Name)
+	switch {
+	case o.Verb == "comfyui/rollback" && s.Trial != "":
+		return "The trial of " + s.Trial + " has ended. Nothing was changed.", d.endTrial(ctx, s.Trial)
+	case o.Verb == "comfyui/rollback" && s.Previous == "":
+		return "", cluster.Errorf(cluster.Conflict, "ComfyUI has not been updated, so there is nothing to roll back to.")
+	case o.Verb == "comfyui/rollback":
+		return "Machines go back to " + s.Previous + " when their jobs are done.", d.switchTo(ctx, s.Previous)
+	case err != nil:
+		return "", err
+	case o.Verb == "comfyui/switch":
+		return "Machines switch to " + version + " when they have installed it and their jobs are done.", d.switchTo(ctx, version)
+	case o.Verb != "comfyui/update":
+		return "", world.Unknown(o)
+	case len(d.installers()) == 0:
+		return "", cluster.Errorf(cluster.Conflict, "No machine is on that installs its own ComfyUI, so nothing can try %s. %s", version, cure.AddGPU.Say())
+	}
+	return "Machines install " + version + " beside what runs, and switch if it passes the rehearsal.", d.EditSoftware(ctx, operations.DidTry, version, func(s *operations.Software) error {
+		s.Trial, s.Tried = version, world.Now()
+		return nil
+	})
+}
+
+func (d *Desk) switchTo(ctx context.Context, version string) error {
+	return d.EditSoftware(ctx, operations.DidSwitch, version, func(s *operations.Software) error {
+		runs := s.Version
+		if all := d.installers(); len(all) > 0 && (runs == "" || !slices.ContainsFunc(all, func(m world.Machine) bool { return m.Report.Version != all[0].Report.Version })) {
+			runs = all[0].Report.Version // none was set, or one that could not be installed
+		}
+		if runs != version {
+			s.Previous = runs
+		}
+		s.Version, s.Trial = version, ""
+		return nil
+	})
+}
+
+func (d *Desk) endTrial(ctx context.Context, version string) error {
+	return d.EditSoftware(ctx, operations.DidStopTrial, version, func(s *operations.Software) error { s.Trial = ""; return nil })
+}
+
+// try rehearses the version on trial when every machine has started it, and draws the conclusion. A
+// template that cannot be queued at all is not held against it.
+func (d *Desk) try(ctx context.Context) error {
+	t := d.Operations()
+	s, r := t.Software, t.Rehearsal
+	if s.Trial == "" || r.Running() {
+		return nil
+	}
+	if ctx = cluster.ActedBy(ctx, "the rehearsal"); r.Trial == s.Trial && r.Began >= s.Tried {
+		if r.Count(operations.Passed) == 0 || r.Count(operations.Failed, operations.Stopped) > 0 {
+			return d.endTrial(ctx, s.Trial)
+		}
+		return d.switchTo(ctx, s.Trial)
+	}
+	if world.Now()-s.Tried > 2*3_600_000 { // else a machine that is rented days later would switch in class
+		return d.endTrial(ctx, s.Trial)
+	}
+	all := d.installers()
+	if slices.ContainsFunc(all, func(m world.Machine) bool {
+		return m.Report.Tasks[operations.TrialKey(s.Trial)].Phase != operations.Ready
+	}) {
+		return nil
+	}
+	return d.Rehearsals.Begin(cluster.ActedBy(ctx, "the update"), all, nil, s.Trial)
+}

@@ -1,0 +1,59 @@
+package world
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// phase has the words of one, what to do if it fails, and the seconds that it may take in a data centre.
+type phase struct {
+	words string
+	cure  cure.Cure
+	usual int64
+}
+
+func phases() map[operations.Phase]phase {
+	return map[operations.Phase]phase{
+		operations.Packages:  {"installing system packages", cure.OtherImage, 60},
+		operations.Share:     {"mounting the share", cure.MountShare, 5},
+		operations.Driver:    {"looking for the GPU", cure.Driver, 0},
+		operations.Unpack:    {"unpacking from the share", cure.InstallAgain, 40},
+		operations.Download:  {"downloading the code", cure.RightSource, 10},
+		operations.Python:    {"installing Python", cure.InstallAgain, 10},
+		operations.Libraries: {"installing libraries", cure.InstallAgain, 120},
+		operations.Starting:  {"starting ComfyUI", cure.NotStarting, 30},
+		operations.Models:    {"fetching models", cure.SeeModels, 0},
+		operations.FirstJob:  {"running a first job", cure.Doctor, 5},
+		operations.Ready:     {"ready", "", 0},
+	}
+}
+
+// Task puts a machine's progress into words.
+func Task(machine string, p operations.Progress) status.Task {
+	all, order := phases(), operations.Phases()
+	now := all[p.Phase]
+	t := status.Task{Node: machine, Phase: p.Phase, Words: cmp.Or(now.words, "about to begin"), Failed: p.Failed}
+	if p.Failed {
+		t.Words, t.Lines, t.Cure = "failed while "+t.Words, p.Lines, now.cure.Say()
+		return t
+	}
+	if now.usual > 0 && p.Seconds > 2*now.usual+60 {
+		t.Words += fmt.Sprintf(" for %d min, longer than usual", p.Seconds/60)
+		return t
+	}
+	t.Left = max(0, now.usual-p.Seconds)
+	if p.Phase == operations.Unpack {
+		p.Phase = operations.Libraries
+	}
+	for _, next := range order[slices.Index(order, p.Phase)+1:] {
+		if next != operations.Unpack {
+			t.Left += all[next].usual
+		}
+	}
+	return t
+}

@@ -1,0 +1,87 @@
+// Package world is what the leader's desks work with: the tables, and the GPU machines as they are now. It
+// promises that an edit is made anew when another came between. It refuses to know the network.
+//
+//	world.go  tables and machines      task.go  an installation, for people
+package world
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// World is the same for all desks.
+type World struct {
+	*state.Machine
+	Propose  cluster.Proposer
+	Machines func() []Machine // with the role gpu, that have not left
+}
+
+// Machine is one as the leader knows it.
+type Machine struct {
+	state.Node
+	Here    bool
+	Seen    int64 // when it last reported
+	Workers []status.Worker
+	Bill    *reports.Bill
+	Report  operations.Report // without Tasks unless it is here and starts ComfyUI itself
+}
+
+// Ready are its workers that take jobs.
+func (m Machine) Ready() []status.Worker {
+	return slices.DeleteFunc(slices.Clone(m.Workers), func(w status.Worker) bool { return !m.Here || m.Drain != nil || !reports.Answers(w) })
+}
+
+// Now is in milliseconds since 1970.
+func Now() int64 { return time.Now().UnixMilli() }
+
+// Commit proposes a command under the actor of ctx.
+func (w *World) Commit(ctx context.Context, cmd cluster.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
+	defer cancel()
+	return cluster.Commit(ctx, w.Propose, cmd)
+}
+
+// Edit commits what change makes of the table, unless that is nil or an error.
+func (w *World) Edit(ctx context.Context, change func(operations.Table) (cluster.Command, error)) (err error) {
+	for range 5 {
+		cmd, refusal := change(w.Operations())
+		if cmd == nil || refusal != nil {
+			return refusal
+		}
+		if err = w.Commit(ctx, cmd); cluster.CodeOf(err) != cluster.Conflict {
+			break
+		}
+	}
+	return err
+}
+
+// EditSoftware is Edit of a copy of the software.
+func (w *World) EditSoftware(ctx context.Context, deed operations.Deed, name string, change func(*operations.Software) error) error {
+	return w.Edit(ctx, func(t operations.Table) (cluster.Command, error) {
+		s := t.Software.Clone()
+		if err := change(&s); err != nil || reflect.DeepEqual(s, t.Software) {
+			return nil, err
+		}
+		return &operations.SetSoftware{Software: s, Deed: deed, Name: name}, nil
+	})
+}
+
+// Job is a row of the queue.
+func (w *World) Job(id jobs.ID) (j jobs.Job, ok bool) {
+	w.Jobs(func(t *jobs.Table) { j, ok = t.Job(id) })
+	return j, ok
+}
+
+// Unknown refuses an order.
+func Unknown(o status.Order) error {
+	return cluster.Errorf(cluster.Invalid, "there is no action %.40q", o.Verb)
+}

@@ -1,0 +1,88 @@
+package operations
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+)
+
+// Orders are what the leader wants a machine to run that starts ComfyUI itself.
+type Orders struct {
+	Version, Trial string
+	Environments   []Environment
+	Previews       map[string][]string // requirements to resolve and not to install, by a key of the leader's
+}
+
+// Report is how far such a machine is. It is a claim: see Bounded.
+type Report struct {
+	Version  string // that it has installed and runs; "" while there is none, and for a ComfyUI of its owner's
+	Installs bool
+	Share    string              // the mark of its volume
+	Tasks    map[string]Progress // by key: see below
+}
+
+// SetUp is the key of a machine's first installation.
+const SetUp = "set-up"
+
+// VersionKey is that of a switch to a version.
+func VersionKey(v string) string { return "version " + v }
+
+// TrialKey is that of a version on trial.
+func TrialKey(v string) string { return "trial " + v }
+
+// Key is that of an environment as it is now.
+func (e Environment) Key() string { return fmt.Sprint("environment ", e.Name, " ", e.Revision) }
+
+// Progress is that of one task. What failed is tried again.
+type Progress struct {
+	Phase   Phase
+	Seconds int64 // in it so far
+	Failed  bool
+	Lines   []string // the last that were printed if it failed; of a preview, what would change
+	Blames  string   // the pack because of which trying again will not help
+}
+
+// Phase of a task.
+type Phase string
+
+// The phases, in their order. The leader knows of Models and FirstJob, not the machine.
+const (
+	Packages  Phase = "packages"
+	Share     Phase = "share"
+	Driver    Phase = "driver"
+	Unpack    Phase = "unpack" // in place of the next three
+	Download  Phase = "download"
+	Python    Phase = "python"
+	Libraries Phase = "libraries"
+	Starting  Phase = "starting"
+	Models    Phase = "models"
+	FirstJob  Phase = "first job"
+	Ready     Phase = "ready"
+)
+
+// Phases lists them.
+func Phases() []Phase {
+	return []Phase{Packages, Share, Driver, Unpack, Download, Python, Libraries, Starting, Models, FirstJob, Ready}
+}
+
+// MaxLines bounds Progress.Lines.
+const MaxLines = 20
+
+// Bounded is the report made anew, within bounds and with plain texts.
+func (r Report) Bounded() Report {
+	out := Report{Installs: r.Installs, Share: cluster.Plain(r.Share, 32), Tasks: map[string]Progress{}}
+	out.Version, _ = ParseVersion(r.Version) // else it has none
+	for key, p := range r.Tasks {
+		if len(key) > 200 || len(out.Tasks) >= 2*MaxPacks || !slices.Contains(Phases(), p.Phase) {
+			continue
+		}
+		q := Progress{Phase: p.Phase, Seconds: max(0, min(p.Seconds, 1e7)), Failed: p.Failed, Blames: cluster.Plain(p.Blames, 100)}
+		for _, line := range p.Lines[:min(len(p.Lines), MaxLines)] {
+			q.Lines = append(q.Lines, strings.Clone(cluster.Plain(line, 240)))
+		}
+		out.Tasks[key] = q
+	}
+	return out
+}

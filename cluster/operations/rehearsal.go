@@ -1,0 +1,70 @@
+package operations
+
+import (
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+)
+
+// Rehearsal is the newest one. A new leader goes on with it.
+type Rehearsal struct {
+	Revision int64  `cbor:"1,keyasint" json:"-"`
+	Began    int64  `cbor:"2,keyasint" json:"began"` // 0 = there has been none
+	Ended    int64  `cbor:"3,keyasint,omitempty" json:"ended"`
+	Trial    string `cbor:"4,keyasint,omitempty" json:"trial,omitempty"` // the version of ComfyUI that it tries
+	Runs     []Run  `cbor:"5,keyasint,omitempty" json:"-"`
+	// Shares are the volumes with which a rehearsal last passed.
+	Shares []string `cbor:"6,keyasint,omitempty" json:"-"`
+}
+
+// MaxRuns bounds a rehearsal.
+const MaxRuns = 400
+
+// Run is one template on one worker.
+type Run struct {
+	Template string           `cbor:"1,keyasint" json:"template"`
+	Worker   cluster.WorkerID `cbor:"2,keyasint" json:"worker"`
+	Device   string           `cbor:"3,keyasint,omitempty" json:"device"`
+	Job      jobs.ID          `cbor:"4,keyasint,omitzero" json:"job,omitzero"`
+	Result   Result           `cbor:"5,keyasint,omitempty" json:"result"`
+	Said     string           `cbor:"6,keyasint,omitempty" json:"-"`      // by whoever refused or failed it
+	Millis   int64            `cbor:"7,keyasint,omitempty" json:"millis"` // on the GPU, with the loading of models
+	VRAM     int64            `cbor:"8,keyasint,omitempty" json:"vram"`   // the most bytes that were seen in use
+	Files    int              `cbor:"9,keyasint,omitempty" json:"files"`
+	Unplayed int              `cbor:"10,keyasint,omitempty" json:"unplayed"` // of those: delivered, but nothing here reads them
+}
+
+// Result of a run; "" while there is none.
+type Result string
+
+// The results.
+const (
+	Passed  Result = "passed"
+	Skipped Result = "skipped" // it needs somebody's file, or costs money elsewhere
+	Refused Result = "refused" // it cannot be queued
+	Failed  Result = "failed"
+	Stopped Result = "stopped"
+)
+
+// Running reports whether it has begun and not ended.
+func (r Rehearsal) Running() bool { return r.Began != 0 && r.Ended == 0 }
+
+// Count counts the runs with one of some results.
+func (r Rehearsal) Count(of ...Result) (n int) {
+	for _, run := range r.Runs {
+		if slices.Contains(of, run.Result) {
+			n++
+		}
+	}
+	return n
+}
+
+// Address is a node class that only one ComfyUI claims to have: that of a worker, or the one of a version
+// on trial beside it. A job that needs it runs there.
+func Address(w cluster.WorkerID, trial string) string {
+	if trial != "" {
+		return "ComfyUI " + trial + " on " + string(w)
+	}
+	return "the worker " + string(w)
+}

@@ -1,0 +1,158 @@
+package status
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+// Plan answers /api/plan: all that is prepared, planned and paid. The leader makes it.
+type Plan struct {
+	Words        string              `json:"words,omitempty"` // what became of an Order
+	Software     operations.Software `json:"software"`
+	Machines     []SetUp             `json:"machines"` // that start ComfyUI themselves
+	Rehearsal    Rehearsal           `json:"rehearsal"`
+	Packs        []AskedPack         `json:"packs"`
+	Environments []Environment       `json:"environments"`
+	Steps        []Step              `json:"steps"`
+	Costs        Costs               `json:"costs"`
+}
+
+// Order is the body of POST /api/plan. Without a Verb it changes nothing.
+type Order struct {
+	// Verb is rehearsal/begin, stop; comfyui/update, switch, rollback; pack/ask, approve, remove, rollback;
+	// timetable/day, add, move, skip, unskip, remove; cost/budget, price.
+	Verb   string       `json:"verb,omitempty"`
+	Name   string       `json:"name,omitempty"`   // a version, pack, link, environment, kind of step or machine
+	Names  []string     `json:"names,omitempty"`  // templates; of pack/ask the classes of node that are missed
+	Commit string       `json:"commit,omitempty"` // or its beginning; of pack/ask also a tag
+	Into   string       `json:"into,omitempty"`   // an environment
+	User   cluster.User `json:"-" cbor:"user"`    // the participant who asks for a pack
+	Step   int64        `json:"step,omitempty"`
+	At     int64        `json:"at,omitempty"`
+	Until  int64        `json:"until,omitempty"`
+	N      int64        `json:"n,omitempty"`
+	Amount string       `json:"amount,omitempty"` // "200 EUR"; "" lifts a budget
+	Zone   int          `json:"zone,omitempty"`   // of the asker's days, in seconds east of UTC
+}
+
+// Task is something that a machine is installing, for people.
+type Task struct {
+	Node   string           `json:"node"`
+	Phase  operations.Phase `json:"phase"`
+	Words  string           `json:"words"`
+	Left   int64            `json:"left"` // seconds, as it usually takes; 0 = not known
+	Failed bool             `json:"failed"`
+	Lines  []string         `json:"lines,omitempty"` // the machine's own
+	Cure   string           `json:"cure,omitempty"`
+}
+
+// SetUp is a machine on its way to its first job, or to another version.
+type SetUp struct {
+	Task
+	Version string `json:"version"` // "" = its owner's ComfyUI, or none yet
+}
+
+// Rehearsal is the newest one's report.
+type Rehearsal struct {
+	operations.Rehearsal
+	Lines  []Run    `json:"runs"`
+	Passed bool     `json:"passed"`
+	Words  string   `json:"words"`
+	Class  string   `json:"class,omitempty"` // what Sizes are replays of
+	Sizes  []Sizing `json:"sizes"`
+}
+
+// Run is a line of it.
+type Run struct {
+	operations.Run
+	Words string `json:"words"`
+	Cure  string `json:"cure,omitempty"`
+}
+
+// Sizing is the last class as it would have gone on some GPUs. Waits are milliseconds.
+type Sizing struct {
+	Device   string `json:"device"`
+	GPUs     int    `json:"gpus"`
+	Median   int64  `json:"median_wait"`
+	Long     int64  `json:"long_wait"` // 19 of 20 jobs wait less
+	Cost     Sums   `json:"cost"`
+	Measured bool   `json:"measured"` // else it is taken to be as fast as the GPUs of that day
+}
+
+// AskedPack is a pack with what approving it would do.
+type AskedPack struct {
+	operations.Pack
+	Words   string   `json:"words"` // how it stands, also for who asked
+	Does    []string `json:"does,omitempty"`
+	Changes []string `json:"changes,omitempty"` // of libraries, as a GPU machine worked it out
+	Into    string   `json:"into"`              // its environment, or the one that is proposed
+}
+
+// Environment is one with how it is on each machine.
+type Environment struct {
+	operations.Environment
+	On []Task `json:"on"`
+}
+
+// Step is a line of the timetable.
+type Step struct {
+	operations.Step
+	Words string `json:"words"`
+}
+
+// Sums are micro-units by currency. Currencies are never converted.
+type Sums map[string]int64
+
+func (s Sums) String() string {
+	var all []string
+	for _, currency := range slices.Sorted(maps.Keys(s)) {
+		all = append(all, Money(s[currency], currency))
+	}
+	return cmp.Or(strings.Join(all, " + "), "-")
+}
+
+// Costs are what rented machines have cost, and will.
+type Costs struct {
+	Spent    Sums              `json:"spent"`
+	Idle     Sums              `json:"idle"`     // of that: no job had the GPU
+	Hour     Sums              `json:"hour"`     // now
+	Forecast Sums              `json:"forecast"` // Spent at Until
+	Until    int64             `json:"until"`    // the end of the timetable; 0 = there is none
+	Budget   operations.Budget `json:"budget"`
+	Used     int64             `json:"used"`     // of the budget
+	RunsOut  int64             `json:"runs_out"` // when it is spent; 0 = not in sight
+	Machines []CostLine        `json:"machines"`
+	People   []CostLine        `json:"people"`
+	Days     []CostLine        `json:"days"`
+}
+
+// CostLine is a machine, a person or a day.
+type CostLine struct {
+	Name   string `json:"name"`
+	Cost   Sums   `json:"cost"`
+	Millis int64  `json:"millis"`
+}
+
+// OK is the Level of a Finding that needs nobody.
+const OK Level = "ok"
+
+// Checkup answers GET /api/doctor.
+type Checkup struct {
+	Level    Level     `json:"level"` // the worst
+	Words    string    `json:"words"`
+	Findings []Finding `json:"findings"` // the worst first
+}
+
+// Finding is a line of it.
+type Finding struct {
+	Check string `json:"check"`
+	Node  string `json:"node"` // "" = the workshop
+	Level Level  `json:"level"`
+	What  string `json:"what"`
+	Cure  string `json:"cure,omitempty"`
+}

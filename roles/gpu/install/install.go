@@ -1,0 +1,150 @@
+// Package install puts ComfyUI and environments of custom nodes onto this machine, with git and uv. It
+// promises that a folder is whole or counts as not there, whenever the machine is killed; that what one
+// machine made is unpacked from the share by the next; and that no code of a pack or of its libraries runs
+// here, where the agent may be root. It refuses to start ComfyUI.
+//
+//	install.go      ComfyUI, and what makes a folder whole     tools.go  running git and uv; uv itself
+//	environment.go  packs, and their libraries over ComfyUI's  share.go  is it mounted; archives on it
+//	flush_linux.go, flush_other.go  onto the disk before the mark
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+// Tested is the newest release of ComfyUI that this agent was tested with.
+const Tested = "0.29.0"
+
+// Installer works in one folder. It is safe for concurrent use and does one thing at a time.
+type Installer struct {
+	Dir    string // everybody may read it. Required
+	Source string // ComfyUI's repository. Required
+	Python string // "" = one that uv fetches, else the system's
+	Index  string // of Python packages; "" = PyPI
+	Share  string // "" = none
+	// Torch names the GPU and its driver; with it uv chooses PyTorch's build by them. "" = the index's own.
+	Torch string
+
+	mu sync.Mutex
+}
+
+// Tell hears of each phase as it begins.
+type Tell func(operations.Phase)
+
+// whole is the file that a finished folder has. It lists the libraries in it.
+const whole = "comfyume-installed.txt"
+
+// Whole reports whether a folder is finished.
+func Whole(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, whole))
+	return err == nil
+}
+
+// PythonOf is the interpreter of a finished folder.
+func PythonOf(dir string) string { return filepath.Join(dir, ".venv", "bin", "python") }
+
+// Folder is where a version is, or will be.
+func (in *Installer) Folder(version string) string { return filepath.Join(in.Dir, "comfyui-"+version) }
+
+// ComfyUI installs a release unless it is there, and returns its folder. An error may be a *Failure.
+func (in *Installer) ComfyUI(ctx context.Context, version string, tell Tell) (string, error) {
+	version, err := operations.ParseVersion(version)
+	if err != nil {
+		return "", err
+	}
+	dir := in.Folder(version)
+	return dir, in.make(ctx, dir, tell, func() ([]string, error) {
+		tell(operations.Download)
+		if err := in.checkOut(ctx, dir, in.Source, "refs/tags/v"+version); err != nil {
+			return nil, err
+		}
+		tell(operations.Python)
+		if err := in.venv(ctx, dir); err != nil {
+			return nil, err
+		}
+		tell(operations.Libraries)
+		args := []string{"pip", "install", "--python", PythonOf(dir), "-r", "requirements.txt"}
+		if os.Getenv("UV_COMPILE_BYTECODE") != "0" { // ComfyUI's user may not write there, and would compile at every start
+			args = append(args, "--compile-bytecode")
+		}
+		if in.Torch != "" && os.Getenv("UV_TORCH_BACKEND") == "" {
+			args = append(args, "--torch-backend=auto")
+		}
+		if _, err := in.uv(ctx, dir, args...); err != nil {
+			return nil, err
+		}
+		if err := os.MkdirAll(filepath.Join(dir, "custom_nodes"), 0o755); err != nil { // it does not start without
+			return nil, err
+		}
+		return in.libraries(ctx, PythonOf(dir))
+	})
+}
+
+// venv prefers the Python that ComfyUI's makers advise, which comes from GitHub.
+func (in *Installer) venv(ctx context.Context, dir string) error {
+	_, err := in.uv(ctx, dir, "venv", "--no-project", "--python", cmp.Or(in.Python, "3.13"), ".venv")
+	if err != nil && in.Python == "" {
+		_, err = in.uv(ctx, dir, "venv", "--no-project", "--clear", "--no-python-downloads", "--python", ">=3.10", ".venv")
+	}
+	return err
+}
+
+// make finishes a folder: from the share, else by build. A venv cannot be moved, so it is made in its place
+// and marked last. Downloads are in uv's cache, which makes beginning again cheap.
+func (in *Installer) make(ctx context.Context, dir string, tell Tell, build func() (libraries []string, err error)) error {
+	if Whole(dir) {
+		return nil
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if Whole(dir) {
+		return nil
+	}
+	list, err := in.unpack(ctx, dir, tell)
+	if err != nil {
+		if err = cmp.Or(ctx.Err(), empty(dir)); err == nil {
+			list, err = build()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	flush(dir)
+	return os.WriteFile(filepath.Join(dir, whole), []byte(strings.Join(list, "\n")+"\n"), 0o644)
+}
+
+func empty(dir string) error {
+	return errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755), os.Chmod(filepath.Dir(dir), 0o755))
+}
+
+// keptFor is how long a folder stays after it was last in use: rolling back to it takes no time.
+const keptFor = 14 * 24 * time.Hour
+
+// Tidy notes that some folders are in use, and removes those that have not been for two weeks.
+func (in *Installer) Tidy(used ...string) {
+	if !in.mu.TryLock() {
+		return
+	}
+	defer in.mu.Unlock()
+	entries, _ := os.ReadDir(in.Dir) // none yet
+	for _, e := range entries {
+		dir := filepath.Join(in.Dir, e.Name())
+		switch info, err := e.Info(); {
+		case slices.Contains(used, dir):
+			_ = os.Chtimes(dir, time.Time{}, time.Now())
+		case err == nil && time.Since(info.ModTime()) > keptFor:
+			_ = os.Remove(filepath.Join(dir, whole)) // first: this may be cut short
+			_ = os.RemoveAll(dir)
+		}
+	}
+}

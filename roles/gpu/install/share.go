@@ -1,0 +1,119 @@
+package install
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"syscall"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/klauspost/compress/zstd"
+)
+
+// Marker is the file by which a share is told from its empty mount point, and one volume from another.
+const Marker = ".comfyume-share"
+
+// Mounted returns the mark of a share, "" if it has none yet. One without a Marker must be another file
+// system than the root's.
+func Mounted(share string) (mark string, err error) {
+	if f, err := os.Open(filepath.Join(share, Marker)); err == nil {
+		defer f.Close()
+		raw, err := io.ReadAll(io.LimitReader(f, 16))
+		return string(raw), err
+	}
+	var its, root syscall.Stat_t
+	if syscall.Stat(share, &its) != nil || syscall.Stat("/", &root) != nil || its.Dev == root.Dev {
+		return "", fmt.Errorf("nothing is mounted at %s", share)
+	}
+	return "", nil
+}
+
+// Mark is Mounted, and gives a share that has none its mark.
+func Mark(share string) (string, error) {
+	mark, err := Mounted(share)
+	if err == nil && mark == "" {
+		mark = rand.Text()[:16]
+		err = os.WriteFile(filepath.Join(share, Marker), []byte(mark), 0o644)
+	}
+	return mark, err
+}
+
+// archive is where a folder is kept for machines like this one.
+func (in *Installer) archive(dir string) string {
+	system, _ := os.ReadFile("/etc/os-release") // a Mac has none
+	alike := sha256.Sum256(fmt.Append(system, dir, in.Source, in.Python, in.Torch, runtime.GOOS, runtime.GOARCH))
+	return filepath.Join(in.Share, "software", fmt.Sprintf("%s-%.4x.tar.zst", filepath.Base(dir), alike))
+}
+
+// Publish leaves a finished folder on the share, unless it is there or there is no share.
+func (in *Installer) Publish(ctx context.Context, dir string) error {
+	to := in.archive(dir)
+	if _, err := os.Stat(to); err == nil || in.Share == "" {
+		return nil
+	}
+	if _, err := Mounted(in.Share); err != nil {
+		return err
+	}
+	parts, _ := filepath.Glob(to + ".*.part")
+	for _, p := range parts {
+		_ = os.Remove(p) // of a machine that was killed; one that still writes it gives up at the end
+	}
+	_ = os.Mkdir(filepath.Dir(to), 0o755) // else the file is refused
+	f, err := os.CreateTemp(filepath.Dir(to), filepath.Base(to)+".*.part")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	z, err := zstd.NewWriter(f, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1)) // jobs run meanwhile
+	if err != nil {
+		return err
+	}
+	tar := exec.CommandContext(ctx, "tar", "-cf", "-", "-C", dir, "--exclude="+whole, ".")
+	tar.Stdout = z
+	if err := errors.Join(tar.Run(), z.Close(), f.Sync()); err != nil {
+		return fmt.Errorf("pack %s: %w", dir, err)
+	}
+	return os.Rename(f.Name(), to)
+}
+
+// unpack fills a folder from the share. After an error it is to be made anew.
+func (in *Installer) unpack(ctx context.Context, dir string, tell Tell) ([]string, error) {
+	if in.Share == "" {
+		return nil, fs.ErrNotExist
+	}
+	f, err := os.OpenFile(in.archive(dir), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	var st syscall.Stat_t // ComfyUI's user, and so a pack, may be able to write to the share
+	if syscall.Fstat(int(f.Fd()), &st) != nil || int(st.Uid) != os.Geteuid() || st.Mode&0o022 != 0 {
+		return nil, fmt.Errorf("%s is not used: another user could have written it", f.Name())
+	}
+	tell(operations.Unpack)
+	z, err := zstd.NewReader(f)
+	if err != nil {
+		return nil, err
+	}
+	defer z.Close()
+	if err := empty(dir); err != nil {
+		return nil, err
+	}
+	tar := exec.CommandContext(ctx, "tar", "-xpf", "-", "-C", dir)
+	tar.Stdin = struct{ io.Reader }{z}
+	err = tar.Run()
+	if _, damaged := io.Copy(io.Discard, tar.Stdin); damaged != nil { // its checksum comes last
+		return nil, errors.Join(damaged, os.Remove(f.Name()))
+	}
+	_, noPython := os.Stat(PythonOf(dir))
+	return []string{"# unpacked from " + f.Name()}, errors.Join(err, noPython)
+}

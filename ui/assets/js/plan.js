@@ -1,0 +1,32 @@
+// Software, rehearsal, timetable and costs. They are asked of the leader while a page shows them.
+import { get } from "./feed.js";
+import { toast } from "./parts/toast.js";
+import { view } from "./store.js";
+import { ask } from "./verbs/do.js";
+
+/** plan is null while it is not known, and unknown says why. */
+export let plan = null, unknown = "Asking for it.";
+let turn = 0, changed = () => {};
+
+const zone = () => -60 * new Date().getTimezoneOffset();
+
+/** followPlan calls draw after each look, as long as an element is in the page. */
+export async function followPlan(element, draw) {
+  changed = () => element.isConnected && draw();
+  for (const mine = ++turn; mine === turn && element.isConnected; await new Promise((done) => setTimeout(done, 1500))) {
+    if (document.hidden) continue;
+    const [why, said] = view.head.readonly ? [view.head.readonly] : await get(`api/plan?zone=${zone()}`);
+    [unknown, plan] = [why, why ? null : said];
+    changed();
+  }
+}
+
+/** order has the leader do something, and says what became of it. */
+export async function order(verb, more, undo) {
+  const said = await ask({ verb, zone: zone(), ...more }, "api/plan");
+  if (!said) return false;
+  [unknown, plan] = ["", said];
+  toast(said.words, { undo });
+  changed();
+  return true;
+}

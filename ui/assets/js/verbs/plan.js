@@ -1,0 +1,66 @@
+// The rehearsal, the timetable and the budget.
+import { el } from "../dom.js";
+import { dialog } from "../parts/dialog.js";
+import { order, plan } from "../plan.js";
+import { now, view } from "../store.js";
+import { clock } from "../words.js";
+import { can } from "./do.js";
+
+export const rehearse = can(() => order("rehearsal/begin"));
+export const stopRehearsal = can(() => order("rehearsal/stop"));
+
+const field = (type, value, more) => el("input", { type, value, required: true, ...more });
+const date = (ms) => field("date", new Date(ms).toLocaleDateString("sv")); // which writes 2027-01-18
+const at = (day, time) => Date.parse(`${day.value}T${time?.value ?? "00:00"}`);
+
+/** form is a dialog of fields by their labels, which sends when all are filled in. */
+const form = (title, yes, fields, send, hint) => dialog({
+  title, yes, body: [Object.entries(fields).map(([words, f]) => el("label", words, f)), hint && el("p.quiet", hint)],
+  do: () => Object.values(fields).every((f) => f.reportValidity()) && send(),
+});
+
+export const planDay = can(() => {
+  const day = date(now() + 86_400_000), from = field("time", "09:00"), until = field("time", "17:00");
+  const n = field("number", 1, { min: 1 });
+  form("Plan a day", "Plan it", { Day: day, Begins: from, Ends: until, "GPU machines": n },
+    () => order("timetable/day", { at: at(day, from), until: at(day, until), n: Number(n.value) }),
+    "Machines warm up half an hour before. Unless the workshop has --wake, you rent them yourself.");
+});
+
+const kinds = {
+  demo: "Demo", "hands-off": "Hands off", sprint: "Sprint", free: "Free run", "warm-up": "Warm up", "wind-down": "Wind down", end: "End",
+};
+
+export const addStep = can(() => {
+  const next = plan?.steps.find((s) => !s.done)?.at ?? now();
+  const day = date(next), time = field("time", ""), n = field("number", 1, { min: 1 });
+  const kind = el("select", Object.entries(kinds).map(([value, words]) => el("option", { value }, words)));
+  form("Add a step", "Add", { What: kind, Day: day, Time: time, "Jobs each in a sprint, or machines to warm up": n },
+    () => order("timetable/add", { name: kind.value, at: at(day, time), n: Number(n.value) }));
+});
+
+export const moveStep = can((s) => {
+  const day = date(s.at), time = field("time", clock(s.at), { autofocus: true });
+  form("Move this step", "Move", { Day: day, Time: time }, () => order("timetable/move", { step: s.id, at: at(day, time) }), s.words);
+});
+
+export const skipStep = can((s) =>
+  order(s.skipped ? "timetable/unskip" : "timetable/skip", { step: s.id }, () => skipStep({ ...s, skipped: !s.skipped })));
+export const removeStep = can((s) => order("timetable/remove", { step: s.id }));
+
+const currency = (known) => field("text", known || view.nodes.find((n) => n.currency)?.currency || "EUR", { pattern: "[A-Za-z]{3}" });
+
+export const setBudget = can(() => {
+  const was = plan?.costs.budget ?? {}, unit = currency(was.currency), since = date(was.from || now());
+  const amount = field("number", was.amount / 1e6 || null, { required: false, min: 0.01, step: 0.01, autofocus: true });
+  form("Set the budget", "Save", { "Amount (empty: no budget)": amount, Currency: unit, "Counted from": since },
+    () => order("cost/budget", { amount: amount.value && `${amount.value} ${unit.value}`, at: at(since) }),
+    "You are warned at 50 and 80 %. At 100 % paid machines finish their jobs and get no more. "
+      + "They cost money until their idle hook or you end them.");
+});
+
+export const setPrice = can((n) => {
+  const amount = field("number", n.price / 1e6 || null, { min: 0, step: "any", autofocus: true }), unit = currency(n.currency);
+  form(`Price of ${n.name}`, "Save", { "An hour costs": amount, Currency: unit },
+    () => order("cost/price", { name: n.id, amount: `${amount.value} ${unit.value}` }));
+});

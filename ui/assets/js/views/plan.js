@@ -1,0 +1,121 @@
+// Plan, for the evening before: can the class begin, what happens when, what will it cost.
+import { el, parts } from "../dom.js";
+import { get } from "../feed.js";
+import { button } from "../parts/button.js";
+import { fill, folded, more, row, section } from "../parts/card.js";
+import { pill } from "../parts/pill.js";
+import { progress } from "../parts/progress.js";
+import { table } from "../parts/table.js";
+import { followPlan, plan, unknown } from "../plan.js";
+import { now, view } from "../store.js";
+import * as verbs from "../verbs/plan.js";
+import { bytes, clock, count, day, money, span, sums, upper } from "../words.js";
+
+export const title = "Plan";
+
+const [faults, sound, runs, steps, totals] = Array.from({ length: 5 }, () => el("ul.list"));
+const [verdict, rehearsed, replayed] = Array.from({ length: 3 }, () => el("p.verdict"));
+const begin = el("div.line");
+const when = (at) => `${day(at)}, ${clock(at)}`;
+const act = (words, press, how) => button(words, { acts: true, press, ...how });
+
+const sizes = table("How many GPUs", [
+  { head: "GPUs", cell: (s) => [`${s.gpus} × ${s.device}`, !s.measured && el("span.sub", "If as fast as on that day")] },
+  { head: "Usual wait", class: "tight", cell: (s) => span(s.median_wait) },
+  { head: "Long wait", class: "tight large", cell: (s) => span(s.long_wait) },
+  { head: "Cost", class: "tight", cell: (s) => sums(s.cost) || "No price" },
+], { key: "key" });
+const sizing = section("How many GPUs?", [replayed, sizes]);
+
+const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person" }).map(([key, head]) => [key, table(`Costs by ${head}`, [
+  { head, cell: (l) => (key === "days" ? day(Date.parse(`${l.name}T12:00`)) : l.name) },
+  { head: key === "people" ? "On a GPU" : "Rented", class: "tight", cell: (l) => span(l.millis) },
+  { head: "Cost", class: "tight", cell: (l) => sums(l.cost) },
+], { key: "key" })]);
+
+const page = el("div.page",
+  section("Can the class begin?", [verdict, faults], button("Check again", { icon: "retry", press: examine })),
+  folded("What is in order", "of the same check", sound),
+  section("Rehearsal", [rehearsed, runs], begin), sizing,
+  el("div.halves",
+    section("Timetable", steps, act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
+    section("Money", totals, act("Set the budget", verbs.setBudget))),
+  folded("Where the money went", "by machine, day and person", el("div", costs.map(([, rows]) => rows))));
+
+let examined = 0; // when the last check began
+
+export function mount(main) {
+  main.replaceChildren(page);
+  examine();
+  draw();
+  followPlan(page, draw);
+}
+
+const levels = { fail: ["Fix this", "bad"], warn: ["Warning", "hold"], ok: ["OK", "go"] };
+
+const finding = (f) => row(`${upper(f.check)}${f.node && ` on ${f.node}`}`,
+  [f.what, f.cure && el("span.sub", upper(f.cure))], pill(...levels[f.level]));
+
+async function examine() {
+  const began = (examined = now());
+  verdict.textContent = "Looking at every machine.";
+  const [why, found] = await get("api/doctor");
+  if (began !== examined) return;
+  const all = (found.findings ?? []).map((f, key) => ({ ...f, key }));
+  const words = el("b.tone", { "data-tone": found.level === "ok" ? "go" : levels[found.level ?? "fail"][1] }, why || found.words);
+  verdict.replaceChildren(words, el("span.quiet", ` Checked at ${clock(began)}.`));
+  fill(faults, all.filter((f) => f.level !== "ok"), "key", finding);
+  fill(sound, all.filter((f) => f.level === "ok"), "key", finding, "Nothing.");
+}
+
+const results = {
+  passed: ["Passed", "go", { icon: "check" }], failed: ["Failed", "bad"], refused: ["Can't run", "bad"],
+  skipped: ["Skipped", "hold"], stopped: ["Stopped", "none"],
+};
+
+function run(r) {
+  const figures = r.result === "passed" && `${span(Math.max(1000, r.millis))}, up to ${bytes(r.vram)} of memory`;
+  return row(r.template, [[r.gpu, r.device, figures, r.words].filter(Boolean).join(" · "), r.cure && el("span.sub", r.cure)],
+    pill(...(results[r.result] ?? [r.job ? "Now" : "To come", "none"])));
+}
+
+const step = (s) => row(when(s.at), s.words, (s.skipped || s.done) && pill(s.skipped ? "Skipped" : "Over", "none"),
+  !s.done && more(`the step of ${when(s.at)}`, [
+    { words: "Move", run: () => verbs.moveStep(s) },
+    { words: s.skipped ? "Do it after all" : "Skip", run: () => verbs.skipStep(s) },
+    "-", { words: "Remove", danger: true, run: () => verbs.removeStep(s) },
+  ]));
+
+function totalsOf(c) {
+  const b = c.budget, lasts = c.runs_out ? `. It lasts until about ${when(Math.round(c.runs_out / 3e5) * 3e5)}` : "";
+  return [
+    sums(c.spent) && { name: `${sums(c.spent)} spent`, line: `${sums(c.idle)} of it while no job ran` },
+    sums(c.hour) && { name: `${sums(c.hour)} an hour now` },
+    sums(c.forecast) && { name: `About ${sums(c.forecast)} in all`, line: `By the end of the timetable, ${when(c.until)}` },
+    b.amount && {
+      name: `Budget of ${money(b.amount, b.currency)}`, line: `${money(c.used, b.currency)} spent since ${day(b.from)}${lasts}`,
+      percent: Math.min(100, Math.floor((100 * c.used) / b.amount)),
+    },
+  ].filter(Boolean);
+}
+
+const total = ({ name, line, percent }) =>
+  row(name, [line, percent >= 0 && progress(percent, "Budget spent", percent >= 100 ? "bad" : percent >= 80 && "hold")]);
+
+const keyed = (all = []) => all.map((one, key) => ({ ...one, key }));
+
+export function draw() {
+  const r = plan?.rehearsal, on = Boolean(r?.began && !r.ended);
+  if (r?.ended > examined && r.ended <= now()) examine();
+  const hint = `It runs ${count(view.templates.length, "template")} on every GPU machine, as your own jobs.`;
+  rehearsed.textContent = r ? `${r.words} ${r.ended ? `It ended on ${when(r.ended)}.` : on ? "" : hint}` : unknown;
+  parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", verbs.rehearse, { icon: "play" }))]]);
+  const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
+  fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker) })), "key", run);
+  sizing.hidden = !r?.sizes.length;
+  replayed.textContent = `A replay of ${r?.class}. One job in twenty has the long wait, or a longer one.`;
+  sizes.fill(keyed(r?.sizes));
+  fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing happens by the clock.");
+  fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No machine has had a price.");
+  for (const [key, rows] of costs) rows.fill(keyed(plan?.costs[key]));
+}
