@@ -26,6 +26,7 @@ type watchdog struct {
 
 	released atomic.Bool // the timetable or the budget has ended its work
 	asked    time.Time   // needed, last
+	failed   time.Time   // the idle hook, last
 
 	began time.Time
 	mu    sync.Mutex
@@ -65,7 +66,7 @@ func (w *watchdog) look(ctx context.Context) {
 		w.idle = false
 	}
 	released := w.released.Swap(false)
-	if idle := now.Sub(w.lastJob()); !w.idle && cfg.IdleHook != "" && (released || idle >= cfg.IdleAfter && w.spare(ctx, now)) {
+	if idle := now.Sub(w.lastJob()); !w.idle && cfg.IdleHook != "" && now.Sub(w.failed) >= hookAgain && (released || idle >= cfg.IdleAfter && w.spare(ctx, now)) {
 		w.idle = w.release(ctx, "no job has run here for "+idle.Round(time.Second).String())
 	}
 	heard := w.contact()
@@ -90,26 +91,34 @@ func (w *watchdog) spare(ctx context.Context, now time.Time) bool {
 	return !w.needed(ctx)
 }
 
+// hookAgain is the pause after an idle hook that failed: the machine costs until it works.
+const hookAgain = 5 * time.Minute
+
 const releasing = "Its idle hook runs."
 
 // release runs the idle hook while no job can begin here, unless one just has.
-func (w *watchdog) release(ctx context.Context, why string) (ran bool) {
+func (w *watchdog) release(ctx context.Context, why string) (worked bool) {
 	defer machine{Fleet: w.f}.cordon(releasing)()
-	if ran = !w.f.HasJob(); ran {
-		w.hook(ctx, "idle", w.f.cfg.IdleHook, why)
+	if w.f.HasJob() {
+		return false
 	}
-	return ran
+	if worked = w.hook(ctx, "idle", w.f.cfg.IdleHook, why); !worked {
+		w.failed = w.now()
+	}
+	return worked
 }
 
 func (w *watchdog) worked(at time.Time) { w.mu.Lock(); w.busy = at; w.mu.Unlock() }
 
 func (w *watchdog) lastJob() time.Time { w.mu.Lock(); defer w.mu.Unlock(); return w.busy }
 
-func (w *watchdog) hook(ctx context.Context, event, command, why string) {
+func (w *watchdog) hook(ctx context.Context, event, command, why string) (worked bool) {
 	w.f.log.Warn("running a hook", "event", event, "why", why)
 	if err := w.run(ctx, event, command); err != nil {
 		w.f.log.Error("a hook failed", "event", event, "err", err)
+		return false
 	}
+	return true
 }
 
 func runHook(ctx context.Context, event, command string) error {

@@ -2,6 +2,7 @@ package gpus
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -128,5 +129,22 @@ func TestIdleHookWaitsForTheEndOfTheClass(t *testing.T) {
 	w.released.Store(true)
 	if w.look(t.Context()); len(*ran) != 1 {
 		t.Errorf("released, %v ran", *ran)
+	}
+}
+
+func TestIdleHookThatFailsRunsAgain(t *testing.T) {
+	w, now, _ := dog(t, config.Config{IdleAfter: 30 * time.Minute, IdleHook: "off"})
+	runs := 0
+	w.run = func(context.Context, string, string) error {
+		if runs++; runs < 3 {
+			return errors.New("the provider is down")
+		}
+		return nil
+	}
+	for minute := range 60 {
+		*now = now.Add(time.Minute)
+		if w.look(t.Context()); minute == 32 && runs != 1 || minute == 59 && runs != 3 {
+			t.Errorf("%d runs in minute %d", runs, minute)
+		}
 	}
 }
