@@ -489,6 +489,7 @@ var peerLaw = map[peer.Verb]whose{
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/finish": itsJobs,
 	"work/requeue": itsJobs, "work/noroom": itsJobs, "work/hold": itsJobs, "work/secrets": itsJobs,
 	"models/do": coreNodes, "models/report": itsOwn, "models/bytes": itsFiles,
+	"operator/order": coreNodes, "gpu/release": coreNodes, "operator/report": itsOwn, "operator/needed": itsOwn,
 	"blob": itsFiles, "hello": anyNodes, "view": anyNodes,
 }
 
@@ -572,7 +573,7 @@ func TestWorkersCannotSpeakForEachOther(t *testing.T) {
 					"enter": state.Node{Member: cluster.Member{ID: one.Self.ID, Name: one.name}}, "tokens": l.Job, "leave": struct{}{},
 				}[v]
 				switch {
-				case v == "leave" || v == "twin" || v == "stops" || peerLaw[v] == itsFiles: // those can only tell of and take out who asks; bytes are asked for below
+				case v == "leave" || v == "twin" || v == "stops" || v == "operator/report" || v == "operator/needed" || peerLaw[v] == itsFiles: // those can only tell of and take out who asks; bytes are asked for below
 					continue
 				case in == nil && peerLaw[v] == itsJobs:
 					in = l

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 )
@@ -67,7 +68,15 @@ func rows() map[string]row {
 			}
 			return map[string]any{"of another machine": holds("a.safetensors", "pointer"), "a name": holds(text+".safetensors", ""), "a trouble": holds("a.safetensors", text)}
 		},
-		"handouts/list": nothing,
+		"handouts/list": nothing, "gpu/release": nothing, "operator/needed": nothing, "doctor": nothing,
+		"rehearsal/templates": nothing, "rehearsal/queue": nothing, "rehearsal/look": nothing,
+		"operator/order": func(*Liar) map[string]any {
+			return map[string]any{"as the instructor": map[string]any{"verb": "comfyui/switch", "name": "0.0.1", "ID": "x", "Actor": "admin"}}
+		},
+		"operator/report": func(*Liar) map[string]any {
+			task := map[string]any{"Phase": text, "Seconds": -1, "Failed": true, "Lines": []string{text}, "Blames": text}
+			return map[string]any{"a failure": map[string]any{"Version": text, "Share": text, "Tasks": map[string]any{operations.SetUp: task, text: task}}}
+		},
 		"retry": func(l *Liar) map[string]any {
 			return map[string]any{"somebody's": map[int]any{1: l.Victim.Job, 2: "admin"}}
 		},

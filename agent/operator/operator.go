@@ -87,7 +87,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Offer: o.prices.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
-		return gpus.Command(ctx, n.Client, at, id, status.FreeWorker, "the rehearsal")
+		return gpus.Command(ctx, n.Client, at, id, status.FreeWorker, rehearsal.Actor)
 	}}
 	o.clock = &day.Clock{
 		World: w, Warm: stage.Warm, Release: func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },

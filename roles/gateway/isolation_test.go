@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -18,7 +19,9 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // class says to whom a route answers what.
@@ -213,7 +216,13 @@ func newCourt(t *testing.T) *court {
 	t.Helper()
 	dashboard := "desk of " + canary()
 	c := &court{t: t, via: (*line).ask}
-	c.w = open(t, options{visited: true, admin: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(dashboard)) })})
+	packs := func(context.Context, status.Order) (p status.Plan, _ error) { // the leader names everybody's
+		for _, b := range c.owners {
+			p.Packs = append(p.Packs, status.AskedPack{Pack: operations.Pack{Pin: operations.Pin{Name: b.inside}, AskedBy: []cluster.User{b.user}}})
+		}
+		return p, nil
+	}
+	c.w = open(t, options{visited: true, packs: packs, admin: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(dashboard)) })})
 	for _, u := range []cluster.User{cat, eve, dan} {
 		c.w.do(&people.Put{Name: u, Hash: hashOf(right + " of " + string(u))}, &people.Visit{Name: u})
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
@@ -62,6 +63,7 @@ type world struct {
 
 // options of a world; the zero value is two users, a GPU seen, own templates.
 type options struct {
+	packs          func(context.Context, status.Order) (status.Plan, error)
 	uploads        string // the folder of unfinished ones
 	templates      string
 	first          string
@@ -250,7 +252,7 @@ func open(t testing.TB, o options) *world {
 		Node:      "mello", Listener: l, Tables: w.machine, Propose: w.propose, Watch: watch,
 		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t), TemplateDir: func() string { return o.templates }, DefaultTemplate: func() string { return o.first },
 		Admin:  func(string) http.Handler { return admin },
-		Health: health, AdminFile: o.adminFile,
+		Health: health, AdminFile: o.adminFile, Packs: o.packs,
 		Replica: o.replica,
 		Online:  o.online, NodeWeb: o.nodeWeb, Machine: o.machine,
 		NodeDocs: o.docs, OfficialTemplates: o.official, GPUs: o.gpus, Now: o.now, Turns: o.turns, Held: o.held, Quota: o.quota, Standing: o.standing, Room: room, Take: w.blobs.Take, Bound: o.bound, KeepTemp: aDay, KeepOutputs: func() time.Duration { return o.keepOutputs },

@@ -131,6 +131,7 @@ func (s *shop) rent(name string) {
 			select {
 			case <-ctx.Done():
 			case <-time.After(4 * time.Minute):
+				_ = s.queue.GpuDone(ctx, a.Lease) // by this the queue learns how long they take
 				_ = s.queue.Finish(ctx, jobs.Finish{Lease: a.Lease, State: jobs.Done, History: cluster.Ref(strings.Repeat("a", 64))})
 			}
 		}

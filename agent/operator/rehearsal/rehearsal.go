@@ -141,6 +141,9 @@ func (d *Desk) Round(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// Actor is who acts, in the audit and at a cancelled job.
+const Actor = "the rehearsal"
+
 const prefix = "rehearsal-" // of its jobs' ids
 
 func machineOf(all []world.Machine, w cluster.WorkerID) (found world.Machine) {
@@ -176,7 +179,7 @@ func (d *Desk) sweep(ctx context.Context, r operations.Rehearsal, machines []wor
 	if len(ids) == 0 {
 		return nil
 	}
-	return d.Commit(ctx, &jobs.Cancel{IDs: ids, Reason: jobs.Because(jobs.WhyCancelled, "the rehearsal")})
+	return d.Commit(ctx, &jobs.Cancel{IDs: ids, Reason: jobs.Because(jobs.WhyCancelled, Actor)})
 }
 
 // patience is how long a run's job may wait while its GPU does nothing else and no model is on its way.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -67,7 +68,7 @@ func (d *Desk) try(ctx context.Context) error {
 	if s.Trial == "" || r.Running() {
 		return nil
 	}
-	if ctx = cluster.ActedBy(ctx, "the rehearsal"); r.Trial == s.Trial && r.Began >= s.Tried {
+	if ctx = cluster.ActedBy(ctx, rehearsal.Actor); r.Trial == s.Trial && r.Began >= s.Tried {
 		if r.Count(operations.Passed) == 0 || r.Count(operations.Failed, operations.Stopped) > 0 {
 			return d.endTrial(ctx, s.Trial)
 		}
