@@ -74,12 +74,13 @@ var rawIDs = regexp.MustCompile(`\b[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{
 
 // words of a program.
 var (
-	missing = regexp.MustCompile(`\bNaN|undefined|(^|[^/])\bnull\b|\[object |Invalid Date|%!|<nil>|<no value>|\bfunction ?\(|\b(1970|0001)-\d\d-\d\d`)
+	missing = regexp.MustCompile(`\bNaN|undefined|\bnull\b|\[object |Invalid Date|%!|<nil>|<no value>|\bfunction ?\(|\b(1970|0001)-\d\d-\d\d`)
 	broken  = regexp.MustCompile(`[:,;]$| [;:,](\s|$)|\(\)|;;|^[;:,]`)
 	past    = regexp.MustCompile(`\bin (-|0 ?s\b)|\bago\b`)
 )
 
 func (c Cell) doubt() string {
+	c.Text, _, _ = strings.Cut(c.Text, "#!/bin/bash") // a script to copy is no sentence
 	switch {
 	case c.Empty && c.Table:
 		return "an empty cell under a heading that promises something"
