@@ -61,7 +61,8 @@ type Carrier struct {
 
 	Placed  map[comfy.FileItem]Place // files brought home
 	entered []files.NewOutput
-	keys    map[string]int // items named so far
+	held    map[blob.Ref]blob.File // see hold
+	keys    map[string]int         // items named so far
 }
 
 // BringThere uploads one file under a name, with patience for a ComfyUI that is

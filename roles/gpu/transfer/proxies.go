@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"context"
+	"io"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -32,7 +33,7 @@ func (c *Carrier) AddProxies(ctx context.Context, maker MakeProxies) {
 			continue
 		}
 		var err error
-		if o.Proxies, err = maker(making, c.Blobs, o); err != nil {
+		if o.Proxies, err = maker(making, heldStore{c.Blobs, c.held}, o); err != nil {
 			c.Log.Info("a result has no poster or proxy", "item", o.Item, "err", err)
 		}
 		for _, ref := range o.Proxies.Refs() {
@@ -51,4 +52,44 @@ func (c *Carrier) AddProxies(ctx context.Context, maker MakeProxies) {
 	if _, err := c.Enter(keeping, with); err != nil {
 		c.Log.Info("posters and proxies were not entered", "err", err)
 	}
+}
+
+// maxHeld bounds the open files of one job.
+const maxHeld = 100
+
+// hold keeps a result open for AddProxies: a GPU-only machine removes it as soon as another keeps it.
+func (c *Carrier) hold(ctx context.Context, ref blob.Ref) {
+	if c.held == nil {
+		c.held = map[blob.Ref]blob.File{}
+	}
+	if c.held[ref] != nil || len(c.held) >= maxHeld {
+		return
+	}
+	if f, err := c.Blobs.Open(ctx, ref); err == nil {
+		c.held[ref] = f
+	}
+}
+
+// LetGo closes the job's results. It must be called when the job is over.
+func (c *Carrier) LetGo() {
+	for _, f := range c.held {
+		_ = f.Close() // only read
+	}
+	c.held = nil
+}
+
+// heldStore also opens what is held.
+type heldStore struct {
+	blob.Store
+	held map[blob.Ref]blob.File
+}
+
+func (s heldStore) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
+	if f := s.held[ref]; f != nil {
+		return struct {
+			*io.SectionReader
+			io.Closer
+		}{io.NewSectionReader(f, 0, f.Size()), io.NopCloser(nil)}, nil
+	}
+	return s.Store.Open(ctx, ref)
 }

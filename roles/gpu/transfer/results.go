@@ -78,6 +78,7 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 // secure has a result kept by a machine that counts, with patience for one that
 // is away.
 func (c *Carrier) secure(ctx context.Context, d *names.Draft, node string, ref cluster.Ref) error {
+	c.hold(ctx, ref)
 	err := outcome.Insist(ctx, outcome.NewPause(c.Backoff), func(ctx context.Context) error { return c.Depot.Keep(ctx, c.Lease, ref) })
 	if cluster.CodeOf(err) == cluster.NoSpace {
 		return noSpace(d, node)
