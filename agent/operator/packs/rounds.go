@@ -125,7 +125,8 @@ func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 	}
 	words = "approved; waits for a GPU machine that starts its own ComfyUI"
 	for _, m := range d.builders() {
-		if words = "approved, and being installed"; m.Report.Tasks[e.Key()].Phase == operations.Ready {
+		words = "approved, and being installed"
+		if t := m.Report.Tasks[e.Key()]; t.Phase == operations.Ready && t.Seconds >= 3 { // gateways take a moment to read its nodes
 			return "ready; reload ComfyUI to get its nodes"
 		}
 	}
