@@ -290,6 +290,10 @@ func TestPacksAreAskedForApprovedAndRolledBack(t *testing.T) {
 		if s.says(t, "ready; reload", "pack", "show", name); realComfyUI() == "" {
 			return
 		}
+		doortest.Until(t, time.Minute, "a reload shows its node", func() bool { // a busy gateway rests between two readings
+			_, _, raw, _ := ann.Do("GET", "/object_info/"+class, nil)
+			return bytes.Contains(raw, []byte(class))
+		})
 		entry, _ := run(t, ann, with(class), "tab")
 		if used++; doortest.Uniform(ann.Fetch(t, entry, "9"), rgb, 8) != nil {
 			t.Errorf("%s did not make %06x", name, rgb)
