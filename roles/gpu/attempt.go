@@ -83,8 +83,7 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 // work does one job to its end, whatever that is.
 func (a *attempt) work(ctx context.Context) {
 	defer a.LetGo()
-	w := a.w
-	log := w.log.With("user", a.Row.ID.User, "job", a.Row.ID.Prompt, "attempt", a.ID)
+	w, log := a.w, a.Log.With("attempt", a.ID)
 	log.Info("job taken", "epoch", a.Lease.Epoch)
 	jobCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
