@@ -32,6 +32,9 @@ func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 	}
 	cfg.Version = version
 	cfg.Logger = agent.NewLogger(&cfg, t.err)
+	if err := abortOnCrash(); err != nil {
+		cfg.Logger.Warn("cannot disable core dumps", "err", err)
+	}
 	for _, note := range values.Notes {
 		cfg.Logger.Info(note)
 	}

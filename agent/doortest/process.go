@@ -235,6 +235,13 @@ func (a *Agent) Wait(t testing.TB) {
 	}
 }
 
+// ExitCode waits for the process to end and returns its exit code, or -1 if a signal terminated it.
+func (a *Agent) ExitCode(t testing.TB) int {
+	t.Helper()
+	a.Wait(t)
+	return a.cmd.ProcessState.ExitCode()
+}
+
 // PID of the process (of the wrapper, if there is one).
 func (a *Agent) PID() int { return a.cmd.Process.Pid }
 

@@ -1,0 +1,41 @@
+package doortest_test
+
+import (
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/ahelme/comfyume/agent/doortest"
+)
+
+// The watchdog sends SIGABRT. Go handles it, and SIGQUIT, like a panic.
+func TestSystemdRestartsACrashedAgent(t *testing.T) {
+	t.Parallel()
+	unit, err := exec.CommandContext(t.Context(), doortest.Binary(t), "unit", "--roles=gateway,queue").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	match := regexp.MustCompile(`(?m)^RestartPreventExitStatus=(.*)$`).FindSubmatch(unit)
+	if match == nil {
+		t.Fatalf("the unit has no RestartPreventExitStatus:\n%s", unit)
+	}
+	notRestarted := strings.Fields(string(match[1]))
+	for _, signal := range []syscall.Signal{syscall.SIGABRT, syscall.SIGQUIT} {
+		t.Run(signal.String(), func(t *testing.T) {
+			a := doortest.Start(t, doortest.Options{})
+			if err := syscall.Kill(a.PID(), signal); err != nil {
+				t.Fatal(err)
+			}
+			if code := a.ExitCode(t); slices.Contains(notRestarted, strconv.Itoa(code)) {
+				t.Errorf("the agent exited with code %d, which systemd does not restart", code)
+			}
+			if !strings.Contains(a.Output(), "goroutine ") {
+				t.Error("the journal would have no stack trace")
+			}
+		})
+	}
+}
