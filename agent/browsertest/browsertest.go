@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/target"
 	"github.com/chromedp/chromedp"
@@ -40,6 +41,7 @@ type Options struct {
 	Password      string   // sign-in password
 	FrontendLabel string   // the frontend's version, used in messages and to name files
 	Browser       *Browser // nil: a fresh one that ends with the test
+	TimeZone      string   // the tab's IANA time zone; empty uses the machine's
 }
 
 // Page is one browser tab on one frontend. It is for one goroutine, except that Failures and the other readings may be
@@ -141,6 +143,11 @@ func Open(t testing.TB, o Options) *Page {
 	// As above: no deadline for the first run. The size is small because the canvas is painted without a GPU here.
 	if err := chromedp.Do(p.ctx, chromedp.EmulateViewport(1280, 800)); err != nil {
 		t.Fatalf("open a tab: %v", err)
+	}
+	if o.TimeZone != "" {
+		if _, err := chromedp.Call(p.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: o.TimeZone}); err != nil {
+			t.Fatalf("set the time zone %s: %v", o.TimeZone, err)
+		}
 	}
 	go p.leave(chromedp.Events(p.ctx, page.JavascriptDialogOpening))
 	if o.User != "" {
