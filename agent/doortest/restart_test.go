@@ -15,7 +15,9 @@ import (
 // The watchdog sends SIGABRT. Go handles it, and SIGQUIT, like a panic.
 func TestSystemdRestartsACrashedAgent(t *testing.T) {
 	t.Parallel()
-	unit, err := exec.CommandContext(t.Context(), doortest.Binary(t), "unit", "--roles=gateway,queue").Output()
+	cmd := exec.CommandContext(t.Context(), doortest.Binary(t), "unit", "--roles=gateway,queue")
+	cmd.Env = []string{"HOME=" + t.TempDir()} // The agent rejects the COMFYUME_ variables that configure tests.
+	unit, err := cmd.Output()
 	if err != nil {
 		t.Fatal(err)
 	}
