@@ -19,7 +19,7 @@ import (
 func first() map[string]string {
 	return map[string]string{
 		"empty.json": `{"nodes":[],"links":[]}`,
-		"fine.json":  `{"nodes":[{"id":1,"type":"EmptyImage","mode":0},{"id":2,"type":"SaveImage","mode":0},{"id":3,"type":"MarkdownNote","mode":0}]}`,
+		"fine.json":  `{"id":"` + templates.WorkflowID("fine") + `","nodes":[{"id":1,"type":"EmptyImage","mode":0},{"id":2,"type":"SaveImage","mode":0},{"id":3,"type":"MarkdownNote","mode":0}]}`,
 		"lacks.json": `{"nodes":[{"id":1,"type":"NoSuchNode","mode":0},{"id":2,"type":"Bypassed","mode":4},{"id":3,"type":"Muted","mode":2},
 			{"id":4,"type":"0a-sub","mode":0},{"id":5,"type":"0b-sub","mode":4},
 			{"id":6,"type":"CheckpointLoaderSimple","mode":0,"widgets_values":["sd.safetensors"]},

@@ -5,6 +5,7 @@
 // and the file is named.
 //
 //	templates.go  the workflows, what they need, and what workers lack for them
+//	served.go     the copy of a template that is served
 //	live.go       the workflows as they are now
 //	folder.go     a folder, looked at again and again
 //	shared.go     what the folders of all gateways have together

@@ -81,16 +81,16 @@ func (f folder) look(dir string, now time.Time) (folder, error) {
 // read takes the file as it is now.
 func (f *file) read(path string) {
 	raw, err := readFile(path)
-	if err == nil && f.good != nil && bytes.Equal(raw, f.good.Data) {
+	if err == nil && f.good != nil && bytes.Equal(raw, f.good.source) {
 		f.wrong = nil
 		return
 	}
-	var n needs
+	var t *Template
 	if err == nil {
-		n, err = needsOf(raw)
+		t, err = newTemplate(filepath.Base(path), raw, f.mod)
 	}
 	if f.wrong = err; err == nil {
-		f.good = &Template{Data: raw, ModTime: f.mod, needs: n}
+		f.good = t
 	}
 }
 

@@ -68,7 +68,7 @@ func (d *desk) has(when string, want map[string]string) {
 	d.t.Helper()
 	got := map[string]string{}
 	for name, t := range d.Now().ByName {
-		got[name] = string(t.Data)
+		got[name] = strings.Replace(string(t.Data), `"id":"`+templates.WorkflowID(name)+`",`, "", 1)
 	}
 	if !maps.Equal(got, want) {
 		d.t.Errorf("%s: there are %q, want %q", when, got, want)

@@ -49,12 +49,12 @@ func (s *shared) give(ctx context.Context) {
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		t, err := own[name], error(nil)
 		if refs[t] = s.refs[t]; refs[t] == "" {
-			if refs[t], _, err = s.live.cfg.Blobs.Put(ctx, bytes.NewReader(t.Data), int64(len(t.Data))); err != nil {
+			if refs[t], _, err = s.live.cfg.Blobs.Put(ctx, bytes.NewReader(t.source), int64(len(t.source))); err != nil {
 				s.refused(err)
 				return
 			}
 		}
-		mine.Templates = append(mine.Templates, classroom.Template{Name: name, Ref: refs[t], Size: int64(len(t.Data)), At: t.ModTime.UnixMilli()})
+		mine.Templates = append(mine.Templates, classroom.Template{Name: name, Ref: refs[t], Size: int64(len(t.source)), At: t.ModTime.UnixMilli()})
 	}
 	s.refs = refs
 	if !slices.Equal(there.Templates, mine.Templates) {
@@ -134,9 +134,9 @@ func (s *shared) read(ctx context.Context, w classroom.Template) *Template {
 	if err != nil {
 		return nil
 	}
-	n, err := needsOf(raw)
+	t, err := newTemplate(w.Name, raw, time.UnixMilli(w.At))
 	if err != nil {
 		return nil
 	}
-	return &Template{Data: raw, ModTime: time.UnixMilli(w.At), needs: n}
+	return t
 }

@@ -38,8 +38,9 @@ type Set struct {
 
 // Template is one of them. It never changes.
 type Template struct {
-	Data    []byte
+	Data    []byte // the copy that is served
 	ModTime time.Time
+	source  []byte // the file's content, which gateways exchange
 	needs   needs
 }
 
@@ -92,12 +93,13 @@ func own() map[string]*Template {
 	out := map[string]*Template{}
 	paths, err := fs.Glob(ownWorkflows, "workflows/*.json")
 	for _, p := range paths {
-		var one Template
-		if one.Data, err = ownWorkflows.ReadFile(p); err == nil {
-			one.needs, err = needsOf(one.Data)
+		var raw []byte
+		if raw, err = ownWorkflows.ReadFile(p); err == nil {
+			out[path.Base(p)], err = newTemplate(path.Base(p), raw, time.Unix(0, 0))
 		}
-		one.ModTime = time.Unix(0, 0)
-		out[path.Base(p)] = &one
+		if err != nil {
+			break
+		}
 	}
 	if err != nil {
 		panic("templates: " + err.Error()) // they are part of the program

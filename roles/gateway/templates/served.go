@@ -1,0 +1,42 @@
+package templates
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+)
+
+// newTemplate validates a template file and builds the copy that is served. The file itself is never changed.
+func newTemplate(name string, source []byte, modified time.Time) (*Template, error) {
+	n, err := needsOf(source)
+	if err != nil {
+		return nil, err
+	}
+	t := &Template{Data: source, ModTime: modified, source: source, needs: n}
+	if len(n.classes) > 0 { // a blank canvas is the start of unrelated workflows
+		t.Data = withID(t.Data, WorkflowID(name))
+	}
+	return t, nil
+}
+
+// WorkflowID returns the workflow id with which a template is served, given its file name.
+//
+// Takes are grouped into shots by workflow id, and a template copied from another keeps that one's id. The id
+// depends on the name alone, so it is the same at every gateway and survives edits and new templates.
+func WorkflowID(name string) string {
+	return uuid.NewSHA1(uuid.NameSpaceURL, []byte("comfyume:template:"+stem(name))).String()
+}
+
+// withID sets the id of a valid workflow and leaves all other bytes unchanged.
+func withID(workflow []byte, id string) []byte {
+	members, _ := rawjson.ObjectSpans(workflow, 0)
+	if old, ok := rawjson.Find(members, "id"); ok {
+		return rawjson.Splice(workflow, []rawjson.Edit{{Start: old.Start, End: old.End, Value: rawjson.Quote(id)}})
+	}
+	start := bytes.IndexByte(workflow, '{') + 1
+	return rawjson.Splice(workflow, []rawjson.Edit{{Start: start, End: start, Value: fmt.Appendf(nil, `"id":%q,`, id)}})
+}
