@@ -1,7 +1,7 @@
 // What the page knows of a take by its file's name.
 
-/** address is where the take's bytes are; more goes into the query. */
-export const address = (take, more = {}) => `../view?${new URLSearchParams({ ...take.file, ...more })}`;
+/** address is where the take's bytes are; more goes into the query. On the dashboard, a take has its own route. */
+export const address = (take, more = {}) => `${take.route ?? "../view"}?${new URLSearchParams({ ...take.file, ...more })}`;
 
 /** shown is where a page gets it from: its proxy, if it has one. */
 export const shown = (take) => address(take, take.proxy ? { proxy: 1 } : {});

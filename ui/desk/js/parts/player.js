@@ -20,7 +20,8 @@ const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 
 /**
  * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
- * mark(take, value), note(take, text), again(take), drop(take), closed(take).
+ * mark(take, value), note(take, text), again(take), drop(take), closed(take). The dashboard uses this player too: without
+ * mark, note or drop, the matching controls are left out.
  */
 export function play(first, second, how) {
   new Player(first, second, how).open();
@@ -147,6 +148,7 @@ class Player {
   }
 
   markers(take) {
+    if (!this.how.mark) return [];
     const one = (value, words, shape) => button(words, {
       square: true, icon: shape, look: "plain", class: `button ${value}`, "aria-pressed": String(take.mark === value), press: () => this.mark(take, value),
     });
@@ -233,7 +235,7 @@ class Player {
       workflow === false && el("p.quiet", "Its workflow was not kept: it came from elsewhere."),
       this.note("Note", a),
       el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)])),
-      button("Remove this take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
+      this.how.drop && button("Remove this take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
   }
 
   words(name, text, other) {
@@ -242,6 +244,7 @@ class Player {
   }
 
   note(words, take) {
+    if (!this.how.note) return null;
     const write = (e) => this.how.note(take, e.target.value);
     return el("label", words, el("textarea", { rows: 2, maxlength: 500, placeholder: "Only you see it", oninput: write }, take.note));
   }
@@ -253,6 +256,7 @@ class Player {
   }
 
   mark(take, value) {
+    if (!this.how.mark) return;
     this.how.mark(take, take.mark === value ? "" : value);
     this.header();
     this.strip();
@@ -286,7 +290,7 @@ class Player {
       " ": () => this.film.toggle(),
       ArrowLeft: () => this.film.step(e.shiftKey ? -second : -1), ArrowRight: () => this.film.step(e.shiftKey ? second : 1),
       ArrowUp: () => this.other(-1), ArrowDown: () => this.other(1), s: () => this.mark(mine, "star"), x: () => this.mark(mine, "reject"),
-      c: () => this.compare(), f: () => this.flip(), n: () => $("textarea", this.side).focus(),
+      c: () => this.compare(), f: () => this.flip(), n: () => $("textarea", this.side)?.focus(),
     }[e.key];
     if (!act || e.target.type === "range" && e.key.startsWith("Arrow") || e.key === " " && e.target.closest("button, a")) return;
     e.preventDefault();
