@@ -125,6 +125,7 @@ func (a *Agent) startGateway(ctx context.Context) error {
 		Blobs: core.Mirror, Subscribe: subscribe, Tell: a.node.Links.Tell, SignIn: a.sign, Named: a.named(), Frontend: r.files, Online: a.cfg.FrontendOnline,
 		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, Admin: r.admin, AdminFile: ui.IsFile, Health: r.healthz, IsToken: a.site.IsToken,
 		PriorityUser: config.OwnName(instructor),
+		TimeZone:     core.Machine.TimeZone,
 		NodeDocs:     docs, OfficialTemplates: official, Models: a.models.All, Packs: a.operator.Do, Binary: a.invites.Binaries.Open,
 		NodeWeb: a.cfg.NodeWeb, Machine: func(id cluster.NodeID) capabilities.Machine { return machineOf(core, id) }, GPUs: a.node.Gpus, Turns: a.node.Turns, Quota: func(u cluster.User) error { return quota(core, u) },
 		Held:     func(u cluster.User) string { return held.Words(core.Machine.Settings(), u, instructor) },

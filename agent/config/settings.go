@@ -210,15 +210,15 @@ func DefaultStateDir() string {
 func Nearest(w string, all []string) string {
 	best, found := len(w)+1, ""
 	for _, a := range all {
-		if d := edits(w, a); d < best {
+		if d := EditDistance(w, a); d < best {
 			best, found = d, a
 		}
 	}
 	return found
 }
 
-// edits is the Levenshtein distance of two ASCII words.
-func edits(a, b string) int {
+// EditDistance is the Levenshtein distance of two ASCII words.
+func EditDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

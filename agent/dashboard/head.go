@@ -29,7 +29,9 @@ func (v *Core) head(s consensus.Status, all []reports.Heard) status.Head {
 		}
 	}
 	h.Address, h.Certificate = address(all, v.Now())
-	h.Class, h.Doing = classWords(set.Class), string(policy.FreeRun)
+	zone := v.Node.TimeZone()
+	h.TimeZone = zone.Name()
+	h.Class, h.Doing = classWords(set.Class, zone), string(policy.FreeRun)
 	if c := set.Class; c != nil {
 		h.Doing, h.Until = cmp.Or(c.Mode, h.Doing), c.Until
 	}

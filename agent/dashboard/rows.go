@@ -170,14 +170,14 @@ func (v *Core) audit() (out []status.Act) {
 }
 
 // classWords says what the class does.
-func classWords(c *state.Class) string {
+func classWords(c *state.Class, zone cluster.TimeZone) string {
 	switch {
 	case c == nil || policy.ClassMode(c.Mode) == policy.FreeRun:
 		return ""
 	case policy.ClassMode(c.Mode) == policy.Sprint:
 		return fmt.Sprintf("sprint: %d jobs each (%s)", c.N, c.Actor)
 	case policy.ClassMode(c.Mode) == policy.WindDown:
-		return fmt.Sprintf("wind-down until %s (%s)", time.UnixMilli(c.Until).Format("15:04"), c.Actor)
+		return fmt.Sprintf("wind-down until %s (%s)", zone.Stamp(time.UnixMilli(c.Until), "15:04"), c.Actor)
 	}
 	return fmt.Sprintf("%s (%s)", c.Mode, c.Actor)
 }

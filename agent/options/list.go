@@ -54,6 +54,7 @@ func (o *Options) rows() []row {
 	}
 	limit := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return []row{
+		{Setting{Key: keyTimeZone, Title: "Time zone", Kind: "text", Value: o.text(keyTimeZone, ""), Help: "A region and city, such as Australia/Sydney. Every page and command shows and accepts times in this zone."}, option(keyTimeZone, parseTimeZone), false},
 		{Setting{Key: keyTemplates, Title: "Templates folder", Kind: "text", Value: o.TemplateDir(), Help: "A folder on a gateway, such as /srv/templates. Workflows in it are there for everybody."}, func(ctx context.Context, text string) (cluster.Command, error) {
 			path, err := o.folder(ctx, text)
 			return &state.SetOption{Key: keyTemplates, Value: path}, err

@@ -6,6 +6,7 @@
 //	options.go  what holds now          list.go   the settings, with their words
 //	values.go   what people may type    room.go   what the page and the command line ask
 //	gateways.go what the gateways have and can read
+//	timezone.go time zone names
 package options
 
 import (
@@ -27,6 +28,7 @@ const (
 	keyOutputs   = "retain-outputs"
 	keyTemp      = "retain-temp"
 	keyDomain    = "domain"
+	keyTimeZone  = state.OptionTimeZone
 )
 
 // Options are the settings as they hold on this node.

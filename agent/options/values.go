@@ -28,6 +28,8 @@ func readable(key, v string) bool {
 		_, err = strconv.ParseUint(v, 10, 31)
 	case keyDomain:
 		return sitename.Valid(v)
+	case keyTimeZone:
+		return cluster.TimeZoneNamed(v).IsSet()
 	case keyTemplates:
 		return filepath.IsAbs(v)
 	}

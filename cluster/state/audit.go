@@ -111,11 +111,12 @@ func (m *Machine) nodeName(id cluster.NodeID) string {
 
 // Audits returns the newest n lines, newest first.
 func (m *Machine) Audits(n int) []Audit {
+	zone := m.TimeZone()
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	out := make([]Audit, 0, min(n, len(m.audit)))
 	for i := len(m.audit) - 1; i >= 0 && len(out) < n; i-- {
-		out = append(out, m.audit[i].said(m.kinds))
+		out = append(out, m.audit[i].said(m.kinds).inZone(zone))
 	}
 	return out
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
@@ -45,6 +46,8 @@ type Machine struct {
 	level    uint32 // agreed on, at least 1
 	checked  uint64 // the newest boundary that a checkpoint was proposed for
 	marked   mark   // of the newest boundary that was crossed here
+
+	zone atomic.Pointer[loadedZone] // a cache, not replicated
 
 	touched  map[jobs.ID]uint64 // index of a job's last change, of the newest changes only
 	waits    waits

@@ -133,6 +133,11 @@ type Head struct {
 	Address     string  `json:"address,omitempty"`
 	Certificate int64   `json:"certificate,omitempty"`
 	Pauses      []Pause `json:"pauses"`
+	// TimeZone is the IANA name of the workshop's time zone, "" = not set.
+	TimeZone string `json:"time_zone,omitempty"`
+	// NextStart is when a job queued now by a participant with no other jobs is expected to start.
+	// 0 = no estimate, for example while the queue is paused.
+	NextStart int64 `json:"next_start,omitempty"`
 }
 
 // Pause is one thing that is held up.

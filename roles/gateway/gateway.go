@@ -70,7 +70,8 @@ type Tables interface {
 // Config of a Gateway.
 type Config struct {
 	Node      cluster.NodeID
-	Listener  net.Listener // the public port, already open
+	Listener  net.Listener            // the public port, already open
+	TimeZone  func() cluster.TimeZone // the workshop's; nil = not set
 	Tables    Tables
 	Replica   Replica // the table as a place in its history; nil: there is no other gateway
 	Propose   cluster.Proposer
@@ -237,7 +238,7 @@ func New(cfg Config) *Gateway {
 		keeps.Newest = cfg.Replica.Newest
 	}
 	g.userdata = userdata.New(keeps)
-	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, Now: cfg.Now})
+	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Now: cfg.Now})
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: func(u cluster.User, p files.Place) bool { return g.takes.Starred(u, p) }, Logger: g.log, Now: cfg.Now,

@@ -109,7 +109,7 @@ func (g *Gateway) healthPage(ctx *fasthttp.RequestCtx) {
 		Waiting, Running int
 	}{Ready: said.Ready}
 	if !said.Since.IsZero() {
-		view.Since = said.Since.UTC().Format("2 January, 15:04 UTC")
+		view.Since = g.timeZone().Or(time.UTC).Stamp(said.Since, "2 January, 15:04")
 	}
 	g.cfg.Tables.Jobs(func(t *jobs.Table) { n := t.Count(); view.Waiting, view.Running = n.Waiting, n.Running })
 	web.Page(ctx, "health", view)

@@ -80,6 +80,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 
 // route finds the handler: first as written, then with ComfyUI's optional /api.
 func (g *Gateway) route(c *web.Call) {
+	c.TimeZone = g.timeZone()
 	method := string(c.Method())
 	r, params, allowed := g.routes.find(method, c.Path)
 	for range 2 { // ComfyUI registers /api/jobs, and so has /api/api/jobs
@@ -185,4 +186,12 @@ func (g *Gateway) badRequest(ctx *fasthttp.RequestCtx, err error) {
 	default:
 		web.Plain(ctx, fasthttp.StatusBadRequest, "400: Bad Request")
 	}
+}
+
+// timeZone returns the workshop's time zone.
+func (g *Gateway) timeZone() cluster.TimeZone {
+	if g.cfg.TimeZone == nil {
+		return cluster.TimeZone{}
+	}
+	return g.cfg.TimeZone()
 }

@@ -23,6 +23,7 @@ type Config struct {
 	Queue     func(cluster.User) Queue  // how the queue stands for them. Nil: it is open for everybody
 	Called    func(actor string) string // how participants know who acted. Nil: as the table does
 	Name      func(cluster.User) string // how people call a participant. Nil: by their sign-in
+	TimeZone  func() cluster.TimeZone   // the workshop's. Nil: not set
 	Now       func() time.Time
 }
 
@@ -54,6 +55,9 @@ func New(cfg Config) *Seats {
 	if cfg.Name == nil {
 		cfg.Name = func(u cluster.User) string { return string(u) }
 	}
+	if cfg.TimeZone == nil {
+		cfg.TimeZone = func() cluster.TimeZone { return cluster.TimeZone{} }
+	}
 	return &Seats{cfg}
 }
 
@@ -70,6 +74,7 @@ type now struct {
 	Read     []int64            `json:"read"`     // times of what they have read
 	Handouts []userdata.Handout `json:"handouts"` // the newest first
 	Look     look               `json:"look"`
+	TimeZone string             `json:"time_zone,omitempty"` // IANA name, "" = not set
 }
 
 // said is a sentence that was said to them.
@@ -101,6 +106,7 @@ const readKey = "Workshop.Read"
 func (s *Seats) of(u cluster.User) now {
 	q := s.cfg.Queue(u)
 	n := now{User: u, Name: s.cfg.Name(u), Paused: q.Paused, Class: q.Class, Since: q.Since, Said: []said{}, Handouts: []userdata.Handout{}, Read: s.read(u)}
+	n.TimeZone = s.cfg.TimeZone().Name()
 	since := s.cfg.Now().Add(-saidFor).UnixMilli()
 	s.cfg.Classroom(func(t *classroom.Table) {
 		for _, one := range slices.Backward(t.Said()) {

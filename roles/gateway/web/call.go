@@ -29,6 +29,8 @@ type Call struct {
 	Params map[string]string // decoded, by the pattern's names
 	Body   []byte            // whole; nil for uploads, which stream
 	Memory *Memory           // in which Hold counts
+
+	TimeZone cluster.TimeZone // the workshop's, for times that people read
 }
 
 // Deadline is that of the gateway's own life, whose context a call is. The one of

@@ -1,10 +1,5 @@
 // Numbers and times as people say them.
-
-/** clock is the time of day: 14:32. */
-export const clock = (ms) => new Date(ms).toTimeString().slice(0, 5); // a locale's formatter is slow to make
-
-/** day is a date: 14 March. */
-export const day = (ms) => new Date(ms).toLocaleDateString("en-GB", { day: "numeric", month: "long" });
+export { clock, day } from "./zone.js";
 
 /** span is a length of time in words, with one unit only: "40 s", "6 min", "2 h", "3 days". */
 export function span(ms) {

@@ -1,0 +1,105 @@
+// The workshop's time zone, in which every page shows and reads times. Until the instructor sets
+// one, pages use the browser's. No other module may format or parse a local time.
+
+const minute = 60_000;
+const dayLength = 86_400_000;
+
+/** The IANA name of this browser's own time zone. */
+export const browserZone = new Intl.DateTimeFormat().resolvedOptions().timeZone ?? "";
+
+let zoneName = "";
+/** @type {Intl.DateTimeFormat | null} Null while the browser's zone is in use. */
+let formatter = null;
+/** @type {Map<number, number>} UTC offsets by quarter of an hour; the formatter is slow. */
+const offsets = new Map();
+
+/**
+ * Selects the workshop's time zone.
+ * @param {string} [name] An IANA name, or nothing if the workshop has none.
+ * @returns {boolean} Whether the zone changed, so that times already on the page are out of date.
+ */
+export function setZone(name = "") {
+  if (name === zoneName) return false;
+  zoneName = name;
+  offsets.clear();
+  const fields = { year: "numeric", month: "numeric", day: "numeric", hour: "numeric", minute: "numeric", hourCycle: "h23" };
+  try {
+    formatter = name ? new Intl.DateTimeFormat("en-US", { ...fields, timeZone: name }) : null;
+  } catch {
+    formatter = null; // this browser does not know the zone; zoneNote says so
+  }
+  return true;
+}
+
+/** @type {(ms: number) => number} The browser's offset from UTC at a moment, in milliseconds. */
+export const browserOffset = (ms) => -minute * new Date(ms).getTimezoneOffset();
+
+/** @type {(ms: number) => number} The workshop's offset from UTC at a moment, in milliseconds. */
+function offset(ms) {
+  if (!formatter || !Number.isFinite(ms)) return browserOffset(ms);
+  const quarter = Math.floor(ms / (15 * minute)) * 15 * minute;
+  if (!offsets.has(quarter)) {
+    const p = Object.fromEntries(formatter.formatToParts(quarter).map(({ type, value }) => [type, Number(value)]));
+    offsets.set(quarter, Date.UTC(p.year, p.month - 1, p.day, p.hour, p.minute) - quarter);
+  }
+  return offsets.get(quarter);
+}
+
+/** @type {(ms: number) => Date} A Date whose UTC fields are the workshop's date and time. */
+const wallClock = (ms) => new Date(ms + offset(ms));
+
+/** @type {(ms: number) => string} The time of day: 14:32. */
+export const clock = (ms) => wallClock(ms).toUTCString().slice(17, 22);
+
+/** @type {(ms: number) => string} The date as a date field holds it: 2027-01-18. */
+export const isoDate = (ms) => wallClock(ms).toISOString().slice(0, 10);
+
+/** @type {(ms: number, more?: Intl.DateTimeFormatOptions) => string} The date: 14 March. */
+export const day = (ms, more) => wallClock(ms).toLocaleDateString("en-GB", { day: "numeric", month: "long", ...more, timeZone: "UTC" });
+
+/** @type {(from: number, to: number) => number} The number of calendar days between two moments. */
+export const daysBetween = (from, to) => Math.floor(wallClock(to) / dayLength) - Math.floor(wallClock(from) / dayLength);
+
+/** @type {(date: string, days: number) => string} A date such as 2027-01-18, some days later. */
+export const addDays = (date, days) => new Date(Date.parse(date) + days * dayLength).toISOString().slice(0, 10);
+
+/**
+ * Finds the moments at which the workshop's clocks show a date and time. There are two when
+ * daylight saving ends. A time that is skipped when it starts gives the moment of the change.
+ * @param {string} date Such as 2027-01-18.
+ * @param {string} time Such as 17:30.
+ * @returns {number[]} In ascending order; empty if the text is not a date and time.
+ */
+function occurrences(date, time) {
+  const wall = Date.parse(`${date}T${time}Z`);
+  if (Number.isNaN(wall)) return [];
+  const candidates = [wall - offset(wall - dayLength), wall - offset(wall + dayLength)];
+  const found = candidates.filter((ms) => ms + offset(ms) === wall);
+  if (found.length) return found;
+  let change = candidates[1];
+  while (change + offset(change) < wall) change += minute;
+  return [change];
+}
+
+/** @type {(date: string, time?: string) => number} The first moment with that date and time, or NaN. */
+export const parseTime = (date, time = "00:00") => occurrences(date, time)[0] ?? NaN;
+
+/** @type {(time: string, after: number) => number} The next moment at which the clocks show a time such as 17:30, or NaN. */
+export const nextTime = (time, after) =>
+  [0, 1, 2].flatMap((days) => occurrences(addDays(isoDate(after), days), time)).find((ms) => ms > after) ?? NaN;
+
+/** @type {(name: string) => string} A zone as people say it: "Sydney time", "UTC". */
+export const zoneLabel = (name) => (/^(?!Etc\/|US\/).+\//.test(name) ? `${name.split("/").at(-1).replaceAll("_", " ")} time` : name);
+
+/**
+ * Names the zone of the times on the page, for a reader whose own clock shows something else.
+ * @param {number} [ms] The moment at which the two clocks are compared.
+ * @returns {string} Such as "Sydney time", or "" if the clocks agree.
+ */
+export function zoneNote(ms = Date.now()) {
+  if (zoneName && !formatter) return zoneLabel(browserZone);
+  return offset(ms) === browserOffset(ms) ? "" : zoneLabel(zoneName);
+}
+
+/** @type {(ms: number) => string} The time of day, with the zone if the reader is in another: 14:32 Sydney time. */
+export const clockWithZone = (ms) => `${clock(ms)} ${zoneNote(ms)}`.trimEnd();
