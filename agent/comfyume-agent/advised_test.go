@@ -375,7 +375,7 @@ func (p *typist) must(line string) string {
 func comfyui() {
 	flags := flag.NewFlagSet("comfyui", flag.ExitOnError)
 	port, listen, output := flags.String("port", "", ""), flags.String("listen", "", ""), flags.String("output-directory", "", "")
-	for _, name := range []string{"input-directory", "temp-directory", "user-directory", "extra-model-paths-config"} {
+	for _, name := range []string{"input-directory", "temp-directory", "user-directory", "extra-model-paths-config", "preview-method", "max-upload-size"} {
 		flags.String(name, "", "")
 	}
 	flags.Bool("disable-auto-launch", false, "")
@@ -383,7 +383,7 @@ func comfyui() {
 	if err := flags.Parse(os.Args[3:]); err != nil {
 		os.Exit(2)
 	}
-	s, err := sketch.New(sketch.Config{Dir: filepath.Dir(*output), Addr: net.JoinHostPort(*listen, *port)})
+	s, err := sketch.New(sketch.Config{Dir: filepath.Dir(*output), Addr: net.JoinHostPort(*listen, *port), Args: os.Args[3:]})
 	if err == nil {
 		err = s.Run(context.Background())
 	}

@@ -2,6 +2,7 @@ package doortest
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"image"
 	"image/color"
@@ -41,6 +42,17 @@ func Slow(rgb, size int, seconds float64, steps int) Graph {
 	}
 }
 
+// Video is an MP4 of one colour with a silent stereo track, saved by node "9". It uses core
+// nodes only, so it runs on sketch and on a real ComfyUI. Size must be even.
+func Video(rgb, size, frames int, fps float64, prefix string) Graph {
+	return Graph{
+		"1": {"EmptyImage", map[string]any{"width": size, "height": size, "batch_size": frames, "color": rgb}},
+		"3": {"EmptyAudio", map[string]any{"duration": float64(frames) / fps, "sample_rate": 48000, "channels": 2}},
+		"4": {"CreateVideo", map[string]any{"images": Link("1", 0), "audio": Link("3", 0), "fps": fps}},
+		"9": {"SaveVideo", map[string]any{"video": Link("4", 0), "filename_prefix": prefix, "format": "auto", "codec": "auto"}},
+	}
+}
+
 // Invert of a colour.
 func Invert(rgb int) int { return 0xffffff ^ rgb }
 
@@ -76,6 +88,16 @@ type Image struct {
 	Filename  string `json:"filename"`
 	Subfolder string `json:"subfolder"`
 	Type      string `json:"type"`
+}
+
+// UnmarshalJSON also accepts the flags that ComfyUI lists beside a video ("animated": [true]),
+// and leaves them empty.
+func (i *Image) UnmarshalJSON(raw []byte) error {
+	if string(raw) == "true" || string(raw) == "false" {
+		return nil
+	}
+	type fields Image
+	return json.Unmarshal(raw, (*fields)(i))
 }
 
 // Path of the image at GET /view.

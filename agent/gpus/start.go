@@ -5,6 +5,7 @@ import (
 	"errors"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -14,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/listener"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/library"
 	"github.com/ahelme/comfyume/roles/sketch"
@@ -115,7 +117,10 @@ func startSketch(cfg *config.Config, stack *life.Stack) (url string, err error) 
 		if err != nil {
 			return nil, err
 		}
-		s, err := sketch.New(sketch.Config{Dir: filepath.Join(cfg.StateDir, "sketch"), Listener: ln, Logger: cfg.Logger.With("component", "sketch")})
+		s, err := sketch.New(sketch.Config{
+			Dir: filepath.Join(cfg.StateDir, "sketch"), Listener: ln, Logger: cfg.Logger.With("component", "sketch"),
+			Args: comfyui.Arguments(strings.Fields(cfg.ComfyUIArgs)),
+		})
 		if err != nil {
 			return nil, errors.Join(err, ln.Close())
 		}

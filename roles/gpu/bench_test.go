@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/private"
 	"github.com/ahelme/comfyume/roles/gpu"
+	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
@@ -183,7 +184,7 @@ type server struct {
 
 func startSketch(t *testing.T) *server {
 	t.Helper()
-	s := &server{t: t, cfg: sketch.Config{Dir: t.TempDir()}}
+	s := &server{t: t, cfg: sketch.Config{Dir: t.TempDir(), Args: comfyui.Arguments(nil)}}
 	s.start()
 	return s
 }

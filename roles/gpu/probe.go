@@ -27,6 +27,7 @@ type ability struct {
 	classes map[string]bool
 	models  map[string]bool // the model files that it lists
 	names.Listing
+	setsPreviews bool // its command line chooses a preview method
 }
 
 // reader reads what ComfyUI can do, once before the first job and then beside the
@@ -157,7 +158,7 @@ func (w *Worker) probe(ctx context.Context) error {
 	if err := w.reader.registry.Register(ctx, stats, caps); err != nil {
 		return err
 	}
-	w.reader.last.Store(&ability{classes, listed.Models(), listed})
+	w.reader.last.Store(&ability{classes, listed.Models(), listed, setsPreviewMethod(stats.System.Argv)})
 	w.reader.read = time.Now()
 	return nil
 }

@@ -32,6 +32,7 @@ type execution struct {
 	ctx    context.Context // ends on interrupt, too
 	server context.Context
 
+	previews bool
 	sigs     map[string]signature
 	values   map[string]nodes.Result
 	progress map[string]events.NodeProgress
@@ -44,6 +45,7 @@ type execution struct {
 // run executes the job and returns what history keeps.
 func (x *execution) run() comfy.HistoryEntry {
 	id := x.job.item.PromptID
+	x.previews = x.s.options.previewsEnabled(x.job.item.ExtraData)
 	x.sigs, x.values, x.progress = map[string]signature{}, map[string]nodes.Result{}, map[string]events.NodeProgress{}
 	x.tell(events.ExecutionStart(id, x.now()))
 	order := x.order()
@@ -283,7 +285,7 @@ func (x *execution) state(id string, state events.NodeState, v, maximum float64)
 }
 
 func (x *execution) preview(id string, m *nodes.Images) {
-	if x.job.clientID == "" {
+	if x.job.clientID == "" || !x.previews {
 		return
 	}
 	picture, err := m.EncodePreview()

@@ -3,6 +3,7 @@ package sketch
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -22,7 +23,7 @@ func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	table := map[string]http.HandlerFunc{
 		"GET /ws":                         s.getSocket,
-		"GET /system_stats":               getSystemStats,
+		"GET /system_stats":               s.getSystemStats,
 		"GET /features":                   s.getFeatures,
 		"GET /object_info":                s.getObjectInfo,
 		"GET /object_info/{class}":        s.getClassInfo,
@@ -158,13 +159,18 @@ func readBody(w http.ResponseWriter, r *http.Request) (body []byte, ok bool) {
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
-		w.WriteHeader(http.StatusRequestEntityTooLarge)
+		writeTooLarge(w, tooLarge.Limit)
 		return nil, false
 	case err != nil:
 		w.WriteHeader(http.StatusBadRequest)
 		return nil, false
 	}
 	return body, true
+}
+
+// writeTooLarge sends ComfyUI's response to a request over --max-upload-size.
+func writeTooLarge(w http.ResponseWriter, limit int64) {
+	http.Error(w, fmt.Sprintf("Maximum request body size %d exceeded.", limit), http.StatusRequestEntityTooLarge)
 }
 
 // readObject reads a JSON object; ComfyUI answers 500 to anything else.

@@ -122,12 +122,13 @@ func TestObjectInfoListsMyFiles(t *testing.T) {
 	b := start(t, sketch.Config{})
 	b.uploadPicture("b.png", image.NewGray(image.Rect(0, 0, 1, 1)))
 	b.uploadPicture("a.png", image.NewGray(image.Rect(0, 0, 1, 1)))
+	b.upload("clip.mp4", []byte("x"))
 	b.upload("notes.txt", []byte("x"))
 	info, err := b.client.ObjectInfo(b.ctx())
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []string{"EmptyImage", "LoadImage", "ImageScale", "ImageInvert", "ImageBlend", "ImageCrop", "PreviewImage", "SaveImage", "SketchSlow", "SketchCopy", "SketchFail"}
+	want := []string{"EmptyImage", "LoadImage", "ImageScale", "ImageInvert", "ImageBlend", "ImageCrop", "PreviewImage", "SaveImage", "EmptyAudio", "CreateVideo", "LoadVideo", "SaveVideo", "SketchSlow", "SketchCopy", "SketchFail"}
 	if diff := cmp.Diff(want, info.Names()); diff != "" {
 		t.Error(diff)
 	}
@@ -135,6 +136,10 @@ func TestObjectInfoListsMyFiles(t *testing.T) {
 	in, _ := c.Input("image")
 	if diff := cmp.Diff([]string{"a.png", "b.png"}, in.OptionNames()); diff != "" || in.Upload != "image_upload" {
 		t.Errorf("%s %s", diff, in.Upload)
+	}
+	loadVideo, _ := info.Class("LoadVideo")
+	if in, _ := loadVideo.Input("file"); !cmp.Equal([]string{"clip.mp4"}, in.OptionNames()) || in.Upload != "video_upload" {
+		t.Errorf("LoadVideo offers %v with %q", in.OptionNames(), in.Upload)
 	}
 	blend, _ := info.Class("ImageBlend")
 	if in, _ := blend.Input("blend_mode"); len(in.Options) != 6 {

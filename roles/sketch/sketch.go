@@ -1,5 +1,5 @@
 // Package sketch is a small ComfyUI in Go: it speaks ComfyUI's API and truly
-// runs a few of its core image nodes on the CPU with ComfyUI's results (to the
+// runs a few of its core image and video nodes on the CPU with ComfyUI's results (to the
 // last bit of a pixel, if not beyond it), plus SketchSlow and SketchFail for the
 // roads that tests must take. It makes a workshop run without a GPU and is the server that
 // the tests of others drive. It refuses to look like more than it is: there are
@@ -16,6 +16,7 @@
 //	hub.go        the sockets of pages                      transfer.go   GET /view, POST /upload
 //	stats.go      GET /system_stats                         models.go     folders of models, all empty
 //	loglines.go   the log for pages; their settings
+//	arguments.go  ComfyUI's command-line options
 //
 // Package nodes has the classes of nodes and what they do to pictures, package disk the
 // folders for files.
@@ -61,7 +62,10 @@ type Config struct {
 	Logger *slog.Logger
 	// Speed divides the time that SketchSlow takes, as on a faster GPU; 0 means 1.
 	Speed float64
-	// MaxUpload is the largest request body in bytes; 0 means 100 MB.
+	// Args are ComfyUI command-line arguments. Sketch implements --preview-method and
+	// --max-upload-size, with ComfyUI's defaults (no previews, 100 MiB), and ignores the rest.
+	Args []string
+	// MaxUpload is the largest request body in bytes; 0 means the limit that Args give.
 	MaxUpload int64
 	// MaxPixels is how many pixels one value may have, over its whole batch; more
 	// is the out-of-memory error. 0 means 64 million.
@@ -76,6 +80,7 @@ type Config struct {
 // Server is one sketch.
 type Server struct {
 	cfg      Config
+	options  options
 	log      *slog.Logger
 	listener net.Listener
 	http     *http.Server
@@ -100,8 +105,12 @@ func New(cfg Config) (*Server, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
+	opts, err := parseArguments(cfg.Args)
+	if err != nil {
+		return nil, fmt.Errorf("start sketch: %w", err)
+	}
 	if cfg.MaxUpload == 0 {
-		cfg.MaxUpload = 100 << 20
+		cfg.MaxUpload = opts.maxUpload
 	}
 	if cfg.MaxPixels == 0 {
 		cfg.MaxPixels = 64 << 20
@@ -114,7 +123,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("start sketch: %w", err)
 	}
 	s := &Server{
-		cfg: cfg, log: cfg.Logger, classes: nodes.NewLibrary(),
+		cfg: cfg, options: opts, log: cfg.Logger, classes: nodes.NewLibrary(),
 		hub: newHub(), history: newHistory(), lines: newLogLines(), settings: newSettings(), exited: make(chan struct{}),
 		studio: nodes.Studio{Folders: disk.Folders{Root: dir}, MaxPixels: cfg.MaxPixels, Speed: cmp.Or(cfg.Speed, 1), Letters: letters(), Now: cfg.Now},
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func TestRunTellsWhatHappensInOrder(t *testing.T) {
-	b := start(t, sketch.Config{})
+	b := start(t, sketch.Config{Args: []string{"--preview-method", "auto"}})
 	s := b.dial("me", map[string]any{"supports_preview_metadata": true})
 	if e := b.read(s); e.Message == nil || e.Message.Type != events.TypeFeatureFlags {
 		t.Fatalf("no answer to feature flags: %+v", e)
@@ -117,7 +117,7 @@ func TestEqualWorkIsNotDoneTwice(t *testing.T) {
 }
 
 func TestOldClientsGetOldPreviews(t *testing.T) {
-	b := start(t, sketch.Config{})
+	b := start(t, sketch.Config{Args: []string{"--preview-method", "auto"}})
 	s := b.dial("old", nil)
 	b.prompt("old", "a", graph(empty("1", 4, 4, 255), `"5":{"class_type":"SketchSlow","inputs":{"image":["1",0],"seconds":0,"steps":1}}`, save("9", "5")))
 	if got := only(shape(b.follow(s, "a")), "frame"); len(got) != 1 || got[0] != "frame 1 " {
@@ -128,6 +128,11 @@ func TestOldClientsGetOldPreviews(t *testing.T) {
 func TestNewNamesWhatIsWrong(t *testing.T) {
 	if _, err := sketch.New(sketch.Config{}); err == nil {
 		t.Error("no folder was accepted")
+	}
+	for _, arg := range []string{"--preview-method=fast", "--preview-method", "--max-upload-size=big", "--max-upload-size=-1"} {
+		if _, err := sketch.New(sketch.Config{Dir: t.TempDir(), Args: []string{arg}}); err == nil {
+			t.Errorf("%s was accepted", arg)
+		}
 	}
 	b := start(t, sketch.Config{})
 	if _, err := sketch.New(sketch.Config{Dir: t.TempDir(), Addr: strings.TrimPrefix(b.server.URL(), "http://")}); err == nil {

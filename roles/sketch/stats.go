@@ -9,12 +9,12 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 )
 
-func getSystemStats(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) getSystemStats(w http.ResponseWriter, _ *http.Request) {
 	total, free := memory()
 	writeJSON(w, http.StatusOK, comfy.SystemStats{
 		System: comfy.SystemInfo{
 			OS: "posix", RAMTotal: total, RAMFree: free, ComfyUIVersion: Version,
-			PythonVersion: "none", PyTorchVersion: "none", Argv: []string{"sketch"},
+			PythonVersion: "none", PyTorchVersion: "none", Argv: append([]string{"sketch"}, s.cfg.Args...),
 		},
 		Devices: []comfy.Device{{Name: "sketch CPU", Type: "cpu", VRAMTotal: total, VRAMFree: free, TorchVRAMTotal: total, TorchVRAMFree: free}},
 	}.Encode())

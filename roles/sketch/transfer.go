@@ -131,10 +131,10 @@ func derive(file *os.File, preview, channel string) (body []byte, kind string, o
 
 // postUpload stores a file, whatever it holds: the field is called image for all.
 func (s *Server) postUpload(w http.ResponseWriter, r *http.Request) {
-	if err := r.ParseMultipartForm(32 << 20); err != nil {
+	if err := r.ParseMultipartForm(4 << 20); err != nil {
 		var tooLarge *http.MaxBytesError
 		if errors.As(err, &tooLarge) {
-			w.WriteHeader(http.StatusRequestEntityTooLarge)
+			writeTooLarge(w, tooLarge.Limit)
 			return
 		}
 		w.WriteHeader(http.StatusBadRequest)

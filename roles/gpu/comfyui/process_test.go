@@ -57,6 +57,8 @@ func act(how string, args []string) int {
 		flags.String(d+"-directory", "", "")
 	}
 	output := flags.String("output-directory", "", "")
+	flags.String("preview-method", "", "")
+	flags.String("max-upload-size", "", "")
 	flags.Bool("disable-auto-launch", false, "")
 	flags.Bool("disable-all-custom-nodes", false, "")
 	loads := flags.String("whitelist-custom-nodes", "", "")

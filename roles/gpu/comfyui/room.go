@@ -22,9 +22,9 @@ func (p *Process) command(paths string) sandbox.Config {
 	}
 	user := p.user.Load()
 	if user.Wary() {
-		args = append(args, withDoor(c.Args)...)
+		args = append(args, Arguments(withDoor(c.Args))...)
 	} else {
-		args = append(args, c.Args...)
+		args = append(args, Arguments(c.Args)...)
 	}
 	for _, d := range workFolders {
 		args = append(args, "--"+d+"-directory", filepath.Join(c.Work, d))

@@ -110,10 +110,6 @@ func (f Folders) Upload(header *multipart.FileHeader, to comfy.Upload) (comfy.Up
 		return comfy.UploadResponse{}, fmt.Errorf("read upload: %w", err)
 	}
 	defer file.Close()
-	content, err := io.ReadAll(file)
-	if err != nil {
-		return comfy.UploadResponse{}, fmt.Errorf("read upload: %w", err)
-	}
 	path, err := f.Resolve(to.Type, to.Subfolder, to.Name)
 	if err != nil {
 		return comfy.UploadResponse{}, err
@@ -123,7 +119,7 @@ func (f Folders) Upload(header *multipart.FileHeader, to comfy.Upload) (comfy.Up
 	}
 	name := to.Name
 	if !to.Overwrite {
-		free, same, err := freeName(filepath.Dir(path), name, content)
+		free, same, err := freeName(filepath.Dir(path), name, io.NewSectionReader(file, 0, header.Size))
 		if err != nil {
 			return comfy.UploadResponse{}, err
 		}
@@ -132,7 +128,7 @@ func (f Folders) Upload(header *multipart.FileHeader, to comfy.Upload) (comfy.Up
 			return comfy.UploadResponse{Name: name, Subfolder: to.Subfolder, Type: to.Type}, nil
 		}
 	}
-	if err := WriteFile(filepath.Join(filepath.Dir(path), name), content); err != nil {
+	if err := WriteFrom(filepath.Join(filepath.Dir(path), name), file); err != nil {
 		return comfy.UploadResponse{}, fmt.Errorf("store upload: %w", err)
 	}
 	return comfy.UploadResponse{Name: name, Subfolder: to.Subfolder, Type: to.Type}, nil
@@ -140,32 +136,48 @@ func (f Folders) Upload(header *multipart.FileHeader, to comfy.Upload) (comfy.Up
 
 // freeName finds name, "name (1)" and so on: the first that is free, or that
 // holds the same content.
-func freeName(dir, name string, content []byte) (free string, same bool, err error) {
+func freeName(dir, name string, content io.Reader) (free string, same bool, err error) {
 	ext := filepath.Ext(name)
 	stem := strings.TrimSuffix(name, ext)
-	sum := sha256.Sum256(content)
+	sum, err := digest(content)
+	if err != nil {
+		return "", false, fmt.Errorf("read upload: %w", err)
+	}
 	for i := 1; ; i++ {
-		old, err := os.ReadFile(filepath.Join(dir, name))
+		old, err := os.Open(filepath.Join(dir, name))
 		if errors.Is(err, fs.ErrNotExist) {
 			return name, false, nil
 		}
 		if err != nil {
 			return "", false, fmt.Errorf("store upload: %w", err)
 		}
-		if have := sha256.Sum256(old); bytes.Equal(have[:], sum[:]) {
+		have, err := digest(old)
+		if err = errors.Join(err, old.Close()); err != nil {
+			return "", false, fmt.Errorf("store upload: %w", err)
+		}
+		if bytes.Equal(have, sum) {
 			return name, true, nil
 		}
 		name = fmt.Sprintf("%s (%d)%s", stem, i, ext)
 	}
 }
 
+func digest(r io.Reader) ([]byte, error) {
+	h := sha256.New()
+	_, err := io.Copy(h, r)
+	return h.Sum(nil), err
+}
+
 // WriteFile shows a file under its name only when all of it is there.
-func WriteFile(path string, content []byte) error {
+func WriteFile(path string, content []byte) error { return WriteFrom(path, bytes.NewReader(content)) }
+
+// WriteFrom is WriteFile for content that may not fit in memory.
+func WriteFrom(path string, content io.Reader) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), ".part-*")
 	if err != nil {
 		return err
 	}
-	_, err = tmp.Write(content)
+	_, err = io.Copy(tmp, content)
 	if err = errors.Join(err, tmp.Close()); err == nil {
 		err = os.Rename(tmp.Name(), path)
 	}

@@ -44,7 +44,7 @@ const maxSide = 16384
 
 // NewLibrary has them all.
 func NewLibrary() *Library {
-	l := &Library{classes: append(coreClasses(), sketchClasses()...), ByName: map[string]*Class{}}
+	l := &Library{classes: slices.Concat(coreClasses(), videoClasses(), sketchClasses()), ByName: map[string]*Class{}}
 	described := make([]*workflow.Class, len(l.classes))
 	for i := range l.classes {
 		c := &l.classes[i]
@@ -55,11 +55,19 @@ func NewLibrary() *Library {
 	return l
 }
 
-// Offering is the library with the files that LoadImage can choose from now.
+// Offering is the library with the files that LoadImage and LoadVideo can choose from now.
 func (l *Library) Offering(files []string) (*workflow.ObjectInfo, error) {
-	files = slices.DeleteFunc(files, func(name string) bool { return !pictureName(name) })
 	slices.Sort(files)
-	return l.Info.WithOptions("LoadImage", "image", files)
+	images := slices.DeleteFunc(slices.Clone(files), func(name string) bool { return !pictureName(name) })
+	info, err := l.Info.WithOptions("LoadImage", "image", images)
+	if err != nil {
+		return nil, err
+	}
+	return info.WithOptions("LoadVideo", "file", slices.DeleteFunc(files, func(name string) bool { return !isVideoName(name) }))
+}
+
+func isVideoName(name string) bool {
+	return slices.Contains([]string{".mp4", ".m4v", ".mov"}, strings.ToLower(filepath.Ext(name)))
 }
 
 func pictureName(name string) bool {
@@ -210,7 +218,10 @@ func (in input) describe() json.RawMessage {
 	parts := []json.RawMessage{rawjson.Encode(in.typ)}
 	switch {
 	case in.options != nil && in.newer:
-		return rawjson.Encode(append(parts, rawjson.Encode(map[string]any{"multiselect": false, "options": in.options})))
+		config, _ := rawjson.ParseObject(json.RawMessage(in.config)) // a literal of this package, or empty
+		config.Set("multiselect", rawjson.Encode(false))
+		config.Set("options", rawjson.Encode(in.options))
+		return rawjson.Encode(append(parts, config.Bytes()))
 	case in.options != nil:
 		parts = []json.RawMessage{rawjson.Encode(in.options)}
 	}

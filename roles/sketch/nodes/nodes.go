@@ -181,23 +181,39 @@ func sketchCopy(c *Call) (Result, error) {
 	return Result{UI: rawjson.Encode(map[string]any{"images": []comfy.FileItem{{Filename: name, Type: "output"}}})}, nil
 }
 
-// save writes the batch below a folder, numbered on from what is there.
-func (c *Call) save(folder, prefix string, level png.CompressionLevel) (Result, error) {
-	m := c.image("images")
+// target is where a save node writes its files.
+type target struct {
+	dir, subfolder string
+	base           string // the start of each file name
+	number         int    // the first unused file number
+}
+
+// saveTarget resolves a filename prefix below a folder and creates its directory.
+func (c *Call) saveTarget(folder, prefix string, m *Images) (target, error) {
 	prefix = path.Clean(strings.ReplaceAll(fillPrefix(prefix, m, c.Studio.Now()), `\`, "/"))
 	subfolder, base := path.Split(prefix)
 	subfolder = strings.TrimSuffix(subfolder, "/")
 	first, err := c.Studio.Folders.Resolve(folder, subfolder, base)
 	if err != nil {
-		return Result{}, Raise("Exception", "Saving outside the output folder is not allowed.")
+		return target{}, Raise("Exception", "Saving outside the output folder is not allowed.")
 	}
 	dir := filepath.Dir(first)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return Result{}, Raise("OSError", "the output folder cannot be made")
+		return target{}, Raise("OSError", "the output folder cannot be made")
 	}
 	number, err := disk.NextNumber(dir, base)
 	if err != nil {
-		return Result{}, Raise("OSError", "the output folder cannot be read")
+		return target{}, Raise("OSError", "the output folder cannot be read")
+	}
+	return target{dir: dir, subfolder: subfolder, base: base, number: number}, nil
+}
+
+// save writes the batch below a folder, numbered on from what is there.
+func (c *Call) save(folder, prefix string, level png.CompressionLevel) (Result, error) {
+	m := c.image("images")
+	to, err := c.saveTarget(folder, prefix, m)
+	if err != nil {
+		return Result{}, err
 	}
 	chunks := c.textChunks()
 	files := make([]comfy.FileItem, m.N)
@@ -209,11 +225,11 @@ func (c *Call) save(folder, prefix string, level png.CompressionLevel) (Result, 
 		if err != nil {
 			return Result{}, Raise("OSError", "%v", err)
 		}
-		name := fmt.Sprintf("%s_%05d_.png", strings.ReplaceAll(base, "%batch_num%", strconv.Itoa(i)), number+i)
-		if err := disk.WriteFile(filepath.Join(dir, name), body); err != nil {
+		name := fmt.Sprintf("%s_%05d_.png", strings.ReplaceAll(to.base, "%batch_num%", strconv.Itoa(i)), to.number+i)
+		if err := disk.WriteFile(filepath.Join(to.dir, name), body); err != nil {
 			return Result{}, Raise("OSError", "the picture cannot be written: %v", err)
 		}
-		files[i] = comfy.FileItem{Filename: name, Subfolder: subfolder, Type: folder}
+		files[i] = comfy.FileItem{Filename: name, Subfolder: to.subfolder, Type: folder}
 	}
 	return Result{UI: rawjson.Encode(map[string]any{"images": files})}, nil
 }
