@@ -154,8 +154,8 @@ func (a *API) job(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := JobReport{Schema: status.SchemaVersion, Job: dashboard.Row(&j), Epoch: j.Epoch, Client: j.ClientID}
-	if j.State == jobs.Running {
-		out.Job.Percent, out.Job.At = dashboard.Far(v.Workers, &j)
+	if j.State == jobs.Running || j.State == jobs.Storing {
+		dashboard.SetProgress(&out.Job, v.Workers, &j)
 	}
 	for _, p := range j.Past {
 		out.Past = append(out.Past, string(p.Worker))

@@ -55,7 +55,7 @@ func TestDeskOfTheDay(t *testing.T) {
 	if at := p.Text(`[...document.links].find((a) => a.textContent === "Continue in ComfyUI").search`); at != "?shot=Scene%203%2FShot%2012" {
 		t.Errorf("Continue leads to %q", at)
 	}
-	doortest.Until(t, time.Minute, "the picture develops", func() bool { return p.Text(`String(document.querySelector(".now img").naturalWidth)`) != "0" })
+	doortest.Until(t, time.Minute, "the picture develops", func() bool { return p.Text(`String(document.querySelector(".now .screen > img").naturalWidth)`) != "0" })
 	queue(ann, 60)
 	p.WaitText("You are next")
 	see("busy")

@@ -56,6 +56,7 @@ func describeJob(w io.Writer, r admin.JobReport) {
 	line("worker", r.Job.Worker)
 	if r.Job.Percent >= 0 {
 		line("progress", fmt.Sprintf("%d %%, node %s", r.Job.Percent, screen.Dash(r.Job.At)))
+		line("stage", r.Job.Stage)
 	}
 	line("attempt", strconv.FormatUint(r.Epoch, 10))
 	line("before on", strings.Join(r.Past, ", "))

@@ -42,7 +42,7 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 		}
 		person(j.ID.User).Running++
 		r := Row(&j)
-		r.Percent, r.At = Far(workers, &j)
+		SetProgress(&r, workers, &j)
 		r.End = ends[j.ID]
 		add(r)
 	}

@@ -24,6 +24,8 @@ type Core struct {
 	Node   *node.Node
 	Now    func() time.Time
 	ledger Ledger
+	// Instructor is the user who owns the instructor's own workspace; "" marks nobody.
+	Instructor cluster.User
 	// Retry queues a job again at a gateway, as its user did.
 	Retry func(ctx context.Context, id jobs.ID) (jobs.ID, error)
 	// Give makes a sign-in link or a token.
@@ -81,6 +83,7 @@ func (v *Core) View() status.View {
 	for i := range out.People {
 		p := &out.People[i]
 		p.Used, p.Disk, p.Bound = used[p.Name], disks[p.Name], set.Quota(p.Name).Bytes
+		p.Instructor = p.Name == v.Instructor
 	}
 	out.Classroom = v.classroom(out.People)
 	out.Counts.People = len(out.People)

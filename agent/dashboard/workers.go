@@ -31,6 +31,7 @@ func (v *Core) workers(all []reports.Heard) []status.Worker {
 			w.Node = h.Member.Name
 			if v.Now().Sub(h.At) > reports.Fresh {
 				w.State, w.Since, w.Job, w.Percent, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), nil, -1, "its node does not answer"
+				w.Stage = jobs.Stage{}
 			}
 			live = append(live, w)
 		}
@@ -94,12 +95,25 @@ func called(workers []status.Worker, numbers []cluster.WorkerID, lacks []reports
 
 // Far is how far a job is, as the worker says that has it.
 func Far(workers []status.Worker, j *jobs.Job) (percent int, node string) {
+	var row status.Job
+	SetProgress(&row, workers, j)
+	return row.Percent, row.At
+}
+
+// SetProgress fills in a running job's percentage, stage and current node from its worker's report.
+func SetProgress(row *status.Job, workers []status.Worker, j *jobs.Job) {
+	row.Percent, row.Stage, row.At = -1, "", ""
+	if j.State == jobs.Storing { // its worker may already be reporting on the next job
+		p := jobs.StoringProgress()
+		row.Percent, row.Stage = p.Percent, p.Stage.Label()
+		return
+	}
 	for _, w := range workers {
 		if w.Job != nil && *w.Job == j.ID && w.ID == j.Worker {
-			return w.Percent, w.At
+			row.Percent, row.Stage, row.At = w.Percent, w.Stage.Label(), w.At
+			return
 		}
 	}
-	return -1, ""
 }
 
 // commandWorker asks the node of a worker to do something with it, and enters who asked.

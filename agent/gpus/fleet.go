@@ -395,8 +395,8 @@ func (f *Fleet) Rows() (out []status.Worker) {
 			VRAM: s.VRAMTotal, VRAMFree: s.VRAMFree, Job: s.Job, Percent: -1, At: s.NodeID, Detail: s.Problem, Load: sensors.Unknown, Heat: sensors.Unknown, Frontend: s.Frontend,
 		}
 		f.row(w, &row)
-		if s.Max > 0 {
-			row.Percent = int(100 * max(0, min(1, s.Value/s.Max)))
+		if s.Progress.Stage.Activity != "" {
+			row.Percent, row.Stage = s.Progress.Percent, s.Progress.Stage
 		}
 		out = append(out, row)
 	}

@@ -40,7 +40,7 @@ func (l *Liar) Reports() [][]byte {
 	me := l.Net.Self()
 	worker := func(id string) map[string]any {
 		return map[string]any{
-			"id": id, "node": "a", "state": text, "since": 1 << 60, "comfyui": text, "device": text, "vram": -1, "vram_free": 1 << 60, "job": l.Victim.Job, "percent": 1 << 40, "at": text, "detail": text,
+			"id": id, "node": "a", "state": text, "since": 1 << 60, "comfyui": text, "device": text, "vram": -1, "vram_free": 1 << 60, "job": l.Victim.Job, "percent": 1 << 40, "stage": map[string]any{"activity": text, "pass": 1 << 40, "passes": -1}, "at": text, "detail": text,
 			"ours": true, "frontend": "9.9.9 " + Marker, "models": []string{text}, "lacks": []string{text}, "load": 1 << 40, "heat": -99,
 		}
 	}

@@ -77,6 +77,9 @@ type Event struct {
 	Binary    []byte
 	Index     uint64 // the commit this event relies on: show it only after applying that
 	Droppable bool   // a slow page may miss it (previews and progress)
+
+	// Progress is that of the whole job when the event was sent; nil if the worker has no estimate.
+	Progress *Progress `cbor:",omitempty"`
 }
 
 // EventHeard is the Type of an event between gateways: the page that queued the

@@ -216,10 +216,11 @@ type Worker struct {
 	VRAM     int64            `json:"vram"` // bytes, of the device; 0 = unknown
 	VRAMFree int64            `json:"vram_free"`
 	Job      *jobs.ID         `json:"job,omitempty"`
-	Percent  int              `json:"percent"` // of Job, -1 = unknown
-	At       string           `json:"at"`      // node of the graph of Job that runs
-	Detail   string           `json:"detail"`  // last error, or what it waits for
-	Ours     bool             `json:"ours"`    // its agent started it: it can be restarted and its log read
+	Percent  int              `json:"percent"`        // of Job, -1 = unknown
+	At       string           `json:"at"`             // node of the graph of Job that runs
+	Stage    jobs.Stage       `json:"stage,omitzero"` // of Job
+	Detail   string           `json:"detail"`         // last error, or what it waits for
+	Ours     bool             `json:"ours"`           // its agent started it: it can be restarted and its log read
 	Starts   int              `json:"starts,omitempty"`
 	Load     int              `json:"load"`               // of the GPU, per cent, -1 = unknown
 	Heat     int              `json:"heat"`               // degrees Celsius, -1 = unknown
@@ -272,10 +273,11 @@ type Job struct {
 	Started  int64        `json:"started"`
 	Ended    int64        `json:"ended"`
 	Worker   string       `json:"worker"`
-	Percent  int          `json:"percent"`        // -1 = unknown
-	At       string       `json:"at"`             // node of the graph that runs
-	Reason   string       `json:"reason"`         // why it waits, failed or was cancelled
-	Cure     string       `json:"cure,omitempty"` // of a failed one: what can be done
+	Percent  int          `json:"percent"`         // -1 = unknown
+	At       string       `json:"at"`              // node of the graph that runs
+	Stage    string       `json:"stage,omitempty"` // of a running job, such as "Sampling, pass 1 of 2"
+	Reason   string       `json:"reason"`          // why it waits, failed or was cancelled
+	Cure     string       `json:"cure,omitempty"`  // of a failed one: what can be done
 	Outputs  int64        `json:"outputs"`
 	Strikes  uint8        `json:"strikes"`
 	GPU      int64        `json:"gpu,omitempty"`  // milliseconds that it has held a GPU
@@ -335,6 +337,9 @@ type Person struct {
 	Disk     int64        `json:"disk"`           // bytes of their files
 	Bound    int64        `json:"disk_bound,omitempty"`
 	Used     Used         `json:"used"` // by their jobs, as far as the table still has them
+
+	// Instructor is set for the instructor's own workspace, which is not a member of the class.
+	Instructor bool `json:"instructor,omitempty"`
 }
 
 // Act is one line of the audit.

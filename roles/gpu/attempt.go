@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gpu/internal/progress"
 	"github.com/ahelme/comfyume/roles/gpu/names"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 	"github.com/ahelme/comfyume/roles/gpu/transfer"
@@ -52,6 +53,8 @@ type attempt struct {
 
 	at  string // the one that pages show as running
 	bar bar    // its progress
+
+	tracker *progress.Tracker // of the whole job; set by prepare
 
 	rejoined bool            // the connection was made anew, and no progress was heard since
 	shown    map[string]bool // nodes whose output was published

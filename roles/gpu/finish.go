@@ -19,6 +19,7 @@ import (
 // and history says how it went.
 func (a *attempt) report(ctx context.Context) error {
 	a.note(func(s *Status) { s.Phase, s.NodeID, s.Value, s.Max = Storing, "", 0, 0 })
+	a.setProgress(jobs.StoringProgress())
 	go func() { _ = a.freed() }()
 	past, err := a.past(ctx)
 	if err != nil {

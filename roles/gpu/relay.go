@@ -59,6 +59,8 @@ func (a *attempt) message(ctx context.Context, m events.Message) error {
 	if err := a.begin(ctx, a.ownStart()); err != nil { // its start was missed
 		return err
 	}
+	a.tracker.Observe(m)
+	a.setProgress(a.tracker.Progress())
 	switch m.Type {
 	case events.TypeExecuting:
 		if m.Ends() {
@@ -88,6 +90,12 @@ func (a *attempt) message(ctx context.Context, m events.Message) error {
 		a.publish(m)
 	}
 	return nil
+}
+
+// setProgress shows the whole job's progress in the worker's status and in the events that follow.
+func (a *attempt) setProgress(p jobs.Progress) {
+	a.tell.SetProgress(p)
+	a.note(func(s *Status) { s.Progress = p })
 }
 
 // ownStart stands in for a message that was missed.
@@ -120,6 +128,7 @@ func (a *attempt) begin(ctx context.Context, m events.Message) error {
 	a.Begun = true
 	close(a.started)
 	a.note(func(s *Status) { s.Phase = Running })
+	a.setProgress(a.tracker.Progress())
 	a.publish(m)
 	return nil
 }

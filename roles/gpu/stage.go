@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/validation"
+	"github.com/ahelme/comfyume/roles/gpu/internal/progress"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
 
@@ -46,6 +47,7 @@ func (a *attempt) prepare(ctx context.Context) (json.RawMessage, error) {
 	if err := a.Adapt(ctx); err != nil {
 		return nil, err
 	}
+	a.tracker = progress.New(a.Graph, a.Listed.Info, req.PartialExecutionTargets)
 	send.Prompt, send.PromptID, send.ClientID = a.Graph.Bytes(), a.ID, a.w.clientID()
 	send.Number, send.Front = nil, false
 	body, err := send.Encode()

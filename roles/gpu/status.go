@@ -43,6 +43,9 @@ type Status struct {
 	Value     float64   `json:"value"`             // of that node's progress
 	Max       float64   `json:"max"`
 	Connected bool      `json:"connected"` // the socket is open
+
+	// Progress covers the whole of Job. Its stage is empty until the job starts.
+	Progress jobs.Progress `json:"progress,omitzero"`
 }
 
 // Status says what the worker is doing. It never blocks.

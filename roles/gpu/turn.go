@@ -86,7 +86,7 @@ func (w *Worker) delist(a *attempt) {
 	w.mu.Unlock()
 	if last {
 		w.note(func(s *Status) {
-			s.Job, s.NodeID, s.Value, s.Max = nil, "", 0, 0
+			s.Job, s.NodeID, s.Value, s.Max, s.Progress = nil, "", 0, 0, jobs.Progress{}
 			if s.Phase = Idle; w.CordonedFor() != "" {
 				s.Phase, s.Problem = Cordoned, w.CordonedFor()
 			}
@@ -122,6 +122,7 @@ func (a *attempt) show(p Phase) {
 	a.w.mu.Unlock()
 	a.w.note(func(s *Status) {
 		s.Phase, s.Job, s.NodeID, s.Value, s.Max, s.Problem = p, &a.Row.ID, "", 0, 0, ""
+		s.Progress = jobs.Progress{}
 	})
 }
 

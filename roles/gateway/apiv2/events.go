@@ -165,7 +165,11 @@ func (s *stream) event(ev jobs.Event) error {
 			return nil //nolint:nilerr // a worker's odd word is passed over
 		}
 		s.shown[ev.Type] = time.Now()
-		return s.say("progress", sum(all.Nodes, s.nodes))
+		p := sum(all.Nodes, s.nodes)
+		if ev.Progress != nil { // an older agent sends no estimate, and then every node counts the same
+			p.Value = float64(ev.Progress.Sanitized().Percent) / 100
+		}
+		return s.say("progress", p)
 	}
 	f, err := events.ParseFrame(ev.Binary)
 	if id, named := f.PromptID(); err != nil || !f.Preview() || named && id != s.id.Prompt {

@@ -29,6 +29,8 @@ type live struct {
 	events.Recap
 	job   jobs.Job
 	early *events.Said // a preview that older clients get after its progress
+
+	progress *jobProgress // nil until the worker reports it
 }
 
 type parcel struct {

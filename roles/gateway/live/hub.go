@@ -290,7 +290,7 @@ func (h *Hub) running(a *audience, u cluster.User) (out []*live) {
 	})
 	for _, l := range out {
 		if known := a.live[l.job.ID.Prompt]; known != nil {
-			l.Recap = known.Recap
+			l.Recap, l.progress = known.Recap, known.progress
 		}
 	}
 	slices.SortFunc(out, func(x, y *live) int { return cmp.Compare(x.job.Seq, y.job.Seq) })
@@ -305,6 +305,7 @@ func (h *Hub) recount(s *sock, l *live) {
 	for _, said := range l.All() {
 		h.give(s, l.job.ID.Prompt, said, nil)
 	}
+	s.sendProgress(l)
 }
 
 func (h *Hub) part(s *sock) {

@@ -35,6 +35,7 @@ func (h *Hub) event(ev jobs.Event) {
 		a.live[ev.Job.Prompt] = l
 	}
 	l.job = j
+	defer a.updateProgress(l, ev) // after the event itself, also if that is a repeat
 	said := saidBy(ev)
 	if !l.Add(said) {
 		return
@@ -98,7 +99,7 @@ func sound(ev jobs.Event) bool {
 		return false
 	}
 	switch m.Type {
-	case events.TypeStatus, events.TypeFeatureFlags, events.TypeNotification, events.TypeLogs, events.TypeWorkshop:
+	case events.TypeStatus, events.TypeFeatureFlags, events.TypeNotification, events.TypeLogs, events.TypeWorkshop, events.TypeJobProgress:
 		return false
 	}
 	id, named := m.PromptID()

@@ -40,6 +40,7 @@ const (
 	previewLane
 	progressLane
 	stateLane
+	jobProgressLane
 	pongLane
 )
 

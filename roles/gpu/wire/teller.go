@@ -18,6 +18,8 @@ type Teller struct {
 	publish func(jobs.Event)
 	untold  []jobs.Event // waits for the first
 
+	progress *jobs.Progress // sent along with every event; replaced, never modified
+
 	mu    sync.Mutex
 	last  jobs.Event
 	recap events.Recap
@@ -29,6 +31,9 @@ func NewTeller(head jobs.Event, publish func(jobs.Event)) *Teller {
 	t.Pacer = NewPacer(t.say)
 	return t
 }
+
+// SetProgress sets the whole-job progress that events carry from now on.
+func (t *Teller) SetProgress(p jobs.Progress) { t.progress = &p }
 
 // Message sends a message on, after all that came before it.
 func (t *Teller) Message(m events.Message) {
@@ -71,6 +76,7 @@ func (t *Teller) event(typ string) jobs.Event {
 // as by a ComfyUI: while an earlier one of the same user is on its way home, this
 // one's events wait; of what may be lost the newest.
 func (t *Teller) say(e jobs.Event) {
+	e.Progress = t.progress // set here, because the pacer reorders events of different lanes
 	t.mu.Lock()
 	t.last = e
 	switch {

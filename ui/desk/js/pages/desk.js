@@ -4,9 +4,10 @@ import { address, shown, way } from "../parts/file.js";
 import { frame, stands } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
 import { act, notices, shot } from "../parts/notices.js";
+import { showProgress, updateProgress } from "../parts/progress.js";
 import { still } from "../parts/still.js";
 import { clock, day, upper } from "../parts/words.js";
-import { advance, develop, running, sheet } from "../parts/work.js";
+import { develop, running, sheet } from "../parts/work.js";
 
 // What the page is made of: each by what the gateway answers, or tells by itself.
 const now = { queue: null, seat: null, saved: null, made: null, templates: [], cut: false };
@@ -70,8 +71,9 @@ function draw() {
   ]);
   const waits = queue.jobs.filter((j) => j !== job).map((j) => ({ id: j.prompt_id, title: named(j), at: j.at, position: j.position, run: j.run_s, reason: j.reason, shot: made.shots?.[j.workflow_id] }));
   const [left, right] = $(".desk").children;
-  parts(left, [job ? [job.prompt_id, { id: job.prompt_id, title: named(job) }, running] : ["rest", takes[0] ?? {}, resting]]);
+  parts(left, [job ? [job.prompt_id, { id: job.prompt_id, title: named(job), last: takes[0] }, running] : ["rest", takes[0] ?? {}, resting]]);
   parts(right, [["sheet", { waits, everybody: { running: queue.running, waiting: queue.waiting } }, sheet]]);
+  showProgress();
   if (!$(".now .progress[aria-valuenow]")) document.title = `${job ? named(job) : "Desk"} · ComfyUI workshop`;
 }
 
@@ -122,7 +124,7 @@ listen((type, data) => {
     soon("queue", atOnce);
     soon("saved", aMoment); // who runs a workflow may have saved it before
   }
-  if (type === "progress") advance(data);
+  if (type === "workshop_progress") updateProgress(data);
   if (type === "preview") develop(data.picture);
 }, (open) => {
   now.cut = !open;

@@ -2,34 +2,31 @@
 import { $, button, el, menu, toast } from "./dom.js";
 import { get, post } from "./gate.js";
 import { act, shot } from "./notices.js";
-import { about, clock, count, place, upper } from "./words.js";
+import { still } from "./still.js";
+import { about, count, place, upper } from "./words.js";
 
-/** running is the job at work. */
-export const running = ({ id, title }) => el("section.now", { "aria-labelledby": "now" },
-  el("div.screen", el("p.quiet", "The first picture comes in a moment."), el("img", { alt: `Preview of ${title}`, hidden: true })),
-  el("span.progress", { role: "progressbar", "aria-label": `Progress of ${title}`, "aria-valuemin": 0, "aria-valuemax": 100 }, el("span")),
-  el("div.line", el("div.grow", el("h2#now", title), el("p.quiet.far-it-is", "It has begun.")), el("p.when"),
-    button("Stop", { onclick: () => cancel(id, title, "was stopped. Nothing of it is kept.") })));
-
-let step = null; // of the running job: { of, began, from }
-
-/** advance shows how far the running job is, in the tab's title too; a node that counts its steps says so. */
-export function advance({ value, max, node, prompt_id: id }) {
-  const bar = $(".now .progress"), done = max > 1 ? value / max : 0;
-  if (!bar || !done) return;
-  const of = `${id} ${node}`;
-  if (step?.of !== of) step = { of, began: Date.now(), from: done };
-  const took = Date.now() - step.began, left = done > step.from ? (took * (1 - done)) / (done - step.from) : 0;
-  bar.setAttribute("aria-valuenow", Math.round(100 * done));
-  bar.firstChild.style.setProperty("--done", 100 * done);
-  $(".now .far-it-is").textContent = `Step ${value} of ${max}${left ? `, ${about(left / 1000)} left` : ""}`;
-  document.title = `${Math.round(100 * done)} % ${$("#now").textContent}`;
-  $(".now .when").textContent = left > 20_000 ? `Ready at ${clock(Date.now() + left)}` : "";
+/**
+ * What fills the screen until the first preview. Some models, such as LTX-2, never send one.
+ * @param {object} [last] The newest take.
+ * @returns {HTMLElement}
+ */
+function placeholder(last) {
+  if (!last) return el("p.quiet", "Live previews appear here if the model supports them.");
+  const poster = still(last);
+  poster.append(el("span.sort", "Your last take"));
+  return poster;
 }
+
+/** running is the job at work. progress.js fills in its bar and its stage. */
+export const running = ({ id, title, last }) => el("section.now", { "aria-labelledby": "now" },
+  el("div.screen", placeholder(last), el("img", { alt: `Preview of ${title}`, hidden: true })),
+  el("span.progress", { role: "progressbar", "data-job": id, "aria-label": `Progress of ${title}`, "aria-valuemin": 0, "aria-valuemax": 100 }, el("span")),
+  el("div.line", el("div.grow", el("h2#now", title), el("p.quiet.stage-name", "Running")), el("p.when"),
+    button("Stop", { onclick: () => cancel(id, title, "was stopped. Nothing of it is kept.") })));
 
 /** develop shows the newest preview. */
 export function develop(picture) {
-  const img = $(".now .screen img");
+  const img = $(".now .screen > img");
   if (!img) return;
   const before = img.src;
   img.src = URL.createObjectURL(picture);
