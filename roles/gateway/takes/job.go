@@ -34,7 +34,7 @@ func (d *Desk) read(c *web.Call) (m made, err error) {
 		return m, errGone
 	}
 	m.file = all[0]
-	d.cfg.Tables.Takes(func(t *takes.Table, _ *files.Table) { m.row, _ = t.Take(c.User, m.file.Place.Path()) })
+	d.cfg.Tables.Takes(func(t *takes.Table, _ *files.Table) { m.row = visibleRow(c, t, m.file.Place.Path()) })
 	if m.row.History != "" {
 		m.entry, err = d.cfg.Jobs.Made(c, m.row.History)
 		m.lost = err != nil
@@ -55,6 +55,11 @@ func (d *Desk) inPicture(c *web.Call, f files.File) (item comfy.QueueItem) {
 		item.ExtraData = rawjson.Object{{Key: "extra_pnginfo", Value: info.Bytes()}}.Bytes()
 	}
 	return item
+}
+
+// outputs returns the nodes of m.graph whose inputs describe the take.
+func (m *made) outputs() []string {
+	return outputsOf(m.graph, &m.entry, nodeOfItem(m.file.Item))
 }
 
 // without says why what made a take is not there.
@@ -79,9 +84,14 @@ func (d *Desk) Take(c *web.Call) {
 		Settings map[string]string `json:"settings"`
 		Workflow bool              `json:"workflow"` // it can be opened
 		Again    bool              `json:"again"`    // it can be run again
+		Facts    workflow.Facts    `json:"facts"`
+		Nodes    []node            `json:"nodes,omitempty"`
 	}{take: shown(&m.file, &m.row, d.names(c), d.gpus()), Prompts: []string{}, Models: []string{}, Settings: map[string]string{}}
+	out.Facts = recordedFacts(&m.row)
 	if g := m.graph; g != nil {
-		out.Prompts, out.Models, out.Settings = web.NotNil(g.Prompts()), web.NotNil(g.Models()), g.Settings()
+		out.Facts, out.Nodes = g.Facts(m.outputs()...), nodesOf(g, m.outputs(), m.entry.Used.Inputs)
+		out.setFacts(out.Facts)
+		out.Prompts, out.Models, out.Settings = web.NotNil(out.Facts.Prompts()), web.NotNil(g.Models()), out.Facts.AllSettings()
 		out.Again, out.Workflow = true, true
 	}
 	c.Answer(out)
@@ -115,6 +125,7 @@ type Draft struct {
 	Graph   *workflow.Graph
 	Request comfy.PromptRequest // that made it, for no page
 	Changed []string            // what it was made of and is another now, a sentence each
+	Outputs []string            // the node that saved this take; all of the job's if that is not known
 }
 
 // Draft reads the caller's take that the route's {take} names. NotFound: it is gone, or what made it
@@ -132,7 +143,7 @@ func (d *Desk) Draft(c *web.Call) (Draft, error) {
 	extra.Delete("client_id")
 	m.row.Path = m.file.Place.Path() // a file that was brought has no row
 	req := comfy.PromptRequest{Prompt: m.entry.Prompt.Prompt, ExtraData: extra.Bytes(), PartialExecutionTargets: m.entry.Prompt.Outputs}
-	return Draft{m.row, m.graph, req, d.changed(c.User, &m)}, nil
+	return Draft{m.row, m.graph, req, d.changed(c.User, &m), m.outputs()}, nil
 }
 
 // Again is POST /workshop/takes/{take}/again: the same prompt, byte for byte. Where it could not

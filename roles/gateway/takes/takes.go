@@ -5,6 +5,7 @@
 //	takes.go  the list                shots.go  how shots are called
 //	marks.go  star, reject, remove    job.go    what made a take, and once more
 //	all.go    all of them, for who packs them
+//	facts.go  prompt and seeds        nodes.go  the graph, for Compare
 package takes
 
 import (
@@ -36,6 +37,7 @@ import (
 type Desk struct {
 	cfg   Config
 	shots shots
+	facts factsCache
 }
 
 // Config of a Desk.
@@ -75,7 +77,7 @@ type take struct {
 	Seed     string      `json:"seed,omitempty"`
 	Model    string      `json:"model,omitempty"`
 	Steps    int64       `json:"steps,omitempty"`
-	Words    string      `json:"prompt,omitempty"` // its beginning
+	Words    string      `json:"prompt,omitempty"`
 	GPUTime  int64       `json:"gpu_ms,omitempty"` // of the whole job
 	GPU      string      `json:"gpu,omitempty"`
 	Mark     takes.Mark  `json:"mark"`
@@ -86,6 +88,12 @@ type take struct {
 	Proxy    bool        `json:"proxy,omitempty"`  // likewise
 	Millis   int64       `json:"length_ms,omitempty"`
 	Job      string      `json:"job,omitempty"`
+
+	Item         string   `json:"item,omitempty"`  // output node and position in its batch; the same when a job is run again
+	Seeds        []string `json:"seeds,omitempty"` // of every pass, beginning with Seed
+	OtherPrompts []string `json:"other_prompts,omitempty"`
+
+	history cluster.Ref
 }
 
 // idOf names a take in addresses: another file of the same name is another take.
@@ -101,6 +109,8 @@ func (d *Desk) List(c *web.Call) {
 		Shots map[string]string `json:"shots"` // saved workflows by their ids, which jobs have too
 		Used  int64             `json:"used"`
 		Limit int64             `json:"limit,omitempty"`
+
+		FactsPending bool `json:"facts_pending,omitempty"` // request the list again for the older takes' full facts
 	}{Takes: []take{}, Shots: d.names(c)}
 	gpus := d.gpus()
 	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
@@ -116,6 +126,7 @@ func (d *Desk) List(c *web.Call) {
 	if n, err := c.Number("newest", 0); err == nil && n > 0 {
 		out.Takes = out.Takes[:min(n, len(out.Takes))]
 	}
+	out.FactsPending = d.addFacts(c, out.Takes)
 	if d.cfg.Bound != nil {
 		out.Limit = d.cfg.Bound(c.User)
 	}
@@ -129,13 +140,15 @@ func (d *Desk) List(c *web.Call) {
 
 // shown is a file with its facts.
 func shown(f *files.File, row *takes.Take, names map[string]string, gpus map[cluster.WorkerID]string) take {
-	return take{
+	t := take{
 		ID: idOf(f), File: f.Place, Kind: kindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
-		Shot: names[row.Shot], ShotID: row.Shot, Number: row.Number, Seed: row.Seed, Model: row.Model, Steps: row.Steps, Words: row.Words,
+		Shot: names[row.Shot], ShotID: row.Shot, Number: row.Number, Item: f.Item, history: row.History,
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
 		Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,
 	}
+	t.setFacts(recordedFacts(row))
+	return t
 }
 
 // gpus are the workers as people call them.

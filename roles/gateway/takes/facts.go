@@ -1,0 +1,189 @@
+package takes
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+)
+
+// A take's row holds a few facts about its whole job, and rows of earlier releases hold wrong ones.
+// Facts are therefore derived from the job's history, which never changes, and cached.
+const (
+	maxCachedFactBytes = 64 << 20
+	maxPromptBytes     = 32_000 // of a cached prompt; it fits a spreadsheet cell
+	maxListedTextBytes = 8 << 20
+	promptPreviewBytes = 200 // of each prompt once a list has reached maxListedTextBytes
+
+	listDeriveBudget   = 500 * time.Millisecond // for uncached takes in one list request
+	historyReadTimeout = 2 * time.Second
+	historyRetryDelay  = time.Minute
+)
+
+// factsKey identifies the results of one output node of one job.
+type factsKey struct {
+	history cluster.Ref
+	node    string
+}
+
+type cachedFacts struct {
+	facts   workflow.Facts
+	retryAt time.Time // set if the history could not be read
+	bytes   int
+}
+
+// factsCache is safe for concurrent use. Callers must not modify the facts that it returns.
+type factsCache struct {
+	mu      sync.Mutex
+	entries map[factsKey]cachedFacts
+	bytes   int
+}
+
+func (c *factsCache) get(key factsKey) (cachedFacts, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entry, ok := c.entries[key]
+	return entry, ok
+}
+
+// put stores an entry and evicts arbitrary others to stay within maxCachedFactBytes.
+func (c *factsCache) put(key factsKey, entry cachedFacts) {
+	entry.bytes = 1024 + len(key.node)
+	for _, text := range append(entry.facts.Prompts(), entry.facts.OtherModels...) {
+		entry.bytes += len(text)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.entries == nil {
+		c.entries = map[factsKey]cachedFacts{}
+	}
+	c.bytes -= c.entries[key].bytes
+	delete(c.entries, key)
+	for old, evicted := range c.entries {
+		if c.bytes+entry.bytes <= maxCachedFactBytes {
+			break
+		}
+		c.bytes -= evicted.bytes
+		delete(c.entries, old)
+	}
+	c.entries[key] = entry
+	c.bytes += entry.bytes
+}
+
+// nodeOfItem returns the node id in a file's item, which has the form "node/images/0".
+func nodeOfItem(item string) string {
+	for range 2 {
+		end := strings.LastIndexByte(item, '/')
+		if end < 0 {
+			return ""
+		}
+		item = item[:end]
+	}
+	return item
+}
+
+// outputsOf returns the graph node that saved a result, or all the job's outputs if that is not known.
+func outputsOf(g *workflow.Graph, entry *comfy.HistoryEntry, node string) []string {
+	for _, id := range []string{node, entry.DisplayNode(node)} {
+		if _, ok := g.Node(id); ok {
+			return []string{id}
+		}
+	}
+	return entry.Prompt.Outputs
+}
+
+// Facts returns what generated a take. If its history cannot be read, it returns what the row records.
+// The caller must not modify the result's slices or map.
+func (d *Desk) Facts(ctx context.Context, t Take) workflow.Facts {
+	key := factsKey{t.History, nodeOfItem(t.File.Item)}
+	entry, cached := d.facts.get(key)
+	if key.history != "" && (!cached || !entry.retryAt.IsZero()) {
+		entry = d.deriveFacts(ctx, key)
+	}
+	if key.history == "" || !entry.retryAt.IsZero() {
+		return recordedFacts(&t.Take)
+	}
+	return entry.facts
+}
+
+// deriveFacts reads a job's history and caches the facts of one of its outputs, or the failure.
+func (d *Desk) deriveFacts(ctx context.Context, key factsKey) cachedFacts {
+	var result cachedFacts
+	history, err := d.cfg.Jobs.Made(ctx, key.history)
+	if err != nil {
+		result.retryAt = time.Now().Add(historyRetryDelay)
+	} else if g, err := workflow.ParseGraph(history.Prompt.Prompt); err == nil { // an invalid graph has no facts
+		result.facts = clipPrompts(g.Facts(outputsOf(g, &history, key.node)...))
+	}
+	d.facts.put(key, result)
+	return result
+}
+
+func clipPrompts(f workflow.Facts) workflow.Facts {
+	clip := func(text string) string { return strings.Clone(cluster.Clip(text, maxPromptBytes)) }
+	f.Prompt, f.Negative = clip(f.Prompt), clip(f.Negative)
+	for i, text := range f.OtherPrompts {
+		f.OtherPrompts[i] = clip(text)
+	}
+	return f
+}
+
+// recordedFacts returns the facts in a row. Where an earlier release recorded a model name as the
+// prompt, its seed was that of another pass too, so both are left out.
+func recordedFacts(row *takes.Take) workflow.Facts {
+	f := workflow.Facts{Model: row.Model, Steps: row.Steps}
+	if workflow.IsModel(row.Words) {
+		return f
+	}
+	f.Prompt = row.Words
+	if row.Seed != "" {
+		f.Seeds = []string{row.Seed}
+	}
+	return f
+}
+
+// setFacts replaces the facts that the page gets about a take.
+func (t *take) setFacts(f workflow.Facts) {
+	t.Seed, t.Seeds, t.Model, t.Steps = f.Seed(), f.Seeds, f.Model, f.Steps
+	t.Words, t.OtherPrompts = f.Prompt, f.OtherPrompts
+}
+
+// addFacts replaces the recorded facts of listed takes with derived ones, in the list's order. It
+// reports whether some had to be left for a later request.
+func (d *Desk) addFacts(ctx context.Context, list []take) (pending bool) {
+	deadline := time.Now().Add(listDeriveBudget)
+	textBytes := 0
+	for i := range list {
+		t := &list[i]
+		if t.history == "" {
+			continue
+		}
+		key := factsKey{t.history, nodeOfItem(t.Item)}
+		entry, cached := d.facts.get(key)
+		if now := time.Now(); !cached || !entry.retryAt.IsZero() && now.After(entry.retryAt) {
+			if now.After(deadline) {
+				pending = pending || !cached
+				continue
+			}
+			limited, cancel := context.WithTimeout(ctx, historyReadTimeout)
+			entry = d.deriveFacts(limited, key)
+			cancel()
+		}
+		if !entry.retryAt.IsZero() {
+			continue
+		}
+		t.setFacts(entry.facts)
+		for _, text := range entry.facts.Prompts() {
+			textBytes += len(text)
+		}
+		if textBytes > maxListedTextBytes {
+			t.Words, t.OtherPrompts = cluster.Clip(t.Words, promptPreviewBytes), nil
+		}
+	}
+	return pending
+}
