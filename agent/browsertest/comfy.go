@@ -15,8 +15,9 @@ import (
 // template that one, which comes after an empty one. The names hold from 1.37 to 1.62.
 const readyScript = `(() => {
 	const a = window.app, first = new URL(performance.getEntriesByType('navigation')[0].name).searchParams.get('template') || '';
+	const renamed = first === 'where_you_were' && !location.search; // the latest workflow opens under its own name
 	return !!(a && a.vueAppReady && a.canvas && a.graph && a.extensionManager && a.extensionManager.workflow &&
-		a.extensionManager.workflow.activeWorkflow && a.extensionManager.workflow.openWorkflows.some(w => w.path.includes(first)) &&
+		a.extensionManager.workflow.activeWorkflow && a.extensionManager.workflow.openWorkflows.some(w => w.path.includes(first) || renamed) &&
 		document.querySelector('canvas#graph-canvas'));
 })()`
 

@@ -292,7 +292,10 @@ func dirtyVisit(t *testing.T, a *doortest.Agent, mode, version string) *browsert
 // secondBrowser begins where user001 was in the other one, and finds what they did.
 func secondBrowser(t *testing.T, p *browsertest.Page, label string) {
 	t.Helper()
-	doortest.Until(t, 2*time.Minute, "what was queued last is in front", func() bool { return p.ActiveWorkflow().Path == "workflows/where_you_were.json" })
+	doortest.Until(t, 2*time.Minute, "what was queued last is in front", func() bool {
+		nodes := p.Nodes()
+		return strings.HasPrefix(p.ActiveWorkflow().Path, "workflows/Unsaved Workflow") && len(nodes) == 3 && strings.HasPrefix(nodes[1].Type, "Sketch")
+	})
 	keep(p, label+"-10-second-browser")
 	p.CloseDialogs()
 	p.WaitAssetImage("door")

@@ -12,7 +12,7 @@ import (
 )
 
 // lineOfJob is what ComfyUI's page says of the first that waits.
-var lineOfJob = regexp.MustCompile(`SketchSlow: place 1, begins at about (\d\d:\d\d)\. \w.+\.`)
+var lineOfJob = regexp.MustCompile(`Unsaved workflow: place 1, begins at about (\d\d:\d\d)\. \w.+\.`)
 
 // TestWhoWaitsReadsUntilWhen: while somebody else has the GPU, each frontend says of each waiting job its place, at what
 // time it begins, and why it waits. Before there is one, it asks for nothing.
@@ -39,19 +39,19 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 			doortest.Until(t, time.Minute, "the GPU works", func() bool { return listed(t, other)[0].State == "running" })
 			p.SetBatchCount(2)
 			p.QueueByButton()
-			p.WaitText("SketchSlow: place 2, begins at about ")
+			p.WaitText("Unsaved workflow: place 2, begins at about ")
 			doortest.Until(t, time.Minute, "the page says the time that is expected", func() bool {
 				said := lineOfJob.FindStringSubmatch(p.Text(`document.body.innerText`))
 				begins := time.Now().Add(time.Duration(listed(t, mine)[0].Wait) * time.Second)
 				return said != nil && (said[1] == begins.Format("15:04") || said[1] == begins.Add(-15*time.Second).Format("15:04"))
 			})
 			keep(p, "waiting-1-"+version)
-			p.Click("^Hide$")
-			p.Click("^Place 1, begins at about")
-			p.WaitText("SketchSlow: place 2")
+			p.Click("^Hide 1 notice$")
+			p.Click("^Show 1 notice$")
+			p.WaitText("Unsaved workflow: place 2")
 
 			other.JSON(t, "POST", "/interrupt", map[string]any{}, nil)
-			doortest.Until(t, time.Minute, "nothing waits", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "SketchSlow: place") })
+			doortest.Until(t, time.Minute, "nothing waits", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Unsaved workflow: place") })
 			judge(t, p, version)
 			keep(p, "waiting-2-"+version)
 		})

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/comfy/events"
@@ -54,6 +55,8 @@ func (w *world) settle(u cluster.User) belongings {
 	for _, id := range []string{b.ended, b.running, b.waiting} {
 		w.post(u, "/prompt", `{"client_id":"tab","prompt_id":"`+id+`","prompt":`+titled+`,"extra_data":{"api_key_comfy_org":"key `+b.inside+`","extra_pnginfo":{"workflow":{"id":"`+b.wf+`","of":"`+b.inside+`"}}}}`).want(w.t, 200)
 	}
+	failed := w.submit(u, "tab", n+"-failed")
+	w.assign(u, failed).begin().end(jobs.Failed, "{}", events.ExecutionError(events.ExecutionErrorData{PromptID: failed}), &jobs.Failure{Message: jobs.Said(b.inside)})
 	s := w.assign(u, b.ended).begin()
 	s.say(events.Executing(b.inside, b.inside, b.ended))
 	s.show(events.NewPreviewMetadata(events.PreviewMeta{NodeID: b.inside, PromptID: b.ended}, []byte(b.inside)))

@@ -28,6 +28,8 @@
 //	lastwork      what somebody worked on last
 //	userdata      settings and documents; templates are the workshop's own workflows
 //	takes         what their jobs made, and what they think of it
+//	shots         (internal) which workflow a job belongs to, and its name
+//	failures      (internal) failed jobs on the desk, with Retry
 //	dailies       takes that are rendered again by night
 //	uploads       large files in parts, which go on after a break
 //	ownmodels     models that people bring or ask for

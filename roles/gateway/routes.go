@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/apiv2"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
+	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
@@ -174,6 +175,9 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/workshop/packs", reads, 0, g.packs.List},
 		{"POST", "/workshop/packs", writes, ownpacks.MaxAsked, g.packs.Ask},
 		{"GET", "/workshop/queue", reads, 0, g.prompts.Waiting},
+		{"GET", "/workshop/failures", reads, 0, g.failures.List},
+		{"POST", "/workshop/failures/dismiss", writes, failures.MaxRequest, g.failures.Dismiss},
+		{"POST", "/workshop/failures/{id}/retry", writes, failures.MaxRequest, g.failures.Retry},
 		{"GET", "/workshop/class", reads, 0, g.seats.Class},
 		{"POST", "/workshop/look", writes, seat.MaxHand, g.seats.Look},
 		{"POST", "/workshop/hand", writes, seat.MaxHand, g.seats.Hand},

@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -29,6 +30,7 @@ type Finder struct {
 	Tables   tables
 	Reader   *jobview.Reader
 	Document func(c *web.Call, path string) (io.ReadCloser, int64, error)
+	Shots    *shots.Index // nil: queued workflows have no names
 }
 
 // newest is a user's last job, or the workflow that they saved after it.
@@ -56,13 +58,30 @@ func (f *Finder) saved(u cluster.User) (doc files.Doc) {
 }
 
 // Saved is GET /workshop/desk for scripts: the name of the workflow that c.User saved last, as
-// ComfyUI's list has it, and when; "" if there is none.
+// ComfyUI's list has it, and when; "" if there is none. "last" names what Workflow returns.
 func (f *Finder) Saved(c *web.Call) {
 	doc := f.saved(c.User)
 	c.Answer(struct {
 		Shot string `json:"shot"`
 		At   int64  `json:"at"`
-	}{strings.TrimSuffix(strings.TrimPrefix(doc.Path, "workflows/"), ".json"), doc.Modified})
+		Last string `json:"last"`
+	}{nameOf(doc), doc.Modified, f.name(c)})
+}
+
+func nameOf(doc files.Doc) string {
+	return strings.TrimSuffix(strings.TrimPrefix(doc.Path, "workflows/"), ".json")
+}
+
+// name returns the name of the workflow that Workflow returns, or "" if it has none.
+func (f *Finder) name(c *web.Call) string {
+	row, doc := f.newest(c.User)
+	switch {
+	case row.Created <= doc.Modified || f.queued(c, &row) == nil:
+		return nameOf(doc)
+	case f.Shots == nil:
+		return ""
+	}
+	return f.Shots.Of(c, c.User).Lookup(row.WorkflowID, row.Recipe.Model).Name
 }
 
 // Mark changes when there is something newer.

@@ -41,6 +41,15 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
   const open = async () => {
     const workflow = await ask("api/workflow_templates/workshop/where_you_were.json");
     await app.loadGraphData(workflow, true, true, app.extensionManager.workflow.activeWorkflow);
+    showNodes();
+  };
+  // Loading into an open tab restores that tab's previous view, which may be far from the new nodes.
+  const showNodes = () => {
+    const { canvas } = app, nodes = canvas.graph.nodes;
+    canvas.ds.computeVisibleArea(canvas.viewport);
+    const [left, top, width, height] = canvas.ds.visible_area;
+    const visible = ({ pos: [x, y], size: [w, h] }) => x < left + width && x + w > left && y < top + height && y + h > top;
+    if (nodes.length && !nodes.some(visible)) app.extensionManager.command.execute("Comfy.Canvas.FitView");
   };
   const pictures = async () => {
     const [[id, job] = []] = Object.entries(await ask("api/history?max_items=1"));

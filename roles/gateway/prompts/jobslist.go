@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/google/uuid"
@@ -27,7 +28,7 @@ func (p *Queue) Jobs(c *web.Call) {
 	var rows []jobs.Job
 	p.cfg.Tables.Jobs(func(t *jobs.Table) { rows = append(t.Open(c.User), t.History(c.User)...) })
 	rows = slices.DeleteFunc(rows, func(j jobs.Job) bool {
-		return len(q.statuses) > 0 && !slices.Contains(q.statuses, string(statusOfJob(&j))) || q.workflow != "" && j.WorkflowID != q.workflow
+		return len(q.statuses) > 0 && !slices.Contains(q.statuses, string(statusOfJob(&j))) || q.workflow != "" && shots.WorkflowID(j.WorkflowID) != q.workflow
 	})
 	slices.SortStableFunc(rows, func(a, b jobs.Job) int {
 		n := cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.Seq, b.Seq))
@@ -118,7 +119,7 @@ func statusOfJob(j *jobs.Job) comfy.JobStatus {
 func jobOf(j *jobs.Job) comfy.Job {
 	out := comfy.Job{
 		ID: j.ID.Prompt, Status: statusOfJob(j), Priority: float64(j.Number), CreateTime: j.Created, ExecutionStartTime: j.Started,
-		OutputsCount: int(j.Outputs), PreviewableOutputsCount: int(j.Previewable), WorkflowID: j.WorkflowID,
+		OutputsCount: int(j.Outputs), PreviewableOutputsCount: int(j.Previewable), WorkflowID: shots.WorkflowID(j.WorkflowID),
 	}
 	if j.State.Ended() {
 		out.ExecutionEndTime = j.Ended

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/validation"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -40,6 +41,7 @@ type Config struct {
 	Known        *capabilities.Known
 	Media        *media.Store
 	Jobs         *jobview.Reader
+	Shots        *shots.Index                                    // nil: jobs keep their workflow id and get a default title
 	Waits        func(client string, id jobs.ID, nodes []string) // is told of each job that was queued, and which nodes show its results
 	PriorityUser cluster.User                                    // whose jobs get instructor priority
 	MaxWaiting   func() uint64                                   // waiting jobs over which a new one is refused; 0 = no limit
@@ -98,7 +100,7 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 	if req.PromptID == "" {
 		req.PromptID = uuid.NewString()
 	}
-	cmd, err := p.submitOf(user, req, w.graph, w.info)
+	cmd, err := p.submitOf(ctx, user, req, w)
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
@@ -150,7 +152,7 @@ func (p *Queue) Prepare(user cluster.User, req *comfy.PromptRequest) (*jobs.Subm
 		return nil, comfy.OutputsFailed(w.nodeErrors, nil)
 	}
 	req.PromptID = uuid.NewString()
-	return p.submitOf(user, req, w.graph, w.info)
+	return p.submitOf(context.Background(), user, req, w)
 }
 
 // check refuses what a ComfyUI would, what is not the user's, and who has no room for results.
@@ -200,7 +202,8 @@ func (p *Queue) checks(user cluster.User, req *comfy.PromptRequest, info *workfl
 }
 
 // submitOf makes the command.
-func (p *Queue) submitOf(user cluster.User, req *comfy.PromptRequest, graph *workflow.Graph, info *workflow.ObjectInfo) (*jobs.Submit, error) {
+func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.PromptRequest, w checked) (*jobs.Submit, error) {
+	graph, info := w.graph, w.info
 	packed, hash, err := comfy.PackRequest(req)
 	if err != nil {
 		return nil, err
@@ -212,17 +215,16 @@ func (p *Queue) submitOf(user cluster.User, req *comfy.PromptRequest, graph *wor
 	if err != nil {
 		return nil, err
 	}
+	facts := graph.Facts(w.outputs...)
 	cmd := &jobs.Submit{
 		ID: jobs.ID{User: user, Prompt: req.PromptID}, ClientID: req.ClientID, BodyHash: hash, Body: packed,
-		Inputs: inputs, Classes: graph.Classes(), WorkflowID: comfy.WorkflowID(req.ExtraData), Title: titleOf(graph),
+		Inputs: inputs, Classes: graph.Classes(), WorkflowID: comfy.WorkflowID(req.ExtraData), Title: defaultTitle(req, graph.Classes()),
 		Priority: jobs.Normal, Front: req.Front, MaxWaiting: p.cfg.MaxWaiting(),
 		Models: p.needs(user, graph), Form: graph.Form(),
-		Recipe: jobs.Recipe{Seed: graph.Seed(), Model: graph.MainModel(), Steps: graph.Steps()},
+		Recipe: jobs.Recipe{Seed: facts.Seed(), Model: facts.Model, Steps: facts.Steps, Words: facts.Prompt},
 	}
 	cmd.Recipe.Prints = p.cfg.Known.Prints(cmd.Models)
-	if words := graph.Prompts(); len(words) > 0 {
-		cmd.Recipe.Words = words[0]
-	}
+	p.assignShot(ctx, user, req, cmd)
 	slices.Sort(cmd.Classes)
 	cmd.Classes = slices.Compact(cmd.Classes)
 	cmd.Classes = slices.DeleteFunc(cmd.Classes, p.cfg.Known.Replaced)
@@ -235,31 +237,6 @@ func (p *Queue) submitOf(user cluster.User, req *comfy.PromptRequest, graph *wor
 		cmd.Priority = jobs.Instructor
 	}
 	return cmd, nil
-}
-
-// titleOf is what a queue shows of a workflow: its most telling node class.
-func titleOf(g *workflow.Graph) string {
-	classes := g.Classes()
-	for _, telling := range []string{"CheckpointLoaderSimple", "UNETLoader", "DiffusionModelLoader"} {
-		for _, n := range g.Nodes {
-			if n.ClassType == telling {
-				for _, in := range n.Inputs {
-					if v, ok := n.Text(in.Name); ok && v != "" {
-						return v
-					}
-				}
-			}
-		}
-	}
-	for _, c := range classes {
-		if c == "SketchSlow" || c == "SketchFail" {
-			return c
-		}
-	}
-	if len(classes) > 0 {
-		return classes[len(classes)-1]
-	}
-	return ""
 }
 
 // maxSet is how many files of folders one job may bring along.

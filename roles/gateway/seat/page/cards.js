@@ -1,4 +1,4 @@
-// The cards at the lower edge of the page.
+// The cards in the lower left corner of the canvas: one short scrolling list above a row of buttons.
 
 const el = (tag, set = {}, ...inside) => {
   const e = Object.assign(document.createElement(tag), set);
@@ -9,7 +9,8 @@ const el = (tag, set = {}, ...inside) => {
 const list = el("div", { className: "cards" });
 list.setAttribute("aria-live", "polite"); // a screen reader says what is new
 const bar = el("div", { className: "bar" });
-const root = el("section", { id: "workshop" }, list, bar);
+const toggle = el("button", { type: "button", className: "toggle", onclick: () => expand(list.hidden) });
+const root = el("section", { id: "workshop" }, toggle, list, bar);
 root.setAttribute("aria-label", "Workshop");
 // What is typed here is no shortcut of ComfyUI.
 for (const kind of ["keydown", "keyup", "keypress", "copy", "cut", "paste"]) root.addEventListener(kind, (e) => e.stopPropagation());
@@ -23,15 +24,33 @@ export function draw(cards, close, again) {
     document.body.append(root);
   }
   for (const key of shown.keys()) if (!cards.some((c) => c.key === key)) remove(key);
+  const news = [];
   for (const card of cards) {
-    const made = JSON.stringify(card);
-    if (shown.get(card.key)?.made === made) continue;
-    remove(card.key);
+    const made = JSON.stringify(card), before = shown.get(card.key);
+    if (before?.made === made) continue;
     const e = make(card, close, again);
     shown.set(card.key, { e, made });
-    (card.quiet ? bar : list).append(e);
-    e.querySelector("input")?.focus();
+    if (before) before.e.replaceWith(e);
+    else if (card.quiet) bar.append(e);
+    else if (card.status) list.append(e);
+    else news.push(e);
   }
+  list.prepend(...news);
+  expand(news.length > 0 || !list.hidden);
+  if (news.length) list.scrollTop = 0;
+  for (const e of news) e.querySelector("input")?.focus();
+}
+
+/**
+ * Shows the list, or collapses it to a button with the number of notices.
+ * @param {boolean} open
+ */
+function expand(open) {
+  const n = list.childElementCount, notices = `${n} ${n === 1 ? "notice" : "notices"}`;
+  list.hidden = !open && n > 0;
+  toggle.hidden = n === 0;
+  toggle.textContent = `${open ? "Hide" : "Show"} ${notices}`;
+  toggle.setAttribute("aria-expanded", String(open));
 }
 
 function remove(key) {

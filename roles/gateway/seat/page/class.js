@@ -10,12 +10,14 @@
 //   field    what to type, if anything; given is what stands there already
 //   buttons  [{ words, press }], press(typed) may be async: what it throws is shown
 //   quiet    true: it is a button and no more, below the cards
+//   status   true: it stays below the other cards, and doesn't expand the list when it appears
 import { api } from "../../scripts/api.js";
 import { draw } from "./cards.js";
 import { hand } from "./hand.js";
 import { handouts } from "./handouts.js";
 import { look } from "./look.js";
 import { followModels, models } from "./models.js";
+import { nameJobs, nameLastWork } from "./names.js";
 import { openAsked } from "./open.js";
 import { followPacks, packs } from "./packs.js";
 import { queue, said } from "./said.js";
@@ -49,6 +51,8 @@ function close(card) {
 follow(show);
 followModels(show);
 followPacks(show);
+nameJobs();
+nameLastWork();
 openAsked();
 
 // The gateway tells only pages that said on their socket that they understand it: others

@@ -21,14 +21,14 @@ export function look({ look: { asked_by: by, asked, until, told, last } }, ask) 
     const text = `The instructor may look at your ComfyUI, as your class was told. ${nothing}`;
     cards.push({ key: `told ${told}`, at: told, text });
   } else if (until > Date.now()) {
-    const end = { words: `The instructor may look until ${clock(until)}: end this`, press: answer(0) };
-    cards.push({ key: "looks", quiet: true, buttons: [end] });
+    const text = `The instructor may look until ${clock(until)}.`;
+    cards.push({ key: "looks", status: true, text, buttons: [{ words: "End this", press: answer(0) }] });
   }
   const [newest] = last;
   if (newest && newest.at > Date.now() - anHour) {
     const what = newest.results ? "results" : "ComfyUI";
-    const words = `${upper(newest.actor)} looked at your ${what} at ${clock(newest.at)}`;
-    cards.push({ key: "looked", quiet: true, buttons: [{ words, press: () => void open("workshop/", "_blank") }] });
+    const text = `${upper(newest.actor)} looked at your ${what} at ${clock(newest.at)}.`;
+    cards.push({ key: "looked", status: true, at: newest.at, text });
   }
   return cards;
 }

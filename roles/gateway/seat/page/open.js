@@ -42,7 +42,17 @@ async function read(path) {
 
 async function openShot(all, name) {
   const saved = all.getWorkflowByPath(`workflows/${name}.json`);
-  if (!saved) throw new Error(`There is no workflow ${name} any more. Each of its takes still has its own.`);
+  if (!saved) return openLatestTake(name);
   if (!saved.isLoaded) await saved.load();
   await app.loadGraphData(saved.activeState, true, true, saved);
+}
+
+/**
+ * Opens a shot whose workflow isn't saved, such as an official template.
+ * @param {string} name
+ */
+async function openLatestTake(name) {
+  const take = (await read("/workshop/takes")).takes.find((t) => t.shot === name);
+  if (!take) throw new Error(`The workflow ${name} no longer exists. Open one of its takes instead.`);
+  await openTake(take.id);
 }

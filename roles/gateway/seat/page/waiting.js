@@ -3,21 +3,19 @@
 import { api } from "../../scripts/api.js";
 import { clock } from "./look.js";
 
-const lines = 4; // at a time
+const lines = 2; // at a time
 const atOnce = 300, aMoment = 1500, awhile = 10_000; // what a free GPU takes within a moment is not spoken of
 
-let jobs = [], folded = false;
+let jobs = [];
 
-/** waiting is a line for each waiting job, or, folded, a button that says when the next one begins. */
+/** waiting is a line for each of the next waiting jobs. */
 export function waiting() {
   if (!jobs.length) return [];
-  const unfold = { words: upper(begins(jobs[0])), press: () => (folded = false) };
-  if (folded) return [{ key: "waits", quiet: true, buttons: [unfold] }];
-  const more = jobs.length - lines, rest = more > 0 ? [`${more} more of yours ${more > 1 ? "wait" : "waits"}.`] : [];
+  const more = jobs.length - lines, rest = more > 0 ? [`${more} more waiting.`] : [];
   const all = { words: "All my jobs", press: () => void open("workshop/waiting", "_blank") };
   return [{
-    key: "waiting", text: [...jobs.slice(0, lines).map(line), ...rest].join("\n"),
-    buttons: [...(more > 0 ? [all] : []), { words: "Hide", press: () => (folded = true) }],
+    key: "waiting", status: true, text: [...jobs.slice(0, lines).map(line), ...rest].join("\n"),
+    buttons: more > 0 ? [all] : [],
   }];
 }
 

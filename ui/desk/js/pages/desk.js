@@ -1,5 +1,6 @@
 // The desk: where you were, what runs, what comes, what was made.
 import { $, el, link, parts } from "../parts/dom.js";
+import { failures } from "../parts/failures.js";
 import { address, shown, way } from "../parts/file.js";
 import { frame, stands } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
@@ -10,9 +11,10 @@ import { clock, day, upper } from "../parts/words.js";
 import { develop, running, sheet } from "../parts/work.js";
 
 // What the page is made of: each by what the gateway answers, or tells by itself.
-const now = { queue: null, seat: null, saved: null, made: null, templates: [], cut: false };
+const now = { queue: null, seat: null, saved: null, made: null, failed: [], templates: [], cut: false };
 const asks = {
   queue: () => get("queue"),
+  failed: async () => (await get("failures")).failures,
   saved: () => get("desk"),
   made: () => get("takes?newest=6"),
   templates: async () => (await get("../workflow_templates")).workshop ?? [],
@@ -61,9 +63,11 @@ function draw() {
   const { queue, seat, saved, made, templates } = now;
   if (!queue || !seat || !saved || !made) return;
   const takes = made.takes ?? [], job = queue.jobs.find((j) => j.state === "running");
-  const begins = !saved.shot && !takes.length && !queue.jobs.length;
+  const begins = !saved.shot && !takes.length && !queue.jobs.length && !now.failed.length;
+  const failed = now.failed.map((j) => ({ ...j, title: named(j) }));
   parts($("#main"), [
     ...notices({ ...now, room: made }, draw),
+    ["failed", failed.length > 0 && failed, (list) => failures(list, () => load("failed"))],
     ["begin", begins && { name: seat.name, templates }, begin],
     ["where", !begins && saved, whereYouWere],
     ["desk", { begins }, () => el("div.desk", { "data-alone": begins }, el("div"), el("div"))],
@@ -122,14 +126,19 @@ listen((type, data) => {
   }
   if (type === "status") {
     soon("queue", atOnce);
+    soon("failed", atOnce);
     soon("saved", aMoment); // who runs a workflow may have saved it before
   }
   if (type === "workshop_progress") updateProgress(data);
   if (type === "preview") develop(data.picture);
 }, (open) => {
   now.cut = !open;
-  if (open) for (const what of ["queue", "saved", "made"]) soon(what, atOnce);
+  if (open) for (const what of ["queue", "failed", "saved", "made"]) soon(what, atOnce);
   else soon("queue", awhile); // whose sign-in has ended is asked for it
   draw();
 });
-document.addEventListener("visibilitychange", () => document.hidden || soon("saved", atOnce)); // who comes back from ComfyUI has saved there
+document.addEventListener("visibilitychange", () => {
+  if (document.hidden) return;
+  soon("saved", atOnce); // who comes back from ComfyUI has saved there
+  soon("failed", atOnce); // a failure may have been dismissed on another device
+});

@@ -147,16 +147,21 @@ class Player {
     this.playing.setAttribute("aria-label", this.playing.title);
   }
 
-  markers(take) {
+  /**
+   * The Star and Reject buttons of a take.
+   * @param {object} take
+   * @param {boolean} [compact] Shows icons only, where the buttons are drawn over the image.
+   */
+  markers(take, compact = false) {
     if (!this.how.mark) return [];
     const one = (value, words, shape) => button(words, {
-      square: true, icon: shape, look: "plain", class: `button ${value}`, "aria-pressed": String(take.mark === value), press: () => this.mark(take, value),
+      square: compact, label: words, icon: shape, look: "plain", class: `button ${value}`, "aria-pressed": String(take.mark === value), press: () => this.mark(take, value),
     });
-    return [one("star", "Star", "star"), one("reject", "Reject", "close")];
+    return [one("star", "Star", "star"), one("reject", "Reject", "block")];
   }
 
   label(letter, take) {
-    return el("span.which", { "data-letter": letter }, letter, el("span", ` ${called(take)}`), this.markers(take));
+    return el("span.which", { "data-letter": letter }, letter, el("span", ` ${called(take)}`), this.markers(take, true));
   }
 
   header() {

@@ -1,0 +1,33 @@
+package failures
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+)
+
+// explanation describes a failure to a participant.
+type explanation struct {
+	Reason string `json:"reason"`           // what happened and what to do about it
+	Detail string `json:"detail,omitempty"` // the original message, where Reason does not already contain it
+}
+
+func explain(f *jobs.Failure) explanation {
+	if f == nil {
+		return explanation{Reason: "The job failed for an unknown reason. Retry it, or ask your instructor."}
+	}
+	message := strings.TrimSpace(f.Message.Say())
+	fromComfyUI := f.Message == jobs.Said(f.Message.Say())
+	switch {
+	case strings.Contains(f.Type, "OutOfMemory"):
+		return explanation{"The GPU ran out of memory. Use a smaller size, fewer frames or a smaller model.", message}
+	case f.Type == "worker_lost":
+		return explanation{"The GPU machine stopped before the job finished. Retry it, or ask your instructor if it happens again.", message}
+	case !fromComfyUI: // the workshop's own messages are written for participants
+		return explanation{Reason: message}
+	case f.NodeType != "":
+		return explanation{fmt.Sprintf("The %s node reported an error. Check its settings, or ask your instructor.", f.NodeType), message}
+	}
+	return explanation{"ComfyUI couldn't run this workflow. Check its settings, or ask your instructor.", message}
+}

@@ -1,0 +1,152 @@
+package shots
+
+import (
+	"cmp"
+	"encoding/json"
+	"hash/maphash"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
+)
+
+// Shot identifies the takes of one workflow.
+type Shot struct {
+	Key  string // "" if the job came without a workflow
+	Name string // "" if the workflow has no name
+}
+
+type workflow struct {
+	userdata.Source
+	outline
+	key string // of the shot that its jobs belong to
+}
+
+// List is one user's shots at one moment.
+type List struct {
+	seed      maphash.Seed
+	workflows []*workflow // templates, then handouts, then the user's own from the oldest
+	names     map[string]string
+	templates map[string][]*workflow // by every id with which they were ever served
+}
+
+func newList(seed maphash.Seed, workflows []*workflow, used map[string]bool) *List {
+	rank := map[userdata.Origin]int{userdata.OriginTemplate: 0, userdata.OriginHandout: 1, userdata.OriginUser: 2}
+	slices.SortFunc(workflows, func(a, b *workflow) int {
+		return cmp.Or(cmp.Compare(rank[a.Origin], rank[b.Origin]), cmp.Compare(a.Created, b.Created), cmp.Compare(a.Name, b.Name))
+	})
+	l := &List{seed: seed, workflows: workflows, names: map[string]string{}, templates: map[string][]*workflow{}}
+	for _, w := range workflows {
+		if w.Origin == userdata.OriginTemplate && w.Created == 0 {
+			l.addTemplate(w.id, w)
+			l.addTemplate(w.formerID, w)
+		}
+	}
+	for _, w := range workflows {
+		if w.id != "" {
+			w.key = l.keyOf(w, used)
+			l.names[w.key] = w.Name
+		}
+	}
+	for _, w := range workflows {
+		// Earlier releases recorded the takes of a handout under its plain id.
+		if w.Origin == userdata.OriginHandout && w.id != "" && l.names[w.id] == "" {
+			l.names[w.id] = w.Name
+		}
+	}
+	return l
+}
+
+func (l *List) addTemplate(id string, w *workflow) {
+	if id != "" && !slices.Contains(l.templates[id], w) {
+		l.templates[id] = append(l.templates[id], w)
+		l.names[id] = cmp.Or(l.names[id], w.Name)
+	}
+}
+
+// keyOf must be called in the order of l.workflows: the first workflow with an id gets that id as its key.
+func (l *List) keyOf(w *workflow, used map[string]bool) string {
+	if w.Origin != userdata.OriginUser {
+		if owners := l.templates[w.id]; len(owners) == 1 && owners[0].Name == w.Name {
+			return w.id
+		}
+		return nameKey(w.id, w.Name)
+	}
+	key := copyKey(w.id, w.Created)
+	switch {
+	case l.names[key] != "": // saved in the same millisecond as another copy, by an import for example
+		return nameKey(w.id, w.Name)
+	case used[key] || l.names[w.id] != "": // a copy with takes of its own stays a copy when the original is deleted
+		return key
+	}
+	return w.id
+}
+
+// Names returns the names of all saved workflows, templates and handouts by their keys.
+func (l *List) Names() map[string]string { return maps.Clone(l.names) }
+
+// Lookup returns the shot of a stored take or job, given its key and its main model.
+//
+// Earlier releases recorded the takes of templates that shared an id under that id. The model tells those apart.
+func (l *List) Lookup(key, model string) Shot {
+	if shared := l.templates[key]; len(shared) > 1 {
+		i := slices.IndexFunc(shared, func(w *workflow) bool { return model != "" && w.mentions(l.seed, model) })
+		name := shared[max(i, 0)].Name
+		return Shot{nameKey(key, name), name}
+	}
+	_, name, _ := strings.Cut(key, nameMark)
+	return Shot{key, cmp.Or(l.names[key], name)}
+}
+
+// Assign returns the shot of a job that is being queued, given its extra_data and its main model.
+func (l *List) Assign(extraData json.RawMessage, model string) Shot {
+	h, id := hintOf(extraData), comfy.WorkflowID(extraData)
+	if h.Shot != "" && len(h.Shot) <= maxKey && WorkflowID(h.Shot) == id {
+		return l.Lookup(h.Shot, model)
+	}
+	var candidates []*workflow
+	for _, w := range l.workflows {
+		if id != "" && (w.id == id || w.formerID == id) {
+			candidates = append(candidates, w)
+		}
+	}
+	name := h.workflowName()
+	for _, wanted := range []string{h.Name, name} {
+		if i := slices.IndexFunc(candidates, func(w *workflow) bool { return w.Name == wanted }); i >= 0 {
+			return l.shotOf(candidates[i], id)
+		}
+	}
+	switch {
+	case name != "" && (!h.Saved || len(candidates) == 0):
+		return Shot{nameKey(id, name), name}
+	case len(candidates) == 0:
+		return Shot{Key: id}
+	}
+	return l.shotOf(l.closest(candidates, comfy.Workflow(extraData)), id)
+}
+
+// shotOf returns the shot of a job that was queued from w with this id. A tab that has been open since an earlier
+// release still has a template's former id.
+func (l *List) shotOf(w *workflow, id string) Shot {
+	switch {
+	case w.id == id:
+		return Shot{w.key, w.Name}
+	case len(l.templates[id]) == 1:
+		return Shot{id, w.Name}
+	}
+	return Shot{nameKey(id, w.Name), w.Name}
+}
+
+// closest picks the workflow that differs least from the queued one, and among equals the one saved last.
+func (l *List) closest(candidates []*workflow, queued []byte) *workflow {
+	if len(candidates) == 1 {
+		return candidates[0]
+	}
+	o := outlineOf(l.seed, queued)
+	slices.Reverse(candidates) // MinFunc returns the first of equals
+	return slices.MinFunc(candidates, func(a, b *workflow) int {
+		return cmp.Or(cmp.Compare(o.distance(a.outline), o.distance(b.outline)), cmp.Compare(b.Modified, a.Modified))
+	})
+}

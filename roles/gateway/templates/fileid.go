@@ -1,0 +1,13 @@
+package templates
+
+import "github.com/ahelme/comfyume/roles/comfy/rawjson"
+
+// FileID returns the workflow id in the template's file, or "" if it has none. Earlier releases served the template
+// with this id, so older takes and saved copies still have it.
+func (t *Template) FileID() string {
+	members, err := rawjson.ParseObject(t.source)
+	if err != nil {
+		return ""
+	}
+	return members.Text("id")
+}
