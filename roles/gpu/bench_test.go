@@ -18,7 +18,6 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/private"
 	"github.com/ahelme/comfyume/roles/gpu"
-	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
@@ -184,7 +183,7 @@ type server struct {
 
 func startSketch(t *testing.T) *server {
 	t.Helper()
-	s := &server{t: t, cfg: sketch.Config{Dir: t.TempDir(), Args: comfyui.Arguments(nil)}}
+	s := &server{t: t, cfg: sketch.Config{Dir: t.TempDir()}}
 	s.start()
 	return s
 }

@@ -49,6 +49,7 @@ func (a *attempt) prepare(ctx context.Context) (json.RawMessage, error) {
 	}
 	a.tracker = progress.New(a.Graph, a.Listed.Info, req.PartialExecutionTargets)
 	send.Prompt, send.PromptID, send.ClientID = a.Graph.Bytes(), a.ID, a.w.clientID()
+	send.ExtraData = a.w.requestPreviews(send.ExtraData)
 	send.Number, send.Front = nil, false
 	body, err := send.Encode()
 	if err != nil {
