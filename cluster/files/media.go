@@ -105,7 +105,9 @@ func (c *PutOutputs) plan(t *Table, now int64) (func() any, error) {
 }
 
 // Again finds results that an earlier run of an unchanged workflow saved, by item: the same bytes
-// from the same place of the same node, under the same name but for its number.
+// from the same place of the same node, under the same name but for its number. Files that share
+// a name but for their number are reused all together or not at all: an image sequence must not
+// lose the frames that happen to equal those of an earlier one.
 func (t *Table) Again(u cluster.User, prompt string, outs []NewOutput, since int64) map[string]Place {
 	wanted := map[string]NewOutput{}
 	for _, o := range outs {
@@ -114,8 +116,13 @@ func (t *Table) Again(u cluster.User, prompt string, outs []NewOutput, since int
 		}
 	}
 	newest, found := map[string]*File{}, map[string]Place{}
+	incomplete := map[Place]bool{} // by name without its number
+	series := func(o NewOutput) Place { return Place{o.Area, o.Sub, unnumbered(o.Name)} }
 	for p, f := range t.read(u).files {
 		o, ok := wanted[f.Item]
+		if ok && p.Area == Output && f.Prompt == prompt { // saved by this job, which now adds proxies
+			incomplete[series(o)] = true
+		}
 		if !ok || p.Area != Output || f.Prompt == prompt || f.Ref != o.Ref || f.Created < since || p.Subfolder != o.Sub || unnumbered(p.Name) != unnumbered(o.Name) {
 			continue
 		}
@@ -123,6 +130,12 @@ func (t *Table) Again(u cluster.User, prompt string, outs []NewOutput, since int
 			newest[f.Item], found[f.Item] = f, p
 		}
 	}
+	for item, o := range wanted {
+		if newest[item] == nil {
+			incomplete[series(o)] = true
+		}
+	}
+	maps.DeleteFunc(found, func(item string, _ Place) bool { return incomplete[series(wanted[item])] })
 	return found
 }
 
