@@ -110,7 +110,7 @@ func arrows() map[string][]string {
 		"roles/gateway/problems":      {"cluster", "cluster/cure", "cluster/status", "roles/comfy", "roles/gateway/prompts", "roles/gateway/web"},
 		"roles/gateway/takes":         {"cluster", "cluster/files", "cluster/models", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/jobview", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/userdata", "roles/gateway/web"},
 		"roles/gateway/parcel":        {},
-		"roles/gateway/carry":         {"cluster/catalogue", "cluster", "cluster/blob", "cluster/files", "cluster/takes", "roles/comfy", "roles/comfy/workflow", "roles/gateway/parcel", "roles/gateway/takes", "roles/gateway/userdata", "roles/gateway/web"},
+		"roles/gateway/carry":         {"cluster/catalogue", "cluster", "cluster/blob", "cluster/files", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/parcel", "roles/gateway/takes", "roles/gateway/userdata", "roles/gateway/web"},
 		"roles/gateway/media":         {"cluster", "cluster/blob", "cluster/files", "roles/comfy", "roles/comfy/workflow", "roles/picture", "roles/gateway/web", "roles/gateway/quota"},
 		"roles/gateway/userdata":      {"cluster", "cluster/blob", "cluster/classroom", "cluster/files", "roles/comfy", "roles/comfy/rawjson", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/templates"},
 		"roles/gateway/assets":        {"roles/gateway/web", "roles/gateway/frontend", "roles/gateway/wheels"},

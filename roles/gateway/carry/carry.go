@@ -2,12 +2,6 @@
 // contact sheet, lists for the edit, and a folder to copy over any ComfyUI, in which the workflows
 // open with their inputs. It promises that originals are untouched, that nothing of anybody else
 // is in it, and that it goes on after a break. It refuses to render anything.
-//
-//	carry.go    who asks for what
-//	pack.go     which files, under which names
-//	sheet.go    the contact sheet, sheet.html
-//	lists.go    tables of takes and models, and the cut of the starred films
-//	film.go     how long a film is
 package carry
 
 import (
@@ -15,7 +9,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -23,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	marks "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
@@ -45,12 +39,9 @@ type Carrier struct {
 	cfg  Config
 	sums parcel.Sums
 
-	mu   sync.Mutex
-	jobs map[cluster.Ref]job // by their history
+	jobs   cache[cluster.Ref, job] // by their history
+	videos cache[cluster.Ref, clipinfo.Info]
 }
-
-// maxJobs bounds what is remembered of them; each has a few hundred bytes.
-const maxJobs = 20_000
 
 // New makes a Carrier.
 func New(cfg Config) *Carrier { return &Carrier{cfg: cfg} }
@@ -58,12 +49,16 @@ func New(cfg Config) *Carrier { return &Carrier{cfg: cfg} }
 // Home is GET /workshop/takes/home.zip: everything, the takes of only=ID,ID, all but=ID,ID, or those with a mark=star.
 // With until=MILLISECONDS later takes are left out, so that a download can go on while jobs end.
 func (k *Carrier) Home(c *web.Call) {
-	chosen, all := choose(c, k.cfg.Takes.All(c))
+	existing := k.cfg.Takes.All(c)
+	if until := int64(c.QueryArgs().GetUintOrZero("until")); until > 0 {
+		existing = slices.DeleteFunc(existing, func(t takes.Take) bool { return t.Finished() > until })
+	}
+	chosen, all := choose(c, existing)
 	if len(chosen) == 0 && !all {
 		c.Fail(cluster.Errorf(cluster.NotFound, "None of these takes is here any more. Reload the page and choose again."))
 		return
 	}
-	content, err := k.pack(c, chosen, all)
+	content, err := k.pack(c, chosen, layOut(existing), all)
 	if err != nil {
 		c.Fail(err)
 		return
@@ -83,19 +78,18 @@ func (k *Carrier) Home(c *web.Call) {
 
 // choose reads what was asked for. all is everything that they have.
 func choose(c *web.Call, from []takes.Take) (chosen []takes.Take, all bool) {
-	ids := func(name string) []string {
+	ids := func(name string) (set map[string]bool) {
 		if list := string(c.QueryArgs().Peek(name)); list != "" {
-			return strings.Split(list, ",")
+			set = map[string]bool{}
+			for id := range strings.SplitSeq(list, ",") {
+				set[id] = true
+			}
 		}
-		return nil
+		return set
 	}
 	only, but, mark := ids("only"), ids("but"), marks.Mark(c.QueryArgs().Peek("mark"))
-	until := int64(c.QueryArgs().GetUintOrZero("until"))
 	for _, t := range from {
-		if until > 0 && t.File.Created > until {
-			continue
-		}
-		if (only == nil || slices.Contains(only, t.ID)) && !slices.Contains(but, t.ID) && (mark == "" || t.Mark == mark) {
+		if (only == nil || t.In(only)) && !t.In(but) && (mark == "" || t.Mark == mark) {
 			chosen = append(chosen, t)
 		}
 	}

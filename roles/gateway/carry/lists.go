@@ -1,40 +1,61 @@
 package carry
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/csv"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
-	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
 
 // lists are the files about the others. at is when the newest take was made.
-func lists(list []packed, at int64, model func(string) catalogue.Model) []parcel.File {
+func lists(list []packed, at int64, zone cluster.TimeZone, model func(string) catalogue.Model) []parcel.File {
+	edit := newEdit(list)
 	out := []parcel.File{
-		written("Contact sheet.html", at, sheet(list)),
-		written("Takes.csv", at, takesTable(list)),
+		written("Contact sheet.html", at, sheet(list, edit, zone)),
+		written("Takes.csv", at, takesTable(list, zone)),
 		written("Models.csv", at, modelsTable(list, model)),
 	}
-	if edl := cut(list); edl != nil {
-		out = append(out, written("Starred films.edl", at, edl))
+	for i, edl := range edit.Lists {
+		name := "Starred films.edl"
+		if i > 0 {
+			name = fmt.Sprintf("Starred films %d.edl", i+1)
+		}
+		out = append(out, written(name, at, edl))
 	}
 	return out
 }
 
-func takesTable(list []packed) []byte {
-	rows := [][]string{{"File", "Shot", "Take", "Mark", "Note", "Made (UTC)", "Seed", "Steps", "Model", "GPU seconds", "Frames", "Frames a second"}}
-	for _, t := range list {
+// maxPromptCell bounds a prompt in Takes.csv, in bytes. The take's workflow has all of it.
+const maxPromptCell = 4000
+
+// takesTable has one row per take. Programs read it, so new columns go at the end.
+func takesTable(list []packed, zone cluster.TimeZone) []byte {
+	rows := [][]string{{
+		"File", "Shot", "Take", "Mark", "Note", "Made (UTC)", "Seed", "Steps", "Model", "GPU seconds", "Frames", "Frames a second",
+		"Seconds", "Variable frame rate", "Audio channels", "Clip name", "Made (workshop time)", "All seeds", "Prompt",
+	}}
+	for i := range list {
+		t := &list[i]
+		made := time.UnixMilli(t.File.Created)
+		var seconds, variable string
+		if t.video.Frames > 0 {
+			seconds = strconv.FormatFloat(t.video.Seconds, 'f', 3, 64)
+		}
+		if t.video.Variable {
+			variable = "yes"
+		}
 		rows = append(rows, []string{
-			t.Path, t.Shot, number(t.Number), string(t.Mark), t.Note, time.UnixMilli(t.File.Created).UTC().Format(time.DateTime),
-			t.Seed, number(t.Steps), t.Model, number(t.GPUTime / 1000), number(t.length.frames), number(t.length.rate),
+			t.Path, text(t.Shot), number(t.Number), string(t.Mark), text(t.Note), made.UTC().Format(time.DateTime),
+			seed(t.Facts.Seed()), number(t.Facts.Steps), text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames)))), formatRate(t.video.Rate),
+			seconds, variable, number(int64(t.video.Channels)), text(t.Clip), zone.Stamp(made, time.DateTime),
+			seed(strings.Join(t.Facts.Seeds, " ")), text(cluster.Plain(t.Facts.Prompt, maxPromptCell)),
 		})
 	}
 	return table(rows)
@@ -48,11 +69,12 @@ func modelsTable(list []packed, model func(string) catalogue.Model) []byte {
 		}
 	}
 	rows := [][]string{{"Model", "Takes", "Folder", "Bytes", "SHA-256", "Link", "Licence", "Licence page"}}
-	for name, n := range used {
+	for _, name := range slices.Sorted(maps.Keys(used)) {
 		m := model(name)
-		rows = append(rows, []string{name, number(n), m.Folder, number(m.Size), string(m.SHA256), cmp.Or(m.Pinned, m.Link), m.Licence.Name, m.Licence.Link})
+		rows = append(rows, []string{
+			text(name), number(used[name]), text(m.Folder), number(m.Size), string(m.SHA256), text(cmp.Or(m.Pinned, m.Link)), text(m.Licence.Name), text(m.Licence.Link),
+		})
 	}
-	slices.SortFunc(rows[1:], func(a, b []string) int { return cmp.Compare(a[0], b[0]) })
 	return table(rows)
 }
 
@@ -61,69 +83,4 @@ func number(n int64) string {
 		return ""
 	}
 	return strconv.FormatInt(n, 10)
-}
-
-// table writes rows for a spreadsheet, which would take a text that begins so for a formula.
-func table(rows [][]string) []byte {
-	b := bytes.NewBufferString("\ufeff") // or Excel reads it as Latin-1
-	w := csv.NewWriter(b)
-	for _, row := range rows {
-		for i, cell := range row {
-			if strings.HasPrefix(cell, "=") || strings.HasPrefix(cell, "+") || strings.HasPrefix(cell, "-") || strings.HasPrefix(cell, "@") {
-				row[i] = "'" + cell
-			}
-		}
-		_ = w.Write(row) // into memory
-	}
-	w.Flush()
-	return b.Bytes()
-}
-
-// cut is a list of the starred films, one after the other, in the CMX 3600 form that editing
-// programs read; nil if there is none whose length is known.
-func cut(list []packed) []byte {
-	var b strings.Builder
-	at, reel, n := int64(0), int64(0), 0 // the reel has the rate of its first film
-	for _, t := range list {
-		if t.Mark != takes.Star || t.length.frames == 0 || n == 999 { // its numbers have three digits
-			continue
-		}
-		if n == 0 {
-			b.WriteString("TITLE: Starred films\nFCM: NON-DROP FRAME\n")
-			reel = t.length.rate
-			at = 3600 * reel // it begins at one o'clock
-		}
-		n++
-		rate, frames := t.length.rate, t.length.frames
-		end := at + (frames*reel+rate-1)/rate
-		fmt.Fprintf(&b, "\n%03d  AX       V     C        %s %s %s %s\n* FROM CLIP NAME: %s\n", n,
-			timecode(0, rate), timecode(frames, rate), timecode(at, reel), timecode(end, reel), line(t.Path[strings.LastIndexByte(t.Path, '/')+1:]))
-		if t.Note != "" {
-			fmt.Fprintf(&b, "* COMMENT: %s\n", line(t.Note))
-		}
-		at = end
-	}
-	if n == 0 {
-		return nil
-	}
-	return []byte(b.String())
-}
-
-func timecode(frame, rate int64) string {
-	s := frame / rate
-	return fmt.Sprintf("%02d:%02d:%02d:%02d", s/3600, s/60%60, s%60, frame%rate)
-}
-
-// line keeps what somebody wrote in one line.
-func line(s string) string { return strings.Join(strings.Fields(s), " ") }
-
-func sorted(m map[files.Place]files.File) []files.Place {
-	out := make([]files.Place, 0, len(m))
-	for at := range m {
-		out = append(out, at)
-	}
-	slices.SortFunc(out, func(a, b files.Place) int {
-		return cmp.Or(cmp.Compare(a.Area, b.Area), cmp.Compare(a.Path(), b.Path()))
-	})
-	return out
 }

@@ -4,106 +4,114 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"fmt"
-	"path"
-	"strings"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// The folders. What is below comfyui has the places of an installation.
-const (
-	takesDir     = "Takes/"
-	comfyui      = "ComfyUI/"
-	workflowsDir = comfyui + "user/default/workflows/"
-	notSaved     = "Not saved"
-)
-
 // packed is a take on its way, with what is read out of its job.
 type packed struct {
 	takes.Take
-	Path   string   // in the ZIP
-	Models []string // that it loads
-	Lost   bool     // what made it cannot be read now
-	length length   // of a film
+	location
+	Facts   workflow.Facts // of its own save node; they replace those in the row
+	Models  []string       // that it loads
+	Lost    bool           // what made it cannot be read now
+	Missing []string       // inputs that its job loaded and that have been deleted since
+	video   clipinfo.Info  // zero if it is no video, or its length is not known
 }
 
 // pack lists the files: takes, their workflows and what these load; with all of it the workflows
-// and uploads that made nothing yet, too.
-func (k *Carrier) pack(c *web.Call, chosen []takes.Take, all bool) ([]parcel.File, error) {
-	var out []parcel.File
-	var list []packed
+// and uploads that made nothing yet, too. Every name is final before anything refers to it.
+func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]location, all bool) ([]parcel.File, error) {
 	life := c.Life // the ZIP is made after the call
-	inputs := map[files.Place]files.File{}
+	uploads := k.cfg.Uploads(c.User)
+	in := newInputs(uploads, func(value string) (files.File, bool) { return k.cfg.InputFile(c.User, value) })
+	if all {
+		for _, f := range uploads {
+			in.packed[f.Place] = f
+		}
+	}
+	documents, err := k.savedWorkflows(c, chosen, all, in)
+	if err != nil {
+		return nil, err
+	}
+	list := make([]packed, len(chosen))
+	var media []parcel.File
 	newest := int64(0)
-	for _, t := range chosen {
-		newest = max(newest, t.File.Created)
-		p := packed{Take: t, Path: takesDir + nameOf(t)}
-		out = append(out, k.stored(c.Life, p.Path, t.File))
-		j, err := k.jobOf(c, t.History)
-		p.Lost = t.History != "" && err != nil // the machine that keeps it is away: all else goes home
-		if t.History != "" && !p.Lost {
-			p.Models = j.models
-			for _, value := range j.inputs {
-				if f, ok := k.cfg.InputFile(c.User, value); ok {
-					inputs[f.Place] = f
-				}
-			}
-			name := strings.TrimSuffix(nameOf(t), path.Ext(t.File.Place.Name)) + ".json"
-			out = append(out, parcel.File{
-				Name: workflowsDir + takesDir + name, Modified: time.UnixMilli(t.File.Created).UTC(), Size: j.size, Mark: "workflow of " + string(t.History),
-				Open: func() (parcel.Contents, error) {
-					entry, err := k.cfg.Entry(life, t.History)
-					return contents{bytes.NewReader(workflowOf(entry))}, err
-				},
-			})
+	for i, t := range chosen {
+		p := &list[i]
+		*p = packed{Take: t, location: layout[t.ID], Facts: k.cfg.Takes.Facts(life, t)}
+		newest = max(newest, t.Finished())
+		if t.Frames == nil {
+			media = append(media, k.stored(life, p.Path, t.File))
+		}
+		for n, frame := range t.Frames {
+			media = append(media, k.stored(life, p.frames[n], frame))
 		}
 		if t.Kind == "film" {
-			p.length = k.lengthOf(c.Life, t.File)
+			p.video = k.measure(life, t.File)
 		}
-		list = append(list, p)
+		if d, ok := k.takeWorkflow(life, p, in); ok {
+			documents = append(documents, d)
+		}
 	}
-	for _, w := range k.cfg.Documents.Workflows(c.User) {
-		if !all && !usedBy(chosen, w.Name) {
-			continue
-		}
-		raw, err := k.cfg.Documents.Workflow(c, c.User, w.Path)
+	in.assignPaths()
+
+	// Workflows come first: they are read when their turn comes, and saving one before that
+	// would interrupt a long download.
+	names := make([]string, len(documents))
+	for i, d := range documents {
+		names[i] = workflowsDir + d.name
+	}
+	var out []parcel.File
+	for i, name := range parcel.PortablePaths(names) {
+		f, err := documents[i].file(name, in.renamed)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, written(workflowsDir+parcel.Path(w.Name)+".json", w.Modified, raw))
+		out = append(out, f)
 	}
-	if all {
-		for _, f := range k.cfg.Uploads(c.User) {
-			inputs[f.Place] = f
-		}
-	}
-	for _, at := range sorted(inputs) {
-		out = append(out, k.stored(c.Life, comfyui+string(at.Area)+"/"+parcel.Path(at.Path()), inputs[at]))
+	out = append(out, media...)
+	for _, at := range in.order {
+		out = append(out, k.stored(life, comfyui+in.paths[at], in.packed[at]))
 	}
 	known := k.cfg.Catalogue()
 	model := func(name string) catalogue.Model { return known.Loaded(c.User, name) }
-	return append(out, lists(list, newest, model)...), nil
+	zone := c.TimeZone.Or(time.UTC)
+	out = append(out, lists(list, newest, zone, model)...)
+	for i := range out {
+		out[i].Modified = zone.In(out[i].Modified)
+	}
+	return out, nil
 }
 
-// nameOf is the name of a take below its folder: its shot, its number, and what it was called.
-func nameOf(t takes.Take) string {
-	name := parcel.Name(t.File.Place.Name)
-	if t.Number > 0 {
-		name = fmt.Sprintf("%03d %s", t.Number, name)
+// savedWorkflows describes the saved workflows to export, and adds what they load to in.
+func (k *Carrier) savedWorkflows(c *web.Call, chosen []takes.Take, all bool, in *inputs) ([]document, error) {
+	life, user := c.Life, c.User
+	var out []document
+	for _, w := range slices.Backward(k.cfg.Documents.Workflows(user)) { // the oldest keeps a contested name
+		if !all && !usedBy(chosen, w.Name) {
+			continue
+		}
+		read := func() ([]byte, error) { return k.cfg.Documents.Workflow(life, user, w.Path) }
+		raw, err := read()
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, document{
+			name: w.Name + ".json", modified: w.Modified, size: int64(len(raw)), sum: sha256.Sum256(raw), inputs: distinctStrings(raw, in.add), read: read,
+		})
 	}
-	if t.Shot == "" {
-		return notSaved + "/" + name
-	}
-	return parcel.Path(t.Shot) + "/" + name
+	return out, nil
 }
 
 func usedBy(chosen []takes.Take, shot string) bool {
@@ -115,54 +123,58 @@ func usedBy(chosen []takes.Take, shot string) bool {
 	return false
 }
 
-// job is what is remembered of one that made takes. Its workflow can have half a megabyte, and
-// there are thousands: each is read again when its turn comes.
-type job struct {
-	size   int64    // of its workflow, in bytes
-	models []string // that it loads
-	inputs []string // names of files of theirs
-}
-
-// jobOf reads what a job's history says.
-func (k *Carrier) jobOf(c *web.Call, history cluster.Ref) (job, error) {
-	k.mu.Lock()
-	j, known := k.jobs[history]
-	k.mu.Unlock()
-	if known {
-		return j, nil
-	}
+// takeWorkflow completes p from its job, adds the job's inputs to in, and describes its workflow.
+func (k *Carrier) takeWorkflow(ctx context.Context, p *packed, in *inputs) (document, bool) {
+	history := p.History
 	if history == "" {
-		return job{}, nil
+		return document{}, false
 	}
-	entry, err := k.cfg.Entry(c.Life, history)
-	if err != nil {
-		return job{}, err
+	j, err := k.jobOf(ctx, history)
+	if err != nil { // the machine that keeps it is away: all else goes home
+		p.Lost = true
+		return document{}, false
 	}
-	j.size = int64(len(workflowOf(entry)))
-	if graph, err := workflow.ParseGraph(entry.Prompt.Prompt); err == nil {
-		j.models = graph.Models()
-		_ = graph.Strings(func(_ *workflow.Node, _, value string) (string, error) { // which never fails
-			if _, ok := k.cfg.InputFile(c.User, value); ok {
-				j.inputs = append(j.inputs, value)
-			}
-			return value, nil
-		})
+	p.Models = j.models
+	d := document{name: p.workflow, modified: p.File.Created, size: j.size, sum: j.sum}
+	d.read = func() ([]byte, error) {
+		entry, err := k.cfg.Entry(ctx, history)
+		return workflowOf(entry), err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.jobs == nil || len(k.jobs) >= maxJobs {
-		k.jobs = map[cluster.Ref]job{}
+	for _, value := range j.candidates {
+		if in.add(value) {
+			d.inputs = append(d.inputs, value)
+		}
 	}
-	k.jobs[history] = j
-	return j, nil
+	for _, value := range j.used {
+		if !in.add(value) {
+			p.Missing = append(p.Missing, value)
+		}
+	}
+	return d, true
 }
 
-// workflowOf is what the page had, else the prompt, which ComfyUI opens too.
-func workflowOf(e comfy.HistoryEntry) []byte {
-	if flow := comfy.Workflow(e.Prompt.ExtraData); flow != nil {
-		return flow
+// measure reads a video's length. For containers such as AVI and MXF it reads the MP4 proxy.
+func (k *Carrier) measure(ctx context.Context, f files.File) clipinfo.Info {
+	for _, ref := range []cluster.Ref{f.Ref, f.Proxies.Proxy} {
+		if ref == "" {
+			continue
+		}
+		info, err := k.videos.get(ref, func() (clipinfo.Info, int, error) {
+			blob, err := k.cfg.Blobs.Open(ctx, ref)
+			if err != nil {
+				return clipinfo.Info{}, 0, err
+			}
+			info, err := clipinfo.Read(blob, blob.Size())
+			if errors.Is(err, clipinfo.ErrUnreadable) {
+				err = nil // cached, so that the file is not scanned again
+			}
+			return info, 0, errors.Join(err, blob.Close())
+		})
+		if err == nil && info.Frames > 0 {
+			return info
+		}
 	}
-	return e.Prompt.Prompt
+	return clipinfo.Info{}
 }
 
 // stored is a file that the workshop keeps.

@@ -5,26 +5,35 @@ import (
 	_ "embed"
 	"html/template"
 	"net/url"
+	"path"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/ahelme/comfyume/cluster"
 )
 
 //go:embed sheet.html
 var sheetText string
 
 var sheetPage = template.Must(template.New("sheet").Funcs(template.FuncMap{
-	"address": func(path string) string {
-		parts := strings.Split(path, "/")
+	"address": func(name string) string {
+		parts := strings.Split(name, "/")
 		for i := range parts {
 			parts[i] = url.PathEscape(parts[i])
 		}
 		return strings.Join(parts, "/")
 	},
-	"day": func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2 January 2006, 15:04 UTC") },
+	"day": func(zone cluster.TimeZone, ms int64) string {
+		return zone.Stamp(time.UnixMilli(ms), "2 January 2006, 15:04")
+	},
+	"browserShows": func(name string) bool {
+		return slices.Contains([]string{".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".bmp", ".svg"}, strings.ToLower(path.Ext(name)))
+	},
 }).Parse(sheetText))
 
 // sheet shows all takes on one page that needs nothing but the folders beside it.
-func sheet(list []packed) []byte {
+func sheet(list []packed, edit edit, zone cluster.TimeZone) []byte {
 	type shot struct {
 		Name  string
 		Takes []packed
@@ -38,7 +47,7 @@ func sheet(list []packed) []byte {
 		last.Takes = append(last.Takes, t)
 	}
 	var b bytes.Buffer
-	if err := sheetPage.Execute(&b, shots); err != nil {
+	if err := sheetPage.Execute(&b, map[string]any{"Shots": shots, "Edit": edit, "Zone": zone}); err != nil {
 		panic(err) // the template and its data are ours
 	}
 	return b.Bytes()

@@ -2,23 +2,28 @@ package parcel
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
 )
 
 // maxName is how many bytes a name may have: below 255, with room for a number.
 const maxName = 180
 
-// devices are names that Windows keeps for itself, with any ending.
-var devices = strings.Fields("con prn aux nul com1 com2 com3 com4 com5 com6 com7 com8 com9 lpt1 lpt2 lpt3 lpt4 lpt5 lpt6 lpt7 lpt8 lpt9")
+// reserved matches the device names that Windows refuses, with any extension.
+var reserved = regexp.MustCompile(`^(?i:con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)`)
 
-// Name is what somebody called something, as one name that Windows, the Mac and Linux can write.
+// Name returns s as one name that Windows, macOS and Linux can write. It keeps every character
+// that they all accept, including unusual spaces and invisible ones such as the soft hyphen.
 func Name(s string) string {
 	s = strings.Map(func(r rune) rune {
-		if strings.ContainsRune(`<>:"/\|?*`, r) || !unicode.IsPrint(r) {
+		if strings.ContainsRune(`<>:"/\|?*`, r) || !unicode.IsGraphic(r) && !unicode.Is(unicode.Cf, r) {
 			return '_'
 		}
 		return r
@@ -26,9 +31,9 @@ func Name(s string) string {
 	if ext := path.Ext(s); len(s) > maxName && len(ext) < 20 {
 		s = short(s[:len(s)-len(ext)], maxName-len(ext)) + ext
 	}
-	s = strings.TrimSpace(strings.TrimRight(short(s, maxName), ". "))
-	if stem, _, _ := strings.Cut(strings.ToLower(s), "."); s == "" || slices.Contains(devices, stem) {
-		s = "_" + s
+	s = strings.Trim(strings.TrimRight(short(s, maxName), ". "), " ")
+	if s == "" || reserved.MatchString(s) {
+		return Name("_" + s)
 	}
 	return s
 }
@@ -40,6 +45,16 @@ func Path(s string) string {
 		parts[i] = Name(parts[i])
 	}
 	return strings.Join(parts, "/")
+}
+
+// Fold returns the same string for names that Windows or macOS treats as one: those that differ
+// only in case or in Unicode normalisation.
+func Fold(name string) string {
+	if !strings.ContainsFunc(name, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return strings.ToLower(name)
+	}
+	// Windows compares in upper case, and macOS by case folding.
+	return norm.NFD.String(cases.Fold().String(strings.ToUpper(norm.NFD.String(name))))
 }
 
 // short cuts a text to n bytes, between two characters.
@@ -58,10 +73,10 @@ func apart(files []File) []File {
 	out, taken := slices.Clone(files), map[string]bool{}
 	for i := range out {
 		name, ext := out[i].Name, path.Ext(out[i].Name)
-		for n := 2; taken[strings.ToLower(out[i].Name)]; n++ {
+		for n := 2; taken[Fold(out[i].Name)]; n++ {
 			out[i].Name = strings.TrimSuffix(name, ext) + " (" + strconv.Itoa(n) + ")" + ext
 		}
-		taken[strings.ToLower(out[i].Name)] = true
+		taken[Fold(out[i].Name)] = true
 	}
 	return out
 }

@@ -4,6 +4,7 @@
 // every system can write. It refuses to know what it packs.
 //
 //	parcel.go  the files as a ZIP    send.go  any part of it    names.go  names that every system takes
+//	portable.go  such names for a whole folder, without collisions
 package parcel
 
 import (

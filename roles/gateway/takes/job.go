@@ -87,6 +87,7 @@ func (d *Desk) Take(c *web.Call) {
 		Facts    workflow.Facts    `json:"facts"`
 		Nodes    []node            `json:"nodes,omitempty"`
 	}{take: shown(&m.file, &m.row, d.names(c), d.gpus()), Prompts: []string{}, Models: []string{}, Settings: map[string]string{}}
+	d.describeByID(c, c.Params["take"], &out.take)
 	out.Facts = recordedFacts(&m.row)
 	if g := m.graph; g != nil {
 		out.Facts, out.Nodes = g.Facts(m.outputs()...), nodesOf(g, m.outputs(), m.entry.Used.Inputs)

@@ -6,6 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -16,10 +17,11 @@ const MaxAsked = 256 << 10
 var errGone = cluster.Errorf(cluster.NotFound, "This take is not here any more. Reload the page.")
 
 // found are the caller's files of some ids, or those that can come back; others are left out.
+// The ID of an image sequence stands for all its frames, in order.
 func (d *Desk) found(u cluster.User, ids []string, binned bool) (out []files.File) {
 	wanted := map[string]bool{}
 	for _, id := range ids {
-		wanted[id] = true
+		wanted[id] = id != ""
 	}
 	d.cfg.Tables.Takes(func(_ *takes.Table, t *files.Table) {
 		each := t.Results
@@ -27,11 +29,12 @@ func (d *Desk) found(u cluster.User, ids []string, binned bool) (out []files.Fil
 			each = t.Binned
 		}
 		each(u, func(f *files.File) {
-			if wanted[idOf(f)] {
+			if wanted[idOf(f)] || wanted[sequence.ID(f)] {
 				out = append(out, *f)
 			}
 		})
 	})
+	sequence.Sort(out)
 	return out
 }
 
@@ -60,6 +63,9 @@ func (d *Desk) Starred(u cluster.User, p files.Place) (yes bool) {
 	return yes
 }
 
+// markedAtOnce keeps one command within the size of a log entry, even with the longest paths.
+const markedAtOnce = 400
+
 // Mark is POST /workshop/takes/mark.
 func (d *Desk) Mark(c *web.Call) {
 	var asked struct {
@@ -69,16 +75,23 @@ func (d *Desk) Mark(c *web.Call) {
 	if !c.Read(&asked) {
 		return
 	}
-	cmd, size := &takes.SetMark{User: c.User, Mark: asked.Mark}, 0
-	for _, f := range d.found(c.User, asked.IDs, false) {
-		cmd.Paths = append(cmd.Paths, f.Place.Path())
-		size += len(f.Place.Path())
-	}
-	if len(cmd.Paths) == 0 {
+	all := d.found(c.User, asked.IDs, false)
+	if len(all) == 0 {
 		c.Fail(errGone)
 		return
 	}
-	d.commit(c, size, cmd)
+	// Every frame of a sequence is marked, because expiry spares starred files one by one.
+	var cmds []cluster.Command
+	size := 0
+	for part := range slices.Chunk(all, markedAtOnce) {
+		cmd := &takes.SetMark{User: c.User, Mark: asked.Mark}
+		for _, f := range part {
+			cmd.Paths = append(cmd.Paths, f.Place.Path())
+			size += len(f.Place.Path())
+		}
+		cmds = append(cmds, cmd)
+	}
+	d.commit(c, size/len(cmds), cmds...)
 }
 
 // Note is POST /workshop/takes/note.
@@ -96,7 +109,16 @@ func (d *Desk) Note(c *web.Call) {
 		return
 	}
 	cmd := &takes.SetNote{User: c.User, Path: all[0].Place.Path(), Note: cluster.Plain(asked.Note, takes.MaxNote)}
-	d.commit(c, len(cmd.Path)+len(cmd.Note), cmd)
+	// A sequence keeps its note on the first frame. Notes on other frames were shown as part of it.
+	cmds := []cluster.Command{cmd}
+	d.cfg.Tables.Takes(func(t *takes.Table, _ *files.Table) {
+		for _, f := range all[1:] {
+			if row := visibleRow(c, t, f.Place.Path()); row.Note != "" {
+				cmds = append(cmds, &takes.SetNote{User: c.User, Path: row.Path})
+			}
+		}
+	})
+	d.commit(c, len(cmd.Path)+len(cmd.Note), cmds...)
 }
 
 // Remove is POST /workshop/takes/remove. For a day Restore brings back what went.

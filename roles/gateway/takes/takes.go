@@ -4,7 +4,7 @@
 //
 //	takes.go  the list                shots.go  how shots are called
 //	marks.go  star, reject, remove    job.go    what made a take, and once more
-//	all.go    all of them, for who packs them
+//	all.go    all of them, with image sequences grouped
 //	facts.go  prompt and seeds        nodes.go  the graph, for Compare
 package takes
 
@@ -26,6 +26,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
@@ -38,6 +39,8 @@ type Desk struct {
 	cfg   Config
 	shots shots
 	facts factsCache
+
+	grouper *sequence.Grouper
 }
 
 // Config of a Desk.
@@ -61,7 +64,7 @@ type Tables interface {
 
 // New makes a Desk.
 func New(cfg Config) *Desk {
-	return &Desk{cfg: cfg, shots: shots{of: map[cluster.User]map[string]saved{}}}
+	return &Desk{cfg: cfg, grouper: newGrouper(cfg), shots: shots{of: map[cluster.User]map[string]saved{}}}
 }
 
 // take is one result as the page gets it. What is not known is absent.
@@ -93,6 +96,8 @@ type take struct {
 	Seeds        []string `json:"seeds,omitempty"` // of every pass, beginning with Seed
 	OtherPrompts []string `json:"other_prompts,omitempty"`
 
+	Sequence *imageSequence `json:"sequence,omitempty"` // File is then its first frame, and Size that of all frames
+
 	history cluster.Ref
 }
 
@@ -113,13 +118,12 @@ func (d *Desk) List(c *web.Call) {
 		FactsPending bool `json:"facts_pending,omitempty"` // request the list again for the older takes' full facts
 	}{Takes: []take{}, Shots: d.names(c)}
 	gpus := d.gpus()
-	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
-		ft.Results(c.User, func(f *files.File) {
-			row, _ := t.Take(c.User, f.Place.Path())
-			out.Takes = append(out.Takes, shown(f, &row, out.Shots, gpus))
-		})
-		out.Used = ft.Used(c.User).Total()
-	})
+	for _, t := range d.forPage(c, out.Shots) {
+		view := shown(&t.File, &t.Take, out.Shots, gpus)
+		t.describe(&view)
+		out.Takes = append(out.Takes, view)
+	}
+	d.cfg.Tables.Takes(func(_ *takes.Table, ft *files.Table) { out.Used = ft.Used(c.User).Total() })
 	slices.SortFunc(out.Takes, func(a, b take) int {
 		return cmp.Or(cmp.Compare(b.At, a.At), cmp.Compare(b.Number, a.Number), cmp.Compare(a.ID, b.ID))
 	})

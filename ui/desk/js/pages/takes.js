@@ -1,6 +1,6 @@
 // Takes: everything that a participant's jobs have made.
 import { $, button, dialog, el, icon, link, store, toast } from "../parts/dom.js";
-import { address, way } from "../parts/file.js";
+import { downloadLink, way } from "../parts/file.js";
 import { frame } from "../parts/frame.js";
 import { get, listen, post } from "../parts/gate.js";
 import { Grid } from "../parts/grid.js";
@@ -12,8 +12,9 @@ const kinds = {
   all: ["All", () => true],
   star: ["Starred", (t) => t.mark === "star"],
   film: ["Films", (t) => t.kind === "film"],
-  picture: ["Pictures", (t) => t.kind === "picture"],
-  sound: ["Sounds", (t) => t.kind === "sound"], other: ["Other files", (t) => !way(t)],
+  picture: ["Pictures", (t) => t.kind === "picture" && !t.sequence],
+  sequence: ["Image sequences", (t) => Boolean(t.sequence)],
+  sound: ["Sounds", (t) => t.kind === "sound"], other: ["Other files", (t) => !way(t) && !t.sequence],
 };
 const orders = { shot: "By shot", day: "By day", none: "Newest first", size: "Largest first" };
 const view = { kind: "all", shot: null, find: "", order: store.get("takes.order", "shot"), wide: store.get("takes.wide", 250) };
@@ -25,7 +26,7 @@ let takes = [], space = {}, last = null;
 
 const of = (t) => t.shot_id ?? t.shot; // one workflow, saved or not
 
-const text = (t) => `${shotOf(t)} ${called(t)} ${t.prompt ?? ""} ${t.note} ${t.model ?? ""} ${t.seed ?? ""} ${t.file.filename}`.toLowerCase();
+const text = (t) => [shotOf(t), called(t), t.prompt, t.other_prompts, t.note, t.model, t.seed, t.seeds, t.file.filename].join(" ").toLowerCase();
 
 function chosen() {
   const words = view.find.toLowerCase().split(/\s+/).filter(Boolean), [, fits] = kinds[view.kind];
@@ -101,14 +102,14 @@ function cell(t) {
     long.hidden = !long.textContent;
   });
   if (t.kind === "film" && way(t) === "video") skim(picture, t);
-  picture.append(long, el("span.pick", icon("check")));
+  picture.append(t.sequence ? el("span.sort", count(t.sequence.frames, "frame")) : long, el("span.pick", icon("check")));
   const said = [t.mark === "star" && "starred", t.mark === "reject" && "rejected", t.note && "has a note"].filter(Boolean).join(", ");
   const press = (e) => {
     const picks = picked.size || e.shiftKey || document.body.classList.contains("picking") || e.target.closest(".pick");
     if (picks) pick(t, e.shiftKey ? "to" : "");
     else show(t);
   };
-  const attributes = { "aria-selected": String(picked.has(t.id)), title: `${title(t)}\n${t.file.filename}`, onclick: press };
+  const attributes = { "aria-selected": String(picked.has(t.id)), title: `${title(t)}\n${t.sequence?.name ?? t.file.filename}`, onclick: press };
   return el(t.mark === "reject" ? "div.cell.out" : "div.cell", attributes, picture,
     el("p", t.mark === "star" && icon("star"), el("b.cut", view.order === "shot" ? called(t) : title(t)),
       el("span.quiet", view.order === "size" ? size(t.size) : clock(t.at)), t.note && icon("say"), said && el("span.unseen", said)));
@@ -179,8 +180,8 @@ function packed(list) {
 
 /** download is one file as it is, several as a ZIP. */
 function download(list) {
-  const [{ file }] = list, at = list.length > 1 ? packed(list) : address(list[0]);
-  if (at) return link(list.length > 1 ? "Download ZIP" : "Download", at, { icon: "save", download: list.length > 1 ? true : file.filename });
+  const { href, download: name } = list.length > 1 ? { href: packed(list), download: true } : downloadLink(list[0]);
+  if (href) return link(name === true ? "Download ZIP" : "Download", href, { icon: "save", download: name });
   return button("Download ZIP", { icon: "save", press: () => toast(`Select up to ${most} takes, or press Download all.`) });
 }
 
@@ -330,6 +331,7 @@ async function read() {
     return Object.assign(was, { mark: "", note: "", shot: "" }, t, unsent.has(was) && { note: was.note });
   });
   space = said;
+  if (said.facts_pending) setTimeout(() => read().catch(() => {}), 1000);
   $("#home").href = everything();
   $("#space").replaceChildren(el("span", el("b", size(space.used)), space.limit ? ` of ${size(space.limit)} used` : " used"),
     space.limit ? el("span.meter", { style: { "--done": Math.min(100, space.used / space.limit * 100) } }, el("i")) : "");

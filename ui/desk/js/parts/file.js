@@ -3,6 +3,15 @@
 /** address is where the take's bytes are; more goes into the query. On the dashboard, a take has its own route. */
 export const address = (take, more = {}) => `${take.route ?? "../view"}?${new URLSearchParams({ ...take.file, ...more })}`;
 
+/**
+ * Returns the link that downloads a take: its file, or a ZIP with all frames of an image sequence.
+ * @param {{id: string, file: {filename: string}, sequence?: object}} take
+ * @returns {{href: string, download: string | true}}
+ */
+export const downloadLink = (take) => (take.sequence
+  ? { href: `takes/home.zip?only=${take.id}`, download: true }
+  : { href: address(take), download: take.file.filename });
+
 /** shown is where a page gets it from: its proxy, if it has one. */
 export const shown = (take) => address(take, take.proxy ? { proxy: 1 } : {});
 

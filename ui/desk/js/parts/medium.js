@@ -21,7 +21,10 @@ export class Medium {
     if (kind === "img") this.picture();
     else if (kind === "video") this.film();
     else this.say(format(take), `Browsers cannot show such files. ${untouched}`);
-    if (take.proxy) this.node.append(el("p.proxy", `8-bit proxy. ${untouched}`));
+    if (take.sequence) {
+      const first = take.proxy ? "an 8-bit proxy of the first" : "the first";
+      this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames, showing ${first}. The download has all the originals.`));
+    } else if (take.proxy) this.node.append(el("p.proxy", `8-bit proxy. ${untouched}`));
   }
 
   learn(said) {

@@ -1,0 +1,120 @@
+package carry
+
+import (
+	"encoding/csv"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
+)
+
+func starred(name string, frames int64, rate float64, channels int) packed {
+	p := packed{location: location{Path: "Takes/Rain/" + name, Clip: name}}
+	p.Mark, p.Kind = takes.Star, "film"
+	if frames > 0 {
+		p.video = clipinfo.Info{Frames: frames, Seconds: float64(frames) / rate, Rate: rate, Channels: channels}
+	}
+	return p
+}
+
+func TestEDLHasOneRateAndEveryClip(t *testing.T) {
+	list := []packed{
+		starred("a.mp4", 121, 24, 2), starred("b.mp4", 81, 16, 0), starred("unstarred.mp4", 9, 25, 0), starred("c.mov", 50, 25, 1),
+		starred("broken.mp4", 0, 0, 0), starred("plate_[01-30].exr", 0, 0, 0), starred("still.png", 0, 0, 0),
+	}
+	list[1].Note = "warmer\n001 light"
+	list[2].Mark = ""
+	list[5].Kind, list[5].Frames = "picture", make([]files.File, 30)
+	list[6].Kind = "picture"
+	const want = `TITLE: Starred clips, 24 fps
+FCM: NON-DROP FRAME
+
+001  AX       AA/V  C        00:00:00:00 00:00:05:01 01:00:00:00 01:00:05:01
+* FROM CLIP NAME: a.mp4
+* SOURCE FILE: Takes/Rain/a.mp4
+
+002  AX       V     C        00:00:00:00 00:00:05:01 01:00:05:01 01:00:10:02
+* FROM CLIP NAME: b.mp4
+* SOURCE FILE: Takes/Rain/b.mp4
+* COMMENT: warmer 001 light
+
+003  AX       B     C        00:00:00:00 00:00:02:00 01:00:10:02 01:00:12:02
+* FROM CLIP NAME: c.mov
+* SOURCE FILE: Takes/Rain/c.mov
+
+004  AX       V     C        00:00:00:00 00:00:01:06 01:00:12:02 01:00:13:08
+* FROM CLIP NAME: plate_[01-30].exr
+* SOURCE FILE: Takes/Rain/plate_[01-30].exr
+
+* NOT LISTED: Takes/Rain/broken.mp4 (its length could not be read)
+* NOT LISTED: Takes/Rain/still.png (not a video or an image sequence)
+`
+	if got := newEdit(list).Lists; len(got) != 1 || string(got[0]) != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestTimelineRate(t *testing.T) {
+	for want, rates := range map[string][]float64{"24": {16, 16, 12}, "25": {24, 25, 25}, "23.976": {23.976, 16}, "29.97": {30000.0 / 1001}} {
+		var list []packed
+		for _, rate := range rates {
+			list = append(list, starred("a.mp4", 100, rate, 0))
+		}
+		if got := newEdit(list).Rate; got != want {
+			t.Errorf("clips of %v fps get a timeline of %s, want %s", rates, got, want)
+		}
+	}
+}
+
+func TestEDLContinuesPastTheLimitsOfTheFormat(t *testing.T) {
+	var list []packed
+	for range 1000 {
+		list = append(list, starred("short.mp4", 24, 24, 0))
+	}
+	const hour = 3600 * 24
+	list = append(list, starred("long.mp4", 12*hour, 24, 0), starred("long.mp4", 12*hour, 24, 0), starred("endless.mp4", 23*hour, 24, 0))
+	e := newEdit(list)
+	if len(e.Lists) != 3 || len(e.Omitted) != 1 {
+		t.Fatalf("got %d lists, omitted %v", len(e.Lists), e.Omitted)
+	}
+	for i, want := range []int{999, 2, 1} {
+		if got := strings.Count(string(e.Lists[i]), "FROM CLIP NAME"); got != want {
+			t.Errorf("list %d has %d events, want %d", i+1, got, want)
+		}
+	}
+}
+
+func TestSpreadsheetsKeepTextAsText(t *testing.T) {
+	for _, s := range []string{"010", "1-2", "3/4", "1e5", "12:30", "50%", "May 4", "4 may", "TRUE", "=1+1", " @a", "-x", "'quoted"} {
+		if got := text(s); got != "'"+s {
+			t.Errorf("%q is written as %q", s, got)
+		}
+	}
+	for _, s := range []string{"", "Scene 3", "sh010", "3 cats", "Market 2", "may"} {
+		if got := text(s); got != s {
+			t.Errorf("%q is written as %q", s, got)
+		}
+	}
+	got := string(table([][]string{{seed("123456789012345"), seed("1234567890123456"), text("good;=1+1")}}))
+	if want := "\ufeff123456789012345,'1234567890123456,\"good;=1+1\"\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestAnyTextSurvivesTheTable(t *testing.T) {
+	random := rand.New(rand.NewPCG(25, 7))
+	alphabet := []rune("a1 ,;\t\n\"'=-é")
+	for range 2000 {
+		var s string
+		for range random.IntN(8) {
+			s += string(alphabet[random.IntN(len(alphabet))])
+		}
+		row, err := csv.NewReader(strings.NewReader(string(table([][]string{{"first", text(s), "last"}})))).Read()
+		if err != nil || len(row) != 3 || strings.TrimPrefix(row[1], "'") != s {
+			t.Fatalf("%q is read back as %q, %v", s, row, err)
+		}
+	}
+}

@@ -1,0 +1,103 @@
+package sequence
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+)
+
+// JobTable gives read access to the jobs.
+type JobTable interface {
+	Jobs(func(*jobs.Table))
+}
+
+// span is a take with the lowest and highest number that the table gave its files.
+type span struct {
+	take      *Take
+	low, high int64
+	ended     int64 // when its job ended, in milliseconds
+}
+
+// endedJob is a job whose results may have been deleted.
+type endedJob struct {
+	shot    string
+	history cluster.Ref
+	ended   int64
+}
+
+// number gives each take its number. The table numbers files, so a sequence of 121 frames uses up
+// 121 numbers there and one here. Deleted takes leave a gap, as they do in the table. A deleted
+// sequence leaves a gap of one for as long as its job is in the user's history.
+func (g *Grouper) number(ctx context.Context, u cluster.User, all []Take) {
+	ended := g.endedJobs(u)
+	shots := map[string][]span{}
+	for i := range all {
+		first := &all[i].Results[0]
+		s := span{take: &all[i], low: first.Row.Number, high: first.Row.Number}
+		if s.low == 0 {
+			continue
+		}
+		for _, r := range all[i].Results {
+			if r.Row.Number > 0 {
+				s.low, s.high = min(s.low, r.Row.Number), max(s.high, r.Row.Number)
+			}
+		}
+		s.ended = cmp.Or(ended[first.File.Prompt].ended, first.File.Created)
+		shots[first.Row.Shot] = append(shots[first.Row.Shot], s)
+	}
+	for i := range all {
+		delete(ended, all[i].Results[0].File.Prompt)
+	}
+	deleted := map[string][]endedJob{} // by shot
+	for _, j := range ended {
+		deleted[j.shot] = append(deleted[j.shot], j)
+	}
+	for _, list := range deleted { // every gateway must get the same numbers
+		slices.SortFunc(list, func(a, b endedJob) int {
+			return cmp.Or(cmp.Compare(a.ended, b.ended), cmp.Compare(a.history, b.history))
+		})
+	}
+
+	for shot, spans := range shots {
+		slices.SortFunc(spans, func(a, b span) int {
+			return cmp.Or(cmp.Compare(a.low, b.low), cmp.Compare(a.ended, b.ended))
+		})
+		var previous span
+		var number int64
+		for _, s := range spans {
+			gap := max(0, s.low-previous.high-1)
+			for _, j := range deleted[shot] {
+				if gap > 1 && j.ended >= previous.ended && j.ended <= s.ended {
+					if extra := g.summaryOf(ctx, j.history).extraFrames; extra < gap {
+						gap -= extra
+					}
+				}
+			}
+			number += gap + 1
+			s.take.Number = number
+			s.high = max(s.high, previous.high)
+			previous = s
+		}
+	}
+}
+
+// endedJobs returns the user's finished jobs by prompt ID.
+func (g *Grouper) endedJobs(u cluster.User) map[string]endedJob {
+	out := map[string]endedJob{}
+	if g.Jobs == nil {
+		return out
+	}
+	g.Jobs.Jobs(func(t *jobs.Table) {
+		for _, j := range t.Ended(u) {
+			e := endedJob{shot: j.WorkflowID, ended: j.Ended}
+			if j.Outputs > 1 { // otherwise it made no sequence, and its history need not be read
+				e.history = j.History
+			}
+			out[j.ID.Prompt] = e
+		}
+	})
+	return out
+}
