@@ -66,6 +66,10 @@ func (v *Core) View() status.View {
 	var last map[cluster.User]*streak
 	var load map[cluster.User]*status.Person
 	forecast := v.Node.Forecast()
+	if forecast != nil && up {
+		// Whole minutes, so that an idle workshop does not send the head again with every forecast.
+		out.Head.NextStart = forecast.NextStart - forecast.NextStart%time.Minute.Milliseconds()
+	}
 	m.Jobs(func(t *jobs.Table) {
 		c := t.Count()
 		out.Counts = status.Counts{Waiting: c.Waiting, Running: c.Running, Done: c.Done, Failed: c.Failed, Cancelled: c.Cancelled}
@@ -76,6 +80,7 @@ func (v *Core) View() status.View {
 		last = streaks(t)
 	})
 	v.copies(log, out.Queue, out.Recent)
+	nameWorkersInReasons(out.Workers, out.Queue, out.Recent)
 	out.People = grid(known, online, load, last)
 	used := v.ledger.People(func(f func(*jobs.Job) bool) { m.Jobs(func(t *jobs.Table) { t.Rows(f) }) }, now)
 	disks := v.ledger.disks(m.Files, out.People, now)

@@ -48,7 +48,11 @@ func Queue(set state.Settings, u, instructor cluster.User) (q seat.Queue) {
 		q.Paused = &seat.Pause{Actor: By(p.Actor, instructor), Why: p.Why, At: p.At}
 	}
 	if c := set.Class; c != nil && u != config.OwnName(instructor) {
-		q.Class, q.Since = policy.Class{Mode: policy.ClassMode(c.Mode), N: int(c.N), Until: c.Until}.Words(), c.Since
+		class := policy.Class{Mode: policy.ClassMode(c.Mode), N: int(c.N), Until: c.Until}
+		if zone, _ := set.Option(state.OptionTimeZone); class.Mode == policy.WindDown {
+			class.TimeZone = cluster.TimeZoneNamed(zone.Value)
+		}
+		q.Class, q.Since = class.Words(), c.Since
 	}
 	return q
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -109,6 +110,15 @@ func (s *Node) Numbers() []cluster.WorkerID {
 		}
 	})
 	return models.Numbered(was, slices.DeleteFunc(here, left), left)
+}
+
+// WorkerNames returns the name that pages use for each worker that has a number: "GPU 1".
+func (s *Node) WorkerNames() map[cluster.WorkerID]string {
+	names := map[cluster.WorkerID]string{}
+	for i, id := range s.Numbers() {
+		names[id] = fmt.Sprintf("GPU %d", i+1)
+	}
+	return names
 }
 
 // keepNumbers enters them on the leader until ctx ends.

@@ -122,7 +122,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	stack.Run("log", c.Raft.Run)
 	c.Scheduler, err = queue.New(queue.Config{
 		Jobs: c.Machine, Propose: c.Propose, Watch: func() queue.Watcher { return c.Machine.Watch() },
-		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Again: c.again, Arrival: c.arrival, Logger: s.cfg.Logger,
+		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Again: c.again, Arrival: c.arrival, Names: s.WorkerNames, Logger: s.cfg.Logger,
 	})
 	if err != nil {
 		return err
@@ -213,10 +213,11 @@ func (c *Core) Waits() string {
 	if s := c.Raft.Status(); s.Stopped != "" {
 		return s.Stopped
 	}
+	zone := c.Machine.TimeZone()
 	c.Membership.Mu.Lock()
 	defer c.Membership.Mu.Unlock()
 	if left, ok := c.Raft.Left(); ok && c.Membership.Trouble != "" {
-		return fmt.Sprintf("this node gave up the workshop data that it held, at %s, for newer data that it cannot find (%s): %s", left.Left.Local().Format(time.DateTime), c.Membership.Trouble, cure.TakeBack.Say())
+		return fmt.Sprintf("this node gave up the workshop data that it held, at %s, for newer data that it cannot find (%s): %s", zone.Stamp(left.Left, time.DateTime), c.Membership.Trouble, cure.TakeBack.Say())
 	}
 	return c.Membership.Trouble
 }
@@ -246,7 +247,7 @@ func (c *Core) rules() queue.Rules {
 		}
 	})
 	if k := set.Class; k != nil {
-		r.Class = policy.Class{Mode: policy.ClassMode(k.Mode), N: int(k.N), Since: k.Since, Until: k.Until}
+		r.Class = policy.Class{Mode: policy.ClassMode(k.Mode), N: int(k.N), Since: k.Since, Until: k.Until, TimeZone: c.Machine.TimeZone()}
 	}
 	now := time.Now().UnixMilli()
 	for _, b := range set.Boosts {

@@ -123,7 +123,7 @@ func CheckScrub(status func() upkeep.Scrubbed, now func() time.Time) life.Check 
 		Cure: cure.ReadDisk.Say(),
 		Do: func(context.Context) (string, error) {
 			s := status()
-			detail := fmt.Sprintf("every file was read again at %s, %d were damaged so far", time.UnixMilli(s.Finished).Format(time.DateTime), s.Damaged)
+			detail := fmt.Sprintf("every file was read again %s, %d were damaged so far", humanize.RelTime(time.UnixMilli(s.Finished), now(), "ago", "from now"), s.Damaged)
 			if s.Finished == 0 {
 				detail = fmt.Sprintf("the first round is not done yet, %s read, %d were damaged so far", humanize.Bytes(uint64(max(0, s.Read))), s.Damaged)
 			}

@@ -10,7 +10,7 @@ func (s *Node) TimeZone() cluster.TimeZone {
 		return s.Core.Machine.TimeZone()
 	case s.GPUOnly != nil:
 		view, _, _ := s.GPUOnly.Last()
-		return cluster.TimeZoneNamed(view.Head.TimeZone)
+		return view.TimeZone()
 	}
 	return cluster.TimeZone{}
 }

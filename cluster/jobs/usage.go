@@ -102,16 +102,22 @@ func (t *Table) charge(j *Job, now int64) {
 // catchUp raises the use of a user who had nothing to do to the least of those
 // who have: nobody saves up a turn by staying away.
 func (t *Table) catchUp(a *account, now int64) {
+	if least := t.LeastUsed(now); least > a.usedNow(now) {
+		a.used, a.usedAt = least, max(a.usedAt, now/minuteMillis)
+	}
+}
+
+// LeastUsed returns the lowest Used among users with open jobs, or 0 if there are none. A user who
+// queues a job while having no others starts from at least this much.
+func (t *Table) LeastUsed(now int64) int64 {
 	least := int64(-1)
 	for _, o := range t.users {
-		if o == a || o.open.Len() == 0 {
+		if o.open.Len() == 0 {
 			continue
 		}
 		if used := o.usedNow(now); least < 0 || used < least {
 			least = used
 		}
 	}
-	if least > a.usedNow(now) {
-		a.used, a.usedAt = least, max(a.usedAt, now/minuteMillis)
-	}
+	return max(0, least)
 }

@@ -42,7 +42,12 @@ type Class struct {
 	N     int   // Sprint
 	Since int64 // milliseconds since 1970
 	Until int64 // WindDown
+
+	TimeZone cluster.TimeZone // in which Until is shown
 }
+
+// endTime formats Until.
+func (c Class) endTime() string { return c.TimeZone.Clock(time.UnixMilli(c.Until)) }
 
 // Words are what the class means for its participants; "" = their jobs run as always.
 func (c Class) Words() string {
@@ -54,7 +59,7 @@ func (c Class) Words() string {
 	case Sprint:
 		return fmt.Sprintf("A sprint: everybody gets %d jobs, and the rest waits until it is over.", c.N)
 	case WindDown:
-		return fmt.Sprintf("The class ends at %s. Jobs that would take longer do not begin.", clock(c.Until))
+		return fmt.Sprintf("The class ends at %s. Only jobs that can finish by then will start.", c.endTime())
 	}
 	return ""
 }
@@ -122,13 +127,11 @@ func (r *round) holds(j *jobs.Job, w cluster.WorkerID) string {
 	case v.Class.Mode == WindDown:
 		run, load := v.expect(j, w, r.coldOn(w, j.LoadKey()))
 		if v.Now+run+load > v.Class.Until {
-			return "winding down: it would not be over before " + clock(v.Class.Until)
+			return "On hold: this won't finish before class ends at " + v.Class.endTime() + "."
 		}
 	}
 	return ""
 }
-
-func clock(ms int64) string { return time.UnixMilli(ms).Format("15:04") }
 
 // stopBefore is how long before the end of a wind-down jobs are stopped that
 // will not be over in time, in milliseconds.

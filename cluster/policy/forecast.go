@@ -19,6 +19,8 @@ type Forecast struct {
 	Last jobs.Turn `json:"last"` // of those that will begin
 	Pace int64     `json:"pace"` // milliseconds between two starts, for those behind
 	Ends []End     `json:"ends,omitempty"`
+	// NextStart is when a new job would start, 0 = no estimate. See the function of that name.
+	NextStart int64 `json:"next_start,omitempty"`
 }
 
 // End is when a running job is expected to be done. Those of which nothing is known, and
@@ -74,6 +76,7 @@ func (f *Forecast) tell(id jobs.ID, t jobs.Turn) { f.Told = append(f.Told, Told{
 // keeps the place that it will have when it goes on.
 func Look(v View) *Forecast {
 	f := play(v)
+	f.NextStart = NextStart(v)
 	if !slices.ContainsFunc(f.Told, func(t Told) bool { return t.Start == 0 }) {
 		return f
 	}
@@ -124,9 +127,7 @@ func play(v View) *Forecast {
 	r.collect()
 	for len(f.Told) < MaxForecast && len(pool) > 0 {
 		at := earliest(r, pool)
-		c := pool[at]
-		r.view.Now = max(f.Now, r.freeAt[c.Worker])
-		r.idle, r.busy = []jobs.Claim{c}, slices.Delete(slices.Clone(pool), at, at+1)
+		c := r.offer(pool, at, f.Now)
 		h := r.first(func(h *head) bool { return r.keeps(h.person, h.job) == "" && r.may(c, h.job) })
 		if h == nil {
 			pool = slices.Delete(pool, at, at+1)
@@ -141,6 +142,15 @@ func play(v View) *Forecast {
 	}
 	r.stuck(f)
 	return f
+}
+
+// offer makes pool[at] the only idle worker and advances the simulated clock to when that worker
+// is free, or to notBefore if that is later.
+func (r *round) offer(pool []jobs.Claim, at int, notBefore int64) jobs.Claim {
+	c := pool[at]
+	r.view.Now = max(notBefore, r.freeAt[c.Worker])
+	r.idle, r.busy = []jobs.Claim{c}, slices.Delete(slices.Clone(pool), at, at+1)
+	return c
 }
 
 func earliest(r *round, pool []jobs.Claim) int {
@@ -178,7 +188,7 @@ func (r *round) begun(f *Forecast) {
 		}
 		if j.State == jobs.Assigned {
 			run, load := r.view.expect(&j, j.Worker, r.coldOn(j.Worker, j.LoadKey()))
-			f.tell(j.ID, jobs.Turn{Position: len(f.Told) + 1, Start: max(f.Now+second, r.freeAt[j.Worker]-load-run), Load: load, Run: run, Worker: j.Worker, Reason: fmt.Sprintf("next: %s has it and is about to begin", j.Worker)})
+			f.tell(j.ID, jobs.Turn{Position: len(f.Told) + 1, Start: max(f.Now+second, r.freeAt[j.Worker]-load-run), Load: load, Run: run, Worker: j.Worker, Reason: fmt.Sprintf("Next on %s. About to start.", r.view.WorkerName(j.Worker))})
 		}
 		if load := j.LoadKey(); load != "" {
 			r.loaded[j.Worker] = load
@@ -225,25 +235,27 @@ func (r *round) foretell(f *Forecast, h *head, c jobs.Claim) {
 	f.Last, f.Pace = t, (t.Start-f.Now)/int64(t.Position)
 }
 
-// why is what a job waits for that has a turn.
+// why explains the wait of a job that has a turn.
 func (r *round) why(t jobs.Turn, j *jobs.Job, c jobs.Claim, wait int64) string {
-	free := fmt.Sprintf("%s is free in about %s", c.Worker, roughly(wait))
-	if wait <= 0 {
-		free = fmt.Sprintf("%s takes it now", c.Worker)
+	if j.NotBefore > r.view.Now {
+		return "it is tried again after a pause: its last attempt was lost"
+	}
+	gpu := r.view.WorkerName(c.Worker)
+	var text string
+	switch ahead := t.Position - 1; {
+	case wait <= 0:
+		text = fmt.Sprintf("Starting now on %s.", gpu)
+	case ahead == 0:
+		text = fmt.Sprintf("Next on %s. Starts in about %s.", gpu, roughly(wait))
+	case ahead == 1:
+		text = fmt.Sprintf("1 job ahead. Starts in about %s.", roughly(wait))
+	default:
+		text = fmt.Sprintf("%d jobs ahead. Starts in about %s.", ahead, roughly(wait))
 	}
 	if t.Load > 0 {
-		free += fmt.Sprintf(" and loads %s then, about %s", names(j.Models), roughly(t.Load))
+		text += fmt.Sprintf(" %s then loads %s (about %s).", gpu, names(j.Models), roughly(t.Load))
 	}
-	switch n := t.Position - 1; {
-	case j.NotBefore > r.view.Now:
-		return "it is tried again after a pause: its last attempt was lost"
-	case n == 0:
-		return "next: " + free
-	case n == 1:
-		return "one job goes before it; " + free
-	default:
-		return fmt.Sprintf("%d jobs go before it; %s", n, free)
-	}
+	return text
 }
 
 // roughly is a time as one says it.

@@ -33,14 +33,14 @@ func TestForecastSaysWhenWhereAndWhy(t *testing.T) {
 	runs := jobs.Job{ID: jobs.ID{User: "bob", Prompt: "now"}, Seq: 5, Order: 5, State: jobs.Running, Worker: "a", Epoch: 1, Form: "F", Models: []string{"flux"}, Created: now - 9000, Started: now - 4000}
 	rows := append(past, runs, with(waitingOf("ann", 6), formed("F", "flux")), with(waitingOf("ann", 7), formed("L", "ltx")), with(waitingOf("ann", 8, "Missing"), formed("F", "flux")))
 	tab := queue(rows...)
-	f := policy.Look(policy.View{Jobs: tab, Mode: policy.FIFO, Now: now, Busy: []jobs.Claim{worker("a", "KSampler")}})
+	f := policy.Look(policy.View{Jobs: tab, Mode: policy.FIFO, Now: now, Busy: []jobs.Claim{worker("a", "KSampler")}, Names: map[cluster.WorkerID]string{"a": "GPU 1"}})
 	var got []string
 	for _, w := range f.Told {
 		got = append(got, fmt.Sprintf("%s #%d in %d load %d run %d: %s", w.Job.Prompt, w.Position, (w.Start-now)/1000, w.Load/1000, w.Run/1000, w.Reason))
 	}
 	want := []string{
-		"p6 #1 in 6 load 0 run 10: next: a is free in about 6 s",
-		"p7 #2 in 16 load 25 run 40: one job goes before it; a is free in about 16 s and loads ltx then, about 25 s",
+		"p6 #1 in 6 load 0 run 10: Next on GPU 1. Starts in about 6 s.",
+		"p7 #2 in 16 load 25 run 40: 1 job ahead. Starts in about 16 s. GPU 1 then loads ltx (about 25 s).",
 		fmt.Sprintf("p8 #3 in %d load 0 run 10: waiting for a GPU node that has Missing", -now/1000),
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
@@ -65,6 +65,10 @@ func TestWhatHoldsAJobUpIsSaid(t *testing.T) {
 		{policy.View{Idle: all, Paused: policy.Pause{All: true}}, "the queue is paused"},
 		{policy.View{Idle: all, Paused: policy.Pause{Users: map[cluster.User]bool{"user001": true}}}, "this user's jobs are paused"},
 		{policy.View{Idle: all, Paused: policy.Pause{Workers: map[cluster.WorkerID]bool{"a": true}}}, "every GPU is paused or drained"},
+		{
+			policy.View{Idle: all, Class: policy.Class{Mode: policy.WindDown, Until: 42 * 60_000, TimeZone: cluster.TimeZoneNamed("Australia/Sydney")}},
+			"On hold: this won't finish before class ends at 10:42.",
+		},
 		{policy.View{}, "No GPU is connected: it waits until one joins."},
 	} {
 		tt.view.Jobs, tt.view.Now = queue(waiting(1)), now

@@ -14,11 +14,13 @@
 //	stage.go     the next job, given while the worker still runs one
 //	memory.go    since when jobs have been passed over
 //	forecast.go  when each job will begin, or why it will not
+//	nextstart.go when a job queued now would start
 //	estimate.go  how long a job will run
 //	order.go     what waits as pages show it, and moves within that
 package policy
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -61,7 +63,12 @@ type View struct {
 	Listed func(model string) bool
 	// Kinds are what GPU the workers have, for estimates; nil means all the same.
 	Kinds map[cluster.WorkerID]string
+	// Names are the workers' display names, such as "GPU 1". A worker without one is named by its ID.
+	Names map[cluster.WorkerID]string
 }
+
+// WorkerName returns the name that pages use for a worker.
+func (v *View) WorkerName(w cluster.WorkerID) string { return cmp.Or(v.Names[w], string(w)) }
 
 // Pause is what a person has held up. What runs goes on to its end.
 type Pause struct {

@@ -37,7 +37,7 @@ type Order struct {
 	Until  int64        `json:"until,omitempty"`
 	N      int64        `json:"n,omitempty"`
 	Amount string       `json:"amount,omitempty"` // "200 EUR"; "" lifts a budget
-	Zone   int          `json:"zone,omitempty"`   // of the asker's days, in seconds east of UTC
+	Zone   int          `json:"zone,omitempty"`   // of the asker's days, in seconds east of UTC; ignored if the workshop has a time zone
 }
 
 // Task is something that a machine is installing, for people.

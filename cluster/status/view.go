@@ -135,8 +135,8 @@ type Head struct {
 	Pauses      []Pause `json:"pauses"`
 	// TimeZone is the IANA name of the workshop's time zone, "" = not set.
 	TimeZone string `json:"time_zone,omitempty"`
-	// NextStart is when a job queued now by a participant with no other jobs is expected to start.
-	// 0 = no estimate, for example while the queue is paused.
+	// NextStart is when a job queued now by a participant with no other jobs is expected to start,
+	// rounded down to the minute. 0 = no estimate, for example while the queue is paused.
 	NextStart int64 `json:"next_start,omitempty"`
 }
 

@@ -20,7 +20,7 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 	if !s.leads() {
 		return nil
 	}
-	rules := s.rules()
+	rules, names := s.rules(), s.names()
 	now := time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -31,6 +31,7 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 	workers := map[cluster.WorkerID]bool{}
 	s.jobs.Jobs(func(t *jobs.Table) {
 		v, byWorker := s.view(t, rules)
+		v.Names = names
 		v.Coming = nil // to those who read it, a job waits until its worker is in the table
 		if len(byWorker) == 0 {
 			v.Busy = s.busy(holding(t))
@@ -42,7 +43,7 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 			}
 		}
 		s.forecast, s.forecastAt = policy.Look(v), now
-		s.nameStubborn(t, s.forecast)
+		s.nameStubborn(&v, s.forecast)
 		awaited = arrivals.Lacked(&v, s.forecast)
 		for _, c := range slices.Concat(v.Idle, v.Soon, v.Busy) {
 			workers[c.Worker] = true

@@ -74,6 +74,8 @@ type Config struct {
 	// Arrival says how a model stands that jobs wait for, and when it should be there, if that is known.
 	// Nil, or no words: nothing is known.
 	Arrival func(model string) (words string, at time.Time)
+	// Names returns the workers' display names for queue reasons. Nil: workers are named by their IDs.
+	Names func() map[cluster.WorkerID]string
 	// Again finds results that the job's user has already, by item: an unchanged workflow gives
 	// the same file, not a copy. Nil: none.
 	Again    func(id jobs.ID, outs []files.NewOutput) map[string]files.Place
@@ -106,6 +108,7 @@ type Scheduler struct {
 	gone    func(cluster.NodeID) bool
 	price   func(cluster.WorkerID) jobs.Price
 	arrival func(string) (string, time.Time)
+	names   func() map[cluster.WorkerID]string
 	again   func(jobs.ID, []files.NewOutput) map[string]files.Place
 
 	kick    chan struct{}  // one token: look again
@@ -159,6 +162,9 @@ func New(c Config) (*Scheduler, error) {
 	if c.Arrival == nil {
 		c.Arrival = func(string) (string, time.Time) { return "", time.Time{} }
 	}
+	if c.Names == nil {
+		c.Names = func() map[cluster.WorkerID]string { return nil }
+	}
 	if c.Gone == nil {
 		c.Gone = func(cluster.NodeID) bool { return false }
 	}
@@ -167,7 +173,7 @@ func New(c Config) (*Scheduler, error) {
 	}
 	return &Scheduler{
 		jobs: c.Jobs, propose: c.Propose, watch: c.Watch, leads: c.Leads, news: c.Leading,
-		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, rules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again, arrival: c.Arrival,
+		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, rules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again, arrival: c.Arrival, names: c.Names,
 		kick:   make(chan struct{}, 1),
 		clocks: map[jobs.ID]clock{}, lost: map[jobs.Lease]jobs.Reason{}, workers: map[cluster.WorkerID]*worker{},
 		emptied: map[cluster.WorkerID]time.Time{}, stubborn: map[cluster.WorkerID]bool{}, recalled: map[jobs.Lease]time.Time{},

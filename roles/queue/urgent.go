@@ -3,6 +3,7 @@ package queue
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -90,11 +91,11 @@ func (s *Scheduler) emptying(now time.Time) (coming int, skip map[cluster.Worker
 
 // nameStubborn tells whoever waits urgently which workers do not stop. The lock
 // is held.
-func (s *Scheduler) nameStubborn(t *jobs.Table, f *policy.Forecast) {
+func (s *Scheduler) nameStubborn(v *policy.View, f *policy.Forecast) {
 	for w := range s.stubborn {
 		for i := range f.Told {
-			if j, ok := t.Job(f.Told[i].Job); ok && j.Urgent && j.State == jobs.Pending {
-				f.Told[i].Reason += fmt.Sprintf("; %s did not stop its job within %s", w, stopWithin)
+			if j, ok := v.Jobs.Job(f.Told[i].Job); ok && j.Urgent && j.State == jobs.Pending {
+				f.Told[i].Reason = fmt.Sprintf("%s. %s did not stop its job within %s.", strings.TrimSuffix(f.Told[i].Reason, "."), v.WorkerName(w), stopWithin)
 			}
 		}
 	}
