@@ -28,7 +28,7 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
 	if a.cfg.Has(cluster.Gateway) {
-		out = append(out, checkFrontend(a.roles.verifyFrontend), checkAccounts(s.Core.Machine.People, a.accounts.Prepared), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
+		out = append(out, checkFrontend(func() (string, error) { return a.roles.verifyFrontend(s.TimeZone()) }), checkAccounts(s.Core.Machine.People, a.accounts.Prepared), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
 		for _, s := range a.roles.shelves {
 			out = append(out, checkShelf(s))
 		}

@@ -24,7 +24,7 @@ import (
 // openGateway listens where browsers come in: over TLS if there is a certificate.
 func (a *Agent) openGateway() (err error) {
 	if a.cfg.TLSCert != "" {
-		a.certificate, err = certificate.Load(certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, Host: a.options.Domain, Logger: a.cfg.Logger})
+		a.certificate, err = certificate.Load(certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, Host: a.options.Domain, TimeZone: a.options.TimeZone, Logger: a.cfg.Logger})
 		if err != nil {
 			return err
 		}
@@ -184,7 +184,7 @@ func checkCertificate(f *certificate.File) life.Check {
 			if err := f.Valid(); err != nil {
 				return "", err
 			}
-			return "until " + f.Leaf().NotAfter.UTC().Format(time.DateOnly), nil
+			return "until " + f.Day(f.Leaf().NotAfter), nil
 		},
 	}
 }

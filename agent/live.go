@@ -41,12 +41,12 @@ func (r *roles) healthz(all bool) (status int, body []byte) {
 // frontendEvery is how often every file of the frontend is read again.
 const frontendEvery = time.Minute
 
-func (r *roles) verifyFrontend() (string, error) {
+func (r *roles) verifyFrontend(zone cluster.TimeZone) (string, error) {
 	at, err := r.files.Verify(frontendEvery)
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s, every file verified at %s", r.files.Version(), at.Format(time.TimeOnly)), nil
+	return fmt.Sprintf("%s, every file verified at %s", r.files.Version(), zone.Stamp(at, time.TimeOnly)), nil
 }
 
 // compareEvery is how often templates are compared with what the workers have.

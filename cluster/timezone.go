@@ -63,12 +63,16 @@ func (z TimeZone) Clock(t time.Time) string {
 // "2027-01-18 22:42:00 AEDT". Use it for text that is read without a page around it, such as
 // command output, notifications and exported files.
 func (z TimeZone) Stamp(t time.Time, layout string) string {
-	t = z.In(t)
-	name, _ := t.Zone()
+	return z.In(t).Format(layout) + " " + z.Abbreviation(t)
+}
+
+// Abbreviation returns the short name of the zone at t, such as AEDT.
+func (z TimeZone) Abbreviation(t time.Time) string {
+	name, _ := z.In(t).Zone()
 	if name != "" && (name[0] == '+' || name[0] == '-') { // many zones have only an offset, such as -03
-		name = "UTC" + name
+		return "UTC" + name
 	}
-	return t.Format(layout) + " " + name
+	return name
 }
 
 // Day formats the calendar date of t as 2027-01-18, followed by the abbreviation of this

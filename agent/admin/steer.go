@@ -125,7 +125,7 @@ func (a *API) Foresee(ctx context.Context, c *node.Core, verb string) Forecast {
 	case me < 0 && verb == "recover" && a.cfg.Has(cluster.Queue) && c.LeftAlone(ctx):
 		left, _ := c.Raft.Left()
 		f.Allowed = true
-		f.Text = fmt.Sprintf("This node will be the leader again with the workshop data that it held until %s. What other nodes accepted since then is not in it. All other nodes will join again by themselves.", left.Left.Local().Format(time.DateTime))
+		f.Text = fmt.Sprintf("This node will be the leader again with the workshop data that it held until %s. What other nodes accepted since then is not in it. All other nodes will join again by themselves.", c.Machine.TimeZone().Stamp(left.Left, time.DateTime))
 		return f
 	case me < 0:
 		f.Text = "This node holds no copy of the workshop data: " + a.node.Core.Waits()

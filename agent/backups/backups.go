@@ -391,7 +391,7 @@ func (b *Backups) words() (out string) {
 		if s.Proven == 0 {
 			out += ", no restore proven yet"
 		} else {
-			out += ", last proven restore " + time.UnixMilli(s.Proven).Format(time.DateTime)
+			out += ", last proven restore " + b.core.Machine.TimeZone().Stamp(time.UnixMilli(s.Proven), time.DateTime)
 		}
 	}
 	return out

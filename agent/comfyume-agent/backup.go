@@ -11,6 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/ui/screen"
 	"github.com/dustin/go-humanize/english"
@@ -100,7 +101,7 @@ func (*backupRun) Run(ctx context.Context, c *client) error {
 
 type backupList struct{}
 
-func (*backupList) Run(ctx context.Context, c *client) error {
+func (*backupList) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
 	var out backups.BackupList
 	if err := c.patient().get(ctx, "/api/backup", nil, &out); err != nil {
 		return err
@@ -115,14 +116,14 @@ func (*backupList) Run(ctx context.Context, c *client) error {
 		}
 		fmt.Fprintln(w, "NAME\tMADE\tBY\tFILES\tSIZE\tMISSING\tPLACE")
 		for _, b := range out.Backups {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%d\t%s\n", b.Name, b.Made.Local().Format(time.DateTime), b.Node, b.Files, screen.Size(b.Bytes), b.Missing, b.Place)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%d\t%s\n", b.Name, zone.Stamp(b.Made, time.DateTime), b.Node, b.Files, screen.Size(b.Bytes), b.Missing, b.Place)
 		}
 	})
 }
 
 type backupStatus struct{}
 
-func (*backupStatus) Run(ctx context.Context, c *client) error {
+func (*backupStatus) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
 	var out backups.BackupStates
 	if err := c.get(ctx, "/api/backup/status", nil, &out); err != nil {
 		return err
@@ -132,7 +133,7 @@ func (*backupStatus) Run(ctx context.Context, c *client) error {
 	}
 	bad := false
 	for _, b := range out.Places {
-		fmt.Fprintln(c.out, screen.Backup(b))
+		fmt.Fprintln(c.out, screen.BackupIn(zone, b))
 		bad = bad || b.Problem != ""
 	}
 	for _, d := range out.Drills {
@@ -149,7 +150,8 @@ type backupVerify struct {
 	At   string `name:"place" placeholder:"PLACE" help:"Which backup target, or a part of its name. Default: the first."`
 }
 
-func (v *backupVerify) Run(ctx context.Context, c *client) error {
+func (v *backupVerify) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
+	v.Name = backups.ResolveTime(v.Name, zone)
 	var out backups.BackupCheck
 	if err := c.patient().post(ctx, "/api/backup/verify", nil, backupAsked{Name: v.Name, Place: v.At}, &out); err != nil {
 		return err

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/comfyume-agent/classroom"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize"
@@ -15,7 +14,7 @@ import (
 
 type queueClass struct {
 	Mode string `arg:"" optional:"" help:"free, demo (the instructor first), hands-off (only the instructor), sprint N (N jobs each) or wind-down HH:MM."`
-	What string `arg:"" optional:"" help:"For sprint: how many jobs each. For wind-down: when the class ends."`
+	What string `arg:"" optional:"" help:"For sprint: how many jobs each. For wind-down: when the class ends, in the workshop's time zone."`
 }
 
 func (q *queueClass) Run(ctx context.Context, c *client) error {
@@ -24,7 +23,7 @@ func (q *queueClass) Run(ctx context.Context, c *client) error {
 		var err error
 		switch {
 		case q.Mode == "wind-down":
-			if act.Until, err = clockTime(q.What); err != nil {
+			if act.Until, err = clockTime(ctx, c, q.What); err != nil {
 				return err
 			}
 		case q.What != "":
@@ -47,9 +46,13 @@ func (q *queueClass) Run(ctx context.Context, c *client) error {
 	return c.told(map[string]string{"class": class}, "%s", class)
 }
 
-// clockTime reads HH:MM as the next such time of this machine's clock.
-func clockTime(s string) (int64, error) {
-	at, err := classroom.NextTime(s, time.Now())
+// clockTime reads HH:MM as the next such time in the workshop's zone.
+func clockTime(ctx context.Context, c *client, s string) (int64, error) {
+	v, err := c.view(ctx)
+	if err != nil {
+		return 0, err
+	}
+	at, err := v.TimeZone().Next(s, time.Now())
 	if err != nil {
 		return 0, &exit{exitUsage, err.Error()}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/ui/screen"
 )
@@ -16,20 +17,20 @@ type errorsCommand struct {
 	Of string `arg:"" name:"user-or-id" help:"A user's name, or the error id that their dialog shows."`
 }
 
-func (e *errorsCommand) Run(ctx context.Context, c *client) error {
+func (e *errorsCommand) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
 	var r status.Troubles
 	if err := c.get(ctx, "/api/troubles", url.Values{"of": {e.Of}}, &r); err != nil {
 		return err
 	}
 	return c.show(r, func(w io.Writer) {
 		for _, q := range r.Requests {
-			fmt.Fprintf(w, "%s\t%s\t%s %s\t%d\t%s\terror id %s, in the log of %s\n", time.UnixMilli(q.At).Format(time.TimeOnly), q.User, q.Method, q.Path, q.Status, q.Text, screen.Dash(q.ID), q.Node)
+			fmt.Fprintf(w, "%s\t%s\t%s %s\t%d\t%s\terror id %s, in the log of %s\n", zone.Stamp(time.UnixMilli(q.At), time.TimeOnly), q.User, q.Method, q.Path, q.Status, q.Text, screen.Dash(q.ID), q.Node)
 			if q.Cure != "" {
 				fmt.Fprintf(w, "\t\t-> %s\n", q.Cure)
 			}
 		}
 		for _, j := range r.Jobs {
-			fmt.Fprintf(w, "%s\t%s\tjob #%d %s\t%s\t%s\tid %s, worker %s\n", time.UnixMilli(j.Created).Format(time.TimeOnly), j.User, j.Number, j.Title, j.State, strings.ReplaceAll(j.Reason, "\n", " "), j.Prompt, screen.Dash(j.Worker))
+			fmt.Fprintf(w, "%s\t%s\tjob #%d %s\t%s\t%s\tid %s, worker %s\n", zone.Stamp(time.UnixMilli(j.Created), time.TimeOnly), j.User, j.Number, j.Title, j.State, strings.ReplaceAll(j.Reason, "\n", " "), j.Prompt, screen.Dash(j.Worker))
 			if j.Cure != "" {
 				fmt.Fprintf(w, "\t\t-> %s\n", j.Cure)
 			}

@@ -153,6 +153,7 @@ func dispatch(t *terminal) (err error) {
 			return c, unreached
 		}),
 		kong.BindSingletonProvider((*client).view),
+		kong.BindSingletonProvider((*client).timeZone),
 		kong.Bind(local.Terminal{In: t.in, Out: t.out, Token: t.getenv(config.TokenKey)}),
 		kong.BindSingletonProvider(func(c *client) teach.Agent { return asked{c} }),
 		kong.Bind(model.Progress{Out: t.err}, plan.Talk{Writer: t.err}),

@@ -30,15 +30,15 @@ type jobShow struct {
 	ID string `arg:"" help:"Prompt id, the beginning of one, or USER/ID."`
 }
 
-func (j *jobShow) Run(ctx context.Context, c *client) error {
+func (j *jobShow) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
 	var r admin.JobReport
 	if err := c.get(ctx, "/api/job", url.Values{"id": {j.ID}}, &r); err != nil {
 		return err
 	}
-	return c.show(r, func(w io.Writer) { describeJob(w, r) })
+	return c.show(r, func(w io.Writer) { describeJob(w, r, zone) })
 }
 
-func describeJob(w io.Writer, r admin.JobReport) {
+func describeJob(w io.Writer, r admin.JobReport, zone cluster.TimeZone) {
 	line := func(name, value string) {
 		if value != "" && value != "0" {
 			fmt.Fprintf(w, "%s\t%s\n", name, value)
@@ -49,7 +49,7 @@ func describeJob(w io.Writer, r admin.JobReport) {
 	line("state", string(r.Job.State))
 	line("place", strconv.Itoa(r.Job.Position))
 	if r.Job.State.Waiting() && r.Job.Start > 0 {
-		line("begins", time.UnixMilli(r.Job.Start).Format("15:04:05")+", runs about "+screen.Runs(r.Job))
+		line("begins", zone.Stamp(time.UnixMilli(r.Job.Start), time.TimeOnly)+", runs about "+screen.Runs(r.Job))
 	}
 	line("workflow", r.Job.Title)
 	line("why", r.Job.Reason)
@@ -62,9 +62,9 @@ func describeJob(w io.Writer, r admin.JobReport) {
 	line("before on", strings.Join(r.Past, ", "))
 	line("lost attempts", strconv.Itoa(int(r.Job.Strikes)))
 	line("outputs", strconv.FormatInt(r.Job.Outputs, 10))
-	line("queued", screen.Moment(r.Job.Created))
-	line("started", screen.Moment(r.Job.Started))
-	line("ended", screen.Moment(r.Job.Ended))
+	line("queued", screen.MomentIn(zone, r.Job.Created))
+	line("started", screen.MomentIn(zone, r.Job.Started))
+	line("ended", screen.MomentIn(zone, r.Job.Ended))
 	switch r.Job.Copies {
 	case 1:
 		line("safe", "on one machine only so far")
@@ -72,7 +72,7 @@ func describeJob(w io.Writer, r admin.JobReport) {
 		line("safe", "on two machines")
 	}
 	for _, o := range r.Orphans {
-		line("late result", fmt.Sprintf("attempt %d on %s: %s, %s, came %s; kept for a day, shown to nobody", o.Epoch, o.Worker, o.State, english.Plural(int(o.Outputs), "output", "outputs"), screen.Moment(o.At)))
+		line("late result", fmt.Sprintf("attempt %d on %s: %s, %s, came %s; kept for a day, shown to nobody", o.Epoch, o.Worker, o.State, english.Plural(int(o.Outputs), "output", "outputs"), screen.MomentIn(zone, o.At)))
 	}
 }
 

@@ -18,6 +18,7 @@
 //	disk.go      disk                            settings.go  config
 //	classroom/   class                           people/      user add, card, rename, remove
 //	local/       connect                         plan/        rehearse, comfyui, pack, timetable, cost
+//	timezone.go  the zone of printed times
 //	unit.go      unit                            (folders are packages: they have the client as asked)
 package main
 

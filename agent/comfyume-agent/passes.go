@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/cluster"
 )
 
 type userLink struct {
@@ -59,10 +60,10 @@ type userToken struct {
 	End  string        `placeholder:"ID" help:"Revoke the one with this id instead of making one."`
 }
 
-func (u *userToken) Run(ctx context.Context, c *client) error {
+func (u *userToken) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
 	switch {
 	case u.List:
-		return u.list(ctx, c)
+		return u.list(ctx, c, zone)
 	case u.End != "":
 		if err := c.post(ctx, person(u.Name, "signout"), url.Values{"token": {u.End}}, nil, nil); err != nil {
 			return err
@@ -76,11 +77,11 @@ func (u *userToken) Run(ctx context.Context, c *client) error {
 	if err := c.told(p, "%s", p.Token); err != nil || c.json {
 		return err
 	}
-	fmt.Fprintf(c.err, "send it as Authorization: Bearer TOKEN; it is valid until %s\n", p.Until.Local().Format(time.DateTime))
+	fmt.Fprintf(c.err, "send it as Authorization: Bearer TOKEN; it is valid until %s\n", zone.Stamp(p.Until, time.DateTime))
 	return nil
 }
 
-func (u *userToken) list(ctx context.Context, c *client) error {
+func (u *userToken) list(ctx context.Context, c *client, zone cluster.TimeZone) error {
 	var list admin.TokenList
 	if err := c.get(ctx, person(u.Name, "token"), nil, &list); err != nil {
 		return err
@@ -88,7 +89,7 @@ func (u *userToken) list(ctx context.Context, c *client) error {
 	return c.show(list, func(w io.Writer) {
 		fmt.Fprintln(w, "ID\tVALID UNTIL")
 		for _, p := range list.Tokens {
-			fmt.Fprintf(w, "%s\t%s\n", p.ID, time.UnixMilli(p.Until).Format(time.DateTime))
+			fmt.Fprintf(w, "%s\t%s\n", p.ID, zone.Stamp(time.UnixMilli(p.Until), time.DateTime))
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/ui/screen"
 	"github.com/dustin/go-humanize"
@@ -30,10 +31,11 @@ func (r *backupRestore) Run(ctx context.Context, t *terminal, g *grammar) error 
 	if err != nil {
 		return err
 	}
+	c, err := connect(t, g)
+	r.resolveTime(ctx, t, c)
 	if r.Plain != "" {
 		return r.plain(ctx, t, v)
 	}
-	c, err := connect(t, g)
 	whole := r.User == "" && r.File == ""
 	switch {
 	case away(err) && whole:
@@ -60,6 +62,20 @@ func (r *backupRestore) Run(ctx context.Context, t *terminal, g *grammar) error 
 		return err
 	}
 	return t.told(said, "%s Files are read from the backup when they are needed, and copied here in the background.", said.Text)
+}
+
+// resolveTime fixes the zone of a time that was given in place of a backup's name, and says which
+// zone that is. c is nil if no agent is running; the workshop's zone is unknown then.
+func (r *backupRestore) resolveTime(ctx context.Context, t *terminal, c *client) {
+	var zone cluster.TimeZone
+	if backups.ResolveTime(r.Name, zone) == r.Name {
+		return
+	}
+	if c != nil {
+		zone = c.timeZone(ctx)
+	}
+	r.Name = backups.ResolveTime(r.Name, zone)
+	fmt.Fprintf(t.err, "using the newest backup made by %s\n", r.Name)
 }
 
 // person brings files of one person back into the running workshop.

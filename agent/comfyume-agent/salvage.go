@@ -16,6 +16,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/agent/admin"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/ui/screen"
 )
@@ -25,21 +26,21 @@ type raftSalvage struct {
 	Name string `arg:"" optional:"" help:"Name of the history, as the list says it."`
 }
 
-func (s *raftSalvage) Run(ctx context.Context, c *client) error {
+func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
 	c = c.patient()
 	var list admin.LeftBehind
 	if err := c.get(ctx, "/api/raft/salvage", nil, &list); err != nil {
 		return err
 	}
 	if s.Name == "" {
-		return s.list(c, list.Left)
+		return s.list(c, list.Left, zone)
 	}
 	i := slices.IndexFunc(list.Left, func(l admin.Left) bool { return l.Name == s.Name })
 	if i < 0 {
 		return &exit{exitNotFound, fmt.Sprintf("there is no earlier history %q on this node: %s", s.Name, cure.SeeSalvage.Say())}
 	}
 	found := list.Left[i]
-	describeLeft(c.err, found)
+	describeLeft(c.err, found, zone)
 	if len(found.Jobs)+len(found.Docs)+found.Files == 0 {
 		return c.told(found, "%s has nothing to restore", s.Name)
 	}
@@ -54,7 +55,7 @@ func (s *raftSalvage) Run(ctx context.Context, c *client) error {
 	return c.told(rest, "restored: %s, %s, %s", english.Plural(len(found.Jobs), "job", "jobs"), english.Plural(len(found.Docs), "document", "documents"), english.Plural(found.Files, "file", "files"))
 }
 
-func (s *raftSalvage) list(c *client, all []admin.Left) error {
+func (s *raftSalvage) list(c *client, all []admin.Left, zone cluster.TimeZone) error {
 	return c.show(admin.LeftBehind{Schema: 1, Left: all}, func(w io.Writer) {
 		if len(all) == 0 {
 			fmt.Fprintln(c.err, "there is no earlier history on this node; other nodes may have one, ask them too")
@@ -62,7 +63,7 @@ func (s *raftSalvage) list(c *client, all []admin.Left) error {
 		}
 		fmt.Fprintln(w, "NAME\tGENERATION\tLEFT\tJOBS\tDOCUMENTS\tFILES\tPASSWORDS")
 		for _, l := range all {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\n", l.Name, l.Lineage.Generation, l.Left.Format(time.DateTime), len(l.Jobs), len(l.Docs), l.Files, len(l.Accounts))
+			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime), len(l.Jobs), len(l.Docs), l.Files, len(l.Accounts))
 		}
 		fmt.Fprintln(c.err, cure.SalvageOne.Say("NAME"))
 	})
@@ -71,8 +72,8 @@ func (s *raftSalvage) list(c *client, all []admin.Left) error {
 // maxListed bounds the jobs and documents that are named one by one.
 const maxListed = 20
 
-func describeLeft(out io.Writer, l admin.Left) {
-	fmt.Fprintf(out, "%s (generation %s, left %s) has what the workshop lacks: %s, %s, %s\n", l.Name, l.Lineage.Generation, l.Left.Format(time.DateTime),
+func describeLeft(out io.Writer, l admin.Left, zone cluster.TimeZone) {
+	fmt.Fprintf(out, "%s (generation %s, left %s) has what the workshop lacks: %s, %s, %s\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime),
 		english.Plural(len(l.Jobs), "job", "jobs"), english.Plural(len(l.Docs), "document", "documents"), english.Plural(l.Files, "file", "files"))
 	for _, part := range []struct {
 		noun string

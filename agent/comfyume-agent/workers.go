@@ -49,7 +49,7 @@ type workerLog struct {
 	Lines int `short:"n" default:"100" help:"How many lines; 0 = all that are kept (2000)."`
 }
 
-func (l *workerLog) Run(ctx context.Context, c *client) error {
+func (l *workerLog) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
 	var p status.Printed
 	if err := c.get(ctx, "/api/worker/log", url.Values{"worker": {l.ID}, "lines": {strconv.Itoa(l.Lines)}}, &p); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (l *workerLog) Run(ctx context.Context, c *client) error {
 		return c.emit(p)
 	}
 	for _, line := range p.Lines {
-		fmt.Fprintf(c.out, "%s %s\n", time.UnixMilli(line.At).Format(time.TimeOnly), line.Text)
+		fmt.Fprintf(c.out, "%s %s\n", zone.Stamp(time.UnixMilli(line.At), time.TimeOnly), line.Text)
 	}
 	return nil
 }

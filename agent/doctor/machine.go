@@ -121,7 +121,7 @@ func (p *patient) certificate(context.Context) []sign {
 	if err := f.Fresh(14 * 24 * time.Hour); err != nil {
 		return ill("renew", "%s", life.Sentence(err))
 	}
-	return well("for %s, until %s", f.Host(), f.Leaf().NotAfter.Format(time.DateOnly))
+	return well("for %s, until %s", f.Host(), f.Day(f.Leaf().NotAfter))
 }
 
 func (p *patient) dns(ctx context.Context) []sign {

@@ -212,7 +212,7 @@ func (f *Fleet) leaveWithin(in leaveAsk) {
 	within := time.Duration(in.Within) * time.Millisecond
 	l := &leaving{why: "This machine is drained by " + in.Actor + ".", at: time.Now().Add(within)}
 	if within > 0 {
-		l.why = fmt.Sprintf("This machine is drained by %s: its jobs go elsewhere at %s.", in.Actor, l.at.Format(time.TimeOnly))
+		l.why = fmt.Sprintf("This machine is drained by %s: its jobs go elsewhere at %s.", in.Actor, f.node.TimeZone().Stamp(l.at, time.TimeOnly))
 	}
 	f.leave = l
 	all := f.all

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
@@ -81,6 +82,14 @@ func (o *Options) FirstTemplate() string { return o.text(keyFirst, o.cfg.Default
 
 // Domain is the name of the web address, "" = not known.
 func (o *Options) Domain() string { return o.text(keyDomain, o.cfg.Domain) }
+
+// TimeZone is the workshop's time zone. It is unset before Join.
+func (o *Options) TimeZone() cluster.TimeZone {
+	if n := o.node.Load(); n != nil {
+		return n.TimeZone()
+	}
+	return cluster.TimeZone{}
+}
 
 // MaxWaiting is how many jobs may wait, 0 = any number.
 func (o *Options) MaxWaiting() uint64 {

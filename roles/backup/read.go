@@ -139,7 +139,7 @@ func (v *Vault) Find(ctx context.Context, name string) (*Manifest, error) {
 	if len(all) == 0 && err != nil {
 		return nil, err
 	}
-	at, isTime := timeOf(name)
+	at, isTime := ParseTime(name, cluster.TimeZone{})
 	for i := range all {
 		if all[i].Name == name || name == "" || isTime && !all[i].Made.After(at) {
 			return v.manifest(ctx, all[i].Name)
@@ -149,17 +149,19 @@ func (v *Vault) Find(ctx context.Context, name string) (*Manifest, error) {
 	case name == "":
 		return nil, cluster.Errorf(cluster.NotFound, "there is no backup in %s yet", v.Place())
 	case isTime:
-		return nil, cluster.Errorf(cluster.NotFound, "no backup in %s is as old as %s: %s", v.Place(), at.Local().Format(time.DateTime), cure.BackupList.Say())
+		return nil, cluster.Errorf(cluster.NotFound, "no backup in %s is as old as %s: %s", v.Place(), at.Format(time.RFC3339), cure.BackupList.Say())
 	}
 	return nil, cluster.Errorf(cluster.NotFound, "there is no backup %q in %s: %s", name, v.Place(), cure.BackupList.Say())
 }
 
-func timeOf(text string) (time.Time, bool) {
+// ParseTime reads a time that selects a backup, and reports whether text is one. A time without an
+// offset is in the given zone.
+func ParseTime(text string, zone cluster.TimeZone) (time.Time, bool) {
 	if t, err := time.Parse(time.RFC3339, text); err == nil {
 		return t, true
 	}
 	for _, form := range []string{time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(form, text, time.Local); err == nil {
+		if t, err := zone.Parse(form, text); err == nil {
 			return t, true
 		}
 	}

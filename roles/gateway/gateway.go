@@ -268,7 +268,7 @@ func New(cfg Config) *Gateway {
 	g.lately = lately{cfg.Replica, g.life}
 	g.login = login.New(g.life, cfg.SignIn, g.log)
 	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document, Shots: shotIndex}
-	g.looks = &looks.Desk{Life: g.life, SignIn: cfg.SignIn, Tables: cfg.Tables, Last: g.last, Memory: g.memory, Files: cfg.Frontend, Online: cfg.Online}
+	g.looks = &looks.Desk{Life: g.life, TimeZone: g.timeZone, SignIn: cfg.SignIn, Tables: cfg.Tables, Last: g.last, Memory: g.memory, Files: cfg.Frontend, Online: cfg.Online}
 	g.admin = adminproxy.New(adminproxy.Config{Handler: cfg.Admin, File: cfg.AdminFile, Login: g.login, Logger: g.log})
 	g.hub = live.New(live.Config{
 		Tables: cfg.Tables, Watch: cfg.Watch, Subscribe: cfg.Subscribe, Tell: cfg.Tell, Jobs: g.reader, Flags: g.caps.Flags(),

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize"
@@ -91,7 +92,7 @@ func Disks(w io.Writer, v status.View) {
 	fmt.Fprintln(w, "NODE\tUSED\tFREE\tTOTAL\t90 % FULL\tFILES\tSIZE\tBEING WRITTEN\tTRASH\tDAMAGED\tMISSING\tREAD AGAIN")
 	var keepers []string
 	for _, n := range v.Nodes {
-		diskRow(w, n)
+		diskRow(w, n, v.TimeZone())
 		if n.Space != nil && n.Space.Keeper {
 			keepers = append(keepers, n.Name)
 		}
@@ -106,7 +107,7 @@ func Disks(w io.Writer, v status.View) {
 	}
 }
 
-func diskRow(w io.Writer, n status.Node) {
+func diskRow(w io.Writer, n status.Node, zone cluster.TimeZone) {
 	s := n.Space
 	if s == nil || s.Used < 0 {
 		fmt.Fprintf(w, "%s\t-\t-\t-\t-\t-\t-\t-\t-\t-\t-\t-\n", n.Name)
@@ -114,7 +115,7 @@ func diskRow(w io.Writer, n status.Node) {
 	}
 	kept := "-\t-\t-\t-\t-\t-\t-"
 	if s.Keeper || s.Blobs > 0 {
-		kept = fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%s", s.Blobs, Size(s.Bytes), s.Partial, s.Trash, s.Damaged, s.Missing, Dash(Moment(s.Scrubbed)))
+		kept = fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%s", s.Blobs, Size(s.Bytes), s.Partial, s.Trash, s.Damaged, s.Missing, Dash(MomentIn(zone, s.Scrubbed)))
 	}
 	fmt.Fprintf(w, "%s\t%d %%\t%s\t%s\t%s\t%s\n", n.Name, s.Used, Size(s.Free), Size(s.Total), status.FullWords(s.Full), kept)
 }

@@ -44,7 +44,7 @@ func Status(out io.Writer, v status.View) error {
 	fmt.Fprintf(out, "QUEUE      %d waiting, %d running, %d done, %d failed, %d cancelled\n", v.Counts.Waiting, v.Counts.Running, v.Counts.Done, v.Counts.Failed, v.Counts.Cancelled)
 	fmt.Fprintf(out, "PEOPLE     %d of %d online\n", v.Counts.Online, v.Counts.People)
 	for _, b := range v.Backups {
-		fmt.Fprintf(out, "BACKUP     %s\n", Backup(b))
+		fmt.Fprintf(out, "BACKUP     %s\n", BackupIn(v.TimeZone(), b))
 	}
 	for _, t := range v.Templates {
 		if t.Lacks != "" && len(t.Runs) > 0 {
@@ -65,13 +65,16 @@ func Status(out io.Writer, v status.View) error {
 }
 
 // Backup say how the backups in a place are.
-func Backup(b status.Backup) string {
+func Backup(b status.Backup) string { return BackupIn(cluster.TimeZone{}, b) }
+
+// BackupIn is Backup with times in the given zone.
+func BackupIn(zone cluster.TimeZone, b status.Backup) string {
 	text := b.Place + ": none yet"
 	if b.Made > 0 {
 		text = fmt.Sprintf("%s: %s, %s, %s", b.Place, humanize.Time(time.UnixMilli(b.Made)), english.Plural(b.Files, "file", "files"), humanize.Bytes(uint64(max(0, b.Bytes))))
 	}
 	if b.Proven > 0 {
-		text += ", last proven restore " + time.UnixMilli(b.Proven).Format(time.DateTime)
+		text += ", last proven restore " + MomentIn(zone, b.Proven)
 	} else {
 		text += ", no restore proven yet"
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize/english"
 )
@@ -49,11 +50,14 @@ func seen(v status.View, n status.Node) string {
 }
 
 // Moment is a time in milliseconds since 1970 as this machine's clock says it, "" for 0.
-func Moment(ms int64) string {
+func Moment(ms int64) string { return MomentIn(cluster.TimeZone{}, ms) }
+
+// MomentIn formats a time in milliseconds since 1970 with its date and zone, "" for 0.
+func MomentIn(zone cluster.TimeZone, ms int64) string {
 	if ms == 0 {
 		return ""
 	}
-	return time.UnixMilli(ms).Format(time.DateTime)
+	return zone.Stamp(time.UnixMilli(ms), time.DateTime)
 }
 
 // Dash is s, or a dash if there is nothing to say.
@@ -85,6 +89,11 @@ func Leader(v status.View) string {
 func Notes(out io.Writer, v status.View) {
 	if v.Head.Via != "" {
 		fmt.Fprintf(out, "shown by %s, %s old\n", v.Head.Via, Age(v.Now-v.Head.Seen))
+	}
+	now := time.UnixMilli(v.Now)
+	_, workshop := v.TimeZone().In(now).Zone()
+	if _, here := now.Zone(); workshop != here { // reasons mention times without a zone
+		fmt.Fprintf(out, "times are in %s\n", v.Head.TimeZone)
 	}
 	if v.Head.ReadOnly != "" {
 		fmt.Fprintf(out, "READ-ONLY  %s\n", v.Head.ReadOnly)

@@ -8,12 +8,13 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
 type dailies struct {
-	From   string `placeholder:"HH:MM" help:"When they begin. Default: now."`
+	From   string `placeholder:"HH:MM" help:"When they begin, in the workshop's time zone. Default: now."`
 	Until  string `placeholder:"HH:MM" xor:"end" help:"When they end, such as 07:00."`
 	Budget string `placeholder:"AMOUNT" help:"What they may take: money (\"20 EUR\") or GPU time (90m, 4h). Default: no limit."`
 	Stop   bool   `xor:"end" help:"End them now. What is not done waits for the next night."`
@@ -21,32 +22,32 @@ type dailies struct {
 
 // Run plans the night, ends it, or says how it stands.
 func (d *dailies) Run(ctx context.Context, a Agent, v status.View) (err error) {
-	now, was := time.UnixMilli(v.Now), v.Classroom.Dailies
+	now, was, zone := time.UnixMilli(v.Now), v.Classroom.Dailies, v.TimeZone()
 	if *d == (dailies{}) {
-		return a.Told(was, "%d waiting, %d rendering, %d done, %d failed; %s spent\n%s", was.Waiting, was.Rendering, was.Done, was.Failed, amount(was.Spent, was.Currency), hours(was.Night, now))
+		return a.Told(was, "%d waiting, %d rendering, %d done, %d failed; %s spent\n%s", was.Waiting, was.Rendering, was.Done, was.Failed, amount(was.Spent, was.Currency), hours(was.Night, now, zone))
 	}
 	var n status.Night
 	if !d.Stop {
-		if n, err = d.night(now); err != nil {
+		if n, err = d.night(now, zone); err != nil {
 			return err
 		}
 	}
 	if err := a.Act(ctx, status.Action{Verb: status.PlanDailies, Night: n}); err != nil {
 		return err
 	}
-	return a.Told(n, "%s", hours(n, now))
+	return a.Told(n, "%s", hours(n, now, zone))
 }
 
-func (d *dailies) night(from time.Time) (n status.Night, err error) {
+func (d *dailies) night(from time.Time, zone cluster.TimeZone) (n status.Night, err error) {
 	if d.Until == "" {
 		return n, errors.New("say when the dailies end, such as --until 07:00")
 	}
 	if d.From != "" {
-		if from, err = NextTime(d.From, from); err != nil {
+		if from, err = zone.Next(d.From, from); err != nil {
 			return n, err
 		}
 	}
-	until, err := NextTime(d.Until, from)
+	until, err := zone.Next(d.Until, from)
 	if err != nil {
 		return n, err
 	}
@@ -64,18 +65,10 @@ func (d *dailies) night(from time.Time) (n status.Night, err error) {
 
 // NextTime is the first moment after another at which the clock shows a time such as 17:30.
 func NextTime(clock string, after time.Time) (time.Time, error) {
-	at, err := time.Parse("15:04", clock)
-	if err != nil {
-		return at, fmt.Errorf("%q is not a time: use one such as 17:30", clock)
-	}
-	at = time.Date(after.Year(), after.Month(), after.Day(), at.Hour(), at.Minute(), 0, 0, after.Location())
-	if !at.After(after) {
-		at = at.AddDate(0, 0, 1)
-	}
-	return at, nil
+	return cluster.TimeZone{}.Or(after.Location()).Next(clock, after)
 }
 
-func hours(n status.Night, now time.Time) string {
+func hours(n status.Night, now time.Time, zone cluster.TimeZone) string {
 	if n.Until <= now.UnixMilli() {
 		return "no night is planned, so dailies wait. " + cure.PlanDailies.Say()
 	}
@@ -83,7 +76,12 @@ func hours(n status.Night, now time.Time) string {
 	if n.Budget > 0 {
 		limit = "for at most " + amount(n.Budget, n.Currency)
 	}
-	return fmt.Sprintf("dailies render from %s until %s, %s", time.UnixMilli(n.From).Format("Mon 15:04"), time.UnixMilli(n.Until).Format("Mon 15:04"), limit)
+	from, until := time.UnixMilli(n.From), time.UnixMilli(n.Until)
+	zones := zone.Abbreviation(from)
+	if later := zone.Abbreviation(until); later != zones {
+		zones += ", then " + later + " after the clocks change"
+	}
+	return fmt.Sprintf("dailies render from %s until %s, %s (times in %s)", zone.In(from).Format("Mon 15:04"), zone.In(until).Format("Mon 15:04"), limit, zones)
 }
 
 func amount(n int64, currency string) string {

@@ -14,6 +14,8 @@ import (
 	"unicode"
 
 	"golang.org/x/term"
+
+	"github.com/ahelme/comfyume/cluster"
 )
 
 // screen is the terminal: sentences that stay, and at its foot one line of how far things are.
@@ -186,9 +188,20 @@ func (d *door) compare(ctx context.Context, open map[string]job, now []job) {
 		foot = fmt.Sprintf("%s (%d more)", foot, len(now)-1)
 	}
 	for _, j := range gone {
-		d.screen.say("%s %s %s", time.Now().Format("15:04"), j.name(), d.ending(ctx, j))
+		d.screen.say("%s %s %s", d.timeZone(ctx).Stamp(time.Now(), "15:04"), j.name(), d.ending(ctx, j))
 	}
 	d.screen.show(foot)
+}
+
+// timeZone asks for the workshop's time zone. Without an answer it returns this machine's.
+func (d *door) timeZone(ctx context.Context) cluster.TimeZone {
+	var class struct {
+		TimeZone string `json:"time_zone"`
+	}
+	if _, err := d.ask(ctx, "/workshop/class", &class); err != nil {
+		return cluster.TimeZone{}
+	}
+	return cluster.TimeZoneNamed(class.TimeZone)
 }
 
 // ending says how a job ended.

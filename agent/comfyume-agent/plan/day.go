@@ -10,10 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// Timetable is that noun. Its times are those of the machine on which it is typed.
+// Timetable is that noun. Its times are in the workshop's time zone, or this machine's if none is set.
 type Timetable struct {
 	Ls   stepList   `cmd:"" default:"1" help:"List the steps."`
 	Day  classDay   `cmd:"" help:"Plan a day: warm-up half an hour before, free run, wind-down in the last ten minutes, end."`
@@ -29,18 +30,20 @@ type When struct {
 	Time string `arg:"" help:"Such as 09:00."`
 }
 
-func (w When) millis() (int64, error) {
+func (w When) millis(zone cluster.TimeZone) (int64, error) {
 	if i := slices.Index([]string{"today", "tomorrow"}, w.Day); i >= 0 {
-		w.Day = time.Now().AddDate(0, 0, i).Format(time.DateOnly)
+		w.Day = zone.StartOfDay(time.Now(), i).Format(time.DateOnly)
 	}
-	t, err := time.ParseInLocation("2006-01-02 15:04", w.Day+" "+w.Time, time.Local)
+	t, err := zone.Parse("2006-01-02 15:04", w.Day+" "+w.Time)
 	if err != nil {
 		return 0, errors.New("give the day as today, tomorrow or 2027-01-18, and the time as 09:00")
 	}
 	return t.UnixMilli(), nil
 }
 
-func clock(millis int64) string { return time.UnixMilli(millis).Format("Mon 2 Jan 15:04 MST") }
+func clock(zone cluster.TimeZone, millis int64) string {
+	return zone.Stamp(time.UnixMilli(millis), "Mon 2 Jan 15:04")
+}
 
 // Numbered is the step that a command is about.
 type Numbered struct {
@@ -71,7 +74,7 @@ type (
 )
 
 // steps gives an order, unless its time was not understood, and prints the timetable.
-func steps(ctx context.Context, a Agent, o status.Order, unread error) error {
+func steps(ctx context.Context, a Agent, zone cluster.TimeZone, o status.Order, unread error) error {
 	if unread != nil {
 		return unread
 	}
@@ -88,41 +91,48 @@ func steps(ctx context.Context, a Agent, o status.Order, unread error) error {
 			} else if s.Done {
 				state = "over"
 			}
-			fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", s.ID, clock(s.At), state, s.Words)
+			fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", s.ID, clock(zone, s.At), state, s.Words)
 		}
 	})
 }
 
 // Run lists them.
-func (*stepList) Run(ctx context.Context, a Agent) error { return steps(ctx, a, status.Order{}, nil) }
+func (*stepList) Run(ctx context.Context, a Agent, v status.View) error {
+	return steps(ctx, a, v.TimeZone(), status.Order{}, nil)
+}
 
 // Run plans it.
-func (c *classDay) Run(ctx context.Context, a Agent) error {
-	from, err := c.millis()
-	until, bad := When{c.Day, c.Until}.millis()
-	return steps(ctx, a, status.Order{Verb: "timetable/day", At: from, Until: until, N: c.Machines}, cmp.Or(err, bad))
+func (c *classDay) Run(ctx context.Context, a Agent, v status.View) error {
+	zone := v.TimeZone()
+	from, err := c.millis(zone)
+	until, bad := When{c.Day, c.Until}.millis(zone)
+	return steps(ctx, a, zone, status.Order{Verb: "timetable/day", At: from, Until: until, N: c.Machines}, cmp.Or(err, bad))
 }
 
 // Run adds it.
-func (c *stepAdd) Run(ctx context.Context, a Agent) error {
-	at, err := c.millis()
-	return steps(ctx, a, status.Order{Verb: "timetable/add", At: at, Name: c.Step, N: c.N}, err)
+func (c *stepAdd) Run(ctx context.Context, a Agent, v status.View) error {
+	zone := v.TimeZone()
+	at, err := c.millis(zone)
+	return steps(ctx, a, zone, status.Order{Verb: "timetable/add", At: at, Name: c.Step, N: c.N}, err)
 }
 
 // Run moves it.
-func (c *stepMove) Run(ctx context.Context, a Agent) error {
-	at, err := c.millis()
-	return steps(ctx, a, status.Order{Verb: "timetable/move", At: at, Step: c.Step}, err)
+func (c *stepMove) Run(ctx context.Context, a Agent, v status.View) error {
+	zone := v.TimeZone()
+	at, err := c.millis(zone)
+	return steps(ctx, a, zone, status.Order{Verb: "timetable/move", At: at, Step: c.Step}, err)
 }
 
 // Run skips it.
-func (c *stepSkip) Run(ctx context.Context, a Agent) error {
-	return steps(ctx, a, status.Order{Verb: map[bool]string{false: "timetable/skip", true: "timetable/unskip"}[c.Undo], Step: c.Step}, nil)
+func (c *stepSkip) Run(ctx context.Context, a Agent, v status.View) error {
+	zone := v.TimeZone()
+	return steps(ctx, a, zone, status.Order{Verb: map[bool]string{false: "timetable/skip", true: "timetable/unskip"}[c.Undo], Step: c.Step}, nil)
 }
 
 // Run removes it.
-func (c *stepRemove) Run(ctx context.Context, a Agent) error {
-	return steps(ctx, a, status.Order{Verb: "timetable/remove", Step: c.Step}, nil)
+func (c *stepRemove) Run(ctx context.Context, a Agent, v status.View) error {
+	zone := v.TimeZone()
+	return steps(ctx, a, zone, status.Order{Verb: "timetable/remove", Step: c.Step}, nil)
 }
 
 // Cost is that noun.
@@ -145,7 +155,8 @@ type (
 )
 
 // Run prints them.
-func (*costList) Run(ctx context.Context, a Agent) error {
+func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
+	zone := v.TimeZone()
 	p, err := order(ctx, a, status.Order{})
 	if err != nil {
 		return err
@@ -154,13 +165,13 @@ func (*costList) Run(ctx context.Context, a Agent) error {
 	return a.Show(c, func(w io.Writer) {
 		fmt.Fprintf(w, "spent\t%s\nof that, idle\t%s\nan hour now\t%s\n", c.Spent, c.Idle, c.Hour)
 		if c.Until > 0 {
-			fmt.Fprintf(w, "forecast\t%s by %s\n", c.Forecast, clock(c.Until))
+			fmt.Fprintf(w, "forecast\t%s by %s\n", c.Forecast, clock(zone, c.Until))
 		}
 		if b := c.Budget; b.Amount > 0 {
-			fmt.Fprintf(w, "budget\t%s of %s spent since %s\n", status.Money(c.Used, b.Currency), status.Money(b.Amount, b.Currency), clock(b.From))
+			fmt.Fprintf(w, "budget\t%s of %s spent since %s\n", status.Money(c.Used, b.Currency), status.Money(b.Amount, b.Currency), clock(zone, b.From))
 		}
 		if c.RunsOut > 0 {
-			fmt.Fprintf(w, "lasts until\t%s\n", clock(c.RunsOut))
+			fmt.Fprintf(w, "lasts until\t%s\n", clock(zone, c.RunsOut))
 		}
 		for i, lines := range [][]status.CostLine{c.Machines, c.Days, c.People} {
 			if len(lines) > 0 {
@@ -170,14 +181,17 @@ func (*costList) Run(ctx context.Context, a Agent) error {
 				fmt.Fprintf(w, "%s\t%s\t%s\n", l.Name, span(l.Millis), l.Cost)
 			}
 		}
+		if len(c.Days) > 0 {
+			fmt.Fprintf(w, "\ndays start at %s\n", zone.Stamp(zone.StartOfDay(time.UnixMilli(v.Now), 0), "15:04"))
+		}
 	})
 }
 
 // Run sets it.
-func (c *budget) Run(ctx context.Context, a Agent) (err error) {
+func (c *budget) Run(ctx context.Context, a Agent, v status.View) (err error) {
 	o := status.Order{Verb: "cost/budget", Amount: strings.TrimPrefix(strings.Join(c.Amount, " "), "none")}
 	if c.Since != "" {
-		if o.At, err = (When{c.Since, "00:00"}).millis(); err != nil {
+		if o.At, err = (When{c.Since, "00:00"}).millis(v.TimeZone()); err != nil {
 			return err
 		}
 	}

@@ -26,12 +26,16 @@ type Invite struct {
 
 // Run prints the text and nothing else, so that it can go into a file.
 func (i *Invite) Run(ctx context.Context, a Agent, t Talk) error {
+	var v status.View
+	if err := a.Get(ctx, "/api/status", &v); err != nil {
+		return err
+	}
 	var inv invite.Invitation
 	if err := a.Ask(ctx, "/api/invite", invite.Wish{TTL: i.TTL.String(), NFS: i.NFS, Settings: i.Set, NoModels: i.NoModels || i.As == "command"}, &inv); err != nil {
 		return err
 	}
 	if inv.Key != "" {
-		inv.Notes = append(inv.Notes, "Its key lets one machine join, until "+inv.Expires.Local().Format(time.DateTime)+".")
+		inv.Notes = append(inv.Notes, "Its key lets one machine join, until "+v.TimeZone().Stamp(inv.Expires, time.DateTime)+".")
 	}
 	for _, note := range inv.Notes {
 		fmt.Fprintln(t, note)

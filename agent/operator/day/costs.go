@@ -33,7 +33,7 @@ func (l lines) sorted() []status.CostLine {
 	return out
 }
 
-// Show adds the costs, by the asker's days.
+// Show adds the costs, by calendar day.
 func (d *Money) Show(p *status.Plan, o status.Order) {
 	t, all := d.Operations(), d.Machines()
 	for _, m := range all { // up to now, in this copy
@@ -43,10 +43,12 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	}
 	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: t.Ledger.Budget, Used: t.Ledger.Used()}
 	machines, days, users := lines{}, lines{}, lines{}
+	zone := d.zoneOfDays(o)
 	for _, r := range t.Ledger.Rentals {
-		for at := midnight(r.From, o.Zone); at < r.Until; at += 24 * hour {
-			cost, millis := r.Cost(at, at+24*hour), max(0, min(r.Until, at+24*hour)-max(r.From, at))
-			days.add(time.UnixMilli(at).In(time.FixedZone("", o.Zone)).Format(time.DateOnly), r.Price.Currency, cost, millis)
+		for day := zone.StartOfDay(time.UnixMilli(r.From), 0); day.UnixMilli() < r.Until; day = zone.StartOfDay(day, 1) {
+			from, until := day.UnixMilli(), zone.StartOfDay(day, 1).UnixMilli()
+			cost, millis := r.Cost(from, until), max(0, min(r.Until, until)-max(r.From, from))
+			days.add(zone.Day(day), r.Price.Currency, cost, millis)
 			machines.add(r.Name, r.Price.Currency, cost, millis)
 			c.Spent[r.Price.Currency] += cost
 		}

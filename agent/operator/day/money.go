@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -104,14 +105,14 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, all []world.Machine
 // Do sets the budget, or a machine's price for all of its present rental.
 func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 	amount, err := config.ParsePrice(strings.ToUpper(o.Amount))
-	ledger, now := d.Operations().Ledger, world.Now()
+	ledger, midnight := d.Operations().Ledger, d.zoneOfDays(o).StartOfDay(time.Now(), 0).UnixMilli()
 	switch {
 	case err != nil || o.Verb == "cost/price" && o.Amount == "":
 		return "", cluster.Errorf(cluster.Invalid, "Give an amount with its currency, such as 2.50 EUR.")
 	case o.Verb == "cost/budget" && amount.Hour == 0:
 		return "There is no budget now.", d.Commit(ctx, &operations.SetBudget{})
 	case o.Verb == "cost/budget":
-		ledger.Budget = operations.Budget{Amount: amount.Hour, Currency: amount.Currency, From: cmp.Or(o.At, ledger.Budget.From, midnight(now, o.Zone))}
+		ledger.Budget = operations.Budget{Amount: amount.Hour, Currency: amount.Currency, From: cmp.Or(o.At, ledger.Budget.From, midnight)}
 		return fmt.Sprintf("The budget is %s, of which %s is spent.", status.Money(amount.Hour, amount.Currency), status.Money(ledger.Used(), amount.Currency)),
 			d.Commit(ctx, &operations.SetBudget{Budget: ledger.Budget})
 	case o.Verb != "cost/price":
@@ -122,12 +123,16 @@ func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 		return "", err
 	}
 	// One that has had no price may have been here for weeks, and off for most of them.
-	r := cmp.Or(ledger.Last(m.ID), operations.Rental{Node: m.ID, Name: m.Name, From: max(m.Joined, midnight(now, o.Zone)), Until: m.Seen})
+	r := cmp.Or(ledger.Last(m.ID), operations.Rental{Node: m.ID, Name: m.Name, From: max(m.Joined, midnight), Until: m.Seen})
 	r.Price, r.Source, r.Until = amount, operations.ByInstructor, max(r.From, r.Until)
 	return fmt.Sprintf("%s costs %s an hour.", m.Name, status.Money(amount.Hour, amount.Currency)), d.Commit(ctx, &operations.Meter{Rentals: []operations.Rental{r}})
 }
 
-func midnight(at int64, zone int) int64 { return at - (at+int64(zone%86400)*1000)%(24*hour) }
+// zoneOfDays returns the zone in which costs are split into days: the workshop's, or the
+// requester's if none is set.
+func (d *Money) zoneOfDays(o status.Order) cluster.TimeZone {
+	return d.TimeZone().Or(time.FixedZone("", o.Zone%86400))
+}
 
 // Concerns are the budget's warnings, and money that it would miss.
 func (d *Money) Concerns() (out []status.Problem) {

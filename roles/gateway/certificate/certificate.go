@@ -27,8 +27,9 @@ import (
 
 // Config of a File.
 type Config struct {
-	Cert, Key string        // PEM files; Cert with the chain behind the certificate
-	Host      func() string // name that the gateway is reached under now, "" = not known. Nil: ""
+	Cert, Key string                  // PEM files; Cert with the chain behind the certificate
+	Host      func() string           // name that the gateway is reached under now, "" = not known. Nil: ""
+	TimeZone  func() cluster.TimeZone // of dates in messages. Nil or unset: UTC
 	Logger    *slog.Logger
 	Now       func() time.Time // nil: time.Now
 }
@@ -209,9 +210,9 @@ func (f *File) valid() error {
 	leaf, now, host := f.served.Leaf, f.cfg.Now(), f.cfg.Host()
 	switch {
 	case now.After(leaf.NotAfter):
-		return cluster.Errorf(cluster.Unavailable, "the certificate ended on %s: browsers refuse it. Renew it; the new files are read by themselves", day(leaf.NotAfter))
+		return cluster.Errorf(cluster.Unavailable, "the certificate ended on %s: browsers refuse it. Renew it; the new files are read by themselves", f.Day(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
-		return cluster.Errorf(cluster.Unavailable, "the certificate begins on %s: is this machine's clock right?", day(leaf.NotBefore))
+		return cluster.Errorf(cluster.Unavailable, "the certificate begins on %s: is this machine's clock right?", f.Day(leaf.NotBefore))
 	case host != "" && leaf.VerifyHostname(host) != nil:
 		return cluster.Errorf(cluster.Unavailable, "the certificate is for %s and not for %s: browsers refuse it. Give the right files with --tls-cert and --tls-key, or the right name with --domain", strings.Join(names(leaf), ", "), host)
 	}
@@ -228,9 +229,9 @@ func (f *File) Fresh(margin time.Duration) error {
 	case alone(f.served):
 		return cluster.Errorf(cluster.Unavailable, "%s has the certificate without those of its issuers: programs and some browsers refuse it. The file that has them all is the one to give; certbot calls it fullchain.pem", f.cfg.Cert)
 	case f.wrong != nil && f.cfg.Now().Sub(f.since) >= settle:
-		return cluster.Errorf(cluster.Unavailable, "%s. The certificate that was read before goes on until %s", cluster.MessageOf(f.wrong), day(f.served.Leaf.NotAfter))
+		return cluster.Errorf(cluster.Unavailable, "%s. The certificate that was read before goes on until %s", cluster.MessageOf(f.wrong), f.Day(f.served.Leaf.NotAfter))
 	case left < margin:
-		return cluster.Errorf(cluster.Unavailable, "the certificate ends on %s, in %d days", day(f.served.Leaf.NotAfter), max(0, int(left/(24*time.Hour))))
+		return cluster.Errorf(cluster.Unavailable, "the certificate ends on %s, in %d days", f.Day(f.served.Leaf.NotAfter), max(0, int(left/(24*time.Hour))))
 	}
 	return nil
 }
@@ -239,7 +240,14 @@ func (f *File) Fresh(margin time.Duration) error {
 // replaced one after the other.
 const settle = time.Minute
 
-func day(t time.Time) string { return t.UTC().Format(time.DateOnly) }
+// Day formats a certificate's date for a message, with its zone.
+func (f *File) Day(t time.Time) string {
+	var zone cluster.TimeZone
+	if f.cfg.TimeZone != nil {
+		zone = f.cfg.TimeZone()
+	}
+	return zone.Or(time.UTC).Stamp(t, time.DateOnly)
+}
 
 // names are those a certificate is for.
 func names(leaf *x509.Certificate) []string {

@@ -52,10 +52,16 @@ func Page(name string, list func(*web.Call)) func(*web.Call) {
 			list(c)
 			return
 		}
-		c.PageFile(body, "text/html; charset=utf-8", false)
+		c.PageFile(withTimeZone(body, c.TimeZone.Name()), "text/html; charset=utf-8", false)
 		c.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, policy)
 		c.Response.Header.Set("Cross-Origin-Opener-Policy", "same-origin") // ComfyUI's page runs scripts of custom nodes: it gets no hold of this one
 	}
+}
+
+// withTimeZone names the workshop's time zone in a page, so that its scripts have it before they
+// draw the first time.
+func withTimeZone(body []byte, name string) []byte {
+	return bytes.Replace(body, []byte("<html "), []byte(`<html data-time-zone="`+template.HTMLEscapeString(name)+`" `), 1)
 }
 
 // write makes a page of ui/desk/page.html, which names files by their path in ui.

@@ -36,6 +36,8 @@ const Prefix = web.LookPrefix
 
 // Desk answers who looks.
 type Desk struct {
+	TimeZone func() cluster.TimeZone // the workshop's; nil = not set
+
 	Life   context.Context // of the gateway
 	SignIn *signin.SignIn
 	Tables tables
@@ -74,6 +76,9 @@ func (d *Desk) Serve(ctx *fasthttp.RequestCtx, raw string, route func(*web.Call)
 		return
 	}
 	c := &web.Call{RequestCtx: ctx, Life: d.Life, ID: id, User: id.LooksAt(), Prefix: Prefix + text, Path: "/" + rest, Memory: d.Memory}
+	if d.TimeZone != nil {
+		c.TimeZone = d.TimeZone()
+	}
 	if rest == "state" {
 		d.state(c)
 		return

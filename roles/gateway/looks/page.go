@@ -48,5 +48,5 @@ func (d *Desk) state(c *web.Call) {
 			until = min(until, t.Looks(c.User).Until)
 		}
 	})
-	c.Answer(map[string]any{"name": cmp.Or(who.Title, string(who.Name)), "until": until, "work": d.Last.Mark(c.User)})
+	c.Answer(map[string]any{"name": cmp.Or(who.Title, string(who.Name)), "until": until, "time_zone": c.TimeZone.Name(), "work": d.Last.Mark(c.User)})
 }

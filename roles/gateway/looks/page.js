@@ -29,7 +29,6 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
   bar.setAttribute("role", "status");
   bar.style = "position:fixed;z-index:99999;left:50%;bottom:12px;transform:translateX(-50%);padding:8px 16px;border-radius:8px;background:#f5f5f7;color:#1d1d1f;" +
     "font:14px/1.4 system-ui,sans-serif;box-shadow:0 2px 12px #0008;pointer-events:none;white-space:nowrap";
-  const clock = at => new Date(at).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit", hour12: false });
   const base = location.pathname.replace(/[^/]*$/, "");
   const ask = async path => {
     const answer = await fetch(base + path);
@@ -62,7 +61,9 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
   let shown;
   const follow = async () => {
     const now = await ask("state");
-    bar.textContent = `You are looking at ${now.name}'s ComfyUI until ${clock(now.until)}. Nothing can be changed here.`;
+    const zone = await import(`${base}workshop/ui/assets/js/zone.js`);
+    zone.setZone(now.time_zone);
+    bar.textContent = `You are looking at ${now.name}'s ComfyUI until ${zone.clockWithZone(now.until)}. Nothing can be changed here.`;
     if (!bar.isConnected) document.body.append(bar);
     if (!document.title.startsWith(now.name)) document.title = now.name + ": ComfyUI";
     if (!ready() || now.work === shown) return;

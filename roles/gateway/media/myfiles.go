@@ -38,7 +38,7 @@ func (m *Store) FilesPage(c *web.Call) {
 			name = f.Place.Subfolder + "/" + name
 		}
 		link := url.Values{"filename": {f.Place.Name}, "subfolder": {f.Place.Subfolder}, "type": {string(f.Place.Area)}}
-		rows = append(rows, myFile{valueOf(f), name, kind, humanize.Bytes(uint64(max(0, f.Size))), time.UnixMilli(f.Created).UTC().Format(time.DateOnly), "/" + string(c.User) + "/view?" + link.Encode()})
+		rows = append(rows, myFile{valueOf(f), name, kind, humanize.Bytes(uint64(max(0, f.Size))), c.TimeZone.Day(time.UnixMilli(f.Created)), "/" + string(c.User) + "/view?" + link.Encode()})
 	}
 	bound := ""
 	if m.cfg.Bound != nil {

@@ -35,6 +35,8 @@ type World struct {
 	Drained map[cluster.NodeID]bool // they fetch nothing, and nothing is taken from them that has another source
 	Keepers []cluster.NodeID        // have the workshop's files, and behind them its backups
 	Awaited map[string]bool         // models of jobs that wait, as jobs name them
+
+	TimeZone cluster.TimeZone // of times in messages
 }
 
 // Dispatcher is safe for concurrent use. The zero value knows no machine.

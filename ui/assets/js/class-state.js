@@ -8,7 +8,7 @@ export const classModes = {
   demo: { words: "Demo", hint: "Your jobs start first, then everybody else's.", icon: "bolt" },
   "hands-off": { words: "Hands off", hint: "Only your jobs start. The others are kept and wait.", icon: "hand" },
   sprint: { words: "Sprint", hint: "Everybody gets the same number of jobs.", icon: "gauge" },
-  "wind-down": { words: "Wind down", hint: "Nothing starts that would end after a time.", icon: "clock" },
+  "wind-down": { words: "Wind down", hint: "Only jobs that can finish before class ends will start.", icon: "clock" },
 };
 
 // Quiet while all is well; loud fills the bar with its colour.
@@ -53,10 +53,22 @@ export function classState(view, now, quiet) {
   if (h.doing && h.doing !== "free") {
     const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };
     const until = h.until ? ` until ${clock(h.until)}` : "";
-    return { ...is("class", `${words}${until}`, `${hint} ${kept}.`), icon };
+    const rule = h.until ? `Only jobs that can finish by ${clock(h.until)} will start.` : hint;
+    return { ...is("class", `${words}${until}`, `${rule} ${kept}.${waiting ? nextStart(h, now) : ""}`), icon };
   }
-  const last = view.queue.filter(waits).at(-1);
-  if (!last) return is("running", "Running", "Nothing waits: a new job starts at once.");
-  const next = !view.more && last.expected_start ? ` A new job would start at about ${clock(last.expected_start + (last.expected_run ?? 0))}.` : "";
-  return is("running", "Running", `${kept}.${next}`);
+  if (view.queue.some(waits)) return is("running", "Running", `${kept}.${nextStart(h, now)}`);
+  return is("running", "Running", `The queue is empty.${h.next_start > now ? ` A new job would start at about ${clock(h.next_start)}.` : ""}`);
+}
+
+/**
+ * Words the scheduler's estimate for a job queued now.
+ * @param {{next_start?: number, mode: string}} head
+ * @param {number} now
+ * @returns {string} A sentence with a leading space, or "" if there is no estimate.
+ */
+function nextStart(head, now) {
+  if (!head.next_start) return "";
+  const when = head.next_start > now ? `at about ${clock(head.next_start)}` : "within a minute";
+  const whose = ["fair", "round-robin"].includes(head.mode) ? " for someone with nothing queued" : "";
+  return ` A new job would start ${when}${whose}.`;
 }

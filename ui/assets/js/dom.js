@@ -1,4 +1,5 @@
 // How elements are made and kept.
+import { currentZone } from "./zone.js";
 
 /**
  * el makes an element: el("span.cut.quiet", { title: "..." }, "text", child, [more]). The attributes may
@@ -33,7 +34,7 @@ export function keep(parent, items, key, draw) {
   const next = items.map((item) => {
     const k = String(item[key]);
     const was = old.get(k);
-    const print = JSON.stringify(item);
+    const print = JSON.stringify([item, currentZone()]); // times are drawn again when the zone changes
     if (was?.print === print) return was;
     const e = draw(item);
     e.dataset.key = k;

@@ -3,12 +3,14 @@ import { get } from "./feed.js";
 import { toast } from "./parts/toast.js";
 import { view } from "./store.js";
 import { ask } from "./verbs/do.js";
+import { browserOffset } from "./zone.js";
 
 /** plan is null while it is not known, and unknown says why. */
 export let plan = null, unknown = "Asking for it.";
 let turn = 0, changed = () => {};
 
-const zone = () => -60 * new Date().getTimezoneOffset();
+/** zone is this browser's offset in seconds. Costs are split into days by it until the workshop has a time zone. */
+const zone = () => browserOffset(Date.now()) / 1000;
 
 /** followPlan calls draw after each look, as long as an element is in the page. */
 export async function followPlan(element, draw) {

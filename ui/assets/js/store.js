@@ -1,5 +1,6 @@
 // What the page knows, and how it hears of changes: the node's view, kept by the feed.
 import { follow } from "./feed.js";
+import { setZone } from "./zone.js";
 
 /** staleAfter is how long the node may say nothing before the page calls its facts old, in milliseconds. */
 const staleAfter = 5000;
@@ -56,6 +57,7 @@ function take(sections = {}, rows = {}) {
     if (name in arrange) section.forEach(arrange[name]);
     view[name] = section;
   }
+  setZone(view.head?.time_zone);
   const moved = new Set(Object.keys(sections));
   for (const [name, changed] of Object.entries(rows)) {
     for (const [i, row] of Object.entries(changed)) {

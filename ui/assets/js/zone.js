@@ -16,10 +16,9 @@ const offsets = new Map();
 /**
  * Selects the workshop's time zone.
  * @param {string} [name] An IANA name, or nothing if the workshop has none.
- * @returns {boolean} Whether the zone changed, so that times already on the page are out of date.
  */
 export function setZone(name = "") {
-  if (name === zoneName) return false;
+  if (name === zoneName) return;
   zoneName = name;
   offsets.clear();
   const fields = { year: "numeric", month: "numeric", day: "numeric", hour: "numeric", minute: "numeric", hourCycle: "h23" };
@@ -28,8 +27,10 @@ export function setZone(name = "") {
   } catch {
     formatter = null; // this browser does not know the zone; zoneNote says so
   }
-  return true;
 }
+
+/** @type {() => string} The name last given to setZone. */
+export const currentZone = () => zoneName;
 
 /** @type {(ms: number) => number} The browser's offset from UTC at a moment, in milliseconds. */
 export const browserOffset = (ms) => -minute * new Date(ms).getTimezoneOffset();
@@ -103,3 +104,9 @@ export function zoneNote(ms = Date.now()) {
 
 /** @type {(ms: number) => string} The time of day, with the zone if the reader is in another: 14:32 Sydney time. */
 export const clockWithZone = (ms) => `${clock(ms)} ${zoneNote(ms)}`.trimEnd();
+
+/** @type {(label: string) => string} A field's label, with the zone if the reader is in another: Until (Sydney time). */
+export const labelWithZone = (label) => (zoneNote() ? `${label} (${zoneNote()})` : label);
+
+/** @type {(text: string) => string} A message from the server, followed by the zone if it mentions a time and the reader is in another. */
+export const textWithZone = (text) => (zoneNote() && /\b\d\d:\d\d\b/.test(text) ? `${text} Times are in ${zoneNote()}.` : text);

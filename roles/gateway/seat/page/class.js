@@ -12,6 +12,7 @@
 //   quiet    true: it is a button and no more, below the cards
 //   status   true: it stays below the other cards, and doesn't expand the list when it appears
 import { api } from "../../scripts/api.js";
+import { setZone } from "../../workshop/ui/assets/js/zone.js";
 import { draw } from "./cards.js";
 import { hand } from "./hand.js";
 import { handouts } from "./handouts.js";
@@ -30,6 +31,7 @@ let now = null;
 
 function show() {
   if (!now) return; // the gateway has not said yet how things stand
+  setZone(now.time_zone);
   const cards = parts.flatMap((part) => part(now, ask));
   draw(cards.filter((card) => !now.read.includes(card.at)), close, show);
 }

@@ -1,7 +1,5 @@
-const shape = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" };
+import { clockWithZone as clock } from "../../workshop/ui/assets/js/zone.js";
 
-/** clock is a time of the day, as in 09:05. */
-export const clock = (at) => new Date(at).toLocaleTimeString([], shape);
 const anHour = 3600_000;
 const upper = (s) => `${s[0].toUpperCase()}${s.slice(1)}`;
 

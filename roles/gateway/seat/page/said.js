@@ -1,8 +1,10 @@
+import { textWithZone } from "../../workshop/ui/assets/js/zone.js";
+
 /** said is what the instructor has said to this participant. */
 export const said = (now) => now.said.slice(0, 3).map((s) => ({ key: `said ${s.at}`, at: s.at, from: s.actor, text: s.text }));
 
 /** queue is who has paused the jobs and why, and what the class does. */
 export const queue = ({ paused, class: words, class_since: since }) => [
   ...(paused ? [{ key: `paused ${paused.at}`, at: paused.at, text: `Paused by ${paused.actor}${paused.why ? `: ${paused.why}` : ""}. Your jobs wait and keep their place.` }] : []),
-  ...(words ? [{ key: `class ${since}`, at: since, text: words }] : []),
+  ...(words ? [{ key: `class ${since}`, at: since, text: textWithZone(words) }] : []),
 ];

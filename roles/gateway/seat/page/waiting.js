@@ -1,7 +1,7 @@
 // What this participant waits for, until when and why. The gateway is asked a moment after the
 // queue has changed, and while something waits; when nothing does, it is not asked.
 import { api } from "../../scripts/api.js";
-import { clock } from "./look.js";
+import { clockWithZone as clock, textWithZone } from "../../workshop/ui/assets/js/zone.js";
 
 const lines = 2; // at a time
 const atOnce = 300, aMoment = 1500, awhile = 10_000; // what a free GPU takes within a moment is not spoken of
@@ -23,7 +23,7 @@ const upper = (s) => s.slice(0, 1).toUpperCase() + s.slice(1);
 const place = (j) => (j.position ? `place ${j.position}` : "waits");
 const begins = (j) => `${place(j)}${j.wait_s ? `, begins at about ${clock(j.at)}` : ""}`;
 const why = (j) => (j.reason ? `${upper(j.reason).replace(/\.$/, "")}.` : "Its place is known in a moment.");
-const line = (j) => `${j.title || "Untitled"}: ${begins(j)}. ${why(j)}`;
+const line = (j) => `${j.title || "Untitled"}: ${begins(j)}. ${j.wait_s ? why(j) : textWithZone(why(j))}`;
 
 /** follow keeps the list as it is at the gateway, and calls show when it has changed. */
 export function follow(show) {

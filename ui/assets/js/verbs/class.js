@@ -6,6 +6,7 @@ import { toast } from "../parts/toast.js";
 import { pauseOf } from "../status.js";
 import { now, view } from "../store.js";
 import { clock, count } from "../words.js";
+import { labelWithZone, nextTime } from "../zone.js";
 import { act, ask, can, everybody } from "./do.js";
 
 const hold = (why) => ({ verb: "pause", scope: "all", why });
@@ -25,14 +26,6 @@ export const pause = can(() =>
 
 export const resume = can(() => act(release, "The class goes on.", hold(pauseOf(view, "all")?.why ?? "")));
 
-/** atTime is the next moment at which a clock shows a time such as 17:30. */
-export function atTime(text, after = now()) {
-  const [hours, minutes] = text.split(":").map(Number);
-  const at = new Date(after);
-  at.setHours(hours, minutes, 0, 0);
-  return at <= after ? at.setDate(at.getDate() + 1) : at.getTime();
-}
-
 /** choose are the modes that need a number or a time first. */
 const choose = {
   sprint: () =>
@@ -45,12 +38,12 @@ const choose = {
     dialog({
       title: "Wind down", yes: "Begin",
       body: [
-        el("label", "The class ends at", el("input", { type: "time", value: clock(now() + 30 * 60_000), autofocus: true })),
-        el("p", "Nothing starts that would not be over by then. What is left keeps its place for next time."),
+        el("label", labelWithZone("The class ends at"), el("input", { type: "time", value: clock(now() + 30 * 60_000), autofocus: true })),
+        el("p", "Only jobs that can finish by then will start. The others keep their position in the queue."),
       ],
       do: (box) => {
         const { value } = box.querySelector("input");
-        return value ? set("wind-down", { until: atTime(value) }) : false;
+        return value ? set("wind-down", { until: nextTime(value, now()) }) : false;
       },
     }),
 };

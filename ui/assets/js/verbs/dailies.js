@@ -3,7 +3,7 @@ import { el } from "../dom.js";
 import { dialog } from "../parts/dialog.js";
 import { now, view } from "../store.js";
 import { clock, count, money, span, upper } from "../words.js";
-import { atTime } from "./class.js";
+import { labelWithZone, nextTime } from "../zone.js";
 import { act, can } from "./do.js";
 
 const amount = (n, currency) => (currency ? money(n, currency) : `${span(n)} of GPU time`);
@@ -36,15 +36,15 @@ export const planDailies = can(() => {
     title: "Plan the dailies", yes: "Render them",
     body: [
       el("p", dailiesWords(d)),
-      el("label", "From (empty: now)", from), el("label", "Until", until),
+      el("label", labelWithZone("From (empty: now)"), from), el("label", labelWithZone("Until"), until),
       el("label", "Budget (empty: no limit)", budget), el("label", "Counted in", of),
       el("p.quiet", "Everybody gets an equal share, and any other job goes first. ",
         "A GPU machine must stay up. The budget counts rendering only: a rented machine costs money until you stop it."),
     ],
     do: () => {
       if (![from, until, budget].every((field) => field.reportValidity())) return false;
-      const night = { from: from.value ? atTime(from.value) : Math.round(now()), currency: of.value };
-      night.until = atTime(until.value, night.from);
+      const night = { from: from.value ? nextTime(from.value, now()) : Math.round(now()), currency: of.value };
+      night.until = nextTime(until.value, night.from);
       night.budget = Math.round(budget.value * unit(of.value));
       return act({ verb: "dailies", night }, `Dailies render until ${clock(night.until)}.`);
     },

@@ -3,24 +3,24 @@ import { el } from "../dom.js";
 import { dialog } from "../parts/dialog.js";
 import { order, plan } from "../plan.js";
 import { now, view } from "../store.js";
-import { clock } from "../words.js";
+import { addDays, clock, isoDate, labelWithZone, parseTime } from "../zone.js";
 import { can } from "./do.js";
 
 export const rehearse = can(() => order("rehearsal/begin"));
 export const stopRehearsal = can(() => order("rehearsal/stop"));
 
 const field = (type, value, more) => el("input", { type, value, required: true, ...more });
-const date = (ms) => field("date", new Date(ms).toLocaleDateString("sv")); // which writes 2027-01-18
-const at = (day, time) => Date.parse(`${day.value}T${time?.value ?? "00:00"}`);
+const date = (ms) => field("date", isoDate(ms));
+const at = (day, time) => parseTime(day.value, time?.value);
 
 /** form is a dialog of fields by their labels, which sends when all are filled in. */
 const form = (title, yes, fields, send, hint) => dialog({
-  title, yes, body: [Object.entries(fields).map(([words, f]) => el("label", words, f)), hint && el("p.quiet", hint)],
+  title, yes, body: [Object.entries(fields).map(([words, f]) => el("label", f.type === "time" ? labelWithZone(words) : words, f)), hint && el("p.quiet", hint)],
   do: () => Object.values(fields).every((f) => f.reportValidity()) && send(),
 });
 
 export const planDay = can(() => {
-  const day = date(now() + 86_400_000), from = field("time", "09:00"), until = field("time", "17:00");
+  const day = field("date", addDays(isoDate(now()), 1)), from = field("time", "09:00"), until = field("time", "17:00");
   const n = field("number", 1, { min: 1 });
   form("Plan a day", "Plan it", { Day: day, Begins: from, Ends: until, "GPU machines": n },
     () => order("timetable/day", { at: at(day, from), until: at(day, until), n: Number(n.value) }),

@@ -3,11 +3,22 @@ import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
+import { browserZone } from "../zone.js";
 import { ask, can } from "./do.js";
 
 const types = { text: "text", choice: "text", days: "number", bytes: "number", number: "number" };
 
+/** @type {(s: {key: string, title: string, help: string, value: string}) => HTMLElement} A field that suggests zone names. */
+function timeZoneField(s) {
+  const names = new Set([browserZone, ...Intl.supportedValuesOf("timeZone"), "UTC"]);
+  return el("label", s.title,
+    el("input", { name: s.key, type: "text", value: s.value, list: "time-zones", placeholder: "Not set", autocomplete: "off" }),
+    el("datalist#time-zones", [...names].map((value) => el("option", { value }))),
+    el("span.quiet.small", `${s.help} Your browser is in ${browserZone}.`));
+}
+
 function field(s) {
+  if (s.key === "time-zone") return timeZoneField(s);
   const input = s.kind === "choice"
     ? el("select", { name: s.key }, s.choices.map((c) => el("option", { value: c, selected: c === s.value }, c || "None")))
     : el("input", { name: s.key, type: types[s.kind] ?? "text", value: s.value, min: 0, step: "any" });

@@ -8,6 +8,7 @@ import { quietFor, view } from "../store.js";
 import { signedIn, signOut } from "../tab.js";
 import { theme, themeNow } from "../theme.js";
 import { settings } from "../verbs/settings.js";
+import { drawZone } from "./zone.js";
 
 const $ = (id) => document.getElementById(id);
 
@@ -22,6 +23,7 @@ const pages = [
 export function drawHeader(page) {
   const list = pages.map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
   keep($("nav"), list, "key", link);
+  drawZone();
   parts($("live"), [["live", view.head && live(view.head), ([words, tone, why]) => el("span", { title: why }, pill(words, tone))]]);
 }
 
@@ -44,7 +46,7 @@ const colours = [["", "Like the system"], ["light", "Light"], ["dark", "Dark"]];
 
 const choices = (e) =>
   menu(e.currentTarget, [
-    { icon: "settings", words: "Workshop settings", hint: "Templates, limits, how long files are kept.", acts: false, run: settings },
+    { icon: "settings", words: "Workshop settings", hint: "Time zone, templates, limits, how long files are kept.", acts: false, run: settings },
     "-",
     "Colours",
     ...colours.map(([key, words]) => ({ words, acts: false, checked: key === themeNow(), run: () => theme(key) })),

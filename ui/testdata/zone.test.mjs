@@ -1,0 +1,71 @@
+// Times in the workshop's zone, read by a browser in New York. ui_test.go says where the modules are.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { pathToFileURL } from "node:url";
+
+process.env.TZ = "America/New_York";
+const load = (name) => import(pathToFileURL(`${process.env.ASSETS}/js/${name}`));
+const zone = await load("zone.js");
+const { classState } = await load("class-state.js");
+const at = Date.parse;
+const minute = 60_000;
+
+test("times are the browser's until the workshop has a zone", () => {
+  const ms = at("2026-12-25T15:42:00Z");
+  const shown = () => [zone.clock(ms), zone.day(ms), zone.isoDate(ms), zone.zoneNote(ms), zone.clockWithZone(ms)];
+  zone.setZone();
+  assert.deepEqual(shown(), ["10:42", "25 December", "2026-12-25", "", "10:42"]);
+  zone.setZone("Australia/Sydney");
+  assert.deepEqual(shown(), ["02:42", "26 December", "2026-12-26", "Sydney time", "02:42 Sydney time"]);
+  assert.equal(zone.textWithZone("The class ends at 22:42."), "The class ends at 22:42. Times are in Sydney time.");
+  assert.equal(zone.textWithZone("The queue is paused."), "The queue is paused.");
+  assert.equal(zone.daysBetween(at("2026-12-25T12:59:00Z"), at("2026-12-25T13:00:00Z")), 1);
+  zone.setZone("America/Toronto"); // the same clock needs no note
+  assert.equal(zone.clockWithZone(ms), "10:42");
+  zone.setZone("Mars/Olympus"); // unknown to this browser
+  assert.equal(zone.clockWithZone(ms), "10:42 New York time");
+});
+
+test("typed times follow daylight saving", () => {
+  zone.setZone("Australia/Sydney");
+  for (const [after, time, want] of [
+    ["2026-12-25T22:38:00+11:00", "22:42", "2026-12-25T22:42:00+11:00"],
+    ["2026-12-25T22:42:00+11:00", "22:42", "2026-12-26T22:42:00+11:00"],
+    ["2026-10-03T18:00:00+10:00", "07:00", "2026-10-04T07:00:00+11:00"],
+    ["2027-04-03T18:00:00+11:00", "07:00", "2027-04-04T07:00:00+10:00"],
+    ["2026-10-03T18:00:00+10:00", "02:30", "2026-10-04T03:00:00+11:00"], // skipped
+    ["2027-04-03T18:00:00+11:00", "02:30", "2027-04-04T02:30:00+11:00"], // the first of two
+    ["2027-04-04T02:45:00+11:00", "02:30", "2027-04-04T02:30:00+10:00"], // the second
+  ]) assert.equal(zone.nextTime(time, at(after)), at(want), `${time} after ${after}`);
+  assert.equal(zone.parseTime("2027-01-18"), at("2027-01-18T00:00:00+11:00"));
+  assert.ok([zone.parseTime("", "09:00"), zone.nextTime("", 0)].every(Number.isNaN));
+});
+
+test("every time that is shown can be typed back", () => {
+  for (const name of ["", "Australia/Sydney", "Australia/Lord_Howe", "Pacific/Chatham", "America/Santiago"]) {
+    zone.setZone(name);
+    for (const start of ["2027-03-13", "2027-04-03", "2027-09-04", "2027-09-25", "2027-10-02", "2027-11-06"]) {
+      for (let ms = at(start); ms < at(start) + 48 * 60 * minute; ms += 17 * minute) {
+        assert.equal(zone.nextTime(zone.clock(ms), ms - minute), ms, `${name} ${new Date(ms).toISOString()}`);
+      }
+    }
+  }
+});
+
+test("the bar shows the scheduler's estimate, not the end of the queue", () => {
+  zone.setZone("Australia/Sydney");
+  const now = at("2026-12-25T22:38:10+11:00");
+  const queue = [{ state: "pending", expected_start: at("2026-12-25T23:03:00+11:00"), expected_run: minute }];
+  const line = (head, jobs = queue) => classState({
+    head: { leader: "mello", doing: "free", mode: "fair", pauses: [], ...head },
+    counts: { waiting: 40 * jobs.length }, queue: jobs, people: [{}], workers: [{ state: "running" }],
+  }, now, 0).line;
+  const soon = at("2026-12-25T22:39:00+11:00");
+  assert.match(line({ next_start: soon }), /A new job would start at about 22:39 for someone with nothing queued\.$/);
+  assert.match(line({ next_start: soon, mode: "fifo" }), /A new job would start at about 22:39\.$/);
+  assert.match(line({ next_start: soon - minute }), /would start within a minute/);
+  assert.doesNotMatch(line({}), /A new job/);
+  assert.equal(line({ next_start: soon - minute }, []), "The queue is empty.");
+  assert.equal(line({ next_start: soon }, []), "The queue is empty. A new job would start at about 22:39.");
+  assert.match(line({ doing: "wind-down", until: soon + 3 * minute }), /^Only jobs that can finish by 22:42 will start\./);
+});
