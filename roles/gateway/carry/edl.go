@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 )
 
 // timelineRates are the rates that editors offer for a timeline, in order of preference.
@@ -117,12 +118,23 @@ func (e event) write(b *strings.Builder, number int, at, base int64) {
 	} else if t.video.Channels > 1 {
 		tracks = "AA/V"
 	}
+	in := e.sourceIn(base)
 	fmt.Fprintf(b, "\n%03d  AX       %-5s C        %s %s %s %s\n", number, tracks,
-		timecode(0, base), timecode(e.frames, base), timecode(at, base), timecode(at+e.frames, base))
+		timecode(in, base), timecode(in+e.frames, base), timecode(at, base), timecode(at+e.frames, base))
 	fmt.Fprintf(b, "* FROM CLIP NAME: %s\n* SOURCE FILE: %s/%s\n", t.Clip, path.Dir(t.Path), t.Clip)
 	if t.Note != "" {
 		fmt.Fprintf(b, "* COMMENT: %s\n", strings.Join(strings.Fields(t.Note), " "))
 	}
+}
+
+// sourceIn returns the frame at which the source starts. An editor derives the timecode of an
+// image sequence from its frame numbers.
+func (e event) sourceIn(base int64) int64 {
+	frame, ok := sequence.ParseFrame(path.Base(e.take.Path))
+	if first := int64(frame.Number()); ok && first+e.frames < hoursInDay*3600*base {
+		return first
+	}
+	return 0
 }
 
 func timecode(frame, base int64) string {

@@ -23,11 +23,11 @@ func starred(name string, frames int64, rate float64, channels int) packed {
 func TestEDLHasOneRateAndEveryClip(t *testing.T) {
 	list := []packed{
 		starred("a.mp4", 121, 24, 2), starred("b.mp4", 81, 16, 0), starred("unstarred.mp4", 9, 25, 0), starred("c.mov", 50, 25, 1),
-		starred("broken.mp4", 0, 0, 0), starred("plate_[01-30].exr", 0, 0, 0), starred("still.png", 0, 0, 0),
+		starred("broken.mp4", 0, 0, 0), starred("plate_[25-54].exr", 0, 0, 0), starred("still.png", 0, 0, 0),
 	}
 	list[1].Note = "warmer\n001 light"
 	list[2].Mark = ""
-	list[5].Kind, list[5].Frames = "picture", make([]files.File, 30)
+	list[5].Path, list[5].Kind, list[5].Frames = "Takes/Rain/plate_25.exr", "picture", make([]files.File, 30)
 	list[6].Kind = "picture"
 	const want = `TITLE: Starred clips, 24 fps
 FCM: NON-DROP FRAME
@@ -45,9 +45,9 @@ FCM: NON-DROP FRAME
 * FROM CLIP NAME: c.mov
 * SOURCE FILE: Takes/Rain/c.mov
 
-004  AX       V     C        00:00:00:00 00:00:01:06 01:00:12:02 01:00:13:08
-* FROM CLIP NAME: plate_[01-30].exr
-* SOURCE FILE: Takes/Rain/plate_[01-30].exr
+004  AX       V     C        00:00:01:01 00:00:02:07 01:00:12:02 01:00:13:08
+* FROM CLIP NAME: plate_[25-54].exr
+* SOURCE FILE: Takes/Rain/plate_[25-54].exr
 
 * NOT LISTED: Takes/Rain/broken.mp4 (its length could not be read)
 * NOT LISTED: Takes/Rain/still.png (not a video or an image sequence)
