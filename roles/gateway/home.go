@@ -132,6 +132,18 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 	c.JSON(t.Data)
 }
 
+// officialTemplate serves a file of ComfyUI's template catalogue, and notes a workflow so that its jobs get its name.
+func (g *Gateway) officialTemplate(c *web.Call) {
+	g.assets.OfficialTemplates(c)
+	name, isJSON := strings.CutSuffix(c.Params["file"], ".json")
+	if !isJSON || strings.HasPrefix(name, "index") || c.ID.LooksAt() != "" {
+		return
+	}
+	if content, ok, err := g.cfg.OfficialTemplates.Read(c.Params["file"]); ok && err == nil {
+		g.last.Shots.Opened(c.User, name, content, g.cfg.Now().UnixMilli())
+	}
+}
+
 // templateNeeds tells a participant what the workshop's templates lack.
 func (g *Gateway) templateNeeds(c *web.Call) { c.Answer(g.Templates()) }
 

@@ -140,7 +140,7 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/default_workflow", reads, 0, g.defaultWorkflow},
 		{"GET", "/workflow_templates", reads, 0, g.workflowTemplates},
 		{"GET", "/api/workflow_templates/{pack}/{file}", reads, 0, g.workflowTemplate},
-		{"GET", "/templates/{file...}", reads, 0, g.assets.OfficialTemplates},
+		{"GET", "/templates/{file...}", reads, 0, g.officialTemplate},
 		{"GET", "/docs/{file...}", reads, 0, g.assets.NodeDocs},
 		{"GET", "/workshop/desk", reads, 0, desk.Page("desk", g.last.Saved)},
 		{"GET", "/workshop/takes", reads, 0, desk.Page("takes", g.takes.List)},

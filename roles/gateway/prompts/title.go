@@ -6,6 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 )
 
 // assignShot files a job under its shot and names it after its workflow, if that has a name.
@@ -23,12 +24,12 @@ func (p *Queue) assignShot(ctx context.Context, user cluster.User, req *comfy.Pr
 // defaultTitle names a job whose workflow has no name.
 func defaultTitle(req *comfy.PromptRequest, classes []string) string {
 	if comfy.Workflow(req.ExtraData) != nil {
-		return "Unsaved workflow"
+		return shots.UnsavedTitle
 	}
 	for _, c := range classes {
 		if c == "SketchSlow" || c == "SketchFail" { // test jobs
 			return c
 		}
 	}
-	return "API workflow"
+	return shots.APITitle
 }

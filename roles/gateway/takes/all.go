@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -17,7 +18,7 @@ type Take struct {
 	takes.Take
 	ID     string
 	File   files.File   // the first frame of an image sequence
-	Shot   string       // the saved workflow that made it, "" = it is not saved
+	Shot   string       // the name of the workflow that made it, "" = it has none
 	Kind   string       // picture, film, sound, model or other
 	Frames []files.File // of an image sequence, in order; nil for any other take
 }
@@ -45,7 +46,7 @@ func (d *Desk) All(c *web.Call) (out []Take) {
 const groupWithin = 3 * time.Second
 
 // forPage is All for a page, which must not hang on a machine that is offline.
-func (d *Desk) forPage(c *web.Call, names map[string]string) []Take {
+func (d *Desk) forPage(c *web.Call, names *shots.List) []Take {
 	ctx, cancel := context.WithTimeout(c.Life, groupWithin)
 	defer cancel()
 	return d.grouped(ctx, c, names)
@@ -57,7 +58,7 @@ func newGrouper(cfg Config) *sequence.Grouper {
 	return g
 }
 
-func (d *Desk) grouped(ctx context.Context, c *web.Call, names map[string]string) []Take {
+func (d *Desk) grouped(ctx context.Context, c *web.Call, names *shots.List) []Take {
 	var results []sequence.Result
 	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
 		ft.Results(c.User, func(f *files.File) {
@@ -74,7 +75,7 @@ func (d *Desk) grouped(ctx context.Context, c *web.Call, names map[string]string
 	out := make([]Take, len(groups))
 	for i, group := range groups {
 		first := &group.Results[0]
-		out[i] = Take{Take: first.Row, ID: idOf(&first.File), File: first.File, Shot: names[first.Row.Shot], Kind: kindOf(first.File.Place.Name)}
+		out[i] = Take{Take: first.Row, ID: idOf(&first.File), File: first.File, Shot: names.Lookup(first.Row.Shot, first.Row.Model).Name, Kind: kindOf(first.File.Place.Name)}
 		out[i].Number = group.Number
 		if group.IsSequence() {
 			out[i].setFrames(group.Results)
@@ -128,7 +129,7 @@ func (t *Take) describe(view *take) {
 // address by its own ID, only gets the number of its sequence.
 func (d *Desk) describeByID(c *web.Call, id string, view *take) {
 	wanted := map[string]bool{id: true}
-	for _, t := range d.forPage(c, nil) {
+	for _, t := range d.forPage(c, d.names(c)) {
 		if t.ID == id {
 			t.describe(view)
 		} else if t.In(wanted) {

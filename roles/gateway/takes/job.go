@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -142,6 +143,7 @@ func (d *Desk) Draft(c *web.Call) (Draft, error) {
 	}
 	extra.Delete("create_time")
 	extra.Delete("client_id")
+	shots.Pin(&extra, m.row.Shot)
 	m.row.Path = m.file.Place.Path() // a file that was brought has no row
 	req := comfy.PromptRequest{Prompt: m.entry.Prompt.Prompt, ExtraData: extra.Bytes(), PartialExecutionTargets: m.entry.Prompt.Outputs}
 	return Draft{m.row, m.graph, req, d.changed(c.User, &m), m.outputs()}, nil

@@ -1,18 +1,22 @@
 package takes
 
 import (
-	"github.com/ahelme/comfyume/cluster"
-	shotindex "github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-type shots struct {
-	of map[cluster.User]map[string]saved
+// shotIndex returns the configured index, or a new one.
+func shotIndex(cfg Config) *shots.Index {
+	if cfg.Shots != nil {
+		return cfg.Shots
+	}
+	own := shots.Config{Takes: cfg.Tables.Takes, Sources: cfg.Documents.Sources}
+	if table, ok := cfg.Tables.(sequence.JobTable); ok {
+		own.Jobs = table.Jobs
+	}
+	return shots.New(own)
 }
 
-type saved struct{}
-
-// names are the caller's saved workflows by the keys that takes have.
-func (d *Desk) names(c *web.Call) map[string]string {
-	return shotindex.New(shotindex.Config{Takes: d.cfg.Tables.Takes, Sources: d.cfg.Documents.Sources}).Of(c, c.User).Names()
-}
+// names returns the caller's shots.
+func (d *Desk) names(c *web.Call) *shots.List { return d.shots.Of(c, c.User) }

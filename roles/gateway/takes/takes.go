@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
@@ -37,7 +38,7 @@ import (
 // Desk answers about takes.
 type Desk struct {
 	cfg   Config
-	shots shots
+	shots *shots.Index
 	facts factsCache
 
 	grouper *sequence.Grouper
@@ -54,6 +55,7 @@ type Config struct {
 	Propose   cluster.Proposer
 	Quotas    *quota.Book
 	Bound     func(cluster.User) int64 // bytes that somebody's files may take, 0 = no limit; nil: none
+	Shots     *shots.Index             // nil: the Desk builds its own
 }
 
 // Tables are where takes stand.
@@ -64,7 +66,7 @@ type Tables interface {
 
 // New makes a Desk.
 func New(cfg Config) *Desk {
-	return &Desk{cfg: cfg, grouper: newGrouper(cfg), shots: shots{of: map[cluster.User]map[string]saved{}}}
+	return &Desk{cfg: cfg, grouper: newGrouper(cfg), shots: shotIndex(cfg)}
 }
 
 // take is one result as the page gets it. What is not known is absent.
@@ -74,7 +76,7 @@ type take struct {
 	Kind     string      `json:"kind"` // picture, film, sound, model or other
 	Size     int64       `json:"size"`
 	At       int64       `json:"at"`                // milliseconds since 1970
-	Shot     string      `json:"shot"`              // the saved workflow that made it, "" = it is not saved
+	Shot     string      `json:"shot"`              // the name of the workflow that made it, "" = it has none
 	ShotID   string      `json:"shot_id,omitempty"` // the same for all takes of a workflow, saved or not
 	Number   int64       `json:"n,omitempty"`       // within the shot
 	Seed     string      `json:"seed,omitempty"`
@@ -109,6 +111,7 @@ func idOf(f *files.File) string {
 
 // List is GET /workshop/takes: all of them, the newest first, or so many as ?newest= says.
 func (d *Desk) List(c *web.Call) {
+	names := d.names(c)
 	out := struct {
 		Takes []take            `json:"takes"`
 		Shots map[string]string `json:"shots"` // saved workflows by their ids, which jobs have too
@@ -116,10 +119,10 @@ func (d *Desk) List(c *web.Call) {
 		Limit int64             `json:"limit,omitempty"`
 
 		FactsPending bool `json:"facts_pending,omitempty"` // request the list again for the older takes' full facts
-	}{Takes: []take{}, Shots: d.names(c)}
+	}{Takes: []take{}, Shots: names.Names()}
 	gpus := d.gpus()
-	for _, t := range d.forPage(c, out.Shots) {
-		view := shown(&t.File, &t.Take, out.Shots, gpus)
+	for _, t := range d.forPage(c, names) {
+		view := shown(&t.File, &t.Take, names, gpus)
 		t.describe(&view)
 		out.Takes = append(out.Takes, view)
 	}
@@ -143,10 +146,11 @@ func (d *Desk) List(c *web.Call) {
 }
 
 // shown is a file with its facts.
-func shown(f *files.File, row *takes.Take, names map[string]string, gpus map[cluster.WorkerID]string) take {
+func shown(f *files.File, row *takes.Take, names *shots.List, gpus map[cluster.WorkerID]string) take {
+	shot := names.Lookup(row.Shot, row.Model)
 	t := take{
 		ID: idOf(f), File: f.Place, Kind: kindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
-		Shot: names[row.Shot], ShotID: row.Shot, Number: row.Number, Item: f.Item, history: row.History,
+		Shot: shot.Name, ShotID: shot.Key, Number: row.Number, Item: f.Item, history: row.History,
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
 		Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,

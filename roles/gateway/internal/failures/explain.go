@@ -20,7 +20,7 @@ func explain(f *jobs.Failure) explanation {
 	message := strings.TrimSpace(f.Message.Say())
 	fromComfyUI := f.Message == jobs.Said(f.Message.Say())
 	switch {
-	case strings.Contains(f.Type, "OutOfMemory"):
+	case fromComfyUI && strings.Contains(f.Type, "OutOfMemory"):
 		return explanation{"The GPU ran out of memory. Use a smaller size, fewer frames or a smaller model.", message}
 	case f.Type == "worker_lost":
 		return explanation{"The GPU machine stopped before the job finished. Retry it, or ask your instructor if it happens again.", message}

@@ -15,6 +15,7 @@ func TestExplain(t *testing.T) {
 		{nil, "The job failed for an unknown reason.", ""},
 		{&jobs.Failure{Type: "RuntimeError", Message: "shapes differ\n", NodeType: "VAEDecode"}, "The VAEDecode node reported an error.", "shapes differ"},
 		{&jobs.Failure{Type: "torch.OutOfMemoryError", Message: "Allocation on device", NodeType: "KSampler"}, "The GPU ran out of memory.", "Allocation on device"},
+		{&jobs.Failure{Type: "torch.OutOfMemoryError", Message: jobs.Because(jobs.WhyTooLarge, "")}, "The GPU ran out of memory, and no other", ""},
 		{&jobs.Failure{Type: "worker_lost", Message: jobs.Because(jobs.WhyVanished)}, "The GPU machine stopped", "its machine is gone"},
 		{&jobs.Failure{Type: "input_missing", Message: jobs.Because(jobs.WhyInputMissing, "a.mov")}, `The input file "a.mov" is not stored`, ""},
 		{&jobs.Failure{Type: "invalid_prompt", Message: "Bad graph"}, "ComfyUI couldn't run this workflow.", "Bad graph"},

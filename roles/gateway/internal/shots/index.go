@@ -3,6 +3,7 @@ package shots
 import (
 	"context"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,10 +17,13 @@ import (
 // readTimeout bounds the wait for workflows that are stored on another machine.
 const readTimeout = 2 * time.Second
 
+// maxOpened is how many official templates are remembered for each user.
+const maxOpened = 8
+
 // Config of an Index.
 type Config struct {
 	Takes   func(func(*takes.Table, *files.Table))
-	Jobs    func(func(*jobs.Table)) // nil: open jobs are not considered
+	Jobs    func(func(*jobs.Table)) // nil: jobs are not considered
 	Sources func(cluster.User) []userdata.Source
 }
 
@@ -30,6 +34,7 @@ type Index struct {
 
 	mu       sync.Mutex
 	outlines map[cluster.User]map[revision]outline // a user's map is replaced, never changed
+	opened   map[cluster.User][]*workflow          // likewise
 }
 
 // revision identifies the content of a workflow.
@@ -40,12 +45,16 @@ type revision struct {
 
 // New returns an empty Index.
 func New(cfg Config) *Index {
-	return &Index{cfg: cfg, seed: maphash.MakeSeed(), outlines: map[cluster.User]map[revision]outline{}}
+	return &Index{cfg: cfg, seed: maphash.MakeSeed(), outlines: map[cluster.User]map[revision]outline{}, opened: map[cluster.User][]*workflow{}}
 }
 
 // Of returns a user's shots as they are now. It must not be called while a table is being read.
 func (x *Index) Of(ctx context.Context, u cluster.User) *List {
-	return newList(x.seed, x.workflows(ctx, u), x.keysInUse(u))
+	l := newList(x.seed, x.workflows(ctx, u), x.usageOf(u))
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	l.opened = x.opened[u]
+	return l
 }
 
 // workflows leaves out those that cannot be read now; they are tried again by the next call.
@@ -81,21 +90,16 @@ func (x *Index) workflows(ctx context.Context, u cluster.User) []*workflow {
 	return out
 }
 
-// keysInUse returns the keys of a user's takes and open jobs.
-func (x *Index) keysInUse(u cluster.User) map[string]bool {
-	used := map[string]bool{}
-	if x.cfg.Jobs != nil {
-		x.cfg.Jobs(func(t *jobs.Table) {
-			for _, j := range t.Open(u) {
-				used[j.WorkflowID] = true
-			}
-		})
+// Opened notes that a user downloaded an official template at a time in milliseconds since 1970. This names its jobs
+// when the page sends no hint. The note is kept in this gateway's memory only.
+func (x *Index) Opened(u cluster.User, name string, content []byte, at int64) {
+	w := &workflow{Source: userdata.Source{Name: name, Modified: at}, outline: outlineOf(x.seed, content)}
+	if w.id == "" {
+		return
 	}
-	x.cfg.Takes(func(t *takes.Table, ft *files.Table) {
-		ft.Results(u, func(f *files.File) {
-			row, _ := t.Take(u, f.Place.Path())
-			used[row.Shot] = true
-		})
-	})
-	return used
+	w.key = nameKey(w.id, name)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	earlier := x.opened[u]
+	x.opened[u] = append(slices.Clone(earlier[max(0, len(earlier)-maxOpened+1):]), w)
 }

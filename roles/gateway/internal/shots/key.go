@@ -9,6 +9,7 @@
 //	ID::name:NAME      a handout, or a named workflow that is not saved, such as an official template
 //
 // Names are looked up when takes are listed. Renaming a workflow renames its shot, and saving a copy moves no takes.
+// The shot of a deleted workflow keeps its name for as long as one of its jobs is in the history.
 package shots
 
 import (

@@ -26,18 +26,30 @@ type workflow struct {
 
 // List is one user's shots at one moment.
 type List struct {
-	seed      maphash.Seed
-	workflows []*workflow // templates, then handouts, then the user's own from the oldest
-	names     map[string]string
-	templates map[string][]*workflow // by every id with which they were ever served
+	seed       maphash.Seed
+	workflows  []*workflow // templates, then handouts, then the user's own from the oldest
+	names      map[string]string
+	templates  map[string][]*workflow // by every id with which they were ever served
+	opened     []*workflow            // official templates that the user opened recently
+	used       map[string]usage
+	keysByName map[string]string // the key last used, by the nameKey of a workflow id and a job title
 }
 
-func newList(seed maphash.Seed, workflows []*workflow, used map[string]bool) *List {
+func newList(seed maphash.Seed, workflows []*workflow, used map[string]usage) *List {
 	rank := map[userdata.Origin]int{userdata.OriginTemplate: 0, userdata.OriginHandout: 1, userdata.OriginUser: 2}
 	slices.SortFunc(workflows, func(a, b *workflow) int {
 		return cmp.Or(cmp.Compare(rank[a.Origin], rank[b.Origin]), cmp.Compare(a.Created, b.Created), cmp.Compare(a.Name, b.Name))
 	})
-	l := &List{seed: seed, workflows: workflows, names: map[string]string{}, templates: map[string][]*workflow{}}
+	l := &List{
+		seed: seed, workflows: workflows, used: used,
+		names: map[string]string{}, templates: map[string][]*workflow{}, keysByName: map[string]string{},
+	}
+	for _, key := range slices.Sorted(maps.Keys(used)) {
+		name := nameKey(WorkflowID(key), used[key].name)
+		if used[key].last > used[l.keysByName[name]].last {
+			l.keysByName[name] = key
+		}
+	}
 	for _, w := range workflows {
 		if w.Origin == userdata.OriginTemplate && w.Created == 0 {
 			l.addTemplate(w.id, w)
@@ -46,7 +58,7 @@ func newList(seed maphash.Seed, workflows []*workflow, used map[string]bool) *Li
 	}
 	for _, w := range workflows {
 		if w.id != "" {
-			w.key = l.keyOf(w, used)
+			w.key = l.keyOf(w)
 			l.names[w.key] = w.Name
 		}
 	}
@@ -67,21 +79,32 @@ func (l *List) addTemplate(id string, w *workflow) {
 }
 
 // keyOf must be called in the order of l.workflows: the first workflow with an id gets that id as its key.
-func (l *List) keyOf(w *workflow, used map[string]bool) string {
+func (l *List) keyOf(w *workflow) string {
 	if w.Origin != userdata.OriginUser {
 		if owners := l.templates[w.id]; len(owners) == 1 && owners[0].Name == w.Name {
 			return w.id
 		}
 		return nameKey(w.id, w.Name)
 	}
-	key := copyKey(w.id, w.Created)
+	own := copyKey(w.id, w.Created)
+	_, ownUsed := l.used[own]
+	original, originalUsed := l.used[w.id]
+	// A copy that was saved after the original had run doesn't inherit its takes when the original is deleted.
+	isOriginal := l.names[w.id] == "" && (original.name == "" || original.name == w.Name || w.Created <= original.first)
+	earlier := l.keysByName[nameKey(w.id, w.Name)]
 	switch {
-	case l.names[key] != "": // saved in the same millisecond as another copy, by an import for example
+	case l.names[own] != "": // saved in the same millisecond as another copy, by an import for example
 		return nameKey(w.id, w.Name)
-	case used[key] || l.names[w.id] != "": // a copy with takes of its own stays a copy when the original is deleted
-		return key
+	case ownUsed:
+		return own
+	case isOriginal && originalUsed:
+		return w.id
+	case earlier != "" && l.names[earlier] == "": // saved under the name of its tab, or overwritten by Save As
+		return earlier
+	case isOriginal:
+		return w.id
 	}
-	return w.id
+	return own
 }
 
 // Names returns the names of all saved workflows, templates and handouts by their keys.
@@ -97,7 +120,7 @@ func (l *List) Lookup(key, model string) Shot {
 		return Shot{nameKey(key, name), name}
 	}
 	_, name, _ := strings.Cut(key, nameMark)
-	return Shot{key, cmp.Or(l.names[key], name)}
+	return Shot{key, cmp.Or(l.names[key], name, l.used[key].name)}
 }
 
 // Assign returns the shot of a job that is being queued, given its extra_data and its main model.
@@ -109,6 +132,11 @@ func (l *List) Assign(extraData json.RawMessage, model string) Shot {
 	var candidates []*workflow
 	for _, w := range l.workflows {
 		if id != "" && (w.id == id || w.formerID == id) {
+			candidates = append(candidates, w)
+		}
+	}
+	for _, w := range l.opened {
+		if w.id == id && h.Name == "" {
 			candidates = append(candidates, w)
 		}
 	}

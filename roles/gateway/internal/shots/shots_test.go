@@ -10,6 +10,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
@@ -144,6 +145,64 @@ func TestAssignWithDamagedInput(t *testing.T) {
 		got := list.Assign(extraData(string(workflow), hint), "")
 		if id := shots.WorkflowID(got.Key); len(got.Key) > 200 || id != "own" && id != "" {
 			t.Fatalf("%s with %s gets the key %q", workflow, hint, got.Key)
+		}
+	}
+}
+
+func TestOfficialTemplatesAreNamedWithoutAHint(t *testing.T) {
+	x := index()
+	x.Opened("ann", "video_wan", []byte(graph("shared", "a fox", "wan.safetensors")), 1)
+	x.Opened("ann", "video_ltx", []byte(graph("shared", "a fox", "ltx.safetensors")), 2)
+	queued := extraData(graph("shared", "edited", "wan.safetensors"), "null")
+	if got, want := x.Of(t.Context(), "ann").Assign(queued, ""), (shots.Shot{Key: "shared::name:video_wan", Name: "video_wan"}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+	if got := x.Of(t.Context(), "bob").Assign(queued, ""); got.Name != "" {
+		t.Errorf("another user's job is named %q", got.Name)
+	}
+}
+
+func TestShotsOutliveTheirFiles(t *testing.T) {
+	table := jobs.New()
+	for i, job := range []jobs.Submit{
+		{WorkflowID: "own", Title: "Shot 1"},
+		{WorkflowID: "own::copy:20", Title: "Shot 2"},
+		{WorkflowID: "wan::name:video_wan", Title: "video_wan"},
+		{WorkflowID: "unsaved", Title: shots.UnsavedTitle},
+		{WorkflowID: "legacy", Title: "flux.safetensors"},
+	} {
+		job.ID, job.Body = jobs.ID{User: "ann", Prompt: fmt.Sprint("p", i)}, []byte("body")
+		apply, _, err := table.Plan(&job, 100)
+		if err != nil {
+			t.Fatal(err)
+		}
+		apply()
+	}
+	saved := func(name, id string, created int64) userdata.Source {
+		return source(userdata.OriginUser, name, created, graph(id, "", ""))
+	}
+	for name, tc := range map[string]struct {
+		saved     userdata.Source
+		key, name string
+	}{
+		"deleted, with a later copy": {saved("Copy", "own", 200), "own", "Shot 1"},
+		"renamed":                    {saved("Renamed", "own", 10), "own", "Renamed"},
+		"copy overwritten":           {saved("Shot 2", "own", 200), "own::copy:20", "Shot 2"},
+		"saved under its tab's name": {saved("video_wan", "wan", 200), "wan::name:video_wan", "video_wan"},
+		"saved for the first time":   {saved("First", "unsaved", 200), "unsaved", "First"},
+		"run by an earlier release":  {saved("First", "legacy", 200), "legacy", "First"},
+	} {
+		list := shots.New(shots.Config{
+			Takes:   func(func(*takes.Table, *files.Table)) {},
+			Jobs:    func(read func(*jobs.Table)) { read(table) },
+			Sources: func(cluster.User) []userdata.Source { return []userdata.Source{tc.saved} },
+		}).Of(t.Context(), "ann")
+		if got := list.Lookup(tc.key, "").Name; got != tc.name {
+			t.Errorf("%s: the shot is named %q, want %q", name, got, tc.name)
+		}
+		next := list.Assign(extraData(graph(shots.WorkflowID(tc.key), "", ""), "null"), "")
+		if continues := next.Key == tc.key; continues != (tc.saved.Name == tc.name) {
+			t.Errorf("%s: the next job is filed under %+v", name, next)
 		}
 	}
 }

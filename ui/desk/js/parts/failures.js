@@ -15,7 +15,7 @@ import { clock, count, day } from "./words.js";
 const maxShown = 3;
 
 /**
- * Draws the newest failures.
+ * Draws the failures, all but the newest few collapsed.
  * @param {Failure[]} all
  * @param {() => void} changed Called after a failure was retried, dismissed or restored.
  * @returns {HTMLElement}
@@ -32,16 +32,16 @@ export function failures(all, changed) {
   /** @type {(f: Failure) => Promise<void>} */
   const retry = (f) => send(`failures/${encodeURIComponent(f.prompt_id)}/retry`, {}, () => toast(`${f.title} is queued again.`));
 
-  const rows = all.slice(0, maxShown).map((f) => el("div.notice.failure", { "data-tone": "bad", role: "status" },
+  const rows = all.map((f) => el("div.notice.failure", { "data-tone": "bad", role: "status" },
     icon("alert"),
     el("p", el("b", `${f.title} failed.`), " ", f.reason, f.detail && el("span.detail", f.detail)),
     el("time", day(f.at) === "Today" ? clock(f.at) : `${day(f.at)}, ${clock(f.at)}`),
     button("Retry", { icon: "retry", label: `Retry ${f.title}`, press: () => retry(f) }),
     button("Dismiss", { look: "plain", label: `Dismiss ${f.title}`, press: () => dismiss([f]) })));
-  const older = all.length - rows.length;
+  const earlier = rows.splice(maxShown);
   return el("section.failures", { "aria-label": "Failed jobs" }, rows,
-    all.length > 1 && el("div.line",
-      el("p.quiet.grow", older > 0 && `${count(older, "earlier job")} also failed.`),
+    earlier.length > 0 && el("details", el("summary", `${count(earlier.length, "earlier job")} also failed`), el("div.failures", earlier)),
+    all.length > 1 && el("div.line", el("span.grow"),
       button("Dismiss all", { look: "plain", press: () => dismiss(all) })));
 }
 

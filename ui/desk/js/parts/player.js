@@ -1,6 +1,6 @@
 // One take at full size, or two against each other.
 import { $, button, el, icon, link } from "./dom.js";
-import { address } from "./file.js";
+import { downloadLink } from "./file.js";
 import { Film } from "./film.js";
 import { Medium } from "./medium.js";
 import { differences, facts, marked, origin } from "./differ.js";
@@ -172,7 +172,7 @@ class Player {
       b ? el("span.choices", { role: "group", "aria-label": "Compare by" }, ways.map((one) => this.choice(...one))) : this.markers(a),
       button(b ? "End compare" : "Compare",
         { icon: "compare", class: "button comparer", label: b ? "End compare" : "Compare with another take", press: () => this.compare() }),
-      !b && link("Download", address(a), { icon: "save", class: "button getter", download: a.file.filename, "aria-label": "Download" }));
+      !b && link("Download", downloadLink(a).href, { icon: "save", class: "button getter", download: downloadLink(a).download, "aria-label": "Download" }));
   }
 
   choice(way, words) {
@@ -225,11 +225,11 @@ class Player {
     if (this.side.contains(document.activeElement) && document.activeElement.matches("textarea")) return;
     const of = (take) => facts(take, this.more.get(take), this.medium(take).seen);
     if (b) {
-      const { differ, same } = differences(of(a), of(b));
+      const { differ, same } = differences(of(a), of(b), this.more.get(a)?.nodes, this.more.get(b)?.nodes);
       this.redraw(this.side, el("h2", "What differs"),
         differ.map(([name, x, y]) => el("section", el("h3", name),
           el("p", el("b", "A "), this.words(name, x, y)), el("p", el("b", "B "), this.words(name, y, x)))),
-        el("p.quiet", differ.length ? same.length > 0 && `The same in both: ${same.join(", ")}.` : "Nothing that is known of how they were made."),
+        el("p.quiet", differ.length ? same.length > 0 && `The same in both: ${same.join(", ")}.` : "No differences in the recorded settings."),
         this.note("Note on A", a), this.note("Note on B", b));
       return;
     }
@@ -245,7 +245,7 @@ class Player {
 
   words(name, text, other) {
     if (!text) return el("span.quiet", "none");
-    return name.startsWith("Prompt") && other ? marked(text, other) : text;
+    return /prompt|: Text$/i.test(name) && other ? marked(text, other) : text;
   }
 
   note(words, take) {
