@@ -127,6 +127,9 @@ func jobCure(f *jobs.Failure) string {
 	if strings.Contains(f.Type, "OutOfMemory") {
 		return cure.SmallerJob.Say()
 	}
+	if strings.HasPrefix(string(f.Message), string(jobs.Because(jobs.WhyInputTooLarge))) {
+		return cure.RaiseUploadMax.Say()
+	}
 	switch f.Type {
 	case "worker_lost":
 		return cure.LostWorker.Say()

@@ -33,6 +33,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
+	"github.com/ahelme/comfyume/roles/gpu/transfer"
 	"github.com/ahelme/comfyume/roles/gpu/turns"
 	"github.com/ahelme/comfyume/roles/library"
 )
@@ -45,6 +46,7 @@ type Fleet struct {
 	log     *slog.Logger
 	meter   *meter
 	proxies *proxies.Maker
+	footage *transfer.FootageCache
 	library *library.Library // nil without folders of models
 	own     []string         // the folder of people's own models, if it is one by itself
 	dog     *watchdog
@@ -134,8 +136,10 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		cfg.Version = "" // the workshop may have moved on
 	}
 	w.join(&cfg, n.Self.Name)
+	cfg.Footage.Cache = f.footage
 	if w.process != nil {
 		cfg.Process, cfg.Dial = w.process, w.process.Dial
+		cfg.Footage.InputDir = transfer.InputDir(w.process.InputDir())
 	}
 	if n.Core != nil {
 		cfg.Await = f.await

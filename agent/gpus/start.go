@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
+	"github.com/ahelme/comfyume/roles/gpu/transfer"
 	"github.com/ahelme/comfyume/roles/library"
 	"github.com/ahelme/comfyume/roles/sketch"
 )
@@ -33,6 +34,8 @@ type Leader interface {
 // fleet start the others.
 func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(library.Config) *library.Library, leader Leader) (*Fleet, error) {
 	f := &Fleet{cfg: cfg, node: n, proxies: proxies.New(cfg.ComfyUIUser), log: cfg.Logger.With("component", "gpus")}
+	// A core node may store the workshop's only copy of a blob.
+	f.footage = transfer.NewFootageCache(transfer.FootageCacheConfig{Store: n.Blobs, RemoveBlobs: n.Core == nil, Logger: f.log})
 	if !proxies.Films() {
 		f.log.Info("ffmpeg is not installed here, so pages cannot show ProRes and EXR results: apt-get install ffmpeg")
 	}
@@ -59,6 +62,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		}
 		stack.Run("worker "+string(w.id), w.gpu.Run)
 	}
+	stack.Run("footage cache", f.footage.Run)
 	stack.Run("GPU sensors", f.sense)
 	if cfg.Starts() {
 		f.keeper = software.New(cfg, leader.Report)

@@ -121,6 +121,7 @@ const (
 	LostWorker     Cure = "Look at GPUs and workers; when one is idle again: *Retry*."
 	PaidService    Cure = "Check with the paid service whether it ran; then *Retry*."
 	UploadAgain    Cure = "They need to upload the file again and queue the workflow again."
+	RaiseUploadMax Cure = "Restart that machine's ComfyUI with --max-upload-size 10240, and raise the limit of any proxy in front of it; then *Retry*."
 	FreeKeepers    Cure = "Free space on the machines that keep files; then *Retry*."
 	UpgradeComfyUI Cure = "Upgrade ComfyUI on that machine."
 	CompareNodes   Cure = "The GPU machine's ComfyUI rejects the workflow: compare its nodes and models with the workflow's."

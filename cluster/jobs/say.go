@@ -83,6 +83,7 @@ const (
 	WhyFolderRenamed Code = "folder-renamed"
 	WhyInputMissing  Code = "input-missing"
 	WhyInputRefused  Code = "input-refused"
+	WhyInputTooLarge Code = "input-too-large"
 	WhyTooOld        Code = "too-old"
 	WhyRefused       Code = "refused"
 	WhyUnexplained   Code = "unexplained"
@@ -136,6 +137,7 @@ var sentences = map[Code]string{
 	WhyFolderMissing: "The folder %q is none of your inputs, or is empty. Upload its files first.",
 	WhyFolderRenamed: "ComfyUI took %q of the folder %q under another name, by which its nodes do not find it. Give it a plain name.",
 	WhyInputMissing:  "The input file %q is not stored any more. Upload it again.",
+	WhyInputTooLarge: "The input file %q is over this GPU's upload limit. Ask your instructor to raise ComfyUI's --max-upload-size, or use a smaller file.",
 	WhyInputRefused:  "ComfyUI did not take the input file %q (answer %s). It may be too large.",
 	WhyTooOld:        "This ComfyUI is too old: it does not accept prompt ids. Version 0.3.45 or newer is needed.",
 	WhyRefused:       "ComfyUI did not take this workflow (answer %s).",

@@ -75,6 +75,7 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 	}
 	a.Carrier = transfer.Carrier{
 		Client: w.client, Blobs: w.cfg.Blobs, Depot: w.cfg.Depot, Lease: as.Lease, Lost: w.cfg.Patience.Lost, Backoff: w.cfg.Patience.Backoff,
+		Footage: w.cfg.Footage, AwaitEarlierJobs: a.awaitEarlier,
 		Stopping: a.stopping, Enter: a.enter, Log: w.log.With("user", as.Row.ID.User, "job", as.Row.ID.Prompt),
 	}
 	a.in = wire.NewInbox(id, a.lastHeard)

@@ -162,6 +162,16 @@ func (a *attempt) earlier(counts func(*attempt) bool) (out []*attempt) {
 	return out
 }
 
+// awaitEarlier waits until all earlier attempts are over.
+func (a *attempt) awaitEarlier(ctx context.Context) error {
+	for _, b := range a.earlier(func(*attempt) bool { return true }) {
+		if err := until(ctx, b.left); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // idle waits for a while, no longer than the newest job takes.
 func (w *Worker) idle(ctx context.Context, p *outcome.Pause) {
 	w.mu.Lock()

@@ -94,6 +94,7 @@ type Config struct {
 	// that Blobs is such a machine's.
 	Depot   transfer.Depot
 	Proxies transfer.MakeProxies // nil: results get none
+	Footage transfer.Footage     // the zero value uploads large inputs and leaves them there
 	// Secrets asks the gateway that took a submit in for the user's tokens; false
 	// when they are gone. Nil means that they always are.
 	Secrets func(ctx context.Context, l jobs.Lease) (map[string]string, bool, error)
@@ -206,6 +207,11 @@ func New(cfg Config) (*Worker, error) {
 	client, err := client.New(client.Config{BaseURL: cfg.URL, Dial: cfg.Dial, Logger: log})
 	if err != nil {
 		return nil, fmt.Errorf("start a GPU worker: %w", err)
+	}
+	if dir := cfg.Footage.InputDir; dir != "" {
+		if err := dir.RemoveStaged(); err != nil {
+			log.Warn("removing inputs of earlier jobs", "err", err)
+		}
 	}
 	w := &Worker{cfg: cfg, log: log, client: client, rooms: names.NewRooms(cfg.Key, cfg.ID), turn: make(chan struct{}, 1)}
 	w.reader.doubt = make(chan struct{}, 1)

@@ -35,12 +35,13 @@ type Config struct {
 // Client makes ComfyUI's HTTP calls and opens its socket. It keeps no state
 // between calls and is safe for concurrent use.
 type Client struct {
-	base *url.URL // without credentials
-	sign string   // the Authorization header, "" = none
-	dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	http *http.Client
-	log  *slog.Logger
-	idle time.Duration
+	base    *url.URL // without credentials
+	sign    string   // the Authorization header, "" = none
+	dial    func(ctx context.Context, network, addr string) (net.Conn, error)
+	http    *http.Client
+	uploads *http.Client // waits longer for the response
+	log     *slog.Logger
+	idle    time.Duration
 }
 
 // New checks the configuration; it makes no call.
@@ -53,7 +54,7 @@ func New(cfg Config) (*Client, error) {
 	if c.dial == nil {
 		c.dial = (&net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}).DialContext
 	}
-	c.http = c.newHTTP()
+	c.http, c.uploads = c.newHTTP(2*time.Minute), c.newHTTP(savingUpload)
 	if c.log == nil {
 		c.log = slog.New(slog.DiscardHandler)
 	}

@@ -57,7 +57,7 @@ func (c *Client) Upload(ctx context.Context, to comfy.Upload, from io.Reader) (c
 		return comfy.FileItem{}, err
 	}
 	req.Header.Set("Content-Type", form.FormDataContentType())
-	resp, err := c.http.Do(req)
+	resp, err := c.uploads.Do(req)
 	if err != nil {
 		return comfy.FileItem{}, fmt.Errorf("upload %s: %w", to.Name, err)
 	}

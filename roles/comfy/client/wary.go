@@ -26,6 +26,8 @@ const (
 	// wholeAnswer bounds a call from its first byte to its last. Files that jobs
 	// made are not bound by it.
 	wholeAnswer = 5 * time.Minute
+	// savingUpload bounds the wait after an upload: ComfyUI copies the file, up to 10 GB, before it responds.
+	savingUpload = 20 * time.Minute
 )
 
 // largest is how much is read of the answer at a path.
@@ -58,7 +60,7 @@ func parseAddress(text string) (base *url.URL, sign string, err error) {
 
 // newHTTP makes a client without a total timeout, for files stream through it.
 // A server that loads a model may not answer for tens of seconds.
-func (c *Client) newHTTP() *http.Client {
+func (c *Client) newHTTP(responseTimeout time.Duration) *http.Client {
 	return &http.Client{
 		// An answer that sends us elsewhere is an answer like any other: followed, it
 		// would make this machine ask its cloud's metadata server, or its own site.
@@ -68,7 +70,7 @@ func (c *Client) newHTTP() *http.Client {
 			DialContext:            c.dial,
 			MaxIdleConnsPerHost:    8,
 			IdleConnTimeout:        30 * time.Second,
-			ResponseHeaderTimeout:  2 * time.Minute,
+			ResponseHeaderTimeout:  responseTimeout,
 			MaxResponseHeaderBytes: maxHeader,
 		},
 	}

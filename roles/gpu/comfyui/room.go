@@ -40,6 +40,9 @@ func (p *Process) command(paths string) sandbox.Config {
 	return sandbox.Config{Name: c.Name, Args: args, Dir: c.Dir, Env: env, Home: c.Work, User: user}
 }
 
+// InputDir is the folder from which this ComfyUI reads inputs.
+func (p *Process) InputDir() string { return filepath.Join(p.cfg.Work, "input") }
+
 // takes reports whether this version of ComfyUI knows an argument: it refuses others.
 func (p *Process) takes(argument string) bool {
 	known, err := os.ReadFile(filepath.Join(p.cfg.Dir, "comfy", "cli_args.py"))

@@ -59,6 +59,9 @@ func (r Rooms) of(u cluster.User) string {
 	return hex.EncodeToString(mac.Sum(nil)[:12]) + "-" + string(u)
 }
 
+// InputFolders is a glob pattern for all users' input folders, below ComfyUI's own.
+const InputFolders = private.Folder + "/*/in"
+
 func (r Rooms) inputs(u cluster.User) string { return path.Join(private.Folder, r.of(u), "in") }
 
 // Saved is the folder, below one of ComfyUI's, of what stays there for a user's later jobs.

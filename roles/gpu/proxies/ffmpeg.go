@@ -3,7 +3,6 @@ package proxies
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -90,38 +89,9 @@ func (b *bench) lay(ctx context.Context, ref blob.Ref) error {
 }
 
 func (b *bench) picture(ctx context.Context) (made files.Proxies, err error) {
-	if made.Poster, err = b.still(ctx, files.PosterSide); err == nil {
-		made.Proxy, err = b.still(ctx, proxySide)
+	if made.Poster, err = b.still(ctx, fit(files.PosterSide)); err == nil {
+		made.Proxy, err = b.still(ctx, fit(proxySide))
 	}
-	return made, err
-}
-
-func (b *bench) film(ctx context.Context, size int64) (made files.Proxies, err error) {
-	var facts struct {
-		Streams []struct {
-			Codec  string `json:"codec_name"`
-			Pixels string `json:"pix_fmt"`
-		}
-		Format struct {
-			Seconds float64 `json:"duration,string"`
-		}
-	}
-	said, err := b.run(ctx, "ffprobe", "-v", "quiet", "-select_streams", "v:0", "-show_entries", "stream=codec_name,pix_fmt:format=duration", "-of", "json")
-	if err != nil || json.Unmarshal(said, &facts) != nil || len(facts.Streams) == 0 {
-		return made, cmp.Or(err, errors.New("it has no picture"))
-	}
-	if made.Poster, err = b.still(ctx, files.PosterSide); err != nil {
-		return made, err
-	}
-	made.Millis = max(1, int64(min(facts.Format.Seconds, 1e6)*1000))
-	s := facts.Streams[0]
-	plays := slices.Contains([]string{"h264", "vp8", "vp9"}, s.Codec) && s.Pixels == "yuv420p" && (b.format == "mov" || b.format == "matroska")
-	if plays && size <= heavy {
-		return made, nil
-	}
-	// Every frame stays, so that frame 17 is the original's; a key frame each twelve makes steps quick.
-	made.Proxy, err = b.write(ctx, "-map", "0:v:0", "-map", "0:a:0?", "-vf", fit(proxySide), "-c:v", "libx264", "-preset", "veryfast",
-		"-crf", "20", "-g", "12", "-pix_fmt", "yuv420p", "-c:a", "aac", "-ac", "2", "-movflags", "+faststart", "-f", "mp4")
 	return made, err
 }
 
@@ -129,8 +99,8 @@ func fit(side int) string {
 	return fmt.Sprintf("scale='min(%d,iw)':'min(%[1]d,ih)':force_original_aspect_ratio=decrease:force_divisible_by=2", side)
 }
 
-func (b *bench) still(ctx context.Context, side int) (blob.Ref, error) {
-	return b.write(ctx, "-frames:v", "1", "-vf", fit(side), "-pix_fmt", "yuvj420p", "-q:v", "3", "-f", "mjpeg")
+func (b *bench) still(ctx context.Context, filters string) (blob.Ref, error) {
+	return b.write(ctx, "-frames:v", "1", "-vf", filters, "-pix_fmt", "yuvj420p", "-q:v", "3", "-f", "mjpeg")
 }
 
 // write has ffmpeg make a file, and keeps it.

@@ -56,6 +56,9 @@ type Carrier struct {
 	Backoff  time.Duration // the first pause before another try
 	Stopping func() bool   // whether the job was cancelled
 	Log      *slog.Logger
+	Footage  Footage
+	// AwaitEarlierJobs returns when the worker's earlier jobs are over. Nil means that there are none.
+	AwaitEarlierJobs func(context.Context) error
 	// Enter enters stored files and returns the user's names in the same order.
 	Enter func(ctx context.Context, out []files.NewOutput) ([]files.Place, error)
 
@@ -63,18 +66,25 @@ type Carrier struct {
 	entered []files.NewOutput
 	held    map[blob.Ref]blob.File // see hold
 	keys    map[string]int         // items named so far
+
+	ranking        ranking          // of the results that were offered to hold
+	heldCount      map[priority]int // how many of them are held
+	releaseFootage []func()         // called by LetGo
 }
 
 // BringThere uploads one file under a name, with patience for a ComfyUI that is
 // away, and returns how the graph has to name it. done is what was uploaded over this
 // connection, nil when that is not to be noted.
 func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in jobs.Input, folder, name string) (string, error) {
-	patience := time.Now().Add(c.Lost)
+	var patience time.Time // counted from the first failure: a large file may have been under way for long
 	pause := outcome.NewPause(c.Backoff)
 	for {
 		value, err := c.Upload(ctx, done, in, folder, name)
 		if err == nil {
 			return value, nil
+		}
+		if patience.IsZero() {
+			patience = time.Now().Add(c.Lost)
 		}
 		var status *client.StatusError
 		switch code := cluster.CodeOf(err); {
@@ -84,6 +94,8 @@ func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in job
 			return "", outcome.ErrStopped
 		case code == cluster.NotFound:
 			return "", outcome.Refuse("input_missing", jobs.WhyInputMissing, in.Name)
+		case errors.As(err, &status) && status.Status == http.StatusRequestEntityTooLarge:
+			return "", outcome.Refuse("input_refused", jobs.WhyInputTooLarge, in.Name)
 		case errors.As(err, &status) && status.Status < 500:
 			return "", outcome.Refuse("input_refused", jobs.WhyInputRefused, in.Name, status.Status)
 		case time.Now().After(patience):
@@ -99,6 +111,9 @@ func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in job
 
 // Upload brings a file there unless done says that this connection has done so before.
 func (c *Carrier) Upload(ctx context.Context, done map[string]string, in jobs.Input, folder, name string) (string, error) {
+	if in.Size >= minFootage && folder != comfy.Held {
+		return c.uploadFootage(ctx, done, in, folder, name)
+	}
 	key := folder + "/" + name
 	if value, ok := done[key]; ok && folder != comfy.Held { // of those it keeps the newest only
 		return value, nil
@@ -111,18 +126,29 @@ func (c *Carrier) Upload(ctx context.Context, done map[string]string, in jobs.In
 		return "", err
 	}
 	defer file.Close()
-	ctx, moving, end := whileMoving(ctx)
-	defer end()
-	got, err := c.Client.Upload(ctx, comfy.Upload{Name: name, Subfolder: folder, Type: "input", Overwrite: true}, moving(file))
+	value, err := sendInput(ctx, c.Client, folder, name, file)
 	if err != nil {
-		return "", fmt.Errorf("upload an input: %w", err)
+		return "", err
 	}
-	// The name is ComfyUI's word: it can be another than was asked for.
-	value := path.Join(strings.ReplaceAll(got.Subfolder, `\`, "/"), got.Filename)
 	if done != nil { // nil while the connection is being made anew: then all is brought once more
 		done[key] = value
 	}
 	return value, nil
+}
+
+// slowestDisk is the lowest rate, in bytes per second, at which ComfyUI is expected to save an upload.
+const slowestDisk = 10 << 20
+
+// sendInput uploads content to ComfyUI's input folder and returns how a graph has to name it.
+func sendInput(ctx context.Context, comfyUI *client.Client, folder, name string, content io.Reader) (string, error) {
+	ctx, moving, end := whileMoving(ctx)
+	defer end()
+	got, err := comfyUI.Upload(ctx, comfy.Upload{Name: name, Subfolder: folder, Type: "input", Overwrite: true}, moving(content))
+	if err != nil {
+		return "", fmt.Errorf("upload an input: %w", err)
+	}
+	// The name is ComfyUI's word: it can be another than was asked for.
+	return path.Join(strings.ReplaceAll(got.Subfolder, `\`, "/"), got.Filename), nil
 }
 
 // longestStill is how long a transfer may stand still: Python can be busy for
@@ -130,14 +156,19 @@ func (c *Carrier) Upload(ctx context.Context, done map[string]string, in jobs.In
 const longestStill = 2 * time.Minute
 
 // whileMoving ends a transfer when nothing has moved for too long. There is no
-// limit on the whole: files may be large.
+// limit on the whole: files may be large. After the last byte, the receiver also gets time to save them.
 func whileMoving(ctx context.Context) (_ context.Context, moving func(io.Reader) io.Reader, end func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(longestStill, func() { cancel(errors.New("the transfer stands still")) })
 	moving = func(r io.Reader) io.Reader {
+		var total int64
 		return readerFunc(func(p []byte) (int, error) {
 			n, err := r.Read(p)
-			if n > 0 {
+			total += int64(n)
+			switch {
+			case errors.Is(err, io.EOF):
+				timer.Reset(longestStill + time.Duration(total/slowestDisk)*time.Second)
+			case n > 0:
 				timer.Reset(longestStill)
 			}
 			return n, err

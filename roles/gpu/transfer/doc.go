@@ -2,6 +2,7 @@
 // kept, with patience for a machine that is away.
 //
 //	carrier.go  one file, up or down
+//	footage.go  large inputs; inputdir.go writes them directly and footagecache.go removes them
 //	results.go  the files of a node's output, under the user's names
-//	proxies.go  their posters and proxies
+//	proxies.go  their posters and proxies; priority.go decides which come first
 package transfer

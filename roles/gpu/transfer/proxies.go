@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -12,70 +13,111 @@ import (
 // MakeProxies puts what pages show in place of a result into blobs; proxies.Maker has one.
 type MakeProxies func(ctx context.Context, blobs blob.Store, of files.NewOutput) (files.Proxies, error)
 
-// How long the end of a job waits for proxies: one may take a while, but a batch of hundreds of
-// pictures gets posters for the first only.
+// These bound how long the end of a job waits for posters and proxies.
 const (
-	beginProxiesFor = 5 * time.Second
-	proxiesWithin   = time.Minute
+	proxiesWithin = time.Minute      // shared by all results
+	posterWithin  = 20 * time.Second // for each video and first image, even after the shared time is spent
+	laterImageFor = 5 * time.Second  // later images of a batch are started for this long
+	keepWithin    = 2 * time.Minute  // for storing what was made of one result
 )
 
-// AddProxies gives the saved results their posters and proxies. It is for when the GPU is free and
-// pages have the results. Nothing depends on it, so what goes wrong is only logged.
+// maxPerPriority bounds how many results of each priority one job holds open and converts.
+const maxPerPriority = 100
+
+// AddProxies gives the saved results their posters and proxies: first every video, then the first
+// image of each series, then as many other images as time allows. It is for when the GPU is free
+// and pages have the results. Nothing depends on it, so what goes wrong is only logged.
 func (c *Carrier) AddProxies(ctx context.Context, maker MakeProxies) {
-	making, cancel := context.WithTimeout(ctx, proxiesWithin)
-	defer cancel()
-	keeping, cancel := context.WithTimeout(ctx, 2*proxiesWithin)
-	defer cancel()
-	began := time.Now()
-	var with []files.NewOutput
+	if maker == nil {
+		return
+	}
+	ranks, queues := ranking{}, map[priority][]files.NewOutput{}
 	for _, o := range c.entered {
-		if maker == nil || o.Area != files.Output || c.Stopping() || time.Since(began) > beginProxiesFor {
+		if o.Area != files.Output {
 			continue
 		}
-		var err error
-		if o.Proxies, err = maker(making, heldStore{c.Blobs, c.held}, o); err != nil {
-			c.Log.Info("a result has no poster or proxy", "item", o.Item, "err", err)
+		if p := ranks.add(o); len(queues[p]) < maxPerPriority {
+			queues[p] = append(queues[p], o)
 		}
-		for _, ref := range o.Proxies.Refs() {
-			if err := c.Depot.Keep(keeping, c.Lease, ref); err != nil {
-				c.Log.Info("a poster or proxy was not kept", "item", o.Item, "err", err)
-				o.Proxies = files.Proxies{}
-			}
+	}
+	deadline := time.Now().Add(proxiesWithin)
+	var with []files.NewOutput
+	add := func(o files.NewOutput, within time.Duration) {
+		if c.Stopping() || ctx.Err() != nil {
+			return
 		}
-		if o.Proxies.Poster != "" {
+		if o.Proxies = c.makeProxies(ctx, maker, o, within); o.Proxies.Poster != "" {
 			with = append(with, o)
+		}
+	}
+	for _, o := range slices.Concat(queues[videoResult], queues[firstImage]) {
+		add(o, max(time.Until(deadline), posterWithin))
+	}
+	began := time.Now()
+	for _, o := range queues[laterImage] {
+		if !ranks.isLongSequence(o) && time.Since(began) <= laterImageFor && time.Now().Before(deadline) {
+			add(o, time.Until(deadline))
 		}
 	}
 	if len(with) == 0 {
 		return
 	}
-	if _, err := c.Enter(keeping, with); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, keepWithin)
+	defer cancel()
+	if _, err := c.Enter(ctx, with); err != nil {
 		c.Log.Info("posters and proxies were not entered", "err", err)
 	}
 }
 
-// maxHeld bounds the open files of one job.
-const maxHeld = 100
+// makeProxies makes and stores the poster and proxy of one result. A proxy that fails does not cost the poster.
+func (c *Carrier) makeProxies(ctx context.Context, maker MakeProxies, o files.NewOutput, within time.Duration) files.Proxies {
+	making, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	made, err := maker(making, heldStore{c.Blobs, c.held}, o)
+	if err != nil {
+		c.Log.Info("a result has no poster or proxy", "item", o.Item, "err", err)
+	}
+	keeping, cancel := context.WithTimeout(ctx, keepWithin)
+	defer cancel()
+	for _, ref := range made.Refs() {
+		if err := c.Depot.Keep(keeping, c.Lease, ref); err != nil {
+			c.Log.Info("a poster or proxy was not kept", "item", o.Item, "err", err)
+			if ref == made.Poster {
+				return files.Proxies{}
+			}
+			made.Proxy = ""
+		}
+	}
+	return made
+}
 
 // hold keeps a result open for AddProxies: a GPU-only machine removes it as soon as another keeps it.
-func (c *Carrier) hold(ctx context.Context, ref blob.Ref) {
-	if c.held == nil {
-		c.held = map[blob.Ref]blob.File{}
-	}
-	if c.held[ref] != nil || len(c.held) >= maxHeld {
+func (c *Carrier) hold(ctx context.Context, o files.NewOutput) {
+	if o.Area != files.Output {
 		return
 	}
-	if f, err := c.Blobs.Open(ctx, ref); err == nil {
-		c.held[ref] = f
+	if c.held == nil {
+		c.held, c.ranking, c.heldCount = map[blob.Ref]blob.File{}, ranking{}, map[priority]int{}
+	}
+	p := c.ranking.add(o)
+	if c.held[o.Ref] != nil || c.heldCount[p] >= maxPerPriority {
+		return
+	}
+	if f, err := c.Blobs.Open(ctx, o.Ref); err == nil {
+		c.held[o.Ref] = f
+		c.heldCount[p]++
 	}
 }
 
-// LetGo closes the job's results. It must be called when the job is over.
+// LetGo closes the job's results and releases its footage. It must be called when the job is over.
 func (c *Carrier) LetGo() {
 	for _, f := range c.held {
 		_ = f.Close() // only read
 	}
-	c.held = nil
+	for _, release := range c.releaseFootage {
+		release()
+	}
+	c.held, c.releaseFootage = nil, nil
 }
 
 // heldStore also opens what is held.

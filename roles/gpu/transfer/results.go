@@ -50,11 +50,12 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 		if err != nil {
 			return nil, fmt.Errorf("fetch an output of node %s: %w", node, err)
 		}
-		if err := c.secure(ctx, d, node, ref); err != nil {
+		result := files.NewOutput{Item: c.key(node, f), Area: area, Sub: cleanSub(d.Undo.Sub(f.Item.Subfolder)), Name: baseName(f.Item.Filename), Ref: ref, Size: size}
+		if err := c.secure(ctx, d, node, result); err != nil {
 			return nil, fmt.Errorf("keep an output of node %s: %w", node, err)
 		}
 		items = append(items, f.Item)
-		fresh = append(fresh, files.NewOutput{Item: c.key(node, f), Area: area, Sub: cleanSub(d.Undo.Sub(f.Item.Subfolder)), Name: baseName(f.Item.Filename), Ref: ref, Size: size})
+		fresh = append(fresh, result)
 	}
 	if len(fresh) > 0 {
 		if c.Placed == nil {
@@ -77,9 +78,9 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 
 // secure has a result kept by a machine that counts, with patience for one that
 // is away.
-func (c *Carrier) secure(ctx context.Context, d *names.Draft, node string, ref cluster.Ref) error {
-	c.hold(ctx, ref)
-	err := outcome.Insist(ctx, outcome.NewPause(c.Backoff), func(ctx context.Context) error { return c.Depot.Keep(ctx, c.Lease, ref) })
+func (c *Carrier) secure(ctx context.Context, d *names.Draft, node string, result files.NewOutput) error {
+	c.hold(ctx, result)
+	err := outcome.Insist(ctx, outcome.NewPause(c.Backoff), func(ctx context.Context) error { return c.Depot.Keep(ctx, c.Lease, result.Ref) })
 	if cluster.CodeOf(err) == cluster.NoSpace {
 		return noSpace(d, node)
 	}

@@ -1,4 +1,5 @@
 """SketchSlow for a real ComfyUI: it reports steps through the callback that samplers use, without a model."""
+import time
 from types import SimpleNamespace
 
 import torch
@@ -20,6 +21,7 @@ class SketchSlow:
         callback = latent_preview.prepare_callback(model, steps)
         latent = torch.zeros(1, 4, 8, 8)
         for step in range(steps):
+            time.sleep(seconds / steps)
             callback(step, latent, latent, steps)
         return (image,)
 

@@ -1,0 +1,120 @@
+package proxies_test
+
+import (
+	"bytes"
+	"image/jpeg"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gpu/proxies"
+	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+)
+
+func TestMain(m *testing.M) {
+	sandbox.Main()
+	os.Exit(m.Run())
+}
+
+// convert returns the poster of a file in testdata and the path of its proxy.
+func convert(t *testing.T, name string) (poster []byte, proxy string) {
+	t.Helper()
+	if !proxies.Films() {
+		t.Skip("ffmpeg is not installed")
+	}
+	store, err := blob.OpenDir(blob.DirConfig{Path: t.TempDir(), MinFree: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := os.ReadFile(filepath.Join("testdata", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ref, size, err := store.Put(t.Context(), bytes.NewReader(source), -1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	made, err := proxies.New("").Make(t.Context(), store, files.NewOutput{Name: name, Ref: ref, Size: size})
+	if err != nil {
+		t.Fatal(err)
+	}
+	read := func(ref blob.Ref) []byte {
+		f, err := store.Open(t.Context(), ref)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		content, err := io.ReadAll(f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return content
+	}
+	proxy = filepath.Join(t.TempDir(), "proxy.mp4")
+	if err := os.WriteFile(proxy, read(made.Proxy), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return read(made.Poster), proxy
+}
+
+func output(t *testing.T, program, input string, args ...string) []byte {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), program, append([]string{"-v", "error", "-i", input}, args...)...).Output()
+	if err != nil {
+		t.Fatalf("%s: %v", program, err)
+	}
+	return out
+}
+
+// checkBars compares an image of the test clips with their colour bars in SDR, as ffmpeg's zscale converts them.
+func checkBars(t *testing.T, what string, encoded []byte) {
+	t.Helper()
+	img, err := jpeg.Decode(bytes.NewReader(encoded))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for bar, want := range [][3]int{{102, 102, 102}, {190, 190, 190}, {191, 191, 0}, {0, 191, 32}, {191, 0, 191}, {191, 0, 0}} {
+		r, g, b, _ := img.At(img.Bounds().Dx()*(4*bar+1)/28, img.Bounds().Dy()/4).RGBA()
+		got := [3]int{int(r >> 8), int(g >> 8), int(b >> 8)}
+		for i := range got {
+			tolerance := 10
+			if want[i] < 50 { // gamma magnifies compression noise in a dark channel
+				tolerance = 25
+			}
+			if diff := got[i] - want[i]; diff < -tolerance || diff > tolerance {
+				t.Errorf("%s: bar %d is %v, want %v", what, bar, got, want)
+				break
+			}
+		}
+	}
+}
+
+func TestPostersAndProxiesHaveTheSourceColours(t *testing.T) {
+	for _, name := range []string{"hlg.mov", "pq.mov", "bt709.mov"} {
+		t.Run(name, func(t *testing.T) {
+			poster, proxy := convert(t, name)
+			checkBars(t, "poster", poster)
+			checkBars(t, "proxy", output(t, "ffmpeg", proxy, "-frames:v", "1", "-vf", "format=rgb24", "-q:v", "2", "-f", "mjpeg", "-"))
+			tags := output(t, "ffprobe", proxy, "-select_streams", "v", "-show_entries", "stream=color_space,color_transfer,color_primaries", "-of", "csv=p=0")
+			if got := strings.TrimSpace(string(tags)); got != "bt709,bt709,bt709" {
+				t.Errorf("the proxy is tagged %s", got)
+			}
+		})
+	}
+}
+
+func TestProxyOfVariableRateVideoKeepsItsFrames(t *testing.T) {
+	_, proxy := convert(t, "vfr.mov")
+	times := func(path string) []string {
+		return strings.Fields(string(output(t, "ffprobe", path, "-select_streams", "v", "-show_entries", "frame=pts_time", "-of", "default=nk=1:nw=1")))
+	}
+	got, want := times(proxy), times("testdata/vfr.mov")
+	if len(got) != 105 || strings.Join(got, " ") != strings.Join(want, " ") {
+		t.Errorf("the proxy has %d frames at %v, want 105 at %v", len(got), got, want)
+	}
+}
