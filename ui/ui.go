@@ -7,7 +7,7 @@
 //	ui.go  the page and its requests       feed.go  what keeps it live
 //
 // The pages of participants stand in desk and are made of the same parts; who serves them
-// takes them from File.
+// takes them from File. The dashboard in turn uses their player, which it serves below ./desk/.
 //
 // In assets/js: app.js draws the page that the address names; store.js has the facts;
 // status.js, class-state.js and facts.js alone decide what they mean; views shows them,
@@ -45,7 +45,7 @@ import (
 var assets embed.FS
 
 // policy lets the page load its own files and nothing else.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; media-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // maxAction bounds the body of a button, in bytes.
 const maxAction = 64 << 10
@@ -129,7 +129,7 @@ func load() map[string]file {
 		if err != nil {
 			return err
 		}
-		f := file{body: b, kind: kindOf(p), etag: etag(b)}
+		f := served(p, b)
 		name := strings.TrimPrefix(p, "assets/")
 		if name == "index.html" {
 			name = ""
@@ -141,7 +141,35 @@ func load() map[string]file {
 		panic(fmt.Sprintf("ui: read embedded files: %v", err)) // they are part of the program
 	}
 	out[""] = withPreloads(out)
+	if err := loadDesk(out); err != nil {
+		panic(fmt.Sprintf("ui: read embedded files: %v", err))
+	}
 	return out
+}
+
+// loadDesk adds the desk's styles and modules, which the dashboard imports when it first shows results.
+func loadDesk(out map[string]file) error {
+	return fs.WalkDir(assets, "desk", func(p string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() || !isDeskFile(p) {
+			return err
+		}
+		b, err := assets.ReadFile(p)
+		out[p] = served(p, b)
+		return err
+	})
+}
+
+func isDeskFile(name string) bool {
+	return strings.HasPrefix(name, "desk/js/parts/") || strings.HasPrefix(name, "desk/css/")
+}
+
+// served returns a file as the dashboard serves it. On disk, assets and desk are siblings, but the
+// dashboard serves the contents of assets at its root, so imports between the two are adjusted.
+func served(name string, body []byte) file {
+	if path.Ext(name) == ".js" {
+		body = []byte(strings.NewReplacer("../assets/js/", "../js/", "../desk/js/", "desk/js/").Replace(string(body)))
+	}
+	return file{body: body, kind: kindOf(name), etag: etag(body)}
 }
 
 // withPreloads is the page with the names of all modules: a browser asks for them at once,
@@ -181,9 +209,20 @@ func IsFile(name string) bool {
 	if name == "" {
 		return true
 	}
-	info, err := fs.Stat(assets, path.Join("assets", name))
+	stored := path.Join("assets", name)
+	if isDeskFile(name) {
+		stored = name
+	}
+	info, err := fs.Stat(assets, stored)
 	return err == nil && !info.IsDir() && fs.ValidPath(name) && name != "index.html"
 }
+
+// PlaybackPath is where the player streams results from. A <video> element cannot send the tab's
+// sign-in, so the handler at this path checks a ticket in the URL instead.
+const PlaybackPath = "playback"
+
+// IsPublic reports whether a GET request for name may reach Handler without a sign-in.
+func IsPublic(name string) bool { return IsFile(name) || name == PlaybackPath }
 
 func (h *page) file(w http.ResponseWriter, r *http.Request) {
 	f, ok := h.files[strings.TrimPrefix(r.URL.Path, "/")]

@@ -479,7 +479,7 @@ func TestEveryStyleIsUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	there, err := filepath.Glob("assets/css/*.css")
-	if err != nil || strings.Count(string(page), `rel="stylesheet"`) != len(there) {
+	if err != nil || strings.Count(string(page), `rel="stylesheet" href="css/`) != len(there) {
 		t.Errorf("%d styles, and the page names another number: %v", len(there), err)
 	}
 	for _, name := range there {

@@ -120,7 +120,9 @@ func pictures() ui.Room {
 		"GET /api/results": func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = fmt.Fprintf(w, `[{"prompt_id":"a","title":"Greenhouse, wide","ended":%d,"files":[{"name":"wide.png","kind":"image","bytes":1400000,"id":"user001"}]}]`, time.Now().UnixMilli())
 		},
-		"GET /api/result": func(w http.ResponseWriter, r *http.Request) {
+		"POST /api/playback":     func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `{"ticket":"T"}`) },
+		"POST /api/playback/end": func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `{}`) },
+		"GET /playback": func(w http.ResponseWriter, r *http.Request) {
 			raw, err := afternoon.ReadFile("testdata/class/" + r.URL.Query().Get("id") + ".jpg")
 			if err != nil {
 				http.NotFound(w, r)

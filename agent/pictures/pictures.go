@@ -8,13 +8,18 @@
 //	pictures.go  who answers: this node's gateway, or another's
 //	wall.go      everybody's newest picture, as one stream
 //	results.go   what somebody's jobs have made, and who has looked at it
+//	playback.go  tickets, with which the player streams those files
 //
 // Gateways hear what all jobs say and keep the files, so they answer; other nodes that
 // hold the table ask one of them.
 //
 //	GET api/pictures              frames: a length, {"user","kind","prompt_id","at"}, a length, a picture
-//	GET api/results?of=USER       [{"prompt_id","title","ended","files":[{"name","kind","bytes","id"}]}]
+//	GET api/results?of=USER       [{"prompt_id","title","ended","files":[File]}]
 //	GET api/result?id=ID[&w=640]  the file, or a picture of it at most so many pixels wide and high
+//	GET api/result?id=ID&proxy=1  its proxy, for formats that browsers cannot show
+//	POST api/playback             {"user"[,"ticket"]} issues or renews a {"ticket"}
+//	POST api/playback/end         {"ticket"} revokes it
+//	GET playback?ticket=T&id=ID   like api/result, with the ticket in place of a sign-in
 //
 // Lengths are 4 bytes, big-endian. A picture of no bytes takes the last one of that user
 // away; with no user it says that the line is there.
@@ -42,6 +47,8 @@ type Pictures struct {
 	said map[cluster.User]preview // the newest of each person
 
 	noting sync.Mutex // one look at a time is noted
+
+	tickets ticketStore
 }
 
 // verb asks a gateway for what a page of another node wants.
@@ -58,7 +65,14 @@ func New(n *node.Node) *Pictures {
 
 // Room is what the dashboard's page asks for.
 func (p *Pictures) Room() ui.Room {
-	return ui.Room{"GET /api/pictures": p.room(p.show), "GET /api/results": p.room(p.results), "GET /api/result": p.room(p.result)}
+	return ui.Room{
+		"GET /api/pictures":       p.room(p.show),
+		"GET /api/results":        p.room(p.results),
+		"GET /api/result":         p.room(p.result),
+		"POST /api/playback":      p.room(p.issueTicket),
+		"POST /api/playback/end":  site.Asked(p.revokeTicket),
+		"GET /" + ui.PlaybackPath: p.room(p.playback),
+	}
 }
 
 var (
@@ -118,7 +132,7 @@ func (p *Pictures) relay(w http.ResponseWriter, r *http.Request, to cluster.Node
 		return err
 	}
 	defer from.Body.Close()
-	for _, name := range []string{"Accept-Ranges", "Cache-Control", "Content-Disposition", "Content-Length", "Content-Range", "Content-Security-Policy", "Content-Type", "X-Content-Type-Options"} {
+	for _, name := range []string{"Accept-Ranges", "Cache-Control", "Content-Disposition", "Content-Length", "Content-Range", "Content-Security-Policy", "Content-Type", "Cross-Origin-Resource-Policy", "X-Content-Type-Options"} {
 		if value := from.Header.Get(name); value != "" {
 			w.Header().Set(name, value)
 		}

@@ -42,21 +42,30 @@ type File struct {
 	Kind  string `json:"kind"` // image, video, audio or other
 	Bytes int64  `json:"bytes"`
 	ID    string `json:"id"` // for api/result
+
+	Poster bool  `json:"poster,omitempty"`
+	Proxy  bool  `json:"proxy,omitempty"`     // browsers cannot show the file itself
+	Millis int64 `json:"length_ms,omitempty"` // of a video
 }
 
 // results answers what somebody's jobs have made, newest first.
 func (p *Pictures) results(w http.ResponseWriter, r *http.Request) error {
 	u := cluster.User(r.URL.Query().Get("of"))
+	if err := p.authorize(r.Context(), u); err != nil {
+		return err
+	}
+	site.Answer(w, http.StatusOK, p.of(u))
+	return nil
+}
+
+// authorize checks that the user exists and records that their results are being viewed.
+func (p *Pictures) authorize(ctx context.Context, u cluster.User) error {
 	known := false
 	p.node.Core.Machine.People(func(t *people.Table) { _, known = t.Person(u) })
 	if !known {
 		return cluster.Errorf(cluster.NotFound, "There is nobody called %q in this workshop.", cluster.Plain(string(u), 64))
 	}
-	if err := p.noted(r.Context(), u); err != nil {
-		return err
-	}
-	site.Answer(w, http.StatusOK, p.of(u))
-	return nil
+	return p.noted(ctx, u)
 }
 
 // of lists the files of somebody's jobs. What a job did not save, as previews that its
@@ -85,10 +94,24 @@ func (p *Pictures) of(u cluster.User) []Result {
 				j, _ := t.Job(jobs.ID{User: u, Prompt: f.Prompt}) // an old one may be forgotten
 				out = append(out, Result{Prompt: f.Prompt, Title: j.Title, Ended: cmp.Or(j.Ended, f.Created)})
 			}
-			out[i].Files = append(out[i].Files, File{Name: f.Place.Name, Kind: kindOf(f.Place.Name), Bytes: f.Size, ID: idOf(u, f.Place)})
+			out[i].Files = append(out[i].Files, File{
+				Name: f.Place.Name, Kind: fileKind(f), Bytes: f.Size, ID: idOf(u, f.Place),
+				Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,
+			})
 		}
 	})
 	return out
+}
+
+// fileKind is like kindOf, but also knows formats such as MXF and EXR by their posters.
+func fileKind(f files.File) string {
+	switch kind := kindOf(f.Place.Name); {
+	case kind != "other" || f.Proxies.Poster == "":
+		return kind
+	case f.Proxies.Millis > 0:
+		return "video"
+	}
+	return "image"
 }
 
 // idOf names a file of somebody's: USER/AREA/FOLDERS/NAME. No part but the folders has a
@@ -149,7 +172,7 @@ func (p *Pictures) noted(ctx context.Context, u cluster.User) error {
 	return cluster.Commit(ctx, p.node.Core.Propose.As(actor), &classroom.LookAt{User: u, Results: true})
 }
 
-// file gives a file as it is, or a small picture of it.
+// file serves a file, its proxy or a thumbnail.
 func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	u, f, err := p.find(q.Get("id"))
@@ -168,28 +191,37 @@ func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 		}
 		return p.smaller(w, r, u, f, most)
 	}
-	blob, err := p.node.Core.Mirror.Open(r.Context(), f.Ref)
+	ref, name := f.Ref, f.Place.Name
+	if q.Has("proxy") {
+		ref, name = f.Proxies.Proxy, "proxy.jpg"
+		if f.Proxies.Millis > 0 {
+			name = "proxy.mp4"
+		}
+	}
+	if ref == "" {
+		return cluster.Errorf(cluster.NotFound, "This file has no proxy.")
+	}
+	blob, err := p.node.Core.Mirror.Open(r.Context(), ref)
 	if err != nil {
 		return err
 	}
 	defer blob.Close()
-	ctype, inline := web.MediaType(f.Place.Name)
+	ctype, inline := web.MediaType(name)
 	h.Set("Content-Type", ctype)
 	how := "attachment"
 	if inline {
 		how = "inline"
 	}
-	h.Set("Content-Disposition", mime.FormatMediaType(how, map[string]string{"filename": f.Place.Name}))
+	h.Set("Content-Disposition", mime.FormatMediaType(how, map[string]string{"filename": name}))
 	http.ServeContent(w, r, "", time.Time{}, blob)
 	return nil
 }
 
-// smaller answers a small picture: of a video the last preview of its job, if that was a
-// moment ago.
+// smaller serves a thumbnail. For a video without a poster that is its job's last preview, if any.
 func (p *Pictures) smaller(w http.ResponseWriter, r *http.Request, u cluster.User, f files.File, most int) error {
 	raw, err := []byte(nil), error(picture.ErrUnreadable)
-	if kindOf(f.Place.Name) == "image" {
-		raw, err = p.small(r.Context(), u, f, most)
+	if ref := thumbnailSource(f, most); ref != "" {
+		raw, err = p.thumbnail(r.Context(), u, f, ref, most)
 	}
 	if last := p.last(u); err != nil && last.job.Prompt == f.Prompt {
 		raw, err = last.inside, nil
@@ -207,8 +239,35 @@ func (p *Pictures) smaller(w http.ResponseWriter, r *http.Request, u cluster.Use
 	return nil
 }
 
-// small is a picture of a file, at most so many pixels wide and high.
-func (p *Pictures) small(ctx context.Context, u cluster.User, f files.File, most int) ([]byte, error) {
-	open := func() (io.ReadCloser, error) { return p.node.Core.Mirror.Open(ctx, f.Ref) }
-	return p.shelf.Small(ctx, string(u), string(f.Ref), most, picture.Source{Size: f.Size, Open: open})
+// thumbnailSource returns the image that a file's thumbnail is made from, or "" if there is none. The
+// poster is cheapest, but too small for a large view of an image.
+func thumbnailSource(f files.File, most int) cluster.Ref {
+	if kindOf(f.Place.Name) == "image" && (f.Proxies.Poster == "" || most > tile) {
+		return f.Ref
+	}
+	return f.Proxies.Poster
+}
+
+// thumbnail scales ref, which is f or its poster, to at most so many pixels wide and high. A poster
+// comes from a GPU machine and is checked like any other untrusted image.
+func (p *Pictures) thumbnail(ctx context.Context, u cluster.User, f files.File, ref cluster.Ref, most int) ([]byte, error) {
+	from := picture.Source{Size: f.Size, Open: func() (io.ReadCloser, error) { return p.node.Core.Mirror.Open(ctx, ref) }}
+	if ref != f.Ref {
+		var err error
+		from.Size, err = p.blobSize(ctx, ref)
+		if err != nil {
+			// Fail inside the shelf, which then delays the next try.
+			from.Open = func() (io.ReadCloser, error) { return nil, err }
+		}
+	}
+	return p.shelf.Small(ctx, string(u), string(ref), most, from)
+}
+
+func (p *Pictures) blobSize(ctx context.Context, ref cluster.Ref) (int64, error) {
+	blob, err := p.node.Core.Mirror.Open(ctx, ref)
+	if err != nil {
+		return 0, err
+	}
+	size := blob.Size()
+	return size, blob.Close()
 }

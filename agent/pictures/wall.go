@@ -21,13 +21,14 @@ import (
 
 // Paces and bounds of the wall.
 const (
-	pace       = time.Second // between two pictures of one person
-	glance     = pace / 4    // how often it is looked whether there are newer ones
-	beat       = 15 * time.Second
-	slow       = 20 * time.Second // a reader that takes nothing for so long is let go
-	tile       = 512              // pixels of a result
-	maxPreview = 1 << 20          // bytes
-	lookBack   = 3                // jobs whose results may be gone
+	pace        = time.Second // between two pictures of one person
+	glance      = pace / 4    // how often it is looked whether there are newer ones
+	beat        = 15 * time.Second
+	slow        = 20 * time.Second // a reader that takes nothing for so long is let go
+	tile        = 512              // pixels of a result
+	maxPreview  = 1 << 20          // bytes
+	lookBack    = 3                // jobs whose results may be gone
+	maxLookBack = 20               // including jobs that made only audio or text
 )
 
 // preview is what a job said last of what it makes.
@@ -91,7 +92,7 @@ type sight struct {
 func (p *Pictures) newest(u cluster.User) sight {
 	last, m := p.last(u), p.node.Core.Machine
 	var made []sight
-	running := false
+	running, certain := false, 0
 	m.Jobs(func(t *jobs.Table) {
 		if j, ok := t.Job(last.job); ok && j.State.Active() && j.Epoch == last.epoch {
 			running = true
@@ -99,10 +100,14 @@ func (p *Pictures) newest(u cluster.User) sight {
 		}
 		for _, j := range t.Ended(u) {
 			s := sight{head: head{u, "result", j.ID.Prompt, j.Ended}}
-			if j.State == jobs.Done && !j.Hidden && json.Unmarshal(j.Preview, &s.file.Place) == nil && seen(s.file.Place.Name) {
-				made = append(made, s)
+			if j.State != jobs.Done || j.Hidden || json.Unmarshal(j.Preview, &s.file.Place) != nil || s.file.Place.Name == "" {
+				continue
 			}
-			if len(made) == lookBack {
+			made = append(made, s) // other formats count too if they have a poster
+			if visual(kindOf(s.file.Place.Name)) {
+				certain++
+			}
+			if certain == lookBack || len(made) == maxLookBack {
 				return
 			}
 		}
@@ -113,7 +118,7 @@ func (p *Pictures) newest(u cluster.User) sight {
 	out := sight{head: head{User: u}}
 	m.Files(func(t *files.Table) {
 		for _, s := range made {
-			if f, here := t.File(u, s.file.Place); here {
+			if f, here := t.File(u, s.file.Place); here && visual(fileKind(f)) {
 				out, out.file = s, f
 				return
 			}
@@ -125,11 +130,7 @@ func (p *Pictures) newest(u cluster.User) sight {
 	return out
 }
 
-// seen reports whether a file of that name is one to be seen.
-func seen(name string) bool {
-	kind := kindOf(name)
-	return kind == "image" || kind == "video"
-}
+func visual(kind string) bool { return kind == "image" || kind == "video" }
 
 func kindOf(name string) string {
 	ctype, _ := web.MediaType(name)
@@ -199,16 +200,17 @@ func (t *page) update(ctx context.Context, u cluster.User) error {
 	return err
 }
 
-// picture is that of a sight; without ready it is being made. A video, and what cannot be
-// read here, is seen as its job showed it last.
+// picture is that of a sight; without ready it is being made. A video without a poster, and
+// what cannot be read here, is seen as its job showed it last.
 func (t *page) picture(ctx context.Context, s sight) (raw []byte, ready bool) {
-	if s.Kind != "result" || kindOf(s.file.Place.Name) != "image" {
+	ref := thumbnailSource(s.file, tile)
+	if ref == "" {
 		return s.preview, true
 	}
-	raw, err := t.shelf.Kept(string(s.file.Ref), tile)
+	raw, err := t.shelf.Kept(string(ref), tile)
 	switch {
 	case errors.Is(err, picture.ErrAbsent):
-		t.making.Go(func() { _, _ = t.small(ctx, s.User, s.file, tile) }) // the next glance sees what came of it
+		t.making.Go(func() { _, _ = t.thumbnail(ctx, s.User, s.file, ref, tile) }) // the next glance sees what came of it
 		return nil, false
 	case errors.Is(err, picture.ErrMaking):
 		return nil, false

@@ -95,3 +95,20 @@ test("a QR code has its corners, and refuses what does not fit", () => {
   assert.equal(corner, "1111111 1000001 1011101 1011101 1011101 1000001 1111111");
   assert.throws(() => qr("x".repeat(107)));
 });
+
+test("people who share a name are told apart", () => {
+  const stuck = (name, title) => person({ name, title, error: "x", failures: 3, failed_at: now });
+  const people = [stuck("u1", "Jack Hart"), stuck("u2", "Jack Wu"), stuck("u3", "Bo Li"), stuck("u4", "Bo Li"), stuck("u5", "Ann Lee")];
+  const view = workshop({ people, queue: [job({ user: "u2" })] });
+  assert.deepEqual(needs(view, now).map((n) => n.who), ["Jack Hart", "Jack Wu", "Bo Li (u3)", "Bo Li (u4)", "Ann"]);
+  assert.equal(gpuState(view, { job: { user: "u2", prompt_id: "p" } }).words, "Jack Wu: Rain");
+});
+
+test("a tile gives the reason of a job that cannot start", () => {
+  const line = (...queue) => statusOf(workshop({ queue }), person(), now).line;
+  const blocked = job({ position: 1, reason: "waiting for the model flux.safetensors" });
+  assert.equal(line(blocked), "Waiting for the model flux.safetensors");
+  assert.equal(line(job({ position: 1, blocked: true, expected_start: now, reason: "lab has 40% of flux.safetensors" })), "Lab has 40% of flux.safetensors");
+  assert.equal(line(job({ position: 1, expected_start: now, reason: "next" })), "Starts next");
+  assert.equal(line(blocked, job({ position: 2, expected_start: now, reason: "one job ahead" })), "2nd in the queue");
+});

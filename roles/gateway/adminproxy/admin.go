@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -36,7 +37,7 @@ type Proxy struct {
 // Config of a Proxy.
 type Config struct {
 	Handler func(actor string) http.Handler // the dashboard, as somebody; it may stream
-	File    func(name string) bool          // reports whether a name is one of its own files, "" its page
+	File    func(name string) bool          // reports whether a name needs no sign-in; "" is its page
 	Login   *login.Pages
 	Logger  *slog.Logger
 }
@@ -109,6 +110,10 @@ func (p *Proxy) relay(ctx *fasthttp.RequestCtx, raw string, id signin.Identity) 
 	}
 	ctx.SetStatusCode(w.status)
 	ctx.Response.ImmediateHeaderFlush = true // a feed may have nothing to say yet
+	if w.length > 0 && !ctx.IsHead() {
+		ctx.SetBodyStream(sizedBody{w}, w.length) // players and downloads need the length
+		return
+	}
 	ctx.SetBodyStreamWriter(w.copyTo)
 }
 
@@ -215,6 +220,7 @@ type relayed struct {
 	header http.Header
 	sent   http.Header
 	status int
+	length int           // Content-Length; 0 if the handler set none
 	ready  chan struct{} // closed at the first byte, or when the handler ends
 	read   *io.PipeReader
 	write  *io.PipeWriter
@@ -234,6 +240,9 @@ func (b *relayed) WriteHeader(status int) {
 		return
 	}
 	b.begun, b.status, b.sent = true, status, b.header.Clone()
+	if n, err := strconv.Atoi(b.sent.Get("Content-Length")); err == nil {
+		b.length = n
+	}
 	b.sent.Del("Content-Length")
 	close(b.ready)
 }
@@ -268,6 +277,17 @@ func (b *relayed) copyTo(w *bufio.Writer) {
 			return
 		}
 	}
+}
+
+// sizedBody is a response body of known length. fasthttp closes it when it has been sent, or when the
+// browser has gone.
+type sizedBody struct{ from *relayed }
+
+func (s sizedBody) Read(p []byte) (int, error) { return s.from.read.Read(p) }
+
+func (s sizedBody) Close() error {
+	s.from.leave()
+	return s.from.read.Close()
 }
 
 // isShell reports whether a request is for the dashboard's page or its scripts

@@ -4,6 +4,14 @@ import { whileSeen } from "./feed.js";
 import { at, headers } from "./tab.js";
 
 const newest = new Map(); // user -> { bitmap, kind }
+const withoutPoster = new Set(); // users whose last result has no image to show
+
+/**
+ * The text to show in place of a person's picture.
+ * @param {string} user
+ * @returns {string}
+ */
+export const placeholderOf = (user) => (withoutPoster.has(user) ? "No preview available" : "No image or video yet");
 
 /** picture is a person's newest picture, a preview while a job of theirs runs. It goes on by itself. */
 export function picture(user, { alt = "" } = {}) {
@@ -28,6 +36,8 @@ async function arrived(head, bytes) {
   if (!bitmap && bytes.length) return; // half a picture is none
   newest.get(head.user)?.bitmap.close();
   newest.delete(head.user);
+  if (!bitmap && head.kind === "result") withoutPoster.add(head.user);
+  else withoutPoster.delete(head.user);
   if (bitmap) newest.set(head.user, { bitmap, kind: head.kind });
   for (const canvas of document.querySelectorAll("canvas[data-picture]")) {
     if (canvas.dataset.picture !== head.user) continue;

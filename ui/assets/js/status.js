@@ -9,9 +9,36 @@ export const pauseOf = (view, scope) => view.head.pauses.find((p) => p.scope ===
 export const personOf = (view, name) => view.people.find((p) => p.name === name) ?? { name, title: name };
 export const jobsOf = (view, name) => view.queue.filter((j) => j.user === name);
 
+/**
+ * The people on the wall. The instructor's own workspace is not one of them.
+ * @param {{ people: object[] }} view
+ * @returns {object[]}
+ */
+export const participants = (view) => view.people.filter((p) => !p.instructor);
+
+/**
+ * The shortest name that identifies a person: the first name, the full name, or that with the username.
+ * @param {{ people: object[] }} view
+ * @param {string} username
+ * @returns {string}
+ */
+export function shortName(view, username) {
+  const { title } = personOf(view, username);
+  const namesakes = view.people.filter((p) => p.name !== username && first(p.title).toLowerCase() === first(title).toLowerCase());
+  if (!namesakes.length) return first(title);
+  return namesakes.some((p) => p.title === title) ? `${title} (${username})` : title;
+}
+
 export const waits = (j) => j.position > 0;
 export const runs = (j) => ["running", "storing", "cancelling"].includes(j.state);
 export const held = (j) => j.state === "held";
+
+/**
+ * Whether a queued job needs more than its turn, such as a model that is missing or still downloading.
+ * @param {{ position: number, blocked?: boolean, expected_start?: number, reason?: string }} j
+ * @returns {boolean}
+ */
+export const cannotStart = (j) => waits(j) && Boolean(j.reason) && Boolean(j.blocked || !j.expected_start);
 
 /** titleOf is what a job is called: workflows need not have a name. */
 export const titleOf = (j) => j.title || `Workflow ${j.number}`;
@@ -39,7 +66,7 @@ function isStuck(p, now, works) {
 export function statusOf(view, p, now) {
   const jobs = jobsOf(view, p.name);
   const run = jobs.find(runs);
-  const next = jobs.find(waits);
+  const next = jobs.find((j) => waits(j) && !cannotStart(j)) ?? jobs.find(waits);
   const last = view.recent.find((j) => j.user === p.name && j.state === "done");
   const is = (kind, line, time = "") => ({ kind, line, time, runs: run, ...kinds[kind] });
 
@@ -52,7 +79,8 @@ export function statusOf(view, p, now) {
   if (run) return is("runs", titleOf(run));
   if (next) {
     const time = next.expected_start && !view.head.paused ? clock(next.expected_start) : "";
-    const line = next.position === 1 ? "Starts next" : `${place(next.position)} in the queue`;
+    const turn = next.position === 1 ? "Starts next" : `${place(next.position)} in the queue`;
+    const line = cannotStart(next) && !view.head.paused ? upper(next.reason) : turn;
     return is(p.online ? "waits" : "away", line, time);
   }
   if (jobs.some(held)) return is("waits", "A job is on hold");
@@ -70,7 +98,7 @@ export function needs(view, now) {
     const { tone, icon, line } = statusOf(view, p, now);
     const cure = p.hand ? `Hand up for ${span(Math.max(60_000, now - p.hand))}.` : p.cure;
     const short = p.hand ? "has a question" : "is stuck";
-    return { key: p.name, user: p.name, tone, icon, who: first(p.title), short, what: `${p.title}: ${line}`, cure };
+    return { key: p.name, user: p.name, tone, icon, who: shortName(view, p.name), short, what: `${p.title}: ${line}`, cure };
   };
   const problem = (a) => {
     const tone = a.level === "fail" ? "bad" : "hold";
@@ -100,7 +128,7 @@ export function gpuState(view, w) {
   const job = w.job && view.queue.find((j) => j.user === w.job.user && j.prompt_id === w.job.prompt_id);
   const detail = w.detail ? `: ${w.detail}` : "";
   if (job) {
-    const words = `${first(personOf(view, job.user).title)}: ${titleOf(job)}`;
+    const words = `${shortName(view, job.user)}: ${titleOf(job)}`;
     return { tone: "go", words, job: job.id, until: job.expected_end };
   }
   if (pauseOf(view, `worker/${w.id}`)) return { tone: "hold", words: "Gets no new jobs" };

@@ -2,9 +2,9 @@
 // back asks first. The page shows the change when the node does, not before.
 import { post } from "../feed.js";
 import { toast } from "../parts/toast.js";
-import { personOf } from "../status.js";
+import { shortName } from "../status.js";
 import { view } from "../store.js";
-import { first, list } from "../words.js";
+import { list } from "../words.js";
 
 /** can wraps a verb: while the page is read-only it says why instead. Keys and the palette pass every button. */
 export const can =
@@ -28,12 +28,8 @@ export async function act(action, words, undo) {
   return Boolean(answer);
 }
 
-/** call is how one speaks of somebody: their first name, or all of it if two have that. */
-export function call(name) {
-  const { title } = personOf(view, name);
-  const short = first(title);
-  return view.people.filter((p) => first(p.title) === short).length > 1 ? title : short;
-}
+/** call is how one speaks of somebody: their first name, or more if two have that. */
+export const call = (name) => shortName(view, name);
 
 /** everybody is whom a message goes to, in words. */
 export const everybody = (names) => (names?.length ? list(names.map(call)) : "everybody");

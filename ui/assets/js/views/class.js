@@ -6,7 +6,8 @@ import { button } from "../parts/button.js";
 import { jobProgress } from "../parts/progress.js";
 import { tile } from "../parts/tile.js";
 import { until } from "../parts/until.js";
-import { gpuState, needs, priceOf, short, statusOf } from "../status.js";
+import { placeholderOf } from "../pictures.js";
+import { gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, view } from "../store.js";
 import { addMachine } from "../verbs/machines.js";
 import { addPeople } from "../verbs/people.js";
@@ -31,12 +32,13 @@ function unfold() {
 }
 
 export function mount(main) {
-  main.replaceChildren(view.people.length ? el("div.class-view", strips, wall) : welcome());
+  main.replaceChildren(participants(view).length ? el("div.class-view", strips, wall) : welcome());
   draw();
 }
 
 export function draw() {
-  if (view.people.length && !wall.isConnected) return mount(document.getElementById("main"));
+  const people = participants(view);
+  if (people.length && !wall.isConnected) return mount(document.getElementById("main"));
   const at = now();
   const all = needs(view, at);
   const many = all.length === 1 ? "1 needs you" : `${all.length} need you`;
@@ -45,7 +47,10 @@ export function draw() {
   keep(chips, all, "key", chip);
   keep(cures, all, "key", cure);
   keep(gpus, view.workers.filter((w) => w.state !== "not here").map((w) => gpuOf(w)), "id", gpu);
-  const tiles = view.people.map((p) => ({ name: p.name, p: { name: p.name, title: p.title }, s: statusOf(view, p, at), open: shownPerson() === p.name }));
+  wall.dataset.crowded = people.length > 20;
+  const tiles = people.map((p) => ({
+    name: p.name, p: { name: p.name, title: p.title }, s: statusOf(view, p, at), open: shownPerson() === p.name, placeholder: placeholderOf(p.name),
+  }));
   return keep(wall, tiles, "name", (t) => tile(t, () => openPerson(t.name)));
 }
 

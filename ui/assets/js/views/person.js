@@ -7,17 +7,17 @@ import { closePanel, fillPanel } from "../parts/panel.js";
 import { pill } from "../parts/pill.js";
 import { jobProgress } from "../parts/progress.js";
 import { until } from "../parts/until.js";
-import { hasPicture, picture } from "../pictures.js";
-import { held, jobsOf, pauseOf, personOf, runs, statusOf, titleOf, waits } from "../status.js";
+import { hasPicture, picture, placeholderOf } from "../pictures.js";
+import { cannotStart, held, jobsOf, participants, pauseOf, personOf, runs, shortName, statusOf, titleOf, waits } from "../status.js";
 import { now, view } from "../store.js";
 import { cards } from "../verbs/cards.js";
 import { say } from "../verbs/class.js";
 import { push } from "../verbs/handouts.js";
 import { again, cancel, toFront } from "../verbs/jobs.js";
 import { block, boost, limits, lowerHand, pausePerson, workspace } from "../verbs/people.js";
-import { bytes, clock, count, first, place, span, sums, upper } from "../words.js";
+import { bytes, clock, count, place, span, sums, upper } from "../words.js";
 import { refusedList } from "./refused.js";
-import { loadResults, resultsOf, takes } from "./results.js";
+import { closeResults, resultsOf, takes } from "./results.js";
 
 let shown = "";
 let changed = () => {};
@@ -38,7 +38,6 @@ export function openPerson(name) {
   drawPerson();
   document.getElementById("panel").scrollTop = 0;
   loadTroubles();
-  loadResults(name, changed);
   return changed();
 }
 
@@ -56,8 +55,10 @@ async function loadTroubles() {
 
 /** stepPerson goes to the next person (1) or the one before (-1), in the order of the wall. */
 export function stepPerson(by) {
-  const i = view.people.findIndex((p) => p.name === shown);
-  const { name } = view.people.at((i + by) % view.people.length);
+  const people = participants(view);
+  if (!people.length) return;
+  const i = people.findIndex((p) => p.name === shown);
+  const { name } = people.at((i + by) % people.length);
   openPerson(name);
   document.getElementById(`tile-${name}`)?.scrollIntoView({ block: "nearest" });
 }
@@ -72,16 +73,17 @@ export function drawPerson() {
   const paused = Boolean(pauseOf(view, `user/${shown}`));
   const pieces = [
     ["header", { title: p.title, flag: s.flag, tone: s.tone, icon: s.icon }, header],
-    ["picture", { name: p.name, there: hasPicture(p.name), live: Boolean(s.runs) }, hero],
+    ["picture", { name: p.name, there: hasPicture(p.name), live: Boolean(s.runs), placeholder: placeholderOf(p.name) }, hero],
     ["trouble", trouble(p, s, ended), help],
     ["deeds", { name: p.name, disabled: p.disabled, paused, look: p.look }, deeds],
     ["work", jobs.length > 0 && { jobs, paused: view.head.paused }, work],
-    ["results", resultsOf(shown), takes],
+    ["results", resultsOf(shown, ended[0]?.id ?? "", changed), takes],
     ["refused", refused.length > 0 && refused, wrong],
     ["use", { name: p.name, used: p.used, disk: p.disk, bound: p.disk_bound }, use],
   ];
   const onclose = () => {
     shown = "";
+    closeResults();
     changed();
   };
   fillPanel(p.title, pieces, { from: `#tile-${shown}, [data-open="${shown}"]`, onclose });
@@ -93,8 +95,8 @@ const header = (p) =>
     button("", { icon: "next", label: "Next person", look: "plain", press: () => stepPerson(1) }),
     button("", { icon: "close", label: "Close", look: "plain", press: closePanel }));
 
-const hero = ({ name, there, live }) =>
-  there ? el("section.hero", picture(name, { alt: live ? "Live preview" : "Last result" })) : el("section", el("p.quiet", "No picture yet."));
+const hero = ({ name, there, live, placeholder }) =>
+  there ? el("section.hero", picture(name, { alt: live ? "Live preview or last result" : "Last result" })) : el("section", el("p.quiet", `${placeholder}.`));
 
 /** trouble is what is wrong in plain words, and the cure; null when all is well. */
 function trouble(p, s, ended) {
@@ -105,7 +107,7 @@ function trouble(p, s, ended) {
 }
 
 function help({ name, tone, what, cure, job }) {
-  const who = first(personOf(view, name).title);
+  const who = shortName(view, name);
   const main = { icon: "say", look: "main", acts: true };
   const asked = () => [
     button("Answer", { ...main, press: () => say([name]) }),
@@ -137,6 +139,7 @@ function work({ jobs, paused }) {
   const when = (j) => {
     if (runs(j)) return j.expected_end ? until(j.expected_end) : "runs";
     if (held(j)) return "on hold";
+    if (cannotStart(j) && !paused) return "waiting";
     return j.expected_start && !paused ? `${place(j.position)}, ${clock(j.expected_start)}` : place(j.position);
   };
   const acts = (j) => [
@@ -145,7 +148,9 @@ function work({ jobs, paused }) {
   ];
   const stop = (j) => button("", { icon: "close", label: `Cancel ${titleOf(j)}`, look: "plain", acts: true, press: () => cancel([j.id]) });
   const more = (j) => (j.position > 1 ? button("", { icon: "more", label: `Actions for ${titleOf(j)}`, look: "plain", press: (e) => menu(e.currentTarget, acts(j)) }) : stop(j));
-  const row = (j) => el("li", el("span.cut", titleOf(j)), el("span.quiet", when(j)), more(j), runs(j) && jobProgress(j.id, titleOf(j)));
+  const detail = (j) => j.stage ?? (cannotStart(j) && !paused ? upper(j.reason) : "");
+  const row = (j) =>
+    el("li", el("span.cut", titleOf(j)), el("span.quiet", when(j)), more(j), detail(j) && el("span.sub", detail(j)), runs(j) && jobProgress(j.id, titleOf(j)));
   return el("section", el("h3", upper(`${count(jobs.length, "job")} in the queue`)), el("ul.jobs", jobs.map(row)));
 }
 

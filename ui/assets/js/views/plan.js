@@ -10,6 +10,7 @@ import { followPlan, plan, unknown } from "../plan.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
 import { bytes, clock, count, day, money, span, sums, upper } from "../words.js";
+import { fixButtons } from "./fixes.js";
 
 export const title = "Plan";
 
@@ -51,10 +52,10 @@ export function mount(main) {
   followPlan(page, draw);
 }
 
-const levels = { fail: ["Fix this", "bad"], warn: ["Warning", "hold"], ok: ["OK", "go"] };
+const levels = { fail: ["Problem", "bad"], warn: ["Warning", "hold"], ok: ["OK", "go"] };
 
 const finding = (f) => row(`${upper(f.check)}${f.node && ` on ${f.node}`}`,
-  [f.what, f.cure && el("span.sub", upper(f.cure))], pill(...levels[f.level]));
+  [f.what, f.cure && el("span.sub", upper(f.cure))], el("span.line.wrap.fixes", fixButtons(f), pill(...levels[f.level])));
 
 async function examine() {
   const began = (examined = now());

@@ -39,7 +39,7 @@ const orders = {
 const rows = table("Jobs", [
   { head: "Mark", class: "tight large", hide: true, cell: mark },
   { head: "Place", class: "tight", cell: placeOf },
-  { head: "Job", cell: (j) => [el("b", titleOf(j)), el("span.sub.narrow", j.who)] },
+  { head: "Job", class: "wraps", cell: (j) => [el("b", titleOf(j)), el("span.sub.narrow", j.who)] },
   { head: "Who", class: "tight wide", cell: who },
   { head: "When", class: "tight", cell: when },
   { head: "Takes", class: "tight wide", cell: (j) => takes(j) || el("span.quiet", "–") },
@@ -164,7 +164,7 @@ const asRow = (j) => ({
   marked: marked.has(j.id),
   who: personOf(view, j.user).title,
   paused: view.head.paused,
-  why: j.ended || runs(j) ? upper(j.reason) : whyWaits(view, j),
+  why: j.ended || runs(j) ? upper(j.reason) || j.stage : whyWaits(view, j),
 });
 
 function tab(t) {

@@ -1,63 +1,109 @@
-// What somebody's jobs have made: small pictures, each opens large or goes to this computer.
+// A person's latest results in the side panel. The thumbnails and the player are those of the participants' desk.
 import { el } from "../dom.js";
 import { get } from "../feed.js";
-import { button } from "../parts/button.js";
-import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
-import { at, headers, sentence } from "../tab.js";
-import { bytes, clock } from "../words.js";
+import { at } from "../tab.js";
+import { Ticket } from "../ticket.js";
 
-let of = ""; // whose
-let list = [];
+const maxShown = 12;
+const takeKinds = { image: "picture", video: "film", audio: "sound" };
 
-/** loadResults asks for somebody's results; loaded is called when they are there. */
-export async function loadResults(name, loaded) {
-  if (of !== name) list = [];
-  of = name;
-  const [why, jobs] = await get(`api/results?of=${encodeURIComponent(name)}`);
-  if (of !== name || why) return;
-  list = jobs.flatMap((j) => j.files.map((f) => ({ ...f, title: j.title, ended: j.ended }))).slice(0, 12);
-  loaded();
+/**
+ * @typedef {object} OpenResults
+ * @property {string} user
+ * @property {string} version The version that was last requested.
+ * @property {Ticket} ticket
+ * @property {object[]} takes
+ */
+
+/** @type {OpenResults | null} */
+let current = null;
+
+/** The desk's functions, imported when results are first shown. */
+let play, still;
+
+/**
+ * Returns a person's results as far as they are loaded, and loads them if the person or the version has changed.
+ * @param {string} user
+ * @param {string} version Any text that changes when the person has new results.
+ * @param {() => void} onLoad
+ * @returns {object[] | null} null if there are none.
+ */
+export function resultsOf(user, version, onLoad) {
+  if (current?.user !== user) {
+    closeResults();
+    current = { user, version: null, ticket: new Ticket(user), takes: [] };
+  }
+  if (current.version !== version) load(current, version).then((loaded) => loaded && onLoad());
+  return current.takes.length ? current.takes : null;
 }
 
-/** resultsOf are those that have been loaded, null if there are none. */
-export const resultsOf = (name) => (of === name && list.length ? list : null);
-
-const fetchFile = (f, width) => fetch(at(`api/result?id=${encodeURIComponent(f.id)}${width ? `&w=${width}` : ""}`), { headers: headers() });
-
-/** small is a picture of a file, drawn when it has arrived. */
-function small(f, width, alt) {
-  const canvas = el("canvas", { role: "img", "aria-label": alt });
-  fetchFile(f, width)
-    .then((r) => (r.ok ? r.blob() : Promise.reject()))
-    .then(createImageBitmap)
-    .then((bitmap) => {
-      canvas.width = bitmap.width;
-      canvas.height = bitmap.height;
-      canvas.getContext("2d").drawImage(bitmap, 0, 0);
-      canvas.dataset.drawn = "result";
-      bitmap.close();
-    })
-    .catch(() => {}); // its name stands beside it
-  return canvas;
+/** Gives up access to the open results. */
+export function closeResults() {
+  current?.ticket.revoke();
+  current = null;
 }
 
-export const takes = (files) =>
-  el("section", el("h3", "Results"), el("ul.takes", files.map((f) =>
-    el("li", el("button.take", { type: "button", title: f.name, onclick: () => open(f) }, small(f, 320, f.name), el("span.small.cut", f.title || f.name))))));
+const retryAfter = 5000; // milliseconds
 
-async function save(f) {
-  const r = await fetchFile(f);
-  if (!r.ok) return toast(sentence(r, await r.json().catch(() => ({}))), { bad: true });
-  const url = URL.createObjectURL(await r.blob());
-  el("a", { href: url, download: f.name }).click();
-  return setTimeout(() => URL.revokeObjectURL(url), 60_000);
+/**
+ * @param {OpenResults} results
+ * @param {string} version
+ * @returns {Promise<boolean>} Whether results.takes was updated.
+ */
+async function load(results, version) {
+  results.version = version;
+  const [ticketError, [listError, jobs], importError] = await Promise.all([
+    results.ticket.renew(), get(`api/results?of=${encodeURIComponent(results.user)}`), importDesk().catch((error) => error),
+  ]);
+  if (results.version !== version) return false;
+  if (ticketError || listError || importError) {
+    setTimeout(() => (results.version = null), retryAfter); // the next redraw tries again
+    return false;
+  }
+  results.takes = jobs.flatMap((job) => job.files.map((file) => asTake(job, file, results.ticket.value))).slice(0, maxShown);
+  return true;
 }
 
-function open(f) {
-  dialog({
-    title: f.title || f.name, wide: true,
-    body: [el("div.large", small(f, 1280, f.name)), el("p.quiet", `${f.name}, ${bytes(f.bytes)}, ${clock(f.ended)}`)],
-    also: [button("Save on this computer", { icon: "down", press: () => save(f) })],
-  });
+/** @returns {Promise<void>} */
+async function importDesk() {
+  [{ play }, { still }] = await Promise.all([import("../../../desk/js/parts/player.js"), import("../../../desk/js/parts/still.js")]);
+}
+
+/**
+ * Converts a file of GET api/results to a take, as the desk's modules expect it.
+ * @param {{ title: string, ended: number }} job
+ * @param {{ id: string, name: string, kind: string, bytes: number, poster?: boolean, proxy?: boolean, length_ms?: number }} file
+ * @param {string} ticket
+ * @returns {object}
+ */
+const asTake = (job, { id, name, kind, bytes, poster, proxy, length_ms }, ticket) => ({
+  id: `${id}@${job.ended}`, route: at("playback").href, file: { filename: name, id, ticket },
+  kind: takeKinds[kind] ?? "other", size: bytes, at: job.ended, shot: job.title, poster, proxy, length_ms,
+});
+
+/**
+ * Draws the Results section of the panel.
+ * @param {object[]} all
+ * @returns {HTMLElement}
+ */
+export const takes = (all) =>
+  el("section", el("h3", "Results"), el("ul.takes", all.map((take) => {
+    const thumbnail = still(take);
+    if (take.kind === "film") thumbnail.append(el("span.sort", take.length_ms ? `${Math.max(1, Math.round(take.length_ms / 1000))} s` : "Video"));
+    return el("li", el("button.take", { type: "button", title: take.file.filename, onclick: () => open(take, all) },
+      thumbnail, el("span.small.cut", take.shot || take.file.filename)));
+  })));
+
+/**
+ * Opens the player, without the controls that change a take.
+ * @param {object} take
+ * @param {object[]} all
+ */
+async function open(take, all) {
+  const results = current;
+  const error = await results.ticket.renew(); // it has expired if the computer was asleep
+  if (results !== current || document.querySelector("dialog.player")) return;
+  if (error) toast(error, { bad: true });
+  else play(take, null, { all: () => all, more: async () => ({}), closed: () => {} });
 }
