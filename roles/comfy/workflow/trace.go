@@ -134,10 +134,10 @@ func (t *tracer) ancestry(output *Node) ancestry {
 	}
 	for _, n := range a.nodes {
 		for i := range n.Inputs {
-			if in := &n.Inputs[i]; in.Link != nil && mediaInput.MatchString(in.Name) {
+			if in := &n.Inputs[i]; in.Link != nil && mediaInput.MatchString(in.Name) && !isLatentInput(in.Name) {
 				from, _ := t.source(in)
 				a.media[from] = true
-				a.video[from] = a.video[from] || strings.HasPrefix(leafName(in.Name), "video") && !isLatentInput(in.Name)
+				a.video[from] = a.video[from] || strings.HasPrefix(leafName(in.Name), "video")
 			}
 		}
 	}

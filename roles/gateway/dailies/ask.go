@@ -18,7 +18,8 @@ func (d *Desk) Settings(c *web.Call) {
 		c.Fail(err)
 		return
 	}
-	c.Answer(map[string]any{"settings": settingsOf(draft.Graph, d.Known.Info())})
+	settings := settingsOf(draft.Graph, draft.Outputs, d.Known.Info())
+	c.Answer(map[string]any{"settings": onePerWidget(settings, drawingOf(draft.Request.ExtraData, draft.Graph))})
 }
 
 // Ask is POST /workshop/takes/{take}/daily with {"changes": [{"node", "input", "value"}]}.
@@ -48,16 +49,16 @@ func (d *Desk) wish(c *web.Call, wanted []setting) (w dailies.Wish, err error) {
 	if len(draft.Changed) > 0 {
 		return w, cluster.Errorf(cluster.Conflict, "%s More than your settings would differ: make a new draft first.", draft.Changed[0])
 	}
-	edits, err := editsOf(settingsOf(draft.Graph, d.Known.Info()), wanted)
+	edits, err := editsOf(settingsOf(draft.Graph, draft.Outputs, d.Known.Info()), wanted)
 	if err != nil {
 		return w, err
 	}
 	req := draft.Request
-	req.ExtraData = redrawn(req.ExtraData, draft.Graph, edits)
+	req.ExtraData, err = drawingOf(req.ExtraData, draft.Graph).apply(edits, draft.Graph, req.ExtraData)
+	if err != nil {
+		return w, err
+	}
 	for _, e := range edits {
-		if err := draft.Graph.SetInput(e.Node, e.Input, e.to); err != nil {
-			return w, err
-		}
 		w.Changes = append(w.Changes, e.change())
 	}
 	req.Prompt = draft.Graph.Bytes()

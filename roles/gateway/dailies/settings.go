@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 )
 
 // setting is a value of a graph that a daily can have otherwise: a number, a model or a sampler.
@@ -25,55 +26,105 @@ type setting struct {
 	Options []string        `json:"options,omitempty"`
 }
 
-// costly are the settings that a render's time grows with.
-var costly = []string{"steps", "width", "height", "length", "megapixels", "frames_number"}
+func (s setting) id() workflow.InputID { return workflow.InputID{Node: s.Node, Input: s.Input} }
+
+// costly are the settings that a render's time grows with, in the order in which the page offers them.
+var costly = []string{"steps", "width", "height", "megapixels", "length", "duration"}
+
+// frameAliases are other names that nodes have for "length".
+var frameAliases = []string{"frames_number", "num_frames", "video_frames"}
 
 // maxSettings bounds those of one graph.
 const maxSettings = 300
 
-// settingsOf lists them in the order of the graph. info may be nil.
-func settingsOf(g *workflow.Graph, info *workflow.ObjectInfo) []setting {
-	feeds := map[string]string{}
-	for _, n := range g.Nodes {
-		for _, in := range n.Inputs {
-			if in.Link != nil && !slices.Contains(costly, feeds[in.Link.Node]) {
-				feeds[in.Link.Node] = in.Name
-			}
-		}
-	}
+// settingsOf lists the main settings of the given output nodes, then all others in the order of the
+// graph. info may be nil.
+func settingsOf(g *workflow.Graph, outputs []string, info *workflow.ObjectInfo) []setting {
+	usage := g.Usage(outputs...)
 	out := []setting{}
 	for _, n := range g.Nodes {
 		for _, in := range n.Inputs {
-			s := setting{Node: n.ID, Input: in.Name, Value: in.Raw, Name: in.Name, Of: cluster.Clip(cmp.Or(n.Title, n.ClassType), 100)}
-			if in.Name == "value" {
-				s.Name = cmp.Or(feeds[n.ID], in.Name)
-			}
+			s := setting{Node: n.ID, Input: in.Name, Value: in.Raw, Of: cluster.Clip(cmp.Or(n.Title, n.ClassType), 100)}
 			text, isText := rawjson.Text(in.Raw)
 			if class, ok := info.Class(n.ClassType); ok && isText && (workflow.IsModel(text) || in.Name == "sampler_name" || in.Name == "scheduler") {
 				spec, _ := class.Input(in.Name)
 				s.Options = spec.OptionNames()
 			}
-			s.Main = slices.Contains(costly, s.Name)
-			if _, ok := number(in.Raw); (ok || len(s.Options) > 1) && !strings.HasSuffix(s.Name, "seed") && len(out) < maxSettings {
+			if _, ok := number(in.Raw); !ok && len(s.Options) <= 1 || n.ClassType == "CustomCombo" { // the page derives its index
+				continue
+			}
+			s.Name = nameOf(s.id(), usage)
+			s.Main = usage.Nodes[n.ID] && slices.Contains(costly, s.Name) && n.ClassType != "ImageFromBatch" // its length only trims
+			if !strings.HasSuffix(s.Name, "seed") {
 				out = append(out, s)
 			}
+		}
+	}
+	rank := func(s setting) int {
+		if !s.Main {
+			return len(costly)
+		}
+		return slices.Index(costly, s.Name)
+	}
+	slices.SortStableFunc(out, func(a, b setting) int { return rank(a) - rank(b) })
+	return out[:min(len(out), maxSettings)]
+}
+
+// nameOf names a literal after the input that finally receives it, through primitives, switches
+// and arithmetic.
+func nameOf(id workflow.InputID, usage workflow.Usage) string {
+	targets, operands := canonical(usage.Targets[id]), canonical(usage.Operands[id])
+	feeds := slices.Concat(targets, operands)
+	if i := slices.IndexFunc(feeds, func(name string) bool { return strings.HasSuffix(name, "seed") }); i >= 0 {
+		return feeds[i]
+	}
+	if i := slices.IndexFunc(feeds, func(name string) bool { return name == "fps" || name == "frame_rate" }); i >= 0 {
+		return feeds[i] // it may also multiply a duration
+	}
+	for _, name := range costly {
+		if slices.Contains(targets, name) {
+			return name
+		}
+	}
+	switch sized := slices.DeleteFunc(operands, func(name string) bool { return !slices.Contains(costly, name) }); {
+	case len(sized) == 1 && sized[0] == "length":
+		return "duration" // the frame count is calculated from it
+	case len(sized) == 1:
+		return sized[0]
+	case len(targets) > 0:
+		return targets[0]
+	}
+	return canonical([]string{strings.TrimPrefix(id.Input, "resize_type.")})[0]
+}
+
+// canonical returns input names with one name for the frame count, and each name once.
+func canonical(names []string) []string {
+	var out []string
+	for _, name := range names {
+		if slices.Contains(frameAliases, name) {
+			name = "length"
+		}
+		if !slices.Contains(out, name) {
+			out = append(out, name)
 		}
 	}
 	return out
 }
 
+// onePerWidget drops the settings that share their widget with an earlier one.
+func onePerWidget(settings []setting, d drawing) []setting {
+	seen := map[workflow.InputID]bool{}
+	return slices.DeleteFunc(settings, func(s setting) bool {
+		first := d.linkedInputs(s.id())[0]
+		duplicate := seen[first]
+		seen[first] = true
+		return duplicate
+	})
+}
+
 func number(raw json.RawMessage) (float64, bool) {
 	n, err := strconv.ParseFloat(strings.TrimSpace(string(raw)), 64)
 	return n, err == nil && json.Valid(raw) // Python writes NaN
-}
-
-// same compares two plain values: 1 is 1.0.
-func same(a, b json.RawMessage) bool {
-	x, aNumber := number(a)
-	if y, bNumber := number(b); aNumber || bNumber {
-		return aNumber == bNumber && x == y
-	}
-	return rawjson.Scalar(a) == rawjson.Scalar(b)
 }
 
 // edit is a setting with its new value.
@@ -102,7 +153,7 @@ func editsOf(have, wanted []setting) (out []edit, err error) {
 		if _, ok := number(w.Value); !(ok && s.Options == nil) && !slices.Contains(s.Options, text) {
 			return nil, cluster.Errorf(cluster.Invalid, "%.60s is not a value for %s.", w.Value, s.Name)
 		}
-		if !same(s.Value, w.Value) {
+		if !widgets.Equal(s.Value, w.Value) {
 			out = append(out, edit{s, w.Value})
 		}
 	}

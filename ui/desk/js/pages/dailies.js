@@ -34,10 +34,33 @@ const states = {
 
 const blank = (shape, words) => el("div.still", el("span.plain", icon(shape), words));
 
-function daily({ id, draft, name, made, changes, state, why }) {
-  const result = made.find((t) => t.kind === draft?.kind) ?? made[0];
+/**
+ * Finds the render of a draft: the result of the same save node at the same position in its batch.
+ * @param {object | undefined} draft
+ * @param {object[]} made the takes of the overnight job
+ * @returns {object | undefined}
+ */
+function renderOf(draft, made) {
+  if (!draft?.item) return made.find((t) => t.kind === draft?.kind) ?? made[0];
+  return made.find((t) => t.item === draft.item);
+}
+
+/**
+ * One job renders a whole batch again, so the other starred takes of the draft's job get a row too.
+ * @param {object[]} dailies
+ * @param {object[]} takes
+ * @returns {object[]}
+ */
+function withBatches(dailies, takes) {
+  const named = new Set(dailies.map((d) => d.draft));
+  const starredByJob = Map.groupBy(takes.filter((t) => t.mark === "star" && t.job && !named.has(t)).reverse(), (t) => t.job);
+  return dailies.flatMap((d) => [d, ...(starredByJob.get(d.draft?.job) ?? []).map((draft) => ({ ...d, draft, sibling: true }))]);
+}
+
+function daily({ id, draft, name, made, changes, state, why, sibling }) {
+  const result = renderOf(draft, made);
   const remove = () => act(post(`dailies/${id}/remove`, {}).then(read));
-  const again = draft && !["rendering", "yielding"].includes(state);
+  const again = draft && !sibling && !["rendering", "yielding"].includes(state);
   return el("li.daily",
     el("figure", draft ? still(draft) : blank("bin", "Removed"), el("figcaption", "Draft")),
     el("figure", result ? still(result) : blank(...states[state]), el("figcaption", result ? called(result) : "Daily")),
@@ -47,7 +70,7 @@ function daily({ id, draft, name, made, changes, state, why }) {
     el("div.line",
       result && link(draft ? "Compare" : "Watch", `takes#${result.id}${draft ? `+${draft.id}` : ""}`, { icon: "compare" }),
       again && button(state === "waiting" ? "Change" : "Ask again", { press: () => tonight([draft], read) }),
-      button(state === "rendering" ? "Stop" : "Take off the list", { look: "plain", press: remove })));
+      !sibling && button(state === "rendering" ? "Stop" : "Take off the list", { look: "plain", press: remove })));
 }
 
 const sheet = (words) => (list) => el("section.stack", el("h2", words), el("ul.dailies", list.map(daily)));
@@ -70,8 +93,8 @@ async function read() {
   parts($("#main"), [
     ["head", { words: hours(night), ids: all.flatMap((d) => d.made.map((t) => t.id)).slice(0, 600) }, head],
     ["starred", some([...Map.groupBy(drafts, (t) => t.shot_id).values()]), starred],
-    ["open", some(all.filter((d) => !d.job).reverse()), sheet("To be rendered")],
-    ["ended", some(all.filter((d) => d.job)), sheet("Contact sheet")],
+    ["open", some(withBatches(all.filter((d) => !d.job).reverse(), takes)), sheet("To be rendered")],
+    ["ended", some(withBatches(all.filter((d) => d.job), takes)), sheet("Contact sheet")],
     ["nothing", !all.length && !drafts.length, nothing],
   ]);
 }

@@ -1,23 +1,51 @@
 // What made a take, and what differs between two, in words.
 import { el } from "./dom.js";
 import { codecOf, format } from "./file.js";
+import { graphDifferences } from "./graphdiff.js";
 import { about, clock, day, money, size } from "./words.js";
 
-const names = { cfg: "Guidance", sampler_name: "Sampler", length: "Frames" }; // others are called as they are
+const names = { cfg: "CFG", fps: "Frame rate", sampler_name: "Sampler", length: "Frames", ckpt_name: "Checkpoint" };
 
-/** setting is how people call an input of a node. */
-export const setting = (key) => names[key] ?? key[0].toUpperCase() + key.slice(1).replaceAll("_", " ");
+/**
+ * Returns the label of a node input.
+ * @param {string} key
+ * @returns {string}
+ */
+export function setting(key) {
+  return Object.hasOwn(names, key) ? names[key] : key.charAt(0).toUpperCase() + key.slice(1).replaceAll(/[_.]/g, " ");
+}
 
-/** facts are [name, words], in the order in which people ask. more is GET takes/ID; seen is what the file itself says. */
+/**
+ * Lists what generated a take as [label, text], the main facts first.
+ * @param {object} take an entry of GET takes
+ * @param {object} [more] the response of GET takes/ID
+ * @param {object} [seen] what the file itself says
+ * @returns {[string, string][]}
+ */
 export function facts(take, more = {}, seen = {}) {
-  const { seed, steps, width, height, ...settings } = more.settings ?? {}; // the file says its size itself
-  const models = more.models?.length ? more.models : [take.model];
+  const known = more.facts ?? take;
+  const [seed, ...otherSeeds] = known.seeds ?? [];
+  const { frame_rate: modelRate, ...settings } = known.settings ?? {};
+  const requested = known.width && `${known.width} × ${known.height}`;
+  const actual = seen.width && `${seen.width} × ${seen.height}`;
   return [
-    ...(more.prompts ?? []).map((text, i) => [i ? `Prompt ${i + 1}` : "Prompt", text]),
-    ["Seed", take.seed ?? seed], ["Steps", take.steps ?? steps], ...Object.entries(settings).map(([key, value]) => [setting(key), value]),
-    [models.length > 1 ? "Models" : "Model", models.join(", ")],
-    ["Size", seen.width && `${seen.width} × ${seen.height}`], ["Length", long(seen)],
-  ].filter(([, words]) => words !== undefined && words !== "").map(([name, words]) => [name, String(words)]);
+    ["Prompt", known.prompt],
+    ...(known.other_prompts ?? []).map((text, i) => [`Prompt ${i + 2}`, text]),
+    ["Negative prompt", known.negative],
+    ["Enhancement", known.enhanced && "A language model rewrote the prompt"],
+    ["Seed", seed],
+    [otherSeeds.length > 1 ? "Other seeds" : "Other seed", otherSeeds.join(", ")],
+    ["Steps", known.steps],
+    ["CFG", known.cfg],
+    ["Model", known.model],
+    ["Size", actual || requested],
+    ["Requested size", actual && requested !== actual && requested],
+    ["Frames", known.frames > 1 && known.frames],
+    ["Length", long(seen)],
+    ["Frame rate", !seen.fps && (known.fps ?? modelRate)],
+    ...Object.entries(settings).map(([key, value]) => [setting(key), value]),
+    ["Other models", known.other_models?.join(", ")],
+  ].filter(([, text]) => text).map(([name, text]) => [name, String(text)]);
 }
 
 function long({ seconds, fps }) {
@@ -44,9 +72,27 @@ export function marked(text, other) {
   return text.split(/(\s+)/).map((word) => (plain(word) && !has.has(plain(word)) ? el("mark", word) : word));
 }
 
-/** differences are [name, a, b] of what is not the same in both, and the names of what is. */
-export function differences(a, b) {
-  const of = new Map(b), keys = new Map([...a, ...b]);
-  const all = [...keys.keys()].map((key) => [key, new Map(a).get(key) ?? "", of.get(key) ?? ""]);
-  return { differ: all.filter(([, x, y]) => x !== y), same: all.filter(([, x, y]) => x === y).map(([key]) => key.toLowerCase()) };
+/**
+ * Compares two takes: first their facts, then every other input of their graphs.
+ * @param {[string, string][]} a the facts of take A
+ * @param {[string, string][]} b the facts of take B
+ * @param {import("./graphdiff.js").GraphNode[]} [nodesA] absent if the workflow was not kept
+ * @param {import("./graphdiff.js").GraphNode[]} [nodesB]
+ * @returns {{differ: [string, string, string][], same: string[]}} rows of [label, A, B], and the labels of equal facts
+ */
+export function differences(a, b, nodesA, nodesB) {
+  const ofA = new Map(a), ofB = new Map(b);
+  const labels = a.map(([label]) => label);
+  b.forEach(([label], i) => { // a fact that only B has follows its predecessor in B
+    if (!ofA.has(label)) labels.splice(labels.indexOf(b[i - 1]?.[0]) + 1, 0, label);
+  });
+  const all = labels.map((label) => [label, ofA.get(label) ?? "", ofB.get(label) ?? ""]);
+  const differ = all.filter(([, x, y]) => x !== y);
+  const inputs = nodesA && nodesB ? graphDifferences(nodesA, nodesB, setting) : [];
+  for (const [, x, y] of differ) { // the one input that a fact came from needs no second row
+    const sources = inputs.filter((row) => row[1].trim() === x && row[2].trim() === y);
+    if (sources.length === 1) inputs.splice(inputs.indexOf(sources[0]), 1);
+  }
+  const same = all.filter(([, x, y]) => x === y).map(([label]) => (label === "CFG" ? label : label.toLowerCase()));
+  return { differ: [...differ, ...inputs], same };
 }

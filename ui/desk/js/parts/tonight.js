@@ -23,6 +23,7 @@ export async function tonight(takes, asked) {
   const said = await get(`takes/${takes[0].id}/settings`).catch((e) => void toast(e.message, null, "bad"));
   if (!said) return;
   const fields = said.settings.map(field), labels = (main) => fields.filter((f) => f.main === main).map((f) => f.label);
+  const fixedSteps = takes[0].steps > 0 && !said.settings.some((s) => s.name === "steps");
   let left = takes;
   dialog({
     title: `Render ${takes.length > 1 ? count(takes.length, "take") : called(takes[0])} tonight`,
@@ -31,6 +32,7 @@ export async function tonight(takes, asked) {
       el("p", "Fill in what should differ. Seed, prompt and everything else stay as they are. ",
         "With most models another size changes the composition."),
       labels(true),
+      fixedSteps && el("p.quiet", `This workflow has no Steps setting: it uses a fixed schedule of ${takes[0].steps} steps.`),
       labels(false).length > 0 && el("details", el("summary", "Other settings"), el("div.stack", labels(false))),
     ],
     do: async () => {

@@ -1,0 +1,93 @@
+package browsertest_test
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/browsertest"
+	"github.com/ahelme/comfyume/agent/doortest"
+)
+
+type listedTake struct{ ID, Item, Job string }
+
+func listTakes(t *testing.T, c *doortest.Client) []listedTake {
+	t.Helper()
+	var list struct{ Takes []listedTake }
+	c.JSON(t, "GET", "/workshop/takes", nil, &list)
+	return list.Takes
+}
+
+// Compare lists the main facts, then changed, rewired and added nodes. A node that only has another
+// id is no difference.
+func TestCompareShowsEveryInputThatDiffers(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	first, second := doortest.Slow(0x102030, 64, 0, 1), doortest.Slow(0x405060, 64, 0, 2)
+	second["renumbered"] = second["1"]
+	delete(second, "1")
+	second["2"].Inputs["image"] = doortest.Link("renumbered", 0)
+	second["5"] = doortest.Node{Class: "ImageInvert", Inputs: map[string]any{"image": doortest.Link("2", 0)}}
+	second["9"].Inputs["images"] = doortest.Link("5", 0)
+	for _, graph := range []doortest.Graph{first, second} {
+		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph}, nil)
+		allEnded(t, ann)
+	}
+	takes := listTakes(t, ann)
+	p := deskPage(t, a, "takes#"+takes[1].ID+"+"+takes[0].ID)
+	p.WaitText("only in B")
+	const want = `Steps / A 1 / B 2
+EmptyImage: Color / A 1056816 / B 4214880
+SaveImage: Images / A From SketchSlow / B From ImageInvert
+ImageInvert (only in B) / A none / B Image: From SketchSlow`
+	const rows = `[...document.querySelectorAll(".player aside section")].map((s) => [...s.children].map((e) => e.textContent).join(" / ")).join("\n")`
+	doortest.Until(t, time.Minute, "both images have loaded", func() bool { return !strings.Contains(p.Text(rows), "Size") })
+	if got := p.Text(rows); got != want {
+		t.Errorf("Compare shows\n%s\nwant\n%s", got, want)
+	}
+	look(t, p, "takes-compare-nodes")
+}
+
+// An overnight job renders the whole batch of every save node again.
+func TestOvernightRenderPairsWithItsDraftInABatch(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	graph := doortest.Slow(0x305070, 64, 0, 1)
+	graph["1"].Inputs["batch_size"] = 4
+	graph["8"] = doortest.Node{Class: "SaveImage", Inputs: map[string]any{"images": doortest.Link("1", 0), "filename_prefix": "plain"}}
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph}, nil)
+	allEnded(t, ann)
+	drafts, renders := map[string]string{}, map[string]string{}
+	for _, take := range listTakes(t, ann) {
+		drafts[take.Item] = take.ID
+	}
+	starred := []string{"9/images/1", "8/images/2"}
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{drafts[starred[0]], drafts[starred[1]]}, "mark": "star"}, nil)
+	changes := []map[string]any{{"node": "1", "input": "width", "value": 96}}
+	ann.JSON(t, "POST", "/workshop/takes/"+drafts[starred[0]]+"/daily", map[string]any{"changes": changes}, nil)
+	until := time.Now().Add(8 * time.Hour).Format("15:04")
+	if out, err := exec.Command(doortest.Binary(t), "class", "dailies", "--until", until, "--state-dir", a.StateDir).CombinedOutput(); err != nil {
+		t.Fatalf("schedule the night: %v: %s", err, out)
+	}
+
+	p := deskPage(t, a, "dailies")
+	doortest.Until(t, time.Minute, "both rows have a render", func() bool { return len(compareLinks(p)) == 2 })
+	for _, take := range listTakes(t, ann) {
+		if take.ID != drafts[take.Item] {
+			renders[take.Item] = take.ID
+		}
+	}
+	for i, got := range compareLinks(p) {
+		if want := "#" + renders[starred[i]] + "+" + drafts[starred[i]]; got != want {
+			t.Errorf("the row of %s compares %s, want %s", starred[i], got, want)
+		}
+	}
+	look(t, p, "dailies-batch")
+}
+
+func compareLinks(p *browsertest.Page) []string {
+	return strings.Fields(p.Text(`[...document.querySelectorAll(".daily a")].map((a) => a.hash).join(" ")`))
+}

@@ -1,0 +1,264 @@
+package widgets
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+)
+
+const (
+	maxSteps = 2_000_000 // for all Locate calls on one workflow
+	maxHops  = 100       // links between an input and its widget
+)
+
+// Widget is the place where a user edits a value.
+type Widget struct {
+	// ID is the same for all inputs that get their value from this widget.
+	ID     ID
+	copies []rawjson.Span
+}
+
+// ID identifies a widget within one Workflow.
+type ID struct {
+	node int
+	name string
+}
+
+// scope is one instance of a graph.
+type scope struct {
+	*graph
+	host   *node // the subgraph node in parent; nil at the top level
+	parent *scope
+	shared bool // the definition has other instances
+}
+
+// holder is a node that may store a value.
+type holder struct {
+	node   *node
+	name   string
+	shared bool
+	copies []rawjson.Span // nil if the node has no such value, or if its position is not certain
+	empty  bool           // the node certainly has no such value
+}
+
+// Locate finds the widget that a literal input of a prompt node got its value from. It reports false
+// unless that widget is certain and holds the input's value.
+func (w *Workflow) Locate(prompted *workflow.Node, input workflow.Input) (Widget, bool) {
+	s, n := w.find(prompted.ID)
+	if n == nil || !w.spend(len(prompted.Inputs)+len(n.values)+len(n.named)) {
+		return Widget{}, false
+	}
+	own := holder{node: n, name: input.Name, shared: s.shared, copies: w.ownValue(n, prompted, input.Name)}
+	chain, ok := w.follow(s, own)
+	if !ok {
+		return Widget{}, false
+	}
+	outermost := chain[len(chain)-1]
+	for chain[len(chain)-1].empty { // the value then comes from further inside
+		chain = chain[:len(chain)-1]
+	}
+	owner := chain[len(chain)-1]
+	if !w.holds(owner, input.Raw) || outermost.empty && owner.shared {
+		return Widget{}, false
+	}
+	widget := Widget{ID: ID{outermost.node.offset, outermost.name}, copies: owner.copies}
+	for _, inner := range chain[:len(chain)-1] { // the frontend displays these, but does not send them
+		if !inner.shared && w.holds(inner, input.Raw) {
+			widget.copies = append(widget.copies, inner.copies...)
+		}
+	}
+	return widget, true
+}
+
+// Exhausted reports whether the workflow was too complex, so that Locate failed for lack of time.
+func (w *Workflow) Exhausted() bool { return w.steps < 0 }
+
+func (w *Workflow) spend(steps int) bool {
+	w.steps -= 1 + steps
+	return !w.Exhausted()
+}
+
+// find resolves a prompt's node id: "75:62" is node 62 in the subgraph of node 75.
+func (w *Workflow) find(id string) (*scope, *node) {
+	s := &scope{graph: w.root}
+	for w.spend(0) {
+		first, rest, nested := strings.Cut(id, ":")
+		n := s.nodes[first]
+		if n == nil || !nested {
+			return s, n
+		}
+		definition := w.subgraphs[n.kind]
+		if definition == nil {
+			break
+		}
+		s, id = &scope{definition, n, s, s.shared || w.instances[n.kind] > 1}, rest
+	}
+	return nil, nil
+}
+
+// follow lists the holders of a value, from the node that uses it outwards.
+func (w *Workflow) follow(s *scope, own holder) ([]holder, bool) {
+	chain := []holder{own}
+	linkID := own.node.links[own.name]
+	if linkID == "" && s.host != nil && w.spend(len(s.host.proxies)) {
+		// Older frontends show an inner widget on the subgraph node without linking it.
+		if i := slices.Index(s.host.proxies, [2]string{own.node.id, own.name}); i >= 0 {
+			if proxy := w.holderAt(s, own.node.id+":"+own.name, i); !proxy.empty {
+				chain = append(chain, proxy)
+			}
+		}
+	}
+	for hops := 0; linkID != ""; hops++ {
+		l, ok := s.links[linkID]
+		if !ok || hops == maxHops || !w.spend(0) {
+			return nil, false
+		}
+		origin := s.nodes[l.origin]
+		switch {
+		case l.origin == subgraphInput && s.host != nil && l.slot < len(s.inputs):
+			name := s.inputs[l.slot].name
+			chain = append(chain, w.promoted(s, name))
+			s, linkID = s.parent, s.host.links[name]
+		case origin == nil:
+			return nil, false
+		case origin.disabled && len(origin.links) == 0:
+			return chain[:1], true // nothing arrives, so the frontend sends the node's own value
+		case origin.kind == "PrimitiveNode":
+			return append(chain, holder{node: origin, shared: s.shared, copies: origin.copiesAt(0)}), true
+		case origin.kind == "Reroute" && len(origin.links) == 1:
+			for _, next := range origin.links {
+				linkID = next
+			}
+		default:
+			return nil, false
+		}
+	}
+	return chain, true
+}
+
+// widgetKinds are the input types for which a subgraph node shows a widget.
+var widgetKinds = []string{"INT", "FLOAT", "STRING", "BOOLEAN", workflow.TypeCombo, "COMFY_DYNAMICCOMBO_V3", "COLOR"}
+
+// promoted returns the value that a subgraph node stores for one of the subgraph's inputs.
+func (w *Workflow) promoted(s *scope, name string) holder {
+	host := s.host
+	unknown := holder{node: host, name: name, shared: s.parent.shared}
+	switch {
+	case !w.spend(len(host.named) + len(host.proxies) + len(s.inputs)):
+		return unknown
+	case len(host.proxies) > 0:
+		return w.holderAt(s, name, slices.Index(host.proxies, [2]string{"-1", name}))
+	case len(host.values) == 0:
+		return w.holderAt(s, name, -1)
+	case len(host.named) == len(host.values):
+		return w.holderAt(s, name, indexOfKey(host.named, name))
+	}
+	var names []string
+	for _, in := range s.inputs {
+		if slices.Contains(widgetKinds, in.kind) {
+			names = append(names, in.name)
+		}
+	}
+	if len(names) != len(host.values) {
+		return unknown
+	}
+	return w.holderAt(s, name, slices.Index(names, name))
+}
+
+// holderAt returns value i of the subgraph node of s. i may be out of range.
+func (w *Workflow) holderAt(s *scope, name string, i int) holder {
+	copies := s.host.copiesAt(i)
+	return holder{s.host, name, s.parent.shared, copies, copies == nil || rawjson.IsNull(w.bytes(copies[0]))}
+}
+
+// copiesAt returns the places in which the node saves value i, or nil if it has no such value.
+func (n *node) copiesAt(i int) []rawjson.Span {
+	switch {
+	case i < 0 || i >= len(n.values):
+		return nil
+	case n.values[i].Key != "":
+		if j := indexOfKey(n.named, n.values[i].Key); j >= 0 {
+			return []rawjson.Span{n.values[i], n.named[j]}
+		}
+	case len(n.named) == len(n.values):
+		return []rawjson.Span{n.values[i], n.named[i]}
+	}
+	return []rawjson.Span{n.values[i]}
+}
+
+// ownValue returns the places in which an ordinary node saves the value of an input.
+func (w *Workflow) ownValue(n *node, prompted *workflow.Node, input string) []rawjson.Span {
+	if i := indexOfKey(n.values, input); i >= 0 {
+		return n.copiesAt(i)
+	}
+	if len(n.named) == len(n.values) {
+		return n.copiesAt(indexOfKey(n.named, input))
+	}
+	// Older frontends save no names. The prompt lists its literals in the order of the widgets, with
+	// further widgets between them, so a position is certain if matching from both ends agrees.
+	literals := slices.DeleteFunc(slices.Clone(prompted.Inputs), func(in workflow.Input) bool {
+		return in.Link != nil || in.Name != input && n.links[in.Name] != "" // a linked widget may be out of date
+	})
+	values := slices.Clone(n.values)
+	forwards := w.match(literals, values, input)
+	slices.Reverse(literals)
+	slices.Reverse(values)
+	if forwards != len(values)-1-w.match(literals, values, input) {
+		return nil
+	}
+	copies := n.copiesAt(forwards)
+	if i := indexOfKey(n.named, input); i >= 0 && copies != nil {
+		copies = append(copies, n.named[i])
+	}
+	return copies
+}
+
+// match finds each literal among the values, as early as their order allows. It returns the position
+// of the named one, or -1 if any is missing.
+func (w *Workflow) match(literals []workflow.Input, values []rawjson.Span, input string) int {
+	at, found := 0, -1
+	for _, in := range literals {
+		skipped := slices.IndexFunc(values[at:], func(v rawjson.Span) bool {
+			return w.spend((len(in.Raw)+v.End-v.Start)/256) && Equal(in.Raw, w.bytes(v))
+		})
+		if skipped < 0 {
+			return -1
+		}
+		at += skipped + 1
+		if in.Name == input {
+			found = at - 1
+		}
+	}
+	return found
+}
+
+// holds reports whether every copy that h has equals value.
+func (w *Workflow) holds(h holder, value json.RawMessage) bool {
+	for _, span := range h.copies {
+		if !w.spend((span.End-span.Start)/256) || !Equal(w.bytes(span), value) {
+			return false
+		}
+	}
+	return h.copies != nil
+}
+
+func indexOfKey(spans []rawjson.Span, key string) int {
+	if key == "" {
+		return -1
+	}
+	return slices.IndexFunc(spans, func(s rawjson.Span) bool { return s.Key == key })
+}
+
+// Equal compares two widget values; 1 equals 1.0.
+func Equal(a, b json.RawMessage) bool {
+	x, errA := strconv.ParseFloat(strings.TrimSpace(string(a)), 64)
+	y, errB := strconv.ParseFloat(strings.TrimSpace(string(b)), 64)
+	if errA == nil || errB == nil {
+		return errA == nil && errB == nil && x == y
+	}
+	return rawjson.Scalar(a) == rawjson.Scalar(b)
+}
