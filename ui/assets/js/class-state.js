@@ -1,5 +1,5 @@
 // What holds for everybody, for the bar on every page.
-import { isThere, pauseOf, waits } from "./status.js";
+import { isThere, participants, pauseOf, waits } from "./status.js";
 import { clock, count, list, since, span, upper } from "./words.js";
 
 /** classModes are the ways to run a class; the words are the same wherever they are shown. */
@@ -48,7 +48,7 @@ export function classState(view, now, quiet) {
     const why = pause.why ? `${pause.why.replace(/[.!]$/, "")}. ` : "";
     return is("paused", "Paused", `${why}By ${pause.actor}, ${since(now - pause.at)}. ${kept}, nothing is lost.`);
   }
-  if (!view.people.length) return is("empty", "Almost ready", "Add your people, then a GPU machine.");
+  if (!participants(view).length) return is("empty", "Almost ready", "Add your people, then a GPU machine.");
   if (!view.workers.some(isThere)) return is("no-gpu", "No GPU", `People can edit. ${kept} for a GPU machine.`);
   if (h.doing && h.doing !== "free") {
     const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };

@@ -1,0 +1,40 @@
+package ui_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/ui"
+)
+
+// The dashboard imports the desk's player, which imports the dashboard's modules in turn. Every import
+// must stay below the dashboard's prefix and load without a sign-in.
+func TestEveryImportOfTheDashboardIsServed(t *testing.T) {
+	handler := ui.Handler(nil)
+	imports := regexp.MustCompile(`(?:from |import\()"(\.[^"]+)"`)
+	modules := []string{"js/app.js"}
+	for i := 0; i < len(modules); i++ {
+		name := modules[i]
+		if strings.HasPrefix(name, "../") || !ui.IsPublic(name) {
+			t.Fatalf("%s is not one of the dashboard's files", name)
+		}
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/"+name, http.NoBody))
+		if w.Code != http.StatusOK {
+			t.Fatalf("%s: status %d", name, w.Code)
+		}
+		for _, m := range imports.FindAllStringSubmatch(w.Body.String(), -1) {
+			if next := path.Join(path.Dir(name), m[1]); !slices.Contains(modules, next) {
+				modules = append(modules, next)
+			}
+		}
+	}
+	if !slices.Contains(modules, "desk/js/parts/player.js") {
+		t.Error("the dashboard does not import the desk's player")
+	}
+}
