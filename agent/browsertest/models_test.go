@@ -128,6 +128,7 @@ func TestMissingModelInARealComfyUI(t *testing.T) {
 			p.Click("^Download")
 			p.WaitText("grain.safetensors is needed on the workshop's GPU machines")
 			keep(p, "missing-2-"+version)
+			p.CloseDialogs()
 			p.Click("^Ask the instructor$")
 			p.Click("^OK$")
 			board := instructor(t, a)

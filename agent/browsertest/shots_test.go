@@ -26,7 +26,7 @@ func TestShotsFollowTheTabName(t *testing.T) {
 					N        int
 				}
 			}
-			run := func(p *browsertest.Page, want ...string) {
+			run := func(t *testing.T, p *browsertest.Page, want ...string) {
 				t.Helper()
 				p.Text(fmt.Sprintf(`String((app.rootGraph ?? app.graph).nodes.find((n) => n.type === "EmptyImage").widgets[3].value = %d)`, len(want)))
 				p.QueueByButton()
@@ -39,7 +39,7 @@ func TestShotsFollowTheTabName(t *testing.T) {
 					got = append(got, fmt.Sprintf("%s #%d", k.Shot, k.N))
 				}
 				if !slices.Equal(got, want) {
-					t.Fatalf("the takes are %q, want %q", got, want)
+					t.Fatalf("after running %+v the takes are %q, want %q", p.ActiveWorkflow(), got, want)
 				}
 			}
 			const rooftop = "workflows/Shot 3 rooftop.json"
@@ -49,14 +49,14 @@ func TestShotsFollowTheTabName(t *testing.T) {
 				p.CloseDialogs()
 				far := strings.ReplaceAll(slowGraph(0, 1, 3, "fixed"), `,100],"size"`, `,7000],"size"`)
 				p.Text(`app.loadGraphData(` + far + `, true, true, "video_wan").then(() => "")`)
-				run(p, "video_wan #1")
+				run(t, p, "video_wan #1")
 
 				p.Goto(a.URL + "/user001/?take=" + made.Takes[0].ID)
 				p.WaitAppReady()
-				p.WaitText("video_wan take 1")
-				run(p, "video_wan #2", "video_wan #1")
+				doortest.Until(t, time.Minute, "the take is in front", func() bool { return p.ActiveWorkflow().Path == "workflows/video_wan take 1.json" })
+				run(t, p, "video_wan #2", "video_wan #1")
 				p.SaveWorkflow("Shot 3 rooftop")
-				run(p, "Shot 3 rooftop #1", "video_wan #2", "video_wan #1")
+				run(t, p, "Shot 3 rooftop #1", "video_wan #2", "video_wan #1")
 			})
 
 			t.Run("second browser", func(t *testing.T) {

@@ -185,6 +185,7 @@ type Gateway struct {
 	krita     *krita.Desk
 	seats     *seat.Seats
 	takes     *takes.Desk
+	shots     *shots.Index
 	failures  *failures.Handler
 	dailies   *dailies.Desk
 	uploads   *uploads.Desk
@@ -246,14 +247,14 @@ func New(cfg Config) *Gateway {
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: func(u cluster.User, p files.Place) bool { return g.takes.Starred(u, p) }, Logger: g.log, Now: cfg.Now,
 	})
-	shotIndex := shots.New(shots.Config{Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources})
+	g.shots = shots.New(shots.Config{Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources})
 	g.prompts = prompts.New(prompts.Config{
-		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: shotIndex,
+		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
 		Waits:        func(client string, id jobs.ID, nodes []string) { g.hub.Waits(client, id, nodes) },
 		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held,
 		Logger: g.log, Now: cfg.Now,
 	})
-	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound})
+	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
 	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now}
 	g.models = &ownmodels.Desk{Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil), Take: cfg.Take, Propose: cfg.Propose, Quotas: g.quotas}
@@ -267,7 +268,7 @@ func New(cfg Config) *Gateway {
 	g.life, g.end = context.WithCancel(context.Background())
 	g.lately = lately{cfg.Replica, g.life}
 	g.login = login.New(g.life, cfg.SignIn, g.log)
-	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document, Shots: shotIndex}
+	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document, Shots: g.shots}
 	g.looks = &looks.Desk{Life: g.life, TimeZone: g.timeZone, SignIn: cfg.SignIn, Tables: cfg.Tables, Last: g.last, Memory: g.memory, Files: cfg.Frontend, Online: cfg.Online}
 	g.admin = adminproxy.New(adminproxy.Config{Handler: cfg.Admin, File: cfg.AdminFile, Login: g.login, Logger: g.log})
 	g.hub = live.New(live.Config{

@@ -140,7 +140,7 @@ func (g *Gateway) officialTemplate(c *web.Call) {
 		return
 	}
 	if content, ok, err := g.cfg.OfficialTemplates.Read(c.Params["file"]); ok && err == nil {
-		g.last.Shots.Opened(c.User, name, content, g.cfg.Now().UnixMilli())
+		g.shots.Opened(c.User, name, content, g.cfg.Now().UnixMilli())
 	}
 }
 

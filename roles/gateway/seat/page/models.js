@@ -29,6 +29,10 @@ export function followModels(changed) {
     if (!found.length) return click.call(this);
     for (const m of found) wanted.set(m.url, { name: m.name, folder: m.directory, link: m.url });
     changed();
+    if (document.querySelector(".p-dialog-mask")) { // older frontends list missing models in a dialog, which covers our cards
+      const detail = "Close this dialog, then request the model in the lower left corner.";
+      app.extensionManager.toast.add({ severity: "info", summary: "Models are downloaded by the workshop", detail, life: 8000 });
+    }
   };
   let asked = 0;
   setInterval(async () => {

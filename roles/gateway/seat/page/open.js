@@ -21,7 +21,9 @@ export async function openAsked() {
 }
 
 async function ready() {
-  for (let i = 0; i < patience && !app.extensionManager?.workflow?.activeWorkflow; i++) {
+  // The spinner is shown until all tabs are restored; the last of them would replace what we open.
+  const starting = () => !app.extensionManager?.workflow?.activeWorkflow || app.extensionManager.spinner;
+  for (let i = 0; i < patience && starting(); i++) {
     await new Promise((then) => setTimeout(then, aMoment));
   }
   return app.extensionManager.workflow;
