@@ -10,6 +10,7 @@ import { followPlan, plan, unknown } from "../plan.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
 import { bytes, clock, count, day, money, span, sums, upper } from "../words.js";
+import { parseTime } from "../zone.js";
 import { fixButtons } from "./fixes.js";
 
 export const title = "Plan";
@@ -29,7 +30,7 @@ const sizes = table("How many GPUs", [
 const sizing = section("How many GPUs?", [replayed, sizes]);
 
 const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person" }).map(([key, head]) => [key, table(`Costs by ${head}`, [
-  { head, cell: (l) => (key === "days" ? day(Date.parse(`${l.name}T12:00`)) : l.name) },
+  { head, cell: (l) => (key === "days" ? day(parseTime(l.name, "12:00")) : l.name) },
   { head: key === "people" ? "On a GPU" : "Rented", class: "tight", cell: (l) => span(l.millis) },
   { head: "Cost", class: "tight", cell: (l) => sums(l.cost) },
 ], { key: "key" })]);
