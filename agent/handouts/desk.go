@@ -24,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
@@ -63,6 +64,8 @@ type Tables interface {
 type Given struct {
 	Number  int64    `cbor:"1,keyasint" json:"number"`
 	Missing []string `cbor:"2,keyasint" json:"missing"` // files that the workflow loads and the instructor does not have
+	// Problems name the nodes that open with values in the wrong fields and could not be repaired.
+	Problems []string `cbor:"3,keyasint,omitempty" json:"problems,omitempty"`
 }
 
 // ask is a workflow that somebody wants to hand out: one of the instructor's, or its text.
@@ -102,6 +105,7 @@ func (d *Desk) give(ctx context.Context, in ask) (out Given, err error) {
 		return out, err
 	}
 	out.Missing = append([]string{}, p.missing...)
+	_, out.Problems = saved.Repair(p.workflow)
 	return out, done.Decode(&out.Number)
 }
 

@@ -132,3 +132,13 @@ func TestHandoutOpensWithoutALeader(t *testing.T) {
 	w.get(ann, inClass("01 Rain.json")).want(t, 200)
 	w.get(ann, "/view?filename=a-1.png&type=input").want(t, 200)
 }
+
+func TestHandoutOpensWithItsValuesInTheRightFields(t *testing.T) {
+	const subgraph = `"definitions":{"subgraphs":[{"id":"sub","inputs":[{"name":"seed","type":"INT"},{"name":"text","type":"STRING"}]}]}`
+	w := open(t, options{visited: true})
+	w.give("Rain", `{"nodes":[{"type":"sub","properties":{"proxyWidgets":[["-1","text"],["-1","seed"]]},"widgets_values":["rain",10]}],`+subgraph+`}`, nil)
+	want := `{"nodes":[{"type":"sub","properties":{},"widgets_values":[10,"rain"]}],` + subgraph + `}`
+	if a := w.get(ann, inClass("01 Rain.json")).want(t, 200); a.body != want {
+		t.Errorf("the handout is %s", a.body)
+	}
+}

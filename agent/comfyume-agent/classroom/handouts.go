@@ -46,6 +46,9 @@ func (h *handout) Run(ctx context.Context, a Agent) error {
 	if len(given.Missing) > 0 {
 		lacks = "\nit loads " + strings.Join(given.Missing, ", ") + ", which your own ComfyUI does not have: upload that there and hand the workflow out again"
 	}
+	if len(given.Problems) > 0 {
+		lacks += "\nit opens with values in the wrong fields: " + given.Problems[0] + ". Correct that node's fields in ComfyUI and hand the workflow out again"
+	}
 	return a.Told(given, "handout %d: %s%s", given.Number, ask.Name, lacks)
 }
 

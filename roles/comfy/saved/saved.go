@@ -3,7 +3,7 @@
 // frontend's own prompts of ComfyUI's templates (make verdicts). It refuses to run scripts: what a pack's
 // own widget would send, it cannot know.
 //
-//	saved.go    nodes and wires       widgets.go  which value belongs to which input
+// It also lists what a workflow uses (Outline), and repairs subgraph values that frontends misread (Repair).
 package saved
 
 import (
@@ -23,22 +23,36 @@ type graph struct {
 	Nodes  []node
 	Links  []link
 	Inputs []slot // of a subgraph
+	Name   id
+
+	knownFields []field     // cached by fields
+	linked      map[id]bool // cached by mayBePageOnly
 }
 
 type node struct {
 	ID         id
 	Type       string
+	Title      id
 	Mode       int
 	Inputs     []slot
 	Outputs    []slot
 	Values     json.RawMessage `json:"widgets_values"`
-	Properties struct{ ProxyWidgets [][]id }
+	Properties struct {
+		ProxyWidgets proxyList
+		Quarantine   json.RawMessage `json:"proxyWidgetErrorQuarantine"`
+		ServerClass  json.RawMessage `json:"Node name for S&R"`
+		Models       json.RawMessage
+	}
 }
 
+func (n *node) disabled() bool { return n.Mode == muted || n.Mode == bypassed }
+
 type slot struct {
-	Name string
-	Type id
-	Link id
+	Name   string
+	Type   id
+	Link   id
+	Label  id
+	Widget json.RawMessage // set if the input is a widget
 }
 
 // id is a number or a text in the file; "" for null.
@@ -103,8 +117,15 @@ type maker struct {
 	fuel      int // a file may have loops
 }
 
-// Prompt returns the nodes by their ids. A class that info lacks has its wires and no values.
-func Prompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error) {
+var errLoop = errors.New("the workflow has a loop, or is too large")
+
+// document is a parsed workflow.
+type document struct {
+	graph
+	subgraphs map[string]*graph
+}
+
+func parse(raw []byte) (*document, error) {
 	var top struct {
 		graph
 		Definitions struct{ Subgraphs []graph }
@@ -112,12 +133,27 @@ func Prompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error) {
 	if err := json.Unmarshal(raw, &top); err != nil {
 		return nil, fmt.Errorf("read the workflow: %w", err)
 	}
-	m := maker{info: info, subgraphs: map[string]*graph{}, out: map[string]Node{}, fuel: 10 * workflow.MaxNodes}
+	doc := &document{graph: top.graph, subgraphs: map[string]*graph{}}
 	for _, g := range top.Definitions.Subgraphs {
-		m.subgraphs[string(bytes.Trim(g.ID, `"`))] = &g
+		doc.subgraphs[string(bytes.Trim(g.ID, `"`))] = &g
 	}
-	if m.walk(&scope{graph: &top.graph}); m.fuel <= 0 {
-		return nil, errors.New("the workflow has a loop, or is too large")
+	return doc, nil
+}
+
+func newMaker(doc *document, info *workflow.ObjectInfo) *maker {
+	return &maker{info: info, subgraphs: doc.subgraphs, out: map[string]Node{}, fuel: 10 * workflow.MaxNodes}
+}
+
+// Prompt returns the nodes by their ids. Page-only nodes are left out. Any other class that info lacks has its
+// wires and no values.
+func Prompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error) {
+	doc, err := parse(raw)
+	if err != nil {
+		return nil, err
+	}
+	m := newMaker(doc, info)
+	if m.walk(&scope{graph: &doc.graph}); m.fuel <= 0 {
+		return nil, errLoop
 	}
 	return m.out, nil
 }
@@ -135,11 +171,14 @@ func (m *maker) into(s *scope, n *node) *scope {
 func (m *maker) walk(s *scope) {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		if m.fuel--; m.fuel <= 0 || n.Mode == muted || n.Mode == bypassed || slices.Contains([]string{"Note", "MarkdownNote", "Reroute", "PrimitiveNode"}, n.Type) {
+		if m.fuel--; m.fuel <= 0 || n.disabled() || PageOnly(n.Type) {
 			continue
 		}
 		if inside := m.into(s, n); inside != nil {
 			m.walk(inside)
+			continue
+		}
+		if _, known := m.info.Class(n.Type); !known && s.mayBePageOnly(n) {
 			continue
 		}
 		inputs := m.widgets(n)
@@ -174,8 +213,15 @@ func (m *maker) follow(s *scope, wire, kind id) json.RawMessage {
 		return nil
 	case from.Type == "PrimitiveNode":
 		return append(from.list(), nil)[0]
-	case from.Mode == bypassed || from.Type == "Reroute":
+	case from.Mode == bypassed || passesThrough(from.Type):
 		return m.follow(s, from.through(out, kind), kind)
+	case setterOf(from.Type) != "":
+		if where, set := m.setter(s, from); set != nil {
+			return m.follow(where, set.through(0, kind), kind)
+		}
+		return nil
+	case PageOnly(from.Type):
+		return nil
 	}
 	inside := m.into(s, from)
 	if inside == nil {
@@ -192,7 +238,7 @@ func (m *maker) follow(s *scope, wire, kind id) json.RawMessage {
 // through is the wire that a node passes on which does not run: that opposite the output if it fits, else
 // the first that does.
 func (n *node) through(out int, kind id) id {
-	fits := func(in slot) bool { return in.Type == kind || in.Type == "*" || kind == "*" || n.Type == "Reroute" }
+	fits := func(in slot) bool { return in.Type == kind || in.Type == "*" || kind == "*" || passesThrough(n.Type) }
 	if out < len(n.Inputs) && fits(n.Inputs[out]) {
 		return n.Inputs[out].Link
 	}
@@ -212,9 +258,8 @@ func (m *maker) given(s *scope, name string, kind id) json.RawMessage {
 			return v
 		}
 	}
-	values := s.as.list()
-	if i := slices.Index(s.promoted(), name); i >= 0 && i < len(values) && string(values[i]) != "null" {
-		return values[i]
+	if v := s.as.sentValues(s.graph)[name]; v != nil {
+		return v
 	}
 	for _, l := range s.Links { // the first widget inside stands for all that hang on this input
 		to, from := s.node(l.To), l.FromSlot.index()

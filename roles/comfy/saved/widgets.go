@@ -19,24 +19,6 @@ func isWidget(kind string) bool {
 	return slices.Contains([]string{"INT", "FLOAT", "STRING", "BOOLEAN", workflow.TypeCombo, "COMFY_DYNAMICCOMBO_V3", "COLOR"}, kind)
 }
 
-// promoted names the inputs of a subgraph in the order of the values that its node has.
-func (s *scope) promoted() (names []string) {
-	for _, p := range s.as.Properties.ProxyWidgets {
-		if names = append(names, ""); len(p) > 1 && p[0] == "-1" {
-			names[len(names)-1] = string(p[1])
-		}
-	}
-	if names != nil {
-		return names
-	}
-	for _, in := range s.Inputs {
-		if isWidget(string(in.Type)) {
-			names = append(names, in.Name)
-		}
-	}
-	return names
-}
-
 // widgets are a node's values by input. They are saved without names, in the order of its class's inputs.
 func (m *maker) widgets(n *node) map[string]json.RawMessage {
 	out, named, values := map[string]json.RawMessage{}, map[string]json.RawMessage{}, n.list()

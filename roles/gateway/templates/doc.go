@@ -4,7 +4,8 @@
 // there; and that a file which cannot be used disturbs nothing: what was there before stays,
 // and the file is named.
 //
-//	templates.go  the workflows, what they need, and what workers lack for them
+//	templates.go  the workflows, and what workers lack for them
+//	needs.go      the node classes and models that a workflow uses
 //	served.go     the copy of a template that is served
 //	live.go       the workflows as they are now
 //	folder.go     a folder, looked at again and again

@@ -125,11 +125,16 @@ func (f folder) good() map[string]*Template {
 	return out
 }
 
-// wrong names the files that cannot be used and are not just being written, and why.
+// wrong names the files that cannot be used or open incorrectly, and why. It skips those being written.
 func (f folder) wrong(now time.Time) (out []string) {
 	for _, name := range slices.Sorted(maps.Keys(f.files)) {
-		if one := f.files[name]; one.wrong != nil && now.Sub(one.since) >= settled {
+		switch one := f.files[name]; {
+		case now.Sub(one.since) < settled:
+		case one.wrong != nil:
 			out = append(out, fmt.Sprintf("%s: %v", cluster.Plain(name, 100), one.wrong))
+		case one.good != nil && len(one.good.problems) > 0:
+			out = append(out, fmt.Sprintf("%s opens with values in the wrong fields: %s. Open it, correct that node's fields and export it again",
+				cluster.Plain(name, 100), cluster.Plain(one.good.problems[0], 300)))
 		}
 	}
 	if f.over > 0 {

@@ -6,8 +6,27 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
+
+// savedNode is the part of a node in a saved workflow that shows its class.
+type savedNode struct {
+	Type    string          `json:"type"`
+	Values  json.RawMessage `json:"widgets_values"`
+	Inputs  []savedInput    `json:"inputs"`
+	Outputs []savedInput    `json:"outputs"`
+}
+
+type savedWorkflow struct {
+	Nodes       []savedNode `json:"nodes"`
+	Definitions struct {
+		Subgraphs []struct {
+			ID    string      `json:"id"`
+			Nodes []savedNode `json:"nodes"`
+		} `json:"subgraphs"`
+	} `json:"definitions"`
+}
 
 // savedInput is an input or an output of a node in a saved workflow.
 type savedInput struct {
@@ -61,7 +80,7 @@ func inferClasses(workflows [][]byte) *workflow.ObjectInfo {
 			all = slices.Concat(all, s.Nodes)
 		}
 		for _, n := range all {
-			if own[n.Type] || n.Type == "" || slices.Contains(pageOnly(), n.Type) {
+			if own[n.Type] || n.Type == "" || saved.PageOnly(n.Type) {
 				continue
 			}
 			if seen[n.Type] == nil {

@@ -8,15 +8,17 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 )
 
 // newTemplate validates a template file and builds the copy that is served. The file itself is never changed.
 func newTemplate(name string, source []byte, modified time.Time) (*Template, error) {
-	n, err := needsOf(source)
+	repaired, problems := saved.Repair(source)
+	n, err := needsOf(repaired)
 	if err != nil {
 		return nil, err
 	}
-	t := &Template{Data: source, ModTime: modified, source: source, needs: n}
+	t := &Template{Data: repaired, ModTime: modified, problems: problems, source: source, needs: n}
 	if len(n.classes) > 0 { // a blank canvas is the start of unrelated workflows
 		t.Data = withID(t.Data, WorkflowID(name))
 	}

@@ -1,11 +1,7 @@
 package templates
 
 import (
-	"bytes"
-	"cmp"
 	"embed"
-	"encoding/json"
-	"errors"
 	"io/fs"
 	"maps"
 	"path"
@@ -40,26 +36,10 @@ type Set struct {
 type Template struct {
 	Data    []byte // the copy that is served
 	ModTime time.Time
-	source  []byte // the file's content, which gateways exchange
-	needs   needs
-}
 
-// needs are what a workflow wants of a worker.
-type needs struct {
-	classes []string
-	models  []Model
-	named   []Model // models, and those that nodes name which do not run: a page looks for all
-	links   map[Model]string
-}
-
-// list adds the files that the workflow names to lists by folder.
-func (n needs) list(files map[string][]string) {
-	for _, m := range slices.Concat(n.models, n.named) {
-		if !slices.Contains(files[m.Folder], m.Name) {
-			files[m.Folder] = append(files[m.Folder], m.Name)
-			slices.Sort(files[m.Folder])
-		}
-	}
+	problems []string // stored values that open in the wrong fields and could not be repaired
+	source   []byte   // the file's content, which gateways exchange
+	needs    needs
 }
 
 // Model is a file that a workflow loads.
@@ -142,126 +122,6 @@ func (t *Set) stems() (out []string) {
 // CanOpen reports whether pages take a template's name in their address.
 func CanOpen(name string) bool { return templateName.MatchString(name) }
 
-// graph is the part of a saved workflow that says what it needs.
-type savedNode struct {
-	Type       string          `json:"type"`
-	Mode       int             `json:"mode"`
-	Values     json.RawMessage `json:"widgets_values"`
-	Inputs     []savedInput    `json:"inputs"`
-	Outputs    []savedInput    `json:"outputs"`
-	Properties struct {
-		Models []struct {
-			Name      string `json:"name"`
-			Directory string `json:"directory"`
-			URL       any    `json:"url"`
-		} `json:"models"`
-	} `json:"properties"`
-}
-
-type savedWorkflow struct {
-	Nodes       []savedNode `json:"nodes"`
-	Definitions struct {
-		Subgraphs []struct {
-			ID    string      `json:"id"`
-			Nodes []savedNode `json:"nodes"`
-		} `json:"subgraphs"`
-	} `json:"definitions"`
-}
-
-// Modes of a node that is not executed.
-const (
-	modeNever  = 2
-	modeBypass = 4
-)
-
-// pageOnly are node types that live in the page and are never sent.
-func pageOnly() []string { return []string{"Note", "MarkdownNote", "Reroute", "PrimitiveNode"} }
-
-// loaders name the folder of the model in a loader's first widget, for
-// templates that do not say it.
-func loaders() map[string]string {
-	return map[string]string{"UNETLoader": "diffusion_models", "CheckpointLoaderSimple": "checkpoints", "VAELoader": "vae", "CLIPLoader": "text_encoders", "LoraLoaderModelOnly": "loras", "LatentUpscaleModelLoader": "latent_upscale_models"}
-}
-
-// Why a file is no template.
-var (
-	errDamaged  = errors.New("it is cut off or damaged")
-	errExported = errors.New("it was exported for programs; in ComfyUI use Save or Export, not Export (API)")
-	errOther    = errors.New("ComfyUI did not save it")
-)
-
-// needsOf walks the nodes that would run, into subgraphs that are used.
-func needsOf(raw []byte) (needs, error) {
-	var w savedWorkflow
-	err := json.Unmarshal(raw, &w)
-	switch {
-	case !json.Valid(raw):
-		return needs{}, errDamaged
-	case err == nil && w.Nodes == nil && bytes.Contains(raw, []byte(`"class_type"`)):
-		return needs{}, errExported
-	case err != nil || w.Nodes == nil:
-		return needs{}, errOther
-	}
-	sub := map[string][]savedNode{}
-	for _, s := range w.Definitions.Subgraphs {
-		sub[s.ID] = s.Nodes
-	}
-	n := needs{links: map[Model]string{}}
-	entered := map[string]bool{}
-	var walk func([]savedNode)
-	walk = func(nodes []savedNode) {
-		for _, node := range nodes {
-			if node.Mode == modeBypass || node.Mode == modeNever || slices.Contains(pageOnly(), node.Type) {
-				continue
-			}
-			if inner, ok := sub[node.Type]; ok {
-				if !entered[node.Type] {
-					entered[node.Type] = true
-					walk(inner)
-				}
-				continue
-			}
-			n.classes = append(n.classes, node.Type)
-			n.addModels(node)
-		}
-	}
-	walk(w.Nodes)
-	for _, nodes := range append(slices.Collect(maps.Values(sub)), w.Nodes) {
-		for _, node := range nodes {
-			for _, m := range node.Properties.Models {
-				if m.Name != "" && m.Directory != "" {
-					n.named = append(n.named, Model{m.Directory, m.Name})
-					link, _ := m.URL.(string)
-					n.links[Model{m.Directory, m.Name}] = max(link, n.links[Model{m.Directory, m.Name}]) // the same in whatever order
-				}
-			}
-		}
-	}
-	slices.Sort(n.classes)
-	n.classes = slices.Compact(n.classes)
-	slices.SortFunc(n.models, func(a, b Model) int { return cmp.Or(cmp.Compare(a.Folder, b.Folder), cmp.Compare(a.Name, b.Name)) })
-	n.models = slices.Compact(n.models)
-	return n, nil
-}
-
-func (n *needs) addModels(node savedNode) {
-	var values []any
-	_ = json.Unmarshal(node.Values, &values) // an object, or none: it names no file
-	named := func(name string) bool { return slices.Contains(values, any(name)) }
-	found := false
-	for _, m := range node.Properties.Models {
-		if m.Name != "" && m.Directory != "" && (named(m.Name) || len(values) == 0) {
-			n.models = append(n.models, Model{m.Directory, m.Name})
-			found = true
-		}
-	}
-	if folder, ok := loaders()[node.Type]; ok && !found && len(values) > 0 {
-		if name, ok := values[0].(string); ok && name != "" {
-			n.models = append(n.models, Model{folder, name})
-		}
-	}
-}
-
 // Status is what the present workers lack for one template.
 type Status struct {
 	Name    string   `json:"name"`
@@ -276,12 +136,15 @@ type Status struct {
 func (n needs) lacking(has func(class string) bool, there map[string][]string) (lacked []Model, classes []string) {
 	lacked, classes = []Model{}, []string{}
 	for _, class := range n.classes {
-		if !has(class) {
+		if n.required[class] && !has(class) {
 			classes = append(classes, class)
 		}
 	}
 	for _, m := range n.models {
-		if !slices.ContainsFunc(there[m.Folder], func(have string) bool { return path.Base(strings.ReplaceAll(have, `\`, "/")) == m.Name }) {
+		if !slices.ContainsFunc(slices.Concat(there[m.Folder], there[workflow.ModelKind(m.Folder)]), func(have string) bool {
+			have = workflow.SlashedName(have)
+			return have == workflow.SlashedName(m.Name) || path.Base(have) == m.Name
+		}) {
 			lacked = append(lacked, m)
 		}
 	}
@@ -294,6 +157,16 @@ func (t *Set) Loads(f func(template string, m Model, link string)) {
 	for _, name := range t.Names {
 		n := t.ByName[name].needs
 		for _, m := range n.models {
+			f(stem(name), Model{workflow.ModelKind(m.Folder), workflow.SlashedName(m.Name)}, n.links[m])
+		}
+	}
+}
+
+// OptionalModels is like Loads, for the models that a template loads only in bypassed or muted nodes.
+func (t *Set) OptionalModels(f func(template string, m Model, link string)) {
+	for _, name := range t.Names {
+		n := t.ByName[name].needs
+		for _, m := range n.optional {
 			f(stem(name), Model{workflow.ModelKind(m.Folder), workflow.SlashedName(m.Name)}, n.links[m])
 		}
 	}

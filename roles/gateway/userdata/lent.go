@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -41,12 +42,22 @@ func (ud *Store) lent(u cluster.User) []lent {
 			out = append(out, l)
 		}
 		for _, h := range given {
-			l := lent{size: h.Size, modified: h.At, read: func() ([]byte, error) { return comfy.Unpack(h.Data) }, handout: &h}
+			l := lent{size: h.Size, modified: h.At, read: func() ([]byte, error) { return servedHandout(&h) }, handout: &h}
 			l.path, l.theirs = placeOf(ft, u, &h)
 			out = append(out, l)
 		}
 	})
 	return out
+}
+
+// servedHandout returns a handout's workflow, repaired like a template. What is stored stays as it was given.
+func servedHandout(h *classroom.Handout) ([]byte, error) {
+	raw, err := comfy.Unpack(h.Data)
+	if err != nil {
+		return nil, err
+	}
+	repaired, _ := saved.Repair(raw) // the instructor was told of the problems when handing it out
+	return repaired, nil
 }
 
 // lentAt is what stands at a path of a person's documents, also if they have put something

@@ -56,7 +56,8 @@ export const push = can(async (names) => {
       const answer = await ask(handout, "api/handout");
       if (!answer) return;
       const lacks = answer.missing?.length ? ` These files of it were not found: ${answer.missing.join(", ")}.` : "";
-      toast(`“${handout.name}” sent to ${everybody(names)}.${lacks}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks) });
+      const misplaced = answer.problems?.length ? ` It opens with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and hand it out again.` : "";
+      toast(`“${handout.name}” sent to ${everybody(names)}.${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
     },
   });
 });
