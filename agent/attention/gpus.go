@@ -102,7 +102,7 @@ func quotedNames(names []string) string {
 func lacking(all []status.Template) []status.Problem {
 	var names []string
 	for _, t := range all {
-		if len(t.Runs) == 0 && t.Lacks != "" {
+		if len(t.Runs) == 0 && t.Lacks != "" && len(t.NoLink) == 0 { // withoutLink names the others
 			names = append(names, t.Name)
 		}
 	}

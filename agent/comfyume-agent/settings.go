@@ -40,7 +40,7 @@ func (s *configSet) Run(ctx context.Context, c *client) error {
 	}
 	return c.show(all, func(w io.Writer) {
 		for _, o := range all.Settings {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", o.Key, cmp.Or(o.Value, "-"), o.From, o.Title)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", o.Key, cmp.Or(o.Value, o.Automatic, "-"), o.From, o.Title)
 		}
 	})
 }

@@ -46,7 +46,7 @@ func (v *Core) View() status.View {
 	out.Nodes = v.nodes(log, all)
 	out.Workers = v.workers(all)
 	templates, lacks := reports.TemplatesSaid(all, now)
-	out.Templates = templates
+	out.Templates = withMissingLinks(templates, m.Catalogue())
 	called(out.Workers, v.Node.Numbers(), lacks)
 	out.Log = v.log(log)
 	out.Backups = v.backups(all)

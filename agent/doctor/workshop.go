@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -138,13 +139,23 @@ func (w *ward) templates() {
 		if strings.Contains(t.Lacks, "node ") {
 			advice = cure.AddPack
 		}
-		if t.Lacks != "" {
+		for _, model := range t.NoLink {
+			w.note(status.Fail, "templates", "", fmt.Sprintf("%s needs %s, which has no download link", t.Name, path.Base(model)), cure.GiveLink.Say(model))
+		}
+		if t.Lacks != "" && !lacksOnly(t.Lacks, t.NoLink) {
 			w.note(level, "templates", "", fmt.Sprintf("%s runs on %s; missing: %s", t.Name, english.Plural(len(t.Runs), "GPU", ""), t.Lacks), advice.Say())
 		}
 	}
 	if runs > 0 {
 		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d have their nodes and models", runs, len(w.Templates)), "")
 	}
+}
+
+// lacksOnly reports whether everything that a template lacks is among some models.
+func lacksOnly(lacks string, models []string) bool {
+	return !slices.ContainsFunc(strings.Split(lacks, ", "), func(name string) bool {
+		return !slices.ContainsFunc(models, func(model string) bool { return strings.HasSuffix(model, "/"+name) })
+	})
 }
 
 // digests finds sound files that are not the ones meant: two VAEs go by one name.
@@ -230,7 +241,7 @@ func (w *ward) attention() {
 	for _, p := range w.Attention {
 		kind, _, _ := strings.Cut(p.Cause, "@")
 		said := slices.Contains([]string{"backup", "certificate", "renewal", reports.NameDisk, status.NoGPU}, kind) ||
-			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || strings.HasSuffix(p.Short, "a damaged model")
+			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink || strings.HasSuffix(p.Short, "a damaged model")
 		if p.User == "" && !said {
 			w.note(p.Level, "dashboard", "", p.What, p.Cure)
 		}

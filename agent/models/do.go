@@ -70,6 +70,9 @@ func breaks(m status.Model) string {
 	if len(m.Templates) > 0 {
 		out = append(out, fmt.Sprintf("It is needed by %s.", english.WordSeries(m.Templates, "and")))
 	}
+	if len(m.Optional) > 0 {
+		out = append(out, fmt.Sprintf("It is optional in %s.", english.WordSeries(m.Optional, "and")))
+	}
 	if m.Jobs > 0 {
 		out = append(out, fmt.Sprintf("%s used it in the last week.", english.Plural(m.Jobs, "job", "")))
 	}
@@ -87,6 +90,12 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 	where := func(is func(status.Model) bool) []status.Model {
 		return slices.DeleteFunc(slices.Clone(all), func(m status.Model) bool { return !is(m) })
 	}
+	usedBy := func(m status.Model) []string {
+		if a.Optional {
+			return slices.Concat(m.Templates, m.Optional)
+		}
+		return m.Templates
+	}
 	switch {
 	case len(a.Names) > 1 && a.Link+a.SHA256 != "":
 		return nil, cluster.Errorf(cluster.Invalid, "A link or a SHA-256 is of one model. Name only that one.")
@@ -96,15 +105,15 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 	case a.Verb == "verify":
 		return where(func(m status.Model) bool { return m.State != status.ModelMissing }), nil
 	case a.Verb == "prefetch":
-		out = where(func(m status.Model) bool { return len(m.Templates) > 0 })
-		slices.SortStableFunc(out, func(a, b status.Model) int { return cmp.Compare(a.Templates[0], b.Templates[0]) })
+		out = where(func(m status.Model) bool { return len(usedBy(m)) > 0 })
+		slices.SortStableFunc(out, func(a, b status.Model) int { return cmp.Compare(usedBy(a)[0], usedBy(b)[0]) })
 	default:
 		return nil, cluster.Errorf(cluster.Invalid, "Name a model. %s", cure.SeeModels.Say())
 	}
 	for _, name := range a.Names {
 		found := where(func(m status.Model) bool {
 			if a.Verb == "prefetch" {
-				return slices.Contains(m.Templates, strings.TrimSuffix(name, ".json"))
+				return slices.Contains(usedBy(m), strings.TrimSuffix(name, ".json"))
 			}
 			return m.Key == name || m.Name == name || m.Name == name+path.Ext(m.Name)
 		})
@@ -128,6 +137,9 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 				out = append(out, m)
 			}
 		}
+	}
+	if a.Verb == "prefetch" { // required models download first
+		slices.SortStableFunc(out, func(a, b status.Model) int { return min(len(b.Templates), 1) - min(len(a.Templates), 1) })
 	}
 	return out, nil
 }

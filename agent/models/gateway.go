@@ -27,18 +27,22 @@ func (m *Models) AtGateway(now func() *templates.Set) func(context.Context) erro
 	}
 }
 
-// enter writes into the catalogue what the templates load.
+// enter writes into the catalogue the models of the templates, both required and optional.
 func (m *Models) enter(ctx context.Context, set *templates.Set) error {
 	users, links := map[catalogue.ID][]string{}, map[catalogue.ID]string{}
 	for _, row := range m.node.Core.Machine.Catalogue().Models() {
 		users[row.ID] = nil
 	}
-	set.Loads(func(template string, model templates.Model, link string) {
+	note := func(entry string, model templates.Model, link string) {
 		if id := (catalogue.ID{Folder: model.Folder, Name: model.Name}); placeable(id) == nil {
-			if users[id] = append(users[id], template); links[id] == "" {
+			if users[id] = append(users[id], entry); links[id] == "" {
 				links[id], _ = hub.Clean(link) // else it has none
 			}
 		}
+	}
+	set.Loads(note)
+	set.OptionalModels(func(template string, model templates.Model, link string) {
+		note(catalogue.OptionalIn(template), model, link)
 	})
 	for id, names := range users {
 		err := m.edit(ctx, id, catalogue.Noted, func(row *catalogue.Model) {

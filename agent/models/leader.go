@@ -20,7 +20,7 @@ import (
 // World is what a core node's tables say of models and machines now.
 func World(n *node.Node) dispatch.World {
 	m := n.Core.Machine
-	w := dispatch.World{Table: m.Catalogue(), Names: map[cluster.NodeID]string{}, Drained: map[cluster.NodeID]bool{}, Awaited: map[string]bool{}}
+	w := dispatch.World{Table: m.Catalogue(), Names: map[cluster.NodeID]string{}, Drained: map[cluster.NodeID]bool{}, Awaited: map[string]bool{}, TimeZone: m.TimeZone()}
 	for _, row := range m.Nodes() {
 		if w.Drained[row.ID] = row.Drain != nil || row.Left > 0; row.Left > 0 {
 			continue

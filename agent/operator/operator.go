@@ -84,7 +84,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	stage := rehearsal.Remote(n.AtGateway)
 	o.prices = &verda.Client{URL: verda.API, ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)}
 	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}}
-	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Offer: o.prices.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
+	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Models: models, Offer: o.prices.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 		return gpus.Command(ctx, n.Client, at, id, status.FreeWorker, rehearsal.Actor)

@@ -60,3 +60,17 @@ func (o *Options) opens() (out []string) {
 	}
 	return out
 }
+
+// automaticFirst is the template that the gateways chose to open first, or "" if one is configured.
+func (o *Options) automaticFirst() string {
+	if o.FirstTemplate() != "" {
+		return ""
+	}
+	all, _ := reports.TemplatesSaid(o.node.Load().Reports.List(), time.Now())
+	for _, t := range all {
+		if t.Default {
+			return t.Name
+		}
+	}
+	return ""
+}

@@ -21,6 +21,8 @@ type Setting struct {
 	From    string   `json:"from"` // page, command line, environment or default
 	Change  bool     `json:"change"`
 	How     string   `json:"how"` // how it is changed where Change is false
+	// Automatic is what an empty Value amounts to, for a setting that the workshop then chooses.
+	Automatic string `json:"automatic,omitempty"`
 }
 
 // fromPage is From of what the instructor has set.
@@ -59,7 +61,7 @@ func (o *Options) rows() []row {
 			path, err := o.folder(ctx, text)
 			return &state.SetOption{Key: keyTemplates, Value: path}, err
 		}, false},
-		{Setting{Key: keyFirst, Title: "Opens first", Kind: "choice", Choices: o.choices(), Value: o.FirstTemplate(), Help: "The template that people see when they come for the first time."}, option(keyFirst, o.first), false},
+		{Setting{Key: keyFirst, Title: "Opens first", Kind: "choice", Choices: o.choices(), Value: o.FirstTemplate(), Automatic: o.automaticFirst(), Help: "The template that people see when they come for the first time."}, option(keyFirst, o.first), false},
 
 		{Setting{Key: "queued", Title: "Jobs in the queue, each person", Kind: "number", Value: limit(all.Queued), Help: "0 means no limit. Somebody with limits of their own keeps those."}, quota(func(q *state.Quota, n int64) { q.Queued = n }), true},
 		{Setting{Key: "running", Title: "Jobs running at a time, each person", Kind: "number", Value: limit(all.Running), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Running = n }), true},

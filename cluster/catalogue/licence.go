@@ -35,8 +35,8 @@ func (t *Table) Warning(m Model) string {
 	}
 	var all, marked []string
 	for _, o := range t.models {
-		if all = append(all, o.Templates...); o.Licence.Name == "" || t.terms.against(o.Licence) != "" {
-			marked = append(marked, o.Templates...)
+		if all = append(all, o.RequiredBy()...); o.Licence.Name == "" || t.terms.against(o.Licence) != "" {
+			marked = append(marked, o.RequiredBy()...)
 		}
 	}
 	slices.Sort(all)

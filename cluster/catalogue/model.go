@@ -6,6 +6,7 @@
 //	model.go    a row                       table.go    all rows, and what changes them
 //	holding.go  what one machine has        trouble.go  what is wrong with a file, in words
 //	licence.go  what a licence does not allow this workshop
+//	templates.go  which templates use a model, and whether it needs a link
 package catalogue
 
 import (
@@ -83,14 +84,14 @@ type Model struct {
 	ID
 	Facts
 	Link      string           `cbor:"20,keyasint,omitempty" json:"link"`
-	AskedBy   cluster.User     `cbor:"21,keyasint,omitempty" json:"asked_by,omitempty"` // the participant who gave Link
-	Templates []string         `cbor:"22,keyasint,omitempty" json:"templates,omitempty"`
-	Wanted    int64            `cbor:"23,keyasint,omitempty" json:"wanted"` // 0 = machines do not fetch it; else the lowest comes first, and another number is a new try
-	Keep      bool             `cbor:"24,keyasint,omitempty" json:"keep"`   // it shall be with the workshop's files, and so in backups
-	Kept      bool             `cbor:"25,keyasint,omitempty" json:"kept"`   // it is, as the blob SHA256
-	Remove    []cluster.NodeID `cbor:"26,keyasint,omitempty" json:"-"`      // machines that have yet to delete it
-	Verify    int64            `cbor:"27,keyasint,omitempty" json:"-"`      // another number: all copies are read again
-	Version   int64            `cbor:"28,keyasint,omitempty" json:"-"`      // rises with each change
+	AskedBy   cluster.User     `cbor:"21,keyasint,omitempty" json:"asked_by,omitempty"`  // the participant who gave Link
+	Templates []string         `cbor:"22,keyasint,omitempty" json:"templates,omitempty"` // see RequiredBy and OptionalFor
+	Wanted    int64            `cbor:"23,keyasint,omitempty" json:"wanted"`              // 0 = machines do not fetch it; else the lowest comes first, and another number is a new try
+	Keep      bool             `cbor:"24,keyasint,omitempty" json:"keep"`                // it shall be with the workshop's files, and so in backups
+	Kept      bool             `cbor:"25,keyasint,omitempty" json:"kept"`                // it is, as the blob SHA256
+	Remove    []cluster.NodeID `cbor:"26,keyasint,omitempty" json:"-"`                   // machines that have yet to delete it
+	Verify    int64            `cbor:"27,keyasint,omitempty" json:"-"`                   // another number: all copies are read again
+	Version   int64            `cbor:"28,keyasint,omitempty" json:"-"`                   // rises with each change
 }
 
 // Judge says what is wrong with a copy, "" if jobs may load it. A sound file of another size is

@@ -23,7 +23,13 @@ type Model struct {
 	Jobs    int         `json:"jobs"`              // of the last week that load it
 	Breaks  string      `json:"breaks,omitempty"`  // what removing it would cost, as sentences
 	Copies  []ModelCopy `json:"copies"`
+	// Optional are the templates that load it only in bypassed or muted nodes. Templates has those that require it.
+	Optional  []string `json:"optional_for,omitempty"`
+	NeedsLink bool     `json:"needs_link,omitempty"` // it has no link, and no machine has a copy
 }
+
+// NoModelLink is the Short of a Problem about a template's model that has no download link.
+const NoModelLink = "A model has no download link"
 
 // ModelCopy is a model at one machine.
 type ModelCopy struct {
@@ -62,6 +68,8 @@ type ModelAction struct {
 	SHA256 string   `json:"sha256,omitempty"`
 	First  bool     `json:"first,omitempty"` // before all other downloads
 	Force  bool     `json:"force,omitempty"` // remove it although something breaks
+
+	Optional bool `json:"optional,omitempty"` // prefetch includes the models of bypassed and muted nodes
 
 	Terms catalogue.Terms `json:"terms,omitzero"`
 }

@@ -95,6 +95,9 @@ type Template struct {
 	Name  string             `json:"name"`
 	Runs  []cluster.WorkerID `json:"runs"`            // on which it can
 	Lacks string             `json:"lacks,omitempty"` // what the others have not, in words
+
+	Default bool     `json:"default,omitempty"` // it opens first
+	NoLink  []string `json:"no_link,omitempty"` // required models that have no download link, as FOLDER/FILE
 }
 
 // Bounds of the lists.

@@ -56,7 +56,7 @@ func (l *list) Run(ctx context.Context, a Agent) error {
 	if err != nil {
 		return err
 	}
-	all.Models = slices.DeleteFunc(all.Models, func(m status.Model) bool { return l.Unused && len(m.Templates)+m.Jobs > 0 })
+	all.Models = slices.DeleteFunc(all.Models, func(m status.Model) bool { return l.Unused && len(m.Templates)+len(m.Optional)+m.Jobs > 0 })
 	return table(a, all)
 }
 
@@ -64,7 +64,7 @@ func table(a Agent, all status.Models) error {
 	return a.Show(all, func(w io.Writer) {
 		fmt.Fprintln(w, "MODEL\tSIZE\tSTATE\tJOBS\tTEMPLATES\tWHERE")
 		for _, m := range all.Models {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", m.Key, size(m.Size), m.State, m.Jobs, cmp.Or(strings.Join(m.Templates, ", "), "-"), m.Words)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", m.Key, size(m.Size), m.State, m.Jobs, cmp.Or(usedBy(m), "-"), m.Words)
 		}
 		for _, m := range all.Models {
 			if m.Cure != "" {
@@ -75,6 +75,15 @@ func table(a Agent, all status.Models) error {
 			}
 		}
 	})
+}
+
+// usedBy lists a model's templates, and marks those in which it is optional.
+func usedBy(m status.Model) string {
+	names := slices.Clone(m.Templates)
+	for _, name := range m.Optional {
+		names = append(names, name+" (optional)")
+	}
+	return strings.Join(names, ", ")
 }
 
 func size(n int64) string {
@@ -127,7 +136,7 @@ func (s *show) Run(ctx context.Context, a Agent) error {
 			line("link", cmp.Or(m.Link, "not known"))
 			line("licence", strings.TrimSpace(cmp.Or(m.Licence.Name, "not known")+" "+m.Licence.Link))
 			line("note", m.Warning)
-			line("templates", strings.Join(m.Templates, ", "))
+			line("templates", usedBy(m))
 			line("backup", m.Backup)
 			for _, c := range m.Copies {
 				if c.SHA256 != "" && c.SHA256 != m.SHA256 {
@@ -186,12 +195,13 @@ func (f *fetch) Run(ctx context.Context, a Agent, p Progress) error {
 type prefetch struct {
 	Templates []string `arg:"" optional:"" name:"template" help:"As comfyume-agent model ls names them."`
 	Waiting
-	First bool `help:"Before all other downloads."`
+	First    bool `help:"Before all other downloads."`
+	Optional bool `help:"Also download the models of bypassed and muted nodes."`
 }
 
 // Run asks for theirs.
 func (f *prefetch) Run(ctx context.Context, a Agent, p Progress) error {
-	return f.watch(ctx, a, p, status.ModelAction{Verb: "prefetch", Names: f.Templates, First: f.First})
+	return f.watch(ctx, a, p, status.ModelAction{Verb: "prefetch", Names: f.Templates, First: f.First, Optional: f.Optional})
 }
 
 type verify struct {

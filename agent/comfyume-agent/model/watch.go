@@ -2,6 +2,7 @@ package model
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -28,6 +30,9 @@ func (w Waiting) watch(ctx context.Context, a Agent, p Progress, action status.M
 	look := status.ModelAction{Verb: "show"}
 	for _, m := range all.Models {
 		look.Names = append(look.Names, m.Key)
+		if m.NeedsLink && !w.NoWait { // the table comes only after the other downloads, which may take hours
+			fmt.Fprintln(p.Out, noLink(m))
+		}
 	}
 	s := screen{out: p.Out}
 	for calm := 0; err == nil && !w.NoWait && len(look.Names) > 0 && calm < patience(all.Models); {
@@ -47,10 +52,17 @@ func (w Waiting) watch(ctx context.Context, a Agent, p Progress, action status.M
 	if s.draw(nil); err == nil {
 		err = table(a, all)
 	}
+	if i := slices.IndexFunc(all.Models, func(m status.Model) bool { return m.NeedsLink }); err == nil && i >= 0 && !w.NoWait {
+		return errors.New(noLink(all.Models[i]))
+	}
 	if i := slices.IndexFunc(all.Models, lacking); err == nil && i >= 0 && !w.NoWait {
 		return fmt.Errorf("%s is not on every GPU machine (%s)", all.Models[i].Name, all.Models[i].Words)
 	}
 	return err
+}
+
+func noLink(m status.Model) string {
+	return fmt.Sprintf("%s has no download link. %s", m.Name, cure.GiveLink.Say(m.Key))
 }
 
 // patience is for how many seconds nothing may be at work before the command ends.

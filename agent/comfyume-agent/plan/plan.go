@@ -93,7 +93,7 @@ func Checkup(w io.Writer, c status.Checkup, all bool) {
 // Rehearse is that command.
 type Rehearse struct {
 	Templates []string `arg:"" optional:"" name:"template" help:"Only these. Default: all."`
-	Last      bool     `xor:"what" help:"Print the last report instead."`
+	Last      bool     `xor:"what" help:"Print the last report instead, with the same exit code."`
 	Stop      bool     `xor:"what" help:"Stop the rehearsal that is on."`
 }
 
@@ -121,7 +121,7 @@ func (r *Rehearse) Run(ctx context.Context, a Agent, t Talk) error {
 		return err
 	}
 	err = a.Show(map[string]any{"rehearsal": p.Rehearsal, "doctor": c}, func(w io.Writer) { report(w, p.Rehearsal); Checkup(w, c, false) })
-	if err == nil && !r.Last && (!p.Rehearsal.Passed || c.Level == status.Fail) {
+	if err == nil && (!p.Rehearsal.Passed || c.Level == status.Fail) {
 		return Exit(1)
 	}
 	return err

@@ -4,6 +4,7 @@
 //
 //	rehearsal.go  the runs, one after the other on each GPU     stage.go   the gateway's part
 //	report.go     what came of them                             replay.go  how many GPUs the last class needed
+//	downloads.go  when to stop waiting for a model
 package rehearsal
 
 import (
@@ -16,9 +17,9 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -33,9 +34,11 @@ type Desk struct {
 	Offer func(device string) jobs.Price // of one such GPU for rent, if that is known
 	// Free empties a worker's memory and cache, so that a run's figures are its own.
 	Free func(context.Context, cluster.NodeID, cluster.WorkerID) error
+	// Models shows the state of every model on every machine.
+	Models func(context.Context, status.ModelAction) (status.Models, error)
 
-	peaks       map[jobs.ID]int64 // Round's own
-	began, last int64             // of this node's unbroken rounds: before them no machine reported to it
+	runs        map[string]*runState // by cue id; only Round uses it
+	began, last int64                // of this node's unbroken rounds: before them no machine reported to it
 
 	mu    sync.Mutex
 	sized status.Rehearsal // Class and Sizes, of the one that Ended
@@ -109,19 +112,19 @@ func (d *Desk) Round(ctx context.Context) error {
 	t := d.Operations()
 	r, machines, busy := t.Rehearsal, d.Machines(), map[cluster.WorkerID]bool{}
 	if err := d.sweep(ctx, r, machines); err != nil || !r.Running() {
-		d.peaks = nil
+		d.runs = nil
 		return err
 	}
 	if r.Trial != "" && r.Trial != t.Software.Trial {
 		return d.stop(ctx)
 	}
-	if r.Runs = slices.Clone(r.Runs); d.peaks == nil {
-		d.peaks = map[jobs.ID]int64{}
+	if r.Runs = slices.Clone(r.Runs); d.runs == nil {
+		d.runs = map[string]*runState{}
 	}
 	var errs []error
 	for i := range r.Runs {
 		if run := &r.Runs[i]; run.Result == "" && !busy[run.Worker] {
-			errs = append(errs, d.step(ctx, run, machineOf(machines, run.Worker), cue{ID: fmt.Sprint(prefix, r.Began, "-", i), Trial: r.Trial}))
+			errs = append(errs, d.advance(ctx, run, machineOf(machines, run.Worker), cue{ID: fmt.Sprint(prefix, r.Began, "-", i), Trial: r.Trial}))
 			run.Said, busy[run.Worker] = cluster.Plain(run.Said, 400), run.Result == ""
 		}
 	}
@@ -182,21 +185,47 @@ func (d *Desk) sweep(ctx context.Context, r operations.Rehearsal, machines []wor
 	return d.Commit(ctx, &jobs.Cancel{IDs: ids, Reason: jobs.Because(jobs.WhyCancelled, Actor)})
 }
 
-// patience is how long a run's job may wait while its GPU does nothing else and no model is on its way.
+// patience is how long a run's job may wait while its GPU does nothing else, counted from the arrival of its
+// last model. It is also how long a gateway may fail to queue or check a run.
 const patience = 2 * 60_000
 
-func (d *Desk) step(ctx context.Context, run *operations.Run, m world.Machine, c cue) error {
+// runState is what the leader remembers of an unfinished run. A new leader starts its time limits again.
+type runState struct {
+	downloads    downloadWatch
+	peak         int64 // bytes of VRAM
+	failingSince int64 // 0 unless the gateway's last answer was an error
+}
+
+// advance moves a run on, and fails it if the gateway keeps answering with errors.
+func (d *Desk) advance(ctx context.Context, run *operations.Run, m world.Machine, c cue) error {
+	if d.runs[c.ID] == nil {
+		d.runs[c.ID] = &runState{}
+	}
+	state := d.runs[c.ID]
+	err := d.step(ctx, run, m, c, state)
+	switch {
+	case err == nil:
+		state.failingSince = 0
+	case state.failingSince == 0:
+		state.failingSince = world.Now()
+	case world.Now()-state.failingSince > patience:
+		run.Result, run.Said = operations.Failed, "it could not be rehearsed: "+life.Sentence(err)
+	}
+	return err
+}
+
+func (d *Desk) step(ctx context.Context, run *operations.Run, m world.Machine, c cue, state *runState) error {
 	j, queued := d.Job(run.Job)
 	var w status.Worker
 	if i := slices.IndexFunc(m.Workers, func(w status.Worker) bool { return w.ID == run.Worker }); i >= 0 {
 		w = m.Workers[i]
 	}
 	if j.Started > 0 {
-		d.peaks[j.ID] = max(d.peaks[j.ID], w.VRAM-w.VRAMFree)
+		state.peak = max(state.peak, w.VRAM-w.VRAMFree)
 	}
 	switch {
 	case j.State == jobs.Done:
-		run.Millis, run.VRAM = cmp.Or(j.GpuDone, j.Ended)-j.Started, d.peaks[j.ID]
+		run.Millis, run.VRAM = cmp.Or(j.GpuDone, j.Ended)-j.Started, state.peak
 		return d.Stage(ctx, verbLook, *run, run)
 	case j.State == jobs.Failed && j.Failure != nil:
 		run.Result, run.Said = operations.Failed, strings.TrimPrefix(j.Failure.NodeType+": "+j.Failure.Message.Say(), ": ")
@@ -205,24 +234,42 @@ func (d *Desk) step(ctx context.Context, run *operations.Run, m world.Machine, c
 	case world.Now()-max(d.began, m.Seen) > away:
 		run.Result, run.Said = operations.Failed, "its machine does not answer"
 	case !queued:
-		_ = d.Free(ctx, m.ID, run.Worker) // not while it runs somebody's job
-		c.Run = *run
-		return d.Stage(ctx, verbQueue, c, run)
-	case j.State == jobs.Pending && w.Job == nil && world.Now()-max(j.Created, w.Since) > patience && !d.coming(m, j.Models):
-		run.Result, run.Said = operations.Failed, "it did not begin: "+d.Turns(j.ID.User)[j.ID].Reason
+		return d.queue(ctx, run, m, c)
+	case j.State == jobs.Pending || j.State == jobs.Held:
+		return d.await(ctx, run, &j, m.ID, w, &state.downloads)
 	}
 	return nil
 }
 
-// coming reports whether a machine is still fetching one of some models.
-func (d *Desk) coming(m world.Machine, models []string) bool {
-	t := d.Catalogue()
-	var h catalogue.Holding
-	if i := slices.IndexFunc(t.Holdings(), func(h catalogue.Holding) bool { return h.Node == m.ID }); i >= 0 {
-		h = t.Holdings()[i]
+// queue asks a gateway for the run's job.
+func (d *Desk) queue(ctx context.Context, run *operations.Run, m world.Machine, c cue) error {
+	_ = d.Free(ctx, m.ID, run.Worker) // not while it runs somebody's job
+	c.Run = *run
+	if err := d.Stage(ctx, verbQueue, c, run); err != nil || run.Result != operations.Refused {
+		return err
 	}
-	return m.Drain == nil && slices.ContainsFunc(t.Models(), func(row catalogue.Model) bool {
-		_, has := h.Copy(row.ID)
-		return row.Wanted != 0 && slices.Contains(models, row.InJobs()) && !has && h.Failure(row.ID) == ""
-	})
+	if models := d.Catalogue().WithoutLink(run.Template); len(models) > 0 {
+		run.Said = noLink(models[0]) + " (ComfyUI: " + run.Said + ")"
+	}
+	return nil
+}
+
+// await fails a run whose job has not started and is not going to.
+func (d *Desk) await(ctx context.Context, run *operations.Run, j *jobs.Job, node cluster.NodeID, w status.Worker, downloads *downloadWatch) error {
+	turn := d.Turns(j.ID.User)[j.ID]
+	if len(j.Models) > 0 {
+		all, err := d.Models(ctx, status.ModelAction{Verb: "show"})
+		if err != nil {
+			return fmt.Errorf("read the state of the models: %w", err)
+		}
+		// A job with a start time has its models: an attached ComfyUI may have files that the agent does not see.
+		if why := downloads.observe(all.Models, j.Models, node); why != "" && turn.Start == 0 {
+			run.Result, run.Said = operations.Failed, why
+			return nil
+		}
+	}
+	if w.Job == nil && world.Now()-max(j.Created, w.Since, d.began, downloads.active) > patience {
+		run.Result, run.Said = operations.Failed, "it did not begin: "+cmp.Or(turn.Reason, string(j.State))
+	}
+	return nil
 }

@@ -52,7 +52,8 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 	slices.SortStableFunc(m.Copies, func(a, b status.ModelCopy) int {
 		return cmp.Or(slices.Index(byWeight, a.State)-slices.Index(byWeight, b.State), cmp.Compare(a.Name, b.Name))
 	})
-	m.Backup = backup(row)
+	m.Backup, m.NeedsLink = backup(row), row.NeedsLink(holdings)
+	m.Templates, m.Optional = row.RequiredBy(), row.OptionalFor()
 	var alike []string
 	for _, c := range m.Copies {
 		if c.Words == m.Copies[0].Words {
@@ -60,8 +61,10 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 			m.State, m.Words = c.State, strings.Join(alike, ", ")+": "+c.Words
 		}
 	}
-	if m.State == status.ModelMissing && row.Wanted != 0 {
-		m.Words = "it is fetched when a GPU machine with --models-dir is connected"
+	if m.State == status.ModelMissing && m.NeedsLink {
+		m.Words, m.Cure = "on no machine, and it has no download link", cure.GiveLink.Say(m.Key)
+	} else if m.State == status.ModelMissing && row.Wanted != 0 {
+		m.Words = "it will be downloaded when a GPU machine with --models-dir is connected"
 		for _, o := range d.here() {
 			if w.Drained[o.Node] {
 				m.Words, m.Cure = w.Names[o.Node]+" is drained, so it fetches nothing", cure.Undrain.Say(w.Names[o.Node])
@@ -176,10 +179,13 @@ func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time
 			continue
 		}
 		m := d.shown(w, row, holdings)
+		if m.NeedsLink {
+			return fmt.Sprintf("waiting for the model %s, which has no download link. This job can't start until your instructor adds one.", name), at
+		}
 		words = fmt.Sprintf("waiting for the model %s (%s)", name, m.Words)
 		for _, c := range m.Copies {
 			if ready := time.Now().Add(time.Duration(c.Left) * time.Second); c.Left > 0 && (at.IsZero() || ready.Before(at)) {
-				words, at = fmt.Sprintf("%s has %d %% of %s, ready at %s", c.Name, 100*c.Have/c.Size, name, ready.Format("15:04")), ready
+				words, at = fmt.Sprintf("%s has %d %% of %s, ready at %s", c.Name, 100*c.Have/c.Size, name, w.TimeZone.Clock(ready)), ready
 			}
 		}
 		return words, at

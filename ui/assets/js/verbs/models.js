@@ -13,14 +13,62 @@ async function send(verb, action, words) {
 
 const one = (verb, words, more) => can((m) => send(verb, { names: [m.id], ...more }, `${m.name} ${words}.`));
 
-export const fetchModel = one("fetch", "is fetched onto every GPU machine");
+/**
+ * @typedef {object} Model A row of GET api/models.
+ * @property {string} id
+ * @property {string} name
+ * @property {string} state
+ * @property {number} wanted 0 unless the machines are to download it.
+ * @property {boolean} [needs_link]
+ */
+
+/**
+ * outcome says truthfully what a request to download some models has led to so far.
+ * @param {Model[]} models
+ * @param {string} subject How the sentence refers to them.
+ * @returns {string}
+ */
+function outcome(models, subject) {
+  const some = (...states) => models.some((m) => states.includes(m.state));
+  if (some("coming", "waiting")) return `Downloading ${subject}…`;
+  if (models.some((m) => m.state === "missing" && m.wanted)) return `${upper(subject)} will be downloaded when a GPU machine connects.`;
+  if (some("missing", "failed", "damaged")) return `Couldn't download ${subject}. See Models for the reason.`;
+  return `Every connected GPU machine already has ${subject}.`;
+}
+
+/**
+ * download requests models and reports the outcome.
+ * @param {object} action The body of POST api/models.
+ * @param {string} subject
+ * @returns {Promise<Model[] | undefined>} The models that still need a link; undefined if the request was refused.
+ */
+async function download(action, subject) {
+  const models = (await ask(action, "api/models"))?.models;
+  if (!models) return undefined;
+  const linked = models.filter((m) => !m.needs_link), unlinked = models.filter((m) => m.needs_link);
+  if (!unlinked.length) toast(outcome(linked, subject));
+  else if (linked.some((m) => ["coming", "waiting"].includes(m.state))) toast("Downloading the models that have a link…");
+  return unlinked;
+}
+
+/**
+ * downloadOrAsk is download, followed by the dialog for the first model that needs a link.
+ * @param {object} action
+ * @param {string} subject
+ */
+async function downloadOrAsk(action, subject) {
+  const unlinked = await download(action, subject);
+  if (unlinked?.length) byLink(unlinked[0]);
+}
+
+export const fetchModel = can((m) => downloadOrAsk({ verb: "fetch", names: [m.id] }, `the model ${m.name}`));
 export const first = one("fetch", "goes before all other downloads", { first: true });
 export const cancel = one("cancel", "is no longer fetched");
 export const verify = one("verify", "is read again");
 export const accept = one("accept", "is accepted as it is");
 export const keep = one("keep", "goes into the backups");
 export const share = one("share", "is shared with everybody");
-export const prefetch = can((name) => send("prefetch", { names: [name] }, `The models of ${name} are fetched.`));
+export const prefetch = can((name) => downloadOrAsk({ verb: "prefetch", names: [name] }, `the models for ${name}`));
 
 export const remove = can((m) => dialog({
   title: `Remove ${m.name}?`, yes: "Remove", danger: true,
@@ -37,16 +85,19 @@ export const byLink = can((m) => {
   const name = el("input", { required: true }), sum = el("input", { pattern: "[0-9a-fA-F]{64}" });
   link.oninput = () => (name.defaultValue = link.value.split("?")[0].split("/").pop());
   dialog({
-    title: m ? `Fetch ${m.name}` : "Fetch a model", yes: "Fetch",
+    title: m?.needs_link ? `Add a link for ${m.name}` : m ? `Fetch ${m.name}` : "Fetch a model", yes: m?.needs_link ? "Download" : "Fetch",
     body: [
+      m?.needs_link && el("p", "This model has no download link. Paste the link to the file itself, not to the page that describes it."),
       el("label", "Link to the file", link),
       !m && [el("label", "Folder", folder), el("label", "File name", name)],
       el("label", "SHA-256, if you know it", sum),
       el("datalist#model-folders", kinds.map((value) => el("option", { value }))),
     ],
-    do: (box) => [...box.querySelectorAll("input")].every((field) => field.reportValidity())
-      && send("fetch", { names: [m?.id ?? `${folder.value}/${name.value}`], link: link.value, sha256: sum.value },
-        "It is fetched onto every GPU machine."),
+    do: async (box) => {
+      if (![...box.querySelectorAll("input")].every((field) => field.reportValidity())) return false;
+      const action = { verb: "fetch", names: [m?.id ?? `${folder.value}/${name.value}`], link: link.value, sha256: sum.value };
+      return Boolean(await download(action, `the model ${m?.name ?? name.value}`));
+    },
   });
 });
 

@@ -17,10 +17,20 @@ function timeZoneField(s) {
     el("span.quiet.small", `${s.help} Your browser is in ${browserZone}.`));
 }
 
+/**
+ * emptyChoice labels the choice that leaves a setting to the workshop.
+ * @param {{key: string, automatic?: string}} setting
+ * @returns {string}
+ */
+function emptyChoice(setting) {
+  if (setting.automatic) return `Automatic (${setting.automatic})`;
+  return setting.key === "default-template" ? "Automatic" : "None";
+}
+
 function field(s) {
   if (s.key === "time-zone") return timeZoneField(s);
   const input = s.kind === "choice"
-    ? el("select", { name: s.key }, s.choices.map((c) => el("option", { value: c, selected: c === s.value }, c || "None")))
+    ? el("select", { name: s.key }, s.choices.map((c) => el("option", { value: c, selected: c === s.value }, c || emptyChoice(s))))
     : el("input", { name: s.key, type: types[s.kind] ?? "text", value: s.value, min: 0, step: "any" });
   const off = !s.change;
   input.disabled = off;

@@ -15,7 +15,7 @@ import * as verbs from "../verbs/machines.js";
 import { prefetch } from "../verbs/models.js";
 import { setPrice } from "../verbs/plan.js";
 import { bytes, clock, count, money, since, span, upper } from "../words.js";
-import { followModels, gapOf, modelsCard } from "./models.js";
+import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
 import { drawSoftware, packsCard, softwareCard } from "./software.js";
 
 export const title = "Machines";
@@ -152,8 +152,10 @@ function gpuCard({ w, s, held, price }) {
 
 function template(t) {
   const lacks = t.lacks || t.damaged || !t.runs.length;
-  const line = (words, state) => row(t.name, [words, t.warning && `. ${t.warning}`],
+  const optional = t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
+  const line = (words, state) => row(t.name, [words, t.warning && `. ${t.warning}`, optional], t.no_link && addLinkButton(t.no_link[0]),
     lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state);
+  if (t.no_link) return line(`No download link for ${t.no_link.map((id) => id.split("/").pop()).join(", ")}`, pill("Can't run", "hold"));
   if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU was seen yet", pill("Can't run", "hold"));
   if (t.damaged) return line(`A copy of ${t.damaged} is damaged`, pill("Damaged", "bad"));
   const state = t.warning ? pill("Licence", "hold") : pill("Ready", "go", { icon: "check" });

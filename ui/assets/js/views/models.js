@@ -17,17 +17,46 @@ const tones = {
   failed: "bad", damaged: "bad", coming: "hold", waiting: "hold", missing: "hold", removing: "none", checking: "none",
   unverified: "none", verified: "go",
 };
-const unused = (m) => !m.templates && !m.jobs && m.state !== "missing";
+const unused = (m) => !m.templates && !m.optional_for && !m.jobs && m.state !== "missing";
 
 function about(m) {
-  const uses = [...(m.templates ?? []), m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "not used"];
+  const optional = (m.optional_for ?? []).map((name) => `${name} (optional)`);
+  const uses = [...(m.templates ?? []), ...optional, m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "not used"];
   const facts = [m.folder, m.size && bytes(m.size), m.owner && `${m.owner}'s own`, m.licence.name, ...uses];
   const coming = m.copies.filter((c) => c.state === "coming");
   return el("div.model", el("b", m.name), el("span.sub", facts.filter(Boolean).join(" · ")),
     coming.length ? coming.map((c) => [progress((100 * c.have) / c.size, `${m.name} on ${c.name}`, "go"),
       el("span.small", `${c.name}: ${c.words}`)]) : el("span.small", m.words),
     m.asked_by && !m.wanted && el("span.sub", m.link),
-    m.cure && el("span.sub", m.cure), m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning));
+    m.cure && !m.needs_link && el("span.sub", m.cure), m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning),
+    nextStep(m));
+}
+
+/**
+ * isSpare reports whether a model is only optional and nobody has requested it.
+ * @param {{templates?: string[], optional_for?: string[], state: string, wanted: number}} m
+ * @returns {boolean}
+ */
+const isSpare = (m) => !m.templates && Boolean(m.optional_for) && m.state === "missing" && !m.wanted;
+
+/**
+ * addLinkButton opens the dialog that asks for a model's download link.
+ * @param {string} id The model, as FOLDER/FILE.
+ * @returns {HTMLElement}
+ */
+export function addLinkButton(id) {
+  const name = id.slice(id.indexOf("/") + 1);
+  return button("Add link", { label: `Add link for ${name}`, acts: true, press: () => verbs.byLink({ id, name, needs_link: true }) });
+}
+
+/**
+ * nextStep is the button that a model's row offers without its menu, if any.
+ * @param {import("../verbs/models.js").Model} m
+ * @returns {HTMLElement | false}
+ */
+function nextStep(m) {
+  if (m.needs_link) return el("div.line", addLinkButton(m.id));
+  return isSpare(m) && el("div.line", button("Download", { label: `Download ${m.name}`, acts: true, press: () => verbs.fetchModel(m) }));
 }
 
 function choices(m) {
@@ -49,7 +78,7 @@ function choices(m) {
 
 const rows = table("Models", [
   { head: "Model", cell: about },
-  { head: "State", class: "tight large", cell: (m) => pill(upper(m.state), tones[m.state]) },
+  { head: "State", class: "tight large", cell: (m) => (isSpare(m) ? pill("Optional", "none") : pill(upper(m.state), tones[m.state])) },
   { head: "Actions", class: "tight", hide: true, cell: (m) => button("", {
     icon: "more", look: "plain", label: `Actions for ${m.id}`, press: (e) => menu(e.currentTarget, choices(m)),
   }) },
@@ -74,10 +103,11 @@ function inAll(all) {
 /** gapOf is what the catalogue says of a template: how much is yet to be asked for, and of its licences. */
 export function gapOf(template) {
   const its = known.models.filter((m) => m.templates?.includes(template));
-  const gap = its.filter((m) => !m.wanted), absent = gap.filter((m) => ["missing", "damaged"].includes(m.state));
+  const gap = its.filter((m) => !m.wanted && !m.needs_link), absent = gap.filter((m) => ["missing", "damaged"].includes(m.state));
   return {
     fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Fetch ${total(absent)}` : "Fetch"),
     damaged: its.find((m) => m.state === "damaged")?.name, warning: its.find((m) => m.warning)?.warning,
+    optional: known.models.filter((m) => m.optional_for?.includes(template) && m.state === "missing").map((m) => m.name),
   };
 }
 
@@ -87,7 +117,7 @@ export async function followModels(changed) {
   for (asking = true; modelsCard.isConnected; await new Promise((done) => setTimeout(done, 1500))) {
     modelsCard.hidden = Boolean(view.head.via);
     if (document.hidden || modelsCard.hidden) continue;
-    const [why, said] = await get("api/models"), place = (m) => Object.keys(tones).indexOf(m.state);
+    const [why, said] = await get("api/models"), place = (m) => (isSpare(m) ? Object.keys(tones).length : Object.keys(tones).indexOf(m.state));
     if (!why) known = said;
     rows.fill(known.models.toSorted((a, b) => place(a) - place(b)));
     rows.hidden = Boolean(why) || !known.models.length;
