@@ -62,6 +62,14 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 		t.Errorf("range request: got %d with a length of %d", code, length)
 	}
 	p.ClickOn(`.player [aria-label="Close"]`, 1)
+
+	a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": doortest.Video(0x0000ff, 64, 48, 24, "shot")}, &accepted)
+	becomes("the second result appears", `document.querySelectorAll("#panel .take").length === 2`)
+	p.ClickOn("#panel .take", 1)
+	p.ClickOn(".player .comparer", 1)
+	p.WaitText("Only the files are compared here") // the dashboard does not know their settings
+	p.ClickOn(`.player [aria-label="Close"]`, 1)
+
 	p.ClickOn(`#panel [aria-label="Close"]`, 1)
 	doortest.Until(t, time.Minute, "closing the panel revokes the URL", func() bool { code, _ := fetch(); return code == http.StatusUnauthorized })
 

@@ -50,6 +50,7 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 		person(j.ID.User).Waiting++
 		r := Row(j)
 		r.Position, r.Start, r.Load, r.Run = turn.Position, turn.Start, turn.Load, turn.Run
+		r.Blocked = turn.Worker == "" && turn.Reason != ""
 		if !up {
 			r.Reason, r.Start = "No GPU is connected: it waits until one joins.", 0
 		} else if r.Reason == "" {

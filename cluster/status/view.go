@@ -292,6 +292,9 @@ type Job struct {
 	Load  int64 `json:"expected_load,omitempty"`
 	Run   int64 `json:"expected_run,omitempty"`
 	End   int64 `json:"expected_end,omitempty"` // of a running job
+	// Blocked is set for a waiting job that no GPU could take even if it were next, such as one whose
+	// model is still downloading. Reason says why.
+	Blocked bool `json:"blocked,omitempty"`
 	// Copies is on how many machines the job is known to be, 0 = not known.
 	Copies int `json:"copies,omitempty"`
 }

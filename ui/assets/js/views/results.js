@@ -105,5 +105,5 @@ async function open(take, all) {
   const error = await results.ticket.renew(); // it has expired if the computer was asleep
   if (results !== current || document.querySelector("dialog.player")) return;
   if (error) toast(error, { bad: true });
-  else play(take, null, { all: () => all, more: async () => ({}), closed: () => {} });
+  else play(take, null, { all: () => all, closed: () => {} });
 }

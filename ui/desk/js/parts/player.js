@@ -21,7 +21,7 @@ const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 /**
  * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
  * mark(take, value), note(take, text), again(take), drop(take), closed(take). The dashboard uses this player too: without
- * mark, note or drop, the matching controls are left out.
+ * more, mark, note or drop, the matching parts are left out.
  */
 export function play(first, second, how) {
   new Player(first, second, how).open();
@@ -91,7 +91,7 @@ class Player {
     this.header();
     this.strip();
     this.about();
-    for (const take of shown) if (!this.more.has(take)) this.read(take);
+    for (const take of shown) if (this.how.more && !this.more.has(take)) this.read(take);
   }
 
   /** follow puts what plays on one clock. */
@@ -226,10 +226,11 @@ class Player {
     const of = (take) => facts(take, this.more.get(take), this.medium(take).seen);
     if (b) {
       const { differ, same } = differences(of(a), of(b), this.more.get(a)?.nodes, this.more.get(b)?.nodes);
+      const nothing = this.how.more ? "No differences in the recorded settings." : "Only the files are compared here, not their prompts or settings.";
       this.redraw(this.side, el("h2", "What differs"),
         differ.map(([name, x, y]) => el("section", el("h3", name),
           el("p", el("b", "A "), this.words(name, x, y)), el("p", el("b", "B "), this.words(name, y, x)))),
-        el("p.quiet", differ.length ? same.length > 0 && `The same in both: ${same.join(", ")}.` : "No differences in the recorded settings."),
+        el("p.quiet", differ.length ? same.length > 0 && `The same in both: ${same.join(", ")}.` : nothing),
         this.note("Note on A", a), this.note("Note on B", b));
       return;
     }

@@ -1,0 +1,23 @@
+package dashboard
+
+import (
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/policy"
+)
+
+func TestJobWaitingForADownloadIsBlocked(t *testing.T) {
+	downloading, ready := jobs.ID{User: "ann", Prompt: "p1"}, jobs.ID{User: "bob", Prompt: "p2"}
+	table := jobs.Restore(jobs.Snapshot{Rows: []jobs.Job{
+		{ID: downloading, State: jobs.Pending, Seq: 1, Order: 1},
+		{ID: ready, State: jobs.Pending, Seq: 2, Order: 2},
+	}})
+	rows, _, _ := queued(table, nil, nil, true, &policy.Forecast{Told: []policy.Told{
+		{Job: downloading, Turn: jobs.Turn{Start: 9000, Reason: "lab has 40% of flux.safetensors"}},
+		{Job: ready, Turn: jobs.Turn{Start: 1000, Worker: "lab/0", Reason: "next"}},
+	}})
+	if len(rows) != 2 || !rows[0].Blocked || rows[1].Blocked {
+		t.Errorf("got %+v, want only the first job blocked", rows)
+	}
+}
