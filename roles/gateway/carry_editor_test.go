@@ -273,3 +273,20 @@ func TestDownloadDoesNotHoldWorkflowsInMemory(t *testing.T) {
 		t.Errorf("got %d bytes, %v", n, err)
 	}
 }
+
+// The frontend saves a template's original values beside the user's, and prefers them on opening.
+func TestTakeWorkflowOpensWithTheQueuedValues(t *testing.T) {
+	w := open(t, options{visited: true})
+	w.do(&state.SetLevel{Level: state.Level})
+	const stale = `{"originalEntry":["-1","seed"],"hostValue":10}`
+	const flow = `{"id":"flow-a","nodes":[{"id":9,"type":"sub","properties":{"proxyWidgetErrorQuarantine":[` + stale + `]},"widgets_values":[777]}],` +
+		`"definitions":{"subgraphs":[{"id":"sub","inputs":[{"name":"seed","type":"INT"}],"nodes":[],"links":[]}]}}`
+	w.saveFiles("p1", flow, "rain.png", "image")
+	want := strings.Replace(flow, stale, "", 1)
+	if got := w.carried(ann, "")["ComfyUI/user/default/workflows/Takes/Not saved/001 rain.json"]; got != want {
+		t.Errorf("the exported workflow is %s", got)
+	}
+	if got := w.get(ann, "/workshop/takes/"+w.takes(ann)[0].ID+"/workflow").want(t, 200).body; got != want {
+		t.Errorf("the take opens as %s", got)
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
 
@@ -161,7 +162,7 @@ func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
 // workflowOf is what the page had, else the prompt, which ComfyUI opens too.
 func workflowOf(e comfy.HistoryEntry) []byte {
 	if flow := comfy.Workflow(e.Prompt.ExtraData); flow != nil {
-		return flow
+		return widgets.Reopenable(flow)
 	}
 	return e.Prompt.Prompt
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -108,7 +109,7 @@ var (
 // else the prompt, which ComfyUI opens too.
 func (d *Desk) Workflow(c *web.Call) {
 	m, err := d.read(c)
-	raw := comfy.Workflow(m.entry.Prompt.ExtraData)
+	raw := widgets.Reopenable(comfy.Workflow(m.entry.Prompt.ExtraData))
 	switch {
 	case err != nil:
 		c.Fail(err)

@@ -57,7 +57,7 @@ function long({ seconds, fps }) {
 /** origin is the file and when it was made. */
 export function origin(take, seen = {}) {
   const { file, at, gpu_ms: ms, gpu } = take;
-  const kind = [file.filename, seen.codec ? codecOf(seen.codec) : format(take), seen.bits > 8 && `${seen.bits}-bit`, size(take.size)];
+  const kind = [take.sequence?.name ?? file.filename, seen.codec ? codecOf(seen.codec) : format(take), seen.bits > 8 && `${seen.bits}-bit`, size(take.size)];
   return [
     ["File", kind.filter(Boolean).join(", ")],
     ["Made", `${day(at)}, ${clock(at)}${ms ? `, in ${about(ms / 1000)} on ${gpu || "a GPU"}` : ""}`],
