@@ -31,6 +31,7 @@ func TestShotsFollowTheTabName(t *testing.T) {
 				p.Text(fmt.Sprintf(`String((app.rootGraph ?? app.graph).nodes.find((n) => n.type === "EmptyImage").widgets[3].value = %d)`, len(want)))
 				p.QueueByButton()
 				doortest.Until(t, 2*time.Minute, "the take", func() bool {
+					made.Takes = nil // a take has no number until its job has ended
 					ann.JSON(t, "GET", "/workshop/takes", nil, &made)
 					return len(made.Takes) == len(want) && made.Takes[0].N > 0
 				})
