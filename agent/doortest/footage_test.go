@@ -166,5 +166,5 @@ func watchMemory(t *testing.T, pid int) func() float64 {
 		t.Fatal(err)
 	}
 	before := rss(t, pid)
-	return func() float64 { return (inStatus(t, pid, "VmHWM:") - before) * (1 << 20) / 1e6 }
+	return func() float64 { return max(0, inStatus(t, pid, "VmHWM:")-before) * (1 << 20) / 1e6 }
 }
