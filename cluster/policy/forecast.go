@@ -19,7 +19,7 @@ type Forecast struct {
 	Last jobs.Turn `json:"last"` // of those that will begin
 	Pace int64     `json:"pace"` // milliseconds between two starts, for those behind
 	Ends []End     `json:"ends,omitempty"`
-	// NextStart is when a new job would start, 0 = no estimate. See the function of that name.
+	// NextStart is when a new job would start, 0 = no estimate. The scheduler adds it after Look.
 	NextStart int64 `json:"next_start,omitempty"`
 }
 
@@ -76,7 +76,6 @@ func (f *Forecast) tell(id jobs.ID, t jobs.Turn) { f.Told = append(f.Told, Told{
 // keeps the place that it will have when it goes on.
 func Look(v View) *Forecast {
 	f := play(v)
-	f.NextStart = NextStart(v)
 	if !slices.ContainsFunc(f.Told, func(t Told) bool { return t.Start == 0 }) {
 		return f
 	}

@@ -3,9 +3,20 @@ package policy_test
 import (
 	"testing"
 
+	"pgregory.net/rapid"
+
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
 )
+
+func TestNextStartIsNeverInThePastOrUnderAPause(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		v, _ := drawView(t)
+		if at := policy.NextStart(v); at != 0 && (at < v.Now || v.Paused.All) {
+			t.Fatalf("the estimate is %d at %d, paused: %t", at, v.Now, v.Paused.All)
+		}
+	})
+}
 
 func TestNextStartWhenTheSchedulerWillStopTheRunningJob(t *testing.T) {
 	const minute = 60_000

@@ -82,6 +82,7 @@ type options struct {
 	caps           *inventory.Capabilities // of the GPU; nil: abilities()
 	gpus           func() int
 	now            func() time.Time
+	timeZone       func() cluster.TimeZone
 	twice          bool // the gateway hears of every change twice
 	replica        gateway.Replica
 	docs, official *wheels.Shelf
@@ -255,7 +256,7 @@ func open(t testing.TB, o options) *world {
 		Health: health, AdminFile: o.adminFile, Packs: o.packs,
 		Replica: o.replica,
 		Online:  o.online, NodeWeb: o.nodeWeb, Machine: o.machine,
-		NodeDocs: o.docs, OfficialTemplates: o.official, GPUs: o.gpus, Now: o.now, Turns: o.turns, Held: o.held, Quota: o.quota, Standing: o.standing, Room: room, Take: w.blobs.Take, Bound: o.bound, KeepTemp: aDay, KeepOutputs: func() time.Duration { return o.keepOutputs },
+		NodeDocs: o.docs, OfficialTemplates: o.official, GPUs: o.gpus, Now: o.now, TimeZone: o.timeZone, Turns: o.turns, Held: o.held, Quota: o.quota, Standing: o.standing, Room: room, Take: w.blobs.Take, Bound: o.bound, KeepTemp: aDay, KeepOutputs: func() time.Duration { return o.keepOutputs },
 		PriorityUser: ann, MaxWaiting: func() uint64 { return o.maxWaiting }, MaxBody: o.maxBody, MaxUpload: o.maxUpload, MaxReplaced: o.maxReplaced, Logger: logger,
 	})
 	ctx, cancel := context.WithCancel(context.Background())

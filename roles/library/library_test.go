@@ -26,8 +26,10 @@ func TestOneFetchFromOutsideServesAllWhileItComes(t *testing.T) {
 		s.reads("kB/s")
 		b, c := s.start("b", s.t.TempDir()), s.start("c", s.t.TempDir())
 		time.Sleep(5 * time.Second)
-		words, at := s.dispatcher.Arrival(s.world(), lora.Name)
-		if !strings.Contains(words, "% of grain.safetensors, ready at "+at.Format("15:04")) || s.dispatcher.View(s.world())[0].Copies[2].Have == 0 {
+		sydney := s.world()
+		sydney.TimeZone = cluster.TimeZoneNamed("Australia/Sydney")
+		words, at := s.dispatcher.Arrival(sydney, lora.Name)
+		if !strings.HasSuffix(words, "% of grain.safetensors, ready at "+at.UTC().Add(11*time.Hour).Format("15:04")) || s.dispatcher.View(s.world())[0].Copies[2].Have == 0 {
 			s.t.Errorf("who waits reads %q, of %+v", words, s.dispatcher.View(s.world()))
 		}
 		if _, err := os.Stat(a.path()); err == nil {

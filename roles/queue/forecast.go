@@ -43,6 +43,7 @@ func (s *Scheduler) Forecast() *policy.Forecast {
 			}
 		}
 		s.forecast, s.forecastAt = policy.Look(v), now
+		s.forecast.NextStart = policy.NextStart(v)
 		s.nameStubborn(&v, s.forecast)
 		awaited = arrivals.Lacked(&v, s.forecast)
 		for _, c := range slices.Concat(v.Idle, v.Soon, v.Busy) {

@@ -47,8 +47,8 @@ func (m *Store) FilesPage(c *web.Call) {
 		}
 	}
 	web.Page(c.RequestCtx, "files", map[string]any{
-		"Bound": bound,
-		"Rows":  rows, "More": len(all) - len(rows), "Home": "/" + string(c.User) + "/", "Action": "/" + string(c.User) + "/workshop/files", "Total": humanize.Bytes(uint64(used.Total())),
+		"Bound": bound, "TimeZone": c.TimeZone.Name(),
+		"Rows": rows, "More": len(all) - len(rows), "Home": "/" + string(c.User) + "/", "Action": "/" + string(c.User) + "/workshop/files", "Total": humanize.Bytes(uint64(used.Total())),
 		"Results": humanize.Bytes(uint64(used.Outputs)), "Uploads": humanize.Bytes(uint64(used.Inputs)), "Documents": humanize.Bytes(uint64(used.Docs)),
 	})
 }

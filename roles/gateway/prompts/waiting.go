@@ -83,7 +83,7 @@ func (p *Queue) WaitingPage(c *web.Call) {
 		rows = append(rows, line{j.Prompt, j.words()})
 	}
 	c.Response.Header.Set("Refresh", "5")
-	web.Page(c.RequestCtx, "waiting", map[string]any{"Waiting": list.Waiting, "Running": list.Running, "Rows": rows, "Home": c.Prefix + "/"})
+	web.Page(c.RequestCtx, "waiting", map[string]any{"Waiting": list.Waiting, "Running": list.Running, "Rows": rows, "TimeZone": c.TimeZone.Name(), "Home": c.Prefix + "/"})
 }
 
 // words is a job in one sentence.

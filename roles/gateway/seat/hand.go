@@ -64,7 +64,7 @@ func (s *Seats) Page(c *web.Call) {
 	for _, one := range n.Look.Last {
 		looks = append(looks, line{s.ago(one.At), one.Actor, map[bool]string{true: "your results", false: "your ComfyUI"}[one.Results]})
 	}
-	web.Page(c.RequestCtx, "class", map[string]any{"Now": n, "Said": lines, "Looks": looks, "Home": c.Prefix + "/"})
+	web.Page(c.RequestCtx, "class", map[string]any{"Now": n, "Said": lines, "Looks": looks, "TimeZone": n.TimeZone, "Home": c.Prefix + "/"})
 }
 
 // ago is how long something is ago, as one says it: the browser's clock is not known here.

@@ -28,8 +28,9 @@ func read(name string) string {
 var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncMap{
 	"look": func() htmltemplate.CSS { return htmltemplate.CSS(look) },
 }).Parse(read("door.html") + read("help.html") + `{{define "head"}}{{template "top" .}}<body class="page">{{end}}
+{{define "zone"}}{{with .}}<p><small>Time zone: {{.}}</small></p>{{end}}{{end}}
 {{define "waiting"}}{{template "head" "My place in the queue"}}{{template "places" .Home}}<main><h1>My jobs</h1>
-{{range .Rows}}<p title="{{.Prompt}}">{{.Words}}</p>{{else}}<p>You have no jobs waiting or running.</p>{{end}}<p>In the whole workshop {{.Waiting}} jobs are waiting and {{.Running}} are running.</p></main></body></html>{{end}}
+{{range .Rows}}<p title="{{.Prompt}}">{{.Words}}</p>{{else}}<p>You have no jobs waiting or running.</p>{{end}}<p>In the whole workshop {{.Waiting}} jobs are waiting and {{.Running}} are running.</p>{{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "class"}}{{template "head" "Workshop"}}{{template "places" .Home}}<main><h1>Workshop</h1>
 {{with .Now.Paused}}<p class="wrong">Paused by {{.Actor}}{{with .Why}}: {{.}}{{end}}. Your jobs wait and keep their place.</p>{{end}}{{with .Now.Class}}<p class="wrong">{{.}}</p>{{end}}
 {{range .Said}}<p>{{.Text}}<br><small>{{.Actor}}, {{.Ago}}</small></p>{{else}}<p>The instructor has said nothing to you today.</p>{{end}}
@@ -37,11 +38,11 @@ var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncM
 <form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} asks to look at your ComfyUI: your workflow, queue and pictures, as you see them. Nothing can be changed that way.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">No</button></p>
 {{else if .Told}}<p>As your class was told, the instructor may look at your ComfyUI. Nothing can be changed that way.</p>{{else if .Until}}<p>The instructor may look at your ComfyUI for now. <button class="button" name="look" value="0">End this</button></p>{{end}}{{end}}</form>
 {{with .Looks}}<h2>Who looked</h2>{{range .}}<p>{{.Actor}}, {{.Ago}}: {{.Text}}</p>{{end}}{{end}}
-</main></body></html>{{end}}
+{{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "files"}}{{template "head" "My files"}}{{template "places" .Home}}<main><h1>My files</h1>
 <p>You use {{.Total}}{{with .Bound}} of your {{.}}{{end}}: results {{.Results}}, uploads {{.Uploads}}, documents {{.Documents}}. Files that you remove here are gone for good; workflows stay.</p>
 <form method="post" action="{{.Action}}"><table>{{range .Rows}}<tr><td><input type="checkbox" name="file" value="{{.Value}}" aria-label="{{.Name}}"></td><td><a href="{{.Link}}">{{.Name}}</a></td><td>{{.Kind}}</td><td>{{.Size}}</td><td>{{.Day}}</td></tr>{{else}}<tr><td>You have no results or uploads.</td></tr>{{end}}</table>
-{{if .More}}<p>The largest are shown; there are {{.More}} more.</p>{{end}}{{if .Rows}}<p><button class="button">Remove what is ticked</button></p>{{end}}</form></main></body></html>{{end}}
+{{if .More}}<p>The largest are shown; there are {{.More}} more.</p>{{end}}{{if .Rows}}<p><button class="button">Remove what is ticked</button></p>{{end}}</form>{{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "misnamed"}}{{template "head" "Another name"}}<main><h1>The workshop has another name</h1><p>{{.}}</p>
 <p>Behind a proxy: it must pass on the name that was opened. In nginx: <code>proxy_set_header Host $http_host;</code></p></main></body></html>{{end}}
 {{define "lookover"}}{{template "head" "Not open"}}<main><h1>Not open to you now</h1><p>{{.}}</p></main></body></html>{{end}}
