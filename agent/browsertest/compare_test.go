@@ -36,7 +36,9 @@ func TestCompareShowsEveryInputThatDiffers(t *testing.T) {
 		allEnded(t, ann)
 	}
 	takes := listTakes(t, ann)
-	p := deskPage(t, a, "takes#"+takes[1].ID+"+"+takes[0].ID)
+	p := deskPage(t, a, "dailies") // signing in would drop the fragment
+	p.WaitText("Dailies")
+	p.Goto(a.URL + "/user001/workshop/takes#" + takes[1].ID + "+" + takes[0].ID)
 	p.WaitText("only in B")
 	const want = `Steps / A 1 / B 2
 EmptyImage: Color / A 1056816 / B 4214880

@@ -157,6 +157,10 @@ func TestFactsFollowLinks(t *testing.T) {
 			nodes{"video": `CreateVideo "fps":24, "images":@rife.0`, "rife": `Interpolate "images":@decode.0, "width":64, "height":64`},
 			func(f *workflow.Facts) { f.Width, f.Height, f.Frames = 0, 0, 0 },
 		},
+		"an encoder that also makes the latent": {
+			nodes{"latent": `TextEncodeMageFlowEdit "prompt":"a ferry at dawn", "width":640, "height":360`},
+			func(f *workflow.Facts) { f.Frames = 0 },
+		},
 		"a generated start image": {
 			nodes{
 				"latent": `LTXVImgToVideo "width":640, "height":360, "length":121, "image":@image.0`,

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -119,5 +120,5 @@ func (f *Finder) queued(ctx context.Context, j *jobs.Job) []byte {
 	if err != nil {
 		return nil
 	}
-	return comfy.Workflow(e.Prompt.ExtraData)
+	return widgets.Reopenable(comfy.Workflow(e.Prompt.ExtraData))
 }

@@ -18,23 +18,42 @@
 
 /**
  * Pairs the nodes of A with those of B. Ids change when nodes are pasted or moved into a subgraph,
- * so nodes without a partner of the same id are paired by their contents, then by title and class.
+ * so nodes without a partner of the same id are paired by what they feed, and failing that by their
+ * contents, their title or their class.
  * @param {GraphNode[]} a
  * @param {GraphNode[]} b
  * @returns {Map<GraphNode, GraphNode>}
  */
 function pairNodes(a, b) {
+  const [inA, inB] = [a, b].map((nodes) => indexNodes(nodes).byId);
+  const pairs = new Map(), taken = new Set(), unvisited = [];
+  const pair = (x, y) => {
+    if (!x || x.class !== y?.class || pairs.has(x) || taken.has(y)) return;
+    pairs.set(x, y);
+    taken.add(y);
+    unvisited.push(x);
+  };
+  const pairSources = () => {
+    while (unvisited.length) {
+      const n = unvisited.shift();
+      const sources = new Map(pairs.get(n).inputs.map((input) => [input.name, input.from]));
+      for (const input of n.inputs) pair(inA.get(input.from), inB.get(sources.get(input.name)));
+    }
+  };
+  for (const n of a) pair(n, inB.get(n.id));
+  pairSources();
+
   const literals = (n) => n.inputs.filter((input) => input.from === undefined).map((input) => [input.name, input.value]).sort();
-  const keys = [(n) => [n.id], (n) => [n.title, literals(n)], (n) => [n.title], () => []];
-  const pairs = new Map(), taken = new Set();
-  for (const keyOf of keys) {
-    const key = (n) => JSON.stringify([n.class, ...keyOf(n)]);
-    const free = Map.groupBy(b.filter((n) => !taken.has(n)).reverse(), key);
-    for (const n of a.filter((one) => !pairs.has(one))) {
-      const partner = free.get(key(n))?.pop();
-      if (!partner) continue;
-      pairs.set(n, partner);
-      taken.add(partner);
+  const consumed = new Set(a.flatMap((n) => n.inputs.map((input) => input.from)));
+  for (const nodes of [a.filter((n) => !consumed.has(n.id)), a]) { // outputs first, because their sources follow from them
+    for (const keyOf of [(n) => [n.title, literals(n)], (n) => [n.title], () => []]) {
+      const key = (n) => JSON.stringify([n.class, ...keyOf(n)]);
+      const candidates = Map.groupBy(b.toReversed(), key);
+      for (const n of nodes) {
+        const list = candidates.get(key(n)) ?? [];
+        while (list.length && !pairs.has(n)) pair(n, list.pop());
+        pairSources();
+      }
     }
   }
   return pairs;
