@@ -277,6 +277,12 @@ func TestFactsOfHostileGraphsAreBounded(t *testing.T) {
 		t.Errorf("a prompt that doubles 9000 times: %d bytes, seed %q", len(f.Prompt), f.Seed())
 	}
 
+	overlong := twoPassVideo()
+	overlong["pair"] = strings.Repeat("x", 1<<10) + overlong["pair"]
+	if g := overlong.graph(t, nil); g.Facts("save").Seed() != "" || len(g.Usage("save").Nodes) != len(overlong) {
+		t.Error("a graph with an overlong class name was traced")
+	}
+
 	diamonds := largeGraph(9000, `CLIPTextEncode "text":"deep"`, `ConditioningCombine "conditioning_1":@P.0, "conditioning_2":@P.0`)
 	diamonds["positive"] = `ConditioningSetArea "conditioning":@chain9000.0`
 	if f := diamonds.graph(t, nil).Facts("save"); f.Prompt != "deep" && f.Prompt != "" {

@@ -2,12 +2,16 @@ package workflow
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
 // maxTraceSteps bounds the work of one tracer. It allows a few dozen visits to every node of the
 // largest graph; real workflows need a few thousand steps.
 const maxTraceSteps = 40 * MaxNodes
+
+// maxNameBytes bounds the ids, classes and input names that a tracer accepts, which keeps each step cheap.
+const maxNameBytes = 256
 
 // tracer follows a graph's links upstream. Once its budget is spent every lookup fails, and callers
 // must discard what they found.
@@ -21,7 +25,7 @@ type tracer struct {
 }
 
 func newTracer(g *Graph) *tracer {
-	return &tracer{
+	t := &tracer{
 		graph:     g,
 		steps:     maxTraceSteps,
 		textBytes: maxComputedText,
@@ -29,6 +33,16 @@ func newTracer(g *Graph) *tracer {
 		constants: map[Link]constant{},
 		sizes:     map[*Node]dimensions{},
 	}
+	if slices.ContainsFunc(g.Nodes, hasOverlongName) {
+		t.steps = -1
+	}
+	return t
+}
+
+func hasOverlongName(n *Node) bool {
+	return len(n.ID) > maxNameBytes || len(n.ClassType) > maxNameBytes || slices.ContainsFunc(n.Inputs, func(in Input) bool {
+		return len(in.Name) > maxNameBytes || in.Link != nil && len(in.Link.Node) > maxNameBytes
+	})
 }
 
 // spend takes n steps from the budget and reports whether any remain.
