@@ -53,11 +53,15 @@ func TestMissingLinkAndOptionalModelWithoutAGPU(t *testing.T) {
 		t.Errorf("the template that opens first is not named:\n%s", out)
 	}
 
+	board.ClickOn(`a[href="#plan"]`, 1)
+	board.WaitText("video needs main.safetensors, which has no download link")
 	board.ClickOn(`[aria-label="Add link for main.safetensors"]`, 1)
 	board.WaitText("Add a link for main.safetensors")
 	board.Type(hub + "main.safetensors" + kb.Enter)
 	board.WaitText("The model main.safetensors will be downloaded when a GPU machine connects.")
+	board.ClickOn(`a[href="#machines"]`, 1)
 	board.WaitText("No GPU was seen yet")
+	wait(board, `[aria-label="Download dolly.safetensors"]`)
 	board.Text(`String(document.querySelector('[aria-label="Download dolly.safetensors"]').click())`)
 	board.WaitText("The model dolly.safetensors will be downloaded when a GPU machine connects.")
 	if out := run(1, "doctor"); strings.Contains(out, "no download link") {

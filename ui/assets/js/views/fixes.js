@@ -7,6 +7,7 @@ import { prefetch } from "../verbs/models.js";
 import { rehearse, setBudget } from "../verbs/plan.js";
 import { settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
+import { addLinkButton } from "./models.js";
 
 /** @typedef {{ check: string, node: string, level: string, what: string, cure?: string }} Finding */
 
@@ -23,6 +24,8 @@ const fixes = {
   quotas: () => action("Change limits", settings),
   models: openMachines,
   templates({ what }) {
+    const unlinked = view.templates.flatMap((t) => t.no_link ?? []).find((id) => what.includes(` needs ${id.split("/").pop()},`));
+    if (unlinked) return addLinkButton(unlinked);
     const template = view.templates.find((t) => what.startsWith(`${t.name} runs `));
     if (!template) return openMachines();
     if (template.lacks?.includes("node ")) return action("Add a node pack", addPack);
