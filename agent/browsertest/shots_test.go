@@ -24,6 +24,7 @@ func TestShotsFollowTheTabName(t *testing.T) {
 				Takes []struct {
 					ID, Shot string
 					N        int
+					Key      string `json:"shot_id"`
 				}
 			}
 			run := func(t *testing.T, p *browsertest.Page, want ...string) {
@@ -40,7 +41,7 @@ func TestShotsFollowTheTabName(t *testing.T) {
 					got = append(got, fmt.Sprintf("%s #%d", k.Shot, k.N))
 				}
 				if !slices.Equal(got, want) {
-					t.Fatalf("after running %+v the takes are %q, want %q", p.ActiveWorkflow(), got, want)
+					t.Fatalf("after running %+v the takes are %+v, want %q", p.ActiveWorkflow(), made.Takes, want)
 				}
 			}
 			const rooftop = "workflows/Shot 3 rooftop.json"

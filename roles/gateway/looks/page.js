@@ -48,7 +48,11 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
     canvas.ds.computeVisibleArea(canvas.viewport);
     const [left, top, width, height] = canvas.ds.visible_area;
     const visible = ({ pos: [x, y], size: [w, h] }) => x < left + width && x + w > left && y < top + height && y + h > top;
-    if (nodes.length && !nodes.some(visible)) app.extensionManager.command.execute("Comfy.Canvas.FitView");
+    if (!nodes.length || nodes.some(visible)) return;
+    const [x, y] = [0, 1].map(axis => Math.min(...nodes.map(n => n.pos[axis])));
+    const [right, bottom] = [0, 1].map(axis => Math.max(...nodes.map(n => n.pos[axis] + n.size[axis])));
+    canvas.ds.fitToBounds([x, y, right - x, bottom - y]);
+    canvas.setDirty(true, true);
   };
   const pictures = async () => {
     const [[id, job] = []] = Object.entries(await ask("api/history?max_items=1"));

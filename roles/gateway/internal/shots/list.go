@@ -126,7 +126,8 @@ func (l *List) Lookup(key, model string) Shot {
 // Assign returns the shot of a job that is being queued, given its extra_data and its main model.
 func (l *List) Assign(extraData json.RawMessage, model string) Shot {
 	h, id := hintOf(extraData), comfy.WorkflowID(extraData)
-	if h.Shot != "" && len(h.Shot) <= maxKey && WorkflowID(h.Shot) == id {
+	_, known := l.used[h.Shot]
+	if h.Shot != "" && len(h.Shot) <= maxKey && (known || WorkflowID(h.Shot) == id) {
 		return l.Lookup(h.Shot, model)
 	}
 	var candidates []*workflow
@@ -148,11 +149,27 @@ func (l *List) Assign(extraData json.RawMessage, model string) Shot {
 	}
 	switch {
 	case name != "" && (!h.Saved || len(candidates) == 0):
-		return Shot{nameKey(id, name), name}
+		return Shot{cmp.Or(l.keyNamed(name), nameKey(id, name)), name}
 	case len(candidates) == 0:
 		return Shot{Key: id}
 	}
 	return l.shotOf(l.closest(candidates, comfy.Workflow(extraData)), id)
+}
+
+// keyNamed returns the key of an existing shot with this name, or "". ComfyUI generates a new id for a workflow that
+// has none, and newer frontends may do so for a reopened take; the jobs still belong to the shot of that name.
+func (l *List) keyNamed(name string) string {
+	for _, w := range l.workflows {
+		if w.Name == name && w.key != "" {
+			return w.key
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(l.used)) {
+		if key != "" && l.Lookup(key, "").Name == name {
+			return key
+		}
+	}
+	return ""
 }
 
 // shotOf returns the shot of a job that was queued from w with this id. A tab that has been open since an earlier

@@ -75,6 +75,7 @@ func TestAssign(t *testing.T) {
 		"copy of the same moment":    {graph("own", "noon", "4b.safetensors"), "null", "own::name:Shot 3", "Shot 3"},
 		"the tab name beats content": {dawn, `{"name":"Shot 2","saved":true}`, "own::copy:20", "Shot 2"},
 		"reopened take":              {dawn, `{"name":"Shot 2 take 4 (2)"}`, "own::copy:20", "Shot 2"},
+		"reopened with a new id":     {graph("fresh", "", ""), `{"name":"Shot 2 take 4"}`, "own::copy:20", "Shot 2"},
 		"renamed in another tab":     {dawn, `{"name":"Old name","saved":true}`, "own", "Shot 1"},
 		"official template":          {dawn, `{"name":"video_wan"}`, "own::name:video_wan", "video_wan"},
 		"unnamed tab":                {graph("new", "", ""), `{"name":"Unsaved Workflow (3)"}`, "new", ""},
@@ -199,6 +200,9 @@ func TestShotsOutliveTheirFiles(t *testing.T) {
 		}).Of(t.Context(), "ann")
 		if got := list.Lookup(tc.key, "").Name; got != tc.name {
 			t.Errorf("%s: the shot is named %q, want %q", name, got, tc.name)
+		}
+		if got := list.Assign(extraData(graph("fresh", "", ""), `{"name":"video_wan"}`), "").Key; got != "wan::name:video_wan" {
+			t.Errorf("%s: an unsaved workflow with a new id is filed under %q", name, got)
 		}
 		next := list.Assign(extraData(graph(shots.WorkflowID(tc.key), "", ""), "null"), "")
 		if continues := next.Key == tc.key; continues != (tc.saved.Name == tc.name) {
