@@ -31,6 +31,7 @@ func TestCompareShowsEveryInputThatDiffers(t *testing.T) {
 	second["2"].Inputs["image"] = doortest.Link("renumbered", 0)
 	second["5"] = doortest.Node{Class: "ImageInvert", Inputs: map[string]any{"image": doortest.Link("2", 0)}}
 	second["9"].Inputs["images"] = doortest.Link("5", 0)
+	second["9"].Inputs["video-preview"] = "" // A widget that the frontend adds after the first run.
 	for _, graph := range []doortest.Graph{first, second} {
 		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph}, nil)
 		allEnded(t, ann)

@@ -98,7 +98,9 @@ function describe(input, graph, other) {
 export function graphDifferences(a, b, inputLabel) {
   const pairs = pairNodes(a, b), graphA = indexNodes(a), graphB = indexNodes(b);
   const equal = (x, y) => {
-    if (!x || !y || (x.from === undefined) !== (y.from === undefined)) return false;
+    // After a node has shown a result, the frontend sends its preview widget as an empty input.
+    if (!x || !y) return !(x ?? y).value && (x ?? y).from === undefined;
+    if ((x.from === undefined) !== (y.from === undefined)) return false;
     if (x.from === undefined) return x.value === y.value && (!x.version || !y.version || x.version === y.version);
     const source = graphA.byId.get(x.from);
     return x.slot === y.slot && (source ? pairs.get(source)?.id : x.from) === y.from;
