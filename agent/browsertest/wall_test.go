@@ -28,6 +28,8 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 	p.ClickOn("#tile-user001", 1) // results appear in a panel that is already open
 	var accepted struct{}
 	a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": doortest.Video(0xff0000, 64, 48, 24, "shot")}, &accepted)
+	becomes("the tiles of a class of two are not tall strips",
+		`((box) => box.width > box.height)(document.querySelector(".tile-picture").getBoundingClientRect())`)
 	becomes("the panel shows a poster", `document.querySelector("#panel .take img")?.naturalWidth`)
 
 	p.ClickOn("#panel .take", 1)

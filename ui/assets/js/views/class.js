@@ -47,6 +47,7 @@ export function draw() {
   keep(chips, all, "key", chip);
   keep(cures, all, "key", cure);
   keep(gpus, view.workers.filter((w) => w.state !== "not here").map((w) => gpuOf(w)), "id", gpu);
+  wall.dataset.sparse = people.length <= 10;
   wall.dataset.crowded = people.length > 20;
   const tiles = people.map((p) => ({
     name: p.name, p: { name: p.name, title: p.title }, s: statusOf(view, p, at), open: shownPerson() === p.name, placeholder: placeholderOf(p.name),
