@@ -1,6 +1,7 @@
 # make           builds bin/comfyume-agent
 # make run       builds it and starts a whole workshop on this machine
 # make test      lint and every test (race detector where a C compiler is)
+# make test-real COMFYUI_DIR=/opt/ComfyUI [TEMPLATES=DIR]   plays a class in Chromium against a real ComfyUI
 # make bench     the figures of the README, one line each
 # make bench-queue   our queue beside NATS JetStream, etcd and Redis, about 15 min; QUEUE_ARGS="--rounds 5"
 # make bench-transfer  a 2 GB file over a test tailnet beside scp, and killed on its way
@@ -30,7 +31,7 @@ RUN_ARGS    ?=
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
-.PHONY: all run test drill bench bench-transfer sim chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
+.PHONY: all run test test-real drill bench bench-transfer sim chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
 all: bin/comfyume-agent wheels
 
 bin/comfyume-agent: FORCE
@@ -66,6 +67,26 @@ drill: all bin/versitygw
 
 test: all browser-wheels bin/versitygw
 	@sh deploy/check.sh test
+
+# Every test named TestReal..., against the ComfyUI in COMFYUI_DIR (main.py and .venv, readable by everyone).
+# TEMPLATES is the workshop's templates folder; without it, the matching official templates are used.
+# ONLY=Class runs one test. Screenshots of every step are written to SCREENSHOTS.
+TEST_PYTHON := $(CACHE)/test-python
+SCREENSHOTS ?= $(CACHE)/screenshots
+test-real: require-comfyui all browser-wheels $(TEST_PYTHON)/installed
+	@OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_TEST_TEMPLATES='$(abspath $(TEMPLATES))' \
+	  COMFYUME_TEST_PYTHON=$(TEST_PYTHON)/bin/python COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' \
+	  COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent sh deploy/check.sh real '^TestReal$(ONLY)'
+	@echo "screenshots: $(SCREENSHOTS)"
+.PHONY: require-comfyui
+require-comfyui:
+	@test -f "$(COMFYUI_DIR)/main.py" -a -x "$(COMFYUI_DIR)/.venv/bin/python" || \
+	  { echo "COMFYUI_DIR must be a folder with main.py and .venv: make test-real COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
+	@test -z "$(TEMPLATES)" -o -d "$(TEMPLATES)" || { echo "TEMPLATES is not a folder: $(TEMPLATES)"; exit 2; }
+$(TEST_PYTHON)/installed: deploy/test/requirements.txt
+	@$(PYTHON) -m venv $(TEST_PYTHON)
+	@$(TEST_PYTHON)/bin/pip install --quiet --disable-pip-version-check --requirement $<
+	@touch $@
 
 # A participant's day and all that we ask of the page, with each of the frontends; `make test` has it with one, and short visits in the others.
 browser-matrix: all browser-wheels

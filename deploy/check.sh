@@ -28,7 +28,7 @@ stage() { # NAME COMMAND...
 	if "$@" >"$CACHE/stage.log" 2>&1; then
 		passed=$((passed + 1))
 		count_cpu
-		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$(grep -hE '^(kill9|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|notify|cost|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
+		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$(grep -hE '^(kill9|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|notify|cost|class|facts|footage|export|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
 		# What did not run is not counted as having passed: it is named.
 		grep -h -B1 -e '^ *--- SKIP' "$CACHE/stage.log" | sed -n 's/^ *[a-z_]*_test\.go:[0-9]*: /     not run: /p'
 		sed -n 's/^  note: \(.*left out: .*\)/     not run: \1/p' "$CACHE/stage.log"
@@ -165,6 +165,21 @@ chaos() {
 		timeout 300 bin/chaos -bug=lost-dedupe
 }
 
+# real runs the tests that need a real ComfyUI, one at a time. CI=true makes a missing browser a
+# failure, and a test that skips fails the stage.
+real() { # PATTERN
+	: >"$CACHE/times"
+	stage real-comfyui without_skips env CI=true go test -vet=off -ldflags=-s -count=1 -p 1 -parallel 1 -timeout 60m -v -run "$1" ./agent/doortest ./agent/browsertest
+	slowest
+}
+
+without_skips() { # COMMAND...
+	"$@" >"$CACHE/real.log" 2>&1
+	status=$?
+	cat "$CACHE/real.log"
+	[ "$status" -eq 0 ] && grep -q '^--- PASS' "$CACHE/real.log" && ! grep -q '^ *--- SKIP' "$CACHE/real.log"
+}
+
 dist_build() {
 	rm -rf dist && mkdir -p dist || return 1
 	for target in linux/amd64 linux/arm64 darwin/arm64; do
@@ -200,6 +215,7 @@ dist() {
 
 case ${1:-} in
 test) tests ;;
+real) real "$2" ;;
 lint) stage lint lint ;;
 dist) dist ;;
 figures)
@@ -208,7 +224,7 @@ figures)
 	exit
 	;;
 *)
-	echo "usage: $0 test|lint|dist" >&2
+	echo "usage: $0 test|real PATTERN|lint|dist" >&2
 	exit 2
 	;;
 esac

@@ -5,13 +5,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -33,13 +31,10 @@ var secondPassSeed = []string{"video_ltx2_canny_to_video"}
 // result through the agent and a real ComfyUI, and checks the facts of its takes. The models are
 // empty files, so a proxy in front of ComfyUI replaces each graph with one that saves a plain image.
 func TestRealTakeFacts(t *testing.T) {
-	comfyUI := os.Getenv("COMFYUME_TEST_COMFYUI")
-	if comfyUI == "" {
-		t.Skip("needs a real ComfyUI: make test-real COMFYUI_DIR=...")
-	}
+	comfyUI := doortest.RequireComfyUI(t)
 	own, official := ownTemplateFiles(t), officialVideoFiles(t, comfyUI)
 	files := slices.Concat(own, official)
-	a := start(t, usual, "--comfyui-url", withoutRendering(t, startWithEmptyModels(t, comfyUI, files)))
+	a := start(t, usual, "--comfyui-url", withoutRendering(t, startWithEmptyModels(t, files)))
 	ann := a.Client("user001")
 	doortest.Until(t, 5*time.Minute, "the agent knows ComfyUI's nodes", func() bool {
 		_, _, info, err := ann.Do("GET", "/object_info/LTXVScheduler", nil)
@@ -214,7 +209,7 @@ func officialVideoFiles(t *testing.T, comfyUI string) (files []string) {
 var modelFileName = regexp.MustCompile(`"([\w.+-]+\.(?:safetensors|pth|pt|ckpt))"`)
 
 // startWithEmptyModels starts ComfyUI with an empty file for each model that the templates name.
-func startWithEmptyModels(t *testing.T, comfyUI string, templates []string) *url.URL {
+func startWithEmptyModels(t *testing.T, templates []string) *url.URL {
 	t.Helper()
 	base := t.TempDir()
 	names := map[string]bool{}
@@ -231,33 +226,11 @@ func startWithEmptyModels(t *testing.T, comfyUI string, templates []string) *url
 			lay(t, filepath.Join(base, "models", folder, name), nil)
 		}
 	}
-	if err := os.Mkdir(filepath.Join(base, "custom_nodes"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	address := doortest.FreeAddr(t)
-	host, port, err := net.SplitHostPort(address)
+	address, err := url.Parse(doortest.StartComfyUI(t, base).Base)
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(t.Context(), filepath.Join(comfyUI, ".venv/bin/python"), "-B", filepath.Join(comfyUI, "main.py"),
-		"--cpu", "--listen", host, "--port", port, "--base-directory", base, "--database-url", "sqlite:///:memory:")
-	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		err := cmd.Wait() // the test's context has killed it
-		if t.Failed() {
-			t.Logf("ComfyUI ended with %v:\n%s", err, output.Bytes()[max(0, output.Len()-2000):])
-		}
-	})
-	direct := &doortest.Client{Base: "http://" + address}
-	doortest.Until(t, 5*time.Minute, "ComfyUI has started", func() bool {
-		code, _, _, err := direct.Do("GET", "/system_stats", nil)
-		return err == nil && code == http.StatusOK
-	})
-	return &url.URL{Scheme: "http", Host: address}
+	return address
 }
 
 // withoutRendering returns the URL of a proxy that makes every save node of a prompt save a plain image.

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"io"
 	"mime/multipart"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -231,42 +229,12 @@ func startPlainSketch(t *testing.T, args ...string) *doortest.Client {
 	return &doortest.Client{Base: server.URL()}
 }
 
-// requireComfyUI returns the folder of a real ComfyUI, or skips the test.
-func requireComfyUI(t *testing.T) string {
-	t.Helper()
-	if realComfyUI() == "" {
-		t.Skip("COMFYUME_TEST_COMFYUI names no real ComfyUI; `make test-real COMFYUI_DIR=...` sets it")
-	}
-	return realComfyUI()
-}
-
-// startPlainComfyUI runs a real ComfyUI without an agent.
+// startPlainComfyUI runs a real ComfyUI with the contract's node pack and without an agent.
 func startPlainComfyUI(t *testing.T, args ...string) *doortest.Client {
 	t.Helper()
-	dir, base, addr := requireComfyUI(t), t.TempDir(), doortest.FreeAddr(t)
+	base := t.TempDir()
 	if err := os.CopyFS(filepath.Join(base, "custom_nodes"), os.DirFS("testdata/contract")); err != nil {
 		t.Fatal(err)
 	}
-	_, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	fixed := []string{"main.py", "--cpu", "--port", port, "--base-directory", base, "--database-url", "sqlite:///" + filepath.Join(base, "comfyui.db")}
-	cmd := exec.CommandContext(t.Context(), comfyui.FindPython(dir), append(fixed, args...)...)
-	var log bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &log, &log
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := cmd.Wait(); t.Failed() {
-			t.Logf("ComfyUI ended (%v) after printing:\n%s", err, &log)
-		}
-	})
-	c := &doortest.Client{Base: "http://" + addr}
-	doortest.Until(t, 5*time.Minute, "ComfyUI responds", func() bool {
-		code, _, _, err := c.Do("GET", "/system_stats", nil)
-		return err == nil && code == http.StatusOK
-	})
-	return c
+	return doortest.StartComfyUI(t, base, args...)
 }

@@ -84,7 +84,7 @@ func TestAttachedComfyUIsUploadLimitIsNamed(t *testing.T) {
 
 // The footage is uploaded to a gateway, downloaded by a GPU machine and decoded by a real ComfyUI.
 func TestRealFootageOf2GBIsStreamed(t *testing.T) {
-	dir := requireComfyUI(t)
+	dir := doortest.RequireComfyUI(t)
 	if _, err := exec.LookPath("ffmpeg"); err != nil || runtime.GOOS != "linux" {
 		t.Skip("this test needs ffmpeg and Linux")
 	}

@@ -133,7 +133,7 @@ func mixedClips() []exportedClip {
 // TestRealExport renders with a real ComfyUI, exports, and hands the ZIP to OpenTimelineIO, fileseq
 // and a second ComfyUI that has nothing but the export.
 func TestRealExport(t *testing.T) {
-	dir := requireComfyUI(t)
+	dir := doortest.RequireComfyUI(t)
 	a := doortest.Start(t, doortest.Options{Args: []string{"--comfyui-url", startPlainComfyUI(t, "--disable-api-nodes").Base}})
 	c := a.Client("user001")
 	doortest.Until(t, 5*time.Minute, "the GPU is idle", func() bool { return strings.Contains(site(t, a, "/api/status"), `"state":"idle"`) })
