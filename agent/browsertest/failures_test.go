@@ -29,7 +29,7 @@ func TestFailedJobStaysOnTheDesk(t *testing.T) {
 	allEnded(t, ann)
 
 	p = deskPage(t, a, "desk") // another device
-	p.WaitText("Harbour wide failed. The GPU ran out of memory.")
+	p.WaitText("Harbour wide failed. The GPU ran out of memory (sketch CPU")
 	everywhere(t, p, "desk-failed")
 	rows := func(want string) {
 		t.Helper()
