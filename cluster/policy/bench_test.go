@@ -81,3 +81,33 @@ func processTime(t *testing.T) time.Duration {
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
+
+// BenchmarkForecast measures the two simulations that the scheduler runs under its lock, with 2,000
+// waiting jobs of 20 participants.
+func BenchmarkForecast(b *testing.B) {
+	tab := jobs.New()
+	for n := range 2000 {
+		model := fmt.Sprintf("m%d.safetensors", n%3)
+		mutate, _, err := tab.Plan(&jobs.Submit{
+			ID: jobs.ID{User: cluster.User(fmt.Sprintf("user%03d", n%20)), Prompt: fmt.Sprintf("p%d", n)}, BodyHash: "h", Body: []byte("b"),
+			Priority: jobs.Normal, Classes: []string{"KSampler"}, Models: []string{model}, Form: model,
+		}, now)
+		if err != nil {
+			b.Fatal(err)
+		}
+		mutate()
+	}
+	for _, mode := range policy.Modes() {
+		v := policy.View{Jobs: tab, Busy: []jobs.Claim{worker("a"), worker("b"), worker("c")}, Mode: mode, Now: now}
+		b.Run("Look/"+string(mode), func(b *testing.B) {
+			for b.Loop() {
+				policy.Look(v)
+			}
+		})
+		b.Run("NextStart/"+string(mode), func(b *testing.B) {
+			for b.Loop() {
+				policy.NextStart(v)
+			}
+		})
+	}
+}
