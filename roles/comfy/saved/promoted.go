@@ -118,18 +118,24 @@ func (n *node) proxyOrder() bool {
 	return len(proxies) > 0 && fieldOf(proxies[0]) != placeholder
 }
 
-// storedValues returns a subgraph node's widgets_values by field name. g is its subgraph.
-func (n *node) storedValues(g *graph) map[string]json.RawMessage {
-	var names []string
+// valueNames returns the field of each of a subgraph node's widgets_values, "" for a value that is no field's.
+// g is its subgraph.
+func (n *node) valueNames(g *graph) (names []string) {
 	if n.proxyOrder() {
 		for _, entry := range n.Properties.ProxyWidgets {
 			names = append(names, fieldOf(entry))
 		}
-	} else {
-		for _, f := range g.fields() {
-			names = append(names, f.Name)
-		}
+		return names
 	}
+	for _, f := range g.fields() {
+		names = append(names, f.Name)
+	}
+	return names
+}
+
+// storedValues returns a subgraph node's widgets_values by field name. g is its subgraph.
+func (n *node) storedValues(g *graph) map[string]json.RawMessage {
+	names := n.valueNames(g)
 	out := map[string]json.RawMessage{}
 	for i, value := range n.list() {
 		if i < len(names) && names[i] != "" && isSet(value) {

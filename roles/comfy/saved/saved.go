@@ -3,7 +3,8 @@
 // frontend's own prompts of ComfyUI's templates (make verdicts). It refuses to run scripts: what a pack's
 // own widget would send, it cannot know.
 //
-// It also lists what a workflow uses (Outline), and repairs subgraph values that frontends misread (Repair).
+// It also lists what a workflow uses (Outline), names the values of subgraph nodes (Layout), and repairs those
+// that frontends misread (Repair).
 package saved
 
 import (

@@ -28,6 +28,11 @@ var drawings = map[string]struct{ node, flow string }{
 	"promoted over an outdated value": {"7:3", subgraph(`"widgets_values":[1,20,4]`, `"nodes":[{"id":7,"type":"s","widgets_values":[4,X]}]`)},
 	"promoted by an older frontend": {"7:3", subgraph(`"widgets_values":[1,20,4]`,
 		`"nodes":[{"id":7,"type":"s","properties":{"proxyWidgets":[["-1","value"],["3","control_after_generate"],["-1","cfg"]]},"widgets_values":[X,null,4]}]`)},
+	"promoted after an input that has no widget": {"7:3", `{"definitions":{"subgraphs":[{"id":"s","inputs":[{"name":"text","type":"STRING"},{"name":"value","type":"INT"}],` +
+		`"links":[{"id":1,"origin_id":-10,"origin_slot":1}],"nodes":[{"id":3,"inputs":[{"name":"steps","widget":{},"link":1}],"widgets_values":[1,20,4]}]}]},` +
+		`"nodes":[{"id":7,"type":"s","widgets_values":[X]}]}`},
+	"promoted in a repaired template": {"7:3", subgraph(`"widgets_values":[1,20,4]`,
+		`"nodes":[{"id":7,"type":"s","properties":{"proxyWidgets":[["-1","(unused)"],["-1","(unused)"],["3","seed"],["-1","value"],["-1","cfg"]]},"widgets_values":[4,X]}]`)},
 	"promoted without a value": {"7:3", subgraph(`"widgets_values":[18446744073709551615,X,4]`, `"nodes":[{"id":7,"type":"s"}]`)},
 	"promoted in one of two instances": {"7:3", subgraph(`"widgets_values":[18446744073709551615,4,4]`,
 		`"nodes":[{"id":7,"type":"s","widgets_values":[4,X]},{"id":8,"type":"s","widgets_values":[4,4]}]`)},

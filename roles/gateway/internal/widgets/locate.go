@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
@@ -65,7 +66,7 @@ func (w *Workflow) Locate(prompted *workflow.Node, input workflow.Input) (Widget
 	if !w.holds(owner, input.Raw) || outermost.empty && owner.shared {
 		return Widget{}, false
 	}
-	widget := Widget{ID: ID{outermost.node.offset, outermost.name}, copies: owner.copies}
+	widget := Widget{ID: ID{outermost.node.span.Start, outermost.name}, copies: owner.copies}
 	for _, inner := range chain[:len(chain)-1] { // the frontend displays these, but does not send them
 		if !inner.shared && w.holds(inner, input.Raw) {
 			widget.copies = append(widget.copies, inner.copies...)
@@ -120,7 +121,7 @@ func (w *Workflow) follow(s *scope, own holder) ([]holder, bool) {
 		origin := s.nodes[l.origin]
 		switch {
 		case l.origin == subgraphInput && s.host != nil && l.slot < len(s.inputs):
-			name := s.inputs[l.slot].name
+			name := s.inputs[l.slot]
 			chain = append(chain, w.promoted(s, name))
 			s, linkID = s.parent, s.host.links[name]
 		case origin == nil:
@@ -140,9 +141,6 @@ func (w *Workflow) follow(s *scope, own holder) ([]holder, bool) {
 	return chain, true
 }
 
-// widgetKinds are the input types for which a subgraph node shows a widget.
-var widgetKinds = []string{"INT", "FLOAT", "STRING", "BOOLEAN", workflow.TypeCombo, "COMFY_DYNAMICCOMBO_V3", "COLOR"}
-
 // promoted returns the value that a subgraph node stores for one of the subgraph's inputs.
 func (w *Workflow) promoted(s *scope, name string) holder {
 	host := s.host
@@ -150,23 +148,29 @@ func (w *Workflow) promoted(s *scope, name string) holder {
 	switch {
 	case !w.spend(len(host.named) + len(host.proxies) + len(s.inputs)):
 		return unknown
-	case len(host.proxies) > 0:
-		return w.holderAt(s, name, slices.Index(host.proxies, [2]string{"-1", name}))
 	case len(host.values) == 0:
 		return w.holderAt(s, name, -1)
-	case len(host.named) == len(host.values):
+	case len(host.proxies) == 0 && len(host.named) == len(host.values):
 		return w.holderAt(s, name, indexOfKey(host.named, name))
 	}
-	var names []string
-	for _, in := range s.inputs {
-		if slices.Contains(widgetKinds, in.kind) {
-			names = append(names, in.name)
-		}
-	}
-	if len(names) != len(host.values) {
+	names := w.valueNames(host)
+	if names == nil || len(host.proxies) == 0 && len(names) != len(host.values) {
 		return unknown
 	}
 	return w.holderAt(s, name, slices.Index(names, name))
+}
+
+// valueNames returns the subgraph input of each value of a subgraph node, or nil if they are unknown.
+func (w *Workflow) valueNames(host *node) []string {
+	if w.layout == nil {
+		w.layout, w.names = saved.ReadLayout(w.raw), map[*node][]string{}
+	}
+	names, cached := w.names[host]
+	if !cached {
+		names = w.layout.ValueNames(w.bytes(host.span))
+		w.names[host] = names
+	}
+	return names
 }
 
 // holderAt returns value i of the subgraph node of s. i may be out of range.

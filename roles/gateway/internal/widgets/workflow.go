@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 )
 
 // Workflow is a saved workflow that is being edited. It is not safe for concurrent use.
@@ -20,16 +21,17 @@ type Workflow struct {
 	instances map[string]int       // how many nodes have each type
 	edits     map[int]rawjson.Edit // by start offset
 	steps     int                  // remaining for Locate
+
+	layout *saved.Layout      // read on first use
+	names  map[*node][]string // cached by valueNames
 }
 
 // graph is the top level of a workflow, or the definition of a subgraph.
 type graph struct {
 	nodes  map[string]*node // by id; nil for an id that occurs twice
 	links  map[string]link
-	inputs []port
+	inputs []string // names
 }
-
-type port struct{ name, kind string }
 
 type link struct {
 	origin string
@@ -37,7 +39,7 @@ type link struct {
 }
 
 type node struct {
-	offset   int // identifies the node in the document
+	span     rawjson.Span // its start identifies the node in the document
 	id, kind string
 	disabled bool              // muted or bypassed
 	links    map[string]string // link ids by input name
@@ -84,8 +86,7 @@ func (w *Workflow) parseGraph(fields []rawjson.Span) *graph {
 		}
 	}
 	for _, span := range w.array(field(fields, "inputs")) {
-		input := w.object(span)
-		g.inputs = append(g.inputs, port{w.scalar(field(input, "name")), w.scalar(field(input, "type"))})
+		g.inputs = append(g.inputs, w.scalar(field(w.object(span), "name")))
 	}
 	return g
 }
@@ -94,7 +95,7 @@ func (w *Workflow) parseNode(span rawjson.Span) *node {
 	fields := w.object(span)
 	mode := w.scalar(field(fields, "mode"))
 	n := &node{
-		offset:   span.Start,
+		span:     span,
 		id:       w.scalar(field(fields, "id")),
 		kind:     w.scalar(field(fields, "type")),
 		disabled: mode == "2" || mode == "4",
