@@ -189,17 +189,22 @@ func (d *Desk) sweep(ctx context.Context, r operations.Rehearsal, machines []wor
 // last model. It is also how long a gateway may fail to queue or check a run.
 const patience = 2 * 60_000
 
+// blockedLimit is how long a run's job may go without an expected start time while no model of it is downloading.
+// Unlike patience, it also applies while the GPU keeps running other jobs or restarting.
+const blockedLimit = 10 * 60_000
+
 // runState is what the leader remembers of an unfinished run. A new leader starts its time limits again.
 type runState struct {
 	downloads    downloadWatch
 	peak         int64 // bytes of VRAM
+	scheduledAt  int64 // when its job last had an expected start time
 	failingSince int64 // 0 unless the gateway's last answer was an error
 }
 
 // advance moves a run on, and fails it if the gateway keeps answering with errors.
 func (d *Desk) advance(ctx context.Context, run *operations.Run, m world.Machine, c cue) error {
 	if d.runs[c.ID] == nil {
-		d.runs[c.ID] = &runState{}
+		d.runs[c.ID] = &runState{scheduledAt: world.Now()}
 	}
 	state := d.runs[c.ID]
 	err := d.step(ctx, run, m, c, state)
@@ -236,7 +241,7 @@ func (d *Desk) step(ctx context.Context, run *operations.Run, m world.Machine, c
 	case !queued:
 		return d.queue(ctx, run, m, c)
 	case j.State == jobs.Pending || j.State == jobs.Held:
-		return d.await(ctx, run, &j, m.ID, w, &state.downloads)
+		return d.await(ctx, run, &j, m.ID, w, state)
 	}
 	return nil
 }
@@ -255,20 +260,25 @@ func (d *Desk) queue(ctx context.Context, run *operations.Run, m world.Machine, 
 }
 
 // await fails a run whose job has not started and is not going to.
-func (d *Desk) await(ctx context.Context, run *operations.Run, j *jobs.Job, node cluster.NodeID, w status.Worker, downloads *downloadWatch) error {
+func (d *Desk) await(ctx context.Context, run *operations.Run, j *jobs.Job, node cluster.NodeID, w status.Worker, state *runState) error {
 	turn := d.Turns(j.ID.User)[j.ID]
+	if turn.Start != 0 {
+		state.scheduledAt = world.Now()
+	}
 	if len(j.Models) > 0 {
 		all, err := d.Models(ctx, status.ModelAction{Verb: "show"})
 		if err != nil {
 			return fmt.Errorf("read the state of the models: %w", err)
 		}
 		// A job with a start time has its models: an attached ComfyUI may have files that the agent does not see.
-		if why := downloads.observe(all.Models, j.Models, node); why != "" && turn.Start == 0 {
+		if why := state.downloads.observe(all.Models, j.Models, node); why != "" && turn.Start == 0 {
 			run.Result, run.Said = operations.Failed, why
 			return nil
 		}
 	}
-	if w.Job == nil && world.Now()-max(j.Created, w.Since, d.began, downloads.active) > patience {
+	since := max(j.Created, d.began, state.downloads.active)
+	idle := w.Job == nil && world.Now()-max(since, w.Since) > patience
+	if idle || world.Now()-max(since, state.scheduledAt) > blockedLimit {
 		run.Result, run.Said = operations.Failed, "it did not begin: "+cmp.Or(turn.Reason, string(j.State))
 	}
 	return nil

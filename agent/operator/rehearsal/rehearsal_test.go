@@ -31,6 +31,8 @@ type workshop struct {
 	model func(elapsed time.Duration) status.Model
 	// gatewayErr is returned for each attempt to queue "video".
 	gatewayErr error
+	// busy makes the GPU report a participant's job all the time.
+	busy bool
 
 	mu    sync.Mutex
 	index uint64
@@ -105,7 +107,11 @@ func (w *workshop) rehearse(t *testing.T) operations.Rehearsal {
 	w.Machine, w.began = state.New(slog.New(slog.DiscardHandler)), time.Now()
 	machines := func() []world.Machine {
 		node := state.Node{Member: cluster.Member{ID: "gpu", Name: "gpu"}}
-		return []world.Machine{{Node: node, Here: true, Seen: world.Now(), Workers: []status.Worker{{ID: "gpu/0", State: "idle"}}}}
+		worker := status.Worker{ID: "gpu/0", State: "idle"}
+		if w.busy {
+			worker.Job, worker.Since = &jobs.ID{User: "ann", Prompt: "p"}, world.Now()
+		}
+		return []world.Machine{{Node: node, Here: true, Seen: world.Now(), Workers: []status.Worker{worker}}}
 	}
 	d := &Desk{
 		World: &world.World{Machine: w.Machine, Propose: w, Machines: machines}, Stage: w.gateway,
@@ -149,6 +155,7 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 		name       string
 		model      func(time.Duration) status.Model
 		gatewayErr error
+		busy       bool
 		failure    string // "" = "video" passes
 		within     time.Duration
 	}{
@@ -165,11 +172,13 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 		{name: "a source that stays silent", model: always(silent), failure: "the source does not answer", within: 3 * time.Minute},
 		{name: "a stalled download", model: always(modelIn(status.ModelComing, 5, "", "")), failure: "no progress for 10 minutes", within: 11 * time.Minute},
 		{name: "a machine that downloads nothing", model: always(modelIn(status.ModelMissing, 0, "", "")), failure: "it did not begin", within: 3 * time.Minute},
+		{name: "a busy GPU that lacks the model", model: always(modelIn(status.ModelMissing, 0, "", "")), busy: true, failure: "it did not begin", within: 11 * time.Minute},
+		{name: "a busy GPU and a download of 30 minutes", model: downloadFor(30 * time.Minute), busy: true, within: 31 * time.Minute},
 		{name: "a gateway that keeps failing", model: always(unlinked), gatewayErr: errors.New("no gateway"), failure: "could not be rehearsed", within: 3 * time.Minute},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := (&workshop{model: c.model, gatewayErr: c.gatewayErr}).rehearse(t)
+				r := (&workshop{model: c.model, gatewayErr: c.gatewayErr, busy: c.busy}).rehearse(t)
 				want := operations.Passed
 				if c.failure != "" {
 					want = operations.Failed
