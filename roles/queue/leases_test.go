@@ -105,7 +105,8 @@ func TestStoringIsRenewedToo(t *testing.T) {
 }
 
 // TestUnchangedWorkflowGivesTheSameFile: Run pressed twice filled people's folders with copies.
-// What is another result, or of an hour ago, is a file of its own.
+// What is another result, or of an hour ago, is a file of its own. Numbered files may be an image sequence,
+// so they are reused all together or not at all.
 func TestUnchangedWorkflowGivesTheSameFile(t *testing.T) {
 	play(t, func(p *stage) {
 		other := cluster.Ref(strings.Repeat("b", 64))
@@ -132,15 +133,15 @@ func TestUnchangedWorkflowGivesTheSameFile(t *testing.T) {
 		for _, c := range []struct{ prompt, got, want string }{
 			{"two that look the same", run("p1", history, history), "00001 00002 "},
 			{"unchanged", run("p2", history, history), "00001 00002 "},
-			{"the first changed", run("p3", other, history), "00003 00002 "},
-			{"one more", run("p4", history, history, history), "00001 00002 00004 "},
+			{"the first changed", run("p3", other, history), "00003 00004 "},
+			{"one more", run("p4", history, history, history), "00005 00006 00007 "},
 		} {
 			if c.got != c.want {
 				t.Errorf("%s: %s, want %s", c.prompt, c.got, c.want)
 			}
 		}
 		p.pass(2 * time.Hour)
-		if got := run("p5", history); got != "00005 " {
+		if got := run("p5", history); got != "00008 " {
 			t.Errorf("hours later: %s", got)
 		}
 	})
