@@ -68,26 +68,6 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 	return rows, more, load
 }
 
-// nameWorkersInReasons replaces a worker ID that a stored reason mentions, as in "no progress for
-// 10m0s on mello/0", with the name that pages use.
-func nameWorkersInReasons(workers []status.Worker, lists ...[]status.Job) {
-	name := func(mention string) string {
-		for _, w := range workers {
-			if mention == " on "+string(w.ID) {
-				return " on " + w.Name
-			}
-		}
-		return mention
-	}
-	for _, list := range lists {
-		for i := range list {
-			list[i].Reason = mentionedWorker.ReplaceAllStringFunc(list[i].Reason, name)
-		}
-	}
-}
-
-var mentionedWorker = regexp.MustCompile(` on [^\s/]+/[\w+-]+`)
-
 // held adds a user's held jobs, which stand in no index of the queue.
 func held(t *jobs.Table, u cluster.User, add func(status.Job)) (n int) {
 	for _, j := range t.Open(u) {

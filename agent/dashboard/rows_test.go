@@ -12,17 +12,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-func TestStoredReasonsUseTheGPUsDisplayName(t *testing.T) {
-	workers := []status.Worker{{ID: "mello/1", Name: "GPU 2"}, {ID: "mello/10", Name: "GPU 11"}}
-	for worker, want := range map[string]string{"mello/1": "GPU 2", "mello/10": "GPU 11", "gone/0": "gone/0"} {
-		rows := []status.Job{{Reason: jobs.Because(jobs.WhyNoProgress, "1m30s", worker).Say()}}
-		nameWorkersInReasons(workers, rows)
-		if want = "it showed no progress for 1m30s on " + want; rows[0].Reason != want {
-			t.Errorf("got %q, want %q", rows[0].Reason, want)
-		}
-	}
-}
-
 // Who fails again and again is stuck. A job that went well ends that, one that was cancelled
 // does not.
 func TestFailuresInARowAreCounted(t *testing.T) {

@@ -80,7 +80,6 @@ func (v *Core) View() status.View {
 		last = streaks(t)
 	})
 	v.copies(log, out.Queue, out.Recent)
-	nameWorkersInReasons(out.Workers, out.Queue, out.Recent)
 	out.People = grid(known, online, load, last)
 	used := v.ledger.People(func(f func(*jobs.Job) bool) { m.Jobs(func(t *jobs.Table) { t.Rows(f) }) }, now)
 	disks := v.ledger.disks(m.Files, out.People, now)

@@ -164,4 +164,21 @@ func (r Reason) Say() string {
 	return fmt.Sprintf(words, named...)
 }
 
+// WithWorkerName replaces a worker's ID with its display name in a reason that names the worker. It
+// leaves the reason unchanged if name is empty.
+func (r Reason) WithWorkerName(id cluster.WorkerID, name string) Reason {
+	rest, ours := strings.CutPrefix(string(r), "=")
+	parts := strings.Split(rest, ":")
+	if !ours || name == "" || len(parts) != 3 {
+		return r
+	}
+	switch code, first, second := Code(parts[0]), unescape.Replace(parts[1]), unescape.Replace(parts[2]); {
+	case code == WhyNoProgress && second == string(id):
+		return Because(code, first, name)
+	case code == WhySays: // how the reasons of a GPU-only node arrive
+		return Because(code, first, Reason(second).WithWorkerName(id, name))
+	}
+	return r
+}
+
 func (r Reason) clip() Reason { return Reason(cluster.Clip(string(r), maxFailure)) }

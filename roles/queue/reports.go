@@ -67,6 +67,7 @@ func (s *Scheduler) Finish(ctx context.Context, f jobs.Finish) error {
 
 // Requeue gives a job back. With strike it counts against the job.
 func (s *Scheduler) Requeue(ctx context.Context, l jobs.Lease, strike bool, reason jobs.Reason) error {
+	reason = reason.WithWorkerName(l.Worker, s.names()[l.Worker]) // a worker does not know its display name
 	if _, err := s.report(ctx, l, &jobs.Requeue{Lease: l, Strike: strike, Reason: reason}); err != nil {
 		return fmt.Errorf("give job back: %w", err)
 	}

@@ -128,6 +128,36 @@ func TestThreeStrikes(t *testing.T) {
 	})
 }
 
+func TestFailureNamesTheGPUAsPagesDo(t *testing.T) {
+	stalled := func(worker string) jobs.Reason { return jobs.Because(jobs.WhyNoProgress, "10m0s", worker) }
+	for _, c := range []struct {
+		worker string
+		reason jobs.Reason
+		want   string
+	}{
+		{"mello/1", stalled("mello/1"), "it showed no progress for 10m0s on GPU 2"},
+		{"mello/1", jobs.Because(jobs.WhySays, "mello", stalled("mello/1")), "mello says: it showed no progress for 10m0s on GPU 2"},
+		{"unnamed/0", stalled("unnamed/0"), "it showed no progress for 10m0s on unnamed/0"},
+		{"mello/1", jobs.Because(jobs.WhySays, "mello", "100%: no file on mello/1"), "mello says: 100%: no file on mello/1"},
+	} {
+		play(t, func(p *stage) {
+			p.do(&state.SetLevel{Level: state.Level})
+			p.do(submit("p1"))
+			for range 3 {
+				l := p.claim(c.worker).gets("p1")
+				p.started(l)
+				if err := p.s.Requeue(t.Context(), l, true, c.reason); err != nil {
+					t.Fatal(err)
+				}
+				p.pass(2 * time.Minute) // the pause after a strike
+			}
+			if got := p.row("p1").Failure.Message.Say(); got != "Tried three times without a result. Last: "+c.want {
+				t.Errorf("got %q, want it to end with %q", got, c.want)
+			}
+		})
+	}
+}
+
 func TestAStrikeMovesTheJobElsewhere(t *testing.T) {
 	play(t, func(p *stage) {
 		p.do(submit("p1"))

@@ -129,6 +129,7 @@ func (p *stage) start() {
 		Rules:   func() queue.Rules { p.set.Lock(); defer p.set.Unlock(); return p.rules },
 		Gone:    func(n cluster.NodeID) bool { p.set.Lock(); defer p.set.Unlock(); return p.gone[n] },
 		Arrival: arrival,
+		Names:   func() map[cluster.WorkerID]string { return map[cluster.WorkerID]string{"mello/1": "GPU 2"} },
 		Price:   func(cluster.WorkerID) jobs.Price { return jobs.Price{Hour: 3e6, Currency: "EUR"} },
 		Again: func(id jobs.ID, outs []files.NewOutput) (had map[string]files.Place) {
 			p.machine.Files(func(t *files.Table) { had = t.Again(id.User, id.Prompt, outs, time.Now().Add(-time.Hour).UnixMilli()) })
