@@ -146,6 +146,9 @@ func TestTakes(t *testing.T) {
 	p.ClickOn(`.cell[title^="Take 2"]`, 1)
 	p.WaitText("Scene 3/Shot 12")
 	p.Type("s")
+	if label := p.Text(`document.querySelector(".player .reject").innerText.trim()`); label != "Reject" {
+		t.Errorf("the Reject button shows %q, so it can be mistaken for Close", label)
+	}
 	p.ClickOn(".player textarea", 1)
 	p.Type("This one: hold it longer")
 	p.ClickOn(".player .comparer", 1)
