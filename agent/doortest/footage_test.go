@@ -67,6 +67,47 @@ func TestFootageOver100MiBReachesTheJob(t *testing.T) {
 	}
 }
 
+func TestFootageOfAnInterruptedJobLeavesTheGPUMachine(t *testing.T) {
+	t.Parallel()
+	hall := doortest.Hall(t)
+	gateway := doortest.Start(t, doortest.Options{Roles: "queue,gateway", Hall: hall, Name: "gateway"})
+	gpu := doortest.Start(t, doortest.Options{Roles: "gpu", Hall: hall, Name: "gpu", Args: []string{"--comfyui-url=sketch"}})
+	awaitIdleGPU(t, gateway)
+	c := gateway.Client("user001")
+	uploadLargeClip(t, c)
+	graph := doortest.Slow(0, 64, 600, 600)
+	graph["4"] = loadAndSave("large.mp4")["4"]
+	socket := c.Socket(t, "tab")
+	if _, err := socket.Next(time.Minute); err != nil { // the first message confirms the subscription
+		t.Fatal(err)
+	}
+	var accepted struct{}
+	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph, "client_id": "tab"}, &accepted)
+	awaitStart := func() {
+		t.Helper()
+		for {
+			m, err := socket.Next(time.Minute)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if m.Type == "execution_start" {
+				return
+			}
+		}
+	}
+	awaitStart()
+	if staged := largeFiles(t, gpu.StateDir); len(staged) != 2 {
+		t.Fatalf("want the download and ComfyUI's copy, got %v", staged)
+	}
+	gpu.Kill()
+	gpu.Launch(t)
+	awaitStart() // the job runs again, with the download from before the crash
+	gpu.Stop(t)
+	if left := largeFiles(t, gpu.StateDir); len(left) > 0 {
+		t.Errorf("left on the GPU machine: %v", left)
+	}
+}
+
 func TestAttachedComfyUIsUploadLimitIsNamed(t *testing.T) {
 	t.Parallel()
 	a := doortest.Start(t, doortest.Options{Args: []string{"--comfyui-url", startPlainSketch(t).Base}})

@@ -35,7 +35,9 @@ type Leader interface {
 func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(library.Config) *library.Library, leader Leader) (*Fleet, error) {
 	f := &Fleet{cfg: cfg, node: n, proxies: proxies.New(cfg.ComfyUIUser), log: cfg.Logger.With("component", "gpus")}
 	// A core node may store the workshop's only copy of a blob.
-	f.footage = transfer.NewFootageCache(transfer.FootageCacheConfig{Store: n.Blobs, RemoveBlobs: n.Core == nil, Logger: f.log})
+	f.footage = transfer.NewFootageCache(transfer.FootageCacheConfig{
+		Store: n.Blobs, RemoveBlobs: n.Core == nil, Journal: filepath.Join(cfg.StateDir, "downloaded-footage"), Logger: f.log,
+	})
 	if !proxies.Films() {
 		f.log.Info("ffmpeg is not installed here, so pages cannot show ProRes and EXR results: apt-get install ffmpeg")
 	}
@@ -49,20 +51,23 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 	if len(urls) == 0 && !cfg.Starts() {
 		urls = []string{config.SketchURL}
 	}
-	for _, url := range urls {
+	for i, url := range urls {
 		if url == config.SketchURL {
 			var err error
-			if url, err = startSketch(cfg, stack); err != nil {
+			if urls[i], err = startSketch(cfg, stack); err != nil {
 				return nil, err
 			}
 		}
+	}
+	// The cache stops after the workers have released their footage, and while sketch still answers.
+	stack.Run("footage cache", f.footage.Run)
+	for _, url := range urls {
 		w, err := f.attach(url)
 		if err != nil {
 			return nil, err
 		}
 		stack.Run("worker "+string(w.id), w.gpu.Run)
 	}
-	stack.Run("footage cache", f.footage.Run)
 	stack.Run("GPU sensors", f.sense)
 	if cfg.Starts() {
 		f.keeper = software.New(cfg, leader.Report)

@@ -3,6 +3,7 @@
 //
 //	carrier.go  one file, up or down
 //	footage.go  large inputs; inputdir.go writes them directly and footagecache.go removes them
+//	journal.go  which of them were downloaded, kept across restarts
 //	results.go  the files of a node's output, under the user's names
 //	proxies.go  their posters and proxies; priority.go decides which come first
 package transfer

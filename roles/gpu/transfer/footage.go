@@ -79,6 +79,9 @@ func (c *Carrier) placeFootage(ctx context.Context, in jobs.Input, folder, name 
 		if err != nil {
 			return "", err
 		}
+		if err := dir.checkSpace(in.Size); err != nil {
+			return "", err
+		}
 		err = dir.fill(value, readerFunc(func(p []byte) (int, error) {
 			if err := context.Cause(ctx); err != nil {
 				return 0, err

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/client"
@@ -170,5 +171,33 @@ func TestRemoveStagedKeepsWhatUsersSaved(t *testing.T) {
 	}
 	if _, err := os.Stat(saved); err != nil {
 		t.Error(err)
+	}
+}
+
+// Opening a named pipe blocks until somebody writes to it, which would stop every later start of the worker.
+func TestRemoveStagedDoesNotOpenPipes(t *testing.T) {
+	for _, pipe := range []string{"input", "input/gw-files", "input/gw-files/room", "input/gw-files/room/in", "input/gw-files/room/in/clip"} {
+		work := t.TempDir()
+		path := filepath.Join(work, pipe)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), syscall.Mkfifo(path, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		if err := InputDir(filepath.Join(work, "input")).RemoveStaged(); err != nil {
+			t.Errorf("%s: %v", pipe, err)
+		}
+		if _, err := os.Lstat(filepath.Join(work, "input/gw-files/room/in")); err == nil {
+			t.Errorf("%s: the staged inputs are still there", pipe)
+		}
+	}
+}
+
+func TestFootageIsNotCopiedToADiskThatItWouldFill(t *testing.T) {
+	c, dir, in := footageCarrier(t, sketch.Config{}, "frames")
+	c.Footage.InputDir, in.Size = InputDir(dir), 1<<60
+	if _, err := c.Upload(t.Context(), nil, in, "in", "clip.mov"); cluster.CodeOf(err) != cluster.NoSpace {
+		t.Errorf("got %v, want an error about disk space", err)
+	}
+	if got, err := os.ReadFile(filepath.Join(dir, "in/clip.mov")); err != nil || len(got) > 0 {
+		t.Errorf("ComfyUI has %q, %v", got, err)
 	}
 }

@@ -31,14 +31,18 @@ type FootageCacheConfig struct {
 	// RemoveBlobs also evicts blobs that were downloaded for a job. It must be false on a
 	// machine that stores the workshop's files.
 	RemoveBlobs bool
-	Logger      *slog.Logger // required
+	// Journal is a folder that records those downloads, so that they are still evicted after a
+	// crash. With "" they are not.
+	Journal string
+	Logger  *slog.Logger // required
 }
 
 // FootageCache tracks the copies of large inputs on one machine. A copy stays for the next job
 // until it has been unused for an hour, its space is needed, or the agent stops. Footage that a
 // job is using is never removed. It is safe for concurrent use.
 type FootageCache struct {
-	cfg FootageCacheConfig
+	cfg     FootageCacheConfig
+	journal downloadJournal
 
 	mu         sync.Mutex // held during eviction, so no job acquires a file that is being removed
 	entries    map[blob.Ref]*footageEntry
@@ -54,9 +58,38 @@ type footageEntry struct {
 	copies     map[string]func(context.Context) error
 }
 
-// NewFootageCache returns an empty cache.
+// NewFootageCache returns a cache that holds the downloads an earlier run of the agent left behind.
 func NewFootageCache(cfg FootageCacheConfig) *FootageCache {
-	return &FootageCache{cfg: cfg, entries: map[blob.Ref]*footageEntry{}}
+	c := &FootageCache{cfg: cfg, entries: map[blob.Ref]*footageEntry{}}
+	if !cfg.RemoveBlobs {
+		// The machine now stores the workshop's files, so an earlier download may become the only copy.
+		c.logJournalError(downloadJournal(cfg.Journal).clear())
+		return c
+	}
+	c.journal = downloadJournal(cfg.Journal)
+	refs, err := c.journal.list()
+	c.logJournalError(err)
+	for _, ref := range refs {
+		e := c.entry(ref)
+		e.downloaded, e.lastUsed = true, time.Now()
+	}
+	return c
+}
+
+// logJournalError only logs, because a job can run without the journal.
+func (c *FootageCache) logJournalError(err error) {
+	if err != nil {
+		c.cfg.Logger.Warn("keeping track of downloaded footage", "err", err)
+	}
+}
+
+// entry returns a file's entry, which it creates if necessary.
+func (c *FootageCache) entry(ref blob.Ref) *footageEntry {
+	if c.entries[ref] == nil {
+		c.generation++
+		c.entries[ref] = &footageEntry{ref: ref, generation: c.generation, copies: map[string]func(context.Context) error{}}
+	}
+	return c.entries[ref]
 }
 
 // Run evicts idle footage until ctx ends, and then all footage that is not in use.
@@ -80,14 +113,10 @@ func (c *FootageCache) Run(ctx context.Context) error {
 func (c *FootageCache) acquire(ctx context.Context, ref blob.Ref) (generation int, release func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e := c.entries[ref]
-	if e == nil {
-		c.generation++
-		e = &footageEntry{ref: ref, generation: c.generation, copies: map[string]func(context.Context) error{}}
-		c.entries[ref] = e
-	}
+	e := c.entry(ref)
 	if _, present := c.cfg.Store.Has(ctx, ref); !present {
 		e.downloaded = true
+		c.logJournalError(c.journal.add(ref))
 	}
 	e.users++
 	return e.generation, func() {
@@ -144,6 +173,7 @@ func (c *FootageCache) evict(ctx context.Context, e *footageEntry) {
 			c.cfg.Logger.Warn("removing downloaded footage", "ref", e.ref.Short(), "err", err)
 			return
 		}
+		c.logJournalError(c.journal.remove(e.ref))
 	}
 	if len(e.copies) == 0 {
 		delete(c.entries, e.ref)

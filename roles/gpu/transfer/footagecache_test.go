@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -116,5 +119,37 @@ func TestEvictionKeepsBlobsOfACoreNodeAndForcesANewUpload(t *testing.T) {
 	disk.expect(t, 0, "clip")
 	if after, _ := cache.acquire(t.Context(), "clip"); after == before {
 		t.Error("the record of the earlier upload is still valid")
+	}
+}
+
+func TestFootageDownloadedBeforeACrashIsRemoved(t *testing.T) {
+	downloaded, stored := blob.Ref(strings.Repeat("a", 64)), blob.Ref(strings.Repeat("b", 64))
+	for name, c := range map[string]struct {
+		removeBlobs []bool // of each start after the crash
+		want        []blob.Ref
+	}{
+		"GPU-only machine":       {[]bool{true}, []blob.Ref{stored}},
+		"second crash":           {[]bool{true, true}, []blob.Ref{stored}},
+		"now a core node":        {[]bool{false}, []blob.Ref{stored, downloaded}},
+		"a core node in between": {[]bool{false, true}, []blob.Ref{stored, downloaded}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk, journal := &fakeDisk{blobs: []blob.Ref{stored}}, filepath.Join(t.TempDir(), "journal")
+			start := func(removeBlobs bool) *FootageCache {
+				return NewFootageCache(FootageCacheConfig{Store: disk, RemoveBlobs: removeBlobs, Journal: journal, Logger: slog.New(slog.DiscardHandler)})
+			}
+			cache := start(true)
+			disk.stage(t, cache, stored)
+			disk.stage(t, cache, downloaded)
+			disk.copies = 0 // InputDir.RemoveStaged removes those
+			for _, removeBlobs := range c.removeBlobs {
+				cache = start(removeBlobs)
+			}
+			cache.makeRoom(t.Context(), 1)
+			disk.expect(t, 0, c.want...)
+			if left, err := os.ReadDir(journal); ignoreNotExist(err) != nil || len(left) > 0 {
+				t.Errorf("the journal still has %v, %v", left, err)
+			}
+		})
 	}
 }

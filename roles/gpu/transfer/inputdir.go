@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/roles/gpu/names"
 )
 
@@ -23,6 +25,16 @@ func (d InputDir) withParent(do func(parent *os.Root, folder string) error) erro
 		return err
 	}
 	return errors.Join(do(parent, filepath.Base(string(d))), parent.Close())
+}
+
+// checkSpace returns an error if a file of that size would fill the folder's disk, which may also
+// hold the workshop's data. If the free space is unknown, the write decides.
+func (d InputDir) checkSpace(size int64) error {
+	const reserve = 512 << 20
+	if free, _, err := blob.Space(string(d)); err == nil && free-reserve < size {
+		return cluster.Errorf(cluster.NoSpace, "ComfyUI's input folder has %d MB free, too little for a file of %d MB", free/1e6, size/1e6)
+	}
+	return nil
 }
 
 // errNoPlaceholder means that a file cannot be written directly and has to be uploaded.
@@ -63,24 +75,26 @@ func openPlaceholder(parent *os.Root, name string) (*os.File, error) {
 
 func (d InputDir) remove(name string) error {
 	err := d.withParent(func(parent *os.Root, folder string) error { return parent.Remove(path.Join(folder, name)) })
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return ignoreNotExist(err)
 }
 
 // RemoveStaged deletes the job inputs that an earlier run of the agent left behind. Jobs upload
 // their inputs again after a restart, so nothing reads them.
 func (d InputDir) RemoveStaged() error {
 	err := d.withParent(func(parent *os.Root, folder string) error {
-		staged, err := fs.Glob(parent.FS(), path.Join(folder, names.InputFolders))
+		staged, err := fs.Glob(directories{parent}, path.Join(folder, names.InputFolders))
 		for _, name := range staged {
 			err = errors.Join(err, parent.RemoveAll(name))
 		}
 		return err
 	})
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return ignoreNotExist(err)
+}
+
+// directories is a file system that opens only directories. Opening a named pipe that a workflow
+// has left behind would block forever.
+type directories struct{ root *os.Root }
+
+func (d directories) Open(name string) (fs.File, error) {
+	return d.root.OpenFile(name, os.O_RDONLY|syscall.O_DIRECTORY, 0)
 }
