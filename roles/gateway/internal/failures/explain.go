@@ -2,6 +2,7 @@ package failures
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -13,12 +14,18 @@ type explanation struct {
 	Detail string `json:"detail,omitempty"` // the original message, where Reason does not already contain it
 }
 
-func explain(f *jobs.Failure) explanation {
+// speaker introduces what a GPU-only machine reported. Participants do not know machines by their host names.
+const speaker = "The GPU machine"
+
+// explain describes the failure of a job that has these node classes. A GPU machine's own words always keep
+// their speaker, and the node that it blames is named only if the job has such a node.
+func explain(f *jobs.Failure, classes []string) explanation {
 	if f == nil {
 		return explanation{Reason: "The job failed for an unknown reason. Retry it, or ask your instructor."}
 	}
-	message := strings.TrimSpace(f.Message.Say())
-	fromComfyUI := f.Message == jobs.Said(f.Message.Say())
+	message := strings.TrimSpace(f.Message.WithSpeaker(speaker).Say())
+	original := f.Message.Unquote()
+	fromComfyUI := original == jobs.Said(original.Say())
 	switch {
 	case fromComfyUI && strings.Contains(f.Type, "OutOfMemory"):
 		return explanation{"The GPU ran out of memory. Use a smaller size, fewer frames or a smaller model.", message}
@@ -26,7 +33,7 @@ func explain(f *jobs.Failure) explanation {
 		return explanation{"The GPU machine stopped before the job finished. Retry it, or ask your instructor if it happens again.", message}
 	case !fromComfyUI: // the workshop's own messages are written for participants
 		return explanation{Reason: message}
-	case f.NodeType != "":
+	case slices.Contains(classes, f.NodeType):
 		return explanation{fmt.Sprintf("The %s node reported an error. Check its settings, or ask your instructor.", f.NodeType), message}
 	}
 	return explanation{"ComfyUI couldn't run this workflow. Check its settings, or ask your instructor.", message}

@@ -8,6 +8,7 @@ import (
 )
 
 func TestExplain(t *testing.T) {
+	remote := func(r jobs.Reason) jobs.Reason { return jobs.Because(jobs.WhySays, "mello", r) }
 	for _, tc := range []struct {
 		failure        *jobs.Failure
 		reason, detail string
@@ -19,8 +20,18 @@ func TestExplain(t *testing.T) {
 		{&jobs.Failure{Type: "worker_lost", Message: jobs.Because(jobs.WhyVanished)}, "The GPU machine stopped", "its machine is gone"},
 		{&jobs.Failure{Type: "input_missing", Message: jobs.Because(jobs.WhyInputMissing, "a.mov")}, `The input file "a.mov" is not stored`, ""},
 		{&jobs.Failure{Type: "invalid_prompt", Message: "Bad graph"}, "ComfyUI couldn't run this workflow.", "Bad graph"},
+
+		// From a machine that has only the gpu role.
+		{&jobs.Failure{Message: remote("shapes differ"), NodeType: "VAEDecode"}, "The VAEDecode node reported an error.", "The GPU machine says: shapes differ"},
+		{&jobs.Failure{Message: remote("shapes differ"), NodeType: "advice to run a command"}, "ComfyUI couldn't run", "The GPU machine says: shapes differ"},
+		{&jobs.Failure{Type: "torch.OutOfMemoryError", Message: remote("Allocation")}, "The GPU ran out of memory.", "The GPU machine says: Allocation"},
+		{&jobs.Failure{Message: remote(jobs.Because(jobs.WhyInputMissing, "a.mov"))}, `The GPU machine says: The input file "a.mov"`, ""},
+		{
+			&jobs.Failure{Type: "worker_lost", Message: jobs.Because(jobs.WhyThrice, remote(jobs.Because(jobs.WhyForgotten)))},
+			"The GPU machine stopped", "Tried three times without a result. Last: The GPU machine says: ComfyUI has lost this job",
+		},
 	} {
-		if got := explain(tc.failure); !strings.HasPrefix(got.Reason, tc.reason) || got.Detail != tc.detail {
+		if got := explain(tc.failure, []string{"KSampler", "VAEDecode"}); !strings.HasPrefix(got.Reason, tc.reason) || got.Detail != tc.detail {
 			t.Errorf("explain(%+v) = %+v, want %q and %q", tc.failure, got, tc.reason, tc.detail)
 		}
 	}

@@ -58,7 +58,7 @@ func (h *Handler) List(c *web.Call) {
 	list := []failure{}
 	for _, j := range h.failed(c.User) {
 		if !slices.Contains(dismissed, j.EndNumber) {
-			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, explain(j.Failure)})
+			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, explain(j.Failure, j.Classes)})
 		}
 	}
 	c.Answer(map[string]any{"failures": list})
