@@ -65,7 +65,7 @@ func (p *Parcel) Size() int64 { return p.size }
 func (p *Parcel) Mark() string {
 	h := sha256.New()
 	for _, f := range p.files {
-		_ = json.NewEncoder(h).Encode([]any{f.Name, f.Modified.Unix(), f.Size, f.Mark}) // a hash takes everything
+		_ = json.NewEncoder(h).Encode([]any{f.Name, f.Modified.Format(time.RFC3339), f.Size, f.Mark}) // a hash takes everything; a ZIP stores local times
 	}
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }

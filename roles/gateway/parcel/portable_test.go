@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
@@ -67,5 +68,18 @@ func TestPortablePathsNeverCollide(t *testing.T) {
 				isFolder[name] = folder
 			}
 		}
+	}
+}
+
+func TestMarkChangesWithTheTimeZone(t *testing.T) {
+	mark := func(zone *time.Location) string {
+		p, err := parcel.New([]parcel.File{{Name: "a.json", Modified: time.Unix(1_800_000_000, 0).In(zone)}}, &parcel.Sums{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p.Mark()
+	}
+	if mark(time.UTC) == mark(time.FixedZone("AEDT", 11*3600)) {
+		t.Error("a download would resume although its headers have other times")
 	}
 }
