@@ -45,7 +45,16 @@ var bounds = map[string][]string{
 	"pictures at once":                     {"roles/picture.AtOnce", "roles/picture.OfOne", "roles/picture.Waits"},
 	"requests of one machine to a gateway": {"cluster/peer.maxOpen", "cluster/peer.everySecond"},
 	"one of them":                          {"cluster/peer.maxRequest"},
-	"one request":                          nil, // of settings, which the documents' own test knows
+	"tracing a take's facts":               {"roles/comfy/workflow.maxTraceSteps", "roles/comfy/workflow.maxOutputs", "roles/comfy/workflow.maxNameBytes"},
+	"a take's seeds and other prompts":     {"roles/comfy/workflow.maxListed"},
+	"a prompt in the list of takes":        {"roles/gateway/takes.maxPromptBytes", "roles/gateway/takes.maxListedTextBytes"},
+	"a take's note":                        {"cluster/takes.MaxNote"},
+	"a workflow's name in a job":           {"roles/gateway/internal/shots.maxName"},
+	"values in a saved or queued workflow": {"roles/gateway/internal/widgets.maxValues"},
+	"memory for telling apart workflows with the same id": {"roles/gateway/internal/shots.maxOutlineBytes"},
+	"waiting for job histories after a restart":           {"roles/gateway/internal/sequence.readTimeout"},
+	"structure of a video whose length is read":           {"roles/gateway/internal/clipinfo.maxBoxes", "roles/gateway/internal/clipinfo.maxElements"},
+	"one request": nil, // of settings, which the documents' own test knows
 	"requests and converted pictures of one person at once": nil,
 	"all files of one person":                               nil,
 	"an upload that is refused":                             nil,
@@ -136,7 +145,12 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 		t.Fatal(err)
 	}
 	dirs := []string{"cluster/listener", "roles/gateway", "cluster/files", "cluster/jobs", "cluster/dailies", "cluster/catalogue", "cluster/peer", "roles/picture", "agent/pictures"}
-	for _, file := range rooms {
+	internal, err := filepath.Glob("../roles/gateway/internal/*/*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dirs = append(dirs, "cluster/takes", "roles/comfy/workflow")
+	for _, file := range append(rooms, internal...) {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}
 	for _, dir := range slices.Compact(dirs) {

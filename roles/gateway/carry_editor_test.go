@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	marks "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 )
 
 // saveFiles runs a job of ann's in the workflow flow, whose node 9 saves contents under a name.
@@ -290,3 +291,21 @@ func TestTakeWorkflowOpensWithTheQueuedValues(t *testing.T) {
 		t.Errorf("the take opens as %s", got)
 	}
 }
+
+// Earlier releases kept a note on each frame, and together they can exceed the limit of one note.
+func TestEditingASequenceNoteLosesNoFrameNotes(t *testing.T) {
+	w := open(t, options{visited: true})
+	w.do(&state.SetLevel{Level: state.Level})
+	w.saveFiles("frames", `{"id":"flow-a"}`, "plate_00001_.png", frameContents(12)...)
+	first, second := strings.Repeat("a", 400), strings.Repeat("b", 400)
+	w.do(&marks.SetNote{User: ann, Path: "plate_00001_.png", Note: first})
+	w.do(&marks.SetNote{User: ann, Path: "plate_00002_.png", Note: second})
+	shown := w.takes(ann)[0]
+	w.post(ann, "/workshop/takes/note", `{"id":"`+shown.ID+`","note":"`+shown.Note[1:]+`"}`).want(t, 400)
+	if got := w.takes(ann)[0].Note; got != first+"; "+second {
+		t.Errorf("the note is now %q", got)
+	}
+}
+
+// Programs written against a release may compare takes or use them as map keys.
+var _ map[takes.Take]bool

@@ -152,3 +152,45 @@ func TestOfficialTemplateNamesItsJobsWithoutOurScript(t *testing.T) {
 	w.renderShot("p1", w.get(ann, "/templates/video_wan.json").want(t, 200).body)
 	w.wantShots("video_wan #1")
 }
+
+// An earlier release recorded takes under the id in the template's file, and the template is now served with another.
+func TestATemplateKeepsOneShotAcrossTheUpgrade(t *testing.T) {
+	w := sharedIDWorld(t)
+	const prompt = `{"1":{"class_type":"EmptyImage","inputs":{"width":64,"color":7}},"9":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"a"}}}`
+	extra := `{"extra_pnginfo":{"workflow":` + workflowWith("shared", "dev.safetensors") + `}}`
+	body, hash, err := comfy.PackRequest(&comfy.PromptRequest{Prompt: []byte(prompt), ExtraData: []byte(extra)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.do(&jobs.Submit{ID: jobs.ID{User: ann, Prompt: "old"}, Body: body, BodyHash: hash, WorkflowID: "shared"})
+	w.finishShot("old")
+	old := w.takes(ann)[0].ID
+	served := w.get(ann, workflowRoute("ltx")).want(t, 200).body
+	w.renderShot("new", served)
+	var again struct {
+		ID string `json:"prompt_id"`
+	}
+	w.post(ann, "/workshop/takes/"+old+"/again", "").want(t, 200).json(t, &again)
+	w.finishShot(again.ID)
+	w.renderShot("newer", served)
+	w.wantShots("ltx #1", "ltx #2", "ltx #3", "ltx #4")
+
+	var list struct {
+		Shots map[string]string
+		Takes []struct {
+			ID     string
+			N      int
+			ShotID string `json:"shot_id"`
+		}
+	}
+	w.get(ann, "/workshop/takes").want(t, 200).json(t, &list)
+	for _, k := range list.Takes {
+		if k.ShotID != list.Takes[0].ShotID || (k.ID == old) != (k.N == 1) {
+			t.Errorf("the takes are %+v", list.Takes)
+		}
+	}
+	// The desk prefers these names to a job's title.
+	if name, ok := list.Shots["shared"]; ok {
+		t.Errorf("every job with the shared id would be shown as %q", name)
+	}
+}

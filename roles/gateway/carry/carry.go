@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	marks "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
 	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -39,12 +40,17 @@ type Carrier struct {
 	cfg  Config
 	sums parcel.Sums
 
-	jobs   cache[cluster.Ref, job] // by their history
-	videos cache[cluster.Ref, clipinfo.Info]
+	jobs   *cache.Cache[cluster.Ref, job] // by their history
+	videos *cache.Cache[cluster.Ref, clipinfo.Info]
 }
 
+// maxCacheBytes bounds each cache of a Carrier.
+const maxCacheBytes = 32 << 20
+
 // New makes a Carrier.
-func New(cfg Config) *Carrier { return &Carrier{cfg: cfg} }
+func New(cfg Config) *Carrier {
+	return &Carrier{cfg: cfg, jobs: cache.New[cluster.Ref, job](maxCacheBytes), videos: cache.New[cluster.Ref, clipinfo.Info](maxCacheBytes)}
+}
 
 // Home is GET /workshop/takes/home.zip: everything, the takes of only=ID,ID, all but=ID,ID, or those with a mark=star.
 // With until=MILLISECONDS later takes are left out, so that a download can go on while jobs end.

@@ -99,8 +99,8 @@ func timelineRate(list []packed) float64 {
 // video keeps its running time; a sequence has no rate of its own and plays frame for frame.
 func lengthAt(t *packed, rate float64) (frames int64, reason string) {
 	switch {
-	case t.Frames != nil:
-		return int64(len(t.Frames)), ""
+	case t.Frames() != nil:
+		return int64(len(t.Frames())), ""
 	case t.video.Frames > 0:
 		// Half a frame rounds down, so that the event does not end past the media.
 		return max(1, int64(math.Round(t.video.Seconds*rate-1e-6))), ""

@@ -43,7 +43,7 @@ func layOut(all []takes.Take) map[string]location {
 	var paths []string
 	for i := range all {
 		t := &all[i]
-		if t.Frames != nil {
+		if t.Frames() != nil {
 			paths = append(paths, framePaths(t, clips, folders)...)
 			continue
 		}
@@ -60,10 +60,10 @@ func layOut(all []takes.Take) map[string]location {
 	out := make(map[string]location, len(all))
 	for i := range all {
 		t := &all[i]
-		own := paths[:max(1, len(t.Frames))]
+		own := paths[:max(1, len(t.Frames()))]
 		paths = paths[len(own):]
 		at := location{Path: own[0], Clip: path.Base(own[0]), workflow: strings.TrimSuffix(own[0], path.Ext(own[0])) + ".json"}
-		if t.Frames != nil {
+		if t.Frames() != nil {
 			first, _ := sequence.ParseFrame(at.Clip) // framePaths writes names that parse
 			last, _ := sequence.ParseFrame(path.Base(own[len(own)-1]))
 			takeFolder := strings.Split(own[0], "/")[:strings.Count(shotFolder(t), "/")+1]
@@ -80,7 +80,7 @@ const maxStem = 140
 // framePaths puts a sequence into a folder of its own, below which it keeps the user's folders.
 func framePaths(t *takes.Take, clips, folders uniqueNames) []string {
 	first, _ := sequence.ParseFrame(t.File.Place.Name) // frames always parse
-	last, _ := sequence.ParseFrame(t.Frames[len(t.Frames)-1].Place.Name)
+	last, _ := sequence.ParseFrame(t.Frames()[len(t.Frames())-1].Place.Name)
 	stem := strings.ToValidUTF8(first.Stem[:min(len(first.Stem), maxStem)], "")
 	stem = strings.TrimSuffix(parcel.Name(stem+"0"), "0") // a stem may end in a dot
 	title := strings.TrimRight(stem, "_.- ")
@@ -92,9 +92,9 @@ func framePaths(t *takes.Take, clips, folders uniqueNames) []string {
 	first.Stem = separator
 	stem = strings.TrimLeft(title+clips.suffix(title, first.ClipName(last))+separator, " ")
 
-	paths := make([]string, len(t.Frames))
-	for i := range t.Frames {
-		frame, _ := sequence.ParseFrame(t.Frames[i].Place.Name)
+	paths := make([]string, len(t.Frames()))
+	for i := range t.Frames() {
+		frame, _ := sequence.ParseFrame(t.Frames()[i].Place.Name)
 		frame.Stem = stem
 		paths[i] = folder + "/" + frame.Name()
 	}

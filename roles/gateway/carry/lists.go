@@ -53,7 +53,7 @@ func takesTable(list []packed, zone cluster.TimeZone) []byte {
 		}
 		rows = append(rows, []string{
 			t.Path, text(t.Shot), number(t.Number), string(t.Mark), text(t.Note), made.UTC().Format(time.DateTime),
-			seed(t.Facts.Seed()), number(t.Facts.Steps), text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames)))), formatRate(t.video.Rate),
+			seed(t.Facts.Seed()), number(t.Facts.Steps), text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames())))), formatRate(t.video.Rate),
 			seconds, variable, number(int64(t.video.Channels)), text(t.Clip), zone.Stamp(made, time.DateTime),
 			seed(strings.Join(t.Facts.Seeds, " ")), text(cluster.Plain(t.Facts.Prompt, maxPromptCell)),
 		})

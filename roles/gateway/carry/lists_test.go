@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
+	gatewaytakes "github.com/ahelme/comfyume/roles/gateway/takes"
 )
 
 func starred(name string, frames int64, rate float64, channels int) packed {
@@ -27,7 +28,7 @@ func TestEDLHasOneRateAndEveryClip(t *testing.T) {
 	}
 	list[1].Note = "warmer\n001 light"
 	list[2].Mark = ""
-	list[5].Path, list[5].Kind, list[5].Frames = "Takes/Rain/plate_25.exr", "picture", make([]files.File, 30)
+	list[5].Path, list[5].Kind, list[5].Sequence = "Takes/Rain/plate_25.exr", "picture", &gatewaytakes.Sequence{Frames: make([]files.File, 30)}
 	list[6].Kind = "picture"
 	const want = `TITLE: Starred clips, 24 fps
 FCM: NON-DROP FRAME

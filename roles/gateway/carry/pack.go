@@ -51,10 +51,10 @@ func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]locat
 		p := &list[i]
 		*p = packed{Take: t, location: layout[t.ID], Facts: k.cfg.Takes.Facts(life, t)}
 		newest = max(newest, t.Finished())
-		if t.Frames == nil {
+		if t.Frames() == nil {
 			media = append(media, k.stored(life, p.Path, t.File))
 		}
-		for n, frame := range t.Frames {
+		for n, frame := range t.Frames() {
 			media = append(media, k.stored(life, p.frames[n], frame))
 		}
 		if t.Kind == "film" {
@@ -159,7 +159,7 @@ func (k *Carrier) measure(ctx context.Context, f files.File) clipinfo.Info {
 		if ref == "" {
 			continue
 		}
-		info, err := k.videos.get(ref, func() (clipinfo.Info, int, error) {
+		info, err := k.videos.Load(ref, func() (clipinfo.Info, int, error) {
 			blob, err := k.cfg.Blobs.Open(ctx, ref)
 			if err != nil {
 				return clipinfo.Info{}, 0, err

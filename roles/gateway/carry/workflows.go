@@ -126,7 +126,7 @@ const maxUnused = 200
 
 // jobOf reads what a job's history says. The result does not depend on which files exist now.
 func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
-	return k.jobs.get(history, func() (job, int, error) {
+	return k.jobs.Load(history, func() (job, int, error) {
 		entry, err := k.cfg.Entry(ctx, history)
 		if err != nil {
 			return job{}, 0, err

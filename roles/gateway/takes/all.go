@@ -1,10 +1,8 @@
 package takes
 
 import (
-	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
@@ -16,50 +14,60 @@ import (
 // Take is a result with all that is known of it.
 type Take struct {
 	takes.Take
-	ID     string
-	File   files.File   // the first frame of an image sequence
-	Shot   string       // the name of the workflow that made it, "" = it has none
-	Kind   string       // picture, film, sound, model or other
-	Frames []files.File // of an image sequence, in order; nil for any other take
+	ID   string
+	File files.File // the first frame of an image sequence
+	Shot string     // the name of the workflow that made it, "" = it has none
+	Kind string     // picture, film, sound, model or other
+
+	Sequence *Sequence // nil for any other take; a pointer, so that takes can be compared and used as map keys
+}
+
+// Sequence holds the files of an image sequence.
+type Sequence struct {
+	Frames []files.File // in order
+}
+
+// Frames returns the files of an image sequence in order, or nil for any other take.
+func (t *Take) Frames() []files.File {
+	if t.Sequence == nil {
+		return nil
+	}
+	return t.Sequence.Frames
 }
 
 // Finished returns when the take's last file was saved, in milliseconds since 1970.
 func (t *Take) Finished() int64 {
 	at := t.File.Created
-	for i := range t.Frames {
-		at = max(at, t.Frames[i].Created)
+	for i := range t.Frames() {
+		at = max(at, t.Frames()[i].Created)
 	}
 	return at
 }
 
 // In reports whether ids has the take's ID, or that of one of its frames.
 func (t *Take) In(ids map[string]bool) bool {
-	return len(ids) > 0 && (ids[t.ID] || slices.ContainsFunc(t.Frames, func(f files.File) bool { return ids[idOf(&f)] }))
+	return len(ids) > 0 && (ids[t.ID] || slices.ContainsFunc(t.Frames(), func(f files.File) bool { return ids[idOf(&f)] }))
 }
 
 // All are the caller's, in no order.
 func (d *Desk) All(c *web.Call) (out []Take) {
-	return d.grouped(c.Life, c, d.names(c))
+	names := d.names(c)
+	return takesOf(d.grouper.Group(c.Life, c.User, d.results(c, names)), names)
 }
 
-// groupWithin bounds how long a page waits for job histories that are not cached yet.
-const groupWithin = 3 * time.Second
-
-// forPage is All for a page, which must not hang on a machine that is offline.
-func (d *Desk) forPage(c *web.Call, names *shots.List) []Take {
-	ctx, cancel := context.WithTimeout(c.Life, groupWithin)
-	defer cancel()
-	return d.grouped(ctx, c, names)
+// forPage is All for a page, which cannot wait for every history. pending says that a later call may know more.
+func (d *Desk) forPage(c *web.Call, names *shots.List) (all []Take, pending bool) {
+	groups, pending := d.grouper.GroupQuickly(c.Life, c.User, d.results(c, names))
+	return takesOf(groups, names), pending
 }
 
 func newGrouper(cfg Config) *sequence.Grouper {
-	g := &sequence.Grouper{Entry: cfg.Jobs.Made}
-	g.Jobs, _ = cfg.Tables.(sequence.JobTable) // optional, so that Tables needs no new method
-	return g
+	table, _ := cfg.Tables.(sequence.JobTable) // optional, so that Tables needs no new method
+	return sequence.NewGrouper(cfg.Jobs.Made, table)
 }
 
-func (d *Desk) grouped(ctx context.Context, c *web.Call, names *shots.List) []Take {
-	var results []sequence.Result
+// results returns the caller's output files, including those in the bin.
+func (d *Desk) results(c *web.Call, names *shots.List) (results []sequence.Result) {
 	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
 		ft.Results(c.User, func(f *files.File) {
 			results = append(results, sequence.Result{File: *f, Row: visibleRow(c, t, f.Place.Path())})
@@ -71,7 +79,13 @@ func (d *Desk) grouped(ctx context.Context, c *web.Call, names *shots.List) []Ta
 			}
 		})
 	})
-	groups := d.grouper.Group(ctx, c.User, results)
+	for i := range results {
+		results[i].Shot = names.Lookup(results[i].Row.Shot, results[i].Row.Model).Key
+	}
+	return results
+}
+
+func takesOf(groups []sequence.Take, names *shots.List) []Take {
 	out := make([]Take, len(groups))
 	for i, group := range groups {
 		first := &group.Results[0]
@@ -87,11 +101,11 @@ func (d *Desk) grouped(ctx context.Context, c *web.Call, names *shots.List) []Ta
 // setFrames makes t an image sequence. Earlier releases marked frames one by one, so a star on
 // any frame stars the take, and all notes are kept.
 func (t *Take) setFrames(frames []sequence.Result) {
-	t.ID = sequence.ID(&t.File)
+	t.ID, t.Sequence = sequence.ID(&t.File), &Sequence{}
 	var notes []string
 	for i := range frames {
 		row := &frames[i].Row
-		t.Frames = append(t.Frames, frames[i].File)
+		t.Sequence.Frames = append(t.Sequence.Frames, frames[i].File)
 		if row.Mark == takes.Star || t.Mark == takes.Reject {
 			t.Mark = row.Mark
 		}
@@ -112,24 +126,25 @@ type imageSequence struct {
 // describe completes the page's view of a take's first file with what applies to the whole take.
 func (t *Take) describe(view *take) {
 	view.ID, view.Number, view.Mark, view.Note = t.ID, t.Number, t.Mark, t.Note
-	if t.Frames == nil {
+	if t.Frames() == nil {
 		return
 	}
 	first, _ := sequence.ParseFrame(t.File.Place.Name) // frames always parse
-	last, _ := sequence.ParseFrame(t.Frames[len(t.Frames)-1].Place.Name)
-	view.Sequence = &imageSequence{Name: first.ClipName(last), Frames: len(t.Frames)}
+	last, _ := sequence.ParseFrame(t.Frames()[len(t.Frames())-1].Place.Name)
+	view.Sequence = &imageSequence{Name: first.ClipName(last), Frames: len(t.Frames())}
 	view.At, view.Size = t.Finished(), 0
-	for i := range t.Frames {
-		view.Size += t.Frames[i].Size
-		view.Sequence.Files = append(view.Sequence.Files, t.Frames[i].Place.Name)
+	for i := range t.Frames() {
+		view.Size += t.Frames()[i].Size
+		view.Sequence.Files = append(view.Sequence.Files, t.Frames()[i].Place.Name)
 	}
 }
 
 // describeByID is describe for the take that id names. A single frame, which programs can still
 // address by its own ID, only gets the number of its sequence.
-func (d *Desk) describeByID(c *web.Call, id string, view *take) {
+func (d *Desk) describeByID(c *web.Call, names *shots.List, id string, view *take) {
 	wanted := map[string]bool{id: true}
-	for _, t := range d.forPage(c, d.names(c)) {
+	all, _ := d.forPage(c, names) // a take is opened from the list, which has read its history
+	for _, t := range all {
 		if t.ID == id {
 			t.describe(view)
 		} else if t.In(wanted) {

@@ -3,13 +3,13 @@ package takes
 import (
 	"context"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 )
 
 // A take's row holds a few facts about its whole job, and rows of earlier releases hold wrong ones.
@@ -34,57 +34,15 @@ type factsKey struct {
 type cachedFacts struct {
 	facts   workflow.Facts
 	retryAt time.Time // set if the history could not be read
-	bytes   int
 }
 
-// factsCache is safe for concurrent use. Callers must not modify the facts that it returns.
-type factsCache struct {
-	mu      sync.Mutex
-	entries map[factsKey]cachedFacts
-	bytes   int
-}
-
-func (c *factsCache) get(key factsKey) (cachedFacts, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	entry, ok := c.entries[key]
-	return entry, ok
-}
-
-// put stores an entry and evicts arbitrary others to stay within maxCachedFactBytes.
-func (c *factsCache) put(key factsKey, entry cachedFacts) {
-	entry.bytes = 1024 + len(key.node)
-	for _, text := range append(entry.facts.Prompts(), entry.facts.OtherModels...) {
-		entry.bytes += len(text)
+// size estimates the memory of an entry, in bytes.
+func (c *cachedFacts) size() int {
+	size := 768
+	for _, text := range append(c.facts.Prompts(), c.facts.OtherModels...) {
+		size += len(text)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.entries == nil {
-		c.entries = map[factsKey]cachedFacts{}
-	}
-	c.bytes -= c.entries[key].bytes
-	delete(c.entries, key)
-	for old, evicted := range c.entries {
-		if c.bytes+entry.bytes <= maxCachedFactBytes {
-			break
-		}
-		c.bytes -= evicted.bytes
-		delete(c.entries, old)
-	}
-	c.entries[key] = entry
-	c.bytes += entry.bytes
-}
-
-// nodeOfItem returns the node id in a file's item, which has the form "node/images/0".
-func nodeOfItem(item string) string {
-	for range 2 {
-		end := strings.LastIndexByte(item, '/')
-		if end < 0 {
-			return ""
-		}
-		item = item[:end]
-	}
-	return item
+	return size
 }
 
 // outputsOf returns the graph node that saved a result, or all the job's outputs if that is not known.
@@ -100,8 +58,8 @@ func outputsOf(g *workflow.Graph, entry *comfy.HistoryEntry, node string) []stri
 // Facts returns what generated a take. If its history cannot be read, it returns what the row records.
 // The caller must not modify the result's slices or map.
 func (d *Desk) Facts(ctx context.Context, t Take) workflow.Facts {
-	key := factsKey{t.History, nodeOfItem(t.File.Item)}
-	entry, cached := d.facts.get(key)
+	key := factsKey{t.History, sequence.NodeOf(t.File.Item)}
+	entry, cached := d.facts.Get(key)
 	if key.history != "" && (!cached || !entry.retryAt.IsZero()) {
 		entry = d.deriveFacts(ctx, key)
 	}
@@ -120,7 +78,7 @@ func (d *Desk) deriveFacts(ctx context.Context, key factsKey) cachedFacts {
 	} else if g, err := workflow.ParseGraph(history.Prompt.Prompt); err == nil { // an invalid graph has no facts
 		result.facts = clipPrompts(g.Facts(outputsOf(g, &history, key.node)...))
 	}
-	d.facts.put(key, result)
+	d.facts.Put(key, result, result.size()+len(key.node))
 	return result
 }
 
@@ -163,8 +121,8 @@ func (d *Desk) addFacts(ctx context.Context, list []take) (pending bool) {
 		if t.history == "" {
 			continue
 		}
-		key := factsKey{t.history, nodeOfItem(t.Item)}
-		entry, cached := d.facts.get(key)
+		key := factsKey{t.history, sequence.NodeOf(t.Item)}
+		entry, cached := d.facts.Get(key)
 		if now := time.Now(); !cached || !entry.retryAt.IsZero() && now.After(entry.retryAt) {
 			if now.After(deadline) {
 				pending = pending || !cached

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -61,7 +62,7 @@ func (d *Desk) inPicture(c *web.Call, f files.File) (item comfy.QueueItem) {
 
 // outputs returns the nodes of m.graph whose inputs describe the take.
 func (m *made) outputs() []string {
-	return outputsOf(m.graph, &m.entry, nodeOfItem(m.file.Item))
+	return outputsOf(m.graph, &m.entry, sequence.NodeOf(m.file.Item))
 }
 
 // without says why what made a take is not there.
@@ -79,6 +80,7 @@ func (d *Desk) Take(c *web.Call) {
 		c.Fail(err)
 		return
 	}
+	names := d.names(c)
 	out := struct {
 		take
 		Prompts  []string          `json:"prompts"`
@@ -88,8 +90,8 @@ func (d *Desk) Take(c *web.Call) {
 		Again    bool              `json:"again"`    // it can be run again
 		Facts    workflow.Facts    `json:"facts"`
 		Nodes    []node            `json:"nodes,omitempty"`
-	}{take: shown(&m.file, &m.row, d.names(c), d.gpus()), Prompts: []string{}, Models: []string{}, Settings: map[string]string{}}
-	d.describeByID(c, c.Params["take"], &out.take)
+	}{take: shown(&m.file, &m.row, names, d.gpus()), Prompts: []string{}, Models: []string{}, Settings: map[string]string{}}
+	d.describeByID(c, names, c.Params["take"], &out.take)
 	out.Facts = recordedFacts(&m.row)
 	if g := m.graph; g != nil {
 		out.Facts, out.Nodes = g.Facts(m.outputs()...), nodesOf(g, m.outputs(), m.entry.Used.Inputs)

@@ -118,6 +118,10 @@ func (d *Desk) Note(c *web.Call) {
 			}
 		}
 	})
+	if len(cmds) > 1 && len(asked.Note) > takes.MaxNote { // shortening it would delete the notes of some frames
+		c.Fail(cluster.Errorf(cluster.Invalid, "The note wasn't saved. This sequence combines the notes of its frames: shorten them to %d bytes.", takes.MaxNote))
+		return
+	}
 	d.commit(c, len(cmd.Path)+len(cmd.Note), cmds...)
 }
 

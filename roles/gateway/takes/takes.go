@@ -26,6 +26,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
+	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
@@ -39,7 +40,7 @@ import (
 type Desk struct {
 	cfg   Config
 	shots *shots.Index
-	facts factsCache
+	facts *cache.Cache[factsKey, cachedFacts] // callers must not modify its values
 
 	grouper *sequence.Grouper
 }
@@ -66,7 +67,7 @@ type Tables interface {
 
 // New makes a Desk.
 func New(cfg Config) *Desk {
-	return &Desk{cfg: cfg, grouper: newGrouper(cfg), shots: shotIndex(cfg)}
+	return &Desk{cfg: cfg, grouper: newGrouper(cfg), shots: shotIndex(cfg), facts: cache.New[factsKey, cachedFacts](maxCachedFactBytes)}
 }
 
 // take is one result as the page gets it. What is not known is absent.
@@ -118,10 +119,11 @@ func (d *Desk) List(c *web.Call) {
 		Used  int64             `json:"used"`
 		Limit int64             `json:"limit,omitempty"`
 
-		FactsPending bool `json:"facts_pending,omitempty"` // request the list again for the older takes' full facts
+		FactsPending bool `json:"facts_pending,omitempty"` // request the list again for the older takes' full facts and grouping
 	}{Takes: []take{}, Shots: names.Names()}
 	gpus := d.gpus()
-	for _, t := range d.forPage(c, names) {
+	all, groupsPending := d.forPage(c, names)
+	for _, t := range all {
 		view := shown(&t.File, &t.Take, names, gpus)
 		t.describe(&view)
 		out.Takes = append(out.Takes, view)
@@ -133,7 +135,7 @@ func (d *Desk) List(c *web.Call) {
 	if n, err := c.Number("newest", 0); err == nil && n > 0 {
 		out.Takes = out.Takes[:min(n, len(out.Takes))]
 	}
-	out.FactsPending = d.addFacts(c, out.Takes)
+	out.FactsPending = d.addFacts(c, out.Takes) || groupsPending
 	if d.cfg.Bound != nil {
 		out.Limit = d.cfg.Bound(c.User)
 	}

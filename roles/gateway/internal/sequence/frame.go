@@ -64,11 +64,11 @@ func keyOf(f *files.File) (key, bool) {
 	if !ok {
 		return key{}, false
 	}
-	return key{f.Prompt, nodeOf(f.Item), f.Place.Subfolder, frame.Stem, frame.Ext}, true
+	return key{f.Prompt, NodeOf(f.Item), f.Place.Subfolder, frame.Stem, frame.Ext}, true
 }
 
-// nodeOf returns the node in an item of the form "NODE/LIST/INDEX".
-func nodeOf(item string) string {
+// NodeOf returns the node in an item of the form "NODE/LIST/INDEX".
+func NodeOf(item string) string {
 	parts := strings.Split(item, "/")
 	if len(parts) < 3 {
 		return item

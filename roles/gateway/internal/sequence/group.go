@@ -1,23 +1,24 @@
 package sequence
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"maps"
 	"slices"
-	"sync"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
 )
 
 // Result is an output file with its row in the takes table.
 type Result struct {
 	File    files.File
 	Row     takes.Take
-	Removed bool // it is in the bin, where it keeps its number
+	Shot    string // the shot that it is listed in, which may combine several values of Row.Shot
+	Removed bool   // it is in the bin, where it keeps its number
 }
 
 // Take is one file, or the frames of a sequence in order.
@@ -29,33 +30,45 @@ type Take struct {
 // IsSequence reports whether the take is an image sequence.
 func (t *Take) IsSequence() bool { return len(t.Results) > 1 }
 
-// maxSummaries bounds the cache of job summaries, which have about 200 bytes each.
-const maxSummaries = 20_000
+// maxSummaryBytes bounds the cache of job summaries, most of which take about 500 bytes.
+const maxSummaryBytes = 32 << 20
 
 // Grouper groups results into takes. It is safe for concurrent use.
 type Grouper struct {
-	// Entry reads a job's history entry. Required.
-	Entry func(context.Context, cluster.Ref) (comfy.HistoryEntry, error)
-	// Jobs lets take numbers stay the same after a sequence has been deleted. It may be nil.
-	Jobs JobTable
-
-	mu        sync.Mutex
-	summaries map[cluster.Ref]summary
+	entry     func(context.Context, cluster.Ref) (comfy.HistoryEntry, error)
+	jobs      JobTable
+	summaries *cache.Cache[cluster.Ref, summary]
 }
 
-// summary is what grouping needs from a job's history.
-type summary struct {
-	origins     map[string]origin // by save node
-	extraFrames int64             // output files beyond one per take
+// NewGrouper takes a function that reads a job's history entry. The table lets take numbers stay the same after a
+// sequence has been deleted, and may be nil.
+func NewGrouper(entry func(context.Context, cluster.Ref) (comfy.HistoryEntry, error), table JobTable) *Grouper {
+	return &Grouper{entry, table, cache.New[cluster.Ref, summary](maxSummaryBytes)}
 }
 
 // Group returns the takes among a user's results, without the removed ones, in no order. Jobs
-// whose history cannot be read before ctx ends are grouped by file count and format alone.
+// whose history cannot be read are grouped by file count and format alone.
 func (g *Grouper) Group(ctx context.Context, u cluster.User, results []Result) []Take {
-	all := group(results, func(r *Result, node string) origin {
-		return g.summaryOf(ctx, r.Row.History).origins[node]
+	return g.takes(ctx, &reader{Grouper: g}, u, results)
+}
+
+// GroupQuickly is Group with a bounded wait for histories that are not cached. It reports whether some had to be left
+// for a later call.
+func (g *Grouper) GroupQuickly(ctx context.Context, u cluster.User, results []Result) (all []Take, pending bool) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	r := &reader{Grouper: g, quick: true}
+	all = g.takes(ctx, r, u, results)
+	return all, r.pending
+}
+
+func (g *Grouper) takes(ctx context.Context, r *reader, u cluster.User, results []Result) []Take {
+	all := group(results, func(frames []Result, k key) origin {
+		// A small batch is nearly always one of stills, as is assumed without its history.
+		optional := !isSequence(unknown, k.ext, len(frames))
+		return r.summaryOf(ctx, frames[0].Row.History, optional).origins[k.node]
 	})
-	g.number(ctx, u, all)
+	g.number(u, all, func(history cluster.Ref) int64 { return r.summaryOf(ctx, history, false).extraFrames })
 	out := all[:0]
 	for _, t := range all {
 		t.Results = slices.DeleteFunc(t.Results, func(r Result) bool { return r.Removed })
@@ -66,7 +79,8 @@ func (g *Grouper) Group(ctx context.Context, u cluster.User, results []Result) [
 	return out
 }
 
-func group(results []Result, originOf func(r *Result, node string) origin) []Take {
+// group asks for the origins of the newest candidates first, because pages show those first.
+func group(results []Result, originOf func(frames []Result, k key) origin) []Take {
 	out := make([]Take, 0, len(results))
 	candidates := map[key][]Result{}
 	for _, r := range results {
@@ -76,8 +90,10 @@ func group(results []Result, originOf func(r *Result, node string) origin) []Tak
 			out = append(out, Take{Results: []Result{r}})
 		}
 	}
-	for k, frames := range candidates {
-		if len(frames) > 1 && sortFrames(frames) && isSequence(originOf(&frames[0], k.node), k.ext, len(frames)) {
+	newestFirst := func(a, b key) int { return cmp.Compare(candidates[b][0].File.Created, candidates[a][0].File.Created) }
+	for _, k := range slices.SortedFunc(maps.Keys(candidates), newestFirst) {
+		frames := candidates[k]
+		if len(frames) > 1 && sortFrames(frames) && isSequence(originOf(frames, k), k.ext, len(frames)) {
 			out = append(out, Take{Results: frames})
 			continue
 		}
@@ -100,57 +116,4 @@ func sortFrames(frames []Result) bool {
 	}
 	slices.SortFunc(frames, func(a, b Result) int { return numbers[a.File.Place.Name] - numbers[b.File.Place.Name] })
 	return len(distinct) == len(frames)
-}
-
-// summaryOf returns the zero summary for a history that cannot be read now.
-func (g *Grouper) summaryOf(ctx context.Context, history cluster.Ref) summary {
-	g.mu.Lock()
-	s, cached := g.summaries[history]
-	g.mu.Unlock()
-	if cached || history == "" || ctx.Err() != nil {
-		return s
-	}
-	entry, err := g.Entry(ctx, history)
-	if err != nil {
-		return summary{}
-	}
-	s = summarize(entry)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.summaries == nil || len(g.summaries) >= maxSummaries {
-		g.summaries = map[cluster.Ref]summary{}
-	}
-	g.summaries[history] = s
-	return s
-}
-
-// maxSaveNodes bounds how many nodes of one job are traced through its graph.
-const maxSaveNodes = 200
-
-func summarize(entry comfy.HistoryEntry) summary {
-	s := summary{origins: map[string]origin{}}
-	graph, graphErr := workflow.ParseGraph(entry.Prompt.Prompt)
-	var saved []Result
-	for i, output := range entry.Outputs {
-		if graphErr == nil && i < maxSaveNodes {
-			s.origins[output.Key] = originOf(graph, output.Key)
-		}
-		listed, err := comfy.OutputFiles(output.Value)
-		if err != nil {
-			continue // it lists no files
-		}
-		for _, f := range listed {
-			if files.Area(f.Item.Type) != files.Output {
-				continue
-			}
-			saved = append(saved, Result{File: files.File{
-				Place:  files.Place{Area: files.Output, Subfolder: f.Item.Subfolder, Name: f.Item.Filename},
-				Prompt: "job",
-				Item:   fmt.Sprintf("%s/%s/%d", output.Key, f.Key, f.Index),
-			}})
-		}
-	}
-	grouped := group(saved, func(_ *Result, node string) origin { return s.origins[node] })
-	s.extraFrames = int64(len(saved) - len(grouped))
-	return s
 }

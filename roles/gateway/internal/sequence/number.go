@@ -2,7 +2,7 @@ package sequence
 
 import (
 	"cmp"
-	"context"
+	"maps"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -31,7 +31,7 @@ type endedJob struct {
 // number gives each take its number. The table numbers files, so a sequence of 121 frames uses up
 // 121 numbers there and one here. Deleted takes leave a gap, as they do in the table. A deleted
 // sequence leaves a gap of one for as long as its job is in the user's history.
-func (g *Grouper) number(ctx context.Context, u cluster.User, all []Take) {
+func (g *Grouper) number(u cluster.User, all []Take, extraFrames func(history cluster.Ref) int64) {
 	ended := g.endedJobs(u)
 	shots := map[string][]span{}
 	for i := range all {
@@ -71,7 +71,7 @@ func (g *Grouper) number(ctx context.Context, u cluster.User, all []Take) {
 			gap := max(0, s.low-previous.high-1)
 			for _, j := range deleted[shot] {
 				if gap > 1 && j.ended >= previous.ended && j.ended <= s.ended {
-					if extra := g.summaryOf(ctx, j.history).extraFrames; extra < gap {
+					if extra := extraFrames(j.history); extra < gap {
 						gap -= extra
 					}
 				}
@@ -82,15 +82,35 @@ func (g *Grouper) number(ctx context.Context, u cluster.User, all []Take) {
 			previous = s
 		}
 	}
+	mergeShots(slices.Concat(slices.Collect(maps.Values(shots))...))
+}
+
+// mergeShots makes the numbers distinct in a shot that the table numbers under several keys, such as a template's
+// former and present ids. Each take continues from the earlier takes of the other keys.
+func mergeShots(spans []span) {
+	slices.SortFunc(spans, func(a, b span) int {
+		return cmp.Or(cmp.Compare(a.ended, b.ended), cmp.Compare(a.take.Results[0].Row.Shot, b.take.Results[0].Row.Shot), cmp.Compare(a.low, b.low))
+	})
+	type part struct{ shot, key string }
+	highest := map[part]int64{}
+	total := map[string]int64{} // of highest, by shot
+	for _, s := range spans {
+		first := &s.take.Results[0]
+		p := part{cmp.Or(first.Shot, first.Row.Shot), first.Row.Shot}
+		others := total[p.shot] - highest[p]
+		highest[p] = max(highest[p], s.take.Number)
+		total[p.shot] = others + highest[p]
+		s.take.Number += others
+	}
 }
 
 // endedJobs returns the user's finished jobs by prompt ID.
 func (g *Grouper) endedJobs(u cluster.User) map[string]endedJob {
 	out := map[string]endedJob{}
-	if g.Jobs == nil {
+	if g.jobs == nil {
 		return out
 	}
-	g.Jobs.Jobs(func(t *jobs.Table) {
+	g.jobs.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {
 			e := endedJob{shot: j.WorkflowID, ended: j.Ended}
 			if j.Outputs > 1 { // otherwise it made no sequence, and its history need not be read

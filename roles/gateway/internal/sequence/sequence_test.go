@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -29,13 +31,17 @@ func saved(job, pattern string, count int, first int64) (out []sequence.Result) 
 
 // grouper reads a graph in which node 9 saves node 1 of the given nodes; "" cannot be read.
 func grouper(nodes string) *sequence.Grouper {
-	return &sequence.Grouper{Entry: func(context.Context, cluster.Ref) (comfy.HistoryEntry, error) {
+	return sequence.NewGrouper(history(nodes), nil)
+}
+
+func history(nodes string) func(context.Context, cluster.Ref) (comfy.HistoryEntry, error) {
+	return func(context.Context, cluster.Ref) (comfy.HistoryEntry, error) {
 		if nodes == "" {
 			return comfy.HistoryEntry{}, errors.New("offline")
 		}
 		graph := `{"9":{"class_type":"SaveImage","inputs":{"images":["1",0]}},` + nodes + `}`
 		return comfy.HistoryEntry{Prompt: comfy.QueueItem{Prompt: []byte(graph)}, Outputs: rawjson.Object{{Key: "9", Value: []byte(`{}`)}}}, nil
-	}}
+	}
 }
 
 func TestWhatCountsAsASequence(t *testing.T) {
@@ -119,4 +125,64 @@ func TestParseFrame(t *testing.T) {
 			t.Errorf("%q is the frame %q, want %q", name, frame.Name(), want)
 		}
 	}
+}
+
+// batches returns the results of jobs that saved the given numbers of images, the oldest job first.
+func batches(sizes ...int) (out []sequence.Result) {
+	for i, size := range sizes {
+		job := fmt.Sprint("job", i)
+		for _, r := range saved(job, job+"_%05d_.png", size, int64(len(out)+1)) {
+			r.File.Created, r.Row.History = int64(i), cluster.Ref(job)
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+func TestFirstListAfterARestartDoesNotReadEveryHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		read := history(`"1":{"class_type":"EmptyLatentImage","inputs":{"batch_size":2}}`)
+		var order []cluster.Ref
+		g := sequence.NewGrouper(func(ctx context.Context, ref cluster.Ref) (comfy.HistoryEntry, error) {
+			time.Sleep(5 * time.Millisecond) // on synctest's clock
+			order = append(order, ref)
+			return read(ctx, ref)
+		}, nil)
+		// The oldest batch would count as one sequence without its history.
+		results := batches(append([]int{16}, slices.Repeat([]int{2}, 992)...)...)
+
+		got, pending := g.GroupQuickly(t.Context(), "ann", results)
+		if len(got) != 2000 || !pending || len(order) > 50 || order[0] != "job992" {
+			t.Fatalf("%d takes, pending %t, after %d reads beginning with %s", len(got), pending, len(order), order[0])
+		}
+		for calls := 0; pending && calls < 100; calls++ {
+			got, pending = g.GroupQuickly(t.Context(), "ann", results)
+		}
+		if len(got) != 2000 || pending || len(order) != 993 {
+			t.Errorf("in the end %d takes, pending %t, after %d reads", len(got), pending, len(order))
+		}
+	})
+}
+
+func TestOfflineHistoryDelaysOnlyOneList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		read, online, reads := history(`"1":{"class_type":"GetVideoComponents","inputs":{}}`), false, 0
+		g := sequence.NewGrouper(func(ctx context.Context, ref cluster.Ref) (comfy.HistoryEntry, error) {
+			reads++
+			if !online {
+				<-ctx.Done()
+				return comfy.HistoryEntry{}, ctx.Err()
+			}
+			return read(ctx, ref)
+		}, nil)
+		for range 3 {
+			if got, pending := g.GroupQuickly(t.Context(), "ann", batches(4)); len(got) != 4 || pending || reads != 1 {
+				t.Fatalf("%d takes, pending %t, after %d reads", len(got), pending, reads)
+			}
+		}
+		online = true
+		if got := g.Group(t.Context(), "ann", batches(4)); len(got) != 1 {
+			t.Errorf("an export has %d takes once the history is back, want one sequence", len(got))
+		}
+	})
 }

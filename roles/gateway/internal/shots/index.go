@@ -20,6 +20,9 @@ const readTimeout = 2 * time.Second
 // maxOpened is how many official templates are remembered for each user.
 const maxOpened = 8
 
+// maxOutlineBytes bounds the outlines of one user: about a thousand real workflows. Of further ones only the id is kept.
+const maxOutlineBytes = 4 << 20
+
 // Config of an Index.
 type Config struct {
 	Takes   func(func(*takes.Table, *files.Table))
@@ -66,7 +69,7 @@ func (x *Index) workflows(ctx context.Context, u cluster.User) []*workflow {
 	x.mu.Unlock()
 
 	var out []*workflow
-	current := map[revision]outline{}
+	current, size := map[revision]outline{}, 0
 	for _, s := range x.cfg.Sources(u) {
 		rev := revision{s.Name, s.Created, s.Modified, s.Size}
 		o, ok := cached[rev]
@@ -79,6 +82,9 @@ func (x *Index) workflows(ctx context.Context, u cluster.User) []*workflow {
 			if s.FileID != nil {
 				o.formerID = s.FileID()
 			}
+		}
+		if size += o.size(); size > maxOutlineBytes {
+			o.features, o.texts = nil, nil
 		}
 		current[rev] = o
 		out = append(out, &workflow{Source: s, outline: o})

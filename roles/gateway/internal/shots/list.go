@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 )
@@ -107,28 +108,37 @@ func (l *List) keyOf(w *workflow) string {
 	return own
 }
 
-// Names returns the names of all saved workflows, templates and handouts by their keys.
-func (l *List) Names() map[string]string { return maps.Clone(l.names) }
+// Names returns the names of all saved workflows, templates and handouts by their keys. It leaves out an id that
+// several templates shared, which does not say which of them is meant.
+func (l *List) Names() map[string]string {
+	names := maps.Clone(l.names)
+	maps.DeleteFunc(names, func(key, _ string) bool { return len(l.templates[key]) > 1 })
+	return names
+}
 
-// Lookup returns the shot of a stored take or job, given its key and its main model.
+// Lookup returns the shot of a stored take or job, given its stored key and its main model.
 //
-// Earlier releases recorded the takes of templates that shared an id under that id. The model tells those apart.
+// Earlier releases recorded a template's takes under the id in its file. They belong to the template's present shot.
+// Where templates shared that id, the model tells them apart.
 func (l *List) Lookup(key, model string) Shot {
-	if shared := l.templates[key]; len(shared) > 1 {
-		i := slices.IndexFunc(shared, func(w *workflow) bool { return model != "" && w.mentions(l.seed, model) })
-		name := shared[max(i, 0)].Name
-		return Shot{nameKey(key, name), name}
+	id, name, _ := strings.Cut(key, nameMark)
+	owners := l.templates[id]
+	i := slices.IndexFunc(owners, func(w *workflow) bool {
+		return w.Name == name || name == "" && model != "" && w.mentions(l.seed, model)
+	})
+	if i >= 0 || name == "" && len(owners) > 0 {
+		owner := owners[max(i, 0)]
+		return Shot{cmp.Or(owner.key, key), owner.Name}
 	}
-	_, name, _ := strings.Cut(key, nameMark)
 	return Shot{key, cmp.Or(l.names[key], name, l.used[key].name)}
 }
 
-// Assign returns the shot of a job that is being queued, given its extra_data and its main model.
+// Assign returns the name of a job that is being queued and the key to store, given its extra_data and its main model.
 func (l *List) Assign(extraData json.RawMessage, model string) Shot {
-	h, id := hintOf(extraData), comfy.WorkflowID(extraData)
+	h, id := hintOf(extraData), cluster.Clip(comfy.WorkflowID(extraData), maxKey)
 	_, known := l.used[h.Shot]
 	if h.Shot != "" && len(h.Shot) <= maxKey && (known || WorkflowID(h.Shot) == id) {
-		return l.Lookup(h.Shot, model)
+		return Shot{h.Shot, l.Lookup(h.Shot, model).Name}
 	}
 	var candidates []*workflow
 	for _, w := range l.workflows {

@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"hash/maphash"
 	"slices"
+	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 )
 
 // maxFeatures bounds the memory of one outline.
@@ -36,11 +39,17 @@ type feature struct {
 
 // outlineOf returns an empty outline for anything that is not a workflow.
 func outlineOf(seed maphash.Seed, raw []byte) outline {
-	members, err := rawjson.ParseObject(raw) // bounds the size and depth of what is decoded below
-	if err != nil {
+	var head struct {
+		ID json.RawMessage `json:"id"`
+	}
+	if json.Unmarshal(raw, &head) != nil {
 		return outline{}
 	}
-	o := outline{id: members.Text("id")}
+	id, _ := rawjson.Text(head.ID)
+	o := outline{id: strings.Clone(cluster.Clip(id, maxKey))}
+	if widgets.TooComplex(raw) {
+		return o
+	}
 	var doc struct {
 		savedGraph
 		Definitions struct {
@@ -69,6 +78,9 @@ func outlineOf(seed maphash.Seed, raw []byte) outline {
 	o.features = slices.Compact(o.features)
 	return o
 }
+
+// size returns the memory of the hashes, in bytes.
+func (o *outline) size() int { return 8 * (cap(o.features) + cap(o.texts)) }
 
 // add reports whether there was room for the feature.
 func (o *outline) add(seed maphash.Seed, f feature) bool {

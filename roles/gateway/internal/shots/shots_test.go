@@ -1,10 +1,12 @@
 package shots_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -90,7 +92,9 @@ func TestAssign(t *testing.T) {
 		if want := (shots.Shot{Key: tc.key, Name: tc.name}); got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
-		if stored := list.Lookup(got.Key, ""); stored != got {
+		// The takes of a template's former id are listed with those of its present id.
+		listedKey := cmp.Or(map[string]string{"old::name:flux_9b": "t9", "old-ltx": "tl"}[got.Key], got.Key)
+		if stored := list.Lookup(got.Key, ""); stored != (shots.Shot{Key: listedKey, Name: got.Name}) {
 			t.Errorf("%s: queued as %+v but listed as %+v", name, got, stored)
 		}
 	}
@@ -208,5 +212,35 @@ func TestShotsOutliveTheirFiles(t *testing.T) {
 		if continues := next.Key == tc.key; continues != (tc.saved.Name == tc.name) {
 			t.Errorf("%s: the next job is filed under %+v", name, next)
 		}
+	}
+}
+
+func TestMemoryIsBoundedWhateverAUserSaves(t *testing.T) {
+	measure := func(sources ...userdata.Source) (allocated, retained int64) {
+		var before, after runtime.MemStats
+		x := index(sources...)
+		runtime.GC()
+		runtime.ReadMemStats(&before)
+		if got := x.Of(t.Context(), "ann").Lookup("own", "").Name; got != sources[0].Name {
+			t.Errorf("the shot is named %q, want %q", got, sources[0].Name)
+		}
+		runtime.GC()
+		runtime.ReadMemStats(&after)
+		runtime.KeepAlive(x)
+		return int64(after.TotalAlloc - before.TotalAlloc), int64(after.HeapAlloc) - int64(before.HeapAlloc)
+	}
+
+	manyNodes := `{"id":"own","nodes":[` + strings.Repeat("{},", 1_000_000) + `{}]}`
+	if allocated, _ := measure(source(userdata.OriginUser, "Huge", 1, manyNodes)); allocated > 16<<20 {
+		t.Errorf("a workflow of 3 MB took %d MiB", allocated>>20)
+	}
+
+	manyValues := `{"id":"own","nodes":[{"widgets_values":[` + strings.Repeat(`"",`, 4000) + `""]}]}`
+	var many []userdata.Source
+	for i := range 200 {
+		many = append(many, source(userdata.OriginUser, fmt.Sprint("Shot ", i), int64(i+1), manyValues))
+	}
+	if _, retained := measure(many...); retained > 6<<20 {
+		t.Errorf("200 workflows of 12 kB keep %d MiB", retained>>20)
 	}
 }

@@ -1,13 +1,13 @@
 package shots
 
 import (
-	"path"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
+	graphs "github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
 // Titles of jobs whose workflow has no name.
@@ -65,6 +65,5 @@ func namedAfterWorkflow(j *jobs.Job) bool {
 	if j.WorkflowID == "" || j.Priority == jobs.Overnight || slices.Contains([]string{"", UnsavedTitle, APITitle}, j.Title) {
 		return false
 	}
-	modelFile := slices.Contains([]string{".safetensors", ".sft", ".gguf", ".ckpt", ".pt", ".pth", ".bin"}, path.Ext(j.Title))
-	return !modelFile && !slices.Contains(j.Classes, j.Title)
+	return !graphs.IsModel(j.Title) && !slices.Contains(j.Classes, j.Title)
 }

@@ -51,9 +51,9 @@ type node struct {
 // subgraphInput is the origin of links that come from outside a subgraph.
 const subgraphInput = "-10"
 
-// Parse reads a workflow. It reports false if raw is not a JSON object.
+// Parse reads a workflow. It reports false if raw is not a JSON object, or is too complex.
 func Parse(raw json.RawMessage) (*Workflow, bool) {
-	if rawjson.Begins(raw) != '{' || !json.Valid(raw) {
+	if rawjson.Begins(raw) != '{' || TooComplex(raw) || !json.Valid(raw) {
 		return nil, false
 	}
 	w := &Workflow{raw: raw, subgraphs: map[string]*graph{}, instances: map[string]int{}, edits: map[int]rawjson.Edit{}, steps: maxSteps}

@@ -323,15 +323,21 @@ const grid = new Grid($("#grid"), { cell, head, open: show, pick, above: (group)
 } });
 addEventListener("keydown", keys);
 
+// A list omits what is empty or unknown. That includes facts that an earlier list had wrong while they were pending.
+const absent = { mark: "", note: "", shot: "", seed: undefined, seeds: undefined, prompt: undefined, model: undefined, steps: undefined };
+let factsTimer = 0;
+
 /** read brings the list up to date. A take that stays is the same object: the player may show it. */
 async function read() {
   const said = await get("takes"), old = new Map(takes.map((t) => [t.id, t]));
   takes = said.takes.map((t) => {
     const was = old.get(t.id) ?? {};
-    return Object.assign(was, { mark: "", note: "", shot: "" }, t, unsent.has(was) && { note: was.note });
+    const typed = unsent.has(was) && { note: was.note };
+    return Object.assign(was, absent, t, typed);
   });
   space = said;
-  if (said.facts_pending) setTimeout(() => read().catch(() => {}), 1000);
+  clearTimeout(factsTimer);
+  if (said.facts_pending) factsTimer = setTimeout(() => read().catch(() => {}), 1000);
   $("#home").href = everything();
   $("#space").replaceChildren(el("span", el("b", size(space.used)), space.limit ? ` of ${size(space.limit)} used` : " used"),
     space.limit ? el("span.meter", { style: { "--done": Math.min(100, space.used / space.limit * 100) } }, el("i")) : "");
