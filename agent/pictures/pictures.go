@@ -8,6 +8,7 @@
 //	pictures.go  who answers: this node's gateway, or another's
 //	wall.go      everybody's newest picture, as one stream
 //	results.go   what somebody's jobs have made, and who has looked at it
+//	series.go    a long image sequence as one of those results
 //	playback.go  tickets, with which the player streams those files
 //
 // Gateways hear what all jobs say and keep the files, so they answer; other nodes that

@@ -46,6 +46,7 @@ type File struct {
 	Poster bool  `json:"poster,omitempty"`
 	Proxy  bool  `json:"proxy,omitempty"`     // browsers cannot show the file itself
 	Millis int64 `json:"length_ms,omitempty"` // of a video
+	Images int   `json:"images,omitempty"`    // in the long series of which this is the first; the others are not listed
 }
 
 // results answers what somebody's jobs have made, newest first.
@@ -82,11 +83,12 @@ func (p *Pictures) of(u cluster.User) []Result {
 	})
 	made = slices.DeleteFunc(made, func(f files.File) bool { return f.Prompt == "" || f.Place.Area == files.Temp && saved[f.Prompt] })
 	slices.SortStableFunc(made, func(a, b files.File) int { return cmp.Compare(b.Created, a.Created) })
-	made = made[:min(maxFiles, len(made))]
+	shown := collapseSeries(made)
+	shown = shown[:min(maxFiles, len(shown))]
 
 	out, at := []Result{}, map[string]int{}
 	p.node.Core.Machine.Jobs(func(t *jobs.Table) {
-		for _, f := range made {
+		for _, f := range shown {
 			i, ok := at[f.Prompt]
 			if !ok {
 				i = len(out)
@@ -95,8 +97,8 @@ func (p *Pictures) of(u cluster.User) []Result {
 				out = append(out, Result{Prompt: f.Prompt, Title: j.Title, Ended: cmp.Or(j.Ended, f.Created)})
 			}
 			out[i].Files = append(out[i].Files, File{
-				Name: f.Place.Name, Kind: fileKind(f), Bytes: f.Size, ID: idOf(u, f.Place),
-				Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,
+				Name: f.Place.Name, Kind: fileKind(f.File), Bytes: f.Size, ID: idOf(u, f.Place),
+				Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis, Images: f.images,
 			})
 		}
 	})

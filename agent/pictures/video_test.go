@@ -3,9 +3,11 @@ package pictures_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -175,6 +177,33 @@ func TestTicketIsLimitedToOnePersonAndExpires(t *testing.T) {
 			if got := s.post(c.at, c.actor, "/api/playback", c.body).Code; got != c.want {
 				t.Errorf("%+v: got %d", c, got)
 			}
+		}
+	})
+}
+
+func TestImageSequenceIsOneResult(t *testing.T) {
+	inVirtualTime(t, func(s *shop) {
+		s.renderVideo("ann", "clip.mp4", drawn(200))
+		made := map[string][]byte{"batch_00001_.png": drawn(200), "batch_00002_.png": drawn(200)}
+		for frame := 1; frame <= 61; frame++ {
+			made[fmt.Sprintf("plate_%05d_.png", frame)] = []byte("frame")
+			made[fmt.Sprintf("depth.%d.exr", 980+frame)] = []byte("frame")
+		}
+		s.run("ann", "frames").end(files.Output, made)
+		time.Sleep(time.Second) // virtual time
+		var results []pictures.Result
+		if err := json.Unmarshal(s.ask("a", "admin", "results", url.Values{"of": {"ann"}}).Body.Bytes(), &results); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, result := range results {
+			for _, f := range result.Files {
+				got = append(got, fmt.Sprint(f.Name, " ", f.Images))
+			}
+		}
+		want := []string{"batch_00001_.png 0", "batch_00002_.png 0", "depth.981.exr 61", "plate_00001_.png 61", "clip.mp4 0"}
+		if !slices.Equal(got, want) {
+			t.Errorf("the results are %q, want %q", got, want)
 		}
 	})
 }

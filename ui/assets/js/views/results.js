@@ -73,13 +73,13 @@ async function importDesk() {
 /**
  * Converts a file of GET api/results to a take, as the desk's modules expect it.
  * @param {{ title: string, ended: number }} job
- * @param {{ id: string, name: string, kind: string, bytes: number, poster?: boolean, proxy?: boolean, length_ms?: number }} file
+ * @param {{ id: string, name: string, kind: string, bytes: number, poster?: boolean, proxy?: boolean, length_ms?: number, images?: number }} file
  * @param {string} ticket
  * @returns {object}
  */
-const asTake = (job, { id, name, kind, bytes, poster, proxy, length_ms }, ticket) => ({
+const asTake = (job, { id, name, kind, bytes, poster, proxy, length_ms, images }, ticket) => ({
   id: `${id}@${job.ended}`, route: at("playback").href, file: { filename: name, id, ticket },
-  kind: takeKinds[kind] ?? "other", size: bytes, at: job.ended, shot: job.title, poster, proxy, length_ms,
+  kind: takeKinds[kind] ?? "other", size: bytes, at: job.ended, shot: job.title, poster, proxy, length_ms, images,
 });
 
 /**
@@ -91,6 +91,7 @@ export const takes = (all) =>
   el("section", el("h3", "Results"), el("ul.takes", all.map((take) => {
     const thumbnail = still(take);
     if (take.kind === "film") thumbnail.append(el("span.sort", take.length_ms ? `${Math.max(1, Math.round(take.length_ms / 1000))} s` : "Video"));
+    if (take.images) thumbnail.append(el("span.sort", `${take.images} images`));
     return el("li", el("button.take", { type: "button", title: take.file.filename, onclick: () => open(take, all) },
       thumbnail, el("span.small.cut", take.shot || take.file.filename)));
   })));
