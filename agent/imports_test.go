@@ -31,7 +31,7 @@ func arrows() map[string][]string {
 	role := all(vocabulary, tables, []string{"cluster/blob"})
 	m := map[string][]string{
 		// A noun of the command line.
-		"agent/comfyume-agent/classroom":              {"cluster/cure", "agent/config", "agent/handouts", "agent/looks", "cluster", "cluster/status"},
+		"agent/comfyume-agent/classroom":              {"cluster/cure", "agent/config", "agent/handouts", "agent/looks", "cluster", "cluster/status", "cluster/written"},
 		"agent/comfyume-agent/local":                  {"agent/sitename", "cluster", "roles/comfy"},
 		"agent/comfyume-agent/local/comfyume-connect": {"agent/comfyume-agent/local"},
 		"agent/comfyume-agent/people":                 {"agent/roster", "cluster", "cluster/status", "ui/screen"},

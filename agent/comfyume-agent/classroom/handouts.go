@@ -3,6 +3,7 @@ package classroom
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/dustin/go-humanize"
 )
 
@@ -33,7 +35,7 @@ func (h *handout) Run(ctx context.Context, a Agent) error {
 	if strings.EqualFold(ending, ".png") {
 		ask.Picture, err = read(h.File, handouts.PictureHead)
 	} else {
-		ask.Workflow, err = read(h.File, handouts.MaxRequest)
+		ask.Workflow, err = readWorkflow(h.File)
 	}
 	if err != nil {
 		return fmt.Errorf("the workflow cannot be read: %w", err)
@@ -50,6 +52,26 @@ func (h *handout) Run(ctx context.Context, a Agent) error {
 		lacks += "\nit opens with values in the wrong fields: " + given.Problems[0] + ". Correct that node's fields in ComfyUI and hand the workflow out again"
 	}
 	return a.Told(given, "handout %d: %s%s", given.Number, ask.Name, lacks)
+}
+
+// readWorkflow accepts the same text encodings as the templates folder.
+func readWorkflow(path string) (json.RawMessage, error) {
+	raw, err := read(path, handouts.MaxRequest+1)
+	if err != nil {
+		return nil, err
+	}
+	if len(raw) > handouts.MaxRequest {
+		return nil, fmt.Errorf("%s is over %d MB. Upload images instead of pasting them into nodes", path, handouts.MaxRequest>>20)
+	}
+	text, err := written.Text(raw)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %s", path, cluster.MessageOf(err))
+	}
+	workflow := json.RawMessage(text)
+	if !json.Valid(workflow) {
+		return nil, fmt.Errorf("%s is not valid JSON. Export the workflow from ComfyUI again", path)
+	}
+	return workflow, nil
 }
 
 // read is the beginning of a file.
