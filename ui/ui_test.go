@@ -493,7 +493,8 @@ func TestEveryStyleIsUsed(t *testing.T) {
 func TestEveryVerbHasAButton(t *testing.T) {
 	var asks strings.Builder
 	for name, script := range scripts(t) {
-		if strings.HasPrefix(name, "verbs/") || strings.HasPrefix(name, "views/") {
+		// verbs/models.js posts to api/models, which has verbs of its own.
+		if strings.HasPrefix(name, "verbs/") && name != "verbs/models.js" || strings.HasPrefix(name, "views/") {
 			asks.WriteString(script)
 		}
 	}
