@@ -39,10 +39,10 @@ func StartComfyUI(t testing.TB, baseDir string, args ...string) *Client {
 	if err := os.MkdirAll(filepath.Join(baseDir, "custom_nodes"), 0o750); err != nil {
 		t.Fatal(err)
 	}
-	fixed := []string{"main.py", "--cpu", "--listen", "127.0.0.1", "--port", port, "--base-directory", baseDir, "--database-url", "sqlite:///:memory:"}
+	fixed := []string{filepath.Join(dir, "main.py"), "--cpu", "--listen", "127.0.0.1", "--port", port, "--base-directory", baseDir, "--database-url", "sqlite:///:memory:"}
 	cmd := exec.CommandContext(t.Context(), filepath.Join(dir, ".venv/bin/python"), append(fixed, args...)...)
 	var output bytes.Buffer
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &output, &output
+	cmd.Dir, cmd.Stdout, cmd.Stderr = baseDir, &output, &output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
