@@ -168,7 +168,7 @@ func TestDashboardIsForTheInstructor(t *testing.T) {
 			t.Errorf("GET %s as %q: %d, want %d: %.200s", c.address, c.who, got, c.want, body)
 		}
 	}
-	for _, path := range []string{"/api/do", "/api/submit?user=user001", "/api/people", "/api/cards", "/api/remove", "/api/users/user001/password", "/api/job/cancel?id=x"} {
+	for _, path := range []string{"/api/do", "/api/submit?user=user001", "/api/people", "/api/cards", "/api/remove", "/api/users", "/api/users/user001/disable", "/api/node/invite", "/api/users/user001/password", "/api/job/cancel?id=x"} {
 		if got, _, _ := r.ask(http.MethodPost, r.site+path, "", `{}`); got != 401 {
 			t.Errorf("POST %s without the token: %d, want 401", path, got)
 		}

@@ -51,6 +51,11 @@ func TestWholePathOverTheTailnet(t *testing.T) {
 	if err := json.Unmarshal(body, &invitation); err != nil {
 		t.Fatal(err)
 	}
+	var keyOnly invite.Invitation // The route of the first release.
+	status, body, _ = a.ask(http.MethodPost, a.site+"/api/node/invite?ttl=1h", "token", "")
+	if err := json.Unmarshal(body, &keyOnly); err != nil || status != http.StatusOK || keyOnly.Key == "" || keyOnly.Key == invitation.Key || keyOnly.Command == "" {
+		t.Fatalf("POST /api/node/invite: %d, %v", status, err)
+	}
 	cfgB := node("b", cluster.GPU)
 	cfgB.AuthKey, cfgB.ComfyUIURLs = config.Secret(invitation.Key), []string{"sketch"}
 	b := start(t, cfgB)

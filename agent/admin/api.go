@@ -17,11 +17,9 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
-	"github.com/ahelme/comfyume/roles/gateway/passphrase"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/ui"
 	"github.com/prometheus/client_golang/prometheus"
@@ -256,29 +254,6 @@ func (a *API) users(w http.ResponseWriter, _ *http.Request) {
 	site.Answer(w, http.StatusOK, UserList{Schema: status.SchemaVersion, Users: append([]status.Person{}, v.People...)})
 }
 
-// password sets somebody's, or makes one.
-func (a *API) password(w http.ResponseWriter, r *http.Request) {
-	var u status.NewUser
-	if err := site.Decode(w, r, &u); err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	made := ""
-	if u.Name = cluster.User(r.PathValue("name")); u.Password == "" {
-		made = passphrase.New()
-	}
-	hash, err := signin.HashPassword(cmp.Or(u.Password, made))
-	if err == nil {
-		err = a.propose(r, &people.Put{Name: u.Name, Hash: hash, IfPresent: true})
-	}
-	if err != nil {
-		site.Refuse(w, err)
-		return
-	}
-	u.Password = made // the asker knows another
-	site.Answer(w, http.StatusOK, u)
-}
-
 // propose commits a command for the person at the keyboard.
 func (a *API) propose(r *http.Request, cmd cluster.Command) error {
 	c, err := a.core()
@@ -332,6 +307,8 @@ func Routes(a *API, dashboard http.Handler, metrics prometheus.Gatherer) http.Ha
 		"POST /api/job/cancel":            a.cancel,
 		"POST /api/job/retry":             a.retry,
 		"GET /api/users":                  a.users,
+		"POST /api/users":                 a.addUser,
+		"POST /api/users/{name}/disable":  a.disableUser,
 		"POST /api/users/{name}/password": a.password,
 		"POST /api/users/{name}/link":     a.givePass(status.PassLink),
 		"GET /api/users/{name}/token":     a.tokens,

@@ -12,6 +12,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"net/http"
 	"path"
 	"regexp"
 	"slices"
@@ -73,26 +74,51 @@ func (d *Desk) Room() ui.Room {
 		door, err := d.Door()
 		return offer{door, d.Binaries.Digests()}, err
 	})
-	return ui.Room{"POST /api/invite": site.Asked(d.invite)}
+	return ui.Room{"POST /api/invite": site.Asked(d.invite), "POST /api/node/invite": d.serveKey}
+}
+
+// serveKey answers with a key and a join command only. Unlike invite it needs no gateway and
+// requests no models. The key's lifetime is the query parameter ttl.
+func (d *Desk) serveKey(w http.ResponseWriter, r *http.Request) {
+	var out Invitation
+	ttl, err := d.check(r.URL.Query().Get("ttl"))
+	if err == nil {
+		out, err = d.mint(r.Context(), ttl)
+	}
+	if err != nil {
+		site.Refuse(w, err)
+		return
+	}
+	site.Answer(w, http.StatusOK, out)
+}
+
+// check reports why no machine can be invited now, or returns the parsed lifetime of its key.
+func (d *Desk) check(lifetime string) (time.Duration, error) {
+	ttl, err := time.ParseDuration(cmp.Or(lifetime, "24h"))
+	switch {
+	case err != nil || ttl <= 0:
+		return 0, cluster.Errorf(cluster.Invalid, "--ttl takes a duration such as 24h")
+	case d.Config.Dev:
+		return 0, cluster.Errorf(cluster.Conflict, "this workshop was started with --dev and has no other nodes: start it with --network=loopback or on a tailnet")
+	case d.Node.Core == nil:
+		return 0, cluster.Errorf(cluster.Forbidden, "A GPU-only machine cannot invite others. Use a machine that holds the workshop data: %s", cure.SeeNodes.Say())
+	case d.Node.Core.Machine.Operations().Ledger.Spent():
+		return 0, cluster.Errorf(cluster.Quota, "The budget is spent, so no machine is invited. %s", cure.RaiseBudget.Say())
+	}
+	return ttl, nil
 }
 
 func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	cfg := d.Config
-	ttl, err := time.ParseDuration(cmp.Or(w.TTL, "24h"))
-	switch {
-	case err != nil || ttl <= 0:
-		return out, cluster.Errorf(cluster.Invalid, "--ttl takes a duration such as 24h")
-	case cfg.Dev:
-		return out, cluster.Errorf(cluster.Conflict, "this workshop was started with --dev and has no other nodes: start it with --network=loopback or on a tailnet")
+	ttl, err := d.check(w.TTL)
+	if err != nil {
+		return out, err
 	}
 	s := script{NFS: strings.TrimSpace(w.NFS)}
 	if err := d.Node.AtGateway(ctx, verbOffer, struct{}{}, &s.offer); err != nil {
 		return out, err
 	}
 	table := d.Node.Core.Machine.Operations()
-	if table.Ledger.Spent() {
-		return out, cluster.Errorf(cluster.Quota, "The budget is spent, so no machine is invited. %s", cure.RaiseBudget.Say())
-	}
 	reach := map[string]string{"control-url": cfg.ControlURL}
 	if cfg.Network == config.NetLoopback {
 		reach = map[string]string{"network": cfg.Network, "loopback-dir": cfg.LoopbackDir}

@@ -94,7 +94,16 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 		return err
 	}
 	var wrong []error
-	err := a.Show(out, func(w io.Writer) {
+	// In the first release, user add printed name and password at the top level, and scripts still read them.
+	answer := struct {
+		roster.Cards
+		Name     cluster.User `json:"name,omitempty"`
+		Password string       `json:"password,omitempty"`
+	}{Cards: out}
+	if _, adding := in.(roster.List); adding && len(out.Cards) == 1 && out.Cards[0].Error == "" {
+		answer.Name, answer.Password = out.Cards[0].User, out.Cards[0].Password
+	}
+	err := a.Show(answer, func(w io.Writer) {
 		for _, c := range out.Cards {
 			if c.Error == "" {
 				screen.Card(w, c.Title, string(c.User), c.Password, c.URL)
