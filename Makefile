@@ -190,6 +190,11 @@ attack: all
 lint:
 	@sh deploy/check.sh lint
 
+# ESLint, tsc, ruff and mypy, for the files that deploy/lint/exempt.txt does not list. Needs Node.js and npm.
+.PHONY: lint-scripts
+lint-scripts:
+	@PYTHON='$(PYTHON)' sh deploy/check.sh lint-scripts
+
 dist:
 	@VERSION='$(VERSION)' sh deploy/check.sh dist
 

@@ -217,6 +217,7 @@ case ${1:-} in
 test) tests ;;
 real) real "$2" ;;
 lint) stage lint lint ;;
+lint-scripts) stage lint-scripts sh deploy/lint/scripts.sh ;;
 dist) dist ;;
 figures)
 	shift
@@ -224,7 +225,7 @@ figures)
 	exit
 	;;
 *)
-	echo "usage: $0 test|real PATTERN|lint|dist" >&2
+	echo "usage: $0 test|real PATTERN|lint|lint-scripts|dist" >&2
 	exit 2
 	;;
 esac

@@ -202,7 +202,7 @@ func uploadStream(t *testing.T, c *doortest.Client, name string, content io.Read
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }() // It is only read.
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)

@@ -136,7 +136,7 @@ func TestRealFootageOf2GBIsStreamed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer footage.Close()
+	defer func() { _ = footage.Close() }() // It is only read.
 	info, err := footage.Stat()
 	if err != nil || info.Size() < 2e9 {
 		t.Fatalf("the footage is %v, %v", info, err)

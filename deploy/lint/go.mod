@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	github.com/gordonklaus/ineffassign v0.2.0
+	github.com/kisielk/errcheck v1.30.0
 	github.com/mgechev/revive v1.17.1
 	github.com/polyfloyd/go-errorlint v1.8.0
 	go-simpler.org/sloglint v0.12.0

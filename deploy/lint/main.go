@@ -1,5 +1,5 @@
 // Lint is what `make lint` looks at the product with: the checks of go vet, staticcheck,
-// errorlint, ineffassign, sloglint and revive in one binary that `go vet -vettool` calls for
+// errorlint, ineffassign, sloglint, revive and errcheck in one binary that `go vet -vettool` calls for
 // each package. Go's build cache keeps what it found, so only what changed is looked at again.
 // The module is apart because the product needs none of this.
 package main
@@ -39,7 +39,7 @@ func main() {
 		panic(err)
 	}
 	logging := sloglint.New(&sloglint.Options{NoMixedArguments: true, KeyNamingCase: "snake"})
-	all := append(vet.Suite, wrapping, logging, ineffassign.Analyzer, revive, unusedCode)
+	all := append(vet.Suite, wrapping, logging, ineffassign.Analyzer, revive, unusedCode, uncheckedErrors)
 	for _, of := range [][]*checks.Analyzer{staticcheck.Analyzers, simple.Analyzers, stylecheck.Analyzers} {
 		for _, a := range of {
 			if !a.Doc.NonDefault {

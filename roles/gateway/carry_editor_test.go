@@ -266,7 +266,7 @@ func TestDownloadDoesNotHoldWorkflowsInMemory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }() // It is only read.
 	if grown := live() - before; grown > count*size/2 {
 		t.Errorf("an open download holds %d MiB", grown>>20)
 	}

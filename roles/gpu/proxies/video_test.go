@@ -48,7 +48,7 @@ func convert(t *testing.T, name string) (poster []byte, proxy string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer f.Close()
+		defer func() { _ = f.Close() }() // It is only read.
 		content, err := io.ReadAll(f)
 		if err != nil {
 			t.Fatal(err)

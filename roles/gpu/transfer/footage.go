@@ -73,7 +73,7 @@ func (c *Carrier) placeFootage(ctx context.Context, in jobs.Input, folder, name 
 	if err != nil {
 		return "", err
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }() // It is only read.
 	if dir := c.Footage.InputDir; dir != "" {
 		value, err := sendInput(ctx, c.Client, folder, name, strings.NewReader(""))
 		if err != nil {

@@ -100,7 +100,7 @@ func saveVideo(c *Call) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	defer content.Close()
+	defer func() { _ = content.Close() }() // It is only read.
 	size := v.frames
 	if size == nil {
 		size = &Images{} // sketch does not decode files, so %width% and %height% are 0
@@ -143,7 +143,7 @@ func openMP4(path string) (io.ReadCloser, error) {
 	}
 	var kind [4]byte
 	if _, err := file.ReadAt(kind[:], 4); err != nil || string(kind[:]) != "ftyp" {
-		defer file.Close()
+		defer func() { _ = file.Close() }() // It is only read.
 		return nil, Raise("av.error.InvalidDataError", "sketch can only load MP4 and QuickTime videos")
 	}
 	return file, nil

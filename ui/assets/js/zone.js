@@ -21,6 +21,7 @@ export function setZone(name = "") {
   if (name === zoneName) return;
   zoneName = name;
   offsets.clear();
+  /** @type {Intl.DateTimeFormatOptions} */
   const fields = { year: "numeric", month: "numeric", day: "numeric", hour: "numeric", minute: "numeric", hourCycle: "h23" };
   try {
     formatter = name ? new Intl.DateTimeFormat("en-US", { ...fields, timeZone: name }) : null;
@@ -59,7 +60,7 @@ export const isoDate = (ms) => wallClock(ms).toISOString().slice(0, 10);
 export const day = (ms, more) => wallClock(ms).toLocaleDateString("en-GB", { day: "numeric", month: "long", ...more, timeZone: "UTC" });
 
 /** @type {(from: number, to: number) => number} The number of calendar days between two moments. */
-export const daysBetween = (from, to) => Math.floor(wallClock(to) / dayLength) - Math.floor(wallClock(from) / dayLength);
+export const daysBetween = (from, to) => Math.floor(wallClock(to).getTime() / dayLength) - Math.floor(wallClock(from).getTime() / dayLength);
 
 /** @type {(date: string, days: number) => string} A date such as 2027-01-18, some days later. */
 export const addDays = (date, days) => new Date(Date.parse(date) + days * dayLength).toISOString().slice(0, 10);

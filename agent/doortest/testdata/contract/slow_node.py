@@ -2,10 +2,9 @@
 import time
 from types import SimpleNamespace
 
-import torch
-
 import comfy.latent_formats
 import latent_preview
+import torch
 
 
 class SketchSlow:

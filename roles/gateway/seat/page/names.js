@@ -1,6 +1,8 @@
 // Workflow names, which the stock frontend neither sends with a job nor restores in another browser.
 // Without this module the gateway identifies a job's workflow by its id and content.
+// @ts-expect-error ComfyUI's frontend serves this module.
 import { api } from "../../scripts/api.js";
+// @ts-expect-error ComfyUI's frontend serves this module.
 import { app } from "../../scripts/app.js";
 
 const lastWork = "where_you_were"; // the template name under which the gateway serves the user's latest workflow
