@@ -64,6 +64,9 @@ func TestDeskOfTheDay(t *testing.T) {
 	steer("class", "say", "Bring one take that you like.")
 	p.WaitText("Paused by the instructor. Lunch until 13:00.")
 	p.WaitText("Bring one take that you like.")
+	doortest.Until(t, time.Minute, "a job that cannot start is not called next", func() bool {
+		return strings.HasPrefix(p.Text(`document.querySelector(".sheet .place").textContent`), "Waiting")
+	})
 	see("paused")
 	p.Text(`(document.querySelector(".notice [aria-label=Close]").click(), "")`)
 	doortest.Until(t, time.Minute, "it is read", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Bring one take") })

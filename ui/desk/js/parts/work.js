@@ -41,13 +41,25 @@ export const sheet = ({ waits, everybody }) => el("section.sheet", { "aria-label
   el("ol", waits.length ? waits.map(row) : el("li.none", "Nothing waits. Press Run in ComfyUI, and it stands here with its time.")),
   el("p", `Times are estimates. In the whole workshop ${count(everybody.running, "job")} ${everybody.running === 1 ? "runs" : "run"} and ${everybody.waiting || "none"} ${everybody.waiting === 1 ? "waits" : "wait"}. You can close your laptop: jobs go on.`));
 
+/**
+ * A job with a reason but no start time needs more than its turn, such as a missing model, and others may pass it.
+ * @param {number | undefined} position
+ * @param {string} at The expected start time, or "".
+ * @param {string | undefined} reason
+ * @returns {string}
+ */
+function queueStatus(position, at, reason) {
+  if (!position || (reason && !at)) return "Waiting";
+  return position === 1 ? "You are next" : `${upper(place(position))} in line`;
+}
+
 function row({ id, title, at, position, run, reason, shot: saved }) {
   const more = button(`More about ${title}`, { icon: "more", square: true, look: "plain", onclick: () => menu(more, [
     saved && { icon: "out", words: "Open its workflow", run: () => location.assign(shot(saved)) },
     { icon: "close", words: "Remove it", run: () => cancel(id, title, "was removed.") },
   ]) });
   return el("li", at ? el("time", at) : el("span.open", "not yet known"), el("h3", title), more,
-    el("p.place", position === 1 ? "You are next" : position ? `${upper(place(position))} in line` : "It waits", run && el("span.quiet", ` · takes ${about(run)}`)),
+    el("p.place", queueStatus(position, at, reason), run && el("span.quiet", ` · takes ${about(run)}`)),
     el("p.quiet.small", reason ? `${upper(reason).replace(/\.$/, "")}.` : "Its place is known in a moment."));
 }
 
