@@ -112,3 +112,9 @@ test("a tile gives the reason of a job that cannot start", () => {
   assert.equal(line(job({ position: 1, expected_start: now, reason: "next" })), "Starts next");
   assert.equal(line(blocked, job({ position: 2, expected_start: now, reason: "one job ahead" })), "2nd in the queue");
 });
+
+test("a tile does not report an earlier success after a job has failed", () => {
+  const view = workshop({ recent: [job({ state: "done", ended: now - 2000 })] });
+  assert.equal(statusOf(view, person(), now).line, "Finished just now");
+  assert.equal(statusOf(view, person({ error: "x", failures: 1, failed_at: now - 1000 }), now).line, "Job failed just now");
+});

@@ -86,6 +86,7 @@ export function statusOf(view, p, now) {
   if (jobs.some(held)) return is("waits", "A job is on hold");
   if (!p.visited && !last) return { ...is("away", "Has not signed in yet"), flag: "" };
   if (!p.online) return is("away", last ? `Last result ${since(now - last.ended)}` : "Not here now");
+  if (p.error) return is("idle", `Job failed ${since(now - p.failed_at)}`);
   return is("idle", last ? `Finished ${since(now - last.ended)}` : "Is editing");
 }
 
