@@ -57,8 +57,11 @@ func (l *workerLog) Run(ctx context.Context, c *client, zone cluster.TimeZone) e
 	if c.json {
 		return c.emit(p)
 	}
+	if len(p.Lines) > 0 { // The zone goes to standard error, because scripts read these lines.
+		fmt.Fprintf(c.err, "Times are in %s.\n", zone.Abbreviation(time.UnixMilli(p.Lines[0].At)))
+	}
 	for _, line := range p.Lines {
-		fmt.Fprintf(c.out, "%s %s\n", zone.Stamp(time.UnixMilli(line.At), time.TimeOnly), line.Text)
+		fmt.Fprintf(c.out, "%s %s\n", zone.In(time.UnixMilli(line.At)).Format(time.TimeOnly), line.Text)
 	}
 	return nil
 }
