@@ -106,6 +106,7 @@ func TestDashboardSteers(t *testing.T) {
 	p.Click("^Run again$")
 	p.WaitText("is in the queue again.")
 	p.Click("^Machines$")
+	p.WaitText("All machines") // Until then, the first table is still the queue's.
 	press(p, "Actions for "+p.Text(`document.querySelector(".table b").textContent`))
 	p.Click("^No new jobs here")
 	p.WaitText("gets no new jobs. What runs goes on.")
