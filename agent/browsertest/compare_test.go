@@ -1,6 +1,7 @@
 package browsertest_test
 
 import (
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
@@ -51,6 +52,17 @@ ImageInvert (only in B) / A none / B Image: From SketchSlow`
 		t.Errorf("Compare shows\n%s\nwant\n%s", got, want)
 	}
 	look(t, p, "takes-compare-nodes")
+
+	// One video's header has loaded and the other's has not.
+	const halfLoaded = `import(%q).then(({ differences, facts }) => {
+		const take = { length_ms: 1042 }, details = { facts: { fps: "24" } };
+		return JSON.stringify(differences(facts(take, details, { seconds: 1.042, fps: 24 }), facts(take, details)));
+	})`
+	module := p.Text(`performance.getEntriesByType("resource").find((r) => r.name.endsWith("/differ.js")).name`)
+	got := p.Text(fmt.Sprintf(halfLoaded, module))
+	if want := `{"differ":[],"same":["length","frame rate"]}`; got != want {
+		t.Errorf("two equal videos compare as %s, want %s", got, want)
+	}
 }
 
 // An overnight job renders the whole batch of every save node again.

@@ -28,6 +28,8 @@ export function facts(take, more = {}, seen = {}) {
   const { frame_rate: modelRate, ...settings } = known.settings ?? {};
   const requested = known.width && `${known.width} × ${known.height}`;
   const actual = seen.width && `${seen.width} × ${seen.height}`;
+  // These read the same before and after the file has loaded, so that Compare shows no false difference.
+  const seconds = seen.seconds || take.length_ms / 1000, rate = Number(seen.fps || known.fps || modelRate);
   return [
     ["Prompt", known.prompt],
     ...(known.other_prompts ?? []).map((text, i) => [`Prompt ${i + 2}`, text]),
@@ -41,17 +43,11 @@ export function facts(take, more = {}, seen = {}) {
     ["Size", actual || requested],
     ["Requested size", actual && requested !== actual && requested],
     ["Frames", known.frames > 1 && known.frames],
-    ["Length", long(seen)],
-    ["Frame rate", !seen.fps && (known.fps ?? modelRate)],
+    ["Length", seconds && `${Math.round(seconds * 10) / 10} s`],
+    ["Frame rate", rate && `${Math.round(rate * 1000) / 1000} fps`],
     ...Object.entries(settings).map(([key, value]) => [setting(key), value]),
     ["Other models", known.other_models?.join(", ")],
   ].filter(([, text]) => text).map(([name, text]) => [name, String(text)]);
-}
-
-function long({ seconds, fps }) {
-  if (!seconds) return "";
-  const rate = fps && `, ${Math.round(fps * 100) / 100} frames a second`;
-  return `${Math.round(seconds * 10) / 10} s${rate || ""}`;
 }
 
 /** origin is the file and when it was made. */
