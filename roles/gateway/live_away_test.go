@@ -143,7 +143,7 @@ func TestWithoutClientID(t *testing.T) {
 	s.say(progressed("p1"))
 	s.show(events.NewPreview(events.FormatJPEG, []byte("x")))
 	s.done("x_00001_.png")
-	p.waitFor("status 0")
+	p.wait("the status after the job", func(all []heard) bool { return index(all[1:], "status 0") >= 0 }) // The first frame is "status 0" too.
 	got := texts(p.all())
 	got = slices.DeleteFunc(got, func(s string) bool { return strings.HasPrefix(s, "status") })
 	if d := cmp.Diff([]string{"progress p1 2", "progress_state p1"}, got); d != "" {
