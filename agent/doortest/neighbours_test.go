@@ -147,15 +147,15 @@ func ownFiles(t *testing.T, c *doortest.Client, g doortest.Graph, me string) (ou
 		t.Errorf("%v ended with %s", g["9"], e.Status.Str)
 	}
 	for _, output := range e.Outputs {
-		for _, raw := range output {
+		for key, raw := range output {
 			var items []doortest.Image
-			if json.Unmarshal(raw, &items) != nil { // a text or a number
+			if key == "animated" || json.Unmarshal(raw, &items) != nil { // a flag, a text or a number
 				continue
 			}
 			for _, i := range items {
 				code, _, file, err := c.Do("GET", i.Path(), nil)
 				if err != nil || code != 200 {
-					t.Errorf("fetching %v: %d, %v", i, code, err)
+					t.Errorf("fetching %v of %s: %d, %v", i, raw, code, err)
 				}
 				out = append(out, file)
 			}
