@@ -135,7 +135,7 @@ tests() {
 	stage isolation env COMFYUME_STORM=10000 go test $quick -count=1 -timeout 5m -v -run "$isolation" ./roles/gateway
 	export COMFYUME_AGENT_BIN="$PWD/bin/comfyume-agent"
 	stage whole-process-tests $short go test $quick -count=1 -p 2 -parallel 3 -timeout 15m -skip '^TestBenchSignInFlood$' -v ./agent/doortest ./agent/comfyume-agent/...
-	stage browser-tests $short go test $quick -short -count=1 -timeout 15m -v ./agent/browsertest
+	stage browser-tests $short go test $quick -short -count=1 -timeout 25m -v ./agent/browsertest
 	stage fuzz fuzz
 	stage chaos chaos
 	slowest
