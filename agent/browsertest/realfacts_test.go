@@ -66,7 +66,7 @@ func TestRealTakeFacts(t *testing.T) {
 	fmt.Printf("facts own=%d official=%d right=%d omitted=%d wrong=%d\n", len(own), len(official), verdicts["right"], verdicts["omitted"], verdicts["wrong"])
 }
 
-// typedRun is what the page queues after a prompt and a seed were typed into a template.
+// typedRun holds the request that the page queues after a prompt and a seed are typed into a template.
 type typedRun struct {
 	name, text, seed string
 	Prompt, Workflow json.RawMessage

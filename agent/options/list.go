@@ -21,7 +21,7 @@ type Setting struct {
 	From    string   `json:"from"` // page, command line, environment or default
 	Change  bool     `json:"change"`
 	How     string   `json:"how"` // how it is changed where Change is false
-	// Automatic is what an empty Value amounts to, for a setting that the workshop then chooses.
+	// Automatic is the value that the workshop chooses when Value is empty.
 	Automatic string `json:"automatic,omitempty"`
 }
 

@@ -37,7 +37,7 @@ type ticketMessage struct {
 	Ticket string       `json:"ticket,omitempty"`
 }
 
-// grant is what a ticket allows.
+// grant holds a ticket's permissions.
 type grant struct {
 	actor   string       // who is viewing
 	user    cluster.User // whose results

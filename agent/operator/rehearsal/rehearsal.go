@@ -193,7 +193,7 @@ const patience = 2 * 60_000
 // Unlike patience, it also applies while the GPU keeps running other jobs or restarting.
 const blockedLimit = 10 * 60_000
 
-// runState is what the leader remembers of an unfinished run. A new leader starts its time limits again.
+// runState tracks an unfinished run in the leader's memory. A new leader restarts its time limits.
 type runState struct {
 	downloads    downloadWatch
 	peak         int64 // bytes of VRAM

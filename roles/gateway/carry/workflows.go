@@ -109,7 +109,7 @@ func distinctStrings(raw []byte, keep func(string) bool) []string {
 	return out
 }
 
-// job is what is remembered of one that made takes.
+// job caches the details of a job that produced takes.
 type job struct {
 	size       int64 // of its workflow, in bytes
 	sum        [sha256.Size]byte
@@ -159,7 +159,7 @@ func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
 	})
 }
 
-// workflowOf is what the page had, else the prompt, which ComfyUI opens too.
+// workflowOf returns the editable workflow, or the API prompt if there is none. ComfyUI opens both.
 func workflowOf(e comfy.HistoryEntry) []byte {
 	if flow := comfy.Workflow(e.Prompt.ExtraData); flow != nil {
 		return widgets.Reopenable(flow)

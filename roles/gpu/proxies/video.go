@@ -11,7 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 )
 
-// videoInfo is what ffprobe reports about a video and about itself.
+// videoInfo holds ffprobe's report on a video and on its own build.
 type videoInfo struct {
 	Streams []struct {
 		Codec     string `json:"codec_name"`

@@ -50,7 +50,7 @@ func (f Frame) ClipName(last Frame) string {
 	return f.Stem + "[" + f.Digits + "-" + last.Digits + "]" + f.Ext
 }
 
-// key is what all frames of one sequence have in common.
+// key identifies the sequence that a frame belongs to.
 type key struct {
 	job, node, folder, stem, ext string
 }

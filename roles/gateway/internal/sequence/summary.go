@@ -18,7 +18,7 @@ const (
 	retryDelay     = time.Minute            // before an unreadable history is tried again
 )
 
-// summary is what grouping needs from a job's history.
+// summary holds the parts of a job's history that grouping needs.
 type summary struct {
 	origins     map[string]origin // by save node
 	extraFrames int64             // output files beyond one per take

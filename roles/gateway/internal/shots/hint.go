@@ -14,7 +14,7 @@ const hintField = "workshop"
 // maxName bounds a name in a hint, in bytes.
 const maxName = 200
 
-// hint is what a client knows about the workflow that it queues. Every field is optional.
+// hint is the client's description of the workflow that it queues. Every field is optional.
 type hint struct {
 	Name  string `json:"name,omitempty"`  // of the workflow's tab
 	Saved bool   `json:"saved,omitempty"` // the tab is a saved workflow

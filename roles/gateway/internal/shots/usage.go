@@ -16,7 +16,7 @@ const (
 	APITitle     = "API workflow"
 )
 
-// usage is what a user's jobs record about a key. It lets a shot outlive its workflow's file.
+// usage records how a user's jobs have used a key. It lets a shot outlive its workflow's file.
 type usage struct {
 	name  string // of the newest job that was named after a workflow; "" if the history has none
 	first int64  // when the oldest such job was queued
