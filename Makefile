@@ -63,7 +63,7 @@ bin/versitygw: deploy/s3test/go.mod deploy/s3test/go.sum
 
 # make drill [DRILL_GIB=10]   backs a workshop up, wipes it, restores it with the kit, compares
 drill: all bin/versitygw
-	@DRILL_GIB=$(DRILL_GIB) COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(GO) test -count=1 -timeout 90m -run '^TestDrill$$' -v ./agent/doortest | grep -E '^(drill|drill_in_place|--- FAIL|FAIL)'
+	@DRILL_GIB=$(DRILL_GIB) COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(GO) test -count=1 -timeout 90m -run '^TestDrill$$' -v ./deploy/test/e2e | grep -E '^(drill|drill_in_place|--- FAIL|FAIL)'
 
 test: all browser-wheels bin/versitygw
 	@sh deploy/check.sh test
@@ -90,19 +90,19 @@ $(TEST_PYTHON)/installed: deploy/test/requirements.txt
 
 # A participant's day and all that we ask of the page, with each of the frontends; `make test` has it with one, and short visits in the others.
 browser-matrix: all browser-wheels
-	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^Test(Matrix|App|WhoWaits|Handout)' ./agent/browsertest
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^Test(Matrix|App|WhoWaits|Handout)' ./deploy/test/browser
 
 # With SHORT=short each measurement only shows that it works.
 SHORT   ?=
 FIGURES := COMFYUME_BENCH=$(or $(SHORT),1) sh deploy/check.sh figures
 bench: all
-	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^[a-z0-9_]+ [a-z_0-9]+=' $(GO) test -count=1 -timeout 20m -run '^TestBench' -v ./agent/doortest
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^[a-z0-9_]+ [a-z_0-9]+=' $(GO) test -count=1 -timeout 20m -run '^TestBench' -v ./deploy/test/e2e
 	@$(FIGURES) '^Benchmark' $(GO) test -run '^$$' -bench . -benchtime $(if $(SHORT),1x,1s) ./cluster/... ./roles/...
 
 # The page of takes with 2,000 of them, in the browser.
 bench: bench-takes
 bench-takes: all browser-wheels
-	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(GO) test -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./agent/browsertest
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(GO) test -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./deploy/test/browser
 
 # Large files between nodes: 2 GB over a test tailnet beside scp (SSHD=path if it is not /usr/sbin/sshd), and processes killed 20 times in 2 GB each.
 bench: bench-transfer
@@ -123,14 +123,14 @@ BUG      ?=
 SCENARIO ?=
 KEEP     ?= 0
 chaos: all
-	@$(BUILD) -o bin/chaos ./agent/chaos
+	@$(BUILD) -o bin/chaos ./deploy/test/chaos
 	@$(if $(BUG),,COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent) bin/chaos -seeds=$(SEEDS) -seed=$(SEED) -jobs=$(JOBS) -minutes=$(MINUTES) -net=$(NET) -profile=$(PROFILE) -bug=$(BUG) -scenario=$(SCENARIO) -keep=$(KEEP)
 
 bench: bench-queue
 bench-queue:
 	@mkdir -p bin $(CACHE)
-	@$(BUILD) -o bin/benchnode ./agent/benchnode
-	@cd deploy/bench && $(BUILD) -o $(CURDIR)/bin/queuebench .
+	@$(BUILD) -o bin/benchnode ./deploy/bench/benchnode
+	@cd deploy/bench/queuebench && $(BUILD) -o $(CURDIR)/bin/queuebench .
 	@$(FIGURES) '^(env|bench|kill|hogs|ratio) ' bin/queuebench --ours $(CURDIR)/bin/benchnode --dir $(CACHE) $(if $(SHORT),--quick) $(QUEUE_ARGS)
 
 # The same package that the agent links, in virtual time. The check shares no code with it.
@@ -143,24 +143,24 @@ sim:
 
 conformance: all
 	@test -n "$(COMFYUI_URL)" || { echo "name the ComfyUI: make conformance COMFYUI_URL=http://127.0.0.1:8188"; exit 2; }
-	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 20m -run '^(TestConformance|TestClients)' -v ./agent/doortest
+	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 20m -run '^(TestConformance|TestClients)' -v ./deploy/test/e2e
 
 # A model travels to three real ComfyUIs on the CPU, which make the right pixels with it. COMFYUI_DIR has main.py and .venv.
 real-models: all browser-wheels
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-models COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
-	@COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES) '^models ' $(GO) test -trimpath -count=1 -timeout 20m -p 1 -run 'InARealComfyUI$$' -v ./agent/doortest ./agent/browsertest
+	@COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES) '^models ' $(GO) test -trimpath -count=1 -timeout 20m -p 1 -run 'InARealComfyUI$$' -v ./deploy/test/e2e ./deploy/test/browser
 
 # Rehearsal, packs and an update on real ComfyUIs. COMFYUI_DIR is a Git clone with a .venv that everybody may read.
 real-software: all
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-software COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
-	@$(REAL) '^(rehearsal|packs|update) ' $(GO) test -trimpath -count=1 -timeout 60m -parallel 1 -run '^Test(RehearsalNames|PacksAre|ComfyUIIs)' -v ./agent/doortest
+	@$(REAL) '^(rehearsal|packs|update) ' $(GO) test -trimpath -count=1 -timeout 60m -parallel 1 -run '^Test(RehearsalNames|PacksAre|ComfyUIIs)' -v ./deploy/test/e2e
 
 # As root: an invitation's script in a blank Debian, three times. COMFYUI_DIR is a clone with the tag v0.29.0.
 DEBIAN ?= $(CACHE)/debian
 REAL    = OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES)
 from-nothing: all $(DEBIAN)
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make from-nothing COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
-	@COMFYUME_TEST_DEBIAN=$(DEBIAN) $(REAL) '^from_nothing ' $(GO) test -trimpath -count=1 -timeout 60m -run '^TestFromNothing$$' -v ./agent/doortest
+	@COMFYUME_TEST_DEBIAN=$(DEBIAN) $(REAL) '^from_nothing ' $(GO) test -trimpath -count=1 -timeout 60m -run '^TestFromNothing$$' -v ./deploy/test/e2e
 $(DEBIAN):
 	@mkdir -p $(CACHE) && debootstrap --variant=minbase --include=ca-certificates bookworm $@.new >/dev/null && mv $@.new $@
 
@@ -170,7 +170,7 @@ image: wheels
 # Work that is carried home opens in another ComfyUI, with its own page: HOME_DIR is its folder (--base-directory).
 take-home: all browser-wheels
 	@test -n "$(COMFYUI_URL)" -a -n "$(HOME_URL)" -a -n "$(HOME_DIR)" || { echo "name both, and the second one's folder: make take-home COMFYUI_URL=http://127.0.0.1:8188 HOME_URL=http://127.0.0.1:8189 HOME_DIR=/home/me/ComfyUI"; exit 2; }
-	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_HOME_URL=$(HOME_URL) COMFYUME_HOME_DIR=$(HOME_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^TestWorkOpensAtHome$$' ./agent/browsertest | grep -E '^(home|--- FAIL|FAIL| +home_test)'
+	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_HOME_URL=$(HOME_URL) COMFYUME_HOME_DIR=$(HOME_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^TestWorkOpensAtHome$$' ./deploy/test/browser | grep -E '^(home|--- FAIL|FAIL| +home_test)'
 
 # Its own page makes prompts of its official templates, which takes ten minutes and is done once. Where the models lie that they
 # name (empty files do) most are accepted, and more can be told apart. Nothing runs: use a ComfyUI that nobody works with.
@@ -181,11 +181,11 @@ verdicts: $(PROMPTS)
 $(PROMPTS):
 	@test -n "$(COMFYUI_URL)" || { echo "name the ComfyUI: make verdicts COMFYUI_URL=http://127.0.0.1:8188"; exit 2; }
 	@mkdir -p $@
-	$(VERDICTS) -run '^TestTemplatesBecomePrompts$$' ./agent/browsertest || { rm -r $@; exit 1; }
+	$(VERDICTS) -run '^TestTemplatesBecomePrompts$$' ./deploy/test/browser || { rm -r $@; exit 1; }
 
 # A participant attacks for ten minutes, in every way that deploy/guide/limits.md has a bound for; `make test` has a short form.
 attack: all
-	@COMFYUME_ATTACK_MINUTES=$(MINUTES) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 90m -run '^TestAttack$$' -v ./agent/doortest | grep -E '^(attack|--- FAIL|FAIL)'
+	@COMFYUME_ATTACK_MINUTES=$(MINUTES) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 90m -run '^TestAttack$$' -v ./deploy/test/e2e | grep -E '^(attack|--- FAIL|FAIL)'
 
 lint:
 	@sh deploy/check.sh lint

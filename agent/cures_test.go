@@ -110,7 +110,7 @@ func sources(t *testing.T) map[string]*ast.File {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") && path != ".." || strings.Contains("agent/chaos agent/doortest agent/browsertest agent/benchnode deploy bin dist", name) && name != "agent" && path != ".."):
+		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") && path != ".." || strings.Contains("deploy bin dist", name) && name != "agent" && path != ".."):
 			return filepath.SkipDir
 		case !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go"):
 			return nil

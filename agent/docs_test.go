@@ -83,7 +83,7 @@ func TestDocumentsNameRealFlags(t *testing.T) {
 // benchFlags are the flags of the benchmark, which is a module of its own.
 func benchFlags(t *testing.T) map[string]bool {
 	t.Helper()
-	raw, err := os.ReadFile("../deploy/bench/main.go")
+	raw, err := os.ReadFile("../deploy/bench/queuebench/main.go")
 	if err != nil {
 		t.Fatal(err)
 	}

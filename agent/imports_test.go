@@ -173,13 +173,13 @@ func arrows() map[string][]string {
 		// Programs that drive or measure the product from outside.
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},
 		"cluster/policy/sim/policycheck": {},
-		"agent/browsertest":              {"agent/doortest"},
-		"agent/doortest":                 {},
-		"agent/benchnode":                {"roles/queue", "cluster/...", "cluster"},
-		"agent/liar":                     all(role, []string{"cluster/state", "cluster/tailnet"}),
-		"agent/chaos":                    {"agent/chaos/...", "agent/liar", "agent/doortest", "cluster/tailnet/controltest"},
-		"agent/chaos/oracle":             {"agent/doortest"},
-		"agent/chaos/world":              {"agent/chaos/oracle", "agent/doortest", "cluster/tailnet/controltest"},
+		"deploy/test/browser":            {"deploy/test/e2e"},
+		"deploy/test/e2e":                {},
+		"deploy/bench/benchnode":         {"roles/queue", "cluster/...", "cluster"},
+		"deploy/test/chaos/liar":         all(role, []string{"cluster/state", "cluster/tailnet"}),
+		"deploy/test/chaos":              {"deploy/test/chaos/...", "deploy/test/chaos/liar", "deploy/test/e2e", "cluster/tailnet/controltest"},
+		"deploy/test/chaos/oracle":       {"deploy/test/e2e"},
+		"deploy/test/chaos/world":        {"deploy/test/chaos/oracle", "deploy/test/e2e", "cluster/tailnet/controltest"},
 	}
 	for _, t := range tables {
 		m[t] = vocabulary
@@ -198,11 +198,11 @@ var keepers = map[string][]string{
 	"github.com/hashicorp/memberlist": {"cluster/gossip"},
 	"tailscale.com":                   {"cluster/tailnet", "cluster/tailnet/controltest"},
 	"github.com/valyala/fasthttp":     {"roles/gateway", "roles/gateway/..."},
-	"github.com/fasthttp/websocket":   {"roles/gateway/live", "roles/comfy/client", "roles/sketch", "agent/doortest", "agent/chaos/oracle", "agent/comfyume-agent/local"},
+	"github.com/fasthttp/websocket":   {"roles/gateway/live", "roles/comfy/client", "roles/sketch", "deploy/test/e2e", "deploy/test/chaos/oracle", "agent/comfyume-agent/local"},
 	"github.com/minio":                {"roles/backup"},
 	"filippo.io/age":                  {"roles/backup"},
-	"github.com/chromedp":             {"agent/browsertest"},
-	"github.com/anishathalye":         {"agent/chaos/oracle"},
+	"github.com/chromedp":             {"deploy/test/browser"},
+	"github.com/anishathalye":         {"deploy/test/chaos/oracle"},
 	"github.com/alecthomas/kong":      {"agent", "agent/comfyume-agent", "agent/comfyume-agent/local/comfyume-connect"},
 	"golang.org/x/image":              {"roles/picture"}, // others would unpack strangers' pictures in the agent
 	"github.com/hhrutter/tiff":        {"roles/picture"},

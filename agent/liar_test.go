@@ -15,7 +15,6 @@ import (
 	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/gpus"
-	"github.com/ahelme/comfyume/agent/liar"
 	modelfiles "github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/pictures"
@@ -25,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/deploy/test/chaos/liar"
 )
 
 // secret stands in everything that is nobody's business on a rented machine.
@@ -187,7 +187,7 @@ func (c *class) table(n *testNode) string {
 func (c *class) ask() {
 	for _, v := range slices.Sorted(maps.Keys(c.verbs)) {
 		if !slices.Contains(liar.Verbs(), string(v)) {
-			c.t.Errorf("the lying node has no row for the verb %s: say in agent/liar/questions.go what it would ask", v)
+			c.t.Errorf("the lying node has no row for the verb %s: say in deploy/test/chaos/liar/questions.go what it would ask", v)
 		}
 		for _, q := range c.liar.Questions(string(v)) {
 			for _, n := range c.cores {

@@ -14,7 +14,7 @@ import (
 // traps are what a naive ComfyUI server gets wrong, in the protocol's numbering,
 // and the tests that would notice. A test is named by its folder from here.
 func traps() map[int][]string {
-	const here, gpu, door = "../roles/gateway:", "../roles/gpu:", "doortest:"
+	const here, gpu, door = "../roles/gateway:", "../roles/gpu:", "../deploy/test/e2e:"
 	const comfy, events, client, workflow = "../roles/comfy:", "../roles/comfy/events:", "../roles/comfy/client:", "../roles/comfy/workflow:"
 	return map[int][]string{
 		1:  {here + "TestWorkflowNames"},
@@ -69,7 +69,7 @@ func traps() map[int][]string {
 // incidents are what people saw of the predecessor, in its numbering, and the
 // tests that would notice if they saw it again.
 func incidents() map[int][]string {
-	const here, gpu, gateway, queue, kept, door = ".:", "../roles/gpu:", "../roles/gateway:", "../roles/queue:", "../roles/backup:", "doortest:"
+	const here, gpu, gateway, queue, kept, door = ".:", "../roles/gpu:", "../roles/gateway:", "../roles/queue:", "../roles/backup:", "../deploy/test/e2e:"
 	return map[int][]string{
 		4:  {gpu + "TestBrokenWorkflowHoldsTheGPU30Minutes"},
 		5:  {here + "TestVanishedMachineLosesItsJobInFiveSeconds", queue + "TestThreeStrikes", queue + "TestLateResultIsTaken"},

@@ -33,9 +33,8 @@ func bypassesTimeZone(file, line string) bool {
 func TestNoCodeBypassesTheTimeZone(t *testing.T) {
 	exempt := []string{
 		"cluster/timezone.go", "ui/assets/js/zone.js", // the implementations
-		"roles/backup/run.go",                                // backup names are in UTC
-		"roles/sketch",                                       // imitates ComfyUI
-		"agent/browsertest", "agent/chaos", "agent/doortest", // test tools
+		"roles/backup/run.go", // backup names are in UTC
+		"roles/sketch",        // imitates ComfyUI
 	}
 	root, checked := os.DirFS(".."), 0
 	for _, top := range []string{"agent", "cluster", "roles", "ui"} {

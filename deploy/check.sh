@@ -113,7 +113,7 @@ tests() {
 	stage lint lint
 	# The whole-process and browser tests time out under the race detector's
 	# load on two cores; the agent binary they drive is built without it.
-	units=$(touched | grep -v -e /agent/doortest -e /agent/browsertest -e /agent/comfyume-agent -e /policy/sim$ -e /gateway/frontend$)
+	units=$(touched | grep -v -e /deploy/test/e2e -e /deploy/test/browser -e /agent/comfyume-agent -e /policy/sim$ -e /gateway/frontend$)
 	# What moves much data, or plays out many minutes of a workshop that others play out
 	# too, runs without the race detector: with it that takes a third of the gate.
 	slow_with_races="
@@ -134,8 +134,8 @@ tests() {
 		./roles/comfy/inventory ./roles/gateway ./roles/gateway/signin ./roles/gpu ./roles/picture
 	stage isolation env COMFYUME_STORM=10000 go test $quick -count=1 -timeout 5m -v -run "$isolation" ./roles/gateway
 	export COMFYUME_AGENT_BIN="$PWD/bin/comfyume-agent"
-	stage whole-process-tests $short go test $quick -count=1 -p 2 -parallel 3 -timeout 15m -skip '^TestBenchSignInFlood$' -v ./agent/doortest ./agent/comfyume-agent/...
-	stage browser-tests $short go test $quick -short -count=1 -timeout 25m -v ./agent/browsertest
+	stage whole-process-tests $short go test $quick -count=1 -p 2 -parallel 3 -timeout 15m -skip '^TestBenchSignInFlood$' -v ./deploy/test/e2e ./agent/comfyume-agent/...
+	stage browser-tests $short go test $quick -short -count=1 -timeout 25m -v ./deploy/test/browser
 	stage fuzz fuzz
 	stage chaos chaos
 	slowest
@@ -160,7 +160,7 @@ fuzz() {
 
 # The short form of `make chaos`: one seed, and one of the eight bugs.
 chaos() {
-	go build -ldflags '-s -w' -o bin/chaos ./agent/chaos &&
+	go build -ldflags '-s -w' -o bin/chaos ./deploy/test/chaos &&
 		timeout 300 bin/chaos -seeds=1 -jobs=80 &&
 		timeout 300 bin/chaos -bug=lost-dedupe
 }
@@ -169,7 +169,7 @@ chaos() {
 # failure, and a test that skips fails the stage.
 real() { # PATTERN
 	: >"$CACHE/times"
-	stage real-comfyui without_skips env CI=true go test -vet=off -ldflags=-s -count=1 -p 1 -parallel 1 -timeout 60m -v -run "$1" ./agent/doortest ./agent/browsertest
+	stage real-comfyui without_skips env CI=true go test -vet=off -ldflags=-s -count=1 -p 1 -parallel 1 -timeout 60m -v -run "$1" ./deploy/test/e2e ./deploy/test/browser
 	slowest
 }
 
@@ -202,7 +202,7 @@ dist_static() {
 dist_arm64() {
 	qemu=$(command -v qemu-aarch64-static || command -v qemu-aarch64) || { echo "qemu-user is not installed: apt-get install qemu-user-static"; return 1; }
 	"$qemu" dist/comfyume-agent-linux-arm64 version || return 1
-	COMFYUME_EMULATOR=$qemu COMFYUME_EMULATED_BIN=$PWD/dist/comfyume-agent-linux-arm64 go test -count=1 -timeout 10m -run '^TestEmulated' -v ./agent/doortest
+	COMFYUME_EMULATOR=$qemu COMFYUME_EMULATED_BIN=$PWD/dist/comfyume-agent-linux-arm64 go test -count=1 -timeout 10m -run '^TestEmulated' -v ./deploy/test/e2e
 }
 
 dist() {

@@ -41,7 +41,7 @@ func TestReasonsAreCodes(t *testing.T) {
 	carriers := []string{"jobs.Requeue", "jobs.Cancel", "jobs.Hold", "jobs.Preempt", "jobs.Adopt", "jobs.Failure", "jobs.Job", "state.Acted"}
 	read := 0
 	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/agent/liar/") {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "/deploy/test/chaos/liar/") {
 			return err
 		}
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)

@@ -6,5 +6,5 @@ export default [
   { languageOptions: { globals: globals.browser }, rules: { eqeqeq: ["error", "smart"], "no-var": "error", "prefer-const": "error" } },
   { files: ["**/*.mjs"], languageOptions: { globals: globals.node } },
   // Browser tests evaluate these in ComfyUI's page.
-  { files: ["agent/browsertest/testdata/*.js"], languageOptions: { globals: { app: "readonly" } } },
+  { files: ["deploy/test/browser/testdata/*.js"], languageOptions: { globals: { app: "readonly" } } },
 ];

@@ -23,7 +23,7 @@ import (
 )
 
 // TestConformance asks a real ComfyUI and Check the same: its official templates as its page queues them, and each of them with
-// a few random faults. COMFYUME_PROMPTS is the folder in which TestTemplatesBecomePrompts of agent/browsertest left them.
+// a few random faults. COMFYUME_PROMPTS is the folder in which TestTemplatesBecomePrompts of deploy/test/browser left them.
 func TestConformance(t *testing.T) {
 	address, dir := os.Getenv("COMFYUME_CONFORMANCE_URL"), os.Getenv("COMFYUME_PROMPTS")
 	if address == "" || dir == "" {

@@ -1,0 +1,173 @@
+package browser_test
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// deskPage opens one of user001's pages beside ComfyUI.
+func deskPage(t *testing.T, a *e2e.Agent, name string) *browser.Page {
+	t.Helper()
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/" + name, User: "user001", Password: a.Client("user001").Pass, FrontendLabel: name})
+	p.Screen(1440, 900, false)
+	return p
+}
+
+// everywhere looks at a page on a phone, a tablet and a laptop; in both colours each if screenshots are kept.
+func everywhere(t *testing.T, p *browser.Page, name string) {
+	t.Helper()
+	for i, width := range []int64{390, 820, 1440} {
+		for _, dark := range []bool{true, false} {
+			if dark == (i == 0) || os.Getenv("COMFYUME_SCREENSHOTS") != "" {
+				p.Screen(width, 900, dark)
+				look(t, p, fmt.Sprintf("%s-%d-dark=%t", name, width, dark))
+			}
+		}
+	}
+}
+
+// Somebody asks by day, the instructor plans the night, and by morning each render stands beside its draft.
+func TestDailies(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual, "--gpu-price", "3 EUR")
+	ann := a.Client("user001")
+	for _, rgb := range []int{0x305070, 0xa06030, 0x508040} {
+		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(rgb, 64, 0, 2)}, nil)
+	}
+	allEnded(t, ann)
+	p := deskPage(t, a, "dailies")
+	p.WaitText("Draft by day, render by night")
+	look(t, p, "dailies-none")
+	var made struct{ Takes []struct{ ID string } }
+	ann.JSON(t, "GET", "/workshop/takes", nil, &made)
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{made.Takes[0].ID, made.Takes[1].ID}, "mark": "star"}, nil)
+	p.Reload()
+	p.Click("^Render 2 takes tonight$")
+	p.Click("^Add to my dailies$")
+	p.WaitText("Change at least one setting")
+	p.ClickOn("dialog [name=width]", 1)
+	p.Type("112")
+	look(t, p, "dailies-ask")
+	p.Type(kb.Enter)
+	e2e.Until(t, time.Minute, "both wait", func() bool { return p.Text(`String(document.querySelectorAll(".daily").length)`) == "2" })
+	p.WaitText("Width 64 → 112")
+	p.WaitText("No night is planned yet")
+
+	board := instructor(t, a)
+	board.ClickOn(`a[href="#queue"]`, 1)
+	board.WaitText("2 dailies waiting, from 1 person")
+	board.Click("^Plan the dailies$")
+	wait(board, "dialog [required]")
+	board.Text(`document.querySelector("dialog [required]").value = new Date(Date.now() + 8 * 3600e3).toTimeString().slice(0, 5)`)
+	board.Type("12.5")
+	look(t, board, "dailies-plan")
+	board.Type(kb.Enter)
+	board.WaitText("for at most €12.50. 2 done")
+	look(t, board, "dailies-done")
+
+	p.Reload()
+	p.WaitText("Download with contact sheet")
+	everywhere(t, p, "dailies")
+	p.Click("^Compare$")
+	p.WaitText("A 112 × 64")
+	p.WaitText("The same in both: steps")
+}
+
+// ProRes and EXR are shown by their proxies, frame for frame, and go home untouched. A playlist that
+// calls itself a film reads nothing of the GPU machine's, and fails no job.
+func TestWhatBrowsersCannotShowHasAProxy(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("ffmpeg"); err != nil {
+		t.Skip("ffmpeg is not installed: proxies of films were not tested")
+	}
+	a := start(t, usual)
+	ann, dir := a.Client("user001"), t.TempDir()
+	for name, how := range map[string][]string{"a.mov": {"-c:v", "prores"}, "a.exr": {"-frames:v", "1"}} {
+		path := filepath.Join(dir, name)
+		said, _ := exec.Command("ffmpeg", append(append([]string{"-i", "testdata/frames.mp4"}, how...), path)...).CombinedOutput()
+		raw, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatalf("%v: %s", err, said)
+		}
+		render(t, ann, name, raw)
+		var newest struct {
+			Takes []struct{ File e2e.Image }
+		}
+		ann.JSON(t, "GET", "/workshop/takes?newest=1", nil, &newest)
+		if _, _, got, _ := ann.Do("GET", newest.Takes[0].File.Path(), nil); !bytes.Equal(got, raw) {
+			t.Errorf("%s has become another file", name)
+		}
+	}
+	other, _ := filepath.Abs("testdata/frames.mp4")
+	render(t, ann, "list.mp4", []byte("#EXTM3U\n#EXT-X-TARGETDURATION:4\n#EXTINF:4,\n"+other+"\n#EXT-X-ENDLIST\n"))
+	render(t, ann, "large.png", photo(t, 1))
+
+	p := deskPage(t, a, "takes")
+	p.WaitText("Damaged")
+	e2e.Until(t, time.Minute, "three posters", func() bool {
+		return p.Text(`String(document.querySelectorAll('.cell img[src*="poster="]').length)`) == "3"
+	})
+	p.ClickOn(`.cell[title$=".exr"]`, 1)
+	e2e.Until(t, time.Minute, "the EXR is shown", func() bool { return p.Text(`String(document.querySelector(".medium img")?.naturalWidth)`) == "96" })
+	p.Type(kb.Escape)
+	e2e.Until(t, time.Minute, "the player has closed", func() bool { return p.Text(`String(!document.querySelector(".player"))`) == "true" })
+	p.ClickOn(`.cell[title$=".mov"]`, 1)
+	for _, words := range []string{"8-bit proxy", "ProRes", "frame 1 of 48"} {
+		p.WaitText(words)
+	}
+	for n := 1; n <= 14; n++ {
+		p.Type(kb.ArrowRight)
+		e2e.Until(t, time.Minute, fmt.Sprint("frame ", n), func() bool { return p.Text(shownFrame) == fmt.Sprint(n) })
+	}
+	look(t, p, "takes-proxy")
+}
+
+// dropped drops 14 MB onto the page, counts the parts that arrive, and holds the second until goOn is called.
+const dropped = `(() => {
+	const real = fetch, held = new Promise((done) => (window.goOn = done)), dataTransfer = new DataTransfer();
+	window.arrived = 0;
+	window.fetch = async (to, how) => {
+		if (how?.method !== "PUT") return real(to, how);
+		if (arrived === 1) await held;
+		const answer = await real(to, how);
+		if (answer.ok) arrived++;
+		return answer;
+	};
+	dataTransfer.items.add(new File(["frame 7".repeat(2e6)], "A001_C003 harbour.mov", { lastModified: 1 }));
+	return String(dispatchEvent(new DragEvent("drop", { dataTransfer })));
+})()`
+
+// An upload goes on after the tab was closed, and by itself after the gateway was killed. No part is sent twice.
+func TestUploadGoesOnAfterABreak(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := deskPage(t, a, "uploads")
+	p.WaitText("Drop footage")
+	p.Text(dropped)
+	p.WaitText("4.2 MB of 14 MB")
+	p = deskPage(t, a, "uploads")
+	p.WaitText("Stopped at 4.2 MB of 14 MB. Choose the same file again")
+	p.Text(dropped)
+	p.WaitText("8.4 MB of 14 MB")
+	a.Kill()
+	p.Text(`String(goOn())`)
+	p.WaitText("No connection, at 8.4 MB")
+	everywhere(t, p, "uploads")
+	a.Launch(t)
+	a.Ready(t, time.Minute)
+	p.WaitText("Latest uploads")
+	_, _, got, err := a.Client("user001").Do("GET", "/view?type=input&filename=A001_C003+harbour.mov", nil)
+	if parts := p.Text("String(arrived)"); err != nil || !bytes.Equal(got, bytes.Repeat([]byte("frame 7"), 2e6)) || parts != "3" {
+		t.Errorf("%d bytes are there, in %s more parts: %v", len(got), parts, err)
+	}
+}

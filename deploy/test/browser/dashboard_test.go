@@ -1,0 +1,173 @@
+package browser_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// press clicks a button by the name that those hear who do not see the page.
+func press(p *browser.Page, name string) {
+	p.Text(fmt.Sprintf(`new Promise((done, fail) => { const begin = Date.now(); (function look() {
+		const button = [...document.querySelectorAll("button")].find((b) => (b.getAttribute("aria-label") ?? b.innerText).trim() === %q);
+		if (button) { button.click(); done(""); } else if (Date.now() - begin > 60000) fail(new Error("no button is called " + %[1]q)); else setTimeout(look, 50);
+	})(); })`, name))
+}
+
+// wait waits until there is something that a selector finds.
+func wait(p *browser.Page, selector string) {
+	p.Text(fmt.Sprintf(`new Promise((done, fail) => { const begin = Date.now(); (function look() {
+		if (document.querySelector(%q)) done(""); else if (Date.now() - begin > 60000) fail(new Error("there is no " + %[1]q)); else setTimeout(look, 50);
+	})(); })`, selector))
+}
+
+// unfold shows who did what, on the page Machines.
+func unfold(p *browser.Page) {
+	p.WaitText("Who did what")
+	p.Text(`document.querySelectorAll("details").forEach((d) => { d.open = true }), ""`)
+}
+
+// queue lets somebody run a workflow that takes a while, and returns its id.
+func queue(t *testing.T, a *e2e.Agent, user string, colour int) string {
+	t.Helper()
+	var accepted struct {
+		PromptID string `json:"prompt_id"`
+	}
+	a.Client(user).JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(colour, 16, 60, 60), "client_id": "c"}, &accepted)
+	return accepted.PromptID
+}
+
+func instructor(t *testing.T, a *e2e.Agent) *browser.Page {
+	t.Helper()
+	return browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
+}
+
+// The instructor opens the dashboard through the gateway, sees a job run without
+// touching the page, and cancels it.
+func TestDashboardIsLiveAndCancels(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := instructor(t, a)
+	p.WaitText("Nobody needs you right now")
+	id := queue(t, a, "user001", 7)
+	p.WaitText("user001: SketchSlow") // on the strip of GPUs
+	wait(p, `canvas[data-picture="user001"][data-drawn="preview"]`)
+	keep(p, "dashboard-1-running")
+	p.Click("^Queue")
+	press(p, "Actions for SketchSlow of user001")
+	p.Click("^Cancel$")
+	p.WaitText("What it has made so far is thrown away.")
+	keep(p, "dashboard-2-asks")
+	p.Click("^Cancel it$")
+	p.WaitText("Cancelled “SketchSlow”.")
+	p.Click("^Machines$")
+	unfold(p)
+	p.WaitText("cancelled job user001 #1")
+	keep(p, "dashboard-3-cancelled")
+	e2e.Until(t, 20*time.Second, "the job's history says that it ended", func() bool {
+		var history map[string]e2e.Entry
+		a.Client("user001").JSON(t, "GET", "/history/"+id, nil, &history)
+		return history[id].Status.Str == "error"
+	})
+	quiet(t, p)
+}
+
+// The instructor pauses with a reason, moves a job, cancels one and queues it
+// again, drains the machine and lets it all go on: each by its button.
+func TestDashboardSteers(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := instructor(t, a)
+	queue(t, a, "user001", 8)
+	p.WaitText("user001: SketchSlow")
+	queue(t, a, "user002", 9)
+	p.WaitText("Starts next")
+
+	press(p, "Pause")
+	p.WaitText("Running jobs finish. New ones are kept and wait.")
+	p.Text(`document.activeElement.value = "lunch until 13:00"`)
+	keep(p, "dashboard-4-pause")
+	p.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
+	p.WaitText("lunch until 13:00. By admin")
+	p.Click("^Queue")
+	p.WaitText("The class is paused") // why user002's job waits
+	press(p, "Actions for SketchSlow of user002")
+	p.Click("^Move to the front$")
+	p.WaitText("goes first.")
+	press(p, "Actions for SketchSlow of user001")
+	p.Click("^Cancel$")
+	p.Click("^Cancel it$")
+	p.Click("^Ended")
+	press(p, "Actions for SketchSlow of user001")
+	p.Click("^Run again$")
+	p.WaitText("is in the queue again.")
+	p.Click("^Machines$")
+	p.WaitText("All machines") // Until then, the first table is still the queue's.
+	press(p, "Actions for "+p.Text(`document.querySelector(".table b").textContent`))
+	p.Click("^No new jobs here")
+	p.WaitText("gets no new jobs. What runs goes on.")
+	press(p, "Undo")
+	p.WaitText("Taken back.")
+	press(p, "Resume")
+	p.Click("^Class$")
+	p.WaitText("user002: SketchSlow") // it runs, and it is the one that went first
+	keep(p, "dashboard-5-goes-on")
+	quiet(t, p)
+}
+
+func quiet(t *testing.T, p *browser.Page) {
+	t.Helper()
+	if bad := append(p.ConsoleErrors(), failures(p)...); len(bad) > 0 {
+		t.Errorf("the page complains: %q", bad)
+	}
+}
+
+func failures(p *browser.Page) (out []string) {
+	for _, f := range p.Failures() {
+		out = append(out, f.Method+" "+f.Path)
+	}
+	return out
+}
+
+// Somebody says that it does not work: the instructor opens them, or types the id
+// that their dialog shows, and reads what happened and what to do.
+func TestDashboardSaysWhatWentWrong(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	c := a.Client("user001")
+	e2e.Until(t, time.Minute, "a GPU has said which nodes there are: until then every workflow may wait", func() bool {
+		code, _, raw, err := c.Do("GET", "/object_info/SketchFail", nil)
+		return err == nil && code == 200 && len(raw) > 10
+	})
+	refused := func(graph string) string {
+		status, _, answer, err := c.Do("POST", "/prompt", []byte(`{"client_id":"c","prompt":`+graph+`}`))
+		if err != nil || status != 400 {
+			t.Fatalf("%d %v", status, err)
+		}
+		_, id, _ := strings.Cut(string(answer), "Error id ")
+		return id[:min(8, len(id))]
+	}
+	id := refused(`{"1":{"class_type":"KSampler","inputs":{}}}`)
+	if len(id) != 8 {
+		t.Fatalf("the dialog shows no id: %q", id)
+	}
+	p := instructor(t, a)
+	p.WaitText("user001")
+	p.Text(`document.getElementById("tile-user001").click(), ""`)
+	p.WaitText("Node 'KSampler' not found. The custom node may not be installed.")
+	p.WaitText("use Add a pack under Machines")
+	p.WaitText(id)
+	refused(`{}`)
+	p.WaitText("The workflow is empty") // it came by itself
+	keep(p, "dashboard-6-errors")
+	p.Click("^Find or do")
+	p.Text(`document.querySelector(".palette input").value = "` + id + `", document.querySelector(".palette input").dispatchEvent(new Event("input")), ""`)
+	p.Text(`document.querySelector(".palette [role=option]").click(), ""`)
+	p.WaitText("What went wrong for user001")
+	keep(p, "dashboard-7-error-id")
+	quiet(t, p)
+}

@@ -1,0 +1,119 @@
+package browser_test
+
+import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// A filmmaker's day at their desk: they begin with a template, follow a job that another page queued, read what
+// they wait for and until when, what holds it up and what the instructor says, and raise their hand. Everybody can
+// read each state of it, on a laptop and on a phone, light and dark.
+func TestDeskOfTheDay(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann, ben := a.Client("user001"), a.Client("user002")
+	steer := func(args ...string) {
+		t.Helper()
+		if out, err := exec.Command(e2e.Binary(t), append(args, "--state-dir", a.StateDir)...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", args, err, out)
+		}
+	}
+	queue := func(c *e2e.Client, seconds float64) {
+		t.Helper()
+		c.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(0x3366cc, 256, seconds, 1000)}, nil)
+	}
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/desk", User: "user001", Password: ann.Pass, FrontendLabel: "desk"})
+	states := 0
+	see := func(name string) {
+		t.Helper()
+		for i, width := range []int64{1280, 390, 1280, 390} {
+			if testing.Short() && i != states%4 {
+				continue // the gate sees each state once
+			}
+			p.Screen(width, 844, i > 1)
+			look(t, p, fmt.Sprintf("desk-%s-%d-dark=%t", name, width, i > 1))
+		}
+		states++
+	}
+	p.WaitText("Choose a template to begin with")
+	p.WaitText("First picture")
+	see("new")
+
+	if code, _, _, err := ann.Do("POST", "/userdata/workflows%2FScene%203%2FShot%2012.json", map[string]any{"nodes": []any{}}); err != nil || code != 200 {
+		t.Fatalf("a workflow cannot be saved: %d, %v", code, err)
+	}
+	queue(ann, 600)
+	p.WaitText("Step ")
+	p.WaitText("Where you were")
+	if at := p.Text(`[...document.links].find((a) => a.textContent === "Continue in ComfyUI").search`); at != "?shot=Scene%203%2FShot%2012" {
+		t.Errorf("Continue leads to %q", at)
+	}
+	e2e.Until(t, time.Minute, "the picture develops", func() bool { return p.Text(`String(document.querySelector(".now .screen > img").naturalWidth)`) != "0" })
+	queue(ann, 60)
+	p.WaitText("You are next")
+	see("busy")
+
+	steer("queue", "pause", "--why", "lunch until 13:00")
+	steer("class", "say", "Bring one take that you like.")
+	p.WaitText("Paused by the instructor. Lunch until 13:00.")
+	p.WaitText("Bring one take that you like.")
+	e2e.Until(t, time.Minute, "a job that cannot start is not called next", func() bool {
+		return strings.HasPrefix(p.Text(`document.querySelector(".sheet .place").textContent`), "Waiting")
+	})
+	see("paused")
+	p.Text(`(document.querySelector(".notice [aria-label=Close]").click(), "")`)
+	e2e.Until(t, time.Minute, "it is read", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Bring one take") })
+	steer("queue", "resume")
+
+	for _, mode := range [][]string{{"demo"}, {"sprint", "3"}, {"wind-down", "23:59"}} {
+		steer(append([]string{"queue", "class"}, mode...)...)
+		p.WaitText(map[string]string{"demo": "The instructor shows something", "sprint": "everybody gets 3 jobs", "wind-down": "The class ends at"}[mode[0]])
+		see(mode[0])
+	}
+	steer("queue", "class", "free")
+
+	p.Click("^Stop$")
+	p.WaitText("was stopped")
+	p.Text(`([...document.querySelectorAll(".toast button")].find((b) => b.textContent === "Undo").click(), "")`)
+	e2e.Until(t, time.Minute, "the same waits again", func() bool { return len(listed(t, ann)) == 2 })
+	ann.JSON(t, "POST", "/queue", map[string]any{"clear": true}, nil)
+	ann.JSON(t, "POST", "/interrupt", map[string]any{}, nil)
+	p.WaitText("Nothing of yours runs")
+	see("idle")
+
+	p.Click("^Raise hand$")
+	p.WaitText("What do you need?")
+	see("hand")
+	p.Text(`document.querySelector("textarea").value = "My film is black"`)
+	p.Text(`(document.querySelector("dialog [data-yes]").click(), "")`)
+	p.WaitText("Hand up")
+	var class struct{ Hand struct{ Text string } }
+	if ann.JSON(t, "GET", "/workshop/class", nil, &class); class.Hand.Text != "My film is black" {
+		t.Errorf("the instructor reads %q", class.Hand.Text)
+	}
+
+	queue(ben, 600) // nobody hears of others' work
+	if slices.ContainsFunc([]string{"Step ", "SketchSlow"}, func(s string) bool { return strings.Contains(p.Text(`document.querySelector("main").innerText`), s) }) {
+		t.Error("Ann's desk shows Ben's job")
+	}
+	p.Goto(a.URL + "/user001/workshop/takes")
+	p.WaitText("Takes")
+	see("takes")
+
+	var room struct{ Used int64 }
+	ann.JSON(t, "GET", "/workshop/takes", nil, &room)
+	steer("queue", "quota", "user001", fmt.Sprintf("--disk=%dB", room.Used+1))
+	p.Goto(a.URL + "/user001/workshop/desk")
+	p.WaitText("Your space is nearly full")
+	if said := p.Text(`document.querySelector(".notice").innerText`); !strings.HasSuffix(strings.TrimSpace(said), "B.\n\nMake room") {
+		t.Errorf("who has no space left reads %q", said)
+	}
+	see("full")
+}

@@ -1,0 +1,49 @@
+package browser_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+func TestFailedJobStaysOnTheDesk(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	fail := func(name, mode string) {
+		t.Helper()
+		graph := map[string]any{
+			"1": map[string]any{"class_type": "EmptyImage", "inputs": map[string]any{"width": 16, "height": 16, "batch_size": 1, "color": 0}},
+			"2": map[string]any{"class_type": "SketchFail", "inputs": map[string]any{"image": e2e.Link("1", 0), "mode": mode}},
+			"9": map[string]any{"class_type": "SaveImage", "inputs": map[string]any{"images": e2e.Link("2", 0), "filename_prefix": "a"}},
+		}
+		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph, "extra_data": map[string]any{"workshop": map[string]string{"name": name}}}, nil)
+	}
+	p := deskPage(t, a, "desk")
+	p.WaitText("Choose a template")
+	fail("Shot <3> rooftop", "raise")
+	p.WaitText("Shot <3> rooftop failed. The SketchFail node reported an error.")
+	p.WaitText("SketchFail was asked to fail.")
+	fail("Harbour wide", "oom")
+	allEnded(t, ann)
+
+	p = deskPage(t, a, "desk") // another device
+	p.WaitText("Harbour wide failed. The GPU ran out of memory (sketch CPU")
+	everywhere(t, p, "desk-failed")
+	rows := func(want string) {
+		t.Helper()
+		e2e.Until(t, time.Minute, want+" failures are shown", func() bool {
+			return p.Text(`String(document.querySelectorAll(".failure").length)`) == want
+		})
+	}
+	press(p, "Dismiss Harbour wide")
+	rows("1")
+
+	instruct(t, a, "queue", "pause")
+	press(p, "Retry Shot <3> rooftop")
+	rows("0")
+	e2e.Until(t, time.Minute, "the job is waiting again", func() bool {
+		return p.Text(`document.querySelector(".sheet h3")?.innerText ?? ""`) == "Shot <3> rooftop"
+	})
+}

@@ -1,0 +1,70 @@
+package browser_test
+
+import (
+	"errors"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ahelme/comfyume/cluster/weights/weightstest"
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// With no GPU machine connected, the instructor is told of a missing link, adds it, and requests an optional model.
+func TestMissingLinkAndOptionalModelWithoutAGPU(t *testing.T) {
+	t.Parallel()
+	hub, dir := hubOf(t, weightstest.Noise(1, 2000)), t.TempDir()
+	bypassed := `"nodes":[{"id":2,"type":"LoraLoaderModelOnly","mode":4,"widgets_values":["dolly.safetensors",1],
+		"properties":{"models":[{"name":"dolly.safetensors","directory":"loras","url":"` + hub + `dolly.safetensors"}]}},`
+	lay(t, dir+"/video.json", []byte(strings.Replace(loading("main.safetensors", ""), `"nodes":[`, bypassed, 1)))
+	browser.Require(t)
+	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello", Args: []string{"--templates", dir}})
+	run := func(want int, args ...string) string {
+		t.Helper()
+		out, err := exec.Command(e2e.Binary(t), append(args, "--state-dir="+a.StateDir)...).CombinedOutput()
+		code := 0
+		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+			code = exit.ExitCode()
+		}
+		if code != want {
+			t.Errorf("%s exits with %d, want %d:\n%s", args, code, want, out)
+		}
+		return string(out)
+	}
+	board := instructor(t, a)
+	board.Screen(1440, 2000, false)
+	board.ClickOn(`a[href="#machines"]`, 1)
+	board.WaitText("No download link for main.safetensors")
+	board.WaitText("Optional, not downloaded: dolly.safetensors")
+	look(t, board, "models-no-link")
+	const fix = "model fetch checkpoints/main.safetensors --link LINK"
+	for _, out := range []string{run(1, "doctor"), run(0, "model", "prefetch", "--no-wait"), run(1, "rehearse", "--last")} {
+		if !strings.Contains(out, fix) || strings.Contains(out, "model prefetch") || strings.Contains(out, "dolly") {
+			t.Errorf("want only the advice %q in:\n%s", fix, out)
+		}
+	}
+	if out := run(0, "model", "ls"); !strings.Contains(out, "video (optional)") {
+		t.Errorf("the optional model is not listed:\n%s", out)
+	}
+	if out := run(0, "config", "set", "--json"); !strings.Contains(strings.ReplaceAll(out, " ", ""), `"automatic":"video"`) {
+		t.Errorf("the template that opens first is not named:\n%s", out)
+	}
+
+	board.ClickOn(`a[href="#plan"]`, 1)
+	board.WaitText("video needs main.safetensors, which has no download link")
+	board.ClickOn(`[aria-label="Add link for main.safetensors"]`, 1)
+	board.WaitText("Add a link for main.safetensors")
+	board.Type(hub + "main.safetensors" + kb.Enter)
+	board.WaitText("The model main.safetensors will be downloaded when a GPU machine connects.")
+	board.ClickOn(`a[href="#machines"]`, 1)
+	board.WaitText("No GPU was seen yet")
+	wait(board, `[aria-label="Download dolly.safetensors"]`)
+	board.Text(`String(document.querySelector('[aria-label="Download dolly.safetensors"]').click())`)
+	board.WaitText("The model dolly.safetensors will be downloaded when a GPU machine connects.")
+	if out := run(1, "doctor"); strings.Contains(out, "no download link") {
+		t.Errorf("the link is still missing:\n%s", out)
+	}
+}

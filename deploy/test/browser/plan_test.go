@@ -1,0 +1,91 @@
+package browser_test
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/chromedp/chromedp/kb"
+)
+
+// The evening before a class: a participant misses a node and asks for its pack; the instructor approves it,
+// invites a machine, sees one fail, rehearses, plans the day and sets a budget.
+func TestTheEveningBefore(t *testing.T) {
+	t.Parallel()
+	dir, hall := t.TempDir(), e2e.Hall(t)
+	lay(t, dir+"/Film-Grain/__init__.py", []byte("import requests\nURL = 'https://grain.example.net'\n"))
+	lay(t, dir+"/Film-Grain/requirements.txt", []byte("numpy<2\nopencv-python\n"))
+	if out, err := exec.Command("sh", "-ec", "cd "+dir+"/Film-Grain; git init; git add .; git -c user.name=a -c user.email=a@example.net commit -ma").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"file://%s/Film-Grain":[["FilmGrain"],{}]}`, dir)
+	}))
+	defer registry.Close()
+	version := cmp.Or(os.Getenv("COMFYUME_TEST_FRONTEND"), usual)
+	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway,gpu", Hall: hall, Name: "mello", Args: []string{"--frontend-version", version, "--comfyui-url=sketch", "--gpu-price=90 EUR", "--pack-registry", registry.URL}})
+	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: hall, Name: "verda", Args: []string{"--comfyui-version=0.29.0", "--comfyui-args=--cpu", "--share=/mnt/not-there"}})
+	for i := range 20 {
+		a.Client("user002").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(i, 8, "class")}, nil)
+	}
+
+	p := visit(t, a, "user001", "prefix", version, nil)
+	p.CloseDialogs()
+	p.WaitSettled()
+	p.LoadGraph(`{"version":0.4,"last_node_id":1,"last_link_id":0,"links":[],"nodes":[{"id":1,"type":"FilmGrain","pos":[400,200],"size":[300,100],"flags":{},"order":0,"mode":0,"properties":{}}]}`)
+	p.WaitText("The workshop does not have the node FilmGrain")
+	keep(p, "pack-missing-"+version)
+	p.Click("^Ask for its pack$")
+	p.WaitText("Film-Grain: being read")
+	p = deskPage(t, a, "uploads")
+	p.WaitText("Waits for the instructor")
+	look(t, p, "pack-asked")
+
+	board := instructor(t, a)
+	push := func(label string) { // lines above it come and go
+		wait(board, `[aria-label="`+label+`"]`)
+		board.Text(`String(document.querySelector('[aria-label="` + label + `"]').click())`)
+	}
+	board.Screen(1440, 1900, false)
+	board.ClickOn(`a[href="#machines"]`, 1)
+	board.WaitText("nothing is mounted at /mnt/not-there")
+	push("Review Film-Grain")
+	board.WaitText("grain.example.net")
+	look(t, board, "pack-review")
+	board.Click("^Approve this commit$")
+	board.WaitText("Environment common")
+	look(t, board, "software")
+	push("Roll back common")
+	board.WaitText("Has no packs")
+	press := func(words string) {
+		board.Text(`String([...document.querySelectorAll("main button")].find((b) => b.textContent === "` + words + `").click())`)
+	}
+	press("Add a GPU machine")
+	look(t, board, "invite-1")
+	board.Click("^Make the text$")
+	board.WaitText("#!/bin/bash")
+	look(t, board, "invite-2")
+	board.Type(kb.Escape)
+
+	board.ClickOn(`a[href="#plan"]`, 1)
+	board.WaitText("The class cannot begin yet")
+	press("Plan a day")
+	board.Click("^Plan it$")
+	board.WaitText("Wind down: only jobs")
+	press("Set the budget")
+	board.Type("200" + kb.Enter)
+	board.WaitText("Budget of €200.00")
+	press("Rehearse")
+	board.WaitText("A replay of the 20 jobs")
+	board.Text(`String(document.querySelectorAll("details").forEach((d) => (d.open = true)))`)
+	board.Screen(1440, 2400, false)
+	look(t, board, "plan")
+	board.Screen(390, 3400, true)
+	look(t, board, "plan-phone")
+	quiet(t, board)
+}

@@ -1,0 +1,98 @@
+package browser_test
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// The steps of TestRealClass that the instructor takes before the class.
+
+func (c *realClass) acceptTimeZone(t *testing.T) {
+	board := c.board.In(t)
+	board.WaitText("Use Sydney time")
+	c.screenshot(board, "time-zone")
+	board.Click("^Use Sydney time$")
+	board.WaitText("time zone is now " + classZone)
+}
+
+type classModel struct {
+	ID, State string
+	Templates []string
+	NeedsLink bool `json:"needs_link"`
+}
+
+// requiredModels lists the models that a template needs in order to run.
+func (c *realClass) requiredModels(t *testing.T) []classModel {
+	t.Helper()
+	var catalogue struct{ Models []classModel }
+	c.admin(t, "/api/models", &catalogue)
+	return slices.DeleteFunc(catalogue.Models, func(m classModel) bool { return len(m.Templates) == 0 })
+}
+
+func (c *realClass) downloadModels(t *testing.T) {
+	board := c.board.In(t)
+	board.ClickOn(`a[href="#machines"]`, 1)
+	board.Screen(1440, 3000, false)
+	defer board.Screen(1440, 900, false)
+	board.WaitText("(optional)")
+	c.screenshot(board, "models-missing")
+	for _, model := range c.requiredModels(t) {
+		if name := path.Base(model.ID); model.NeedsLink {
+			press(board, "Add link for "+name)
+			wait(board, "dialog[open] input[type=url]")
+			board.Type(c.modelLink(name))
+			c.screenshot(board, "models-add-link")
+			board.Type(kb.Enter)
+			waitFor(t, board, "the link is accepted", `!document.querySelector("dialog[open]")`)
+		}
+	}
+	for _, template := range c.list {
+		button := fmt.Sprintf(`document.querySelector('button[aria-label$=" for %s"]')`, template.name)
+		waitFor(t, board, "the models of "+template.name+" can be downloaded", button+"?.click() ?? "+button)
+	}
+	e2e.Until(t, classTimeout, "every required model is verified", func() bool {
+		return !slices.ContainsFunc(c.requiredModels(t), func(m classModel) bool { return m.State != "verified" })
+	})
+	e2e.Until(t, classTimeout, "every template can run", func() bool {
+		var view struct{ Templates []struct{ Runs []string } }
+		c.admin(t, "/api/status", &view)
+		return len(view.Templates) > 0 && !slices.ContainsFunc(view.Templates, func(t struct{ Runs []string }) bool { return len(t.Runs) == 0 })
+	})
+	waitFor(t, board, "the page shows it", `!document.body.innerText.includes("Can't run")`)
+	c.screenshot(board, "models-downloaded")
+}
+
+func (c *realClass) rehearse(t *testing.T) {
+	board := c.board.In(t)
+	board.ClickOn(`a[href="#plan"]`, 1)
+	board.Click("^Rehearse$")
+	var plan struct {
+		Rehearsal struct {
+			Ended int64
+			Runs  []struct{ Template, Result, Words string }
+		}
+	}
+	e2e.Until(t, classTimeout, "the rehearsal has ended", func() bool {
+		c.admin(t, "/api/plan", &plan)
+		return plan.Rehearsal.Ended > 0
+	})
+	verdicts := map[string]string{}
+	for _, run := range plan.Rehearsal.Runs {
+		verdicts[run.Template] = run.Result + " " + run.Words
+	}
+	for _, template := range c.list {
+		if !strings.HasPrefix(verdicts[template.name], "passed") {
+			t.Errorf("rehearsal of %s: %q", template.name, verdicts[template.name])
+		}
+	}
+	board.WaitText("It ended on")
+	waitFor(t, board, "the check is repeated", `/The class can begin/.test(document.body.innerText) && !/no rehearsal yet/.test(document.body.innerText)`)
+	c.screenshot(board, "rehearsal")
+}

@@ -1,0 +1,119 @@
+package browser_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// startInUTC starts a workshop on a server whose clock is in UTC.
+func startInUTC(t *testing.T) *e2e.Agent {
+	t.Helper()
+	browser.Require(t)
+	unpacked.Lock()
+	defer unpacked.Unlock()
+	state := t.TempDir()
+	if err := os.Symlink(unpacked.dir, filepath.Join(state, "frontend")); err != nil {
+		t.Fatal(err)
+	}
+	return e2e.Start(t, e2e.Options{StateDir: state, Env: []string{"TZ=UTC"}, Args: []string{"--frontend-version", usual}})
+}
+
+// An instructor in Sydney ends the class at a time of her own clock. Participants read that time,
+// and one who joins from Berlin is told whose time it is.
+func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
+	t.Parallel()
+	a := startInUTC(t)
+	open := func(path, user, password, zone string) *browser.Page {
+		p := browser.Open(t, browser.Options{URL: a.URL + path, User: user, Password: password, FrontendLabel: usual, TimeZone: zone})
+		p.Screen(1440, 900, false)
+		return p
+	}
+	clockIn := func(zone string, at time.Time) string {
+		loc, err := time.LoadLocation(zone)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return at.In(loc).Format("15:04")
+	}
+	end := time.Now().Add(3 * time.Hour)
+	sydney := clockIn("Australia/Sydney", end)
+
+	admin := open("/admin/", "admin", "secret-admin", "Australia/Sydney")
+	admin.WaitText("Use Sydney time")
+	everywhere(t, admin, "zone-1-proposed")
+	admin.Screen(1440, 900, false)
+	press(admin, "Class mode: Free run")
+	admin.Click("^Wind down")
+	wait(admin, `dialog input[type="time"]`)
+	admin.Text(fmt.Sprintf(`document.querySelector("dialog input").value = %q`, sydney))
+	admin.Click("^Begin$")
+	admin.WaitText("Only jobs that can finish by " + sydney + " will start.")
+
+	desk := open("/user001/workshop/desk", "user001", a.Client("user001").Pass, "Australia/Sydney")
+	desk.WaitText("The class ends at " + clockIn("UTC", end) + " UTC.") // no zone is set yet
+	press(admin, "Use Sydney time as the workshop's time zone")
+	admin.WaitText("time zone is now Australia/Sydney")
+	desk.WaitText("The class ends at " + sydney)
+	if text := desk.Text(`document.body.innerText`); strings.Contains(text, "UTC") || strings.Contains(text, "Sydney time") {
+		t.Errorf("a browser in the workshop's zone is told about zones: %s", text)
+	}
+	keep(desk, "zone-2-desk")
+
+	remote := open("/user002/workshop/desk", "user002", a.Client("user002").Pass, "Europe/Berlin")
+	remote.WaitText("The class ends at " + sydney)
+	remote.WaitText("Sydney time")
+	everywhere(t, remote, "zone-3-desk-berlin")
+	remote.Screen(1440, 900, false)
+	remote.Goto(a.URL + "/user002/")
+	remote.WaitAppReady()
+	remote.CloseDialogs()
+	remote.WaitText("The class ends at " + sydney)
+	remote.WaitText("Times are in Sydney time.")
+	keep(remote, "zone-4-comfyui-berlin")
+	remote.Goto(a.URL + "/health") // ComfyUI's page keeps a core busy
+
+	// The instructor changes the zone in Settings; the open page follows without a reload.
+	admin.Click("^Machines")
+	unfold(admin)
+	admin.WaitText("set the class to wind-down until " + sydney)
+	press(admin, "Settings")
+	admin.Click("^Workshop settings")
+	wait(admin, `input[name="time-zone"]`)
+	admin.Text(`document.querySelector('input[name="time-zone"]').value = "Perth"`)
+	admin.Click("^Save$")
+	admin.WaitText("Did you mean Australia/Perth?")
+	keep(admin, "zone-5-settings")
+	admin.Text(`document.querySelector('input[name="time-zone"]').value = "Australia/Perth"`)
+	admin.Click("^Save$")
+	perth := clockIn("Australia/Perth", end)
+	admin.WaitText("Wind down until " + perth)
+	admin.WaitText("set the class to wind-down until " + perth)
+	admin.WaitText("Perth time")
+	keep(admin, "zone-6-perth")
+	desk.WaitText("The class ends at " + perth)
+	desk.WaitText("Perth time")
+}
+
+func TestBarShowsWhenANewJobWouldStart(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	p := instructor(t, a)
+	p.Screen(1440, 900, false)
+	p.WaitText("The queue is empty.")
+	for colour := range 8 {
+		queue(t, a, "user001", colour)
+	}
+	p.WaitText("for someone with nothing queued.")
+	p.Text(`location.hash = "queue"`) // the link is redrawn whenever its count changes
+	p.WaitText("Next on GPU ")
+	p.WaitText("jobs ahead. Starts in about")
+	everywhere(t, p, "next-start")
+	quiet(t, p)
+}

@@ -1,0 +1,148 @@
+package e2e_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// fewDescriptors runs the agent where a process may have n files and connections.
+func fewDescriptors(n string) []string {
+	return []string{"sh", "-c", "ulimit -n " + n + "; exec \"$@\"", "sh"}
+}
+
+// hold opens connections that say no more than word, and keeps them until the test
+// is over. It returns how many there were.
+func hold(t *testing.T, addr, word string, n int) (opened int) {
+	t.Helper()
+	for range n {
+		c, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(t.Context(), "tcp", addr)
+		if err != nil {
+			return opened
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		_, _ = io.WriteString(c, word)
+		opened++
+	}
+	return opened
+}
+
+// TestConnectionsThatSayNothing opens more connections than the agent may have
+// descriptors, at its gateway and at its site, silent and half-said ones. People work
+// on, new ones come in, and the agent stays.
+func TestConnectionsThatSayNothing(t *testing.T) {
+	t.Parallel()
+	a := e2e.Start(t, e2e.Options{Wrap: fewDescriptors("600")})
+	door := strings.TrimPrefix(a.URL, "http://")
+	ann := a.Client("user001")
+	ws := ann.Socket(t, "page")
+	if _, err := ws.Next(30 * time.Second); err != nil {
+		t.Fatal(err)
+	}
+	for _, word := range []string{"", "GET / HTTP/1.1\r\nHost: half", "POST /login HTTP/1.1\r\nHost: x\r\nContent-Length: 900\r\n\r\nname="} {
+		if n := hold(t, door, word, 700); n < 600 {
+			t.Fatalf("the door took %d connections", n)
+		}
+		ann.JSON(t, "GET", "/api/settings", nil, nil)
+		fresh := &http.Client{Transport: &http.Transport{}, Timeout: 10 * time.Second}
+		resp, err := fresh.Get(a.URL + "/healthz")
+		if got := statusOf(t, resp, err); got != http.StatusOK {
+			t.Errorf("/healthz: %d", got)
+		}
+	}
+	site, err := os.ReadFile(filepath.Join(a.StateDir, "site"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	hold(t, strings.TrimSpace(string(site)), "", 700)
+	if out, err := cli(t, a, "status"); err != nil {
+		t.Errorf("status beside 700 silent connections to the site: %v\n%s", err, out)
+	}
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(1, 16, "still here"), "client_id": "page"}, nil)
+	for {
+		m, err := ws.Next(30 * time.Second)
+		if err != nil {
+			t.Fatalf("the page that was open before all this: %v", err)
+		}
+		if m.Type == "execution_success" {
+			return
+		}
+	}
+}
+
+// TestSignInUnderAFlood: five hundred addresses guess the instructor's password as
+// fast as they can. With the right one somebody is in within three seconds from a new
+// address, twenty times of twenty, and a participant as well.
+func TestSignInUnderAFlood(t *testing.T) {
+	const addresses, logins, within = 500, 20, 3 * time.Second
+	a := e2e.Start(t, e2e.Options{})
+	client := &http.Client{
+		Transport:     &http.Transport{MaxIdleConnsPerHost: addresses + logins},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	login := func(ctx context.Context, name, password, from string) (int, error) {
+		form := url.Values{"name": {name}, "password": {password}}
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, a.URL+"/login", strings.NewReader(form.Encode()))
+		if err != nil {
+			return 0, err
+		}
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		req.Header.Set("X-Forwarded-For", from) // as a proxy on this machine says
+		resp, err := client.Do(req)
+		if err != nil {
+			return 0, err
+		}
+		_, _ = io.Copy(io.Discard, resp.Body)
+		return resp.StatusCode, resp.Body.Close()
+	}
+	flood, stop := context.WithCancel(t.Context())
+	var all sync.WaitGroup
+	var looked, refused atomic.Int64
+	for i := range addresses {
+		all.Go(func() {
+			for n := 0; flood.Err() == nil; n++ {
+				switch code, _ := login(flood, "admin", fmt.Sprint("guess ", i, n), fmt.Sprintf("10.%d.%d.7", i/200, i%200)); code {
+				case http.StatusUnauthorized:
+					looked.Add(1)
+				case http.StatusTooManyRequests:
+					refused.Add(1)
+				}
+			}
+		})
+	}
+	e2e.Until(t, time.Minute, "each address has guessed", func() bool { return looked.Load()+refused.Load() >= addresses })
+	begin := time.Now()
+	var slowest time.Duration
+	in := 0
+	for i := range logins {
+		name, password := "admin", "secret-admin"
+		if i%4 == 3 {
+			name, password = "user001", a.Client("user001").Pass
+		}
+		at := time.Now()
+		code, err := login(t.Context(), name, password, fmt.Sprint("198.18.78.", i))
+		took := time.Since(at)
+		if slowest = max(slowest, took); err == nil && code == http.StatusSeeOther && took <= within {
+			in++
+		} else {
+			t.Errorf("sign-in %d as %s: %d, %v after %s", i, name, code, err, took)
+		}
+	}
+	lasted := time.Since(begin)
+	stop()
+	all.Wait()
+	fmt.Printf("signin_flood addresses=%d in=%d/%d slowest_ms=%.0f guesses_looked_at=%d guesses_refused=%d seconds=%.0f\n",
+		addresses, in, logins, ms(slowest), looked.Load(), refused.Load(), lasted.Seconds())
+}
