@@ -237,18 +237,21 @@ func TestKeptTokenIsUsed(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := local.Command{Workshop: w.URL, Listen: "127.0.0.1:0"}
-	if err := cmd.Run(t.Context(), local.Terminal{In: strings.NewReader(""), Out: ender{}}); err != nil {
+	if err := cmd.Run(t.Context(), local.Terminal{In: strings.NewReader(""), Out: &ender{}}); err != nil {
 		t.Error(err)
 	}
 }
 
-// ender is a terminal at which somebody presses Ctrl-C as soon as anything is said.
-type ender struct{}
+// ender is a terminal at which somebody presses Ctrl-C as soon as anything is printed. It sends
+// one signal only: a second could arrive after Run has removed its handler and kill the test.
+type ender struct{ once sync.Once }
 
-func (ender) Write(p []byte) (int, error) {
-	me, err := os.FindProcess(os.Getpid())
-	if err == nil {
-		err = me.Signal(os.Interrupt)
-	}
+func (e *ender) Write(p []byte) (n int, err error) {
+	e.once.Do(func() {
+		var me *os.Process
+		if me, err = os.FindProcess(os.Getpid()); err == nil {
+			err = me.Signal(os.Interrupt)
+		}
+	})
 	return len(p), err
 }
