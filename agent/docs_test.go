@@ -39,12 +39,13 @@ func documents(t *testing.T) map[string]string {
 }
 
 func TestDocumentsBeginWithTheirHeader(t *testing.T) {
-	head := regexp.MustCompile(`\A\*\*Project Name:\*\* ComfyuME
-\*\*Project Desc:\*\* ComfyUI Multi-User Workshop Platform
-\*\*Project Started:\*\* 2026-01-02
-\*\*Repository:\*\* github\.com/ahelme/comfyume
-\*\*Domain:\*\* comfy\.ahelme\.net
-\*\*Doc Created:\*\* \d{4}-\d\d-\d\d
+	// Two trailing spaces make Markdown render each header line on its own line.
+	head := regexp.MustCompile(`\A\*\*Project Name:\*\* ComfyuME {2}
+\*\*Project Desc:\*\* ComfyUI Multi-User Workshop Platform {2}
+\*\*Project Started:\*\* 2026-01-02 {2}
+\*\*Repository:\*\* github\.com/ahelme/comfyume {2}
+\*\*Domain:\*\* comfy\.ahelme\.net {2}
+\*\*Doc Created:\*\* \d{4}-\d\d-\d\d {2}
 \*\*Doc Updated:\*\* \d{4}-\d\d-\d\d
 `)
 	boast := regexp.MustCompile(`(?i)production[- ]ready|blazing|seamless|state[- ]of[- ]the[- ]art|\bsuccessfully\b`)
