@@ -1,20 +1,4 @@
-# make           builds bin/comfyume-agent
-# make run       builds it and starts a whole workshop on this machine
-# make test      lint and every test (race detector where a C compiler is)
-# make test-real COMFYUI_DIR=/opt/ComfyUI [TEMPLATES=DIR]   plays a class in Chromium against a real ComfyUI
-# make bench     the figures of the README, one line each
-# make bench-queue   our queue beside NATS JetStream, etcd and Redis, about 15 min; QUEUE_ARGS="--rounds 5"
-# make bench-transfer  a 2 GB file over a test tailnet beside scp, and killed on its way
-# make sim       the queue's modes in virtual time; TRACE=file SEED=n keeps one seed's events and checks its figures
-# make lint      formatting, go vet, staticcheck and more; what did not change is not looked at again
-# make dist      static binaries for three platforms, with checksums
-# make image     builds the two images, with Docker or buildah, and runs a job through them
-# make from-nothing COMFYUI_DIR=/opt/ComfyUI   a blank Debian becomes a GPU machine by an invitation's script
-# make chaos     breaks a workshop of processes on purpose and judges it from outside; see below
-# make attack MINUTES=10   what a participant who means no good can make an agent take, and a minute later
-# make conformance COMFYUI_URL=http://127.0.0.1:8188   the same workflows through a real ComfyUI
-# make take-home COMFYUI_URL=... HOME_URL=... HOME_DIR=...   work that is carried home gives the same pixels in a plain ComfyUI
-# make verdicts COMFYUI_URL=http://127.0.0.1:8188      is refused what that ComfyUI refuses, and nothing else? its templates, whole and damaged
+# `make help` lists the targets: it prints the lines that begin with two hashes.
 SHELL       := /bin/sh
 GO          ?= go
 PYTHON      ?= python3
@@ -22,6 +6,7 @@ VERSION     := $(shell git describe --always --dirty 2>/dev/null || echo unknown
 LDFLAGS     := -s -w -X main.version=$(VERSION)
 # nodynamic: with it AVIF is read (roles/picture/avif.go); a build without it does without that.
 BUILD       := CGO_ENABLED=0 $(GO) build -trimpath -tags nodynamic -ldflags '$(LDFLAGS)'
+TEST        := $(GO) test -trimpath -tags nodynamic,e2e,browser,real
 CACHE       := $(CURDIR)/.cache
 WHEELS      := $(CURDIR)/bin/wheels
 FRONTENDS   := 1.58.1
@@ -31,8 +16,13 @@ RUN_ARGS    ?=
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
-.PHONY: all run test test-real drill bench bench-transfer sim chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
+.PHONY: all help run test test-all test-extra test-real drill bench bench-takes bench-queue bench-transfer sim chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
+## make: Build bin/comfyume-agent and download the ComfyUI frontend
 all: bin/comfyume-agent wheels
+
+## make help: List these targets
+help:
+	@awk -F ': ' '/^## / { sub(/^## /, ""); printf (length($$1) > 30 ? "%s\n%32s%s\n" : "%-30s%2s%s\n"), $$1, "", $$2 }' Makefile
 
 bin/comfyume-agent: FORCE
 	@mkdir -p bin
@@ -50,6 +40,7 @@ wheels:
 browser-wheels:
 	@$(MAKE) --no-print-directory wheels FRONTENDS="1.37.11 1.58.1 1.62.3" AXE=axe-playwright-python==0.1.8
 
+## make run: Start a whole workshop on this machine
 run:
 	@echo "building bin/comfyume-agent; the first time this takes some minutes"
 	@$(MAKE) --no-print-directory all
@@ -61,22 +52,30 @@ bin/versitygw: deploy/s3test/go.mod deploy/s3test/go.sum
 	@mkdir -p bin
 	@cd deploy/s3test && $(BUILD) -o $(CURDIR)/$@ github.com/versity/versitygw/cmd/versitygw
 
-# make drill [DRILL_GIB=10]   backs a workshop up, wipes it, restores it with the kit, compares
-drill: all bin/versitygw
-	@DRILL_GIB=$(DRILL_GIB) COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(GO) test -count=1 -timeout 90m -run '^TestDrill$$' -v ./deploy/test/e2e | grep -E '^(drill|drill_in_place|--- FAIL|FAIL)'
+## make test: Unit, virtual-time and isolation tests, and one whole-process job
+test: all bin/versitygw
+	@sh deploy/check.sh unit smoke
 
-test: all browser-wheels bin/versitygw
-	@sh deploy/check.sh test
+## make test-all: make test, then make test-extra
+test-all: test
+	@$(MAKE) --no-print-directory test-extra
 
-# Every test named TestReal..., against the ComfyUI in COMFYUI_DIR (main.py and .venv, readable by everyone).
-# TEMPLATES is the workshop's templates folder; without it, the matching official templates are used.
-# ONLY=Class runs one test. Screenshots of every step are written to SCREENSHOTS.
+## make test-extra [STAGES=e2e]: Lint, race detector, processes, browsers, fuzzing, chaos, earlier releases
+STAGES ?= lint lint-scripts race e2e browser fuzz chaos compat arm64
+test-extra: all browser-wheels bin/versitygw
+	@PYTHON='$(PYTHON)' sh deploy/check.sh $(STAGES)
+
+# Every test with the build tag real. deploy/guide/testing.md explains the variables.
 TEST_PYTHON := $(CACHE)/test-python
 SCREENSHOTS ?= $(CACHE)/screenshots
+PROMPTS     ?= $(CACHE)/prompts
+DEBIAN      ?= $(CACHE)/debian
+## make test-real COMFYUI_DIR=DIR [TEMPLATES=DIR] [ONLY=Class]: Everything that needs a real ComfyUI
 test-real: require-comfyui all browser-wheels $(TEST_PYTHON)/installed
-	@OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_TEST_TEMPLATES='$(abspath $(TEMPLATES))' \
+	@mkdir -p '$(PROMPTS)' '$(SCREENSHOTS)'
+	@OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_TEMPLATES='$(abspath $(TEMPLATES))' \
 	  COMFYUME_TEST_PYTHON=$(TEST_PYTHON)/bin/python COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' \
-	  COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent sh deploy/check.sh real '^TestReal$(ONLY)'
+	  COMFYUME_PROMPTS='$(abspath $(PROMPTS))' COMFYUME_TEST_DEBIAN='$(abspath $(wildcard $(DEBIAN)))' ONLY='$(ONLY)' sh deploy/check.sh real
 	@echo "screenshots: $(SCREENSHOTS)"
 .PHONY: require-comfyui
 require-comfyui:
@@ -88,26 +87,47 @@ $(TEST_PYTHON)/installed: deploy/test/requirements.txt
 	@$(TEST_PYTHON)/bin/pip install --quiet --disable-pip-version-check --requirement $<
 	@touch $@
 
-# A participant's day and all that we ask of the page, with each of the frontends; `make test` has it with one, and short visits in the others.
+## make lint: Run the Go linters
+lint:
+	@sh deploy/check.sh lint
+
+## make lint-scripts: Run ESLint, tsc, ruff and mypy (needs Node.js and npm)
+.PHONY: lint-scripts
+lint-scripts:
+	@PYTHON='$(PYTHON)' sh deploy/check.sh lint-scripts
+
+## make dist: Build static binaries for three platforms, with checksums
+dist:
+	@VERSION='$(VERSION)' sh deploy/check.sh dist
+
+## make drill [DRILL_GIB=10]: Back up a workshop, wipe it, restore it and compare
+drill: all bin/versitygw
+	@DRILL_GIB=$(DRILL_GIB) COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(TEST) -count=1 -timeout 90m -run '^TestDrill$$' -v ./deploy/test/e2e | grep -E '^(drill|drill_in_place|--- FAIL|FAIL)'
+
+# A participant's day and all that we ask of the page, with each of the frontends; `make test-all` has it with one, and short visits in the others.
+## make browser-matrix: Play a participant's day in all three frontend versions
 browser-matrix: all browser-wheels
-	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^Test(Matrix|App|WhoWaits|Handout)' ./deploy/test/browser
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(TEST) -count=1 -timeout 30m -v -run '^Test(Matrix|App|WhoWaits|Handout)' ./deploy/test/browser
 
 # With SHORT=short each measurement only shows that it works.
 SHORT   ?=
 FIGURES := COMFYUME_BENCH=$(or $(SHORT),1) sh deploy/check.sh figures
+## make bench [SHORT=short]: Run every benchmark
 bench: all
-	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^[a-z0-9_]+ [a-z_0-9]+=' $(GO) test -count=1 -timeout 20m -run '^TestBench' -v ./deploy/test/e2e
-	@$(FIGURES) '^Benchmark' $(GO) test -run '^$$' -bench . -benchtime $(if $(SHORT),1x,1s) ./cluster/... ./roles/...
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^[a-z0-9_]+ [a-z_0-9]+=' $(TEST) -count=1 -timeout 20m -run '^TestBench' -v ./deploy/test/e2e
+	@$(FIGURES) '^Benchmark' $(TEST) -run '^$$' -bench . -benchtime $(if $(SHORT),1x,1s) ./cluster/... ./roles/...
 
 # The page of takes with 2,000 of them, in the browser.
 bench: bench-takes
+## make bench-takes: Measure the Takes page with 2,000 takes
 bench-takes: all browser-wheels
-	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(GO) test -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./deploy/test/browser
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(TEST) -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./deploy/test/browser
 
 # Large files between nodes: 2 GB over a test tailnet beside scp (SSHD=path if it is not /usr/sbin/sshd), and processes killed 20 times in 2 GB each.
 bench: bench-transfer
+## make bench-transfer: Measure a 2 GB transfer beside scp
 bench-transfer:
-	@$(FIGURES) '^(transfer|killed) ' $(GO) test -count=1 -timeout 40m -run '^(TestBenchTransfer|TestKilled)' -v ./cluster/copies
+	@$(FIGURES) '^(transfer|killed) ' $(TEST) -count=1 -timeout 40m -run '^(TestBenchTransfer|TestKilled)' -v ./cluster/copies
 
 # make chaos SEEDS=3 JOBS=200            jobs and faults, one line for each seed
 # make chaos BUG=all                     plants eight bugs, one after the other; each must be caught
@@ -122,11 +142,13 @@ PROFILE  ?= wan
 BUG      ?=
 SCENARIO ?=
 KEEP     ?= 0
+## make chaos [SEEDS=3] [JOBS=200] [BUG=all] [SCENARIO=NAME]: Inject faults into a workshop of six processes
 chaos: all
 	@$(BUILD) -o bin/chaos ./deploy/test/chaos
 	@$(if $(BUG),,COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent) bin/chaos -seeds=$(SEEDS) -seed=$(SEED) -jobs=$(JOBS) -minutes=$(MINUTES) -net=$(NET) -profile=$(PROFILE) -bug=$(BUG) -scenario=$(SCENARIO) -keep=$(KEEP)
 
 bench: bench-queue
+## make bench-queue: Measure the queue beside NATS JetStream, etcd and Redis
 bench-queue:
 	@mkdir -p bin $(CACHE)
 	@$(BUILD) -o bin/benchnode ./deploy/bench/benchnode
@@ -135,47 +157,53 @@ bench-queue:
 
 # The same package that the agent links, in virtual time. The check shares no code with it.
 TRACE ?=
+## make sim [TRACE=FILE] [SEED=1]: Simulate the queue's modes in virtual time
 sim:
 	@mkdir -p bin
 	@$(BUILD) -o bin/policysim ./cluster/policy/sim/policysim
 	@$(if $(TRACE),$(BUILD) -o bin/policycheck ./cluster/policy/sim/policycheck)
 	@$(if $(TRACE),bin/policysim -trace $(TRACE) -seed $(SEED) > $(TRACE).figures && cat $(TRACE).figures && bin/policycheck $(TRACE) $(TRACE).figures,bin/policysim)
 
+## make conformance COMFYUI_URL=URL: Compare the gateway's answers with a running ComfyUI's
 conformance: all
 	@test -n "$(COMFYUI_URL)" || { echo "name the ComfyUI: make conformance COMFYUI_URL=http://127.0.0.1:8188"; exit 2; }
-	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 20m -run '^(TestConformance|TestClients)' -v ./deploy/test/e2e
+	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(TEST) -count=1 -timeout 20m -run '^(TestConformance|TestClients)' -v ./deploy/test/e2e
 
 # A model travels to three real ComfyUIs on the CPU, which make the right pixels with it. COMFYUI_DIR has main.py and .venv.
+## make real-models COMFYUI_DIR=DIR: Download a model and render with it on real ComfyUIs
 real-models: all browser-wheels
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-models COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
-	@COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES) '^models ' $(GO) test -trimpath -count=1 -timeout 20m -p 1 -run 'InARealComfyUI$$' -v ./deploy/test/e2e ./deploy/test/browser
+	@COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES) '^models ' $(TEST) -count=1 -timeout 20m -p 1 -run 'InARealComfyUI$$' -v ./deploy/test/e2e ./deploy/test/browser
 
 # Rehearsal, packs and an update on real ComfyUIs. COMFYUI_DIR is a Git clone with a .venv that everybody may read.
+## make real-software COMFYUI_DIR=DIR: Rehearse, install node packs and update real ComfyUIs
 real-software: all
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-software COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
-	@$(REAL) '^(rehearsal|packs|update) ' $(GO) test -trimpath -count=1 -timeout 60m -parallel 1 -run '^Test(RehearsalNames|PacksAre|ComfyUIIs)' -v ./deploy/test/e2e
+	@$(REAL) '^(rehearsal|packs|update) ' $(TEST) -count=1 -timeout 60m -parallel 1 -run '^Test(RehearsalNames|PacksAre|ComfyUIIs)' -v ./deploy/test/e2e
 
 # As root: an invitation's script in a blank Debian, three times. COMFYUI_DIR is a clone with the tag v0.29.0.
-DEBIAN ?= $(CACHE)/debian
 REAL    = OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES)
+## make from-nothing COMFYUI_DIR=DIR: Turn a blank Debian into a GPU machine (as root)
 from-nothing: all $(DEBIAN)
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make from-nothing COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
-	@COMFYUME_TEST_DEBIAN=$(DEBIAN) $(REAL) '^from_nothing ' $(GO) test -trimpath -count=1 -timeout 60m -run '^TestFromNothing$$' -v ./deploy/test/e2e
+	@COMFYUME_TEST_DEBIAN=$(DEBIAN) $(REAL) '^from_nothing ' $(TEST) -count=1 -timeout 60m -run '^TestFromNothing$$' -v ./deploy/test/e2e
 $(DEBIAN):
 	@mkdir -p $(CACHE) && debootstrap --variant=minbase --include=ca-certificates bookworm $@.new >/dev/null && mv $@.new $@
 
+## make image: Build the two container images and run a job in each
 image: wheels
 	@VERSION='$(VERSION)' DEBIAN='$(DEBIAN)' COMFYUI_DIR='$(COMFYUI_DIR)' bash deploy/image.sh
 
 # Work that is carried home opens in another ComfyUI, with its own page: HOME_DIR is its folder (--base-directory).
+## make take-home COMFYUI_URL=URL HOME_URL=URL HOME_DIR=DIR: Reproduce exported work in a plain ComfyUI
 take-home: all browser-wheels
 	@test -n "$(COMFYUI_URL)" -a -n "$(HOME_URL)" -a -n "$(HOME_DIR)" || { echo "name both, and the second one's folder: make take-home COMFYUI_URL=http://127.0.0.1:8188 HOME_URL=http://127.0.0.1:8189 HOME_DIR=/home/me/ComfyUI"; exit 2; }
-	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_HOME_URL=$(HOME_URL) COMFYUME_HOME_DIR=$(HOME_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 30m -v -run '^TestWorkOpensAtHome$$' ./deploy/test/browser | grep -E '^(home|--- FAIL|FAIL| +home_test)'
+	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_HOME_URL=$(HOME_URL) COMFYUME_HOME_DIR=$(HOME_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(TEST) -count=1 -timeout 30m -v -run '^TestWorkOpensAtHome$$' ./deploy/test/browser | grep -E '^(home|--- FAIL|FAIL| +home_test)'
 
 # Its own page makes prompts of its official templates, which takes ten minutes and is done once. Where the models lie that they
 # name (empty files do) most are accepted, and more can be told apart. Nothing runs: use a ComfyUI that nobody works with.
-PROMPTS ?= $(CACHE)/prompts
-VERDICTS = @COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_PROMPTS=$(PROMPTS) CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout 60m -v
+VERDICTS = @COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_PROMPTS=$(PROMPTS) CGO_ENABLED=0 $(TEST) -count=1 -timeout 60m -v
+## make verdicts COMFYUI_URL=URL: Compare workflow validation with a running ComfyUI's
 verdicts: $(PROMPTS)
 	$(VERDICTS) -run '^TestConformance$$' ./roles/comfy/validation ./roles/comfy/saved
 $(PROMPTS):
@@ -183,20 +211,11 @@ $(PROMPTS):
 	@mkdir -p $@
 	$(VERDICTS) -run '^TestTemplatesBecomePrompts$$' ./deploy/test/browser || { rm -r $@; exit 1; }
 
-# A participant attacks for ten minutes, in every way that deploy/guide/limits.md has a bound for; `make test` has a short form.
+# A participant attacks for ten minutes, in every way that deploy/guide/limits.md has a bound for; `make test-all` has a short form.
+## make attack [MINUTES=10]: Push every per-participant limit of a local agent
 attack: all
-	@COMFYUME_ATTACK_MINUTES=$(MINUTES) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(GO) test -count=1 -timeout 90m -run '^TestAttack$$' -v ./deploy/test/e2e | grep -E '^(attack|--- FAIL|FAIL)'
+	@COMFYUME_ATTACK_MINUTES=$(MINUTES) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(TEST) -count=1 -timeout 90m -run '^TestAttack$$' -v ./deploy/test/e2e | grep -E '^(attack|--- FAIL|FAIL)'
 
-lint:
-	@sh deploy/check.sh lint
-
-# ESLint, tsc, ruff and mypy, for the files that deploy/lint/exempt.txt does not list. Needs Node.js and npm.
-.PHONY: lint-scripts
-lint-scripts:
-	@PYTHON='$(PYTHON)' sh deploy/check.sh lint-scripts
-
-dist:
-	@VERSION='$(VERSION)' sh deploy/check.sh dist
-
+## make clean: Delete everything that was built or downloaded
 clean:
 	@rm -rf bin dist .cache

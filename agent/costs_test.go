@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // verdaAPI has one spot machine, and answers as Verda's SDK expects.
@@ -35,6 +36,7 @@ func (v verdaAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 // Verda's API, a machine's own flag and the instructor each name a price. The leader dies, a machine restarts and
 // claims another price, one leaves, one dies, and all nodes that hold the table restart.
 func TestCostsOfThreeProviders(t *testing.T) {
+	race.SkipSlow(t)
 	defer func(was http.RoundTripper) { http.DefaultTransport = was }(http.DefaultTransport)
 	inVirtualTime(t, func(s *shop) {
 		http.DefaultTransport = verdaAPI{time.Now()}

@@ -174,6 +174,8 @@ func arrows() map[string][]string {
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},
 		"cluster/policy/sim/policycheck": {},
 		"deploy/test/browser":            {"deploy/test/e2e"},
+		"deploy/test/race":               {},
+		"deploy/test/smoke":              {},
 		"deploy/test/e2e":                {},
 		"deploy/bench/benchnode":         {"roles/queue", "cluster/...", "cluster"},
 		"deploy/test/chaos/liar":         all(role, []string{"cluster/state", "cluster/tailnet"}),

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/upkeep"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // TestBackupOfAnEmptyDiskDeletesEverything: what may be deleted is asked of the whole
@@ -59,6 +60,7 @@ func TestBackupOfAnEmptyDiskDeletesEverything(t *testing.T) { // predecessor 48
 
 // TestDamagedFileComesBackFromTheOtherMachine: read again, set aside, fetched.
 func TestDamagedFileComesBackFromTheOtherMachine(t *testing.T) { // predecessor 44
+	race.SkipSlow(t)
 	inVirtualTime(t, func(s *shop) {
 		s.start("a", "queue,gateway")
 		s.start("b", "gateway")

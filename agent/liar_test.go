@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/deploy/test/chaos/liar"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // secret stands in everything that is nobody's business on a rented machine.
@@ -360,6 +361,7 @@ func (c *class) judge() (lost int) {
 // Whatever a machine that only runs jobs says, asks and answers: only jobs that it has
 // itself may suffer.
 func TestLyingNode(t *testing.T) {
+	race.SkipSlow(t)
 	inVirtualTime(t, func(s *shop) {
 		c := s.begin()
 		defer func() { _ = c.liar.Net.Close() }()

@@ -30,6 +30,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/gateway"
 )
 
@@ -109,6 +110,7 @@ func TestVotesAreOneOrThree(t *testing.T) {
 // A worker on a machine that only runs jobs does its job however often the
 // leader dies meanwhile, once.
 func TestJobOutlivesTheDeathOfLeaders(t *testing.T) {
+	race.SkipSlow(t)
 	inVirtualTime(t, func(s *shop) {
 		for _, name := range []string{"a", "b", "c"} {
 			s.start(name, "queue,gateway")

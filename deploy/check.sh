@@ -1,16 +1,19 @@
 #!/bin/sh
-# What `make test`, `make lint`, `make dist` and the gate run, one line per
-# stage: "ok NAME SECONDS" or "FAIL NAME" with the output of what failed.
+# The stages of `make test`, `make test-all`, `make test-real`, `make lint` and `make dist`. Each
+# prints "ok NAME SECONDS", or "FAIL NAME" with the output of what failed.
+# deploy/guide/testing.md says which package or build tag belongs to which stage.
 set -u
 cd "$(dirname "$0")/.." || exit 1
 CACHE=$PWD/.cache
 mkdir -p "$CACHE"
 failed=0
 passed=0
+: >"$CACHE/times"
 
 # As the binary is built, so that what it is made of is compiled once for everything; only
 # the race detector needs a second time. Tests that build something inherit it.
 export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath -tags=nodynamic"
+export COMFYUME_AGENT_BIN="$PWD/bin/comfyume-agent"
 
 # count_cpu sets cpu to the seconds of processors that all stages have taken. One that takes far
 # less than twice its time waits more than it works.
@@ -28,9 +31,10 @@ stage() { # NAME COMMAND...
 	if "$@" >"$CACHE/stage.log" 2>&1; then
 		passed=$((passed + 1))
 		count_cpu
-		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$(grep -hE '^(kill9|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|notify|cost|class|facts|footage|export|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
+		tests=$(grep -c '^--- PASS' "$CACHE/stage.log" | sed '/^0$/d; s/^/ tests=/')
+		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$tests$(grep -hE '^(kill9|compat|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|notify|cost|class|facts|footage|export|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
 		# What did not run is not counted as having passed: it is named.
-		grep -h -B1 -e '^ *--- SKIP' "$CACHE/stage.log" | sed -n 's/^ *[a-z_]*_test\.go:[0-9]*: /     not run: /p'
+		skip_reasons "$CACHE/stage.log" | sort | uniq -c | sed 's/^ *\([0-9]*\) /     not run (\1): /'
 		sed -n 's/^  note: \(.*left out: .*\)/     not run: \1/p' "$CACHE/stage.log"
 	else
 		failed=$((failed + 1))
@@ -41,19 +45,27 @@ stage() { # NAME COMMAND...
 	grep -hE '^--- (PASS|FAIL): ' "$CACHE/stage.log" >>"$CACHE/times"
 }
 
+# skip_reasons prints the last message of each skipped test and subtest.
+skip_reasons() { # LOG
+	awk '/^=== (RUN|CONT|NAME) / { test = $3 }
+		sub(/^ +[a-z0-9_]+\.go:[0-9]+: /, "") { message[test] = $0 }
+		/^ *--- SKIP: / { print ($3 in message) ? message[$3] : $3 }' "$1"
+}
+
 # reasons prints what the tests that failed said themselves, and how it ended. What nodes
 # under test logged is far longer, and stands in the file.
 reasons() { # LOG
 	grep -vE '^ *\{"time":|level=(DEBUG|INFO|WARN|ERROR)' "$1" | awk '
 		/^=== (RUN|CONT|NAME|PAUSE) / { at = $3; next }
 		/^ *--- FAIL: / { print; printf "%s", said[$3]; next }
-		/^(panic: |fatal error: |WARNING: DATA RACE|FAIL|.*found: )/ { print }
+		/^(panic: |signal: |fatal error: |WARNING: DATA RACE|FAIL|.*found: )/ { print }
 		{ if (length(said[at]) < 4000) said[at] = said[at] $0 "\n" }' | head -n 100
 	grep -vE '^ *\{"time":|^=== |^ *--- (PASS|SKIP)' "$1" | tail -n 40
 	echo "     all of it: $1"
 }
 
 slowest() {
+	[ -s "$CACHE/times" ] || return 0
 	echo "the slowest tests:"
 	sed -E 's/^--- [A-Z]+: ([^ ]+) \(([0-9.]+)s\)/\2 \1/' "$CACHE/times" | sort -rn | head -n 10 | sed 's/^/     /; s/ \([A-Z]\)/ s  \1/'
 }
@@ -79,66 +91,56 @@ lint() {
 	(cd deploy/lint && go build -buildvcs=false -o "$CACHE/lint/" . mvdan.cc/gofumpt) || return 1
 	bad=$("$CACHE/lint/gofumpt" -l agent cluster roles ui deploy)
 	[ -z "$bad" ] || { echo "gofumpt -w would change: $bad"; return 1; }
-	go vet -vettool="$CACHE/lint/lint" ./...
+	go vet -tags nodynamic,e2e,browser,compat,emulated,real -vettool="$CACHE/lint/lint" ./...
 }
 
-# The race detector needs a C compiler. It does not look into the arithmetic of bcrypt,
-# which has nothing to share: that took half of the gate, since every node hashes passwords.
-raced() { # ARGUMENTS of go test...
-	if command -v cc >/dev/null 2>&1 || command -v gcc >/dev/null 2>&1; then
-		CGO_ENABLED=1 go test -race -gcflags=golang.org/x/crypto/blowfish=-race=false "$@"
-	else
-		echo "  note: the race detector is left out: there is no C compiler"
-		go test "$@"
-	fi
+# go_test leaves vet to the lint stage and strips the test binaries, which then link faster.
+go_test() { go test -vet=off -ldflags=-s -v "$@"; }
+
+# tagged_files lists the test files whose build constraint names a tag.
+tagged_files() { # TAG
+	find agent cluster deploy roles ui -name '*_test.go' -exec grep -lE "^//go:build (.* )?$1( |\$)" {} + | sort
 }
 
-# touched lists our packages: first what the last commit or the working tree changed and what
-# imports that, then the others. Go's cache passes over what neither changed nor failed.
-touched() {
-	changed=$(git diff --name-only HEAD~1 -- '*.go' 2>/dev/null | sed 's|/[^/]*$||' | sort -u | tr '\n' ' ')
-	go list -f '{{.ImportPath}} {{join .Imports " "}} {{join .TestImports " "}} {{join .XTestImports " "}}' ./... |
-		awk -v changed="$changed" -v module="$(go list -m)/" '
-			BEGIN { n = split(changed, dirs, " "); for (i = 1; i <= n; i++) is[module dirs[i]] = 1 }
-			{ for (i = 1; i <= NF; i++) if ($i in is) { print $1; next } rest = rest $1 "\n" }
-			END { printf "%s", rest }'
+# tagged_tests runs the tests of the files that have a build tag. They share packages and helpers
+# with other tests, which are compiled but not run.
+# shellcheck disable=SC2046
+tagged_tests() { # TAG FILTER ARGUMENTS of go test...
+	tag=$1
+	names=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(t .*/\1/p' $(tagged_files "$tag") | grep -e "$2" | sort -u | paste -sd '|' -)
+	[ -n "$names" ] || { echo "no test with the tag $tag has $2 in its name"; return 1; }
+	shift 2
+	go_test -tags "nodynamic,e2e,browser,$tag" -count=1 -run "^($names)\$" "$@" \
+		$(grep -lE "^func ($names)\(" $(tagged_files "$tag") | sed 's|^|./|; s|/[^/]*$||' | sort -u)
 }
 
-# shellcheck disable=SC2086
-tests() {
-	: >"$CACHE/times"
-	# The stage lint has looked at everything, and nobody debugs these binaries: sixty of
-	# them are made.
-	quick='-vet=off -ldflags=-s'
-	stage lint lint
-	# The whole-process and browser tests time out under the race detector's
-	# load on two cores; the agent binary they drive is built without it.
-	units=$(touched | grep -v -e /deploy/test/e2e -e /deploy/test/browser -e /agent/comfyume-agent -e /policy/sim$ -e /gateway/frontend$)
-	# What moves much data, or plays out many minutes of a workshop that others play out
-	# too, runs without the race detector: with it that takes a third of the gate.
-	slow_with_races="
-		TestSources TestKilled(Receiver|Holder|Sender) TestSendingGoesOn TestBenchTransfer TestFlippedByteIsFound
-		TestWhatIsHereIsReadAgain TestDamagedFileComesBackFromTheOtherMachine TestTruncatedTransferGoesOn TestFalseList TestListOfChunks
-		TestPartialBlobsExpire TestLargeUploadGoesOnWhereItBroke TestTakesAreSmall TestDescriptionsAreBounded TestTooMuchForPagesIsLeftOut
-		TestReaderThatNeedsTooMuchIsEnded TestPicturesFromWebPages TestPreviews TestNoClassReachesANeighboursFiles
-		TestWhoHasTheRightPasswordGetsIn TestManyNamesDoNotMakeGuessesForgotten TestLyingNode TestJobOutlivesTheDeathOfLeaders
-		TestQuietChangesNothing TestCostsOfThreeProviders"
-	alone="^($(echo $slow_with_races | tr ' ' '|'))\$"
-	isolation='^TestNobodyReachesAnothersThings$' # in a stage of its own, with more requests
-	# Most tests wait more than they work: three packages keep two cores busy.
-	stage unit-and-system-tests raced $quick -v -p 3 -timeout 15m -skip "$alone|$isolation" $units
-	stage one-thing-after-the-other go test $quick -timeout 5m ./cluster/policy/sim ./roles/gateway/frontend
-	# Measurements only show that they work: their figures count when nothing else runs.
-	short='env COMFYUME_BENCH=short'
-	stage large-files-and-lies $short go test $quick -count=1 -timeout 10m -v -run "$alone" ./agent ./cluster/blob ./cluster/consensus ./cluster/copies ./cluster/takes ./roles/backup \
-		./roles/comfy/inventory ./roles/gateway ./roles/gateway/signin ./roles/gpu ./roles/picture
-	stage isolation env COMFYUME_STORM=10000 go test $quick -count=1 -timeout 5m -v -run "$isolation" ./roles/gateway
-	export COMFYUME_AGENT_BIN="$PWD/bin/comfyume-agent"
-	stage whole-process-tests $short go test $quick -count=1 -p 2 -parallel 3 -timeout 15m -skip '^TestBenchSignInFlood$' -v ./deploy/test/e2e ./agent/comfyume-agent/...
-	stage browser-tests $short go test $quick -short -count=1 -timeout 25m -v ./deploy/test/browser
-	stage fuzz fuzz
-	stage chaos chaos
-	slowest
+# unit_packages is every package that has tests without a build tag, except the smoke test.
+unit_packages() {
+	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v /deploy/test/smoke$
+}
+
+# Most tests wait more than they compute, so three packages at once keep two cores busy. With
+# COMFYUME_BENCH=short a measurement only shows that it works.
+# shellcheck disable=SC2046
+unit() {
+	(export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 15m $(unit_packages))
+}
+
+# The race detector skips bcrypt's arithmetic, which shares nothing and would double the time, the
+# single-threaded simulator, and the package that compresses the frontend.
+# shellcheck disable=SC2046
+race() {
+	command -v cc >/dev/null 2>&1 || { echo "the race detector needs a C compiler"; return 1; }
+	(export CGO_ENABLED=1 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -p 3 -timeout 15m \
+		$(unit_packages | grep -v -e /policy/sim$ -e /gateway/frontend$))
+}
+
+whole_processes() {
+	(export COMFYUME_BENCH=short && tagged_tests e2e Test -short -p 2 -parallel 4 -timeout 15m)
+}
+
+browsers() {
+	(export COMFYUME_BENCH=short CI=true && tagged_tests browser Test -short -timeout 25m)
 }
 
 # What strangers' bytes meet first gets thousands of inputs, made of the known attacks.
@@ -165,69 +167,70 @@ chaos() {
 		timeout 300 bin/chaos -bug=lost-dedupe
 }
 
-# real runs the tests that need a real ComfyUI, one at a time. CI=true makes a missing browser a
-# failure, and a test that skips fails the stage.
-real() { # PATTERN
-	: >"$CACHE/times"
-	stage real-comfyui without_skips env CI=true go test -vet=off -ldflags=-s -count=1 -p 1 -parallel 1 -timeout 60m -v -run "$1" ./deploy/test/e2e ./deploy/test/browser
-	slowest
+# arm64 checks that the server's binary is static, and renders one image with it under an emulator.
+arm64() {
+	qemu=$(command -v qemu-aarch64-static || command -v qemu-aarch64) || { echo "qemu-user is not installed: apt-get install qemu-user-static"; return 1; }
+	binary=$CACHE/comfyume-agent-linux-arm64
+	GOOS=linux GOARCH=arm64 go build -ldflags '-s -w' -o "$binary" ./agent/comfyume-agent || return 1
+	for f in "$binary" "$COMFYUME_AGENT_BIN"; do
+		file "$f" | grep -q 'statically linked' || { file "$f"; return 1; }
+	done
+	"$qemu" "$binary" version || return 1
+	(export COMFYUME_EMULATOR="$qemu" COMFYUME_EMULATED_BIN="$binary" && tagged_tests emulated Test -timeout 10m)
 }
 
-without_skips() { # COMMAND...
-	"$@" >"$CACHE/real.log" 2>&1
+# real runs the tests that need a real ComfyUI, one at a time. CI=true makes a missing browser a
+# failure. A test that skips fails the stage, unless its reason begins with "optional:".
+real() { # FILTER
+	(export CI=true && tagged_tests real "$1" -p 1 -parallel 1 -timeout 90m) >"$CACHE/real.log" 2>&1
 	status=$?
 	cat "$CACHE/real.log"
-	[ "$status" -eq 0 ] && grep -q '^--- PASS' "$CACHE/real.log" && ! grep -q '^ *--- SKIP' "$CACHE/real.log"
+	skip_reasons "$CACHE/real.log" | grep -v '^optional: ' | sed 's/^/FAIL, because a test was skipped: /' | grep . && return 1
+	[ "$status" -eq 0 ] && grep -q '^--- PASS' "$CACHE/real.log"
 }
 
-dist_build() {
+dist() {
 	rm -rf dist && mkdir -p dist || return 1
 	for target in linux/amd64 linux/arm64 darwin/arm64; do
 		out=dist/comfyume-agent-$(echo "$target" | tr / -)
 		GOOS=${target%/*} GOARCH=${target#*/} go build -ldflags "-s -w -X main.version=${VERSION:-unknown}" -o "$out" ./agent/comfyume-agent || return 1
+		echo "dist $out bytes=$(wc -c <"$out")"
 	done
 	# What participants on Windows need of it, by itself.
 	GOOS=windows GOARCH=amd64 go build -ldflags '-s -w' -o dist/comfyume-connect-windows-amd64.exe ./agent/comfyume-agent/local/comfyume-connect || return 1
 	(cd dist && sha256sum comfyume-* >sha256sums && sha256sum -c sha256sums)
 }
 
-dist_static() {
-	command -v file >/dev/null 2>&1 || { echo "file is not installed: apt-get install file"; return 1; }
-	for f in dist/comfyume-agent-linux-*; do
-		file "$f" | grep -q 'statically linked' || { file "$f"; return 1; }
-		echo "dist $f bytes=$(wc -c <"$f")"
-	done
+run_stage() { # NAME
+	case $1 in
+	unit | lint | race | fuzz | chaos | dist) stage "$1" "$1" ;;
+	smoke) stage smoke go_test -count=1 ./deploy/test/smoke ;;
+	lint-scripts) stage lint-scripts sh deploy/lint/scripts.sh ;;
+	e2e) stage e2e whole_processes ;;
+	browser) stage browser browsers ;;
+	compat) stage compat tagged_tests compat Test -timeout 30m ;;
+	real) stage real real "${ONLY:-Test}" ;;
+	arm64)
+		if [ "$(uname -s)/$(uname -m)" = Linux/x86_64 ]; then
+			stage arm64 arm64
+		else
+			echo "     not run: arm64, which emulates the server's processor on x86 Linux"
+		fi
+		;;
+	*)
+		echo "unknown stage: $1" >&2
+		exit 2
+		;;
+	esac
 }
 
-dist_arm64() {
-	qemu=$(command -v qemu-aarch64-static || command -v qemu-aarch64) || { echo "qemu-user is not installed: apt-get install qemu-user-static"; return 1; }
-	"$qemu" dist/comfyume-agent-linux-arm64 version || return 1
-	COMFYUME_EMULATOR=$qemu COMFYUME_EMULATED_BIN=$PWD/dist/comfyume-agent-linux-arm64 go test -count=1 -timeout 10m -run '^TestEmulated' -v ./deploy/test/e2e
-}
-
-dist() {
-	stage build dist_build
-	stage static dist_static
-	if [ "$(uname -s)/$(uname -m)" = Linux/x86_64 ]; then
-		stage arm64-runs-a-job dist_arm64
-	fi
-}
-
-case ${1:-} in
-test) tests ;;
-real) real "$2" ;;
-lint) stage lint lint ;;
-lint-scripts) stage lint-scripts sh deploy/lint/scripts.sh ;;
-dist) dist ;;
-figures)
+if [ "${1:-}" = figures ]; then
 	shift
 	figures "$@"
 	exit
-	;;
-*)
-	echo "usage: $0 test|real PATTERN|lint|lint-scripts|dist" >&2
-	exit 2
-	;;
-esac
+fi
+[ $# -gt 0 ] || { echo "usage: $0 STAGE... | figures PATTERN COMMAND..." >&2; exit 2; }
+for wanted; do run_stage "$wanted"; done
+slowest
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

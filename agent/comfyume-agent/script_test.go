@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main
 
 import (
@@ -72,7 +74,7 @@ func setup(e *testscript.Env) error {
 // path into $NEWER.
 func newer(ts *testscript.TestScript, _ bool, _ []string) {
 	bin := filepath.Join(ts.Getenv("WORK"), "comfyume-newer")
-	cmd := exec.Command("go", "build", "-tags", "comfyume_nextlevel", "-ldflags", "-X main.version=9.9-next", "-o", bin, ".") //nolint:gosec // our own package
+	cmd := exec.Command("go", "build", "-tags", "nodynamic,comfyume_nextlevel", "-ldflags", "-s -w -X main.version=9.9-next", "-o", bin, ".") //nolint:gosec // our own package
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	out, err := cmd.CombinedOutput()
 	if err != nil {

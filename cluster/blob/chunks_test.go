@@ -10,9 +10,11 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/blob/blobtest"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 func TestListOfChunks(t *testing.T) {
+	race.SkipSlow(t)
 	root := t.TempDir()
 	d := openDir(t, root, roomy)
 	raw, ref, want := blobtest.Large(1, 80*mib+5)

@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/blob/blobtest"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // dice are rolled the same way again with the seed that is printed.
@@ -63,6 +64,7 @@ func closed(t *testing.T, p *blob.Partial) {
 // TestFlippedByteIsFound offers a hundred sources that each flip one bit of one
 // chunk, and then the right one: nothing wrong stays, and the file gets its name.
 func TestFlippedByteIsFound(t *testing.T) {
+	race.SkipSlow(t)
 	roll := dice(t)
 	root := t.TempDir()
 	d := openDir(t, root, roomy)
@@ -100,6 +102,7 @@ func TestFlippedByteIsFound(t *testing.T) {
 // TestTruncatedTransferGoesOn breaks one off at random bytes; the store is opened
 // anew after each.
 func TestTruncatedTransferGoesOn(t *testing.T) {
+	race.SkipSlow(t)
 	roll := dice(t)
 	root := t.TempDir()
 	raw, ref, list := blobtest.Large(3, 70*mib)
@@ -138,6 +141,7 @@ func TestTruncatedTransferGoesOn(t *testing.T) {
 // TestWhatIsHereIsReadAgain spoils a partial file between two runs, in a whole
 // chunk, in the last one, and by more bytes than there are.
 func TestWhatIsHereIsReadAgain(t *testing.T) {
+	race.SkipSlow(t)
 	raw, ref, list := blobtest.Large(4, 70*mib)
 	for _, c := range []struct {
 		what string
@@ -188,6 +192,7 @@ func TestWhatIsHereIsReadAgain(t *testing.T) {
 // TestFalseList: all chunks are what the list says and the file is not. What
 // another list agrees with stays.
 func TestFalseList(t *testing.T) {
+	race.SkipSlow(t)
 	d := openDir(t, t.TempDir(), roomy)
 	raw, ref, list := blobtest.Large(5, 70*mib)
 	wrong := slices.Clone(raw)
@@ -295,6 +300,7 @@ func TestVolumeThatIsFull(t *testing.T) {
 // TestPartialBlobsExpire: after a week nobody comes back for them, and what came
 // otherwise needs no part.
 func TestPartialBlobsExpire(t *testing.T) {
+	race.SkipSlow(t)
 	root := t.TempDir()
 	d := openDir(t, root, roomy)
 	var raws [][]byte

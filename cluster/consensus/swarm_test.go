@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // wires joins logs by pipes, and can cut them.
@@ -542,6 +543,7 @@ func TestDivergedReplicaFetchesTheTable(t *testing.T) {
 
 // Ten minutes of quiet change nothing: no election comes out of nowhere.
 func TestQuietChangesNothing(t *testing.T) {
+	race.SkipSlow(t)
 	bubble(t, func(t *testing.T) {
 		s := gather(t, 3, nil)
 		defer s.end()

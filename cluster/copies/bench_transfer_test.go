@@ -26,6 +26,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 	"github.com/ahelme/comfyume/cluster/tailnet/controltest"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // What a helper on a tailnet is told beside the rest. Its address is the holder's.
@@ -105,6 +106,7 @@ func join(ln net.Listener, dial func() (net.Conn, error)) {
 // loopback, and through the same tailnet. $SSHD names the server if it is not in
 // its usual place; without one scp's figures are "na".
 func TestBenchTransfer(t *testing.T) {
+	race.SkipSlow(t)
 	if os.Getenv("COMFYUME_BENCH") == "" {
 		t.Skip("a measurement, not a test: `make bench` runs it")
 	}

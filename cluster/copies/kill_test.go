@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // metered counts what goes into connections: what their other end did not live to
@@ -217,6 +218,7 @@ func (d *deadly) serve(s *blob.Dir) string {
 
 // TestKilledReceiver kills a real process that fetches a large file.
 func TestKilledReceiver(t *testing.T) {
+	race.SkipSlow(t)
 	d := newDeadly(t, 101)
 	s, _ := d.source()
 	addr := d.serve(s)
@@ -226,6 +228,7 @@ func TestKilledReceiver(t *testing.T) {
 
 // TestKilledHolder kills a real process that a large result is sent to.
 func TestKilledHolder(t *testing.T) {
+	race.SkipSlow(t)
 	d := newDeadly(t, 102)
 	s, _ := d.source()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -264,6 +267,7 @@ func TestKilledHolder(t *testing.T) {
 // TestKilledSender kills a real process that sends a large result; what it has
 // sent is counted on its way.
 func TestKilledSender(t *testing.T) {
+	race.SkipSlow(t)
 	d := newDeadly(t, 103)
 	_, path := d.source()
 	holder, err := blob.OpenDir(blob.DirConfig{Path: d.store, Logger: slog.New(slog.DiscardHandler)})

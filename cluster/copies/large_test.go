@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/blob/blobtest"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // harmed is what a source does, and what may come of it.
@@ -63,6 +64,7 @@ func harms(raw []byte, list blob.Chunks, byteAt int64) []harmed {
 // TestSources is the conformance suite of fetching: each harm alone, then with a
 // good source behind it.
 func TestSources(t *testing.T) {
+	race.SkipSlow(t)
 	const seed = 13
 	roll := rand.New(rand.NewPCG(seed, 1))
 	raw, ref, list := blobtest.Large(1, 66*mib+5)

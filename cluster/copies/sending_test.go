@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob/blobtest"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // hears lets a holder hear so much of an upload, and then harms it.
@@ -49,6 +50,7 @@ func (d *deaf) Read(p []byte) (int, error) {
 // TestSendingGoesOn: a result goes to the holder that has a part of it from where
 // that part ends, after a break and after a new start of either side.
 func TestSendingGoesOn(t *testing.T) {
+	race.SkipSlow(t)
 	const seed = 14
 	roll := rand.New(rand.NewPCG(seed, 1))
 	raw, ref, list := blobtest.Large(5, 100*mib)

@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // studio is people's jobs and files, as the machine changes them.
@@ -146,6 +147,7 @@ func TestFilesWithoutAJobAreTakes(t *testing.T) {
 
 // TestTakesAreSmall: 20 people with 2,000 takes each fit beside everything else on a small server.
 func TestTakesAreSmall(t *testing.T) {
+	race.SkipSlow(t)
 	const people, each, most = 20, 2000, 30 << 20
 	s := newStudio()
 	for k := range each {

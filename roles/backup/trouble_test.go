@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/backup"
 	"github.com/ahelme/comfyume/roles/backup/s3test"
 )
@@ -107,6 +108,7 @@ func wired(t *testing.T) (place, *wire) {
 // A large upload that breaks goes on where it was: what is there is not sent again,
 // nothing is there under its name before all of it is, and what is there then is right.
 func TestLargeUploadGoesOnWhereItBroke(t *testing.T) {
+	race.SkipSlow(t)
 	const size = 4*part + 12345
 	p, w := wired(t)
 	s := newShop(t)

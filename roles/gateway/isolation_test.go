@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // class says to whom a route answers what.
@@ -464,6 +465,7 @@ func storms() int64 {
 // changes what is another's, nor learns whether it exists, and the owners have
 // all of theirs all the while.
 func TestNobodyReachesAnothersThings(t *testing.T) {
+	race.SkipSlow(t)
 	c := newCourt(t)
 	pages := map[cluster.User]*page{}
 	for _, u := range []cluster.User{ann, bob, cat} {

@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob/blobtest"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 type stored struct{ Name, Subfolder, Type string }
@@ -266,6 +267,7 @@ func TestMaskKeepsWhatItCovers(t *testing.T) {
 
 // A preview is a lighter picture, or the picture itself.
 func TestPreviews(t *testing.T) {
+	race.SkipSlow(t)
 	w := open(t, options{visited: true})
 	img := image.NewNRGBA(image.Rect(0, 0, 600, 400))
 	copy(img.Pix, blobtest.Noise(1, len(img.Pix))) // which PNG cannot make small

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/google/go-cmp/cmp"
 )
@@ -119,6 +120,7 @@ func ways(class, input string, value any) []string {
 // inputs: a neighbour's file or folder is refused before it has a place in the
 // queue, however it is spelled and whatever way it takes.
 func TestNoClassReachesANeighboursFiles(t *testing.T) {
+	race.SkipSlow(t)
 	inputs := fileInputs(t)
 	caps := abilities()
 	caps.ObjectInfo = describe(inputs)

@@ -193,31 +193,6 @@ func TestOwnWorkflows(t *testing.T) {
 	}
 }
 
-// The workshop's own five, when their folder is given.
-func TestWorkshopTemplates(t *testing.T) {
-	dir := os.Getenv("COMFYUME_TEMPLATES")
-	if dir == "" {
-		t.Log("COMFYUME_TEMPLATES names no folder: the workshop's templates were not looked at, and this does not count")
-		return
-	}
-	found, err := filepath.Glob(filepath.Join(dir, "*.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := open(t, options{templates: dir})
-	list := w.gw.Templates()
-	if len(list) != len(found) || len(list) == 0 {
-		t.Fatalf("%d templates of %d files", len(list), len(found))
-	}
-	for _, s := range list {
-		t.Logf("%s: models %v, classes %v", s.Name, s.Models, s.Classes)
-		if s.Empty == (len(s.Models) > 0 && len(s.Classes) > 0) {
-			t.Errorf("%s: %+v", s.Name, s)
-		}
-	}
-	w.get(ann, "/user001/").want(t, 302)
-}
-
 // A page that is open has a template in its lists as soon as it is in the folder.
 func TestNewTemplateIsInOpenLists(t *testing.T) {
 	dir := folder(t, map[string]string{"broken.json": `{`, "fine.json": first()["fine.json"]}) // which keeps nobody out

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/google/go-cmp/cmp"
 )
@@ -98,6 +99,7 @@ func TestUpdatedPackIsReadAgain(t *testing.T) {
 // A ComfyUI whose custom nodes bring more for pages than anybody would read runs jobs
 // all the same: its nodes and models are described.
 func TestTooMuchForPagesIsLeftOut(t *testing.T) {
+	race.SkipSlow(t)
 	s := newScripted(t)
 	noise := rand.NewChaCha8([32]byte{1})
 	s.files = map[string]string{"/extensions": `["/extensions/a/1.js","/extensions/a/2.js","/extensions/a/3.js","/extensions/a/4.js"]`}

@@ -7,12 +7,14 @@ import (
 	"os"
 	"testing"
 
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/picture"
 )
 
 // TestPicturesFromWebPages: an AVIF opened in the mask editor as nothing. Half of each is red and
 // half blue; one is half transparent below.
 func TestPicturesFromWebPages(t *testing.T) {
+	race.SkipSlow(t)
 	for name, low := range map[string]uint8{"web.avif": 255, "web-with-holes.avif": 128} {
 		raw, err := os.ReadFile("testdata/" + name)
 		if err != nil {

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/picture"
 	"github.com/hhrutter/tiff"
 )
@@ -104,6 +105,7 @@ func TestFewBytesThatStandForMuch(t *testing.T) {
 // TestReaderThatNeedsTooMuchIsEnded: a header can be honest, and the picture still
 // take more memory than there is. The process that reads it ends, this one does not.
 func TestReaderThatNeedsTooMuchIsEnded(t *testing.T) {
+	race.SkipSlow(t)
 	r := picture.Small(64 << 20)
 	deep := manyScans(1, 3000, 3000, 3) // 12 bytes a pixel until its end
 	if err := picture.Check(bytes.NewReader(deep)); err != nil {

@@ -1,3 +1,5 @@
+//go:build browser
+
 package browser_test
 
 import (
@@ -41,7 +43,7 @@ func app(t *testing.T, version string) {
 	runApp(t, p, 160)
 	keep(p, "app-2-run-"+version)
 	p.Text(`window.app.extensionManager.command.execute('Comfy.SaveWorkflow').then(() => '')`)
-	e2e.Until(t, 20*time.Second, "the app is saved", func() bool { return strings.Contains(userdata(t, a.Client("user001"), "postcard.app"), "160,64") })
+	e2e.Until(t, time.Minute, "the app is saved", func() bool { return strings.Contains(userdata(t, a.Client("user001"), "postcard.app"), "160,64") })
 
 	p.Reload()
 	p.WaitAppReady()

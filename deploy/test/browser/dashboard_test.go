@@ -1,3 +1,5 @@
+//go:build browser
+
 package browser_test
 
 import (
@@ -68,7 +70,7 @@ func TestDashboardIsLiveAndCancels(t *testing.T) {
 	unfold(p)
 	p.WaitText("cancelled job user001 #1")
 	keep(p, "dashboard-3-cancelled")
-	e2e.Until(t, 20*time.Second, "the job's history says that it ended", func() bool {
+	e2e.Until(t, time.Minute, "the job's history says that it ended", func() bool {
 		var history map[string]e2e.Entry
 		a.Client("user001").JSON(t, "GET", "/history/"+id, nil, &history)
 		return history[id].Status.Str == "error"

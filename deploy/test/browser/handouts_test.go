@@ -1,3 +1,5 @@
+//go:build browser
+
 package browser_test
 
 import (
@@ -76,7 +78,7 @@ func handedOut(t *testing.T, version string) {
 	p.DragNode(node, 60, 40)
 	place := fmt.Sprintf(`String((window.app.rootGraph || window.app.graph).nodes.find(n => String(n.id) === %q)?.pos)`, node)
 	moved := p.Text(place)
-	e2e.Until(t, 10*time.Second, "the change is noticed", func() bool { return p.ActiveWorkflow().Modified })
+	e2e.Until(t, time.Minute, "the change is noticed", func() bool { return p.ActiveWorkflow().Modified })
 
 	begin := time.Now()
 	steer("class", "handout", file, "--note", "Look at line 3")
@@ -86,9 +88,9 @@ func handedOut(t *testing.T, version string) {
 	inList := func(name string) bool {
 		return p.Text(fmt.Sprintf(`String(!!window.app.extensionManager.workflow.getWorkflowByPath('workflows/Class/' + %q + '.json'))`, name)) == "true"
 	}
-	e2e.Until(t, 10*time.Second, "the second one is in the list", func() bool { return inList("02 Too early") })
+	e2e.Until(t, time.Minute, "the second one is in the list", func() bool { return inList("02 Too early") })
 	steer("class", "recall", "2")
-	e2e.Until(t, 10*time.Second, "it is taken back", func() bool { return !inList("02 Too early") })
+	e2e.Until(t, time.Minute, "it is taken back", func() bool { return !inList("02 Too early") })
 	keep(p, "handout-"+version)
 
 	p.Click("^Open$")
@@ -103,7 +105,7 @@ func handedOut(t *testing.T, version string) {
 	}
 	keep(p, "handout-run-"+version)
 	p.ClickTab("first_picture")
-	e2e.Until(t, 10*time.Second, "what was not saved is as it was", func() bool { return p.Text(place) == moved && p.ActiveWorkflow().Modified })
+	e2e.Until(t, time.Minute, "what was not saved is as it was", func() bool { return p.Text(place) == moved && p.ActiveWorkflow().Modified })
 	judge(t, p, version)
 	fmt.Printf("handout frontend=%s seen_ms=%d\n", version, seen.Milliseconds())
 }

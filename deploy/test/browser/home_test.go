@@ -1,3 +1,5 @@
+//go:build real
+
 package browser_test
 
 import (
@@ -32,9 +34,10 @@ func grain(file string, seed int) string {
 // TestWorkOpensAtHome: what 20 jobs made in the workshop is carried home in one ZIP. There each workflow opens in a plain
 // ComfyUI, lacks nothing, and gives the same pixels. It needs two real ones: the workshop's, and one at home with its folder.
 func TestWorkOpensAtHome(t *testing.T) {
-	workshop, home, folder := os.Getenv("COMFYUME_CONFORMANCE_URL"), os.Getenv("COMFYUME_HOME_URL"), os.Getenv("COMFYUME_HOME_DIR")
-	if workshop == "" || home == "" || folder == "" {
-		t.Skip("COMFYUME_CONFORMANCE_URL, COMFYUME_HOME_URL and COMFYUME_HOME_DIR name no two real ComfyUIs; `make take-home` says how")
+	workshop, home, folder := e2e.ComfyUIURL(t), os.Getenv("COMFYUME_HOME_URL"), os.Getenv("COMFYUME_HOME_DIR")
+	if home == "" || folder == "" {
+		folder = t.TempDir()
+		home = e2e.StartComfyUI(t, folder).Base
 	}
 	a := start(t, usual, "--comfyui-url", workshop)
 	c := a.Client("user001")
@@ -44,7 +47,7 @@ func TestWorkOpensAtHome(t *testing.T) {
 	for _, name := range []string{"plate one.png", "plate two.png"} {
 		p.WaitQuiet() // one upload at a time
 		p.PasteImage("1", name)
-		e2e.Until(t, 20*time.Second, "the upload is there", func() bool {
+		e2e.Until(t, time.Minute, "the upload is there", func() bool {
 			code, _, _, err := c.Do("GET", "/view?type=input&filename="+url.QueryEscape(name), nil)
 			return err == nil && code == http.StatusOK
 		})

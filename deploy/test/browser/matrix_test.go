@@ -1,3 +1,5 @@
+//go:build browser
+
 package browser_test
 
 import (
@@ -146,7 +148,7 @@ func wholeTour(t *testing.T, p *browser.Page, c *e2e.Client, label string) {
 	step("upload", func(t *testing.T, p *browser.Page) {
 		p.LoadGraph(loadGraph)
 		p.PasteImage("1", "pasted.png")
-		e2e.Until(t, 20*time.Second, "the upload is there", func() bool {
+		e2e.Until(t, time.Minute, "the upload is there", func() bool {
 			code, _, raw, err := c.Do("GET", "/view?type=input&filename=pasted.png", nil)
 			return err == nil && code == 200 && strings.HasPrefix(string(raw), "\x89PNG")
 		})

@@ -1,3 +1,5 @@
+//go:build real
+
 package browser_test
 
 import (
@@ -8,15 +10,14 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
 // TestTemplatesBecomePrompts has the page of a real ComfyUI turn each of its official templates into what it would queue, for
 // TestConformance to compare verdicts with. It takes minutes and is done once for a ComfyUI: see `make verdicts`.
 func TestTemplatesBecomePrompts(t *testing.T) {
-	url, dir := os.Getenv("COMFYUME_CONFORMANCE_URL"), os.Getenv("COMFYUME_PROMPTS")
-	if url == "" || dir == "" {
-		t.Skip("COMFYUME_CONFORMANCE_URL names no real ComfyUI, or COMFYUME_PROMPTS no folder for the prompts")
-	}
+	dir := e2e.RequirePrompts(t)
+	url := e2e.ComfyUIURL(t)
 	p := browser.Open(t, browser.Options{URL: url, FrontendLabel: "the ComfyUI's own"})
 	p.WaitAppReady()
 	names := p.OfficialTemplates()

@@ -1,3 +1,5 @@
+//go:build real
+
 package browser_test
 
 import (
@@ -164,7 +166,7 @@ func fileText(t *testing.T, path string) string {
 	return string(content)
 }
 
-// ownTemplateFiles lists the workflows in COMFYUME_TEST_TEMPLATES that save a result.
+// ownTemplateFiles lists the workflows in COMFYUME_TEMPLATES that save a result.
 func ownTemplateFiles(t *testing.T) []string {
 	t.Helper()
 	dir := os.Getenv("COMFYUME_TEST_TEMPLATES")

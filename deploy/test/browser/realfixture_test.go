@@ -1,3 +1,5 @@
+//go:build real
+
 package browser_test
 
 import (
@@ -57,7 +59,7 @@ func newClassFixture(t *testing.T) *classFixture {
 	t.Cleanup(hub.Close)
 	f.modelHub = hub.URL
 	args := []string{filepath.Join(tinyTemplates, "write_templates.py"), f.templates, hub.URL}
-	if dir := os.Getenv("COMFYUME_TEST_TEMPLATES"); dir != "" {
+	if dir := os.Getenv("COMFYUME_TEMPLATES"); dir != "" {
 		args = append(args, dir)
 	}
 	runTool(t, f.python, args...)

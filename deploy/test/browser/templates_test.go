@@ -1,3 +1,5 @@
+//go:build real
+
 package browser_test
 
 import (
@@ -12,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
 // uiNode and uiGraph are as much of a saved workflow as says what it needs.
@@ -75,10 +78,7 @@ func lacking(t *testing.T, raw []byte, has map[string]json.RawMessage) needs {
 // Each of the workshop's templates stands in the user's workflows, opens from there, and the frontend names the node classes
 // that this server lacks. The templates are the workshop's and not in this repository: COMFYUME_TEMPLATES names their folder.
 func TestWorkshopTemplatesOpenAndNameWhatIsMissing(t *testing.T) {
-	dir := os.Getenv("COMFYUME_TEMPLATES")
-	if dir == "" {
-		t.Skip("COMFYUME_TEMPLATES names no folder with the workshop's templates: they were not tested")
-	}
+	dir := e2e.RequireTemplates(t)
 	browser.Require(t)
 	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	if err != nil || len(files) == 0 {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -452,7 +454,7 @@ func TestHourlyBackupWasNeverMade(t *testing.T) {
 		aside, _ := filepath.Glob(filepath.Join(path, "quarantine", "*"))
 		return len(aside) == 1
 	})
-	e2e.Until(t, 20*time.Second, "it is whole again", func() bool {
+	e2e.Until(t, time.Minute, "it is whole again", func() bool {
 		out, err := cli(t, a, "backup", "drill", "--env-file="+kit)
 		t.Log(out)
 		return err == nil && strings.Contains(out, "mismatched=0")

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -123,6 +125,9 @@ func probe(t *testing.T, addr, path string, header []string, n int, pause time.D
 // at once to a gateway that knows nobody.
 func TestBenchSignInFlood(t *testing.T) {
 	benchAlone(t)
+	if testing.Short() {
+		t.Skip("a measurement that needs the whole machine: `make bench` runs it")
+	}
 	const rate = 400
 	probes := sized(400, 40)
 	a := startClass(t)

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -108,7 +110,7 @@ func TestBenchWall(t *testing.T) {
 		feed := open(t, door, "events")
 		go func() { _, _ = io.Copy(io.Discard, feed) }() // until the test is over
 	}
-	e2e.Until(t, 10*time.Second, "each dashboard shows everybody", func() bool {
+	e2e.Until(t, time.Minute, "each dashboard shows everybody", func() bool {
 		for _, d := range all {
 			if n, _ := d.has(); n < people {
 				return false

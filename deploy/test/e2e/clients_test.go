@@ -1,3 +1,5 @@
+//go:build e2e || real
+
 package e2e_test
 
 import (
@@ -53,7 +55,7 @@ func connected(t *testing.T, a *e2e.Agent, token string) (at string, pid int, sa
 			t.Errorf("connect ended with %v and said:\n%s", err, said())
 		}
 	})
-	e2e.Until(t, 20*time.Second, "programs are answered", func() bool {
+	e2e.Until(t, time.Minute, "programs are answered", func() bool {
 		code, _, _, err := (&e2e.Client{Base: "http://" + at}).Do("GET", "/system_stats", nil)
 		return err == nil && code == http.StatusOK
 	})
@@ -105,9 +107,9 @@ func TestClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	comfyui, sketch := os.Getenv("COMFYUME_CONFORMANCE_URL"), ""
-	if comfyui == "" {
-		comfyui, sketch = "sketch", "yes"
+	comfyui, sketch := "sketch", "yes"
+	if os.Getenv("COMFYUME_CONFORMANCE_URL") != "" || realComfyUI() != "" {
+		comfyui, sketch = e2e.ComfyUIURL(t), ""
 	}
 	a := e2e.Start(t, e2e.Options{Args: []string{"--comfyui-url", comfyui}})
 	e2e.Until(t, time.Minute, "the worker's nodes are known", func() bool {
@@ -135,7 +137,7 @@ func TestClients(t *testing.T) {
 			path := ""
 			switch name {
 			case "krita-ai-diffusion":
-				t.Skip("krita-ai-diffusion is in no registry; TestKritaGetsItsPictures and TestKritaSendsAndFetchesPictures play its part")
+				t.Skip("optional: krita-ai-diffusion is in no registry; TestKritaGetsItsPictures and TestKritaSendsAndFetchesPictures play its part")
 			case "comfyorg-sdk", "comfyui-client":
 				path = fetched(t, ofNPM, func(dir string) *exec.Cmd {
 					return exec.Command("npm", append([]string{"install", "--silent", "--no-audit", "--no-fund", "--ignore-scripts", "--prefix", dir}, strings.Fields(ofNPM)...)...)

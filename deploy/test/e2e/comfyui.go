@@ -21,6 +21,38 @@ func RequireComfyUI(t testing.TB) string {
 	return dir
 }
 
+// ComfyUIURL returns the address of a plain ComfyUI: the running one in COMFYUME_CONFORMANCE_URL,
+// or else one started for this test.
+func ComfyUIURL(t testing.TB) string {
+	t.Helper()
+	if url := os.Getenv("COMFYUME_CONFORMANCE_URL"); url != "" {
+		return url
+	}
+	return StartComfyUI(t, t.TempDir()).Base
+}
+
+// RequireTemplates returns the folder of the workshop's own templates, which are not in this
+// repository, or skips the test.
+func RequireTemplates(t testing.TB) string {
+	t.Helper()
+	dir := os.Getenv("COMFYUME_TEMPLATES")
+	if dir == "" {
+		t.Skip("optional: needs the workshop's templates: make test-real TEMPLATES=...")
+	}
+	return dir
+}
+
+// RequirePrompts returns the folder that caches the prompts of ComfyUI's official templates, or
+// skips the test.
+func RequirePrompts(t testing.TB) string {
+	t.Helper()
+	dir := os.Getenv("COMFYUME_PROMPTS")
+	if dir == "" {
+		t.Skip("needs a folder in COMFYUME_PROMPTS, which make test-real and make verdicts set")
+	}
+	return dir
+}
+
 // FreePort returns the port of FreeAddr.
 func FreePort(t testing.TB) string {
 	t.Helper()

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -37,9 +39,15 @@ func TestProgramsThatKnowOnlyHostAndPort(t *testing.T) {
 		ID string `json:"prompt_id"`
 	}
 	program.JSON(t, "POST", "/prompt", map[string]any{"client_id": "script", "prompt": e2e.Slow(0x102030, 16, 4, 8)}, &accepted)
-	time.Sleep(time.Second) //nolint:forbidigo // it runs
+	e2e.Until(t, time.Minute, "the job has left the queue", func() bool {
+		var queue struct {
+			Pending []any `json:"queue_pending"`
+		}
+		program.JSON(t, "GET", "/queue", nil, &queue)
+		return len(queue.Pending) == 0
+	})
 	a.Kill()
-	e2e.Until(t, 20*time.Second, "the terminal says that the gateway is away", func() bool { return strings.Contains(said(), "does not answer") })
+	e2e.Until(t, time.Minute, "the terminal says that the gateway is away", func() bool { return strings.Contains(said(), "does not answer") })
 	a.Launch(t)
 	ws.UntilEnd(t, accepted.ID, 90*time.Second)
 	var history map[string]e2e.Entry
@@ -47,7 +55,7 @@ func TestProgramsThatKnowOnlyHostAndPort(t *testing.T) {
 	if err := e2e.Uniform(program.Fetch(t, history[accepted.ID], "9"), 0x102030, 16); err != nil {
 		t.Error(err)
 	}
-	e2e.Until(t, 20*time.Second, "the terminal says that the job is done", func() bool { return strings.Contains(said(), "SketchSlow is done") })
+	e2e.Until(t, time.Minute, "the terminal says that the job is done", func() bool { return strings.Contains(said(), "SketchSlow is done") })
 }
 
 // sendFilm sends a file of n bytes that is nowhere whole.

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -23,8 +25,6 @@ import (
 
 // Sketch and a real ComfyUI pass the same checks, so sketch cannot hide a missing setting.
 func TestSketchContract(t *testing.T) { checkContract(t, startPlainSketch) }
-
-func TestRealComfyUIContract(t *testing.T) { checkContract(t, startPlainComfyUI) }
 
 func checkContract(t *testing.T, start func(t *testing.T, args ...string) *e2e.Client) {
 	const overDefaultLimit = 101 << 20

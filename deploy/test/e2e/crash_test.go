@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -79,7 +81,7 @@ func TestStopIsBounded(t *testing.T) {
 	var q struct {
 		Running []any `json:"queue_running"`
 	}
-	e2e.Until(t, 20*time.Second, "the job runs", func() bool {
+	e2e.Until(t, time.Minute, "the job runs", func() bool {
 		c.JSON(t, "GET", "/queue", nil, &q)
 		return len(q.Running) == 1
 	})

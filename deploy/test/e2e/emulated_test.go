@@ -1,3 +1,5 @@
+//go:build emulated
+
 package e2e_test
 
 import (
@@ -12,7 +14,7 @@ import (
 func TestEmulated(t *testing.T) {
 	emulator, bin := os.Getenv("COMFYUME_EMULATOR"), os.Getenv("COMFYUME_EMULATED_BIN")
 	if emulator == "" || bin == "" {
-		t.Skip("COMFYUME_EMULATOR and COMFYUME_EMULATED_BIN name nothing to run; `make dist` sets them")
+		t.Skip("COMFYUME_EMULATOR and COMFYUME_EMULATED_BIN name nothing to run; `make test-all` sets them")
 	}
 	a := e2e.Start(t, e2e.Options{Binary: bin, Wrap: []string{emulator}})
 	c := a.Client("user001")

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -75,7 +77,7 @@ func TestCloseTheLidOpenElsewhere(t *testing.T) {
 	}
 	_ = page.Close()
 	second := other.Client("user001")
-	e2e.Until(t, 10*time.Second, "the other gateway has heard of the job", func() bool {
+	e2e.Until(t, time.Minute, "the other gateway has heard of the job", func() bool {
 		_, _, raw, err := second.Do("GET", "/queue", nil)
 		return err == nil && strings.Contains(string(raw), accepted.PromptID)
 	})

@@ -1,3 +1,5 @@
+//go:build real
+
 package e2e_test
 
 import (
@@ -61,7 +63,7 @@ func (b *blank) kill() {
 // open once: straight, from the first machine's share, and killed ten times on its way.
 func TestFromNothing(t *testing.T) {
 	if os.Getenv("COMFYUME_TEST_DEBIAN") == "" {
-		t.Skip("it installs a real ComfyUI in a blank Debian; `make from-nothing` does")
+		t.Skip("optional: installing ComfyUI in a blank Debian needs root and debootstrap; run `make from-nothing`")
 	}
 	control, err := controltest.Start(controltest.Config{})
 	if err != nil {

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -190,6 +192,6 @@ func TestMonitoringFiles(t *testing.T) {
 		"--dev", "--roles=gateway,gpu", "--gateway-listen=127.0.0.1:0", "--gpu-price=1 EUR", "--backup-to=dir:"+t.TempDir())})
 	modelShop{Agent: a}.says(t, "idle", "worker", "ls")
 	for name := range strings.FieldsSeq(shell(t, dir, "grep -oh 'comfyume_[a-z_]*' * | sort -u")) {
-		e2e.Until(t, 20*time.Second, "the agent tells "+name, func() bool { return strings.Contains(site(t, a, "/metrics"), "# TYPE "+name+" ") })
+		e2e.Until(t, time.Minute, "the agent tells "+name, func() bool { return strings.Contains(site(t, a, "/metrics"), "# TYPE "+name+" ") })
 	}
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -27,11 +29,6 @@ func TestLivePreviewsAreOnUnlessTurnedOff(t *testing.T) {
 			checkPreviewsArrive(t, e2e.Start(t, e2e.Options{Args: tt.agentArgs(t)}), tt.want)
 		})
 	}
-}
-
-func TestRealAttachedComfyUISendsPreviews(t *testing.T) {
-	a := e2e.Start(t, e2e.Options{Args: []string{"--comfyui-url", startPlainComfyUI(t).Base}})
-	checkPreviewsArrive(t, a, map[string]bool{"": true, "none": false})
 }
 
 func checkPreviewsArrive(t *testing.T, a *e2e.Agent, want map[string]bool) {

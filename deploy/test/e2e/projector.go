@@ -30,6 +30,7 @@ type Projector struct {
 	running string
 	entries map[string]json.RawMessage
 	work    sync.WaitGroup
+	done    <-chan struct{} // closed when the test ends
 }
 
 // show is the input of a Show node.
@@ -49,7 +50,7 @@ const showInfo = `{"Show":{"input":{"required":{"seconds":["FLOAT",{"min":0,"max
 
 // NewProjector starts one; it ends with the test.
 func NewProjector(t testing.TB) *Projector {
-	p := &Projector{entries: map[string]json.RawMessage{}}
+	p := &Projector{entries: map[string]json.RawMessage{}, done: t.Context().Done()}
 	mux := http.NewServeMux()
 	say := func(pattern, body string) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body) })
@@ -153,7 +154,11 @@ func (p *Projector) run(id string, in show) {
 	defer tick.Stop()
 	frames := int(in.Seconds * in.FPS)
 	for i := range frames {
-		<-tick.C
+		select {
+		case <-tick.C:
+		case <-p.done:
+			return
+		}
 		state("running", float64(i)/float64(frames))
 		p.say("progress", `{"value":%d,"max":%d,"prompt_id":%q,"node":"1"}`, i, frames, id)
 		p.send(websocket.BinaryMessage, append(slices.Clone(head), stamped(picture)...))

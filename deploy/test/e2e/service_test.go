@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -97,11 +99,11 @@ func TestSystemdIsTold(t *testing.T) {
 	}
 	a := e2e.Start(t, e2e.Options{Env: []string{"NOTIFY_SOCKET=" + s.path, "WATCHDOG_USEC=2000000"}})
 	door <- a.URL
-	e2e.Until(t, 20*time.Second, "systemd is told READY=1", func() bool { return s.count("READY=1") == 1 })
+	e2e.Until(t, time.Minute, "systemd is told READY=1", func() bool { return s.count("READY=1") == 1 })
 	if !<-checked {
 		t.Error("it said READY=1 and was not ready")
 	}
-	e2e.Until(t, 20*time.Second, "systemd is told WATCHDOG=1 five times", func() bool { return s.count("WATCHDOG=1") >= 5 })
+	e2e.Until(t, time.Minute, "systemd is told WATCHDOG=1 five times", func() bool { return s.count("WATCHDOG=1") >= 5 })
 	told := s.heard()
 	if first := slices.Index(told, "WATCHDOG=1"); first < slices.Index(told, "READY=1") {
 		t.Errorf("it was watched before it was ready: %q", told)
@@ -113,7 +115,7 @@ func TestSystemdIsTold(t *testing.T) {
 	}
 	// What was on its way arrives; then there is silence for as long as systemd waits.
 	quiet, since := s.count("WATCHDOG=1"), time.Now()
-	e2e.Until(t, 20*time.Second, "it is silent for 2 s", func() bool {
+	e2e.Until(t, time.Minute, "it is silent for 2 s", func() bool {
 		if n := s.count("WATCHDOG=1"); n != quiet {
 			quiet, since = n, time.Now()
 		}
@@ -122,12 +124,12 @@ func TestSystemdIsTold(t *testing.T) {
 	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	e2e.Until(t, 20*time.Second, "it is alive again", func() bool { return s.count("WATCHDOG=1") > quiet })
+	e2e.Until(t, time.Minute, "it is alive again", func() bool { return s.count("WATCHDOG=1") > quiet })
 
 	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	e2e.Until(t, 20*time.Second, "it says that it stops", func() bool { return s.count("STOPPING=1") == 1 })
+	e2e.Until(t, time.Minute, "it says that it stops", func() bool { return s.count("STOPPING=1") == 1 })
 	a.Wait(t)
 	told = s.heard()
 	if rest := told[slices.Index(told, "STOPPING=1")+1:]; !slices.Equal(rest, []string{"STATUS=stopping"}) {

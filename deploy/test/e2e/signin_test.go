@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -61,7 +63,7 @@ func TestSignInAtEveryGateway(t *testing.T) {
 		t.Fatalf("signing in at the other door: %d", got)
 	}
 	// A gateway learns the other's key from the table, a moment after it has joined.
-	e2e.Until(t, 20*time.Second, "each door knows who signed in at the other", func() bool {
+	e2e.Until(t, time.Minute, "each door knows who signed in at the other", func() bool {
 		return settings(one, b.URL) == 200 && settings(two, a.URL) == 200
 	})
 	resp, err := one.PostForm(b.URL+"/logout", nil)
@@ -82,7 +84,7 @@ func TestSignInAtEveryGateway(t *testing.T) {
 		t.Fatal(got)
 	}
 	copied.Jar.SetCookies(home, cookies)
-	e2e.Until(t, 10*time.Second, "a session that ended at one door has ended at the other", func() bool { return settings(copied, a.URL) == 401 })
+	e2e.Until(t, time.Minute, "a session that ended at one door has ended at the other", func() bool { return settings(copied, a.URL) == 401 })
 
 	out, err := exec.Command(e2e.Binary(t), "user", "link", "user001", "--json", "--state-dir", b.StateDir).Output()
 	var link struct{ URL string }

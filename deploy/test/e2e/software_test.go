@@ -1,3 +1,5 @@
+//go:build e2e || real
+
 package e2e_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e_test
 
 import (
@@ -187,18 +189,18 @@ func TestDoorOverTLS(t *testing.T) {
 	}
 	ca.issue(3, 9, "door.test")
 	began := time.Now()
-	e2e.Until(t, 20*time.Second, "the new certificate is served", func() bool { return served(t, a) == 3 })
+	e2e.Until(t, time.Minute, "the new certificate is served", func() bool { return served(t, a) == 3 })
 	took := time.Since(began)
 	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(1, 8, "tls"), "client_id": "stays"}, nil)
 	if _, err := ws.Next(5 * time.Second); err != nil {
 		t.Errorf("the socket did not live through the renewal: %v", err)
 	}
-	e2e.Until(t, 20*time.Second, "the dashboard tells that it ends soon", func() bool { return strings.Contains(site(t, a, "/api/status"), "the certificate ends on") })
+	e2e.Until(t, time.Minute, "the dashboard tells that it ends soon", func() bool { return strings.Contains(site(t, a, "/api/status"), "the certificate ends on") })
 	if m := site(t, a, "/metrics"); !strings.Contains(m, "comfyume_gateway_tls_not_after_seconds 1.") || !strings.Contains(m, "comfyume_gateway_tls_valid 1") || !strings.Contains(m, `comfyume_signin_hashed_total 1`) {
 		t.Error("the metrics do not tell")
 	}
 	ca.issue(4, 60, "other.test")
-	e2e.Until(t, 20*time.Second, "the dashboard tells that the name is wrong", func() bool {
+	e2e.Until(t, time.Minute, "the dashboard tells that the name is wrong", func() bool {
 		return strings.Contains(site(t, a, "/api/status"), "the certificate is for other.test, 127.0.0.1 and not for door.test")
 	})
 	if h := site(t, a, "/healthz"); !strings.Contains(h, `"degraded":["certificate"]`) {

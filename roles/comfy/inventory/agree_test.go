@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/google/go-cmp/cmp"
 )
@@ -149,6 +150,7 @@ func TestFormsOfOtherVersions(t *testing.T) {
 // A description is refused before it takes memory or time, for good, and with a
 // reason that a person can read.
 func TestDescriptionsAreBounded(t *testing.T) {
+	race.SkipSlow(t)
 	pack := func(raw io.Reader) []byte {
 		var buf bytes.Buffer
 		z, _ := gzip.NewWriterLevel(&buf, gzip.BestSpeed)

@@ -1,3 +1,5 @@
+//go:build real
+
 package validation_test
 
 import (
@@ -17,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/validation"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -25,10 +28,8 @@ import (
 // TestConformance asks a real ComfyUI and Check the same: its official templates as its page queues them, and each of them with
 // a few random faults. COMFYUME_PROMPTS is the folder in which TestTemplatesBecomePrompts of deploy/test/browser left them.
 func TestConformance(t *testing.T) {
-	address, dir := os.Getenv("COMFYUME_CONFORMANCE_URL"), os.Getenv("COMFYUME_PROMPTS")
-	if address == "" || dir == "" {
-		t.Skip("COMFYUME_CONFORMANCE_URL names no real ComfyUI, or COMFYUME_PROMPTS no folder with prompts; `make verdicts COMFYUI_URL=...` does")
-	}
+	dir := e2e.RequirePrompts(t)
+	address := e2e.ComfyUIURL(t)
 	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no prompts in %s: %v", dir, err)

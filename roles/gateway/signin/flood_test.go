@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
 )
 
@@ -224,6 +225,7 @@ func flooded(t *testing.T, n *atomic.Int64) *signin.SignIn {
 // from wherever they come, twenty times of twenty, from the first second on; and
 // all the guessers together have not more guesses than one of them had before.
 func TestWhoHasTheRightPasswordGetsIn(t *testing.T) {
+	race.SkipSlow(t)
 	const addresses, logins = 500, 20
 	spread := func(i int) string { return fmt.Sprintf("%d.%d.0.9", 11+i%200, i/200) }
 	for _, c := range []struct {
@@ -328,6 +330,7 @@ func TestGuessesOfANeighbour(t *testing.T) {
 // TestManyNamesDoNotMakeGuessesForgotten: counters are bounded, and a flood of
 // names must not push out those that count, nor cost a core.
 func TestManyNamesDoNotMakeGuessesForgotten(t *testing.T) {
+	race.SkipSlow(t)
 	var n atomic.Int64
 	now := time.Unix(1_000_000, 0)
 	s := build(t, newBook(t, "user001"), &n, func() time.Time { return now })

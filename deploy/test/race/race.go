@@ -1,0 +1,13 @@
+// Package race lets a test stay out of the race detector's run.
+package race
+
+import "testing"
+
+// SkipSlow skips a test that moves a lot of data or replays many minutes of a workshop. The race
+// detector makes such tests about ten times slower, and `make test` runs them without it.
+func SkipSlow(t testing.TB) {
+	t.Helper()
+	if Enabled {
+		t.Skip("too slow under the race detector; `make test` runs it")
+	}
+}
