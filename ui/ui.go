@@ -227,7 +227,7 @@ func IsPublic(name string) bool { return IsFile(name) || name == PlaybackPath }
 func (h *page) file(w http.ResponseWriter, r *http.Request) {
 	f, ok := h.files[strings.TrimPrefix(r.URL.Path, "/")]
 	if !ok {
-		answerError(w, cluster.Errorf(cluster.NotFound, "there is no such page here"))
+		answerError(w, cluster.Errorf(cluster.NotFound, "page not found"))
 		return
 	}
 	head := w.Header()
@@ -308,7 +308,7 @@ func (h *page) pass(kind status.PassKind) http.HandlerFunc {
 // asked reads what a button asks for, and who pressed it.
 func asked(w http.ResponseWriter, r *http.Request) (a status.Action, actor string, err error) {
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxAction)).Decode(&a); err != nil {
-		return a, "", cluster.Errorf(cluster.Invalid, "an action is JSON: verb, user, prompt_id")
+		return a, "", cluster.Errorf(cluster.Invalid, "the request body must be a JSON object with fields such as verb, user and prompt_id")
 	}
 	if actor = cluster.Actor(r.Context()); actor == "" {
 		return a, "", cluster.Errorf(cluster.Unauthorized, "sign in first")

@@ -44,7 +44,7 @@ func List(f Facts, seen status.View) (out []status.Problem) {
 		out = append(out, status.Problem{Level: status.Fail, What: f.Halted.Error(), Short: seen.Head.Node + " needs an upgrade", Cure: cure.Upgrade.Say()})
 	}
 	if seen.Head.ReadOnly != "" {
-		out = append(out, status.Problem{Level: status.Fail, What: seen.Head.ReadOnly, Cause: "read-only", Short: "Nothing can be changed", Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
+		out = append(out, status.Problem{Level: status.Fail, What: seen.Head.ReadOnly, Cause: "read-only", Short: "Workshop is read-only", Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
 	}
 	out = append(out, f.machines(seen)...)
 	out = append(out, heldUp(seen)...)
@@ -78,7 +78,7 @@ func (f Facts) refused() (out []status.Problem) {
 		for _, u := range accounts.SortedUsers(h.Troubles) {
 			t := h.Troubles[u]
 			if f.Now.Sub(time.UnixMilli(t.At)) < recent {
-				out = append(out, status.Problem{Level: status.Warn, User: u, What: fmt.Sprintf("%s %s was answered %d: %s", t.Method, t.Path, t.Status, t.Text), Cure: t.Cure, Since: t.At})
+				out = append(out, status.Problem{Level: status.Warn, User: u, What: fmt.Sprintf("%s %s failed with status %d: %s", t.Method, t.Path, t.Status, t.Text), Cure: t.Cure, Since: t.At})
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func failed(people []status.Person) (out []status.Problem) {
 		}
 	}
 	if more := len(out) - maxFailed; more > 0 {
-		out = append(out[:maxFailed], status.Problem{Level: status.Warn, What: fmt.Sprintf("%d more people's last job failed", more), Short: english.Plural(more, "more failed job", ""), Cure: cure.SeePeople.Say()})
+		out = append(out[:maxFailed], status.Problem{Level: status.Warn, What: "the last job also failed for " + english.Plural(more, "other person", "other people"), Short: english.Plural(more, "more failed job", ""), Cure: cure.SeePeople.Say()})
 	}
 	return out
 }

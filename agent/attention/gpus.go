@@ -25,8 +25,8 @@ func (f Facts) otherFrontend(workers []status.Worker) (out []status.Problem) {
 		for _, w := range workers {
 			if olderFrontend(h.Frontend, w.Frontend) && reports.Answers(w) {
 				out = append(out, status.Problem{
-					Level: status.Fail, What: fmt.Sprintf("ComfyUI %s of worker %s is made for frontend %s, and participants get %s", w.ComfyUI, w.ID, w.Frontend, h.Frontend),
-					Short: "Pages too old for " + gpu(workers, w.ID), Cure: cure.NewerFrontend.Say(w.Frontend, h.Frontend),
+					Level: status.Fail, What: fmt.Sprintf("ComfyUI %s on GPU %s needs frontend %s, but participants are using %s", w.ComfyUI, w.ID, w.Frontend, h.Frontend),
+					Short: "Frontend too old for " + gpu(workers, w.ID), Cure: cure.NewerFrontend.Say(w.Frontend, h.Frontend),
 				})
 			}
 		}
@@ -54,8 +54,8 @@ func described(d reports.Described, workers []status.Worker) (out []status.Probl
 	for _, u := range d.Unfit {
 		node, _, _ := strings.Cut(string(u.Worker), "/")
 		out = append(out, status.Problem{
-			Level: status.Warn, What: fmt.Sprintf("what worker %s says about its nodes and models cannot be used: %s", u.Worker, u.Why),
-			Short: "Nodes of " + gpu(workers, u.Worker) + " unreadable", Cure: cure.LessListed.Say(node),
+			Level: status.Warn, What: fmt.Sprintf("the list of nodes and models reported by GPU %s cannot be used: %s", u.Worker, u.Why),
+			Short: "Invalid node list from " + gpu(workers, u.Worker), Cure: cure.LessListed.Say(node),
 		})
 	}
 	var waiting []string
@@ -66,8 +66,8 @@ func described(d reports.Described, workers []status.Worker) (out []status.Probl
 		for _, form := range p.Forms {
 			if p.Given && !form.Given {
 				out = append(out, status.Problem{
-					Level: status.Warn, What: fmt.Sprintf("the scripts of the pack %q on %s are not those that you allowed; pages keep using the ones that you did", p.Name, form.Workers[0]),
-					Short: "Other scripts on " + gpu(workers, form.Workers[0]), Cure: cure.AllowPack.Say(p.Name),
+					Level: status.Warn, What: fmt.Sprintf("node pack %q on GPU %s has different scripts from the ones you allowed; participants still get the allowed version", p.Name, form.Workers[0]),
+					Short: "Changed scripts on " + gpu(workers, form.Workers[0]), Cure: cure.AllowPack.Say(p.Name),
 				})
 				break
 			}
@@ -75,8 +75,8 @@ func described(d reports.Described, workers []status.Worker) (out []status.Probl
 	}
 	if n := len(waiting); n > 0 {
 		out = append(out, status.Problem{
-			Level: status.Warn, What: fmt.Sprintf("scripts of custom nodes wait for your permission to run in everybody's pages: %s. Until then their nodes work without their own buttons", quotedNames(waiting)),
-			Short: english.Plural(n, "node pack", "") + " to allow", Cure: cure.AllowPack.Say(waiting[0]),
+			Level: status.Warn, What: fmt.Sprintf("node pack scripts need your approval to run in participants' browsers: %s. Until then, the nodes work but their custom controls are missing", quotedNames(waiting)),
+			Short: english.Plural(n, "node pack", "") + " to review", Cure: cure.AllowPack.Say(waiting[0]),
 		})
 	}
 	return out

@@ -18,7 +18,7 @@ const pauseAll = "all"
 // heldUp says what people hold up, and what is on one machine only.
 func heldUp(seen status.View) (out []status.Problem) {
 	for _, p := range seen.Head.Pauses {
-		what, do := fmt.Sprintf("%s is paused by %s", p.Scope, p.Actor), cure.ResumeScope.Say(p.Scope)
+		what, do := fmt.Sprintf("%s paused by %s", pausedSubject(p.Scope), p.Actor), cure.ResumeScope.Say(p.Scope)
 		if p.Scope == pauseAll {
 			what, do = "the queue is paused by "+p.Actor, cure.Resume.Say()
 		}
@@ -29,7 +29,7 @@ func heldUp(seen status.View) (out []status.Problem) {
 	}
 	for _, n := range seen.Nodes {
 		if n.Drained != "" {
-			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("node %s is drained by %s: it gets no new jobs", n.Name, n.Drained), Short: n.Name + " gets no new jobs", Cure: cure.Undrain.Say(n.Name)})
+			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("machine %s was drained by %s and is not accepting new jobs", n.Name, n.Drained), Short: "New jobs paused on " + n.Name, Cure: cure.Undrain.Say(n.Name)})
 		}
 	}
 	single := 0
@@ -40,11 +40,19 @@ func heldUp(seen status.View) (out []status.Problem) {
 	}
 	if single > 0 {
 		out = append(out, status.Problem{
-			Level: status.Warn, What: fmt.Sprintf("%d queued jobs are on one machine only: the stand-by has not caught up", single),
-			Short: english.Plural(single, "job", "") + " on one machine only", Cure: cure.SeeLog.Say(),
+			Level: status.Warn, What: english.Plural(single, "queued job is", "queued jobs are") + " stored on only one machine because the standby has not caught up",
+			Short: english.Plural(single, "job", "") + " not replicated", Cure: cure.SeeLog.Say(),
 		})
 	}
 	return out
+}
+
+// pausedSubject returns the subject and verb of a sentence about a paused user or worker.
+func pausedSubject(scope string) string {
+	if user, ok := strings.CutPrefix(scope, "user/"); ok {
+		return "jobs from " + user + " are"
+	}
+	return "GPU " + strings.TrimPrefix(scope, "worker/") + " is"
 }
 
 // paused is who or what a pause holds up, by the names that people use.

@@ -31,29 +31,29 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 			out = append(out, h.Concerns...)
 		}
 		if h.Waits != "" && h.Member.ID != f.Self {
-			out = append(out, status.Problem{Level: status.Warn, What: h.Member.Name + " does not hold the workshop data yet: " + h.Waits, Short: h.Member.Name + " has no copy yet"})
+			out = append(out, status.Problem{Level: status.Warn, What: h.Member.Name + " does not have the workshop data yet: " + h.Waits, Short: h.Member.Name + " hasn't synced yet"})
 		}
 		if h.Missing > 0 {
 			out = append(out, status.Problem{
-				Level: status.Warn, What: fmt.Sprintf("%s lacks %d files that the workshop data names: they are on one machine only, or on their way", h.Member.Name, h.Missing),
-				Short: fmt.Sprintf("%s lacks %s", h.Member.Name, english.Plural(h.Missing, "file", "")),
+				Level: status.Warn, What: fmt.Sprintf("%s is missing %s (still being copied, or stored on only one machine)", h.Member.Name, english.Plural(h.Missing, "workshop file", "")),
+				Short: fmt.Sprintf("%s is missing %s", h.Member.Name, english.Plural(h.Missing, "file", "")),
 			})
 		}
 	}
 	if files, keepers := reports.AtRisk(f.Heard, f.Now); files > 0 && keepers > 1 { // with one machine that is said of it as a whole
 		out = append(out, status.Problem{
-			Level: status.Warn, What: fmt.Sprintf("files at risk, because only one of the machines that answer has them: %d", files),
-			Short: english.Plural(files, "file", "") + " on one machine only", Cure: cure.SeeDisks.Say(),
+			Level: status.Warn, What: english.Plural(files, "file is", "files are") + " at risk: only one online machine has a copy",
+			Short: english.Plural(files, "file", "") + " not replicated", Cure: cure.SeeDisks.Say(),
 		})
 	}
 	for _, n := range seen.Nodes {
 		if slices.Contains([]string{reports.StateDead, reports.StateSilent}, n.State) {
-			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("node %s (%s) does not answer", n.Name, config.JoinRoles(n.Roles)), Short: silent(n, seen.Workers), Cure: cure.StartNode.Say(n.Name), Since: n.Since})
+			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("machine %s (%s) is not responding", n.Name, config.JoinRoles(n.Roles)), Short: silent(n, seen.Workers), Cure: cure.StartNode.Say(n.Name), Since: n.Since})
 		}
 		if n.Level > seen.Head.Level {
 			out = append(out, status.Problem{
-				Level: status.Warn, What: fmt.Sprintf("node %s runs %s, which is newer than what the workshop uses (level %d of %d)", n.Name, n.Version, seen.Head.Level, n.Level),
-				Short: n.Name + " is newer than the others", Cure: cure.UpgradeOthers.Say(),
+				Level: status.Warn, What: fmt.Sprintf("machine %s is running a newer version (%s): the workshop uses data format %d, and this machine supports %d", n.Name, n.Version, seen.Head.Level, n.Level),
+				Short: n.Name + " has a newer version", Cure: cure.UpgradeOthers.Say(),
 			})
 		}
 	}
@@ -69,9 +69,9 @@ func silent(n status.Node, workers []status.Worker) string {
 		}
 	}
 	if !slices.Equal(n.Roles, []cluster.Role{cluster.GPU}) || len(names) == 0 {
-		return n.Name + " silent"
+		return n.Name + " offline"
 	}
-	return english.WordSeries(names, "and") + " silent"
+	return english.WordSeries(names, "and") + " offline"
 }
 
 // skew names nodes of another version than the rest.
@@ -87,8 +87,8 @@ func skew(nodes []status.Node) []status.Problem {
 	}
 	var parts []string
 	for v, names := range versions {
-		parts = append(parts, fmt.Sprintf("%s runs %s", strings.Join(names, ", "), v))
+		parts = append(parts, fmt.Sprintf("%s on %s", v, strings.Join(names, ", ")))
 	}
 	slices.Sort(parts)
-	return []status.Problem{{Level: status.Warn, What: "the nodes are of different versions: " + strings.Join(parts, "; "), Short: "Machines of different versions", Cure: cure.UpgradeOlder.Say()}}
+	return []status.Problem{{Level: status.Warn, What: "machines are running different versions: " + strings.Join(parts, "; "), Short: "Version mismatch", Cure: cure.UpgradeOlder.Say()}}
 }

@@ -51,7 +51,7 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 		return v.planNight(ctx, p, a.Night)
 	case status.SetLooks:
 		if a.Mode != "told" && a.Mode != "ask" {
-			return cluster.Errorf(cluster.Invalid, "Say told, if the class knows that it may be looked at, or ask, so that each person is asked.")
+			return cluster.Errorf(cluster.Invalid, "Use \"told\" if the class knows you may view their workspaces, or \"ask\" to ask each person first.")
 		}
 		return cluster.Commit(ctx, p, &classroom.SetLooks{Undo: a.Mode == "ask"})
 	case status.SetClass:
@@ -60,9 +60,9 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 		case err != nil:
 			return err
 		case mode == policy.Sprint && a.N <= 0:
-			return cluster.Errorf(cluster.Invalid, "A sprint needs a number of jobs per person, such as 3.")
+			return cluster.Errorf(cluster.Invalid, "Job limit mode needs a number of jobs per person, such as 3.")
 		case mode == policy.WindDown && a.Until <= v.Now().UnixMilli():
-			return cluster.Errorf(cluster.Invalid, "Winding down needs the time at which the class ends, such as 17:30.")
+			return cluster.Errorf(cluster.Invalid, "Wind down mode needs the time that class ends, such as 17:30.")
 		}
 		return cluster.Commit(ctx, p, &state.SetClass{Mode: string(mode), N: a.N, Until: a.Until})
 	case status.SetQuota:
@@ -106,7 +106,7 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 		}
 		return v.drainWithin(ctx, n, actor, a)
 	}
-	return cluster.Errorf(cluster.Invalid, "there is no action %q", a.Verb)
+	return cluster.Errorf(cluster.Invalid, "unknown action %q", a.Verb)
 }
 
 // Pass makes a sign-in link or a token with its usual life.
@@ -150,7 +150,7 @@ func (v *Core) cancel(ctx context.Context, p cluster.Proposer, id jobs.ID, actor
 	case !ok:
 		return cluster.Errorf(cluster.NotFound, "there is no job %s", id)
 	case j.State.Ended():
-		return cluster.Errorf(cluster.Conflict, "job %s has ended already: it is %s", id, j.State)
+		return cluster.Errorf(cluster.Conflict, "job %s has already finished (%s)", id, j.State)
 	}
 	return cluster.Commit(ctx, p, &jobs.Cancel{IDs: []jobs.ID{id}, Reason: jobs.Because(jobs.WhyCancelled, actor)})
 }
@@ -166,7 +166,7 @@ func (v *Core) cancelAll(ctx context.Context, p cluster.Proposer, ids []jobs.ID,
 		}
 	})
 	if len(open) == 0 {
-		return cluster.Errorf(cluster.Conflict, "These jobs have ended already.")
+		return cluster.Errorf(cluster.Conflict, "These jobs have already finished.")
 	}
 	return cluster.Commit(ctx, p, &jobs.Cancel{IDs: open, Reason: jobs.Because(jobs.WhyCancelled, actor)})
 }
@@ -196,7 +196,7 @@ func moved(out cluster.Outcome, err error) error {
 	}
 	var moved jobs.Touched
 	if err := out.Decode(&moved); err != nil {
-		return fmt.Errorf("read what was moved: %w", err)
+		return fmt.Errorf("decode moved jobs: %w", err)
 	}
 	if len(moved.IDs) == 0 {
 		return cluster.Errorf(cluster.Conflict, "none of these jobs is still waiting, so there is nothing to move")
@@ -214,7 +214,7 @@ func (v *Core) node(word string) (state.Node, error) {
 // only come back.
 func (v *Core) forget(ctx context.Context, p cluster.Proposer, n state.Node) error {
 	if n.ID == v.Node.Self.ID || v.Node.Gossip.Load() != nil && !v.Node.Gone(n.ID) && v.heard(n.ID) {
-		return cluster.Errorf(cluster.Conflict, "node %s is alive: %s", n.Name, cure.LeaveThere.Say())
+		return cluster.Errorf(cluster.Conflict, "machine %s is still online: %s", n.Name, cure.LeaveThere.Say())
 	}
 	if err := cluster.Commit(ctx, p, &state.LeaveNode{ID: n.ID}); err != nil {
 		return err

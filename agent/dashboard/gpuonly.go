@@ -87,7 +87,7 @@ func (g *GPUOnly) View() status.View {
 	trouble := s.GPUOnly.Trouble
 	s.GPUOnly.Mu.Unlock()
 	if trouble != "" {
-		v.Attention = append([]status.Problem{{Level: status.Fail, What: trouble, Short: "No contact to the workshop", Cure: cure.StartQueue.Say()}}, v.Attention...)
+		v.Attention = append([]status.Problem{{Level: status.Fail, What: trouble, Short: "Can't reach the workshop", Cure: cure.StartQueue.Say()}}, v.Attention...)
 	}
 	v.Attention = append(own.Say(func(id cluster.WorkerID) string { return string(id) }, time.Now()), v.Attention...)
 	return v
@@ -96,7 +96,7 @@ func (g *GPUOnly) View() status.View {
 // Printed is what a ComfyUI of this machine printed; of others it is not told.
 func (g *GPUOnly) Printed(ctx context.Context, id cluster.WorkerID, lines int) (out status.Printed, err error) {
 	if !strings.HasPrefix(string(id), g.Node.Self.Name+"/") {
-		return out, cluster.Errorf(cluster.Forbidden, "this is a GPU-only node, which can read its own logs only: use a node that holds the workshop data, %s", cure.SeeNodes.Say())
+		return out, cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine, so it can only read its own logs; use a server instead (%s)", cure.SeeNodes.Say())
 	}
 	return gpus.ReadLog(ctx, g.Node.Client, g.Node.Self.ID, id, lines)
 }
@@ -111,9 +111,9 @@ func (g *GPUOnly) readOnly(v status.View) string {
 		}
 	}
 	if len(cores) == 0 {
-		return "This is a GPU-only node, and no node that holds the workshop data answers."
+		return "This is a GPU-only machine, and no server is responding."
 	}
-	return "This is a GPU-only node: it shows the workshop but cannot change it. To change something, use " + strings.Join(cores, " or ") + "."
+	return "This is a GPU-only machine, so it can show the workshop but cannot change it. To make changes, use " + strings.Join(cores, " or ") + "."
 }
 
 // Pass refuses: a machine that runs participants' code must not see one.

@@ -62,11 +62,11 @@ func address(all []reports.Heard, now time.Time) (url string, until int64) {
 func (v *Core) readOnly(s consensus.Status) string {
 	switch {
 	case s.Lineage.Cluster == "":
-		return cmp.Or(v.Node.Core.Forming.WaitsFor(), "This node does not hold the workshop data yet.")
+		return cmp.Or(v.Node.Core.Forming.WaitsFor(), "This machine does not have the workshop data yet.")
 	case s.Stopped != "":
 		return s.Stopped
 	case s.Leader == "":
-		return "There is no leader, so nothing can be queued or changed: too few of the nodes that vote answer. Everything can be read."
+		return "There is no leader because too few voting servers are responding. You can view everything, but you cannot queue jobs or make changes."
 	}
 	return ""
 }
@@ -89,17 +89,17 @@ func (v *Core) survives(s consensus.Status) string {
 	case n == 0:
 		return ""
 	case n == 1 && len(silent) == 1:
-		return fmt.Sprintf("Only %s can accept changes, and it does not answer; %s.", silent[0], cure.Promote.Say())
+		return fmt.Sprintf("Only %s can accept changes, and it is not responding; %s.", silent[0], cure.Promote.Say())
 	case n == 1 && len(standby) > 0:
-		return fmt.Sprintf("%s votes, %s stands by: the workshop data survives any crash or power cut, and the loss of %s's machine for all that was acknowledged with two copies (%s).", voters[0], standby[0], voters[0], cure.Promote.Say())
+		return fmt.Sprintf("%s is the leader and %s is on standby. The workshop data survives a crash or power cut, and everything already replicated survives the loss of %s (%s).", voters[0], standby[0], voters[0], cure.Promote.Say())
 	case n == 1:
-		return fmt.Sprintf("One machine (%s) holds the workshop data: it survives any crash or power cut as long as that machine's disk works, but not the loss of the machine.", voters[0])
+		return fmt.Sprintf("The workshop data is stored on one machine (%s). It survives a crash or power cut, but not the loss of that machine or its disk.", voters[0])
 	case n == 2:
-		return "Two nodes vote: losing either stops all changes. This lasts for a moment only; it becomes one or three by itself."
+		return "There are 2 voting servers, so losing either would block all changes. This is temporary: the workshop automatically adjusts to 1 or 3."
 	case len(silent) >= (n+1)/2:
-		return fmt.Sprintf("%d nodes vote and %s do not answer: nothing can be changed until one of them is back, and nothing that was accepted is lost.", n, strings.Join(silent, " and "))
+		return fmt.Sprintf("There are %d voting servers, and %s are not responding. Changes are blocked until one of them is back online. No saved data has been lost.", n, strings.Join(silent, " and "))
 	case len(silent) > 0:
-		return fmt.Sprintf("%d nodes vote and %s does not answer: the workshop data is safe, but one more loss stops all changes.", n, silent[0])
+		return fmt.Sprintf("There are %d voting servers, and %s is not responding. The workshop data is safe, but losing another server would block all changes.", n, silent[0])
 	}
-	return fmt.Sprintf("%d nodes vote: the workshop data survives the loss of any one machine.", len(voters))
+	return fmt.Sprintf("There are %d voting servers, so the workshop data survives the loss of any one machine.", len(voters))
 }

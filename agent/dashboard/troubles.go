@@ -28,12 +28,12 @@ type search struct {
 
 // searchOf reads what somebody typed.
 func searchOf(word string) (s search, err error) {
-	word = strings.TrimPrefix(strings.TrimSpace(word), "Error id ")
+	word = strings.TrimPrefix(strings.TrimPrefix(strings.TrimSpace(word), "Error id "), "Error ID ")
 	if s.User = cluster.User(word); len(word) >= status.MinPrefix {
 		s.ID = word
 	}
 	if word == "" || len(word) > 64 {
-		return s, cluster.Errorf(cluster.Invalid, "name a user, or an error id as the dialog shows it")
+		return s, cluster.Errorf(cluster.Invalid, "enter a username, or the error ID shown in the error dialog")
 	}
 	return s, nil
 }
@@ -87,7 +87,7 @@ func (v *Core) Troubles(ctx context.Context, word string) (status.Troubles, erro
 	v.Node.Core.Machine.People(func(t *people.Table) { _, known = t.Person(q.User) })
 	v.Node.Core.Machine.Jobs(func(t *jobs.Table) { out.Jobs = jobsOf(t, q, known) })
 	if !known && len(out.Requests)+len(out.Jobs)+len(out.Silent) == 0 {
-		return out, cluster.Errorf(cluster.NotFound, "there is no user %q, and no recent request or job with that error id", word)
+		return out, cluster.Errorf(cluster.NotFound, "there is no user %q, and no recent request or job with that error ID", word)
 	}
 	return out, nil
 }

@@ -130,7 +130,7 @@ func (v *Core) backups(all []reports.Heard) (out []status.Backup) {
 		for _, b := range h.Backups {
 			b.Node = h.Member.Name
 			if v.Now().Sub(h.At) > reports.Fresh {
-				b.Problem = "node " + b.Node + " is silent"
+				b.Problem = "machine " + b.Node + " is not responding"
 			}
 			if had[b.Place] { // two machines keep them there
 				b.Place += " (" + b.Node + ")"

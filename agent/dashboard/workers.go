@@ -30,7 +30,7 @@ func (v *Core) workers(all []reports.Heard) []status.Worker {
 		for _, w := range h.Workers {
 			w.Node = h.Member.Name
 			if v.Now().Sub(h.At) > reports.Fresh {
-				w.State, w.Since, w.Job, w.Percent, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), nil, -1, "its node does not answer"
+				w.State, w.Since, w.Job, w.Percent, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), nil, -1, "its machine is not responding"
 				w.Stage = jobs.Stage{}
 			}
 			live = append(live, w)
@@ -46,7 +46,7 @@ func (v *Core) workers(all []reports.Heard) []status.Worker {
 		case i < 0 && (left(w.Node) || models.EnvironmentOf(w.ID) >= 0):
 			continue
 		case i < 0:
-			live = append(live, status.Worker{ID: w.ID, Node: v.name(w.Node), State: reports.WorkerGone, Since: w.Changed, Percent: -1, Detail: "seen before, not here now"})
+			live = append(live, status.Worker{ID: w.ID, Node: v.name(w.Node), State: reports.WorkerGone, Since: w.Changed, Percent: -1, Detail: "no longer connected"})
 			i = len(live) - 1
 		}
 		live[i].ComfyUI, live[i].Device, live[i].VRAM = cmp.Or(live[i].ComfyUI, w.Version), cmp.Or(live[i].Device, w.Device), cmp.Or(live[i].VRAM, w.VRAM)
@@ -137,7 +137,7 @@ func (v *Core) nodeOf(id cluster.WorkerID) (cluster.NodeID, error) {
 			}
 		}
 	}
-	return "", cluster.Errorf(cluster.NotFound, "no node has a worker %q: %s", id, cure.SeeWorkers.Say())
+	return "", cluster.Errorf(cluster.NotFound, "there is no GPU %q: %s", id, cure.SeeWorkers.Say())
 }
 
 // Printed is what a worker's ComfyUI printed last, wherever that worker is.

@@ -91,7 +91,7 @@ func (d *Desk) give(ctx context.Context, in ask) (out Given, err error) {
 	}
 	switch {
 	case cluster.CodeOf(err) == cluster.NotFound:
-		return out, cluster.Errorf(cluster.NotFound, "Your ComfyUI has no workflow %q now: choose another one.", strings.TrimPrefix(in.From, "workflows/"))
+		return out, cluster.Errorf(cluster.NotFound, "The workflow %q is no longer in your ComfyUI. Choose another one.", strings.TrimPrefix(in.From, "workflows/"))
 	case err != nil:
 		return out, err
 	}
@@ -135,7 +135,7 @@ func (d *Desk) pack(raw []byte) (parcel, error) {
 		return p, err
 	}
 	if p.packed = comfy.Pack(p.workflow); len(p.packed) > classroom.MaxData {
-		return p, cluster.Errorf(cluster.TooLarge, "This workflow is too large to hand out: %d kB after compression, the limit is %d kB. Pictures pasted into nodes are the usual cause: upload them instead.", len(p.packed)>>10, classroom.MaxData>>10)
+		return p, cluster.Errorf(cluster.TooLarge, "This workflow is too large to send (%d kB compressed; the limit is %d kB). This is usually caused by images pasted into nodes. Upload them instead.", len(p.packed)>>10, classroom.MaxData>>10)
 	}
 	return p, nil
 }

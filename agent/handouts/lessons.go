@@ -45,7 +45,7 @@ func (d *Desk) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil && !late:
-			return fmt.Errorf("watch the instructor's runs: %w", err)
+			return fmt.Errorf("watch the instructor's jobs: %w", err)
 		case late || left || d.concerns(ch):
 			left = !d.steps(ctx, seen)
 		}
@@ -84,7 +84,7 @@ func (d *Desk) steps(ctx context.Context, seen map[jobs.ID]bool) bool {
 		case cluster.NoLeader, cluster.Unavailable:
 			return false // the others come after it
 		default:
-			d.Logger.Warn("a run of the instructor's is no step of the lesson", "job", runs[i].ID, "err", err)
+			d.Logger.Warn("could not add the instructor's job to the lesson", "job", runs[i].ID, "err", err)
 		}
 		seen[runs[i].ID] = true
 	}

@@ -52,14 +52,14 @@ func pack(raw []byte, find func(value string) (files.File, bool)) (p parcel, err
 		}
 	}
 	if n := len(p.inputs); n > classroom.MaxInputs {
-		return p, cluster.Errorf(cluster.TooLarge, "This workflow loads %d files, and a handout can bring %d. Hand it out in parts.", n, classroom.MaxInputs)
+		return p, cluster.Errorf(cluster.TooLarge, "This workflow loads %d files, but a handout can include at most %d. Split it into smaller workflows.", n, classroom.MaxInputs)
 	}
 	p.workflow = rawjson.Splice(raw, edits)
 	p.size = int64(len(p.workflow))
 	return p, nil
 }
 
-var errNoWorkflow = cluster.Errorf(cluster.Invalid, "This is not a workflow that ComfyUI's page saved. Open it in ComfyUI, save it there, and hand that out.")
+var errNoWorkflow = cluster.Errorf(cluster.Invalid, "This is not a saved ComfyUI workflow. Open it in ComfyUI, save it, and send the saved version.")
 
 // maxEnding is how long the ending of a name may be, in bytes; a longer one is none.
 const maxEnding = 10

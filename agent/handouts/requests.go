@@ -81,9 +81,9 @@ func readAsk(w http.ResponseWriter, r *http.Request) (ask, error) {
 	var large *http.MaxBytesError
 	switch err := json.NewDecoder(http.MaxBytesReader(w, r.Body, MaxRequest)).Decode(&in); {
 	case errors.As(err, &large):
-		return ask{}, cluster.Errorf(cluster.TooLarge, "This workflow is over %d MB. Pictures pasted into nodes are the usual cause: upload them instead.", MaxRequest>>20)
+		return ask{}, cluster.Errorf(cluster.TooLarge, "This workflow is over %d MB. This is usually caused by images pasted into nodes. Upload them instead.", MaxRequest>>20)
 	case err != nil:
-		return ask{}, cluster.Errorf(cluster.Invalid, "the request cannot be read: %v", err)
+		return ask{}, cluster.Errorf(cluster.Invalid, "invalid request: %v", err)
 	}
 	actor := cluster.Actor(r.Context())
 	if actor == "" {
@@ -91,7 +91,7 @@ func readAsk(w http.ResponseWriter, r *http.Request) (ask, error) {
 	}
 	if len(in.Picture) > 0 {
 		if in.Workflow = inPicture(in.Picture); in.Workflow == nil {
-			return ask{}, cluster.Errorf(cluster.Invalid, "There is no workflow in this picture. Only a PNG that ComfyUI saved has one, and other programs take it out.")
+			return ask{}, cluster.Errorf(cluster.Invalid, "There is no workflow in this image. Only PNG files saved by ComfyUI contain one, and editing them in another app can remove it.")
 		}
 	}
 	return ask{in.Name, in.Note, in.Users, in.From, comfy.Pack(in.Workflow), actor}, nil

@@ -46,7 +46,7 @@ func Room(a *admin.API, n *node.Node) ui.Room {
 // at notes a look at a user's ComfyUI and opens it, or asks them.
 func at(ctx context.Context, a *admin.API, core *node.Core, u cluster.User) (Look, error) {
 	if core == nil || a.Sign == nil {
-		return Look{}, cluster.Errorf(cluster.Forbidden, "This is a GPU-only node, which cannot open anybody's ComfyUI: use the dashboard of a node that holds the workshop data, %s", cure.SeeNodes.Say())
+		return Look{}, cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine, so it cannot open workspaces. Use a server's dashboard instead (%s).", cure.SeeNodes.Say())
 	}
 	switch who, known := a.Person(u); {
 	case !known:
@@ -64,7 +64,7 @@ func at(ctx context.Context, a *admin.API, core *node.Core, u cluster.User) (Loo
 	}
 	var began int64
 	if err := out.Decode(&began); err != nil {
-		return Look{}, fmt.Errorf("read when the look began: %w", err)
+		return Look{}, fmt.Errorf("decode the start time of the workspace view: %w", err)
 	}
 	if began == 0 {
 		return Look{User: u, Asked: true}, nil

@@ -28,7 +28,7 @@ func FindNode[N any](nodes []N, word string, named func(N) (string, cluster.Node
 	}
 	switch len(begins) {
 	case 0:
-		return none, cluster.Errorf(cluster.NotFound, "there is no node %q: %s", word, cure.SeeNodes.Say())
+		return none, cluster.Errorf(cluster.NotFound, "there is no machine %q: %s", word, cure.SeeNodes.Say())
 	case 1:
 		return begins[0], nil
 	}
@@ -37,5 +37,5 @@ func FindNode[N any](nodes []N, word string, named func(N) (string, cluster.Node
 		name, id := named(n)
 		names[i] = fmt.Sprintf("%s (%s)", name, id)
 	}
-	return none, cluster.Errorf(cluster.Conflict, "%q could be %s: give more of the name, or the id", word, strings.Join(names, " or "))
+	return none, cluster.Errorf(cluster.Conflict, "%q could be %s: enter more of the name, or the ID", word, strings.Join(names, " or "))
 }

@@ -179,33 +179,33 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 	p := status.Problem{Level: status.Warn, Since: w.Since}
 	switch w.Kind {
 	case WrongNoGPU:
-		p.What, p.Cure = "the role gpu is unavailable", cure.GPUAgain.Say()
+		p.What, p.Cure = "the gpu role is unavailable", cure.GPUAgain.Say()
 	case WrongBlind:
-		p.What = "its GPUs cannot be measured"
+		p.What = "GPU usage cannot be measured"
 	case WrongLeaves:
-		p.What = "it takes no new jobs"
+		p.What = "the machine is not accepting new jobs"
 	case WrongLoops:
-		p.Level, p.What, p.Cure = status.Fail, fmt.Sprintf("ComfyUI of worker %s keeps ending", w.Worker), cure.WorkerLog.Say(w.Worker)
+		p.Level, p.What, p.Cure = status.Fail, fmt.Sprintf("ComfyUI on GPU %s keeps crashing", w.Worker), cure.WorkerLog.Say(w.Worker)
 	case WrongUnlisted:
-		p.What = fmt.Sprintf("worker %s has model files that its ComfyUI does not list", w.Worker)
+		p.What = fmt.Sprintf("GPU %s has model files that its ComfyUI does not list", w.Worker)
 	case WrongPointers:
-		p.What, p.Cure = fmt.Sprintf("worker %s has placeholders instead of model files: a job that loads one fails", w.Worker), cure.FetchLFS.Say()
+		p.What, p.Cure = fmt.Sprintf("GPU %s has placeholders instead of model files, so jobs that load them will fail", w.Worker), cure.FetchLFS.Say()
 	case WrongAside:
-		p.Level, p.What = status.Fail, fmt.Sprintf("worker %s takes no jobs", w.Worker)
+		p.Level, p.What = status.Fail, fmt.Sprintf("GPU %s is out of service", w.Worker)
 	case WrongDeaf:
-		p.What = fmt.Sprintf("ComfyUI of worker %s stopped reporting on its jobs %d times in ten minutes; each time the agent reconnected and the jobs went on", w.Worker, w.Times)
+		p.What = fmt.Sprintf("ComfyUI on GPU %s stopped reporting job progress %d times in 10 minutes; the agent reconnected each time and the jobs continued", w.Worker, w.Times)
 		p.Cure = cure.OnePage.Say()
 	case WrongOurUser:
-		p.What, p.Cure = "a workflow can read the state folder, change models and custom nodes, and end the agent: ComfyUI runs as the agent's own user", cure.OwnUser.Say()
+		p.What, p.Cure = "ComfyUI runs as the same system user as the agent, so a workflow can read the state folder, change models and custom nodes, and stop the agent", cure.OwnUser.Say()
 	case WrongOneUser:
-		p.What, p.Cure = "one person's workflow can read and end another's: the ComfyUIs of this machine all run as one user", cure.EachUser.Say()
+		p.What, p.Cure = "all ComfyUI processes on this machine run as the same system user, so one person's workflow can read or stop another's", cure.EachUser.Say()
 	case WrongWritable:
-		p.What, p.Cure = "a workflow can change what everybody uses: ComfyUI's user may write to these folders", cure.NotWritable.Say()
+		p.What, p.Cure = "a workflow can change shared files because ComfyUI's system user can write to these folders", cure.NotWritable.Say()
 	case WrongIdle:
 		if b == nil {
 			return p, false
 		}
-		p.What = fmt.Sprintf("no job has run here for %s, and it costs %s an hour (%s so far)", now.Sub(time.UnixMilli(w.Since)).Round(time.Minute), status.Money(b.Price.Hour, b.Price.Currency), status.Money(b.Spent, b.Price.Currency))
+		p.What = fmt.Sprintf("the machine has been idle for %s and costs %s per hour (%s so far)", roundly(now.Sub(time.UnixMilli(w.Since)).Round(time.Minute)), status.Money(b.Price.Hour, b.Price.Currency), status.Money(b.Spent, b.Price.Currency))
 		p.Cure = cure.DrainGiveBack.Say(node)
 		return p, true
 	default:

@@ -51,37 +51,37 @@ func (r *Report) cause(kind string) string {
 func (r *Report) short(kind, whose string) string {
 	switch {
 	case kind == NameDisk && r.Disk >= 0:
-		return fmt.Sprintf("Disk of %s %d %% full", whose, r.Disk)
+		return fmt.Sprintf("Disk on %s is %d%% full", whose, r.Disk)
 	case kind == NameComfyUI && !slices.Contains(r.Member.Roles, cluster.GPU): // it looks at all machines
-		return "No GPU works"
+		return "No GPU available"
 	}
 	words, known := map[string]string{
 		"commit":             "%s can't save changes",
-		"frontend":           "ComfyUI pages of %s damaged",
-		"accounts":           "Nobody can sign in at %s",
-		"certificate":        "Certificate of %s not valid",
-		"renewal":            "Certificate of %s ends soon",
-		"backup":             "Backup on %s needs you",
-		"notify":             "Messages of %s don't arrive",
-		"scrub":              "Files on %s not checked",
+		"frontend":           "ComfyUI frontend corrupt on %s",
+		"accounts":           "Sign-in unavailable on %s",
+		"certificate":        "Invalid certificate on %s",
+		"renewal":            "Certificate on %s expires soon",
+		"backup":             "Backup problem on %s",
+		"notify":             "%s can't send notifications",
+		"scrub":              "Files on %s not verified",
 		"templates":          "Template on %s can't be read",
-		"node docs":          "No help pages for nodes on %s",
+		"node docs":          "Node help pages missing on %s",
 		"official templates": "No official templates on %s",
-		NameJoined:           "%s has not joined",
-		NameDisk:             "Disk of %s can't be measured",
-		NameComfyUI:          "No ComfyUI works on %s",
+		NameJoined:           "%s hasn't joined",
+		NameDisk:             "Can't read disk usage on %s",
+		NameComfyUI:          "ComfyUI isn't running on %s",
 
 		string(WrongNoGPU):    "%s has no GPU",
-		string(WrongBlind):    "GPUs of %s can't be measured",
-		string(WrongLeaves):   "%s takes no new jobs",
-		string(WrongIdle):     "%s costs money and is idle",
-		string(WrongLoops):    "%s keeps ending",
-		string(WrongUnlisted): "%s overlooks models",
-		string(WrongPointers): "%s lacks real model files",
-		string(WrongAside):    "%s takes no jobs",
-		string(WrongDeaf):     "%s loses touch",
-		string(WrongOurUser):  "Workflows can change %s",
-		string(WrongOneUser):  "Workflows are not apart on %s",
+		string(WrongBlind):    "Can't read GPU usage on %s",
+		string(WrongLeaves):   "%s isn't accepting new jobs",
+		string(WrongIdle):     "%s is idle and costing money",
+		string(WrongLoops):    "%s keeps crashing",
+		string(WrongUnlisted): "%s can't see some models",
+		string(WrongPointers): "%s has placeholder model files",
+		string(WrongAside):    "%s is out of service",
+		string(WrongDeaf):     "%s keeps disconnecting",
+		string(WrongOurUser):  "Workflows can tamper with %s",
+		string(WrongOneUser):  "Workflows aren't isolated on %s",
 		string(WrongWritable): "Workflows can change models on %s",
 	}[kind]
 	if !known && kind != "" {

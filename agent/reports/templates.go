@@ -35,7 +35,7 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 		case len(one.Runs) > 0 || len(nowhere) == 0:
 			slices.Sort(some)
 			if one.Lacks = inWords(slices.Compact(some)); len(one.Runs) == 0 {
-				one.Lacks = "one GPU that has all of it: " + one.Lacks
+				one.Lacks = "a single GPU that has all of these: " + one.Lacks
 			}
 		default:
 			one.Lacks = inWords(nowhere)

@@ -17,7 +17,7 @@ func Starts(w status.Worker) bool {
 
 // Doing says of a worker that takes no jobs what it does instead, since when and why.
 func Doing(w status.Worker, now time.Time) string {
-	text := fmt.Sprintf("%s: %s", w.ID, w.State)
+	text := fmt.Sprintf("GPU %s: %s", w.ID, stateLabel(w.State))
 	if span := now.Sub(time.UnixMilli(w.Since)); w.Since > 0 && span >= time.Second {
 		text += " for " + roundly(span)
 	}
@@ -27,11 +27,28 @@ func Doing(w status.Worker, now time.Time) string {
 	return text
 }
 
+// stateLabel returns the display text for a worker state.
+func stateLabel(state string) string {
+	switch state {
+	case WorkerGone:
+		return "offline"
+	case WorkerSilent:
+		return "not responding"
+	case string(gpu.Cordoned):
+		return "out of service"
+	case string(comfyui.Again):
+		return "restarting"
+	case string(comfyui.Looping):
+		return "crashing repeatedly"
+	}
+	return state
+}
+
 // roundly is a span as one says it. It changes seldom: whoever looks on is told of each change.
 func roundly(d time.Duration) string {
 	switch {
 	case d < 10*time.Second:
-		return "some seconds"
+		return "a few seconds"
 	case d < time.Minute:
 		return fmt.Sprintf("%d s", int(d.Truncate(10*time.Second).Seconds()))
 	case d < 2*time.Hour:

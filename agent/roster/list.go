@@ -64,7 +64,7 @@ func (r *Roster) read(in List) (cards []Card) {
 func (r *Roster) enter(t *people.Table, c Card, prefix string, taken map[cluster.User]bool, called map[string]cluster.User) Card {
 	key := strings.ToLower(c.Title)
 	if u, there := called[key]; there && c.User == "" {
-		c.Error = fmt.Sprintf("%s is in the workshop already, as %s. If this is somebody else, write the name in another way.", c.Title, u)
+		c.Error = fmt.Sprintf("%s is already in the workshop as %s. If this is a different person, add an initial or change the name slightly.", c.Title, u)
 		return c
 	}
 	for n := 1; c.User == ""; n++ {
@@ -76,7 +76,7 @@ func (r *Roster) enter(t *people.Table, c Card, prefix string, taken map[cluster
 	if err := config.CheckName(c.User, r.cfg.Instructor); err != nil {
 		c.Error = cluster.MessageOf(err)
 	} else if taken[c.User] {
-		c.Error = fmt.Sprintf("%s exists already.", c.User)
+		c.Error = fmt.Sprintf("%s already exists.", c.User)
 	} else if taken[c.User] = true; c.Title != "" {
 		called[key] = c.User
 	}

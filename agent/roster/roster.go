@@ -95,7 +95,7 @@ func answer[In, Out any](r *Roster, do func(context.Context, In) (Out, error)) h
 		var out Out
 		err := site.Decode(w, req, &in)
 		if err == nil && r.cfg.Tables == nil {
-			err = cluster.Errorf(cluster.Forbidden, "this is a GPU-only node, which cannot change the workshop: use a node that holds the workshop data, %s", cure.SeeNodes.Say())
+			err = cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine, so it cannot change the workshop; use a server instead (%s)", cure.SeeNodes.Say())
 		}
 		if err == nil {
 			out, err = do(req.Context(), in)
@@ -122,7 +122,7 @@ func (r *Roster) cards(ctx context.Context, in Wish) (Cards, error) {
 			p, known := t.Person(u)
 			cards[i] = Card{User: u, Title: p.Called()}
 			if !known {
-				cards[i].Error = "Nobody in the workshop has this name."
+				cards[i].Error = "No one in the workshop has this username."
 			} else if p.Disabled {
 				cards[i].Error = p.Called() + " is blocked. Unblock them first."
 			}
@@ -137,7 +137,7 @@ func (r *Roster) cards(ctx context.Context, in Wish) (Cards, error) {
 // of the same person wins, and the card says so.
 func (r *Roster) give(ctx context.Context, cards []Card, command func(Card, string, people.Pass) cluster.Command, keep bool) (Cards, error) {
 	if len(cards) > most {
-		return Cards{}, cluster.Errorf(cluster.Invalid, "These are %d people. Take %d at a time.", len(cards), most)
+		return Cards{}, cluster.Errorf(cluster.Invalid, "The list has %d people, but the limit is %d at a time.", len(cards), most)
 	}
 	door, err := r.cfg.Door()
 	if err != nil {
@@ -175,7 +175,7 @@ func (r *Roster) give(ctx context.Context, cards []Card, command func(Card, stri
 				cards[i].Title = p.Called()
 			}
 			if _, _, given := t.Card(links[i].ID); c.Error == "" && !given {
-				cards[i] = Card{User: c.User, Title: c.Title, Error: "Somebody else changed this a moment ago. Try again."}
+				cards[i] = Card{User: c.User, Title: c.Title, Error: "Someone else just changed this account. Try again."}
 			}
 		}
 	})

@@ -31,7 +31,7 @@ let mounted = ""; // the page that is shown
 
 function draw() {
   // The buttons read this, see parts/button.js and verbs/do.js.
-  const why = quietFor() ? "Not possible now: no connection." : view.head?.readonly;
+  const why = quietFor() ? "You can't make changes while disconnected." : view.head?.readonly;
   if (why) document.body.dataset.readonly = why;
   else delete document.body.dataset.readonly;
   document.title = `${views[page()].title} · ComfyuME${view.head ? ` on ${view.head.node}` : ""}`;

@@ -4,10 +4,10 @@ import { clock, count, list, since, span, upper } from "./words.js";
 
 /** classModes are the ways to run a class; the words are the same wherever they are shown. */
 export const classModes = {
-  free: { words: "Free run", hint: "Everybody's jobs start in turn.", icon: "play" },
-  demo: { words: "Demo", hint: "Your jobs start first, then everybody else's.", icon: "bolt" },
-  "hands-off": { words: "Hands off", hint: "Only your jobs start. The others are kept and wait.", icon: "hand" },
-  sprint: { words: "Sprint", hint: "Everybody gets the same number of jobs.", icon: "gauge" },
+  free: { words: "Normal", also: "free run", hint: "Everyone's jobs run in queue order.", icon: "play" },
+  demo: { words: "Demo", hint: "Your jobs start first, then everyone else's.", icon: "bolt" },
+  "hands-off": { words: "Instructor only", also: "hands off hands-off", hint: "Only your jobs start. Other jobs stay in the queue.", icon: "hand" },
+  sprint: { words: "Job limit", also: "sprint", hint: "Everyone gets the same number of jobs.", icon: "gauge" },
   "wind-down": { words: "Wind down", hint: "Only jobs that can finish before class ends will start.", icon: "clock" },
 };
 
@@ -32,24 +32,24 @@ const looks = {
 export function classState(view, now, quiet) {
   const h = view.head;
   const is = (kind, words, line) => ({ kind, words, line, ...looks[kind] });
-  if (!h) return is("loading", "Loading", "Asking the server how the class is doing.");
+  if (!h) return is("loading", "Loading", "Connecting to the server…");
   const waiting = (view.counts.waiting ?? 0) + view.queue.filter((j) => j.state === "held").length;
-  const kept = upper(`${count(waiting, "job")} ${waiting === 1 ? "waits" : "wait"}`);
+  const kept = upper(`${count(waiting, "job")} waiting`);
 
-  if (quiet) return is("offline", "No connection", `What you see is ${span(quiet)} old. This page keeps trying.`);
-  if (h.via && h.leader) return is("guest", "Only to look", `This is a GPU machine. ${h.readonly}`);
-  const since_ = h.alone ? `Since ${clock(h.alone)} ` : "";
+  if (quiet) return is("offline", "No connection", `Last updated ${span(quiet)} ago. Reconnecting…`);
+  if (h.via && h.leader) return is("guest", "View only", h.readonly);
+  const sinceWhen = h.alone ? ` since ${clock(h.alone)}` : "";
   if (h.readonly && h.lost?.length && h.voters === h.lost.length) {
-    return is("lost", `${list(h.lost)} ${h.lost.length === 1 ? "is" : "are"} lost`, `${since_ ? `No answer since ${clock(h.alone)}. ` : ""}${h.node} has a copy and can be read.`);
+    return is("lost", `${list(h.lost)} ${h.lost.length === 1 ? "is" : "are"} offline`, `No response${sinceWhen}. You're viewing a read-only copy on ${h.node}.`);
   }
-  if (h.readonly) return is("read-only", "Read-only", h.leader ? h.readonly : `${since_}no machine can lead. Running jobs go on.`.replace(/^n/, "N"));
+  if (h.readonly) return is("read-only", "Read-only", h.leader ? h.readonly : `The workshop has ${h.alone ? "had " : ""}no leader${sinceWhen}. Running jobs will continue.`);
   const pause = pauseOf(view, "all");
   if (pause) {
     const why = pause.why ? `${pause.why.replace(/[.!]$/, "")}. ` : "";
-    return is("paused", "Paused", `${why}By ${pause.actor}, ${since(now - pause.at)}. ${kept}, nothing is lost.`);
+    return is("paused", "Paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
   }
-  if (!participants(view).length) return is("empty", "Almost ready", "Add your people, then a GPU machine.");
-  if (!view.workers.some(isThere)) return is("no-gpu", "No GPU", `People can edit. ${kept} for a GPU machine.`);
+  if (!participants(view).length) return is("empty", "Almost ready", "Add participants, then a GPU machine.");
+  if (!view.workers.some(isThere)) return is("no-gpu", "No GPU", `Participants can edit workflows. ${kept} for a GPU machine.`);
   if (h.doing && h.doing !== "free") {
     const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };
     const until = h.until ? ` until ${clock(h.until)}` : "";

@@ -15,37 +15,38 @@ import { settings } from "./verbs/settings.js";
 import { openPerson } from "./views/person.js";
 import { isErrorId, showError } from "./views/refused.js";
 
-/** group gives commands a heading. A command is [icon, words, run, hint]; hint stands at its right. */
-const group = (name, list) => list.map(([icon, words, run, hint]) => ({ group: name, icon, words, run, hint }));
+/** group gives commands a heading. A command is [icon, words, run, hint, also]; hint is shown at its right, and also holds extra search terms. */
+const group = (name, list) => list.map(([icon, words, run, hint, also]) => ({ group: name, icon, words, run, hint, also }));
 
 export const commands = () => [
-  ...group("Needs you", needs(view, now()).filter((n) => n.user).map((n) => [n.icon, `${n.who} ${n.short}`, () => openPerson(n.user)])),
+  ...group("Needs attention", needs(view, now()).filter((n) => n.user).map((n) => [n.icon, `${n.who} ${n.short}`, () => openPerson(n.user)])),
   ...group("Class", [
-    ["bolt", "Demo now", demoNow, "Your next job starts at once"],
+    ["bolt", "Demo now", demoNow, "Your next job starts immediately"],
     ["wall", "My ComfyUI", myComfyUI],
-    ["say", "Say something to everybody", () => say()],
-    ["send", "Send a workflow to everybody", () => push()],
+    ["say", "Send an announcement", () => say(), "", "announce message say something to everybody"],
+    ["send", "Send a workflow to everyone", () => push(), "", "handout everybody"],
     view.head.paused ? ["play", "Resume the class", resume, "P"] : ["pause", "Pause the class", pause, "P"],
-    ["list", view.classroom.lesson ? `End the lesson “${view.classroom.lesson.name}”` : "Begin a lesson", lesson, "Your runs become steps"],
-    ["clock", "Plan the dailies", planDailies, "Starred drafts, rendered by night"],
-    ["send", "Workflows that were sent", handouts],
-    ["say", "Messages that were sent", said],
+    ["list", view.classroom.lesson ? `End the lesson “${view.classroom.lesson.name}”` : "Start a lesson", lesson, "Share each workflow you run", "begin"],
+    ["clock", "Schedule overnight renders", planDailies, "Final renders of starred drafts", "plan the dailies"],
+    ["send", "Sent workflows", handouts, "", "handouts that were sent"],
+    ["say", "Sent messages", said, "", "announcements that were sent"],
   ]),
-  ...group("Class mode", Object.entries(classModes).map(([mode, m]) => [m.icon, m.words, () => setClass(mode), m.hint])),
+  ...group("Class mode", Object.entries(classModes).map(([mode, m]) => [m.icon, m.words, () => setClass(mode), m.hint, m.also])),
   ...group("Workshop", [
     ["plus", "Add a GPU machine", addMachine],
-    ["plus", "Add a pack of custom nodes", addPack],
+    ["plus", "Add a node pack", addPack, "", "of custom nodes"],
     ["play", "Rehearse", rehearse],
     ["clock", "Plan a day", planDay],
     ["plus", "Add people", addPeople],
     ["print", "New sign-in cards", () => cards()],
-    ["eye", view.classroom.told ? "Ask before you look into workspaces" : "The class was told that you may look", toldOfLooks],
+    ["eye", view.classroom.told ? "Ask before viewing workspaces" : "View workspaces without asking", toldOfLooks,
+      view.classroom.told ? "" : "Tell the class first", "the class was told that you may look into"],
     ["settings", "Workshop settings", settings],
-    ["settings", "Dark colours", () => theme("dark")],
-    ["settings", "Light colours", () => theme("light")],
+    ["settings", "Dark theme", () => theme("dark"), "", "colours"],
+    ["settings", "Light theme", () => theme("light"), "", "colours"],
   ]),
   ...group("People", view.people.map((p) => ["people", p.title, () => openPerson(p.name), statusOf(view, p, now()).line])),
 ];
 
 /** typed is what only makes sense with what was typed: an error id that somebody reads out. */
-export const typed = (text) => (isErrorId(text) ? group("Error", [["alert", `What is behind ${text.trim()}?`, () => showError(text)]]) : []);
+export const typed = (text) => (isErrorId(text) ? group("Error", [["alert", `Look up error ID ${text.trim()}`, () => showError(text)]]) : []);

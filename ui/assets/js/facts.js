@@ -14,34 +14,34 @@ function cost({ nodes }, costs) {
   const name = "Cost so far";
   const spent = sums(costs?.spent) || byCurrency(nodes, "spent"); // the leader knows of machines that have left
   const hour = byCurrency(nodes.filter((n) => n.state === "alive" || n.state === "slow"), "price");
-  if (!spent && !hour) return { name, words: "Nothing", line: "No machine here has a price" };
-  return { name, words: spent || "Nothing", line: hour ? `${hour} an hour now` : "No paid machine is on now" };
+  if (!spent && !hour) return { name, words: "None", line: "No machine has a price set" };
+  return { name, words: spent || "None", line: hour ? `Currently ${hour} per hour` : "No rented machines are online" };
 }
 
 function backup({ backups }, now) {
-  const name = "Backup";
-  if (!backups?.length) return { name, words: "None", tone: "hold", line: "Choose a place with --backup-to" };
+  const name = "Last backup";
+  if (!backups?.length) return { name, words: "None", tone: "hold", line: "Set a destination with --backup-to" };
   const bad = backups.find((b) => b.problem);
   if (bad) return { name, words: "Problem", tone: "bad", line: bad.problem };
   const made = Math.max(...backups.map((b) => b.made));
   const proven = Math.max(...backups.map((b) => b.proven));
-  const line = `In ${count(backups.length, "place")}. ${proven ? `A test restore ${since(now - proven)} was complete` : "No restore was tried yet"}`;
+  const line = `${count(backups.length, "destination")}. ${proven ? `Test restore passed ${since(now - proven)}` : "No test restore yet"}`;
   return { name, words: made ? since(now - made) : "None yet", tone: made && proven ? undefined : "hold", line };
 }
 
 function copies({ log, head, counts }) {
-  const name = "Copies of all work";
+  const name = "Redundancy";
   const holders = log.servers.map((s) => s.node).filter((n) => !head.lost?.includes(n));
   const risk = counts.at_risk ? `. ${count(counts.at_risk, "file")} on one machine only` : "";
-  if (holders.length > 1 && !head.lost?.length) return { name, words: `On ${holders.length} machines`, line: `${list(holders)}${risk}`, tone: risk ? "hold" : undefined };
-  return { name, words: "On 1 machine only", tone: head.lost?.length ? "bad" : "hold", line: "If its disk breaks, work is lost" };
+  if (holders.length > 1 && !head.lost?.length) return { name, words: `${holders.length} copies`, line: `Stored on ${list(holders)}${risk}`, tone: risk ? "hold" : undefined };
+  return { name, words: "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "A disk failure could lose work" };
 }
 
 function address({ head }, now) {
   const name = "Web address";
   const host = head.address?.replace(/^https?:\/\//, "") ?? "";
-  if (!host) return { name, words: "None", tone: "hold", line: "No gateway answers: people can't come in" };
-  if (!head.certificate) return head.address.startsWith("https:") ? { name, words: host, line: "Its certificate is looked after elsewhere" } : { name, words: host, tone: "hold", line: "Not encrypted: for this network only" };
+  if (!host) return { name, words: "None", tone: "hold", line: "No gateway is online, so no one can sign in" };
+  if (!head.certificate) return head.address.startsWith("https:") ? { name, words: host, line: "The certificate is managed externally" } : { name, words: host, tone: "hold", line: "Not encrypted. Use on a local network only" };
   const soon = head.certificate - now < 14 * 86_400_000;
-  return { name, words: `Good for ${span(head.certificate - now)}`, line: `${host}, until ${day(head.certificate)}`, tone: soon ? "hold" : undefined };
+  return { name, words: `Valid for ${span(head.certificate - now)}`, line: `The certificate for ${host} expires on ${day(head.certificate)}`, tone: soon ? "hold" : undefined };
 }

@@ -8,7 +8,7 @@ export async function post(action, to = "api/do") {
     const body = await r.json().catch(() => ({}));
     return r.ok ? ["", body] : [sentence(r, body), {}];
   } catch {
-    return ["The node did not answer. Nothing was changed as far as this page knows.", {}];
+    return ["The server didn't respond, so your change may not have been saved.", {}];
   }
 }
 
@@ -19,7 +19,7 @@ export async function get(path) {
     const body = await r.json().catch(() => ({}));
     return r.ok ? ["", body] : [sentence(r, body), {}];
   } catch {
-    return ["The node did not answer.", {}];
+    return ["The server didn't respond.", {}];
   }
 }
 

@@ -67,7 +67,7 @@ async function read(reader) {
     let length = have.length;
     while (length < n) {
       const { done, value } = await reader.read();
-      if (done) throw new Error("it ended");
+      if (done) throw new Error("the preview stream ended");
       parts.push(value);
       length += value.length;
     }

@@ -6,7 +6,7 @@ import { ask } from "./verbs/do.js";
 import { browserOffset } from "./zone.js";
 
 /** plan is null while it is not known, and unknown says why. */
-export let plan = null, unknown = "Asking for it.";
+export let plan = null, unknown = "Loading…";
 let turn = 0, changed = () => {};
 
 /** zone is this browser's offset in seconds. Costs are split into days by it until the workshop has a time zone. */

@@ -40,12 +40,36 @@ export const held = (j) => j.state === "held";
  */
 export const cannotStart = (j) => waits(j) && Boolean(j.reason) && Boolean(j.blocked || !j.expected_start);
 
+/**
+ * Replaces worker IDs such as mello/0 with names such as "GPU 1". A command, which needs the ID, is left alone.
+ * @param {{ workers: { id: string, name?: string }[] }} view
+ * @param {string} text
+ * @returns {string}
+ */
+export function withGpuNames(view, text) {
+  return text.replace(/comfyume-agent .*|(?<![\w./-])(?:(?:GPU|worker)[ /])?([\w.-]+\/\d+)(?![\w/-]|\.\w)/gs, (match, id) => {
+    const name = view.workers.find((w) => w.id === id)?.name;
+    return name && name !== id ? name : match;
+  });
+}
+
+/**
+ * Formats a reason or problem from the server for display. A machine name at the start keeps its case.
+ * @param {{ workers: { id: string, name?: string }[], nodes: { name: string }[] }} view
+ * @param {string} text
+ * @returns {string}
+ */
+export function sentence(view, text) {
+  const named = withGpuNames(view, text);
+  return view.nodes.some((n) => n.name === named.split(/[ :']/, 1)[0]) ? named : upper(named);
+}
+
 /** titleOf is what a job is called: workflows need not have a name. */
 export const titleOf = (j) => j.title || `Workflow ${j.number}`;
 
 // tone gives the whole tile a colour: only where the instructor is needed.
 const kinds = {
-  hand: { tone: "call", flag: "Hand up", icon: "hand" },
+  hand: { tone: "call", flag: "Hand raised", icon: "hand" },
   stuck: { tone: "bad", flag: "Stuck", icon: "alert" },
   paused: { flag: "Paused", icon: "pause" },
   blocked: { flag: "Blocked", icon: "block", away: true },
@@ -71,23 +95,23 @@ export function statusOf(view, p, now) {
   const is = (kind, line, time = "") => ({ kind, line, time, runs: run, ...kinds[kind] });
 
   if (p.disabled) return is("blocked", "Can't sign in");
-  if (p.hand) return is("hand", p.hand_text || "Wants to ask something");
+  if (p.hand) return is("hand", p.hand_text || "Has a question");
   if (!run && isStuck(p, now, next)) {
-    return is("stuck", p.failures > 1 ? `${p.failures} × ${p.error}` : `${p.error}, idle ${span(now - p.failed_at)}`);
+    return is("stuck", p.failures > 1 ? `${p.failures} × ${p.error}` : `${p.error}, idle for ${span(now - p.failed_at)}`);
   }
   if (pauseOf(view, `user/${p.name}`)) return is("paused", `${upper(count(jobs.length, "job"))} on hold`);
   if (run) return is("runs", titleOf(run));
   if (next) {
     const time = next.expected_start && !view.head.paused ? clock(next.expected_start) : "";
     const turn = next.position === 1 ? "Starts next" : `${place(next.position)} in the queue`;
-    const line = cannotStart(next) && !view.head.paused ? upper(next.reason) : turn;
+    const line = cannotStart(next) && !view.head.paused ? sentence(view, next.reason) : turn;
     return is(p.online ? "waits" : "away", line, time);
   }
   if (jobs.some(held)) return is("waits", "A job is on hold");
-  if (!p.visited && !last) return { ...is("away", "Has not signed in yet"), flag: "" };
-  if (!p.online) return is("away", last ? `Last result ${since(now - last.ended)}` : "Not here now");
+  if (!p.visited && !last) return { ...is("away", "Hasn't signed in yet"), flag: "" };
+  if (!p.online) return is("away", last ? `Last result ${since(now - last.ended)}` : "No recent activity");
   if (p.error) return is("idle", `Job failed ${since(now - p.failed_at)}`);
-  return is("idle", last ? `Finished ${since(now - last.ended)}` : "Is editing");
+  return is("idle", last ? `Finished ${since(now - last.ended)}` : "Editing");
 }
 
 /**
@@ -97,13 +121,13 @@ export function statusOf(view, p, now) {
 export function needs(view, now) {
   const person = (p) => {
     const { tone, icon, line } = statusOf(view, p, now);
-    const cure = p.hand ? `Hand up for ${span(Math.max(60_000, now - p.hand))}.` : p.cure;
+    const cure = p.hand ? `Hand raised for ${span(Math.max(60_000, now - p.hand))}.` : p.cure;
     const short = p.hand ? "has a question" : "is stuck";
     return { key: p.name, user: p.name, tone, icon, who: shortName(view, p.name), short, what: `${p.title}: ${line}`, cure };
   };
   const problem = (a) => {
     const tone = a.level === "fail" ? "bad" : "hold";
-    return { key: a.what, tone, icon: "alert", who: a.short || a.what, short: "", what: upper(a.what), cure: a.cure };
+    return { key: a.what, tone, icon: "alert", who: a.short || a.what, short: "", what: sentence(view, a.what), cure: upper(a.cure ?? "") };
   };
   const people = view.people.map(person).filter((n) => n.tone);
   const asks = (n) => n.tone === "call";
@@ -121,6 +145,11 @@ export const priceOf = (view, w) => {
 const gone = ["not here", "silent", "unavailable", "crash loop", "lost"];
 const comes = ["being set up", "booting", "importing nodes", "starting again", "probing", "waiting for ComfyUI", "stopping"];
 
+const gpuLabels = {
+  "not here": "Offline", "being set up": "Setting up", booting: "Starting", "importing nodes": "Loading nodes", "starting again": "Restarting",
+  probing: "Checking ComfyUI", "crash loop": "Crashing repeatedly", staging: "Preparing inputs", storing: "Saving results",
+};
+
 /** isThere reports whether a GPU works or will in a moment. */
 export const isThere = (w) => !gone.includes(w.state) && w.state !== "stopped";
 
@@ -132,17 +161,18 @@ export function gpuState(view, w) {
     const words = `${shortName(view, job.user)}: ${titleOf(job)}`;
     return { tone: "go", words, job: job.id, until: job.expected_end };
   }
-  if (pauseOf(view, `worker/${w.id}`)) return { tone: "hold", words: "Gets no new jobs" };
-  if (w.state === "idle" || w.state === "done") return { tone: "none", words: view.head.paused ? "Paused" : "Free" };
-  if (w.state === "takes no jobs") return { tone: "bad", words: `Takes no jobs${detail}` };
-  if (w.state === "waiting for the queue") return { tone: "hold", words: "Waits for the queue" };
-  if (w.state === "silent") return { tone: "bad", words: "Does not answer" };
-  if (comes.includes(w.state)) return { tone: "hold", words: `${upper(w.state)}${detail}` };
-  return { tone: gone.includes(w.state) ? "bad" : "none", words: `${upper(w.state)}${detail}` };
+  if (pauseOf(view, `worker/${w.id}`)) return { tone: "hold", words: "Not accepting new jobs" };
+  if (w.state === "idle" || w.state === "done") return { tone: "none", words: view.head.paused ? "Paused" : "Idle" };
+  if (w.state === "takes no jobs") return { tone: "bad", words: `Out of service${detail}` };
+  if (w.state === "waiting for the queue") return { tone: "hold", words: "Waiting for the queue" };
+  if (w.state === "silent") return { tone: "bad", words: "Not responding" };
+  const words = `${gpuLabels[w.state] ?? upper(w.state)}${detail}`;
+  if (comes.includes(w.state)) return { tone: "hold", words };
+  return { tone: gone.includes(w.state) ? "bad" : "none", words };
 }
 
 /** whyWaits is the reason in a row of the queue; most jobs simply wait for their turn. */
-export const whyWaits = (view, j) => (view.head.paused ? "The class is paused" : upper(j.reason));
+export const whyWaits = (view, j) => (view.head.paused ? "The class is paused" : sentence(view, j.reason));
 
 /** short is a model's file by its last name, without the ending. */
 export const short = (model) => model.split("/").pop().replace(/\.(safetensors|ckpt|gguf|sft)$/, "");

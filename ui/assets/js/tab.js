@@ -17,7 +17,7 @@ export function headers(more = {}) {
 }
 
 /** sentence is what a refusal says. */
-export const sentence = (r, body) => body.message ?? body.error?.message ?? `The node answered ${r.status}.`;
+export const sentence = (r, body) => body.message ?? body.error?.message ?? `The server returned an error (HTTP ${r.status}).`;
 
 export const signedIn = () => Boolean(proof);
 
@@ -37,7 +37,7 @@ export async function signIn(secret) {
     keep(location.hash.startsWith("#once=") ? "" : location.hash); // somebody may have gone on already
     return "";
   } catch {
-    return "The node did not answer. Load the page again.";
+    return "The server didn't respond. Reload the page.";
   }
 }
 

@@ -12,8 +12,8 @@ const bare = (url) => url.replace(/^https?:\/\//, "");
 const site = (url) => `${new URL(url).host}/`;
 
 const card = (c) =>
-  el("li.card", qrPicture(c.url, `Sign-in code for ${c.title}`),
-    el("div", el("b", c.title), el("span.small", site(c.url)), el("span.small", "Name: ", el("code", c.user)), c.password && el("code", c.password)));
+  el("li.card", qrPicture(c.url, `Sign-in QR code for ${c.title}`),
+    el("div", el("b", c.title), el("span.small", site(c.url)), el("span.small", "Username: ", el("code", c.user)), c.password && el("code", c.password)));
 
 const refused = (c) => el("li", el("b", c.title || c.user), `: ${c.error}`);
 
@@ -30,8 +30,8 @@ export function showCards(all) {
     title: cards.length === 1 ? `Sign-in card for ${cards[0].title}` : count(cards.length, "sign-in card"), wide: cards.length > 1,
     yes: cards.length ? "Print" : null, no: "Close", also: cards.length ? [copy] : [],
     body: [
-      wrong.length > 0 && el("div.trouble", { "data-tone": "bad" }, el("b", `${count(wrong.length, "person", "people")} could not be added`), el("ul", wrong.map(refused))),
-      cards.length > 0 && el("p.quiet", "Print or copy them now: the passwords are shown this once. New cards can be made at any time."), sheet(),
+      wrong.length > 0 && el("div.trouble", { "data-tone": "bad" }, el("b", `Couldn't create ${wrong.length === 1 ? "a card" : "cards"} for ${count(wrong.length, "person", "people")}`), el("ul", wrong.map(refused))),
+      cards.length > 0 && el("p.quiet", "Print or copy the cards now. Passwords are only shown once, but you can create new cards at any time."), sheet(),
     ],
     do: () => {
       document.getElementById("paper").replaceChildren(sheet());
@@ -46,9 +46,11 @@ export const cards = can((names) => {
   const users = names ?? view.people.filter((p) => !p.disabled).map((p) => p.name);
   const whose = users.length === 1 ? call(users[0]) : count(users.length, "person", "people");
   dialog({
-    title: users.length === 1 ? `New sign-in card for ${whose}?` : `New sign-in cards for ${whose}?`, yes: "Make new passwords",
-    body: el("p", "The old passwords and cards end now, and who is signed in has to sign in again."),
-    also: [button("Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
+    title: users.length === 1 ? `New sign-in card for ${whose}?` : `New sign-in cards for ${whose}?`, yes: users.length === 1 ? "Reset password" : "Reset passwords",
+    body: el("p", users.length === 1
+      ? `If you reset the password, ${whose}'s current password and card will stop working, and they will be signed out.`
+      : "If you reset passwords, current passwords and cards will stop working, and everyone will be signed out."),
+    also: [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
     do: () => void make(users, false),
   });
 });
@@ -59,8 +61,8 @@ async function make(users, keep) {
 }
 
 const passes = {
-  link: ["Sign-in link", (name) => `It works once. Send it to ${name} and nobody else. Earlier links of theirs no longer work.`],
-  token: ["Token", (name) => `Programs of ${name}'s take it in place of a password, or send it as Authorization: Bearer TOKEN. For others see Your own programs in the participants' guide.`],
+  link: ["Sign-in link", (name) => `This link works once and replaces any earlier links. Send it only to ${name}.`],
+  token: ["API token", (name) => `${name}'s apps and scripts can use this token as a password, or send it in an “Authorization: Bearer TOKEN” header. See the participant guide for other options.`],
 };
 
 /** pass makes a link or a token; somebody's password stays. */
@@ -69,7 +71,7 @@ const pass = (kind) =>
     const made = await ask({ user: name }, `api/${kind}`);
     if (!made) return;
     const [title, words] = passes[kind];
-    dialog({ title: `${title} for ${call(name)}`, body: [el("p", words(call(name)), ` Until ${day(made.until)}, ${clock(made.until)}.`), copyable(made.text, title, toast)] });
+    dialog({ title: `${title} for ${call(name)}`, body: [el("p", words(call(name)), ` It expires on ${day(made.until)} at ${clock(made.until)}.`), copyable(made.text, title, toast)] });
   });
 
 export const link = pass("link");

@@ -17,28 +17,28 @@ export const pause = can(() =>
     title: "Pause the class?",
     yes: "Pause",
     body: [
-      el("p", "Running jobs finish. New ones are kept and wait."),
-      el("label", "Why (everybody sees this)", el("input", { placeholder: "Lunch until two", autofocus: true, maxlength: 200 })),
+      el("p", "Running jobs will finish. Other jobs stay in the queue until you resume."),
+      el("label", "Reason (shown to everyone)", el("input", { placeholder: "Lunch until two", autofocus: true, maxlength: 200 })),
     ],
-    do: (box) => act(hold(box.querySelector("input").value.trim()), "Paused. Running jobs finish.", release),
+    do: (box) => act(hold(box.querySelector("input").value.trim()), "Class paused. Running jobs will finish.", release),
   }),
 );
 
-export const resume = can(() => act(release, "The class goes on.", hold(pauseOf(view, "all")?.why ?? "")));
+export const resume = can(() => act(release, "Class resumed.", hold(pauseOf(view, "all")?.why ?? "")));
 
 /** choose are the modes that need a number or a time first. */
 const choose = {
   sprint: () =>
     dialog({
-      title: "Sprint", yes: "Begin",
-      body: el("label", "Jobs for each", el("input", { type: "number", value: 3, min: 1, max: 1000, autofocus: true })),
+      title: "Job limit", yes: "Start",
+      body: el("label", "Jobs per person", el("input", { type: "number", value: 3, min: 1, max: 1000, autofocus: true })),
       do: (box) => set("sprint", { n: Math.max(1, Number(box.querySelector("input").value)) }),
     }),
   "wind-down": () =>
     dialog({
-      title: "Wind down", yes: "Begin",
+      title: "Wind down", yes: "Start",
       body: [
-        el("label", labelWithZone("The class ends at"), el("input", { type: "time", value: clock(now() + 30 * 60_000), autofocus: true })),
+        el("label", labelWithZone("Class ends at"), el("input", { type: "time", value: clock(now() + 30 * 60_000), autofocus: true })),
         el("p", "Only jobs that can finish by then will start. The others keep their position in the queue."),
       ],
       do: (box) => {
@@ -51,7 +51,7 @@ const choose = {
 function set(mode, more = {}) {
   const was = view.head.doing ?? "free";
   const back = was in choose ? undefined : { verb: "class", mode: was };
-  act({ verb: "class", mode, ...more }, `${classModes[mode].words}. ${classModes[mode].hint}`, back);
+  act({ verb: "class", mode, ...more }, `Switched to ${classModes[mode].words}. ${classModes[mode].hint}`, back);
 }
 
 export const setClass = can((mode) => (choose[mode] ?? set)(mode));
@@ -59,26 +59,26 @@ export const setClass = can((mode) => (choose[mode] ?? set)(mode));
 /** myComfyUI opens the instructor's own in another tab. */
 export const myComfyUI = can(async () => {
   const pass = await ask({ user: "" }, "api/link");
-  if (pass && !open(pass.text, "_blank", "noopener")) toast("Your ComfyUI opens in another tab.");
+  if (pass && !open(pass.text, "_blank", "noopener")) toast("Opening your ComfyUI in a new tab…");
 });
 
 /** demoNow lets the instructor's next job start at once, and goes where that is queued. */
 export const demoNow = can(async () => {
   const back = { verb: "class", mode: view.head.doing === "hands-off" ? "hands-off" : "free" };
-  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo: your next job starts at once. Whoever has to wait for it is told why.", back))) myComfyUI();
+  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your next job will start immediately, and anyone it delays will see why.", back))) myComfyUI();
 });
 
-const to = (names) => (names ? "" : el("p", el("b", "To: "), `everybody (${view.people.length})`));
+const to = (names) => (names ? "" : el("p", el("b", "To: "), `everyone (${view.people.length})`));
 
 /** say sends a message to some, or to everybody. */
 export const say = can((names, text = "") =>
   dialog({
-    title: names ? `Message to ${everybody(names)}` : "Say something to everybody",
+    title: names ? `Message to ${everybody(names)}` : "Send an announcement",
     yes: "Send",
     body: [
       to(names),
       el("label", "Message", el("textarea", { rows: 3, autofocus: true, maxlength: 300 }, text)),
-      el("p.quiet.small", "It appears in their ComfyUI at once and stays until they close it."),
+      el("p.quiet.small", "The message appears in their ComfyUI immediately and stays until they dismiss it."),
     ],
     do: (box) => {
       const field = box.querySelector("textarea");
@@ -91,13 +91,13 @@ export const say = can((names, text = "") =>
 /** said lists what was said last, and takes it back. */
 export const said = () => {
   const row = (s) => {
-    const back = el("button.button", { type: "button", "data-acts": true, onclick: () => act({ verb: "unsay", until: s.at }, "Taken back.").then((ok) => ok && line.remove()) }, "Take back");
+    const back = el("button.button", { type: "button", "data-acts": true, onclick: () => act({ verb: "unsay", until: s.at }, "Message retracted.").then((ok) => ok && line.remove()) }, "Retract");
     const line = el("li", el("div.grow", el("b", s.text), el("span.sub", `${clock(s.at)} to ${everybody(s.to)}, by ${s.actor}`)), back);
     return line;
   };
   const list = view.classroom.said;
   dialog({
-    title: list.length ? count(list.length, "message") : "No messages yet",
-    body: list.length ? el("ul.list", list.map(row)) : el("p", "What you say to the class stands here."),
+    title: list.length ? count(list.length, "sent message") : "No messages yet",
+    body: list.length ? el("ul.list", list.map(row)) : el("p", "Announcements and messages you send will appear here."),
   });
 };

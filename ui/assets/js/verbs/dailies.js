@@ -11,18 +11,18 @@ const unit = (currency) => (currency ? 1e6 : 60_000);
 
 /** dailiesWords is how they stand, in a few sentences. */
 export function dailiesWords(d) {
-  const waiting = `${upper(count(d.waiting, "daily", "dailies"))} waiting`;
+  const waiting = `${upper(count(d.waiting, "overnight render"))} waiting`;
   const needed = amount(Math.max(1000, d.expected));
-  const limit = d.budget ? `for at most ${amount(d.budget, d.currency)}` : "without a limit";
-  const made = [`${d.done} done`, d.rendering && `${d.rendering} rendering`, d.failed && `${d.failed} failed`];
+  const limit = d.budget ? `with a budget of ${amount(d.budget, d.currency)}` : "with no budget limit";
+  const made = [`${d.done} finished`, d.rendering && `${d.rendering} rendering`, d.failed && `${d.failed} failed`];
   return [
-    d.waiting ? `${waiting}, from ${count(d.people, "person", "people")}: roughly ${needed}.` : `${waiting}.`,
-    d.until > now() ? `They render from ${clock(d.from)} until ${clock(d.until)}, ${limit}.` : "No night is planned.",
+    d.waiting ? `${waiting} from ${count(d.people, "person", "people")} (about ${needed}).` : `${waiting}.`,
+    d.until > now() ? `Scheduled from ${clock(d.from)} to ${clock(d.until)}, ${limit}.` : "Not scheduled yet.",
     (d.spent || d.done) && `${made.filter(Boolean).join(", ")}; ${amount(d.spent, d.currency)} spent.`,
   ].filter(Boolean).join(" ");
 }
 
-export const stopDailies = can(() => act({ verb: "dailies" }, "Dailies are stopped. The rest waits for the next night."));
+export const stopDailies = can(() => act({ verb: "dailies" }, "Overnight renders stopped. The rest will wait until you schedule them again."));
 
 export const planDailies = can(() => {
   const d = view.classroom.dailies, planned = d.until > now();
@@ -33,20 +33,20 @@ export const planDailies = can(() => {
   const units = new Set([...(d.budget ? [d.currency] : []), ...view.nodes.flatMap((n) => n.currency || []), ""]);
   const of = el("select", [...units].map((value) => el("option", { value }, value || "Minutes of GPU time")));
   dialog({
-    title: "Plan the dailies", yes: "Render them",
+    title: "Schedule overnight renders", yes: "Schedule",
     body: [
       el("p", dailiesWords(d)),
-      el("label", labelWithZone("From (empty: now)"), from), el("label", labelWithZone("Until"), until),
-      el("label", "Budget (empty: no limit)", budget), el("label", "Counted in", of),
-      el("p.quiet", "Everybody gets an equal share, and any other job goes first. ",
-        "A GPU machine must stay up. The budget counts rendering only: a rented machine costs money until you stop it."),
+      el("label", `${labelWithZone("Start time")}, or leave blank to start now`, from), el("label", labelWithZone("End time"), until),
+      el("label", "Budget (leave blank for no limit)", budget), el("label", "Budget unit", of),
+      el("p.quiet", "Everyone gets an equal share, and regular jobs take priority. ",
+        "A GPU machine must stay online. The budget only covers rendering time; you pay for a rented machine until you stop it."),
     ],
     do: () => {
       if (![from, until, budget].every((field) => field.reportValidity())) return false;
       const night = { from: from.value ? nextTime(from.value, now()) : Math.round(now()), currency: of.value };
       night.until = nextTime(until.value, night.from);
       night.budget = Math.round(budget.value * unit(of.value));
-      return act({ verb: "dailies", night }, `Dailies render until ${clock(night.until)}.`);
+      return act({ verb: "dailies", night }, `Overnight renders scheduled until ${clock(night.until)}.`);
     },
   });
 });

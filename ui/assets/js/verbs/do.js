@@ -24,7 +24,7 @@ export async function ask(body, to = "api/do") {
 /** act does one action, says so in words, and takes it back with the actions of undo. */
 export async function act(action, words, undo) {
   const answer = await ask(action);
-  if (answer && words) toast(words, { undo: undo && (() => act(undo, "Taken back.")) });
+  if (answer && words) toast(words, { undo: undo && (() => act(undo, "Undone.")) });
   return Boolean(answer);
 }
 
@@ -32,4 +32,4 @@ export async function act(action, words, undo) {
 export const call = (name) => shortName(view, name);
 
 /** everybody is whom a message goes to, in words. */
-export const everybody = (names) => (names?.length ? list(names.map(call)) : "everybody");
+export const everybody = (names) => (names?.length ? list(names.map(call)) : "everyone");

@@ -27,11 +27,11 @@ export const move = can((ids, id) => {
 
 export const toFront = can((ids) => {
   const moved = inLine(ids);
-  return moved.length && act({ verb: "front", jobs: refs(moved) }, `${upper(about(moved))} ${moved.length === 1 ? "goes" : "go"} first.`, back(moved));
+  return moved.length && act({ verb: "front", jobs: refs(moved) }, `Moved ${about(moved)} to the front.`, back(moved));
 });
 
 export const startNow = can((ids) =>
-  act({ verb: "now", jobs: refs(ids) }, `${upper(about(ids))} ${ids.length === 1 ? "starts" : "start"} as soon as a GPU has made room.`));
+  act({ verb: "now", jobs: refs(ids) }, `${upper(about(ids))} will start as soon as a GPU is freed up.`));
 
 /** step moves one job a place up (-1) or down (1). */
 export const step = can((id, by) => {
@@ -44,13 +44,13 @@ export const step = can((id, by) => {
 export const cancel = can((ids) => {
   const go = () => act({ verb: "cancel", jobs: refs(ids) }, `Cancelled ${about(ids)}.`);
   const running = ids.map(find).filter((j) => j && runs(j)).length;
-  const lost = running ? "What it has made so far is thrown away." : "They leave the queue. Their owners see that you cancelled them.";
+  const lost = running ? "The running job's progress will be lost." : "The jobs will be removed from the queue, and their owners will see that you cancelled them.";
   if (!running && ids.length === 1) return go();
   return dialog({
-    title: `Cancel ${about(ids)}?`, yes: ids.length === 1 ? "Cancel it" : "Cancel them", no: ids.length === 1 ? "Keep it" : "Keep them",
-    danger: true, do: go, body: el("p", running > 1 ? "What they have made so far is thrown away." : lost),
+    title: `Cancel ${about(ids)}?`, yes: ids.length === 1 ? "Cancel job" : "Cancel jobs", no: ids.length === 1 ? "Keep job" : "Keep jobs",
+    danger: true, do: go, body: el("p", running > 1 ? "The running jobs' progress will be lost." : lost),
   });
 });
 
 /** again queues a job that has ended, as its owner would. */
-export const again = can((j) => act({ verb: "retry", user: j.user, prompt_id: j.prompt_id }, `“${titleOf(j)}” is in the queue again.`));
+export const again = can((j) => act({ verb: "retry", user: j.user, prompt_id: j.prompt_id }, `“${titleOf(j)}” is back in the queue.`));

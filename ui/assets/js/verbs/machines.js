@@ -10,22 +10,22 @@ import { act, ask, can } from "./do.js";
 const step = (...children) => el("li", el("div.stack", ...children));
 
 const invitations = {
-  script: ["A virtual machine with Ubuntu (Verda, Lambda)", "Paste this as its startup script, or user data"],
-  container: ["A container (RunPod, Vast.ai)", "Paste this as its start command"],
-  command: ["A machine that has the agent and a running ComfyUI", "Run this there"],
+  script: ["Ubuntu virtual machine (Verda, Lambda)", "Paste this as the machine's startup script or user data"],
+  container: ["Container (RunPod, Vast.ai)", "Paste this as the container's start command"],
+  command: ["Machine with comfyume-agent installed and ComfyUI running", "Run this command on the machine"],
 };
 
 /** addMachine ends in one text: no address, no port, no order of commands to keep in mind. */
 export const addMachine = can(() => {
   const kind = el("select", Object.entries(invitations).map(([value, [words]]) => el("option", { value }, words)));
-  const share = el("input", { placeholder: "HOST:/PATH, or /workspace" }), price = el("input", { placeholder: "0.70 EUR" });
+  const share = el("input", { placeholder: "HOST:/PATH or /workspace" }), price = el("input", { placeholder: "0.70 EUR" });
   const models = el("input", { type: "checkbox", checked: true });
   const blank = el("div.stack",
-    el("label", "Shared volume, if you have one", share), el("label", "Price per hour, if you know it", price),
-    el("label.inline", models, "Fetch the models of all templates"));
+    el("label", "Shared volume (optional)", share), el("label", "Price per hour (optional)", price),
+    el("label.inline", models, "Download all template models"));
   kind.onchange = () => (blank.hidden = kind.value === "command");
   dialog({
-    title: "Add a GPU machine", yes: "Make the text", body: [el("label", "What is it?", kind), blank],
+    title: "Add a GPU machine", yes: "Generate setup script", body: [el("label", "Machine type", kind), blank],
     do: async (box) => {
       const volume = share.value.trim(), mounted = volume.startsWith("/");
       const settings = { share: mounted ? volume : "", "gpu-price": price.value.trim().toUpperCase() };
@@ -43,11 +43,11 @@ function showInvitation(made, kind) {
     title: "Add a GPU machine", wide: true,
     body: [(made.notes ?? []).map((note) => el("p.trouble", { "data-tone": "hold" }, note)), el("ol.steps",
       step(el("b", "Rent a machine with a GPU"),
-        el("span.quiet", "With the NVIDIA driver, and 50 GB of disk beside the models. It needs no open port.")),
-      step(el("b", invitations[kind][1]), copyable(made[kind], "Text to paste", toast),
-        made.key && el("span.quiet.small", `It is good for one machine, until ${day(until)}, ${clock(until)}.`)),
-      step(el("b", "Watch it under Machines"),
-        el("span.quiet", "If it is not there two minutes after it has booted, read its log at the provider.")))],
+        el("span.quiet", "It needs the NVIDIA driver and 50 GB of disk space, plus room for the models. No open ports are required.")),
+      step(el("b", invitations[kind][1]), copyable(made[kind], "Setup script", toast),
+        made.key && el("span.quiet.small", `Valid for one machine. Expires on ${day(until)} at ${clock(until)}.`)),
+      step(el("b", "Follow its progress on the Machines page"),
+        el("span.quiet", "If the machine hasn't appeared two minutes after booting, check its log in your provider's console.")))],
   });
 }
 
@@ -56,19 +56,19 @@ export async function recover() {
   const { lost = [], node, readonly } = view.head;
   const [why, plan] = await get("api/takeover");
   const problem = view.attention.find((a) => a.what === readonly);
-  const wait = `Is ${list(lost) || "the machine that leads"} switched on, and does it have a network? This page goes on by itself as soon as it answers.`;
-  const steps = [wait, plan.allowed ? `If it won't come back: let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
+  const wait = `Check the power and network connection of ${list(lost) || "the leader"}. This page will reconnect automatically.`;
+  const steps = [wait, plan.allowed ? `If you can't bring it back online, let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
   dialog({
-    title: lost.length ? `No answer from ${list(lost)}` : "No machine can lead", no: "Not yet",
+    title: lost.length ? `No response from ${list(lost)}` : "The workshop has no leader", no: "Not now",
     yes: plan.allowed ? `Let ${node} take over` : null, danger: true,
     body: [
-      el("p", el("b", "Safe: "), "all files and the whole queue, as far as they had reached this machine."),
-      el("p", el("b", "Now: "), "running jobs go on. Nothing new can be queued or changed."),
+      el("p", el("b", "Your data: "), "all files and queued jobs that were replicated to this machine are safe."),
+      el("p", el("b", "Right now: "), "running jobs continue, but no one can queue jobs or make changes."),
       el("ol.steps", steps.filter(Boolean).map((s) => step(s))),
     ],
     do: async () => {
       const answer = await ask({}, "api/takeover");
-      if (answer) toast(`${node} takes over. It takes some seconds.`);
+      if (answer) toast(`${node} is taking over. This takes a few seconds.`);
       return Boolean(answer);
     },
   });
@@ -78,8 +78,8 @@ export async function recover() {
 export async function showLog(w) {
   const log = await ask({ worker: w.id, lines: 400 }, "api/log");
   if (!log) return;
-  const text = log.lines.map((l) => `${clock(l.at)} ${l.text}`).join("\n") || "Nothing yet.";
-  const box = dialog({ title: `What ComfyUI on ${w.name} printed`, wide: true, body: copyable(text, "Log", toast) });
+  const text = log.lines.map((l) => `${clock(l.at)} ${l.text}`).join("\n") || "The log is empty.";
+  const box = dialog({ title: `ComfyUI log for ${w.name}`, wide: true, body: copyable(text, "Log", toast) });
   const pre = box.querySelector("pre");
   pre.scrollTop = pre.scrollHeight;
 }
@@ -87,8 +87,8 @@ export async function showLog(w) {
 /** holdGpu keeps one GPU from new jobs, or lets it have them again. */
 export const holdGpu = can((w, held) => {
   const [hold, release] = ["pause", "resume"].map((verb) => ({ verb, scope: `worker/${w.id}` }));
-  if (held) return act(release, `${w.name} gets jobs again.`, hold);
-  return act(hold, `${w.name} gets no new jobs. What runs goes on.`, release);
+  if (held) return act(release, `${w.name} is accepting jobs again.`, hold);
+  return act(hold, `New jobs paused on ${w.name}. Running jobs will finish.`, release);
 });
 
 const ofWorker = (verb, w) => ({ verb, worker: w.id });
@@ -97,33 +97,33 @@ const ofWorker = (verb, w) => ({ verb, worker: w.id });
 const sure = (verb, words, w, what) => {
   const go = () => act(ofWorker(verb, w), what);
   if (!w.job) return go();
-  return dialog({ title: `${words} ComfyUI on ${w.name}?`, yes: words, danger: true, do: go, body: el("p", "A job runs there. It goes back to its place in the queue and starts again.") });
+  return dialog({ title: `${words} ComfyUI on ${w.name}?`, yes: words, danger: true, do: go, body: el("p", "A job is running on this GPU. It will return to its position in the queue and start over.") });
 };
 
-export const restart = can((w) => sure("restart-worker", "Restart", w, `ComfyUI on ${w.name} restarts.`));
-export const stop = can((w) => sure("stop-worker", "Stop", w, `ComfyUI on ${w.name} is stopped. It takes no jobs until you start it.`));
-export const begin = can((w) => act(ofWorker("start-worker", w), `ComfyUI on ${w.name} starts.`));
-export const free = can((w) => act(ofWorker("free-worker", w), `The memory of ${w.name} is free. Its next job loads its models again.`));
-export const release = can((w) => act(ofWorker("release-worker", w), `${w.name} takes jobs again.`));
+export const restart = can((w) => sure("restart-worker", "Restart", w, `Restarting ComfyUI on ${w.name}…`));
+export const stop = can((w) => sure("stop-worker", "Stop", w, `Stopping ComfyUI on ${w.name}. It won't run jobs until you start it again.`));
+export const begin = can((w) => act(ofWorker("start-worker", w), `Starting ComfyUI on ${w.name}…`));
+export const free = can((w) => act(ofWorker("free-worker", w), `Freeing memory on ${w.name}. The next job will reload its models.`));
+export const release = can((w) => act(ofWorker("release-worker", w), `${w.name} is back in service.`));
 
 /** drain keeps a whole machine from new jobs, or lets it have them again. */
 export const drain = can((n) => {
   const [hold, back] = ["drain", "undrain"].map((verb) => ({ verb, node: n.id }));
-  if (n.drained) return act(back, `${n.name} gets jobs again.`, hold);
-  return act(hold, `${n.name} gets no new jobs. What runs goes on.`, back);
+  if (n.drained) return act(back, `${n.name} is accepting jobs again.`, hold);
+  return act(hold, `New jobs paused on ${n.name}. Running jobs will finish.`, back);
 });
 
 export const forget = can((n) =>
   dialog({
-    title: `Remove ${n.name} for good?`, yes: "Remove", danger: true, do: () => act({ verb: "forget", node: n.id }, `${n.name} is removed.`),
-    body: [el("p", `Whatever is only on its disk is lost${n.voter ? ", and it loses its vote" : ""}. If it comes back, it joins as a new machine.`), n.price > 0 && el("p", "Delete it at your provider too, or it goes on costing money.")],
+    title: `Remove ${n.name} permanently?`, yes: "Remove", danger: true, do: () => act({ verb: "forget", node: n.id }, `Removed ${n.name}.`),
+    body: [el("p", `Any data stored only on this machine will be lost${n.voter ? ", and it will no longer vote in leader elections" : ""}. If it reconnects, it will join as a new machine.`), n.price > 0 && el("p", "Delete it in your provider's console too, or you will keep being charged.")],
   }));
 
 export const allowPack = can((p, f) =>
   dialog({
-    title: `Let scripts of ${p.name} into everybody's pages?`, yes: "Allow",
-    body: el("p", "They may do there whatever the participant may. They stay as they are now: if a machine changes them, that waits for you again."),
-    do: () => act({ verb: "allow-pack", pack: p.name, form: f.form }, `Pages get ${p.name} when they are loaded again.`, { verb: "forbid-pack", pack: p.name }),
+    title: `Allow scripts from ${p.name} in everyone's browser?`, yes: "Allow",
+    body: el("p", "The scripts can do anything a participant can do. Only this version is allowed; if the scripts change, you will be asked again."),
+    do: () => act({ verb: "allow-pack", pack: p.name, form: f.form }, `Allowed scripts from ${p.name}. They take effect when participants reload ComfyUI.`, { verb: "forbid-pack", pack: p.name }),
   }));
 
-export const forbidPack = can((p) => act({ verb: "forbid-pack", pack: p.name }, `Pages do without ${p.name} when they are loaded again. Its nodes go on working.`));
+export const forbidPack = can((p) => act({ verb: "forbid-pack", pack: p.name }, `Scripts from ${p.name} will be blocked when participants reload ComfyUI. Its nodes will still work.`));

@@ -11,7 +11,7 @@ async function send(verb, action, words) {
   return Boolean(answer);
 }
 
-const one = (verb, words, more) => can((m) => send(verb, { names: [m.id], ...more }, `${m.name} ${words}.`));
+const one = (verb, words, more) => can((m) => send(verb, { names: [m.id], ...more }, words(m.name)));
 
 /**
  * @typedef {object} Model A row of GET api/models.
@@ -62,18 +62,18 @@ async function downloadOrAsk(action, subject) {
 }
 
 export const fetchModel = can((m) => downloadOrAsk({ verb: "fetch", names: [m.id] }, `the model ${m.name}`));
-export const first = one("fetch", "goes before all other downloads", { first: true });
-export const cancel = one("cancel", "is no longer fetched");
-export const verify = one("verify", "is read again");
-export const accept = one("accept", "is accepted as it is");
-export const keep = one("keep", "goes into the backups");
-export const share = one("share", "is shared with everybody");
+export const first = one("fetch", (name) => `Moved ${name} to the front of the download queue.`, { first: true });
+export const cancel = one("cancel", (name) => `Cancelled the download of ${name}.`);
+export const verify = one("verify", (name) => `Verifying ${name}…`);
+export const accept = one("accept", (name) => `Accepted ${name} as is.`);
+export const keep = one("keep", (name) => `${name} will be included in backups.`);
+export const share = one("share", (name) => `Shared ${name} with everyone.`);
 export const prefetch = can((name) => downloadOrAsk({ verb: "prefetch", names: [name] }, `the models for ${name}`));
 
 export const remove = can((m) => dialog({
   title: `Remove ${m.name}?`, yes: "Remove", danger: true,
-  body: [el("p", "It is deleted on every GPU machine."), el("p", m.breaks || "No template or recent job uses it.")],
-  do: () => send("rm", { names: [m.id], force: true }, `${m.name} is removed.`),
+  body: [el("p", "The file will be deleted from every GPU machine."), el("p", m.breaks || "No template or recent job uses it.")],
+  do: () => send("rm", { names: [m.id], force: true }, `Removing ${m.name}…`),
 }));
 
 const kinds = ["loras", "checkpoints", "diffusion_models", "text_encoders", "vae", "controlnet", "upscale_models"];
@@ -85,12 +85,12 @@ export const byLink = can((m) => {
   const name = el("input", { required: true }), sum = el("input", { pattern: "[0-9a-fA-F]{64}" });
   link.oninput = () => (name.defaultValue = link.value.split("?")[0].split("/").pop());
   dialog({
-    title: m?.needs_link ? `Add a link for ${m.name}` : m ? `Fetch ${m.name}` : "Fetch a model", yes: m?.needs_link ? "Download" : "Fetch",
+    title: m?.needs_link ? `Add a link for ${m.name}` : m ? `Download ${m.name}` : "Download a model", yes: "Download",
     body: [
       m?.needs_link && el("p", "This model has no download link. Paste the link to the file itself, not to the page that describes it."),
       el("label", "Link to the file", link),
       !m && [el("label", "Folder", folder), el("label", "File name", name)],
-      el("label", "SHA-256, if you know it", sum),
+      el("label", "SHA-256 checksum (optional)", sum),
       el("datalist#model-folders", kinds.map((value) => el("option", { value }))),
     ],
     do: async (box) => {
@@ -101,17 +101,21 @@ export const byLink = can((m) => {
   });
 });
 
+const checksumSources = {
+  hub: "from the download site", instructor: "entered by the instructor", upload: "calculated on upload", machine: "calculated from the first copy",
+};
+
 export function details(m) {
   const out = (href, words = href) => el("a", { href, target: "_blank", rel: "noreferrer" }, words);
   const rows = [
     ["Size", m.size > 0 && bytes(m.size)],
-    ["SHA-256", m.sha256 && `${m.sha256} (from the ${m.sha256_from})`],
+    ["SHA-256", m.sha256 && `${m.sha256} (${checksumSources[m.sha256_from] ?? "source unknown"})`],
     ["Link", m.link],
-    ["Licence", m.licence.link && [out(m.licence.link, m.licence.name || "See its page"), m.licence.gated && ", gated"]],
+    ["Licence", m.licence.link && [out(m.licence.link, m.licence.name || "View model page"), m.licence.gated && ", gated"]],
     ["In backups", upper(m.backup)],
-    ...m.copies.map((c) => [`On ${c.name}`, [upper(c.words), c.sha256 && c.sha256 !== m.sha256 && `. It has ${c.sha256}`]]),
+    ...m.copies.map((c) => [`On ${c.name}`, [upper(c.words), c.sha256 && c.sha256 !== m.sha256 && `. This copy's checksum is ${c.sha256}`]]),
   ];
-  const row = ([name, words]) => el("div", el("dt", el("b", name)), el("dd", words || "Not known"));
+  const row = ([name, words]) => el("div", el("dt", el("b", name)), el("dd", words || "Unknown"));
   dialog({ title: m.name, wide: true, body: el("dl.stack.model", rows.map(row)) });
 }
 
@@ -120,12 +124,12 @@ export const terms = can((was) => {
   const commercial = el("input", { type: "checkbox", checked: was.commercial });
   const limit = el("input", { type: "number", min: 1, value: was.rate / 1e6 || null });
   dialog({
-    title: "Licences and speed", yes: "Save",
+    title: "Download settings", yes: "Save",
     body: [
-      el("label", "Country of the workshop, two letters", country),
-      el("label.inline", commercial, "What people make here is used commercially"),
-      el("p.quiet", "Models whose page names such a limit are marked. No mark is no permission: read the licence."),
-      el("label", "Megabytes a second that each machine may fetch (empty: no limit)", limit),
+      el("label", "Workshop country (two-letter code)", country),
+      el("label.inline", commercial, "Work made in this workshop is used commercially"),
+      el("p.quiet", "Models with a known country or commercial restriction are flagged. An unflagged model may still be restricted, so always read its licence."),
+      el("label", "Speed limit per machine in MB/s (leave blank for no limit)", limit),
     ],
     do: () => send("terms", {
       terms: { country: country.value, commercial: commercial.checked, rate: Math.round(limit.value * 1e6) },

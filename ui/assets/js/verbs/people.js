@@ -11,28 +11,28 @@ import { act, ask, call, can } from "./do.js";
 
 export const pausePerson = can((name) => {
   const [hold, release] = ["pause", "resume"].map((verb) => ({ verb, scope: `user/${name}` }));
-  if (pauseOf(view, `user/${name}`)) return act(release, `${call(name)}'s jobs go on.`, hold);
-  return act(hold, `${call(name)}'s jobs are on hold. What runs goes on to its end.`, release);
+  if (pauseOf(view, `user/${name}`)) return act(release, `Resumed ${call(name)}'s jobs.`, hold);
+  return act(hold, `${call(name)}'s jobs are on hold. Running jobs will finish.`, release);
 });
 
 /** boost lets somebody's jobs go before everybody's for ten minutes. */
 export const boost = can((name) =>
-  act({ verb: "boost", user: name, until: Math.round(now()) + 600_000 }, `${call(name)} goes first for 10 minutes.`, { verb: "boost", user: name, until: 0 }));
+  act({ verb: "boost", user: name, until: Math.round(now()) + 600_000 }, `${call(name)}'s jobs have priority for the next 10 minutes.`, { verb: "boost", user: name, until: 0 }));
 
 /** limits asks for the numbers of one person, or with "" of everybody who has none of their own; empty is no limit. */
 export const limits = can((name) => {
-  const whose = name ? call(name) : "everybody";
+  const whose = name ? call(name) : "everyone";
   const disk = name ? personOf(view, name).disk_bound : 0;
   const field = (words, value) => el("label", words, el("input", { type: "number", min: 0, value, placeholder: "No limit" }));
   const [queued, running, minutes, files] = [
-    field("Jobs in the queue"), field("Jobs running at a time"), field("GPU minutes in 24 hours"), field("Files, in GB", disk ? Math.round(disk / 1e9) : null),
+    field("Queued jobs"), field("Jobs running at the same time"), field("GPU minutes per 24 hours"), field("Storage quota (GB)", disk ? Math.round(disk / 1e9) : null),
   ];
   const value = (label) => Number(label.querySelector("input").value);
   dialog({
     title: `Limits for ${whose}`, yes: "Save", body: [queued, running, minutes, files],
     do: async () => {
       const set = await act({ verb: "quota", user: name, queued: value(queued), n: value(running), minutes: value(minutes) });
-      if (set) act({ verb: "disk", user: name, bytes: value(files) * 1e9 }, `New limits for ${whose}.`);
+      if (set) act({ verb: "disk", user: name, bytes: value(files) * 1e9 }, `Saved limits for ${whose}.`);
     },
   });
 });
@@ -42,7 +42,7 @@ export const block = can((name) => {
   return dialog({
     title: `Block ${call(name)}?`, yes: "Block", danger: true,
     do: () => act({ verb: "disable", user: name }, `${call(name)} is blocked.`, { verb: "enable", user: name }),
-    body: el("p", "They are signed out at once and can't sign in until you allow it. Their work and their jobs stay."),
+    body: el("p", "They will be signed out immediately and can't sign in until you unblock them. Their files and jobs aren't affected."),
   });
 });
 
@@ -50,33 +50,33 @@ export const signOut = can((name) =>
   dialog({
     title: `Sign ${call(name)} out everywhere?`, yes: "Sign out", danger: true,
     do: () => act({ verb: "signout", user: name }, `${call(name)} is signed out everywhere.`),
-    body: el("p", "Every browser and program of theirs has to sign in again; cards, links and tokens end. The password still works, and their jobs go on."),
+    body: el("p", "They will be signed out of every browser and app, and their card's QR code, sign-in links and API tokens will stop working. Their password and jobs aren't affected."),
   }));
 
-export const lowerHand = can((name) => act({ verb: "hand", user: name }, `${call(name)}'s question is answered.`));
+export const lowerHand = can((name) => act({ verb: "hand", user: name }, `Lowered ${call(name)}'s hand.`));
 
 /** workspace opens somebody's ComfyUI to look only, or asks them for it. */
 export const workspace = can(async (name) => {
   const answer = await ask({ user: name }, "api/look");
   if (!answer) return;
-  if (answer.asked) toast(`${call(name)} is asked whether you may look. You see it at their name when they agree.`);
-  else if (!open(answer.url, "_blank", "noopener")) toast(`Opens ${call(name)}'s ComfyUI in a new tab, to look only. ${call(name)} sees that you looked.`);
+  if (answer.asked) toast(`Request sent to ${call(name)}. When they agree, this button changes to “View workspace”.`);
+  else if (!open(answer.url, "_blank", "noopener")) toast(`Opening ${call(name)}'s workspace in a new tab (view only). They can see that you viewed it.`);
 });
 
 /** toldOfLooks notes that the class was told that it may be looked at, or takes that back. */
 export const toldOfLooks = can(() => {
   const [told, ask_] = ["told", "ask"].map((mode) => ({ verb: "looks", mode }));
-  if (view.classroom.told) return act(ask_, "From now on you ask before you look.", told);
-  return act(told, "You may look into every workspace. Everybody can read that, and each look.", ask_);
+  if (view.classroom.told) return act(ask_, "You now need a participant's permission to view their workspace.", told);
+  return act(told, "You can now view any workspace without asking. Participants can see this setting and each time you view theirs.", ask_);
 });
 
 export const rename = can((name) =>
   dialog({
-    title: `Name of ${name}`, yes: "Save",
-    body: el("label", "First and last name", el("input", { value: personOf(view, name).title, maxlength: 80, autofocus: true })),
+    title: `Rename ${name}`, yes: "Save",
+    body: el("label", "Display name", el("input", { value: personOf(view, name).title, maxlength: 80, autofocus: true })),
     do: async (box) => {
       const title = box.querySelector("input").value.trim();
-      if (await ask({ user: name, title }, "api/rename")) toast(`${name} is ${title || name} now.`);
+      if (await ask({ user: name, title }, "api/rename")) toast(`${name} is now shown as ${title || name}.`);
     },
   }));
 
@@ -86,11 +86,11 @@ export const remove = can((name) => {
   dialog({
     title: `Remove ${call(name)}?`, yes: "Remove", danger: true,
     body: [
-      el("p", `${call(name)} can't sign in any more${open ? `, and ${count(open, "job")} of theirs ${open === 1 ? "leaves" : "leave"} the queue` : ""}.`),
-      el("label.choice", files, "Delete their files too", el("small", "Workflows, uploads and results. This can't be taken back. Without it they are kept, in case somebody of that name comes again.")),
+      el("p", `${call(name)} will no longer be able to sign in${open ? `, and their ${count(open, "unfinished job")} will be cancelled` : ""}.`),
+      el("label.choice", files, "Delete their files too", el("small", `Permanently deletes their workflows, uploads and results. If you keep the files, you can restore the account later with: comfyume-agent user add ${name}`)),
     ],
     do: async () => {
-      if (await ask({ user: name, files: files.checked }, "api/remove")) toast(`${name} is removed${files.checked ? ", with all files" : ". The files are kept"}.`);
+      if (await ask({ user: name, files: files.checked }, "api/remove")) toast(`Removed ${name}${files.checked ? " and deleted their files" : ". Their files were kept"}.`);
     },
   });
 });
@@ -101,11 +101,11 @@ export const addPeople = can(() => {
   const area = el("textarea", { rows: 8, autofocus: true, placeholder: "Mara Lindqvist\nJonas Weber" });
   area.addEventListener("input", () => (found.textContent = `${count(names(area.value).length, "person", "people")} to add.`.replace(/^no/, "No")));
   dialog({
-    title: "Add people", yes: "Add and show cards", body: [el("label", "Names, one per line", area), found],
+    title: "Add people", yes: "Add and create cards", body: [el("label", "Names, one per line", area), found],
     do: async (box) => {
       const people = names(area.value).map((title) => ({ title }));
       if (!people.length) return (area.focus(), false);
-      found.textContent = `Adding ${count(people.length, "person", "people")}.`;
+      found.textContent = `Adding ${count(people.length, "person", "people")}…`;
       const [why, answer] = await post({ people }, "api/people");
       if (why) return (toast(why, { bad: true }), false); // what was typed stays
       box.close();

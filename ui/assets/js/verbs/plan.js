@@ -22,26 +22,26 @@ const form = (title, yes, fields, send, hint) => dialog({
 export const planDay = can(() => {
   const day = field("date", addDays(isoDate(now()), 1)), from = field("time", "09:00"), until = field("time", "17:00");
   const n = field("number", 1, { min: 1 });
-  form("Plan a day", "Plan it", { Day: day, Begins: from, Ends: until, "GPU machines": n },
+  form("Plan a day", "Add to timetable", { Date: day, "Start time": from, "End time": until, "GPU machines": n },
     () => order("timetable/day", { at: at(day, from), until: at(day, until), n: Number(n.value) }),
-    "Machines warm up half an hour before. Unless the workshop has --wake, you rent them yourself.");
+    "GPU machines warm up 30 minutes before class. You need to start them yourself unless the workshop has a --wake command.");
 });
 
 const kinds = {
-  demo: "Demo", "hands-off": "Hands off", sprint: "Sprint", free: "Free run", "warm-up": "Warm up", "wind-down": "Wind down", end: "End",
+  demo: "Demo", "hands-off": "Instructor only", sprint: "Job limit", free: "Normal", "warm-up": "Warm up", "wind-down": "Wind down", end: "End of class",
 };
 
 export const addStep = can(() => {
   const next = plan?.steps.find((s) => !s.done)?.at ?? now();
   const day = date(next), time = field("time", ""), n = field("number", 1, { min: 1 });
   const kind = el("select", Object.entries(kinds).map(([value, words]) => el("option", { value }, words)));
-  form("Add a step", "Add", { What: kind, Day: day, Time: time, "Jobs each in a sprint, or machines to warm up": n },
+  form("Add a step", "Add", { Step: kind, Date: day, Time: time, "Jobs per person (Job limit) or number of machines (Warm up)": n },
     () => order("timetable/add", { name: kind.value, at: at(day, time), n: Number(n.value) }));
 });
 
 export const moveStep = can((s) => {
   const day = date(s.at), time = field("time", clock(s.at), { autofocus: true });
-  form("Move this step", "Move", { Day: day, Time: time }, () => order("timetable/move", { step: s.id, at: at(day, time) }), s.words);
+  form("Reschedule step", "Save", { Date: day, Time: time }, () => order("timetable/move", { step: s.id, at: at(day, time) }), s.words);
 });
 
 export const skipStep = can((s) =>
@@ -53,14 +53,14 @@ const currency = (known) => field("text", known || view.nodes.find((n) => n.curr
 export const setBudget = can(() => {
   const was = plan?.costs.budget ?? {}, unit = currency(was.currency), since = date(was.from || now());
   const amount = field("number", was.amount / 1e6 || null, { required: false, min: 0.01, step: 0.01, autofocus: true });
-  form("Set the budget", "Save", { "Amount (empty: no budget)": amount, Currency: unit, "Counted from": since },
+  form("Set budget", "Save", { "Amount (leave blank for no budget)": amount, Currency: unit, "Start date": since },
     () => order("cost/budget", { amount: amount.value && `${amount.value} ${unit.value}`, at: at(since) }),
-    "You are warned at 50 and 80 %. At 100 % paid machines finish their jobs and get no more. "
-      + "They cost money until their idle hook or you end them.");
+    "You'll be warned at 50% and 80%. At 100%, rented machines finish their running jobs and stop accepting new ones. "
+      + "You keep paying for them until you stop them or their shutdown command runs.");
 });
 
 export const setPrice = can((n) => {
   const amount = field("number", n.price / 1e6 || null, { min: 0, step: "any", autofocus: true }), unit = currency(n.currency);
-  form(`Price of ${n.name}`, "Save", { "An hour costs": amount, Currency: unit },
+  form(`Set price for ${n.name}`, "Save", { "Price per hour": amount, Currency: unit },
     () => order("cost/price", { name: n.id, amount: `${amount.value} ${unit.value}` }));
 });

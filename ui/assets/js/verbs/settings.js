@@ -14,7 +14,7 @@ function timeZoneField(s) {
   return el("label", s.title,
     el("input", { name: s.key, type: "text", value: s.value, list: "time-zones", placeholder: "Not set", autocomplete: "off" }),
     el("datalist#time-zones", [...names].map((value) => el("option", { value }))),
-    el("span.quiet.small", `${s.help} Your browser is in ${browserZone}.`));
+    el("span.quiet.small", `${s.help} Your browser's time zone is ${browserZone}.`));
 }
 
 /**
@@ -27,6 +27,13 @@ function emptyChoice(setting) {
   return setting.key === "default-template" ? "Automatic" : "None";
 }
 
+const origins = {
+  page: "Set on this page. Clear it to restore the startup value.",
+  "command line": "Set on the command line.",
+  environment: "Set by an environment variable.",
+  default: "Using the default.",
+};
+
 function field(s) {
   if (s.key === "time-zone") return timeZoneField(s);
   const input = s.kind === "choice"
@@ -34,7 +41,7 @@ function field(s) {
     : el("input", { name: s.key, type: types[s.kind] ?? "text", value: s.value, min: 0, step: "any" });
   const off = !s.change;
   input.disabled = off;
-  const where = s.from === "page" ? "Set here. Empty: back to what the node was started with." : `From the ${s.from}.`;
+  const where = origins[s.from] ?? "";
   return el("label", s.title, input, el("span.quiet.small", s.help, " ", off ? s.how : where));
 }
 

@@ -14,10 +14,10 @@ const named = (title, yes, label, verb, hint) => can(() => {
   });
 });
 
-export const update = named("Update ComfyUI", "Try it", "Release, such as 0.29.0", "comfyui/update",
-  "It is installed beside the one that runs, and rehearsed. Machines switch only if it passes.");
-export const addPack = named("Add a pack", "Read it", "Its name, one of its nodes, or its link", "pack/ask",
-  "Nothing is installed until you have seen what it brings.");
+export const update = named("Update ComfyUI", "Install and test", "Version (for example, 0.29.0)", "comfyui/update",
+  "The new version is installed alongside the current one and tested with a rehearsal. Machines only switch if it passes.");
+export const addPack = named("Add a node pack", "Check node pack", "Node pack name, node name or repository link", "pack/ask",
+  "The node pack won't be installed until you review and approve it.");
 
 export const rollBack = can(() => order("comfyui/rollback"));
 export const readAgain = can((p) => order("pack/ask", { name: p.name }));
@@ -28,19 +28,19 @@ export const rollBackPacks = can((e) => order("pack/rollback", { name: e.name },
 export function review(p) {
   const into = el("input", { value: p.into, required: true }), open = p.state !== "approved";
   const rows = [
-    ["Asked for by", list((p.asked_by ?? []).map(call)) || "You"],
-    ["From", `${p.link}, commit ${p.commit.slice(0, 10)}, ${bytes(p.bytes)}`],
+    ["Requested by", list((p.asked_by ?? []).map(call)) || "You"],
+    ["Source", `${p.link}, commit ${p.commit.slice(0, 10)}, ${bytes(p.bytes)}`],
     ["Requires", p.requirements?.join(", ") || "No libraries"],
-    p.state === "asked" && ["Libraries", p.changes?.map((line) => el("div", line)) ?? "Nothing changes"],
-    ["Its code", p.does?.map((line) => el("div", upper(line))) ?? "Nothing stood out, which proves nothing"],
-    ["Hosts that it names", p.hosts?.join(", ") || "None"],
+    p.state === "asked" && ["Library changes", p.changes?.map((line) => el("div", line)) ?? "None"],
+    ["Code scan", p.does?.map((line) => el("div", upper(line))) ?? "No risky code found. This scan is not a guarantee."],
+    ["Hosts mentioned in the code", p.hosts?.join(", ") || "None"],
   ].filter(Boolean);
   dialog({
     title: p.name, wide: true, yes: open && "Approve this commit", no: "Not now",
     body: [
       el("dl.stack.model", rows.map(([name, words]) => el("div", el("dt", el("b", name)), el("dd", words)))),
-      open && [el("label", "Environment: packs in the same one can be used in one workflow", into),
-        el("p.quiet", "It can do whatever ComfyUI can on the GPU machines, and sees the jobs of its environment.")],
+      open && [el("label", "Environment (node packs must share one to be used in the same workflow)", into),
+        el("p.quiet", "A node pack has the same access to the GPU machines as ComfyUI, and can see every job in its environment.")],
     ],
     do: () => order("pack/approve", { name: p.name, commit: p.commit, into: into.value }),
   });

@@ -14,7 +14,7 @@ const bar = document.getElementById("bar");
 
 const deeds = [
   { icon: "bolt", words: "Demo now", run: () => demoNow() },
-  { icon: "say", words: "Say something", run: () => say() },
+  { icon: "say", words: "Announce", run: () => say() },
   { icon: "send", words: "Send workflow", run: () => push() },
 ];
 
@@ -26,9 +26,9 @@ const more = (e) =>
     ...deeds,
     { icon: "wall", words: "My ComfyUI", run: myComfyUI },
     "-",
-    { icon: "list", words: view.classroom.lesson ? "End the lesson" : "Begin a lesson", hint: "Each workflow that you run becomes a step for everybody.", run: lesson },
-    { icon: "send", words: "Workflows that were sent", hint: "Who opened them.", acts: false, run: handouts },
-    { icon: "say", words: "Messages that were sent", acts: false, run: said },
+    { icon: "list", words: view.classroom.lesson ? "End the lesson" : "Start a lesson", hint: "Each workflow you run is shared with everyone as a numbered step.", run: lesson },
+    { icon: "send", words: "Sent workflows", hint: "See who has opened them.", acts: false, run: handouts },
+    { icon: "say", words: "Sent messages", acts: false, run: said },
     "-",
     "Class mode",
     ...modes(),
@@ -38,12 +38,12 @@ const more = (e) =>
 const wayOut = {
   running: () => ["Pause", "pause", pause],
   paused: () => ["Resume", "play", resume],
-  class: () => [`End ${classModes[view.head.doing]?.words.toLowerCase() ?? "it"}`, "close", () => setClass("free")],
+  class: () => ["Back to Normal", "close", () => setClass("free")],
   "no-gpu": () => ["Add a GPU machine", "plus", addMachine],
   empty: () => ["Add people", "plus", addPeople],
-  lost: () => ["What to do", "next", recover],
-  "read-only": () => ["What to do", "next", recover],
-  offline: () => ["Try now", "retry", () => location.reload()],
+  lost: () => ["Recovery steps", "next", recover],
+  "read-only": () => ["Recovery steps", "next", recover],
+  offline: () => ["Reload", "retry", () => location.reload()],
 };
 
 /** deedsOf is what can be done in a state; without a GPU there is nothing to demonstrate. */
@@ -71,7 +71,7 @@ export function drawBar() {
     ["lesson", view.classroom.lesson && acts && view.classroom.lesson.name, (of) => button(`Lesson: ${of}`, { icon: "list", look: "plain", label: `End the lesson ${of}`, press: lesson })],
     ["deeds", acts && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
     ["mode", s.kind === "running" && (view.head.doing || "free"), classMode],
-    ["more", acts, () => button("", { icon: "more", label: "More for the class", press: more })],
+    ["more", acts, () => button("", { icon: "more", label: "More class actions", press: more })],
     ["out", words, () => button(words, { icon: name, press, look: "main" })],
   ]);
 }

@@ -18,7 +18,7 @@ export const title = "Class";
 
 const sum = el("b.needs-sum");
 const chips = el("ul.needs-short");
-const fold = button("", { icon: "down", look: "plain", label: "Show what to do", press: unfold });
+const fold = button("", { icon: "down", look: "plain", label: "Show details", press: unfold });
 const cures = el("ul.needs-long", { hidden: true });
 const gpus = el("ul.gpus", { "aria-label": "GPUs" });
 const wall = el("ul.wall", { "aria-label": "People" });
@@ -41,8 +41,8 @@ export function draw() {
   if (people.length && !wall.isConnected) return mount(document.getElementById("main"));
   const at = now();
   const all = needs(view, at);
-  const many = all.length === 1 ? "1 needs you" : `${all.length} need you`;
-  sum.textContent = all.length ? many : "Nobody needs you right now";
+  const many = all.length === 1 ? "1 needs attention" : `${all.length} need attention`;
+  sum.textContent = all.length ? many : "Nothing needs attention";
   fold.hidden = !all.length;
   keep(chips, all, "key", chip);
   keep(cures, all, "key", cure);
@@ -91,6 +91,6 @@ function welcome() {
   const people = button("Add people", { icon: "plus", look: "main", acts: true, press: addPeople });
   const machine = button("Add a GPU machine", { icon: "plus", acts: true, press: addMachine });
   return el("div.welcome.card", el("h2", "Two steps to your first class"), el("ol.steps",
-    step("Add your people", "Paste their names. You get a card for each, with a code to scan.", people),
-    step("Add a GPU machine", "Run one command there. Until then people can edit, and jobs wait.", machine)));
+    step("Add participants", "Paste their names to create a sign-in card with a QR code for each person.", people),
+    step("Add a GPU machine", "Run one command on the machine. Until then, participants can edit workflows and their jobs stay queued.", machine)));
 }

@@ -32,28 +32,28 @@ const link = (p) =>
 
 /** live says how new the page's facts are, and from where. */
 function live(head) {
-  if (quietFor()) return ["Old", "bad", "The node does not answer. This page keeps trying."];
-  if (head.via) return [`From ${head.via}`, "hold", `This machine only runs jobs: ${head.via} shows you the workshop.`];
-  return head.ready ? ["Live", "go", `From ${head.node}`] : ["Not ready", "hold", head.degraded.join("; ")];
+  if (quietFor()) return ["Disconnected", "bad", "The server isn't responding. Reconnecting…"];
+  if (head.via) return [`Via ${head.via}`, "hold", `This machine only runs jobs. The data on this page comes from ${head.via}.`];
+  return head.ready ? ["Live", "go", `Connected to ${head.node}`] : ["Not ready", "hold", head.degraded.join("; ")];
 }
 
 async function leave() {
   if (await signOut()) location.reload();
-  else toast("This tab is still signed in: the node did not answer. Try again.", { bad: true });
+  else toast("Couldn't sign out because the server didn't respond. Try again.", { bad: true });
 }
 
-const colours = [["", "Like the system"], ["light", "Light"], ["dark", "Dark"]];
+const colours = [["", "System default"], ["light", "Light"], ["dark", "Dark"]];
 
 const choices = (e) =>
   menu(e.currentTarget, [
-    { icon: "settings", words: "Workshop settings", hint: "Time zone, templates, limits, how long files are kept.", acts: false, run: settings },
+    { icon: "settings", words: "Workshop settings", hint: "Time zone, templates, limits and file retention.", acts: false, run: settings },
     "-",
-    "Colours",
+    "Theme",
     ...colours.map(([key, words]) => ({ words, acts: false, checked: key === themeNow(), run: () => theme(key) })),
     ...(signedIn() ? ["-", { icon: "close", words: "Sign out", acts: false, run: leave }] : []),
   ]);
 
-$("find").setAttribute("aria-label", "Find or do Ctrl K");
-$("find").append(icon("search"), el("span", "Find or do"), " ", el("kbd", "Ctrl K"));
+$("find").setAttribute("aria-label", "Search or run a command Ctrl K");
+$("find").append(icon("search"), el("span", "Search or run a command"), " ", el("kbd", "Ctrl K"));
 $("settings").append(icon("settings"));
 $("settings").addEventListener("click", choices);

@@ -9,7 +9,7 @@ import { jobProgress, progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
 import { followPlan, plan } from "../plan.js";
-import { gpuState, pauseOf, priceOf, short } from "../status.js";
+import { gpuState, pauseOf, priceOf, sentence, short, withGpuNames } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/machines.js";
 import { prefetch } from "../verbs/models.js";
@@ -25,18 +25,18 @@ lists.facts.className = "facts";
 lists.gpus.className = "gpu-cards";
 
 const dash = () => el("span.quiet", "–");
-const roles = { gateway: "web pages", queue: "queue", gpu: "GPU", backup: "backups" };
+const roles = { gateway: "gateway", queue: "queue", gpu: "GPU", backup: "backups" };
 
 const nodes = table("Machines", [
   { head: "Machine", cell: (n) => [el("b", { title: n.id }, n.name), el("span.sub", upper(n.roles.map((r) => roles[r] ?? r).join(", "))), n.waits && el("span.sub", n.waits)] },
   { head: "State", class: "tight", cell: stateOf },
   { head: "Disk", class: "tight", cell: diskOf },
   { head: "Cost so far", class: "tight wide", cell: costOf },
-  { head: "Version", class: "tight wide", cell: (n) => (n.version ? [n.version, el("span.sub", `level ${n.level}`)] : dash()) },
+  { head: "Version", class: "tight wide", cell: (n) => (n.version ? [n.version, el("span.sub", `Data format ${n.level}`)] : dash()) },
   { head: "Actions", class: "tight", hide: true, cell: (n) => more(n.name, nodeActs(n)) },
 ], { key: "id" });
 
-const nodeStates = { alive: ["On", "go"], slow: ["Slow", "hold"], left: ["Left", "none"], silent: ["Not seen yet", "hold"], dead: ["No answer", "bad"] };
+const nodeStates = { alive: ["Online", "go"], slow: ["Slow", "hold"], left: ["Left", "none"], silent: ["Not seen yet", "hold"], dead: ["Offline", "bad"] };
 
 function stateOf(n) {
   const [words, tone] = nodeStates[n.state] ?? [upper(n.state), "none"];
@@ -47,37 +47,37 @@ function diskOf(n) {
   if (n.disk < 0) return dash();
   const { free, full_s: full } = n.space ?? { full_s: -1 };
   const soon = full >= 0 && full < 7 * 86400 ? `, full in ${span(full * 1000)}` : "";
-  return meter(n.disk, `Disk of ${n.name}`, n.disk >= 90 ? "bad" : n.disk >= 70 && "hold", free === undefined ? `${n.disk} % full` : `${bytes(free)} free${soon}`);
+  return meter(n.disk, `Disk usage on ${n.name}`, n.disk >= 90 ? "bad" : n.disk >= 70 && "hold", free === undefined ? `${n.disk}% full` : `${bytes(free)} free${soon}`);
 }
 
 function costOf(n) {
-  return n.price || n.spent ? [money(n.spent ?? 0, n.currency), n.price > 0 && el("span.sub", `${money(n.price, n.currency)} an hour`)] : dash();
+  return n.price || n.spent ? [money(n.spent ?? 0, n.currency), n.price > 0 && el("span.sub", `${money(n.price, n.currency)} per hour`)] : dash();
 }
 
 const nodeActs = (n) => [
-  { icon: n.drained ? "play" : "pause", words: n.drained ? "Give it jobs again" : "No new jobs here", hint: n.drained ? "" : "What runs goes on to its end.", run: () => verbs.drain(n) },
-  n.roles.includes("gpu") && { icon: "gauge", words: "Set its price", run: () => setPrice(n) },
-  ...(["dead", "silent", "left"].includes(n.state) ? ["-", { icon: "close", words: "Remove for good", danger: true, run: () => verbs.forget(n) }] : []),
+  { icon: n.drained ? "play" : "pause", words: n.drained ? "Resume jobs" : "Pause new jobs", hint: n.drained ? "" : "Running jobs will finish.", run: () => verbs.drain(n) },
+  n.roles.includes("gpu") && { icon: "gauge", words: "Set price", run: () => setPrice(n) },
+  ...(["dead", "silent", "left"].includes(n.state) ? ["-", { icon: "close", words: "Remove permanently", danger: true, run: () => verbs.forget(n) }] : []),
 ];
 
 function gpuActs(w, held) {
   if (w.state === "not here" || w.state === "silent") return [];
   const stopped = w.state === "stopped";
   return [
-    w.state === "takes no jobs" && { icon: "check", words: "Let it take jobs again", run: () => verbs.release(w) },
-    { icon: held ? "play" : "pause", words: held ? "Give it jobs again" : "No new jobs here", run: () => verbs.holdGpu(w, held) },
-    w.ours && { icon: "list", words: "What ComfyUI printed", acts: false, run: () => verbs.showLog(w) },
-    w.ours && !stopped && { icon: "retry", words: "Restart ComfyUI", hint: w.job && "Its job starts again.", run: () => verbs.restart(w) },
+    w.state === "takes no jobs" && { icon: "check", words: "Return to service", run: () => verbs.release(w) },
+    { icon: held ? "play" : "pause", words: held ? "Resume jobs" : "Pause new jobs", run: () => verbs.holdGpu(w, held) },
+    w.ours && { icon: "list", words: "View log", acts: false, run: () => verbs.showLog(w) },
+    w.ours && !stopped && { icon: "retry", words: "Restart ComfyUI", hint: w.job && "The running job will start over.", run: () => verbs.restart(w) },
     w.ours && !stopped && { icon: "close", words: "Stop ComfyUI", run: () => verbs.stop(w) },
     w.ours && stopped && { icon: "play", words: "Start ComfyUI", run: () => verbs.begin(w) },
-    w.state === "idle" && { icon: "gauge", words: "Free its memory", run: () => verbs.free(w) },
+    w.state === "idle" && { icon: "gauge", words: "Free GPU memory", run: () => verbs.free(w) },
   ];
 }
 
 const meter = (percent, name, tone, words) => el("div.when", progress(percent, name, tone), el("span.small", words));
 
-const scripts = section("Scripts of custom nodes", lists.packs);
-const problems = section("Look at this", lists.problems);
+const scripts = section("Node pack scripts", lists.packs);
+const problems = section("Needs attention", lists.problems);
 const survives = el("p.quiet");
 const expert = el("p.quiet.small.pad");
 
@@ -88,11 +88,11 @@ export function mount(main) {
     section("GPUs", lists.gpus, add),
     softwareCard,
     section("All machines", [nodes, el("div.pad", survives)]),
-    el("div.halves", section("Workflow templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
+    el("div.halves", section("Templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
     packsCard,
     modelsCard,
-    folded("Who did what", "the newest first", lists.audit),
-    folded("Copies of the workshop data", "for experts", el("div", lists.log, expert))));
+    folded("Activity log", "Newest first", lists.audit),
+    folded("Replication", "Advanced", el("div", lists.log, expert))));
   draw();
   followModels(draw);
   followPlan(packsCard, draw);
@@ -104,22 +104,22 @@ export function draw() {
   const at = now();
   const ago = (time) => (time ? since(at - time) : "");
   const gpus = view.workers.map((w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) }));
-  const wrong = view.attention.filter((a) => !a.user);
+  const wrong = view.attention.filter((a) => !a.user).map((a) => ({ ...a, text: sentence(view, a.what) }));
   drawSoftware();
   fill("facts", facts(view, at, plan?.costs), "name", fact);
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
-  fill("gpus", gpus, "id", gpuCard, "No GPU machine yet. People can edit, and their jobs wait.");
+  fill("gpus", gpus, "id", gpuCard, "No GPU machines yet. Participants can edit workflows, and their jobs stay queued.");
   fill("templates", view.templates.map((t) => ({ ...t, ...gapOf(t.name), names: t.runs.map(nameOf) })), "name", template, "No templates.");
   fill("packs", view.packs, "name", pack, "");
   scripts.hidden = !view.packs.length;
-  fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "None yet. Start a node with --backup-to, so that everybody's work has a second place.");
-  fill("audit", view.audit.map((a, i) => ({ ...a, key: `${a.at} ${i}` })), "key", deed, "Nobody has changed anything yet.");
+  fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "No backups yet. Start a server with --backup-to to back up everyone's work.");
+  fill("audit", view.audit.map((a, i) => ({ ...a, what: withGpuNames(view, a.what), key: `${a.at} ${i}` })), "key", deed, "No activity yet.");
   fill("log", view.log.servers, "node", server, "This machine has no copy of the workshop data.");
   nodes.fill(view.nodes.map((n) => ({ ...n, ago: ago(n.seen) })));
   survives.textContent = view.head.survives;
-  const copied = view.log.copied_index ? `on two machines up to entry ${view.log.copied_index}` : "no second machine counts as a copy";
-  expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, level ${view.head.level}, newest entry ${view.log.last_index}, ${copied}.`;
+  const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "not replicated to a second machine";
+  expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;
 }
 
 const nameOf = (id) => view.workers.find((w) => w.id === id)?.name || id;
@@ -131,17 +131,17 @@ const still = ({ percent, at, ...w }) => ({ ...w, load: w.load < 0 ? -1 : Math.r
 const fact = (f) => el("li.card", { "data-tone": f.tone }, el("h2", f.name), el("b", { class: f.tone && "tone" }, f.words), el("span.quiet.small", f.line));
 
 const problem = (a) =>
-  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", upper(a.what)), a.cure && el("span.sub", a.cure)));
+  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", a.text), a.cure && el("span.sub", upper(a.cure))));
 
 function gpuCard({ w, s, held, price }) {
   const rows = [
-    ["Memory", w.vram ? `${w.vram_free} of ${Math.round(w.vram / 1e9)} GB free` : "Not known"],
-    w.heat >= 0 && ["Heat", `${w.heat} °C`],
-    w.load >= 0 && ["Load", `${w.load} %`],
-    ["Loaded", w.models?.map(short).join(", ") || "Nothing yet"],
-    w.swaps > 0 && ["Loaded in the last hour", `${count(w.swaps, "time")}${w.loading_s ? `, ${w.loading_s} s in all` : ""}`],
-    price && ["Price", `${money(price.hour, price.currency)} an hour`],
-    ["ComfyUI", w.comfyui || "Not known"],
+    ["Memory", w.vram ? `${w.vram_free} of ${Math.round(w.vram / 1e9)} GB free` : "Unknown"],
+    w.heat >= 0 && ["Temperature", `${w.heat} °C`],
+    w.load >= 0 && ["Utilisation", `${w.load}%`],
+    ["Loaded models", w.models?.map(short).join(", ") || "None"],
+    w.swaps > 0 && ["Model loads, last hour", `${w.swaps}${w.loading_s ? ` (${w.loading_s} s total)` : ""}`],
+    price && ["Price", `${money(price.hour, price.currency)} per hour`],
+    ["ComfyUI", w.comfyui || "Unknown"],
   ].filter(Boolean);
   return el("li.gpu-card", { "data-tone": s.tone },
     el("div.line", el("span.dot"), el("b", w.name || w.id), el("span.quiet.grow.cut", w.device || w.id), more(w.name || w.id, gpuActs(w, held))),
@@ -156,29 +156,32 @@ function template(t) {
   const line = (words, state) => row(t.name, [words, t.warning && `. ${t.warning}`, optional], t.no_link && addLinkButton(t.no_link[0]),
     lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state);
   if (t.no_link) return line(`No download link for ${t.no_link.map((id) => id.split("/").pop()).join(", ")}`, pill("Can't run", "hold"));
-  if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU was seen yet", pill("Can't run", "hold"));
-  if (t.damaged) return line(`A copy of ${t.damaged} is damaged`, pill("Damaged", "bad"));
-  const state = t.warning ? pill("Licence", "hold") : pill("Ready", "go", { icon: "check" });
-  return line(`Runs on ${t.names.join(", ")}${t.lacks ? `. Elsewhere missing: ${t.lacks}` : ""}`, state);
+  if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet", pill("Can't run", "hold"));
+  if (t.damaged) return line(`A copy of ${t.damaged} is corrupt`, pill("Corrupt", "bad"));
+  const state = t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" });
+  return line(`Runs on ${t.names.join(", ")}${t.lacks ? `. Missing on other GPUs: ${t.lacks}` : ""}`, state);
 }
 
 function pack(p) {
-  const state = p.since ? pill(p.given ? "In pages" : "Kept out", p.given ? "go" : "none") : pill("Waits for you", "hold");
-  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Another form: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${f.workers.map(nameOf).join(", ")}`,
+  const state = p.since ? pill(p.given ? "Allowed" : "Blocked", p.given ? "go" : "none") : pill("Needs review", "hold");
+  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Different version: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${f.workers.map(nameOf).join(", ")}`,
     !f.given && button("Allow", { label: `Allow ${p.name}`, acts: true, press: () => verbs.allowPack(p, f) }));
   return el("li", el("div.grow", el("b", p.name), p.forms.map(form)), state,
-    (p.given || !p.since) && button("Keep out", { label: `Keep out ${p.name}`, acts: true, press: () => verbs.forbidPack(p) }));
+    (p.given || !p.since) && button("Block", { label: `Block ${p.name}`, acts: true, press: () => verbs.forbidPack(p) }));
 }
 
 function backup(b) {
-  const line = b.made ? `${count(b.files, "file")}, ${bytes(b.bytes)}, last ${b.last}. ${b.tested ? `Test restore ${b.tested}: complete` : "No restore was tried yet"}` : "Nothing there yet";
-  const state = b.problem ? pill("Problem", "bad", { icon: "alert" }) : pill(b.made ? "Complete" : "Waits", b.made ? "go" : "hold");
+  const line = b.made ? `${count(b.files, "file")}, ${bytes(b.bytes)}, backed up ${b.last}. ${b.tested ? `Test restore passed ${b.tested}` : "No test restore yet"}` : "No backups yet";
+  const state = b.problem ? pill("Problem", "bad", { icon: "alert" }) : pill(b.made ? "Complete" : "Pending", b.made ? "go" : "hold");
   return row(b.place, b.problem || line, state);
 }
 
 const deed = (a) => el("li", el("span.quiet", clock(a.at)), el("span", el("b", a.actor), ` ${a.what}`));
 
+const replicaRoles = { "stand-by": "Standby", copy: "Read-only copy" };
+
 function server(s) {
+  const role = replicaRoles[s.part] ?? upper(s.part);
   const behind = s.lag ? `${count(s.lag, "entry", "entries")} behind` : "up to date";
-  return row(s.node, s.index ? `${upper(s.part)}, entry ${s.index}, ${behind}` : upper(s.part));
+  return row(s.node, s.index ? `${role}, entry ${s.index}, ${behind}` : role);
 }

@@ -17,12 +17,13 @@ const tones = {
   failed: "bad", damaged: "bad", coming: "hold", waiting: "hold", missing: "hold", removing: "none", checking: "none",
   unverified: "none", verified: "go",
 };
+const stateLabels = { coming: "Downloading", waiting: "Queued", damaged: "Corrupt", checking: "Verifying" };
 const unused = (m) => !m.templates && !m.optional_for && !m.jobs && m.state !== "missing";
 
 function about(m) {
   const optional = (m.optional_for ?? []).map((name) => `${name} (optional)`);
-  const uses = [...(m.templates ?? []), ...optional, m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "not used"];
-  const facts = [m.folder, m.size && bytes(m.size), m.owner && `${m.owner}'s own`, m.licence.name, ...uses];
+  const uses = [...(m.templates ?? []), ...optional, m.jobs && `${count(m.jobs, "job")} this week`, unused(m) && "unused"];
+  const facts = [m.folder, m.size && bytes(m.size), m.owner && `added by ${m.owner}`, m.licence.name, ...uses];
   const coming = m.copies.filter((c) => c.state === "coming");
   return el("div.model", el("b", m.name), el("span.sub", facts.filter(Boolean).join(" · ")),
     coming.length ? coming.map((c) => [progress((100 * c.have) / c.size, `${m.name} on ${c.name}`, "go"),
@@ -64,40 +65,40 @@ function choices(m) {
   const read = m.copies.some((c) => c.sha256), under = ["coming", "waiting"].includes(m.state);
   return [
     item(true, "Details", verbs.details, { acts: false }),
-    item(!under && (m.link || read), m.state === "failed" ? "Try again" : "Fetch onto every GPU machine", verbs.fetchModel),
-    item(under, "Fetch this first", verbs.first),
-    item(!m.owner, "Fetch from a link", verbs.byLink),
-    item(m.wanted !== 0 && !m.owner, "Stop fetching it", verbs.cancel),
+    item(!under && (m.link || read), m.state === "failed" ? "Retry download" : "Download to all GPU machines", verbs.fetchModel),
+    item(under, "Download first", verbs.first),
+    item(!m.owner, "Download from a link", verbs.byLink),
+    item(m.wanted !== 0 && !m.owner, "Cancel download", verbs.cancel),
     item(read, "Verify", verbs.verify),
-    item(read && ["damaged", "unverified"].includes(m.state), "Accept the file as it is", verbs.accept),
-    item(read && !m.keep, "Put it into the backups", verbs.keep),
-    item(m.owner, "Share with everybody", verbs.share),
+    item(read && ["damaged", "unverified"].includes(m.state), "Accept file as is", verbs.accept),
+    item(read && !m.keep, "Include in backups", verbs.keep),
+    item(m.owner, "Share with everyone", verbs.share),
     "-", item(true, "Remove", verbs.remove, { danger: true }),
   ].filter(Boolean);
 }
 
 const rows = table("Models", [
   { head: "Model", cell: about },
-  { head: "State", class: "tight large", cell: (m) => (isSpare(m) ? pill("Optional", "none") : pill(upper(m.state), tones[m.state])) },
+  { head: "State", class: "tight large", cell: (m) => (isSpare(m) ? pill("Optional", "none") : pill(stateLabels[m.state] ?? upper(m.state), tones[m.state])) },
   { head: "Actions", class: "tight", hide: true, cell: (m) => button("", {
     icon: "more", look: "plain", label: `Actions for ${m.id}`, press: (e) => menu(e.currentTarget, choices(m)),
   }) },
 ], { key: "id" });
 rows.hidden = true;
-const sum = el("p.quiet.pad", "Looking for them.");
+const sum = el("p.quiet.pad", "Loading models…");
 
 export const modelsCard = el("section.card",
   el("div.line.head.wrap", el("h2.grow", "Models"),
-    button("Licences and speed", { look: "plain", acts: true, press: () => verbs.terms(known.terms) }),
-    button("Fetch a model", { icon: "plus", acts: true, press: () => verbs.byLink() })),
+    button("Download settings", { look: "plain", acts: true, press: () => verbs.terms(known.terms) }),
+    button("Download a model", { icon: "plus", acts: true, press: () => verbs.byLink() })),
   rows, sum);
 
 const total = (list) => bytes(list.reduce((n, m) => n + m.size, 0));
 
 function inAll(all) {
-  if (!all.length) return "No template loads a model, and no machine has one in its --models-dir.";
+  if (!all.length) return "No models yet. Models appear here when a template uses them or they are in a machine's --models-dir.";
   const spare = all.filter(unused);
-  return `${upper(count(all.length, "model"))}, ${total(all)}.${spare.length ? ` Not used: ${total(spare)}.` : ""}`;
+  return `${upper(count(all.length, "model"))}, ${total(all)}.${spare.length ? ` Unused: ${total(spare)}.` : ""}`;
 }
 
 /** gapOf is what the catalogue says of a template: how much is yet to be asked for, and of its licences. */
@@ -105,7 +106,7 @@ export function gapOf(template) {
   const its = known.models.filter((m) => m.templates?.includes(template));
   const gap = its.filter((m) => !m.wanted && !m.needs_link), absent = gap.filter((m) => ["missing", "damaged"].includes(m.state));
   return {
-    fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Fetch ${total(absent)}` : "Fetch"),
+    fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Download ${total(absent)}` : "Download"),
     damaged: its.find((m) => m.state === "damaged")?.name, warning: its.find((m) => m.warning)?.warning,
     optional: known.models.filter((m) => m.optional_for?.includes(template) && m.state === "missing").map((m) => m.name),
   };

@@ -22,11 +22,11 @@ const dash = () => el("span.quiet", "–");
 
 const rows = table("People", [
   { head: "Name", cell: name },
-  { head: "Doing", class: "wide", cell: (p) => el("span.quiet", p.doing) },
-  { head: "Here", class: "tight", cell: here },
+  { head: "Activity", class: "wide", cell: (p) => el("span.quiet", p.doing) },
+  { head: "Status", class: "tight", cell: here },
   { head: "GPU time", class: "tight wide", cell: (p) => (p.used.gpu ? span(p.used.gpu) : dash()) },
   { head: "Cost", class: "tight wide", cell: (p) => sums(p.used.cost) || dash() },
-  { head: "Files", class: "tight wide", cell: files },
+  { head: "Storage", class: "tight wide", cell: files },
   { head: "Actions", class: "tight", hide: true, cell: more },
 ], { key: "name" });
 
@@ -37,24 +37,24 @@ function name(p) {
 
 function here(p) {
   if (p.disabled) return pill("Blocked", "bad");
-  if (p.online) return pill("Now", "go");
-  return el("span.quiet", p.visited ? "Away" : "Not yet");
+  if (p.online) return pill("Online", "go");
+  return el("span.quiet", p.visited ? "Offline" : "Never signed in");
 }
 
 function files(p) {
   if (!p.disk_bound) return p.disk ? bytes(p.disk) : dash();
   const percent = (100 * p.disk) / p.disk_bound;
-  return el("div.when", progress(percent, `Files of ${p.title}`, percent > 80 && "hold"), el("span.small", `${bytes(p.disk)} of ${bytes(p.disk_bound)}`));
+  return el("div.when", progress(percent, `Storage used by ${p.title}`, percent > 80 && "hold"), el("span.small", `${bytes(p.disk)} of ${bytes(p.disk_bound)}`));
 }
 
 function more(p) {
   const press = (e) => menu(e.currentTarget, [
     { icon: "say", words: "Message", run: () => say([p.name]) },
-    { icon: "qr", words: "Sign-in card", hint: "Makes a new password, if you like.", run: () => cards([p.name]) },
-    { icon: "link", words: "Sign-in link", hint: "Works once. The password stays.", run: () => link(p.name) },
-    { icon: "link", words: "Token for a program", run: () => token(p.name) },
+    { icon: "qr", words: "Sign-in card", hint: "Can also reset the password.", run: () => cards([p.name]) },
+    { icon: "link", words: "Sign-in link", hint: "Single use. The password doesn't change.", run: () => link(p.name) },
+    { icon: "link", words: "API token", run: () => token(p.name) },
     { icon: "gauge", words: "Limits", run: () => limits(p.name) },
-    { icon: "people", words: "Change the name", run: () => rename(p.name) },
+    { icon: "people", words: "Rename", run: () => rename(p.name) },
     "-",
     { icon: "next", words: "Sign out everywhere", run: () => signOut(p.name) },
     { icon: "block", words: p.disabled ? "Unblock" : "Block", danger: !p.disabled, run: () => block(p.name) },
@@ -65,7 +65,7 @@ function more(p) {
 
 const total = el("p.quiet");
 const none = el("p.nothing");
-const search = el("input#filter", { type: "search", placeholder: "Name", "aria-label": "Filter by name" });
+const search = el("input#filter", { type: "search", placeholder: "Filter by name", "aria-label": "Filter by name" });
 search.addEventListener("input", () => {
   typed = search.value.toLowerCase();
   draw();
@@ -80,10 +80,10 @@ export function mount(main) {
 
 export function draw() {
   const at = now();
-  total.textContent = `${count(view.people.length, "person", "people")}, ${view.counts.online} here now`.replace(/^no/, "No");
+  total.textContent = `${count(view.people.length, "person", "people")}, ${view.counts.online} online`.replace(/^no/, "No");
   const list = view.people.filter((p) => `${p.title} ${p.name}`.toLowerCase().includes(typed));
   rows.fill(list.map((p) => ({ ...p, doing: statusOf(view, p, at).line })));
   rows.hidden = !list.length;
   none.hidden = list.length > 0;
-  none.textContent = typed ? "Nobody has that name." : "Nobody yet. Paste a list of names to begin.";
+  none.textContent = typed ? "No one matches your search." : "No participants yet. Choose Add people and paste a list of names.";
 }

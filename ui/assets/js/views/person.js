@@ -8,7 +8,7 @@ import { pill } from "../parts/pill.js";
 import { jobProgress } from "../parts/progress.js";
 import { until } from "../parts/until.js";
 import { hasPicture, picture, placeholderOf } from "../pictures.js";
-import { cannotStart, held, jobsOf, participants, pauseOf, personOf, runs, shortName, statusOf, titleOf, waits } from "../status.js";
+import { cannotStart, held, jobsOf, participants, pauseOf, personOf, runs, sentence, shortName, statusOf, titleOf, waits } from "../status.js";
 import { now, view } from "../store.js";
 import { cards } from "../verbs/cards.js";
 import { say } from "../verbs/class.js";
@@ -91,18 +91,18 @@ export function drawPerson() {
 
 const header = (p) =>
   el("header", el("h2.cut", p.title), p.flag && pill(p.flag, p.tone, { icon: p.icon, loud: true }),
-    button("", { icon: "back", label: "Person before", look: "plain", press: () => stepPerson(-1) }),
+    button("", { icon: "back", label: "Previous person", look: "plain", press: () => stepPerson(-1) }),
     button("", { icon: "next", label: "Next person", look: "plain", press: () => stepPerson(1) }),
     button("", { icon: "close", label: "Close", look: "plain", press: closePanel }));
 
 const hero = ({ name, there, live, placeholder }) =>
-  there ? el("section.hero", picture(name, { alt: live ? "Live preview or last result" : "Last result" })) : el("section", el("p.quiet", `${placeholder}.`));
+  there ? el("section.hero", picture(name, { alt: live ? "Live preview or latest result" : "Latest result" })) : el("section", el("p.quiet", `${placeholder}.`));
 
 /** trouble is what is wrong in plain words, and the cure; null when all is well. */
 function trouble(p, s, ended) {
-  if (p.hand) return { name: p.name, tone: "call", what: p.hand_text || "Wants to ask something", cure: `Hand up for ${span(Math.max(60_000, now() - p.hand))}.` };
+  if (p.hand) return { name: p.name, tone: "call", what: p.hand_text || "Has a question", cure: `Hand raised for ${span(Math.max(60_000, now() - p.hand))}.` };
   if (!p.error || s.runs) return null;
-  const what = p.failures > 1 ? `${p.error}, ${p.failures} times` : p.error;
+  const what = p.failures > 1 ? `${p.error} (${p.failures} times)` : p.error;
   return { name: p.name, tone: "bad", what, cure: p.cure ?? "", job: ended.find((j) => j.state === "failed") };
 }
 
@@ -110,12 +110,12 @@ function help({ name, tone, what, cure, job }) {
   const who = shortName(view, name);
   const main = { icon: "say", look: "main", acts: true };
   const asked = () => [
-    button("Answer", { ...main, press: () => say([name]) }),
-    button("Done", { icon: "check", acts: true, press: () => lowerHand(name) }),
+    button("Reply", { ...main, press: () => say([name]) }),
+    button("Lower hand", { icon: "check", acts: true, press: () => lowerHand(name) }),
   ];
   const failed = () => [
-    button(`Tell ${who}`, { ...main, press: () => say([name], cure) }),
-    job && button("Run it again", { icon: "retry", acts: true, press: () => again(job) }),
+    button(`Message ${who}`, { ...main, press: () => say([name], cure) }),
+    job && button("Retry", { icon: "retry", acts: true, press: () => again(job) }),
   ];
   return el("section", el("div.trouble", { "data-tone": tone }, el("b", what), cure && el("span", cure), el("span.line", tone === "call" ? asked() : failed())));
 }
@@ -124,10 +124,10 @@ function help({ name, tone, what, cure, job }) {
 function deeds({ name, disabled, paused, look }) {
   const all = [
     ["Message", "say", () => say([name])],
-    [look ? "Look inside" : "Ask to look", "eye", () => workspace(name)],
-    ["Workflow", "send", () => push([name])],
-    ["Go first", "front", () => boost(name)],
-    ["Sign-in", "qr", () => cards([name])],
+    [look ? "View workspace" : "Ask to view", "eye", () => workspace(name)],
+    ["Send workflow", "send", () => push([name])],
+    ["Prioritise", "front", () => boost(name)],
+    ["Sign-in card", "qr", () => cards([name])],
     ["Limits", "gauge", () => limits(name)],
     [paused ? "Resume" : "Pause", paused ? "play" : "pause", () => pausePerson(name)],
     [disabled ? "Unblock" : "Block", "block", () => block(name)],
@@ -137,30 +137,30 @@ function deeds({ name, disabled, paused, look }) {
 
 function work({ jobs, paused }) {
   const when = (j) => {
-    if (runs(j)) return j.expected_end ? until(j.expected_end) : "runs";
+    if (runs(j)) return j.expected_end ? until(j.expected_end) : "running";
     if (held(j)) return "on hold";
     if (cannotStart(j) && !paused) return "waiting";
     return j.expected_start && !paused ? `${place(j.position)}, ${clock(j.expected_start)}` : place(j.position);
   };
   const acts = (j) => [
-    j.position > 1 && { icon: "front", words: "Move to the front", run: () => toFront([j.id]) },
+    j.position > 1 && { icon: "front", words: "Move to front", run: () => toFront([j.id]) },
     { icon: "close", words: "Cancel", danger: true, run: () => cancel([j.id]) },
   ];
   const stop = (j) => button("", { icon: "close", label: `Cancel ${titleOf(j)}`, look: "plain", acts: true, press: () => cancel([j.id]) });
   const more = (j) => (j.position > 1 ? button("", { icon: "more", label: `Actions for ${titleOf(j)}`, look: "plain", press: (e) => menu(e.currentTarget, acts(j)) }) : stop(j));
-  const detail = (j) => j.stage ?? (cannotStart(j) && !paused ? upper(j.reason) : "");
+  const detail = (j) => j.stage ?? (cannotStart(j) && !paused ? sentence(view, j.reason) : "");
   const row = (j) =>
     el("li", el("span.cut", titleOf(j)), el("span.quiet", when(j)), more(j), detail(j) && el("span.sub", detail(j)), runs(j) && jobProgress(j.id, titleOf(j)));
   return el("section", el("h3", upper(`${count(jobs.length, "job")} in the queue`)), el("ul.jobs", jobs.map(row)));
 }
 
-const wrong = (list) => el("section", el("h3", "Refused requests"), refusedList(list));
+const wrong = (list) => el("section", el("h3", "Rejected requests"), refusedList(list));
 
 function use(p) {
   const rows = [
     ["GPU time", [p.used.gpu ? span(p.used.gpu) : "None yet", sums(p.used.cost)].filter(Boolean).join(", ")],
-    ["Files", p.bound ? `${bytes(p.disk)} of ${bytes(p.bound)}` : bytes(p.disk)],
-    ["Signs in as", p.name],
+    ["Storage", p.bound ? `${bytes(p.disk)} of ${bytes(p.bound)}` : bytes(p.disk)],
+    ["Username", p.name],
   ];
-  return el("section", el("h3", "Used so far"), el("dl.use", rows.map(([name, value]) => el("div", el("dt", name), el("dd", value)))));
+  return el("section", el("h3", "Usage"), el("dl.use", rows.map(([name, value]) => el("div", el("dt", name), el("dd", value)))));
 }

@@ -7,6 +7,7 @@ import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { followPlan, plan, unknown } from "../plan.js";
+import { withGpuNames } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
 import { bytes, clock, count, day, money, span, sums, upper } from "../words.js";
@@ -21,28 +22,28 @@ const begin = el("div.line");
 const when = (at) => `${day(at)}, ${clock(at)}`;
 const act = (words, press, how) => button(words, { acts: true, press, ...how });
 
-const sizes = table("How many GPUs", [
-  { head: "GPUs", cell: (s) => [`${s.gpus} × ${s.device}`, !s.measured && el("span.sub", "If as fast as on that day")] },
-  { head: "Usual wait", class: "tight", cell: (s) => span(s.median_wait) },
+const sizes = table("Estimated wait and cost by number of GPUs", [
+  { head: "GPUs", cell: (s) => [`${s.gpus} × ${s.device}`, !s.measured && el("span.sub", "Assumes the same GPU speed as that day")] },
+  { head: "Typical wait", class: "tight", cell: (s) => span(s.median_wait) },
   { head: "Long wait", class: "tight large", cell: (s) => span(s.long_wait) },
-  { head: "Cost", class: "tight", cell: (s) => sums(s.cost) || "No price" },
+  { head: "Cost", class: "tight", cell: (s) => sums(s.cost) || "No price set" },
 ], { key: "key" });
-const sizing = section("How many GPUs?", [replayed, sizes]);
+const sizing = section("How many GPUs do you need?", [replayed, sizes]);
 
-const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person" }).map(([key, head]) => [key, table(`Costs by ${head}`, [
+const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person" }).map(([key, head]) => [key, table(`Costs by ${head.toLowerCase()}`, [
   { head, cell: (l) => (key === "days" ? day(parseTime(l.name, "12:00")) : l.name) },
-  { head: key === "people" ? "On a GPU" : "Rented", class: "tight", cell: (l) => span(l.millis) },
+  { head: key === "people" ? "GPU time" : "Time rented", class: "tight", cell: (l) => span(l.millis) },
   { head: "Cost", class: "tight", cell: (l) => sums(l.cost) },
 ], { key: "key" })]);
 
 const page = el("div.page",
-  section("Can the class begin?", [verdict, faults], button("Check again", { icon: "retry", press: examine })),
-  folded("What is in order", "of the same check", sound),
+  section("Readiness check", [verdict, faults], button("Check again", { icon: "retry", press: examine })),
+  folded("Checks passed", "", sound),
   section("Rehearsal", [rehearsed, runs], begin), sizing,
   el("div.halves",
     section("Timetable", steps, act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
-    section("Money", totals, act("Set the budget", verbs.setBudget))),
-  folded("Where the money went", "by machine, day and person", el("div", costs.map(([, rows]) => rows))));
+    section("Costs", totals, act("Set budget", verbs.setBudget))),
+  folded("Cost breakdown", "By machine, day and person", el("div", costs.map(([, rows]) => rows))));
 
 let examined = 0; // when the last check began
 
@@ -55,19 +56,21 @@ export function mount(main) {
 
 const levels = { fail: ["Problem", "bad"], warn: ["Warning", "hold"], ok: ["OK", "go"] };
 
-const finding = (f) => row(`${upper(f.check)}${f.node && ` on ${f.node}`}`,
-  [f.what, f.cure && el("span.sub", upper(f.cure))], el("span.line.wrap.fixes", fixButtons(f), pill(...levels[f.level])));
+const checkLabels = { dashboard: "Workshop", quotas: "Limits", share: "Shared volume" };
+
+const finding = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node && ` on ${f.node}`}`,
+  [withGpuNames(view, f.what), f.cure && el("span.sub", upper(f.cure))], el("span.line.wrap.fixes", fixButtons(f), pill(...levels[f.level])));
 
 async function examine() {
   const began = (examined = now());
-  verdict.textContent = "Looking at every machine.";
+  verdict.textContent = "Checking every machine…";
   const [why, found] = await get("api/doctor");
   if (began !== examined) return;
   const all = (found.findings ?? []).map((f, key) => ({ ...f, key }));
   const words = el("b.tone", { "data-tone": found.level === "ok" ? "go" : levels[found.level ?? "fail"][1] }, why || found.words);
   verdict.replaceChildren(words, el("span.quiet", ` Checked at ${clock(began)}.`));
   fill(faults, all.filter((f) => f.level !== "ok"), "key", finding);
-  fill(sound, all.filter((f) => f.level === "ok"), "key", finding, "Nothing.");
+  fill(sound, all.filter((f) => f.level === "ok"), "key", finding, "None.");
 }
 
 const results = {
@@ -76,24 +79,24 @@ const results = {
 };
 
 function run(r) {
-  const figures = r.result === "passed" && `${span(Math.max(1000, r.millis))}, up to ${bytes(r.vram)} of memory`;
+  const figures = r.result === "passed" && `${span(Math.max(1000, r.millis))}, peak GPU memory ${bytes(r.vram)}`;
   return row(r.template, [[r.gpu, r.device, figures, r.words].filter(Boolean).join(" · "), r.cure && el("span.sub", r.cure)],
-    pill(...(results[r.result] ?? [r.job ? "Now" : "To come", "none"])));
+    pill(...(results[r.result] ?? [r.job ? "Running" : "Upcoming", "none"])));
 }
 
-const step = (s) => row(when(s.at), s.words, (s.skipped || s.done) && pill(s.skipped ? "Skipped" : "Over", "none"),
-  !s.done && more(`the step of ${when(s.at)}`, [
-    { words: "Move", run: () => verbs.moveStep(s) },
-    { words: s.skipped ? "Do it after all" : "Skip", run: () => verbs.skipStep(s) },
+const step = (s) => row(when(s.at), s.words, (s.skipped || s.done) && pill(s.skipped ? "Skipped" : "Done", "none"),
+  !s.done && more(`the step on ${when(s.at)}`, [
+    { words: "Reschedule", run: () => verbs.moveStep(s) },
+    { words: s.skipped ? "Don't skip" : "Skip", run: () => verbs.skipStep(s) },
     "-", { words: "Remove", danger: true, run: () => verbs.removeStep(s) },
   ]));
 
 function totalsOf(c) {
-  const b = c.budget, lasts = c.runs_out ? `. It lasts until about ${when(Math.round(c.runs_out / 3e5) * 3e5)}` : "";
+  const b = c.budget, lasts = c.runs_out ? `. Expected to run out around ${when(Math.round(c.runs_out / 3e5) * 3e5)}` : "";
   return [
-    sums(c.spent) && { name: `${sums(c.spent)} spent`, line: `${sums(c.idle)} of it while no job ran` },
-    sums(c.hour) && { name: `${sums(c.hour)} an hour now` },
-    sums(c.forecast) && { name: `About ${sums(c.forecast)} in all`, line: `By the end of the timetable, ${when(c.until)}` },
+    sums(c.spent) && { name: `${sums(c.spent)} spent`, line: `Including ${sums(c.idle)} while idle` },
+    sums(c.hour) && { name: `Currently ${sums(c.hour)} per hour` },
+    sums(c.forecast) && { name: `About ${sums(c.forecast)} in total`, line: `Forecast to the end of the timetable (${when(c.until)})` },
     b.amount && {
       name: `Budget of ${money(b.amount, b.currency)}`, line: `${money(c.used, b.currency)} spent since ${day(b.from)}${lasts}`,
       percent: Math.min(100, Math.floor((100 * c.used) / b.amount)),
@@ -109,15 +112,15 @@ const keyed = (all = []) => all.map((one, key) => ({ ...one, key }));
 export function draw() {
   const r = plan?.rehearsal, on = Boolean(r?.began && !r.ended);
   if (r?.ended > examined && r.ended <= now()) examine();
-  const hint = `It runs ${count(view.templates.length, "template")} on every GPU machine, as your own jobs.`;
-  rehearsed.textContent = r ? `${r.words} ${r.ended ? `It ended on ${when(r.ended)}.` : on ? "" : hint}` : unknown;
+  const hint = `A rehearsal runs each template (${view.templates.length} in total) on every GPU machine, under your account.`;
+  rehearsed.textContent = r ? `${r.words} ${r.ended ? `Finished on ${when(r.ended)}.` : on ? "" : hint}` : unknown;
   parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", verbs.rehearse, { icon: "play" }))]]);
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
   fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker) })), "key", run);
   sizing.hidden = !r?.sizes.length;
-  replayed.textContent = `A replay of ${r?.class}. One job in twenty has the long wait, or a longer one.`;
+  replayed.textContent = `A replay of ${r?.class}. About 1 job in 20 waits at least as long as the long wait.`;
   sizes.fill(keyed(r?.sizes));
-  fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing happens by the clock.");
-  fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No machine has had a price.");
+  fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing scheduled.");
+  fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No costs yet. Set a machine's price on the Machines page to track spending.");
   for (const [key, rows] of costs) rows.fill(keyed(plan?.costs[key]));
 }

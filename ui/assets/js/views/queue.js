@@ -7,7 +7,7 @@ import { pill } from "../parts/pill.js";
 import { jobProgress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
-import { held, personOf, runs, titleOf, waits, whyWaits } from "../status.js";
+import { held, personOf, runs, sentence, titleOf, waits, whyWaits } from "../status.js";
 import { now, view } from "../store.js";
 import { dailiesWords, planDailies, stopDailies } from "../verbs/dailies.js";
 import { act, can } from "../verbs/do.js";
@@ -26,24 +26,24 @@ const filters = {
   open: ["In the queue", () => view.queue],
   held: ["On hold", () => view.queue.filter(held)],
   failed: ["Failed", () => view.recent.filter((j) => j.state === "failed")],
-  ended: ["Ended", () => view.recent],
+  ended: ["Finished", () => view.recent],
 };
 
 const orders = {
-  fair: ["Fair share", "Next is whoever has had the least GPU time."],
-  fifo: ["First come, first served", "Whoever queues many jobs first keeps the others waiting."],
-  "round-robin": ["In turns", "Next is whoever has had the fewest jobs."],
-  priority: ["By importance", "Yours first, then high, normal and low."],
+  fair: ["Fair share", "The person who has used the least GPU time goes next."],
+  fifo: ["First come, first served", "Jobs run in the order they were queued. A large batch can hold up everyone else."],
+  "round-robin": ["Round robin", "The person who has run the fewest jobs goes next."],
+  priority: ["Priority", "Your jobs go first, then high, normal and low priority."],
 };
 
 const rows = table("Jobs", [
-  { head: "Mark", class: "tight large", hide: true, cell: mark },
-  { head: "Place", class: "tight", cell: placeOf },
+  { head: "Select", class: "tight large", hide: true, cell: mark },
+  { head: "Position", class: "tight", cell: placeOf },
   { head: "Job", class: "wraps", cell: (j) => [el("b", titleOf(j)), el("span.sub.narrow", j.who)] },
-  { head: "Who", class: "tight wide", cell: who },
-  { head: "When", class: "tight", cell: when },
-  { head: "Takes", class: "tight wide", cell: (j) => takes(j) || el("span.quiet", "–") },
-  { head: "Why", class: "wide", cell: (j) => [j.why ? el("span.quiet", j.why) : el("span.quiet", "–"), j.cure && el("span.sub", j.cure)] },
+  { head: "Owner", class: "tight wide", cell: who },
+  { head: "Time", class: "tight", cell: when },
+  { head: "Duration", class: "tight wide", cell: (j) => takes(j) || el("span.quiet", "–") },
+  { head: "Details", class: "wide", cell: (j) => [j.why ? el("span.quiet", j.why) : el("span.quiet", "–"), j.cure && el("span.sub", j.cure)] },
   { head: "Actions", class: "tight", hide: true, cell: more },
 ], {
   key: "id",
@@ -63,12 +63,12 @@ function mark(j) {
     if (!marked.delete(j.id)) marked.add(j.id);
     draw();
   };
-  const box = el("input", { type: "checkbox", checked: j.marked, "aria-label": `Mark ${titleOf(j)} of ${j.who}`, onchange: flip });
+  const box = el("input", { type: "checkbox", checked: j.marked, "aria-label": `Select ${titleOf(j)} by ${j.who}`, onchange: flip });
   return el("span.line", el("span.grip", waits(j) && icon("grip")), box);
 }
 
 const ends = { failed: "bad", done: "none", cancelled: "none", cancelling: "hold", held: "hold" };
-const states = { held: "On hold", cancelling: "Ends", storing: "Saves", running: "Runs" };
+const states = { held: "On hold", cancelling: "Cancelling", storing: "Saving", running: "Running", done: "Finished" };
 
 function placeOf(j) {
   if (waits(j)) return el("b", String(j.position));
@@ -89,7 +89,7 @@ function when(j) {
 
 function more(j) {
   const press = (e) => menu(e.currentTarget, choices(j));
-  return button("", { icon: "more", look: "plain", label: `Actions for ${titleOf(j)} of ${j.who}`, press });
+  return button("", { icon: "more", look: "plain", label: `Actions for ${titleOf(j)} by ${j.who}`, press });
 }
 
 function choices(j) {
@@ -99,11 +99,11 @@ function choices(j) {
   const stop = j.state !== "cancelling" && ["-", { icon: "close", words: "Cancel", danger: true, run: () => cancel(ids) }];
   if (!waits(j)) return [person, ...(stop || [])];
   return [
-    { icon: "bolt", words: "Start now", hint: "If all GPUs work, one running job makes room and starts again later.", run: () => startNow(ids) },
-    { icon: "front", words: "Move to the front", run: () => toFront(ids) },
+    { icon: "bolt", words: "Start now", hint: "If all GPUs are busy, a running job is interrupted and restarts later.", run: () => startNow(ids) },
+    { icon: "front", words: "Move to front", run: () => toFront(ids) },
     { words: "Move up", keys: "Alt ↑", run: () => step(j.id, -1) },
     { words: "Move down", keys: "Alt ↓", run: () => step(j.id, 1) },
-    { words: "Move to the end", run: () => move(ids, null) },
+    { words: "Move to back", run: () => move(ids, null) },
     person,
     ...stop,
   ];
@@ -111,10 +111,10 @@ function choices(j) {
 
 const tabs = el("div.tabs", { role: "group", "aria-label": "Show" });
 const order = el("span");
-const selection = el("div.selection", { role: "region", "aria-label": "Marked jobs" });
+const selection = el("div.selection", { role: "region", "aria-label": "Selected jobs" });
 const night = el("div");
 const none = el("p.nothing");
-const search = el("input#filter", { type: "search", placeholder: "Name or job", "aria-label": "Filter jobs" });
+const search = el("input#filter", { type: "search", placeholder: "Filter by name or job", "aria-label": "Filter jobs" });
 search.addEventListener("input", () => {
   typed = search.value.toLowerCase();
   draw();
@@ -148,14 +148,14 @@ export function draw() {
 }
 
 const dailiesLine = ({ words, planned }) => el("div.tools", el("p.grow", words),
-  button(planned ? "Change the plan" : "Plan the dailies", { icon: "clock", acts: true, press: planDailies }),
-  planned && button("Stop the dailies", { acts: true, press: stopDailies }));
+  button(planned ? "Change schedule" : "Schedule overnight renders", { icon: "clock", acts: true, press: planDailies }),
+  planned && button("Stop overnight renders", { acts: true, press: stopDailies }));
 
 /** missing is what stands below the rows when they are not all there is. */
 function missing(shown) {
-  if (filter === "open" && view.more) return `And ${count(view.more, "more job")} behind them.`;
+  if (filter === "open" && view.more) return `${count(view.more, "more job")} not shown.`;
   if (shown) return "";
-  return typed ? "Nothing fits. Try fewer letters." : "Nothing here now.";
+  return typed ? "No jobs match your search." : "No jobs to show.";
 }
 
 /** asRow is a job with all that its row shows, so that the row is drawn anew when any of it changes. */
@@ -164,7 +164,7 @@ const asRow = (j) => ({
   marked: marked.has(j.id),
   who: personOf(view, j.user).title,
   paused: view.head.paused,
-  why: j.ended || runs(j) ? upper(j.reason) || j.stage : whyWaits(view, j),
+  why: j.ended || runs(j) ? sentence(view, j.reason) || j.stage : whyWaits(view, j),
 });
 
 function tab(t) {
@@ -176,7 +176,7 @@ function tab(t) {
   return el("button", { type: "button", "aria-pressed": String(t.on), onclick: show }, t.words, el("span.count", ` ${t.n}`));
 }
 
-const setOrder = can((mode) => act({ verb: "mode", mode }, `The queue's order is: ${orders[mode][0].toLowerCase()}.`, { verb: "mode", mode: view.head.mode }));
+const setOrder = can((mode) => act({ verb: "mode", mode }, `Queue order changed to “${orders[mode][0]}”.`, { verb: "mode", mode: view.head.mode }));
 
 function orderButton(mode) {
   const item = ([key, [words, hint]]) => ({ words, hint, checked: key === mode, run: () => setOrder(key) });
@@ -190,8 +190,8 @@ function markedBar(n) {
     marked.clear();
     draw();
   };
-  return el("div.line", el("b", `${count(n, "job")} marked`),
-    button("To the front", { icon: "front", acts: true, press: () => toFront([...marked]) }),
-    button("Cancel them", { icon: "close", acts: true, press: () => cancel([...marked]) }),
-    button("Unmark", { look: "plain", press: clear }));
+  return el("div.line", el("b", `${count(n, "job")} selected`),
+    button("Move to front", { icon: "front", acts: true, press: () => toFront([...marked]) }),
+    button("Cancel jobs", { icon: "close", acts: true, press: () => cancel([...marked]) }),
+    button("Clear selection", { look: "plain", press: clear }));
 }

@@ -8,7 +8,7 @@ import { view } from "../store.js";
 import { clock, upper } from "../words.js";
 
 const row = (r) =>
-  el("li", el("span", el("span.quiet", clock(r.at)), " ", upper(r.text)), r.cure && el("span.sub", r.cure), r.id && el("span.sub", `Error id ${r.id}, in the log of ${r.node}`));
+  el("li", el("span", el("span.quiet", clock(r.at)), " ", upper(r.text)), r.cure && el("span.sub", r.cure), r.id && el("span.sub", `Error ID ${r.id}, logged on ${r.node}`));
 
 export const refusedList = (requests) => el("ul.refused", requests.map(row));
 
@@ -20,9 +20,9 @@ export async function showError(id) {
   const [why, t] = await get(`api/troubles?of=${encodeURIComponent(id.trim().toLowerCase())}`);
   if (why) return toast(why, { bad: true });
   const whose = t.requests[0]?.user;
-  const silent = t.silent.length ? ` ${t.silent.join(", ")} did not answer: what was refused there is missing.` : "";
+  const silent = t.silent.length ? ` ${t.silent.join(", ")} didn't respond, so this list may be incomplete.` : "";
   return dialog({
-    title: whose ? `What went wrong for ${personOf(view, whose).title}` : "Nothing is known of this id",
-    body: t.requests.length ? [refusedList(t.requests), silent && el("p", silent)] : el("p", `No gateway has refused a request with the id ${id} since it started.${silent}`),
+    title: whose ? `What went wrong for ${personOf(view, whose).title}` : "Error ID not found",
+    body: t.requests.length ? [refusedList(t.requests), silent && el("p", silent)] : el("p", `No server has recorded error ID ${id} since it last started.${silent}`),
   });
 }

@@ -11,51 +11,57 @@ import { list, upper } from "../words.js";
 
 const machines = el("ul.list"), packs = el("ul.list"), environments = el("ul.list"), acts = el("div.line");
 
-export const softwareCard = section("ComfyUI on the machines", machines, acts);
-export const packsCard = section("Packs of custom nodes", [packs, environments],
-  button("Add a pack", { icon: "plus", acts: true, press: verbs.addPack }));
+export const softwareCard = section("ComfyUI installations", machines, acts);
+export const packsCard = section("Node packs", [packs, environments],
+  button("Add a node pack", { icon: "plus", acts: true, press: verbs.addPack }));
 
 const phases = ["driver", "packages", "share", "download", "python", "unpack", "libraries", "starting", "models", "first job"];
 
 const printed = (t) => t.failed
-  && [el("span.sub", `${t.node} printed:`), el("pre.printed", t.lines?.join("\n")), el("span.sub", t.cure)];
+  && [el("span.sub", `Output from ${t.node}:`), el("pre.printed", t.lines?.join("\n")), el("span.sub", t.cure)];
 
 function state(t) {
   if (t.failed) return pill("Failed", "bad", { icon: "alert" });
-  return t.phase === "ready" ? pill("Ready", "go", { icon: "check" }) : pill("On its way", "hold");
+  return t.phase === "ready" ? pill("Ready", "go", { icon: "check" }) : pill("Setting up", "hold");
 }
 
 function machine(m) {
   const words = [m.version && `ComfyUI ${m.version}`, m.words !== "ready" && upper(m.words), m.left && `about ${m.left} min left`];
   const far = (100 * phases.indexOf(m.phase)) / phases.length;
-  return el("li", el("div.grow", el("b", m.node), el("span.sub", words.filter(Boolean).join(" · ") || "Its own ComfyUI"),
+  return el("li", el("div.grow", el("b", m.node), el("span.sub", words.filter(Boolean).join(" · ") || "Uses an existing ComfyUI"),
     !m.failed && far >= 0 && progress(far, `Setting up ${m.node}`, "hold"), printed(m)), state(m));
 }
 
 const states = {
-  reading: ["Reading", "none"], unreadable: ["Unreadable", "hold"], approved: ["Approved", "go"],
-  declined: ["Declined", "none"], broken: ["Taken out", "bad"],
+  reading: ["Checking", "none"], unreadable: ["Check failed", "hold"], approved: ["Approved", "go"],
+  declined: ["Declined", "none"], broken: ["Disabled", "bad"],
+};
+
+// The server's descriptions of these states are addressed to participants.
+const descriptions = {
+  reading: "Checking the repository…", unreadable: "Couldn't read the repository as a node pack", asked: "Waiting for your review",
+  declined: "You declined this request", broken: "Disabled because ComfyUI failed to start with it",
 };
 
 function pack(p) {
-  const asked = p.asked_by && `Asked for by ${list(p.asked_by.map(call))}`;
-  const words = [asked, upper(p.words.replace("the instructor's", "your").replace("the instructor", "you"))];
+  const asked = p.asked_by && `Requested by ${list(p.asked_by.map(call))}`;
+  const words = [asked, descriptions[p.state] ?? upper(p.words), p.state in descriptions && p.installed && "An earlier commit is installed"];
   return el("li",
     el("div.grow", el("b", p.name), el("span.sub", words.filter(Boolean).join(" · ")), p.said && el("pre.printed", p.said)),
     p.state === "asked" ? button("Review", { label: `Review ${p.name}`, press: () => verbs.review(p) }) : pill(...states[p.state]),
     more(p.name, [
-      p.commit && { words: "What it brings", acts: false, run: () => verbs.review(p) },
-      { words: "Read its newest commit", run: () => verbs.readAgain(p) },
-      { words: { asked: "Decline", broken: "Dismiss" }[p.state] ?? "Take it out", danger: true, run: () => verbs.removePack(p) },
+      p.commit && { words: "Details", acts: false, run: () => verbs.review(p) },
+      { words: "Check latest commit", run: () => verbs.readAgain(p) },
+      { words: { asked: "Decline", broken: "Dismiss" }[p.state] ?? "Remove", danger: true, run: () => verbs.removePack(p) },
     ].filter(Boolean)));
 }
 
-const pins = (all) => all?.map((p) => `${p.name} ${p.commit.slice(0, 7)}`).join(", ") ?? "no packs";
+const pins = (all) => all?.map((p) => `${p.name} ${p.commit.slice(0, 7)}`).join(", ") ?? "none";
 
 function environment(e) {
   const changed = pins(e.packs) !== pins(e.before);
-  const words = `Has ${pins(e.packs)}.${changed ? ` Before: ${pins(e.before)}.` : ""}`;
-  return row(`Environment ${e.name}`, [words, e.on.map((t) => [el("span.sub", `On ${t.node}: ${t.words}`), printed(t)])],
+  const words = `Node packs: ${pins(e.packs)}.${changed ? ` Previously: ${pins(e.before)}.` : ""}`;
+  return row(`Environment: ${e.name}`, [words, e.on.map((t) => [el("span.sub", `On ${t.node}: ${t.words}`), printed(t)])],
     changed && button("Roll back", { label: `Roll back ${e.name}`, acts: true, press: () => verbs.rollBackPacks(e) }));
 }
 
@@ -64,13 +70,14 @@ const calm = (t) => ({ ...t, left: Math.ceil(t.left / 60) });
 
 export function drawSoftware() {
   const { trial, previous } = plan?.software ?? {}, all = plan?.machines ?? [];
-  const back = trial ? `End the trial of ${trial}` : previous && `Roll back to ${previous}`;
+  const back = trial ? `Stop testing ${trial}` : previous && `Roll back to ${previous}`;
   softwareCard.hidden = !all.length && !back;
   parts(acts, [
     ["back", back || null, () => button(back, { look: "plain", acts: true, press: verbs.rollBack })],
     ["update", all.some((m) => m.version) || null, () => button("Update", { acts: true, press: verbs.update })],
   ]);
-  fill(machines, all.map(calm), "node", machine, "No machine is on.");
-  fill(packs, plan?.packs ?? [], "name", pack, unknown || "Nobody has asked for one.");
+  fill(machines, all.map(calm), "node", machine, "No machines are online.");
+  const installed = new Set(plan?.environments.flatMap((e) => e.packs ?? []).map((p) => p.name));
+  fill(packs, (plan?.packs ?? []).map((p) => ({ ...p, installed: installed.has(p.name) })), "name", pack, unknown || "No node packs requested yet.");
   fill(environments, plan?.environments.map((e) => ({ ...e, on: e.on.map(calm) })) ?? [], "name", environment);
 }
