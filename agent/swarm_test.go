@@ -93,7 +93,7 @@ func TestVotesAreOneOrThree(t *testing.T) {
 		s.start("b", "queue")
 		lead := s.settled(1, 2)
 		time.Sleep(30 * time.Second)
-		if v := lead.view.View(); v.Head.Voters != 1 || !strings.Contains(v.Head.Survives, "b stands by") {
+		if v := lead.view.View(); v.Head.Voters != 1 || !strings.Contains(v.Head.Survives, "b is on standby") {
 			t.Errorf("%d voters: %s", v.Head.Voters, v.Head.Survives)
 		}
 		s.start("mac", "queue", func(c *config.Config) { c.Vote = consensus.VoteNever })

@@ -65,12 +65,12 @@ func TestEverythingWrongInAFewWords(t *testing.T) {
 		}
 	}
 	want := []string{
-		"mello needs an upgrade", "Nothing can be changed",
-		"Disk of mello 72 % full", "No GPU works", "Backup on mello needs you", "mello: something new", "mac has no copy yet", "mac lacks 3 files",
-		"Disk of verda 95 % full", "GPU 2 keeps ending", "No ComfyUI works on verda",
-		"mac is newer than the others", "GPU 3 and GPU 4 silent", "attic silent", "Machines of different versions",
-		"Queue paused", "Freya Jensen paused", "GPU 2 paused", "mello gets no new jobs", "1 job on one machine only",
-		"Pages too old for GPU 2", "Nodes of GPU 2 unreadable", "1 node pack to allow", "2 templates can't run",
+		"mello needs an upgrade", "Workshop is read-only",
+		"Disk on mello is 72% full", "No GPU available", "Backup problem on mello", "mello: something new", "mac hasn't synced yet", "mac is missing 3 files",
+		"Disk on verda is 95% full", "GPU 2 keeps crashing", "ComfyUI isn't running on verda",
+		"mac has a newer version", "GPU 3 and GPU 4 offline", "attic offline", "Version mismatch",
+		"Queue paused", "Freya Jensen paused", "GPU 2 paused", "New jobs paused on mello", "1 job not replicated",
+		"Frontend too old for GPU 2", "Invalid node list from GPU 2", "1 node pack to review", "2 templates can't run",
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)

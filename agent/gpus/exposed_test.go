@@ -55,7 +55,7 @@ func TestWhatWorkflowsReachIsSaid(t *testing.T) {
 	if err := os.Chmod(models, 0o777); err != nil { //nolint:gosec // that is the fault
 		t.Fatal(err)
 	}
-	if got := said("", 1); !strings.Contains(got, "may write to these folders: "+models+" ") || !strings.Contains(got, "chmod -R go-w") {
+	if got := said("", 1); !strings.Contains(got, "can write to these folders: "+models+" ") || !strings.Contains(got, "chmod -R go-w") {
 		t.Errorf("with models that everybody may write to: %s", got)
 	}
 }

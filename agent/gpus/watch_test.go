@@ -59,7 +59,7 @@ func TestHooksRunOnceAndNothingRunsWithoutThem(t *testing.T) {
 	if len(idle) != 1 {
 		t.Fatalf("it is idle for days, and %+v", idle)
 	}
-	if p, _ := idle[0].Problem("g", &b, *now); !strings.Contains(p.What, "0.70 EUR an hour") {
+	if p, _ := idle[0].Problem("g", &b, *now); !strings.Contains(p.What, "0.70 EUR per hour") {
 		t.Errorf("people are told %+v", p)
 	}
 }

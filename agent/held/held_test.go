@@ -24,7 +24,7 @@ func TestWhoPausedAndWhyIsSaid(t *testing.T) {
 		{pause(state.PauseUser("user001"), "teacher", "come to me"), "your jobs are paused by the instructor: come to me"},
 		{pause(state.PauseUser("user002"), "teacher", ""), ""},
 		{pause(state.PauseWorker("verda/0"), "teacher", ""), ""},
-		{state.Settings{Class: &state.Class{Mode: "hands-off"}}, "hands off: only the instructor's jobs begin now"},
+		{state.Settings{Class: &state.Class{Mode: "hands-off"}}, "Instructor only mode: other jobs are on hold"},
 	} {
 		if got := held.Words(c.set, "user001", "teacher"); got != c.want {
 			t.Errorf("%+v: %q, want %q", c.set, got, c.want)

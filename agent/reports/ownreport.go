@@ -196,9 +196,9 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		p.What = fmt.Sprintf("ComfyUI on GPU %s stopped reporting job progress %d times in 10 minutes; the agent reconnected each time and the jobs continued", w.Worker, w.Times)
 		p.Cure = cure.OnePage.Say()
 	case WrongOurUser:
-		p.What, p.Cure = "ComfyUI runs as the same system user as the agent, so a workflow can read the state folder, change models and custom nodes, and stop the agent", cure.OwnUser.Say()
+		p.What, p.Cure = "a workflow can read the state folder, change models and custom nodes, and stop the agent, because ComfyUI runs as the agent's own user", cure.OwnUser.Say()
 	case WrongOneUser:
-		p.What, p.Cure = "all ComfyUI processes on this machine run as the same system user, so one person's workflow can read or stop another's", cure.EachUser.Say()
+		p.What, p.Cure = "one person's workflow can read or stop another's, because this machine's ComfyUI processes all run as one user", cure.EachUser.Say()
 	case WrongWritable:
 		p.What, p.Cure = "a workflow can change shared files because ComfyUI's system user can write to these folders", cure.NotWritable.Say()
 	case WrongIdle:

@@ -30,7 +30,7 @@ func TestTemplatesSayWhereTheyRun(t *testing.T) {
 	}
 	got, lacks := reports.Compare(all, each, []cluster.WorkerID{"a/0", "b/0"})
 	want := []status.Template{
-		{Name: "both", Runs: []cluster.WorkerID{}, Lacks: "one GPU that has all of it: left.safetensors, right.safetensors"},
+		{Name: "both", Runs: []cluster.WorkerID{}, Lacks: "a single GPU that has all of these: left.safetensors, right.safetensors"},
 		{Name: "one", Runs: []cluster.WorkerID{"b/0"}, Lacks: "a.safetensors, b.safetensors, c.safetensors, d.safetensors and 1 more"},
 		{Name: "none", Runs: []cluster.WorkerID{}, Lacks: "p.safetensors, node NoSuchNode"},
 		{Name: "all", Runs: []cluster.WorkerID{"a/0", "b/0"}},

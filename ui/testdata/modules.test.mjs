@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 
 const load = (name) => import(pathToFileURL(`${process.env.ASSETS}/js/${name}`));
 const words = await load("words.js");
-const { gpuState, needs, statusOf } = await load("status.js");
+const { gpuState, needs, sentence, statusOf } = await load("status.js");
 const { classModes, classState } = await load("class-state.js");
 const { facts } = await load("facts.js");
 const { qr } = await load("qr.js");
@@ -111,6 +111,20 @@ test("a tile gives the reason of a job that cannot start", () => {
   assert.equal(line(job({ position: 1, blocked: true, expected_start: now, reason: "lab has 40% of flux.safetensors" })), "Lab has 40% of flux.safetensors");
   assert.equal(line(job({ position: 1, expected_start: now, reason: "next" })), "Starts next");
   assert.equal(line(blocked, job({ position: 2, expected_start: now, reason: "one job ahead" })), "2nd in the queue");
+});
+
+test("messages name GPUs as the page does, except in paths and commands", () => {
+  const view = workshop({ nodes: [{ name: "mello" }], workers: [{ id: "mello/0", name: "GPU 1" }, { id: "lab/0", name: "lab/0" }] });
+  for (const [text, want] of [
+    ["ComfyUI on GPU mello/0 keeps crashing", "ComfyUI on GPU 1 keeps crashing"],
+    ["paused worker/mello/0: lunch", "Paused GPU 1: lunch"],
+    ["next on mello/0.", "Next on GPU 1."],
+    ["GPU lab/0 and GPU mello/01 are idle", "GPU lab/0 and GPU mello/01 are idle"],
+    ["cannot read /srv/mello/0 or mello/0.log", "Cannot read /srv/mello/0 or mello/0.log"],
+    ["see comfyume-agent worker log mello/0", "See comfyume-agent worker log mello/0"],
+    ["mello: the disk is full", "mello: the disk is full"],
+    ["", ""],
+  ]) assert.equal(sentence(view, text), want);
 });
 
 test("a tile does not report an earlier success after a job has failed", () => {

@@ -30,13 +30,13 @@ func TestEveryCellOfTheDashboard(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			url := show(t, class{change}, pictures())
 			var cells []browser.Cell
-			for page, wants := range map[string]string{"": "ComfyuME", "#queue": "In the queue", "#machines": "Who did what", "#people": "Add people"} {
+			for page, wants := range map[string]string{"": "ComfyuME", "#queue": "In the queue", "#machines": "Activity log", "#people": "Add people"} {
 				p := browser.Open(t, browser.Options{URL: url + "/" + page, FrontendLabel: name})
 				p.WaitText(wants)
 				if change == nil && page == "" {
 					p.WaitText("user003")
 					p.Text(`document.getElementById("tile-user003").click(), ""`) // the side panel, with what was refused
-					p.WaitText("Error id 1a2b3c4d")
+					p.WaitText("Error ID 1a2b3c4d")
 				}
 				cells = append(cells, p.Cells()...)
 				quiet(t, p)

@@ -67,14 +67,14 @@ func TestDailies(t *testing.T) {
 
 	board := instructor(t, a)
 	board.ClickOn(`a[href="#queue"]`, 1)
-	board.WaitText("2 dailies waiting, from 1 person")
-	board.Click("^Plan the dailies$")
+	board.WaitText("2 overnight renders waiting from 1 person")
+	board.Click("^Schedule overnight renders$")
 	wait(board, "dialog [required]")
 	board.Text(`document.querySelector("dialog [required]").value = new Date(Date.now() + 8 * 3600e3).toTimeString().slice(0, 5)`)
 	board.Type("12.5")
 	look(t, board, "dailies-plan")
 	board.Type(kb.Enter)
-	board.WaitText("for at most €12.50. 2 done")
+	board.WaitText("with a budget of €12.50. 2 finished")
 	look(t, board, "dailies-done")
 
 	p.Reload()

@@ -96,13 +96,13 @@ func TestLeftOpenPageIsNotTheInstructor(t *testing.T) {
 		p.Reload()
 		p.WaitText("Live") // and signed in still
 		press(p, "Pause")
-		p.WaitText("Why (everybody sees this)")
+		p.WaitText("Reason (shown to everyone)")
 		p.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
 		p.WaitText("Resume")
 		rounds := hostile.Text(`String(window.rounds)`)
 		e2e.Until(t, 60*time.Second, "the script has tried again", func() bool { return hostile.Text(`String(window.rounds)`) != rounds })
 		press(p, "Resume")
-		p.WaitText("The class goes on.")
+		p.WaitText("Class resumed.")
 		proof := p.Text(`history.state.proof`)
 		p.Goto(a.URL + "/user001/") // whose ComfyUI the browser is signed in to, script and all
 		if got := p.Text(found); len(proof) < 100 || strings.Contains(got, proof) || strings.Contains(got, "once=") {

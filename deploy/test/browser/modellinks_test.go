@@ -62,7 +62,7 @@ func TestMissingLinkAndOptionalModelWithoutAGPU(t *testing.T) {
 	board.Type(hub + "main.safetensors" + kb.Enter)
 	board.WaitText("The model main.safetensors will be downloaded when a GPU machine connects.")
 	board.ClickOn(`a[href="#machines"]`, 1)
-	board.WaitText("No GPU was seen yet")
+	board.WaitText("No GPU has connected yet")
 	wait(board, `[aria-label="Download dolly.safetensors"]`)
 	board.Text(`String(document.querySelector('[aria-label="Download dolly.safetensors"]').click())`)
 	board.WaitText("The model dolly.safetensors will be downloaded when a GPU machine connects.")

@@ -94,7 +94,7 @@ func (c *realClass) rehearse(t *testing.T) {
 			t.Errorf("rehearsal of %s: %q", template.name, verdicts[template.name])
 		}
 	}
-	board.WaitText("It ended on")
+	board.WaitText("Finished on")
 	waitFor(t, board, "the check is repeated", `/The class can begin/.test(document.body.innerText) && !/no rehearsal yet/.test(document.body.innerText)`)
 	c.screenshot(board, "rehearsal")
 }

@@ -104,8 +104,8 @@ func TestPassesByButton(t *testing.T) {
 	other.WaitAppReady()
 
 	press(p, "Actions for user002")
-	p.Click("^Token for a program$")
-	p.WaitText("Token for user002")
+	p.Click("^API token$")
+	p.WaitText("API token for user002")
 	bearer := "Bearer " + p.Text(`document.querySelector("dialog pre").textContent`)
 	p.Text(`document.querySelector("dialog").close(), ""`)
 	as := func() int {
@@ -143,9 +143,9 @@ func TestInstructorsOwnComfyUI(t *testing.T) {
 	p := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", Browser: b})
 	p.WaitText("Running") // signed in
 	p.Text(`window.open = (...how) => { window.opened = how.join(" ") }, ""`)
-	press(p, "More for the class")
+	press(p, "More class actions")
 	p.Click("^My ComfyUI$")
-	p.WaitText("opens in another tab")
+	p.WaitText("Opening your ComfyUI in a new tab")
 	address, how, _ := strings.Cut(p.Text(`window.opened`), " ")
 	if how != "_blank noopener" {
 		t.Errorf("it is opened with %q", how)
@@ -165,7 +165,7 @@ func TestInstructorsOwnComfyUI(t *testing.T) {
 	own.LoadGraph(coreGraph(5))
 	own.QueueByButton()
 	own.WaitExecutedImage("3")
-	if code, _, raw, err := a.Client("user001").Do("GET", "/workshop/waiting", nil); err != nil || code != 200 || !strings.Contains(string(raw), "only the instructor") {
+	if code, _, raw, err := a.Client("user001").Do("GET", "/workshop/waiting", nil); err != nil || code != 200 || !strings.Contains(string(raw), "Instructor only mode") {
 		t.Errorf("a participant reads %d, %v: %s", code, err, raw)
 	}
 }

@@ -145,7 +145,7 @@ func states() map[string]func(*status.View) {
 	doing := func(mode string) func(*status.View) { return func(v *status.View) { v.Head.Doing = mode } }
 	alone := func(v *status.View) {
 		v.Head.Leader, v.Head.Ready, v.Head.Alone, v.Head.Lost = "", false, v.Now-2*minute, []string{"mello"}
-		v.Head.ReadOnly = "There is no leader, so nothing can be queued or changed: too few of the nodes that vote answer. Everything can be read."
+		v.Head.ReadOnly = "There is no leader because too few voting servers are responding. You can view everything, but you cannot queue jobs or make changes."
 	}
 	return map[string]func(*status.View){
 		"running": nil,
@@ -165,7 +165,7 @@ func states() map[string]func(*status.View) {
 			}
 		},
 		"gpu-machine": func(v *status.View) {
-			v.Head.Node, v.Head.Via, v.Head.ReadOnly = "verda-1", "mello", "This machine only runs jobs: use another one to change something."
+			v.Head.Node, v.Head.Via, v.Head.ReadOnly = "verda-1", "mello", "This is a GPU-only machine, so it can show the workshop but cannot change it. To make changes, use mello."
 		},
 		"empty": func(v *status.View) {
 			*v = status.View{Now: v.Now, Head: status.Head{Node: "mello", Leader: "mello", Voters: 1, Mode: "fair", Ready: true}, Nodes: v.Nodes[:1]}
@@ -205,8 +205,8 @@ func TestEveryStateOfTheDashboard(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
 	words := map[string]string{
-		"running": "Running", "paused": "Lunch until two", "demo": "End demo", "hands-off": "Only your jobs start", "sprint": "End sprint", "wind-down": "End wind down",
-		"no-gpu": "Add a GPU machine", "read-only": "no machine can lead", "lost": "mello is lost", "gpu-machine": "Only to look", "empty": "Two steps to your first class",
+		"running": "Running", "paused": "Lunch until two", "demo": "Your jobs start first", "hands-off": "Only your jobs start", "sprint": "Job limit", "wind-down": "Back to Normal",
+		"no-gpu": "Add a GPU machine", "read-only": "no leader since", "lost": "mello is offline", "gpu-machine": "View only", "empty": "Two steps to your first class",
 	}
 	screens := []struct {
 		name          string
@@ -253,13 +253,13 @@ func TestEveryPageOfTheDashboard(t *testing.T) {
 	url := show(t, lesson{}, pictures())
 	for n, c := range []struct{ name, page, press, wants string }{
 		{"queue", "#queue", "", "Waits for a GPU that has LTX-2 loaded"},
-		{"machines", "#machines", "", "Workflow templates"},
+		{"machines", "#machines", "", "Templates"},
 		{"people", "#people", "", "Mara Lindqvist"},
 		{"person", "", `document.getElementById("tile-user002")`, "Make the picture smaller"},
 		{"needs", "", `document.querySelector(".needs [aria-expanded]")`, "In the Load Image box"},
-		{"find", "", `document.getElementById("find")`, "Send a workflow to everybody"},
-		{"more", "", `document.querySelector('[aria-label="More for the class"]')`, "Begin a lesson"},
-		{"pause", "", `document.querySelector("#bar [data-look=main]")`, "Why (everybody sees this)"},
+		{"find", "", `document.getElementById("find")`, "Send a workflow to everyone"},
+		{"more", "", `document.querySelector('[aria-label="More class actions"]')`, "Start a lesson"},
+		{"pause", "", `document.querySelector("#bar [data-look=main]")`, "Reason (shown to everyone)"},
 		{"add", "#people", `[...document.querySelectorAll("main .button")].at(1)`, "Names, one per line"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -318,15 +318,15 @@ func TestDashboardByKeyboardAlone(t *testing.T) {
 	}
 
 	p.Type("p") // pauses, and says why
-	p.WaitText("Why (everybody sees this)")
+	p.WaitText("Reason (shown to everyone)")
 	p.Text(`document.activeElement.value = ""`) // a typed key comes in two parts here, and the second one is too many
 	p.Type("lunch\r")
 	asked("pause alllunch[] 0")
-	p.WaitText("Paused. Running jobs finish.")
+	p.WaitText("Class paused. Running jobs will finish.")
 
 	p.Type("k", chromedp.ModifierCtrl) // says something to one person, found by name
 	p.Type("priya has\r")
-	p.WaitText("Answer")
+	p.WaitText("Reply")
 	p.Text(`document.querySelector("#panel .trouble button").focus(), ""`) // Tab leads there, past the arrows
 	p.Type("\r")
 	p.WaitText("Message to Priya")

@@ -51,11 +51,11 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	admin.WaitText("Use Sydney time")
 	everywhere(t, admin, "zone-1-proposed")
 	admin.Screen(1440, 900, false)
-	press(admin, "Class mode: Free run")
+	press(admin, "Class mode: Normal")
 	admin.Click("^Wind down")
 	wait(admin, `dialog input[type="time"]`)
 	admin.Text(fmt.Sprintf(`document.querySelector("dialog input").value = %q`, sydney))
-	admin.Click("^Begin$")
+	admin.Click("^Start$")
 	admin.WaitText("Only jobs that can finish by " + sydney + " will start.")
 
 	desk := open("/user001/workshop/desk", "user001", a.Client("user001").Pass, "Australia/Sydney")

@@ -22,7 +22,7 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	p := instructor(t, a)
-	p.WaitText("Nobody needs you right now")
+	p.WaitText("Nothing needs attention")
 	becomes := func(what, expression string) {
 		t.Helper()
 		e2e.Until(t, time.Minute, what, func() bool { return p.Text("String(Boolean("+expression+"))") == "true" })

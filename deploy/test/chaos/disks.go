@@ -108,7 +108,7 @@ func (f *faults) complete(ctx context.Context, without *world.Node) error {
 				return fmt.Errorf("%s knows no leader", n.Name)
 			}
 			for _, a := range v.Attention {
-				if strings.Contains(a.What, " lacks ") && !strings.HasPrefix(a.What, without.Name+" ") {
+				if strings.Contains(a.What, " is missing ") && !strings.HasPrefix(a.What, without.Name+" ") {
 					good = 0
 					return errors.New(a.What)
 				}

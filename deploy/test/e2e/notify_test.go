@@ -119,7 +119,7 @@ func TestEachCauseIsToldOnceAndWhenItIsOver(t *testing.T) {
 	stuck := start("gpu", "stuck", disk+"/state", "--comfyui-version=1.0.0", "--comfyui-args=--cpu", "--share", dir+"/late", "--gpu-price=900 EUR", "--idle-after=1s")
 	s.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(1, 8, "a")}, nil)
 	does(t, s.Agent, "cost", "budget", "0.0001", "EUR")
-	all := []string{`Disk of stuck \d+ % full`, "Backup on mello needs you", "Certificate of door ends soon", "No GPU works", "stuck costs money and is idle", "100 % of the budget spent", "stuck can't be set up"}
+	all := []string{`Disk on stuck is \d+% full`, "Backup problem on mello", "Certificate on door expires soon", "No GPU available", "stuck is idle and costing money", "100 % of the budget spent", "stuck can't be set up"}
 	in.has(t, "", append(all, "Test")...)
 	s.fails(t, "The budget is spent", "node", "invite", "--gpu")
 
