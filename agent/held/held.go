@@ -29,7 +29,7 @@ func Words(set state.Settings, u, instructor cluster.User) string {
 		return text
 	}
 	if c := set.Class; c != nil && policy.ClassMode(c.Mode) == policy.HandsOff && u != config.OwnName(instructor) {
-		return "Instructor only mode: other jobs are on hold"
+		return "only the instructor's jobs can start right now"
 	}
 	return ""
 }

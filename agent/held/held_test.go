@@ -24,7 +24,7 @@ func TestWhoPausedAndWhyIsSaid(t *testing.T) {
 		{pause(state.PauseUser("user001"), "teacher", "come to me"), "your jobs are paused by the instructor: come to me"},
 		{pause(state.PauseUser("user002"), "teacher", ""), ""},
 		{pause(state.PauseWorker("verda/0"), "teacher", ""), ""},
-		{state.Settings{Class: &state.Class{Mode: "hands-off"}}, "Instructor only mode: other jobs are on hold"},
+		{state.Settings{Class: &state.Class{Mode: "hands-off"}}, "only the instructor's jobs can start right now"},
 	} {
 		if got := held.Words(c.set, "user001", "teacher"); got != c.want {
 			t.Errorf("%+v: %q, want %q", c.set, got, c.want)

@@ -165,7 +165,7 @@ func TestInstructorsOwnComfyUI(t *testing.T) {
 	own.LoadGraph(coreGraph(5))
 	own.QueueByButton()
 	own.WaitExecutedImage("3")
-	if code, _, raw, err := a.Client("user001").Do("GET", "/workshop/waiting", nil); err != nil || code != 200 || !strings.Contains(string(raw), "Instructor only mode") {
+	if code, _, raw, err := a.Client("user001").Do("GET", "/workshop/waiting", nil); err != nil || code != 200 || !strings.Contains(string(raw), "only the instructor") {
 		t.Errorf("a participant reads %d, %v: %s", code, err, raw)
 	}
 }
