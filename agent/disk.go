@@ -60,7 +60,7 @@ func newGauge(dir string, now func() time.Time) *gauge {
 func (g *gauge) look() (status.Space, error) {
 	free, total, err := g.measure(g.dir)
 	if err != nil {
-		return status.Space{}, fmt.Errorf("measure the disk: %w", err)
+		return status.Space{}, fmt.Errorf("measure disk usage: %w", err)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -122,14 +122,18 @@ func checkDisk(look func() (status.Space, error)) life.Check {
 			if err != nil {
 				return "", err
 			}
-			detail := fmt.Sprintf("%d %% used, %s free, %d %% %s", s.Used, humanize.Bytes(uint64(s.Free)), DiskFull, status.FullWords(s.Full))
+			forecast := "unknown"
+			if s.Full != status.FullUnknown {
+				forecast = status.FullWords(s.Full)
+			}
+			detail := fmt.Sprintf("%d%% used, %s free (expected to reach %d%%: %s)", s.Used, humanize.Bytes(uint64(s.Free)), DiskFull, forecast)
 			switch {
 			case s.Used >= DiskFull:
-				return detail + ": results are refused too", cluster.Errorf(cluster.NoSpace, "the disk is full")
+				return detail + "; new jobs, uploads and results are being rejected", cluster.Errorf(cluster.NoSpace, "the disk is full")
 			case s.Used >= diskNew:
-				return detail + ": no new jobs and uploads, what runs is finished", cluster.Errorf(cluster.NoSpace, "the disk is nearly full")
+				return detail + "; new jobs and uploads are being rejected, but running jobs will finish", cluster.Errorf(cluster.NoSpace, "the disk is nearly full")
 			case s.Used >= diskWarn:
-				return detail, cluster.Errorf(cluster.NoSpace, "the disk fills up")
+				return detail, cluster.Errorf(cluster.NoSpace, "the disk is filling up")
 			}
 			return detail, nil
 		},

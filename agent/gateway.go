@@ -35,13 +35,13 @@ func (a *Agent) openGateway() (err error) {
 		return err
 	}
 	a.door = ln
-	a.stack.Push("door", func(context.Context) error { return closed(a.door.Close()) })
+	a.stack.Push("gateway listener", func(context.Context) error { return closed(a.door.Close()) })
 	if a.certificate != nil {
 		a.door = a.certificate.Listen(a.door)
 		return a.openRedirect()
 	}
 	if ap, err := netip.ParseAddrPort(a.door.Addr().String()); err == nil && !ap.Addr().IsLoopback() {
-		a.log.Warn("the gateway speaks plain HTTP and can be reached from other machines, so passwords can be read on the way: give it a certificate with --tls-cert and --tls-key, or put a TLS proxy in front of it", "door", ap)
+		a.log.Warn("the gateway is reachable from other machines over plain HTTP, so passwords can be intercepted; set --tls-cert and --tls-key, or put a TLS proxy in front of it", "door", ap)
 	}
 	return nil
 }
@@ -76,7 +76,7 @@ func (a *Agent) openRedirect() error {
 		if given {
 			return err
 		}
-		a.log.Warn("nobody is sent on from plain HTTP: who types the address without https:// may see nothing", "err", err)
+		a.log.Warn("the HTTP to HTTPS redirect is unavailable; the address may not load without https://", "err", err)
 		return nil
 	}
 	a.plain = ln
@@ -103,7 +103,7 @@ func (a *Agent) sendOn(w http.ResponseWriter, r *http.Request) {
 		host = a.certificate.Host()
 	}
 	if host == "" {
-		http.Error(w, "This workshop is at https://, under the name on your card.", http.StatusMisdirectedRequest)
+		http.Error(w, "Open this workshop with the https:// address printed on your card.", http.StatusMisdirectedRequest)
 		return
 	}
 	where := r.RequestURI
@@ -169,7 +169,7 @@ func (a *Agent) anyWebAddress() (string, error) {
 			return h.Door, nil
 		}
 	}
-	return "", cluster.Errorf(cluster.Unavailable, "no node with the role gateway answers, so nobody knows where the link should lead: start one, or give its name with --domain")
+	return "", cluster.Errorf(cluster.Unavailable, "cannot create the link because no gateway is online; start a server with the gateway role, or set the workshop's address with --domain")
 }
 
 // renewWithin is how long before its end a certificate should have been renewed.
@@ -184,7 +184,7 @@ func checkCertificate(f *certificate.File) life.Check {
 			if err := f.Valid(); err != nil {
 				return "", err
 			}
-			return "until " + f.Day(f.Leaf().NotAfter), nil
+			return "valid until " + f.Day(f.Leaf().NotAfter), nil
 		},
 	}
 }
@@ -200,9 +200,9 @@ func checkRenewal(f *certificate.File) life.Check {
 func (a *Agent) gatewayMetrics(reg prometheus.Registerer) error {
 	var all []prometheus.Collector
 	if a.certificate != nil {
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "comfyume_gateway_tls_not_after_seconds", Help: "When the gateway's certificate ends, in seconds since 1970."},
+		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "comfyume_gateway_tls_not_after_seconds", Help: "Expiry time of the gateway's TLS certificate, as a Unix timestamp."},
 			func() float64 { return float64(a.certificate.Leaf().NotAfter.Unix()) }))
-		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "comfyume_gateway_tls_valid", Help: "1 when browsers accept the gateway's certificate: its dates and its name are right."},
+		all = append(all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "comfyume_gateway_tls_valid", Help: "1 if the gateway's TLS certificate is within its validity period and matches the domain."},
 			func() float64 { return number(a.certificate.Valid() == nil) }))
 	}
 	if a.door != nil {
@@ -210,10 +210,10 @@ func (a *Agent) gatewayMetrics(reg prometheus.Registerer) error {
 			help  string
 			count func(signin.Counts) uint64
 		}{
-			"hashed":  {"Passwords that were hashed at sign-in.", func(c signin.Counts) uint64 { return c.Hashed }},
-			"refused": {"Passwords that were wrong.", func(c signin.Counts) uint64 { return c.Refused }},
-			"limited": {"Guesses that were turned away without being looked at.", func(c signin.Counts) uint64 { return c.Limited }},
-			"late":    {"Sign-ins that waited too long for their turn to be looked at.", func(c signin.Counts) uint64 { return c.Late }},
+			"hashed":  {"Password hashes computed at sign-in.", func(c signin.Counts) uint64 { return c.Hashed }},
+			"refused": {"Sign-in attempts with a wrong password.", func(c signin.Counts) uint64 { return c.Refused }},
+			"limited": {"Sign-in attempts rejected by the rate limit without a password check.", func(c signin.Counts) uint64 { return c.Limited }},
+			"late":    {"Sign-in attempts that timed out waiting for a password check.", func(c signin.Counts) uint64 { return c.Late }},
 		} {
 			all = append(all, prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "comfyume_signin_" + name + "_total", Help: of.help},
 				func() float64 { return float64(of.count(a.sign.Counts())) }))

@@ -46,7 +46,7 @@ func (r *roles) verifyFrontend(zone cluster.TimeZone) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return fmt.Sprintf("%s, every file verified at %s", r.files.Version(), zone.Stamp(at, time.TimeOnly)), nil
+	return fmt.Sprintf("%s, all files verified at %s", r.files.Version(), zone.Stamp(at, time.TimeOnly)), nil
 }
 
 // compareEvery is how often templates are compared with what the workers have.

@@ -91,7 +91,7 @@ func (a *Agent) startRoles(ctx context.Context) (err error) {
 func (a *Agent) startGateway(ctx context.Context) error {
 	binary, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find our own binary: %w", err)
+		return fmt.Errorf("locate the agent binary: %w", err)
 	}
 	search := []string{filepath.Dir(binary), filepath.Join(filepath.Dir(binary), "wheels")}
 	if a.cfg.WheelDir != "" {
@@ -143,7 +143,7 @@ func (a *Agent) startGateway(ctx context.Context) error {
 	admin.ServeSubmits(a.node.Server, gw)
 	(&rehearsal.Stage{Gateway: gw, Tables: core.Machine, Propose: core.Propose, Blobs: core.Mirror, Own: a.admin.Own}).Serve(a.node.Server)
 	a.stack.Run("gateway", gw.Run)
-	a.stack.Run("models of templates", a.models.AtGateway(gw.TemplateSet))
+	a.stack.Run("template models", a.models.AtGateway(gw.TemplateSet))
 	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)
 	return nil
 }
@@ -191,7 +191,7 @@ func (a *Agent) kept(ctx context.Context, ref cluster.Ref) (io.ReadCloser, int64
 	if b := a.backups.Load(); b != nil {
 		return b.File(ctx, ref)
 	}
-	return nil, 0, cluster.Errorf(cluster.NotFound, "file %s is not here", ref.Short())
+	return nil, 0, cluster.Errorf(cluster.NotFound, "file %s is not stored on this machine", ref.Short())
 }
 
 // newService is this node's word to its service manager. It may be asked before

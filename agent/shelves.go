@@ -18,7 +18,7 @@ func (a *Agent) shelve(from wheels.Source, name, flag string, list []wheels.Whee
 	a.roles.shelves = append(a.roles.shelves, shelf{name, flag, s})
 	a.stack.Run(name, func(ctx context.Context) error {
 		if err := s.Fill(ctx, from, list); err != nil && ctx.Err() == nil {
-			a.log.Warn(name+" are not served", "err", err)
+			a.log.Warn(name+" are unavailable", "err", err)
 		}
 		<-ctx.Done()
 		return nil

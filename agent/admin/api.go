@@ -52,7 +52,7 @@ func (a *API) core() (*node.Core, error) {
 	if c := a.node.Core; c != nil {
 		return c, nil
 	}
-	return nil, cluster.Errorf(cluster.Forbidden, "this is a GPU-only node, which cannot change the workshop: use a node that holds the workshop data, %s", cure.SeeNodes.Say())
+	return nil, cluster.Errorf(cluster.Forbidden, "a GPU-only machine cannot change the workshop; run this on a server (%s)", cure.SeeNodes.Say())
 }
 
 func (a *API) submit(w http.ResponseWriter, r *http.Request) {
@@ -62,7 +62,7 @@ func (a *API) submit(w http.ResponseWriter, r *http.Request) {
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, a.cfg.MaxBody))
 	if err != nil {
-		site.Refuse(w, cluster.Errorf(cluster.TooLarge, "the workflow is over the limit of %d bytes", a.cfg.MaxBody))
+		site.Refuse(w, cluster.Errorf(cluster.TooLarge, "the workflow exceeds the limit of %d bytes", a.cfg.MaxBody))
 		return
 	}
 	status, answer, err := a.queueFor(cluster.ActedBy(r.Context(), site.Actor(r)), cluster.User(r.URL.Query().Get("user")), body)
@@ -173,7 +173,7 @@ func seen(v status.View, id string) (status.Job, error) {
 			return j, nil
 		}
 	}
-	return status.Job{}, cluster.Errorf(cluster.NotFound, "there is no job %q among those that this node shows", id)
+	return status.Job{}, cluster.Errorf(cluster.NotFound, "job %q is not among the jobs visible on this machine", id)
 }
 
 // retry queues an ended job again and answers the new one's id.
@@ -215,7 +215,7 @@ func (a *API) find(id string) (jobs.Job, error) {
 		user, prompt, named = "", strings.TrimPrefix(id, "/"), false
 	}
 	if len(prompt) < status.MinPrefix {
-		return jobs.Job{}, cluster.Errorf(cluster.Invalid, "a job is named by its prompt id or at least the first %d characters of it", status.MinPrefix)
+		return jobs.Job{}, cluster.Errorf(cluster.Invalid, "specify a job by its ID, or at least the first %d characters of the ID", status.MinPrefix)
 	}
 	var whole, begins []jobs.Job
 	c.Machine.Jobs(func(t *jobs.Table) {
@@ -240,7 +240,7 @@ func (a *API) find(id string) (jobs.Job, error) {
 	case 1:
 		return begins[0], nil
 	}
-	return jobs.Job{}, cluster.Errorf(cluster.Conflict, "%d jobs are called %q: give more of the id, or USER/ID", len(begins), id)
+	return jobs.Job{}, cluster.Errorf(cluster.Conflict, "%d jobs match %q; use more of the ID, or USER/ID", len(begins), id)
 }
 
 // UserList answers GET /api/users.

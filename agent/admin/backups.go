@@ -19,7 +19,7 @@ func (a *API) ownBackups() (*backups.Backups, error) {
 	if b := a.Backups(); b != nil {
 		return b, nil
 	}
-	return nil, cluster.Errorf(cluster.NotFound, "this node keeps no backups: ask the one that was started with --backup-to, or start this one with --backup-to=dir:FOLDER")
+	return nil, cluster.Errorf(cluster.NotFound, "this machine has no backup target; run this on the machine started with --backup-to, or restart this one with --backup-to=dir:FOLDER")
 }
 
 // backupVerb answers what a backup command asks.
@@ -31,7 +31,7 @@ func (a *API) backupVerb(do func(ctx context.Context, b *backups.Backups, in bac
 			err = json.Unmarshal(raw, &in)
 		}
 		if err != nil {
-			site.Refuse(w, cluster.Errorf(cluster.Invalid, "the request cannot be read"))
+			site.Refuse(w, cluster.Errorf(cluster.Invalid, "invalid request"))
 			return
 		}
 		b, err := a.ownBackups()

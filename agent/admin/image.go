@@ -31,7 +31,7 @@ func (a *API) saveSnapshot(w http.ResponseWriter, _ *http.Request) {
 	defer body.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if err := consensus.WriteImage(w, im, body); err != nil {
-		a.cfg.Logger.Warn("a snapshot was not sent whole", "err", err)
+		a.cfg.Logger.Warn("snapshot transfer was interrupted", "err", err)
 		panic(http.ErrAbortHandler) // a tidy end would make half a snapshot look whole
 	}
 }
@@ -63,19 +63,19 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	switch lead := c.Raft.Leader(); {
 	case c.Raft.Leads():
 	case lead == "":
-		return "", cluster.Errorf(cluster.NoLeader, "a snapshot is restored on the node that leads, and none does at present")
+		return "", cluster.Errorf(cluster.NoLeader, "snapshots must be restored on the leader, and there is currently no leader")
 	default:
-		return "", cluster.Errorf(cluster.Conflict, "a snapshot is restored on the node that leads: run this on %s", a.nameOf(lead))
+		return "", cluster.Errorf(cluster.Conflict, "snapshots must be restored on the leader; run this on %s", a.nameOf(lead))
 	}
 	im, err := consensus.ReadImage(from)
 	switch {
 	case err != nil:
 		return "", err
 	case im.Level > state.Level:
-		return "", cluster.Errorf(cluster.Invalid, "the snapshot is of level %d and this build knows level %d: install a newer version first", im.Level, state.Level)
+		return "", cluster.Errorf(cluster.Invalid, "the snapshot uses data format %d, but this version only supports up to data format %d; upgrade first", im.Level, state.Level)
 	}
 	made := humanize.Time(time.UnixMilli(im.Made))
-	text := fmt.Sprintf("The snapshot was made %s (entry %d of %s). The workshop data will be as it was then: jobs, documents, accounts and files entered since will be gone.", made, im.Index, im.Lineage)
+	text := fmt.Sprintf("This snapshot was taken %s (entry %d of %s). Restoring it resets the workshop data to that point. Jobs, documents, accounts and files added since then will be lost.", made, im.Index, im.Lineage)
 	if !confirmed {
 		return text, nil
 	}

@@ -22,10 +22,10 @@ func (a *API) v1(r *http.Request) (*importv1.Import, error) {
 	}
 	gw := a.Gateway()
 	if gw == nil {
-		return nil, cluster.Errorf(cluster.Forbidden, "this node keeps no files: run the import on a node with the role gateway, %s", cure.SeeNodes.Say())
+		return nil, cluster.Errorf(cluster.Forbidden, "this machine does not store files; run the import on a server with the gateway role (%s)", cure.SeeNodes.Say())
 	}
 	if a.Accounts.Prepared() != nil {
-		return nil, cluster.Errorf(cluster.Unavailable, "the accounts are being prepared: try again in a moment")
+		return nil, cluster.Errorf(cluster.Unavailable, "accounts are still being set up; try again in a moment")
 	}
 	return &importv1.Import{Machine: c.Machine, Blobs: a.node.Store(), Propose: c.Propose.As(site.Actor(r)), Template: gw.Documents().Template, Mark: "v1", Instructor: cluster.User(a.cfg.AdminUsername)}, nil
 }
@@ -89,7 +89,7 @@ func (a *API) v1Begin(w http.ResponseWriter, r *http.Request) {
 	im, err := a.v1(r)
 	var in importv1.Begin
 	if err == nil && json.NewDecoder(http.MaxBytesReader(w, r.Body, importv1.MaxBegin)).Decode(&in) != nil {
-		err = cluster.Errorf(cluster.Invalid, "the accounts cannot be read, or are over %d MB", importv1.MaxBegin>>20)
+		err = cluster.Errorf(cluster.Invalid, "the account list is invalid or larger than %d MB", importv1.MaxBegin>>20)
 	}
 	out := importv1.Ready{Accounts: []importv1.Account{}}
 	if err == nil {

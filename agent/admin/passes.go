@@ -39,7 +39,7 @@ func UsualLife(kind status.PassKind) time.Duration {
 // instructor's own ComfyUI.
 func (a *API) Pass(ctx context.Context, u cluster.User, kind status.PassKind, life time.Duration) (Pass, error) {
 	if a.Sign == nil {
-		return Pass{}, cluster.Errorf(cluster.Forbidden, "this is a GPU-only node, which cannot sign people in: make the %s on a node that holds the workshop data, %s", kind, cure.SeeNodes.Say())
+		return Pass{}, cluster.Errorf(cluster.Forbidden, "a GPU-only machine cannot sign users in; create the %s on a server (%s)", kind, cure.SeeNodes.Say())
 	}
 	own := config.OwnName(cluster.User(a.cfg.AdminUsername))
 	if u = cmp.Or(u, own); u == own {
@@ -70,7 +70,7 @@ func (a *API) Own(ctx context.Context) (cluster.User, error) {
 	}
 	hash, err := signin.HashPassword(signin.GeneratePassword())
 	if err != nil {
-		return own, fmt.Errorf("the instructor's own ComfyUI: %w", err)
+		return own, fmt.Errorf("create the instructor's workspace: %w", err)
 	}
 	_, err = a.node.Core.Propose.Propose(ctx, &people.Put{Name: own, Hash: hash, IfAbsent: true})
 	return own, err
@@ -142,7 +142,7 @@ func (a *API) Person(u cluster.User) (p people.Person, ok bool) {
 // noUser says that nobody has the name, or that it is too early to say so.
 func (a *API) noUser(u cluster.User) error {
 	if a.Accounts != nil && a.Accounts.Prepared() != nil {
-		return cluster.Errorf(cluster.Unavailable, "the accounts are being prepared, and %q is not there yet: try again in a moment", u)
+		return cluster.Errorf(cluster.Unavailable, "accounts are still being set up, and %q does not exist yet; try again in a moment", u)
 	}
 	return cluster.Errorf(cluster.NotFound, "there is no user %q: %s", u, cure.SeeUsers.Say())
 }

@@ -80,7 +80,7 @@ func (a *API) salvage(w http.ResponseWriter, r *http.Request) {
 	name := r.URL.Query().Get("name")
 	i := slices.IndexFunc(asides, func(x consensus.Aside) bool { return x.Name == name })
 	if i < 0 {
-		site.Refuse(w, cluster.Errorf(cluster.NotFound, "no history %q was left behind here: %s", name, cure.SeeSalvage.Say()))
+		site.Refuse(w, cluster.Errorf(cluster.NotFound, "there is no earlier history %q on this server: %s", name, cure.SeeSalvage.Say()))
 		return
 	}
 	s, err := NewSalvage(r.Context(), c, asides[i])
@@ -117,7 +117,7 @@ func NewSalvage(ctx context.Context, c *node.Core, aside consensus.Aside) (*Salv
 	}
 	old, ok := m.(*state.Machine)
 	if !ok {
-		return nil, fmt.Errorf("salvage: the history was read into a %T", m)
+		return nil, fmt.Errorf("salvage: the history has the unexpected type %T", m)
 	}
 	s := &Salvage{aside: aside, docs: map[cluster.User][]files.Doc{}, files: map[cluster.User][]files.File{}, said: map[cluster.User][]takes.Take{}}
 	var known []people.Person
@@ -290,7 +290,7 @@ func (s *Salvage) bringFiles(ctx context.Context) (map[jobs.ID]map[files.Place]f
 			}
 			var entered []files.Place
 			if err := out.Decode(&entered); err != nil {
-				return nil, fmt.Errorf("read what was entered: %w", err)
+				return nil, fmt.Errorf("read the list of restored files: %w", err)
 			}
 			var again []files.File
 			for _, f := range part {

@@ -74,7 +74,7 @@ func (a *API) transfer(w http.ResponseWriter, r *http.Request) {
 func (a *API) handOver(ctx context.Context, to string) error {
 	c := a.node.Core
 	if c == nil {
-		return cluster.Errorf(cluster.Forbidden, "this is a GPU-only node: ask a node that holds the workshop data")
+		return cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine; run this on a server")
 	}
 	return a.node.Lead.Do(ctx, func(ctx context.Context, leader cluster.NodeID, _ bool) error {
 		return a.node.Client.Call(ctx, leader, node.VerbTransfer, to, nil)
@@ -121,49 +121,49 @@ func (a *API) Foresee(ctx context.Context, c *node.Core, verb string) Forecast {
 	}
 	switch {
 	case s.Stopped != "":
-		f.Text = "This node's log does not run: " + s.Stopped
+		f.Text = "Replication has stopped on this server: " + s.Stopped
 	case me < 0 && verb == "recover" && a.cfg.Has(cluster.Queue) && c.LeftAlone(ctx):
 		left, _ := c.Raft.Left()
 		f.Allowed = true
-		f.Text = fmt.Sprintf("This node will be the leader again with the workshop data that it held until %s. What other nodes accepted since then is not in it. All other nodes will join again by themselves.", c.Machine.TimeZone().Stamp(left.Left, time.DateTime))
+		f.Text = fmt.Sprintf("This server will become the leader again, using the workshop data it had at %s. Changes that other servers accepted after that are not included. All other machines will rejoin automatically.", c.Machine.TimeZone().Stamp(left.Left, time.DateTime))
 		return f
 	case me < 0:
-		f.Text = "This node holds no copy of the workshop data: " + a.node.Core.Waits()
+		f.Text = "This machine has no copy of the workshop data: " + a.node.Core.Waits()
 	case !a.cfg.Has(cluster.Queue):
-		f.Text = "This node does not have the role queue, so it cannot lead: run this on one that has, or restart this one with --roles that include queue."
+		f.Text = "This machine cannot become the leader because it does not have the queue role. Run this on a server that does, or restart this machine with queue in --roles."
 	case s.Leader != "":
-		f.Text = fmt.Sprintf("%s leads: nothing is wrong with the log. %s.", a.nameOf(s.Leader), cure.Transfer.Say())
+		f.Text = fmt.Sprintf("%s is the leader and replication is working, so no recovery is needed. %s.", a.nameOf(s.Leader), cure.Transfer.Say())
 	case verb == "promote" && s.Servers[me].Voter:
-		f.Text = "This node votes already. " + cure.Recover.Say()
+		f.Text = "This server already has a vote. " + cure.Recover.Say()
 	case verb == "recover" && !s.Servers[me].Voter:
-		f.Text = "This node has no vote: it is a stand-by. " + cure.PromoteThis.Say()
+		f.Text = "This is a standby server, so it has no vote. " + cure.PromoteThis.Say()
 	default:
 		f.Allowed = true
 		if alive := a.answeringVoters(ctx, s); len(alive) > 0 {
-			f.Text = fmt.Sprintf("%s still answers. Taking over while another voter is alive splits the workshop data in two, and the older half is set aside. ", strings.Join(alive, " and "))
+			f.Text = fmt.Sprintf("%s can still be reached. Taking over while another voting server is online splits the workshop data in two, and the older copy is set aside. ", strings.Join(alive, " and "))
 			if f.Allowed = a.forced(ctx); !f.Allowed {
 				f.Text += "Stop it first, or use --force."
 			}
 		}
 	}
 	if f.Allowed {
-		f.Text += fmt.Sprintf("This node has the workshop data up to entry %d. What %s accepted after that is not here: changes that were confirmed with two copies are, others may be missing. They stay on that machine's disk and can be restored when it returns: %s. %s", s.Last, orNobody(voters), cure.Salvage.Say(), rejoins(others))
+		f.Text += fmt.Sprintf("This server has the workshop data up to entry %d, including every change confirmed on two machines. Later changes accepted by %s may be missing. They remain on that machine's disk, and you can restore them with %s when it is back online. %s", s.Last, orNobody(voters), cure.Salvage.Say(), rejoins(others))
 	}
 	return f
 }
 
 func orNobody(names []string) string {
 	if len(names) == 0 {
-		return "another voter"
+		return "another voting server"
 	}
 	return strings.Join(names, " and ")
 }
 
 func rejoins(names []string) string {
 	if len(names) == 0 {
-		return "All other nodes will join again by themselves."
+		return "All other machines will rejoin automatically."
 	}
-	return strings.Join(names, " and ") + " and all returning nodes will join again by themselves."
+	return strings.Join(names, " and ") + " will rejoin automatically, as will any machine that comes back online."
 }
 
 type forceKey struct{}
@@ -215,9 +215,9 @@ func (a *API) take(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(20 * time.Millisecond)
 	}
 	if !c.Raft.Leads() {
-		site.Refuse(w, cluster.Errorf(cluster.Unavailable, "this node has taken over but is not the leader yet: %s", cure.SeeLogSoon.Say()))
+		site.Refuse(w, cluster.Errorf(cluster.Unavailable, "this server has taken over but is not the leader yet; %s", cure.SeeLogSoon.Say()))
 		return
 	}
-	f.Text = fmt.Sprintf("%s leads generation %s.", a.node.Self.Name, c.Raft.Lineage().Generation)
+	f.Text = fmt.Sprintf("%s is now the leader (generation %s).", a.node.Self.Name, c.Raft.Lineage().Generation)
 	site.Answer(w, http.StatusOK, f)
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 )
 
 // Workshop is what a backup is made of.
@@ -89,7 +90,7 @@ func New(cfg *config.Config, node string, owner cluster.NodeID, w Workshop) (*Ba
 // File is a file of the backups, for a machine that lost its own. NotFound when it is in
 // none of them.
 func (b *Backups) File(ctx context.Context, ref cluster.Ref) (io.ReadCloser, int64, error) {
-	err := error(cluster.Errorf(cluster.NotFound, "file %s is not here", ref.Short()))
+	err := error(cluster.Errorf(cluster.NotFound, "file %s is not stored on this machine", ref.Short()))
 	for _, p := range b.places {
 		r, n, perr := p.vault.OpenBlob(ctx, ref)
 		if perr == nil {
@@ -148,7 +149,7 @@ func (b *Backups) turn(ctx context.Context) {
 		p.mu.Unlock()
 		if due {
 			if _, err := b.make(ctx, p); err != nil && ctx.Err() == nil {
-				b.log.Error("no whole backup was made", "place", p.vault.Place(), "err", err)
+				b.log.Error("backup did not complete", "place", p.vault.Place(), "err", err)
 			}
 		}
 		p.reread(ctx, b.log)
@@ -227,9 +228,9 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 		return m, err
 	}
 	b.covered(p, begin)
-	b.log.Info("backup made", "place", p.vault.Place(), "name", m.Name, "files", len(m.Blobs), "bytes", m.Bytes(), "took", time.Since(begin).Round(time.Millisecond))
+	b.log.Info("backup created", "place", p.vault.Place(), "name", m.Name, "files", len(m.Blobs), "bytes", m.Bytes(), "took", time.Since(begin).Round(time.Millisecond))
 	if err := p.vault.Thin(ctx, time.Now()); err != nil {
-		b.log.Warn("old backups were not thinned out", "place", p.vault.Place(), "err", err)
+		b.log.Warn("could not prune old backups", "place", p.vault.Place(), "err", err)
 	}
 	return m, nil
 }
@@ -245,7 +246,7 @@ func (p *backupPlace) reread(ctx context.Context, log *slog.Logger) {
 	}
 	bad, err := p.vault.Reread(ctx, m, rereadBytes)
 	if err != nil && ctx.Err() == nil {
-		log.Warn("a backup was not read again", "place", p.vault.Place(), "err", err)
+		log.Warn("could not verify a backup", "place", p.vault.Place(), "err", err)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -258,7 +259,7 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 	// A machine that others have left behind has an old table, and a backup of it would
 	// pass for the newest.
 	if err := b.core.Newest(ctx); err != nil {
-		return backup.Image{}, fmt.Errorf("find out whether this machine's workshop data is the newest: %w", err)
+		return backup.Image{}, fmt.Errorf("check that this machine's workshop data is up to date: %w", err)
 	}
 	all := cluster.Change{Tables: map[string]uint64{"all": 1}}
 	refs := b.core.Machine.Refs(all)
@@ -334,13 +335,13 @@ func (p *backupPlace) problem(every time.Duration) error {
 	case p.err != nil:
 		return p.err
 	case p.damaged > 0:
-		return cluster.Errorf(cluster.Internal, "%d files of the backups in %s are damaged; they are copied again with the next one", p.damaged, p.vault.Place())
+		return cluster.Errorf(cluster.Internal, "found %s in the backups in %s; the next backup will replace corrupt files", english.Plural(p.damaged, "corrupt file", ""), p.vault.Place())
 	case p.last != nil && p.last.Missing > 0:
-		return cluster.Errorf(cluster.Internal, "%d files are not in the last backup in %s", p.last.Missing, p.vault.Place())
+		return cluster.Errorf(cluster.Internal, "%s missing from the last backup in %s", english.Plural(p.last.Missing, "file is", "files are"), p.vault.Place())
 	case !p.behind.IsZero() && late > 3*every+time.Minute:
-		return cluster.Errorf(cluster.Unavailable, "no backup has been made in %s for %s although the workshop has changed", p.vault.Place(), late.Round(time.Second))
+		return cluster.Errorf(cluster.Unavailable, "the workshop has changed, but there has been no backup to %s for %s", p.vault.Place(), late.Round(time.Second))
 	case p.drill != nil && !p.drill.Proven():
-		return cluster.Errorf(cluster.Internal, "the last drill did not bring everything back from %s: %s", p.vault.Place(), p.drill)
+		return cluster.Errorf(cluster.Internal, "the last drill could not restore everything from %s: %s", p.vault.Place(), p.drill)
 	}
 	return nil
 }
@@ -384,14 +385,14 @@ func (b *Backups) words() (out string) {
 		}
 		switch {
 		case s.Made == 0:
-			out += s.Place + ": the first one is to come"
+			out += s.Place + ": no backup yet"
 		default:
-			out += fmt.Sprintf("%s: %s, %d files", s.Place, humanize.Time(time.UnixMilli(s.Made)), s.Files)
+			out += fmt.Sprintf("%s: %s, %s", s.Place, humanize.Time(time.UnixMilli(s.Made)), english.Plural(s.Files, "file", ""))
 		}
 		if s.Proven == 0 {
-			out += ", no restore proven yet"
+			out += ", restore not tested yet"
 		} else {
-			out += ", last proven restore " + b.core.Machine.TimeZone().Stamp(time.UnixMilli(s.Proven), time.DateTime)
+			out += ", last successful restore test " + b.core.Machine.TimeZone().Stamp(time.UnixMilli(s.Proven), time.DateTime)
 		}
 	}
 	return out

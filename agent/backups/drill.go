@@ -54,7 +54,7 @@ func (b *Backups) drills(ctx context.Context) {
 				continue
 			}
 			if _, err := b.drill(ctx, p, key); err != nil && ctx.Err() == nil {
-				b.log.Error("a drill could not be done", "place", p.vault.Place(), "err", err)
+				b.log.Error("could not run the restore drill", "place", p.vault.Place(), "err", err)
 				next = min(next, drillRetry)
 			}
 		}
@@ -83,7 +83,7 @@ func (b *Backups) drill(ctx context.Context, p *backupPlace, key backup.Key) (*b
 	}
 	d.Node = b.node
 	if err := p.vault.Record(ctx, &d.Drill); err != nil {
-		b.log.Warn("the record of a drill was not kept", "place", p.vault.Place(), "err", err)
+		b.log.Warn("could not save the drill result", "place", p.vault.Place(), "err", err)
 	}
 	p.mu.Lock()
 	p.drill = &d.Drill
@@ -116,7 +116,7 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 		return nil, err
 	}
 	if err := errors.Join(os.RemoveAll(scratch), os.MkdirAll(scratch, 0o700)); err != nil {
-		return nil, cluster.Errorf(cluster.Unavailable, "the folder %s for the drill cannot be made: %v", scratch, err)
+		return nil, cluster.Errorf(cluster.Unavailable, "cannot create the drill folder %s: %v", scratch, err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	tally, err := v.Plain(ctx, m, everything(m), scratch)
@@ -133,7 +133,7 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 	}
 	if err != nil {
 		d.Mismatched++
-		d.Identity = "the table: " + life.Sentence(err)
+		d.Identity = "workshop data: " + life.Sentence(err)
 	}
 	if d.own, err = v.OpenSecrets(ctx, m, key); err != nil {
 		d.Identity = life.Sentence(err)
@@ -146,10 +146,10 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 func drillFits(dir string, m *backup.Manifest) error {
 	free, total, err := blob.Space(dir)
 	if err != nil {
-		return fmt.Errorf("ask for the free space of %s: %w", dir, err)
+		return fmt.Errorf("check free space in %s: %w", dir, err)
 	}
 	if keep := total / 100 * (100 - blob.NewUntil); free-m.Bytes() < keep {
-		return cluster.Errorf(cluster.NoSpace, "a drill writes %s for a while, and the disk of %s has room for %s: %s", humanize.Bytes(uint64(m.Bytes())), dir, humanize.Bytes(uint64(max(0, free-keep))), cure.RestorePlain.Say("FOLDER")) //nolint:gosec // not negative
+		return cluster.Errorf(cluster.NoSpace, "a drill needs %s of temporary space, but the disk holding %s has only %s available; %s", humanize.Bytes(uint64(m.Bytes())), dir, humanize.Bytes(uint64(max(0, free-keep))), cure.RestorePlain.Say("FOLDER")) //nolint:gosec // not negative
 	}
 	return nil
 }

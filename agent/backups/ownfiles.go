@@ -109,7 +109,7 @@ func readOwn(dir, name string) (string, error) {
 		return "", nil
 	}
 	if err != nil {
-		return "", cluster.Errorf(cluster.Unavailable, "%s in the state folder cannot be read: %v", name, err)
+		return "", cluster.Errorf(cluster.Unavailable, "cannot read %s in the state folder: %v", name, err)
 	}
 	return strings.TrimSpace(string(raw)), nil
 }

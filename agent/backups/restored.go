@@ -81,7 +81,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		rel, ok := ownTarget(name)
 		if !ok {
-			return out, cluster.Errorf(cluster.Invalid, "backup %s names a file %q that belongs to no machine of ours: nothing was started", m.Name, name)
+			return out, cluster.Errorf(cluster.Invalid, "backup %s contains an unexpected file, %q; the restore was stopped", m.Name, name)
 		}
 		to := filepath.Join(cfg.StateDir, rel)
 		if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
@@ -113,11 +113,11 @@ func emptyFolder(dir string) error {
 		return nil
 	}
 	if err != nil {
-		return cluster.Errorf(cluster.Unavailable, "the state folder %s cannot be read: %v", dir, err)
+		return cluster.Errorf(cluster.Unavailable, "cannot read the state folder %s: %v", dir, err)
 	}
 	for _, e := range entries {
 		if e.Name() != "lost+found" {
-			return cluster.Errorf(cluster.Conflict, "the state folder %s is not empty (%s lies there): %s", dir, e.Name(), cure.RestoreRunning.Say())
+			return cluster.Errorf(cluster.Conflict, "the state folder %s is not empty (it contains %s); %s", dir, e.Name(), cure.RestoreRunning.Say())
 		}
 	}
 	return nil
@@ -127,7 +127,7 @@ func emptyFolder(dir string) error {
 // A place that is away does not stand in the way of the others.
 func findBackup(ctx context.Context, cfg *config.Config, name string) (v *backup.Vault, m *backup.Manifest, err error) {
 	if len(cfg.BackupTo) == 0 {
-		return nil, nil, cluster.Errorf(cluster.Invalid, "say where the backups are: --backup-to=dir:FOLDER or --backup-to=s3:ADDRESS, or the recovery kit with --env-file=KIT")
+		return nil, nil, cluster.Errorf(cluster.Invalid, "specify where the backups are with --backup-to=dir:FOLDER or --backup-to=s3:ADDRESS, or pass the recovery kit with --env-file=KIT")
 	}
 	var failed []error
 	for _, t := range cfg.BackupTo {
@@ -147,7 +147,7 @@ func findBackup(ctx context.Context, cfg *config.Config, name string) (v *backup
 	switch {
 	case m != nil:
 		for _, err := range failed {
-			logger(cfg).Warn("a place of backups was not looked at: it may have a newer one", "err", err)
+			logger(cfg).Warn("could not check a backup target, which may have a newer backup", "err", err)
 		}
 		return v, m, nil
 	case len(failed) == 1:
@@ -188,14 +188,14 @@ func FinishRestore(ctx context.Context, cfg *config.Config, w *Workshop) error {
 	}
 	var what bringing
 	if err := json.Unmarshal([]byte(note), &what); err != nil {
-		return cluster.Errorf(cluster.Invalid, "%s in the state folder cannot be read: empty the folder and restore again", bringNote)
+		return cluster.Errorf(cluster.Invalid, "cannot read %s in the state folder; empty the folder and restore again", bringNote)
 	}
 	path := filepath.Join(cfg.StateDir, bringTable)
 	if w == nil || what.Entered {
 		_ = os.Remove(path) // of a start that ended between the two
 		return nil
 	}
-	log.Info("bringing back", "backup", what.Backup)
+	log.Info("restoring from backup", "backup", what.Backup)
 	for w.Log.Lineage().Cluster == "" || !w.Log.Leads() && w.Log.Leader() == "" {
 		select {
 		case <-ctx.Done():
@@ -204,9 +204,9 @@ func FinishRestore(ctx context.Context, cfg *config.Config, w *Workshop) error {
 		}
 	}
 	if string(w.Log.Lineage().Cluster) == what.Workshop || !w.Log.Leads() {
-		log.Warn("other machines hold newer workshop data: theirs is used, and not the backup's", "backup", what.Backup)
+		log.Warn("other servers have newer workshop data; using that instead of the backup", "backup", what.Backup)
 	} else if err := putBack(ctx, w, path); err != nil {
-		return fmt.Errorf("bring back backup %s: %w", what.Backup, err)
+		return fmt.Errorf("restore backup %s: %w", what.Backup, err)
 	}
 	what.Entered = true
 	raw, err := json.Marshal(what)
@@ -258,12 +258,12 @@ func (b *Backups) goOn(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			done = false
-			b.log.Warn("the backups do not go on there yet", "place", p.vault.Place(), "err", err)
+			b.log.Warn("backups to this target have not resumed yet", "place", p.vault.Place(), "err", err)
 		}
 	}
 	if done {
 		if err := os.Remove(path); err != nil {
-			b.log.Warn("the note of a restore was not taken away", "err", err)
+			b.log.Warn("could not remove the restore marker file", "err", err)
 		}
 	}
 }

@@ -26,7 +26,7 @@ type BackupFiles struct {
 func (b *Backups) Bring(ctx context.Context, im *importv1.Import, in Asked) (BackupFiles, error) {
 	out := BackupFiles{Schema: 1, Renamed: []string{}, Failed: []string{}}
 	if in.User == "" {
-		return out, cluster.Errorf(cluster.Invalid, "say whose files: --user=NAME")
+		return out, cluster.Errorf(cluster.Invalid, "specify whose files to restore with --user=NAME")
 	}
 	p, err := b.place(in.Place)
 	if err != nil {

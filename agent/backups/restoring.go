@@ -19,7 +19,7 @@ func RestoreMachine(ctx context.Context, v *config.Values, name string) (Prepare
 		return Prepared{}, err
 	}
 	if c.RecoveryKey == "" {
-		return Prepared{}, cluster.Errorf(cluster.Forbidden, "no agent runs here. %s", cure.RestoreMachine.Say("KIT"))
+		return Prepared{}, cluster.Errorf(cluster.Forbidden, "no agent is running on this machine. %s", cure.RestoreMachine.Say("KIT"))
 	}
 	key, err := backup.ParseKey(string(c.RecoveryKey))
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
+	"github.com/dustin/go-humanize/english"
 )
 
 // Backup is one row of BackupList.
@@ -84,7 +85,7 @@ func (b *Backups) place(name string) (*backupPlace, error) {
 			return p, nil
 		}
 	}
-	return nil, cluster.Errorf(cluster.NotFound, "no place of this node's backups is called %q: %s", name, cure.BackupPlaces.Say())
+	return nil, cluster.Errorf(cluster.NotFound, "this machine has no backup target named %q: %s", name, cure.BackupPlaces.Say())
 }
 
 func (b *Backups) placeNames() (out []string) {
@@ -142,7 +143,7 @@ func Prepare(ctx context.Context, b *Backups, in Asked) (any, error) {
 	var key backup.Key
 	if lock == "" || in.NewKit {
 		if key, err = backup.NewKey(); err != nil {
-			return nil, fmt.Errorf("make a recovery key: %w", err)
+			return nil, fmt.Errorf("generate a recovery key: %w", err)
 		}
 		lock = key.Lock()
 	}
@@ -177,7 +178,7 @@ func (b *Backups) prepare(ctx context.Context, p *backupPlace, lock string, agai
 	}
 	got, err := p.vault.Prepare(ctx, string(b.core.Log.Lineage().Cluster), lock)
 	if err == nil && got != lock {
-		err = cluster.Errorf(cluster.Conflict, "%s is locked with another key than the other places: %s", p.vault.Place(), cure.BackupNewKit.Say())
+		err = cluster.Errorf(cluster.Conflict, "%s is encrypted with a different key from the other backup targets; %s", p.vault.Place(), cure.BackupNewKit.Say())
 	}
 	return err
 }
@@ -185,9 +186,9 @@ func (b *Backups) prepare(ctx context.Context, p *backupPlace, lock string, agai
 // recoveryKit is an env file with all that a restore on an empty machine needs.
 func recoveryKit(cfg *config.Config, key backup.Key, node string) string {
 	var s strings.Builder
-	fmt.Fprintf(&s, "# Recovery kit of a ComfyuME workshop, made by %s at %s.\n", node, time.Now().UTC().Format(time.RFC3339))
-	s.WriteString("# Keep it off the machines of the workshop; whoever has it can read everything.\n")
-	s.WriteString("# On an empty machine: comfyume-agent backup restore --env-file=THIS-FILE\n")
+	fmt.Fprintf(&s, "# ComfyuME recovery kit, created on %s at %s.\n", node, time.Now().UTC().Format(time.RFC3339))
+	s.WriteString("# Do not store this file on a workshop machine. Anyone who has it can read all the backups.\n")
+	s.WriteString("# To restore on a new machine: comfyume-agent backup restore --env-file=THIS-FILE\n")
 	var specs []string
 	for _, t := range cfg.BackupTo {
 		specs = append(specs, t.Spec)
@@ -250,7 +251,7 @@ func (b *Backups) keyOf(in Asked) (backup.Key, error) {
 		text = string(b.cfg.RecoveryKey)
 	}
 	if text == "" {
-		return backup.Key{}, cluster.Errorf(cluster.Forbidden, "this needs the recovery key: give the kit, --env-file=KIT")
+		return backup.Key{}, cluster.Errorf(cluster.Forbidden, "the recovery key is required; pass the recovery kit with --env-file=KIT")
 	}
 	return backup.ParseKey(text)
 }
@@ -292,7 +293,7 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 		return nil, err
 	}
 	if n := len(m.Missing); n > 0 {
-		text += fmt.Sprintf(" %d files are not in that backup.", n)
+		text += fmt.Sprintf(" %s missing from that backup.", english.Plural(n, "file is", "files are"))
 	}
 	if in.Confirm { // this workshop goes on with that one's backups
 		if _, err = p.vault.Prepare(ctx, string(b.core.Log.Lineage().Cluster), key.Lock()); err == nil {

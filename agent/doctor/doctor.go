@@ -121,7 +121,7 @@ func examine(ctx context.Context, cfg *config.Config, running bool) chart {
 	}
 	out := chart{Comfies: p.comfies()}
 	for i, c := range all {
-		signs := ill("hangs", "no answer within %s", within)
+		signs := ill("hangs", "the check timed out after %s", within)
 		select {
 		case signs = <-found[i]:
 		case <-ctx.Done():
@@ -157,7 +157,7 @@ func (c chart) findings(node string, believed bool) (out []status.Finding) {
 // Alone examines a machine whose agent does not answer, and says why it does not.
 func Alone(ctx context.Context, cfg *config.Config, why string, running bool) status.Checkup {
 	agent := status.Finding{Check: "agent", Node: "this machine", Level: status.Warn, What: why, Cure: cure.StartAgent.Say()}
-	return sum(append(examine(ctx, cfg, running).findings(agent.Node, true), agent), "Nothing here stands in the way.", "This machine is not fit yet")
+	return sum(append(examine(ctx, cfg, running).findings(agent.Node, true), agent), "This machine is ready.", "This machine is not ready yet")
 }
 
 func sum(all []status.Finding, good, bad string) status.Checkup {
@@ -169,7 +169,7 @@ func sum(all []status.Finding, good, bad string) status.Checkup {
 	}
 	out := status.Checkup{Level: all[0].Level, Words: good, Findings: all}
 	if n := count[status.Fail]; n > 0 {
-		out.Words = fmt.Sprintf("%s: %s to fix.", bad, english.Plural(n, "thing", ""))
+		out.Words = fmt.Sprintf("%s: %s to fix.", bad, english.Plural(n, "problem", ""))
 	}
 	if n := count[status.Warn]; n > 0 {
 		out.Words += fmt.Sprintf(" %s.", english.Plural(n, "warning", ""))

@@ -37,17 +37,17 @@ func (p *patient) driver(ctx context.Context) []sign {
 	}
 	cards, tool, err := sensors.Reader{}.Read(ctx)
 	if err != nil || len(cards) == 0 {
-		return ill("driver", "%v", cmp.Or(err, fmt.Errorf("%s lists no GPU", tool)))
+		return ill("driver", "%v", cmp.Or(err, fmt.Errorf("%s found no GPUs", tool)))
 	}
 	driver, can := sensors.Driver(ctx), math.MaxInt
 	_, _ = fmt.Sscanf(driver, "CUDA %d", &can) // else it is not known
-	out := well("%s, for %s", driver, english.Plural(len(cards), "GPU", ""))
+	out := well("%s, %s", driver, english.Plural(len(cards), "GPU", ""))
 	all, _ := filepath.Glob(filepath.Join(cmp.Or(p.ComfyUIDir, filepath.Join(p.Rooms(), "software", "comfyui-*")), "*venv/lib/*/site-packages/torch/version.py"))
 	for _, file := range all {
 		raw, _ := os.ReadFile(file)
 		if m := torchCUDA.FindSubmatch(raw); m != nil {
 			if needs, _ := strconv.Atoi(string(m[1])); needs > can {
-				out = ill("driver", "the driver runs up to %s, and PyTorch here is built for CUDA %d", driver, needs)
+				out = ill("driver", "the driver supports up to %s, but the installed PyTorch needs CUDA %d", driver, needs)
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func (p *patient) models(context.Context) (out []sign) {
 	for i, dir := range dirs {
 		all, err := files(dir)
 		if n += len(all); err != nil && i < len(p.ModelDirs) && dir != p.UsualModels() {
-			out = append(out, ill("no-folder", "the models folder %s is not there, or cannot be read", dir)...)
+			out = append(out, ill("no-folder", "the models folder %s is missing or unreadable", dir)...)
 		}
 		for _, name := range all {
 			if t := trouble(name); t == catalogue.Pointer {
@@ -112,7 +112,7 @@ func (p *patient) models(context.Context) (out []sign) {
 		out = append(out, elsewhere(dirs[0])...)
 	}
 	if out == nil && len(dirs) > 0 {
-		return well("%s, none cut off", english.Plural(n, "file", ""))
+		return well("%s, none truncated", english.Plural(n, "file", ""))
 	}
 	return out[:min(len(out), 10)]
 }
@@ -151,20 +151,20 @@ func (p *patient) comfyUI(ctx context.Context) (out []sign) {
 	}
 	for _, address := range slices.DeleteFunc(slices.Clone(p.ComfyUIURLs), func(u string) bool { return u == config.SketchURL }) {
 		if resp, err := get(ctx, strings.TrimSuffix(address, "/")+"/system_stats"); err != nil || resp.StatusCode > http.StatusUnauthorized {
-			out = append(out, ill("comfyui", "no ComfyUI answers at %s", config.WithoutPasswords(address))...)
+			out = append(out, ill("comfyui", "ComfyUI is not responding at %s", config.WithoutPasswords(address))...)
 		} else {
-			out = append(out, well("%s answers", config.WithoutPasswords(address))...)
+			out = append(out, well("%s is responding", config.WithoutPasswords(address))...)
 		}
 	}
 	switch _, err := os.Stat(filepath.Join(p.ComfyUIDir, "main.py")); {
 	case p.Installs():
-		return well("the agent installs it, unless it has")
+		return well("the agent will install ComfyUI if needed")
 	case p.ComfyUIDir == "":
 		return out
 	case err != nil:
 		return append(out, ill("no-main", "%s has no main.py", p.ComfyUIDir)...)
 	}
-	return append(out, well("it is in %s", p.ComfyUIDir)...)
+	return append(out, well("installed in %s", p.ComfyUIDir)...)
 }
 
 // comfies name the ComfyUIs that others started so that two agents have the same name for the same one.

@@ -44,7 +44,7 @@ func (p *patient) disks(ctx context.Context) (out []sign) {
 		} else if i == 0 && u.UsedPercent >= 70 || u.UsedPercent >= 90 {
 			f = "filling"
 		}
-		out = append(out, ill(f, "the disk of %s is %.0f %% full, %s free", dir, u.UsedPercent, humanize.Bytes(u.Free))...)
+		out = append(out, ill(f, "the disk holding %s is %.0f%% full (%s free)", dir, u.UsedPercent, humanize.Bytes(u.Free))...)
 	}
 	return out
 }
@@ -52,7 +52,7 @@ func (p *patient) disks(ctx context.Context) (out []sign) {
 func get(ctx context.Context, address string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
-		return nil, errors.New("that is no address")
+		return nil, errors.New("invalid address")
 	}
 	req.Close = true
 	resp, err := (&http.Client{Timeout: 5 * time.Second}).Do(req)
@@ -73,12 +73,12 @@ func (p *patient) control(ctx context.Context) []sign {
 	server, began := cmp.Or(p.ControlURL, "https://controlplane.tailscale.com"), time.Now()
 	resp, err := get(ctx, server+"/key?v=100")
 	if err != nil {
-		return ill("control", "%s cannot be reached: %v", server, err)
+		return ill("control", "cannot reach %s: %v", server, err)
 	}
-	out := well("%s answers in %d ms", server, time.Since(began).Milliseconds())
+	out := well("%s responded in %d ms", server, time.Since(began).Milliseconds())
 	if there, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
 		off := time.Since(there).Abs().Truncate(time.Second)
-		if out = append(out, sign{Check: "clock", What: fmt.Sprintf("the clock is %s off that of the tailnet's server", off)}); off > tolerable {
+		if out = append(out, sign{Check: "clock", What: fmt.Sprintf("the clock differs from the tailnet's control server by %s", off)}); off > tolerable {
 			out[1].Fault = "clock"
 		}
 	}
@@ -93,12 +93,12 @@ func (p *patient) ports(context.Context) (out []sign) {
 	}
 	for _, addr := range slices.DeleteFunc(all, func(a string) bool { return a == "" }) {
 		if p.running {
-			out = append(out, well("the agent listens at %s", addr)...)
+			out = append(out, well("the agent is listening on %s", addr)...)
 		} else if c, err := net.DialTimeout("tcp", addr, time.Second); err == nil {
 			_ = c.Close()
-			out = append(out, ill("port", "another program listens at %s", addr)...)
+			out = append(out, ill("port", "another program is listening on %s", addr)...)
 		} else {
-			out = append(out, well("%s is free", addr)...)
+			out = append(out, well("%s is available", addr)...)
 		}
 	}
 	return out
@@ -109,7 +109,7 @@ func (p *patient) certificate(context.Context) []sign {
 	case !p.Has(cluster.Gateway) || p.TLSCert == "" && strings.HasPrefix(p.GatewayListen, "127."):
 		return nil
 	case p.TLSCert == "":
-		return ill("plain", "there is no certificate, so passwords travel unencrypted")
+		return ill("plain", "no TLS certificate is set, so passwords are sent unencrypted")
 	}
 	f, err := certificate.Load(certificate.Config{Cert: p.TLSCert, Key: p.TLSKey, Host: func() string { return p.Domain }, Logger: slog.New(slog.DiscardHandler)})
 	if err == nil {
@@ -121,7 +121,7 @@ func (p *patient) certificate(context.Context) []sign {
 	if err := f.Fresh(14 * 24 * time.Hour); err != nil {
 		return ill("renew", "%s", life.Sentence(err))
 	}
-	return well("for %s, until %s", f.Host(), f.Day(f.Leaf().NotAfter))
+	return well("valid for %s until %s", f.Host(), f.Day(f.Leaf().NotAfter))
 }
 
 func (p *patient) dns(ctx context.Context) []sign {
@@ -132,14 +132,14 @@ func (p *patient) dns(ctx context.Context) []sign {
 	defer cancel()
 	found, err := net.DefaultResolver.LookupHost(ctx, p.Domain)
 	if err != nil {
-		return ill("dns", "%s has no address", p.Domain)
+		return ill("dns", "%s does not resolve to an IP address", p.Domain)
 	}
 	own, _ := net.InterfaceAddrs() // else none is its own
-	where := "which is not this machine's own; that is right behind a router or proxy"
+	where := "not an address of this machine, which is normal behind a router or proxy"
 	if slices.ContainsFunc(own, func(a net.Addr) bool { return slices.Contains(found, path.Dir(a.String())) }) {
 		where = "this machine"
 	}
-	return well("%s leads to %s, %s", p.Domain, strings.Join(found, ", "), where)
+	return well("%s resolves to %s (%s)", p.Domain, strings.Join(found, ", "), where)
 }
 
 // leftovers are downloads that nobody has gone on with for a day.
@@ -158,7 +158,7 @@ func (p *patient) leftovers(ctx context.Context) []sign {
 	}
 	switch {
 	case names != nil:
-		return ill("leftovers", "%s, %s, such as %s", english.Plural(len(names), "unfinished download", ""), humanize.Bytes(uint64(size)), names[0])
+		return ill("leftovers", "%s (%s), including %s", english.Plural(len(names), "unfinished download", ""), humanize.Bytes(uint64(size)), names[0])
 	case len(p.ModelDirs) > 0:
 		return well("no unfinished downloads")
 	}

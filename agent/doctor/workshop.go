@@ -39,13 +39,13 @@ func Room(cfg *config.Config, n *node.Node, view func() status.View) ui.Room {
 			w.found = examine(ctx, cfg, true).findings(n.Self.Name, true)
 			w.workers()
 			w.attention()
-			return sum(w.found, "Nothing here stands in the way.", "This machine or its workshop is not fit yet"), nil
+			return sum(w.found, "This machine is ready.", "This machine or its workshop is not ready yet"), nil
 		}
 		w.machines(ctx)
 		for _, look := range []func(){w.workers, w.templates, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
 			look()
 		}
-		return sum(w.found, "The class can begin.", "The class cannot begin yet"), nil
+		return sum(w.found, "Ready for class.", "Not ready for class"), nil
 	})}
 }
 
@@ -79,22 +79,22 @@ func (w *ward) machines(ctx context.Context) {
 	for i, n := range nodes {
 		c := charts[i]
 		if errs[i] != nil {
-			w.note(status.Warn, "agent", n.Name, "it could not be examined: "+life.Sentence(errs[i]), cure.DoctorThere.Say())
+			w.note(status.Warn, "agent", n.Name, "could not check this machine: "+life.Sentence(errs[i]), cure.DoctorThere.Say())
 			continue
 		}
 		w.note(status.OK, "version", n.Name, "agent "+n.Version, "")
 		w.found = append(w.found, c.findings(n.Name, n.Part != "")...)
 		if off := (time.Duration(c.Now) * time.Millisecond).Abs(); off > tolerable {
-			w.note(status.Fail, "clock", n.Name, fmt.Sprintf("the clock is %s off that of %s", off.Round(time.Second), w.Head.Node), cure.SetClock.Say())
+			w.note(status.Fail, "clock", n.Name, fmt.Sprintf("the clock is %s out of sync with %s", off.Round(time.Second), w.Head.Node), cure.SetClock.Say())
 		}
 		if c.Share != "" && shares == nil {
 			shares = []string{c.Share}
 		} else if c.Share != "" && !slices.Contains(shares, c.Share) {
-			w.note(status.Warn, "share", n.Name, "it has another volume than the other machines, or than the last rehearsal had", cure.RightVolume.Say())
+			w.note(status.Warn, "share", n.Name, "this machine's shared volume differs from the one used by the other machines or in the last rehearsal", cure.RightVolume.Say())
 		}
 		for _, place := range c.Comfies[:min(len(c.Comfies), peer.MaxWorkers)] {
 			if other := drivers[place]; other != "" {
-				w.note(status.Fail, "ComfyUI", n.Name, fmt.Sprintf("%s and %s drive the same ComfyUI", other, n.Name), cure.OneAgent.Say())
+				w.note(status.Fail, "ComfyUI", n.Name, fmt.Sprintf("%s and %s are connected to the same ComfyUI", other, n.Name), cure.OneAgent.Say())
 			}
 			drivers[place] = n.Name
 		}
@@ -102,7 +102,7 @@ func (w *ward) machines(ctx context.Context) {
 	peers, _ := w.node.Reach.Peers(ctx) // then nobody answered either
 	for _, p := range peers {
 		if p.Relay != "" && p.Online {
-			w.note(status.Warn, "tailnet", p.Name, "it is reached through the relay "+p.Relay+", which is slow for films and models", cure.OpenOutgoing.Say())
+			w.note(status.Warn, "tailnet", p.Name, "this machine is connected through the relay "+p.Relay+", which is slow for videos and models", cure.OpenOutgoing.Say())
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (w *ward) workers() {
 		case drained || k.State == reports.WorkerGone || k.State == reports.WorkerSilent:
 		case reports.Answers(k):
 			up++
-			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("%s takes jobs: %s on %s", k.ID, k.ComfyUI, k.Device), "")
+			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("GPU %s is accepting jobs (ComfyUI %s on %s)", k.ID, k.ComfyUI, k.Device), "")
 		case reports.Starts(k):
 			w.note(status.Warn, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.SeeSoftware.Say())
 		case k.Ours:
@@ -125,7 +125,7 @@ func (w *ward) workers() {
 		}
 	}
 	if up == 0 {
-		w.note(status.Fail, "GPUs", "", "no GPU takes jobs", cure.AddGPU.Say())
+		w.note(status.Fail, "GPUs", "", "no GPUs are accepting jobs", cure.AddGPU.Say())
 	}
 }
 
@@ -147,7 +147,7 @@ func (w *ward) templates() {
 		}
 	}
 	if runs > 0 {
-		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d have their nodes and models", runs, len(w.Templates)), "")
+		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d have all the nodes and models they need", runs, len(w.Templates)), "")
 	}
 }
 
@@ -165,7 +165,7 @@ func (w *ward) digests() {
 		n, _ := w.node.Core.Machine.Node(h.Node)
 		for _, c := range h.Copies {
 			if row := t.Model(c.ID); c.Owner == "" && !w.node.Gone(h.Node) && (c.Trouble == catalogue.Rotten || c.SHA256 != "" && row.SHA256 != "" && c.SHA256 != row.SHA256) {
-				w.note(status.Fail, "models", n.Name, fmt.Sprintf("%q is another file than the one that is meant: its SHA-256 differs", c.Name), cure.FetchOrAccept.Say(row.String(), row.String()))
+				w.note(status.Fail, "models", n.Name, fmt.Sprintf("%q is not the expected file: its checksum does not match", c.Name), cure.FetchOrAccept.Say(row.String(), row.String()))
 			}
 		}
 	}
@@ -187,21 +187,21 @@ func (w *ward) quotas() {
 		}
 	})
 	if disk != nil {
-		w.note(status.Fail, "quotas", "", "no disk space is left for "+strings.Join(disk, ", "), cure.DiskForAll.Say(disk[0]))
+		w.note(status.Fail, "quotas", "", "storage quota reached for "+strings.Join(disk, ", "), cure.DiskForAll.Say(disk[0]))
 	}
 	if minutes != nil {
-		w.note(status.Warn, "quotas", "", "no GPU time is left for "+strings.Join(minutes, ", "), cure.MoreGPUTime.Say(minutes[0]))
+		w.note(status.Warn, "quotas", "", "GPU time limit reached for "+strings.Join(minutes, ", "), cure.MoreGPUTime.Say(minutes[0]))
 	}
 }
 
 func (w *ward) backups() {
 	if len(w.Backups) == 0 {
-		w.note(status.Warn, "backups", "", "there are none", cure.BackupTo.Say())
+		w.note(status.Warn, "backups", "", "no backups are configured", cure.BackupTo.Say())
 	}
 	for _, b := range w.Backups {
-		last := b.Place + ": none yet"
+		last := b.Place + ": no backup yet"
 		if b.Made > 0 {
-			last = b.Place + ": the last one " + humanize.Time(time.UnixMilli(b.Made))
+			last = b.Place + ": last backup " + humanize.Time(time.UnixMilli(b.Made))
 		}
 		switch {
 		case b.Problem != "":
@@ -209,9 +209,9 @@ func (w *ward) backups() {
 		case b.Made == 0:
 			w.note(status.Warn, "backups", b.Node, last, cure.BackupFirst.Say())
 		case w.Now-b.Proven > 7*24*3_600_000:
-			w.note(status.Warn, "backups", b.Node, last+", and no restore was proven in the last week", cure.BackupDrill.Say())
+			w.note(status.Warn, "backups", b.Node, last+", but no successful restore test in the past week", cure.BackupDrill.Say())
 		default:
-			w.note(status.OK, "backups", b.Node, last+", last proven restore "+humanize.Time(time.UnixMilli(b.Proven)), "")
+			w.note(status.OK, "backups", b.Node, last+", last successful restore test "+humanize.Time(time.UnixMilli(b.Proven)), "")
 		}
 	}
 }
@@ -228,9 +228,9 @@ func (w *ward) rehearsed() {
 	case !ours || !r.Passed:
 		w.note(status.Warn, "rehearsal", "", r.Words, cure.Rehearse.Say())
 	case time.Since(time.UnixMilli(r.Ended)) > 7*24*time.Hour:
-		w.note(status.Warn, "rehearsal", "", "the last was "+humanize.Time(time.UnixMilli(r.Ended)), cure.Rehearse.Say())
+		w.note(status.Warn, "rehearsal", "", "the last rehearsal was "+humanize.Time(time.UnixMilli(r.Ended)), cure.Rehearse.Say())
 	case missed:
-		w.note(status.Warn, "rehearsal", "", r.Words+" Not all templates were in it.", cure.Rehearse.Say())
+		w.note(status.Warn, "rehearsal", "", r.Words+" Some templates were not included.", cure.Rehearse.Say())
 	default:
 		w.note(status.OK, "rehearsal", "", humanize.Time(time.UnixMilli(r.Ended))+": "+r.Words, "")
 	}
@@ -241,7 +241,8 @@ func (w *ward) attention() {
 	for _, p := range w.Attention {
 		kind, _, _ := strings.Cut(p.Cause, "@")
 		said := slices.Contains([]string{"backup", "certificate", "renewal", reports.NameDisk, status.NoGPU}, kind) ||
-			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink || strings.HasSuffix(p.Short, "a damaged model")
+			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink ||
+			strings.HasSuffix(p.Short, "a damaged model") || strings.HasSuffix(p.Short, "a corrupt model")
 		if p.User == "" && !said {
 			w.note(p.Level, "dashboard", "", p.What, p.Cure)
 		}

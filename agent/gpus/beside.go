@@ -87,7 +87,7 @@ func (m machine) cordon(why string) (undo func()) {
 	}
 }
 
-const switching = "It switches to another version of ComfyUI when its job is done."
+const switching = "Switching to another ComfyUI version after the current job."
 
 // Move restarts the workers from another folder when their jobs are done.
 func (m machine) Move(ctx context.Context, dir string) error {

@@ -110,7 +110,7 @@ func Serve(s *peer.Server, started func() *Fleet) {
 // obey does what a person asks for with a worker.
 func (f *Fleet) obey(ctx context.Context, in command) error {
 	_, err := f.find(in.Worker)
-	f.log.Info("asked for by a person", "worker", in.Worker, "what", in.Do, "actor", in.Actor)
+	f.log.Info("received a GPU command", "worker", in.Worker, "what", in.Do, "actor", in.Actor)
 	for _, w := range f.everyone() {
 		if w.id == in.Worker && err == nil {
 			err = w.obey(ctx, in)
@@ -123,10 +123,10 @@ func (w *worker) obey(ctx context.Context, in command) error {
 	switch in.Do {
 	case status.FreeWorker:
 		if w.gpu.Busy() {
-			return cluster.Errorf(cluster.Conflict, "worker %s runs a job: free its memory when that is done, or restart it", w.id)
+			return cluster.Errorf(cluster.Conflict, "GPU %s is running a job; free its memory after the job finishes, or restart it", w.id)
 		}
 		if err := w.gpu.Free(ctx); err != nil {
-			return cluster.Errorf(cluster.Unavailable, "ComfyUI of worker %s does not answer: %v", w.id, err)
+			return cluster.Errorf(cluster.Unavailable, "ComfyUI on GPU %s is not responding: %v", w.id, err)
 		}
 		return nil
 	case status.ReleaseWorker:
@@ -134,7 +134,7 @@ func (w *worker) obey(ctx context.Context, in command) error {
 		return nil
 	}
 	if w.process == nil {
-		return cluster.Errorf(cluster.Conflict, "ComfyUI of worker %s was not started by this agent, so it cannot end or start it: do it on that machine, or give the agent the folder with --comfyui-dir", w.id)
+		return cluster.Errorf(cluster.Conflict, "ComfyUI on GPU %s is not managed by the agent; start or stop it on that machine, or let the agent manage it with --comfyui-dir", w.id)
 	}
 	by := "by " + in.Actor
 	switch in.Do {
@@ -148,7 +148,7 @@ func (w *worker) obey(ctx context.Context, in command) error {
 	case status.StartWorker:
 		w.process.Start()
 	default:
-		return cluster.Errorf(cluster.Invalid, "a worker cannot be asked to %q", in.Do)
+		return cluster.Errorf(cluster.Invalid, "unknown GPU action %q", in.Do)
 	}
 	return nil
 }
@@ -166,7 +166,7 @@ func (f *Fleet) printed(in LogAsk) (status.Printed, error) {
 		return status.Printed{}, err
 	}
 	if w.process == nil {
-		return status.Printed{}, cluster.Errorf(cluster.Conflict, "ComfyUI of worker %s was not started by this agent, so what it prints is not here: see that machine", w.id)
+		return status.Printed{}, cluster.Errorf(cluster.Conflict, "ComfyUI on GPU %s is not managed by the agent, so its log is only available on that machine", w.id)
 	}
 	out := status.Printed{Worker: w.id, Lines: []status.Line{}}
 	if in.Lines <= 0 || in.Lines > maxPrinted {
@@ -210,9 +210,9 @@ func (f *Fleet) leaveWithin(in leaveAsk) {
 		return
 	}
 	within := time.Duration(in.Within) * time.Millisecond
-	l := &leaving{why: "This machine is drained by " + in.Actor + ".", at: time.Now().Add(within)}
+	l := &leaving{why: "New jobs on this machine were paused by " + in.Actor + ".", at: time.Now().Add(within)}
 	if within > 0 {
-		l.why = fmt.Sprintf("This machine is drained by %s: its jobs go elsewhere at %s.", in.Actor, f.node.TimeZone().Stamp(l.at, time.TimeOnly))
+		l.why = fmt.Sprintf("New jobs on this machine were paused by %s. Jobs still running at %s will move to another GPU.", in.Actor, f.node.TimeZone().Stamp(l.at, time.TimeOnly))
 	}
 	f.leave = l
 	all := f.all
@@ -233,10 +233,10 @@ func (f *Fleet) reclaimed(notice string) {
 	if f.leave != nil && f.leave.stop != nil {
 		f.leave.stop()
 	}
-	f.leave = &leaving{why: "This machine is about to be taken away: " + notice + ".", forGood: true}
+	f.leave = &leaving{why: "The provider is about to reclaim this machine: " + notice + ".", forGood: true}
 	all := slices.Concat(f.all, f.beside)
 	f.mu.Unlock()
-	f.log.Warn("this machine is about to be taken away: its jobs go back to the queue", "notice", notice)
+	f.log.Warn("the provider is about to reclaim this machine; returning its jobs to the queue", "notice", notice)
 	for _, w := range all {
 		w.gpu.Cordon(gpu.Leaving, f.leave.why)
 		w.gpu.HandBack(jobs.Because(jobs.WhyReclaimed))
@@ -247,7 +247,7 @@ func (f *Fleet) reclaimed(notice string) {
 func (f *Fleet) absent() status.Worker {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	state, why := reports.WorkerNone, cmp.Or(f.trouble, "it looks for a GPU")
+	state, why := reports.WorkerNone, cmp.Or(f.trouble, "detecting GPUs")
 	if f.users != nil && f.trouble == "" {
 		state, why = reports.WorkerSetUp, ""
 	}
@@ -279,7 +279,7 @@ func (f *Fleet) row(w *worker, row *status.Worker) {
 		notes = append(notes, row.Detail)
 	}
 	if len(s.Lacks) > 0 {
-		notes = append(notes, "custom nodes that could not be loaded: "+strings.Join(s.Lacks, ", "))
+		notes = append(notes, "custom nodes that failed to load: "+strings.Join(s.Lacks, ", "))
 	}
 	notes = append(notes, s.Unlisted)
 	for _, n := range notes {

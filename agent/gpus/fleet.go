@@ -97,7 +97,7 @@ func (f *Fleet) find(id cluster.WorkerID) (*worker, error) {
 			return w, nil
 		}
 	}
-	return nil, cluster.Errorf(cluster.NotFound, "there is no worker %q here: %s", id, cure.SeeWorkers.Say())
+	return nil, cluster.Errorf(cluster.NotFound, "there is no GPU %q on this machine: %s", id, cure.SeeWorkers.Say())
 }
 
 // attach builds a worker for a ComfyUI that is there already.
@@ -228,7 +228,7 @@ func (f *Fleet) unavailable(err error) {
 	defer f.mu.Unlock()
 	if text := err.Error(); f.trouble != text {
 		f.trouble = text
-		f.log.Warn("the role gpu is unavailable", "why", text)
+		f.log.Warn("the gpu role is unavailable", "why", text)
 	}
 }
 
@@ -259,7 +259,7 @@ func (f *Fleet) survey(ctx context.Context) ([]card, sandbox.Users, error) {
 		err = fmt.Errorf("no GPU was found: %s lists none", tool)
 	}
 	if err != nil {
-		return nil, users, fmt.Errorf("%w (--comfyui-args=--cpu runs without one)", err)
+		return nil, users, fmt.Errorf("%w (to run without a GPU, use --comfyui-args=--cpu)", err)
 	}
 	var out []card
 	for _, g := range all {

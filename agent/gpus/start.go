@@ -39,7 +39,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		Store: n.Blobs, RemoveBlobs: n.Core == nil, Journal: filepath.Join(cfg.StateDir, "downloaded-footage"), Logger: f.log,
 	})
 	if !proxies.Films() {
-		f.log.Info("ffmpeg is not installed here, so pages cannot show ProRes and EXR results: apt-get install ffmpeg")
+		f.log.Info("ffmpeg is not installed, so ProRes and EXR results will have no previews; install it with apt-get install ffmpeg")
 	}
 	if err := f.openLibrary(open); err != nil {
 		return nil, err
@@ -147,7 +147,7 @@ func startSketch(cfg *config.Config, stack *life.Stack) (url string, err error) 
 				return err
 			}
 			for s, err = open(url[len("http://"):]); err != nil; s, err = open(url[len("http://"):]) {
-				cfg.Logger.Warn("sketch does not come back", "err", err)
+				cfg.Logger.Warn("could not restart sketch", "err", err)
 				select {
 				case <-time.After(sketchPause):
 				case <-ctx.Done():

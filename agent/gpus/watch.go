@@ -78,7 +78,7 @@ func (w *watchdog) look(ctx context.Context) {
 		w.dead = false
 	case !w.dead && cfg.DeadManHook != "":
 		w.dead = true
-		w.hook(ctx, "dead-man", cfg.DeadManHook, "the workshop has not been heard of for "+lost.Round(time.Second).String())
+		w.hook(ctx, "dead-man", cfg.DeadManHook, "no contact with the workshop for "+lost.Round(time.Second).String())
 	}
 }
 
@@ -94,7 +94,7 @@ func (w *watchdog) spare(ctx context.Context, now time.Time) bool {
 // hookAgain is the pause after an idle hook that failed: the machine costs until it works.
 const hookAgain = 5 * time.Minute
 
-const releasing = "Its idle hook runs."
+const releasing = "Running the shutdown command."
 
 // release runs the idle hook while no job can begin here, unless one just has.
 func (w *watchdog) release(ctx context.Context, why string) (worked bool) {
@@ -134,7 +134,7 @@ const noticeWithin = 800 * time.Millisecond
 func noticed(ctx context.Context, where string) string {
 	if !strings.HasPrefix(where, "http://") && !strings.HasPrefix(where, "https://") {
 		if _, err := os.Stat(where); err == nil {
-			return where + " is there"
+			return where + " exists"
 		}
 		return ""
 	}
@@ -155,7 +155,7 @@ func noticed(ctx context.Context, where string) string {
 	if err != nil || resp.StatusCode != http.StatusOK || word == "" || word == "FALSE" || word == "NONE" {
 		return ""
 	}
-	return "its provider says so"
+	return "termination notice received"
 }
 
 // idleFor is for people, when nobody has given a hook: an idle machine costs.

@@ -82,7 +82,7 @@ func (im *Import) account(ctx context.Context, u cluster.User, acc accounts.Acco
 	if err := config.CheckName(u, im.Instructor); err != nil {
 		out.State, out.Why = Refused, cluster.MessageOf(err)
 		if u == im.Instructor {
-			out.State, out.Why = Left, "it is the instructor's name, whose password is ADMIN_PASSWORD"
+			out.State, out.Why = Left, "this is the instructor's username; its password is set by ADMIN_PASSWORD"
 		}
 		return out, nil
 	}
@@ -97,7 +97,7 @@ func (im *Import) account(ctx context.Context, u cluster.User, acc accounts.Acco
 		return out, nil
 	}
 	if acc.Hash != "" && acc.Password != "" && !signin.Verify(acc.Hash, string(acc.Password)) {
-		out.Why = "the .env has another password than the htpasswd file, which counts"
+		out.Why = "the .env and htpasswd files have different passwords; the htpasswd file takes precedence"
 	}
 	if dry {
 		return out, nil

@@ -57,10 +57,10 @@ func Open(s Sources) (*Bringer, error) {
 	if s.Htpasswd != "" {
 		raw, err := os.ReadFile(s.Htpasswd)
 		if err != nil {
-			return nil, fmt.Errorf("the htpasswd file cannot be read: %w", err)
+			return nil, fmt.Errorf("cannot read the htpasswd file: %w", err)
 		}
 		if b.begin.Htpasswd, err = written.Text(raw); err != nil {
-			return nil, fmt.Errorf("the htpasswd file cannot be read: %w", err)
+			return nil, fmt.Errorf("cannot read the htpasswd file: %w", err)
 		}
 	}
 	for _, f := range []folder{
@@ -103,7 +103,7 @@ func (b *Bringer) writeEnv(path string) error {
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("--write-env makes a new file: %w", err)
+		return fmt.Errorf("--write-env must create a new file: %w", err)
 	}
 	_, err = f.Write(text)
 	return errors.Join(err, f.Sync(), f.Close())
@@ -132,16 +132,16 @@ func (b *Bringer) Run(ctx context.Context, ask Ask, lines io.Writer) (*Report, e
 	stopped := b.bring(ctx, b.tree.found, ready.Room)
 	report := b.report.end(b.env, ready.Accounts)
 	if stopped == nil && b.report.missed > 0 {
-		stopped = fmt.Errorf("%s not brought over: see the lines that say \"missed\", and import again", things(b.report.missed))
+		stopped = fmt.Errorf("%s not imported; fix the lines marked \"missed\", then import again", things(b.report.missed))
 	}
 	return report, stopped
 }
 
 func things(n int) string {
 	if n == 1 {
-		return "1 thing was"
+		return "1 item was"
 	}
-	return fmt.Sprintf("%d things were", n)
+	return fmt.Sprintf("%d items were", n)
 }
 
 func (b *Bringer) post(ctx context.Context, path string, body, out any) error {
@@ -163,7 +163,7 @@ func (b *Bringer) bring(ctx context.Context, all []found, room int64) error {
 			continue
 		}
 		if err := f.digest(); err != nil {
-			b.report.miss(f.source, "it cannot be read: "+why(err))
+			b.report.miss(f.source, "cannot be read: "+why(err))
 			continue
 		}
 		p := Place{Path: f.Path}
@@ -186,7 +186,7 @@ func (b *Bringer) bring(ctx context.Context, all []found, room int64) error {
 		}
 	}
 	if need > room {
-		return fmt.Errorf("no file was taken: they need %s and the agent's disk has room for %s (a tenth of it stays free); make room, or import the folders one at a time", humanize.Bytes(uint64(need)), humanize.Bytes(uint64(room)))
+		return fmt.Errorf("no files were imported: they need %s, but the agent's disk has only %s available (10%% is kept free); free up space, or import one folder at a time", humanize.Bytes(uint64(need)), humanize.Bytes(uint64(room)))
 	}
 	return b.take(ctx, fresh)
 }
@@ -210,7 +210,7 @@ func (b *Bringer) take(ctx context.Context, fresh []found) error {
 func (b *Bringer) one(ctx context.Context, f found) error {
 	in, err := f.root.Open(f.rel)
 	if err != nil {
-		b.report.miss(f.source, "it cannot be read: "+why(err))
+		b.report.miss(f.source, "cannot be read: "+why(err))
 		return nil
 	}
 	defer in.Close()
@@ -224,7 +224,7 @@ func (b *Bringer) one(ctx context.Context, f found) error {
 	}
 	raw, err := io.ReadAll(in)
 	if err != nil {
-		b.report.miss(f.source, "it cannot be read: "+why(err))
+		b.report.miss(f.source, "cannot be read: "+why(err))
 		return nil
 	}
 	var kept Kept
@@ -250,5 +250,5 @@ func (b *Bringer) failed(f found, err error) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the import stopped at %s: %w. What was taken stays; import again to go on", plain(f.source), err)
+	return fmt.Errorf("the import stopped at %s: %w. Files imported so far have been kept; import again to continue", plain(f.source), err)
 }

@@ -81,7 +81,7 @@ type mapper struct {
 func (m *mapper) row(key string) Key {
 	text := m.file[key]
 	if text == "" {
-		return Key{Ignored: "it has no value"}
+		return Key{Ignored: "the value is empty"}
 	}
 	if config.IsParticipant(strings.TrimSuffix(key, config.FileSuffix)) {
 		return m.account(key, text)
@@ -94,7 +94,7 @@ func (m *mapper) row(key string) Key {
 			continue
 		}
 		if r.needs != "" && m.file[r.needs] == "" {
-			return Key{Ignored: fmt.Sprintf("it means nothing without %s", r.needs)}
+			return Key{Ignored: fmt.Sprintf("it has no effect without %s", r.needs)}
 		}
 		if r.change != nil {
 			text = r.change(text)
@@ -123,7 +123,7 @@ func (m *mapper) setting(s config.Setting, key, text string) Key {
 	}
 	v := config.Value{Setting: s, Text: text, Key: key}
 	if err := s.Check(v); err != nil {
-		return Key{Ignored: "today's " + s.Env + " cannot be that: " + wanted(err, v)}
+		return Key{Ignored: "not a valid value for " + s.Env + ": " + wanted(err, v)}
 	}
 	return Key{Setting: s.Env, Value: v.Shown(), GPU: s.Group == config.GroupGPU, text: text}
 }
@@ -143,7 +143,7 @@ func (m *mapper) absolute(path string) string {
 
 func (m *mapper) account(key, text string) Key {
 	if strings.HasSuffix(key, config.FileSuffix) {
-		return Key{Ignored: "a password in a file of its own is not read: put it into the .env, or give the htpasswd file"}
+		return Key{Ignored: "password files are not supported; put the password in the .env file, or use the htpasswd file"}
 	}
 	all, err := config.Participants([]config.Value{{Text: text, Key: key}})
 	if err != nil {
@@ -151,13 +151,13 @@ func (m *mapper) account(key, text string) Key {
 	}
 	for name, password := range all {
 		if before := m.names[name]; before != "" {
-			return Key{Ignored: fmt.Sprintf("%s stands in %s already", name, before)}
+			return Key{Ignored: fmt.Sprintf("%s is already defined in %s", name, before)}
 		}
 		m.names[name] = key
 		m.out.Accounts = append(m.out.Accounts, status.NewUser{Name: name, Password: string(password)})
 		return Key{Account: string(name)}
 	}
-	return Key{Ignored: "it names nobody"}
+	return Key{Ignored: "no username is given"}
 }
 
 // v1Rename is a key that has another name today.
@@ -205,7 +205,7 @@ func (m *mapper) why(key string) string {
 		for _, s := range config.Settings() {
 			known = append(known, s.Env)
 		}
-		return "no setting is called so: did you mean " + config.Nearest(key, known) + "?"
+		return "unknown setting; did you mean " + config.Nearest(key, known) + "?"
 	}
 	for _, r := range v1Dropped() {
 		for _, k := range r.keys {
@@ -214,7 +214,7 @@ func (m *mapper) why(key string) string {
 			}
 		}
 	}
-	return "neither the old system nor this one has a setting of that name"
+	return "not a known setting in either the old or the new system"
 }
 
 type v1Reason struct {
@@ -225,24 +225,24 @@ type v1Reason struct {
 // v1Dropped are the old system's keys that have no place here, with the reason.
 func v1Dropped() []v1Reason {
 	return []v1Reason{
-		{[]string{"REDIS_*", "APP_SERVER_REDIS_*", "INFERENCE_SERVER_REDIS_*"}, "there is no Redis any more: the queue stands in the replicated log"},
-		{[]string{"QUEUE_MANAGER_*"}, "there is no queue manager any more: the nodes find their leader"},
-		{[]string{config.FormatKey}, "it says how the other keys are written; taken for an account it would let anybody in"},
-		{[]string{"OUTPUTS_PATH"}, "files are brought over by this command: --outputs=FOLDER"},
-		{[]string{"INPUTS_PATH"}, "files are brought over by this command: --inputs=FOLDER"},
-		{[]string{"JOB_TIMEOUT", "COMFYUI_TIMEOUT", "HTTP_CLIENT_TIMEOUT"}, "a job has no longest time any more: one that shows no progress is taken away, see --no-progress"},
-		{[]string{"ENABLE_PRIORITY"}, "every mode of the queue knows priorities"},
-		{[]string{"SERVER_MODE", "INFERENCE_MODE", "INFERENCE_PROVIDER", "COMFYUI_MODE"}, "what a node does is said by --roles"},
-		{[]string{"USE_HOST_NGINX"}, "there is no nginx any more: browsers talk to the gateway"},
-		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "uploads may have 10 GB without a setting"},
-		{[]string{"ADMIN_PORT"}, "the dashboard has no port of its own: it is at /admin/ of the web address"},
-		{[]string{"DEBUG", "VERBOSE_LOGS", "QM_LOG_LEVEL"}, "what is logged is said by COMFYUME_LOG_LEVEL alone"},
-		{[]string{"SERVERLESS_*"}, "a serverless container runs this agent itself: deploy/guide/gpu.md"},
-		{[]string{"R2_*"}, "backups are set up anew: deploy/guide/backup.md"},
-		{[]string{"HF_HOME"}, "this version has no setting for it"},
-		{[]string{"NTFY_TOPIC"}, "write it as COMFYUME_NOTIFY=ntfy://ntfy.sh/TOPIC"},
-		{[]string{"WORKER_*", "LOCAL_GPU_DEVICE"}, "the agent of a GPU machine looks after its workers itself: deploy/guide/gpu.md"},
-		{[]string{"ENABLE_VRAM_MONITORING", "VRAM_*"}, "a GPU's memory is watched without a setting"},
+		{[]string{"REDIS_*", "APP_SERVER_REDIS_*", "INFERENCE_SERVER_REDIS_*"}, "Redis is no longer used; the queue is stored in the replicated log"},
+		{[]string{"QUEUE_MANAGER_*"}, "there is no separate queue manager; servers elect a leader automatically"},
+		{[]string{config.FormatKey}, "this describes the format of the other keys; importing it as an account would let anyone sign in"},
+		{[]string{"OUTPUTS_PATH"}, "to import these files, use --outputs=FOLDER"},
+		{[]string{"INPUTS_PATH"}, "to import these files, use --inputs=FOLDER"},
+		{[]string{"JOB_TIMEOUT", "COMFYUI_TIMEOUT", "HTTP_CLIENT_TIMEOUT"}, "jobs no longer have a time limit; a job is only stopped if it stalls (see --no-progress)"},
+		{[]string{"ENABLE_PRIORITY"}, "priorities are available in every queue mode"},
+		{[]string{"SERVER_MODE", "INFERENCE_MODE", "INFERENCE_PROVIDER", "COMFYUI_MODE"}, "use --roles to set what a machine does"},
+		{[]string{"USE_HOST_NGINX"}, "nginx is no longer used; browsers connect directly to the gateway"},
+		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "uploads of up to 10 GB need no setting"},
+		{[]string{"ADMIN_PORT"}, "the dashboard no longer has its own port; it is at /admin/ on the workshop's web address"},
+		{[]string{"DEBUG", "VERBOSE_LOGS", "QM_LOG_LEVEL"}, "use COMFYUME_LOG_LEVEL to control logging"},
+		{[]string{"SERVERLESS_*"}, "serverless containers now run the agent directly; see deploy/guide/gpu.md"},
+		{[]string{"R2_*"}, "backups must be set up again; see deploy/guide/backup.md"},
+		{[]string{"HF_HOME"}, "this version has no equivalent setting"},
+		{[]string{"NTFY_TOPIC"}, "use COMFYUME_NOTIFY=ntfy://ntfy.sh/TOPIC instead"},
+		{[]string{"WORKER_*", "LOCAL_GPU_DEVICE"}, "the agent on each GPU machine manages its GPUs automatically; see deploy/guide/gpu.md"},
+		{[]string{"ENABLE_VRAM_MONITORING", "VRAM_*"}, "GPU memory is always monitored"},
 		{[]string{"ENV_VERSION", "ENV_DATE", "ENV_FILE_PATH", "PROJECT_NAME"}, "it only described the old installation"},
 	}
 }
@@ -255,11 +255,11 @@ func (e *Env) EnvFile() ([]byte, error) {
 		return cmp.Or(cmp.Compare(btoi(a.GPU), btoi(b.GPU)), cmp.Compare(a.Setting, b.Setting))
 	})
 	var out bytes.Buffer
-	out.WriteString("# Settings of the old .env, by comfyume-agent import v1. Keep this file secret.\n# Start the agent with --env-file and this file's name.\n")
+	out.WriteString("# Settings converted from the old .env by comfyume-agent import v1. Keep this file secret.\n# To use them, start the agent with --env-file set to this file.\n")
 	gpu := false
 	for _, k := range rows {
 		if strings.ContainsAny(k.text, "'\n\r") || strings.HasSuffix(k.text, `\`) {
-			return nil, cluster.Errorf(cluster.Invalid, "%s has a quotation mark, a line break or a backslash at its end and is not written into a file: enter %s by hand", k.Key, k.Setting)
+			return nil, cluster.Errorf(cluster.Invalid, "%s cannot be written to a file because it contains a quotation mark or line break, or ends in a backslash; set %s manually", k.Key, k.Setting)
 		}
 		if k.GPU && !gpu {
 			gpu = true

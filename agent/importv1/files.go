@@ -54,10 +54,10 @@ func (f File) Query() url.Values {
 func ReadFile(q url.Values) (f File, err error) {
 	f = File{User: cluster.User(q.Get("user")), Area: q.Get("area"), Path: q.Get("path"), Ref: cluster.Ref(q.Get("sha256"))}
 	if f.Size, err = strconv.ParseInt(q.Get("size"), 10, 64); err != nil || f.Size < 0 || !f.Ref.Valid() {
-		return f, cluster.Errorf(cluster.Invalid, "a file comes with its size and its sha256")
+		return f, cluster.Errorf(cluster.Invalid, "the file's size and sha256 are required")
 	}
 	if f.Made, err = strconv.ParseInt(q.Get("made"), 10, 64); err != nil {
-		return f, cluster.Errorf(cluster.Invalid, "a file comes with the time at which it was made")
+		return f, cluster.Errorf(cluster.Invalid, "the file's creation time is required")
 	}
 	return f, nil
 }
@@ -104,7 +104,7 @@ func otherName(p, word string, n int) string {
 // names, else the first name that is free. Nothing of the person's is replaced.
 func (im *Import) Look(f File) (Place, error) {
 	if clean, err := files.CleanPath(f.Path); err != nil || clean != f.Path || f.Area != Document && f.Area != Input && f.Area != Output {
-		return Place{}, cluster.Errorf(cluster.Invalid, "a file cannot have this name here: rename it (no backslash, no control characters, at most 255 bytes)")
+		return Place{}, cluster.Errorf(cluster.Invalid, "invalid file name; rename the file (no backslashes or control characters, at most 255 bytes)")
 	}
 	if err := im.known(f.User); err != nil {
 		return Place{}, err
@@ -120,7 +120,7 @@ func (im *Import) Look(f File) (Place, error) {
 		}
 	}
 	if free == "" {
-		return Place{}, cluster.Errorf(cluster.Conflict, "%d other files of %s have this name: rename it", maxNames, f.User)
+		return Place{}, cluster.Errorf(cluster.Conflict, "%d other files belonging to %s already use this name; rename the file", maxNames, f.User)
 	}
 	_, err := files.CleanPath(free)
 	return Place{Path: free}, err
@@ -199,10 +199,10 @@ func (im *Import) Take(ctx context.Context, f File, body io.Reader) (Place, erro
 			return place, err
 		}
 	}
-	return Place{}, cluster.Errorf(cluster.Conflict, "%s saves under the same name all the while: try again", f.User)
+	return Place{}, cluster.Errorf(cluster.Conflict, "%s keeps saving files under the same name; try again", f.User)
 }
 
-var errChanged = cluster.Errorf(cluster.Invalid, "it changed while it was read: import again")
+var errChanged = cluster.Errorf(cluster.Invalid, "the file changed while it was being read; import again")
 
 // commitWithin bounds how long one change waits for a leader.
 const commitWithin = 30 * time.Second
@@ -212,7 +212,7 @@ func (im *Import) commit(ctx context.Context, cmd cluster.Command) (cluster.Outc
 	defer cancel()
 	out, err := im.Propose.Propose(ctx, cmd)
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = cluster.Errorf(cluster.NoLeader, "no node accepts changes; %s", cure.SeeStatus.Say())
+		err = cluster.Errorf(cluster.NoLeader, "the workshop is not accepting changes; %s", cure.SeeStatus.Say())
 	}
 	return out, err
 }
@@ -238,10 +238,10 @@ func (im *Import) enter(ctx context.Context, f File, p string, data []byte) erro
 	}
 	var entered []files.Place
 	if err := out.Decode(&entered); err != nil {
-		return fmt.Errorf("read what was entered: %w", err)
+		return fmt.Errorf("read the list of imported files: %w", err)
 	}
 	if len(entered) == 0 {
-		return cluster.Errorf(cluster.Conflict, "the name was taken meanwhile")
+		return cluster.Errorf(cluster.Conflict, "another file was saved under this name during the import")
 	}
 	return nil
 }
@@ -266,11 +266,11 @@ func (im *Import) Settings(ctx context.Context, u cluster.User, body io.Reader, 
 	out := Kept{Kept: []string{}}
 	raw, err := io.ReadAll(body)
 	if err != nil {
-		return out, cluster.Errorf(cluster.TooLarge, "the settings are over %d MB or broke off", MaxSettings>>20)
+		return out, cluster.Errorf(cluster.TooLarge, "the settings are incomplete or larger than %d MB", MaxSettings>>20)
 	}
 	fields, err := rawjson.ParseObject(bytes.TrimPrefix(raw, []byte("\xef\xbb\xbf")))
 	if err != nil {
-		return out, cluster.Errorf(cluster.Invalid, "the settings are not one JSON object: mend the file or delete it")
+		return out, cluster.Errorf(cluster.Invalid, "the settings file is not a valid JSON object; fix or delete it")
 	}
 	have := map[string][]byte{}
 	im.Machine.Files(func(t *files.Table) {

@@ -81,8 +81,8 @@ func (r *reporter) place(f found, p Place) {
 	}
 	if p.Path != f.Path {
 		r.renamed++
-		row.Why = fmt.Sprintf("%s has another file of that name here", f.User)
-		other = fmt.Sprintf(" from %s: %s, which stays", plain(f.source), row.Why)
+		row.Why = fmt.Sprintf("%s already has a different file with that name", f.User)
+		other = fmt.Sprintf(" from %s: %s, which was kept", plain(f.source), row.Why)
 	}
 	r.say(row, "%s %s%s", verb, plain(name), other)
 }
@@ -91,7 +91,7 @@ func (r *reporter) place(f found, p Place) {
 func (r *reporter) settings(f found, k Kept) {
 	name := path.Join(string(f.User), f.Area)
 	for _, key := range k.Kept {
-		r.say(Row{State: "ignored", Name: name, Source: f.source, Why: key + " is set otherwise here, which stays"}, "ignored %s: %s has set %s otherwise here, which stays", plain(f.source), f.User, plain(key))
+		r.say(Row{State: "ignored", Name: name, Source: f.source, Why: key + " already has a different value, which was kept"}, "ignored %s: %s already has a different value for %s, which was kept", plain(f.source), f.User, plain(key))
 	}
 	row := Row{State: "took", Name: name, Source: f.source, Files: 1, Bytes: f.Size}
 	if k.Taken == 0 {
@@ -112,14 +112,14 @@ func (r *reporter) settings(f found, k Kept) {
 func (r *reporter) accounts(all []Account) {
 	for _, a := range all {
 		text := map[AccountState]string{
-			Made: "made, with the old password", Already: "there already, with the old password",
-			Stays:   "kept: it has another password here; the old one is not taken (" + cure.NewPassword.Say(a.Name) + ")",
+			Made: "created with the old password", Already: "already exists with the old password",
+			Stays:   "kept: it already has a different password, so the old one was not imported (" + cure.NewPassword.Say(a.Name) + ")",
 			Left:    "ignored",
 			Refused: "missed",
 		}[a.State]
 		switch {
 		case a.State == Made && r.dry:
-			text = "would be made, with the old password"
+			text = "would be created with the old password"
 		case a.State == Refused:
 			r.missed++
 		}

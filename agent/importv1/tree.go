@@ -56,11 +56,11 @@ type folder struct {
 // open looks whether a folder can be read.
 func (w *tree) open(a folder) (err error) {
 	if a.root, err = os.OpenRoot(a.dir); err != nil {
-		return fmt.Errorf("%s cannot be read: %w", a.dir, errors.Unwrap(err))
+		return fmt.Errorf("cannot read %s: %w", a.dir, errors.Unwrap(err))
 	}
 	w.roots = append(w.roots, a.root)
 	if a.entries, err = fs.ReadDir(a.root.FS(), "."); err != nil {
-		return fmt.Errorf("%s cannot be read: %w", a.dir, err)
+		return fmt.Errorf("cannot read %s: %w", a.dir, err)
 	}
 	w.folders = append(w.folders, a)
 	return nil
@@ -78,22 +78,22 @@ func (w *tree) walk(a folder) {
 		case hidden(name):
 			w.leave(root, name, source, "hidden")
 		case err != nil && mine:
-			w.report.miss(source, "a link that leads out of the folder, or nowhere: name the folder that it leads to")
+			w.report.miss(source, "the link is broken or points outside the folder; specify its target folder instead")
 		case err != nil:
 			w.report.ignore(source, 1, linkOr(e, err))
 		case !info.IsDir():
 			strays++
-			w.report.ignore(source, 1, "it lies in no person's folder, so nobody knows whose it is: move it into "+filepath.Base(dir)+"/USER/ and import again")
+			w.report.ignore(source, 1, "not in a user's folder, so its owner is unknown; move it into "+filepath.Base(dir)+"/USER/ and import again")
 		case mine:
 			persons++
 			w.person(root, name, source, a)
 		default:
-			w.leave(root, name, source, "nobody has that name; "+cure.AddIfSomebodys.Say(name))
+			w.leave(root, name, source, "no user has that name; "+cure.AddIfSomebodys.Say(name))
 		}
 	}
 	// The old system's uploads lay without folders: that is no sign of a wrong one.
 	if persons == 0 && (strays == 0 || !a.loose) {
-		w.report.miss(dir, "it has no folder of a person, such as user001: name the folder that has them, and see that it is mounted")
+		w.report.miss(dir, "no user folders (such as user001) were found; check the path and make sure it is mounted")
 	}
 }
 
@@ -105,9 +105,9 @@ func hidden(name string) bool { return strings.HasPrefix(name, ".") }
 // linkOr is why something cannot be looked at.
 func linkOr(e fs.DirEntry, err error) string {
 	if e.Type()&fs.ModeSymlink != 0 {
-		return "a link that leads out of the folder, or nowhere"
+		return "the link is broken or points outside the folder"
 	}
-	return "it cannot be read: " + why(err)
+	return "cannot be read: " + why(err)
 }
 
 func why(err error) string {
@@ -121,7 +121,7 @@ func why(err error) string {
 func (w *tree) person(top *os.Root, name, source string, a folder) {
 	root, err := top.OpenRoot(name)
 	if err != nil {
-		w.report.miss(source, "it cannot be read: "+why(err))
+		w.report.miss(source, "cannot be read: "+why(err))
 		return
 	}
 	w.roots = append(w.roots, root)
@@ -130,7 +130,7 @@ func (w *tree) person(top *os.Root, name, source string, a folder) {
 		at := path.Join(source, rel)
 		switch {
 		case err != nil: // of a folder that cannot be read
-			w.report.miss(at, "it cannot be read: "+why(err))
+			w.report.miss(at, "cannot be read: "+why(err))
 			return nil
 		case rel == ".":
 			return nil
@@ -155,7 +155,7 @@ func (w *tree) person(top *os.Root, name, source string, a folder) {
 		return nil
 	})
 	if err != nil {
-		w.report.miss(source, "it cannot be read: "+why(err))
+		w.report.miss(source, "cannot be read: "+why(err))
 	}
 }
 
@@ -165,9 +165,9 @@ func (w *tree) link(rel, source string, a folder) {
 	case reason != "":
 		w.report.ignore(source, 1, reason)
 	case a.whole:
-		w.report.ignore(source, 1, "a link to a folder: what it leads to is taken where it stands")
+		w.report.ignore(source, 1, "link to a folder; its target is imported from its own location")
 	default:
-		w.report.miss(source, "a link to a folder, which is not followed: put the folder itself there")
+		w.report.miss(source, "links to folders are not followed; replace the link with the folder itself")
 	}
 }
 
@@ -178,11 +178,11 @@ func (w *tree) file(root *os.Root, user cluster.User, e fs.DirEntry, f found) {
 	case err != nil && e.Type()&fs.ModeSymlink != 0:
 		w.report.ignore(f.source, 1, linkOr(e, err))
 	case err != nil:
-		w.report.miss(f.source, "it cannot be read: "+why(err))
+		w.report.miss(f.source, "cannot be read: "+why(err))
 	case !info.Mode().IsRegular():
-		w.report.ignore(f.source, 1, "it is no file")
+		w.report.ignore(f.source, 1, "not a regular file")
 	case !utf8.ValidString(f.rel):
-		w.report.miss(f.source, "its name is not UTF-8: rename it")
+		w.report.miss(f.source, "the name is not valid UTF-8; rename the file")
 	case !w.people[user]:
 		w.report.miss(f.source, fmt.Sprintf("there is no user %s: %s", user, cure.AddUserAndAgain.Say(user)))
 	default:
@@ -206,7 +206,7 @@ func (w *tree) leave(root *os.Root, rel, source, reason string) {
 		return nil // what cannot be read is not taken either way
 	})
 	if err != nil {
-		reason += " (not all of it can be read)"
+		reason += " (partly unreadable)"
 	}
 	w.report.ignore(source+"/", n, reason)
 }
@@ -240,31 +240,31 @@ func userdata(rel string, folder bool) (area, at, why string) {
 	name := path.Base(at)
 	switch {
 	case name == ".index.json":
-		return "", "", "the old system's own list of workflows, which nothing reads"
+		return "", "", "the old system's workflow index, which is no longer used"
 	case hidden(name):
 		return "", "", "hidden"
 	case at == "custom_nodes":
-		return "", "", "custom nodes are not taken: they run on GPU machines here, install the packs there (deploy/guide/gpu.md)"
+		return "", "", "custom nodes are not imported; install the node packs on the GPU machines (see deploy/guide/gpu.md)"
 	case top == "workflows" || top == "subgraphs":
 		switch {
 		case folder:
 			return "", "", ""
 		case path.Ext(name) != ".json":
-			return "", "", "it is no workflow (.json)"
+			return "", "", "not a workflow (.json) file"
 		}
 		return Document, at, ""
 	case folder:
-		return "", "", "nothing here reads it"
+		return "", "", "not used by ComfyuME"
 	case at == "comfy.settings.json":
 		return Settings, at, ""
 	case at == "user.css":
 		return Document, at, ""
 	case at == "comfy.templates.json":
-		return "", "", "the old system's own list of templates, which nothing reads"
+		return "", "", "the old system's template list, which is no longer used"
 	case strings.HasPrefix(name, "comfyui.db"):
-		return "", "", "ComfyUI's own database, which holds nothing of the person's"
+		return "", "", "ComfyUI's internal database, which contains no user files"
 	}
-	return "", "", "nothing here reads it"
+	return "", "", "not used by ComfyuME"
 }
 
 // media is the place of what lies in outputs/userNNN or inputs/userNNN.
@@ -275,9 +275,9 @@ func media(area string) placer {
 		case hidden(name):
 			return "", "", "hidden"
 		case folder && name == "thumbnails":
-			return "", "", "small copies, which are made anew"
+			return "", "", "thumbnails, which will be regenerated"
 		case slices.Contains([]string{"Thumbs.db", "desktop.ini"}, name):
-			return "", "", "an operating system's own file"
+			return "", "", "operating system file"
 		case folder:
 			return "", "", ""
 		}

@@ -59,5 +59,5 @@ func (b *Binaries) Open(sum string) (io.ReadCloser, error) {
 			return os.Open(paths()[machine])
 		}
 	}
-	return nil, cluster.Errorf(cluster.NotFound, "There is no such file.")
+	return nil, cluster.Errorf(cluster.NotFound, "File not found.")
 }

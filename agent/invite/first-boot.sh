@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes this Ubuntu or Debian machine a GPU machine of {{.Door}}. Run it as root; again does no harm.
+# Sets up this Ubuntu or Debian machine as a GPU machine for {{.Door}}. Run as root. Safe to run again.
 set -eu
 umask 022
 export DEBIAN_FRONTEND=noninteractive
@@ -9,15 +9,15 @@ case $(uname -m) in
 {{- range $machine, $sum := .Digests}}
 {{$machine}}) sum={{$sum}} ;;
 {{- end}}
-*) echo "The gateway has no agent for $(uname -m)." >&2; exit 1 ;;
+*) echo "The gateway has no agent binary for $(uname -m)." >&2; exit 1 ;;
 esac
 
 settings() { cat "$agent" /etc/comfyume/* /etc/systemd/system/comfyume.service 2>/dev/null | sha256sum; }
 before=$(settings)
 mkdir -p /etc/comfyume "$state"{{with .Share}} {{word .}}{{end}}
 chmod 700 /etc/comfyume "$state"
-# The key opens once. For gated models, put HF_TOKEN=... on a line after it: one that can only read,
-# since at most providers every program on the machine can read this script.
+# The key is single-use. For gated models, add HF_TOKEN=... on the line below it. Use a read-only token,
+# because at most providers every program on the machine can read this script.
 cat >"$secrets.new" <<'END'
 COMFYUME_TS_AUTHKEY={{.Key}}
 END
@@ -29,7 +29,7 @@ rm "$secrets.new"
 
 packages() {
   [ "$(dpkg-query -W -f '${db:Status-Abbrev}\n' "$@" 2>/dev/null | grep -c '^ii $')" = $# ] && return
-  dpkg --configure -a || true # after a kill
+  dpkg --configure -a || true # recover from an interrupted install
   apt-get -q update && apt-get -qy -o DPkg::Lock::Timeout=300 --fix-broken install &&
     apt-get -qy -o DPkg::Lock::Timeout=300 --no-install-recommends install "$@"
 }
@@ -40,14 +40,14 @@ fetch() {
     chmod 755 "$agent.new" && mv "$agent.new" "$agent"
 }
 until right "$agent" || fetch; do
-  echo "The agent could not be fetched. If the gateway was updated, make a new invitation. Trying again." >&2
+  echo "Could not download the agent. If the gateway was updated, generate a new setup script. Retrying in 15 seconds." >&2
   sleep 15
 done
 
-# What the agent may not do runs beside it, at every boot. The dashboard shows how far it is.
+# Privileged steps run alongside the agent at every boot. The dashboard shows their progress.
 steps() {
-  { nvidia-smi && nvidia-modprobe -u -c0; } >/dev/null 2>&1 || true # the agent may not load the driver
-  # gcc is for PyTorch's kernels, ffmpeg for previews of films.
+  { nvidia-smi && nvidia-modprobe -u -c0; } >/dev/null 2>&1 || true # the agent is not allowed to load the driver
+  # gcc is for PyTorch's kernels, ffmpeg for video previews.
   packages git ca-certificates python3 python3-dev gcc libc6-dev libgomp1 libgl1 ffmpeg{{if .NFS}} nfs-common{{end}} || return
 {{- if .NFS}}
   echo "== share"
@@ -71,11 +71,11 @@ if [ -d /run/systemd/system ]; then
   systemctl enable comfyume-prepare comfyume
   systemctl reset-failed comfyume 2>/dev/null || true
   sync
-  verb=restart # a corrected invitation must take hold
+  verb=restart # apply any changed settings
   [ "$before" != "$(settings)" ] || verb=start
   exec systemctl "$verb" --no-block comfyume-prepare comfyume
 fi
-# A container: this script becomes the agent, unless one answers.
+# In a container, run the agent in the foreground unless one is already running.
 answer=0
 "$agent" status --state-dir="$state" >/dev/null 2>&1 || answer=$?
 [ "$answer" = 4 ] || exit 0

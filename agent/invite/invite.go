@@ -99,11 +99,11 @@ func (d *Desk) check(lifetime string) (time.Duration, error) {
 	case err != nil || ttl <= 0:
 		return 0, cluster.Errorf(cluster.Invalid, "--ttl takes a duration such as 24h")
 	case d.Config.Dev:
-		return 0, cluster.Errorf(cluster.Conflict, "this workshop was started with --dev and has no other nodes: start it with --network=loopback or on a tailnet")
+		return 0, cluster.Errorf(cluster.Conflict, "machines cannot join a workshop started with --dev; restart it on a tailnet or with --network=loopback")
 	case d.Node.Core == nil:
-		return 0, cluster.Errorf(cluster.Forbidden, "A GPU-only machine cannot invite others. Use a machine that holds the workshop data: %s", cure.SeeNodes.Say())
+		return 0, cluster.Errorf(cluster.Forbidden, "You can't add machines from a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	case d.Node.Core.Machine.Operations().Ledger.Spent():
-		return 0, cluster.Errorf(cluster.Quota, "The budget is spent, so no machine is invited. %s", cure.RaiseBudget.Say())
+		return 0, cluster.Errorf(cluster.Quota, "You can't add a machine because the budget has been spent. %s", cure.RaiseBudget.Say())
 	}
 	return ttl, nil
 }
@@ -135,13 +135,13 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	}
 	out.Container = fmt.Sprintf(`bash -c 'umask 077; echo %s | base64 -d >/root/first-boot && exec bash /root/first-boot'`, base64.StdEncoding.EncodeToString([]byte(out.Script)))
 	if s.Digests["x86_64"] == "" {
-		out.Notes = append(out.Notes, "Most GPU machines are x86, and the gateway has no agent for those. "+cure.OtherBinary.Say())
+		out.Notes = append(out.Notes, "The gateway has no agent binary for x86, which most GPU machines use. "+cure.OtherBinary.Say())
 	}
 	if w.NoModels {
 		return out, nil
 	}
 	if _, err := d.Models(ctx, status.ModelAction{Verb: "prefetch"}); err != nil {
-		out.Notes = append(out.Notes, "Not all models of the templates are asked for: "+life.Sentence(err))
+		out.Notes = append(out.Notes, "Some template models could not be queued for download: "+life.Sentence(err))
 	}
 	return out, nil
 }
@@ -152,7 +152,7 @@ func (d *Desk) mint(ctx context.Context, ttl time.Duration) (out Invitation, err
 	case cfg.Network == config.NetLoopback:
 		return Invitation{Command: run + " --network=loopback --loopback-dir=" + cfg.LoopbackDir + " --state-dir=DIR", Expires: time.Now().Add(ttl)}, nil
 	case cfg.ClientSecret == "":
-		return out, cluster.Errorf(cluster.Invalid, "keys are minted with the tailnet's OAuth client: set COMFYUME_TS_CLIENT_SECRET (scope auth_keys, tag %s) on this node; or make a key by hand in the tailnet's admin console (ephemeral, pre-approved, tag %s)", cluster.TagGPU, cluster.TagGPU)
+		return out, cluster.Errorf(cluster.Invalid, "creating a key requires the tailnet's OAuth client; set COMFYUME_TS_CLIENT_SECRET (scope auth_keys, tag %s) on this server, or create a key manually in the Tailscale admin console (ephemeral, pre-approved, tag %s)", cluster.TagGPU, cluster.TagGPU)
 	case cfg.ControlURL != "":
 		run += " --control-url=" + cfg.ControlURL
 	}
@@ -182,7 +182,7 @@ var (
 // where nobody would read the refusal.
 func (s *script) set(layers ...map[string]string) error {
 	if !nfsForm.MatchString(s.NFS) {
-		return cluster.Errorf(cluster.Invalid, "Name the volume as HOST:/PATH, such as nfs.fin-01.datacrunch.io:/models-1a2b3c4d.")
+		return cluster.Errorf(cluster.Invalid, "Enter the shared volume as HOST:/PATH, such as nfs.fin-01.datacrunch.io:/models-1a2b3c4d.")
 	}
 	flags := map[string]string{"roles": "gpu"}
 	if s.NFS != "" {
@@ -192,7 +192,7 @@ func (s *script) set(layers ...map[string]string) error {
 		for name, value := range layer {
 			known := slices.ContainsFunc(config.Settings(), func(s config.Setting) bool { return s.Name == name && !s.Secret })
 			if !known || slices.Contains([]string{"roles", "dev", "state-dir", "env-file"}, name) || !oneLine.MatchString(value) || config.WithoutPasswords(value) != value {
-				return cluster.Errorf(cluster.Invalid, "An invitation cannot set %.40q so. It takes the flags of a GPU machine, in plain ASCII and without passwords.", name)
+				return cluster.Errorf(cluster.Invalid, "The setup script can't set %.40q to that value. It accepts only GPU machine flags, in plain ASCII and without passwords.", name)
 			}
 			if value != "" {
 				flags[name] = value
@@ -200,7 +200,7 @@ func (s *script) set(layers ...map[string]string) error {
 		}
 	}
 	if s.Share = flags["share"]; s.Share != "" && !path.IsAbs(s.Share) {
-		return cluster.Errorf(cluster.Invalid, "The share is a folder of the new machine, such as /workspace.")
+		return cluster.Errorf(cluster.Invalid, "Enter the shared volume's full path on the new machine, such as /workspace.")
 	}
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
 		s.Flags = append(s.Flags, "--"+name+"="+flags[name])

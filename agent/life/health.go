@@ -89,7 +89,7 @@ func Advise(err error, cure string) error { return &advised{err, cure} }
 func NewHealth(version string, now func() time.Time, checks ...Check) *Health {
 	h := &Health{version: version, checks: checks, now: now, last: make([]tried, len(checks)), since: now()}
 	for i := range h.last {
-		h.last[i] = tried{failed: true, detail: "not tried yet", ended: now(), cure: checks[i].Cure}
+		h.last[i] = tried{failed: true, detail: "not checked yet", ended: now(), cure: checks[i].Cure}
 	}
 	return h
 }
@@ -201,7 +201,7 @@ func (h *Health) Stuck() error {
 	for i, c := range h.checks {
 		since := h.now().Sub(h.last[i].ended)
 		if c.Required && since > c.Every+c.Fresh+slack {
-			return fmt.Errorf("the check %s has not come back for %s", c.Name, since.Round(time.Second))
+			return fmt.Errorf("the %s check has been stuck for %s", c.Name, since.Round(time.Second))
 		}
 	}
 	return nil
@@ -265,9 +265,9 @@ func (h *Health) Problems() []status.Problem {
 }
 
 // ErrOpening is the answer of a node that has not all its parts yet.
-var ErrOpening = cluster.Errorf(cluster.Unavailable, "this node is still opening; try again in a moment")
+var ErrOpening = cluster.Errorf(cluster.Unavailable, "this machine is still starting; try again in a moment")
 
 // Opening is what health says before there are checks.
 func Opening(since time.Time) Report {
-	return Report{Since: since.UTC().Truncate(time.Second), Degraded: []string{}, Checks: []Checked{{Name: "opening", Age: -1, Detail: "this node is still opening"}}}
+	return Report{Since: since.UTC().Truncate(time.Second), Degraded: []string{}, Checks: []Checked{{Name: "opening", Age: -1, Detail: "this machine is still starting"}}}
 }

@@ -94,7 +94,7 @@ func (s *Service) beat(ctx context.Context, within time.Duration, ready bool) {
 	defer cancel()
 	if err := s.Alive(asking); err != nil {
 		if ctx.Err() == nil {
-			s.Log.Error("this node does not respond; if that goes on, the service manager restarts it", "err", err)
+			s.Log.Error("the agent is not responding; the service manager will restart it if this continues", "err", err)
 		}
 		return
 	}
@@ -120,6 +120,6 @@ func (s *Service) say(text string) {
 		return
 	}
 	if err := s.Tell(text); err != nil {
-		s.Log.Warn("the service manager could not be told", "err", err)
+		s.Log.Warn("could not notify the service manager", "err", err)
 	}
 }

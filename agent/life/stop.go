@@ -51,7 +51,7 @@ func (s *Stack) Run(name string, part func(context.Context) error) {
 		err := part(ctx)
 		if ctx.Err() == nil {
 			if err == nil {
-				err = errors.New("it ended by itself")
+				err = errors.New("stopped unexpectedly")
 			}
 			select {
 			case s.Failed <- fmt.Errorf("%s: %w", name, err):
@@ -69,7 +69,7 @@ func (s *Stack) Run(name string, part func(context.Context) error) {
 			}
 			return err
 		case <-wait.Done():
-			return errors.New("did not end in time")
+			return errors.New("did not stop in time")
 		}
 	})
 }
@@ -85,11 +85,13 @@ func (s *Stack) Stop(grace time.Duration) error {
 	var all error
 	for i := len(steps) - 1; i >= 0; i-- {
 		begin := time.Now()
-		slow := time.AfterFunc(late, func() { s.log.Warn("stopping takes long", "step", steps[i].name, "waited", late) })
+		slow := time.AfterFunc(late, func() {
+			s.log.Warn("shutdown step is taking longer than expected", "step", steps[i].name, "waited", late)
+		})
 		err := steps[i].stop(ctx)
 		slow.Stop()
 		if err != nil {
-			s.log.Error("stopping went wrong", "step", steps[i].name, "took", time.Since(begin), "err", err)
+			s.log.Error("shutdown step failed", "step", steps[i].name, "took", time.Since(begin), "err", err)
 			all = errors.Join(all, fmt.Errorf("stop %s: %w", steps[i].name, err))
 			continue
 		}

@@ -69,7 +69,7 @@ func (f *Forming) Run(ctx context.Context) error {
 	for f.Raft.Lineage().Cluster == "" {
 		if err := f.look(ctx); err != nil && ctx.Err() == nil {
 			f.Log.Debug("looking for the workshop", "err", err)
-			f.wait(fmt.Sprintf("the network cannot be asked who is there: %v", err))
+			f.wait(fmt.Sprintf("cannot list the machines on the network: %v", err))
 		}
 		select {
 		case <-ctx.Done():
@@ -85,7 +85,7 @@ func (f *Forming) wait(what string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if what != "" && what != f.waits {
-		f.Log.Info("this node has not joined the workshop yet", "waits", what)
+		f.Log.Info("this machine has not joined the workshop yet", "waits", what)
 	}
 	f.waits = what
 }
@@ -179,7 +179,7 @@ func (f *Forming) look(ctx context.Context) error {
 		names = append(names, fmt.Sprintf("%s has %s", gs[0].Name, id))
 	}
 	slices.Sort(names)
-	f.wait("there are two workshops on this network (" + strings.Join(names, ", ") + "): stop the nodes of one of them")
+	f.wait("there are two workshops on this network (" + strings.Join(names, ", ") + "): stop the machines in one of them")
 	return nil
 }
 
@@ -190,7 +190,7 @@ func (f *Forming) first(ctx context.Context, m met) error {
 		for _, p := range m.silent {
 			names = append(names, p.Name)
 		}
-		f.wait(fmt.Sprintf("%s may hold the workshop and does not answer: %s", strings.Join(names, ", "), cure.FormOrForget.Say(names[0])))
+		f.wait(fmt.Sprintf("%s may have the workshop data but is not responding; %s", strings.Join(names, ", "), cure.FormOrForget.Say(names[0])))
 		return nil
 	}
 	lowest := cluster.NodeID("")
@@ -205,12 +205,12 @@ func (f *Forming) first(ctx context.Context, m met) error {
 	}
 	switch lowest {
 	case "":
-		f.wait("no node with the role queue is there: start one (it may not be --voter=never)")
+		f.wait("no server with the queue role is online; start one (without --voter=never)")
 		return nil
 	case f.Self.ID:
 		return f.form(ctx, m)
 	}
-	f.wait(fmt.Sprintf("%s is about to form the workshop", name))
+	f.wait(fmt.Sprintf("%s is about to create the workshop", name))
 	return nil
 }
 
@@ -219,7 +219,7 @@ func (f *Forming) form(ctx context.Context, m met) error {
 	f.mu.Lock()
 	if f.promised != "" && time.Now().Before(f.until) {
 		f.mu.Unlock()
-		f.wait("another node is about to form the workshop")
+		f.wait("another server is about to create the workshop")
 		return nil
 	}
 	f.began = true
@@ -235,7 +235,7 @@ func (f *Forming) form(ctx context.Context, m met) error {
 		err := f.Client.Call(one, g.Node, verbForm, struct{}{}, nil)
 		cancel()
 		if err != nil {
-			f.wait(fmt.Sprintf("%s has not agreed yet that this node forms the workshop", g.Name))
+			f.wait(fmt.Sprintf("waiting for %s to agree that this server will create the workshop", g.Name))
 			return nil
 		}
 	}
@@ -276,9 +276,9 @@ func (f *Forming) Serve(s *peer.Server) {
 		defer f.mu.Unlock()
 		switch {
 		case f.Raft.Lineage().Cluster != "", f.began:
-			return struct{}{}, cluster.Errorf(cluster.Conflict, "node %s has the workshop already, or is forming it", f.Self.Name)
+			return struct{}{}, cluster.Errorf(cluster.Conflict, "server %s already has a workshop or is creating one", f.Self.Name)
 		case f.promised != "" && f.promised != who.Node && time.Now().Before(f.until):
-			return struct{}{}, cluster.Errorf(cluster.Conflict, "node %s has already agreed to another node", f.Self.Name)
+			return struct{}{}, cluster.Errorf(cluster.Conflict, "server %s has already agreed that another server will create the workshop", f.Self.Name)
 		}
 		f.promised, f.until = who.Node, time.Now().Add(promiseFor)
 		return struct{}{}, nil

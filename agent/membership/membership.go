@@ -84,7 +84,7 @@ func (m *Member) Run(ctx context.Context) error {
 		cancel()
 		text := ""
 		if err != nil && ctx.Err() == nil {
-			m.Log.Debug("tending the membership", "err", err)
+			m.Log.Debug("membership update failed", "err", err)
 			text = life.Sentence(err)
 		}
 		m.Mu.Lock()
@@ -99,7 +99,7 @@ func (m *Member) tend(ctx context.Context) error {
 		return err
 	}
 	if err := m.Raft.NoteLevel(m.Machine.Level()); err != nil {
-		m.Log.Warn("the table's level cannot be noted", "err", err)
+		m.Log.Warn("could not record the data format", "err", err)
 	}
 	if halted := m.Machine.Halted(); cluster.CodeOf(halted) == cluster.Stale && halted != nil {
 		return m.Refetch(ctx)
@@ -139,7 +139,7 @@ func (m *Member) follow(ctx context.Context) error {
 			continue
 		}
 		if err := m.Raft.Rejoin(hi.Lineage); err != nil {
-			return fmt.Errorf("join the later generation: %w", err)
+			return fmt.Errorf("join the newer generation: %w", err)
 		}
 		return nil
 	}
@@ -193,7 +193,7 @@ func same(row, node state.Node) bool {
 // askToJoin asks whoever leads, going from hint to hint: a node without the log
 // does not know who that is.
 func (m *Member) askToJoin(ctx context.Context, node state.Node) error {
-	err := error(cluster.Errorf(cluster.NoLeader, "no node that holds the workshop data answers"))
+	err := error(cluster.Errorf(cluster.NoLeader, "no server with the workshop data is responding"))
 	queue := m.Cores()
 	asked := map[cluster.NodeID]bool{}
 	for len(queue) > 0 {
@@ -225,9 +225,9 @@ func (m *Member) Serve(s *peer.Server) {
 	peer.Handle(s, verbJoin, peer.CoreOnly, func(ctx context.Context, who peer.Who, in state.Node) (struct{}, error) {
 		switch {
 		case in.ID != who.Node || in.Name != who.Name || !in.Core():
-			return struct{}{}, cluster.Errorf(cluster.Forbidden, "a node joins for itself only")
+			return struct{}{}, cluster.Errorf(cluster.Forbidden, "a machine cannot join on behalf of another")
 		case !m.Raft.Leads():
-			return struct{}{}, cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+			return struct{}{}, cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
 		}
 		if _, err := m.Propose.Propose(ctx, &state.PutNode{Node: in}); err != nil {
 			return struct{}{}, err
@@ -257,7 +257,7 @@ func (m *Member) lead(ctx context.Context) error {
 	sit := consensus.Situation{Self: m.Node().ID, Last: s.Last, Servers: s.Servers, Nodes: m.candidates(), Now: time.Now(), Since: m.since}
 	m.Mu.Unlock()
 	if step := consensus.Plan(sit); step.Verb != consensus.Nothing {
-		m.Log.Info("changing the log's members", "verb", step.Verb, "node", m.name(step.Server.Node), "why", step.Why)
+		m.Log.Info("changing replication membership", "verb", step.Verb, "node", m.name(step.Server.Node), "why", step.Why)
 		return m.do(ctx, step)
 	}
 	return m.agree(ctx, s)
@@ -310,7 +310,7 @@ func (m *Member) agree(ctx context.Context, s consensus.Status) error {
 		lowest = min(lowest, n.Level)
 	}
 	if lowest > m.Machine.Level() {
-		m.Log.Info("every node can follow: raising the level", "from", m.Machine.Level(), "to", lowest)
+		m.Log.Info("all servers support a newer data format; upgrading", "from", m.Machine.Level(), "to", lowest)
 		if _, err := m.Propose.Propose(ctx, &state.SetLevel{Level: lowest}); err != nil {
 			return err
 		}
@@ -340,7 +340,7 @@ const verbImage peer.Verb = "image"
 func ServeImage(s *peer.Server, raft *consensus.Log) {
 	peer.HandleStream(s, verbImage, peer.CoreOnly, func(w http.ResponseWriter, _ *http.Request, _ peer.Who) error {
 		if !raft.Leads() {
-			return cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+			return cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
 		}
 		im, body, err := raft.Snapshot()
 		if err != nil {
@@ -365,7 +365,7 @@ func (m *Member) FetchImage(ctx context.Context) error {
 		}
 	}
 	if leader == "" {
-		return cluster.Errorf(cluster.NoLeader, "this node's workshop data is wrong and there is no leader to fetch it from")
+		return cluster.Errorf(cluster.NoLeader, "this server's workshop data is inconsistent, and there is no leader to download a fresh copy from")
 	}
 	body, err := m.Client.Stream(ctx, leader, verbImage)
 	if err != nil {

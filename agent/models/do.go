@@ -68,19 +68,19 @@ func (m *Models) view() status.Models {
 func breaks(m status.Model) string {
 	var out []string
 	if len(m.Templates) > 0 {
-		out = append(out, fmt.Sprintf("It is needed by %s.", english.WordSeries(m.Templates, "and")))
+		out = append(out, fmt.Sprintf("It is required by %s.", english.WordSeries(m.Templates, "and")))
 	}
 	if len(m.Optional) > 0 {
 		out = append(out, fmt.Sprintf("It is optional in %s.", english.WordSeries(m.Optional, "and")))
 	}
 	if m.Jobs > 0 {
-		out = append(out, fmt.Sprintf("%s used it in the last week.", english.Plural(m.Jobs, "job", "")))
+		out = append(out, fmt.Sprintf("%s used it in the past week.", english.Plural(m.Jobs, "job", "")))
 	}
 	if m.Owner != "" {
 		out = append(out, fmt.Sprintf("It belongs to %s.", m.Owner))
 	}
 	if m.Link == "" {
-		out = append(out, "No link is known to fetch it again.")
+		out = append(out, "There is no link to download it again.")
 	}
 	return strings.Join(out, " ")
 }
@@ -98,7 +98,7 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 	}
 	switch {
 	case len(a.Names) > 1 && a.Link+a.SHA256 != "":
-		return nil, cluster.Errorf(cluster.Invalid, "A link or a SHA-256 is of one model. Name only that one.")
+		return nil, cluster.Errorf(cluster.Invalid, "A link or checksum applies to a single model. Specify only one.")
 	case len(a.Names) > 0:
 	case a.Verb == "show":
 		return all, nil
@@ -108,7 +108,7 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 		out = where(func(m status.Model) bool { return len(usedBy(m)) > 0 })
 		slices.SortStableFunc(out, func(a, b status.Model) int { return cmp.Compare(usedBy(a)[0], usedBy(b)[0]) })
 	default:
-		return nil, cluster.Errorf(cluster.Invalid, "Name a model. %s", cure.SeeModels.Say())
+		return nil, cluster.Errorf(cluster.Invalid, "Specify a model. %s", cure.SeeModels.Say())
 	}
 	for _, name := range a.Names {
 		found := where(func(m status.Model) bool {
@@ -119,18 +119,18 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 		})
 		switch {
 		case len(found) == 0 && a.Verb == "prefetch":
-			return nil, cluster.Errorf(cluster.NotFound, "There is no template %.80q that loads a model. %s", name, cure.SeeModels.Say())
+			return nil, cluster.Errorf(cluster.NotFound, "No template named %.80q uses a model. %s", name, cure.SeeModels.Say())
 		case len(found) == 0 && a.Verb == "fetch" && a.Link != "":
 			folder, file, _ := strings.Cut(name, "/")
 			found = []status.Model{{Model: catalogue.Model{ID: catalogue.ID{Folder: workflow.ModelKind(folder), Name: file}}}}
 			known := slices.Contains(workflow.ModelKinds(), found[0].Folder) || len(where(func(m status.Model) bool { return m.Folder == folder })) > 0
 			if !known {
-				return nil, cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder %.60q. Name the model as FOLDER/FILE, such as loras/grain.safetensors.", folder)
+				return nil, cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder %.60q. Specify the model as FOLDER/FILE, such as loras/grain.safetensors.", folder)
 			}
 		case len(found) == 0:
-			return nil, cluster.Errorf(cluster.NotFound, "There is no model %.80q; a new one needs --link. %s", name, cure.SeeModels.Say())
+			return nil, cluster.Errorf(cluster.NotFound, "There is no model %.80q. To add a new model, use --link. %s", name, cure.SeeModels.Say())
 		case len(found) > 1 && a.Verb != "prefetch":
-			return nil, cluster.Errorf(cluster.Invalid, "Several models are called that. Say which, such as %s or %s.", found[0].Key, found[1].Key)
+			return nil, cluster.Errorf(cluster.Invalid, "Several models have that name. Specify which one, such as %s or %s.", found[0].Key, found[1].Key)
 		}
 		for _, m := range found {
 			if !slices.ContainsFunc(out, func(o status.Model) bool { return o.ID == m.ID }) {
@@ -147,7 +147,7 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 // placeable refuses a name under which machines would not find the file again.
 func placeable(id catalogue.ID) error {
 	if private.Named(id.Name) {
-		return cluster.Errorf(cluster.Invalid, "%.60q cannot be the name of a model. Use a plain file name.", id.Name)
+		return cluster.Errorf(cluster.Invalid, "%.60q is not a valid model name. Use a plain file name.", id.Name)
 	}
 	return id.Check()
 }
@@ -185,7 +185,7 @@ func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Mo
 		return m.share(ctx, one)
 	case "rm":
 		if one.Breaks != "" && !a.Force {
-			return cluster.Errorf(cluster.Conflict, "%s was not removed. %s To remove it all the same, add --force.", one.Name, one.Breaks)
+			return cluster.Errorf(cluster.Conflict, "%s was not removed. %s To remove it anyway, add --force.", one.Name, one.Breaks)
 		}
 		if one.Owner != "" {
 			return m.commit(ctx, &catalogue.Put{Model: one.Model, Drop: true, Deed: catalogue.Removed})
@@ -200,11 +200,11 @@ func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Mo
 			}
 		})
 	}
-	return cluster.Errorf(cluster.Invalid, "there is no action %.40q for models", a.Verb)
+	return cluster.Errorf(cluster.Invalid, "unknown model action %.40q", a.Verb)
 }
 
 func errPickle(id catalogue.ID) error {
-	return cluster.Errorf(cluster.Invalid, "A file like %s can run code, so it is copied only with a SHA-256 that you vouch for. Give it with --sha256, or accept the copy that a machine has first.", id.Name)
+	return cluster.Errorf(cluster.Invalid, "Files like %s can run code, so they are only copied with a checksum you trust. Provide one with --sha256, or first accept a copy that is already on a machine.", id.Name)
 }
 
 // agreed is what all machines that have read their copy have.
@@ -214,12 +214,12 @@ func agreed(m status.Model) (one status.ModelCopy, err error) {
 			continue
 		}
 		if one.SHA256 != "" && one.SHA256 != c.SHA256 {
-			return one, cluster.Errorf(cluster.Conflict, "%s and %s have different files. Fetch the model with the --sha256 of the right one.", one.Name, c.Name)
+			return one, cluster.Errorf(cluster.Conflict, "%s and %s have different versions of this file. Download the model again, passing the correct file's checksum with --sha256.", one.Name, c.Name)
 		}
 		one = c
 	}
 	if one.SHA256 == "" {
-		err = cluster.Errorf(cluster.Conflict, "No machine has read a sound copy of %s yet.", m.Name)
+		err = cluster.Errorf(cluster.Conflict, "No machine has a valid copy of %s yet.", m.Name)
 	}
 	return one, err
 }
@@ -229,11 +229,11 @@ func (m *Models) share(ctx context.Context, one status.Model) error {
 	all.Owner, all.Version, all.Wanted = "", 0, time.Now().UnixMicro()
 	switch {
 	case one.Owner == "":
-		return cluster.Errorf(cluster.Conflict, "Everybody has %s already.", one.Name)
+		return cluster.Errorf(cluster.Conflict, "%s is already shared with everyone.", one.Name)
 	case !one.Kept:
-		return cluster.Errorf(cluster.Conflict, "%s has not arrived at the gateway yet. Share it when it has.", one.Name)
+		return cluster.Errorf(cluster.Conflict, "%s hasn't been copied to the gateway yet. Try sharing it again once it has.", one.Name)
 	case slices.ContainsFunc(m.view().Models, func(o status.Model) bool { return o.ID == all.ID }):
-		return cluster.Errorf(cluster.Conflict, "The workshop has another %s. Remove that one first.", all.String())
+		return cluster.Errorf(cluster.Conflict, "The workshop already has a different %s. Remove that one first.", all.String())
 	}
 	if err := m.commit(ctx, &catalogue.Put{Model: all, Deed: catalogue.Shared}); err != nil {
 		return err

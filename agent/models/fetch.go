@@ -74,11 +74,11 @@ func (m *Models) relink(ctx context.Context, row *catalogue.Model, link string, 
 	other := facts.SHA256 != "" && facts.SHA256 != row.SHA256 || facts.Size > 0 && row.Size > 0 && facts.Size != row.Size
 	switch t := catalogue.TroubleOf(err); {
 	case t != "" && t != catalogue.Gated && !t.Passes(): // else GPU machines may do better
-		return cluster.Errorf(cluster.Invalid, "%s cannot be fetched from this link: %s.", row.Name, t.Error())
+		return cluster.Errorf(cluster.Invalid, "Can't download %s from this link: %s.", row.Name, t.Error())
 	case named && other:
-		return cluster.Errorf(cluster.Invalid, "The file at this link has another SHA-256 than the one you gave.")
+		return cluster.Errorf(cluster.Invalid, "The file at this link doesn't match the SHA-256 checksum you entered.")
 	case !named && there && facts.SHA256 == "" && row.Link != was:
-		return cluster.Errorf(cluster.Conflict, "The workshop has a file called %s, and this link does not say whether it has the same. Give its SHA-256 too, or remove the old file first.", row.Name)
+		return cluster.Errorf(cluster.Conflict, "The workshop already has a file named %s, and this link has no checksum to compare it with. Enter the SHA-256 checksum too, or remove the existing file first.", row.Name)
 	case other:
 		row.Facts = catalogue.Facts{}
 	}

@@ -78,14 +78,14 @@ func (m *Models) keepAll(ctx context.Context, tried map[cluster.Ref]time.Time) {
 				break
 			}
 			tried[row.SHA256] = time.Now()
-			m.log.Warn("a model is not backed up yet", "model", row.String(), "err", err)
+			m.log.Warn("could not back up a model; will retry", "model", row.String(), "err", err)
 		}
 	}
 }
 
 func (m *Models) keep(ctx context.Context, from cluster.NodeID, row catalogue.Model) error {
 	if m.node.Blobs.Room(2*row.Size) != nil {
-		return errors.New("it would take more than half of the room that this gateway has for people's work")
+		return errors.New("the model would use more than half of the gateway's available storage")
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute+time.Duration(row.Size)*time.Microsecond) // 1 MB a second
 	defer cancel()

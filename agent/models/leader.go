@@ -41,7 +41,7 @@ func World(n *node.Node) dispatch.World {
 
 func (m *Models) leads() error {
 	if !m.node.Core.Raft.Leads() {
-		return cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+		return cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (m *Models) hear(_ context.Context, who peer.Who, r library.Report) (librar
 	}
 	w := World(m.node)
 	if w.Names[who.Node] == "" {
-		return library.Orders{}, cluster.Errorf(cluster.Forbidden, "this node is not in the workshop")
+		return library.Orders{}, cluster.Errorf(cluster.Forbidden, "this machine is not part of the workshop")
 	}
 	return m.dispatcher.Hear(w, who.Node, r)
 }
@@ -75,7 +75,7 @@ func (m *Models) Run(ctx context.Context) error {
 		}
 		for _, cmd := range m.dispatcher.Tidy(World(m.node)) {
 			if err := m.commit(ctx, cmd); err != nil {
-				m.log.Debug("the catalogue is brought up to date later", "err", err)
+				m.log.Debug("could not update the model catalogue; will retry", "err", err)
 			}
 		}
 	}, func() { m.lookUp(ctx, asked) })

@@ -80,7 +80,7 @@ type deed struct {
 // Do has the leader do what a button or a command asks for, audited under ctx's actor.
 func (m *Models) Do(ctx context.Context, a status.ModelAction) (out status.Models, err error) {
 	if m.node.Core == nil {
-		return out, cluster.Errorf(cluster.Forbidden, "This is a GPU-only node: models are shown by a node that holds the workshop data, %s", cure.SeeNodes.Say())
+		return out, cluster.Errorf(cluster.Forbidden, "Models can't be viewed or managed on a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	}
 	err = m.atLeader(ctx, verbDo, deed{a, cluster.Actor(ctx)}, &out)
 	out.Models = append([]status.Model{}, out.Models...)
@@ -153,7 +153,7 @@ func (m *Models) serveBytes(w http.ResponseWriter, r *http.Request, _ peer.Who) 
 	from, _ := strconv.ParseInt(q.Get("from"), 10, 64)
 	to, _ := strconv.ParseInt(q.Get("to"), 10, 64)
 	if from < 0 || to <= from {
-		return cluster.Errorf(cluster.Invalid, "not a range")
+		return cluster.Errorf(cluster.Invalid, "invalid byte range")
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if err := m.send(r.Context(), w, cluster.Ref(q.Get("sha256")), from, to); cluster.CodeOf(err) == cluster.NotFound {
@@ -175,7 +175,7 @@ func (m *Models) send(ctx context.Context, w io.Writer, sum cluster.Ref, from, t
 	}
 	core := m.node.Core
 	if core == nil || core.Mirror == nil || !slices.Contains(core.Machine.Catalogue().Refs(), sum) {
-		return cluster.Errorf(cluster.NotFound, "this model is not here")
+		return cluster.Errorf(cluster.NotFound, "this model is not stored on this machine")
 	}
 	f, err := core.Mirror.Open(ctx, sum)
 	if err != nil {

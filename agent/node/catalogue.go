@@ -139,7 +139,7 @@ func (s *Node) keepNumbers(ctx context.Context) error {
 		if now := s.Numbers(); !slices.Equal(was, now) {
 			// What cannot be entered now is found again.
 			if err := cluster.Commit(ctx, s.Core.Propose, &models.SetNumbers{Workers: now}); err != nil {
-				s.log.Debug("the GPUs' numbers were not entered", "err", err)
+				s.log.Debug("could not save the GPU numbers", "err", err)
 			}
 		}
 	}

@@ -154,7 +154,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 		return err
 	}
 	gated := s.gate.Listener(ln, peer.ForLink)
-	stack.Run("links of others", func(ctx context.Context) error { return closedAs(ctx, c.receiver.Serve(ctx, gated)) })
+	stack.Run("peer links", func(ctx context.Context) error { return closedAs(ctx, c.receiver.Serve(ctx, gated)) })
 	return nil
 }
 
@@ -172,7 +172,7 @@ func (c *Core) serve(s *Node) {
 	membership.ServeImage(s.Server, c.Raft)
 	peer.Handle(s.Server, VerbTransfer, peer.CoreOnly, func(ctx context.Context, _ peer.Who, to string) (struct{}, error) {
 		if !c.Raft.Leads() {
-			return struct{}{}, cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+			return struct{}{}, cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
 		}
 		return struct{}{}, c.transfer(ctx, to)
 	})
@@ -202,7 +202,7 @@ func (c *Core) transfer(ctx context.Context, to string) error {
 			return c.Raft.Transfer(ctx, n.ID)
 		}
 	}
-	return cluster.Errorf(cluster.NotFound, "there is no node %q: %s", to, cure.SeeNodes.Say())
+	return cluster.Errorf(cluster.NotFound, "there is no machine %q: %s", to, cure.SeeNodes.Say())
 }
 
 // Waits is why this node is not part of the table, for people; "" when it is.
@@ -217,7 +217,7 @@ func (c *Core) Waits() string {
 	c.Membership.Mu.Lock()
 	defer c.Membership.Mu.Unlock()
 	if left, ok := c.Raft.Left(); ok && c.Membership.Trouble != "" {
-		return fmt.Sprintf("this node gave up the workshop data that it held, at %s, for newer data that it cannot find (%s): %s", zone.Stamp(left.Left, time.DateTime), c.Membership.Trouble, cure.TakeBack.Say())
+		return fmt.Sprintf("this server set its workshop data aside at %s to switch to newer data, which it now cannot find (%s); %s", zone.Stamp(left.Left, time.DateTime), c.Membership.Trouble, cure.TakeBack.Say())
 	}
 	return c.Membership.Trouble
 }

@@ -104,7 +104,7 @@ func (s *Node) Workers() (out []status.Worker) {
 	for _, h := range s.Reports.List() {
 		for _, w := range h.Workers {
 			if time.Since(h.At) > reports.Fresh {
-				w.State, w.Since, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), "node "+h.Member.Name+" does not answer"
+				w.State, w.Since, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), "machine "+h.Member.Name+" is not responding"
 			}
 			out = append(out, w)
 		}

@@ -73,7 +73,7 @@ func (g *GPUOnly) run(ctx context.Context) error {
 	}
 }
 
-var errNoCore = cluster.Errorf(cluster.Unavailable, "no node that holds the workshop data is there: this node joins as soon as one is")
+var errNoCore = cluster.Errorf(cluster.Unavailable, "no server is online; this machine will join as soon as one is available")
 
 func (g *GPUOnly) tend(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, membership.TendWithin)
@@ -139,7 +139,7 @@ func (g *GPUOnly) learn(ctx context.Context, cores []cluster.NodeID) error {
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
 	if g.line != best.Lineage {
-		g.s.log.Info("joining the workshop as a worker", "lineage", best.Lineage, "found_at", best.Name)
+		g.s.log.Info("joining the workshop as a GPU machine", "lineage", best.Lineage, "found_at", best.Name)
 	}
 	g.line, g.learned = best.Lineage, time.Now()
 	return nil
@@ -191,7 +191,7 @@ type Shown struct {
 
 func (s Shown) read() (v status.View, err error) {
 	if err := json.Unmarshal(s.JSON, &v); err != nil {
-		return v, fmt.Errorf("read a core node's view: %w", err)
+		return v, fmt.Errorf("read the server's status: %w", err)
 	}
 	return v, nil
 }

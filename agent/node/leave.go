@@ -28,10 +28,10 @@ func (s *Node) Leave(ctx context.Context, actor string) error {
 	}
 	status := s.Core.Raft.Status()
 	if len(status.Servers) == 0 {
-		return cluster.Errorf(cluster.Conflict, "this node has not joined the workshop yet, so there is nothing to leave: stop it instead")
+		return cluster.Errorf(cluster.Conflict, "this machine has not joined the workshop yet; stop it instead of leaving")
 	}
 	if others := slices.DeleteFunc(status.Servers, func(v consensus.Server) bool { return v.Node == s.Self.ID }); len(others) == 0 {
-		return cluster.Errorf(cluster.Conflict, "this node holds the only copy of the workshop data: stop it instead of leaving, or let another node join first")
+		return cluster.Errorf(cluster.Conflict, "this server has the only copy of the workshop data; stop it instead of leaving, or add another server first")
 	}
 	s.Core.Membership.Leave(true)
 	out := s.Core.Propose.As(actor).Parting()
@@ -51,7 +51,7 @@ func (s *Node) Leave(ctx context.Context, actor string) error {
 	for slices.ContainsFunc(s.Core.Raft.Status().Servers, func(v consensus.Server) bool { return v.Node == s.Self.ID }) && s.stillIn() {
 		if time.Now().After(limit) {
 			s.Core.Membership.Leave(false) // it enters itself again
-			return cluster.Errorf(cluster.Conflict, "the others cannot go on without this node yet: no other node may vote or has caught up; %s", cure.SeeLog.Say())
+			return cluster.Errorf(cluster.Conflict, "this server cannot leave yet because no other server is both up to date and allowed to vote; %s", cure.SeeLog.Say())
 		}
 		select {
 		case <-time.After(membership.LookAround / 2):
@@ -84,7 +84,7 @@ func (s *Node) sayGoodbye(ctx context.Context) error {
 		return nil
 	}
 	if err := g.Leave(ctx); err != nil {
-		return fmt.Errorf("tell the others: %w", err)
+		return fmt.Errorf("notify the other machines: %w", err)
 	}
 	return nil
 }

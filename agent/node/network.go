@@ -27,7 +27,7 @@ func Join(ctx context.Context, cfg *config.Config, login func(url string)) (tail
 		return tailnet.Loopback(tailnet.LoopbackConfig{Dir: cfg.StateDir, Name: cfg.Hostname, Tag: cfg.Tag()})
 	case cfg.Network == config.NetLoopback:
 		if err := os.MkdirAll(cfg.LoopbackDir, 0o700); err != nil {
-			return nil, cluster.Errorf(cluster.Invalid, "the folder where loopback agents meet cannot be made: %v; name another with --loopback-dir", err)
+			return nil, cluster.Errorf(cluster.Invalid, "cannot create the loopback discovery folder: %v; choose another with --loopback-dir", err)
 		}
 		return tailnet.Loopback(tailnet.LoopbackConfig{Dir: cfg.StateDir, Name: cfg.Hostname, Tag: cfg.Tag(), Registry: cfg.LoopbackDir})
 	}
@@ -35,7 +35,7 @@ func Join(ctx context.Context, cfg *config.Config, login func(url string)) (tail
 	if name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return nil, fmt.Errorf("ask for the host name: %w", err)
+			return nil, fmt.Errorf("get the hostname: %w", err)
 		}
 		name = "comfyume-" + host
 	}
@@ -80,7 +80,7 @@ func (r *Reach) known(id cluster.NodeID) peer.Who {
 func (r *Reach) Peers(ctx context.Context) ([]tailnet.Peer, error) {
 	all, err := r.Net.Peers(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the machines of the network: %w", err)
+		return nil, fmt.Errorf("list the machines on the network: %w", err)
 	}
 	all = slices.DeleteFunc(all, func(p tailnet.Peer) bool {
 		return !slices.Contains(p.Tags, cluster.TagCore) && !slices.Contains(p.Tags, cluster.TagGPU)

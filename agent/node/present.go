@@ -86,7 +86,7 @@ func (s *Node) sayStops(ctx context.Context) error {
 	for _, id := range s.otherCores() {
 		wg.Go(func() {
 			if err := s.Client.Call(ctx, id, reports.VerbStops, struct{}{}, nil); err != nil {
-				s.log.Debug("a node was not told that this one stops", "node", id, "err", err)
+				s.log.Debug("could not notify a server of this shutdown", "node", id, "err", err)
 			}
 		})
 	}

@@ -78,7 +78,7 @@ func (c *Core) NamedNow(ctx context.Context) (map[cluster.Ref]bool, error) {
 	named := c.named()
 	// A table that is being fetched anew is empty for a moment.
 	if at, _ := c.Machine.Applied(); at < index || c.Machine.Halted() != nil || c.Raft.Lineage() != generation {
-		return nil, cluster.Errorf(cluster.Unavailable, "this node's workshop data is being loaded again")
+		return nil, cluster.Errorf(cluster.Unavailable, "this server is reloading its workshop data")
 	}
 	return named, nil
 }
@@ -92,11 +92,11 @@ func (c *Core) AgainstSweeping(dir string) (string, error) {
 		return "", err
 	}
 	if len(asides) > 0 {
-		return "this node has set workshop data aside whose files can still be brought back: " + cure.Salvage.Say(), nil
+		return "this server has an earlier history whose files can still be restored with " + cure.Salvage.Say(), nil
 	}
 	id, path := string(c.Raft.Lineage().Cluster), filepath.Join(dir, "workshop")
 	if id == "" {
-		return "this node is not part of a workshop yet", nil
+		return "this machine is not part of a workshop yet", nil
 	}
 	raw, err := os.ReadFile(path)
 	switch {
@@ -105,7 +105,7 @@ func (c *Core) AgainstSweeping(dir string) (string, error) {
 	case err != nil:
 		return "", err
 	case strings.TrimSpace(string(raw)) != id:
-		return fmt.Sprintf("the files in %s were stored by another workshop; if they may be deleted, remove %s", dir, path), nil
+		return fmt.Sprintf("the files in %s belong to another workshop; to allow them to be deleted, remove %s", dir, path), nil
 	}
 	return "", nil
 }
@@ -123,16 +123,16 @@ func CheckScrub(status func() upkeep.Scrubbed, now func() time.Time) life.Check 
 		Cure: cure.ReadDisk.Say(),
 		Do: func(context.Context) (string, error) {
 			s := status()
-			detail := fmt.Sprintf("every file was read again %s, %d were damaged so far", humanize.RelTime(time.UnixMilli(s.Finished), now(), "ago", "from now"), s.Damaged)
+			detail := fmt.Sprintf("all files last verified %s, %d found corrupt so far", humanize.RelTime(time.UnixMilli(s.Finished), now(), "ago", "from now"), s.Damaged)
 			if s.Finished == 0 {
-				detail = fmt.Sprintf("the first round is not done yet, %s read, %d were damaged so far", humanize.Bytes(uint64(max(0, s.Read))), s.Damaged)
+				detail = fmt.Sprintf("first verification in progress, %s checked, %d found corrupt so far", humanize.Bytes(uint64(max(0, s.Read))), s.Damaged)
 			}
 			since := s.Finished
 			if since == 0 {
 				since = s.Began // the first round
 			}
 			if age := now().Sub(time.UnixMilli(since)); since > 0 && age > scrubWithin {
-				return "", cluster.Errorf(cluster.Unavailable, "not every file has been read for %d days: %s", int(age.Hours()/24), detail)
+				return "", cluster.Errorf(cluster.Unavailable, "file verification has not completed for %d days: %s", int(age.Hours()/24), detail)
 			}
 			return detail, nil
 		},

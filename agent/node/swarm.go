@@ -117,7 +117,7 @@ func (s *Node) ForgetOnNetwork(id cluster.NodeID) {
 		return
 	}
 	if err := f.Forget(id); err != nil {
-		s.log.Debug("the network did not forget a node", "node", id, "err", err)
+		s.log.Debug("could not remove a machine from the network", "node", id, "err", err)
 	}
 }
 
@@ -189,13 +189,13 @@ func (s *Node) Gateways() []cluster.NodeID {
 // AtGateway asks this node's gateway, or another one's.
 func (s *Node) AtGateway(ctx context.Context, v peer.Verb, in, out any) error {
 	if s.Core == nil {
-		return cluster.Errorf(cluster.Forbidden, "this is a GPU-only node, which cannot change the workshop: use a node that holds the workshop data, %s", cure.SeeNodes.Say())
+		return cluster.Errorf(cluster.Forbidden, "a GPU-only machine cannot change the workshop; run this on a server (%s)", cure.SeeNodes.Say())
 	}
 	all := s.Gateways()
 	if s.cfg.Has(cluster.Gateway) {
 		all = append([]cluster.NodeID{s.Self.ID}, all...)
 	}
-	err := error(cluster.Errorf(cluster.Unavailable, "no gateway answers: start a node with the role gateway"))
+	err := error(cluster.Errorf(cluster.Unavailable, "no gateway is online; start a server with the gateway role"))
 	for _, id := range all {
 		if err = s.Client.Call(ctx, id, v, in, out); cluster.CodeOf(err) != cluster.Unavailable {
 			return err
@@ -223,7 +223,7 @@ func (s *Node) Said() []byte {
 		raw, err = json.Marshal(r)
 	}
 	if err != nil {
-		s.log.Error("writing the report of this node", "err", err)
+		s.log.Error("could not encode this machine's status report", "err", err)
 		return nil
 	}
 	return raw
@@ -259,7 +259,7 @@ func (s *Node) Work() peer.Work {
 // Start runs everything on the stack; people is what the node's address on the
 // network shows to people.
 func (s *Node) Start(stack *life.Stack, people http.Handler) error {
-	stack.Push("peers' connections", func(context.Context) error { s.Client.Close(); return nil })
+	stack.Push("peer connections", func(context.Context) error { s.Client.Close(); return nil })
 	if s.Core != nil {
 		if err := s.Core.start(s, stack); err != nil {
 			return err
@@ -355,7 +355,7 @@ func (s *Node) runGossip(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			if err := g.Leave(running); err != nil && cluster.CodeOf(err) != cluster.Unavailable {
-				s.log.Debug("the others were not told that this node stops", "err", err)
+				s.log.Debug("could not notify the other machines of this shutdown", "err", err)
 			}
 			stop()
 		case <-running.Done():

@@ -132,7 +132,7 @@ func (n *Notifier) tell(ctx context.Context, t *target) error {
 	n.mu.Unlock()
 	for key, m := range t.told {
 		if is, open := due[key]; !open {
-			due[key] = Message{Workshop: m.Workshop, Cause: m.Cause, Over: true, Level: status.OK, Title: "Resolved: " + m.Title, Text: "This is over: " + m.Title + "."}
+			due[key] = Message{Workshop: m.Workshop, Cause: m.Cause, Over: true, Level: status.OK, Title: "Resolved: " + m.Title, Text: "This problem has been resolved: " + m.Title + "."}
 		} else if is.Cause == m.Cause {
 			delete(due, key)
 		}
@@ -156,12 +156,12 @@ func (n *Notifier) Test(ctx context.Context, _ struct{}) (sent struct {
 }, err error,
 ) {
 	if len(n.targets) == 0 {
-		return sent, cluster.Errorf(cluster.Conflict, "This node tells nobody: start it with --notify.")
+		return sent, cluster.Errorf(cluster.Conflict, "Notifications are not set up on this machine. Start it with --notify.")
 	}
 	head := n.view().Head
 	for _, t := range n.targets {
 		sent.To = append(sent.To, t.name)
-		_ = t.send(ctx, Message{Workshop: cmp.Or(head.Address, head.Node), Cause: "test", Level: status.OK, Title: "Test", Text: "Messages of the workshop reach you here."}) // see Err
+		_ = t.send(ctx, Message{Workshop: cmp.Or(head.Address, head.Node), Cause: "test", Level: status.OK, Title: "Test", Text: "This is a test. Workshop notifications will be sent here."}) // see Err
 	}
 	return sent, n.Err()
 }
@@ -177,5 +177,5 @@ func (n *Notifier) Err() error {
 	if all == nil {
 		return nil
 	}
-	return cluster.Errorf(cluster.Unavailable, "messages do not reach %s", strings.Join(all, "; "))
+	return cluster.Errorf(cluster.Unavailable, "cannot deliver notifications to %s", strings.Join(all, "; "))
 }

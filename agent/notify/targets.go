@@ -47,7 +47,7 @@ func newTarget(address, secret string) (*target, error) {
 		u.RawQuery = strings.ReplaceAll(u.RawQuery, "+", "%2B") // me+workshop@ has no space in it
 		for _, one := range append(u.Query()["to"], u.Query().Get("to"), u.Query().Get("from")) {
 			if a, err := mail.ParseAddress(one); err != nil || a.Address != one {
-				return nil, errors.New("e-mail needs ?from=ADDRESS&to=ADDRESS")
+				return nil, errors.New("an email address needs ?from=ADDRESS&to=ADDRESS")
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func (t *target) post(ctx context.Context, m Message) error {
 		return err
 	}
 	if _ = resp.Body.Close(); resp.StatusCode/100 != 2 {
-		return fmt.Errorf("it answered %d", resp.StatusCode)
+		return fmt.Errorf("the server returned HTTP %d", resp.StatusCode)
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (p *Pictures) authorize(ctx context.Context, u cluster.User) error {
 	known := false
 	p.node.Core.Machine.People(func(t *people.Table) { _, known = t.Person(u) })
 	if !known {
-		return cluster.Errorf(cluster.NotFound, "There is nobody called %q in this workshop.", cluster.Plain(string(u), 64))
+		return cluster.Errorf(cluster.NotFound, "There is no user named %q in this workshop.", cluster.Plain(string(u), 64))
 	}
 	return p.noted(ctx, u)
 }
@@ -132,7 +132,7 @@ func (p *Pictures) find(id string) (u cluster.User, f files.File, err error) {
 		f, ok = t.File(cluster.User(user), files.Place{Area: files.Area(area), Subfolder: rest[:max(0, cut)], Name: rest[cut+1:]})
 	})
 	if !ok || f.Prompt == "" {
-		return "", f, cluster.Errorf(cluster.NotFound, "This file is gone. Its owner may have removed it.")
+		return "", f, cluster.Errorf(cluster.NotFound, "This file no longer exists. Its owner may have deleted it.")
 	}
 	return cluster.User(user), f, nil
 }
@@ -189,7 +189,7 @@ func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 	if q.Has("w") {
 		most, err := strconv.Atoi(q.Get("w"))
 		if err != nil || most < 1 || most > widest {
-			return cluster.Errorf(cluster.Invalid, "A small picture is 1 to %d pixels wide.", widest)
+			return cluster.Errorf(cluster.Invalid, "Thumbnail width must be between 1 and %d pixels.", widest)
 		}
 		return p.smaller(w, r, u, f, most)
 	}
@@ -230,9 +230,9 @@ func (p *Pictures) smaller(w http.ResponseWriter, r *http.Request, u cluster.Use
 	}
 	switch {
 	case errors.Is(err, picture.ErrUnreadable), errors.Is(err, picture.ErrTooMuch):
-		return cluster.Errorf(cluster.NotFound, "There is no small picture of this file.")
+		return cluster.Errorf(cluster.NotFound, "No thumbnail is available for this file.")
 	case errors.Is(err, picture.ErrBusy):
-		return cluster.Errorf(cluster.Unavailable, "Many pictures are being made. Try again in a moment.")
+		return cluster.Errorf(cluster.Unavailable, "The server is busy generating thumbnails. Try again in a moment.")
 	case err != nil:
 		return err
 	}

@@ -17,7 +17,7 @@ func Decode(w http.ResponseWriter, r *http.Request, into any) error {
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return cluster.Errorf(cluster.Invalid, "the request cannot be read: %v", err)
+		return cluster.Errorf(cluster.Invalid, "invalid request: %v", err)
 	}
 	return nil
 }

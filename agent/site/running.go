@@ -47,7 +47,7 @@ func Register(stateDir string) (forget func() error, err error) {
 	sum := sha256.Sum256([]byte(stateDir))
 	for _, dir := range registers() {
 		if e := os.Mkdir(dir, 0o700); e != nil && !errors.Is(e, fs.ErrExist) || !private(dir) {
-			err = errors.Join(err, fmt.Errorf("%s cannot be used: %w", dir, errors.Join(e, fs.ErrPermission)))
+			err = errors.Join(err, fmt.Errorf("cannot use %s: %w", dir, errors.Join(e, fs.ErrPermission)))
 			continue
 		}
 		path := filepath.Join(dir, hex.EncodeToString(sum[:8]))

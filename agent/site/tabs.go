@@ -95,4 +95,4 @@ func bearer(r *http.Request) string {
 	return text
 }
 
-var errNoToken = cluster.Errorf(cluster.Unauthorized, "this needs the token that stands in the file %q of the agent's state folder", TokenFile)
+var errNoToken = cluster.Errorf(cluster.Unauthorized, "a token is required; you can find it in the file %q in the agent's state folder", TokenFile)

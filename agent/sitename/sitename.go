@@ -82,12 +82,12 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-
 // refusal repeats a name only if it is one: the sentence stands on a page, and
 // the setting in it shall work as it stands there.
 func refusal(home, host string) error {
-	instead := "Put the machine's address in figures in its place"
+	instead := "Use the machine's IP address instead"
 	if home != "" {
 		instead = "Open " + home
 	}
 	if !Valid(host) {
-		return cluster.Errorf(cluster.Forbidden, "The workshop does not answer to this name. %s.", instead)
+		return cluster.Errorf(cluster.Forbidden, "The workshop is not available at this hostname. %s.", instead)
 	}
-	return cluster.Errorf(cluster.Forbidden, "The workshop does not answer to the name %s. %s; or, if people shall come under this name, start the agent with --web-names=%s as well.", host, instead, host)
+	return cluster.Errorf(cluster.Forbidden, "The workshop is not available at %s. %s, or add --web-names=%s to the agent's settings to allow this hostname.", host, instead, host)
 }

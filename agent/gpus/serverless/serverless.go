@@ -56,7 +56,7 @@ func (r *replica) run(ctx context.Context) error {
 	go func() { served <- r.ln.Serve(srv) }()
 	select {
 	case err := <-served:
-		return fmt.Errorf("serve the platform's probe: %w", err)
+		return fmt.Errorf("serve the platform probe: %w", err)
 	case <-ctx.Done():
 	}
 	cut()
@@ -70,7 +70,7 @@ func (r *replica) run(ctx context.Context) error {
 func noBrowsers(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		if req.Header.Get("Origin") != "" || req.Header.Get("Sec-Fetch-Site") != "" {
-			http.Error(w, "this address is for the platform that runs this container", http.StatusForbidden)
+			http.Error(w, "this endpoint is reserved for the serverless platform", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, req)
@@ -148,7 +148,7 @@ func (w *waker) look(ctx context.Context, calls *sync.WaitGroup) {
 		calls.Go(func() {
 			err := w.hold(ctx)
 			if err != nil && ctx.Err() == nil {
-				w.log.Warn("a request that keeps a replica up ended early", "err", err)
+				w.log.Warn("a keep-alive request to a replica ended early", "err", err)
 				select { // a platform that refuses is not asked all the time
 				case <-ctx.Done():
 				case <-time.After(wakeAfterFail):
@@ -189,11 +189,11 @@ func (w *waker) hold(ctx context.Context) error {
 	}
 	resp, err := w.client.Do(req)
 	if err != nil {
-		return errors.New("the platform does not answer") // its address may hold a key
+		return errors.New("the serverless platform is not responding") // its address may hold a key
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("the platform answered %d", resp.StatusCode)
+		return fmt.Errorf("the serverless platform returned HTTP %d", resp.StatusCode)
 	}
 	return nil
 }
@@ -206,7 +206,7 @@ func Start(cfg *config.Config, stack *life.Stack, working func() bool, wanted fu
 			return err
 		}
 		r := &replica{ln: ln, joins: replicaJoins, rests: replicaRests, working: working}
-		stack.Run("platform's probe", r.run)
+		stack.Run("platform probe", r.run)
 	}
 	if cfg.Wake != "" {
 		w := &waker{target: cfg.Wake, token: cfg.WakeToken, most: cfg.WakeReplicas, wanted: wanted, log: cfg.Logger, client: &http.Client{}}

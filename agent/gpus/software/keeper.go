@@ -110,7 +110,7 @@ func (k *Keeper) failed(key string, err error) (passes bool) {
 		p.Blames = f.Blames
 	}
 	if k.report.Tasks[key] = p; !was.Failed {
-		k.log.Warn("software does not get on", "task", key, "phase", p.Phase, "err", err)
+		k.log.Warn("software setup failed", "task", key, "phase", p.Phase, "err", err)
 	}
 	return p.Blames == ""
 }

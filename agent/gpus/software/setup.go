@@ -43,7 +43,7 @@ func (k *Keeper) SetUp(ctx context.Context) (install.Base, error) {
 		}
 		if !k.cfg.OnCPU() {
 			if k.in.Torch = sensors.Driver(ctx); k.in.Torch == "" && runtime.GOOS == "linux" {
-				return errors.New("the GPU's driver does not answer, so PyTorch cannot be chosen for it")
+				return errors.New("cannot choose a PyTorch build because the GPU driver is not responding")
 			}
 		}
 		version := k.wanted(ctx)

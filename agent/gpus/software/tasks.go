@@ -166,7 +166,7 @@ func (k *Keeper) tidy(ctx context.Context) {
 			}
 			tried[dir] = time.Now()
 			if err := k.in.Publish(ctx, dir); err != nil && ctx.Err() == nil {
-				k.log.Warn("the next machine must install this anew: it is not on the share", "err", err)
+				k.log.Warn("could not cache the installation on the shared volume; the next machine will install from scratch", "err", err)
 			}
 		}
 		if time.Since(tidied) > time.Hour {

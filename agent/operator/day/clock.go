@@ -232,7 +232,7 @@ func (c *Clock) Concerns() []status.Problem {
 		up += int64(min(1, len(m.Ready())))
 	}
 	if want := max(1, class.Machines); on && up < want && world.Now()-class.From > 15*minute && !t.Ledger.Spent() {
-		what := fmt.Sprintf("the timetable wants %s, and %d can take jobs", english.Plural(int(want), "GPU machine", ""), up)
+		what := fmt.Sprintf("the timetable calls for %s, with %d ready so far", english.Plural(int(want), "GPU machine", ""), up)
 		return []status.Problem{{Level: status.Warn, Cause: "warm-up", Short: "Fewer GPUs than planned", What: what, Cure: cure.AddGPU.Say()}}
 	}
 	return nil

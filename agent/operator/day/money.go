@@ -108,12 +108,12 @@ func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 	ledger, midnight := d.Operations().Ledger, d.zoneOfDays(o).StartOfDay(time.Now(), 0).UnixMilli()
 	switch {
 	case err != nil || o.Verb == "cost/price" && o.Amount == "":
-		return "", cluster.Errorf(cluster.Invalid, "Give an amount with its currency, such as 2.50 EUR.")
+		return "", cluster.Errorf(cluster.Invalid, "Enter an amount and a currency, such as 2.50 EUR.")
 	case o.Verb == "cost/budget" && amount.Hour == 0:
-		return "There is no budget now.", d.Commit(ctx, &operations.SetBudget{})
+		return "Budget removed.", d.Commit(ctx, &operations.SetBudget{})
 	case o.Verb == "cost/budget":
 		ledger.Budget = operations.Budget{Amount: amount.Hour, Currency: amount.Currency, From: cmp.Or(o.At, ledger.Budget.From, midnight)}
-		return fmt.Sprintf("The budget is %s, of which %s is spent.", status.Money(amount.Hour, amount.Currency), status.Money(ledger.Used(), amount.Currency)),
+		return fmt.Sprintf("Budget set to %s (%s spent so far).", status.Money(amount.Hour, amount.Currency), status.Money(ledger.Used(), amount.Currency)),
 			d.Commit(ctx, &operations.SetBudget{Budget: ledger.Budget})
 	case o.Verb != "cost/price":
 		return "", world.Unknown(o)
@@ -125,7 +125,7 @@ func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 	// One that has had no price may have been here for weeks, and off for most of them.
 	r := cmp.Or(ledger.Last(m.ID), operations.Rental{Node: m.ID, Name: m.Name, From: max(m.Joined, midnight), Until: m.Seen})
 	r.Price, r.Source, r.Until = amount, operations.ByInstructor, max(r.From, r.Until)
-	return fmt.Sprintf("%s costs %s an hour.", m.Name, status.Money(amount.Hour, amount.Currency)), d.Commit(ctx, &operations.Meter{Rentals: []operations.Rental{r}})
+	return fmt.Sprintf("%s now costs %s per hour.", m.Name, status.Money(amount.Hour, amount.Currency)), d.Commit(ctx, &operations.Meter{Rentals: []operations.Rental{r}})
 }
 
 // zoneOfDays returns the zone in which costs are split into days: the workshop's, or the
@@ -142,29 +142,29 @@ func (d *Money) Concerns() (out []status.Problem) {
 		if b.Amount == 0 || used*100 < b.Amount*mark {
 			continue
 		}
-		p := status.Problem{Level: status.Warn, Cause: fmt.Sprint("budget#", mark), Short: fmt.Sprintf("%d %% of the budget spent", mark), Cure: cure.RaiseBudget.Say()}
-		if p.What = fmt.Sprintf("%d %% of the budget of %s is spent", mark, status.Money(b.Amount, b.Currency)); mark == 100 {
-			p.Level, p.What = status.Fail, p.What+": paid machines finish their jobs, get no more, and run their idle hook after ten minutes"
+		p := status.Problem{Level: status.Warn, Cause: fmt.Sprint("budget#", mark), Short: fmt.Sprintf("%d%% of budget spent", mark), Cure: cure.RaiseBudget.Say()}
+		if p.What = fmt.Sprintf("%d%% of the %s budget has been spent", mark, status.Money(b.Amount, b.Currency)); mark == 100 {
+			p.Level, p.What = status.Fail, p.What+". Rented machines will finish their current jobs, accept no new ones, and run their shutdown command (if set) after 10 minutes"
 		}
 		out = append(out, p)
 		break
 	}
 	for _, m := range all {
 		if price, _ := d.billed(m, all); price.Hour > 0 && !m.Here {
-			what := fmt.Sprintf("machine %s does not answer, and Verda bills %s an hour for it", m.Name, status.Money(price.Hour, price.Currency))
-			out = append(out, status.Problem{Level: status.Warn, Cause: "billed " + m.Name, Short: m.Name + " is off and still billed", What: what, Cure: cure.DeleteMachine.Say()})
+			what := fmt.Sprintf("machine %s is offline, but Verda is still billing %s per hour for it", m.Name, status.Money(price.Hour, price.Currency))
+			out = append(out, status.Problem{Level: status.Warn, Cause: "billed " + m.Name, Short: m.Name + " is offline but still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
 		if d := m.Drain; m.Here && d != nil && (d.Actor == byTimetable || d.Actor == byBudget) && world.Now()-d.At > 2*secondThoughts {
-			what := fmt.Sprintf("machine %s is still on and paid for, although %s has ended its work", m.Name, d.Actor)
-			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still on", What: what, Cure: cure.DeleteMachine.Say()})
+			what := fmt.Sprintf("machine %s is still running and being billed, although %s has stopped it from taking jobs", m.Name, d.Actor)
+			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still running", What: what, Cure: cure.DeleteMachine.Say()})
 		}
 		if p := l.Last(m.ID).Price; m.Here && b.Amount > 0 && p.Hour > 0 && p.Currency != b.Currency {
-			what := fmt.Sprintf("machine %s is paid in %s, so the budget in %s does not count it", m.Name, p.Currency, b.Currency)
-			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " is outside the budget", What: what, Cure: cure.SetPrice.Say(m.Name)})
+			what := fmt.Sprintf("machine %s is billed in %s, so it isn't counted in the %s budget", m.Name, p.Currency, b.Currency)
+			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " isn't counted in the budget", What: what, Cure: cure.SetPrice.Say(m.Name)})
 		}
 	}
 	if err := d.Provider.Err(); err != nil {
-		out = append(out, status.Problem{Level: status.Warn, Cause: "prices", Short: "No prices from Verda", What: "prices cannot be read at Verda: " + err.Error(), Cure: cure.VerdaClient.Say()})
+		out = append(out, status.Problem{Level: status.Warn, Cause: "prices", Short: "Verda prices unavailable", What: "cannot get prices from Verda: " + err.Error(), Cure: cure.VerdaClient.Say()})
 	}
 	return out
 }

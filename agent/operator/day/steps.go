@@ -17,11 +17,11 @@ import (
 
 // Do edits the timetable.
 func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
-	return "The timetable is changed.", c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
+	return "Timetable updated.", c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
 		t := table.Timetable
 		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), past)
 		if t.Steps, err = edit(t.Steps, o); err == nil && len(t.Steps) > operations.MaxSteps {
-			err = cluster.Errorf(cluster.Quota, "The timetable has %d steps already. Remove some.", operations.MaxSteps)
+			err = cluster.Errorf(cluster.Quota, "The timetable is limited to %d steps. Remove some first.", operations.MaxSteps)
 		}
 		slices.SortStableFunc(t.Steps, func(a, b operations.Step) int { return cmp.Compare(a.At, b.At) })
 		return &operations.SetTimetable{Timetable: t}, err
@@ -30,19 +30,19 @@ func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
 
 func past(s operations.Step) bool { return s.Done && world.Now()-s.At > 24*hour }
 
-var errOver = cluster.Errorf(cluster.Invalid, "That time is over. Choose one that is still to come.")
+var errOver = cluster.Errorf(cluster.Invalid, "That time has passed. Choose a time in the future.")
 
 func edit(steps []operations.Step, o status.Order) ([]operations.Step, error) {
 	now, i := world.Now(), slices.IndexFunc(steps, func(s operations.Step) bool { return s.ID == o.Step })
 	switch verb := path.Base(o.Verb); {
 	case o.N < 0 || o.N > 100:
-		return nil, cluster.Errorf(cluster.Invalid, "Use a number from 1 to 100.")
+		return nil, cluster.Errorf(cluster.Invalid, "Enter a number from 1 to 100.")
 	case verb == "day":
 		return addDay(steps, o)
 	case (verb == "add" || verb == "move") && o.At < now-minute:
 		return nil, errOver
 	case verb == "add" && words(operations.Step{Do: o.Name}) == "":
-		return nil, cluster.Errorf(cluster.Invalid, "There is no step %.30q. Use warm-up, free, demo, hands-off, sprint, wind-down or end.", o.Name)
+		return nil, cluster.Errorf(cluster.Invalid, "Unknown step %.30q. Use warm-up, free, demo, hands-off, sprint, wind-down or end.", o.Name)
 	case verb == "add":
 		return add(steps, operations.Step{At: o.At, Do: o.Name, N: max(1, o.N)}), nil
 	case i < 0:
@@ -50,7 +50,7 @@ func edit(steps []operations.Step, o status.Order) ([]operations.Step, error) {
 	case verb == "remove":
 		return slices.Delete(steps, i, i+1), nil
 	case steps[i].Done:
-		return nil, cluster.Errorf(cluster.Conflict, "This step is over. Add a new one.")
+		return nil, cluster.Errorf(cluster.Conflict, "This step has already run. Add a new one instead.")
 	case verb == "move":
 		steps[i].At = o.At
 	case verb == "skip" || verb == "unskip":
@@ -67,11 +67,11 @@ func addDay(steps []operations.Step, o status.Order) ([]operations.Step, error) 
 	}
 	switch {
 	case o.Until-o.At < 15*minute || o.Until-o.At > 23*hour:
-		return nil, cluster.Errorf(cluster.Invalid, "A class ends after it begins, and lasts between 15 minutes and 23 hours.")
+		return nil, cluster.Errorf(cluster.Invalid, "The end time must be between 15 minutes and 23 hours after the start time.")
 	case o.Until <= world.Now():
 		return nil, errOver
 	case slices.ContainsFunc(operations.Timetable{Steps: steps}.Classes(), overlaps):
-		return nil, cluster.Errorf(cluster.Conflict, "A class is planned for that time already. Move or remove its steps.")
+		return nil, cluster.Errorf(cluster.Conflict, "A class is already scheduled at that time. Reschedule or remove its steps first.")
 	}
 	soon := func(at int64) int64 { return max(at, world.Now()) }
 	return add(steps, operations.Step{At: soon(o.At - 30*minute), Do: operations.WarmUp, N: max(1, o.N)}, operations.Step{At: soon(o.At), Do: string(policy.FreeRun)},
@@ -94,13 +94,13 @@ func add(steps []operations.Step, more ...operations.Step) []operations.Step {
 // words say what a step does; "" for one that there is not.
 func words(s operations.Step) string {
 	return map[string]string{
-		operations.WarmUp:       "Warm up " + english.Plural(int(s.N), "GPU machine", "") + ": fetch and load the models",
-		string(policy.FreeRun):  "Free run: everybody's jobs take turns",
+		operations.WarmUp:       "Warm up " + english.Plural(int(s.N), "GPU machine", "") + ": download and load the models",
+		string(policy.FreeRun):  "Normal: everyone's jobs run",
 		string(policy.Demo):     "Demo: your jobs go first",
-		string(policy.HandsOff): "Hands off: only your jobs begin",
-		string(policy.Sprint):   "Sprint: " + english.Plural(int(s.N), "job", "") + " each",
-		string(policy.WindDown): "Wind down: only jobs that end in time begin",
-		operations.End:          "End: paid machines are drained and run their idle hook",
+		string(policy.HandsOff): "Instructor only: only your jobs will start",
+		string(policy.Sprint):   "Job limit: " + english.Plural(int(s.N), "job", "") + " per participant",
+		string(policy.WindDown): "Wind down: only jobs that can finish in time will start",
+		operations.End:          "End of class: rented GPUs finish their jobs, then run their shutdown command (if set)",
 	}[s.Do]
 }
 
@@ -109,7 +109,7 @@ func (c *Clock) Show(p *status.Plan, _ status.Order) {
 	for _, s := range slices.DeleteFunc(slices.Clone(c.Operations().Timetable.Steps), past) {
 		line := status.Step{Step: s, Words: words(s)}
 		if s.Do == operations.End && !s.Done && s.At < world.Now()+12*hour && c.dailies(12*hour) {
-			line.Words += ", after the dailies"
+			line.Words += ", once overnight renders are finished"
 		}
 		p.Steps = append(p.Steps, line)
 	}

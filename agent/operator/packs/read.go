@@ -29,16 +29,16 @@ var signs = sync.OnceValue(func() []sign {
 	re := regexp.MustCompile
 	return []sign{
 		{"programs", "starts other programs", nil, re(`\bsubprocess\b|\bos\.(system|popen|exec|spawn)`)},
-		{"eval", "runs text as code", nil, re(`(^|[^.\w])(eval|exec)\(`)},
+		{"eval", "executes dynamically generated code", nil, re(`(^|[^.\w])(eval|exec)\(`)},
 		{"network", "uses the network", nil, re(`(import|from) +(requests|urllib|httpx|socket|huggingface_hub)\b|ClientSession`)},
-		{"pickle", "opens files that can run code", nil, re(`pickle\.load|torch\.load|marshal\.load`)},
-		{"pip", "installs libraries by itself, which fails here", nil, re(`['"]pip['"], *['"]install`)},
-		{"routes", "adds web routes, which pages cannot reach here", nil, re(`routes\.(get|post)\(`)},
-		{"scripts", "has scripts for pages, which you allow separately", re(`\.js$`), nil},
-		{"binaries", "has compiled code, which nobody can read", re(`\.(so|pyc|pyd|dll|exe|whl)$`), nil},
-		{"install", "has an install.py, which is not run", re(`^install\.py$`), nil},
-		{"modules", "has Git submodules, which are not fetched", re(`^\.gitmodules$`), nil},
-		{"links", "has requirements that are links or options, which are left out", nil, nil},
+		{"pickle", "loads files that can run code (pickle)", nil, re(`pickle\.load|torch\.load|marshal\.load`)},
+		{"pip", "tries to install its own libraries, which will fail here", nil, re(`['"]pip['"], *['"]install`)},
+		{"routes", "adds web routes, which browsers can't reach here", nil, re(`routes\.(get|post)\(`)},
+		{"scripts", "includes browser scripts, which you approve separately", re(`\.js$`), nil},
+		{"binaries", "includes compiled code, which can't be reviewed", re(`\.(so|pyc|pyd|dll|exe|whl)$`), nil},
+		{"install", "includes an install.py, which won't be run", re(`^install\.py$`), nil},
+		{"modules", "uses Git submodules, which won't be downloaded", re(`^\.gitmodules$`), nil},
+		{"links", "lists URLs or pip options in its requirements, which will be skipped", nil, nil},
 	}
 })
 

@@ -45,7 +45,7 @@ func pinOf(link string) (operations.Pin, error) {
 	u, err := url.Parse(link)
 	name := strings.TrimSuffix(path.Base(link), ".git")
 	if err != nil || u.User != nil || u.RawQuery != "" || len(link) > 200 || !slices.Contains([]string{"https", "http", "file"}, u.Scheme) || !operations.ValidName(name) {
-		return operations.Pin{}, cluster.Errorf(cluster.Invalid, "Give the link of a public Git repository, such as https://github.com/NAME/PACK.")
+		return operations.Pin{}, cluster.Errorf(cluster.Invalid, "Enter a link to a public Git repository, such as https://github.com/NAME/PACK.")
 	}
 	return operations.Pin{Name: strings.ReplaceAll(name, ".", "_"), Link: link}, nil // it becomes a module of Python's
 }
@@ -58,11 +58,11 @@ func (r *Registry) Find(ctx context.Context, name string, classes []string, trus
 	case strings.Contains(name, "://") && trusted:
 		return pinOf(name)
 	case strings.Contains(name, "://"):
-		return operations.Pin{}, cluster.Errorf(cluster.Invalid, "Give a link to the pack at github.com, gitlab.com or codeberg.org, or its name.")
+		return operations.Pin{}, cluster.Errorf(cluster.Invalid, "Enter the node pack's name, or a link to it on github.com, gitlab.com or codeberg.org.")
 	}
 	all := r.list(ctx)
 	if len(all) == 0 {
-		return operations.Pin{}, cluster.Errorf(cluster.NotFound, "The list of packs cannot be read now. Give the pack's link instead.")
+		return operations.Pin{}, cluster.Errorf(cluster.NotFound, "The node pack directory is unavailable right now. Enter a link to the node pack instead.")
 	}
 	if len(classes) == 0 {
 		classes = []string{name}
@@ -78,10 +78,10 @@ func (r *Registry) Find(ctx context.Context, name string, classes []string, trus
 		case len(found) == 1:
 			return found[0].Pin, nil
 		case len(found) > 1:
-			return operations.Pin{}, cluster.Errorf(cluster.Invalid, "Several packs fit, such as %s and %s. Ask by the link of the one you mean.", found[0].Link, found[1].Link)
+			return operations.Pin{}, cluster.Errorf(cluster.Invalid, "Several node packs match, including %s and %s. Enter the link to the one you want.", found[0].Link, found[1].Link)
 		}
 	}
-	return operations.Pin{}, cluster.Errorf(cluster.NotFound, "No pack is listed for %.60q. Ask by its link.", cmp.Or(name, classes[0]))
+	return operations.Pin{}, cluster.Errorf(cluster.NotFound, "No node pack found for %.60q. Enter a link to it instead.", cmp.Or(name, classes[0]))
 }
 
 // list is the last one that could be read.

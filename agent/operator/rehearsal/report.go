@@ -21,11 +21,11 @@ func Report(r operations.Rehearsal) status.Rehearsal {
 	out := status.Rehearsal{Rehearsal: r, Passed: passed(r), Lines: []status.Run{}, Sizes: []status.Sizing{}}
 	var bad []string
 	for _, run := range r.Runs {
-		line := status.Run{Run: run, Words: run.Said}
+		line := status.Run{Run: run, Words: displayReason(run.Said)}
 		switch run.Result {
 		case operations.Passed:
-			if line.Words = english.Plural(run.Files, "file", "") + " delivered and read"; run.Unplayed > 0 {
-				line.Words = fmt.Sprintf("%s delivered; %d could not be played here, so open it in My ComfyUI", english.Plural(run.Files, "file", ""), run.Unplayed)
+			if line.Words = english.Plural(run.Files, "file", "") + " received and verified"; run.Unplayed > 0 {
+				line.Words = fmt.Sprintf("%s received; %d could not be verified automatically, so check the output in My ComfyUI", english.Plural(run.Files, "file", ""), run.Unplayed)
 			}
 		case operations.Refused, operations.Failed:
 			line.Cure, bad = cure.MendTemplate.Say(run.Template), append(bad, run.Template)
@@ -35,15 +35,15 @@ func Report(r operations.Rehearsal) status.Rehearsal {
 	out.Words = fmt.Sprintf("%d of %s passed.", r.Count(operations.Passed), english.Plural(len(r.Runs), "run", ""))
 	switch {
 	case r.Began == 0:
-		out.Words = "There has been no rehearsal yet."
+		out.Words = "No rehearsal has been run yet."
 	case r.Running():
-		out.Words = fmt.Sprintf("%d of %s done.", len(r.Runs)-r.Count(""), english.Plural(len(r.Runs), "run", ""))
+		out.Words = fmt.Sprintf("%d of %s finished.", len(r.Runs)-r.Count(""), english.Plural(len(r.Runs), "run", ""))
 	case bad != nil:
-		out.Words += " Not working: " + strings.Join(slices.Compact(bad), ", ") + "."
+		out.Words += " Failed: " + strings.Join(slices.Compact(bad), ", ") + "."
 	case r.Count(operations.Stopped) > 0:
-		out.Words += " It was stopped."
+		out.Words += " The rehearsal was stopped early."
 	case r.Count(operations.Skipped) > 0:
-		out.Words += " The rest was skipped."
+		out.Words += " The rest were skipped."
 	}
 	if r.Trial != "" {
 		out.Words = "Trial of ComfyUI " + r.Trial + ": " + out.Words

@@ -85,7 +85,7 @@ func (s *Stage) templates(_ context.Context, _ peer.Who, only []string) (all []s
 	}
 	for _, name := range only {
 		if !slices.Contains(all, name) {
-			return nil, cluster.Errorf(cluster.NotFound, "There is no template %.60q. There are: %s.", name, strings.Join(all, ", "))
+			return nil, cluster.Errorf(cluster.NotFound, "There is no template %.60q. Available templates: %s.", name, strings.Join(all, ", "))
 		}
 	}
 	if len(only) > 0 {
@@ -105,7 +105,7 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 	req, title := &comfy.PromptRequest{Prompt: []byte(small), ClientID: client}, "First job of "+string(run.Worker)
 	if !c.Small {
 		if s.Gateway.Classes() == nil {
-			return run, cluster.Errorf(cluster.Unavailable, "this gateway has not learnt ComfyUI's nodes yet")
+			return run, cluster.Errorf(cluster.Unavailable, "the gateway has not loaded ComfyUI's node list yet")
 		}
 		title = "Rehearsal: " + run.Template
 		if run.Template == "" {
@@ -187,7 +187,7 @@ func refusal(err error) string {
 func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (operations.Run, error) {
 	var j jobs.Job
 	if s.Tables.Jobs(func(t *jobs.Table) { j, _ = t.Job(run.Job) }); j.State != jobs.Done {
-		return run, cluster.Errorf(cluster.Unavailable, "this gateway has not heard of its end yet")
+		return run, cluster.Errorf(cluster.Unavailable, "the gateway has not received the job's result yet")
 	}
 	entry, err := jobview.NewReader(s.Blobs).Entry(ctx, &j)
 	if err == nil && len(entry.Outputs) == 0 {

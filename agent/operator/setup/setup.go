@@ -141,7 +141,7 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 		if first.Phase == operations.Ready && m.Report.Installs {
 			t = d.beyond(m)
 		}
-		for _, other := range [][2]string{{operations.TrialKey(s.Trial), s.Trial + " on trial"}, {operations.VersionKey(s.Version), "switching to " + s.Version}} {
+		for _, other := range [][2]string{{operations.TrialKey(s.Trial), "testing " + s.Trial}, {operations.VersionKey(s.Version), "switching to " + s.Version}} {
 			if its, ok := m.Report.Tasks[other[0]]; ok {
 				t = world.Task(m.Name, its)
 				t.Words = other[1] + ": " + t.Words
@@ -167,7 +167,7 @@ func (d *Desk) Concerns() (out []status.Problem) {
 	d.Show(&p, status.Order{})
 	for _, m := range p.Machines {
 		if m.Failed && m.Phase != operations.Driver && m.Phase != operations.Models && (m.Phase != operations.Starting || m.Version != "") {
-			out = append(out, status.Problem{Level: status.Fail, Cause: "set-up@" + m.Node, Short: m.Node + " can't be set up", What: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)})
+			out = append(out, status.Problem{Level: status.Fail, Cause: "set-up@" + m.Node, Short: m.Node + " setup failed", What: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)})
 		}
 	}
 	return out

@@ -95,7 +95,7 @@ func (c *Client) call(ctx context.Context, route, token string, body []byte, out
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s was answered %d", route, resp.StatusCode)
+		return fmt.Errorf("%s returned HTTP %d", route, resp.StatusCode)
 	}
 	return json.NewDecoder(io.LimitReader(resp.Body, 8<<20)).Decode(out)
 }

@@ -20,15 +20,15 @@ type phase struct {
 func phases() map[operations.Phase]phase {
 	return map[operations.Phase]phase{
 		operations.Packages:  {"installing system packages", cure.OtherImage, 60},
-		operations.Share:     {"mounting the share", cure.MountShare, 5},
-		operations.Driver:    {"looking for the GPU", cure.Driver, 0},
-		operations.Unpack:    {"unpacking from the share", cure.InstallAgain, 40},
+		operations.Share:     {"mounting the shared volume", cure.MountShare, 5},
+		operations.Driver:    {"detecting the GPU", cure.Driver, 0},
+		operations.Unpack:    {"unpacking from the shared volume", cure.InstallAgain, 40},
 		operations.Download:  {"downloading the code", cure.RightSource, 10},
 		operations.Python:    {"installing Python", cure.InstallAgain, 10},
 		operations.Libraries: {"installing libraries", cure.InstallAgain, 120},
 		operations.Starting:  {"starting ComfyUI", cure.NotStarting, 30},
-		operations.Models:    {"fetching models", cure.SeeModels, 0},
-		operations.FirstJob:  {"running a first job", cure.Doctor, 5},
+		operations.Models:    {"downloading models", cure.SeeModels, 0},
+		operations.FirstJob:  {"running a test job", cure.Doctor, 5},
 		operations.Ready:     {"ready", "", 0},
 	}
 }
@@ -37,13 +37,13 @@ func phases() map[operations.Phase]phase {
 func Task(machine string, p operations.Progress) status.Task {
 	all, order := phases(), operations.Phases()
 	now := all[p.Phase]
-	t := status.Task{Node: machine, Phase: p.Phase, Words: cmp.Or(now.words, "about to begin"), Failed: p.Failed}
+	t := status.Task{Node: machine, Phase: p.Phase, Words: cmp.Or(now.words, "about to start"), Failed: p.Failed}
 	if p.Failed {
 		t.Words, t.Lines, t.Cure = "failed while "+t.Words, p.Lines, now.cure.Say()
 		return t
 	}
 	if now.usual > 0 && p.Seconds > 2*now.usual+60 {
-		t.Words += fmt.Sprintf(" for %d min, longer than usual", p.Seconds/60)
+		t.Words += fmt.Sprintf(" for %d min (longer than usual)", p.Seconds/60)
 		return t
 	}
 	t.Left = max(0, now.usual-p.Seconds)
