@@ -88,7 +88,7 @@ func TestCostsOfThreeProviders(t *testing.T) {
 				s.t.Errorf("%v: %+v", err, p.Costs)
 			}
 		}
-		if all := s.leader().operator.Concerns(); len(all) != 1 || all[0].Short != "verda is off and still billed" {
+		if all := s.leader().operator.Concerns(); len(all) != 1 || all[0].Short != "verda is offline but still being billed" {
 			s.t.Errorf("%+v", all)
 		}
 	})

@@ -128,10 +128,10 @@ func TestScrubThatDoesNotGetRoundIsSaid(t *testing.T) {
 		bad  bool
 		says string
 	}{
-		{"never", upkeep.Scrubbed{}, false, "the first round is not done"},
-		{"the first round", upkeep.Scrubbed{Began: ago(3), Read: 5_000_000}, false, "5.0 MB read"},
+		{"never", upkeep.Scrubbed{}, false, "first verification in progress"},
+		{"the first round", upkeep.Scrubbed{Began: ago(3), Read: 5_000_000}, false, "5.0 MB checked"},
 		{"the first round for long", upkeep.Scrubbed{Began: ago(9)}, true, "for 9 days"},
-		{"well", upkeep.Scrubbed{Began: ago(3), Finished: ago(2), Damaged: 2, Done: true}, false, "2 were damaged so far"},
+		{"well", upkeep.Scrubbed{Began: ago(3), Finished: ago(2), Damaged: 2, Done: true}, false, "2 found corrupt so far"},
 		{"not for long", upkeep.Scrubbed{Began: ago(3), Finished: ago(10)}, true, "for 10 days"},
 	} {
 		detail, err := node.CheckScrub(func() upkeep.Scrubbed { return c.at }, func() time.Time { return now }).Do(t.Context())

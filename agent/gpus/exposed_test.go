@@ -49,7 +49,7 @@ func TestWhatWorkflowsReachIsSaid(t *testing.T) {
 	if got := said("", 2) + said("nobody", 1); got != "" {
 		t.Errorf("all is apart, and it says %s", got)
 	}
-	if got := said("nobody", 2); !strings.Contains(got, "all run as one user: nobody") || !strings.Contains(got, "leave out --comfyui-user") {
+	if got := said("nobody", 2); !strings.Contains(got, "all run as one user: nobody") || !strings.Contains(got, "Remove --comfyui-user") {
 		t.Errorf("with one user for two: %s", got)
 	}
 	if err := os.Chmod(models, 0o777); err != nil { //nolint:gosec // that is the fault

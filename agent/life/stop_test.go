@@ -44,13 +44,13 @@ func TestStopNamesWhatIsLateAndGoesOn(t *testing.T) {
 		if took := time.Since(begin); took != 10*time.Second {
 			t.Errorf("stopping took %v", took)
 		}
-		if err == nil || !strings.Contains(err.Error(), "stop stuck: did not end in time") || !strings.Contains(err.Error(), "stop broken: no luck") {
+		if err == nil || !strings.Contains(err.Error(), "stop stuck: did not stop in time") || !strings.Contains(err.Error(), "stop broken: no luck") {
 			t.Errorf("error = %v", err)
 		}
 		if !last {
 			t.Error("a stuck part kept the others from being stopped")
 		}
-		if !strings.Contains(log.String(), "stopping takes long") || !strings.Contains(log.String(), "step=stuck") {
+		if !strings.Contains(log.String(), "taking longer than expected") || !strings.Contains(log.String(), "step=stuck") {
 			t.Errorf("the log does not name the late step:\n%s", log.String())
 		}
 		time.Sleep(2 * time.Hour) // let the deaf part end

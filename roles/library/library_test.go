@@ -88,7 +88,7 @@ func TestWhatAPowerCutLostComesAgain(t *testing.T) {
 
 func TestSourcesThatPassAreWaitedOut(t *testing.T) {
 	for words, answer := range map[string]func(int64) (bool, error){
-		"the source has stopped sending. It is tried again by itself": func(n int64) (bool, error) { return n <= 9, nil },
+		"the source has stopped sending. The download will be retried automatically": func(n int64) (bool, error) { return n <= 9, nil },
 		"the source allows no more downloads for a while": func(int64) (bool, error) {
 			if time.Now().Minute() < 2 {
 				return false, hub.Later(2 * time.Minute)
@@ -121,8 +121,8 @@ func TestServerWithoutRanges(t *testing.T) {
 
 func TestWhatCannotBeHadLeavesNothingAndIsNotTriedForEver(t *testing.T) {
 	for words, spoil := range map[string]func(*shop){
-		"SHA-256 is not the expected one. Give a link": func(s *shop) { s.file[500] ^= 1 },
-		"accepted licence. Accept its terms at https://example.net/grain": func(s *shop) {
+		"SHA-256 is not the expected one. Add a download link": func(s *shop) { s.file[500] ^= 1 },
+		"accepted licence. Accept the model's terms at https://example.net/grain": func(s *shop) {
 			s.answer = func(int64) (bool, error) { return false, catalogue.Gated }
 		},
 	} {
@@ -166,7 +166,7 @@ func TestHandCopiedModelTravelsWithinTheLimitWhenItsMachineIsBack(t *testing.T) 
 		a.stop()
 		time.Sleep(time.Minute)
 		b := s.start("b", s.t.TempDir())
-		s.reads("b: no machine that is here has it, and no link is known. Give a link")
+		s.reads("b: no machine that is here has it, and no link is known. Add a download link")
 		began := time.Now()
 		_ = s.do(&catalogue.SetTerms{Terms: catalogue.Terms{Rate: 1e6}})
 		s.start("a", a.dir)
@@ -186,7 +186,7 @@ func TestPointerIsKeptFromJobsAndReplaced(t *testing.T) {
 			s.t.Errorf("unfit at the start: %v", got)
 		}
 		s.edit(lora, s.known)
-		s.reads("a Git LFS pointer, not the model. To fetch it anew: comfyume-agent model fetch loras/grain.safetensors")
+		s.reads("a Git LFS pointer, not the model. To download it again: comfyume-agent model fetch loras/grain.safetensors")
 		s.edit(lora, s.wanted)
 		s.reads("a: verified")
 		if s.have(a); len(a.Unfit()) > 0 {
@@ -246,7 +246,7 @@ func TestFlippedBitsAreFound(t *testing.T) {
 			if put(bad, 2*i+1+i%2); i%2 == 0 {
 				s.edit(lora, func(m *catalogue.Model) { m.Verify++ })
 			}
-			s.reads("To fetch it anew")
+			s.reads("To download it again")
 			found += len(a.Unfit())
 		}
 		fmt.Printf("models flipped_found=%d/100\n", found)

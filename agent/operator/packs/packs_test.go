@@ -19,8 +19,8 @@ func TestFromANameToARepository(t *testing.T) {
 	defer s.Close()
 	r := Registry{URL: s.URL}
 	for asked, want := range map[string]string{
-		"soft": "github.com/a/Blur", "Grain": "{grain ", "Both": "Several packs", "Evil": "No pack is listed", "": "No pack is listed",
-		"https://github.com/c/d.git/tree/main?token=x": "https://github.com/c/d }", "https://github.com.evil.net/a/b": "Give a link", "http://169.254.169.254/a/b": "Give a link",
+		"soft": "github.com/a/Blur", "Grain": "{grain ", "Both": "Several node packs", "Evil": "No node pack found", "": "No node pack found",
+		"https://github.com/c/d.git/tree/main?token=x": "https://github.com/c/d }", "https://github.com.evil.net/a/b": "or a link to it on", "http://169.254.169.254/a/b": "or a link to it on",
 	} {
 		if got := fmt.Sprint(r.Find(t.Context(), asked, nil, false)); !strings.Contains(got, want) {
 			t.Errorf("%q: %s", asked, got)

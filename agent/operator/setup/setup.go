@@ -141,7 +141,7 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 		if first.Phase == operations.Ready && m.Report.Installs {
 			t = d.beyond(m)
 		}
-		for _, other := range [][2]string{{operations.TrialKey(s.Trial), "testing " + s.Trial}, {operations.VersionKey(s.Version), "switching to " + s.Version}} {
+		for _, other := range [][2]string{{operations.TrialKey(s.Trial), s.Trial + " (trial)"}, {operations.VersionKey(s.Version), "switching to " + s.Version}} {
 			if its, ok := m.Report.Tasks[other[0]]; ok {
 				t = world.Task(m.Name, its)
 				t.Words = other[1] + ": " + t.Words

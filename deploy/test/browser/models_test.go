@@ -87,7 +87,7 @@ func TestModelsOnThePages(t *testing.T) {
 	board.Type("de" + kb.Tab + " " + kb.Tab + "1" + kb.Enter)
 	board.WaitText("this workshop's work is commercial")
 	push("Download for text_to_image")
-	board.WaitText("Accept its terms at")
+	board.WaitText("Accept the model's terms at")
 	push("Download 60 MB for text_to_video")
 	board.WaitText("from its link, ")
 	look(t, board, "models")

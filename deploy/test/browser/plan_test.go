@@ -75,7 +75,7 @@ func TestTheEveningBefore(t *testing.T) {
 	board.Type(kb.Escape)
 
 	board.ClickOn(`a[href="#plan"]`, 1)
-	board.WaitText("The class cannot begin yet")
+	board.WaitText("Not ready for class")
 	press("Plan a day")
 	board.Click("^Add to timetable$")
 	board.WaitText("Wind down: only jobs")

@@ -95,6 +95,6 @@ func (c *realClass) rehearse(t *testing.T) {
 		}
 	}
 	board.WaitText("Finished on")
-	waitFor(t, board, "the check is repeated", `/The class can begin/.test(document.body.innerText) && !/no rehearsal yet/.test(document.body.innerText)`)
+	waitFor(t, board, "the check is repeated", `/Ready for class/.test(document.body.innerText) && !/No rehearsal has been run yet/.test(document.body.innerText)`)
 	c.screenshot(board, "rehearsal")
 }

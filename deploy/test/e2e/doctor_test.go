@@ -77,7 +77,7 @@ func TestDoctorNamesSixteenFaults(t *testing.T) {
 		does(t, s.Agent, strings.Fields(line)...)
 	}
 	s.says(t, "2 of 2 runs passed", "rehearse", "--json")
-	s.says(t, "The class can begin.", "doctor")
+	s.says(t, "Ready for class.", "doctor")
 
 	put := func(name, text string) func() { return func() { write(t, dir, map[string]string{name: text}) } }
 	do := func(line string) func() { return func() { shell(t, dir, line) } }
@@ -87,23 +87,23 @@ func TestDoctorNamesSixteenFaults(t *testing.T) {
 		name, says string
 		seed       func()
 	}{
-		{"missing node", `missing: node Sharpen\n +-> Use Add a pack`, put("templates/sharp.json", chain(`"Sharpen"`))},
-		{"truncated model", `cut.safetensors: the file is cut off.*\n.*Fetch it anew`, put("a/models/loras/cut.safetensors", string(vae[:500]))},
+		{"missing node", `missing: node Sharpen\n +-> Choose Add a node pack`, put("templates/sharp.json", chain(`"Sharpen"`))},
+		{"truncated model", `cut.safetensors: the file is cut off.*\n.*Download the model again`, put("a/models/loras/cut.safetensors", string(vae[:500]))},
 		{"LFS pointer", `lfs.safetensors: .*LFS pointer.*\n.*git lfs pull`, put("a/models/loras/lfs.safetensors", weightstest.Pointer)},
-		{"wrong VAE", `"tint.safetensors" is another file.*\n.*model fetch vae/tint`, func() {
+		{"wrong VAE", `"tint.safetensors" is not the expected file.*\n.*model fetch vae/tint`, func() {
 			put("a/models/vae/tint.safetensors", string(weightstest.Noise(2, 999)))()
 			put("templates/vae.json", strings.ReplaceAll(upscaling(newOrigin(t, vae).link), "upscale_models", "vae"))()
 		}},
-		{"full disk", `FAIL +disk +a .*9\d % full.*\n.*Free space`, do("fallocate -l 92M " + disk + "/ballast")},
-		{"clock skew", `clock +a .*20m.* off.*\n.*timedatectl`, func() { skew.Store(int64(-20 * time.Minute)) }},
-		{"wrong volume", `share +b .*another volume.*\n.*Mount the volume`, put("b/.comfyume-share", "b")},
+		{"full disk", `FAIL +disk +a .*9\d% full.*\n.*Free up space`, do("fallocate -l 92M " + disk + "/ballast")},
+		{"clock skew", `clock +a .*differs.* by .*20m.*\n.*timedatectl`, func() { skew.Store(int64(-20 * time.Minute)) }},
+		{"wrong volume", `share +b .*shared volume differs.*\n.*Mount the volume`, put("b/.comfyume-share", "b")},
 		{"models elsewhere", `b/models has no models, but \S+b/sfs/models has 1.*\n.*--models-dir`, do("mkdir b/sfs; mv b/models b/sfs; mkdir b/models")},
-		{"late share", `share +b .*nothing is mounted.*\n.*share the volume`, do("mv b away")},
-		{"quota of nothing", `no disk space is left for user002\n.*queue quota user002`, func() { does(t, s.Agent, "queue", "quota", "user002", "--disk=1B") }},
-		{"stale backup", `FAIL +backups .*the last one.*\n.*backup run`, func() { do("mv keep gone")(); does(t, s.Agent, "queue", "mode", "fifo") }},
-		{"two agents", `a and c drive the same ComfyUI\n.*Stop one`, func() { gpu("c", "", "--comfyui-url", strings.Replace(comfy.URL(), "127.0.0.1", "localhost", 1)) }},
-		{"dead worker", `FAIL +ComfyUI +a .*\n.*start ComfyUI`, kill},
-		{"no GPU", `no GPU takes jobs\n.*node invite`, b.Kill},
+		{"late share", `share +b .*nothing is mounted.*\n.*attach the shared volume`, do("mv b away")},
+		{"quota of nothing", `storage quota reached for user002\n.*queue quota user002`, func() { does(t, s.Agent, "queue", "quota", "user002", "--disk=1B") }},
+		{"stale backup", `FAIL +backups .*last backup.*\n.*backup run`, func() { do("mv keep gone")(); does(t, s.Agent, "queue", "mode", "fifo") }},
+		{"two agents", `a and c are connected to the same ComfyUI\n.*Stop one`, func() { gpu("c", "", "--comfyui-url", strings.Replace(comfy.URL(), "127.0.0.1", "localhost", 1)) }},
+		{"dead worker", `FAIL +ComfyUI +a .*\n.*Start ComfyUI`, kill},
+		{"no GPU", `no GPUs are accepting jobs\n.*node invite`, b.Kill},
 		{"certificate without chain", `without those of its issuers.*\n.*--tls-cert`, func() { lonely(t, dir, 90, true) }},
 		{"certificate expired", `FAIL +certificate .*ended on.*\n.*--tls-cert`, func() { lonely(t, dir, -1, false) }},
 	} {
@@ -126,7 +126,7 @@ func TestDoctorNamesSixteenFaults(t *testing.T) {
 		}
 		named++
 	}
-	t.Log(s.fails(t, "The class cannot begin yet", "doctor"))
+	t.Log(s.fails(t, "Not ready for class", "doctor"))
 	modelShop{Agent: b}.fails(t, "nothing is mounted", "doctor") // its agent is dead, and its settings are known
 	fmt.Printf("doctor faults=16 named=%d\n", named)
 }

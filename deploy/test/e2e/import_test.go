@@ -98,22 +98,22 @@ func (o *oldTree) person(t *testing.T, u string) map[string][]byte {
 func (o *oldTree) junk(t *testing.T, u string) (said []string) {
 	t.Helper()
 	for name, line := range map[string]string{
-		"user_data/" + u + "/comfyui.db":                                                "ignored user_data/" + u + "/comfyui.db: ComfyUI's own database",
-		"user_data/" + u + "/custom_nodes/pack/workflows/x.json":                        "ignored user_data/" + u + "/custom_nodes/ (2 files): custom nodes are not taken",
+		"user_data/" + u + "/comfyui.db":                                                "ignored user_data/" + u + "/comfyui.db: ComfyUI's internal database",
+		"user_data/" + u + "/custom_nodes/pack/workflows/x.json":                        "ignored user_data/" + u + "/custom_nodes/ (2 files): custom nodes are not imported",
 		"user_data/" + u + "/custom_nodes/pack/__init__.py":                             "custom_nodes/ (2 files)",
-		"user_data/" + u + "/default/comfy.templates.json":                              "comfy.templates.json: the old system's own list",
-		"user_data/" + u + "/default/workflows/.index.json":                             "workflows/.index.json: the old system's own list",
-		"user_data/" + u + "/default/workflows/notes.txt":                               "workflows/notes.txt: it is no workflow",
+		"user_data/" + u + "/default/comfy.templates.json":                              "comfy.templates.json: the old system's template list",
+		"user_data/" + u + "/default/workflows/.index.json":                             "workflows/.index.json: the old system's workflow index",
+		"user_data/" + u + "/default/workflows/notes.txt":                               "workflows/notes.txt: not a workflow",
 		"user_data/" + u + "/default/workflows/.trash/film.json":                        "workflows/.trash/ (1 file): hidden",
-		"user_data/readme.txt":                                                          "ignored user_data/readme.txt: it lies in no person's folder",
+		"user_data/readme.txt":                                                          "ignored user_data/readme.txt: not in a user's folder",
 		"outputs/" + u + "/.DS_Store":                                                   "ignored outputs/" + u + "/.DS_Store: hidden",
-		"outputs/" + u + "/thumbnails/Flux2-Klein_00001_.png":                           "ignored outputs/" + u + "/thumbnails/ (1 file): small copies",
-		"inputs/example.png":                                                            "ignored inputs/example.png: it lies in no person's folder, so nobody knows whose it is: move it into inputs/USER/",
-		"outputs/lost+found/x":                                                          "ignored outputs/lost+found/ (1 file): nobody has that name",
-		"outputs/user077/a.png":                                                         "missed outputs/user077/a.png: there is no user user077: comfyume-agent user add user077, then import again",
-		"outputs/" + u + "/back\\slash.png":                                             `missed outputs/` + u + `/back\slash.png: a file cannot have this name here`,
-		"outputs/" + u + "/bell\a.png":                                                  `missed "outputs/` + u + `/bell\a.png": a file cannot have this name here`,
-		"user_data/" + u + "/default/workflows/" + strings.Repeat("ü/", 600) + "x.json": "x.json: a file cannot have this name here",
+		"outputs/" + u + "/thumbnails/Flux2-Klein_00001_.png":                           "ignored outputs/" + u + "/thumbnails/ (1 file): thumbnails",
+		"inputs/example.png":                                                            "ignored inputs/example.png: not in a user's folder, so its owner is unknown; move it into inputs/USER/",
+		"outputs/lost+found/x":                                                          "ignored outputs/lost+found/ (1 file): no user has that name",
+		"outputs/user077/a.png":                                                         "missed outputs/user077/a.png: there is no user user077: run comfyume-agent user add user077, then import again",
+		"outputs/" + u + "/back\\slash.png":                                             `missed outputs/` + u + `/back\slash.png: invalid file name`,
+		"outputs/" + u + "/bell\a.png":                                                  `missed "outputs/` + u + `/bell\a.png": invalid file name`,
+		"user_data/" + u + "/default/workflows/" + strings.Repeat("ü/", 600) + "x.json": "x.json: invalid file name",
 	} {
 		o.write(t, name, []byte(name))
 		said = append(said, line)
@@ -124,16 +124,16 @@ func (o *oldTree) junk(t *testing.T, u string) (said []string) {
 		if err := os.Symlink(to, filepath.Join(top, link)); err != nil {
 			t.Fatal(err, outside)
 		}
-		said = append(said, "ignored outputs/"+u+"/"+link+": a link ")
+		said = append(said, "ignored outputs/"+u+"/"+link+": the link is broken or points outside the folder")
 	}
 	if err := os.Symlink("default", filepath.Join(o.dir, "user_data", u, "user")); err != nil {
 		t.Fatal(err)
 	}
-	said = append(said, "missed user_data/"+u+"/user: a link to a folder, which is not followed")
+	said = append(said, "missed user_data/"+u+"/user: links to folders are not followed")
 	if err := syscall.Mkfifo(filepath.Join(top, "pipe.png"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return append(said, "ignored outputs/"+u+"/pipe.png: it is no file")
+	return append(said, "ignored outputs/"+u+"/pipe.png: not a regular file")
 }
 
 // finds compares what a person gets at the gateway with what they had.
@@ -187,7 +187,7 @@ func TestBackupsLackedWorkflows(t *testing.T) { // predecessor 62
 	before := has(t, people[0])
 	args := old.args("--htpasswd=" + filepath.Join(old.dir, "htpasswd"))
 
-	if out, err := cli(t, a, append(args, "--dry-run")...); err == nil || !strings.Contains(out, "would take user003/output/video/Straße/LTX-2_00007_.mp4") || !strings.Contains(out, "account user003 would be made") {
+	if out, err := cli(t, a, append(args, "--dry-run")...); err == nil || !strings.Contains(out, "would take user003/output/video/Straße/LTX-2_00007_.mp4") || !strings.Contains(out, "account user003 would be created") {
 		t.Errorf("the dry run: %v\n%s", err, out)
 	}
 	if now := has(t, people[0]); now != before {
@@ -254,7 +254,7 @@ func worksOn(t *testing.T, a *e2e.Agent, c *e2e.Client, args []string, want map[
 	}
 	for range 2 { // the second time the other name is there already
 		out, err := cli(t, a, args...)
-		if exitCode(err) != 1 || !strings.Contains(out, "user001 has set Comfy.ColorPalette otherwise here, which stays") {
+		if exitCode(err) != 1 || !strings.Contains(out, "user001 already has a different value for Comfy.ColorPalette, which was kept") {
 			t.Errorf("%v\n%s", err, out)
 		}
 		want["/userdata/workflows%2Ffilm%20(v1).json"] = []byte(`{"nodes":[],"of":"user001"}`)
@@ -286,7 +286,7 @@ func TestRestoreDemandedBackupsThatDidNotExist(t *testing.T) { // predecessor 63
 		t.Error(out)
 	}
 	finds(t, c, map[string][]byte{"/view?type=output&filename=last.png": picture})
-	if out, err := cli(t, a, "import", "v1", "--user-data="+filepath.Join(old.dir, "user_data")); exitCode(err) != 1 || !strings.Contains(out, "it has no folder of a person, such as user001") {
+	if out, err := cli(t, a, "import", "v1", "--user-data="+filepath.Join(old.dir, "user_data")); exitCode(err) != 1 || !strings.Contains(out, "no user folders (such as user001) were found") {
 		t.Errorf("an empty folder: %v\n%s", err, out)
 	}
 	if out, err := cli(t, a, "import", "v1", "--outputs="+filepath.Join(old.dir, "none")); exitCode(err) != 2 || !strings.Contains(out, "no such file") {

@@ -61,7 +61,7 @@ func killed(t *testing.T, a, victim *e2e.Agent, codes ...int) {
 			}
 		}
 	}
-	if err := cmd.Wait(); !slices.Contains(codes, exitCode(err)) || !strings.Contains(stderr.String(), "import again to go on") || took == n {
+	if err := cmd.Wait(); !slices.Contains(codes, exitCode(err)) || !strings.Contains(stderr.String(), "import again to continue") || took == n {
 		t.Fatalf("%d of %d were taken: %v, %s", took, n, err, stderr.String())
 	}
 	victim.Launch(t)

@@ -144,13 +144,13 @@ func TestModelsTravel(t *testing.T) {
 	}
 
 	for _, c := range [][2]string{
-		{"fetch loras/../../x.safetensors --link " + o.link, "cannot be the name of a model"},
+		{"fetch loras/../../x.safetensors --link " + o.link, "is not a valid model name"},
 		{"fetch custom_nodes/x.safetensors --link " + o.link, "has no model folder"},
-		{"fetch loras/x.safetensors --sha256 00 --link " + o.link, "has another SHA-256"},
+		{"fetch loras/x.safetensors --sha256 00 --link " + o.link, "doesn't match the SHA-256 checksum"},
 		{"fetch loras/x.ckpt --link " + strings.Replace(o.link, "resolve", "x", 1), "can run code"},
-		{"fetch tint --link http://127.0.0.1:1/mistyped", "does not say whether it has the same"},
+		{"fetch tint --link http://127.0.0.1:1/mistyped", "has no checksum to compare it with"},
 		{"fetch nothing", "There is no model"},
-		{"rm tint", "It is needed by upscale. To remove it all the same, add --force"},
+		{"rm tint", "It is required by upscale. To remove it anyway, add --force"},
 	} {
 		if out, err := cli(t, s.Agent, strings.Fields("model "+c[0])...); err == nil || !strings.Contains(out, c[1]) {
 			t.Errorf("%s: %v, %s", c[0], err, out)

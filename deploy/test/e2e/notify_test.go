@@ -119,9 +119,9 @@ func TestEachCauseIsToldOnceAndWhenItIsOver(t *testing.T) {
 	stuck := start("gpu", "stuck", disk+"/state", "--comfyui-version=1.0.0", "--comfyui-args=--cpu", "--share", dir+"/late", "--gpu-price=900 EUR", "--idle-after=1s")
 	s.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(1, 8, "a")}, nil)
 	does(t, s.Agent, "cost", "budget", "0.0001", "EUR")
-	all := []string{`Disk on stuck is \d+% full`, "Backup problem on mello", "Certificate on door expires soon", "No GPU available", "stuck is idle and costing money", "100 % of the budget spent", "stuck can't be set up"}
+	all := []string{`Disk on stuck is \d+% full`, "Backup problem on mello", "Certificate on door expires soon", "No GPU available", "stuck is idle and costing money", "100% of budget spent", "stuck setup failed"}
 	in.has(t, "", append(all, "Test")...)
-	s.fails(t, "The budget is spent", "node", "invite", "--gpu")
+	s.fails(t, "the budget has been spent", "node", "invite", "--gpu")
 
 	shell(t, disk, "rm ballast")
 	lonely(t, dir, 90, false)
@@ -165,7 +165,7 @@ func TestBenchDeadTargets(t *testing.T) {
 		took[i] += time.Since(began)
 	}
 	if rounds > 1 {
-		modelShop{Agent: shops[1]}.says(t, "messages do not reach", "status")
+		modelShop{Agent: shops[1]}.says(t, "cannot deliver notifications to", "status")
 	}
 	fmt.Printf("dead_targets jobs=%d a_second=%.1f without=%.1f ratio=%.2f\n", rounds*n, float64(rounds*n)/took[1].Seconds(), float64(rounds*n)/took[0].Seconds(), took[0].Seconds()/took[1].Seconds())
 }

@@ -154,7 +154,7 @@ func TestComfyUIIsInstalledUpdatedAndRolledBack(t *testing.T) {
 	s, source, share := shopWith(t, map[string]string{"invert.json": chain(`"ImageInvert"`)}), releases(t), t.TempDir()+"/share"
 	args := []string{"--comfyui-version=1.0.0", "--comfyui-source=file://" + source, "--share", share}
 	gpu := s.starter(t, "verda", args...)
-	s.says(t, "failed while mounting the share", "comfyui", "ls")
+	s.says(t, "failed while mounting the shared volume", "comfyui", "ls")
 	write(t, share, map[string]string{".comfyume-share": ""})
 	s.says(t, "1.0.0    ready", "comfyui", "ls")
 	s.says(t, "First job of verda/0", "status", "--json")
@@ -217,16 +217,16 @@ func TestRehearsalNamesTheBrokenTemplate(t *testing.T) {
 	}
 	s.says(t, `"done":20`, "status", "--json")
 	began := time.Now()
-	t.Log(s.fails(t, "The class cannot begin yet", "rehearse"))
+	t.Log(s.fails(t, "Not ready for class", "rehearse"))
 	r := planOf(t, s.Agent).Rehearsal
 	for _, l := range r.Lines {
 		var job struct{ Job status.Job }
 		_ = json.Unmarshal([]byte(site(t, s.Agent, "/api/job?id="+l.Job.String())), &job)
-		if broken := l.Template == "broken"; job.Job.Worker != string(l.Worker) || broken && l.Result != "failed" || !broken && l.Words != "1 file delivered and read" {
+		if broken := l.Template == "broken"; job.Job.Worker != string(l.Worker) || broken && l.Result != "failed" || !broken && l.Words != "1 file received and verified" {
 			t.Errorf("%+v ran on %s", l, job.Job.Worker)
 		}
 	}
-	if len(r.Lines) != 2*len(templates) || !strings.HasSuffix(r.Words, "Not working: broken.") || len(r.Sizes) != 4 {
+	if len(r.Lines) != 2*len(templates) || !strings.HasSuffix(r.Words, "Failed: broken.") || len(r.Sizes) != 4 {
 		t.Fatalf("%+v", r)
 	}
 	fmt.Printf("rehearsal real=%t machines=2 templates=%d seconds=%.0f %q\n", realComfyUI() != "", len(templates), time.Since(began).Seconds(), r.Words)
@@ -246,7 +246,7 @@ func TestRehearsalNamesTheBrokenTemplate(t *testing.T) {
 	s.Launch(t)
 	s.Ready(t, time.Minute)
 	does(t, s.Agent, "queue", "resume")
-	s.says(t, "2 of 2 runs passed. Not all templates were in it.", "rehearse", "--last")
+	s.says(t, "2 of 2 runs passed. Some templates were not included.", "rehearse", "--last")
 }
 
 // pack is one with a node that adds to each colour what an expression says.
