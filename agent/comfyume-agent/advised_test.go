@@ -123,7 +123,7 @@ func situations() []situation {
 		{line: `unit --launchd`, first: "touch mac.env"},
 		{line: `pack allow`, says: "no machine has a pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "must be restored on the leader", reason: "the other one leads here, and the guide says where it is done"},
-		{line: `node forget`, says: "is still online: end it with", reason: "it is not gone; tests of the swarm forget one that is"},
+		{line: `node forget`, says: "is still online: to remove it, run", reason: "it is not gone; tests of the swarm forget one that is"},
 		{line: `user token user007 --end`, first: "comfyume-agent user token user007"},
 		{line: `user (token|link|passwd) user007`, first: "comfyume-agent user disable --undo user007"},
 		{line: `user add --file class.txt`, first: "echo '1. Ida Berg' >class.txt"},
