@@ -42,7 +42,7 @@ func newMetrics(reg prometheus.Registerer, source ui.Source, h *life.Health, spa
 		index:     desc("log_last_index", "Index of the latest entry in the replicated log."),
 		copied:    desc("log_copied_index", "Highest log index replicated to two servers, or 0 if unknown."),
 		leads:     desc("log_leader", "1 if this server is the leader."),
-		voters:    desc("Number of voting servers.", "Nodes that vote."),
+		voters:    desc("log_voters_current", "Number of voting servers."),
 		writable:  desc("log_writable", "1 if the workshop is accepting changes, as seen from this machine."),
 		disk:      desc("disk_used_ratio", "Fraction of the state folder's disk in use."),
 		files:     desc("files_here_current", "Workshop files stored on this machine."),
