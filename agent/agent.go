@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/internal/startup"
 	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/looks"
@@ -78,6 +79,9 @@ type Agent struct {
 	backups  atomic.Pointer[backups.Backups] // nil: this node keeps none
 	leave    chan struct{}                   // closed when the node has left the workshop for good
 	disk     *gauge
+
+	startup    *startup.Gate // open once the node can answer ordinary requests
+	logStarted atomic.Bool   // false on a node without the replicated log
 
 	certificate *certificate.File // nil: the gateway speaks plain HTTP
 	plain       net.Listener      // from where browsers are sent to the gateway; nil: nowhere
@@ -143,6 +147,8 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if a.node, err = node.New(&a.cfg, a.network, a.self); err != nil {
 		return nil, err
 	}
+	a.startup = startup.NewGate(a.hasLeader)
+	a.site.DelayRequests(a.startup.WaitForRoute)
 	a.options.Join(a.node)
 	a.roles = &roles{began: time.Now()}
 	a.node.Report, a.node.Last = a.report, a.kept
@@ -170,6 +176,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err := a.node.Start(a.stack, a.people(board)); err != nil {
 		return nil, err
 	}
+	a.logStarted.Store(a.node.Core != nil)
 
 	// What a restore left, before anybody can queue into an empty workshop.
 	if err := backups.FinishRestore(ctx, &a.cfg, workshopOf(a.node.Core)); err != nil {
@@ -206,6 +213,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	a.roles.open(board, a.health)
 	a.site.Open(admin.Routes(a.admin, board, registry), a.health)
+	a.stack.Run("start-up", a.finishStartup)
 	return a, nil
 }
 
@@ -324,6 +332,7 @@ func (a *Agent) report() reports.Report {
 		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.webAddress(), a.webUntil()
 		r.Templates, r.Lacks = a.roles.templates()
 		r.Frontend, r.Described = a.roles.files.Version(), dashboard.DescribedBy(g)
+		r.Loaded = g.LoadedDefinitions()
 	}
 	return r
 }

@@ -28,7 +28,7 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
 	if a.cfg.Has(cluster.Gateway) {
-		out = append(out, checkFrontend(func() (string, error) { return a.roles.verifyFrontend(s.TimeZone()) }), checkAccounts(s.Core.Machine.People, a.accounts.Prepared), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
+		out = append(out, checkFrontend(func() (string, error) { return a.roles.verifyFrontend(s.TimeZone()) }), checkAccounts(s.Core.Machine.People, a.gatewayStarted), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
 		for _, s := range a.roles.shelves {
 			out = append(out, checkShelf(s))
 		}
@@ -46,11 +46,12 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Cure: cure.Notify.Say(), Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})
 	}
 	out = append(out, checkDisk(a.disk.look))
+	loading := func() bool { g := a.roles.gateway.Load(); return g != nil && g.LoadingDefinitions() }
 	switch {
 	case a.cfg.Has(cluster.GPU):
-		out = append(out, checkComfyUI(func() []status.Worker { return a.roles.fleet.Load().Rows() }, time.Now))
+		out = append(out, withDefinitions(checkComfyUI(func() []status.Worker { return a.roles.fleet.Load().Rows() }, time.Now), loading))
 	case a.cfg.Has(cluster.Gateway):
-		out = append(out, checkComfyUI(s.Workers, time.Now))
+		out = append(out, withDefinitions(checkComfyUI(s.Workers, time.Now), loading))
 	}
 	return out
 }

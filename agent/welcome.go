@@ -86,7 +86,7 @@ func (a *Agent) welcomeAtGateway(ctx context.Context, w *Welcome, links bool) {
 	door := a.webAddress()
 	w.Instructor = door + "/admin/"
 	if a.cfg.Dev {
-		await(ctx, welcomeWithin, func() bool { return a.accounts.Prepared() == nil })
+		await(ctx, welcomeWithin, a.startup.IsOpen)
 	}
 	w.First = a.accounts.First()
 	w.Participants = fmt.Sprintf("%s/%s/", door, w.First)

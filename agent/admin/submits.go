@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -50,30 +49,9 @@ func ServeSubmits(s *peer.Server, g *gateway.Gateway) {
 	})
 }
 
-// accountsTimeout bounds how long a submission waits for a restarted gateway's accounts.
-const accountsTimeout = 10 * time.Second
-
-// awaitUser reports whether the user exists. A gateway that has just started has not yet replayed
-// its log, so an unknown name is looked up again until its accounts are ready.
-func (a *API) awaitUser(ctx context.Context, user cluster.User) bool {
-	ctx, cancel := context.WithTimeout(ctx, accountsTimeout)
-	defer cancel()
-	for {
-		ready := a.Accounts == nil || a.Accounts.Prepared() == nil
-		if _, known := a.Person(user); known || ready {
-			return known
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return false
-		}
-	}
-}
-
 // queueFor queues a workflow for a user, at whatever gateway is there.
 func (a *API) queueFor(ctx context.Context, user cluster.User, body []byte) (status int, answer []byte, err error) {
-	if !a.awaitUser(ctx, user) {
+	if _, known := a.Person(user); !known {
 		return 0, nil, a.noUser(user)
 	}
 	var out submitted

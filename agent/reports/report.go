@@ -36,6 +36,10 @@ type Report struct {
 	Waits     string                          `json:"waits,omitempty"`
 	Bill      *Bill                           `json:"bill,omitempty"`     // what the machine costs, if that was said
 	Forecast  *policy.Forecast                `json:"forecast,omitempty"` // of the node that leads
+
+	// Loaded lists the worker descriptions in a gateway's /object_info. It is nil for other nodes
+	// and for gateways of earlier releases.
+	Loaded []cluster.Ref `json:"loaded,omitzero"`
 }
 
 // Lack is what one worker has not of what a template names.

@@ -49,8 +49,12 @@ type Site struct {
 	opened atomic.Pointer[http.Handler] // set by open
 	Health atomic.Pointer[life.Health]
 	Login  atomic.Pointer[string] // the link that a person has to open first
+	delay  atomic.Pointer[func(ctx context.Context, path string)]
 	log    *slog.Logger
 }
+
+// DelayRequests makes each authorised API request call wait before it is handled.
+func (s *Site) DelayRequests(wait func(ctx context.Context, path string)) { s.delay.Store(&wait) }
 
 // AskToLogIn shows the link by which a person lets this machine into the
 // tailnet; "" takes it away.
@@ -192,6 +196,9 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		r = r.WithContext(cluster.ActedBy(r.Context(), Actor(r)))
+		if wait := s.delay.Load(); wait != nil {
+			(*wait)(r.Context(), r.URL.Path)
+		}
 	}
 	h := s.opened.Load()
 	if h == nil {

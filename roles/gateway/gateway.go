@@ -328,6 +328,9 @@ func (g *Gateway) Run(ctx context.Context) error {
 	if e := g.server.ShutdownWithContext(shut); e != nil && !errors.Is(e, context.DeadlineExceeded) {
 		err = errors.Join(err, e)
 	}
+	if shut.Err() != nil {
+		g.log.Debug("shutdown timed out with requests still open")
+	}
 	return errors.Join(err, <-hubDone)
 }
 
@@ -378,6 +381,15 @@ func (g *Gateway) AllowPack(ctx context.Context, name, form string) error {
 
 // Unfit lists the workers whose descriptions pages do not get.
 func (g *Gateway) Unfit() []capabilities.Unfit { return g.caps.Unfit() }
+
+// LoadDefinitions reads the workers' node definitions now, if they have changed.
+func (g *Gateway) LoadDefinitions(ctx context.Context) { g.caps.Reload(ctx) }
+
+// LoadingDefinitions reports whether the first worker's node definitions are still being read.
+func (g *Gateway) LoadingDefinitions() bool { return g.caps.Loading() }
+
+// LoadedDefinitions lists the worker descriptions that /object_info includes. It is never nil.
+func (g *Gateway) LoadedDefinitions() []cluster.Ref { return g.caps.Loaded() }
 
 // Documents are what people's pages keep.
 func (g *Gateway) Documents() *userdata.Store { return g.userdata }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -50,6 +51,8 @@ type Known struct {
 	unfit   map[saying]string // documents that are not asked for again, and why
 
 	news chan struct{} // one token when the catalogue has changed
+
+	attempted atomic.Bool // see Loading
 
 	loading sync.Mutex     // held by reload, whose own the rest is
 	seen    string         // the catalogue when it was read last
@@ -151,7 +154,7 @@ func (k *Known) Run(ctx context.Context) {
 			return
 		case <-k.news:
 		case <-tick.C:
-			if !k.lacking && !k.packs.due && k.shown == k.cfg.Templates() {
+			if !k.reloadDue() {
 				continue
 			}
 		}
@@ -163,6 +166,13 @@ func (k *Known) Run(ctx context.Context) {
 		case <-time.After(readPart * time.Since(began)):
 		}
 	}
+}
+
+// reloadDue reports whether something failed to load, or the templates have changed.
+func (k *Known) reloadDue() bool {
+	k.loading.Lock()
+	defer k.loading.Unlock()
+	return k.lacking || k.packs.due || k.shown != k.cfg.Templates()
 }
 
 // machine is one machine's workers, the one that changed last first.
@@ -204,6 +214,7 @@ func (k *Known) Reload(ctx context.Context) {
 	if now := fmt.Sprint(all); now != k.seen || k.lacking || k.shown != k.cfg.Templates() {
 		k.seen = now
 		k.describe(ctx, all)
+		k.attempted.Store(len(all) > 0)
 	}
 	k.settlePacks(ctx)
 }

@@ -56,6 +56,9 @@ type Config struct {
 	// still being read after a start: who is unknown then is asked to come again,
 	// not turned away. Nil: it knows everybody.
 	Opening func() bool
+	// AwaitOpen waits, for a bounded time, until Opening is false. A password for an unknown
+	// name is checked after it. Nil: no wait.
+	AwaitOpen func(context.Context)
 
 	// Key signs this node's passes. Nil: there are none.
 	Key ed25519.PrivateKey
@@ -207,6 +210,10 @@ func (s *SignIn) PasswordAgain(ctx context.Context, user cluster.User, password,
 
 func (s *SignIn) judge(ctx context.Context, user cluster.User, password, remote, before string) (Identity, error) {
 	id, hash, changed := s.lookup(user)
+	if id.User == "" && s.opening() && s.cfg.AwaitOpen != nil {
+		s.cfg.AwaitOpen(ctx)
+		id, hash, changed = s.lookup(user)
+	}
 	if id.User == "" && s.opening() {
 		return Identity{}, errOpening
 	}

@@ -1,0 +1,78 @@
+package agent
+
+import (
+	"context"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/cluster"
+)
+
+const (
+	// startupPoll is how often an unfinished start-up step is checked again.
+	startupPoll = 20 * time.Millisecond
+	// definitionsTimeout bounds the first load of the node definitions: the machine that stores
+	// them may be offline. The gateway keeps retrying in the background.
+	definitionsTimeout = 5 * time.Second
+)
+
+var errLoadingDefinitions = cluster.Errorf(cluster.Unavailable, "the gateway is still loading ComfyUI's node definitions")
+
+// hasLeader reports whether this node's log has started and knows a leader.
+func (a *Agent) hasLeader() bool {
+	return a.logStarted.Load() && a.node.Core.Raft.Leader() != ""
+}
+
+// finishStartup opens the start-up gate once the node can answer ordinary requests. Like every
+// part of the stack, it returns only when ctx ends.
+func (a *Agent) finishStartup(ctx context.Context) error {
+	for !a.tablesLoaded(ctx) {
+		select {
+		case <-time.After(startupPoll):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	if g := a.roles.gateway.Load(); g != nil {
+		load, cancel := context.WithTimeout(ctx, definitionsTimeout)
+		g.LoadDefinitions(load)
+		cancel()
+	}
+	a.startup.Open()
+	<-ctx.Done()
+	return nil
+}
+
+// tablesLoaded reports whether the log has been replayed and the configured accounts exist.
+func (a *Agent) tablesLoaded(ctx context.Context) bool {
+	switch core := a.node.Core; {
+	case core == nil:
+		return true
+	case a.accounts != nil: // entering the accounts waits for the log
+		return a.accounts.Prepared() == nil && core.Machine.Beginning() == ""
+	default:
+		return a.hasLeader() && core.Machine.Beginning() == "" && core.CaughtUp(ctx) == nil
+	}
+}
+
+// gatewayStarted is nil once participants can sign in and open their workflows.
+func (a *Agent) gatewayStarted() error {
+	if err := a.accounts.Prepared(); err != nil || a.startup.IsOpen() {
+		return err
+	}
+	return life.ErrOpening
+}
+
+// withDefinitions makes the ComfyUI check fail until the gateway has loaded the first GPU's node
+// definitions. Before that, it cannot validate workflows or list nodes.
+func withDefinitions(check life.Check, loading func() bool) life.Check {
+	workers := check.Do
+	check.Do = func(ctx context.Context) (string, error) {
+		detail, err := workers(ctx)
+		if err == nil && loading() {
+			return "", life.Advise(errLoadingDefinitions, "Wait a few seconds")
+		}
+		return detail, err
+	}
+	return check
+}
