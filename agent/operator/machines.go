@@ -79,3 +79,11 @@ func (o *Operator) machines() (out []world.Machine) {
 	slices.SortStableFunc(out, func(a, b world.Machine) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
+
+// loadedByGateways reports whether every running gateway has loaded a worker description. Gateways
+// of earlier releases do not report what they have loaded, and are not waited for.
+func (o *Operator) loadedByGateways(ref cluster.Ref) bool {
+	return !slices.ContainsFunc(o.node.Reports.List(), func(h reports.Heard) bool {
+		return h.Loaded != nil && time.Since(h.At) <= reports.Fresh && !slices.Contains(h.Loaded, ref)
+	})
+}

@@ -83,7 +83,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines}
 	stage := rehearsal.Remote(n.AtGateway)
 	o.prices = &verda.Client{URL: verda.API, ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)}
-	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}}
+	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}, Loaded: o.loadedByGateways}
 	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Models: models, Offer: o.prices.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()

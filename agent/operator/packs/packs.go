@@ -11,6 +11,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -24,6 +25,10 @@ import (
 type Desk struct {
 	*world.World
 	Registry Registry
+	// Loaded reports whether every gateway includes a worker description in /object_info. Nil: they do.
+	Loaded func(cluster.Ref) bool
+
+	offeredKeys sync.Map // environment number to Environment.Key; see offered
 
 	worked [models.MaxEnvironments]int64 // the revision of each that has run somewhere; Round's own
 }

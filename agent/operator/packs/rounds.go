@@ -123,14 +123,13 @@ func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 	case words != "":
 		return "an earlier commit is installed; this one: " + words
 	}
-	words = "approved; waits for a GPU machine that starts its own ComfyUI"
-	for _, m := range d.builders() {
-		words = "approved, and being installed"
-		if t := m.Report.Tasks[e.Key()]; t.Phase == operations.Ready && t.Seconds >= 3 { // gateways take a moment to read its nodes
-			return "ready; reload ComfyUI to get its nodes"
-		}
+	switch {
+	case d.offered(*e):
+		return "ready; reload ComfyUI to get its nodes"
+	case len(d.builders()) > 0:
+		return "approved, and being installed"
 	}
-	return words
+	return "approved; waits for a GPU machine that starts its own ComfyUI"
 }
 
 func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack {

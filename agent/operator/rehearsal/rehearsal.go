@@ -48,7 +48,7 @@ type Desk struct {
 func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
 	switch o.Verb {
 	case "rehearsal/begin":
-		return "The rehearsal has begun.", d.Begin(ctx, d.Machines(), o.Names, "")
+		return "The rehearsal has begun.", d.Begin(ctx, d.awaitMachines(ctx), o.Names, "")
 	case "rehearsal/stop":
 		return "The rehearsal is stopped.", d.stop(ctx)
 	}
@@ -65,7 +65,7 @@ func (d *Desk) Begin(ctx context.Context, on []world.Machine, only []string, tri
 	var runs []operations.Run
 	for _, name := range names {
 		for _, m := range on {
-			workers := m.Ready()
+			workers := m.Available()
 			if trial != "" {
 				workers = m.Workers // the update may be the cure for a ComfyUI that does not start
 			}

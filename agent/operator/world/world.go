@@ -40,6 +40,14 @@ func (m Machine) Ready() []status.Worker {
 	return slices.DeleteFunc(slices.Clone(m.Workers), func(w status.Worker) bool { return !m.Here || m.Drain != nil || !reports.Answers(w) })
 }
 
+// Available are its ready workers or, if it has none, those whose ComfyUI is starting.
+func (m Machine) Available() []status.Worker {
+	if ready := m.Ready(); len(ready) > 0 || !m.Here || m.Drain != nil {
+		return ready
+	}
+	return slices.DeleteFunc(slices.Clone(m.Workers), func(w status.Worker) bool { return !reports.AtHand(w, time.Now()) })
+}
+
 // Now is in milliseconds since 1970.
 func Now() int64 { return time.Now().UnixMilli() }
 
