@@ -121,14 +121,14 @@ func CheckText(encoded []byte) error {
 	for len(encoded) > 0 {
 		major, n, size := cborHead(encoded)
 		if size == 0 {
-			return Errorf(Invalid, "this is not an encoded value")
+			return Errorf(Invalid, "invalid CBOR encoding")
 		}
 		encoded = encoded[size:]
 		if major != cborBytes && major != cborText {
 			continue // the items of a list or map follow one by one
 		}
 		if n > uint64(len(encoded)) {
-			return Errorf(Invalid, "this is not an encoded value")
+			return Errorf(Invalid, "invalid CBOR encoding")
 		}
 		if major == cborText && !utf8.Valid(encoded[:n]) {
 			return Errorf(Invalid, "a name or text in this request is not valid UTF-8")

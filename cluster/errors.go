@@ -107,5 +107,5 @@ func MessageOf(err error) string {
 	if errors.As(err, &e) {
 		return e.Message
 	}
-	return "Something went wrong inside the workshop's server. Tell the instructor the time and what you did."
+	return "Something went wrong on the server. Tell your instructor what you were doing and when."
 }

@@ -55,7 +55,7 @@ func ParseGeneration(s string) (Generation, error) {
 	number, mark, ok := strings.Cut(s, "-")
 	n, err := strconv.ParseUint(number, 10, 64)
 	if !ok || err != nil || n == 0 || mark == "" {
-		return Generation{}, Errorf(Invalid, "%q is no generation", s)
+		return Generation{}, Errorf(Invalid, "%q is not a valid generation", s)
 	}
 	return Generation{n, mark}, nil
 }

@@ -101,7 +101,7 @@ func (z TimeZone) Parse(layout, text string) (time.Time, error) {
 func (z TimeZone) Next(clock string, after time.Time) (time.Time, error) {
 	typed, err := time.Parse("15:04", clock)
 	if err != nil {
-		return time.Time{}, Errorf(Invalid, "%q is not a time: use one such as 17:30", clock)
+		return time.Time{}, Errorf(Invalid, "%q is not a valid time: use a format such as 17:30", clock)
 	}
 	for year, month, day := z.In(after).Date(); ; day++ {
 		first, last := z.occurrences(time.Date(year, month, day, typed.Hour(), typed.Minute(), 0, 0, time.UTC))

@@ -64,7 +64,7 @@ func (d *Dir) Chunks(ctx context.Context, ref Ref, each func(sums []byte) error)
 	}
 	defer f.Close()
 	if SumBytes(info.Size()) == 0 {
-		return Chunks{}, cluster.Errorf(cluster.Invalid, "a file of %d bytes has no list of chunks", info.Size())
+		return Chunks{}, cluster.Errorf(cluster.Invalid, "a file of %d bytes has no chunk list", info.Size())
 	}
 	if each == nil {
 		each = func([]byte) error { return nil }
@@ -86,7 +86,7 @@ func (d *Dir) Chunks(ctx context.Context, ref Ref, each func(sums []byte) error)
 	told := len(parts.sums)
 	list := parts.list()
 	if !list.valid() {
-		return Chunks{}, cluster.Errorf(cluster.Unavailable, "file %s has changed while it was read", ref.Short())
+		return Chunks{}, cluster.Errorf(cluster.Unavailable, "file %s changed while it was being read", ref.Short())
 	}
 	d.rememberList(ref, info, list)
 	return list, each(list.Sums[told:])
@@ -148,7 +148,7 @@ func (d *Dir) OpenAt(ref Ref, from int64) (File, error) {
 	}
 	if from < 0 || from > info.Size() {
 		_ = f.Close() // nothing was written to it
-		return nil, cluster.Errorf(cluster.Invalid, "file %s has no byte %d", ref.Short(), from)
+		return nil, cluster.Errorf(cluster.Invalid, "file %s has no data at offset %d", ref.Short(), from)
 	}
 	if _, err := f.Seek(from, 0); err != nil {
 		_ = f.Close()

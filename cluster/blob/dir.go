@@ -121,7 +121,7 @@ func (d *Dir) Usage() (Usage, error) {
 func (d *Dir) Left() (int64, error) {
 	free, total, err := d.cfg.Space(d.cfg.Path)
 	if err != nil {
-		return 0, fmt.Errorf("ask for the free space: %w", err)
+		return 0, fmt.Errorf("check free disk space: %w", err)
 	}
 	return max(0, free-d.reserved.Load()-d.keep(total, NewUntil)), nil
 }
@@ -286,7 +286,7 @@ func (d *Dir) open(ref Ref) (*os.File, fs.FileInfo, error) {
 	}
 	f, err := os.Open(d.path(ref))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, cluster.Errorf(cluster.NotFound, "the file's bytes are not on this machine")
+		return nil, nil, cluster.Errorf(cluster.NotFound, "the file is not stored on this machine")
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("open a blob: %w", err)

@@ -26,7 +26,7 @@ func (d *Dir) expire() {
 		}
 		delete(d.partials, ref)
 		err := errors.Join(remove(d.partial(ref)+listName), remove(d.partial(ref)))
-		d.cfg.Logger.Info("a part of a file is removed, the rest of which did not come or came otherwise", "ref", ref.Short(), "bytes", info.Size(), "since", info.ModTime(), "err", err)
+		d.cfg.Logger.Info("removed a partial file that was abandoned or is no longer needed", "ref", ref.Short(), "bytes", info.Size(), "since", info.ModTime(), "err", err)
 	}
 }
 
@@ -42,7 +42,7 @@ func remove(path string) error {
 func (d *Dir) partialFiles() map[Ref]fs.FileInfo {
 	entries, err := os.ReadDir(d.partial(""))
 	if err != nil {
-		d.cfg.Logger.Error("the partial files cannot be listed", "err", err)
+		d.cfg.Logger.Error("could not list partial files", "err", err)
 	}
 	out := map[Ref]fs.FileInfo{}
 	for _, e := range entries {

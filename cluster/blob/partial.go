@@ -20,12 +20,12 @@ import (
 // are gone by then, and Size is where to go on.
 var (
 	// ErrChunk: who sent the last bytes sent a chunk that is not what the list says.
-	ErrChunk error = cluster.Errorf(cluster.Unavailable, "a part of the file came wrong")
+	ErrChunk error = cluster.Errorf(cluster.Unavailable, "a received chunk failed its checksum")
 	// ErrTail: a chunk is wrong of which a part was here before: it is nobody's fault.
-	ErrTail error = cluster.Errorf(cluster.Unavailable, "a part of the file that was here from before was wrong")
+	ErrTail error = cluster.Errorf(cluster.Unavailable, "a previously downloaded chunk failed its checksum")
 	// ErrList: every chunk is what the list says, and the whole is not what its
 	// name says: the list is false. It has been dropped.
-	ErrList error = cluster.Errorf(cluster.Unavailable, "the list of the file's parts was false")
+	ErrList error = cluster.Errorf(cluster.Unavailable, "the chunk list does not match the file's checksum")
 )
 
 // Partial is a large blob of which a part is here: partial/abcdef... are its
@@ -154,7 +154,7 @@ func (p *Partial) check(ctx context.Context) error {
 			return storeError(err)
 		}
 		if !p.feed(buf[:k]) {
-			p.d.cfg.Logger.Warn("a part of a file that was here from before is wrong and comes again", "ref", p.ref.Short(), "from", p.n, "bytes", info.Size()-p.n)
+			p.d.cfg.Logger.Warn("a previously downloaded chunk is corrupt; downloading it again", "ref", p.ref.Short(), "from", p.n, "bytes", info.Size()-p.n)
 			return p.cut()
 		}
 	}
@@ -205,7 +205,7 @@ func (p *Partial) cut() error {
 // Adopt takes a list. What is here is checked against it.
 func (p *Partial) Adopt(ctx context.Context, l Chunks) (err error) {
 	if !l.valid() {
-		return cluster.Errorf(cluster.Invalid, "the list of a file's parts cannot be read")
+		return cluster.Errorf(cluster.Invalid, "the file's chunk list is invalid")
 	}
 	if p.list.same(l) {
 		return nil
@@ -213,7 +213,7 @@ func (p *Partial) Adopt(ctx context.Context, l Chunks) (err error) {
 	p.d.expire()
 	raw, err := cluster.Marshal(l)
 	if err != nil {
-		return fmt.Errorf("write a list of chunks: %w", err)
+		return fmt.Errorf("write the chunk list: %w", err)
 	}
 	if p.f == nil {
 		if p.f, err = os.OpenFile(p.d.partial(p.ref), os.O_RDWR|os.O_CREATE, 0o600); err != nil {
@@ -249,7 +249,7 @@ func (p *Partial) Drop() error {
 // far stays. r is not read when nothing is missing.
 func (p *Partial) Take(ctx context.Context, r io.Reader) (err error) {
 	if p.f == nil || !p.list.valid() {
-		return cluster.Errorf(cluster.Invalid, "nobody has said yet what the parts of file %s are", p.ref.Short())
+		return cluster.Errorf(cluster.Invalid, "no chunk list has been received for file %s", p.ref.Short())
 	}
 	space := &reservation{d: p.d, until: RefuseAt}
 	defer space.release()
@@ -292,7 +292,7 @@ func (p *Partial) take(ctx context.Context, r io.Reader, space *reservation, dis
 			}
 		}
 		if errors.Is(err, io.EOF) && p.n < p.list.Size {
-			return cluster.Errorf(cluster.Unavailable, "the transfer ended after %d of %d bytes; what has come is kept", p.n, p.list.Size)
+			return cluster.Errorf(cluster.Unavailable, "the transfer stopped after %d of %d bytes and can be resumed", p.n, p.list.Size)
 		}
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err

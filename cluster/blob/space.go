@@ -38,7 +38,7 @@ func (d *Dir) keep(total, until int64) int64 {
 func (d *Dir) Room(n int64) error {
 	free, total, err := d.cfg.Space(d.cfg.Path)
 	if err != nil {
-		return fmt.Errorf("ask for the free space: %w", err)
+		return fmt.Errorf("check free disk space: %w", err)
 	}
 	left := free - d.reserved.Load() - d.keep(total, NewUntil)
 	switch {
@@ -51,7 +51,7 @@ func (d *Dir) Room(n int64) error {
 }
 
 func errNothingNew(free, total int64) error {
-	return cluster.Errorf(cluster.NoSpace, "The workshop's disk is %d %% full, so it takes no new jobs and no uploads. Nothing is lost: what runs is finished, and you can go on editing and downloading. Tell the instructor.", Percent(free, total))
+	return cluster.Errorf(cluster.NoSpace, "The workshop's disk is %d%% full, so new jobs and uploads are paused. Nothing has been lost: running jobs will finish, and you can still edit and download. Tell your instructor.", Percent(free, total))
 }
 
 // Percent is how much of a volume is used.
@@ -66,7 +66,7 @@ func Percent(free, total int64) int {
 func (r *reservation) want(n int64) error {
 	free, total, err := r.d.cfg.Space(r.d.cfg.Path)
 	if err != nil {
-		return fmt.Errorf("ask for the free space: %w", err)
+		return fmt.Errorf("check free disk space: %w", err)
 	}
 	if free-r.d.reserved.Add(n) < r.d.keep(total, r.until) {
 		r.d.reserved.Add(-n)
@@ -96,9 +96,9 @@ func (r *reservation) release() { r.wrote(r.held) }
 
 func errNoSpace(n int64) error {
 	if n < 1<<20 {
-		return cluster.Errorf(cluster.NoSpace, "The workshop's disk is too full to store this file. Nothing was changed. Tell the instructor.")
+		return cluster.Errorf(cluster.NoSpace, "The workshop's disk is too full to store this file. Nothing was changed. Tell your instructor.")
 	}
-	return cluster.Errorf(cluster.NoSpace, "The workshop's disk has no room for %d MB more. Nothing was changed. Tell the instructor.", n>>20)
+	return cluster.Errorf(cluster.NoSpace, "The workshop's disk doesn't have room for another %d MB. Nothing was changed. Tell your instructor.", n>>20)
 }
 
 // copyBuffers are used again: most files are smaller than one of them.
@@ -118,7 +118,7 @@ func copyReserved(ctx context.Context, w io.Writer, r io.Reader, size int64, spa
 		k, err := r.Read(buf[:])
 		if k > 0 {
 			if size >= 0 && n+int64(k) > size {
-				return n, cluster.Errorf(cluster.Invalid, "the upload is longer than the %d bytes it announced", size)
+				return n, cluster.Errorf(cluster.Invalid, "the upload is larger than its declared size of %d bytes", size)
 			}
 			if int64(k) > space.held {
 				if err := space.want(step); err != nil {

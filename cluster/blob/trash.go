@@ -93,7 +93,7 @@ func (d *Dir) BringBack(ref Ref) bool {
 		return false
 	}
 	if err := syncDir(filepath.Dir(d.path(ref))); err != nil {
-		d.cfg.Logger.Warn("a file that was brought back is not flushed", "ref", ref.Short(), "err", err)
+		d.cfg.Logger.Warn("could not sync a file restored from the trash", "ref", ref.Short(), "err", err)
 	}
 	d.blobs.Add(1)
 	d.bytes.Add(info.Size())
@@ -133,12 +133,12 @@ func (d *Dir) PurgeDamaged(ctx context.Context, before time.Time) (n int, err er
 func (d *Dir) Scrub(ctx context.Context, ref Ref, pause func(n int64)) error {
 	f, err := os.Open(d.path(ref))
 	if err != nil {
-		return cluster.Errorf(cluster.NotFound, "file %s is not here", ref.Short())
+		return cluster.Errorf(cluster.NotFound, "file %s is not stored on this machine", ref.Short())
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("read a blob again: %w", err)
+		return fmt.Errorf("verify a blob: %w", err)
 	}
 	done, err := d.checkAt(ctx, ref, f, info, nil, pause)
 	var known *cluster.Error
@@ -149,7 +149,7 @@ func (d *Dir) Scrub(ctx context.Context, ref Ref, pause func(n int64)) error {
 		if aside := d.setAside(ref, f.Name(), info); aside != nil {
 			return errors.Join(err, aside)
 		}
-		return cluster.Errorf(cluster.Internal, "file %s cannot be read and was set aside: %v", ref.Short(), err)
+		return cluster.Errorf(cluster.Internal, "file %s is unreadable and has been quarantined: %v", ref.Short(), err)
 	}
 	return err
 }

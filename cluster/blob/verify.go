@@ -61,12 +61,12 @@ func (d *Dir) Reread(ctx context.Context, ref Ref) (int64, error) {
 	}
 	f, err := os.Open(d.path(ref))
 	if err != nil {
-		return 0, cluster.Errorf(cluster.NotFound, "file %s is not here", ref.Short())
+		return 0, cluster.Errorf(cluster.NotFound, "file %s is not stored on this machine", ref.Short())
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return 0, fmt.Errorf("read a blob again: %w", err)
+		return 0, fmt.Errorf("verify a blob: %w", err)
 	}
 	done, err := d.check(ctx, ref, f, info, nil)
 	if err == nil && !done {
@@ -106,9 +106,9 @@ func (d *Dir) checkAt(ctx context.Context, ref Ref, f *os.File, info fs.FileInfo
 		return true, nil
 	}
 	if err := d.setAside(ref, f.Name(), info); err != nil {
-		return true, fmt.Errorf("set a damaged blob aside: %w", err)
+		return true, fmt.Errorf("quarantine a corrupt blob: %w", err)
 	}
-	return true, cluster.Errorf(cluster.Internal, "this file's stored copy is damaged and was set aside; tell the instructor (digest %s)", ref.Short())
+	return true, cluster.Errorf(cluster.Internal, "the stored copy of this file is corrupt and has been quarantined; tell your instructor (checksum %s)", ref.Short())
 }
 
 // setAside moves a damaged file out of the way, unless a whole one has taken
@@ -126,6 +126,6 @@ func (d *Dir) setAside(ref Ref, path string, info fs.FileInfo) error {
 	}
 	d.blobs.Add(-1)
 	d.bytes.Add(-now.Size())
-	d.cfg.Logger.Error("a stored file is damaged and was set aside", "ref", ref.Short(), "bytes", now.Size(), "moved_to", aside)
+	d.cfg.Logger.Error("quarantined a corrupt file", "ref", ref.Short(), "bytes", now.Size(), "moved_to", aside)
 	return nil
 }

@@ -56,7 +56,7 @@ func (h Holding) Check() error {
 		return c.Check() != nil || c.Size < 0 || c.Size > MaxSize || c.SHA256 != "" && !c.SHA256.Valid() || len(c.Trouble) > 20
 	}
 	if len(h.Copies) > MaxCopies || len(h.Failed) > MaxFailed || slices.ContainsFunc(h.Copies, odd) || slices.ContainsFunc(h.Failed, odd) {
-		return cluster.Errorf(cluster.Invalid, "not a list of model files")
+		return cluster.Errorf(cluster.Invalid, "invalid list of model files")
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func (t *Table) Warning(m Model) string {
 	slices.Sort(all)
 	words := fmt.Sprintf("%s %s. Read the licence at %s", m.Name, why, m.Licence.Link)
 	if free := slices.DeleteFunc(slices.Compact(all), func(name string) bool { return slices.Contains(marked, name) }); len(free) > 0 {
-		words += " or use a template that names no such limit: " + strings.Join(free[:min(3, len(free))], ", ")
+		words += " or use a template with no such restriction listed: " + strings.Join(free[:min(3, len(free))], ", ")
 	}
 	return words
 }
@@ -50,9 +50,9 @@ func (t *Table) Warning(m Model) string {
 func (t Terms) against(l Licence) string {
 	switch {
 	case l.NotInEU && slices.Contains(strings.Fields(eu), t.Country):
-		return "is marked by its makers as not for the EU, and this workshop is in " + t.Country
+		return "is marked by its publisher as not for use in the EU, and this workshop is in " + t.Country
 	case t.Commercial && nonCommercial.MatchString(l.Name):
-		return fmt.Sprintf("has the licence %q, and this workshop's work is commercial", l.Name)
+		return fmt.Sprintf("has the licence %q, but this workshop is set to commercial use", l.Name)
 	}
 	return ""
 }

@@ -47,11 +47,11 @@ func (id ID) Check() error {
 	unseen := func(r rune) bool { return !unicode.IsPrint(r) || r == '\\' }
 	switch {
 	case !folderName.MatchString(id.Folder) || id.Owner != "" && !id.Owner.Valid():
-		return cluster.Errorf(cluster.Invalid, "%.60q is not a folder for models. Use one such as checkpoints, loras or vae.", id.Folder)
+		return cluster.Errorf(cluster.Invalid, "%.60q is not a model folder. Use a folder such as checkpoints, loras or vae.", id.Folder)
 	case len(id.Name) > 200 || !utf8.ValidString(id.Name) || strings.ContainsFunc(id.Name, unseen) || slices.ContainsFunc(strings.Split(id.Name, "/"), odd):
-		return cluster.Errorf(cluster.Invalid, "%.60q cannot be the name of a model. Use a plain file name.", id.Name)
+		return cluster.Errorf(cluster.Invalid, "%.60q is not a valid model name. Use a plain file name.", id.Name)
 	case !slices.Contains(endings, strings.ToLower(path.Ext(id.Name))):
-		return cluster.Errorf(cluster.Invalid, "%.60q is not named like a model. It should end in .safetensors.", id.Name)
+		return cluster.Errorf(cluster.Invalid, "%.60q doesn't look like a model file. The name should end in .safetensors.", id.Name)
 	}
 	return nil
 }

@@ -49,8 +49,8 @@ const (
 // Deeds are their words in the audit.
 func Deeds() []string {
 	return []string{
-		"changed the model %s", "asked for the model %s", "cancelled the download of %s", "had the model %s verified", "removed the model %s",
-		"shared the model %s with everybody", "accepted the model %s as it is", "had the model %s backed up",
+		"updated the model %s", "requested the model %s", "cancelled the download of %s", "started verifying the model %s", "removed the model %s",
+		"shared the model %s with everyone", "accepted the model %s as is", "included the model %s in backups",
 	}
 }
 
@@ -174,11 +174,11 @@ func (t *Table) Plan(cmd cluster.Command) (func(), error) {
 		return func() { t.hold(c.Holding) }, c.Check()
 	case *SetTerms:
 		if !country.MatchString(c.Country) || c.Rate != 0 && c.Rate < 1e6 {
-			return nil, cluster.Errorf(cluster.Invalid, "Name the country by its two letters, such as DE, and a speed of at least 1 MB a second.")
+			return nil, cluster.Errorf(cluster.Invalid, "Enter a two-letter country code, such as DE, and a speed limit of at least 1 MB/s.")
 		}
 		return func() { t.terms = c.Terms }, nil
 	}
-	return nil, cluster.Errorf(cluster.Internal, "not a command of the catalogue")
+	return nil, cluster.Errorf(cluster.Internal, "not a model catalogue command")
 }
 
 func (t *Table) check(c *Put) error {
@@ -190,11 +190,11 @@ func (t *Table) check(c *Put) error {
 	}
 	switch {
 	case m.Version != t.Model(m.ID).Version:
-		return cluster.Errorf(cluster.Conflict, "%s was changed at the same moment. Try again.", m.Name)
+		return cluster.Errorf(cluster.Conflict, "%s was changed by someone else at the same time. Try again.", m.Name)
 	case m.Size < 0 || m.Size > MaxSize || (m.SHA256 != "" || m.Kept) && !m.SHA256.Valid() || len(m.Link) > MaxLink || c.Deed > Stored:
-		return cluster.Errorf(cluster.Invalid, "This is not the size, link or SHA-256 of a model. A SHA-256 has 64 digits from 0 to f.")
+		return cluster.Errorf(cluster.Invalid, "The model's size, link or SHA-256 checksum is invalid. A SHA-256 checksum is 64 hexadecimal characters.")
 	case m.Version == 0 && (theirs >= MaxOfOne && c.Deed != Shared || len(t.models) >= MaxModels):
-		return cluster.Errorf(cluster.Quota, "There is no room for another model in the list. Remove one that is not needed.")
+		return cluster.Errorf(cluster.Quota, "The model list is full. Remove a model you no longer need.")
 	}
 	return m.Check()
 }

@@ -42,27 +42,27 @@ var sentences = map[Trouble]string{
 	Empty:       "the file is empty",
 	Pointer:     "the file is a Git LFS pointer, not the model",
 	WebPage:     "the file is a web page or an error message, not the model",
-	CutOff:      "the file is cut off, or is still being copied",
-	Pickle:      "the file is a renamed checkpoint of the kind that can run code, not safetensors",
-	Malformed:   "the file's header does not fit its contents",
+	CutOff:      "the file is incomplete or is still being copied",
+	Pickle:      "the file is not in safetensors format: it is a renamed pickle checkpoint, which can run code",
+	Malformed:   "the file's header does not match its contents",
 	Unreadable:  "the file cannot be read",
-	WrongDigest: "the file's SHA-256 is not the expected one",
-	Rotten:      "the file has changed on the disk although nobody wrote to it",
+	WrongDigest: "the file's SHA-256 checksum does not match",
+	Rotten:      "the file has become corrupt on disk",
 
-	Gated:      "the source wants a sign-in or an accepted licence",
-	NoFile:     "the source has no such file",
-	WrongSize:  "the source's file does not have the expected size",
-	NoSize:     "the source does not say how large the file is",
-	Throttled:  "the source allows no more downloads for a while",
-	Stalled:    "the source has stopped sending",
-	NoAnswer:   "the source does not answer",
-	Inward:     "the link leads to a private or local address, which is refused",
-	DiskFull:   "the disk has no room for it",
-	Unwritable: "the models folder is not there, or the agent may not write to it",
+	Gated:      "the download requires signing in or accepting a licence",
+	NoFile:     "the file was not found at the download source",
+	WrongSize:  "the file at the download source is not the expected size",
+	NoSize:     "the download source did not report the file's size",
+	Throttled:  "the download source is temporarily limiting downloads",
+	Stalled:    "the download has stalled",
+	NoAnswer:   "the download source is not responding",
+	Inward:     "the link points to a private or local address, which is not allowed",
+	DiskFull:   "there is not enough disk space",
+	Unwritable: "the models folder is missing or the agent cannot write to it",
 }
 
 func (t Trouble) Error() string {
-	return cmp.Or(sentences[t], "something is wrong that this version has no words for")
+	return cmp.Or(sentences[t], "an error occurred that this version does not recognise")
 }
 
 // Passes reports whether trying again later may help.

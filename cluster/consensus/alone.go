@@ -35,7 +35,7 @@ func (a *alone) Accept() (net.Conn, error) {
 // Dial reaches this node, or nobody.
 func (a *alone) Dial(addr string, _ time.Duration) (net.Conn, error) {
 	if addr != a.self {
-		return nil, cluster.Errorf(cluster.Unavailable, "this node stands alone, it does not reach %s", addr)
+		return nil, cluster.Errorf(cluster.Unavailable, "this machine is in standalone mode and cannot reach %s", addr)
 	}
 	here, there := net.Pipe()
 	a.mu.Lock()

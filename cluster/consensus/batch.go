@@ -135,7 +135,7 @@ func (b *batcher) commit(batch []proposal) {
 	answers, ok := f.Response().([][]byte)
 	if !ok {
 		err, _ = f.Response().(error)
-		b.answer(batch, nil, 0, errors.Join(errors.New("entry could not be applied"), err))
+		b.answer(batch, nil, 0, errors.Join(errors.New("the log entry could not be applied"), err))
 		return
 	}
 	// A second machine may take its time, which is no reason for others to wait.

@@ -31,9 +31,9 @@ const (
 func moveEarlier(dir string, log hclog.Logger) error {
 	at := func(name string) string { return filepath.Join(dir, name) }
 	if exists(at(earlierVotes)) && !exists(at(storeFile)) {
-		log.Warn("the log is of an earlier build: writing it anew", "folder", dir)
+		log.Warn("converting the replicated log from an older format", "folder", dir)
 		if err := rewrite(dir, at(newStore), log); err != nil {
-			return fmt.Errorf("take over the log of an earlier build: %w", err)
+			return fmt.Errorf("convert the replicated log from an older format: %w", err)
 		}
 		if err := os.Rename(filepath.Join(at(newStore), storeFile), at(storeFile)); err != nil {
 			return err

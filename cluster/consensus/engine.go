@@ -73,7 +73,7 @@ func (p *parts) close() error {
 // open opens the log's files and the way to the others. The lock is held.
 func (l *Log) open() (*parts, error) {
 	if err := os.MkdirAll(l.logDir(), 0o700); err != nil {
-		return nil, fmt.Errorf("create the log's folder: %w", err)
+		return nil, fmt.Errorf("create the replicated log folder: %w", err)
 	}
 	logger := newHclog(l.log)
 	files, err := openStore(l.logDir(), logger)
@@ -82,13 +82,13 @@ func (l *Log) open() (*parts, error) {
 	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(l.logDir(), keptSnapshots, logger)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open the snapshots' folder: %w", err), files.Close())
+		return nil, errors.Join(fmt.Errorf("open the snapshot folder: %w", err), files.Close())
 	}
 	id := serverID(l.cfg.Node, l.who.Load().Incarnation)
 	way := Stream(newAlone(string(id)))
 	if l.cfg.Stream != nil {
 		if way, err = l.cfg.Stream(l.who.Load().Incarnation); err != nil {
-			return nil, errors.Join(fmt.Errorf("open the way to the other nodes: %w", err), files.Close())
+			return nil, errors.Join(fmt.Errorf("open the replication transport: %w", err), files.Close())
 		}
 	}
 	p := &parts{snaps: snaps, heard: newHeard()}
@@ -177,7 +177,7 @@ func (e *engine) hasState() bool {
 func (e *engine) bootstrap() error {
 	self := raft.Configuration{Servers: []raft.Server{{ID: e.id, Address: e.addr}}}
 	if err := e.raft.BootstrapCluster(self).Error(); err != nil {
-		return fmt.Errorf("form the cluster: %w", err)
+		return fmt.Errorf("create the cluster: %w", err)
 	}
 	e.leadAlone(rpcTimeout)
 	return nil
@@ -255,10 +255,10 @@ func (l *Log) handOver(within time.Duration) {
 	select {
 	case err := <-done:
 		if err != nil {
-			l.log.Warn("leadership was not handed over", "err", err)
+			l.log.Warn("leadership transfer failed", "err", err)
 		}
 	case <-time.After(within):
-		l.log.Warn("leadership was not handed over in time", "waited", within)
+		l.log.Warn("leadership transfer timed out", "waited", within)
 	}
 }
 
@@ -297,7 +297,7 @@ func (l *Log) look(full bool) {
 	defer l.mu.Unlock()
 	free, err := l.cfg.Free(l.cfg.Dir)
 	if err != nil {
-		l.log.Warn("the log's disk cannot be measured", "err", err)
+		l.log.Warn("could not check disk space for the replicated log", "err", err)
 		free = l.cfg.Reserve
 	}
 	running := l.engine.Load() != nil
@@ -305,20 +305,20 @@ func (l *Log) look(full bool) {
 	switch {
 	case running && l.cfg.Machine.Halted() != nil:
 		halted := l.cfg.Machine.Halted()
-		l.log.Error("raft is stopped: this node applies no more", "err", halted)
+		l.log.Error("replication stopped: this server can no longer apply changes", "err", halted)
 		l.halt(cluster.Errorf(cluster.Unavailable, "%v", halted))
 	case running && (full || free < l.cfg.Reserve):
-		l.log.Error("the log's disk is full: handing over and stopping; the workshop data stays readable here", "free_bytes", free)
-		l.halt(cluster.Errorf(cluster.NoSpace, "the disk of this node's state folder is full, so it accepts no changes; nothing that was accepted is lost. Free space there; it goes on by itself."))
+		l.log.Error("the disk is full: transferring leadership and stopping replication; workshop data is still readable on this server", "free_bytes", free)
+		l.halt(cluster.Errorf(cluster.NoSpace, "the disk that holds this server's state folder is full, so it cannot accept changes. No saved changes were lost. Free up space and it will resume automatically."))
 	case !running && why != nil && why.Code == cluster.NoSpace && free >= 2*l.cfg.Reserve+l.cfg.Ballast:
-		l.log.Info("there is space again: the log goes on", "free_bytes", free)
+		l.log.Info("disk space is available again; resuming replication", "free_bytes", free)
 		if err := l.start(); err != nil {
-			l.log.Error("the log cannot go on", "err", err)
+			l.log.Error("could not resume replication", "err", err)
 		}
 	}
 	if l.engine.Load() != nil && free >= l.cfg.Reserve+2*l.cfg.Ballast {
 		if err := fillBallast(l.cfg.Dir, l.cfg.Ballast); err != nil {
-			l.log.Warn("no space could be set aside", "err", err)
+			l.log.Warn("could not reserve disk space", "err", err)
 		}
 	}
 }
@@ -328,6 +328,6 @@ func (l *Log) halt(why *cluster.Error) {
 	l.why.Store(why)
 	l.handOver(2 * time.Second)
 	if err := l.stopEngine(why); err != nil {
-		l.log.Warn("stopping raft", "err", err)
+		l.log.Warn("could not stop raft cleanly", "err", err)
 	}
 }

@@ -33,8 +33,8 @@ func (l *Log) Recover() error {
 	if left, ok := l.Left(); ok {
 		who.Aside = left.Name
 	}
-	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this node is becoming the leader of a new generation; try again in a moment")); err != nil {
-		l.log.Warn("stopping raft", "err", err)
+	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is taking over as leader; try again in a moment")); err != nil {
+		l.log.Warn("could not stop raft cleanly", "err", err)
 	}
 	before := who.Generation
 	who.Generation = cluster.Generation{Number: before.Number + 1, Mark: randomName(4)}
@@ -47,7 +47,7 @@ func (l *Log) Recover() error {
 	if err := l.finishPending(); err != nil {
 		return err
 	}
-	l.log.Warn("this node leads a new generation", "from", before, "to", who.Generation)
+	l.log.Warn("this server is now the leader of a new generation", "from", before, "to", who.Generation)
 	return l.start()
 }
 
@@ -59,19 +59,19 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 	who := *l.who.Load()
 	switch {
 	case to.Cluster != who.Cluster:
-		return cluster.Errorf(cluster.Conflict, "that is another workshop (%s)", to)
+		return cluster.Errorf(cluster.Conflict, "that data belongs to a different workshop (%s)", to)
 	case to.Generation.Compare(who.Generation) <= 0:
 		return nil // known already
 	}
-	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this node is joining a newer generation of the workshop data; try again in a moment")); err != nil {
-		l.log.Warn("stopping raft", "err", err)
+	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is switching to a newer generation of the workshop data; try again in a moment")); err != nil {
+		l.log.Warn("could not stop raft cleanly", "err", err)
 	}
 	left, err := json.Marshal(who)
 	if err != nil {
-		return fmt.Errorf("note the history that is left: %w", err)
+		return fmt.Errorf("record the archived log's identity: %w", err)
 	}
 	if err := os.WriteFile(filepath.Join(l.logDir(), identityFile), left, 0o600); err != nil {
-		return fmt.Errorf("note the history that is left: %w", err)
+		return fmt.Errorf("record the archived log's identity: %w", err)
 	}
 	who.Generation, who.Incarnation = to.Generation, randomName(8)
 	who.Pending = pendingAside
@@ -84,7 +84,7 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 		return err
 	}
 	l.cfg.Machine.Reset()
-	l.log.Warn("left this history for a later generation; what only it had accepted is kept: "+cure.SeeSalvage.Say(), "generation", to.Generation, "aside", who.Aside)
+	l.log.Warn("switched to a newer generation; changes that only this server had accepted are archived: "+cure.SeeSalvage.Say(), "generation", to.Generation, "aside", who.Aside)
 	return l.start()
 }
 
@@ -101,12 +101,12 @@ func (l *Log) finishPending() error {
 		}
 	case pendingAside:
 		if err := os.MkdirAll(filepath.Join(l.cfg.Dir, asideFolder), 0o700); err != nil {
-			return fmt.Errorf("move the log aside: %w", err)
+			return fmt.Errorf("archive the replicated log: %w", err)
 		}
 		to := filepath.Join(l.cfg.Dir, asideFolder, who.Aside)
 		if !exists(to) {
 			if err := os.Rename(l.logDir(), to); err != nil {
-				return fmt.Errorf("move the log aside: %w", err)
+				return fmt.Errorf("archive the replicated log: %w", err)
 			}
 			if err := syncFolder(l.cfg.Dir); err != nil {
 				return err
@@ -127,10 +127,10 @@ func (l *Log) takeBack(name string) error {
 		return nil
 	}
 	if err := os.RemoveAll(l.logDir()); err != nil {
-		return fmt.Errorf("take back the history that was left: %w", err)
+		return fmt.Errorf("restore the archived log: %w", err)
 	}
 	if err := os.Rename(from, l.logDir()); err != nil {
-		return fmt.Errorf("take back the history that was left: %w", err)
+		return fmt.Errorf("restore the archived log: %w", err)
 	}
 	return syncFolder(l.cfg.Dir)
 }
@@ -145,7 +145,7 @@ func (l *Log) recoverAlone() error {
 	self := raft.Configuration{Servers: []raft.Server{{ID: p.conf.LocalID, Address: raft.ServerAddress(p.conf.LocalID)}}}
 	err = raft.RecoverCluster(p.conf, &fsm{m: l.cfg.Fresh()}, p.store, p.store, p.snaps, p.trans, self)
 	if err != nil {
-		err = fmt.Errorf("recover from this node's log: %w", err)
+		err = fmt.Errorf("recover from this server's replicated log: %w", err)
 	}
 	return errors.Join(err, p.close())
 }
@@ -179,7 +179,7 @@ func (l *Log) Asides() ([]Aside, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list the histories left behind: %w", err)
+		return nil, fmt.Errorf("list archived logs: %w", err)
 	}
 	var out []Aside
 	for _, e := range entries {
@@ -202,7 +202,7 @@ func (l *Log) Asides() ([]Aside, error) {
 // last entry that this node had, confirmed or not. It changes nothing.
 func (l *Log) Salvage(ctx context.Context, name string) (Machine, error) {
 	if l.cfg.Fresh == nil || name != filepath.Base(name) || !exists(filepath.Join(l.cfg.Dir, asideFolder, name)) {
-		return nil, cluster.Errorf(cluster.NotFound, "no history %q was left behind here: %s", name, cure.SeeSalvage.Say())
+		return nil, cluster.Errorf(cluster.NotFound, "this server has no archived log named %q: %s", name, cure.SeeSalvage.Say())
 	}
 	dir := filepath.Join(l.cfg.Dir, asideFolder, name)
 	store, err := openStore(dir, newHclog(l.log))

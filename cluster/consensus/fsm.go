@@ -36,13 +36,13 @@ func (f *fsm) Apply(l *raft.Log) any {
 	return f.m.Apply(l.Index, e.At, e.Commands)
 }
 
-var errKnown = errors.New("the entry was applied before")
+var errKnown = errors.New("the entry has already been applied")
 
 // Snapshot refuses when the machine has stopped: raft would write the state
 // down under an index that it has not reached.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.m.Halted(); err != nil {
-		return nil, fmt.Errorf("no snapshot of a halted machine: %w", err)
+		return nil, fmt.Errorf("cannot take a snapshot while replication is halted: %w", err)
 	}
 	return writer(f.m.Snapshot()), nil
 }

@@ -52,7 +52,7 @@ func readIdentity(dir string) (identity, error) {
 	switch {
 	case err == nil:
 		if err := json.Unmarshal(b, &id); err != nil || len(id.Incarnation) < 8 {
-			return id, cluster.Errorf(cluster.Invalid, "%s is damaged: restore it from a copy of the state folder, or move the folder %s away and let this node join anew", filepath.Join(dir, identityFile), dir)
+			return id, cluster.Errorf(cluster.Invalid, "%s is corrupt: restore it from a copy of the state folder, or move the folder %s elsewhere so that this server rejoins the workshop", filepath.Join(dir, identityFile), dir)
 		}
 		return id, nil
 	case !errors.Is(err, fs.ErrNotExist):

@@ -44,17 +44,17 @@ func (l *Log) Snapshot() (Image, io.ReadCloser, error) {
 	case errors.Is(err, raft.ErrNothingNewToSnapshot):
 		list, lerr := e.snaps.List()
 		if lerr != nil || len(list) == 0 {
-			return Image{}, nil, cluster.Errorf(cluster.NotFound, "there is no workshop data yet: nothing to save")
+			return Image{}, nil, cluster.Errorf(cluster.NotFound, "there is no workshop data to save yet")
 		}
 		meta, body, err = e.snaps.Open(list[0].ID)
 	case err == nil:
 		meta, body, err = f.Open()
 	}
 	if err != nil && strings.HasPrefix(err.Error(), "cannot take snapshot now") { // raft has no name for it
-		return Image{}, nil, cluster.Errorf(cluster.Unavailable, "this machine is still applying a change of the table's members; try again in a moment")
+		return Image{}, nil, cluster.Errorf(cluster.Unavailable, "this server is still applying a membership change; try again in a moment")
 	}
 	if err != nil {
-		return Image{}, nil, fmt.Errorf("write the state down: %w", err)
+		return Image{}, nil, fmt.Errorf("take a snapshot: %w", err)
 	}
 	im := Image{
 		Lineage: l.Lineage(), Index: meta.Index, Term: meta.Term, Size: meta.Size, Level: l.who.Load().Level,
@@ -80,7 +80,7 @@ func (l *Log) Restore(ctx context.Context, im Image, body io.Reader) error {
 	}
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: im.Index, Term: im.Term, Size: im.Size}
 	if err := e.raft.Restore(meta, body, timeout); err != nil {
-		return fmt.Errorf("restore the table: %w", proposeError(err))
+		return fmt.Errorf("restore the workshop data: %w", proposeError(err))
 	}
 	return nil
 }
@@ -92,10 +92,10 @@ func (l *Log) Refetch(im Image, body io.Reader) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if im.Lineage != l.Lineage() {
-		return cluster.Errorf(cluster.Conflict, "the image is of another history (%s)", im.Lineage)
+		return cluster.Errorf(cluster.Conflict, "the snapshot is from a different workshop or generation (%s)", im.Lineage)
 	}
-	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this node is fetching the workshop data again; try again in a moment")); err != nil {
-		l.log.Warn("stopping raft", "err", err)
+	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is downloading a fresh copy of the workshop data; try again in a moment")); err != nil {
+		l.log.Warn("could not stop raft cleanly", "err", err)
 	}
 	if err := l.install(im, body); err != nil {
 		return err
@@ -121,20 +121,20 @@ func (l *Log) install(im Image, body io.Reader) (err error) {
 	}
 	sink, err := p.snaps.Create(raft.SnapshotVersion(im.SnapshotShape), im.Index, im.Term, conf, im.ServersIndex, p.trans)
 	if err != nil {
-		return fmt.Errorf("install the table: %w", err)
+		return fmt.Errorf("install the snapshot: %w", err)
 	}
 	if n, err := io.Copy(sink, body); err != nil || n != im.Size {
-		return errors.Join(fmt.Errorf("install the table: got %d bytes of %d", n, im.Size), err, sink.Cancel())
+		return errors.Join(fmt.Errorf("install the snapshot: received %d of %d bytes", n, im.Size), err, sink.Cancel())
 	}
 	if err := sink.Close(); err != nil {
-		return fmt.Errorf("install the table: %w", err)
+		return fmt.Errorf("install the snapshot: %w", err)
 	}
 	list, err := p.snaps.List()
 	if err != nil {
 		return fmt.Errorf("list the snapshots: %w", err)
 	}
 	if list[0].Index != im.Index {
-		return cluster.Errorf(cluster.Unavailable, "this node's own snapshot is newer than the leader's; fetching the table again")
+		return cluster.Errorf(cluster.Unavailable, "this server's snapshot is newer than the leader's; downloading the workshop data again")
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (l *Log) install(im Image, body io.Reader) (err error) {
 func replay(ctx context.Context, dir string, store raft.LogStore, m Machine, logger hclog.Logger) error {
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, logger)
 	if err != nil {
-		return fmt.Errorf("open the snapshots' folder: %w", err)
+		return fmt.Errorf("open the snapshot folder: %w", err)
 	}
 	list, err := snaps.List()
 	if err != nil {

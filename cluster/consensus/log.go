@@ -136,7 +136,7 @@ func Open(cfg Config) (*Log, error) {
 		cfg.Holder = func(cluster.NodeID) bool { return false }
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the log's folder: %w", err)
+		return nil, fmt.Errorf("create the replicated log folder: %w", err)
 	}
 	l := &Log{cfg: cfg, log: cfg.Logger.With("component", "consensus"), leading: make(chan bool, 1), full: make(chan struct{}, 1)}
 	l.batcher = newBatcher(l)
@@ -148,7 +148,7 @@ func Open(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	if cfg.Level > 0 && who.Level > cfg.Level {
-		return nil, cluster.Errorf(cluster.Invalid, "this workshop has agreed on level %d and this build knows level %d: install the version that ran here before, or a newer one; nothing was changed", who.Level, cfg.Level)
+		return nil, cluster.Errorf(cluster.Invalid, "this workshop uses data format %d, but this version only supports up to format %d: install the version that ran here before, or a newer one; nothing was changed", who.Level, cfg.Level)
 	}
 	l.who.Store(&who)
 	l.why.Store(errEmpty)
@@ -167,7 +167,7 @@ func Open(cfg Config) (*Log, error) {
 }
 
 // errEmpty answers while there is no history.
-var errEmpty = cluster.Errorf(cluster.NoLeader, "this node has not joined the workshop yet")
+var errEmpty = cluster.Errorf(cluster.NoLeader, "this server has not joined the workshop yet")
 
 // finishForming names the history of a folder in which Form was cut off just before
 // that.
@@ -211,7 +211,7 @@ func (l *Log) Form() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if who := l.who.Load(); who.Cluster != "" {
-		return cluster.Errorf(cluster.Conflict, "this node is part of a workshop already (%s)", who.lineage())
+		return cluster.Errorf(cluster.Conflict, "this server already belongs to a workshop (%s)", who.lineage())
 	}
 	if err := l.start(); err != nil {
 		return err
@@ -222,7 +222,7 @@ func (l *Log) Form() error {
 	if err := l.keep(firstIdentity(*l.who.Load())); err != nil {
 		return err
 	}
-	l.log.Info("formed a new workshop", "lineage", l.Lineage())
+	l.log.Info("created a new workshop", "lineage", l.Lineage())
 	return nil
 }
 
@@ -233,7 +233,7 @@ func (l *Log) Join(to cluster.Lineage) error {
 	defer l.mu.Unlock()
 	who := *l.who.Load()
 	if who.Cluster != "" {
-		return cluster.Errorf(cluster.Conflict, "this node is part of a workshop already (%s)", who.lineage())
+		return cluster.Errorf(cluster.Conflict, "this server already belongs to a workshop (%s)", who.lineage())
 	}
 	who.Cluster, who.Generation = to.Cluster, to.Generation
 	if err := l.keep(who); err != nil {
@@ -334,7 +334,7 @@ func (l *Log) stopped() error {
 	return errStopping
 }
 
-var errStopping = cluster.Errorf(cluster.NoLeader, "this node is stopping; try again in a moment")
+var errStopping = cluster.Errorf(cluster.NoLeader, "this server is shutting down; try again in a moment")
 
 // refusal is why a proposal was not committed: what stopped raft says more than
 // that it was stopped.
@@ -350,7 +350,7 @@ func proposeError(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrRaftShutdown), errors.Is(err, raft.ErrEnqueueTimeout),
 		errors.Is(err, raft.ErrLeadershipTransferInProgress):
-		return cluster.Errorf(cluster.NoLeader, "no node can accept changes right now; try again in a moment")
+		return cluster.Errorf(cluster.NoLeader, "no server can accept changes right now; try again in a moment")
 	case errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrAbortedByRestore):
 		return cluster.Errorf(cluster.Unavailable, "the change was not confirmed; it may still take effect")
 	}

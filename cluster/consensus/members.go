@@ -177,7 +177,7 @@ func (l *Log) change(ctx context.Context, what string, do func(e *engine, prev u
 	if err := do(e, f.Index(), timeout).Error(); err != nil {
 		return fmt.Errorf("%s: %w", what, proposeError(err))
 	}
-	l.log.Info("the cluster's members changed", "change", what)
+	l.log.Info("cluster membership changed", "change", what)
 	return nil
 }
 
@@ -191,14 +191,14 @@ func (l *Log) Add(ctx context.Context, node cluster.NodeID, incarnation string) 
 
 // Promote gives a member a vote.
 func (l *Log) Promote(ctx context.Context, s Server) error {
-	return l.change(ctx, fmt.Sprintf("give %s a vote", s.Node), func(e *engine, prev uint64, t time.Duration) raft.IndexFuture {
+	return l.change(ctx, fmt.Sprintf("promote %s to voter", s.Node), func(e *engine, prev uint64, t time.Duration) raft.IndexFuture {
 		return e.raft.AddVoter(s.id(), raft.ServerAddress(s.id()), prev, t)
 	})
 }
 
 // Demote takes a member's vote; it goes on to hold the log.
 func (l *Log) Demote(ctx context.Context, s Server) error {
-	return l.change(ctx, fmt.Sprintf("take the vote of %s", s.Node), func(e *engine, prev uint64, t time.Duration) raft.IndexFuture {
+	return l.change(ctx, fmt.Sprintf("demote %s to non-voter", s.Node), func(e *engine, prev uint64, t time.Duration) raft.IndexFuture {
 		return e.raft.DemoteVoter(s.id(), prev, t)
 	})
 }
@@ -223,7 +223,7 @@ func (l *Log) Transfer(ctx context.Context, to cluster.NodeID) error {
 	} else {
 		i := slices.IndexFunc(e.servers(false), func(s Server) bool { return s.Node == to && s.Voter })
 		if i < 0 {
-			return cluster.Errorf(cluster.NotFound, "%s is no voter: %s", to, cure.SeeLog.Say())
+			return cluster.Errorf(cluster.NotFound, "%s is not a voting server: %s", to, cure.SeeLog.Say())
 		}
 		id := e.servers(false)[i].id()
 		f = e.raft.LeadershipTransferToServer(id, raft.ServerAddress(id))
@@ -238,7 +238,7 @@ func (l *Log) Transfer(ctx context.Context, to cluster.NodeID) error {
 		case errors.Is(err, raft.ErrNotLeader):
 			return proposeError(err)
 		}
-		return cluster.Errorf(cluster.Unavailable, "leadership was not handed over: %v", err)
+		return cluster.Errorf(cluster.Unavailable, "leadership transfer failed: %v", err)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

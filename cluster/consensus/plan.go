@@ -129,7 +129,7 @@ func removeOld(s Situation) Step {
 	for _, v := range s.Servers {
 		c, known := s.Nodes[v.Node]
 		if known && v.Node != s.Self && c.Incarnation != "" && c.Incarnation != v.Incarnation && (!v.Voter || s.safe(v)) {
-			return Step{DoRemove, v, "its node came back with an empty log"}
+			return Step{DoRemove, v, "the server rejoined with an empty log"}
 		}
 	}
 	return Step{}
@@ -148,7 +148,7 @@ func removeLeft(s Situation) Step {
 			continue
 		}
 		if !v.Voter || s.safe(v) {
-			return Step{DoRemove, v, "it left"}
+			return Step{DoRemove, v, "the server left the workshop"}
 		}
 	}
 	return Step{}
@@ -176,15 +176,15 @@ func swapUnfit(s Situation) Step {
 		case len(voters) == 2 || len(voters) == 4: // its successor has been given a vote
 			if v.Node == s.Self {
 				if to, ok := s.heir(); ok {
-					return Step{DoTransfer, to, "the leader shall not vote"}
+					return Step{DoTransfer, to, "the leader is configured not to vote"}
 				}
 				continue
 			}
 			if s.safe(v) {
-				return Step{DoDemote, v, "it shall not vote"}
+				return Step{DoDemote, v, "the server is configured not to vote"}
 			}
 		case len(fit) > 0:
-			return Step{DoPromote, fit[0], "in place of " + string(v.Node)}
+			return Step{DoPromote, fit[0], "replacing " + string(v.Node)}
 		}
 	}
 	return Step{}
@@ -200,9 +200,9 @@ func replaceLost(s Situation) Step {
 		fit := s.fit()
 		switch {
 		case len(voters) > 3 && s.safe(v):
-			return Step{DoDemote, v, "it has not answered for long"}
+			return Step{DoDemote, v, "the server has been unreachable for too long"}
 		case len(voters) == 3 && len(fit) > 0:
-			return Step{DoPromote, fit[0], "in place of " + string(v.Node) + ", which has not answered for long"}
+			return Step{DoPromote, fit[0], "replacing " + string(v.Node) + ", which has been unreachable for too long"}
 		}
 	}
 	return Step{}
@@ -212,7 +212,7 @@ func replaceLost(s Situation) Step {
 func grow(s Situation) Step {
 	voters, fit := len(s.voters()), s.fit()
 	if voters < 3 && voters+len(fit) >= 3 {
-		return Step{DoPromote, fit[0], "three nodes can vote"}
+		return Step{DoPromote, fit[0], "three servers are available to vote"}
 	}
 	return Step{}
 }
@@ -225,7 +225,7 @@ func shrink(s Situation) Step {
 	}
 	for _, v := range voters {
 		if v.Node != s.Self && s.alive(v) {
-			return Step{DoDemote, v, "two votes are worse than one"}
+			return Step{DoDemote, v, "two voters are less reliable than one"}
 		}
 	}
 	return Step{}

@@ -23,7 +23,7 @@ const sealHead = 33
 
 var (
 	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
-	errUnsealed = errors.New("its checksum is wrong")
+	errUnsealed = errors.New("checksum mismatch")
 )
 
 // seal is an entry with its checksum.
@@ -68,9 +68,9 @@ type DamagedError struct {
 
 func (e *DamagedError) Error() string {
 	if e.Entry > 0 {
-		return fmt.Sprintf("the log is damaged: entry %d in %s cannot be read: %v", e.Entry, e.File, e.Why)
+		return fmt.Sprintf("the replicated log is corrupt: entry %d in %s cannot be read: %v", e.Entry, e.File, e.Why)
 	}
-	return fmt.Sprintf("the log is damaged: %s cannot be read: %v", e.File, e.Why)
+	return fmt.Sprintf("the replicated log is corrupt: %s cannot be read: %v", e.File, e.Why)
 }
 
 func (e *DamagedError) Unwrap() error { return e.Why }

@@ -60,7 +60,7 @@ func openStore(dir string, log hclog.Logger) (_ *store, err error) {
 		return nil, damaged(dir, err)
 	}
 	if s.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: s.path, BoltOptions: &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType}}); err != nil {
-		return nil, fmt.Errorf("open the log's store: %w", err)
+		return nil, fmt.Errorf("open the replicated log: %w", err)
 	}
 	return s, nil
 }
@@ -118,7 +118,7 @@ func numbered(path string, size int) error {
 			return err
 		}
 		if got := binary.NativeEndian.Uint64(head[:]); got != page {
-			return fmt.Errorf("page %d says that it is page %d", page, got)
+			return fmt.Errorf("page %d is labelled as page %d", page, got)
 		}
 	}
 	return nil
@@ -139,12 +139,12 @@ func (s *store) check() error {
 
 // firstBuild refuses a folder rather than begin an empty history over it.
 func firstBuild(dir string) error {
-	return cluster.Errorf(cluster.Invalid, "%s holds the log of an early build (%s), which this one cannot read; nothing was changed. Start that build, or move the folder away and let this node join anew.", dir, firstFile)
+	return cluster.Errorf(cluster.Invalid, "%s contains a replicated log in an old format (%s) that this version cannot read; nothing was changed. Run the old version, or move the folder elsewhere so that this server rejoins the workshop.", dir, firstFile)
 }
 
 // damaged says what to do when the disk lost what this node had promised to keep.
 func damaged(dir string, err error) error {
-	return cluster.Errorf(cluster.Internal, "%v: this node must not go on from it. While other nodes hold the workshop data, move the folder %s away and start again: the node rejoins and gets everything from them. If it was the only one, restore a snapshot or a backup.", err, filepath.Dir(dir))
+	return cluster.Errorf(cluster.Internal, "%v. This server cannot start from it. If other servers have the workshop data, move the folder %s elsewhere and restart: this server will rejoin and copy the data from them. If this was the only server, restore a snapshot or a backup.", err, filepath.Dir(dir))
 }
 
 // IsMonotonic says that entries have no gaps: raft empties the log when a

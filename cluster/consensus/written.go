@@ -19,14 +19,14 @@ const maxDescription = 1 << 20
 func WriteImage(w io.Writer, im Image, body io.Reader) error {
 	raw, err := cluster.Marshal(im)
 	if err != nil {
-		return fmt.Errorf("describe the table: %w", err)
+		return fmt.Errorf("encode the snapshot header: %w", err)
 	}
 	head := binary.BigEndian.AppendUint32([]byte(imageMagic), uint32(len(raw))) //nolint:gosec // a description is small
 	if _, err := w.Write(append(head, raw...)); err != nil {
-		return fmt.Errorf("write the table: %w", err)
+		return fmt.Errorf("write the snapshot: %w", err)
 	}
 	if _, err := io.Copy(w, body); err != nil {
-		return fmt.Errorf("write the table: %w", err)
+		return fmt.Errorf("write the snapshot: %w", err)
 	}
 	return nil
 }
@@ -34,7 +34,7 @@ func WriteImage(w io.Writer, im Image, body io.Reader) error {
 // ReadImage reads the description; r stands at the state then.
 func ReadImage(r io.Reader) (Image, error) {
 	var im Image
-	bad := cluster.Errorf(cluster.Invalid, "this is not a snapshot of a workshop")
+	bad := cluster.Errorf(cluster.Invalid, "this is not a workshop snapshot")
 	head := make([]byte, len(imageMagic)+4)
 	if _, err := io.ReadFull(r, head); err != nil || string(head[:len(imageMagic)]) != imageMagic {
 		return im, bad

@@ -76,7 +76,7 @@ func (m *moving) Close() (err error) {
 func (c carrier) ask(ctx context.Context, node cluster.NodeID, method string, q url.Values, body io.Reader, size int64) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, "?"+q.Encode(), body)
 	if err != nil {
-		return nil, fmt.Errorf("write the request %s: %w", verbBlob, err)
+		return nil, fmt.Errorf("encode the %s request: %w", verbBlob, err)
 	}
 	r.ContentLength = size
 	return c.client.Do(node, verbBlob, r)
@@ -137,7 +137,7 @@ func (c carrier) put(ctx context.Context, node cluster.NodeID, q url.Values, bod
 	}
 	var k kept
 	if err := cluster.Unmarshal(raw, &k); err != nil {
-		return "", fmt.Errorf("read %s's answer to a blob: %w", node, err)
+		return "", fmt.Errorf("read the upload response from %s: %w", node, err)
 	}
 	return k.Ref, nil
 }
@@ -155,7 +155,7 @@ func (c carrier) part(ctx context.Context, node cluster.NodeID, ref cluster.Ref,
 		return k, err
 	}
 	if cluster.Unmarshal(raw, &k) != nil {
-		return kept{}, cluster.Errorf(cluster.NotFound, "node %s does not say what it has of a file: it is of an older version", node)
+		return kept{}, cluster.Errorf(cluster.NotFound, "machine %s runs an older version that cannot resume uploads", node)
 	}
 	return k, nil
 }
@@ -194,6 +194,6 @@ func (c carrier) sendLarge(ctx context.Context, node cluster.NodeID, ref cluster
 			return got, err
 		}
 		last = err
-		c.log.Info("a transfer broke off; it goes on from there", "ref", ref.Short(), "node", node, "err", err)
+		c.log.Info("file transfer interrupted; resuming", "ref", ref.Short(), "node", node, "err", err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 type Holders func() []cluster.NodeID
 
 // errAway is not NotFound: the table names the blob, so some machine has it.
-var errAway = cluster.Errorf(cluster.Unavailable, "no machine that is there has this file's bytes; they come back with the machine that has")
+var errAway = cluster.Errorf(cluster.Unavailable, "this file is stored on a machine that is offline; it will be available when that machine is back online")
 
 // Depot brings bytes between a node whose disk does not count and those that
 // keep them. It is the gpu role's Depot.
@@ -32,7 +32,7 @@ func (d *Depot) carrier() carrier {
 	return carrier{d.Client, d.Logger.With("component", "copies")}
 }
 
-var errNoHolder = cluster.Errorf(cluster.Unavailable, "no machine that keeps files answers; the result waits on the GPU machine")
+var errNoHolder = cluster.Errorf(cluster.Unavailable, "no storage server is responding; the result is being held on the GPU machine")
 
 // Keep copies a blob to the first holder that takes it, then to a second one
 // if it answers, and drops it here. It returns without error only when a
@@ -63,7 +63,7 @@ func (d *Depot) Keep(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
 		case serr == nil && got == ref:
 			copies++
 		case serr == nil:
-			err = cluster.Errorf(cluster.Unavailable, "node %s kept other bytes than were sent", node)
+			err = cluster.Errorf(cluster.Unavailable, "the data stored by machine %s does not match what was sent", node)
 		case code == cluster.Stale && copies == 0, code == cluster.NotFound && copies == 0, code == cluster.Forbidden && copies == 0:
 			err = serr // the job may not be ours any more; another holder may know better
 		case code == cluster.NoSpace:

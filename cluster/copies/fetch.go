@@ -74,36 +74,36 @@ func (f *fetching) judge(node cluster.NodeID, err error) error {
 	log := f.c.log.With("ref", f.ref.Short(), "node", node, "bytes_here", f.part.Size())
 	switch {
 	case errors.Is(err, blob.ErrTail):
-		log.Warn("a part of a file that was here from before was wrong and comes again")
+		log.Warn("a previously downloaded chunk is corrupt; downloading it again")
 	case errors.Is(err, blob.ErrChunk) && node == f.giver:
 		f.wrong[node] = true
-		err = f.accuse(node, "a part is not what its own list says")
+		err = f.accuse(node, "a chunk does not match the machine's own chunk list")
 	case errors.Is(err, blob.ErrChunk): // who of the two is right is known when the whole is
 		f.wrong[node] = true
-		err = cluster.Errorf(cluster.Internal, "node %s or node %s has other bytes under the name %s: a part of the one is not what the other lists", node, f.giver, f.ref.Short())
-		log.Warn("a machine's part of a file is not what another lists; others are asked", "lists", f.giver)
+		err = cluster.Errorf(cluster.Internal, "machine %s or machine %s has a corrupt copy of file %s: a chunk from one does not match the other's chunk list", node, f.giver, f.ref.Short())
+		log.Warn("a chunk from one machine does not match another's chunk list; trying other machines", "lists", f.giver)
 	case errors.Is(err, blob.ErrList):
 		f.false[f.giver] = true
 		clear(f.wrong) // that they do not agree with it says nothing against them
-		err = f.accuse(f.giver, "its list of the parts is false")
+		err = f.accuse(f.giver, "its chunk list does not match the file's checksum")
 	default:
-		log.Info("a transfer broke off; it goes on from there", "err", err)
-		err = fmt.Errorf("fetch a blob from %s: %w", node, err)
+		log.Info("file transfer interrupted; resuming", "err", err)
+		err = fmt.Errorf("download a file from %s: %w", node, err)
 	}
 	return err
 }
 
 // accuse names a node that lies, or whose disk does.
 func (f *fetching) accuse(node cluster.NodeID, why string) error {
-	f.c.log.Error("another machine has other bytes under a file's name; it is not believed, others are asked", "ref", f.ref.Short(), "node", node, "why", why)
-	return cluster.Errorf(cluster.Internal, "node %s has other bytes under the name %s: %s", node, f.ref.Short(), why)
+	f.c.log.Error("another machine has a corrupt copy of a file; trying other machines", "ref", f.ref.Short(), "node", node, "why", why)
+	return cluster.Errorf(cluster.Internal, "machine %s has a corrupt copy of file %s: %s", node, f.ref.Short(), why)
 }
 
 // done names those that a list disagreed with which has turned out to be true.
 func (f *fetching) done() {
 	for node := range f.wrong {
 		if node != f.giver {
-			_ = f.accuse(node, "a part is not what it must be")
+			_ = f.accuse(node, "a chunk failed its checksum")
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (f *fetching) doubt() bool {
 	if len(f.wrong) == 0 || f.false[f.giver] {
 		return false
 	}
-	f.c.log.Warn("nobody who is there has the parts of a file that a list names; another list is asked for", "ref", f.ref.Short(), "node", f.giver)
+	f.c.log.Warn("no online machine has chunks that match the chunk list; requesting another list", "ref", f.ref.Short(), "node", f.giver)
 	f.false[f.giver] = true
 	clear(f.wrong)
 	return f.part.Drop() == nil
@@ -137,7 +137,7 @@ func (f *fetching) from(ctx context.Context, node cluster.NodeID) error {
 		return err
 	}
 	if r.StatusCode != http.StatusPartialContent {
-		return errors.Join(cluster.Errorf(cluster.Unavailable, "node %s cannot send a part of a file: it is of an older version", node), body.Close())
+		return errors.Join(cluster.Errorf(cluster.Unavailable, "machine %s runs an older version that cannot send part of a file", node), body.Close())
 	}
 	err = f.part.Take(ctx, body)
 	if cerr := body.Close(); err == nil {
@@ -156,18 +156,18 @@ func (f *fetching) list(ctx context.Context, node cluster.NodeID) (whole bool, e
 	if r.Header.Get(sizeHeader) == "" {
 		got, _, err := f.to.Put(ctx, body, r.ContentLength)
 		if err == nil && got != f.ref {
-			err = cluster.Errorf(cluster.Internal, "node %s has other bytes under the name %s", node, f.ref.Short())
+			err = cluster.Errorf(cluster.Internal, "machine %s has a corrupt copy of file %s", node, f.ref.Short())
 		}
 		return err == nil, err
 	}
 	size, err := strconv.ParseInt(r.Header.Get(sizeHeader), 10, 64)
 	if err != nil || blob.SumBytes(size) == 0 {
-		return false, cluster.Errorf(cluster.Internal, "node %s says that file %s has %.20q bytes", node, f.ref.Short(), r.Header.Get(sizeHeader))
+		return false, cluster.Errorf(cluster.Internal, "machine %s reported an invalid size for file %s: %.20q", node, f.ref.Short(), r.Header.Get(sizeHeader))
 	}
 	sums := make([]byte, blob.SumBytes(size))
 	if _, err := io.ReadFull(body, sums); err != nil {
 		if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-			err = cluster.Errorf(cluster.Unavailable, "node %s cannot list the parts of file %s", node, f.ref.Short())
+			err = cluster.Errorf(cluster.Unavailable, "machine %s did not send the chunk list for file %s", node, f.ref.Short())
 		}
 		return false, err
 	}

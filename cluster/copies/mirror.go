@@ -111,7 +111,7 @@ func (m *Mirror) last(ctx context.Context, ref cluster.Ref) error {
 	defer r.Close()
 	got, _, err := m.cfg.Local.Put(ctx, r, size)
 	if err == nil && got != ref {
-		err = cluster.Errorf(cluster.Internal, "the copy of file %s that was kept is damaged", ref.Short())
+		err = cluster.Errorf(cluster.Internal, "the stored copy of file %s is corrupt", ref.Short())
 	}
 	return err
 }
@@ -242,7 +242,7 @@ func (m *Mirror) atOnce() int {
 func (m *Mirror) copyOne(ctx context.Context, ref cluster.Ref) {
 	if _, here := m.cfg.Local.Has(ctx, ref); !here {
 		if err := m.fetch(ctx, ref); err != nil {
-			m.log.Debug("a file cannot be copied here yet", "ref", ref.Short(), "err", err)
+			m.log.Debug("could not replicate a file to this machine yet", "ref", ref.Short(), "err", err)
 			return
 		}
 	}

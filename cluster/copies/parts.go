@@ -35,7 +35,7 @@ const maxLarge = 1 << 42
 func number(q url.Values, name string) (int64, error) {
 	n, err := strconv.ParseInt(q.Get(name), 10, 64)
 	if err != nil || n < 0 {
-		return 0, cluster.Errorf(cluster.Invalid, "the request names no %s", name)
+		return 0, cluster.Errorf(cluster.Invalid, "the request has no valid %s", name)
 	}
 	return n, nil
 }
@@ -127,7 +127,7 @@ func (h *holder) putRest(w http.ResponseWriter, r *http.Request, body io.Reader,
 	}
 	list := blob.Chunks{Size: size, Sums: make([]byte, blob.SumBytes(size)), From: who.Node}
 	if _, err := io.ReadFull(body, list.Sums); err != nil {
-		return cluster.Errorf(cluster.Unavailable, "the transfer ended before its first byte")
+		return cluster.Errorf(cluster.Unavailable, "the transfer ended before any data arrived")
 	}
 	p, err := h.store.Partial(r.Context(), ref)
 	if err != nil {
@@ -141,7 +141,7 @@ func (h *holder) putRest(w http.ResponseWriter, r *http.Request, body io.Reader,
 		return err
 	}
 	if p.Size() != from {
-		return cluster.Errorf(cluster.Unavailable, "here are %d bytes of the file, not %d: go on from there", p.Size(), from)
+		return cluster.Errorf(cluster.Unavailable, "this machine has %d bytes of the file, not %d: resume from that offset", p.Size(), from)
 	}
 	if err := p.Take(r.Context(), body); err != nil {
 		return err
@@ -172,4 +172,4 @@ func (a arriving) Read(p []byte) (int, error) {
 	return n, errors.Join(errBroke, err)
 }
 
-var errBroke = cluster.Errorf(cluster.Unavailable, "the connection broke in the middle of a transfer; it goes on from there when it is made again")
+var errBroke = cluster.Errorf(cluster.Unavailable, "the connection dropped during a transfer, which will resume after reconnecting")

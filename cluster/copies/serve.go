@@ -38,7 +38,7 @@ func Serve(s *peer.Server, store *blob.Dir, table Table, named func(cluster.Ref)
 		case http.MethodPut:
 			return h.put(w, r, who)
 		}
-		return cluster.Errorf(cluster.Invalid, "blobs are read and kept, not %s", r.Method)
+		return cluster.Errorf(cluster.Invalid, "method %s is not supported for files", r.Method)
 	})
 }
 
@@ -55,7 +55,7 @@ func leaseOf(q url.Values) (jobs.Lease, error) {
 	}
 	epoch, err := strconv.ParseUint(q.Get("epoch"), 10, 64)
 	if err != nil {
-		return jobs.Lease{}, cluster.Errorf(cluster.Invalid, "the request names no lease")
+		return jobs.Lease{}, cluster.Errorf(cluster.Invalid, "the request does not include a job lease")
 	}
 	return jobs.Lease{
 		Job:    jobs.ID{User: cluster.User(q.Get("user")), Prompt: q.Get("job")},
@@ -76,7 +76,7 @@ func (h *holder) mayRead(who peer.Who, l jobs.Lease, ref cluster.Ref, bytes bool
 	if who.Believed(peer.OfOthers) {
 		return nil
 	}
-	denied := cluster.Errorf(cluster.Forbidden, "node %s holds no job that needs this file", who.Name)
+	denied := cluster.Errorf(cluster.Forbidden, "machine %s is not running a job that needs this file", who.Name)
 	if !who.Holds(l.Worker) {
 		return denied
 	}
@@ -120,7 +120,7 @@ func (h *holder) get(w http.ResponseWriter, r *http.Request, who peer.Who) error
 	if r.Method == http.MethodHead {
 		size, ok := h.store.Has(r.Context(), ref)
 		if !ok {
-			return cluster.Errorf(cluster.NotFound, "the file is not here")
+			return cluster.Errorf(cluster.NotFound, "the file is not stored on this machine")
 		}
 		w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 		return nil
@@ -166,9 +166,9 @@ func (h *holder) put(w http.ResponseWriter, r *http.Request, who peer.Who) error
 func (h *holder) mayBring(who peer.Who, l jobs.Lease, rest bool) (most int64, err error) {
 	switch {
 	case l.Worker == "" && rest:
-		return 0, cluster.Errorf(cluster.Forbidden, "node %s holds no job that has made this file", who.Name)
+		return 0, cluster.Errorf(cluster.Forbidden, "machine %s is not running a job that produced this file", who.Name)
 	case l.Worker != "" && !who.Holds(l.Worker):
-		return 0, cluster.Errorf(cluster.Forbidden, "worker %.100q is not one of node %s", string(l.Worker), who.Name)
+		return 0, cluster.Errorf(cluster.Forbidden, "GPU %.100q does not belong to machine %s", string(l.Worker), who.Name)
 	case l.Worker != "":
 		h.table.Jobs(func(t *jobs.Table) { err = t.CheckLease(l) })
 	}
@@ -198,7 +198,7 @@ type kept struct {
 func answerKept(w http.ResponseWriter, what kept) error {
 	raw, err := cluster.Marshal(what)
 	if err != nil {
-		return fmt.Errorf("write the answer: %w", err)
+		return fmt.Errorf("encode the response: %w", err)
 	}
 	_, _ = w.Write(raw) // the sender asks again when it does not hear
 	return nil

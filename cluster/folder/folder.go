@@ -20,7 +20,7 @@ func Open(dir string) error {
 		reason := "cannot be used"
 		switch {
 		case errors.Is(err, fs.ErrPermission):
-			reason = "may not be written to"
+			reason = "is not writable"
 		case errors.Is(err, syscall.EROFS):
 			reason = "is on a read-only disk"
 		case errors.Is(err, syscall.ENOSPC):
@@ -28,7 +28,7 @@ func Open(dir string) error {
 		case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
 			reason = "is not a folder"
 		}
-		return cluster.Errorf(cluster.Unavailable, "the state folder %s %s: give it to this user (chown), or choose another with --state-dir (%v)", dir, reason, err)
+		return cluster.Errorf(cluster.Unavailable, "the state folder %s %s: make sure this user can write to it (chown), or choose another with --state-dir (%v)", dir, reason, err)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return cure(err)
@@ -64,7 +64,7 @@ func Write(path string, data []byte) error {
 	}
 	d, err := os.Open(filepath.Dir(path))
 	if err != nil {
-		return fmt.Errorf("flush the folder of %s: %w", filepath.Base(path), err)
+		return fmt.Errorf("sync the folder of %s: %w", filepath.Base(path), err)
 	}
 	return errors.Join(d.Sync(), d.Close())
 }

@@ -49,10 +49,10 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	}
 	addr, ok := netip.AddrFromSlice(n.Addr)
 	if !ok || n.Port != d.g.cfg.Port {
-		return fmt.Errorf("no node has the address %v:%d", n.Addr, n.Port)
+		return fmt.Errorf("no machine has the address %v:%d", n.Addr, n.Port)
 	}
 	if owner, ok := d.g.gate.node(context.Background(), addr.Unmap()); !ok || owner != id {
-		return fmt.Errorf("the address %s is not that of %s", addr, id)
+		return fmt.Errorf("the address %s does not belong to %s", addr, id)
 	}
 	_, err := decode(id, n.Meta)
 	return err
@@ -69,7 +69,7 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	}
 	g.mu.Unlock()
 	if !quiet {
-		g.log.Warn("a node is known at one address and seen at another; it counts again when the first has fallen silent",
+		g.log.Warn("a known machine appeared at a different address; it will be accepted once the old address stops responding",
 			"node", existing.Name, "known", existing.Address(), "seen", other.Address())
 	}
 }

@@ -89,13 +89,13 @@ type Gossip struct {
 func New(cfg Config) (*Gossip, error) {
 	switch {
 	case cfg.Network == nil || cfg.Who == nil:
-		return nil, cluster.Errorf(cluster.Invalid, "gossip needs a network and a way to tell who is who on it")
+		return nil, cluster.Errorf(cluster.Invalid, "gossip needs a network and an identity lookup")
 	case !cfg.Addr.IsValid() || cfg.Addr.IsUnspecified():
-		return nil, cluster.Errorf(cluster.Invalid, "gossip needs this node's own address, not %q", cfg.Addr)
+		return nil, cluster.Errorf(cluster.Invalid, "gossip needs this machine's own address, not %q", cfg.Addr)
 	case cfg.Self.ID == "" || len(cfg.Self.ID) > maxID:
-		return nil, cluster.Errorf(cluster.Invalid, "gossip needs a node id of 1 to %d bytes, not %q", maxID, cfg.Self.ID)
+		return nil, cluster.Errorf(cluster.Invalid, "gossip needs a machine ID of 1 to %d bytes, not %q", maxID, cfg.Self.ID)
 	case len(cfg.Label) > maxLabel:
-		return nil, cluster.Errorf(cluster.Invalid, "a cluster id of %d bytes is too long for gossip; %d are allowed", len(cfg.Label), maxLabel)
+		return nil, cluster.Errorf(cluster.Invalid, "a cluster ID of %d bytes is too long for gossip; the limit is %d", len(cfg.Label), maxLabel)
 	}
 	if _, err := cfg.Profile.timing(); err != nil {
 		return nil, err
@@ -153,7 +153,7 @@ func (g *Gossip) begin(list *memberlist.Memberlist) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.ran {
-		return cluster.Errorf(cluster.Conflict, "gossip runs once; make a new one")
+		return cluster.Errorf(cluster.Conflict, "this gossip instance has already run; create a new one")
 	}
 	g.ran, g.list = true, list
 	return nil
@@ -177,7 +177,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 	list := g.list
 	if list == nil {
 		g.mu.Unlock()
-		return cluster.Errorf(cluster.Unavailable, "gossip does not run, so there is nothing to leave")
+		return cluster.Errorf(cluster.Unavailable, "cannot leave: gossip is not running")
 	}
 	g.left = true
 	g.leaving.Add(1)
@@ -189,7 +189,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		within = min(within, max(time.Until(until), time.Millisecond))
 	}
 	if err := list.Leave(within); err != nil {
-		return fmt.Errorf("tell the others that this node leaves: %w", err)
+		return fmt.Errorf("announce that this machine is leaving: %w", err)
 	}
 	return nil
 }
@@ -248,7 +248,7 @@ func (g *Gossip) watch(ctx context.Context, t *transport, list *memberlist.Membe
 	for ctx.Err() == nil {
 		seen, err := t.look(ctx)
 		if err != nil && ctx.Err() == nil {
-			g.log.Warn("cannot read who is here", "err", err)
+			g.log.Warn("could not read the member list", "err", err)
 		}
 		if err == nil {
 			g.note(g.table.merge(seen, time.Now()))
@@ -302,7 +302,7 @@ func (g *Gossip) announce(ctx context.Context, list *memberlist.Memberlist) {
 		}
 		next := time.Now().Add(announceApart)
 		if err := list.UpdateNode(announceApart); err != nil {
-			g.log.Debug("nobody has confirmed the last update yet", "err", err)
+			g.log.Debug("no machine has acknowledged the last update yet", "err", err)
 		}
 		sent = now
 		pause(ctx, time.Until(next))

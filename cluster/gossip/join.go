@@ -34,7 +34,7 @@ func (g *Gossip) seek(ctx context.Context, list *memberlist.Memberlist) time.Dur
 	}
 	addrs, err := g.peers(ctx)
 	if err != nil {
-		g.log.Debug("cannot list the machines that may be members", "err", err)
+		g.log.Debug("could not list candidate members", "err", err)
 		return joinSoon
 	}
 	here := g.table.here()

@@ -91,10 +91,10 @@ func encode(m Meta) ([]byte, error) {
 	}
 	b, err := cluster.Marshal(r)
 	if err == nil && len(b) > maxMeta {
-		err = fmt.Errorf("%d bytes, %d fit", len(b), maxMeta)
+		err = fmt.Errorf("%d bytes is over the limit of %d", len(b), maxMeta)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("encode what this node says of itself: %w", err)
+		return nil, fmt.Errorf("encode this machine's metadata: %w", err)
 	}
 	return b, nil
 }
@@ -102,11 +102,11 @@ func encode(m Meta) ([]byte, error) {
 // decode reads what a node called id says of itself.
 func decode(id cluster.NodeID, b []byte) (Meta, error) {
 	if len(b) > maxMeta {
-		return Meta{}, fmt.Errorf("a record of %d bytes, %d are allowed", len(b), maxMeta)
+		return Meta{}, fmt.Errorf("metadata of %d bytes is over the limit of %d", len(b), maxMeta)
 	}
 	var r record
 	if err := cluster.Unmarshal(b, &r); err != nil {
-		return Meta{}, fmt.Errorf("read what %s says of itself: %w", id, err)
+		return Meta{}, fmt.Errorf("decode the metadata of %s: %w", id, err)
 	}
 	m := Meta{
 		Member:      cluster.Member{ID: id, Name: r.Name, Version: r.Version, Level: r.Level},

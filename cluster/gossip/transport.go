@@ -48,11 +48,11 @@ var _ memberlist.Transport = (*transport)(nil)
 func newTransport(cfg Config, g *gate, log *slog.Logger, lose func(error)) (*transport, error) {
 	pc, err := cfg.Network.ListenPacket(cfg.Port)
 	if err != nil {
-		return nil, fmt.Errorf("open gossip's port %d for datagrams: %w", cfg.Port, err)
+		return nil, fmt.Errorf("open gossip UDP port %d: %w", cfg.Port, err)
 	}
 	ln, err := cfg.Network.Listen(cfg.Port)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open gossip's port %d for streams: %w", cfg.Port, err), pc.Close())
+		return nil, errors.Join(fmt.Errorf("open gossip TCP port %d: %w", cfg.Port, err), pc.Close())
 	}
 	t := &transport{
 		net: cfg.Network, self: netip.AddrPortFrom(cfg.Addr, cfg.Port), label: cfg.Label, gate: g, log: log, lose: lose,
@@ -99,7 +99,7 @@ func (t *transport) accept() {
 		}
 		addr, err := netip.ParseAddrPort(c.RemoteAddr().String())
 		if err != nil || !t.gate.admits(t.ctx, addr.Addr().Unmap()) {
-			t.log.Debug("a stream of a stranger was closed", "remote", c.RemoteAddr().String())
+			t.log.Debug("closed a connection from an unknown address", "remote", c.RemoteAddr().String())
 			_ = c.Close()
 			continue
 		}
@@ -123,7 +123,7 @@ func (t *transport) ended(err error, what string) bool {
 		return true
 	}
 	if errors.Is(err, net.ErrClosed) {
-		t.lose(fmt.Errorf("its socket for %s was closed: %w", what, err))
+		t.lose(fmt.Errorf("the socket for %s was closed: %w", what, err))
 		return true
 	}
 	t.log.Debug("cannot receive "+what, "err", err)
@@ -146,7 +146,7 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 		return now, nil
 	}
 	if _, err := t.pc.WriteTo(b, net.UDPAddrFromAddrPort(to)); err != nil && t.ctx.Err() == nil {
-		t.log.Debug("a datagram was not sent", "to", addr, "err", err)
+		t.log.Debug("could not send a datagram", "to", addr, "err", err)
 	}
 	return now, nil
 }
@@ -167,7 +167,7 @@ func (t *transport) DialTimeout(addr string, within time.Duration) (net.Conn, er
 		return nil, err
 	}
 	if !t.gate.admits(ctx, to.Addr().Unmap()) {
-		return nil, fmt.Errorf("the address %s is nobody's", to.Addr())
+		return nil, fmt.Errorf("the address %s does not belong to a known machine", to.Addr())
 	}
 	c, err := t.net.Dial(ctx, addr)
 	if err != nil {

@@ -40,9 +40,9 @@ const (
 )
 
 var (
-	errKindUnknown = errors.New("a message of an unknown kind")
-	errTooLong     = errors.New("a message is too long")
-	errForeign     = errors.New("it is of another label")
+	errKindUnknown = errors.New("unknown message type")
+	errTooLong     = errors.New("the message is too long")
+	errForeign     = errors.New("the message has a different cluster label")
 	errOneMessage  = fmt.Errorf("one message was read from this stream: %w", io.EOF)
 )
 
@@ -178,10 +178,10 @@ func (r *reader) nodes() ([]map[string]any, error) {
 	}
 	count, ok := head["Nodes"].(int64)
 	if !ok || count < 0 || count > maxNodes {
-		return nil, errors.New("a state exchange without a sensible count")
+		return nil, errors.New("the state exchange has an invalid member count")
 	}
 	if extra, _ := head["UserStateLen"].(int64); extra != 0 {
-		return nil, errors.New("a state exchange with an appendix")
+		return nil, errors.New("the state exchange has unexpected extra data")
 	}
 	var nodes []map[string]any
 	for range count {
@@ -190,7 +190,7 @@ func (r *reader) nodes() ([]map[string]any, error) {
 			return nil, err
 		}
 		if v, ok := n["Vsn"].([]byte); !ok || len(v) != versions {
-			return nil, errors.New("a node without its versions")
+			return nil, errors.New("a member entry has no protocol versions")
 		}
 		nodes = append(nodes, n)
 	}
@@ -205,7 +205,7 @@ func (r *reader) fields() (map[string]any, error) {
 	}
 	m, ok := v.(map[string]any)
 	if !ok {
-		return nil, errors.New("a message that is no map")
+		return nil, errors.New("the message is not a map")
 	}
 	return m, nil
 }
@@ -258,7 +258,7 @@ func (r *reader) long(c byte, depth int) (any, error) {
 		0xde: 2, 0xdf: 4, // map
 	}[c]
 	if !ok {
-		return nil, fmt.Errorf("a value of an unexpected type %#x", c)
+		return nil, fmt.Errorf("unexpected value type %#x", c)
 	}
 	n, err := r.number(width)
 	if err != nil {
@@ -294,7 +294,7 @@ func (r *reader) table(n, depth int) (any, error) {
 		}
 		key, ok := k.([]byte)
 		if !ok {
-			return nil, errors.New("a map with a key that is no text")
+			return nil, errors.New("a map key is not a string")
 		}
 		if out[string(key)], err = r.value(depth + 1); err != nil {
 			return nil, err

@@ -103,7 +103,7 @@ func (l *Listener) admit(c net.Conn) *Conn {
 	}
 	if now := time.Now(); (out != nil || !ok) && now.Sub(l.told) >= tellEvery {
 		l.told = now
-		l.log.Warn("more connections than there is room for: those that ask nothing are closed", "open", l.crowd.open(), "limits", l.cfg.Limits)
+		l.log.Warn("connection limit reached; closing idle connections", "open", l.crowd.open(), "limits", l.cfg.Limits)
 	}
 	if !ok {
 		_ = c.Close()

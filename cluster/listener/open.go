@@ -20,11 +20,11 @@ func Open(log *slog.Logger, flag, addr string, conf Config) (*Listener, error) {
 		conf.Name, conf.Logger = flag, log
 		return New(ln, conf), nil
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, cluster.Errorf(cluster.Conflict, "%s is in use by another program: stop that one, or choose another with --%s", addr, flag)
+		return nil, cluster.Errorf(cluster.Conflict, "%s is in use by another program: stop that program, or choose another address with --%s", addr, flag)
 	case errors.Is(err, fs.ErrPermission):
-		return nil, cluster.Errorf(cluster.Forbidden, "this user may not listen on %s: take a port of 1024 or above with --%s, or give the binary the right (setcap cap_net_bind_service=+ep)", addr, flag)
+		return nil, cluster.Errorf(cluster.Forbidden, "this user does not have permission to listen on %s: choose port 1024 or higher with --%s, or grant the binary permission (setcap cap_net_bind_service=+ep)", addr, flag)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return nil, cluster.Errorf(cluster.Invalid, "%s is no address of this machine: choose another with --%s", addr, flag)
+		return nil, cluster.Errorf(cluster.Invalid, "%s is not one of this machine's addresses: choose another with --%s", addr, flag)
 	}
 	return nil, cluster.Errorf(cluster.Invalid, "cannot listen on %s: %v; choose another with --%s", addr, err, flag)
 }

@@ -42,7 +42,7 @@ func (p *Patience) Out(err error, done <-chan struct{}) error {
 		if log == nil {
 			log = slog.Default()
 		}
-		log.Warn("no connection can be accepted at the moment; it is tried again and again", "part", p.Name, "err", err)
+		log.Warn("cannot accept connections right now; retrying", "part", p.Name, "err", err)
 	}
 	select {
 	case <-done:

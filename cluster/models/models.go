@@ -86,7 +86,7 @@ func (t *Table) Plan(cmd cluster.Command, now int64) (func() any, error) {
 
 func (c *PutWorker) plan(t *Table, now int64) (func() any, error) {
 	if c.Worker.ID == "" || len(c.Worker.ID) > 200 || !c.Worker.Caps.Valid() {
-		return nil, cluster.Errorf(cluster.Invalid, "a worker has an id and capabilities")
+		return nil, cluster.Errorf(cluster.Invalid, "a GPU must have an ID and capabilities")
 	}
 	return func() any {
 		w := c.Worker
@@ -105,7 +105,7 @@ func (c *PutWorker) plan(t *Table, now int64) (func() any, error) {
 
 func (c *ForgetWorker) plan(t *Table, _ int64) (func() any, error) {
 	if _, ok := t.rows[c.ID]; !ok {
-		return nil, cluster.Errorf(cluster.NotFound, "there is no worker %q", c.ID)
+		return nil, cluster.Errorf(cluster.NotFound, "there is no GPU %q", c.ID)
 	}
 	return func() any { delete(t.rows, c.ID); return nil }, nil
 }

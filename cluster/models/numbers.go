@@ -24,7 +24,7 @@ const maxNumbers = 500
 
 func (c *SetNumbers) plan(t *Table, _ int64) (func() any, error) {
 	if len(c.Workers) > maxNumbers || slices.ContainsFunc(c.Workers, func(id cluster.WorkerID) bool { return len(id) > 200 }) {
-		return nil, cluster.Errorf(cluster.Invalid, "at most %d workers have numbers", maxNumbers)
+		return nil, cluster.Errorf(cluster.Invalid, "at most %d GPUs can be numbered", maxNumbers)
 	}
 	return func() any { t.numbers = c.Workers; return nil }, nil
 }

@@ -37,9 +37,9 @@ func (c *SetPack) plan(t *Table, now int64) (func() any, error) {
 	old, known := t.packs[c.Name]
 	switch {
 	case c.Name == "" || len(c.Name) > maxPackName || c.Files != "" && !c.Files.Valid():
-		return nil, cluster.Errorf(cluster.Invalid, "a pack has a name and files")
+		return nil, cluster.Errorf(cluster.Invalid, "a node pack must have a name and files")
 	case !known && len(t.packs) >= maxPacks:
-		return nil, cluster.Errorf(cluster.Quota, "%d packs of custom nodes are known already", maxPacks)
+		return nil, cluster.Errorf(cluster.Quota, "the limit of %d node packs has been reached", maxPacks)
 	}
 	return func() any {
 		if !known || !c.IfAbsent && old.Files != c.Files {

@@ -120,7 +120,7 @@ func ParseVersion(s string) (string, error) {
 	if v := strings.TrimPrefix(s, "v"); versionForm.MatchString(v) {
 		return v, nil
 	}
-	return "", cluster.Errorf(cluster.Invalid, "%.40q is not a version of ComfyUI. Name a release, such as 0.29.0.", s)
+	return "", cluster.Errorf(cluster.Invalid, "%.40q is not a ComfyUI version. Enter a release number, such as 0.29.0.", s)
 }
 
 // ValidName reports whether a pack or an environment may be called so: it becomes a folder.
@@ -158,7 +158,7 @@ const (
 // Deeds are their words in the audit.
 func Deeds() []string {
 	return []string{
-		"had ComfyUI %s tried", "switched to ComfyUI %s", "ended the trial of ComfyUI %s", "asked for the pack %s", "approved the pack %s",
-		"took out the pack %s", "rolled back the environment %s",
+		"started a trial of ComfyUI %s", "switched to ComfyUI %s", "ended the trial of ComfyUI %s", "requested the node pack %s", "approved the node pack %s",
+		"removed the node pack %s", "rolled back the environment %s",
 	}
 }

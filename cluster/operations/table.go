@@ -83,12 +83,12 @@ func (t *Table) Plan(cmd cluster.Command) (func(), error) {
 	case *Meter:
 		return func() { t.Ledger.Enter(c.Rentals...) }, nil
 	}
-	return nil, cluster.Errorf(cluster.Internal, "not a command of the operations table")
+	return nil, cluster.Errorf(cluster.Internal, "not an operations command")
 }
 
 func same(have, given int64) error {
 	if have != given {
-		return cluster.Errorf(cluster.Conflict, "This was changed at the same moment. Try again.")
+		return cluster.Errorf(cluster.Conflict, "Someone else changed this at the same time. Try again.")
 	}
 	return nil
 }

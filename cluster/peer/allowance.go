@@ -38,7 +38,7 @@ type allowance struct {
 	open  int
 }
 
-var errFlood = cluster.Errorf(cluster.Quota, "this machine asks too much at once")
+var errFlood = cluster.Errorf(cluster.Quota, "this machine is sending too many requests")
 
 // begin lets a machine ask, after a while if it asks much. end must be called.
 func (a *allowances) begin(ctx context.Context, id cluster.NodeID) (mine *allowance, end func(), err error) {

@@ -99,11 +99,11 @@ func (w Who) outputs(out []files.NewOutput, kept func(cluster.Ref) (size int64, 
 	}
 	for _, o := range out {
 		if size, known := kept(o.Ref); known && size != o.Size || !known && within(o.Size, maxUnseen) != o.Size {
-			return cluster.Errorf(cluster.Invalid, "no machine keeps %d bytes of the file %.100q", o.Size, cluster.Plain(o.Name, 100))
+			return cluster.Errorf(cluster.Invalid, "no machine has a %d-byte copy of the file %.100q", o.Size, cluster.Plain(o.Name, 100))
 		}
 		for _, ref := range o.Proxies.Refs() {
 			if size, known := kept(ref); !known || size <= 0 || size > files.MaxProxy {
-				return cluster.Errorf(cluster.Invalid, "no machine keeps this proxy")
+				return cluster.Errorf(cluster.Invalid, "no machine has this proxy file")
 			}
 		}
 	}

@@ -83,7 +83,7 @@ func (c *Client) Local(s *Server, self Who) { c.local, c.who = s, self }
 func (c *Client) Call(ctx context.Context, node cluster.NodeID, v Verb, in, out any) error {
 	raw, err := cluster.Marshal(in)
 	if err != nil {
-		return fmt.Errorf("write the request %s: %w", v, err)
+		return fmt.Errorf("encode the %s request: %w", v, err)
 	}
 	if c.local != nil && node == c.who.Node {
 		return c.local.self(ctx, c.who, v, raw, out)
@@ -108,7 +108,7 @@ func (c *Client) Call(ctx context.Context, node cluster.NodeID, v Verb, in, out 
 		return nil
 	}
 	if err := who.read(answer, out); err != nil {
-		return fmt.Errorf("read %s's answer to %s: %w", node, v, err)
+		return fmt.Errorf("read the response from %s to %s: %w", node, v, err)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (c *Client) Stream(ctx context.Context, node cluster.NodeID, v Verb) (io.Re
 func (c *Client) send(ctx context.Context, node cluster.NodeID, method string, v Verb, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "", body)
 	if err != nil {
-		return nil, fmt.Errorf("write the request %s: %w", v, err)
+		return nil, fmt.Errorf("encode the %s request: %w", v, err)
 	}
 	return c.Do(node, v, req)
 }
@@ -164,11 +164,11 @@ func (c *Client) Do(node cluster.NodeID, v Verb, req *http.Request) (*http.Respo
 
 // errFollowed is what a call gets in which this node learned of a later
 // generation and took it up: the next one goes well.
-var errFollowed error = cluster.Errorf(cluster.Unavailable, "this node has just followed the workshop to its later generation; try again")
+var errFollowed error = cluster.Errorf(cluster.Unavailable, "this machine has just switched to a newer generation of the workshop data; try again")
 
 // ErrStill ends what another node leaves without an answer, or without a byte more, for
 // too long.
-var ErrStill error = cluster.Errorf(cluster.Unavailable, "the machine at the other end of a transfer does not answer")
+var ErrStill error = cluster.Errorf(cluster.Unavailable, "the other machine stopped responding during the transfer")
 
 // Unreached is a connection to a node that could not be made or did not last: the cause
 // of ctx when that has ended, else Unavailable for people with err for the log.
@@ -185,10 +185,10 @@ type unreached struct {
 	cause error
 }
 
-func (u *unreached) Error() string { return fmt.Sprintf("reach %s: %v", u.node, u.cause) }
+func (u *unreached) Error() string { return fmt.Sprintf("connect to %s: %v", u.node, u.cause) }
 
 func (u *unreached) Unwrap() []error {
-	return []error{cluster.Errorf(cluster.Unavailable, "node %s does not answer; try again in a moment", u.node), u.cause}
+	return []error{cluster.Errorf(cluster.Unavailable, "machine %s is not responding; try again in a moment", u.node), u.cause}
 }
 
 func putLineage(h http.Header, l cluster.Lineage) {

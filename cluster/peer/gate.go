@@ -102,14 +102,14 @@ func (g *Gate) heard(from Who, theirs cluster.Lineage) {
 func (g *Gate) compare(who Who, theirs cluster.Lineage) *cluster.Error {
 	ours, from := g.cfg.Lineage(), who.Node
 	if ours.Cluster == "" || theirs.Cluster != ours.Cluster {
-		return cluster.Errorf(cluster.Forbidden, "%s is part of another workshop or of none (%s, here %s)", from, theirs, ours)
+		return cluster.Errorf(cluster.Forbidden, "%s does not belong to this workshop (it has %s; this machine has %s)", from, theirs, ours)
 	}
 	switch c := theirs.Generation.Compare(ours.Generation); {
 	case c > 0:
 		g.heard(who, theirs)
-		return cluster.Errorf(cluster.Stale, "%s is of the later generation %s, here it is %s", from, theirs.Generation, ours.Generation)
+		return cluster.Errorf(cluster.Stale, "%s is on the newer generation %s; this machine is on %s", from, theirs.Generation, ours.Generation)
 	case c < 0:
-		return cluster.Errorf(cluster.Stale, "%s is of the earlier generation %s, here it is %s", from, theirs.Generation, ours.Generation)
+		return cluster.Errorf(cluster.Stale, "%s is on the older generation %s; this machine is on %s", from, theirs.Generation, ours.Generation)
 	}
 	return nil
 }
@@ -251,9 +251,9 @@ func (g *Gate) receive(c net.Conn, p Purpose, target string) (Who, error) {
 	w := welcome{Lineage: g.cfg.Lineage()}
 	switch {
 	case err != nil, h.Version != helloVersion, h.Purpose != p, who.Node != h.Node, !p.admits(who):
-		w.Err, w.Lineage = cluster.Errorf(cluster.Forbidden, "this stream is not for you"), cluster.Lineage{}
+		w.Err, w.Lineage = cluster.Errorf(cluster.Forbidden, "this machine is not authorised to open this stream"), cluster.Lineage{}
 	case h.Target != target:
-		w.Err = cluster.Errorf(cluster.Stale, "the log that is meant is gone; another is in its place")
+		w.Err = cluster.Errorf(cluster.Stale, "the requested replicated log has been replaced by a new one")
 	default:
 		w.Err = g.compare(who, h.Lineage)
 	}

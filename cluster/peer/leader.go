@@ -84,8 +84,8 @@ func (l *Leadership) doWithin(ctx context.Context, within time.Duration, f func(
 }
 
 var (
-	errSilent = cluster.Errorf(cluster.Unavailable, "the node that leads does not answer; what was asked of it may have been done")
-	errMoved  = cluster.Errorf(cluster.Unavailable, "another node leads now; what was asked of the one before may have been done")
+	errSilent = cluster.Errorf(cluster.Unavailable, "the leader is not responding; the request may still have taken effect")
+	errMoved  = cluster.Errorf(cluster.Unavailable, "the leader changed; the request may still have taken effect")
 )
 
 // ask calls f for a leader elsewhere, and gives up on it when it is silent or
@@ -115,7 +115,7 @@ func (l *Leadership) ask(ctx context.Context, within time.Duration, leader clust
 	return f(ctx, leader, false)
 }
 
-var errNobody error = cluster.Errorf(cluster.NoLeader, "no node can accept changes right now; nothing was changed; try again in a moment")
+var errNobody error = cluster.Errorf(cluster.NoLeader, "no server can accept changes right now, so nothing was changed; try again in a moment")
 
 // where is who to ask.
 func (l *Leadership) where() cluster.NodeID {

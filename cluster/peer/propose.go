@@ -90,7 +90,7 @@ func (p Proposals) Propose(ctx context.Context, cmds ...cluster.Command) (cluste
 		}
 		id, err := uuid.NewV7()
 		if err != nil {
-			return cluster.Outcome{}, fmt.Errorf("make a command id: %w", err)
+			return cluster.Outcome{}, fmt.Errorf("generate a command ID: %w", err)
 		}
 		if raw[i], err = state.Encode(c, id.String(), actor); err != nil {
 			return cluster.Outcome{}, err
@@ -102,7 +102,7 @@ func (p Proposals) Propose(ctx context.Context, cmds ...cluster.Command) (cluste
 		return cluster.Outcome{}, err
 	}
 	if len(out.Answers) != len(cmds) {
-		return cluster.Outcome{}, fmt.Errorf("commit: %d answers to %d commands", len(out.Answers), len(cmds))
+		return cluster.Outcome{}, fmt.Errorf("commit: received %d results for %d commands", len(out.Answers), len(cmds))
 	}
 	o := cluster.Outcome{Index: out.Index}
 	o.Body, err = state.DecodeAnswer(out.Answers[len(out.Answers)-1])
@@ -128,7 +128,7 @@ func (p Proposals) commit(ctx context.Context, raw [][]byte, out *entry) error {
 		return err
 	}
 	if err := p.Replica.Await(ctx, out.Index); err != nil {
-		return cluster.Errorf(cluster.Internal, "the change was made, but this node has not caught up with it: %v", err)
+		return cluster.Errorf(cluster.Internal, "the change was saved, but this server has not caught up yet: %v", err)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ type entry struct {
 func ServeProposals(s *Server, log Log, admit cluster.Proposer) {
 	Handle(s, verbPropose, CoreOnly, func(ctx context.Context, _ Who, in proposal) (entry, error) {
 		if len(in.Commands) == 0 {
-			return entry{}, cluster.Errorf(cluster.Invalid, "nothing was proposed")
+			return entry{}, cluster.Errorf(cluster.Invalid, "the proposal contains no commands")
 		}
 		if len(in.Commands) == 1 {
 			env, cmd, err := state.Decode(in.Commands[0])

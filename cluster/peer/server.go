@@ -103,7 +103,7 @@ func question[In, Out any](access Access, do func(ctx context.Context, who Who, 
 		}
 		answer, err := cluster.Marshal(out)
 		if err != nil {
-			return nil, fmt.Errorf("write the answer: %w", err)
+			return nil, fmt.Errorf("encode the response: %w", err)
 		}
 		return answer, nil
 	}
@@ -120,7 +120,7 @@ func question[In, Out any](access Access, do func(ctx context.Context, who Who, 
 		err := allowanceOf(r.Context()).read(r.Context(), func() error {
 			raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
 			if err != nil {
-				return cluster.Errorf(cluster.TooLarge, "the request is over the limit of %d kB or broke off", maxRequest>>10)
+				return cluster.Errorf(cluster.TooLarge, "the request was interrupted or is over the limit of %d kB", maxRequest>>10)
 			}
 			if who.read(raw, &in) != nil {
 				return errUnreadable
@@ -147,7 +147,7 @@ var errUnreadable = cluster.Errorf(cluster.Invalid, "the request cannot be read"
 func (s *Server) self(ctx context.Context, who Who, name Verb, in []byte, out any) error {
 	v, ok := s.find(name)
 	if !ok || v.answer == nil {
-		return cluster.Errorf(cluster.NotFound, "this node knows no verb %q", name)
+		return cluster.Errorf(cluster.NotFound, "this machine does not support the %q request", name)
 	}
 	answer, err := v.answer(ctx, who, in)
 	if err != nil || out == nil {
@@ -166,7 +166,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	code := cluster.CodeOf(err)
 	if code == cluster.Internal && !errors.Is(err, context.Canceled) {
-		s.log.Error("a verb failed", "verb", name, "err", err)
+		s.log.Error("peer request failed", "verb", name, "err", err)
 	}
 	if code == cluster.NoLeader {
 		w.Header().Set(leaderHeader, string(s.leader()))
@@ -183,13 +183,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, name Verb) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.Error("a verb panicked", "verb", name, "panic", p, "stack", string(debug.Stack()))
+			s.log.Error("peer request panicked", "verb", name, "panic", p, "stack", string(debug.Stack()))
 			err = errors.New("panic")
 		}
 	}()
 	who, err := s.gate.cfg.WhoIs(r.Context(), r.RemoteAddr)
 	if err != nil || !who.Believed(OfItself) {
-		return cluster.Errorf(cluster.Forbidden, "only nodes of this workshop may ask this")
+		return cluster.Errorf(cluster.Forbidden, "only machines in this workshop can make this request")
 	}
 	if !who.Believed(OfOthers) {
 		mine, end, err := s.floods.begin(r.Context(), who.Node)
@@ -202,9 +202,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, name Verb) (err e
 	v, ok := s.find(name)
 	switch {
 	case !ok:
-		return cluster.Errorf(cluster.NotFound, "this node knows no verb %.40q", name)
+		return cluster.Errorf(cluster.NotFound, "this machine does not support the %.40q request", name)
 	case v.access == CoreOnly && !who.Believed(OfOthers):
-		return cluster.Errorf(cluster.Forbidden, "node %s only runs jobs: it may not ask this", who.Name)
+		return cluster.Errorf(cluster.Forbidden, "machine %s only runs jobs and is not allowed to make this request", who.Name)
 	}
 	if !v.anyLine {
 		if err := s.gate.compare(who, readLineage(r.Header)); err != nil {

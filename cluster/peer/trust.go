@@ -89,7 +89,7 @@ func (w Who) Says(text string) string {
 func (w Who) refusal(status int, leader cluster.NodeID, raw []byte, v Verb) *Refused {
 	why := &cluster.Error{}
 	if err := cluster.Unmarshal(raw, why); err != nil || !why.Code.Known() {
-		return &Refused{Why: cluster.Errorf(cluster.Unavailable, "%s answered %d to %s", cmp.Or(w.Name, string(w.Node)), status, v)}
+		return &Refused{Why: cluster.Errorf(cluster.Unavailable, "%s returned HTTP %d for %s", cmp.Or(w.Name, string(w.Node)), status, v)}
 	}
 	if w.Believed(OfTheTable) {
 		return &Refused{Why: why, Leader: leader}
@@ -117,7 +117,7 @@ func (w Who) read(answer []byte, out any) error {
 		return cluster.Unmarshal(answer, out)
 	}
 	if cluster.UnmarshalForeign(answer, out) != nil {
-		return cluster.Errorf(cluster.Unavailable, "%s gave an answer that cannot be read", cmp.Or(w.Name, string(w.Node)))
+		return cluster.Errorf(cluster.Unavailable, "%s sent an invalid response", cmp.Or(w.Name, string(w.Node)))
 	}
 	return nil
 }

@@ -247,7 +247,7 @@ func (c WorkConfig) kept(ctx context.Context, ref cluster.Ref) (int64, bool) {
 	return c.Kept(ctx, ref)
 }
 
-var errNotLeading = cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+var errNotLeading = cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
 
 // ServeWork lets workers of other nodes work here, as long as this node leads.
 // A worker is answered about its own jobs only.
@@ -255,7 +255,7 @@ func ServeWork(s *Server, c WorkConfig) {
 	own := func(who Who, l jobs.Lease) error {
 		switch {
 		case !who.Holds(l.Worker):
-			return cluster.Errorf(cluster.Forbidden, "worker %s is not one of node %s", l.Worker, who.Name)
+			return cluster.Errorf(cluster.Forbidden, "GPU %s does not belong to machine %s", l.Worker, who.Name)
 		case !c.Leads():
 			return errNotLeading
 		}
@@ -315,7 +315,7 @@ func ServeWork(s *Server, c WorkConfig) {
 		waits := false // a job without tokens waits for none
 		c.Table.Jobs(func(t *jobs.Table) { j, ok := t.Job(in.Lease.Job); waits = ok && j.Secrets != "" })
 		if !waits {
-			return nothing{}, cluster.Errorf(cluster.Invalid, "job %s needs nobody's sign-in", in.Lease.Job.Prompt)
+			return nothing{}, cluster.Errorf(cluster.Invalid, "job %s does not need sign-in credentials", in.Lease.Job.Prompt)
 		}
 		return nothing{}, c.Scheduler.Hold(ctx, in.Lease, jobs.Because(jobs.WhySignIn)) // there is no other reason, whatever its worker says
 	})
@@ -323,7 +323,7 @@ func ServeWork(s *Server, c WorkConfig) {
 	c.serveEntries(s)
 }
 
-var errNoJob = errors.New("no job came")
+var errNoJob = errors.New("no job is available")
 
 // lease adds a verb whose question is a lease.
 func lease[Out any](s *Server, v Verb, own func(Who, jobs.Lease) error, do func(context.Context, jobs.Lease) (Out, error)) {
@@ -340,13 +340,13 @@ func lease[Out any](s *Server, v Verb, own func(Who, jobs.Lease) error, do func(
 func (c WorkConfig) serveEntries(s *Server) {
 	Handle(s, verbRegister, Workers, func(ctx context.Context, who Who, in models.Worker) (nothing, error) {
 		if !who.Holds(in.ID) || in.Node != who.Node {
-			return nothing{}, cluster.Errorf(cluster.Forbidden, "worker %.100q is not one of node %s", string(in.ID), who.Name)
+			return nothing{}, cluster.Errorf(cluster.Forbidden, "GPU %.100q does not belong to machine %s", string(in.ID), who.Name)
 		}
 		return nothing{}, c.enter(ctx, who, &models.PutWorker{Worker: who.worker(in)})
 	})
 	Handle(s, verbEnter, Workers, func(ctx context.Context, who Who, in state.Node) (nothing, error) {
 		if in.ID != who.Node || in.Name != who.Name || in.Core() && !who.Believed(OfOthers) {
-			return nothing{}, cluster.Errorf(cluster.Forbidden, "a node enters itself only, and as what it is")
+			return nothing{}, cluster.Errorf(cluster.Forbidden, "a machine can only register itself, with the roles it is authorised for")
 		}
 		return nothing{}, c.enter(ctx, who, &state.PutNode{Node: who.row(in)})
 	})

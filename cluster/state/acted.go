@@ -15,7 +15,7 @@ type Acted struct {
 	Numbers []int64  `cbor:"4,keyasint,omitempty"`
 }
 
-var actedWords = []string{"%s", "asked worker %s to %s", "imported %d files (%d bytes) of the old workshop"}
+var actedWords = []string{"%s", "sent the %[2]s command to GPU %[1]s", "imported the old workshop (files: %d, bytes: %d)"}
 
 // Asked says that a worker was asked for something: "restart".
 func Asked(w cluster.WorkerID, what string) *Acted {
@@ -46,7 +46,7 @@ func planActed(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 		size += len(name)
 	}
 	if c.What == "" && (c.Way == 0 || m.level < codes) || size > maxActed || len(c.Numbers) > 4 {
-		return nil, cluster.Errorf(cluster.Invalid, "an audit line has 1 to %d bytes", maxActed)
+		return nil, cluster.Errorf(cluster.Invalid, "an activity log entry must be 1 to %d bytes long", maxActed)
 	}
 	return m.moves("state", ch, func() any { return nil }, nil)
 }

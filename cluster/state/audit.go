@@ -45,7 +45,7 @@ func (n note) with(numbers ...int64) note { n.numbers = numbers; return n }
 // say makes the sentence: the names first, then the numbers, unless the words count them.
 func (n note) say(words []string) string {
 	if int(n.way) >= len(words) { // a newer build's
-		return fmt.Sprintf("did something else: %q %d", n.names, n.numbers)
+		return fmt.Sprintf("performed an action that this version does not recognise: %q %d", n.names, n.numbers)
 	}
 	args := make([]any, 0, len(n.names)+len(n.numbers))
 	for _, name := range n.names {

@@ -19,7 +19,52 @@ const codes = 5
 // one that a test says is kept enters it here.
 var worded = map[string]string{
 	"%s is blocked: unblock them first": "%s is shut out: let them in first",
+
+	"the limit of %d node packs has been reached":                          "%d packs of custom nodes are known already",
+	"the maximum of %d quotas has been reached":                            "%d quotas are set already",
+	"the limit of %d pauses has been reached: resume something first":      "%d things are paused already: resume some",
+	"cannot pause %q: use all, user/NAME or worker/ID":                     "%q cannot be paused: all, user/NAME or worker/ID can",
+	"a storage quota must be a number of bytes, or 0 for no limit":         "a bound of disk space is a number of bytes, 0 = none",
+	"a class mode is required":                                             "a class mode has a name",
+	"a node pack must have a name and files":                               "a pack has a name and files",
+	"a queue mode is required":                                             "a queue mode has a name",
+	"a limit must be a number of jobs or minutes, or 0 for no limit":       "a quota is a number of jobs or minutes, 0 = none",
+	"a GPU must have an ID and capabilities":                               "a worker has an id and capabilities",
+	"allowed the scripts from node pack %s (checksum %s)":                  "allowed the scripts of %s as %s",
+	"an activity log entry must be 1 to %d bytes long":                     "an audit line has 1 to %d bytes",
+	"marked %d jobs to run now":                                            "asked for %d jobs now",
+	"marked job %s to run now":                                             "asked for job %s now",
+	"prioritised %s's jobs":                                                "boosted %s",
+	"recovered jobs (%d in total)":                                         "brought back %d jobs",
+	"paused new jobs on machine %s":                                        "drained node %s",
+	"revoked %[1]s's %[2]s":                                                "ended a %[2]s of %[1]s",
+	"revoked a sign-in link for %s":                                        "ended a sign-in link of %s",
+	"stopped prioritising %s's jobs":                                       "ended the boost of %s",
+	"resumed jobs on machine %s":                                           "ended the drain of node %s",
+	"blocked the scripts from node pack %s":                                "forbade the scripts of %s",
+	"removed machine %s":                                                   "forgot node %s",
+	"created a sign-in link for %s":                                        "gave %s a sign-in link",
+	"created an API token for %s":                                          "gave %s a token",
+	"no handler for command kind %d":                                       "no table takes command kind %d",
+	"set the class mode to %[1]s (job limit: %[3]d) until %[2]s UTC":       "set the class to %[1]s of %[3]d jobs until %[2]s UTC",
+	"set the class mode to %s (job limit: %d)":                             "set the class to %s of %d jobs",
+	"set the class mode to %s until %s UTC":                                "set the class to %s until %s UTC",
+	"set the class mode to %s":                                             "set the class to %s",
+	"set the storage quota for %s to %d MB":                                "set the disk space of %s to %d MB",
+	"set the storage quota for everyone to %d MB":                          "set the disk space of everybody to %d MB",
+	"set the password for %s":                                              "set the password of %s",
+	"set the queue order to %s":                                            "set the queue's mode to %s",
+	"set limits for %s: %d queued, %d running, %d GPU minutes a day":       "set the quota of %s: %d queued, %d at work, %d GPU minutes a day",
+	"set limits for everyone: %d queued, %d running, %d GPU minutes a day": "set the quota of everybody: %d queued, %d at work, %d GPU minutes a day",
+	"the command could not be validated":                                   "the command could not be checked",
+	"there is no machine %q: see comfyume-agent node ls":                   "there is no node %q: see node ls",
+	"there is no GPU %q":                                                   "there is no worker %q",
+	"specify whose jobs to prioritise":                                     "whose jobs shall go first?",
 }
+
+// uncodedRefusal is the message for a command that a table rejects with an error that has no
+// code. Below level 5 it is stored in the state, so it must not follow cluster.MessageOf.
+const uncodedRefusal = "Something went wrong inside the workshop's server. Tell the instructor the time and what you did."
 
 func wordsBefore5(now []string) []string {
 	then := slices.Clone(now)

@@ -84,7 +84,7 @@ func (s *Settings) planClass(cmd cluster.Command, now int64, actor string) (func
 	switch c := cmd.(type) {
 	case *SetClass:
 		if c.Mode == "" || len(c.Mode) > maxNodeText || c.N < 0 || c.Until < 0 {
-			return nil, cluster.Errorf(cluster.Invalid, "a class mode has a name")
+			return nil, cluster.Errorf(cluster.Invalid, "a class mode is required")
 		}
 		return func() any {
 			s.Class = &Class{Mode: c.Mode, N: c.N, Since: now, Until: c.Until, Actor: actor}
@@ -94,19 +94,19 @@ func (s *Settings) planClass(cmd cluster.Command, now int64, actor string) (func
 		q := c.Quota
 		q.Bytes = s.quotaOf(q.User).Bytes
 		if q.Queued < 0 || q.Running < 0 || q.Minutes < 0 || q.User != "" && !q.User.Valid() {
-			return nil, cluster.Errorf(cluster.Invalid, "a quota is a number of jobs or minutes, 0 = none")
+			return nil, cluster.Errorf(cluster.Invalid, "a limit must be a number of jobs or minutes, or 0 for no limit")
 		}
 		return s.planQuota(q)
 	case *SetDisk:
 		if c.Bytes < 0 || c.User != "" && !c.User.Valid() {
-			return nil, cluster.Errorf(cluster.Invalid, "a bound of disk space is a number of bytes, 0 = none")
+			return nil, cluster.Errorf(cluster.Invalid, "a storage quota must be a number of bytes, or 0 for no limit")
 		}
 		q := s.quotaOf(c.User)
 		q.User, q.Bytes = c.User, c.Bytes
 		return s.planQuota(q)
 	case *SetBoost:
 		if !c.User.Valid() {
-			return nil, cluster.Errorf(cluster.Invalid, "whose jobs shall go first?")
+			return nil, cluster.Errorf(cluster.Invalid, "specify whose jobs to prioritise")
 		}
 		others := slices.DeleteFunc(slices.Clone(s.Boosts), func(o Boost) bool { return o.User == c.User || o.Until <= now })
 		return func() any {
@@ -123,7 +123,7 @@ func (s *Settings) planClass(cmd cluster.Command, now int64, actor string) (func
 func (s *Settings) planQuota(q Quota) (func() any, error) {
 	others := slices.DeleteFunc(slices.Clone(s.Quotas), func(o Quota) bool { return o.User == q.User })
 	if len(others) >= maxQuotas {
-		return nil, cluster.Errorf(cluster.Quota, "%d quotas are set already", maxQuotas)
+		return nil, cluster.Errorf(cluster.Quota, "the maximum of %d quotas has been reached", maxQuotas)
 	}
 	return func() any {
 		if s.Quotas = others; q != (Quota{User: q.User}) {

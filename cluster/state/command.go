@@ -30,7 +30,7 @@ func (Noop) Kind() cluster.Kind { return KindNoop }
 func (r registry) decode(e Envelope) (cluster.Command, error) {
 	row, ok := r[e.Kind]
 	if !ok || e.Version != envelopeVersion {
-		return nil, fmt.Errorf("command kind %d version %d is newer than this build", e.Kind, e.Version)
+		return nil, fmt.Errorf("command kind %d version %d requires a newer version of ComfyuME", e.Kind, e.Version)
 	}
 	v := reflect.New(row.typ)
 	if err := cluster.Unmarshal(e.Body, v.Interface()); err != nil {
@@ -78,10 +78,10 @@ func EncodeAnswer(body []byte) []byte { return mustMarshal(answer{Body: body}) }
 func DecodeAnswer(b []byte) (body []byte, err error) {
 	var a answer
 	if err := cluster.Unmarshal(b, &a); err != nil {
-		return nil, fmt.Errorf("decode answer: %w", err)
+		return nil, fmt.Errorf("decode the response: %w", err)
 	}
 	if a.Err != nil && a.Err.Message == "" { // of a command that was refused before, see remembered
-		a.Err = cluster.Errorf(a.Err.Code, "this was refused a moment ago and nothing was changed; see how things stand and try again")
+		a.Err = cluster.Errorf(a.Err.Code, "this request was rejected a moment ago and nothing was changed; check the current status and try again")
 	}
 	if a.Err != nil {
 		return nil, a.Err

@@ -56,7 +56,7 @@ func (m *Machine) Permits(k cluster.Kind) error {
 	}
 	for _, n := range m.Nodes() {
 		if n.Core() && n.Left == 0 && n.Level < since {
-			return cluster.Errorf(cluster.Conflict, "This needs a newer version on %s, which runs %s: install it there. To see all: %s", n.Name, n.Version, cure.SeeNodes.Say())
+			return cluster.Errorf(cluster.Conflict, "This requires a newer version of ComfyuME. Upgrade %s, which is running %s. For every machine's version, %s", n.Name, n.Version, cure.SeeNodes.Say())
 		}
 	}
 	return errAgreeing
@@ -71,7 +71,7 @@ func (m *Machine) Beginning() string {
 	return "the workshop is being formed"
 }
 
-var errAgreeing = cluster.Errorf(cluster.Unavailable, "The nodes are still agreeing on what all of them can do. Try again in a moment.")
+var errAgreeing = cluster.Errorf(cluster.Unavailable, "The servers are still agreeing on a data format. Try again in a moment.")
 
 // Agreed waits until a command may be proposed, which takes a moment in a workshop that has just
 // begun or was just updated. It does not wait for a node that must be updated first, and 10 s at most.
@@ -117,7 +117,7 @@ func planLevel(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 			}
 			m.jobs.Spelled(m.level < codes)
 			if c.Level > Level {
-				m.halt(fmt.Errorf("the workshop agreed on level %d and this build knows level %d; install a newer version here", c.Level, Level))
+				m.halt(fmt.Errorf("the workshop uses data format %d, but this version only supports up to format %d; upgrade this server", c.Level, Level))
 			}
 			return nil
 		}, nil
@@ -151,7 +151,7 @@ func (m *Machine) crossed(index uint64) {
 func (m *Machine) compare(c *Checkpoint) {
 	m.checked = max(m.checked, c.Boundary)
 	if m.marked.boundary == c.Boundary && m.marked.digest != c.Digest {
-		m.halt(cluster.Errorf(cluster.Stale, "this node's table is not what the leader's is (boundary %d: %x and %x); it is fetched anew", c.Boundary, m.marked.digest, c.Digest))
+		m.halt(cluster.Errorf(cluster.Stale, "this server's workshop data differs from the leader's (checkpoint %d: checksums %x and %x); downloading a fresh copy", c.Boundary, m.marked.digest, c.Digest))
 	}
 }
 

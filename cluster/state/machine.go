@@ -154,7 +154,7 @@ func (m *Machine) Touched(id jobs.ID) uint64 {
 func (m *Machine) one(raw []byte, ch *cluster.Change) []byte {
 	refuse := func(e *cluster.Error) []byte { return mustMarshal(answer{Err: e}) }
 	if m.halted != nil {
-		return refuse(cluster.Errorf(cluster.Unavailable, "this node stopped applying: %v", m.halted))
+		return refuse(cluster.Errorf(cluster.Unavailable, "this server has stopped applying changes: %v", m.halted))
 	}
 	var env Envelope
 	err := cluster.Unmarshal(raw, &env)
@@ -164,8 +164,8 @@ func (m *Machine) one(raw []byte, ch *cluster.Change) []byte {
 	}
 	if err != nil {
 		// Skipping what we do not understand would fork the replicas.
-		m.halt(fmt.Errorf("entry %d: %w; upgrade this node", m.index, err))
-		return refuse(cluster.Errorf(cluster.Unavailable, "this node stopped applying: %v", m.halted))
+		m.halt(fmt.Errorf("entry %d: %w; upgrade this server", m.index, err))
+		return refuse(cluster.Errorf(cluster.Unavailable, "this server has stopped applying changes: %v", m.halted))
 	}
 	if m.kinds[env.Kind].harmless {
 		env.ID = ""
@@ -191,20 +191,20 @@ func (m *Machine) one(raw []byte, ch *cluster.Change) []byte {
 func (m *Machine) plan(cmd cluster.Command, actor string, ch *cluster.Change) (mutate func() any, refusal *cluster.Error) {
 	defer func() {
 		if p := recover(); p != nil {
-			m.log.Error("a check panicked; command refused", "kind", cmd.Kind(), "index", m.index, "panic", p)
-			mutate, refusal = nil, cluster.Errorf(cluster.Internal, "the command could not be checked")
+			m.log.Error("command validation panicked; command rejected", "kind", cmd.Kind(), "index", m.index, "panic", p)
+			mutate, refusal = nil, cluster.Errorf(cluster.Internal, "the command could not be validated")
 		}
 	}()
 	mutate, err := m.kinds[cmd.Kind()].table(m, cmd, actor, ch)
 	if err != nil {
 		var known *cluster.Error
 		if !errors.As(err, &known) {
-			known = cluster.Errorf(cluster.Internal, "%s", cluster.MessageOf(err))
+			known = cluster.Errorf(cluster.Internal, uncodedRefusal)
 		}
 		return nil, known
 	}
 	if mutate == nil {
-		return nil, cluster.Errorf(cluster.Internal, "no table takes command kind %d", cmd.Kind())
+		return nil, cluster.Errorf(cluster.Internal, "no handler for command kind %d", cmd.Kind())
 	}
 	return mutate, nil
 }
@@ -287,7 +287,7 @@ func planFiles(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 
 // errGone answers what was on its way when somebody was removed: nothing of theirs may
 // appear after that.
-var errGone = cluster.Errorf(cluster.NotFound, "You were removed from this workshop. Ask the instructor.")
+var errGone = cluster.Errorf(cluster.NotFound, "You've been removed from this workshop. Contact your instructor.")
 
 func planPeople(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
 	mutate, err := m.people.Plan(cmd, m.now)
@@ -380,7 +380,7 @@ func (m *Machine) Restore(r io.Reader) error {
 		return fmt.Errorf("decode snapshot: %w", err)
 	}
 	if s.Version != snapshotVersion || s.Level > Level {
-		return fmt.Errorf("snapshot of version %d, level %d is newer than this build; upgrade this node", s.Version, s.Level)
+		return fmt.Errorf("the snapshot (version %d, data format %d) requires a newer version of ComfyuME; upgrade this server", s.Version, s.Level)
 	}
 	m.mu.Lock()
 	m.index, m.now, m.catalogue, m.operations = s.Index, s.Now, catalogue.Restore(s.Catalogue), s.Operations

@@ -89,13 +89,13 @@ func (t *nodes) plan(cmd cluster.Command, now int64, actor string, level uint32)
 	case *LeaveNode:
 		n, ok := t.rows[c.ID]
 		if !ok {
-			return nil, cluster.Errorf(cluster.NotFound, "there is no node %q: see node ls", c.ID)
+			return nil, cluster.Errorf(cluster.NotFound, "there is no machine %q: see comfyume-agent node ls", c.ID)
 		}
 		return func() any { n.Left, n.Drain = now, nil; return nil }, nil
 	case *DrainNode:
 		n, ok := t.rows[c.ID]
 		if !ok || n.Left > 0 {
-			return nil, cluster.Errorf(cluster.NotFound, "there is no node %q: see node ls", c.ID)
+			return nil, cluster.Errorf(cluster.NotFound, "there is no machine %q: see comfyume-agent node ls", c.ID)
 		}
 		return func() any {
 			switch {
@@ -114,19 +114,19 @@ func (t *nodes) put(c *PutNode, now int64, level uint32) (func() any, error) {
 	n := c.Node
 	for _, text := range []string{string(n.ID), n.Name, n.Version, n.Incarnation, n.Vote} {
 		if len(text) > maxNodeText {
-			return nil, cluster.Errorf(cluster.Invalid, "a node's name is over %d bytes long", maxNodeText)
+			return nil, cluster.Errorf(cluster.Invalid, "a machine name can be at most %d bytes long", maxNodeText)
 		}
 	}
 	old, known := t.rows[n.ID]
 	switch {
 	case n.ID == "" || n.Name == "" || len(n.Roles) > len(cluster.AllRoles()):
-		return nil, cluster.Errorf(cluster.Invalid, "a node has an id, a name and roles")
+		return nil, cluster.Errorf(cluster.Invalid, "a machine must have an ID, a name and roles")
 	case len(n.Key) > 0 && (!n.Core() || len(n.Key) != ed25519.PublicKeySize):
-		return nil, cluster.Errorf(cluster.Invalid, "only a node that holds the table signs people in, with an ed25519 key")
+		return nil, cluster.Errorf(cluster.Invalid, "only a server can have a sign-in key, and it must be an ed25519 key")
 	case n.Core() && n.Level < level:
-		return nil, cluster.Errorf(cluster.Invalid, "node %s runs a build of level %d, and this workshop has agreed on level %d: install a newer version there", n.Name, n.Level, level)
+		return nil, cluster.Errorf(cluster.Invalid, "machine %s only supports up to data format %d, but this workshop uses format %d: upgrade that machine", n.Name, n.Level, level)
 	case !known && len(t.rows) >= maxNodes && !t.forgettable():
-		return nil, cluster.Errorf(cluster.Quota, "the workshop knows %d nodes already: node forget those that are gone", maxNodes)
+		return nil, cluster.Errorf(cluster.Quota, "the workshop has reached its limit of %d machines: remove unused ones with comfyume-agent node forget", maxNodes)
 	}
 	return func() any {
 		if !known && len(t.rows) >= maxNodes {

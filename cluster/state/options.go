@@ -44,9 +44,9 @@ func (s *Settings) planOption(c *SetOption, now int64, actor string) (func() any
 	at, known := slices.BinarySearchFunc(s.Options, c.Key, func(o Option, key string) int { return cmp.Compare(o.Key, key) })
 	switch {
 	case !optionKey.MatchString(c.Key) || len(c.Value) > maxOption || strings.ContainsFunc(c.Value, unicode.IsControl):
-		return nil, cluster.Errorf(cluster.Invalid, "a setting has a name and a value of one line, at most %d bytes long", maxOption)
+		return nil, cluster.Errorf(cluster.Invalid, "a setting needs a name and a single-line value of at most %d bytes", maxOption)
 	case !known && len(s.Options) >= maxOptions:
-		return nil, cluster.Errorf(cluster.Quota, "%d settings are set already", maxOptions)
+		return nil, cluster.Errorf(cluster.Quota, "the limit of %d settings has been reached", maxOptions)
 	}
 	return func() any {
 		s.Options = slices.Clone(s.Options)

@@ -38,20 +38,20 @@ func rows() []command {
 		row[SetLevel](1, planLevel, Core, harmless),
 		row[Checkpoint](1, planLevel, Core, harmless),
 		row[PutNode](1, planNodes, Worker, harmless),
-		row[LeaveNode](1, planNodes, Worker, audited(func(m *Machine, c *LeaveNode) note { return names(m.nodeName(c.ID)) }, "forgot node %s")),
-		row[DrainNode](1, planNodes, Instructor, audited(func(m *Machine, c *DrainNode) note { return names(m.nodeName(c.ID)).or(c.Undo) }, "drained node %s", "ended the drain of node %s")),
+		row[LeaveNode](1, planNodes, Worker, audited(func(m *Machine, c *LeaveNode) note { return names(m.nodeName(c.ID)) }, "removed machine %s")),
+		row[DrainNode](1, planNodes, Instructor, audited(func(m *Machine, c *DrainNode) note { return names(m.nodeName(c.ID)).or(c.Undo) }, "paused new jobs on machine %s", "resumed jobs on machine %s")),
 		row[Acted](1, planActed, Instructor, below(codes, (*Acted).spelled), audited(func(_ *Machine, c *Acted) note { return c.note() }, actedWords...)),
 
-		row[SetMode](1, planSettings, Instructor, audited(func(_ *Machine, c *SetMode) note { return names(c.Mode) }, "set the queue's mode to %s")),
+		row[SetMode](1, planSettings, Instructor, audited(func(_ *Machine, c *SetMode) note { return names(c.Mode) }, "set the queue order to %s")),
 		row[SetPause](1, planSettings, Instructor, audited(notePause, "paused %s", "resumed %s", "paused %s: %s")),
 		row[SetInstructor](1, planSettings, Core, audited(func(*Machine, *SetInstructor) note { return note{} }, "set the instructor's password")),
-		row[SetClass](2, planSettings, Instructor, audited(noteClass, "set the class to %s", "set the class to %s of %d jobs", "set the class to %s until %s UTC", "set the class to %[1]s of %[3]d jobs until %[2]s UTC")),
+		row[SetClass](2, planSettings, Instructor, audited(noteClass, "set the class mode to %s", "set the class mode to %s (job limit: %d)", "set the class mode to %s until %s UTC", "set the class mode to %[1]s (job limit: %[3]d) until %[2]s UTC")),
 		row[SetQuota](2, planSettings, Instructor, audited(func(_ *Machine, c *SetQuota) note {
 			return person(c.Quota.User).with(c.Quota.Queued, c.Quota.Running, c.Quota.Minutes)
-		}, "set the quota of %s: %d queued, %d at work, %d GPU minutes a day", "set the quota of everybody: %d queued, %d at work, %d GPU minutes a day")),
-		row[SetBoost](2, planSettings, Instructor, audited(func(m *Machine, c *SetBoost) note { return names(string(c.User)).or(c.Until <= m.now) }, "boosted %s", "ended the boost of %s")),
-		row[SetDisk](3, planSettings, Instructor, audited(func(_ *Machine, c *SetDisk) note { return person(c.User).with(c.Bytes / 1e6) }, "set the disk space of %s to %d MB", "set the disk space of everybody to %d MB")),
-		row[SetOption](6, planSettings, Instructor, audited(noteOption, "set %s to %s", "took the setting %s back")),
+		}, "set limits for %s: %d queued, %d running, %d GPU minutes a day", "set limits for everyone: %d queued, %d running, %d GPU minutes a day")),
+		row[SetBoost](2, planSettings, Instructor, audited(func(m *Machine, c *SetBoost) note { return names(string(c.User)).or(c.Until <= m.now) }, "prioritised %s's jobs", "stopped prioritising %s's jobs")),
+		row[SetDisk](3, planSettings, Instructor, audited(func(_ *Machine, c *SetDisk) note { return person(c.User).with(c.Bytes / 1e6) }, "set the storage quota for %s to %d MB", "set the storage quota for everyone to %d MB")),
+		row[SetOption](6, planSettings, Instructor, audited(noteOption, "set %s to %s", "reset the setting %s")),
 
 		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
 		row[jobs.Assign](1, planJobs, Core, harmless),
@@ -64,9 +64,9 @@ func rows() []command {
 		row[jobs.Hold](1, planJobs, Worker, below(codes, (*jobs.Hold).Spelled)),
 		row[jobs.Release](1, planJobs, Core),
 		row[jobs.Front](1, planJobs, Instructor, audited(func(_ *Machine, c *jobs.Front) note { return these(c.IDs) }, "moved job %s to the front", "moved %d jobs to the front")),
-		row[jobs.Move](6, planJobs, Instructor, audited(noteMove, "moved job %s before job %s", "moved job %s to the end", "moved %[2]d jobs before job %[1]s", "moved %d jobs to the end", "gave job %s its own place back", "gave %d jobs their own places back")),
-		row[jobs.Adopt](1, planJobs, Core, below(codes, (*jobs.Adopt).Spelled), audited(func(_ *Machine, c *jobs.Adopt) note { return names().with(int64(len(c.Rows))) }, "brought back %d jobs")),
-		row[jobs.Now](2, planJobs, Instructor, audited(func(_ *Machine, c *jobs.Now) note { return these(c.IDs) }, "asked for job %s now", "asked for %d jobs now")),
+		row[jobs.Move](6, planJobs, Instructor, audited(noteMove, "moved job %s ahead of job %s", "moved job %s to the back", "moved %[2]d jobs ahead of job %[1]s", "moved %d jobs to the back", "returned job %s to its original position", "returned %d jobs to their original positions")),
+		row[jobs.Adopt](1, planJobs, Core, below(codes, (*jobs.Adopt).Spelled), audited(func(_ *Machine, c *jobs.Adopt) note { return names().with(int64(len(c.Rows))) }, "recovered jobs (%d in total)")),
+		row[jobs.Now](2, planJobs, Instructor, audited(func(_ *Machine, c *jobs.Now) note { return these(c.IDs) }, "marked job %s to run now", "marked %d jobs to run now")),
 		row[jobs.Preempt](2, planJobs, Core, below(codes, (*jobs.Preempt).Spelled), audited(func(_ *Machine, c *jobs.Preempt) note { return names(c.Lease.Job.String(), string(c.Reason)) }, "stopped job %s: %s")),
 		row[jobs.Clear](6, planJobs, Instructor),
 
@@ -82,42 +82,42 @@ func rows() []command {
 		row[files.Clear](6, planFiles, Instructor),
 		row[files.Discard](6, planFiles, Core),
 
-		row[people.Put](1, planPeople, Core, audited(func(_ *Machine, c *people.Put) note { return names(string(c.Name)) }, "set the password of %s")),
+		row[people.Put](1, planPeople, Core, audited(func(_ *Machine, c *people.Put) note { return names(string(c.Name)) }, "set the password for %s")),
 		row[people.Disable](1, planPeople, Instructor, audited(func(_ *Machine, c *people.Disable) note { return names(string(c.Name)).or(c.Undo) }, "disabled %s", "enabled %s")),
 		row[people.Visit](1, planPeople, Core),
-		row[people.Give](1, planPeople, Core, audited(func(_ *Machine, c *people.Give) note { return names(string(c.Name)).or(c.Pass.Kind == people.Link) }, "gave %s a token", "gave %s a sign-in link")),
+		row[people.Give](1, planPeople, Core, audited(func(_ *Machine, c *people.Give) note { return names(string(c.Name)).or(c.Pass.Kind == people.Link) }, "created an API token for %s", "created a sign-in link for %s")),
 		row[people.Redeem](1, planPeople, Core),
-		row[people.EndPass](1, planPeople, Core, audited(notePass, "ended a %[2]s of %[1]s", "ended a sign-in link of %s", "signed %s out everywhere")),
+		row[people.EndPass](1, planPeople, Core, audited(notePass, "revoked %[1]s's %[2]s", "revoked a sign-in link for %s", "signed %s out everywhere")),
 
 		row[people.Given](6, planPeople, Core, harmless),
 		row[people.GiveCard](6, planPeople, Core, audited(noteCard, "added %s", "gave %s a new password and sign-in card", "gave %s a new sign-in card")),
-		row[people.Remove](6, planPeople, Instructor, audited(func(_ *Machine, c *people.Remove) note { return names(string(c.Name)).or(c.Files) }, "removed %s", "removed %s and everything that they had stored")),
-		row[people.Call](6, planPeople, Instructor, audited(func(_ *Machine, c *people.Call) note { return names(string(c.Name), c.Title) }, "called %s %s")),
+		row[people.Remove](6, planPeople, Instructor, audited(func(_ *Machine, c *people.Remove) note { return names(string(c.Name)).or(c.Files) }, "removed %s", "removed %s and all their files")),
+		row[people.Call](6, planPeople, Instructor, audited(func(_ *Machine, c *people.Call) note { return names(string(c.Name), c.Title) }, "changed %s's display name to %s")),
 
 		row[models.PutWorker](1, planModels, Worker),
 		row[models.ForgetWorker](1, planModels, Core),
-		row[models.SetPack](4, planModels, Core, audited(notePack, "allowed the scripts of %s as %s", "forbade the scripts of %s")),
+		row[models.SetPack](4, planModels, Core, audited(notePack, "allowed the scripts from node pack %s (checksum %s)", "blocked the scripts from node pack %s")),
 		row[models.SetNumbers](6, planModels, Core, harmless),
 
-		row[classroom.HandOut](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.HandOut) note { return toWhom(c.Handout.To, c.Handout.Name) }, "sent the workflow %s to everybody", "sent the workflow %s to %s", "sent the workflow %s to %d people")),
-		row[classroom.Recall](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.Recall) note { return names().with(c.Number) }, "recalled handout %d")),
+		row[classroom.HandOut](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.HandOut) note { return toWhom(c.Handout.To, c.Handout.Name) }, "sent the workflow %s to everyone", "sent the workflow %s to %s", "sent the workflow %s to %d people")),
+		row[classroom.Recall](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.Recall) note { return names().with(c.Number) }, "retracted handout %d")),
 		row[classroom.Opened](6, planClassroom, Core, harmless),
 		row[classroom.SetLesson](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetLesson) note {
 			if c.Undo {
 				return note{way: 1}
 			}
 			return names(c.Name)
-		}, "began the lesson %s", "ended the lesson")),
-		row[classroom.Say](6, planClassroom, Instructor, audited(noteSay, "said to everybody: %s", "said: %s (to %s)", "said: %s (to %d people)", "took a message back")),
+		}, "started the lesson %s", "ended the lesson")),
+		row[classroom.Say](6, planClassroom, Instructor, audited(noteSay, "announced to everyone: %s", "sent a message to %[2]s: %[1]s", "sent a message to %[2]d people: %[1]s", "retracted a message")),
 		row[classroom.RaiseHand](6, planClassroom, Core, harmless),
-		row[classroom.SetLooks](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetLooks) note { return note{}.or(c.Undo) }, "told the class that its workspaces may be looked at", "ended looks without asking")),
+		row[classroom.SetLooks](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetLooks) note { return note{}.or(c.Undo) }, "turned on viewing workspaces without asking", "turned off viewing workspaces without asking")),
 		row[classroom.AllowLook](6, planClassroom, Core),
 		row[classroom.LookAt](6, planClassroom, Instructor, audited(func(m *Machine, c *classroom.LookAt) note {
 			if c.Results {
 				return note{2, []string{string(c.User)}, nil}
 			}
 			return names(string(c.User)).or(!m.class.MayLook(c.User, m.now))
-		}, "looked into the ComfyUI of %s", "asked %s for a look into their ComfyUI", "looked at the results of %s")),
+		}, "viewed %s's workspace", "asked to view %s's workspace", "viewed %s's results")),
 		row[classroom.SetFolder](6, planClassroom, Core, harmless),
 
 		row[takes.SetMark](6, planTakes, Core, harmless),
@@ -127,17 +127,17 @@ func rows() []command {
 		row[dailies.Withdraw](6, planDailies, Core),
 		row[dailies.Begin](6, planDailies, Core, harmless),
 		row[dailies.Yield](6, planDailies, Core),
-		row[dailies.SetNight](6, planDailies, Instructor, audited(func(_ *Machine, c *dailies.SetNight) note { return note{}.or(c.Until == 0) }, "planned the dailies", "stopped the dailies")),
+		row[dailies.SetNight](6, planDailies, Instructor, audited(func(_ *Machine, c *dailies.SetNight) note { return note{}.or(c.Until == 0) }, "scheduled overnight renders", "stopped overnight renders")),
 
 		row[catalogue.Put](6, planCatalogue, Core, audited(noteModel, catalogue.Deeds()...)),
 		row[catalogue.Hold](6, planCatalogue, Core, harmless),
-		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the settings for models")),
+		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the model download settings")),
 
 		row[operations.SetSoftware](7, planOperations, Core, audited(noteSoftware, operations.Deeds()...)),
-		row[operations.SetRehearsal](7, planOperations, Core, audited(func(_ *Machine, c *operations.SetRehearsal) note { return note{}.or(c.Ended != 0) }, "began a rehearsal", "stopped the rehearsal")),
+		row[operations.SetRehearsal](7, planOperations, Core, audited(func(_ *Machine, c *operations.SetRehearsal) note { return note{}.or(c.Ended != 0) }, "started a rehearsal", "stopped the rehearsal")),
 		row[operations.SetTimetable](7, planOperations, Core, audited(func(*Machine, *operations.SetTimetable) note { return note{} }, "changed the timetable")),
-		row[operations.SetBudget](7, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "lifted the budget")),
-		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set the price of a machine")),
+		row[operations.SetBudget](7, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
+		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set a machine's price")),
 	}, nextRows()...)
 }
 
@@ -245,11 +245,11 @@ func Allows(k cluster.Kind, worker bool, actor string) error {
 	r := known()[k]
 	switch {
 	case r == nil:
-		return cluster.Errorf(cluster.Internal, "command kind %d has no row in the registry", k)
+		return cluster.Errorf(cluster.Internal, "command kind %d is not registered", k)
 	case worker && r.by != Worker:
-		return cluster.Errorf(cluster.Forbidden, "a machine that only runs jobs cannot ask for this")
+		return cluster.Errorf(cluster.Forbidden, "a machine that only runs jobs cannot make this request")
 	case r.by == Instructor && actor == "":
-		return cluster.Errorf(cluster.Internal, "%s is for people, and nobody is named", r.typ)
+		return cluster.Errorf(cluster.Internal, "%s must be sent on behalf of a user, but none was given", r.typ)
 	}
 	return nil
 }

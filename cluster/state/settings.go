@@ -96,7 +96,7 @@ func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() an
 		return s.planOption(c, now, actor)
 	case *SetMode:
 		if c.Mode == "" || len(c.Mode) > maxNodeText {
-			return nil, cluster.Errorf(cluster.Invalid, "a queue mode has a name")
+			return nil, cluster.Errorf(cluster.Invalid, "a queue mode is required")
 		}
 		return func() any { s.Mode = c.Mode; return nil }, nil
 	case *SetInstructor:
@@ -113,11 +113,11 @@ func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() an
 		at, paused := slices.BinarySearchFunc(s.Pauses, c.Scope, func(p Pause, scope Scope) int { return cmp.Compare(p.Scope, scope) })
 		switch {
 		case !c.Scope.valid():
-			return nil, cluster.Errorf(cluster.Invalid, "%q cannot be paused: all, user/NAME or worker/ID can", c.Scope)
+			return nil, cluster.Errorf(cluster.Invalid, "cannot pause %q: use all, user/NAME or worker/ID", c.Scope)
 		case c.Undo && !paused:
 			return func() any { return nil }, nil
 		case !c.Undo && !paused && len(s.Pauses) >= maxPauses:
-			return nil, cluster.Errorf(cluster.Quota, "%d things are paused already: resume some", maxPauses)
+			return nil, cluster.Errorf(cluster.Quota, "the limit of %d pauses has been reached: resume something first", maxPauses)
 		}
 		return func() any {
 			if c.Undo {

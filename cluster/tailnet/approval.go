@@ -29,27 +29,27 @@ func (a *approval) ask(url string) {
 		a.cfg.Approve(url)
 		return
 	}
-	a.cfg.Logger.Warn("a person must let this node into the tailnet", "url", url)
+	a.cfg.Logger.Warn("this machine needs approval to join the tailnet", "url", url)
 }
 
 // waited says for what a node waited in vain.
 func (a *approval) waited() error {
 	if a.url != "" {
-		return cluster.Errorf(cluster.Unavailable, "This node waits to be let into the tailnet; open %s, or start it with an auth key.", a.url)
+		return cluster.Errorf(cluster.Unavailable, "This machine is waiting for approval to join the tailnet. Open %s, or start it with an auth key.", a.url)
 	}
-	return cluster.Errorf(cluster.Unavailable, "The tailnet's control server %s did not answer; check this machine's way to the internet, then start again.", a.cfg.ControlURL)
+	return cluster.Errorf(cluster.Unavailable, "The tailnet control server %s did not respond. Check this machine's internet connection and try again.", a.cfg.ControlURL)
 }
 
 // refused puts what the control server says into a sentence with the cure.
 func refused(cfg Config, said string) error {
 	if strings.Contains(said, "requested tags") {
-		return cluster.Errorf(cluster.Forbidden, "The tailnet refused this node's tag (%s); give the tag an owner in the tailnet's policy file, or use a key that was made for it.", said)
+		return cluster.Errorf(cluster.Forbidden, "The tailnet rejected this machine's tag (%s). Give the tag an owner in the tailnet policy file, or use a key created for that tag.", said)
 	}
 	if cfg.AuthKey != "" && strings.Contains(said, "key") {
 		said = strings.ReplaceAll(said, cfg.AuthKey, "the key")
-		return cluster.Errorf(cluster.Unauthorized, "The tailnet refused this node's key (%s); %s.", said, cure.InviteNode.Say())
+		return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this machine's auth key (%s); %s.", said, cure.InviteNode.Say())
 	}
-	return cluster.Errorf(cluster.Unauthorized, "The tailnet refused this node (%s); let it in again in the admin console, or start it with a new auth key.", said)
+	return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this machine (%s). Reauthorise it in the admin console, or start it with a new auth key.", said)
 }
 
 // follow watches for the day on which the node must be let in again.
@@ -60,7 +60,7 @@ func (n *node) follow() {
 		w, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState)
 		if err != nil {
 			if ctx.Err() == nil {
-				n.cfg.Logger.Error("watching the tailnet's node", "err", err)
+				n.cfg.Logger.Error("could not watch the tailnet connection", "err", err)
 			}
 			return
 		}
@@ -72,7 +72,7 @@ func (n *node) follow() {
 				return // closed
 			}
 			if m := note.ErrMessage; m != nil {
-				n.cfg.Logger.Error("the tailnet's control server complains", "err", *m)
+				n.cfg.Logger.Error("the tailnet control server reported an error", "err", *m)
 			}
 			if u := note.BrowseToURL; u != nil && *u != "" {
 				door.ask(*u)
@@ -85,9 +85,9 @@ func (n *node) follow() {
 			}
 			if *note.State == ipn.NeedsLogin && !asked {
 				asked = true
-				n.cfg.Logger.Warn("this node's key has expired, the tailnet must let it in again")
+				n.cfg.Logger.Warn("this machine's tailnet key has expired; it needs to be reauthorised")
 				if err := n.askAgain(ctx); err != nil && ctx.Err() == nil {
-					n.cfg.Logger.Error("asking to be let in again", "err", err)
+					n.cfg.Logger.Error("could not request reauthorisation", "err", err)
 				}
 			}
 		}

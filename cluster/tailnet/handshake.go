@@ -61,23 +61,23 @@ func (h *registry) introduce(c net.Conn, me, to cluster.NodeID, port uint16) err
 	p := parties{dialer: me, listener: to, dialerNonce: random(nonceSize), port: port}
 	hello := binary.BigEndian.AppendUint16(append([]byte(magic), p.dialerNonce...), port)
 	if _, err := c.Write(append(hello, me...)); err != nil {
-		return fmt.Errorf("introduce this node: %w", err)
+		return fmt.Errorf("send the handshake: %w", err)
 	}
 	answer := make([]byte, nonceSize+idSize+macSize)
 	if _, err := io.ReadFull(c, answer); err != nil {
-		return fmt.Errorf("hear who listens: %w", err)
+		return fmt.Errorf("read the handshake response: %w", err)
 	}
 	p.listenerNonce = answer[:nonceSize]
 	id, mac := answer[nonceSize:nonceSize+idSize], answer[nonceSize+idSize:]
 	if string(id) != string(to) || !hmac.Equal(mac, h.sign("accept", p)) {
-		return cluster.Errorf(cluster.Forbidden, "What listens there is not the node %s of this workshop; another program has taken its port.", to)
+		return cluster.Errorf(cluster.Forbidden, "The program listening there is not workshop machine %s. Another program is using its port.", to)
 	}
 	if _, err := c.Write(h.sign("dial", p)); err != nil {
-		return fmt.Errorf("prove who this is: %w", err)
+		return fmt.Errorf("send authentication: %w", err)
 	}
 	ok := make([]byte, 1)
 	if _, err := io.ReadFull(c, ok); err != nil || ok[0] != welcome {
-		return fmt.Errorf("wait to be let in: %w", errors.Join(err, cluster.Errorf(cluster.Forbidden, "The node %s did not let this one in.", to)))
+		return fmt.Errorf("wait for the handshake to complete: %w", errors.Join(err, cluster.Errorf(cluster.Forbidden, "Machine %s rejected the connection.", to)))
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (h *registry) receive(c net.Conn, me cluster.NodeID, port uint16) (who regi
 	}
 	rest, ok := bytes.CutPrefix(hello, []byte(magic))
 	if !ok || binary.BigEndian.Uint16(rest[nonceSize:]) != port {
-		return who, cluster.Errorf(cluster.Forbidden, "not a node's greeting")
+		return who, cluster.Errorf(cluster.Forbidden, "invalid handshake")
 	}
 	p := parties{dialerNonce: rest[:nonceSize], listenerNonce: random(nonceSize), port: port, dialer: cluster.NodeID(rest[nonceSize+2:]), listener: me}
 	if _, err := c.Write(append(append(bytes.Clone(p.listenerNonce), me...), h.sign("accept", p)...)); err != nil {
@@ -101,11 +101,11 @@ func (h *registry) receive(c net.Conn, me cluster.NodeID, port uint16) (who regi
 		return who, err
 	}
 	if !hmac.Equal(mac, h.sign("dial", p)) {
-		return who, cluster.Errorf(cluster.Forbidden, "not a member")
+		return who, cluster.Errorf(cluster.Forbidden, "not a member of this workshop")
 	}
 	// A member's id is a file name only after it is known to be one.
 	if !validID(string(p.dialer)) {
-		return who, cluster.Errorf(cluster.Forbidden, "not a node's id")
+		return who, cluster.Errorf(cluster.Forbidden, "invalid machine ID")
 	}
 	if who, ok = h.read(p.dialer); !ok {
 		return who, unknown(string(p.dialer))

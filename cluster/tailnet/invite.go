@@ -66,7 +66,7 @@ func MintKey(ctx context.Context, cfg MintConfig) (key string, expires time.Time
 	path := base + "/api/v2/tailnet/" + url.PathEscape(cmp.Or(cfg.Tailnet, "-")) + "/keys"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, path, bytes.NewReader(cfg.body()))
 	if err != nil {
-		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "The address of the tailnet's API, %q, is not a URL.", base)
+		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "The tailnet API address %q is not a valid URL.", base)
 	}
 	req.Header.Set("Content-Type", "application/json")
 	res, err := oauth2.NewClient(ctx, oauth2.StaticTokenSource(token)).Do(req)
@@ -83,11 +83,11 @@ func (c *MintConfig) check() error {
 	}
 	switch {
 	case !strings.HasPrefix(c.ClientSecret, clientSecretPrefix):
-		return cluster.Errorf(cluster.Invalid, "Keys are made with an OAuth client's secret, which begins with %q; make one in the admin console under Settings, OAuth clients, with the scope auth_keys.", clientSecretPrefix)
+		return cluster.Errorf(cluster.Invalid, "Creating auth keys requires an OAuth client secret, which starts with %q. Create one in the admin console under Settings > OAuth clients, with the auth_keys scope.", clientSecretPrefix)
 	case len(c.Tags) == 0:
-		return cluster.Errorf(cluster.Invalid, "A key needs the tag of the nodes that it lets in.")
+		return cluster.Errorf(cluster.Invalid, "An auth key needs a tag for the machines that will use it.")
 	case c.TTL < time.Second || c.TTL > maxTTL:
-		return cluster.Errorf(cluster.Invalid, "A key lives between a second and 90 days, not %s.", c.TTL)
+		return cluster.Errorf(cluster.Invalid, "An auth key's lifetime must be between 1 second and 90 days, not %s.", c.TTL)
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (c *MintConfig) read(res *http.Response) (string, time.Time, error) {
 		Expires time.Time `json:"expires"`
 	}
 	if err := json.Unmarshal(raw, &made); err != nil || made.Key == "" {
-		return "", time.Time{}, cluster.Errorf(cluster.Unavailable, "The tailnet's API gave no key in its answer; check the API's address and try again.")
+		return "", time.Time{}, cluster.Errorf(cluster.Unavailable, "The tailnet API did not return a key. Check the API address and try again.")
 	}
 	return made.Key, made.Expires, nil
 }
@@ -170,7 +170,7 @@ func (c *MintConfig) tokenError(err error) error {
 
 func (c *MintConfig) unreachable(err error) error {
 	// The wrapped error may name the URL, never the body that holds the secret.
-	return fmt.Errorf("%w (%w)", cluster.Errorf(cluster.Unavailable, "The tailnet's API did not answer, so no key was made; check this machine's way to the internet and try again."), err)
+	return fmt.Errorf("%w (%w)", cluster.Errorf(cluster.Unavailable, "The tailnet API did not respond, so no key was created. Check this machine's internet connection and try again."), err)
 }
 
 // refused says what the API said, in a sentence with the cure.
@@ -186,11 +186,11 @@ func (c *MintConfig) refused(status int, body []byte) error {
 	tags := strings.Join(c.Tags, ", ")
 	switch {
 	case status == http.StatusUnauthorized:
-		return cluster.Errorf(cluster.Unauthorized, "The tailnet does not accept this OAuth client secret (%s); make a new client in the admin console with the scope auth_keys and the tag %s.", why, tags)
+		return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this OAuth client secret (%s). Create a new client in the admin console with the auth_keys scope and the tag %s.", why, tags)
 	case status == http.StatusForbidden || status == http.StatusNotFound:
-		return cluster.Errorf(cluster.Forbidden, "This OAuth client may not make keys for %s (%s); give it the scope auth_keys and that tag in the admin console.", tags, why)
+		return cluster.Errorf(cluster.Forbidden, "This OAuth client is not allowed to create keys for %s (%s). Give it the auth_keys scope and that tag in the admin console.", tags, why)
 	case status == http.StatusTooManyRequests || status >= http.StatusInternalServerError:
-		return cluster.Errorf(cluster.Unavailable, "The tailnet's API cannot make a key now (%s); try again in a minute.", why)
+		return cluster.Errorf(cluster.Unavailable, "The tailnet API cannot create a key right now (%s). Try again in a minute.", why)
 	}
-	return cluster.Errorf(cluster.Invalid, "The tailnet's API refused to make a key for %s (%s); check that the tag is in the tailnet's policy file.", tags, why)
+	return cluster.Errorf(cluster.Invalid, "The tailnet API refused to create a key for %s (%s). Check that the tag is in the tailnet policy file.", tags, why)
 }

@@ -66,7 +66,7 @@ const (
 )
 
 // errNoKey says that the control server wants a person, or a key we can make.
-var errNoKey = errors.New("a key is needed")
+var errNoKey = errors.New("an auth key is required")
 
 // Tailnet joins a tailnet and returns when this node is part of it, or with
 // a sentence that says why not when it is refused or ctx ends. Nothing is
@@ -122,11 +122,11 @@ func (c Config) complete() (Config, error) {
 	c.Tags = slices.Clone(c.Tags)
 	switch {
 	case c.Dir == "" && !c.Ephemeral:
-		return c, cluster.Errorf(cluster.Invalid, "A node of the tailnet needs a folder for its identity; name one with --state-dir.")
+		return c, cluster.Errorf(cluster.Invalid, "Joining a tailnet requires a folder for this machine's identity. Set one with --state-dir.")
 	case c.Hostname == "":
-		return c, cluster.Errorf(cluster.Invalid, "A node of the tailnet needs a name; give one with --hostname.")
+		return c, cluster.Errorf(cluster.Invalid, "Joining a tailnet requires a machine name. Set one with --hostname.")
 	case c.ClientSecret != "" && len(c.Tags) == 0:
-		return c, cluster.Errorf(cluster.Invalid, "An OAuth client secret lets in tagged nodes only; name this node's tag.")
+		return c, cluster.Errorf(cluster.Invalid, "An OAuth client secret only works for tagged machines. Specify this machine's tag.")
 	}
 	return c, nil
 }
@@ -148,13 +148,13 @@ func openState(cfg Config) (ipn.StateStore, error) {
 		return new(mem.Store), nil
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the tailnet's folder: %w", err)
+		return nil, fmt.Errorf("create the tailnet folder: %w", err)
 	}
 	path := filepath.Join(cfg.Dir, stateFile)
 	state, err := store.NewFileStore(logger.Discard, path)
 	if err != nil {
-		cfg.Logger.Error("reading the node's identity", "path", path, "err", err)
-		return nil, cluster.Errorf(cluster.Invalid, "This node's tailnet identity in %s cannot be read; restore the file from a backup, or remove it and join as a new node.", path)
+		cfg.Logger.Error("could not read this machine's tailnet identity", "path", path, "err", err)
+		return nil, cluster.Errorf(cluster.Invalid, "This machine's tailnet identity in %s cannot be read. Restore the file from a backup, or delete it to join as a new machine.", path)
 	}
 	return state, nil
 }
@@ -179,7 +179,7 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 	dir := cfg.Dir
 	if cfg.Ephemeral {
 		if dir, err = os.MkdirTemp("", "comfyume-tailnet-"); err != nil {
-			return nil, fmt.Errorf("make a folder for an ephemeral node: %w", err)
+			return nil, fmt.Errorf("create a temporary tailnet folder: %w", err)
 		}
 		n.scratch = dir
 	}
@@ -193,7 +193,7 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 		Ephemeral: cfg.Ephemeral, ControlURL: cfg.ControlURL, Logf: talk(cfg.Logger), UserLogf: talk(cfg.Logger),
 	}
 	if err := n.server.Start(); err != nil { // a server that did not start is not closed
-		return nil, errors.Join(fmt.Errorf("start the tailnet's node: %w", err), n.sweep())
+		return nil, errors.Join(fmt.Errorf("start the tailnet client: %w", err), n.sweep())
 	}
 	defer func() {
 		if err != nil {
@@ -202,14 +202,14 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 	}()
 	c, err := n.server.LocalClient()
 	if err != nil {
-		return nil, fmt.Errorf("start the tailnet's node: %w", err)
+		return nil, fmt.Errorf("start the tailnet client: %w", err)
 	}
 	// With a transport of its own: that of c is never closed.
 	n.idle.DialContext = c.Dial
 	n.client = &local.Client{Dial: c.Dial, Transport: &n.idle, OmitAuth: true}
 	w, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState)
 	if err != nil {
-		return nil, fmt.Errorf("watch the tailnet's node: %w", err)
+		return nil, fmt.Errorf("watch the tailnet connection: %w", err)
 	}
 	err = n.admitted(ctx, w)
 	_ = w.Close() // nothing more is read
@@ -221,7 +221,7 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 	}
 	for _, tag := range cfg.Tags {
 		if !slices.Contains(n.self.Tags, tag) {
-			return nil, cluster.Errorf(cluster.Forbidden, "The tailnet let this node in without the tag %s, so the others do not know it as one of theirs; remove it in the admin console and start it with a key for that tag.", tag)
+			return nil, cluster.Errorf(cluster.Forbidden, "This machine joined the tailnet without the tag %s, so the other machines will not recognise it. Remove it in the admin console and restart it with a key for that tag.", tag)
 		}
 	}
 	n.follow()
@@ -244,7 +244,7 @@ func lastPort(path string) (uint16, error) {
 	}
 	port := uint16(c.LocalAddr().(*net.UDPAddr).Port)
 	if err := errors.Join(c.Close(), write(path, []byte(strconv.Itoa(int(port))+"\n"), passing)); err != nil {
-		return 0, fmt.Errorf("keep the tailnet's port: %w", err)
+		return 0, fmt.Errorf("save the tailnet port: %w", err)
 	}
 	return port, nil
 }
@@ -264,7 +264,7 @@ func (n *node) admitted(ctx context.Context, w *local.IPNBusWatcher) error {
 			if !strings.Contains(*m, "rate limited") {
 				return refused(n.cfg, *m)
 			}
-			n.cfg.Logger.Warn("the control server asks to wait", "err", *m)
+			n.cfg.Logger.Warn("rate limited by the tailnet control server; waiting", "err", *m)
 		}
 		if u := note.BrowseToURL; u != nil && *u != "" {
 			if n.member && n.cfg.AuthKey == "" && n.cfg.ClientSecret != "" {
@@ -290,7 +290,7 @@ func (n *node) admitted(ctx context.Context, w *local.IPNBusWatcher) error {
 				return errNoKey
 			}
 			if err := n.client.StartLoginInteractive(ctx); err != nil {
-				return fmt.Errorf("ask to be let in again: %w", err)
+				return fmt.Errorf("request reauthorisation: %w", err)
 			}
 		default:
 		}

@@ -46,7 +46,7 @@ func loopbackOn(cfg LoopbackConfig, can func(netip.Addr) bool) (Network, error) 
 	}
 	if cfg.Name == "" {
 		if cfg.Name, err = os.Hostname(); err != nil {
-			return nil, fmt.Errorf("ask for the host name: %w", err)
+			return nil, fmt.Errorf("get the hostname: %w", err)
 		}
 	}
 	if cfg.Registry != "" {
@@ -97,7 +97,7 @@ func (l *alone) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, fmt.Errorf("dial %q: %w", addr, err)
 	}
 	if !ap.Addr().IsLoopback() {
-		return nil, fmt.Errorf("dial %s: this node stands alone, it reaches no other machine", addr)
+		return nil, fmt.Errorf("dial %s: this machine is in standalone mode and cannot reach other machines", addr)
 	}
 	return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 }
@@ -125,14 +125,14 @@ func nodeID(path string) (cluster.NodeID, error) {
 	}
 	if err == nil {
 		// A new id in its place would make this machine a stranger to its own log.
-		return "", cluster.Errorf(cluster.Invalid, "%s does not hold a node id. Restore the file from a copy of the state folder, or start with an empty --state-dir.", path)
+		return "", cluster.Errorf(cluster.Invalid, "%s does not contain a valid machine ID. Restore the file from a copy of the state folder, or start with an empty --state-dir.", path)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("read the node's id: %w", err)
+		return "", fmt.Errorf("read the machine ID: %w", err)
 	}
 	id := "n" + hex.EncodeToString(random(8))
 	if err := write(path, []byte(id+"\n"), durable); err != nil {
-		return "", fmt.Errorf("keep the node's id: %w", err)
+		return "", fmt.Errorf("save the machine ID: %w", err)
 	}
 	return cluster.NodeID(id), nil
 }

@@ -70,11 +70,11 @@ const (
 // openRegistry makes the folder and its secret when they are not there.
 func openRegistry(dir string) (*registry, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make the loopback registry: %w", err)
+		return nil, fmt.Errorf("create the loopback registry: %w", err)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
-		return nil, fmt.Errorf("look at the loopback registry: %w", err)
+		return nil, fmt.Errorf("check the loopback registry: %w", err)
 	}
 	if info.Mode().Perm()&0o077 != 0 {
 		return nil, cluster.Errorf(cluster.Invalid, "Other users of this machine could join the workshop through %s; run `chmod 700 %s`.", dir, dir)
@@ -90,16 +90,16 @@ func (h *registry) readSecret() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		h.secret = random(secretSize)
 		if err := write(path, []byte(hex.EncodeToString(h.secret)+"\n"), durable); err != nil {
-			return fmt.Errorf("make the loopback registry's secret: %w", err)
+			return fmt.Errorf("create the loopback registry secret: %w", err)
 		}
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read the loopback registry's secret: %w", err)
+		return fmt.Errorf("read the loopback registry secret: %w", err)
 	}
 	h.secret, err = hex.DecodeString(strings.TrimSpace(string(raw)))
 	if err != nil || len(h.secret) != secretSize {
-		return cluster.Errorf(cluster.Invalid, "The secret in %s is damaged; stop the agents of this machine, remove the file and start them again.", path)
+		return cluster.Errorf(cluster.Invalid, "The secret in %s is corrupt. Stop the agents on this machine, delete the file and restart them.", path)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (h *registry) readSecret() error {
 func (h *registry) guard(do func() error) error {
 	f, err := os.OpenFile(filepath.Join(h.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("open the loopback registry's lock: %w", err)
+		return fmt.Errorf("open the loopback registry lock: %w", err)
 	}
 	defer func() { _ = f.Close() }() // and with it the lock
 	ok, err := lock(f, syscall.LOCK_EX, hallWait)
@@ -116,7 +116,7 @@ func (h *registry) guard(do func() error) error {
 		return fmt.Errorf("lock the loopback registry: %w", err)
 	}
 	if !ok {
-		return cluster.Errorf(cluster.Unavailable, "Another agent of this machine holds %s for more than %s; look for one that is stopped or hangs, and end it.", f.Name(), hallWait)
+		return cluster.Errorf(cluster.Unavailable, "Another agent on this machine has kept %s locked for more than %s. Find the agent that is suspended or hung, and stop it.", f.Name(), hallWait)
 	}
 	return do()
 }
@@ -187,10 +187,10 @@ func (h *registry) write(r registration) error {
 	r.Updated = time.Now().UnixMilli()
 	raw, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
-		return fmt.Errorf("write this node's registration: %w", err)
+		return fmt.Errorf("write this agent's registration: %w", err)
 	}
 	if err := write(h.path(r.ID, nodeSuffix), append(raw, '\n'), passing); err != nil {
-		return fmt.Errorf("write this node's registration: %w", err)
+		return fmt.Errorf("write this agent's registration: %w", err)
 	}
 	return nil
 }
@@ -212,11 +212,11 @@ func (h *registry) own(id cluster.NodeID) (*os.File, error) {
 	for {
 		f, err := os.OpenFile(h.path(id, aliveSuffix), os.O_CREATE|os.O_RDWR, 0o600)
 		if err != nil {
-			return nil, fmt.Errorf("lock this node: %w", err)
+			return nil, fmt.Errorf("lock this agent's registration: %w", err)
 		}
 		ok, err := lock(f, syscall.LOCK_EX, time.Second)
 		if err == nil && !ok {
-			err = cluster.Errorf(cluster.Conflict, "Another agent of this machine runs as node %s already; stop it, or start this one with a --state-dir of its own.", id)
+			err = cluster.Errorf(cluster.Conflict, "Another agent on this machine is already running as %s. Stop it, or give this one its own --state-dir.", id)
 		}
 		if err != nil {
 			return nil, errors.Join(err, f.Close())
@@ -228,7 +228,7 @@ func (h *registry) own(id cluster.NodeID) (*os.File, error) {
 			return f, nil
 		}
 		if err := f.Close(); err != nil {
-			return nil, fmt.Errorf("lock this node: %w", err)
+			return nil, fmt.Errorf("lock this agent's registration: %w", err)
 		}
 	}
 }
@@ -237,10 +237,10 @@ func (h *registry) own(id cluster.NodeID) (*os.File, error) {
 func (h *registry) forget(id cluster.NodeID) error {
 	return h.guard(func() error {
 		if _, err := os.Stat(h.path(id, nodeSuffix)); !validID(string(id)) || errors.Is(err, fs.ErrNotExist) {
-			return cluster.Errorf(cluster.NotFound, "No node %s is known on this machine; %s.", id, cure.SeeNodes.Say())
+			return cluster.Errorf(cluster.NotFound, "No agent with the ID %s is registered on this machine; %s.", id, cure.SeeNodes.Say())
 		}
 		if h.alive(id) {
-			return cluster.Errorf(cluster.Conflict, "Node %s is running; stop it before it is forgotten.", id)
+			return cluster.Errorf(cluster.Conflict, "Machine %s is still running. Stop it before removing it.", id)
 		}
 		return h.remove(id)
 	})

@@ -62,10 +62,10 @@ func keepSeat(dir string, r registration) error {
 	}
 	raw, err := json.Marshal(registration{ID: r.ID, Name: r.Name, Wanted: r.Wanted, Addr: r.Addr})
 	if err != nil {
-		return fmt.Errorf("remember this node's place: %w", err)
+		return fmt.Errorf("save this agent's address: %w", err)
 	}
 	if err := write(filepath.Join(dir, seatFile), raw, passing); err != nil {
-		return fmt.Errorf("remember this node's place: %w", err)
+		return fmt.Errorf("save this agent's address: %w", err)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func freeAddr(id cluster.NodeID, last netip.Addr, taken map[netip.Addr]bool) (ne
 			return a, nil
 		}
 	}
-	return netip.Addr{}, cluster.Errorf(cluster.Unavailable, "No address is free on this machine; %s.", cure.ForgetNodes.Say("NAME"))
+	return netip.Addr{}, cluster.Errorf(cluster.Unavailable, "No loopback addresses are available on this machine; %s.", cure.ForgetNodes.Say("NAME"))
 }
 
 // onLoopback reports whether an address is one that nodes of a loopback registry have.

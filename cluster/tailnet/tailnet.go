@@ -88,5 +88,5 @@ type Forgetter interface {
 
 // unknown is the error for an address that no node of the network has.
 func unknown(addr string) error {
-	return cluster.Errorf(cluster.NotFound, "nobody of this workshop has the address %s", addr)
+	return cluster.Errorf(cluster.NotFound, "no machine in this workshop has the address %s", addr)
 }

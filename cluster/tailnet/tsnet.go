@@ -85,11 +85,11 @@ func taken(port uint16, err error) error {
 	if s := err.Error(); strings.Contains(s, "already open") || strings.Contains(s, "in use") {
 		return portTaken(port)
 	}
-	return fmt.Errorf("listen on port %d of the tailnet: %w", port, err)
+	return fmt.Errorf("listen on tailnet port %d: %w", port, err)
 }
 
 func portTaken(port uint16) error {
-	return cluster.Errorf(cluster.Conflict, "This node listens on port %d already; choose another.", port)
+	return cluster.Errorf(cluster.Conflict, "This machine is already listening on port %d. Choose another port.", port)
 }
 
 func (n *node) Dial(ctx context.Context, addr string) (net.Conn, error) {
@@ -127,7 +127,7 @@ func (n *node) Peers(ctx context.Context) ([]Peer, error) {
 	defer n.leave()
 	st, err := n.client.Status(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the tailnet: %w", err)
+		return nil, fmt.Errorf("list tailnet machines: %w", err)
 	}
 	peers := make([]Peer, 0, len(st.Peer))
 	for _, p := range st.Peer {
@@ -180,7 +180,7 @@ func (n *node) WhoIs(ctx context.Context, remote string) (Identity, error) {
 			return Identity{}, unknown(remote)
 		}
 		if err != nil {
-			return Identity{}, fmt.Errorf("ask who %s is: %w", remote, err)
+			return Identity{}, fmt.Errorf("identify %s: %w", remote, err)
 		}
 		id := Identity{Node: cluster.NodeID(w.Node.StableID), Name: label(w.Node.Name, w.Node.ComputedName), Tags: w.Node.Tags}
 		if w.UserProfile != nil && len(id.Tags) == 0 { // tagged machines belong to nobody
@@ -197,7 +197,7 @@ func (n *node) KeyExpiry(ctx context.Context) (time.Time, error) {
 	defer n.leave()
 	st, err := n.client.StatusWithoutPeers(ctx)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("ask for the key's end: %w", err)
+		return time.Time{}, fmt.Errorf("get the key expiry: %w", err)
 	}
 	if st.Self == nil || st.Self.KeyExpiry == nil {
 		return time.Time{}, nil
@@ -234,10 +234,10 @@ func (n *node) sweep() error {
 func (n *node) lookAtSelf(ctx context.Context) (Peer, error) {
 	st, err := n.client.StatusWithoutPeers(ctx)
 	if err != nil {
-		return Peer{}, fmt.Errorf("look at this node: %w", err)
+		return Peer{}, fmt.Errorf("get this machine's tailnet status: %w", err)
 	}
 	if st.Self == nil || len(st.Self.TailscaleIPs) == 0 {
-		return Peer{}, errors.New("the tailnet let this node in without an address")
+		return Peer{}, errors.New("the tailnet did not assign this machine an address")
 	}
 	self := peer(st.Self)
 	self.Online = true

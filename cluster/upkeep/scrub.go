@@ -64,7 +64,7 @@ func NewScrub(cfg ScrubConfig) *Scrub {
 		err = json.Unmarshal(raw, &s.at)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("how far the last round was is not known: it begins anew", "err", err)
+		s.log.Warn("could not read the progress of the last integrity check; starting over", "err", err)
 		s.at = Scrubbed{}
 	}
 	return s
@@ -92,7 +92,7 @@ func (s *Scrub) Run(ctx context.Context) error {
 			continue
 		}
 		if err := s.round(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("files are not read again", "err", err)
+			s.log.Warn("file integrity check failed", "err", err)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (s *Scrub) round(ctx context.Context) error {
 	}
 	s.change(func(at *Scrubbed) { at.Done, at.Finished = true, time.Now().UnixMilli() })
 	at := s.Status()
-	s.log.Info("every file was read again", "files", len(all), "bytes", at.Read, "damaged_ever", at.Damaged, "took", time.Since(time.UnixMilli(at.Began)).Round(time.Second))
+	s.log.Info("file integrity check finished", "files", len(all), "bytes", at.Read, "damaged_ever", at.Damaged, "took", time.Since(time.UnixMilli(at.Began)).Round(time.Second))
 	return s.save()
 }
 
@@ -146,7 +146,7 @@ func (s *Scrub) one(ctx context.Context, ref cluster.Ref) error {
 		return nil
 	}
 	s.change(func(at *Scrubbed) { at.Damaged++ })
-	s.log.Error("a stored file is damaged", "ref", ref.Short(), "err", err)
+	s.log.Error("a stored file is corrupt", "ref", ref.Short(), "err", err)
 	if s.cfg.Named()[ref] {
 		s.cfg.Lost(ref)
 	}
@@ -159,7 +159,7 @@ func (s *Scrub) save() error {
 		err = folder.Write(s.cfg.State, raw)
 	}
 	if err != nil {
-		return fmt.Errorf("write down how far the scrub is: %w", err)
+		return fmt.Errorf("save integrity check progress: %w", err)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (s *Sweep) Run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 			if err := s.Look(ctx); err != nil && ctx.Err() == nil {
-				s.log.Info("nothing was swept", "why", err)
+				s.log.Info("file cleanup did not complete", "why", err)
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func (s *Sweep) bringBack(named map[cluster.Ref]bool) error {
 	all, err := s.cfg.Local.Trash()
 	for _, k := range all {
 		if named[k.Ref] && s.cfg.Local.BringBack(k.Ref) {
-			s.log.Info("a file that is named again was taken out of the trash", "ref", k.Ref.Short())
+			s.log.Info("restored a file from the trash because it is in use again", "ref", k.Ref.Short())
 		}
 	}
 	return err
@@ -141,7 +141,7 @@ func (s *Sweep) purge(ctx context.Context, now time.Time, named map[cluster.Ref]
 	}
 	old, err := s.cfg.Local.PurgeDamaged(ctx, now.Add(-s.cfg.Damaged))
 	if err != nil {
-		return fmt.Errorf("remove damaged files: %w", err)
+		return fmt.Errorf("remove corrupt files: %w", err)
 	}
 	if discarded+purged+old > 0 {
 		s.log.Info("swept", "into_trash", discarded, "out_of_trash", purged, "damaged_removed", old)

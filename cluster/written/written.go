@@ -20,7 +20,7 @@ func Text(raw []byte) (string, error) {
 	if bytes.HasPrefix(raw, []byte("\xff\xfe")) || bytes.HasPrefix(raw, []byte("\xfe\xff")) { // Notepad's «Unicode», PowerShell's >
 		var err error
 		if raw, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Bytes(raw); err != nil {
-			return "", cluster.Errorf(cluster.Invalid, "it is damaged: %v", err)
+			return "", cluster.Errorf(cluster.Invalid, "the file is corrupt: %v", err)
 		}
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(raw), "\ufeff"))
@@ -31,7 +31,7 @@ func Text(raw []byte) (string, error) {
 	for line := range strings.Lines(text) {
 		n++
 		if comment := strings.HasPrefix(strings.TrimSpace(line), "#"); strings.Contains(line, "\x00") || !comment && !utf8.ValidString(line) {
-			return "", cluster.Errorf(cluster.Invalid, "line %d has letters that are not UTF-8: open it in an editor and save it as UTF-8", n)
+			return "", cluster.Errorf(cluster.Invalid, "line %d contains characters that are not valid UTF-8: open the file in an editor and save it as UTF-8", n)
 		}
 	}
 	return strings.ToValidUTF8(text, "?"), nil

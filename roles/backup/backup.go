@@ -203,7 +203,7 @@ func (v *Vault) Prepare(ctx context.Context, workshop, lock string) (string, err
 		}
 		for name := range all {
 			if !strings.HasPrefix(name, "lost+found") {
-				return "", cluster.Errorf(cluster.Conflict, "%s is not empty and holds no backups (%s lies there): name a place that does, or an empty one", v.Place(), name)
+				return "", cluster.Errorf(cluster.Conflict, "%s is not empty and is not a backup target (it contains %s): choose an existing backup target or an empty location", v.Place(), name)
 			}
 		}
 	}
@@ -230,7 +230,7 @@ func (v *Vault) Prepare(ctx context.Context, workshop, lock string) (string, err
 // locked compares the lock of a place with the one that this machine knows.
 func (v *Vault) locked(m marker) error {
 	if v.cfg.Lock != "" && m.Lock != v.cfg.Lock {
-		return cluster.Errorf(cluster.Conflict, "%s is locked with another key than this machine knows: nothing was written there. If you have prepared it anew on purpose: %s", v.Place(), cure.BackupNewKit.Say())
+		return cluster.Errorf(cluster.Conflict, "%s is encrypted with a different key from the one this machine uses, so nothing was written. If you reinitialised it on purpose: %s", v.Place(), cure.BackupNewKit.Say())
 	}
 	return nil
 }
@@ -264,7 +264,7 @@ func (v *Vault) putSmall(ctx context.Context, name string, value any) error {
 	}
 	again, err := small(ctx, v.shelf, name)
 	if err != nil || !bytes.Equal(again, raw) {
-		return cluster.Errorf(cluster.Internal, "%s did not come back from %s as it was written (%v)", name, v.Place(), err)
+		return cluster.Errorf(cluster.Internal, "%s did not match when read back from %s (%v)", name, v.Place(), err)
 	}
 	return nil
 }
@@ -274,13 +274,13 @@ func (v *Vault) marker(ctx context.Context) (marker, error) {
 	var m marker
 	raw, err := small(ctx, v.shelf, markerFile)
 	if cluster.CodeOf(err) == cluster.NotFound {
-		return m, cluster.Errorf(cluster.NotFound, "%s holds no backups: if they were there, it may not be mounted; if it is the right place, %s", v.Place(), cure.BackupInit.Say())
+		return m, cluster.Errorf(cluster.NotFound, "%s contains no backups. If it had backups before, check that it is mounted. If this is a new location, %s", v.Place(), cure.BackupInit.Say())
 	}
 	if err != nil {
 		return m, err
 	}
 	if err := json.Unmarshal(raw, &m); err != nil || m.Schema < 1 || m.Schema > schema {
-		return m, cluster.Errorf(cluster.Conflict, "%s in %s cannot be read (%v): nothing was written there", markerFile, v.Place(), err)
+		return m, cluster.Errorf(cluster.Conflict, "%s in %s cannot be read (%v), so nothing was written", markerFile, v.Place(), err)
 	}
 	return m, nil
 }

@@ -42,7 +42,7 @@ const bucketTries = 4
 
 func newBucket(t Target, log *slog.Logger) (*bucket, error) {
 	if t.keys.ID == "" || t.keys.Secret == "" {
-		return nil, cluster.Errorf(cluster.Invalid, "%s needs keys: set R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY (or their _FILE forms) and start again", t)
+		return nil, cluster.Errorf(cluster.Invalid, "%s requires access keys: set R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY (or their _FILE variants) and restart", t)
 	}
 	carrier, err := t.carrier()
 	if err != nil {
@@ -67,7 +67,7 @@ func (t Target) carrier() (*http.Transport, error) {
 	raw, err := os.ReadFile(t.keys.CA)
 	roots := x509.NewCertPool()
 	if err != nil || !roots.AppendCertsFromPEM(raw) {
-		return nil, cluster.Errorf(cluster.Invalid, "--backup-ca=%s holds no certificate that can be read (%v)", t.keys.CA, err)
+		return nil, cluster.Errorf(cluster.Invalid, "--backup-ca=%s does not contain a readable certificate (%v)", t.keys.CA, err)
 	}
 	c.TLSClientConfig.RootCAs = roots
 	return c, nil
@@ -85,17 +85,17 @@ func (b *bucket) failed(do, name string, err error) error {
 	r := minio.ToErrorResponse(err)
 	switch r.Code {
 	case "NoSuchKey":
-		return cluster.Errorf(cluster.NotFound, "%s is not in %s", name, b.t)
+		return cluster.Errorf(cluster.NotFound, "%s was not found in %s", name, b.t)
 	case "NoSuchBucket":
-		return cluster.Errorf(cluster.Unavailable, "there is no bucket %s at %s: make it, or mend --backup-to", b.t.bucket, b.t.host)
+		return cluster.Errorf(cluster.Unavailable, "bucket %s does not exist at %s: create it, or correct --backup-to", b.t.bucket, b.t.host)
 	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch":
-		return cluster.Errorf(cluster.Forbidden, "%s refuses the keys (%s: %s): check R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY, and that they may read and write this bucket", b.t, r.Code, r.Message)
+		return cluster.Errorf(cluster.Forbidden, "%s rejected the access keys (%s: %s): check R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY, and that they have read and write access to this bucket", b.t, r.Code, r.Message)
 	case "PreconditionFailed":
-		return cluster.Errorf(cluster.Conflict, "%s is there already", name)
+		return cluster.Errorf(cluster.Conflict, "%s already exists", name)
 	case "":
-		return cluster.Errorf(cluster.Unavailable, "%s does not answer (%s %s: %v)", b.t, do, name, err)
+		return cluster.Errorf(cluster.Unavailable, "%s is not responding (%s %s: %v)", b.t, do, name, err)
 	}
-	return cluster.Errorf(cluster.Unavailable, "%s answered %s to %s %s: %s", b.t, r.Code, do, name, r.Message)
+	return cluster.Errorf(cluster.Unavailable, "%s returned %s when asked to %s %s: %s", b.t, r.Code, do, name, r.Message)
 }
 
 // sums are the digests of a piece, as S3 wants them.
@@ -126,9 +126,9 @@ func (b *bucket) Put(ctx context.Context, name string, from io.ReaderAt, size in
 	info, err := b.core.StatObject(ctx, b.t.bucket, b.at(name), minio.StatObjectOptions{})
 	switch {
 	case err != nil:
-		return b.failed("look at", name, err)
+		return b.failed("check", name, err)
 	case info.Size != size:
-		return cluster.Errorf(cluster.Internal, "%s has %d bytes of %s after %d were sent", b.t, info.Size, name, size)
+		return cluster.Errorf(cluster.Internal, "%s stored %d bytes of %s, but %d were sent", b.t, info.Size, name, size)
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func (b *bucket) putWhole(ctx context.Context, name string, from io.ReaderAt, si
 		return fmt.Errorf("read %s: %w", name, err)
 	}
 	if n != size || s != sum {
-		return cluster.Errorf(cluster.Internal, "%s was read as other bytes than it has: it was not stored", name)
+		return cluster.Errorf(cluster.Internal, "%s did not match its checksum and was not stored", name)
 	}
 	ctx, w := whileItMoves(ctx, b.t.still)
 	defer w.stop()
@@ -219,7 +219,7 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 // stillFor is how long a transfer with a bucket may stand still.
 const stillFor = 30 * time.Second
 
-var errStill = cluster.Errorf(cluster.Unavailable, "the transfer stood still: the other end does not answer; it is tried again with the next backup")
+var errStill = cluster.Errorf(cluster.Unavailable, "the transfer stalled because the backup target stopped responding; it will be retried with the next backup")
 
 // watch ends a transfer that stands still.
 type watch struct {

@@ -38,7 +38,7 @@ func (f folder) there() error {
 		err = &fs.PathError{Op: "open", Path: f.path, Err: syscall.ENOTDIR}
 	}
 	if err != nil {
-		return cluster.Errorf(cluster.Unavailable, "the folder %s is not there (%v): mount it, or make it", f.path, errors.Unwrap(err))
+		return cluster.Errorf(cluster.Unavailable, "the folder %s is not available (%v): mount it or create it", f.path, errors.Unwrap(err))
 	}
 	return nil
 }
@@ -49,7 +49,7 @@ func (f folder) Create(_ context.Context, name string, data []byte) error {
 	}
 	file, err := os.OpenFile(f.at(name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return cluster.Errorf(cluster.Conflict, "%s is there already", name)
+		return cluster.Errorf(cluster.Conflict, "%s already exists", name)
 	}
 	if err != nil {
 		return f.failed(name, err)
@@ -67,9 +67,9 @@ func (f folder) Put(ctx context.Context, name string, from io.ReaderAt, size int
 		return err
 	}
 	if free, _, err := blob.Space(f.path); err != nil {
-		return fmt.Errorf("ask for the free space of %s: %w", f.path, err)
+		return fmt.Errorf("check free space in %s: %w", f.path, err)
 	} else if free-size < spare {
-		return cluster.Errorf(cluster.NoSpace, "%s has no room for %d MB more: free some, or keep backups elsewhere. Nothing was changed there", f.path, size>>20)
+		return cluster.Errorf(cluster.NoSpace, "%s does not have room for another %d MB: free up space, or store backups elsewhere. Nothing was changed", f.path, size>>20)
 	}
 	path := f.at(name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -87,7 +87,7 @@ func (f folder) Put(ctx context.Context, name string, from io.ReaderAt, size int
 	digest := sha256.New()
 	n, err := io.Copy(io.MultiWriter(tmp, digest), &stoppable{ctx, io.NewSectionReader(from, 0, size)})
 	if err == nil && (n != size || hex.EncodeToString(digest.Sum(nil)) != sum) {
-		err = cluster.Errorf(cluster.Internal, "%s was read as other bytes than it has: it was not stored", name)
+		err = cluster.Errorf(cluster.Internal, "%s did not match its checksum and was not stored", name)
 	}
 	if err == nil {
 		err = tmp.Sync()
@@ -107,7 +107,7 @@ func (f folder) failed(name string, err error) error {
 	case errors.As(err, &known):
 		return err
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return cluster.Errorf(cluster.NoSpace, "%s is full: free some space, or keep backups elsewhere", f.path)
+		return cluster.Errorf(cluster.NoSpace, "%s is full: free up space, or store backups elsewhere", f.path)
 	}
 	return fmt.Errorf("write %s in %s: %w", name, f.path, err)
 }
@@ -120,7 +120,7 @@ func (f folder) flush(dir string) error {
 			err = errors.Join(d.Sync(), d.Close())
 		}
 		if err != nil {
-			return fmt.Errorf("flush %s: %w", dir, err)
+			return fmt.Errorf("sync %s: %w", dir, err)
 		}
 		if dir == f.path || len(dir) <= len(f.path) {
 			return nil
@@ -135,7 +135,7 @@ func (f folder) Open(_ context.Context, name string) (io.ReadCloser, int64, erro
 	}
 	file, err := os.Open(f.at(name))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, cluster.Errorf(cluster.NotFound, "%s is not in %s", name, f.path)
+		return nil, 0, cluster.Errorf(cluster.NotFound, "%s was not found in %s", name, f.path)
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("read %s: %w", name, err)

@@ -28,7 +28,7 @@ func (b *bucket) putParts(ctx context.Context, name string, from io.ReaderAt, si
 		n := min(b.t.part, size-off)
 		m, s, got, err := sums(ctx, io.TeeReader(io.NewSectionReader(from, off, n), whole))
 		if err != nil || got != n {
-			return errors.Join(cluster.Errorf(cluster.Internal, "%s could not be read whole (%d of %d bytes at %d)", name, got, n, off), err)
+			return errors.Join(cluster.Errorf(cluster.Internal, "%s could not be read completely (%d of %d bytes at offset %d)", name, got, n, off), err)
 		}
 		if p, ok := there[i]; ok && p.Size == n && strings.Trim(p.ETag, `"`) == m {
 			done = append(done, minio.CompletePart{PartNumber: i, ETag: p.ETag})
@@ -39,12 +39,12 @@ func (b *bucket) putParts(ctx context.Context, name string, from io.ReaderAt, si
 		why := w.why(err)
 		w.stop()
 		if err != nil {
-			return b.failed("put a part of", name, why)
+			return b.failed("upload part of", name, why)
 		}
 		done = append(done, minio.CompletePart{PartNumber: i, ETag: p.ETag})
 	}
 	if whole.hex() != sum { // before it gets its name
-		return errors.Join(cluster.Errorf(cluster.Internal, "%s was read as other bytes than it has: it was not stored", name), b.core.AbortMultipartUpload(ctx, b.t.bucket, b.at(name), id))
+		return errors.Join(cluster.Errorf(cluster.Internal, "%s did not match its checksum and was not stored", name), b.core.AbortMultipartUpload(ctx, b.t.bucket, b.at(name), id))
 	}
 	if _, err := b.core.CompleteMultipartUpload(ctx, b.t.bucket, b.at(name), id, done, minio.PutObjectOptions{}); err != nil {
 		return b.failed("complete", name, err)
@@ -64,7 +64,7 @@ func (b *bucket) upload(ctx context.Context, name string) (id string, parts map[
 		case u.Key != b.at(name):
 		case time.Since(u.Initiated) > staleUpload:
 			if err := b.core.AbortMultipartUpload(ctx, b.t.bucket, u.Key, u.UploadID); err != nil {
-				b.log.Debug("an old upload was not given up", "name", name, "err", err)
+				b.log.Debug("could not abort an old upload", "name", name, "err", err)
 			}
 		case u.Initiated.After(newest):
 			id, newest = u.UploadID, u.Initiated
@@ -91,6 +91,6 @@ func (b *bucket) upload(ctx context.Context, name string) (id string, parts map[
 		}
 		marker = page.NextPartNumberMarker
 	}
-	b.log.Info("an upload goes on where it was broken off", "name", name, "parts", len(parts))
+	b.log.Info("resuming an interrupted upload", "name", name, "parts", len(parts))
 	return id, parts, nil
 }

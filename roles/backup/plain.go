@@ -30,7 +30,7 @@ func (m *Manifest) Pick(user cluster.User, path string) ([]File, error) {
 		out = append(out, f)
 	}
 	if len(out) == 0 && (user != "" || path != "") {
-		return nil, cluster.Errorf(cluster.NotFound, "backup %s has nothing of that (user %q, path %q): paths are USER/output/..., USER/input/... and USER/documents/...", m.Name, user, path)
+		return nil, cluster.Errorf(cluster.NotFound, "backup %s has no matching files (user %q, path %q): paths look like USER/output/..., USER/input/... or USER/documents/...", m.Name, user, path)
 	}
 	return out, nil
 }
@@ -56,10 +56,10 @@ func (v *Vault) Plain(ctx context.Context, m *Manifest, list []File, to string) 
 		t.Bytes += size[f.Ref]
 	}
 	if err := os.MkdirAll(to, 0o700); err != nil {
-		return t, cluster.Errorf(cluster.Invalid, "%s cannot be made: %v", to, err)
+		return t, cluster.Errorf(cluster.Invalid, "could not create %s: %v", to, err)
 	}
 	if free, _, err := blob.Space(to); err == nil && free-t.Bytes < spare {
-		return t, cluster.Errorf(cluster.NoSpace, "%s has %d MB free and %d MB are to come: choose another folder. Nothing was written", to, free>>20, t.Bytes>>20)
+		return t, cluster.Errorf(cluster.NoSpace, "%s has %d MB free, but the restore needs %d MB: choose another folder. Nothing was written", to, free>>20, t.Bytes>>20)
 	}
 	shelf := folder{to}
 	for _, f := range list {
@@ -70,7 +70,7 @@ func (v *Vault) Plain(ctx context.Context, m *Manifest, list []File, to string) 
 		case cluster.CodeOf(err) == cluster.NoSpace, cluster.CodeOf(err) == cluster.Unavailable:
 			return t, err
 		case err != nil:
-			v.log.Warn("a file was not restored", "path", f.Path, "err", err)
+			v.log.Warn("could not restore a file", "path", f.Path, "err", err)
 			t.Mismatched = append(t.Mismatched, f.Path)
 		default:
 			t.Restored++
@@ -93,7 +93,7 @@ func (v *Vault) plainFile(ctx context.Context, to folder, f File, size int64) er
 		if is {
 			return nil
 		}
-		return cluster.Errorf(cluster.Conflict, "another file is there under that name")
+		return cluster.Errorf(cluster.Conflict, "a different file with that name already exists")
 	}
 	r, n, err := v.OpenBlob(ctx, f.Ref)
 	if err != nil {
@@ -112,7 +112,7 @@ func (v *Vault) plainFile(ctx context.Context, to folder, f File, size int64) er
 		return to.failed(f.Path, err)
 	}
 	if n != size && size > 0 {
-		return cluster.Errorf(cluster.Internal, "it has %d bytes and had %d", n, size)
+		return cluster.Errorf(cluster.Internal, "the file is %d bytes, but should be %d", n, size)
 	}
 	if err := os.MkdirAll(filepath.Dir(to.at(f.Path)), 0o700); err != nil {
 		return to.failed(f.Path, err)
@@ -121,7 +121,7 @@ func (v *Vault) plainFile(ctx context.Context, to folder, f File, size int64) er
 		return to.failed(f.Path, err)
 	}
 	if is, err := same(); err != nil || !is {
-		return cluster.Errorf(cluster.Internal, "it did not come back from the disk as it was written (%v)", err)
+		return cluster.Errorf(cluster.Internal, "the file did not match when read back from disk (%v)", err)
 	}
 	return nil
 }
@@ -170,7 +170,7 @@ func (v *Vault) LastDrill(ctx context.Context) (*Drill, error) {
 	}
 	var d Drill
 	if err := json.Unmarshal(raw, &d); err != nil {
-		return nil, cluster.Errorf(cluster.Internal, "the record of the last drill cannot be read: %s", cure.BackupDrill.Say())
+		return nil, cluster.Errorf(cluster.Internal, "the result of the last restore drill cannot be read: %s", cure.BackupDrill.Say())
 	}
 	return &d, nil
 }

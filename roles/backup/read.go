@@ -147,9 +147,9 @@ func (v *Vault) Find(ctx context.Context, name string) (*Manifest, error) {
 	}
 	switch {
 	case name == "":
-		return nil, cluster.Errorf(cluster.NotFound, "there is no backup in %s yet", v.Place())
+		return nil, cluster.Errorf(cluster.NotFound, "there are no backups in %s yet", v.Place())
 	case isTime:
-		return nil, cluster.Errorf(cluster.NotFound, "no backup in %s is as old as %s: %s", v.Place(), at.Format(time.RFC3339), cure.BackupList.Say())
+		return nil, cluster.Errorf(cluster.NotFound, "%s has no backup from %s or earlier: %s", v.Place(), at.Format(time.RFC3339), cure.BackupList.Say())
 	}
 	return nil, cluster.Errorf(cluster.NotFound, "there is no backup %q in %s: %s", name, v.Place(), cure.BackupList.Say())
 }
@@ -175,7 +175,7 @@ func (v *Vault) open(ctx context.Context, what string, o *Object, k Key) ([]byte
 		return nil, err
 	}
 	if sum := sha256.Sum256(raw); hex.EncodeToString(sum[:]) != o.SHA256 {
-		return nil, cluster.Errorf(cluster.Internal, "%s is damaged: take another backup, %s", what, cure.BackupList.Say())
+		return nil, cluster.Errorf(cluster.Internal, "%s is corrupt: choose a different backup; %s", what, cure.BackupList.Say())
 	}
 	if !strings.HasSuffix(o.File, sealedEnd) {
 		return raw, nil
@@ -186,28 +186,28 @@ func (v *Vault) open(ctx context.Context, what string, o *Object, k Key) ([]byte
 	}
 	plain, err := io.ReadAll(r)
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Internal, "%s cannot be decrypted: take another backup (%v)", what, err)
+		return nil, cluster.Errorf(cluster.Internal, "%s cannot be decrypted: choose a different backup (%v)", what, err)
 	}
 	return plain, nil
 }
 
 // OpenTable returns a backup's table, compared with its digest.
 func (v *Vault) OpenTable(ctx context.Context, m *Manifest, k Key) ([]byte, error) {
-	return v.open(ctx, "the table of backup "+m.Name, &m.Table, k)
+	return v.open(ctx, "the workshop data in backup "+m.Name, &m.Table, k)
 }
 
 // OpenSecrets returns the own files of the machine that made a backup, by name.
 func (v *Vault) OpenSecrets(ctx context.Context, m *Manifest, k Key) (map[string][]byte, error) {
 	if m.Secrets == nil {
-		return nil, cluster.Errorf(cluster.NotFound, "backup %s has no machine's own files", m.Name)
+		return nil, cluster.Errorf(cluster.NotFound, "backup %s does not include the server's own files", m.Name)
 	}
-	raw, err := v.open(ctx, "what backup "+m.Name+" has of its machine", m.Secrets, k)
+	raw, err := v.open(ctx, "the server file archive in backup "+m.Name+" has of its machine", m.Secrets, k)
 	if err != nil {
 		return nil, err
 	}
 	var out map[string][]byte
 	if err := json.Unmarshal(raw, &out); err != nil {
-		return nil, cluster.Errorf(cluster.Internal, "what backup %s has of its machine cannot be read: take another backup", m.Name)
+		return nil, cluster.Errorf(cluster.Internal, "the server file archive in backup %s cannot be read: choose a different backup", m.Name)
 	}
 	return out, nil
 }
@@ -238,7 +238,7 @@ func (c *checked) Read(p []byte) (int, error) {
 	_, _ = c.sum.Write(p[:n]) // a hash never fails
 	if errors.Is(err, io.EOF) && c.sum.hex() != string(c.ref) {
 		c.v.found(blobName(c.ref), false)
-		return n, cluster.Errorf(cluster.Internal, "file %s is damaged in %s", c.ref.Short(), c.v.Place())
+		return n, cluster.Errorf(cluster.Internal, "file %s is corrupt in %s", c.ref.Short(), c.v.Place())
 	}
 	return n, err
 }
@@ -266,11 +266,11 @@ func (v *Vault) look(ctx context.Context, name, digest string) (n int64, err err
 		s := newSum()
 		n, err = io.Copy(s, &stoppable{ctx, r})
 		if err = errors.Join(err, r.Close()); err == nil && s.hex() != digest {
-			err = cluster.Errorf(cluster.Internal, "%s is damaged in %s", name, v.Place())
+			err = cluster.Errorf(cluster.Internal, "%s is corrupt in %s", name, v.Place())
 			if merr := v.shelf.Move(ctx, name, aside+path.Base(name)); merr != nil {
-				v.log.Warn("a damaged file was not set aside", "name", name, "err", merr)
+				v.log.Warn("could not quarantine a corrupt file", "name", name, "err", merr)
 			}
-			v.log.Error("a file of the backups is damaged and was set aside; the next backup copies it again", "name", name)
+			v.log.Error("quarantined a corrupt backup file; the next backup will copy it again", "name", name)
 		}
 	}
 	if code := cluster.CodeOf(err); err == nil || code == cluster.Internal || code == cluster.NotFound {

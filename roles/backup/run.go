@@ -31,7 +31,7 @@ func (v *Vault) Run(ctx context.Context, from Source) (*Manifest, error) {
 		return nil, err
 	}
 	if known.Lock == "" {
-		return nil, cluster.Errorf(cluster.NotFound, "%s has no lock for what is secret yet: %s", v.Place(), cure.BackupInit.Say())
+		return nil, cluster.Errorf(cluster.NotFound, "%s has no encryption key yet: %s", v.Place(), cure.BackupInit.Say())
 	}
 	if err := v.locked(known); err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func (v *Vault) Run(ctx context.Context, from Source) (*Manifest, error) {
 		return nil, err
 	}
 	if n := len(m.Missing); n > 0 {
-		return m, cluster.Errorf(cluster.Internal, "%d of %d files were not to be had and are not in backup %s", n, len(im.Refs), m.Name)
+		return m, cluster.Errorf(cluster.Internal, "%d of %d files could not be read, so backup %s is incomplete", n, len(im.Refs), m.Name)
 	}
 	return m, nil
 }
@@ -70,10 +70,10 @@ func (v *Vault) table(ctx context.Context, from Source, known marker) (*Manifest
 	}
 	im, err := from.Write(ctx, w)
 	if err = errors.Join(err, w.Close()); err != nil {
-		return nil, nil, fmt.Errorf("back up the table: %w", err)
+		return nil, nil, fmt.Errorf("back up the workshop data: %w", err)
 	}
 	if !slices.Contains(known.Workshops, im.Workshop) {
-		return nil, nil, cluster.Errorf(cluster.Conflict, "%s holds the backups of another workshop (%s): nothing was written there. %s", v.Place(), strings.Join(known.Workshops, ", "), cure.BackupForeign.Say())
+		return nil, nil, cluster.Errorf(cluster.Conflict, "%s contains backups from a different workshop (%s), so nothing was written. %s", v.Place(), strings.Join(known.Workshops, ", "), cure.BackupForeign.Say())
 	}
 	o, err := v.object(ctx, fmt.Sprintf("%s%d-", tables, im.Index), raw.Bytes())
 	if err != nil {
@@ -171,7 +171,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 			case all.Err() != nil:
 				return context.Cause(all)
 			case code == cluster.NotFound, code == cluster.Internal:
-				v.log.Warn("a file is not in the backup", "ref", ref.Short(), "err", err)
+				v.log.Warn("could not back up a file", "ref", ref.Short(), "err", err)
 				m.Missing = append(m.Missing, ref)
 			default:
 				return fmt.Errorf("back up file %s: %w", ref.Short(), err)
@@ -230,14 +230,14 @@ func (v *Vault) alone(ctx context.Context) (context.Context, func(), error) {
 	me := running{Owner: v.cfg.Owner, Mark: rand.Text(), At: time.Now().UTC()}
 	raw, err := json.Marshal(me)
 	if err != nil {
-		return nil, nil, fmt.Errorf("begin a backup: %w", err)
+		return nil, nil, fmt.Errorf("start a backup: %w", err)
 	}
 	err = v.shelf.Create(ctx, runningFile, raw)
 	if cluster.CodeOf(err) == cluster.Conflict {
 		var other running
 		old, rerr := small(ctx, v.shelf, runningFile)
 		if rerr == nil && json.Unmarshal(old, &other) == nil && time.Since(other.At) < runningFor && (other.Owner == "" || other.Owner != me.Owner) {
-			return nil, nil, cluster.Errorf(cluster.Conflict, "another machine is making a backup in %s just now: wait for it", v.Place())
+			return nil, nil, cluster.Errorf(cluster.Conflict, "another machine is backing up to %s: wait for it to finish", v.Place())
 		}
 		if err = v.shelf.Remove(ctx, runningFile); err == nil {
 			err = v.shelf.Create(ctx, runningFile, raw)
@@ -280,7 +280,7 @@ func (v *Vault) leave(ctx context.Context, mark string) {
 		err = v.shelf.Remove(ctx, runningFile)
 	}
 	if err != nil {
-		v.log.Debug("the sign of a running backup was not taken away", "err", err)
+		v.log.Debug("could not remove the backup lock", "err", err)
 	}
 }
 

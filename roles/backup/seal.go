@@ -29,7 +29,7 @@ func NewKey() (Key, error) {
 func ParseKey(text string) (Key, error) {
 	id, err := age.ParseX25519Identity(strings.TrimSpace(text))
 	if err != nil {
-		return Key{}, cluster.Errorf(cluster.Invalid, "the recovery key cannot be read: it begins with AGE-SECRET-KEY-1 and stands in the recovery kit as COMFYUME_RECOVERY_KEY")
+		return Key{}, cluster.Errorf(cluster.Invalid, "the recovery key is invalid: it starts with AGE-SECRET-KEY-1 and is listed in the recovery kit as COMFYUME_RECOVERY_KEY")
 	}
 	return Key{id}, nil
 }
@@ -55,7 +55,7 @@ const sealedEnd = ".age"
 func seal(to io.Writer, lock string) (io.WriteCloser, error) {
 	r, err := age.ParseX25519Recipient(lock)
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "the backups' lock %q cannot be read: %s", lock, cure.BackupInit.Say())
+		return nil, cluster.Errorf(cluster.Invalid, "the backup encryption key %q is invalid: %s", lock, cure.BackupInit.Say())
 	}
 	w, err := age.Encrypt(to, r)
 	if err != nil {
@@ -67,12 +67,12 @@ func seal(to io.Writer, lock string) (io.WriteCloser, error) {
 // unseal reads what seal wrote.
 func unseal(from io.Reader, k Key) (io.Reader, error) {
 	if k.IsZero() {
-		return nil, cluster.Errorf(cluster.Forbidden, "this is encrypted: give the recovery key, COMFYUME_RECOVERY_KEY of the recovery kit (--env-file=KIT)")
+		return nil, cluster.Errorf(cluster.Forbidden, "this backup is encrypted: provide COMFYUME_RECOVERY_KEY from the recovery kit (--env-file=KIT)")
 	}
 	r, err := age.Decrypt(from, k.id)
 	var no *age.NoIdentityMatchError
 	if errors.As(err, &no) {
-		return nil, cluster.Errorf(cluster.Forbidden, "the recovery key is not that of these backups: take the kit that was made for them")
+		return nil, cluster.Errorf(cluster.Forbidden, "the recovery key does not match these backups: use the recovery kit that was created for them")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("decrypt: %w", err)

@@ -48,30 +48,30 @@ func ParseTarget(spec string, legacy []string) (Target, error) {
 	case kind == "dir" && filepath.IsAbs(rest):
 		return Target{Spec: spec, path: filepath.Clean(rest)}, nil
 	case kind == "dir":
-		return bad("name the whole path, e.g. --backup-to=dir:/mnt/backup")
+		return bad("use an absolute path, such as --backup-to=dir:/mnt/backup")
 	case kind != "s3":
-		return bad("use dir: and a whole path (dir:/mnt/backup), or s3: and an address (s3:https://ACCOUNT.eu.r2.cloudflarestorage.com/BUCKET)")
+		return bad("use dir: with an absolute path (dir:/mnt/backup), or s3: with a URL (s3:https://ACCOUNT.eu.r2.cloudflarestorage.com/BUCKET)")
 	}
 	u, err := url.Parse(rest)
 	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-		return bad("write the address as s3:https://HOST/BUCKET or s3:https://HOST/BUCKET/FOLDER; keys go into R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY")
+		return bad("use the form s3:https://HOST/BUCKET or s3:https://HOST/BUCKET/FOLDER, and put the keys in R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY")
 	}
 	t := Target{still: stillFor, part: partSize, Spec: spec, host: strings.ToLower(u.Host), plain: u.Scheme == "http", region: "us-east-1"}
 	if u.Scheme != "https" && !(t.plain && isLoopback(u.Hostname())) {
-		return bad("a bucket is reached by https only")
+		return bad("bucket URLs must use https")
 	}
 	if right, wrong := r2Host(t.host); wrong {
-		return bad("%s is no address of Cloudflare R2; the right one is s3:https://%s%s", t.host, right, u.Path)
+		return bad("%s is not a Cloudflare R2 address; use s3:https://%s%s", t.host, right, u.Path)
 	}
 	if strings.HasSuffix(t.host, r2Domain) {
 		t.region = "auto"
 	}
 	t.bucket, t.prefix, _ = strings.Cut(strings.Trim(u.Path, "/"), "/")
 	if t.bucket == "" {
-		return bad("name the bucket behind the host: s3:https://%s/BUCKET", t.host)
+		return bad("add the bucket name after the host: s3:https://%s/BUCKET", t.host)
 	}
 	if slices.Contains(legacy, t.bucket) {
-		return bad("bucket %s is marked as legacy (--backup-legacy) and is never written to: make a new one", t.bucket)
+		return bad("bucket %s is marked as legacy (--backup-legacy) and is read-only: create a new bucket", t.bucket)
 	}
 	if t.prefix != "" {
 		t.prefix += "/"

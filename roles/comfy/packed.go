@@ -44,7 +44,7 @@ func Unpack(b []byte) ([]byte, error) {
 	defer unpackers.Put(r)
 	raw, err := r.DecodeAll(b, nil)
 	if err != nil {
-		return nil, fmt.Errorf("unpack: %w", err)
+		return nil, fmt.Errorf("decompress: %w", err)
 	}
 	return raw, nil
 }

@@ -44,8 +44,8 @@ func ParsePromptRequest(body []byte) (*PromptRequest, error) {
 	if v, ok := fields.Lookup("prompt_id"); ok && !rawjson.IsNull(v) {
 		r.PromptID = rawjson.Scalar(v)
 		if !SafePromptID(r.PromptID) {
-			return nil, NewPromptError("invalid_prompt_id", "The prompt_id cannot be used",
-				"Use at most 64 letters, digits, '-', '_' or '.', best a lower-case UUID.")
+			return nil, NewPromptError("invalid_prompt_id", "Invalid prompt_id",
+				"Use at most 64 letters, digits, '-', '_' or '.'. A lower-case UUID is recommended.")
 		}
 	}
 	if v, ok := fields.Lookup("number"); ok && !rawjson.IsNull(v) {

@@ -120,7 +120,7 @@ func (a *attempt) work(ctx context.Context) {
 		a.letGo(ctx, err)
 	}
 	if a.restart != "" && w.cfg.Process != nil {
-		w.endProcess("ComfyUI is restarted: " + a.restart) // what it knew of the job is read by now
+		w.endProcess("restarting ComfyUI: " + a.restart) // what it knew of the job is read by now
 	} else {
 		a.vacate(ctx)
 	}
@@ -259,7 +259,7 @@ func (a *attempt) letGo(ctx context.Context, why error) {
 		err = a.w.insist(last, requeue)
 	}
 	if err != nil && !errors.Is(err, outcome.ErrLost) {
-		a.w.log.Error("giving a job back", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "err", err)
+		a.w.log.Error("could not return a job to the queue", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "err", err)
 	}
 }
 

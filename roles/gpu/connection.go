@@ -89,7 +89,7 @@ func (w *Worker) hangUp() {
 		return
 	}
 	if err := l.HangUp(); err != nil {
-		w.log.Debug("closing the socket", "err", err)
+		w.log.Debug("could not close the socket", "err", err)
 	}
 	w.note(func(s *Status) { s.Connected = false })
 }
@@ -120,7 +120,7 @@ func (w *Worker) deafen(b *wire.Inbox) {
 func (w *Worker) systemStats(ctx context.Context) (comfy.SystemStats, error) {
 	stats, err := w.client.SystemStats(ctx)
 	if err != nil {
-		return stats, fmt.Errorf("ask how ComfyUI is: %w", err)
+		return stats, fmt.Errorf("get ComfyUI's status: %w", err)
 	}
 	w.note(func(s *Status) {
 		s.Version, s.Frontend = stats.System.ComfyUIVersion, stats.System.RequiredFrontendVersion

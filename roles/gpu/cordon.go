@@ -22,7 +22,7 @@ const (
 )
 
 // errCordoned ends a claim of a worker that shall take no job.
-var errCordoned = errors.New("this worker stands aside")
+var errCordoned = errors.New("this GPU is out of service")
 
 // cordon is why a worker takes no jobs at present.
 type cordon struct {
@@ -78,7 +78,7 @@ func (a *cordon) set(key, why string) bool {
 // job that it has goes on. Return takes the reason away.
 func (w *Worker) Cordon(key, why string) {
 	if w.aside.set(key, why) {
-		w.log.Warn("the worker takes no jobs", "why", why)
+		w.log.Warn("GPU taken out of service", "why", why)
 	}
 }
 
@@ -113,7 +113,7 @@ func (w *Worker) Busy() bool {
 // Free lets ComfyUI give its memory back. Models are loaded anew with the next job.
 func (w *Worker) Free(ctx context.Context) error {
 	if err := w.client.Free(ctx); err != nil {
-		return fmt.Errorf("free the GPU's memory: %w", err)
+		return fmt.Errorf("free GPU memory: %w", err)
 	}
 	_, err := w.systemStats(ctx)
 	return err

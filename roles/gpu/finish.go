@@ -31,11 +31,11 @@ func (a *attempt) report(ctx context.Context) error {
 		}
 	}
 	if err := a.freed(); err != nil {
-		return fmt.Errorf("say that the GPU is free: %w", err)
+		return fmt.Errorf("report that the GPU is idle: %w", err)
 	}
 	for item, p := range a.Placed {
 		if !a.Kept(ctx, p.Ref) {
-			a.w.log.Error("a stored output is not there", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "item", item.Type, "ref", p.Ref.Short())
+			a.w.log.Error("a stored output is missing", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "item", item.Type, "ref", p.Ref.Short())
 			return outcome.GiveUp(false, jobs.WhyResultGone)
 		}
 	}
@@ -44,7 +44,7 @@ func (a *attempt) report(ctx context.Context) error {
 	a.recall(past)
 	end := a.Ending(past, a.stopping(), a.w.memory())
 	if end.Unread != nil {
-		a.w.log.Warn("ComfyUI's report of an error cannot be read", "err", end.Unread)
+		a.w.log.Warn("could not parse ComfyUI's error report", "err", end.Unread)
 	}
 	if end.OutOfMemory {
 		if moved, err := a.elsewhere(ctx); moved || err != nil {
@@ -91,7 +91,7 @@ func (a *attempt) past(ctx context.Context) (*comfy.HistoryEntry, error) {
 		case err != nil && !a.Ended():
 			return nil, outcome.GiveUp(true, jobs.WhyStoppedHere)
 		default:
-			a.w.log.Warn("ComfyUI has no history of a job", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "err", err)
+			a.w.log.Warn("ComfyUI has no history for a job", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "err", err)
 			return nil, nil
 		}
 		pause.Wait(ctx)
@@ -141,7 +141,7 @@ func (a *attempt) finish(ctx context.Context, e outcome.Ending, past *comfy.Hist
 		return a.w.cfg.Depot.Keep(ctx, a.Lease, ref)
 	})
 	if err != nil {
-		return fmt.Errorf("keep the history: %w", err)
+		return fmt.Errorf("store the job history: %w", err)
 	}
 	s := comfy.SummarizeOutputs(a.Outputs)
 	f := jobs.Finish{Lease: a.Lease, State: e.State, Failure: e.Failure, History: ref, Outputs: int64(s.Count), Previewable: int64(s.Previewable), Preview: outcome.Bounded(s.Preview)}

@@ -128,7 +128,9 @@ func (v *vigil) post(ctx context.Context) {
 // otherID is the id that an old ComfyUI chose in place of ours.
 type otherID string
 
-func (o otherID) Error() string { return fmt.Sprintf("ComfyUI calls the prompt %q", string(o)) }
+func (o otherID) Error() string {
+	return fmt.Sprintf("ComfyUI assigned a different prompt ID, %q", string(o))
+}
 
 // maxPosts is how often a prompt is sent whose fate is unknown each time.
 const maxPosts = 3
@@ -169,7 +171,7 @@ func (v *vigil) answered(ctx, aside context.Context, err error) error {
 		return outcome.Refuse("prompt_refused", jobs.WhyRefused, status.Status)
 	}
 	// Whether it was taken is not known. Sent again blindly it might run twice.
-	v.w.log.Warn("sending a prompt", "attempt", v.ID, "err", err)
+	v.w.log.Warn("could not confirm that ComfyUI received a prompt", "attempt", v.ID, "err", err)
 	where, lookErr := v.locate(ctx)
 	switch {
 	case lookErr != nil:
@@ -188,8 +190,8 @@ func (v *vigil) answered(ctx, aside context.Context, err error) error {
 // reconnect is for a lost socket: ComfyUI may have died, or only the
 // connection.
 func (v *vigil) reconnect(ctx context.Context) error {
-	v.w.log.Warn("the connection to ComfyUI is lost while it has a job", "user", v.Row.ID.User, "job", v.Row.ID.Prompt)
-	v.note(func(s *Status) { s.Connected, s.Problem = false, "The connection to ComfyUI was lost; trying again." })
+	v.w.log.Warn("lost the connection to ComfyUI during a job", "user", v.Row.ID.User, "job", v.Row.ID.Prompt)
+	v.note(func(s *Status) { s.Connected, s.Problem = false, "Lost the connection to ComfyUI. Reconnecting…" })
 	limit, cancel := context.WithTimeout(ctx, v.w.cfg.Patience.Lost)
 	defer cancel()
 	pause := v.w.backoff()

@@ -102,11 +102,11 @@ func (a *attempt) vacate(ctx context.Context) {
 		if err == nil {
 			if p := a.w.cfg.Process; p != nil && (a.deaf || time.Since(began) > a.w.cfg.Patience.Stop) {
 				// The next step of the ladder: SIGTERM, then SIGKILL.
-				a.w.endProcess("ComfyUI is restarted: it did not stop a job of " + string(a.Row.ID.User))
+				a.w.endProcess("restarting ComfyUI: it failed to stop a job for " + string(a.Row.ID.User))
 				break
 			}
 			a.note(func(s *Status) {
-				s.Phase, s.Problem = Waiting, "ComfyUI still runs a job that was stopped. If this lasts, restart ComfyUI."
+				s.Phase, s.Problem = Waiting, "ComfyUI is still running a job that was stopped. If this continues, restart ComfyUI."
 			})
 			a.interrupt()
 		}
@@ -123,9 +123,9 @@ func (a *attempt) forget(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	if err := a.w.client.DeleteHistory(ctx, a.ID); err != nil {
-		a.w.log.Debug("clearing ComfyUI's history", "attempt", a.ID, "err", err)
+		a.w.log.Debug("could not clear ComfyUI's history", "attempt", a.ID, "err", err)
 	}
 	if _, err := a.w.systemStats(ctx); err != nil {
-		a.w.log.Debug("looking after a job", "err", err)
+		a.w.log.Debug("could not get ComfyUI's status after a job", "err", err)
 	}
 }

@@ -32,7 +32,7 @@ func (a *attempt) elsewhere(ctx context.Context) (bool, error) {
 	m := w.memory()
 	free, cancel := context.WithTimeout(ctx, callTimeout)
 	if err := w.Free(free); err != nil {
-		w.log.Warn("after a job that ran out of memory", "err", err)
+		w.log.Warn("could not free GPU memory after an out-of-memory error", "err", err)
 	}
 	cancel()
 	a.restart = w.suspect(a.Row.ID.User)
@@ -42,10 +42,10 @@ func (a *attempt) elsewhere(ctx context.Context) (bool, error) {
 		return err
 	})
 	if err != nil {
-		return false, fmt.Errorf("look for a GPU with more memory: %w", err)
+		return false, fmt.Errorf("find a GPU with more memory: %w", err)
 	}
 	if moved {
-		w.log.Warn("a job was too large for this GPU and goes to a larger one", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "device", m.Device)
+		w.log.Warn("job ran out of GPU memory; moving it to a larger GPU", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "device", m.Device)
 	}
 	return moved, nil
 }
@@ -70,7 +70,7 @@ func (w *Worker) suspect(u cluster.User) string {
 	if few {
 		return ""
 	}
-	why := fmt.Sprintf("%d jobs of several people ran out of GPU memory here within %d minutes.", oomLimit, int(oomWithin.Minutes()))
+	why := fmt.Sprintf("%d jobs from different participants ran out of memory on this GPU within %d minutes.", oomLimit, int(oomWithin.Minutes()))
 	w.Cordon(Quarantine, why+" "+cure.WorkerRelease.Say(w.cfg.ID))
 	return why
 }

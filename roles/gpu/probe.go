@@ -82,7 +82,7 @@ func (w *Worker) keepReading(ctx context.Context) {
 		since = time.Time{}
 		r.saved.Store(false)
 		if err := w.readAgain(ctx); err != nil && ctx.Err() == nil {
-			w.log.Debug("reading again what ComfyUI can do", "err", err)
+			w.log.Debug("could not refresh ComfyUI's capabilities", "err", err)
 		}
 		next.Reset(every)
 	}
@@ -181,5 +181,5 @@ func (w *Worker) checkVersion(stats comfy.SystemStats) {
 		w.Uncordon(WrongVersion)
 		return
 	}
-	w.Cordon(WrongVersion, fmt.Sprintf("ComfyUI here is of version %s and shall be %s (--comfyui-version): install that one.", cmp.Or(got, "unknown"), want))
+	w.Cordon(WrongVersion, fmt.Sprintf("This machine has ComfyUI version %s, but --comfyui-version requires %s. Install that version.", cmp.Or(got, "unknown"), want))
 }

@@ -75,7 +75,7 @@ func (v *vigil) look(ctx context.Context) {
 func (v *vigil) saw(ctx context.Context, s sighting) error {
 	v.away = false
 	if s.err != nil {
-		v.w.log.Debug("ComfyUI is silent", "err", s.err)
+		v.w.log.Debug("ComfyUI is not responding", "err", s.err)
 		return nil
 	}
 	// What was sent before still counts; it is in the inbox by now.
@@ -99,12 +99,12 @@ func (v *vigil) saw(ctx context.Context, s sighting) error {
 		return nil
 	case s.where == wire.Past:
 		if !v.stopping() {
-			v.w.miss("it ended")
+			v.w.miss("job finished")
 			v.w.connection().Worn = true
 		}
 	case v.grace != nil:
 	case !v.Begun:
-		v.w.miss("it began")
+		v.w.miss("job started")
 		v.rejoin(ctx, silent)
 	case silent >= 3*v.w.cfg.Patience.Silence && silent >= 2*v.renewed:
 		v.rejoin(ctx, silent)
@@ -117,7 +117,7 @@ func (v *vigil) saw(ctx context.Context, s sighting) error {
 func (v *vigil) rejoin(ctx context.Context, silent time.Duration) {
 	v.renewed, v.rejoined = silent, true
 	if err := v.w.rejoin(ctx); err != nil {
-		v.w.log.Debug("connecting anew to ask for a silent job", "err", err)
+		v.w.log.Debug("could not reconnect to check on a job with no updates", "err", err)
 	}
 }
 
@@ -172,7 +172,7 @@ const missedWithin = 10 * time.Minute
 
 // miss notes that ComfyUI did not tell of a job what it should have.
 func (w *Worker) miss(what string) {
-	w.log.Warn("ComfyUI did not tell of a job; connecting anew", "what", what)
+	w.log.Warn("missed a job event from ComfyUI; reconnecting", "what", what)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.missed = append(w.missed, time.Now())
@@ -209,6 +209,6 @@ func (a *attempt) greeted(ctx context.Context, m events.Message) error {
 	if m.Decode(&e) != nil || e.Node == nil || *e.Node == a.at {
 		return nil
 	}
-	a.w.miss("node " + *e.Node + " began")
+	a.w.miss("node " + *e.Node + " started")
 	return a.message(ctx, events.Executing(*e.Node, *e.Node, a.ID))
 }

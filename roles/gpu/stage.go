@@ -12,7 +12,7 @@ import (
 )
 
 // errNoSecrets says that the job needs its user's tokens and nobody has them.
-var errNoSecrets = errors.New("the user's tokens are gone")
+var errNoSecrets = errors.New("the user's API credentials are no longer available")
 
 // prepare brings everything to ComfyUI that the job needs and makes the body of
 // its prompt.

@@ -179,7 +179,7 @@ type Worker struct {
 // New checks the configuration; it makes no call.
 func New(cfg Config) (*Worker, error) {
 	if cfg.ID == "" || cfg.Queue == nil || cfg.Blobs == nil {
-		return nil, errors.New("start a GPU worker: an id, a queue and a blob store are needed")
+		return nil, errors.New("start a GPU worker: an ID, a queue and a blob store are required")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -210,7 +210,7 @@ func New(cfg Config) (*Worker, error) {
 	}
 	if dir := cfg.Footage.InputDir; dir != "" {
 		if err := dir.RemoveStaged(); err != nil {
-			log.Warn("removing inputs of earlier jobs", "err", err)
+			log.Warn("could not remove the inputs of earlier jobs", "err", err)
 		}
 	}
 	w := &Worker{cfg: cfg, log: log, client: client, rooms: names.NewRooms(cfg.Key, cfg.ID), turn: make(chan struct{}, 1)}
@@ -277,10 +277,10 @@ func (w *Worker) Run(ctx context.Context) error {
 			working.Go(func() { job.work(ctx) })
 			<-job.sentOff // one job is brought at a time
 		case err != nil && w.Busy(): // it matters only when the GPU is free
-			w.log.Debug("asking for work ahead", "err", err)
+			w.log.Debug("could not claim the next job in advance", "err", err)
 			w.idle(ctx, pause)
 		case err != nil:
-			w.log.Debug("asking for work", "err", err)
+			w.log.Debug("could not claim a job", "err", err)
 			w.trouble(err)
 			pause.Wait(ctx)
 		}
@@ -290,7 +290,7 @@ func (w *Worker) Run(ctx context.Context) error {
 
 // errAgain ends a claim that shall be made anew: the connection is gone, or
 // ComfyUI can do something else by now.
-var errAgain = errors.New("look after ComfyUI first")
+var errAgain = errors.New("ComfyUI must be checked again first")
 
 // ready connects and probes as far as it is needed, when no job has ComfyUI. A
 // job that has it and lost the connection, or came to nothing, is waited for.

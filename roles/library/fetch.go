@@ -116,7 +116,7 @@ func (l *Library) halt() {
 }
 
 // errAgain ends an attempt for which no source is to blame.
-var errAgain = errors.New("it is begun anew")
+var errAgain = errors.New("restarting the download")
 
 func (l *Library) ended(ctx context.Context, f *fetch, err error) {
 	l.mu.Lock()
@@ -125,14 +125,14 @@ func (l *Library) ended(ctx context.Context, f *fetch, err error) {
 	switch trouble := catalogue.TroubleOf(err); {
 	case err == nil:
 		delete(l.fetches, f.ID)
-		l.cfg.Logger.Info("model fetched", "model", f.ID.String(), "from", f.From)
+		l.cfg.Logger.Info("model downloaded", "model", f.ID.String(), "from", f.From)
 		select {
 		case l.news <- struct{}{}:
 		default:
 		}
 	case ctx.Err() == nil && !errors.Is(err, errAgain):
 		if trouble != f.trouble {
-			l.cfg.Logger.Warn("a model was not fetched", "model", f.ID.String(), "from", f.From, "err", err)
+			l.cfg.Logger.Warn("model download failed", "model", f.ID.String(), "from", f.From, "err", err)
 		}
 		later, _ := errors.AsType[hub.Later](err)
 		if f.trouble, f.refuses[f.From] = trouble, time.Now().Add(max(restAfter, time.Duration(later))); !trouble.Passes() {
@@ -247,7 +247,7 @@ func (l *Library) name(part *download.File, at string, c catalogue.Copy) error {
 		if os.Rename(at, aside) != nil {
 			return catalogue.Unwritable
 		}
-		l.cfg.Logger.Warn("another file had this model's name; delete it if nobody needs it", "path", aside)
+		l.cfg.Logger.Warn("moved a different file that had this model's name; delete it if it is not needed", "path", aside)
 	}
 	if err := part.Name(at); err != nil {
 		return err
@@ -263,7 +263,7 @@ func (l *Library) name(part *download.File, at string, c catalogue.Copy) error {
 	return nil
 }
 
-var errNotHere = cluster.Errorf(cluster.NotFound, "this model is not here")
+var errNotHere = cluster.Errorf(cluster.NotFound, "this model is not on this machine")
 
 func (l *Library) open(sum cluster.Ref, from int64) (io.ReadCloser, error) {
 	found := ""

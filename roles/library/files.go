@@ -167,6 +167,6 @@ func (l *Library) remember() {
 		err = folder.Write(l.cfg.Memory, raw)
 	}
 	if err != nil {
-		l.cfg.Logger.Warn("digests of models are not remembered; they are read again after a restart", "err", err)
+		l.cfg.Logger.Warn("could not save model checksums; they will be recalculated after a restart", "err", err)
 	}
 }

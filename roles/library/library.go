@@ -110,7 +110,7 @@ func (l *Library) Run(ctx context.Context) error {
 		orders, err := l.cfg.Leader(soon, r)
 		cancel()
 		if err != nil {
-			l.cfg.Logger.Debug("the leader has not heard of this machine's models", "err", err)
+			l.cfg.Logger.Debug("could not report this machine's models to the leader", "err", err)
 		}
 		if told = (catalogue.Holding{}); err == nil && !orders.Again {
 			told = now

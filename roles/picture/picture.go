@@ -44,10 +44,10 @@ const (
 
 // The ways in which a picture is not read. What a page shows then is its matter.
 var (
-	ErrUnreadable = errors.New("this is no picture that can be read here")
-	ErrTooMuch    = errors.New("this picture takes more time or memory than there is for one")
-	ErrSizes      = errors.New("the two pictures have different sizes")
-	ErrBusy       = errors.New("many pictures are being read; try again")
+	ErrUnreadable = errors.New("this image is corrupt or in an unsupported format")
+	ErrTooMuch    = errors.New("this image needs too much time or memory to process")
+	ErrSizes      = errors.New("the two images are different sizes")
+	ErrBusy       = errors.New("too many images are being processed; try again")
 )
 
 // Source is a stored picture.
@@ -145,7 +145,7 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 	case err == nil:
 		return nil
 	case !errors.As(err, &exit):
-		return fmt.Errorf("read a picture: %w", err)
+		return fmt.Errorf("read an image: %w", err)
 	case exit.ExitCode() == codeUnreadable:
 		return ErrUnreadable
 	case exit.ExitCode() == codeSizes:
@@ -196,7 +196,7 @@ func (r *Readers) turn(ctx context.Context, who string) (leave func(), err error
 // reader: a test would run all tests, which would start it again.
 var prepared atomic.Bool
 
-var errUnprepared = errors.New("picture.Main was not called when this program began")
+var errUnprepared = errors.New("picture.Main was not called at startup")
 
 // itself is this binary as it runs, also when another has taken its place.
 func itself() string {

@@ -40,12 +40,12 @@ type small struct {
 
 // What Kept says of a picture that is not there.
 var (
-	ErrAbsent = errors.New("nobody has asked for this small picture")
-	ErrMaking = errors.New("this small picture is not there yet")
+	ErrAbsent = errors.New("this thumbnail has not been requested")
+	ErrMaking = errors.New("this thumbnail is not ready yet")
 )
 
 // errLeft ends what was made for somebody who has gone. Who else waits makes it anew.
-var errLeft = errors.New("who wanted this picture has gone")
+var errLeft = errors.New("the image request was cancelled")
 
 func (s *small) ready() bool {
 	select {

@@ -159,7 +159,7 @@ func (x *execution) runNode(n *workflow.Node) (r nodes.Result, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			x.s.log.Error("a node panicked", "prompt_id", x.job.item.PromptID, "class", n.ClassType, "panic", p)
-			err = nodes.Raise("RuntimeError", "%s broke down", n.ClassType)
+			err = nodes.Raise("RuntimeError", "%s crashed", n.ClassType)
 		}
 	}()
 	class := x.s.classes.ByName[n.ClassType]
@@ -290,7 +290,7 @@ func (x *execution) preview(id string, m *nodes.Images) {
 	}
 	picture, err := m.EncodePreview()
 	if err != nil {
-		x.s.log.Warn("making a preview", "err", err)
+		x.s.log.Warn("could not create a preview", "err", err)
 		return
 	}
 	x.s.hub.preview(x.job.clientID, events.NewPreviewMetadata(events.PreviewMeta{

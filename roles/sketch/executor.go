@@ -46,7 +46,7 @@ func (e *executor) run(ctx context.Context) {
 		if j.clientID != "" {
 			e.s.hub.send(j.clientID, events.ExecutingDone(j.item.PromptID))
 		}
-		e.s.note("prompt is over", "prompt_id", j.item.PromptID, "status", entry.Status.StatusStr)
+		e.s.note("prompt finished", "prompt_id", j.item.PromptID, "status", entry.Status.StatusStr)
 	}
 }
 

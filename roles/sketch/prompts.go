@@ -28,7 +28,7 @@ func (s *Server) postPrompt(w http.ResponseWriter, r *http.Request) {
 	var refused *comfy.PromptError
 	switch {
 	case errors.As(err, &refused):
-		s.note("refused prompt", "type", refused.Detail.Type)
+		s.note("rejected prompt", "type", refused.Detail.Type)
 		writeJSON(w, refused.HTTPStatus(), refused.Encode())
 	case err != nil:
 		http.Error(w, "500 Internal Server Error", http.StatusInternalServerError)

@@ -85,7 +85,7 @@ func noPages(next http.Handler) http.Handler {
 			host = name
 		}
 		if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err != nil && host != "localhost" {
-			http.Error(w, "this ComfyUI answers to its address in figures and to localhost", http.StatusForbidden)
+			http.Error(w, "this ComfyUI only accepts requests addressed to an IP address or localhost", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -209,11 +209,11 @@ func (s *Server) getSocket(w http.ResponseWriter, r *http.Request) {
 func (s *Server) objectInfo() *workflow.ObjectInfo {
 	files, err := s.studio.Folders.List("input")
 	if err != nil {
-		s.log.Warn("listing pictures", "err", err)
+		s.log.Warn("could not list images", "err", err)
 	}
 	info, err := s.classes.Offering(files)
 	if err != nil { // LoadImage is in the library, so this cannot be
-		s.log.Error("listing pictures", "err", err)
+		s.log.Error("could not list images", "err", err)
 		return s.classes.Info
 	}
 	return info

@@ -47,7 +47,7 @@ import (
 const Version = "sketch-0.1"
 
 // ErrExited is what Run returns when a SketchFail node ended the server.
-var ErrExited = errors.New("a SketchFail node ended the server")
+var ErrExited = errors.New("a SketchFail node stopped the server")
 
 // Config says where a Server listens and works.
 type Config struct {
@@ -100,7 +100,7 @@ type Server struct {
 // New makes the folders and listens; requests wait until Run.
 func New(cfg Config) (*Server, error) {
 	if cfg.Dir == "" {
-		return nil, errors.New("start sketch: no folder to work in")
+		return nil, errors.New("start sketch: a working folder is required")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -184,7 +184,7 @@ func (s *Server) Run(ctx context.Context) error {
 	cancel()
 	// Cut, not drained: nothing may outlive a process that died.
 	if closeErr := s.http.Close(); closeErr != nil && err == nil {
-		s.log.Debug("closing the listener", "err", closeErr)
+		s.log.Debug("could not close the listener", "err", closeErr)
 	}
 	s.hub.close()
 	s.requests.close()

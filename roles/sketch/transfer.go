@@ -160,7 +160,7 @@ func (s *Server) postUpload(w http.ResponseWriter, r *http.Request) {
 	case errors.Is(err, disk.ErrOutside):
 		w.WriteHeader(http.StatusBadRequest)
 	case err != nil:
-		s.log.Warn("storing an upload", "err", err)
+		s.log.Warn("could not store an upload", "err", err)
 		http.Error(w, "500 Internal Server Error", http.StatusInternalServerError)
 	default:
 		writeValue(w, answer)
@@ -175,7 +175,7 @@ func (s *Server) getFiles(w http.ResponseWriter, r *http.Request) {
 	}
 	names, err := s.studio.Folders.List(folder)
 	if err != nil {
-		s.log.Warn("listing files", "err", err)
+		s.log.Warn("could not list files", "err", err)
 		http.Error(w, "500 Internal Server Error", http.StatusInternalServerError)
 		return
 	}

@@ -121,7 +121,7 @@ func (c *Client) File(ctx context.Context, path string, limit int64) (body []byt
 		return nil, "", &StatusError{Method: http.MethodGet, Path: path, Status: resp.StatusCode}
 	}
 	if body, err = io.ReadAll(io.LimitReader(resp.Body, limit+1)); err != nil {
-		return nil, "", fmt.Errorf("GET %s: read answer: %w", path, err)
+		return nil, "", fmt.Errorf("GET %s: read response: %w", path, err)
 	}
 	if int64(len(body)) > limit {
 		return nil, "", fmt.Errorf("GET %s: %w", path, rawjson.ErrTooLarge)
@@ -142,7 +142,7 @@ func (c *Client) Prompt(ctx context.Context, body json.RawMessage) (comfy.Prompt
 	}
 	var r comfy.PromptResponse
 	if err := json.Unmarshal(rawjson.Sanitize(raw), &r); err != nil {
-		return comfy.PromptResponse{}, fmt.Errorf("read answer to prompt: %w", err)
+		return comfy.PromptResponse{}, fmt.Errorf("read prompt response: %w", err)
 	}
 	return r, nil
 }
@@ -203,7 +203,7 @@ func (c *Client) DeleteQueued(ctx context.Context, ids ...string) error {
 // stops whatever it runs, and that may be somebody else's.
 func (c *Client) Interrupt(ctx context.Context, promptID string) error {
 	if promptID == "" {
-		return errors.New("interrupt: no prompt id")
+		return errors.New("interrupt: no prompt ID")
 	}
 	return c.post(ctx, "/interrupt", map[string]any{"prompt_id": promptID})
 }
@@ -238,10 +238,10 @@ func (c *Client) call(ctx context.Context, method, path string, body []byte) ([]
 	limit := largest(path)
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: read answer: %w", method, path, err)
+		return nil, fmt.Errorf("%s %s: read response: %w", method, path, err)
 	}
 	if int64(len(raw)) > limit {
-		return nil, fmt.Errorf("%s %s: read answer: %w", method, path, rawjson.ErrTooLarge)
+		return nil, fmt.Errorf("%s %s: read response: %w", method, path, rawjson.ErrTooLarge)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return raw, &StatusError{Method: method, Path: path, Status: resp.StatusCode, Body: string(raw[:min(len(raw), 200)])}
@@ -273,7 +273,7 @@ func (e *StatusError) Error() string {
 	if body != "" {
 		body = ": " + body
 	}
-	return fmt.Sprintf("%s %s answered %d%s", e.Method, e.Path, e.Status, body)
+	return fmt.Sprintf("%s %s returned HTTP %d%s", e.Method, e.Path, e.Status, body)
 }
 
 // NotFound reports whether the server does not have the thing or the route.

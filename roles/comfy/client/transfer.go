@@ -49,7 +49,7 @@ func (c *Client) Upload(ctx context.Context, to comfy.Upload, from io.Reader) (c
 		pw.CloseWithError(writeUpload(form, to, from))
 	}()
 	defer func() {
-		pr.CloseWithError(errors.New("upload is over"))
+		pr.CloseWithError(errors.New("the upload has ended"))
 		<-written
 	}()
 	req, err := c.request(ctx, http.MethodPost, "/upload/image", pr)
@@ -64,14 +64,14 @@ func (c *Client) Upload(ctx context.Context, to comfy.Upload, from io.Reader) (c
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if err != nil {
-		return comfy.FileItem{}, fmt.Errorf("upload %s: read answer: %w", to.Name, err)
+		return comfy.FileItem{}, fmt.Errorf("upload %s: read response: %w", to.Name, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return comfy.FileItem{}, &StatusError{Method: http.MethodPost, Path: "/upload/image", Status: resp.StatusCode, Body: string(raw[:min(len(raw), 200)])}
 	}
 	var answer comfy.UploadResponse
 	if err := json.Unmarshal(bytes.TrimSpace(raw), &answer); err != nil {
-		return comfy.FileItem{}, fmt.Errorf("upload %s: read answer: %w", to.Name, err)
+		return comfy.FileItem{}, fmt.Errorf("upload %s: read response: %w", to.Name, err)
 	}
 	return comfy.FileItem{Filename: answer.Name, Subfolder: answer.Subfolder, Type: answer.Type}, nil
 }

@@ -46,9 +46,9 @@ func parseAddress(text string) (base *url.URL, sign string, err error) {
 	base, err = url.Parse(strings.TrimRight(text, "/"))
 	if err != nil || base.Scheme != "http" && base.Scheme != "https" || base.Host == "" {
 		if strings.Contains(text, "@") {
-			return nil, "", errors.New("read ComfyUI address: it must look like http://NAME:PASSWORD@127.0.0.1:8188, with @ : / # ? % and commas in the password written as %40 %3A %2F %23 %3F %25 %2C")
+			return nil, "", errors.New("invalid ComfyUI address: use the form http://NAME:PASSWORD@127.0.0.1:8188, with @ : / # ? % and commas in the password written as %40 %3A %2F %23 %3F %25 %2C")
 		}
-		return nil, "", fmt.Errorf("read ComfyUI address %q: it must look like http://127.0.0.1:8188", text)
+		return nil, "", fmt.Errorf("invalid ComfyUI address %q: use the form http://127.0.0.1:8188", text)
 	}
 	if u := base.User; u != nil {
 		password, _ := u.Password()
@@ -113,7 +113,7 @@ type steady struct {
 	n      int64
 }
 
-var errCrawls = errors.New("the server sends next to nothing")
+var errCrawls = errors.New("the server is sending data too slowly")
 
 // Read reads on, unless next to nothing has come for long.
 func (s *steady) Read(p []byte) (int, error) {

@@ -42,7 +42,7 @@ type Description struct {
 func (c *Capabilities) Encode() ([]byte, error) {
 	raw, err := json.Marshal(c)
 	if err != nil {
-		return nil, fmt.Errorf("write capabilities: %w", err)
+		return nil, fmt.Errorf("encode capabilities: %w", err)
 	}
 	if err := bounded(raw); err != nil {
 		return nil, err
@@ -50,13 +50,13 @@ func (c *Capabilities) Encode() ([]byte, error) {
 	var buf bytes.Buffer
 	w := gzip.NewWriter(&buf) // no name and no time in the header
 	if _, err := w.Write(raw); err != nil {
-		return nil, fmt.Errorf("pack capabilities: %w", err)
+		return nil, fmt.Errorf("compress capabilities: %w", err)
 	}
 	if err := w.Close(); err != nil {
-		return nil, fmt.Errorf("pack capabilities: %w", err)
+		return nil, fmt.Errorf("compress capabilities: %w", err)
 	}
 	if buf.Len() > MaxDescription {
-		return nil, fmt.Errorf("%w: over %d MB packed", rawjson.ErrTooLarge, MaxDescription>>20)
+		return nil, fmt.Errorf("%w: over %d MB compressed", rawjson.ErrTooLarge, MaxDescription>>20)
 	}
 	return buf.Bytes(), nil
 }
@@ -76,7 +76,7 @@ func DecodeCapabilities(r io.Reader) (*Capabilities, error) {
 		return nil, fmt.Errorf("read capabilities: %w", err)
 	}
 	if len(packed) > MaxDescription {
-		return nil, fmt.Errorf("%w: over %d MB packed", rawjson.ErrTooLarge, MaxDescription>>20)
+		return nil, fmt.Errorf("%w: over %d MB compressed", rawjson.ErrTooLarge, MaxDescription>>20)
 	}
 	z, err := gzip.NewReader(bytes.NewReader(packed))
 	if err != nil {
@@ -139,14 +139,14 @@ func (d *Description) check() error {
 		what      string
 		have, may int
 	}{
-		{"classes of nodes", d.Info.Len(), maxClasses},
-		{"inputs of nodes", inputs, maxInputs},
-		{"choices in one list", max(choices, len(d.Embeddings)), maxChoices},
-		{"folders of models", max(len(d.Models), len(d.ExperimentModels)), maxFolders},
-		{"files for pages", max(len(d.Web), len(d.Extensions), len(d.Previews), len(d.Metadata), len(d.Subgraphs)), maxPageFiles},
+		{"node types", d.Info.Len(), maxClasses},
+		{"node inputs", inputs, maxInputs},
+		{"options in one list", max(choices, len(d.Embeddings)), maxChoices},
+		{"model folders", max(len(d.Models), len(d.ExperimentModels)), maxFolders},
+		{"frontend files", max(len(d.Web), len(d.Extensions), len(d.Previews), len(d.Metadata), len(d.Subgraphs)), maxPageFiles},
 	} {
 		if n.have > n.may {
-			return fmt.Errorf("%w: %d %s, and %d may be", rawjson.ErrTooLarge, n.have, n.what, n.may)
+			return fmt.Errorf("%w: %d %s (the limit is %d)", rawjson.ErrTooLarge, n.have, n.what, n.may)
 		}
 	}
 	return nil

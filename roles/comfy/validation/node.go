@@ -49,7 +49,7 @@ func (v *validation) checkInputs(d *verdict, n *workflow.Node, class *workflow.C
 		in, given := n.Input(spec.Name)
 		switch {
 		case !given && spec.Section == workflow.Required && stumbles(class.Name, spec.Name), rawjson.Begins(in.Raw) == '[' && reads(class.Name, spec.Name):
-			d.raise(spec, spec.Name+": choose or write it in this node", in.Raw)
+			d.raise(spec, spec.Name+": set this value directly in the node", in.Raw)
 		case !given && spec.Section == workflow.Required:
 			d.add("required_input_missing", "Required input is missing", spec.Name[strings.LastIndexByte(spec.Name, '.')+1:], spec, nil)
 		case !given:
@@ -145,7 +145,7 @@ func typesOf(list string) []string {
 // checkValue looks at what was written or chosen in the node.
 func (v *validation) checkValue(d *verdict, class *workflow.Class, spec workflow.InputSpec, raw json.RawMessage) {
 	if _, isText := rawjson.Text(raw); !isText && reads(class.Name, spec.Name) {
-		d.raise(spec, fmt.Sprintf("%s: %s is no name of a file", spec.Name, shown(raw)), raw)
+		d.raise(spec, fmt.Sprintf("%s: %s is not a file name", spec.Name, shown(raw)), raw)
 		return
 	}
 	value, isNumber := readNumber(raw)
@@ -219,7 +219,7 @@ func (d *verdict) checkLimits(spec workflow.InputSpec, value number, isNumber bo
 		switch {
 		case !ok:
 		case !isNumber:
-			d.raise(spec, fmt.Sprintf("%s: %s is no number", spec.Name, shown(raw)), raw)
+			d.raise(spec, fmt.Sprintf("%s: %s is not a number", spec.Name, shown(raw)), raw)
 			return false
 		case limit == spec.Min && value.less(bound):
 			d.add("value_smaller_than_min", fmt.Sprintf("Value %s smaller than min of %s", clip(value.String()), bound), spec.Name, spec, raw)

@@ -15,7 +15,7 @@ import (
 // the agent brings there and names anew.
 func Trespasses(req *comfy.PromptRequest, graph *workflow.Graph, info *workflow.ObjectInfo, owns func(value string) bool) *comfy.PromptError {
 	if private.Named(string(req.ExtraData)) {
-		return comfy.NewPromptError("not_your_file", "This workflow names files that are not yours", "They stand in its extra_data. Save the workflow anew, without them.")
+		return comfy.NewPromptError("not_your_file", "This workflow refers to files that aren't yours", "The references are in the workflow's extra_data. Remove them and save the workflow again.")
 	}
 	found := comfy.NodeErrors{}
 	var lines []string
@@ -52,7 +52,7 @@ func trespass(d *verdict, n *workflow.Node, class *workflow.Class, in workflow.I
 	if in.Link != nil {
 		if takes.Literal() {
 			d.add("custom_validation_failed", "Custom validation failed for node",
-				fmt.Sprintf("%s - The name comes out of node #%s, so nobody can tell whose file it is: write or choose it in this node", in.Name, in.Link.Node), spec, nil)
+				fmt.Sprintf("%s - The file name comes from node #%s, so its owner can't be checked. Enter or choose the file directly in this node", in.Name, in.Link.Node), spec, nil)
 		}
 		return
 	}
@@ -71,10 +71,10 @@ func (d *verdict) foreign(spec workflow.InputSpec, takes workflow.Takes, value s
 	case workflow.File:
 		d.add("custom_validation_failed", "Custom validation failed for node", fmt.Sprintf("%s - Invalid %s file: %s", spec.Name, fileNoun(spec.Upload), value), spec, nil)
 	case workflow.Folder, workflow.Dataset:
-		d.add("value_not_in_list", "Value not in list", fmt.Sprintf("%s: '%s' is no folder of yours that has files", spec.Name, value), spec, nil)
+		d.add("value_not_in_list", "Value not in list", fmt.Sprintf("%s: '%s' is empty or isn't one of your folders", spec.Name, value), spec, nil)
 	default:
-		d.add("not_your_file", "This names files that are not yours",
-			fmt.Sprintf("%s: %.200q leads to where everybody's files lie on the GPU machine. Upload the file and choose it, or name a folder of your own", spec.Name, value), spec, nil)
+		d.add("not_your_file", "This input refers to files that aren't yours",
+			fmt.Sprintf("%s: %.200q points to a location on the GPU machine that holds everyone's files. Upload the file and select it, or use one of your own folders", spec.Name, value), spec, nil)
 	}
 }
 

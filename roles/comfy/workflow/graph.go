@@ -58,7 +58,7 @@ func ParseGraph(raw json.RawMessage) (*Graph, error) {
 	}
 	spans, ok := rawjson.ObjectSpans(raw, 0)
 	if !ok {
-		return nil, fmt.Errorf("read prompt: %w: it is not an object of nodes", rawjson.ErrMalformed)
+		return nil, fmt.Errorf("read prompt: %w: expected an object of nodes", rawjson.ErrMalformed)
 	}
 	if len(spans) > MaxNodes {
 		return nil, fmt.Errorf("read prompt of %d nodes: %w", len(spans), rawjson.ErrTooLarge)
@@ -66,7 +66,7 @@ func ParseGraph(raw json.RawMessage) (*Graph, error) {
 	g := &Graph{raw: raw, byID: make(map[string]*Node, len(spans))}
 	for _, s := range spans {
 		if _, twice := g.byID[s.Key]; twice {
-			return nil, fmt.Errorf("read prompt: %w: node %q stands twice", rawjson.ErrMalformed, s.Key)
+			return nil, fmt.Errorf("read prompt: %w: node %q appears twice", rawjson.ErrMalformed, s.Key)
 		}
 		n, err := parseNode(raw, s)
 		if err != nil {
@@ -81,13 +81,13 @@ func ParseGraph(raw json.RawMessage) (*Graph, error) {
 func parseNode(raw []byte, at rawjson.Span) (*Node, error) {
 	fields, ok := rawjson.ObjectSpans(raw, at.Start)
 	if !ok {
-		return nil, fmt.Errorf("read node %q: %w: it is not an object", at.Key, rawjson.ErrMalformed)
+		return nil, fmt.Errorf("read node %q: %w: not an object", at.Key, rawjson.ErrMalformed)
 	}
 	n := &Node{ID: at.Key, start: at.Start, end: at.End}
 	seen := map[string]bool{}
 	for _, f := range fields {
 		if seen[f.Key] {
-			return nil, fmt.Errorf("read node %q: %w: %q stands twice", n.ID, rawjson.ErrMalformed, f.Key)
+			return nil, fmt.Errorf("read node %q: %w: %q appears twice", n.ID, rawjson.ErrMalformed, f.Key)
 		}
 		seen[f.Key] = true
 		value := json.RawMessage(raw[f.Start:f.End])
@@ -116,7 +116,7 @@ func parseInputs(raw []byte, at rawjson.Span, node string) ([]Input, error) {
 	seen := make(map[string]bool, len(spans))
 	for _, s := range spans {
 		if seen[s.Key] {
-			return nil, fmt.Errorf("read inputs of node %q: %w: %q stands twice", node, rawjson.ErrMalformed, s.Key)
+			return nil, fmt.Errorf("read inputs of node %q: %w: %q appears twice", node, rawjson.ErrMalformed, s.Key)
 		}
 		seen[s.Key] = true
 		value := json.RawMessage(raw[s.Start:s.End:s.End])
@@ -222,7 +222,7 @@ func (g *Graph) SetInput(node, input string, raw json.RawMessage) error {
 func (g *Graph) AddText(node, input, value string) error {
 	n, ok := g.byID[node]
 	if !ok || n.room == 0 {
-		return fmt.Errorf("add input %q to node %q: it has no inputs", input, node)
+		return fmt.Errorf("add input %q to node %q: the node has no inputs", input, node)
 	}
 	if _, has := n.Input(input); has {
 		return g.SetText(node, input, value)

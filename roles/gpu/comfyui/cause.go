@@ -14,29 +14,29 @@ var known = []struct {
 	say   func(found []string, python string) string
 }{
 	{regexp.MustCompile(`ModuleNotFoundError: No module named '([\w.]+)'`), func(f []string, python string) string {
-		return fmt.Sprintf("the Python package %s is missing: install what ComfyUI needs with %s -m pip install -r requirements.txt in its folder", f[1], python)
+		return fmt.Sprintf("the Python package %s is missing: run %s -m pip install -r requirements.txt in the ComfyUI folder", f[1], python)
 	}},
 	{regexp.MustCompile(`(?:ImportError|OSError): (lib[\w.+-]+\.so[\w.]*): cannot open shared object file`), func(f []string, _ string) string {
-		return fmt.Sprintf("the system library %s is missing: install it with the system's package manager%s", f[1], packageOf(f[1]))
+		return fmt.Sprintf("the system library %s is missing: install it with your package manager%s", f[1], packageOf(f[1]))
 	}},
 	{regexp.MustCompile(`Found no NVIDIA driver|Torch not compiled with CUDA enabled|No CUDA GPUs are available|no NVIDIA driver on your system`), func([]string, string) string {
-		return "PyTorch finds no GPU: check the driver with nvidia-smi and that the PyTorch build has CUDA; --comfyui-args=--cpu runs without one"
+		return "PyTorch cannot find a GPU: check the driver with nvidia-smi and that PyTorch was built with CUDA, or use --comfyui-args=--cpu to run without a GPU"
 	}},
 	{regexp.MustCompile(`address already in use`), func([]string, string) string {
-		return "its port is taken by another program"
+		return "its port is in use by another program"
 	}},
 	{regexp.MustCompile(`(?i)no space left on device`), func([]string, string) string { return "the disk is full" }},
 	{regexp.MustCompile(`PermissionError: \[Errno 13\] Permission denied: (\S+)`), func(f []string, _ string) string {
-		return fmt.Sprintf("its user may not use %s: give the folder to that user, or name another with --comfyui-user", f[1])
+		return fmt.Sprintf("the ComfyUI user cannot access %s: make that user the folder's owner, or choose another user with --comfyui-user", f[1])
 	}},
 	{regexp.MustCompile(`can't open file '?([^':]+)'?: \[Errno`), func(f []string, _ string) string {
-		return fmt.Sprintf("%s cannot be read: check --comfyui-dir and who may read it", f[1])
+		return fmt.Sprintf("%s cannot be read: check --comfyui-dir and the folder's permissions", f[1])
 	}},
 	{regexp.MustCompile(`main\.py: error: (.+)`), func(f []string, _ string) string {
-		return fmt.Sprintf("this ComfyUI does not take its arguments (%s): check --comfyui-args", f[1])
+		return fmt.Sprintf("this version of ComfyUI rejected its arguments (%s): check --comfyui-args", f[1])
 	}},
 	{regexp.MustCompile(`SyntaxError: `), func([]string, string) string {
-		return "its Python is too old, or a file is damaged: see the last lines"
+		return "Python is too old or a file is corrupt: check the ComfyUI log"
 	}},
 }
 

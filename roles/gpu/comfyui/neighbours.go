@@ -34,7 +34,7 @@ func closeDoor(beside string) (section []byte, err error) {
 	path := filepath.Join(dir, doorNode)
 	err = errors.Join(os.MkdirAll(dir, 0o750), os.Chmod(dir, 0o755), os.WriteFile(path, neighbours, 0o600), os.Chmod(path, 0o644)) //nolint:gosec // ComfyUI's user reads it
 	if err != nil {
-		return nil, fmt.Errorf("keep ComfyUI from its neighbours: %w", err)
+		return nil, fmt.Errorf("set up isolation between ComfyUI instances: %w", err)
 	}
 	return fmt.Appendf(nil, "comfyume_neighbours:\n  custom_nodes: %s\n", quote(dir)), nil
 }
@@ -81,11 +81,11 @@ func (p *Process) free() error {
 	}
 	err := try()
 	if err != nil && p.user.Load().Evict(p.cfg.Port, filepath.Dir(p.cfg.Work)) {
-		p.log.Warn("another worker's workflow had taken this ComfyUI's port: it was ended", "port", p.cfg.Port)
+		p.log.Warn("stopped a process from another GPU's workflow that was using this ComfyUI's port", "port", p.cfg.Port)
 		err = try()
 	}
 	if err != nil {
-		return fmt.Errorf("port %d is taken by another program: end it (an older ComfyUI?) or choose another --comfyui-port", p.cfg.Port)
+		return fmt.Errorf("port %d is in use by another program (possibly an older ComfyUI): stop it or choose another --comfyui-port", p.cfg.Port)
 	}
 	return nil
 }

@@ -75,19 +75,19 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 	return steady, p.obituary(werr)
 }
 
-var errEnded = errors.New("ComfyUI has ended")
+var errEnded = errors.New("ComfyUI has exited")
 
 // notStarted says why the system did not start the program.
 func (p *Process) notStarted(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("there is no Python at %s: install it (on Debian and Ubuntu: python3-venv), or name another with --comfyui-python", p.cfg.Python)
+		return fmt.Errorf("Python was not found at %s: install it (python3-venv on Debian and Ubuntu), or set another path with --comfyui-python", p.cfg.Python)
 	case errors.Is(err, fs.ErrPermission):
-		who := "this agent's user"
+		who := "the agent's user"
 		if u := p.user.Load(); u != nil {
-			who = "ComfyUI's user " + u.Name
+			who = "the ComfyUI user " + u.Name
 		}
-		return fmt.Errorf("%s may not run %s: it, and what it links to, must be outside of other people's home folders; or name a user who may with --comfyui-user", strings.TrimSpace(who), p.cfg.Python)
+		return fmt.Errorf("%s does not have permission to run %s: move it, and anything it links to, out of other users' home folders, or choose a user with access using --comfyui-user", strings.TrimSpace(who), p.cfg.Python)
 	}
 	return fmt.Errorf("start ComfyUI: %w", err)
 }
@@ -96,18 +96,18 @@ func (p *Process) notStarted(err error) error {
 func (p *Process) obituary(err error) error {
 	lines := p.out.tail(60)
 	if why := cause(lines, p.cfg.Python); why != "" {
-		return fmt.Errorf("ComfyUI ended: %s", why)
+		return fmt.Errorf("ComfyUI exited: %s", why)
 	}
 	var how *sandbox.Ended
 	switch {
 	case !errors.As(err, &how):
-		return errors.New("ComfyUI ended by itself: see its last lines")
+		return errors.New("ComfyUI exited unexpectedly: check its log")
 	case how.Signal == syscall.SIGKILL:
-		return errors.New("ComfyUI was killed from outside (signal 9): somebody did it, or the machine ran out of memory; see dmesg")
+		return errors.New("ComfyUI was killed (signal 9), either manually or because the machine ran out of memory: check dmesg")
 	case how.Signal != 0:
-		return fmt.Errorf("ComfyUI ended by signal %d (%s)", how.Signal, how.Signal)
+		return fmt.Errorf("ComfyUI was terminated by signal %d (%s)", how.Signal, how.Signal)
 	}
-	return fmt.Errorf("ComfyUI ended by itself (exit code %d): see its last lines", how.Code)
+	return fmt.Errorf("ComfyUI exited unexpectedly (exit code %d): check its log", how.Code)
 }
 
 // printed takes a line of the process.
@@ -146,7 +146,7 @@ func (p *Process) terminate(ctx context.Context, program *sandbox.Program, ended
 		return
 	case <-time.After(p.cfg.Pace.Polite):
 	}
-	p.say("it does not end within " + p.cfg.Pace.Polite.String() + ": killed")
+	p.say("ComfyUI did not exit within " + p.cfg.Pace.Polite.String() + "; killing it")
 	program.Kill()
 }
 
@@ -178,13 +178,13 @@ func (p *Process) watch(ctx context.Context, end context.CancelCauseFunc) (ready
 			return ready
 		case ready.IsZero():
 			if quiet := now.Sub(p.lastSpoke()); quiet > p.cfg.Pace.Patience {
-				end(fmt.Errorf("ComfyUI did not become ready: nothing was heard of it for %s", quiet.Round(time.Second)))
+				end(fmt.Errorf("ComfyUI did not finish starting: no output for %s", quiet.Round(time.Second)))
 				return ready
 			}
 		case p.cfg.Busy():
 			good = now // Python can be deaf while it works: the job's own watch decides
 		case now.Sub(good) > p.cfg.Pace.Deaf:
-			end(fmt.Errorf("ComfyUI has not answered for %s and had no job", now.Sub(good).Round(time.Second)))
+			end(fmt.Errorf("ComfyUI has not responded for %s while idle", now.Sub(good).Round(time.Second)))
 			return ready
 		}
 	}
@@ -231,10 +231,10 @@ func (p *Process) check(ctx context.Context) {
 	}
 	lost := Unlisted(files, listed)
 	if len(lost) == 0 {
-		p.say(fmt.Sprintf("ComfyUI lists the %d model files of its folders", len(files)))
+		p.say(fmt.Sprintf("ComfyUI found all model files (%d in total)", len(files)))
 		return
 	}
-	what := fmt.Sprintf("ComfyUI does not list %d of %d model files, such as %s/%s: may its user read them?", len(lost), len(files), lost[0].Folder, lost[0].Name)
-	p.log.Warn("models are not listed", "missing", len(lost), "first", lost[0].Folder+"/"+lost[0].Name)
+	what := fmt.Sprintf("ComfyUI cannot see %d of %d model files, including %s/%s: check that the ComfyUI user can read them", len(lost), len(files), lost[0].Folder, lost[0].Name)
+	p.log.Warn("ComfyUI cannot see some model files", "missing", len(lost), "first", lost[0].Folder+"/"+lost[0].Name)
 	p.note(func(s *State) { s.Unlisted = what })
 }

@@ -121,7 +121,7 @@ type Process struct {
 // New checks the configuration. Nothing is started before Run.
 func New(cfg Config) (*Process, error) {
 	if cfg.Dir == "" || cfg.Port == 0 || cfg.Work == "" {
-		return nil, errors.New("start ComfyUI: a folder, a port and a working folder are needed")
+		return nil, errors.New("start ComfyUI: a folder, a port and a working folder are required")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -250,7 +250,7 @@ func (p *Process) Run(ctx context.Context) error {
 	pause := p.cfg.Pace.Backoff
 	for ctx.Err() == nil {
 		if !p.isWanted() {
-			p.note(func(s *State) { s.Phase, s.PID, s.Problem = Stopped, 0, "stopped by a person" })
+			p.note(func(s *State) { s.Phase, s.PID, s.Problem = Stopped, 0, "stopped manually" })
 			p.rest(ctx, 0)
 			continue
 		}
@@ -261,7 +261,7 @@ func (p *Process) Run(ctx context.Context) error {
 		var by *asked
 		if errors.As(err, &by) {
 			pause = p.cfg.Pace.Backoff
-			p.log.Info("ComfyUI was ended", "why", by.why)
+			p.log.Info("stopped ComfyUI", "why", by.why)
 			continue
 		}
 		if steady {
@@ -313,7 +313,7 @@ func (p *Process) failed(steady bool, err error) {
 	}
 	p.mu.Unlock()
 	p.say(err.Error())
-	p.log.Warn("ComfyUI ended", "err", err)
+	p.log.Warn("ComfyUI exited", "err", err)
 	p.note(func(s *State) {
 		s.Phase, s.PID, s.Problem = Again, 0, err.Error()
 		if recent >= loopEnds {

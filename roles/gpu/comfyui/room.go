@@ -63,7 +63,7 @@ const (
 // lay makes the working folder, and the list of model folders beside it.
 func (p *Process) lay() (paths string, err error) {
 	if !exists(filepath.Join(p.cfg.Dir, "main.py")) {
-		return "", fmt.Errorf("there is no ComfyUI in %s: main.py is missing; check --comfyui-dir", p.cfg.Dir)
+		return "", fmt.Errorf("ComfyUI was not found in %s (main.py is missing): check --comfyui-dir", p.cfg.Dir)
 	}
 	user := p.user.Load()
 	if user == nil {
@@ -90,7 +90,7 @@ func (p *Process) lay() (paths string, err error) {
 		}
 	}
 	if err != nil {
-		return "", fmt.Errorf("make ComfyUI's working folder: %w", err)
+		return "", fmt.Errorf("create ComfyUI's working folder: %w", err)
 	}
 	text, err := modelPaths(p.cfg.Work, p.cfg.ModelDirs)
 	if err != nil {

@@ -80,7 +80,7 @@ func (in *Installer) Publish(ctx context.Context, dir string) error {
 	tar := exec.CommandContext(ctx, "tar", "-cf", "-", "-C", dir, "--exclude="+whole, ".")
 	tar.Stdout = z
 	if err := errors.Join(tar.Run(), z.Close(), f.Sync()); err != nil {
-		return fmt.Errorf("pack %s: %w", dir, err)
+		return fmt.Errorf("archive %s: %w", dir, err)
 	}
 	return os.Rename(f.Name(), to)
 }
@@ -97,7 +97,7 @@ func (in *Installer) unpack(ctx context.Context, dir string, tell Tell) ([]strin
 	defer f.Close()
 	var st syscall.Stat_t // ComfyUI's user, and so a pack, may be able to write to the share
 	if syscall.Fstat(int(f.Fd()), &st) != nil || int(st.Uid) != os.Geteuid() || st.Mode&0o022 != 0 {
-		return nil, fmt.Errorf("%s is not used: another user could have written it", f.Name())
+		return nil, fmt.Errorf("ignoring %s: another user could have modified it", f.Name())
 	}
 	tell(operations.Unpack)
 	z, err := zstd.NewReader(f)

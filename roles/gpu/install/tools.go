@@ -120,7 +120,7 @@ func (in *Installer) uv(ctx context.Context, dir string, args ...string) (string
 	path := cmp.Or(os.Getenv("UV"), filepath.Join(in.Dir, "uv-"+uvVersion))
 	if _, err := os.Stat(path); err != nil {
 		if err := fetchUV(ctx, path); err != nil {
-			return "", fmt.Errorf("fetch uv %s: %w", uvVersion, err)
+			return "", fmt.Errorf("download uv %s: %w", uvVersion, err)
 		}
 	}
 	return in.run(ctx, dir, append([]string{path}, args...)...)
@@ -139,7 +139,7 @@ func fetchUV(ctx context.Context, to string) error {
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, 100<<20))
 	if err != nil || fmt.Sprintf("%x", sha256.Sum256(raw)) != sum {
-		return cmp.Or(err, fmt.Errorf("%s answered %d, and not with the expected file", req.URL.Host, resp.StatusCode))
+		return cmp.Or(err, fmt.Errorf("%s did not return the expected file (HTTP %d)", req.URL.Host, resp.StatusCode))
 	}
 	wheel, err := zip.NewReader(bytes.NewReader(raw), int64(len(raw)))
 	if err == nil {

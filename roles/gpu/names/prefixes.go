@@ -45,7 +45,7 @@ func (d *Draft) prefixes() {
 				continue
 			}
 			if err := d.Graph.SetText(n.ID, in.Name, name); err != nil {
-				d.log.Warn("passing over a file name prefix", "attempt", d.ID, "node", n.ID, "err", err)
+				d.log.Warn("could not rewrite a file name prefix", "attempt", d.ID, "node", n.ID, "err", err)
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func (d *Draft) sign() {
 			continue
 		}
 		if err := d.Graph.AddText(n.ID, "gw", own); err != nil {
-			d.log.Warn("a node is not told apart from other users'", "attempt", d.ID, "node", n.ID, "err", err)
+			d.log.Warn("could not separate a node's cache from other users'", "attempt", d.ID, "node", n.ID, "err", err)
 		}
 	}
 	d.Names = d.Undo.embedded()

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrLost says that the job is another's now, or nobody's.
-var ErrLost = errors.New("the job is not this worker's any more")
+var ErrLost = errors.New("the job is no longer assigned to this GPU")
 
 // ErrStopped says that the user has cancelled the job.
 var ErrStopped = errors.New("the job was cancelled")

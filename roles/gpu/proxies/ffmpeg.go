@@ -115,7 +115,7 @@ func (b *bench) write(ctx context.Context, how ...string) (blob.Ref, error) {
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || info.Size() >= files.MaxProxy {
-		return "", cmp.Or(err, errors.New("ffmpeg made nothing, or too much"))
+		return "", cmp.Or(err, errors.New("ffmpeg's output is empty or too large"))
 	}
 	ref, _, err := b.blobs.Put(ctx, f, info.Size())
 	return ref, err

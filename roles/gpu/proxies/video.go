@@ -36,7 +36,7 @@ func (b *bench) film(ctx context.Context, size int64) (made files.Proxies, err e
 	var info videoInfo
 	said, err := b.run(ctx, "ffprobe", "-v", "quiet", "-select_streams", "v:0", "-show_entries", entries, "-of", "json")
 	if err != nil || json.Unmarshal(said, &info) != nil || len(info.Streams) == 0 {
-		return made, cmp.Or(err, errors.New("it has no picture"))
+		return made, cmp.Or(err, errors.New("the file has no video stream"))
 	}
 	s := info.Streams[0]
 	toSDR := toneMap(s.Transfer, s.Primaries)

@@ -27,7 +27,7 @@ func Conceal() error {
 	_, rest, _ := strings.Cut(string(raw), ") ")
 	f := strings.Fields(rest)
 	if len(f) < 49 {
-		return errors.New("the system does not say where arguments lie")
+		return errors.New("the kernel did not report the location of the process arguments")
 	}
 	var at [4]int64 // where arguments and environment begin and end: fields 48 to 51 of proc_pid_stat(5)
 	for i := range at {
@@ -43,11 +43,11 @@ func Conceal() error {
 	for i, blank := range []func([]byte){blankAddresses, blankSecrets} {
 		text := make([]byte, at[2*i+1]-at[2*i])
 		if _, err := mem.ReadAt(text, at[2*i]); err != nil {
-			return fmt.Errorf("read what we were started with: %w", err)
+			return fmt.Errorf("read the process arguments and environment: %w", err)
 		}
 		blank(text)
 		if _, err := mem.WriteAt(text, at[2*i]); err != nil {
-			return fmt.Errorf("hide what we were started with: %w", err)
+			return fmt.Errorf("hide the process arguments and environment: %w", err)
 		}
 	}
 	return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)

@@ -83,7 +83,7 @@ func Clear(dir string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look for what earlier programs left: %w", err)
+		return fmt.Errorf("find leftover processes: %w", err)
 	}
 	var homes []string
 	for _, e := range entries {

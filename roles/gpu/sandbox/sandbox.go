@@ -60,7 +60,7 @@ const started = time.Minute
 // guard: a test would run all tests, which would start it again.
 var prepared atomic.Bool
 
-var errUnprepared = errors.New("sandbox.Main was not called when this program began")
+var errUnprepared = errors.New("sandbox.Main was not called at startup")
 
 // Start starts the program. An error of it tells, as fs.ErrNotExist and
 // fs.ErrPermission, why the system did not.
@@ -92,7 +92,7 @@ func Start(cfg Config) (*Program, error) {
 	err = cmd.Start()
 	_ = said.Close() // the guard has its own
 	if err != nil {
-		return nil, fmt.Errorf("start a guard: %w", err)
+		return nil, fmt.Errorf("start the sandbox supervisor: %w", err)
 	}
 	p := &Program{cfg: &cfg, guard: cmd, line: line}
 	a, err := p.hear(append(told, '\n'), says)
@@ -114,13 +114,13 @@ func Start(cfg Config) (*Program, error) {
 // hear tells the guard its order and reads its answer.
 func (p *Program) hear(order []byte, from *os.File) (a answer, err error) {
 	if _, err := p.line.(io.Writer).Write(order); err != nil {
-		return a, fmt.Errorf("tell a guard what to start: %w", err)
+		return a, fmt.Errorf("send the command to the sandbox supervisor: %w", err)
 	}
 	if err := from.SetReadDeadline(time.Now().Add(started)); err != nil {
 		return a, err
 	}
 	if err := json.NewDecoder(from).Decode(&a); err != nil {
-		return a, fmt.Errorf("hear from a guard: %w", err)
+		return a, fmt.Errorf("read the sandbox supervisor's response: %w", err)
 	}
 	return a, nil
 }
@@ -164,7 +164,7 @@ type Ended struct {
 
 func (e *Ended) Error() string {
 	if e.Signal != 0 {
-		return fmt.Sprintf("ended by signal %d (%s)", e.Signal, e.Signal)
+		return fmt.Sprintf("terminated by signal %d (%s)", e.Signal, e.Signal)
 	}
-	return fmt.Sprintf("ended with exit code %d", e.Code)
+	return fmt.Sprintf("exited with code %d", e.Code)
 }

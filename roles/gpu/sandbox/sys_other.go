@@ -24,7 +24,7 @@ func itself() string {
 
 func maySwitch() bool { return os.Geteuid() == 0 }
 
-func reserve(uint32) (io.Closer, error) { return nil, errors.New("not on this system") }
+func reserve(uint32) (io.Closer, error) { return nil, errors.New("not supported on this system") }
 
 func rename(string) {}
 

@@ -85,7 +85,7 @@ func FindUsers(name string) (Users, error) {
 		return Users{}, nil
 	}
 	if !free {
-		return Users{}, fmt.Errorf("--comfyui-user=%s: only an agent that runs as root can start ComfyUI as another user", name)
+		return Users{}, fmt.Errorf("--comfyui-user=%s: the agent must run as root to start ComfyUI as another user", name)
 	}
 	return Users{named: u}, nil
 }
@@ -136,7 +136,7 @@ func (u Users) For(home string) (*User, error) {
 			return &User{uid: id, gid: id, groups: gpuGroups("/dev"), own: true, tells: tellsListeners(), hold: hold}, nil
 		}
 	}
-	return nil, errors.New("all users that programs could get for themselves are taken: name one with --comfyui-user")
+	return nil, errors.New("all sandbox user IDs are in use: specify a user with --comfyui-user")
 }
 
 // Release lets others have the user.
@@ -205,11 +205,11 @@ func (u *User) Own(dir string) error {
 	}
 	if before != u.uid {
 		if err := u.inherit(dir, before); err != nil {
-			return fmt.Errorf("give what is in %s to ComfyUI's user: %w", dir, err)
+			return fmt.Errorf("make the ComfyUI user the owner of the files in %s: %w", dir, err)
 		}
 	}
 	if err := os.Lchown(dir, int(u.uid), int(u.gid)); err != nil {
-		return fmt.Errorf("give %s to ComfyUI's user: %w", dir, err)
+		return fmt.Errorf("make the ComfyUI user the owner of %s: %w", dir, err)
 	}
 	return nil
 }
@@ -277,7 +277,7 @@ func ownerOf(path string) (uint32, error) {
 	}
 	s, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
-		return 0, fmt.Errorf("%s belongs to nobody", path)
+		return 0, fmt.Errorf("cannot determine the owner of %s", path)
 	}
 	return s.Uid, nil
 }

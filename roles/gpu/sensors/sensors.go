@@ -45,7 +45,7 @@ const (
 )
 
 // ErrNone says that neither tool is on this machine.
-var ErrNone = errors.New("no GPU was found: neither nvidia-smi nor rocm-smi is on this machine")
+var ErrNone = errors.New("no GPU was found: neither nvidia-smi nor rocm-smi is installed")
 
 // Reader asks the tools. The zero value is for production.
 type Reader struct {
@@ -77,7 +77,7 @@ func (r Reader) Read(ctx context.Context) ([]GPU, Tool, error) {
 		}
 		all, err := t.parse(raw)
 		if err != nil {
-			return nil, t.tool, fmt.Errorf("read what %s says: %w", t.tool, err)
+			return nil, t.tool, fmt.Errorf("parse the output of %s: %w", t.tool, err)
 		}
 		return all, t.tool, nil
 	}
@@ -109,7 +109,7 @@ func (r Reader) run(ctx context.Context, path string, args []string) ([]byte, er
 		return out.Bytes(), nil
 	case <-ctx.Done():
 		_ = cmd.Process.Kill()
-		return nil, fmt.Errorf("%s does not answer: its driver may hang; if it stays so, restart the machine", path)
+		return nil, fmt.Errorf("%s is not responding and the GPU driver may have hung; if this continues, restart the machine", path)
 	}
 }
 
@@ -141,7 +141,7 @@ func ParseNVIDIA(raw []byte) ([]GPU, error) {
 	for _, row := range all {
 		index, err := strconv.Atoi(row[0])
 		if err != nil || index < 0 {
-			return nil, fmt.Errorf("a row without an index: %q", firstLine(strings.Join(row, ", ")))
+			return nil, fmt.Errorf("row has no GPU index: %q", firstLine(strings.Join(row, ", ")))
 		}
 		out = append(out, GPU{Index: index, Name: name(row[1]), Total: mebi(row[2]), Used: mebi(row[3]), Free: mebi(row[4]), Load: number(row[5]), Heat: number(row[6])})
 	}

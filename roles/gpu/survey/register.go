@@ -51,7 +51,7 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 	}
 	packed, err := caps.Encode()
 	if errors.Is(err, rawjson.ErrTooLarge) { // jobs need its nodes and models; pages do without the rest
-		r.Log.Warn("ComfyUI's pictures of models and scripts for pages are left out", "err", err)
+		r.Log.Warn("ComfyUI's capabilities are too large; omitting model previews and frontend scripts", "err", err)
 		packed, err = caps.Lean().Encode()
 	}
 	if err != nil {
@@ -59,10 +59,10 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 	}
 	ref, size, err := r.Blobs.Put(ctx, bytes.NewReader(packed), int64(len(packed)))
 	if err != nil {
-		return fmt.Errorf("store what ComfyUI can do: %w", err)
+		return fmt.Errorf("store ComfyUI's capabilities: %w", err)
 	}
 	if err := r.Keep(ctx, ref); err != nil {
-		return fmt.Errorf("store what ComfyUI can do: %w", err)
+		return fmt.Errorf("store ComfyUI's capabilities: %w", err)
 	}
 	row := r.Worker
 	row.Version, row.Caps, row.CapsSize = stats.System.ComfyUIVersion, ref, size
@@ -70,9 +70,9 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 		row.Device, row.VRAM = stats.Devices[0].Name, stats.Devices[0].VRAMTotal
 	}
 	if err := r.Enter(ctx, row); err != nil {
-		return fmt.Errorf("register the worker: %w", err)
+		return fmt.Errorf("register the GPU: %w", err)
 	}
 	r.digest, r.entered = digest, time.Now()
-	r.Log.Info("ComfyUI is known", "version", row.Version, "device", row.Device, "capabilities", ref.Short())
+	r.Log.Info("registered ComfyUI", "version", row.Version, "device", row.Device, "capabilities", ref.Short())
 	return nil
 }

@@ -20,15 +20,15 @@ func Sentence(url string, err error) string {
 	case errors.As(err, &known):
 		return known.Message
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Sprintf("Nothing answers at %s. Is ComfyUI running there?", url)
+		return fmt.Sprintf("Can't connect to %s. Is ComfyUI running there?", url)
 	case errors.As(err, &status) && status.Status/100 == 3:
-		return fmt.Sprintf("%s sends us to another address (%d), and that is not followed: name the address at which ComfyUI itself answers.", url, status.Status)
+		return fmt.Sprintf("%s returned a redirect (HTTP %d), and redirects aren't followed. Use ComfyUI's direct address.", url, status.Status)
 	case errors.As(err, &status) && status.Status == 401:
-		return fmt.Sprintf("%s wants another name and password: give them as http://NAME:PASSWORD@HOST:PORT.", url)
+		return fmt.Sprintf("%s requires a valid username and password. Provide them as http://NAME:PASSWORD@HOST:PORT.", url)
 	case errors.As(err, &status):
-		return fmt.Sprintf("%s answered %d to %s. Is that a ComfyUI?", url, status.Status, status.Path)
+		return fmt.Sprintf("%s returned HTTP %d for %s. Check that this is a ComfyUI address.", url, status.Status, status.Path)
 	case errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout():
-		return fmt.Sprintf("%s does not answer in time. It may be loading.", url)
+		return fmt.Sprintf("%s didn't respond in time. It may still be loading.", url)
 	}
 	return fmt.Sprintf("%s: %v", url, err)
 }

@@ -99,7 +99,7 @@ func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in job
 		case errors.As(err, &status) && status.Status < 500:
 			return "", outcome.Refuse("input_refused", jobs.WhyInputRefused, in.Name, status.Status)
 		case time.Now().After(patience):
-			c.Log.Warn("staging an input", "err", err)
+			c.Log.Warn("could not stage an input", "err", err)
 			if code == cluster.Unavailable { // it may come back: the third try fails
 				return "", outcome.GiveUp(true, jobs.WhyInputAway, in.Name)
 			}
@@ -119,7 +119,7 @@ func (c *Carrier) Upload(ctx context.Context, done map[string]string, in jobs.In
 		return value, nil
 	}
 	if err := c.Depot.Fetch(ctx, c.Lease, in.Ref); err != nil {
-		return "", fmt.Errorf("fetch an input: %w", err)
+		return "", fmt.Errorf("download an input: %w", err)
 	}
 	file, err := c.Blobs.Open(ctx, in.Ref)
 	if err != nil {
@@ -159,7 +159,7 @@ const longestStill = 2 * time.Minute
 // limit on the whole: files may be large. After the last byte, the receiver also gets time to save them.
 func whileMoving(ctx context.Context) (_ context.Context, moving func(io.Reader) io.Reader, end func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(longestStill, func() { cancel(errors.New("the transfer stands still")) })
+	timer := time.AfterFunc(longestStill, func() { cancel(errors.New("the transfer stalled")) })
 	moving = func(r io.Reader) io.Reader {
 		var total int64
 		return readerFunc(func(p []byte) (int, error) {
@@ -214,18 +214,18 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 		case cluster.CodeOf(err) == cluster.NoSpace, errors.As(err, &status) && status.Status == http.StatusBadRequest:
 			return "", 0, err
 		case n < tries:
-			c.Log.Warn("fetching an output", "try", n, "err", err)
+			c.Log.Warn("could not download an output", "try", n, "err", err)
 			pause.Wait(ctx)
 			continue
 		case errors.As(err, &status) && status.NotFound():
 			// It came out of ComfyUI's cache and its file is gone. Without the cache
 			// the next attempt makes it anew.
 			if err := c.Client.Free(ctx); err != nil {
-				c.Log.Debug("emptying ComfyUI's cache", "err", err)
+				c.Log.Debug("could not clear ComfyUI's cache", "err", err)
 			}
 			return "", 0, outcome.GiveUp(true, jobs.WhyResultMissing)
 		}
-		c.Log.Warn("fetching an output", "try", n, "err", err)
+		c.Log.Warn("could not download an output", "try", n, "err", err)
 		return "", 0, outcome.GiveUp(true, jobs.WhyResultUnread)
 	}
 }
@@ -246,9 +246,9 @@ func (c *Carrier) fetchOnce(ctx context.Context, names *embedded.Names, item com
 	ref, kept, err := c.Blobs.Put(ctx, names.Reader(raw), hint)
 	switch {
 	case err != nil:
-		return "", 0, fmt.Errorf("keep an output: %w", err)
+		return "", 0, fmt.Errorf("store an output: %w", err)
 	case size >= 0 && raw.n != size:
-		return "", 0, fmt.Errorf("got %d bytes of %d: %w", raw.n, size, io.ErrUnexpectedEOF)
+		return "", 0, fmt.Errorf("received %d of %d bytes: %w", raw.n, size, io.ErrUnexpectedEOF)
 	}
 	return ref, kept, nil
 }

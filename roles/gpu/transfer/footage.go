@@ -52,7 +52,7 @@ func (c *Carrier) uploadFootage(ctx context.Context, done map[string]string, in 
 		cache.makeRoom(ctx, 2*in.Size) // the blob and ComfyUI's copy
 	}
 	if err := c.Depot.Fetch(ctx, c.Lease, in.Ref); err != nil {
-		return "", fmt.Errorf("fetch an input: %w", err)
+		return "", fmt.Errorf("download an input: %w", err)
 	}
 	value, err := c.placeFootage(ctx, in, folder, name)
 	if err != nil {
@@ -91,7 +91,7 @@ func (c *Carrier) placeFootage(ctx context.Context, in jobs.Input, folder, name 
 		if !errors.Is(err, errNoPlaceholder) {
 			return value, err
 		}
-		c.Log.Warn("uploading footage because ComfyUI's input folder cannot be written", "err", err)
+		c.Log.Warn("uploading footage because ComfyUI's input folder is not writable", "err", err)
 	}
 	if c.AwaitEarlierJobs != nil {
 		if err := c.AwaitEarlierJobs(ctx); err != nil {

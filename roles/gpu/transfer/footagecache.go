@@ -79,7 +79,7 @@ func NewFootageCache(cfg FootageCacheConfig) *FootageCache {
 // logJournalError only logs, because a job can run without the journal.
 func (c *FootageCache) logJournalError(err error) {
 	if err != nil {
-		c.cfg.Logger.Warn("keeping track of downloaded footage", "err", err)
+		c.cfg.Logger.Warn("could not update the footage cache index", "err", err)
 	}
 }
 
@@ -163,14 +163,14 @@ func (c *FootageCache) evict(ctx context.Context, e *footageEntry) {
 	e.generation = c.generation
 	for location, remove := range e.copies {
 		if err := remove(ctx); err != nil {
-			c.cfg.Logger.Debug("removing footage from ComfyUI", "ref", e.ref.Short(), "err", err)
+			c.cfg.Logger.Debug("could not remove footage from ComfyUI", "ref", e.ref.Short(), "err", err)
 			continue
 		}
 		delete(e.copies, location)
 	}
 	if c.cfg.RemoveBlobs && e.downloaded {
 		if err := c.cfg.Store.Remove(e.ref); err != nil {
-			c.cfg.Logger.Warn("removing downloaded footage", "ref", e.ref.Short(), "err", err)
+			c.cfg.Logger.Warn("could not remove downloaded footage", "ref", e.ref.Short(), "err", err)
 			return
 		}
 		c.logJournalError(c.journal.remove(e.ref))

@@ -65,7 +65,7 @@ func (c *Carrier) AddProxies(ctx context.Context, maker MakeProxies) {
 	ctx, cancel := context.WithTimeout(ctx, keepWithin)
 	defer cancel()
 	if _, err := c.Enter(ctx, with); err != nil {
-		c.Log.Info("posters and proxies were not entered", "err", err)
+		c.Log.Info("could not record posters and proxies", "err", err)
 	}
 }
 
@@ -75,13 +75,13 @@ func (c *Carrier) makeProxies(ctx context.Context, maker MakeProxies, o files.Ne
 	defer cancel()
 	made, err := maker(making, heldStore{c.Blobs, c.held}, o)
 	if err != nil {
-		c.Log.Info("a result has no poster or proxy", "item", o.Item, "err", err)
+		c.Log.Info("could not create a poster or proxy for a result", "item", o.Item, "err", err)
 	}
 	keeping, cancel := context.WithTimeout(ctx, keepWithin)
 	defer cancel()
 	for _, ref := range made.Refs() {
 		if err := c.Depot.Keep(keeping, c.Lease, ref); err != nil {
-			c.Log.Info("a poster or proxy was not kept", "item", o.Item, "err", err)
+			c.Log.Info("could not store a poster or proxy", "item", o.Item, "err", err)
 			if ref == made.Poster {
 				return files.Proxies{}
 			}

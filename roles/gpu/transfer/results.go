@@ -48,11 +48,11 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 			err = &outcome.Refusal{Failure: jobs.Failure{Type: "result_name", Message: jobs.Because(jobs.WhyResultName, baseName(f.Item.Filename)), NodeID: node, NodeType: d.ClassOf(node)}}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("fetch an output of node %s: %w", node, err)
+			return nil, fmt.Errorf("download an output of node %s: %w", node, err)
 		}
 		result := files.NewOutput{Item: c.key(node, f), Area: area, Sub: cleanSub(d.Undo.Sub(f.Item.Subfolder)), Name: baseName(f.Item.Filename), Ref: ref, Size: size}
 		if err := c.secure(ctx, d, node, result); err != nil {
-			return nil, fmt.Errorf("keep an output of node %s: %w", node, err)
+			return nil, fmt.Errorf("store an output of node %s: %w", node, err)
 		}
 		items = append(items, f.Item)
 		fresh = append(fresh, result)
@@ -66,7 +66,7 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 			err = fmt.Errorf("got %d names for %d files", len(places), len(fresh))
 		}
 		if err != nil {
-			return nil, fmt.Errorf("enter outputs of node %s: %w", node, err)
+			return nil, fmt.Errorf("record the outputs of node %s: %w", node, err)
 		}
 		c.entered = append(c.entered, fresh...)
 		for i, item := range items {

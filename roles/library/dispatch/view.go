@@ -43,7 +43,7 @@ func (d *Dispatcher) View(w World) []status.Model {
 }
 
 func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Holding) status.Model {
-	m := status.Model{Model: row, Key: row.String(), Warning: w.Warning(row), State: status.ModelMissing, Words: "on no machine", Copies: []status.ModelCopy{}}
+	m := status.Model{Model: row, Key: row.String(), Warning: w.Warning(row), State: status.ModelMissing, Words: "not on any machine", Copies: []status.ModelCopy{}}
 	for _, h := range holdings {
 		if c, advice := d.copyAt(w, row, h); c.State != "" {
 			m.Copies, m.Cure, m.Size = append(m.Copies, c), cmp.Or(m.Cure, advice), cmp.Or(m.Size, c.Size)
@@ -62,16 +62,16 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 		}
 	}
 	if m.State == status.ModelMissing && m.NeedsLink {
-		m.Words, m.Cure = "on no machine, and it has no download link", cure.GiveLink.Say(m.Key)
+		m.Words, m.Cure = "not on any machine, and has no download link", cure.GiveLink.Say(m.Key)
 	} else if m.State == status.ModelMissing && row.Wanted != 0 {
-		m.Words = "it will be downloaded when a GPU machine with --models-dir is connected"
+		m.Words = "will be downloaded when a GPU machine with --models-dir connects"
 		for _, o := range d.here() {
 			if w.Drained[o.Node] {
-				m.Words, m.Cure = w.Names[o.Node]+" is drained, so it fetches nothing", cure.Undrain.Say(w.Names[o.Node])
+				m.Words, m.Cure = w.Names[o.Node]+" is not accepting new jobs, so its downloads are paused", cure.Undrain.Say(w.Names[o.Node])
 			}
 		}
 	} else if m.State == status.ModelMissing && row.AskedBy != "" {
-		m.Words = fmt.Sprintf("%s asks for it", row.AskedBy)
+		m.Words = fmt.Sprintf("requested by %s", row.AskedBy)
 	}
 	return m
 }
@@ -79,11 +79,11 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 func backup(row catalogue.Model) string {
 	switch {
 	case row.Kept:
-		return "the file, with the workshop's other files"
+		return "the full file, along with the workshop's other files"
 	case row.Keep:
-		return "not yet: it needs a GPU machine that has it, and twice its size free at the gateway"
+		return "not yet: requires a GPU machine that has the model, and free space on the server of twice its size"
 	case row.Link != "":
-		return "its link and SHA-256"
+		return "link and checksum only"
 	}
 	return "none"
 }
@@ -98,19 +98,19 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 		return d.coming(w, row, m, out)
 	case !there:
 	case m == nil:
-		out.State, out.Words = status.ModelMissing, "the machine is away"
+		out.State, out.Words = status.ModelMissing, "machine is offline"
 	case slices.Contains(row.Remove, h.Node):
-		out.State, out.Words = status.ModelRemoving, "being removed; if this lasts, the agent may not write there"
+		out.State, out.Words = status.ModelRemoving, "removing; if this doesn't finish, check that the agent can write to the models folder"
 	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable):
 		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), cureOf(row, wrong)
 	case unread(row, c):
-		out.State, out.Words = status.ModelChecking, "in use, and being read for its SHA-256"
+		out.State, out.Words = status.ModelChecking, "in use, verifying checksum"
 	case row.SHA256 == "":
-		out.State, out.Words = status.ModelUnverified, "looks sound; no SHA-256 is known to compare with"
+		out.State, out.Words = status.ModelUnverified, "file looks valid (no checksum available)"
 	case row.SHA256 != c.SHA256:
-		out.State, out.Words = status.ModelUnverified, "in use, but another file than the one at its link"
+		out.State, out.Words = status.ModelUnverified, "in use, but differs from the file at its download link"
 	case row.Witness == catalogue.ByMachine:
-		out.State, out.Words = status.ModelUnverified, "the same as the first copy; its source names no SHA-256"
+		out.State, out.Words = status.ModelUnverified, "matches the first copy (the source provides no checksum)"
 	default:
 		out.State, out.Words = status.ModelVerified, "verified"
 	}
@@ -129,10 +129,10 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 	case p.Size > 0 && failure == "":
 		from := w.Names[p.From]
 		if p.From == library.Outside {
-			from = "its link"
+			from = "the download link"
 		}
 		out.State, out.Size, out.Have, out.Speed = status.ModelComing, p.Size, p.Have, p.Speed
-		out.Words = fmt.Sprintf("%d %% from %s", 100*p.Have/p.Size, from)
+		out.Words = fmt.Sprintf("%d%% downloaded from %s", 100*p.Have/p.Size, from)
 		if p.Speed > 0 {
 			out.Left = min((p.Size-p.Have)/p.Speed+1, 1e7)
 			out.Words += fmt.Sprintf(", %s/s, %s left", humanize.Bytes(uint64(p.Speed)), time.Duration(out.Left)*time.Second)
@@ -140,11 +140,11 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 	case failure != "" && p.Try == row.Wanted && (m.ordered[row.ID] == "" || failure.Passes()):
 		out.Words, advice = failure.Error(), cureOf(row, failure)
 	case len(sums) > 1 && !sums[""]:
-		out.Words, advice = "other machines have different files of this name", cure.GiveDigest.Say(row.String())
+		out.Words, advice = "other machines have different files with this name", cure.GiveDigest.Say(row.String())
 	case len(sums) == 0 && row.Link == "" && !row.Kept && len(d.holders(w, m, row)) == 0:
-		out.Words, advice = "no machine that is here has it, and no link is known", cureOf(row, catalogue.NoFile)
+		out.Words, advice = "no download link for this model, and no online machine has a copy", cureOf(row, catalogue.NoFile)
 	default:
-		out.State, out.Words = status.ModelWaiting, "waits for its turn"
+		out.State, out.Words = status.ModelWaiting, "queued for download"
 	}
 	return out, advice
 }
@@ -185,7 +185,7 @@ func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time
 		words = fmt.Sprintf("waiting for the model %s (%s)", name, m.Words)
 		for _, c := range m.Copies {
 			if ready := time.Now().Add(time.Duration(c.Left) * time.Second); c.Left > 0 && (at.IsZero() || ready.Before(at)) {
-				words, at = fmt.Sprintf("%s has %d %% of %s, ready at %s", c.Name, 100*c.Have/c.Size, name, w.TimeZone.Clock(ready)), ready
+				words, at = fmt.Sprintf("%s has downloaded %d%% of %s, ready at about %s", c.Name, 100*c.Have/c.Size, name, w.TimeZone.Clock(ready)), ready
 			}
 		}
 		return words, at
@@ -196,7 +196,7 @@ func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time
 				continue
 			}
 			if row := w.Model(c.ID); row.Judge(c) != "" {
-				return fmt.Sprintf("the model %s is damaged on %s (%s); tell the instructor", name, w.Names[m.Node], row.Judge(c).Error()), at
+				return fmt.Sprintf("the model %s is corrupt on %s (%s); tell your instructor", name, w.Names[m.Node], row.Judge(c).Error()), at
 			}
 		}
 	}
@@ -221,7 +221,7 @@ func Attention(w World) (out []status.Problem) {
 			case row.Wanted == 0 && has(h, c.ID):
 				damaged = append(damaged, status.Problem{Level: status.Warn, Short: name + " has a damaged model", Cure: cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
 			case row.Wanted != 0 && c.Trouble != "" && c.Trouble == h.Failure(c.ID):
-				failed = append(failed, status.Problem{Level: status.Warn, Short: name + " cannot fetch a model", Cure: cureOf(row, t), What: fmt.Sprintf("machine %s cannot fetch %q: %s", name, c.Name, t.Error())})
+				failed = append(failed, status.Problem{Level: status.Warn, Short: name + " cannot download a model", Cure: cureOf(row, t), What: fmt.Sprintf("machine %s cannot download %q: %s", name, c.Name, t.Error())})
 			}
 		}
 		add(damaged)
@@ -230,7 +230,7 @@ func Attention(w World) (out []status.Problem) {
 	var asked []status.Problem
 	for _, row := range w.Models() {
 		if row.AskedBy != "" && row.Owner == "" && row.Wanted == 0 {
-			asked = append(asked, status.Problem{Level: status.Warn, Short: "A model is asked for", What: fmt.Sprintf("%s asks for the model %q", row.AskedBy, row.Name), Cure: cure.AnswerAsk.Say()})
+			asked = append(asked, status.Problem{Level: status.Warn, Short: "Model requested", What: fmt.Sprintf("%s requested the model %q", row.AskedBy, row.Name), Cure: cure.AnswerAsk.Say()})
 		}
 	}
 	add(asked)

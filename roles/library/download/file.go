@@ -28,7 +28,7 @@ import (
 const Ending = ".part"
 
 // ErrBusy says that another process, or another machine on the same share, fetches the file.
-var ErrBusy = errors.New("somebody else fetches this file")
+var ErrBusy = errors.New("another process is already downloading this file")
 
 // File is one on its way. Its methods are safe for concurrent use, but for two Fills.
 type File struct {

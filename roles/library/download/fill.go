@@ -29,7 +29,7 @@ type Source func(ctx context.Context, from, to int64) (body io.ReadCloser, whole
 // NewLimit bounds the bytes a second of all Fills that share it. At first it is none.
 func NewLimit() *rate.Limiter { return rate.NewLimiter(rate.Inf, bufferSize) }
 
-var errNoRanges = errors.New("the source knows no ranges")
+var errNoRanges = errors.New("the source does not support range requests")
 
 // Fill fetches what is lacking, flushes the file and returns the SHA-256 of what stands in it.
 // catalogue.TroubleOf names its errors.

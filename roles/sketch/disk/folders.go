@@ -28,7 +28,7 @@ type Folders struct{ Root string }
 func Names() []string { return []string{"input", "output", "temp"} }
 
 // ErrOutside is met by a name that would leave its folder.
-var ErrOutside = errors.New("the name leads outside its folder")
+var ErrOutside = errors.New("the path points outside its folder")
 
 // Path is where one of them is.
 func (f Folders) Path(folder string) string { return filepath.Join(f.Root, folder) }

@@ -39,10 +39,10 @@ func newImages(n, h, w, limit int) (*Images, error) {
 
 func checkSize(n, h, w, limit int) error {
 	if n < 1 || h < 1 || w < 1 {
-		return Raise("RuntimeError", "a picture of %d x %d pixels cannot be made", w, h)
+		return Raise("RuntimeError", "cannot create an image of %d x %d pixels", w, h)
 	}
 	if w > limit/h || w*h > limit/n {
-		return outOfMemory(fmt.Sprintf("%d pictures of %d x %d pixels are over this sketch's limit", n, w, h))
+		return outOfMemory(fmt.Sprintf("a batch of %d at %d x %d pixels exceeds Sketch's memory limit", n, w, h))
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func encodePNG(img image.Image, chunks []textChunk, level png.CompressionLevel) 
 	var b bytes.Buffer
 	e := png.Encoder{CompressionLevel: level}
 	if err := e.Encode(&b, img); err != nil {
-		return nil, fmt.Errorf("encode picture: %w", err)
+		return nil, fmt.Errorf("encode image: %w", err)
 	}
 	return insertText(b.Bytes(), chunks)
 }
@@ -109,26 +109,26 @@ func (m *Images) EncodePreview() ([]byte, error) {
 func load(ctx context.Context, readers *picture.Readers, path string, limit int) (*Images, *Mask, error) {
 	file, err := os.Open(path)
 	if err != nil {
-		return nil, nil, Raise("FileNotFoundError", "the picture cannot be read")
+		return nil, nil, Raise("FileNotFoundError", "the image cannot be read")
 	}
 	defer file.Close()
 	size, err := file.Seek(0, io.SeekEnd)
 	if err != nil {
-		return nil, nil, Raise("OSError", "the picture cannot be read: %v", err)
+		return nil, nil, Raise("OSError", "the image cannot be read: %v", err)
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return nil, nil, Raise("OSError", "the picture cannot be read: %v", err)
+		return nil, nil, Raise("OSError", "the image cannot be read: %v", err)
 	}
 	img, err := readers.Pixels(ctx, "", picture.Source{Size: size, Open: func() (io.ReadCloser, error) { return file, nil }})
 	switch {
 	case ctx.Err() != nil:
 		return nil, nil, ErrInterrupted
 	case errors.Is(err, picture.ErrUnreadable):
-		return nil, nil, Raise("PIL.UnidentifiedImageError", "the file is damaged, or no picture of a kind that sketch can read")
+		return nil, nil, Raise("PIL.UnidentifiedImageError", "the file is corrupt or is not in an image format that Sketch supports")
 	case errors.Is(err, picture.ErrTooMuch):
-		return nil, nil, outOfMemory("the picture is over this sketch's limit")
+		return nil, nil, outOfMemory("the image exceeds Sketch's memory limit")
 	case err != nil:
-		return nil, nil, Raise("OSError", "the picture was not read: %v", err)
+		return nil, nil, Raise("OSError", "the image cannot be read: %v", err)
 	}
 	if err := checkSize(1, img.Rect.Dy(), img.Rect.Dx(), limit); err != nil {
 		return nil, nil, err
@@ -164,7 +164,7 @@ func Raise(kind, format string, args ...any) error {
 
 // outOfMemory carries the name by which drivers know this failure.
 func outOfMemory(why string) error {
-	return &Error{Kind: "torch.OutOfMemoryError", message: "Out of memory: " + why + "\n\nThis error means you ran out of memory on your GPU. Use smaller pictures or a smaller batch."}
+	return &Error{Kind: "torch.OutOfMemoryError", message: "Out of memory: " + why + "\n\nThis error means you ran out of memory on your GPU. Use smaller images or a smaller batch."}
 }
 
 // ErrInterrupted ends a job on request.

@@ -138,11 +138,11 @@ func coreClasses() []Class {
 		},
 		{
 			Name: "PreviewImage", display: "Preview Image", category: "image", output: true, outputs: []string{}, Run: previewImage,
-			description: "Shows the pictures and keeps them only until the server ends.", inputs: append([]input{image1("images")}, hiddenPrompt()...),
+			description: "Previews the images. They are deleted when the server stops.", inputs: append([]input{image1("images")}, hiddenPrompt()...),
 		},
 		{
 			Name: "SaveImage", display: "Save Image", category: "image", output: true, outputs: []string{}, Run: saveImage,
-			description: "Saves the pictures to the output folder.",
+			description: "Saves the images to the output folder.",
 			inputs: append([]input{
 				image1("images"),
 				{name: "filename_prefix", section: workflow.Required, typ: "STRING", config: `{"default":"ComfyUI"}`},
@@ -155,8 +155,8 @@ func coreClasses() []Class {
 func sketchClasses() []Class {
 	return []Class{
 		{
-			Name: "SketchSlow", display: "Sketch: take time", category: "sketch", module: "custom_nodes.sketch", outputs: []string{"IMAGE"}, Run: sketchSlow,
-			description: "Passes a picture on after some seconds, with progress and a preview at each step.",
+			Name: "SketchSlow", display: "Sketch: delay", category: "sketch", module: "custom_nodes.sketch", outputs: []string{"IMAGE"}, Run: sketchSlow,
+			description: "Passes an image through after a delay, showing progress and a preview at each step.",
 			inputs: []input{
 				image1("image"),
 				{name: "seconds", section: workflow.Required, typ: "FLOAT", config: `{"default":5.0,"min":0.0,"max":3600.0,"step":0.1}`},
@@ -166,12 +166,12 @@ func sketchClasses() []Class {
 		},
 		{
 			Name: "SketchCopy", display: "Sketch: save a file", category: "sketch", module: "custom_nodes.sketch", output: true, outputs: []string{}, Run: sketchCopy,
-			description: "Saves one of your uploads as a result, untouched: films, EXR and sound without a GPU.",
+			description: "Saves one of your uploads, unchanged, as a result. Use it to try video, EXR and audio without a GPU.",
 			inputs:      []input{{name: "file", section: workflow.Required, typ: "STRING", config: `{"default":""}`}},
 		},
 		{
 			Name: "SketchFail", display: "Sketch: fail", category: "sketch", module: "custom_nodes.sketch", outputs: []string{"IMAGE"}, Run: sketchFail,
-			description: "Fails in a way of choice: an exception, out of memory, a node that ignores interruption, a process that ends.",
+			description: "Fails in the way you choose: raises an exception, runs out of memory, ignores interrupts or exits the process.",
 			inputs:      []input{image1("image"), combo("mode", "raise", "oom", "hang", "exit")},
 		},
 	}

@@ -169,7 +169,7 @@ func sketchCopy(c *Call) (Result, error) {
 		return Result{}, Raise("FileNotFoundError", "Invalid file")
 	}
 	if info, err := os.Stat(where); err != nil || info.Size() > 100<<20 {
-		return Result{}, Raise("OSError", "the file is not there, or has more than 100 MB")
+		return Result{}, Raise("OSError", "the file is missing or larger than 100 MB")
 	}
 	dir := c.Studio.Folders.Path("output")
 	body, unread := os.ReadFile(where)
@@ -199,7 +199,7 @@ func (c *Call) saveTarget(folder, prefix string, m *Images) (target, error) {
 	}
 	dir := filepath.Dir(first)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return target{}, Raise("OSError", "the output folder cannot be made")
+		return target{}, Raise("OSError", "the output folder cannot be created")
 	}
 	number, err := disk.NextNumber(dir, base)
 	if err != nil {
@@ -227,7 +227,7 @@ func (c *Call) save(folder, prefix string, level png.CompressionLevel) (Result, 
 		}
 		name := fmt.Sprintf("%s_%05d_.png", strings.ReplaceAll(to.base, "%batch_num%", strconv.Itoa(i)), to.number+i)
 		if err := disk.WriteFile(filepath.Join(to.dir, name), body); err != nil {
-			return Result{}, Raise("OSError", "the picture cannot be written: %v", err)
+			return Result{}, Raise("OSError", "the image cannot be saved: %v", err)
 		}
 		files[i] = comfy.FileItem{Filename: name, Subfolder: to.subfolder, Type: folder}
 	}
@@ -294,7 +294,7 @@ func (m *Images) upTo(lines int) *Images {
 func sketchFail(c *Call) (Result, error) {
 	switch c.text("mode") {
 	case "oom":
-		return Result{}, outOfMemory("SketchFail was asked for it")
+		return Result{}, outOfMemory("simulated by SketchFail")
 	case "exit":
 		c.Studio.Exit()
 		<-c.Server.Done() // a process that ended says nothing more
@@ -303,5 +303,5 @@ func sketchFail(c *Call) (Result, error) {
 		<-c.Server.Done() // deaf to interruption, as code outside Python's reach is
 		return Result{}, ErrInterrupted
 	}
-	return Result{}, Raise("RuntimeError", "SketchFail was asked to fail.")
+	return Result{}, Raise("RuntimeError", "Simulated failure from SketchFail.")
 }

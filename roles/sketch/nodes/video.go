@@ -111,7 +111,7 @@ func saveVideo(c *Call) (Result, error) {
 	}
 	name := fmt.Sprintf("%s_%05d_.mp4", to.base, to.number)
 	if err := disk.WriteFrom(filepath.Join(to.dir, name), content); err != nil {
-		return Result{}, Raise("OSError", "the video cannot be written: %v", err)
+		return Result{}, Raise("OSError", "the video cannot be saved: %v", err)
 	}
 	ui := rawjson.Object{
 		{Key: "images", Value: rawjson.Encode([]comfy.FileItem{{Filename: name, Subfolder: to.subfolder, Type: "output"}})},
@@ -144,7 +144,7 @@ func openMP4(path string) (io.ReadCloser, error) {
 	var kind [4]byte
 	if _, err := file.ReadAt(kind[:], 4); err != nil || string(kind[:]) != "ftyp" {
 		defer func() { _ = file.Close() }() // It is only read.
-		return nil, Raise("av.error.InvalidDataError", "sketch can only load MP4 and QuickTime videos")
+		return nil, Raise("av.error.InvalidDataError", "Sketch can only load MP4 and QuickTime videos")
 	}
 	return file, nil
 }
