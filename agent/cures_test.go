@@ -27,6 +27,7 @@ func elsewhere() map[string]string {
 		"agent/importv1/env.go":           "comments of a file",
 		"agent/backups/verbs.go":          "comments of a file",
 		"cluster/state/members.go":        "builds of level 4 keep these words: see before5.go",
+		"cluster/state/before5.go":        "the wording that builds of level 4 store",
 		"agent/comfyume-agent/grammar.go": "help",
 	}
 }

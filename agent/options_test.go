@@ -103,7 +103,7 @@ func TestSettingsHoldOnEveryMachine(t *testing.T) {
 		for _, a := range mello.Core.Machine.Audits(20) {
 			acts = append(acts, a.Actor+" "+a.What)
 		}
-		for _, want := range []string{"ada set domain to comfy.example.net", "ada took the setting domain back", "ada set retain-temp to 72h"} {
+		for _, want := range []string{"ada set domain to comfy.example.net", "ada reset the setting domain", "ada set retain-temp to 72h"} {
 			if !slices.Contains(acts, want) {
 				t.Errorf("the audit lacks %q: %q", want, acts)
 			}

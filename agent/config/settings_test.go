@@ -273,7 +273,7 @@ func TestFilesOfWindows(t *testing.T) {
 		}
 	}
 	_, err := load(t, map[string]string{"env-file": file(t, "DOMAIN=comfy.example.net\nADMIN_PASSWORD=Gr\xfc\xdfe\n")})
-	if err == nil || !strings.Contains(err.Error(), "line 2 has letters that are not UTF-8") || strings.Contains(err.Error(), "Gr") {
+	if err == nil || !strings.Contains(err.Error(), "line 2 contains characters that are not valid UTF-8") || strings.Contains(err.Error(), "Gr") {
 		t.Errorf("Latin-1: %v", err)
 	}
 }

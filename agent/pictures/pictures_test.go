@@ -461,7 +461,7 @@ func TestResultsAreShownToWhoIsNamedForIt(t *testing.T) {
 		s.ask("b", "ann", "results", url.Values{"of": {"ann"}})
 		noted := 0
 		for _, a := range s.nodes["a"].Core.Machine.Audits(100) {
-			if a.What == "looked at the results of ann" {
+			if a.What == "viewed ann's results" {
 				noted++
 			}
 		}

@@ -176,7 +176,7 @@ func TestDamagedBlobIsSetAsideAndReplaced(t *testing.T) {
 				d = openDir(t, root, roomy)
 			}
 			_, err := d.Open(t.Context(), ref)
-			if cluster.CodeOf(err) != cluster.Internal || !strings.Contains(cluster.MessageOf(err), "damaged") {
+			if cluster.CodeOf(err) != cluster.Internal || !strings.Contains(cluster.MessageOf(err), "corrupt") {
 				t.Errorf("open: %v", err)
 			}
 			blobtest.Missing(t, d, ref)

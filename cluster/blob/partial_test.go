@@ -49,7 +49,7 @@ func adopt(t *testing.T, p *blob.Partial, list blob.Chunks) {
 func some(t *testing.T, p *blob.Partial, raw []byte) {
 	t.Helper()
 	err := p.Take(t.Context(), bytes.NewReader(raw))
-	if cluster.CodeOf(err) != cluster.Unavailable || !strings.Contains(cluster.MessageOf(err), "what has come is kept") {
+	if cluster.CodeOf(err) != cluster.Unavailable || !strings.Contains(cluster.MessageOf(err), "can be resumed") {
 		t.Fatalf("take: %v", err)
 	}
 }
@@ -234,7 +234,7 @@ func TestSpaceForTheRestIsSetAsideFirst(t *testing.T) {
 	p := partial(t, d, ref)
 	adopt(t, p, list)
 	r := bytes.NewReader(raw)
-	if err := p.Take(t.Context(), r); cluster.CodeOf(err) != cluster.NoSpace || r.Len() != len(raw) || !strings.Contains(cluster.MessageOf(err), "no room for 80 MB more") {
+	if err := p.Take(t.Context(), r); cluster.CodeOf(err) != cluster.NoSpace || r.Len() != len(raw) || !strings.Contains(cluster.MessageOf(err), "doesn't have room for another 80 MB") {
 		t.Errorf("80 of 50 MiB, %d bytes read: %v", len(raw)-r.Len(), err)
 	}
 	free = 190 * mib

@@ -55,7 +55,7 @@ func TestDiskIsNeverFilledOver90Percent(t *testing.T) {
 		if cluster.CodeOf(err) != c.want {
 			t.Errorf("%d MiB free, %d bytes: %v", c.free/mib, c.size, err)
 		}
-		if err != nil && !strings.Contains(cluster.MessageOf(err), "Tell the instructor") {
+		if err != nil && !strings.Contains(cluster.MessageOf(err), "Tell your instructor") {
 			t.Errorf("no next step: %v", err)
 		}
 	}
@@ -212,7 +212,7 @@ func TestNothingNewIsTakenBefore90Percent(t *testing.T) {
 		}
 	}
 	free.Store(130 * mib)
-	if text := cluster.MessageOf(d.Room(0)); !strings.Contains(text, "87 % full") || !strings.Contains(text, "Nothing is lost") {
+	if text := cluster.MessageOf(d.Room(0)); !strings.Contains(text, "87% full") || !strings.Contains(text, "Nothing has been lost") {
 		t.Errorf("it says %q", text)
 	}
 }

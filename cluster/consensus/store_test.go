@@ -230,7 +230,7 @@ func TestFlippedBitInTheLogIsNamed(t *testing.T) {
 		raw[bit/8] ^= 1 << (bit % 8)
 		s, err := openStore(file(t, raw), hclog.NewNullLogger())
 		var hurt *DamagedError
-		if errors.As(err, &hurt) || err != nil && bytes.Contains([]byte(err.Error()), []byte("damaged")) {
+		if errors.As(err, &hurt) || err != nil && bytes.Contains([]byte(err.Error()), []byte("corrupt")) {
 			found++
 			continue
 		}

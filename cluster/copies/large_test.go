@@ -38,24 +38,24 @@ func harms(raw []byte, list blob.Chunks, byteAt int64) []harmed {
 	falseList.Sums[byteAt/blob.Chunk*32] ^= 1
 	return []harmed{
 		{"right", nil, size, "", "", false, 0, time.Second},
-		{"lies about a byte", flips(byteAt), chunk, cluster.Internal, "node s0 has other bytes", true, 0, time.Second},
-		{"stalls", stalls(byteAt), byteAt, cluster.Unavailable, "does not answer", false, 0, 41 * time.Second},
-		{"stalls before its first byte", answers("from", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), 0, cluster.Unavailable, "does not answer", false, 0, 21 * time.Second},
-		{"stalls at the list", answers("list", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), 0, cluster.Unavailable, "does not answer", false, 0, 21 * time.Second},
-		{"truncates", breaks(func() int64 { return byteAt }), byteAt, cluster.Unavailable, "node s0 does not answer", false, 0, time.Second},
+		{"lies about a byte", flips(byteAt), chunk, cluster.Internal, "machine s0 has a corrupt copy", true, 0, time.Second},
+		{"stalls", stalls(byteAt), byteAt, cluster.Unavailable, "stopped responding", false, 0, 41 * time.Second},
+		{"stalls before its first byte", answers("from", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), 0, cluster.Unavailable, "stopped responding", false, 0, 21 * time.Second},
+		{"stalls at the list", answers("list", func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }), 0, cluster.Unavailable, "stopped responding", false, 0, 21 * time.Second},
+		{"truncates", breaks(func() int64 { return byteAt }), byteAt, cluster.Unavailable, "machine s0 is not responding", false, 0, time.Second},
 		{"breaks again and again", changing(func(r *http.Request, at int64, body []byte) (int, error) {
 			if at >= from(r)+20*mib {
 				return 0, io.ErrClosedPipe
 			}
 			return len(body), nil
 		}), size, "", "", false, 0, time.Second},
-		{"gives a false list", lists(falseList), chunk, cluster.Internal, "node s0 has other bytes", true, blob.Chunk, time.Second},
+		{"gives a false list", lists(falseList), chunk, cluster.Internal, "machine s0 has a corrupt copy", true, blob.Chunk, time.Second},
 		{"lies about the whole", both(lists(otherList), changing(func(_ *http.Request, at int64, body []byte) (int, error) {
 			copy(body, other[at:])
 			return len(body), nil
-		})), 0, cluster.Internal, "its list of the parts is false", true, 0, time.Second},
-		{"gives a list that is no list", lists(blob.Chunks{Size: list.Size, Sums: []byte("short")}), 0, cluster.Unavailable, "cannot list", false, 0, time.Second},
-		{"claims a size that is none", lists(blob.Chunks{Size: -5}), 0, cluster.Internal, "says that file", false, 0, time.Second},
+		})), 0, cluster.Internal, "its chunk list does not match", true, 0, time.Second},
+		{"gives a list that is no list", lists(blob.Chunks{Size: list.Size, Sums: []byte("short")}), 0, cluster.Unavailable, "did not send the chunk list", false, 0, time.Second},
+		{"claims a size that is none", lists(blob.Chunks{Size: -5}), 0, cluster.Internal, "reported an invalid size", false, 0, time.Second},
 		{"does not have it", func(*source, http.Handler) http.Handler { return http.NotFoundHandler() }, 0, cluster.Unavailable, "", false, 0, time.Second},
 		{"is of an older version", old, size, "", "", false, 0, time.Second},
 	}
@@ -98,7 +98,7 @@ func TestSources(t *testing.T) {
 				}
 				blobtest.Expect(t, m.local, ref, raw)
 				named(t, m.root, ref)
-				if c.named && !m.said.has("level=ERROR", "node=s0") && !m.said.has("level=ERROR", "node s0 has other bytes") {
+				if c.named && !m.said.has("level=ERROR", "node=s0") && !m.said.has("level=ERROR", "machine s0 has a corrupt copy") {
 					t.Errorf("it is not named: %s", m.said.lines.String())
 				}
 				if m.said.has("level=ERROR", "s1") {
@@ -121,7 +121,7 @@ func TestSourceThatIsFull(t *testing.T) {
 	free.Store(120 * mib)
 	at(t, fair{space: func(string) (int64, int64, error) { return free.Load(), 1000 * mib, nil }, stock: raw, harms: make([]harm, 2)}, func(t *testing.T, m *market) {
 		err := m.depot.Fetch(t.Context(), jobs.Lease{}, ref)
-		if cluster.CodeOf(err) != cluster.NoSpace || !strings.Contains(cluster.MessageOf(err), "no room for 66 MB more") || m.sent() > mib {
+		if cluster.CodeOf(err) != cluster.NoSpace || !strings.Contains(cluster.MessageOf(err), "doesn't have room for another 66 MB") || m.sent() > mib {
 			t.Errorf("%d bytes were sent: %v", m.sent(), err)
 		}
 		t.Logf("full disk: %s", cluster.MessageOf(err))

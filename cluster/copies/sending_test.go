@@ -143,7 +143,7 @@ func TestSenderThatIsGoneHoldsNothing(t *testing.T) {
 func TestHolderThatIsFullIsNotSentAnything(t *testing.T) {
 	raw, ref, _ := blobtest.Large(6, 66*mib)
 	at(t, fair{harms: []harm{answers("part", func(w http.ResponseWriter, _ *http.Request) {
-		raw, _ := cluster.Marshal(cluster.Errorf(cluster.NoSpace, "The workshop's disk has no room for 66 MB more."))
+		raw, _ := cluster.Marshal(cluster.Errorf(cluster.NoSpace, "The workshop's disk doesn't have room for another 66 MB."))
 		w.WriteHeader(http.StatusInsufficientStorage)
 		_, _ = w.Write(raw)
 	}), nil, nil}}, func(t *testing.T, m *market) {

@@ -71,15 +71,15 @@ func TestBadSourcesAreToldInASentence(t *testing.T) {
 			fmt.Fprint(w, r.FormValue("body"))
 		}
 	})
-	const private = "the link leads to a private or local address, which is refused"
+	const private = "the link points to a private or local address, which is not allowed"
 	for query, want := range map[string]string{
-		"code=403":     "the source wants a sign-in or an accepted licence",
-		"code=404":     "the source has no such file",
-		"code=416":     "the source's file does not have the expected size",
-		"code=429":     "the source allows no more downloads for a while",
-		"code=503":     "the source does not answer",
+		"code=403":     "the download requires signing in or accepting a licence",
+		"code=404":     "the file was not found at the download source",
+		"code=416":     "the file at the download source is not the expected size",
+		"code=429":     "the download source is temporarily limiting downloads",
+		"code=503":     "the download source is not responding",
 		"body=":        "the file is empty",
-		"body=short":   "the source's file does not have the expected size",
+		"body=short":   "the file at the download source is not the expected size",
 		"body=<html>":  "the file is a web page or an error message, not the model",
 		"to=" + inside: private, "to=" + strings.Replace(inside, "127.0.0.1", "localhost", 1): private,
 		// No packet goes to these: they are refused before the connection is made.

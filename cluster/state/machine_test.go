@@ -392,7 +392,7 @@ func TestLevelIsWaitedForOrTheOldNodeNamed(t *testing.T) {
 		}
 		do(node(1))
 		begin := time.Now()
-		if err := m.Agreed(t.Context(), state.KindSetDisk); cluster.CodeOf(err) != cluster.Conflict || !strings.Contains(err.Error(), "mello, which runs 0.3") || time.Since(begin) > 0 {
+		if err := m.Agreed(t.Context(), state.KindSetDisk); cluster.CodeOf(err) != cluster.Conflict || !strings.Contains(err.Error(), "mello, which is running 0.3") || time.Since(begin) > 0 {
 			t.Errorf("beside an old node: %v after %s", err, time.Since(begin))
 		}
 		do(node(state.Level))

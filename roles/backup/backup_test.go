@@ -210,7 +210,7 @@ func TestSecretsLeaveTheMachineEncrypted(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = v.OpenTable(t.Context(), m, wrong)
-		code(t, err, cluster.Forbidden, "is not that of these backups")
+		code(t, err, cluster.Forbidden, "does not match these backups")
 		_, err = v.OpenSecrets(t.Context(), m, backup.Key{})
 		code(t, err, cluster.Forbidden, "COMFYUME_RECOVERY_KEY")
 	})
@@ -276,7 +276,7 @@ func TestForeignLockGetsNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = v.Run(t.Context(), s)
-	code(t, err, cluster.Conflict, "locked with another key")
+	code(t, err, cluster.Conflict, "encrypted with a different key")
 	if err := v.Relock(t.Context(), mine.Lock()); err != nil {
 		t.Fatal(err)
 	}
@@ -304,7 +304,7 @@ func TestModelSyncSucceededWithHalfTheFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		m, err := v.Run(t.Context(), s)
-		code(t, err, cluster.Internal, "1 of 2 files were not to be had")
+		code(t, err, cluster.Internal, "1 of 2 files could not be read")
 		if m == nil || len(m.Missing) != 1 || m.Missing[0] != gone || len(m.Blobs) != 1 {
 			t.Fatalf("%+v", m)
 		}
@@ -373,7 +373,7 @@ func TestBackupsWereAssumedToBeThere(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = v.OpenTable(t.Context(), m, key)
-		code(t, err, cluster.Internal, "is damaged: take another")
+		code(t, err, cluster.Internal, "is corrupt: choose a different backup")
 		if _, err = v.Verify(t.Context(), m); err == nil {
 			t.Error("the damaged table is called whole")
 		}
@@ -401,14 +401,14 @@ func TestBackupOfAWipedDisk(t *testing.T) {
 		s := newShop(t)
 		s.add("x")
 		_, err := p.vault(t).Run(t.Context(), s)
-		code(t, err, cluster.NotFound, "may not be mounted")
+		code(t, err, cluster.NotFound, "check that it is mounted")
 		if left, _ := os.ReadDir(p.path); len(left) > 0 {
 			t.Errorf("it holds %v", left)
 		}
 		v, key := prepared(t, p)
 		s.image.Workshop = "w2"
 		_, err = v.Run(t.Context(), s)
-		code(t, err, cluster.Conflict, "another workshop (w1)")
+		code(t, err, cluster.Conflict, "a different workshop (w1)")
 		if all, _ := v.List(t.Context()); len(all) > 0 {
 			t.Errorf("a backup was made: %+v", all)
 		}
@@ -425,9 +425,9 @@ func TestBackupOfAWipedDisk(t *testing.T) {
 	away := target(t, "dir:"+filepath.Join(t.TempDir(), "away"))
 	v := place{target: away}.vault(t)
 	_, err := v.Run(t.Context(), newShop(t))
-	code(t, err, cluster.Unavailable, "is not there")
+	code(t, err, cluster.Unavailable, "is not available")
 	_, err = v.Prepare(t.Context(), "w1", "age1x")
-	code(t, err, cluster.Unavailable, "is not there")
+	code(t, err, cluster.Unavailable, "is not available")
 	full := t.TempDir()
 	if err := os.WriteFile(filepath.Join(full, "holiday.jpg"), []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
@@ -565,7 +565,7 @@ func TestOneRunnerAtATime(t *testing.T) {
 		met := false
 		_, err := v.Run(t.Context(), &mortal{shop: s, opened: func() {
 			_, err := other.Run(t.Context(), s)
-			code(t, err, cluster.Conflict, "another machine is making a backup")
+			code(t, err, cluster.Conflict, "another machine is backing up")
 			met = true
 		}})
 		if err != nil || !met {
@@ -616,7 +616,7 @@ func TestLockThatIsExchangedMeanwhile(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = v.Run(t.Context(), newShop(t))
-	code(t, err, cluster.Conflict, "locked with another key")
+	code(t, err, cluster.Conflict, "encrypted with a different key")
 }
 
 type mortal struct {

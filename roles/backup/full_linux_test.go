@@ -28,7 +28,7 @@ func TestTmpWasFullAndTheSyncSaidDone(t *testing.T) {
 	}
 	big := s.add(strings.Repeat("y", 30<<20))
 	_, err := v.Run(t.Context(), s)
-	code(t, err, cluster.NoSpace, "free some")
+	code(t, err, cluster.NoSpace, "free up space")
 	if _, err := os.Stat(p.file("blobs/" + string(big[:2]) + "/" + string(big))); !os.IsNotExist(err) {
 		t.Errorf("the large file is there: %v", err)
 	}

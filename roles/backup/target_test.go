@@ -17,12 +17,12 @@ func TestUploadsToR2FailedInSilence(t *testing.T) {
 		"s3:https://eu.acct.r2.cloudflarestorage.com/films":          "s3:https://acct.eu.r2.cloudflarestorage.com/films",
 		"s3:https://acct.r2.eu.cloudflarestorage.com/films":          "s3:https://acct.eu.r2.cloudflarestorage.com/films",
 		"s3:https://acct.r2.cloudflarestorage.com.":                  "s3:https://acct.r2.cloudflarestorage.com",
-		"s3:https://acct.eu.r2.cloudflarestorage.com/":               "name the bucket",
-		"s3:http://acct.eu.r2.cloudflarestorage.com/films":           "by https only",
+		"s3:https://acct.eu.r2.cloudflarestorage.com/":               "add the bucket name",
+		"s3:http://acct.eu.r2.cloudflarestorage.com/films":           "must use https",
 		"s3:https://k:s@acct.eu.r2.cloudflarestorage.com/x":          "R2_ACCESS_KEY_ID",
-		"s3:acct.eu.r2.cloudflarestorage.com/films":                  "write the address as",
+		"s3:acct.eu.r2.cloudflarestorage.com/films":                  "use the form",
 		"s3:https://a.eu.r2.cloudflarestorage.com/comfy-multi-cache": "marked as legacy",
-		"dir:mnt/backup": "the whole path",
+		"dir:mnt/backup": "an absolute path",
 		"ftp:x":          "use dir:",
 		"":               "use dir:",
 	} {
@@ -53,15 +53,15 @@ func TestBucketSaysWhatIsWrong(t *testing.T) {
 		}
 		keys := backup.Keys{ID: p.server.ID, Secret: "wrong", CA: p.server.CA}
 		_, err := place{target: p.target.With(keys)}.vault(t).List(t.Context())
-		code(t, err, cluster.Forbidden, "refuses the keys")
+		code(t, err, cluster.Forbidden, "rejected the access keys")
 		keys.Secret = p.server.Secret
 		_, err = place{target: target(t, strings.Replace(p.server.Spec, "/films", "/nowhere", 1)).With(keys)}.vault(t).List(t.Context())
-		code(t, err, cluster.Unavailable, "there is no bucket nowhere")
+		code(t, err, cluster.Unavailable, "bucket nowhere does not exist")
 		_, err = place{target: target(t, p.server.Spec).With(backup.Keys{ID: p.server.ID, Secret: p.server.Secret})}.vault(t).List(t.Context())
-		code(t, err, cluster.Unavailable, "does not answer")
+		code(t, err, cluster.Unavailable, "is not responding")
 		p.server.Kill()
 		_, err = place{target: target(t, p.server.Spec).With(keys)}.vault(t).List(t.Context())
-		code(t, err, cluster.Unavailable, "does not answer")
+		code(t, err, cluster.Unavailable, "is not responding")
 	})
 	_, err := backup.New(backup.Config{Target: target(t, "s3:https://x.example/films"), Logger: slog.New(slog.DiscardHandler)})
 	code(t, err, cluster.Invalid, "R2_ACCESS_KEY_ID")

@@ -90,7 +90,7 @@ func TestFolderOfInputs(t *testing.T) {
 		t.Error(d)
 	}
 	for _, other := range []string{"gw", "gw/of_somebody_else", ".", "..", "", "fac", "faces/../faces"} {
-		if p := send(ann, other).want(t, 400).problem(t); !strings.Contains(string(p.NodeErrors["1"]), "no folder of yours") || strings.Count(string(p.NodeErrors["1"]), "of_somebody_else") > strings.Count(other, "of_somebody_else")*2 {
+		if p := send(ann, other).want(t, 400).problem(t); !strings.Contains(string(p.NodeErrors["1"]), "one of your folders") || strings.Count(string(p.NodeErrors["1"]), "of_somebody_else") > strings.Count(other, "of_somebody_else")*2 {
 			t.Errorf("%q: %s", other, p.NodeErrors["1"])
 		}
 	}

@@ -66,7 +66,7 @@ func TestDeafJobIsCancelledAndKeepsTheWorkerBusy(t *testing.T) {
 		t.Errorf("row %s, history %s", row.State, h.Encode())
 	}
 	next := b.submit("p-2", redPicture, nil)
-	waitFor(t, "the worker to say why it waits", func() bool { return strings.Contains(b.worker.Status().Problem, "still runs a job") })
+	waitFor(t, "the worker to say why it waits", func() bool { return strings.Contains(b.worker.Status().Problem, "still running a job") })
 	b.queue.mu.Lock()
 	waiting, _ := b.queue.jobs.Job(next)
 	b.queue.mu.Unlock()

@@ -228,7 +228,7 @@ func TestUploadIsStagedAndTemporaryPicturesAreKept(t *testing.T) {
 }
 
 func TestNodeErrorIsReported(t *testing.T) {
-	for mode, want := range map[string]string{"raise": "SketchFail was asked to fail.", "oom": "The GPU ran out of memory"} {
+	for mode, want := range map[string]string{"raise": "Simulated failure from SketchFail.", "oom": "The GPU ran out of memory"} {
 		t.Run(mode, func(t *testing.T) {
 			b := newBench(t, startSketch(t).url, nil)
 			id := b.submit("p-1", failing(mode), nil)

@@ -19,7 +19,7 @@ func TestFullDiskBeforeAndInTheMiddle(t *testing.T) {
 		s.write(other, make([]byte, 5<<20))
 		a := s.start("a", disk)
 		s.edit(lora, s.wanted)
-		s.reads("a: the disk has no room for it. Free up disk space and the download will resume automatically")
+		s.reads("a: there is not enough disk space. Free up disk space and the download will resume automatically")
 		if s.asked.Load() > 0 {
 			s.t.Error("bytes travelled before there was room")
 		}

@@ -29,7 +29,7 @@ func TestOneFetchFromOutsideServesAllWhileItComes(t *testing.T) {
 		sydney := s.world()
 		sydney.TimeZone = cluster.TimeZoneNamed("Australia/Sydney")
 		words, at := s.dispatcher.Arrival(sydney, lora.Name)
-		if !strings.HasSuffix(words, "% of grain.safetensors, ready at "+at.UTC().Add(11*time.Hour).Format("15:04")) || s.dispatcher.View(s.world())[0].Copies[2].Have == 0 {
+		if !strings.HasSuffix(words, "% of grain.safetensors, ready at about "+at.UTC().Add(11*time.Hour).Format("15:04")) || s.dispatcher.View(s.world())[0].Copies[2].Have == 0 {
 			s.t.Errorf("who waits reads %q, of %+v", words, s.dispatcher.View(s.world()))
 		}
 		if _, err := os.Stat(a.path()); err == nil {
@@ -50,7 +50,7 @@ func TestMachinesOnOneShareFetchOnce(t *testing.T) {
 		a := s.start("a", share)
 		s.start("b", share)
 		s.edit(lora, s.wanted)
-		s.reads("the models folder is not there, or the agent may not write to it. Mount")
+		s.reads("the models folder is missing or the agent cannot write to it. Mount")
 		s.write(filepath.Join(share, "mounted"), nil)
 		s.reads("a, b: verified")
 		s.have(a)
@@ -81,15 +81,15 @@ func TestWhatAPowerCutLostComesAgain(t *testing.T) {
 		clear(part[4096:8192])
 		s.write(a.path()+".part", part)
 		a, b := s.start("a", a.dir), s.start("b", s.t.TempDir())
-		s.reads("a, b: the same as the first copy; its source names no SHA-256")
+		s.reads("a, b: matches the first copy (the source provides no checksum)")
 		s.have(a, b)
 	})
 }
 
 func TestSourcesThatPassAreWaitedOut(t *testing.T) {
 	for words, answer := range map[string]func(int64) (bool, error){
-		"the source has stopped sending. The download will be retried automatically": func(n int64) (bool, error) { return n <= 9, nil },
-		"the source allows no more downloads for a while": func(int64) (bool, error) {
+		"the download has stalled. The download will be retried automatically": func(n int64) (bool, error) { return n <= 9, nil },
+		"the download source is temporarily limiting downloads": func(int64) (bool, error) {
 			if time.Now().Minute() < 2 {
 				return false, hub.Later(2 * time.Minute)
 			}
@@ -121,8 +121,8 @@ func TestServerWithoutRanges(t *testing.T) {
 
 func TestWhatCannotBeHadLeavesNothingAndIsNotTriedForEver(t *testing.T) {
 	for words, spoil := range map[string]func(*shop){
-		"SHA-256 is not the expected one. Add a download link": func(s *shop) { s.file[500] ^= 1 },
-		"accepted licence. Accept the model's terms at https://example.net/grain": func(s *shop) {
+		"SHA-256 checksum does not match. Add a download link": func(s *shop) { s.file[500] ^= 1 },
+		"accepting a licence. Accept the model's terms at https://example.net/grain": func(s *shop) {
 			s.answer = func(int64) (bool, error) { return false, catalogue.Gated }
 		},
 	} {
@@ -160,17 +160,17 @@ func TestHandCopiedModelTravelsWithinTheLimitWhenItsMachineIsBack(t *testing.T) 
 		s.file = weightstest.Noise(1, 12e6)
 		a := s.start("a", s.t.TempDir())
 		s.write(a.path(), s.file)
-		s.reads("a: looks sound; no SHA-256 is known")
+		s.reads("a: file looks valid (no checksum available)")
 		s.edit(lora, func(m *catalogue.Model) { m.Wanted = 1 })
-		s.reads("a: the same as the first copy")
+		s.reads("a: matches the first copy")
 		a.stop()
 		time.Sleep(time.Minute)
 		b := s.start("b", s.t.TempDir())
-		s.reads("b: no machine that is here has it, and no link is known. Add a download link")
+		s.reads("b: no download link for this model, and no online machine has a copy. Add a download link")
 		began := time.Now()
 		_ = s.do(&catalogue.SetTerms{Terms: catalogue.Terms{Rate: 1e6}})
 		s.start("a", a.dir)
-		s.reads("a, b: the same")
+		s.reads("a, b: matches the first copy")
 		if s.have(b); time.Since(began) < 11*time.Second {
 			s.t.Errorf("12 MB came in %s", time.Since(began))
 		}
@@ -200,7 +200,7 @@ func TestAnotherModelOfTheSameNameIsUsedAndNeverLost(t *testing.T) {
 		a, theirs := s.start("a", s.t.TempDir()), weightstest.Noise(2, 999)
 		s.write(a.path(), theirs)
 		s.edit(lora, s.known)
-		s.reads("in use, but another file")
+		s.reads("in use, but differs from the file")
 		s.edit(lora, s.wanted)
 		s.reads("a: verified")
 		aside, _ := filepath.Glob(a.path() + ".replaced-*")
@@ -260,7 +260,7 @@ func TestRemovingMeansWhatIsThereNow(t *testing.T) {
 	inShop(t, func(s *shop) {
 		a, own := s.start("a", s.t.TempDir()), catalogue.ID{Owner: "ann", Folder: "vae", Name: "mine.safetensors"}
 		s.write(a.path(), s.file)
-		s.reads("looks sound")
+		s.reads("file looks valid")
 		s.edit(own, s.wanted)
 		s.reads("ann:vae/mine.safetensors a: verified")
 		theirs := filepath.Join(a.dir, "vae/gw-files/*-ann/saved/mine.safetensors")
@@ -269,7 +269,7 @@ func TestRemovingMeansWhatIsThereNow(t *testing.T) {
 		}
 		_ = s.do(&catalogue.Put{Model: s.world().Model(own), Drop: true})
 		s.edit(lora, func(m *catalogue.Model) { s.known(m); m.Remove = []cluster.NodeID{"a"} })
-		s.reads("on no machine")
+		s.reads("not on any machine")
 		time.Sleep(5 * time.Second)
 		s.write(a.path(), s.file)
 		s.reads("grain.safetensors a: verified")
@@ -315,7 +315,7 @@ func TestDrainedMachineSaysWhyNothingComes(t *testing.T) {
 		s.drained.Store(true)
 		a := s.start("a", s.t.TempDir())
 		s.edit(lora, s.wanted)
-		s.reads("a is drained, so it fetches nothing. comfyume-agent node drain --undo a")
+		s.reads("a is not accepting new jobs, so its downloads are paused. comfyume-agent node drain --undo a")
 		s.drained.Store(false)
 		s.reads("a: verified")
 		s.have(a)

@@ -26,7 +26,7 @@ func TestFailedJobStaysOnTheDesk(t *testing.T) {
 	p.WaitText("Choose a template")
 	fail("Shot <3> rooftop", "raise")
 	p.WaitText("Shot <3> rooftop failed. The SketchFail node reported an error.")
-	p.WaitText("SketchFail was asked to fail.")
+	p.WaitText("Simulated failure from SketchFail.")
 	fail("Harbour wide", "oom")
 	allEnded(t, ann)
 

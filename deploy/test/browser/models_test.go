@@ -85,11 +85,11 @@ func TestModelsOnThePages(t *testing.T) {
 	}
 	board.Click("^Download settings$")
 	board.Type("de" + kb.Tab + " " + kb.Tab + "1" + kb.Enter)
-	board.WaitText("this workshop's work is commercial")
+	board.WaitText("this workshop is set to commercial use")
 	push("Download for text_to_image")
 	board.WaitText("Accept the model's terms at")
 	push("Download 60 MB for text_to_video")
-	board.WaitText("from its link, ")
+	board.WaitText("from the download link, ")
 	look(t, board, "models")
 	board.Screen(390, 3400, true)
 	look(t, board, "models-phone")

@@ -125,7 +125,7 @@ func TestPassesByButton(t *testing.T) {
 	p.WaitText("user002 is signed out everywhere.")
 	p.Click("^Machines$")
 	unfold(p)
-	for _, line := range []string{"gave user002 a sign-in link", "gave user002 a token", "signed user002 out everywhere"} {
+	for _, line := range []string{"created a sign-in link for user002", "created an API token for user002", "signed user002 out everywhere"} {
 		p.WaitText(line)
 	}
 	if got := as(); got != 401 {

@@ -79,7 +79,7 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 
 	p.Click("^Machines$")
 	unfold(p)
-	p.WaitText("looked at the results of user001")
+	p.WaitText("viewed user001's results")
 	quiet(t, p)
 }
 

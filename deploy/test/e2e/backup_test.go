@@ -244,7 +244,7 @@ func TestDeadMountTookTheBackupsWithIt(t *testing.T) {
 	})
 	e2e.Until(t, time.Minute, "health names the one that is away", func() bool {
 		out, _ := cli(t, a, "status")
-		return strings.Contains(out, dead+" is not there")
+		return strings.Contains(out, dead+" is not available")
 	})
 	done := time.Now()
 	a.Client("user001").JSON(t, "POST", "/userdata/workflows%2Flater.json", film, nil) // so that there is another backup
@@ -274,7 +274,7 @@ func TestNewestBackupOfSeveralPlaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	picture, job := work(t, a.Client("user001"))
-	if out, err := cli(t, a, "backup", "run"); err == nil || !strings.Contains(out, "is not there") {
+	if out, err := cli(t, a, "backup", "run"); err == nil || !strings.Contains(out, "is not available") {
 		t.Errorf("%v\n%s", err, out)
 	}
 	a.Kill()
@@ -318,7 +318,7 @@ func TestMachineAndDiskAreGoneAndTheWorkshopComesBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := k.start(t)
-	if out, err := cli(t, b, "backup", "run"); err == nil || !strings.Contains(out, "another workshop") {
+	if out, err := cli(t, b, "backup", "run"); err == nil || !strings.Contains(out, "a different workshop") {
 		t.Errorf("a new workshop may not mix its backups with those of the old one: %v\n%s", err, out)
 	}
 	if out, err := cli(t, b, "backup", "restore", "--yes"); err == nil || !strings.Contains(out, "recovery key") {
@@ -426,7 +426,7 @@ func TestHourlyBackupWasNeverMade(t *testing.T) {
 	}
 	e2e.Until(t, time.Minute, "status says that the place is away", func() bool {
 		out, _ := cli(t, a, "status")
-		return strings.Contains(out, "is not there") && strings.Contains(out, "BACKUP")
+		return strings.Contains(out, "is not available") && strings.Contains(out, "BACKUP")
 	})
 	if err := os.Rename(path+".away", path); err != nil {
 		t.Fatal(err)

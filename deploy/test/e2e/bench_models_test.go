@@ -27,7 +27,7 @@ func TestBenchModels(t *testing.T) {
 	}
 	forget := func() {
 		does(t, s.Agent, "model", "rm", "tint", "--force")
-		s.says(t, "on no machine", "model", "ls")
+		s.says(t, "not on any machine", "model", "ls")
 		o.sent.Store(0)
 	}
 

@@ -123,11 +123,11 @@ func TestModelsTravel(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.says(t, "verda-1", "model", "show", "tint")
-	s.says(t, "in use, but another file", "model", "prefetch")
+	s.says(t, "in use, but differs from the file", "model", "prefetch")
 	if err := os.Remove(one); err != nil || o.sent.Load() > 9 {
 		t.Fatalf("prefetch replaces a file that is in use: %v", err)
 	}
-	s.says(t, "on no machine", "model", "ls")
+	s.says(t, "not on any machine", "model", "ls")
 	does(t, s.Agent, "model", "prefetch", "upscale")
 	got, _ := os.ReadFile(two)
 	if !bytes.Equal(got, model) {
@@ -157,20 +157,20 @@ func TestModelsTravel(t *testing.T) {
 		}
 	}
 	does(t, s.Agent, "model", "settings", "--country", "de", "--purpose", "commercial", "--limit", "200")
-	s.says(t, `has the licence "cc-by-nc-4.0", and this workshop's work is commercial`, "model", "ls")
+	s.says(t, `has the licence "cc-by-nc-4.0", but this workshop is set to commercial use`, "model", "ls")
 	does(t, s.Agent, "model", "share", "user001:upscale_models/mine.safetensors")
 	does(t, s.Agent, "model", "keep", "tint")
 	does(t, s.Agent, "model", "fetch", "loras/grain.safetensors", "--link", o.link, "--first")
 	does(t, s.Agent, "model", "cancel", "grain")
 	does(t, s.Agent, "model", "accept", "grain")
-	s.says(t, "the file, with the workshop's other files", "model", "show", "tint")
+	s.says(t, "the full file, along with the workshop's other files", "model", "show", "tint")
 	does(t, s.Agent, "backup", "init", "--kit="+filepath.Join(t.TempDir(), "kit.env"))
 	does(t, s.Agent, "backup", "run")
 	readable(t, s.backups, "_models/upscale_models/tint.safetensors", model)
 	readable(t, s.backups, "_models/upscale_models/mine.safetensors", own)
 
 	does(t, s.Agent, "model", "rm", "tint", "--force")
-	s.says(t, "on no machine", "model", "ls")
+	s.says(t, "not on any machine", "model", "ls")
 	if _, err := os.Stat(one); err == nil {
 		t.Error("it is still there")
 	}
