@@ -104,7 +104,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	defer func() {
 		if err != nil {
 			if stopped := a.stack.Stop(cfg.Grace); stopped != nil {
-				a.log.Error("taking down a node that did not start", "err", stopped)
+				a.log.Error("cleanup after a failed start did not complete", "err", stopped)
 			}
 		}
 	}()
@@ -202,14 +202,14 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.health = life.NewHealth(cfg.Version, time.Now, a.checks()...)
 	a.stack.Run("health", a.health.Run)
 	if len(cfg.NotifyTo) > 0 {
-		a.stack.Run("messages", a.notifier.Run)
+		a.stack.Run("notifications", a.notifier.Run)
 	}
 	registry := prometheus.NewRegistry()
 	if err := newMetrics(registry, source, a.health, a.space); err != nil {
 		return nil, fmt.Errorf("register the metrics: %w", err)
 	}
 	if err := a.gatewayMetrics(registry); err != nil {
-		return nil, fmt.Errorf("register the metrics of the door: %w", err)
+		return nil, fmt.Errorf("register the gateway metrics: %w", err)
 	}
 	a.roles.open(board, a.health)
 	a.site.Open(admin.Routes(a.admin, board, registry), a.health)
@@ -235,9 +235,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	case <-ctx.Done():
 		a.log.Info("stopping", "grace", a.cfg.Grace)
 	case <-a.leave:
-		a.log.Info("this node has left the workshop; stopping")
+		a.log.Info("this machine has left the workshop; stopping")
 	case failed = <-a.stack.Failed:
-		a.log.Error("a part failed; stopping", "err", failed)
+		a.log.Error("a component failed; stopping", "err", failed)
 	}
 	a.service.Stopping()
 	begin := time.Now()
@@ -253,7 +253,7 @@ func (a *Agent) announce() error {
 	if err := folder.Write(path, []byte(address)); err != nil {
 		return err
 	}
-	a.stack.Push("site's address", func(context.Context) error {
+	a.stack.Push("site address file", func(context.Context) error {
 		if now, err := os.ReadFile(path); err != nil || string(now) != address {
 			return nil // another agent's by now, or gone
 		}
@@ -261,10 +261,10 @@ func (a *Agent) announce() error {
 	})
 	forget, err := site.Register(a.cfg.StateDir)
 	if err != nil {
-		a.log.Warn("commands find this agent by --state-dir only", "err", err)
+		a.log.Warn("could not register this agent; commands will need --state-dir to find it", "err", err)
 		return nil
 	}
-	a.stack.Push("place among the agents of this user", func(context.Context) error { return forget() })
+	a.stack.Push("agent registration", func(context.Context) error { return forget() })
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize/english"
 )
 
 // checks are the things that health means on this node.
@@ -68,9 +69,9 @@ func checkEntered(g *node.GPUOnly) life.Check {
 			case g.Trouble != "":
 				return "", cluster.Errorf(cluster.Unavailable, "%s", g.Trouble)
 			case g.Entered.IsZero():
-				return "", cluster.Errorf(cluster.Unavailable, "this node has not joined the workshop yet")
+				return "", cluster.Errorf(cluster.Unavailable, "this machine has not joined the workshop yet")
 			}
-			return "entered as a worker", nil
+			return "joined as a GPU machine", nil
 		},
 	}
 }
@@ -90,7 +91,7 @@ func checkCommit(p cluster.Proposer, waits func() string) life.Check {
 			if err != nil {
 				return "", err
 			}
-			return fmt.Sprintf("entry %d in %s", out.Index, time.Since(begin).Round(time.Millisecond)), nil
+			return fmt.Sprintf("entry %d committed in %s", out.Index, time.Since(begin).Round(time.Millisecond)), nil
 		},
 	}
 }
@@ -114,7 +115,7 @@ func checkTemplates(problem func() (what string, file bool)) life.Check {
 			err := cluster.Errorf(cluster.Unavailable, "%s", what)
 			switch {
 			case what == "":
-				return "all can be opened", nil
+				return "all templates are valid", nil
 			case file:
 				return "", err
 			}
@@ -133,9 +134,9 @@ func checkShelf(s shelf) life.Check {
 				return "", err
 			}
 			if n := s.Len(); n > 0 {
-				return fmt.Sprintf("%d files", n), nil
+				return english.Plural(n, "file", ""), nil
 			}
-			return "being fetched", nil
+			return "downloading", nil
 		},
 	}
 }
@@ -159,7 +160,7 @@ func checkAccounts(table func(func(*people.Table)), prepared func() error) life.
 				}
 			})
 			if all == out {
-				return "", cluster.Errorf(cluster.Unavailable, "nobody can sign in: %d accounts, %d blocked", all, out)
+				return "", cluster.Errorf(cluster.Unavailable, "no one can sign in: %s, %d blocked", english.Plural(all, "account", ""), out)
 			}
 			return fmt.Sprintf("%d can sign in, %d blocked", all-out, out), nil
 		},
@@ -175,7 +176,7 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 		Do: func(context.Context) (string, error) {
 			all := workers()
 			if len(all) == 0 {
-				return "", cluster.Errorf(cluster.Unavailable, "no worker is known: jobs wait until a GPU joins")
+				return "", cluster.Errorf(cluster.Unavailable, "no GPUs are connected; jobs will stay queued until one joins")
 			}
 			up, down := 0, make([]string, 0, len(all))
 			var coming cluster.WorkerID
@@ -191,13 +192,13 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 			}
 			switch {
 			case up > 0:
-				return fmt.Sprintf("%d of %d workers answer", up, len(all)), nil
+				return fmt.Sprintf("%d of %s responding", up, english.Plural(len(all), "GPU", "")), nil
 			case len(all) == 1 && all[0].State == reports.WorkerSetUp:
-				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "%s is still being set up", all[0].ID), cure.SeeSoftware.Say())
+				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "GPU %s is still being set up", all[0].ID), cure.SeeSoftware.Say())
 			case coming != "":
-				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI starts: %s", strings.Join(down, "; ")), cure.WaitComfyUI.Say(coming))
+				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI is starting: %s", strings.Join(down, "; ")), cure.WaitComfyUI.Say(coming))
 			}
-			return "", cluster.Errorf(cluster.Unavailable, "no ComfyUI answers: %s", strings.Join(down, "; "))
+			return "", cluster.Errorf(cluster.Unavailable, "ComfyUI is not responding: %s", strings.Join(down, "; "))
 		},
 	}
 }

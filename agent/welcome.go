@@ -59,14 +59,14 @@ func (a *Agent) Welcome(ctx context.Context, links bool) Welcome {
 // whichComfyUI says what runs this node's jobs.
 func whichComfyUI(c *config.Config) string {
 	if !c.Has(cluster.GPU) {
-		return "none on this node: jobs wait until a GPU joins"
+		return "none on this machine; jobs will stay queued until a GPU joins"
 	}
 	var all []string
 	if c.Installs() {
-		all = append(all, "installed and started here, which may take minutes; "+cure.SeeSoftware.Say())
+		all = append(all, "installing and starting on this machine, which may take a few minutes; "+cure.SeeSoftware.Say())
 	}
 	if c.ComfyUIDir != "" {
-		all = append(all, fmt.Sprintf("started from %s, which may take minutes; %s", c.ComfyUIDir, cure.SeeWorkers.Say()))
+		all = append(all, fmt.Sprintf("starting from %s, which may take a few minutes; %s", c.ComfyUIDir, cure.SeeWorkers.Say()))
 	}
 	for _, url := range c.ComfyUIURLs {
 		if url != config.SketchURL {
@@ -74,7 +74,7 @@ func whichComfyUI(c *config.Config) string {
 		}
 	}
 	if slices.Contains(c.ComfyUIURLs, config.SketchURL) || len(all) == 0 {
-		all = append(all, "sketch: a small ComfyUI of our own on the CPU, a few core image nodes, no models")
+		all = append(all, "sketch (built-in CPU simulator: basic image and video nodes, no models)")
 	}
 	return strings.Join(all, "; ")
 }
@@ -99,7 +99,7 @@ func (a *Agent) welcomeAtGateway(ctx context.Context, w *Welcome, links bool) {
 	for u, link := range map[cluster.User]*string{w.First: &w.FirstLink, w.Admin: &w.AdminLink} {
 		p, err := a.admin.Pass(ctx, u, status.PassLink, admin.UsualLife(status.PassLink))
 		if err != nil {
-			a.log.Warn("no sign-in link could be made: "+cure.MakeLink.Say(u), "err", err)
+			a.log.Warn("could not create a sign-in link; "+cure.MakeLink.Say(u), "err", err)
 			continue
 		}
 		*link = p.URL

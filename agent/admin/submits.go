@@ -79,15 +79,15 @@ func retryAt(ctx context.Context, g *gateway.Gateway, id jobs.ID) (jobs.ID, erro
 		}
 		var p comfy.PromptError
 		if json.Unmarshal(answer, &p) == nil && p.Detail.Message != "" {
-			return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow is refused now: %s", id.User, p.Detail.Message)
+			return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow is no longer accepted: %s", id.User, p.Detail.Message)
 		}
-		return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow is refused now (%d)", id.User, status)
+		return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow is no longer accepted (HTTP %d)", id.User, status)
 	}
 	var accepted struct {
 		PromptID string `json:"prompt_id"`
 	}
 	if err := json.Unmarshal(answer, &accepted); err != nil {
-		return jobs.ID{}, fmt.Errorf("read the answer to a retry: %w", err)
+		return jobs.ID{}, fmt.Errorf("read the retry response: %w", err)
 	}
 	return jobs.ID{User: id.User, Prompt: accepted.PromptID}, nil
 }

@@ -44,7 +44,7 @@ func (o *Operator) serveMachines() {
 			return operations.Orders{}, errFollows
 		}
 		if n, known := core.Machine.Node(who.Node); !known || n.Left > 0 {
-			return operations.Orders{}, cluster.Errorf(cluster.Forbidden, "this node is not in the workshop")
+			return operations.Orders{}, cluster.Errorf(cluster.Forbidden, "this machine is not part of the workshop")
 		}
 		o.mu.Lock()
 		o.heard[who.Node] = heard{r.Bounded(), time.Now()}

@@ -115,7 +115,7 @@ func (o *Operator) Room() ui.Room {
 // Do has the leader carry out an order, audited under the actor of ctx.
 func (o *Operator) Do(ctx context.Context, a status.Order) (out status.Plan, err error) {
 	if o.node.Core == nil {
-		return out, cluster.Errorf(cluster.Forbidden, "This is a GPU-only node: ask one that holds the workshop data, %s", cure.SeeNodes.Say())
+		return out, cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	}
 	if err := o.node.Core.Machine.Agreed(ctx, operations.KindSetSoftware); err != nil {
 		return out, err
@@ -133,7 +133,7 @@ func (o *Operator) atLeader(ctx context.Context, v peer.Verb, in, out any) error
 	})
 }
 
-var errFollows = cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+var errFollows = cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
 
 func (o *Operator) obey(ctx context.Context, _ peer.Who, in order) (_ []byte, err error) {
 	if !o.node.Core.Raft.Leads() {
@@ -197,7 +197,7 @@ func (o *Operator) Run(ctx context.Context) error {
 					followed = time.Now()
 				} else if time.Since(followed) >= settle {
 					if err := round(ctx); err != nil {
-						o.log.Debug("left for the next round", "err", err)
+						o.log.Debug("background task failed; will retry", "err", err)
 					}
 				}
 			}

@@ -61,7 +61,7 @@ func (s *Site) DelayRequests(wait func(ctx context.Context, path string)) { s.de
 func (s *Site) AskToLogIn(url string) {
 	s.Login.Store(&url)
 	if url != "" {
-		s.log.Warn("this machine is not in the tailnet yet: open the link and sign in", "link", url)
+		s.log.Warn("this machine has not joined the tailnet yet; open the link and sign in", "link", url)
 	}
 }
 
@@ -109,11 +109,11 @@ func siteToken(path string) (string, error) {
 		return t, nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("read the site's token: %w", err)
+		return "", fmt.Errorf("read the site token: %w", err)
 	}
 	raw := make([]byte, 24)
 	if _, err := rand.Read(raw); err != nil {
-		return "", fmt.Errorf("make a token: %w", err)
+		return "", fmt.Errorf("generate a token: %w", err)
 	}
 	t := hex.EncodeToString(raw)
 	return t, folder.Write(path, []byte(t+"\n"))
@@ -156,7 +156,7 @@ func (s *Site) Run(ctx context.Context) error {
 func Names(cfg *config.Config) sitename.Names {
 	machine, err := os.Hostname()
 	if err != nil {
-		cfg.Logger.Warn("this machine does not say its name: its pages are not answered under it", "err", err)
+		cfg.Logger.Warn("could not get this machine's hostname; pages will not be served under that name", "err", err)
 	}
 	more := cfg.WebNames
 	if cfg.Domain != "" { // also when the page has set another: who has one open there goes on
@@ -219,7 +219,7 @@ func (s *Site) IsToken(given string) bool {
 // opening is why there is nothing to see yet.
 func (s *Site) opening() error {
 	if url := s.Login.Load(); url != nil && *url != "" {
-		return cluster.Errorf(cluster.Unavailable, "this machine is not in the tailnet yet: open %s and sign in", *url)
+		return cluster.Errorf(cluster.Unavailable, "this machine has not joined the tailnet yet; open %s and sign in", *url)
 	}
 	return life.ErrOpening
 }
@@ -231,7 +231,7 @@ func (s *Site) healthz(w http.ResponseWriter, r *http.Request) {
 	} else {
 		now := life.Opening(s.Began)
 		if url := s.Login.Load(); url != nil && *url != "" {
-			now.Checks = []life.Checked{{Name: "tailnet", Age: -1, Detail: "this machine is not in the tailnet yet", Cure: cure.LogIn.Say(*url)}}
+			now.Checks = []life.Checked{{Name: "tailnet", Age: -1, Detail: "this machine has not joined the tailnet yet", Cure: cure.LogIn.Say(*url)}}
 		}
 		status, body = now.Answer(s.watches(r))
 	}
@@ -254,7 +254,7 @@ func (s *Site) watches(r *http.Request) bool {
 // NotFound is what people's part of the network site says to strangers.
 func NotFound() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		Refuse(w, cluster.Errorf(cluster.Forbidden, "this page is for the workshop's instructor: sign in at the workshop's own address, or have your tailnet sign-in name entered with --admin-login"))
+		Refuse(w, cluster.Errorf(cluster.Forbidden, "this page is for the instructor only; sign in at the workshop's web address, or have your tailnet login added to --admin-login"))
 	})
 }
 
@@ -267,7 +267,7 @@ func (s *Site) InWords() (ready bool, say string) {
 	r := h.Report()
 	if r.Ready {
 		if len(r.Degraded) > 0 {
-			return true, "ready, but see the health page: " + strings.Join(r.Degraded, ", ")
+			return true, "ready, with warnings (see the health page): " + strings.Join(r.Degraded, ", ")
 		}
 		return true, "ready"
 	}
@@ -299,10 +299,10 @@ func (s *Site) Alive(ctx context.Context) error {
 	asks := &http.Transport{DisableKeepAlives: true}
 	resp, err := (&http.Client{Transport: asks}).Do(r)
 	if err != nil {
-		return fmt.Errorf("ask this node's own site: %w", err)
+		return fmt.Errorf("query the local health endpoint: %w", err)
 	}
 	if err := resp.Body.Close(); err != nil {
-		return fmt.Errorf("ask this node's own site: %w", err)
+		return fmt.Errorf("query the local health endpoint: %w", err)
 	}
 	if h := s.Health.Load(); h != nil {
 		return h.Stuck()

@@ -42,7 +42,7 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error)
 		err = d.EditSoftware(ctx, deed, o.Name, func(s *operations.Software) (err error) {
 			p := s.Pack(o.Name)
 			if p == nil {
-				return cluster.Errorf(cluster.NotFound, "Nobody has asked for a pack %.60q: %s", o.Name, cure.SeePacks.Say())
+				return cluster.Errorf(cluster.NotFound, "No node pack named %.60q has been requested: %s", o.Name, cure.SeePacks.Say())
 			}
 			words, err = change(s, p)
 			return err
@@ -57,7 +57,7 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error)
 	case "pack/remove":
 		return edit(operations.DidRemove, remove)
 	case "pack/rollback":
-		return "Machines go back to what " + o.Name + " was before its last change.", d.EditSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
+		return "Rolling back the last change to " + o.Name + "…", d.EditSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
 			e := s.Environment(o.Name)
 			if e == nil {
 				return cluster.Errorf(cluster.NotFound, "There is no environment %.60q: %s", o.Name, cure.SeePacks.Say())
@@ -77,7 +77,7 @@ func (d *Desk) ask(ctx context.Context, o status.Order) (words string, err error
 		return "", err
 	}
 	if o.Commit != "" && !operations.ValidName(o.Commit) {
-		return "", cluster.Errorf(cluster.Invalid, "Name a tag, a branch or a whole commit.")
+		return "", cluster.Errorf(cluster.Invalid, "Enter a tag, a branch or a full commit hash.")
 	}
 	err = d.EditSoftware(ctx, operations.DidAsk, pin.Name, func(s *operations.Software) error {
 		p := s.Pack(pin.Name)
@@ -94,7 +94,7 @@ func (d *Desk) ask(ctx context.Context, o status.Order) (words string, err error
 			}
 			*p = operations.Pack{Pin: operations.Pin{Name: p.Name, Link: pin.Link}, State: operations.Reading, Ref: o.Commit, AskedBy: p.AskedBy}
 		case !strings.EqualFold(p.Link, pin.Link): // else many would seem to ask for somebody's fake
-			return cluster.Errorf(cluster.Conflict, "Another pack called %s was asked for, from %s. Tell the instructor which you need.", p.Name, p.Link)
+			return cluster.Errorf(cluster.Conflict, "A different node pack named %s has already been requested, from %s. Tell your instructor which one you need.", p.Name, p.Link)
 		}
 		if o.User != "" && !slices.Contains(p.AskedBy, o.User) && len(p.AskedBy) < 25 {
 			p.AskedBy = append(slices.Clone(p.AskedBy), o.User)
@@ -118,10 +118,10 @@ func makeRoom(s *operations.Software, u cluster.User) error {
 	})
 	switch {
 	case open >= operations.MaxAsked:
-		return cluster.Errorf(cluster.Quota, "You have asked for %d packs already. Wait for the instructor's answer.", open)
+		return cluster.Errorf(cluster.Quota, "You already have %d node pack requests open. Wait for your instructor to review them.", open)
 	case len(s.Packs) < operations.MaxPacks:
 	case over < 0:
-		return cluster.Errorf(cluster.Quota, "The list of packs is full. The instructor must remove some.")
+		return cluster.Errorf(cluster.Quota, "The node pack list is full. The instructor needs to remove some first.")
 	default:
 		s.Packs = slices.Delete(s.Packs, over, over+1)
 	}
@@ -132,18 +132,18 @@ func (d *Desk) approve(s *operations.Software, p *operations.Pack, o status.Orde
 	into := cmp.Or(o.Into, d.shown(*s, *p).Into)
 	switch {
 	case p.Commit == "":
-		return "", cluster.Errorf(cluster.Conflict, "%s cannot be approved: %s.", p.Name, d.standing(*s, *p))
+		return "", cluster.Errorf(cluster.Conflict, "%s can't be approved. Status: %s.", p.Name, d.standing(*s, *p))
 	case len(o.Commit) < 7 || !strings.HasPrefix(p.Commit, o.Commit):
-		return "", cluster.Errorf(cluster.Conflict, "That is not the commit of %s that was read. %s", p.Name, cure.AnswerPack.Say(p.Name))
+		return "", cluster.Errorf(cluster.Conflict, "That commit doesn't match the version of %s that was checked. %s", p.Name, cure.AnswerPack.Say(p.Name))
 	case !operations.ValidName(into):
-		return "", cluster.Errorf(cluster.Invalid, "Call an environment by letters, digits and dashes.")
+		return "", cluster.Errorf(cluster.Invalid, "Environment names can contain only letters, digits and hyphens.")
 	}
 	if s.Environment(into) == nil {
 		n := len(s.Environments)
 		if n < models.MaxEnvironments {
 			s.Environments = append(s.Environments, operations.Environment{})
 		} else if n = slices.IndexFunc(s.Environments, func(e operations.Environment) bool { return len(e.Packs) == 0 }); n < 0 {
-			return "", cluster.Errorf(cluster.Quota, "There are %d environments, and each takes memory. Put the pack into one of them.", models.MaxEnvironments)
+			return "", cluster.Errorf(cluster.Quota, "The limit of %d environments has been reached (each one uses memory). Add the node pack to an existing environment.", models.MaxEnvironments)
 		}
 		s.Environments[n] = operations.Environment{Name: into, Number: n}
 	}
@@ -151,17 +151,17 @@ func (d *Desk) approve(s *operations.Software, p *operations.Pack, o status.Orde
 		set(s, e, append(operations.Without(e.Packs, p.Name), p.Pin))
 	}
 	p.State, p.Said = operations.Approved, ""
-	return "Machines install " + p.Name + " into the environment " + into + ".", nil
+	return "Approved " + p.Name + ". GPU machines will install it in the " + into + " environment.", nil
 }
 
 // remove takes a pack out, or declines it. Of an installed one with a newer commit that waits, it declines that.
 func remove(s *operations.Software, p *operations.Pack) (string, error) {
 	e, was := s.Home(p.Name), p.State
 	if p.State = operations.Declined; e == nil || was != operations.Approved && was != operations.Declined {
-		return p.Name + " is declined.", nil
+		return p.Name + " was declined.", nil
 	}
 	set(s, e, operations.Without(e.Packs, p.Name))
-	return p.Name + " is taken out when its running jobs are done.", nil
+	return p.Name + " will be removed once the jobs using it have finished.", nil
 }
 
 // set gives an environment other packs. A pack is in one environment only, and its row says whether it is.

@@ -113,23 +113,23 @@ func (d *Desk) takeOut(ctx context.Context, was operations.Environment, lines []
 // standing is how a pack stands, in words that suit a participant too.
 func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 	words := map[operations.PackState]string{
-		operations.Reading: "being read for the instructor", operations.Unreadable: "its repository could not be read as a pack", operations.Asked: "waits for the instructor",
-		operations.Declined: "not installed, by the instructor's choice", operations.Broken: "taken out, because ComfyUI did not start with it",
+		operations.Reading: "being checked before instructor review", operations.Unreadable: "the repository could not be read as a node pack", operations.Asked: "waiting for instructor approval",
+		operations.Declined: "declined or removed by the instructor", operations.Broken: "disabled because ComfyUI failed to start with it",
 	}[p.State]
 	e := s.Home(p.Name)
 	switch {
 	case e == nil:
 		return words
 	case words != "":
-		return "an earlier commit is installed; this one: " + words
+		return "an earlier commit is installed; new commit: " + words
 	}
 	switch {
 	case d.offered(*e):
-		return "ready; reload ComfyUI to get its nodes"
+		return "installed; reload ComfyUI to use its nodes"
 	case len(d.builders()) > 0:
-		return "approved, and being installed"
+		return "approved; installing"
 	}
-	return "approved; waits for a GPU machine that starts its own ComfyUI"
+	return "approved; waiting for a GPU machine with an agent-managed ComfyUI"
 }
 
 func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack {
@@ -140,10 +140,10 @@ func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack 
 		}
 	}
 	if key, _ := preview(s, p); p.State == operations.Asked && len(p.Requirements) > 0 {
-		out.Changes = []string{"not known yet: a GPU machine works it out"}
+		out.Changes = []string{"waiting for a GPU machine to check for library changes"}
 		for _, m := range d.builders() {
 			if t, ok := m.Report.Tasks[key]; ok {
-				if out.Changes = append([]string{m.Name + " says:"}, t.Lines...); len(t.Lines) == 0 {
+				if out.Changes = append([]string{m.Name + " reports:"}, t.Lines...); len(t.Lines) == 0 {
 					out.Changes = nil
 				} else if t.Blames != "" || strings.HasPrefix(t.Lines[0], "changes") {
 					out.Into = p.Name
@@ -185,18 +185,18 @@ func (d *Desk) Concerns() (out []status.Problem) {
 		case operations.Asked:
 			asked = append(asked, p.Name)
 		case operations.Broken:
-			what := fmt.Sprintf("the pack %q was taken out, because ComfyUI did not start with it", p.Name)
-			out = append(out, status.Problem{Level: status.Warn, Short: "A node pack was taken out", What: what, Cure: cure.BrokenPack.Say(p.Name, p.Name)})
+			what := fmt.Sprintf("node pack %q was disabled because ComfyUI failed to start with it", p.Name)
+			out = append(out, status.Problem{Level: status.Warn, Short: "A node pack was disabled", What: what, Cure: cure.BrokenPack.Say(p.Name, p.Name)})
 		}
 	}
 	if asked != nil {
-		what := "packs of custom nodes wait for your answer: " + cluster.Clip(strings.Join(asked, ", "), 200)
-		out = append(out, status.Problem{Level: status.Warn, Short: english.Plural(len(asked), "node pack", "") + " asked for", What: what, Cure: cure.AnswerPack.Say(asked[0])})
+		what := "node packs waiting for your review: " + cluster.Clip(strings.Join(asked, ", "), 200)
+		out = append(out, status.Problem{Level: status.Warn, Short: english.Plural(len(asked), "node pack", "") + " requested", What: what, Cure: cure.AnswerPack.Say(asked[0])})
 	}
 	for _, m := range d.builders() {
 		if i := slices.IndexFunc(s.Environments, func(e operations.Environment) bool { return m.Report.Tasks[e.Key()].Failed }); i >= 0 {
-			what := fmt.Sprintf("machine %s cannot install the environment %s", m.Name, s.Environments[i].Name)
-			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " lacks custom nodes", What: what, Cure: cure.SeePacks.Say()})
+			what := fmt.Sprintf("machine %s could not install the node packs in the %s environment", m.Name, s.Environments[i].Name)
+			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " is missing node packs", What: what, Cure: cure.SeePacks.Say()})
 		}
 	}
 	return out

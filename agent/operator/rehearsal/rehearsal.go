@@ -48,9 +48,9 @@ type Desk struct {
 func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
 	switch o.Verb {
 	case "rehearsal/begin":
-		return "The rehearsal has begun.", d.Begin(ctx, d.awaitMachines(ctx), o.Names, "")
+		return "Rehearsal started.", d.Begin(ctx, d.awaitMachines(ctx), o.Names, "")
 	case "rehearsal/stop":
-		return "The rehearsal is stopped.", d.stop(ctx)
+		return "Rehearsal stopped.", d.stop(ctx)
 	}
 	return "", world.Unknown(o)
 }
@@ -78,11 +78,11 @@ func (d *Desk) Begin(ctx context.Context, on []world.Machine, only []string, tri
 		r := t.Rehearsal
 		switch {
 		case r.Running():
-			return nil, cluster.Errorf(cluster.Conflict, "A rehearsal is on. %s", cure.StopRehearsal.Say())
+			return nil, cluster.Errorf(cluster.Conflict, "A rehearsal is already running. %s", cure.StopRehearsal.Say())
 		case len(runs) == 0:
-			return nil, cluster.Errorf(cluster.Conflict, "No GPU takes jobs now, so nothing can be rehearsed. %s", cure.Doctor.Say())
+			return nil, cluster.Errorf(cluster.Conflict, "Can't start a rehearsal because no GPUs are accepting jobs. %s", cure.Doctor.Say())
 		case len(runs) > operations.MaxRuns:
-			return nil, cluster.Errorf(cluster.TooLarge, "That would be %d jobs. Name the templates that you need.", len(runs))
+			return nil, cluster.Errorf(cluster.TooLarge, "This rehearsal would need %d jobs, which is too many. Specify only the templates you need.", len(runs))
 		}
 		r.Began, r.Ended, r.Trial, r.Runs = world.Now(), 0, trial, runs
 		return &operations.SetRehearsal{Rehearsal: r}, nil

@@ -91,5 +91,5 @@ func (w *World) Job(id jobs.ID) (j jobs.Job, ok bool) {
 
 // Unknown refuses an order.
 func Unknown(o status.Order) error {
-	return cluster.Errorf(cluster.Invalid, "there is no action %.40q", o.Verb)
+	return cluster.Errorf(cluster.Invalid, "unknown action %.40q", o.Verb)
 }
