@@ -84,10 +84,10 @@ func TestComfyUIThatStarts(t *testing.T) {
 		worker       status.Worker
 		detail, cure string
 	}{
-		{status.Worker{ID: "verda/0", State: "importing nodes", Since: since}, "ComfyUI starts: GPU verda/0: importing nodes for 40 s", "comfyume-agent worker log verda/0"},
-		{status.Worker{ID: "verda/0", State: "booting"}, "ComfyUI starts: GPU verda/0: booting", "comfyume-agent worker log verda/0"},
-		{status.Worker{ID: "verda/0", State: "crash loop", Since: since, Detail: "No module named torch"}, "no ComfyUI answers: GPU verda/0: crashing repeatedly for 40 s (No module named torch)", "Start ComfyUI"},
-		{status.Worker{ID: "verda/0", State: "waiting for ComfyUI", Since: since}, "no ComfyUI answers: GPU verda/0: waiting for ComfyUI for 40 s", "Start ComfyUI"},
+		{status.Worker{ID: "verda/0", State: "importing nodes", Since: since}, "ComfyUI is starting: GPU verda/0: importing nodes for 40 s", "comfyume-agent worker log verda/0"},
+		{status.Worker{ID: "verda/0", State: "booting"}, "ComfyUI is starting: GPU verda/0: booting", "comfyume-agent worker log verda/0"},
+		{status.Worker{ID: "verda/0", State: "crash loop", Since: since, Detail: "No module named torch"}, "ComfyUI is not responding: GPU verda/0: crashing repeatedly for 40 s (No module named torch)", "Start ComfyUI"},
+		{status.Worker{ID: "verda/0", State: "waiting for ComfyUI", Since: since}, "ComfyUI is not responding: GPU verda/0: waiting for ComfyUI for 40 s", "Start ComfyUI"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := life.NewHealth("test", time.Now, agent.CheckComfyUI(func() []status.Worker { return []status.Worker{c.worker} }, func() time.Time { return now }))

@@ -15,11 +15,11 @@ func TestWhichComfyUIRunsTheJobs(t *testing.T) {
 		cfg        config.Config
 		says, lies string
 	}{
-		{config.Config{Roles: gpu}, "sketch: ", "started from"},
-		{config.Config{Roles: gpu, ComfyUIDir: "/srv/ComfyUI"}, "started from /srv/ComfyUI", "sketch"},
+		{config.Config{Roles: gpu}, "sketch (built-in", "starting from"},
+		{config.Config{Roles: gpu, ComfyUIDir: "/srv/ComfyUI"}, "starting from /srv/ComfyUI", "sketch"},
 		{config.Config{Roles: gpu, ComfyUIURLs: []string{"http://ann:hush@10.0.0.7:8188"}}, "@10.0.0.7:8188", "hush"},
-		{config.Config{Roles: gpu, ComfyUIDir: "/srv/ComfyUI", ComfyUIURLs: []string{config.SketchURL}}, "sketch: ", "8188"},
-		{config.Config{Roles: []cluster.Role{cluster.Gateway}}, "jobs wait until a GPU joins", "sketch"},
+		{config.Config{Roles: gpu, ComfyUIDir: "/srv/ComfyUI", ComfyUIURLs: []string{config.SketchURL}}, "sketch (built-in", "8188"},
+		{config.Config{Roles: []cluster.Role{cluster.Gateway}}, "jobs will stay queued until a GPU joins", "sketch"},
 	} {
 		if got := whichComfyUI(&c.cfg); !strings.Contains(got, c.says) || strings.Contains(got, c.lies) {
 			t.Errorf("%+v: %q", c.cfg.ComfyUIURLs, got)

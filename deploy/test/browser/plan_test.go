@@ -43,9 +43,9 @@ func TestTheEveningBefore(t *testing.T) {
 	p.WaitText("The workshop does not have the node FilmGrain")
 	keep(p, "pack-missing-"+version)
 	p.Click("^Ask for its pack$")
-	p.WaitText("Film-Grain: being read")
+	p.WaitText("Film-Grain: being checked")
 	p = deskPage(t, a, "uploads")
-	p.WaitText("Waits for the instructor")
+	p.WaitText("Waiting for instructor approval")
 	look(t, p, "pack-asked")
 
 	board := instructor(t, a)

@@ -202,7 +202,7 @@ func TestRehearsalNamesTheBrokenTemplate(t *testing.T) {
 		templates["film.json"] = strings.Replace(chain(), `"SaveImage","widgets_values":["a"]`, `"SaveWEBM","widgets_values":["film"]`, 1)
 	}
 	s := shopWith(t, templates)
-	s.fails(t, "No GPU takes jobs", "rehearse")
+	s.fails(t, "rehearsal because no GPUs are accepting jobs", "rehearse")
 	for _, name := range []string{"verda-1", "verda-2"} {
 		if realComfyUI() == "" {
 			s.gpu(t, name, "--comfyui-url=sketch", "--gpu-price=900 EUR")
@@ -289,7 +289,7 @@ func TestPacksAreAskedForApprovedAndRolledBack(t *testing.T) {
 	}
 	ready := func(name, class string, rgb int) {
 		t.Helper()
-		if s.says(t, "ready; reload", "pack", "show", name); realComfyUI() == "" {
+		if s.says(t, "installed; reload", "pack", "show", name); realComfyUI() == "" {
 			return
 		}
 		e2e.Until(t, time.Minute, "a reload shows its node", func() bool { // a busy gateway rests between two readings
@@ -316,13 +316,13 @@ func TestPacksAreAskedForApprovedAndRolledBack(t *testing.T) {
 	others := meanwhile(t, bob)
 
 	next := release(t, repos+"/good", "v2", pack("Good", "", "5")) // after it was read
-	s.fails(t, "not the commit", "pack", "approve", "good", next)
-	s.says(t, "environment common", "pack", "approve", "good", commits["good"])
-	s.says(t, "environment old", "pack", "approve", "old", commits["old"])
+	s.fails(t, "commit doesn't match", "pack", "approve", "good", next)
+	s.says(t, "in the common environment", "pack", "approve", "good", commits["good"])
+	s.says(t, "in the old environment", "pack", "approve", "old", commits["old"])
 	ready("good", "Good", 0x111111)
 	ready("old", "Old", 0x121212)
-	s.says(t, "environment common", "pack", "approve", "crash", commits["crash"])
-	s.says(t, "taken out", "pack", "show", "crash")
+	s.says(t, "in the common environment", "pack", "approve", "crash", commits["crash"])
+	s.says(t, "disabled because", "pack", "show", "crash")
 	ready("good", "Good", 0x111111)
 
 	does(t, s.Agent, "pack", "add", "good")
