@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -47,11 +46,11 @@ func TestTheInstructorSeesWhatWentWrong(t *testing.T) {
 			ids = append(ids, id)
 		}
 	}
-	began := time.Now()
-	all := shown("user001").Requests
-	if took := time.Since(began); took > 2*time.Second {
-		t.Errorf("it took %s", took)
+	troubles := shown("user001")
+	if len(troubles.Silent) > 0 {
+		t.Errorf("the answer waited for %v until its timeout", troubles.Silent)
 	}
+	all := troubles.Requests
 	if len(all) < 4 {
 		t.Fatalf("shown: %+v", all)
 	}

@@ -177,7 +177,7 @@ func next(t *testing.T, in *bufio.Scanner) event {
 func TestFeedSendsSnapshotChangesAndBeats(t *testing.T) {
 	w := &workshop{view: sample()}
 	s := serve(t, w)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/deep/prefix/api/events", nil)
 	if err != nil {

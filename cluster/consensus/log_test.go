@@ -58,15 +58,15 @@ func start(t testing.TB, dir string) *node {
 // lead waits until the node leads.
 func (n *node) lead(t testing.TB) {
 	t.Helper()
-	deadline := time.After(10 * time.Second)
+	deadline := time.After(time.Minute)
 	for !n.log.Leads() {
 		select {
 		case <-n.log.Leading():
 		case <-deadline:
-			t.Fatal("nobody leads after 10 s")
+			t.Fatal("nobody leads after a minute")
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := n.log.Barrier(ctx); err != nil {
 		t.Fatal(err)

@@ -41,16 +41,19 @@ func (s sockets) Dial(ctx context.Context, addr string) (net.Conn, error) {
 func TestOnSockets(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	address := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{127, 77, 23, byte(i)}) }
-	if pc, err := sockets(address(1)).ListenPacket(0); err != nil {
+	free, err := sockets(address(1)).Listen(0)
+	if err != nil {
 		t.Skipf("this system has one loopback address only: %v", err)
-	} else if err := pc.Close(); err != nil {
+	}
+	port := netip.MustParseAddrPort(free.Addr().String()).Port()
+	if err := free.Close(); err != nil {
 		t.Fatal(err)
 	}
 	f := newFabric() // only for its names
 	var nodes []*node
 	for i := range 3 {
 		cfg := config(f, i+1)
-		cfg.Addr, cfg.Network, cfg.Port = address(i+1), sockets(address(i+1)), 27946
+		cfg.Addr, cfg.Network, cfg.Port = address(i+1), sockets(address(i+1)), port
 		cfg.Peers = func(context.Context) ([]netip.Addr, error) {
 			return []netip.Addr{address(1), address(2), address(3)}, nil
 		}
@@ -59,17 +62,17 @@ func TestOnSockets(t *testing.T) {
 		}
 		nodes = append(nodes, run(t, cfg))
 	}
-	t.Logf("converged in %v", until(t, "converge", 20*time.Second, func() bool { return together(nodes) }))
+	t.Logf("converged in %v", until(t, "converge", time.Minute, func() bool { return together(nodes) }))
 	nodes[0].Update(func(m *gossip.Meta) { m.Running = 3 })
-	until(t, "update", 10*time.Second, func() bool { m, _ := nodes[2].State("n1"); return m.Running == 3 })
+	until(t, "update", time.Minute, func() bool { m, _ := nodes[2].State("n1"); return m.Running == 3 })
 	begin := time.Now()
 	if err := nodes[0].Leave(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	nodes[0].stop()
-	until(t, "left", 10*time.Second, func() bool { return all(nodes, "n1", gossip.Left) })
+	until(t, "left", time.Minute, func() bool { return all(nodes, "n1", gossip.Left) })
 	t.Logf("a departure was known after %v", time.Since(begin))
 	nodes[1].stop()
 	nodes[2].stop()
-	until(t, "memberlist's own goroutines end", 20*time.Second, func() bool { return goleak.Find(before) == nil })
+	until(t, "memberlist's own goroutines end", time.Minute, func() bool { return goleak.Find(before) == nil })
 }

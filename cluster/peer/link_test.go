@@ -72,7 +72,7 @@ func FuzzLink(f *testing.F) {
 				}
 			}
 		}()
-		if err := here.SetWriteDeadline(time.Now().Add(10 * time.Second)); err != nil {
+		if err := here.SetWriteDeadline(time.Now().Add(time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 		_, err := here.Write(raw) // it may have ended the link by then

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -56,7 +57,7 @@ func hostname(host string) string {
 // joined joins within a time that a loaded machine keeps.
 func joined(t *testing.T, cfg tailnet.Config) tailnet.Network {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	n, err := tailnet.Tailnet(ctx, cfg)
 	if err != nil {
@@ -106,13 +107,31 @@ func TestAPersonLetsANodeIn(t *testing.T) {
 	}
 }
 
+// manualDeadline is a context whose deadline passes when the test closes expired.
+type manualDeadline struct {
+	context.Context
+	expired chan struct{}
+}
+
+func (c manualDeadline) Done() <-chan struct{} { return c.expired }
+
+func (c manualDeadline) Err() error {
+	select {
+	case <-c.expired:
+		return context.DeadlineExceeded
+	default:
+		return nil
+	}
+}
+
 func TestNobodyLetsANodeIn(t *testing.T) {
 	c := control(t, controltest.Config{})
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
+	ctx := manualDeadline{context.Background(), make(chan struct{})}
+	expire := sync.OnceFunc(func() { close(ctx.expired) })
+	defer time.AfterFunc(time.Minute, expire).Stop()
 	asked := make(chan string, 8)
-	_, err := tailnet.Tailnet(ctx, tailnet.Config{Dir: t.TempDir(), Hostname: "mello", ControlURL: c.URL(), Approve: func(url string) { asked <- url }})
-	if cluster.CodeOf(err) != cluster.Unavailable || !errors.Is(err, context.DeadlineExceeded) {
+	_, err := tailnet.Tailnet(ctx, tailnet.Config{Dir: t.TempDir(), Hostname: "mello", ControlURL: c.URL(), Approve: func(url string) { asked <- url; expire() }})
+	if len(asked) == 0 || cluster.CodeOf(err) != cluster.Unavailable || !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("Tailnet = %v", err)
 	}
 	if url := <-asked; !strings.Contains(err.Error(), url) {
@@ -144,7 +163,7 @@ func TestBadKeysAreNamed(t *testing.T) {
 		"has been used":  used,
 		"not one of":     c.NewKey(controltest.KeyOptions{Tags: []string{cluster.TagGPU}}),
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		_, err := tailnet.Tailnet(ctx, tailnet.Config{Dir: t.TempDir(), Hostname: "mello", Tags: []string{cluster.TagCore}, AuthKey: key, ControlURL: c.URL()})
 		cancel()
 		if cluster.CodeOf(err) != cluster.Unauthorized || !strings.Contains(err.Error(), why) {
@@ -158,7 +177,7 @@ func TestBadKeysAreNamed(t *testing.T) {
 
 func TestATagThatNobodyOwnsIsNamed(t *testing.T) {
 	c := control(t, controltest.Config{})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	_, err := tailnet.Tailnet(ctx, tailnet.Config{
 		Dir: t.TempDir(), Hostname: "mello", Tags: []string{"tag:other"}, ControlURL: c.URL(), AuthKey: c.NewKey(controltest.KeyOptions{}),
@@ -170,7 +189,7 @@ func TestATagThatNobodyOwnsIsNamed(t *testing.T) {
 
 func TestANodeWithoutItsTagIsNoMember(t *testing.T) {
 	c := control(t, controltest.Config{})
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	_, err := tailnet.Tailnet(ctx, tailnet.Config{
 		Dir: t.TempDir(), Hostname: "mello", Tags: []string{cluster.TagCore}, ControlURL: c.URL(),

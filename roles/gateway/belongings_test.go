@@ -157,7 +157,7 @@ func (l *line) once(a ask) (answer, error) {
 		}
 		l.conn, l.r = conn, bufio.NewReader(conn)
 	}
-	if err := l.conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := l.conn.SetDeadline(time.Now().Add(hangTimeout)); err != nil {
 		return answer{}, err
 	}
 	if _, err := io.WriteString(l.conn, a.wire(false)); err != nil {

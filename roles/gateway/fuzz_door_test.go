@@ -311,7 +311,7 @@ func FuzzSocket(f *testing.F) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		if err := conn.SetReadDeadline(time.Now().Add(10 * time.Second)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(hangTimeout)); err != nil {
 			t.Fatal(err)
 		}
 		kind := websocket.BinaryMessage
@@ -321,7 +321,7 @@ func FuzzSocket(f *testing.F) {
 		pong := false
 		conn.SetPongHandler(func(string) error { pong = true; return errors.New("enough") })
 		if conn.WriteMessage(kind, said) == nil {
-			_ = conn.WriteControl(websocket.PingMessage, nil, time.Now().Add(time.Second))
+			_ = conn.WriteControl(websocket.PingMessage, nil, time.Now().Add(hangTimeout))
 		}
 		for err == nil {
 			_, _, err = conn.ReadMessage()

@@ -116,7 +116,7 @@ func (w *world) feed(header ...string) (lines <-chan string, hangUp func()) {
 		w.t.Fatal(err)
 	}
 	w.t.Cleanup(func() { _ = conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(hangTimeout)); err != nil {
 		w.t.Fatal(err)
 	}
 	if len(header) == 0 {
@@ -146,8 +146,8 @@ func within[T any](t *testing.T, what string, c <-chan T) (v T) {
 	t.Helper()
 	select {
 	case v = <-c:
-	case <-time.After(10 * time.Second):
-		t.Fatal("waited 10 s in vain: " + what)
+	case <-time.After(hangTimeout):
+		t.Fatal("timed out: " + what)
 	}
 	return v
 }
@@ -165,7 +165,7 @@ func TestDashboardFeed(t *testing.T) {
 		}
 	}
 	hangUp()
-	deadline, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	deadline, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	for over := false; !over; { // it notices at a write, as a beat is
 		select {
@@ -207,13 +207,7 @@ func TestDashboardFeedAtTheEnd(t *testing.T) {
 	d := newDashboard()
 	w := open(t, options{admin: d})
 	w.feed()
-	begin := time.Now()
-	if err := w.stop(); err != nil {
-		t.Error(err)
-	}
-	if took := time.Since(begin); took > 3*time.Second {
-		t.Errorf("stopping took %v", took)
-	}
+	w.stopCleanly()
 	within(t, "the handler's end", d.left)
 	if _, err := w.tryAsk(ask{user: cluster.User(boss), target: "/admin/form"}); err == nil {
 		t.Error("the door still answers")

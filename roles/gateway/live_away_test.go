@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -127,7 +126,7 @@ func TestTwoSocketsOfOnePage(t *testing.T) {
 	w.until("the old socket is gone", func() bool { return w.gw.Sockets()[ann] == 2 })
 	s.done("x_00001_.png")
 	two.waitFor("executing p1 null")
-	third.waitFor("status 0")
+	third.waitUntilIdle()
 	if got := about(third.all(), "p1"); len(got) != 0 {
 		t.Errorf("another page of the same user hears %v", got)
 	}
@@ -313,13 +312,7 @@ func TestHopelessPage(t *testing.T) {
 func TestGoodbye(t *testing.T) {
 	w := open(t, options{visited: true})
 	p := w.page(ann, "tab1")
-	begin := time.Now()
-	if err := w.stop(); err != nil {
-		t.Error(err)
-	}
-	if took := time.Since(begin); took > 3*time.Second {
-		t.Errorf("stopping took %v", took)
-	}
+	w.stopCleanly()
 	if err := p.ended(); !websocket.IsCloseError(err, websocket.CloseGoingAway) {
 		t.Errorf("the page heard %v", err)
 	}

@@ -22,7 +22,7 @@ func TestFirstWordWithTheHandshake(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(10 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(hangTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	said := append([]byte{0x81, 0x80 | 126, 0, byte(len(stockFlags)), 0, 0, 0, 0}, stockFlags...) // masked with zeros

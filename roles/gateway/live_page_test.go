@@ -69,7 +69,7 @@ func (w *world) dial(u cluster.User, target string, header ...string) (*websocke
 		k, v, _ := strings.Cut(line, ": ")
 		h.Set(k, v)
 	}
-	d := websocket.Dialer{HandshakeTimeout: 10 * time.Second}
+	d := websocket.Dialer{HandshakeTimeout: hangTimeout}
 	return d.Dial("ws://"+w.addr+target, h)
 }
 
@@ -150,7 +150,7 @@ func (p *page) all() []heard {
 // wait returns all frames so far once ok likes them.
 func (p *page) wait(what string, ok func([]heard) bool) []heard {
 	p.t.Helper()
-	timeout := time.NewTimer(10 * time.Second)
+	timeout := time.NewTimer(hangTimeout)
 	defer timeout.Stop()
 	for {
 		if all := p.all(); ok(all) {
@@ -159,7 +159,7 @@ func (p *page) wait(what string, ok func([]heard) bool) []heard {
 		select {
 		case <-p.news:
 		case <-timeout.C:
-			p.t.Fatalf("waited 10 s in vain: %s; heard %v", what, p.all())
+			p.t.Fatalf("timed out: %s; heard %v", what, p.all())
 		}
 	}
 }
@@ -168,6 +168,22 @@ func (p *page) wait(what string, ok func([]heard) bool) []heard {
 func (p *page) waitFor(want string) []heard {
 	p.t.Helper()
 	return p.wait(want, func(all []heard) bool { return index(all, want) >= 0 })
+}
+
+// waitUntilIdle waits until the page has been told of a job and then of an empty queue. Waiting for
+// "status 0" alone would match the first frame of a page that connected before the job.
+func (p *page) waitUntilIdle() {
+	p.t.Helper()
+	p.wait("the queue to empty", func(all []heard) bool {
+		busy, last := false, ""
+		for _, h := range all {
+			if h.m.Type == events.TypeStatus {
+				last = h.String()
+				busy = busy || last != "status 0"
+			}
+		}
+		return busy && last == "status 0"
+	})
 }
 
 // index is where the first frame that reads like this is, -1 for nowhere.
@@ -185,7 +201,7 @@ func (p *page) ended() error {
 	p.t.Helper()
 	select {
 	case <-p.done:
-	case <-time.After(10 * time.Second):
+	case <-time.After(hangTimeout):
 		p.t.Fatal("the socket is still open")
 	}
 	p.mu.Lock()

@@ -87,7 +87,7 @@ func TestSecondDevice(t *testing.T) {
 		}
 	}
 	for _, p := range []*page{tab, program, late, second} {
-		p.waitFor("status 0")
+		p.waitUntilIdle()
 		for _, id := range []string{"p1", "p2", "p3"} {
 			if heard := about(p.all(), id); len(heard) > 0 && (p != second || id == "p3") {
 				t.Errorf("%s, which did not queue it, hears %v", p.sid, heard)
@@ -104,7 +104,7 @@ func TestProgramsAreNotFollowed(t *testing.T) {
 	s := w.assign(ann, "p1").begin()
 	p := w.stock(ann, "page")
 	s.done("x_00001_.png")
-	p.waitFor("status 0")
+	p.waitUntilIdle()
 	if got := about(p.all(), "p1"); len(got) > 0 {
 		t.Errorf("heard %v", got)
 	}

@@ -2,11 +2,11 @@ package gateway_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
@@ -46,7 +46,7 @@ func (p *page) heardClass() (c standing, n int) {
 
 const listens = `{"type":"workshop"}`
 
-// A sentence is at every page that listens, whatever gateway it is at, within a second; one
+// A sentence is at every page that listens, whatever gateway it is at, with no further change; one
 // to bob is at his only; pages that did not say that they understand it get nothing.
 func TestWhatIsSaidIsHeardAtEveryGateway(t *testing.T) {
 	var queue atomic.Pointer[seat.Queue]
@@ -60,16 +60,12 @@ func TestWhatIsSaidIsHeardAtEveryGateway(t *testing.T) {
 		w.until("the page hears how things stand", func() bool { _, n := p.heardClass(); return n == 1 })
 	}
 	w.do(&classroom.Say{Text: "For Bob", To: []cluster.User{bob}})
-	before := time.Now()
 	w.do(&classroom.Say{Text: "Lunch"})
 	w.until("both hear it", func() bool {
 		a, _ := anns.heardClass()
 		b, _ := bobs.heardClass()
 		return len(a.Said) == 1 && a.Said[0].Text == "Lunch" && len(b.Said) == 2 && b.Said[1].Text == "For Bob"
 	})
-	if took := time.Since(before); took > time.Second {
-		t.Errorf("it took %v", took)
-	}
 	queue.Store(&seat.Queue{Paused: &seat.Pause{Actor: "the instructor", Why: "lunch", At: 7}})
 	w.do(&state.SetPause{Scope: state.PauseAll, Why: "lunch"})
 	w.until("who paused, and why", func() bool { c, _ := bobs.heardClass(); return c.Paused != nil && c.Paused.Why == "lunch" })
@@ -156,5 +152,17 @@ func TestClassScript(t *testing.T) {
 	p.waitFor("executing p1 null")
 	if c, _ := p.heardClass(); len(c.Said) > 0 {
 		t.Errorf("a machine says %+v", c.Said)
+	}
+}
+
+// BenchmarkAnnouncement measures the time from committing an announcement to its arrival at a page.
+func BenchmarkAnnouncement(b *testing.B) {
+	w := open(b, options{visited: true})
+	p := w.page(ann, "a")
+	p.say(listens)
+	frames := len(p.wait("the class's state", func(all []heard) bool { return len(all) == 2 }))
+	for b.Loop() {
+		w.do(&classroom.Say{Text: fmt.Sprint("Announcement ", frames)})
+		frames = len(p.wait("the announcement", func(all []heard) bool { return len(all) > frames }))
 	}
 }

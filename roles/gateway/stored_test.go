@@ -23,7 +23,7 @@ func (w *world) pour(user cluster.User, target, kind string, pieces ...string) a
 		w.t.Fatal(err)
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(20 * time.Second)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(hangTimeout)); err != nil {
 		w.t.Fatal(err)
 	}
 	fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: workshop.test\r\n%s\r\nTransfer-Encoding: chunked\r\nContent-Type: %s\r\n\r\n", target, authorization(user, "")[0], kind)

@@ -3,9 +3,9 @@ package gateway_test
 import (
 	"encoding/binary"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -178,8 +178,9 @@ func TestPictureSaysWhatMadeIt(t *testing.T) {
 	}
 }
 
-// TestManyTakes: the page has all of 2,000 in well under a second.
-func TestManyTakes(t *testing.T) {
+// withManyTakes opens a gateway where ann has 2,000 takes and 50 large workflows.
+func withManyTakes(t testing.TB) *world {
+	t.Helper()
 	w := open(t, options{visited: true})
 	w.do(&state.SetLevel{Level: state.Level})
 	ref := w.put([]byte("x"))
@@ -197,14 +198,30 @@ func TestManyTakes(t *testing.T) {
 	for i := range 50 {
 		w.post(ann, fmt.Sprintf("/userdata/workflows%%2F%d.json", i), fmt.Sprintf(`{"id":"flow-%d","nodes":[%q]}`, i, strings.Repeat("x", 50_000))).want(t, 200)
 	}
-	began := time.Now()
-	first := len(w.takes(ann))
-	took := time.Since(began)
-	began = time.Now()
-	n := len(w.takes(ann))
-	again := time.Since(began)
-	fmt.Printf("takes=%d first_ms=%d again_ms=%d\n", n, took.Milliseconds(), again.Milliseconds())
-	if n != 2000 || first != n || took > 3*time.Second { // on a machine that does much else, too
-		t.Errorf("%d takes after %v", n, took)
+	return w
+}
+
+// TestManyTakes bounds the work of listing 2,000 takes by the memory allocated, which does not
+// depend on the machine's load. BenchmarkManyTakes measures the time.
+func TestManyTakes(t *testing.T) {
+	const limit = 100 << 20
+	w := withManyTakes(t)
+	for _, request := range []string{"first", "second"} {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		n := len(w.takes(ann))
+		runtime.ReadMemStats(&after)
+		allocated := after.TotalAlloc - before.TotalAlloc
+		t.Logf("the %s request allocated %d MB", request, allocated>>20)
+		if n != 2000 || allocated > limit {
+			t.Errorf("the %s request listed %d takes and allocated %d MB, want 2000 and at most %d MB", request, n, allocated>>20, limit>>20)
+		}
+	}
+}
+
+func BenchmarkManyTakes(b *testing.B) {
+	w := withManyTakes(b)
+	for b.Loop() {
+		w.takes(ann)
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -194,19 +193,16 @@ func TestOwnWorkflows(t *testing.T) {
 }
 
 // A page that is open has a template in its lists as soon as it is in the folder.
+// The limit of two seconds is checked in virtual time, in templates/live_test.go.
 func TestNewTemplateIsInOpenLists(t *testing.T) {
 	dir := folder(t, map[string]string{"broken.json": `{`, "fine.json": first()["fine.json"]}) // which keeps nobody out
 	w := open(t, options{visited: true, templates: dir})
 	if err := os.WriteFile(filepath.Join(dir, "new shot.json"), []byte(first()["lacks.json"]), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	begin := time.Now()
 	w.until("the new one is listed", func() bool {
 		return strings.Contains(w.get(bob, "/api/userdata?dir=workflows").body, "new shot.json") && strings.Contains(w.get(ann, "/api/workflow_templates").body, "new shot")
 	})
-	if took := time.Since(begin); took > 2*time.Second {
-		t.Errorf("it took %s", took)
-	}
 	w.until("it is compared with what GPUs have", func() bool {
 		all, _ := w.gw.LackingAt()
 		return slices.ContainsFunc(all, func(l templates.WorkerLacks) bool { return l.Template == "new shot" })

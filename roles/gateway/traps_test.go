@@ -24,7 +24,7 @@ func TestCountIsTheUsersOwnAndNeverTooLow(t *testing.T) {
 	mine.waitFor("executing p1 null")
 	w.assign(ann, "p2").begin().done("a_00002_.png")
 	mine.waitFor("executing p2 null")
-	other.waitFor("status 0")
+	other.waitUntilIdle()
 	taken := false
 	for _, h := range mine.all() {
 		taken = taken || h.String() == "status 1"

@@ -16,6 +16,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -325,15 +326,29 @@ func (w *world) put(raw []byte) blob.Ref {
 	return ref
 }
 
+// hangTimeout only guards against a hang. It is long so that a busy machine cannot reach it.
+const hangTimeout = time.Minute
+
+// stopCleanly stops the gateway and checks that no open connection made it wait for its timeout.
+func (w *world) stopCleanly() {
+	w.t.Helper()
+	if err := w.stop(); err != nil {
+		w.t.Error(err)
+	}
+	if strings.Contains(w.logged.String(), "shutdown timed out") {
+		w.t.Error("an open connection delayed the shutdown until its timeout")
+	}
+}
+
 // until waits for a condition; it is the only waiting there is.
 func (w *world) until(what string, ok func() bool) {
 	w.t.Helper()
-	end := time.Now().Add(10 * time.Second)
+	end := time.Now().Add(hangTimeout)
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for !ok() {
 		if time.Now().After(end) {
-			w.t.Fatalf("waited 10 s in vain: %s", what)
+			w.t.Fatalf("timed out: %s", what)
 		}
 		<-tick.C
 	}

@@ -95,12 +95,18 @@ func TestOOMCrashStopsTheClass(t *testing.T) { // predecessor 15
 	}
 }
 
+// withoutTimeouts sets the worker's timeouts far beyond the test's own. What happens nevertheless
+// was a reaction to an event, and did not wait for one of them.
+func withoutTimeouts(c *gpu.Config) {
+	p := &c.Patience
+	p.Lost, p.Start, p.Stop, p.Stuck, p.Silence = time.Hour, time.Hour, time.Hour, time.Hour, time.Hour
+}
+
 func TestBrokenWorkflowHoldsTheGPU30Minutes(t *testing.T) { // predecessor 4
-	b := newBench(t, startSketch(t).url, nil)
-	began := time.Now()
+	b := newBench(t, startSketch(t).url, withoutTimeouts)
 	row := b.ends(b.submit("p-1", failing("raise"), nil))
-	if row.State != jobs.Failed || row.Failure.NodeID != "2" || time.Since(began) > 2*time.Second {
-		t.Errorf("%s %+v after %s", row.State, row.Failure, time.Since(began))
+	if row.State != jobs.Failed || row.Failure.NodeID != "2" {
+		t.Errorf("%s %+v", row.State, row.Failure)
 	}
 	if row := b.ends(b.submit("p-2", redPicture, nil)); row.State != jobs.Done {
 		t.Errorf("the next job is %s", row.State)
@@ -167,15 +173,14 @@ func TestFiveMinuteTimeoutKillsLongVideos(t *testing.T) { // predecessor 8
 }
 
 func TestSpotInstanceIsReclaimed(t *testing.T) { // predecessor 66
-	b := newBench(t, startSketch(t).url, nil)
-	id := b.submit("p-1", slow("60"), nil)
+	b := newBench(t, startSketch(t).url, withoutTimeouts)
+	id := b.submit("p-1", slow("300"), nil) // longer than the test waits
 	b.running(id, "2")
-	began := time.Now()
 	b.worker.Cordon(gpu.Leaving, "This machine is about to be taken away.")
 	b.worker.HandBack("GPU was reclaimed, restarted")
 	row := b.row(id, "the job to be back", func(j jobs.Job) bool { return j.State == jobs.Pending })
-	if took := time.Since(began); took > 5*time.Second || row.Strikes != 0 || row.Reason.Say() != "GPU was reclaimed, restarted" {
-		t.Errorf("after %s with %d strikes: %q", took, row.Strikes, row.Reason)
+	if row.Strikes != 0 || row.Reason.Say() != "GPU was reclaimed, restarted" {
+		t.Errorf("%d strikes: %q", row.Strikes, row.Reason)
 	}
 	waitFor(t, "the worker to stand aside", func() bool { return b.worker.Status().Phase == gpu.Cordoned })
 	b.worker.Uncordon(gpu.Leaving) // undone: it takes the job again
@@ -198,16 +203,15 @@ func TestWorkerOfAnotherVersionThanTheTemplates(t *testing.T) { // predecessor 3
 func TestDeadComfyUIIsNotWaitedFor(t *testing.T) {
 	s := startSketch(t)
 	n := newNurse(s)
-	b := newBench(t, s.url, func(c *gpu.Config) { c.Process = n })
-	id := b.submit("p-1", slow("60"), nil)
+	b := newBench(t, s.url, func(c *gpu.Config) { withoutTimeouts(c); c.Process = n })
+	id := b.submit("p-1", slow("300"), nil) // longer than the test waits
 	b.running(id, "2")
-	began := time.Now()
 	n.mu.Lock()
 	n.run = 0
 	n.mu.Unlock()
 	s.stop()
 	row := b.row(id, "the job to be put back", func(j jobs.Job) bool { return j.State == jobs.Pending && j.Epoch == 1 })
-	if took := time.Since(began); took > 2*time.Second || row.Strikes != 1 {
-		t.Errorf("after %s with %d strikes", took, row.Strikes)
+	if row.Strikes != 1 {
+		t.Errorf("%d strikes", row.Strikes)
 	}
 }

@@ -221,17 +221,16 @@ func TestCancelOfAPromptThatWaitsAtComfyUI(t *testing.T) {
 		s.mu.Unlock()
 		s.accept(w, id)
 	}
-	b := newBench(t, s.url, nil)
+	b := newBench(t, s.url, withoutTimeouts)
 	id := b.submit("p-1", thing, nil)
 	b.row(id, "the job to be assigned", func(j jobs.Job) bool { return j.State == jobs.Assigned })
 	waitFor(t, "the prompt", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return strings.Contains(s.queue, "[[0") })
 	if _, err := b.queue.apply(&jobs.Cancel{IDs: []jobs.ID{id}}); err != nil {
 		t.Fatal(err)
 	}
-	began := time.Now()
 	row := b.ends(id)
-	if h := b.history(row); row.State != jobs.Cancelled || !h.Status.Interrupted() || time.Since(began) > 5*time.Second {
-		t.Errorf("row %s after %v, history %s", row.State, time.Since(began), h.Encode())
+	if h := b.history(row); row.State != jobs.Cancelled || !h.Status.Interrupted() {
+		t.Errorf("row %s, history %s", row.State, h.Encode())
 	}
 }
 

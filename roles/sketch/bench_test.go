@@ -49,7 +49,7 @@ func start(t *testing.T, cfg sketch.Config) *bench {
 			if err != nil && !errors.Is(err, sketch.ErrExited) {
 				t.Errorf("Run returned %v", err)
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Error("the server does not end")
 		}
 	})
@@ -61,7 +61,7 @@ func start(t *testing.T, cfg sketch.Config) *bench {
 
 // ctx bounds what a test may wait for.
 func (b *bench) ctx() context.Context {
-	ctx, cancel := context.WithTimeout(b.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(b.t.Context(), time.Minute)
 	b.t.Cleanup(cancel)
 	return ctx
 }

@@ -83,7 +83,7 @@ func connected(t *testing.T, w *workshop) string {
 			t.Errorf("it ended with %v", err)
 		}
 	})
-	for limit := time.Now().Add(10 * time.Second); time.Now().Before(limit); time.Sleep(time.Millisecond) {
+	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); time.Sleep(time.Millisecond) {
 		if _, rest, ok := strings.Cut(said.String(), "is at http://"); ok {
 			addr, _, _ := strings.Cut(rest, " ")
 			return addr
@@ -177,7 +177,7 @@ func TestSocketOutlivesTheWorkshops(t *testing.T) {
 	}
 	hears := func(want string) {
 		t.Helper()
-		_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+		_ = conn.SetReadDeadline(time.Now().Add(time.Minute))
 		if _, got, err := conn.ReadMessage(); err != nil || string(got) != want {
 			t.Fatalf("heard %q, %v; want %q", got, err, want)
 		}

@@ -24,8 +24,9 @@ func TestAutoscalerKillsARender(t *testing.T) { // predecessor, section 3: serve
 		t.Fatal(err)
 	}
 	var working atomic.Bool
+	var polls atomic.Int64
 	working.Store(true)
-	r := &replica{ln: listener.New(ln, listener.Config{}), joins: time.Second, rests: 300 * time.Millisecond, working: working.Load}
+	r := &replica{ln: listener.New(ln, listener.Config{}), joins: time.Second, rests: 300 * time.Millisecond, working: func() bool { polls.Add(1); return working.Load() }}
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- r.run(ctx) }()
@@ -54,18 +55,20 @@ func TestAutoscalerKillsARender(t *testing.T) { // predecessor, section 3: serve
 	defer func() { stop(); <-done }()
 	until := func(what string, ok func() bool) {
 		t.Helper()
-		for end := time.Now().Add(20 * time.Second); !ok(); time.Sleep(10 * time.Millisecond) {
+		for end := time.Now().Add(time.Minute); !ok(); time.Sleep(10 * time.Millisecond) {
 			if time.Now().After(end) {
-				t.Fatalf("%s: not within 20 s; %d open", what, open())
+				t.Fatalf("%s: not within a minute; %d open", what, open())
 			}
 		}
 	}
 	until("two requests for three jobs, as two replicas are the most", func() bool { return open() == 2 })
-	for began := time.Now(); time.Since(began) < 2*time.Second; time.Sleep(50 * time.Millisecond) {
+	enough := polls.Load() + 2*int64(2*r.joins/replicaLook)
+	until("both requests outlive twice the time to join", func() bool {
 		if open() != 2 {
 			t.Fatal("a request ended while its replica worked")
 		}
-	}
+		return polls.Load() >= enough
+	})
 	wanted.Store(0)
 	working.Store(false)
 	until("no request without work", func() bool { return open() == 0 })
@@ -88,11 +91,13 @@ func TestWakeCommandIsToldHowMany(t *testing.T) {
 func TestWakeCommandThatFailedIsRunAgain(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "out")
 	w := &waker{target: "echo $COMFYUME_REPLICAS >> " + out + "; exit 1", most: 4, wanted: func() int { return 1 }, log: slog.New(slog.NewTextHandler(io.Discard, nil))}
+	before := time.Now()
 	w.look(t.Context(), nil)
-	w.look(t.Context(), nil) // too soon
-	if left := time.Until(w.again); left <= 0 || left > wakeAfterFail {
-		t.Errorf("told again in %s", left)
+	if failed := w.again.Add(-wakeAfterFail); failed.Before(before) || failed.After(time.Now()) {
+		t.Errorf("the retry is due %s after the first attempt began, want %s after it failed", w.again.Sub(before), wakeAfterFail)
 	}
+	w.again = time.Now().Add(time.Hour)
+	w.look(t.Context(), nil) // too soon
 	w.again = time.Now()
 	w.look(t.Context(), nil)
 	raw, err := os.ReadFile(out)

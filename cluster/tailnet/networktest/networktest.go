@@ -34,7 +34,7 @@ type Check struct {
 }
 
 // Patience is how long a network may take to do what it promises.
-const Patience = 10 * time.Second
+const Patience = 30 * time.Second
 
 // Checks lists all promises.
 func Checks() []Check {

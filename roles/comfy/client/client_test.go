@@ -104,7 +104,7 @@ func TestClientTellsErrorsApart(t *testing.T) {
 func TestUploadEndsWhenTheServerDoesNotRead(t *testing.T) {
 	c := newClient(t, answer(400, ""))
 	endless := io.MultiReader(strings.NewReader("x"), neverEnding{})
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if _, err := c.Upload(ctx, comfy.Upload{Name: "x.png"}, endless); err == nil {
 		t.Error("the upload was taken for done")

@@ -51,7 +51,7 @@ func TestNeighboursWorkflowTakesThePort(t *testing.T) {
 	other := start(t, thief+port, as("1"))
 	until(t, other, "ready", ready)
 	mine.Stop("for lunch")
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		if resp, err := http.Get(mine.URL()); err == nil {
 			body, _ := io.ReadAll(resp.Body)
 			resp.Body.Close()

@@ -93,7 +93,10 @@ func act(how string, args []string) int {
 		}
 	case "slow":
 		fmt.Println("Device: cpu")
-		time.Sleep(700 * time.Millisecond)
+		time.Sleep(700 * time.Millisecond) // many probes go unanswered
+		for _, err := os.Stat(os.Getenv(proceedKey)); err != nil; _, err = os.Stat(os.Getenv(proceedKey)) {
+			time.Sleep(5 * time.Millisecond)
+		}
 	}
 	fmt.Println("\x1b[32mSet vram state to: NORMAL_VRAM\x1b[0m")
 	fmt.Println("   0.0 seconds (IMPORT FAILED): /x/custom_nodes/bad-pack")
@@ -174,20 +177,21 @@ func start(t *testing.T, acts string, change func(*comfyui.Config)) *comfyui.Pro
 // until waits for a state and returns it.
 func until(t *testing.T, p *comfyui.Process, what string, ok func(comfyui.State) bool) comfyui.State {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); time.Now().Before(end); {
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); {
 		if s := p.State(); ok(s) {
 			return s
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	t.Fatalf("%s: not within 20 s; it is %+v, and printed %v", what, p.State(), p.Tail(20))
+	t.Fatalf("%s: not within a minute; it is %+v, and printed %v", what, p.State(), p.Tail(20))
 	return comfyui.State{}
 }
 
 func ready(s comfyui.State) bool { return s.Phase == comfyui.Ready }
 
 func TestKilledComfyUIComesBackByItself(t *testing.T) {
-	p := start(t, "well", nil)
+	// With these timeouts, only noticing the process's exit can cause the restart.
+	p := start(t, "well", func(c *comfyui.Config) { c.Pace.Deaf, c.Pace.Patience, c.Pace.Polite = time.Hour, time.Hour, time.Hour })
 	first := until(t, p, "ready", ready)
 	if len(first.Lacks) != 1 || first.Lacks[0] != "bad-pack" {
 		t.Errorf("nodes that could not be imported: %q", first.Lacks)
@@ -197,13 +201,12 @@ func TestKilledComfyUIComesBackByItself(t *testing.T) {
 			t.Errorf("the log has control signs: %q", l.Text)
 		}
 	}
-	killed := time.Now()
 	if err := syscall.Kill(first.PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
 	again := until(t, p, "ready again", func(s comfyui.State) bool { return ready(s) && s.PID != first.PID })
-	if again.Starts != 2 || time.Since(killed) > 5*time.Second {
-		t.Errorf("started %d times, back after %s", again.Starts, time.Since(killed))
+	if again.Starts != 2 {
+		t.Errorf("started %d times", again.Starts)
 	}
 }
 
@@ -282,9 +285,16 @@ func TestTakenPortIsNamed(t *testing.T) {
 	}
 }
 
+// proceedKey names the file that a "slow" process waits for before it listens.
+const proceedKey = "COMFYUI_TEST_PROCEED"
+
 func TestWorkerRestartLoopEvery30Seconds(t *testing.T) { // predecessor 9: a slow start is no failure
-	p := start(t, "slow", nil)
+	proceed := filepath.Join(t.TempDir(), "proceed")
+	p := start(t, "slow", func(c *comfyui.Config) { c.Env = append(c.Env, proceedKey+"="+proceed) })
 	until(t, p, "importing", func(s comfyui.State) bool { return s.Phase == comfyui.Importing })
+	if err := os.WriteFile(proceed, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	if s := until(t, p, "ready", ready); s.Starts != 1 {
 		t.Errorf("started %d times", s.Starts)
 	}

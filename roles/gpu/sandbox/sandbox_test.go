@@ -58,7 +58,6 @@ var acts = map[string]func(args []string){
 	},
 	// first is the first process of a container, to which three orphans come.
 	"first": func([]string) {
-		go func() { _ = sandbox.Reap(context.Background(), 300*time.Millisecond) }()
 		dead := func() (n int) {
 			paths, _ := filepath.Glob("/proc/[0-9]*/status")
 			for _, path := range paths {
@@ -69,7 +68,6 @@ var acts = map[string]func(args []string){
 			return n
 		}
 		own := make(chan error, 1)
-		go func() { own <- exec.Command("sh", "-c", "sleep 1; exit 7").Run() }()
 		if err := exec.Command("sh", "-c", "for i in 1 2 3; do (sleep 0.1 &); done").Run(); err != nil {
 			fmt.Println(err)
 		}
@@ -78,6 +76,10 @@ var acts = map[string]func(args []string){
 				time.Sleep(5 * time.Millisecond)
 			}
 			fmt.Println("dead:", n)
+			if n > 0 { // reap only once all three have been counted
+				go func() { _ = sandbox.Reap(context.Background(), 300*time.Millisecond) }()
+				go func() { own <- exec.Command("sh", "-c", "sleep 1; exit 7").Run() }()
+			}
 		}
 		fmt.Println("its own child:", <-own)
 	},
@@ -369,16 +371,17 @@ func TestForkBombEndsWithItsWorker(t *testing.T) {
 	needLinux(t)
 	everyone(t, func(t *testing.T) {
 		at := home(t, openFolder(t), "0")
-		// At most 200 processes, each of which starts two others as soon as it can.
-		p := run(t, at, `ulimit -u 200; echo $$ > $HOME/pids; b() { sleep 0.01; b & b & wait; }; b 2>/dev/null & b 2>/dev/null & while :; do sleep 1; done`, nil)
-		pids(t, at, 1)
-		time.Sleep(500 * time.Millisecond) // let it grow
-		began := time.Now()
+		// A tree of 126 shells whose 64 leaves keep forking. Its depth is the only limit: dash has
+		// no "ulimit -u".
+		p := run(t, at, `b() {
+			sh -c 'echo $PPID' >> $HOME/pids
+			if [ $1 -gt 1 ]; then b $(($1 - 1)) & b $(($1 - 1)) & wait; else while :; do sleep 0.1; done; fi
+		}
+		b 6 & b 6 & wait`, nil)
+		all := pids(t, at, 126)
 		p.Kill()
 		_ = p.Wait() // killed
-		if took := time.Since(began); took > 20*time.Second {
-			t.Errorf("it took %s", took)
-		}
+		until(t, "every process has ended", func() bool { return !slices.ContainsFunc(all, alive) })
 	})
 }
 

@@ -65,7 +65,7 @@ func tool(t *testing.T, script string) sensors.Reader {
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+script), 0o700); err != nil { //nolint:gosec // a program
 		t.Fatal(err)
 	}
-	return sensors.Reader{Within: 500 * time.Millisecond, Path: func(name string) (string, error) {
+	return sensors.Reader{Within: time.Minute, Path: func(name string) (string, error) {
 		if name == string(sensors.NVIDIA) {
 			return path, nil
 		}
@@ -74,10 +74,11 @@ func tool(t *testing.T, script string) sensors.Reader {
 }
 
 func TestDriverThatHangsIsNotWaitedFor(t *testing.T) {
-	began := time.Now()
-	_, _, err := tool(t, "exec sleep 60").Read(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "does not answer") || time.Since(began) > 5*time.Second {
-		t.Errorf("%v after %s", err, time.Since(began))
+	hung := tool(t, "exec sleep 86400") // waiting for it would time the test out
+	hung.Within = 100 * time.Millisecond
+	_, _, err := hung.Read(t.Context())
+	if err == nil || !strings.Contains(err.Error(), "does not answer") {
+		t.Errorf("the error is %v", err)
 	}
 }
 
