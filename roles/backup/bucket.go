@@ -219,7 +219,7 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 // stillFor is how long a transfer with a bucket may stand still.
 const stillFor = 30 * time.Second
 
-var errStill = cluster.Errorf(cluster.Unavailable, "the transfer stalled because the backup target stopped responding; it will be retried with the next backup")
+var errStill = cluster.Errorf(cluster.Unavailable, "the transfer stalled because the backup target is not responding; it will be retried with the next backup")
 
 // watch ends a transfer that stands still.
 type watch struct {

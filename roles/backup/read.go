@@ -201,7 +201,7 @@ func (v *Vault) OpenSecrets(ctx context.Context, m *Manifest, k Key) (map[string
 	if m.Secrets == nil {
 		return nil, cluster.Errorf(cluster.NotFound, "backup %s does not include the server's own files", m.Name)
 	}
-	raw, err := v.open(ctx, "the server file archive in backup "+m.Name+" has of its machine", m.Secrets, k)
+	raw, err := v.open(ctx, "the server file archive in backup "+m.Name, m.Secrets, k)
 	if err != nil {
 		return nil, err
 	}

@@ -129,7 +129,7 @@ func TestLargeUploadGoesOnWhereItBroke(t *testing.T) {
 		if err == nil {
 			break
 		}
-		code(t, err, cluster.Unavailable, "stopped responding")
+		code(t, err, cluster.Unavailable, "is not responding")
 		fmt.Printf("upload seed=%d broken_after=%d\n", seed[0], offset)
 		if _, err := os.Stat(name); !os.IsNotExist(err) {
 			t.Fatalf("half a file has its name: %v", err)

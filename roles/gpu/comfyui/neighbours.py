@@ -37,7 +37,7 @@ def user_of(transport):
 async def welcome(request, handler):
     if user_of(request.transport) in WELCOME:
         return await handler(request)
-    return web.Response(status=403, text="This ComfyUI answers the agent that started it, and root.")
+    return web.Response(status=403, text="This ComfyUI only accepts requests from the agent that started it and from root.")
 
 
 PromptServer.instance.app.middlewares.insert(0, welcome)
