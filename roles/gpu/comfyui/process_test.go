@@ -255,7 +255,7 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 	for _, c := range []struct{ name, acts, python, want string }{
 		{"package", "no package", "", "Python package requests is missing"},
 		{"library", "no library", "", "libgomp.so.1 is missing"},
-		{"python", "well", "/nowhere/python", "no Python at /nowhere/python"},
+		{"python", "well", "/nowhere/python", "Python was not found at /nowhere/python"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := start(t, c.acts, func(cfg *comfyui.Config) {
@@ -280,7 +280,7 @@ func TestTakenPortIsNamed(t *testing.T) {
 	port := ln.Addr().(*net.TCPAddr).Port
 	p := start(t, "well", func(c *comfyui.Config) { c.Port = port })
 	s := until(t, p, "a problem", func(s comfyui.State) bool { return s.Problem != "" })
-	if !strings.Contains(s.Problem, fmt.Sprintf("port %d is taken", port)) {
+	if !strings.Contains(s.Problem, fmt.Sprintf("port %d is in use", port)) {
 		t.Errorf("it says %q", s.Problem)
 	}
 }

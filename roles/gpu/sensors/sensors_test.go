@@ -77,7 +77,7 @@ func TestDriverThatHangsIsNotWaitedFor(t *testing.T) {
 	hung := tool(t, "exec sleep 86400") // waiting for it would time the test out
 	hung.Within = 100 * time.Millisecond
 	_, _, err := hung.Read(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "does not answer") {
+	if err == nil || !strings.Contains(err.Error(), "is not responding") {
 		t.Errorf("the error is %v", err)
 	}
 }
