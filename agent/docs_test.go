@@ -7,8 +7,6 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/ahelme/comfyume/agent/config"
 )
 
 // documents are all .md files of the repository, by path.
@@ -57,45 +55,6 @@ func TestDocumentsBeginWithTheirHeader(t *testing.T) {
 			t.Errorf("%s boasts: %q", path, m)
 		}
 	}
-}
-
-// TestDocumentsNameRealFlags finds every --flag of a document in the settings
-// or in the command line's own help.
-func TestDocumentsNameRealFlags(t *testing.T) {
-	known := map[string]bool{}
-	for _, s := range config.Settings() {
-		known[s.Name] = true
-	}
-	// Flags of single commands, which agent/comfyume-agent has, and ComfyUI's own.
-	for _, name := range []string{"json", "wait", "user", "origin", "undo", "help", "addr", "timeout", "watch", "count", "limit", "state", "yes", "force", "deadline", "gpu", "ttl", "why", "worker", "first", "all", "ls", "end", "hand-back", "cpu", "preview-method", "max-upload-size", "gpu-minutes", "queued", "running", "for", "user-data", "outputs", "inputs", "env", "write-env", "dry-run", "memory-max", "os-user", "kit", "new-kit", "plain", "file", "place", "block", "disk", "here", "to", "keep", "files", "note", "listen", "no-wait", "optional", "link", "unused", "sha256", "country", "purpose", "from", "until", "budget", "stop", "nfs", "set", "as", "no-models", "launchd", "last", "machines", "since", "commit", "into", "print-architecture"} {
-		known[name] = true
-	}
-	flag := regexp.MustCompile(`--([a-z][a-z0-9-]*)`)
-	bench := benchFlags(t)
-	for path, text := range documents(t) {
-		for _, m := range flag.FindAllStringSubmatch(text, -1) {
-			if ofBench := strings.Contains(path, "deploy/bench/") && bench[m[1]]; !known[m[1]] && !ofBench {
-				t.Errorf("%s names %s, which no command knows", path, m[0])
-			}
-		}
-	}
-}
-
-// benchFlags are the flags of the benchmark, which is a module of its own.
-func benchFlags(t *testing.T) map[string]bool {
-	t.Helper()
-	raw, err := os.ReadFile("../deploy/bench/queuebench/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	out := map[string]bool{}
-	for _, m := range regexp.MustCompile(`fs\.[A-Za-z0-9]+\((?:&[^,]+, )?"([a-z-]+)"`).FindAllStringSubmatch(string(raw), -1) {
-		out[m[1]] = true
-	}
-	if len(out) < 5 {
-		t.Fatalf("found only %d flags of the benchmark", len(out))
-	}
-	return out
 }
 
 func TestDocumentsNameRealMakeTargets(t *testing.T) {

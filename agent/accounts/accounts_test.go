@@ -237,7 +237,7 @@ func TestAccountsThatCannotBe(t *testing.T) {
 	}{
 		{"plain password", "user001:topsecret\n", "line 1"},
 		{"path", "\n../x:$2y$10$topsecret\n", "line 2"},
-		{"instructor", "admin:" + hash + "\n", "instructor's name"},
+		{"instructor", "admin:" + hash + "\n", "instructor's username"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := newOneNode()

@@ -101,29 +101,29 @@ func situations() []situation {
 	const idle = `until comfyume-agent worker free verda-1/0; do sleep 0.2; done` // it answers
 	const undrain = "comfyume-agent node drain --undo verda-1"
 	return []situation{
-		{line: `raft transfer$`, says: "the only node that votes", reason: "two machines have one vote"},
+		{line: `raft transfer$`, says: "the only voting server", reason: "two machines have one vote"},
 		{line: `raft (promote|recover)`, says: "no recovery is needed", reason: "nobody is lost here; tests of the swarm lose them"},
 		{line: `raft salvage .`, says: "there is no earlier history", reason: "likewise"},
 		{line: `backup init --kit=kit.env`, says: "file exists", reason: "this test began with it"},
-		{line: `class lower`, says: "is not up", reason: "nobody here raises one; the browser tests do"},
+		{line: `class lower`, says: "has not raised their hand", reason: "nobody here raises one; the browser tests do"},
 		{line: `class handout `, first: `echo '{"nodes":[{"id":1,"type":"EmptyImage"}],"links":[],"version":0.4}' >shot.json`},
 		{line: `class recall`, says: "There is no handout 3", reason: "an invented number"},
-		{line: `class unsay`, first: "comfyume-agent class say Hello"},
+		{line: `class (unsay|retract)`, first: "comfyume-agent class say Hello"},
 		{line: `errors 1a2b3c4d`, says: "no recent request or job", reason: "an invented id"},
 		{line: `backup restore --env-file=kit.env$`, first: "rm kit.env && comfyume-agent backup init --new-kit --kit=kit.env && comfyume-agent backup run", says: "must be restored on the leader", reason: "the other one leads here"},
 		{line: `model prefetch \w`, says: "No template named", reason: "those of the small ComfyUI load none; TestModelsTravel has one"},
 		{line: `model share`, says: "There is no model", reason: "nobody here brings one; TestModelsTravel does"},
-		{line: `model (show tint|fetch tint$|accept tint)`, first: undrain + " && comfyume-agent model fetch loras/tint.safetensors --link $LINK"},
-		{line: `model fetch`, first: undrain},
+		{line: `model (show tint|(fetch|download) tint$|accept tint)`, first: undrain + " && comfyume-agent model fetch loras/tint.safetensors --link $LINK"},
+		{line: `model (fetch|download)`, first: undrain},
 		{line: `pack (show|approve|rm) `, first: "comfyume-agent pack add file://$HOME/grain"},
 		{line: `doctor$`, says: "(?s)OK +disk.*(Ready|Not ready) for class", reason: "its exit code tells of what it finds: here ComfyUI has no user of its own"},
 		{line: `rehearse( first_picture)?$`, first: undrain + " && comfyume-agent queue resume && comfyume-agent queue class free && " + idle, says: "first_picture +verda-1/0 +passed", reason: "the doctor has the last word, also on this machine's disk"},
-		{line: `rehearse --last`, says: "(?s)TEMPLATE +WORKER.*(Ready|Not ready) for class", reason: "it exits with 1 unless the last rehearsal passed and the doctor finds no fault"},
+		{line: `rehearse --last`, says: "(?s)TEMPLATE +GPU.*(Ready|Not ready) for class", reason: "it exits with 1 unless the last rehearsal passed and the doctor finds no fault"},
 		{line: `comfyui (update|rollback)`, says: "no machine with an agent-installed ComfyUI is online|nothing to roll back", reason: "TestComfyUIIsInstalledUpdatedAndRolledBack has such a machine"},
 		{line: `unit --launchd`, first: "touch mac.env"},
 		{line: `pack allow`, says: "no machine has a pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "must be restored on the leader", reason: "the other one leads here, and the guide says where it is done"},
-		{line: `node forget`, says: "is still online: to remove it, run", reason: "it is not gone; tests of the swarm forget one that is"},
+		{line: `node (forget|remove)`, says: "is still online: to remove it, run", reason: "it is not gone; tests of the swarm forget one that is"},
 		{line: `user token user007 --end`, first: "comfyume-agent user token user007"},
 		{line: `user (token|link|passwd) user007`, first: "comfyume-agent user disable --undo user007"},
 		{line: `user add --file class.txt`, first: "echo '1. Ida Berg' >class.txt"},
@@ -206,7 +206,7 @@ func TestAdvisedCommands(t *testing.T) {
 	p.saves("user007", "documents/workflows/shot1.json")
 	p.must("comfyume-agent backup init --kit=kit.env && comfyume-agent backup run")
 	// What undoes or ends the workshop is typed when all else was.
-	last := []string{"model rm", "backup restore", "snapshot restore", "node forget", "node leave"}
+	last := []string{"model rm", "backup restore", "snapshot restore", "node forget", "node remove", "node leave"}
 	rank := func(a advised) int {
 		return slices.IndexFunc(last, func(s string) bool { return strings.Contains(a.line, s) })
 	}

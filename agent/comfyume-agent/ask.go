@@ -17,7 +17,7 @@ import (
 
 // asking is part of commands that ask before they act.
 type asking struct {
-	Yes bool `short:"y" help:"Do not ask before acting. Scripts need this."`
+	Yes bool `short:"y" help:"Skip the confirmation prompt. Required in scripts."`
 }
 
 // confirm asks at a terminal. What would happen has been said before.
@@ -26,7 +26,7 @@ func (a asking) confirm(t *terminal, question string) error {
 		return nil
 	}
 	if f, ok := t.in.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-		return &exit{exitUsage, "nothing was done: this command asks first, and standard input is not a terminal. To go ahead, repeat it with --yes"}
+		return &exit{exitUsage, "this command needs confirmation, but standard input is not a terminal. To continue, repeat it with --yes"}
 	}
 	fmt.Fprintf(t.err, "%s [y/N] ", question)
 	line, err := bufio.NewReader(t.in).ReadString('\n')
@@ -37,7 +37,7 @@ func (a asking) confirm(t *terminal, question string) error {
 	case "y", "yes":
 		return nil
 	}
-	return errors.New("nothing was done")
+	return errors.New("cancelled; no changes were made")
 }
 
 // settings are the effective ones with those that were given here.
@@ -57,7 +57,7 @@ func (t *terminal) emit(v any) error {
 	const version = `{"schema_version":1`
 	raw, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("write the answer: %w", err)
+		return fmt.Errorf("encode the response: %w", err)
 	}
 	switch {
 	case bytes.HasPrefix(raw, []byte(`{"schema_version":`)):

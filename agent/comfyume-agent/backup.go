@@ -18,13 +18,13 @@ import (
 )
 
 type backupCommands struct {
-	Init    backupInit    `cmd:"" help:"Prepare the backup targets (--backup-to) for this workshop, once, and print the recovery kit."`
-	Run     backupRun     `cmd:"" help:"Make a backup now."`
-	Ls      backupList    `cmd:"" help:"List the backups, newest first."`
-	Status  backupStatus  `cmd:"" help:"Show how each backup target is doing, and when a restore was last proven."`
-	Verify  backupVerify  `cmd:"" help:"Read every byte of a backup and compare it with its checksum."`
-	Drill   backupDrill   `cmd:"" help:"Prove a restore: restore everything into an empty folder with the recovery kit alone, and compare."`
-	Restore backupRestore `cmd:"" help:"Restore the workshop from a backup; on an empty machine, restore the machine that was lost; or write files into a folder."`
+	Init    backupInit    `cmd:"" help:"Initialise the backup targets (--backup-to) and print the recovery kit. Run this once."`
+	Run     backupRun     `cmd:"" help:"Back up now."`
+	Ls      backupList    `cmd:"" help:"List backups, newest first."`
+	Status  backupStatus  `cmd:"" help:"Show the status of each backup target and its last restore drill."`
+	Verify  backupVerify  `cmd:"" help:"Verify every file in a backup against its checksum."`
+	Drill   backupDrill   `cmd:"" help:"Test a restore: restore everything to an empty folder using only the recovery kit, then compare the result."`
+	Restore backupRestore `cmd:"" help:"Restore the workshop from a backup, rebuild a lost server on an empty machine, or extract files to a folder."`
 }
 
 // backupAsked is the body of the requests.
@@ -39,8 +39,8 @@ type backupAsked struct {
 }
 
 type backupInit struct {
-	Kit    string `placeholder:"FILE" help:"Write the recovery kit into this new file instead of printing it."`
-	NewKit bool   `help:"Make a new key even if there is one: backups made from now on need the new kit."`
+	Kit    string `placeholder:"FILE" help:"Save the recovery kit to this new file instead of printing it."`
+	NewKit bool   `help:"Replace the existing key. Future backups will need the new recovery kit."`
 }
 
 func (i *backupInit) Run(ctx context.Context, c *client) error {
@@ -48,7 +48,7 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 	var err error
 	if i.Kit != "" { // before the key is made: it is shown once
 		if file, err = os.OpenFile(i.Kit, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
-			return &exit{exitUsage, fmt.Sprintf("the recovery kit cannot be written: %v. Nothing was done; name a file that does not exist yet", err)}
+			return &exit{exitUsage, fmt.Sprintf("cannot write the recovery kit: %v. No changes were made; choose a file that does not exist yet", err)}
 		}
 		defer file.Close()
 	}
@@ -60,25 +60,25 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 		return err
 	}
 	if out.Problem != "" {
-		fmt.Fprintf(c.err, "Not prepared: %s. %s\n", out.Problem, cure.BackupInitAgain.Say())
+		fmt.Fprintf(c.err, "Initialisation failed: %s. %s\n", out.Problem, cure.BackupInitAgain.Say())
 	}
 	switch {
 	case out.Kit == "" && file != nil:
 		if err := os.Remove(i.Kit); err != nil {
 			return err
 		}
-		fmt.Fprintln(c.err, "No kit was written. "+cure.BackupLostKit.Say())
+		fmt.Fprintln(c.err, "No new recovery kit was written. "+cure.BackupLostKit.Say())
 	case file != nil:
 		_, err := file.WriteString(out.Kit)
 		if err := errors.Join(err, file.Sync()); err != nil {
-			return fmt.Errorf("write the kit: %w; make another with --new-kit", err)
+			return fmt.Errorf("write the recovery kit: %w; create another with --new-kit", err)
 		}
 		out.Kit = ""
-		fmt.Fprintf(c.err, "The recovery kit is in %s. Move it off this machine: anyone who has it can read every backup, and without it the secrets in them cannot be read.\n", i.Kit)
+		fmt.Fprintf(c.err, "Saved the recovery kit to %s. Move it off this machine and keep it safe: anyone who has it can read every backup, and you need it to restore the secrets in them.\n", i.Kit)
 	case out.Kit != "" && !c.json:
-		fmt.Fprintln(c.err, "Here is the recovery kit. It is shown only once. Keep it away from the workshop's machines: anyone who has it can read every backup.")
+		fmt.Fprintln(c.err, "This recovery kit is shown only once. Store it somewhere other than the workshop's machines: anyone who has it can read every backup.")
 		fmt.Fprint(c.out, out.Kit)
-		fmt.Fprintln(c.err, "Without it the secrets in the backups cannot be read.")
+		fmt.Fprintln(c.err, "You need this kit to restore the secrets in your backups.")
 		return nil
 	}
 	return c.told(out, "%s: ready; %s", strings.Join(out.Places, ", "), cure.BackupFirst.Say())
@@ -92,7 +92,7 @@ func (*backupRun) Run(ctx context.Context, c *client) error {
 		return err
 	}
 	for _, b := range out {
-		if err := c.told(b, "made %s (%s, %s) in %s", b.Name, english.Plural(b.Files, "file", "files"), screen.Size(b.Bytes), b.Place); err != nil {
+		if err := c.told(b, "created %s (%s, %s) in %s", b.Name, english.Plural(b.Files, "file", "files"), screen.Size(b.Bytes), b.Place); err != nil {
 			return err
 		}
 	}
@@ -114,7 +114,7 @@ func (*backupList) Run(ctx context.Context, c *client, zone cluster.TimeZone) er
 			fmt.Fprintf(c.err, "%s: %s\n", strings.Join(out.Places, ", "), cure.BackupNone.Say())
 			return
 		}
-		fmt.Fprintln(w, "NAME\tMADE\tBY\tFILES\tSIZE\tMISSING\tPLACE")
+		fmt.Fprintln(w, "NAME\tCREATED\tMACHINE\tFILES\tSIZE\tMISSING\tTARGET")
 		for _, b := range out.Backups {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%d\t%s\n", b.Name, zone.Stamp(b.Made, time.DateTime), b.Node, b.Files, screen.Size(b.Bytes), b.Missing, b.Place)
 		}
@@ -146,8 +146,8 @@ func (*backupStatus) Run(ctx context.Context, c *client, zone cluster.TimeZone) 
 }
 
 type backupVerify struct {
-	Name string `arg:"" optional:"" help:"Which one, as backup ls names it. Default: the newest."`
-	At   string `name:"place" placeholder:"PLACE" help:"Which backup target, or a part of its name. Default: the first."`
+	Name string `arg:"" optional:"" help:"Backup name from 'backup ls'. Default: the latest."`
+	At   string `name:"place" placeholder:"TARGET" help:"Backup target, or part of its name. Default: the first target."`
 }
 
 func (v *backupVerify) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
@@ -157,15 +157,15 @@ func (v *backupVerify) Run(ctx context.Context, c *client, zone cluster.TimeZone
 		return err
 	}
 	if bad := len(out.Damaged) + out.Backup.Missing; bad > 0 {
-		return fmt.Errorf("backup %s is incomplete: %d files are damaged or missing, %d could not be copied when it was made. %s", out.Backup.Name, len(out.Damaged), out.Backup.Missing, cure.BackupCopies.Say())
+		return fmt.Errorf("backup %s is incomplete: %s corrupt or missing, and %d could not be copied at backup time. %s", out.Backup.Name, english.Plural(len(out.Damaged), "file is", "files are"), out.Backup.Missing, cure.BackupCopies.Say())
 	}
-	return c.told(out, "%s is complete: %s, %s, every byte read", out.Backup.Name, english.Plural(out.Backup.Files, "file", "files"), screen.Size(out.Backup.Bytes))
+	return c.told(out, "%s is complete: %s, %s, all checksums verified", out.Backup.Name, english.Plural(out.Backup.Files, "file", "files"), screen.Size(out.Backup.Bytes))
 }
 
 // withKit is part of commands that need what the kit holds.
 type withKit struct {
-	EnvFile string   `placeholder:"KIT" help:"The recovery kit, or another file of KEY=value lines."`
-	To      []string `name:"backup-to" placeholder:"PLACE" help:"Where the backups are, if the kit does not say."`
+	EnvFile string   `placeholder:"KIT" help:"The recovery kit, or any file of KEY=value lines."`
+	To      []string `name:"backup-to" placeholder:"TARGET" help:"Backup location, if it is not in the recovery kit."`
 	Keep    []string `hidden:""` // the old name
 }
 
@@ -188,7 +188,7 @@ func (k withKit) values(t *terminal, g *grammar) (*config.Values, error) {
 
 type backupDrill struct {
 	withKit
-	At string `name:"place" placeholder:"PLACE" help:"Which backup target, or a part of its name. Default: the first."`
+	At string `name:"place" placeholder:"TARGET" help:"Backup target, or part of its name. Default: the first target."`
 }
 
 func (d *backupDrill) Run(ctx context.Context, t *terminal, g *grammar) error {
@@ -208,7 +208,7 @@ func (d *backupDrill) Run(ctx context.Context, t *terminal, g *grammar) error {
 		return err
 	}
 	if !out.Proven() {
-		return errors.New("not everything was restored as it was: " + cure.BackupVerify.Say())
+		return errors.New("the restored data does not match the backup: " + cure.BackupVerify.Say())
 	}
 	return nil
 }

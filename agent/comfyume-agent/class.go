@@ -7,19 +7,20 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize"
 )
 
 type queueClass struct {
-	Mode string `arg:"" optional:"" help:"free, demo (the instructor first), hands-off (only the instructor), sprint N (N jobs each) or wind-down HH:MM."`
-	What string `arg:"" optional:"" help:"For sprint: how many jobs each. For wind-down: when the class ends, in the workshop's time zone."`
+	Mode string `arg:"" optional:"" help:"normal, demo (the instructor's jobs go first), instructor-only, job-limit N (N jobs each) or wind-down HH:MM. free, hands-off and sprint also work."`
+	What string `arg:"" optional:"" name:"value" help:"For job-limit, the number of jobs per participant. For wind-down, the time the class ends, in the workshop's time zone."`
 }
 
 func (q *queueClass) Run(ctx context.Context, c *client) error {
 	if q.Mode != "" {
-		act := status.Action{Verb: status.SetClass, Mode: q.Mode}
+		act := status.Action{Verb: status.SetClass, Mode: plan.ClassMode(q.Mode)}
 		var err error
 		switch {
 		case q.Mode == "wind-down":
@@ -28,7 +29,7 @@ func (q *queueClass) Run(ctx context.Context, c *client) error {
 			}
 		case q.What != "":
 			if act.N, err = strconv.ParseInt(q.What, 10, 64); err != nil {
-				return &exit{exitUsage, fmt.Sprintf("%q is not a number of jobs", q.What)}
+				return &exit{exitUsage, fmt.Sprintf("%q is not a valid number of jobs", q.What)}
 			}
 		}
 		if err := c.act(ctx, act); err != nil {
@@ -60,39 +61,39 @@ func clockTime(ctx context.Context, c *client, s string) (int64, error) {
 }
 
 type queueQuota struct {
-	User    string `arg:"" optional:"" help:"Whose limits. Without a name: those of everybody who has none of their own."`
-	Queued  int64  `placeholder:"N" help:"Jobs that may wait or run; more are refused. 0: no limit."`
-	Running int64  `placeholder:"N" help:"Jobs that may run at the same time. 0: no limit."`
-	Minutes int64  `name:"gpu-minutes" placeholder:"N" help:"Minutes of GPU time in 24 hours. 0: no limit."`
-	Disk    string `placeholder:"SIZE" help:"Disk space for their files, e.g. 20GB. 0: no limit of their own. Given alone, it leaves the other limits as they are."`
+	User    string `arg:"" optional:"" help:"Username. Omit it to set the default for participants without their own limits."`
+	Queued  int64  `placeholder:"N" help:"Maximum jobs waiting or running; further jobs are rejected. 0 means no limit."`
+	Running int64  `placeholder:"N" help:"Maximum jobs running at the same time. 0 means no limit."`
+	Minutes int64  `name:"gpu-minutes" placeholder:"N" help:"Maximum GPU minutes per 24 hours. 0 means no limit."`
+	Disk    string `placeholder:"SIZE" help:"Storage quota, e.g. 20GB; 0 removes it. If this is the only flag, the other limits are unchanged."`
 }
 
 func (q *queueQuota) Run(ctx context.Context, c *client) error {
 	who := q.User
 	if who == "" {
-		who = "everybody else"
+		who = "default limits"
 	}
 	if q.Disk != "" {
 		bytes, err := humanize.ParseBytes(q.Disk)
 		if err != nil || bytes > math.MaxInt64 {
-			return &exit{exitUsage, fmt.Sprintf("%q is not a size: use one such as 20GB", q.Disk)}
+			return &exit{exitUsage, fmt.Sprintf("%q is not a valid size: use a value such as 20GB", q.Disk)}
 		}
 		if err := c.act(ctx, status.Action{Verb: status.SetDisk, User: cluster.User(q.User), Bytes: int64(bytes)}); err != nil { //nolint:gosec // bounded above
 			return err
 		}
 		if q.Queued+q.Running+q.Minutes == 0 {
-			return c.told(q, "%s: files may take %s (0 = no limit)", who, humanize.Bytes(bytes))
+			return c.told(q, "%s: storage quota %s (0 = no limit)", who, humanize.Bytes(bytes))
 		}
 	}
 	if err := c.act(ctx, status.Action{Verb: status.SetQuota, User: cluster.User(q.User), Queued: q.Queued, N: q.Running, Minutes: q.Minutes}); err != nil {
 		return err
 	}
-	return c.told(q, "%s: %d queued, %d running, %d GPU minutes in 24 hours (0 = no limit)", who, q.Queued, q.Running, q.Minutes)
+	return c.told(q, "%s: %d queued, %d running, %d GPU minutes per 24 hours (0 = no limit)", who, q.Queued, q.Running, q.Minutes)
 }
 
 type queueBoost struct {
-	User string        `arg:"" help:"Whose jobs go first."`
-	For  time.Duration `default:"10m" placeholder:"TIME" help:"For how long; 0 ends the boost."`
+	User string        `arg:"" help:"Username."`
+	For  time.Duration `default:"10m" placeholder:"TIME" help:"How long the boost lasts. 0 ends it."`
 }
 
 func (q *queueBoost) Run(ctx context.Context, c *client) error {
@@ -104,7 +105,7 @@ func (q *queueBoost) Run(ctx context.Context, c *client) error {
 		return err
 	}
 	if q.For <= 0 {
-		return c.told(q, "%s waits in line again like everybody else", q.User)
+		return c.told(q, "%s is back to normal priority", q.User)
 	}
-	return c.told(q, "%s goes first for %s", q.User, q.For)
+	return c.told(q, "%s has priority for %s", q.User, q.For)
 }

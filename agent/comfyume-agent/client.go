@@ -56,7 +56,7 @@ func whose(t *terminal, g *grammar) string {
 		dir = running[0]
 	}
 	if others := slices.DeleteFunc(running, func(d string) bool { return d == dir }); len(others) > 0 {
-		fmt.Fprintf(t.err, "%d agents run on this machine; this is the one in %s. To ask another: --state-dir=%s\n", len(others)+1, dir, others[0])
+		fmt.Fprintf(t.err, "%d agents are running on this machine; using the one in %s. To use another: --state-dir=%s\n", len(others)+1, dir, others[0])
 	}
 	return dir
 }
@@ -69,15 +69,15 @@ func connect(t *terminal, g *grammar) (*client, error) {
 		b, err := os.ReadFile(filepath.Join(dir, site.AddressFile))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			return nil, &exit{exitUnreachable, fmt.Sprintf("no agent runs with the state folder %s: start it, or name its folder with --state-dir", dir)}
+			return nil, &exit{exitUnreachable, fmt.Sprintf("no agent is running with the state folder %s: start one, or choose another folder with --state-dir", dir)}
 		case err != nil:
-			return nil, &exit{exitUnreachable, fmt.Sprintf("the state folder cannot be read as this user: %v", err)}
+			return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the state folder as this user: %v", err)}
 		}
 		addr = strings.TrimSpace(string(b))
 	}
 	token, err := os.ReadFile(filepath.Join(dir, site.TokenFile))
 	if err != nil {
-		return nil, &exit{exitUnreachable, fmt.Sprintf("the agent's token cannot be read: %v; run this as the agent's user, and name its folder with --state-dir", err)}
+		return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the agent's token: %v; run this command as the agent's user and set --state-dir to its state folder", err)}
 	}
 	actor := ""
 	if u, err := user.Current(); err == nil {
@@ -154,7 +154,7 @@ func (c *client) get(ctx context.Context, path string, query url.Values, out any
 func (c *client) post(ctx context.Context, path string, query url.Values, body, out any) error {
 	raw, err := json.Marshal(body)
 	if err != nil {
-		return fmt.Errorf("write the request: %w", err)
+		return fmt.Errorf("build the request: %w", err)
 	}
 	return c.call(ctx, http.MethodPost, path, query, bytes.NewReader(raw), out)
 }
@@ -171,7 +171,7 @@ func (c *client) call(ctx context.Context, method, path string, query url.Values
 		return nil
 	}
 	if err := json.Unmarshal(raw, out); err != nil {
-		return fmt.Errorf("read the agent's answer: %w", err)
+		return fmt.Errorf("read the agent's response: %w", err)
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func (c *client) open(ctx context.Context, method, path string, query url.Values
 	}
 	req, err := http.NewRequestWithContext(ctx, method, u, body)
 	if err != nil {
-		return nil, fmt.Errorf("write the request: %w", err)
+		return nil, fmt.Errorf("build the request: %w", err)
 	}
 	req.Header.Set("Authorization", "Bearer "+c.token)
 	req.Header.Set("Content-Type", "application/json")
@@ -218,7 +218,7 @@ func (c *client) open(ctx context.Context, method, path string, query url.Values
 func (c *client) silent(method string, err error) error {
 	var timeout interface{ Timeout() bool }
 	if errors.As(err, &timeout) && timeout.Timeout() {
-		text := fmt.Sprintf("the agent at %s has not answered within %s", c.base, c.http.Timeout)
+		text := fmt.Sprintf("the agent at %s did not respond within %s", c.base, c.http.Timeout)
 		if method != http.MethodGet {
 			text += ": " + cure.MayHappen.Say()
 		}
@@ -226,9 +226,9 @@ func (c *client) silent(method string, err error) error {
 	}
 	var broken *url.Error
 	if errors.As(err, &broken) {
-		return &exit{exitUnreachable, fmt.Sprintf("no agent answers at %s: is it running? (%v)", c.base, broken.Err)}
+		return &exit{exitUnreachable, fmt.Sprintf("cannot reach the agent at %s. Is it running? (%v)", c.base, broken.Err)}
 	}
-	return &exit{exitUnreachable, fmt.Sprintf("the agent's answer broke off: %v", err)}
+	return &exit{exitUnreachable, fmt.Sprintf("the agent's response was interrupted: %v", err)}
 }
 
 // refusal reads the agent's own sentence.
@@ -237,5 +237,5 @@ func refusal(code int, raw []byte) error {
 	if json.Unmarshal(raw, &e) == nil && e.Message != "" {
 		return &e
 	}
-	return fmt.Errorf("the agent answered %d", code)
+	return fmt.Errorf("the agent returned HTTP %d", code)
 }

@@ -13,8 +13,8 @@ import (
 )
 
 type diskCommand struct {
-	Block bool   `help:"For scripts: measure this machine's disk and exit 1 if it is 90 % full or more. No agent needs to run."`
-	Path  string `arg:"" optional:"" type:"path" help:"With --block: a folder on the disk to measure. Default: the state folder."`
+	Block bool   `help:"Check this machine's disk and exit with 1 if it is at least 90% full. For scripts; works without a running agent."`
+	Path  string `arg:"" optional:"" type:"path" help:"With --block, any folder on the disk to check. Default: the state folder."`
 }
 
 func (d *diskCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
@@ -22,7 +22,7 @@ func (d *diskCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 		return d.block(t, g)
 	}
 	if d.Path != "" {
-		return &exit{exitUsage, "a folder can only be given together with --block"}
+		return &exit{exitUsage, "a path can only be used with --block"}
 	}
 	v, err := diskView(ctx, t, g)
 	if err != nil {
@@ -49,7 +49,7 @@ func diskView(ctx context.Context, t *terminal, g *grammar) (v status.View, err 
 	if merr != nil {
 		return v, err // that no agent runs is what there is to say
 	}
-	fmt.Fprintf(t.err, "no agent answers here: only the disk of %s is shown\n", dir)
+	fmt.Fprintf(t.err, "cannot reach the agent; showing only the disk that contains %s\n", dir)
 	v.Nodes = []status.Node{{Name: "this machine", Disk: s.Used, Space: &s}}
 	return v, nil
 }
@@ -62,11 +62,11 @@ func (d *diskCommand) block(t *terminal, g *grammar) error {
 	}
 	s, err := agent.MeasureDisk(dir)
 	if err != nil {
-		return fmt.Errorf("the disk of %s cannot be measured: %w", dir, err)
+		return fmt.Errorf("cannot check disk usage for %s: %w", dir, err)
 	}
-	line := strconv.Itoa(s.Used) + " % used, " + screen.Size(s.Free) + " of " + screen.Size(s.Total) + " free: " + dir
+	line := strconv.Itoa(s.Used) + "% used, " + screen.Size(s.Free) + " of " + screen.Size(s.Total) + " free: " + dir
 	if s.Used >= agent.DiskFull {
-		return fmt.Errorf("the disk is full: %s; the limit is %d %%", line, agent.DiskFull)
+		return fmt.Errorf("the disk is full: %s; the limit is %d%%", line, agent.DiskFull)
 	}
 	return t.told(s, "%s", line)
 }

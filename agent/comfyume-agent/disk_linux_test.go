@@ -26,7 +26,7 @@ func TestSyncSucceedsOntoAFullDisk(t *testing.T) { // predecessor 43
 	for _, c := range []struct {
 		used, code int
 		says       string
-	}{{50, exitOK, "50 % used, 8.4 MB of 17 MB free: "}, {89, exitOK, "89 % used"}, {91, exitFailed, "the disk is full: 91 % used"}, {100, exitFailed, "100 % used"}, {10, exitOK, "10 % used"}} {
+	}{{50, exitOK, "50% used, 8.4 MB of 17 MB free: "}, {89, exitOK, "89% used"}, {91, exitFailed, "the disk is full: 91% used"}, {100, exitFailed, "100% used"}, {10, exitOK, "10% used"}} {
 		if err := os.WriteFile(filepath.Join(root, "ballast"), make([]byte, (16<<20)*c.used/100), 0o600); err != nil {
 			t.Fatal(err)
 		}

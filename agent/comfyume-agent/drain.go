@@ -17,10 +17,10 @@ import (
 )
 
 type nodeDrain struct {
-	Name     string        `arg:"" help:"Name or id of the node, or the beginning of one."`
-	Undo     bool          `help:"Let it have jobs again."`
-	Deadline time.Duration `placeholder:"10m" help:"Stop waiting after this time and exit 1. The machine stays drained."`
-	HandBack bool          `name:"hand-back" help:"At the deadline, jobs that still run there go back to their place in the queue and start again elsewhere, even if this command was stopped."`
+	Name     string        `arg:"" help:"Machine name or ID, or a unique prefix."`
+	Undo     bool          `help:"End the drain, so the machine accepts jobs again."`
+	Deadline time.Duration `placeholder:"10m" help:"Stop waiting after this long and exit with 1. The machine stays drained."`
+	HandBack bool          `name:"hand-back" help:"At the deadline, requeue any jobs still running so they restart on another machine. This happens even if you stop the command."`
 }
 
 // drainEvery is how often a waiting drain looks, and drainSays how often it
@@ -50,7 +50,7 @@ func (d *nodeDrain) Run(ctx context.Context, c *client, v status.View) error {
 		return err
 	}
 	if d.Undo {
-		text := "%s gets jobs again"
+		text := "%s is accepting jobs again"
 		if n.Drained == "" {
 			text = "%s was not drained"
 		}
@@ -78,7 +78,7 @@ func (d *nodeDrain) wait(ctx context.Context, c *client, n status.Node) error {
 		newer, err := c.view(ctx)
 		switch {
 		case ctx.Err() != nil:
-			return fmt.Errorf("%s: stopped waiting, %s; the machine stays drained", n.Name, remaining(jobsOn(v, n)))
+			return fmt.Errorf("%s: stopped waiting with %s; the machine stays drained", n.Name, remaining(jobsOn(v, n)))
 		case err != nil && !passes(err):
 			return err
 		case err == nil:
@@ -91,7 +91,7 @@ func (d *nodeDrain) wait(ctx context.Context, c *client, n status.Node) error {
 			return d.done(c, v, n, time.Since(begun))
 		case ids != said || time.Since(saidAt) > drainSays:
 			said, saidAt = ids, time.Now()
-			fmt.Fprintf(c.err, "%s: no new jobs; %s. Ctrl-C stops waiting; the machine stays drained.\n", n.Name, remaining(at))
+			fmt.Fprintf(c.err, "Draining %s: %s. Press Ctrl-C to stop waiting; the machine stays drained.\n", n.Name, remaining(at))
 		}
 		if d.Deadline > 0 && time.Since(begun) > d.Deadline {
 			return d.late(c, v, n, time.Since(begun))
@@ -121,9 +121,9 @@ func (d *nodeDrain) done(c *client, v status.View, n status.Node, took time.Dura
 	others := slices.ContainsFunc(v.Workers, func(w status.Worker) bool {
 		return w.Node != n.Name && reports.Answers(w) && !slices.ContainsFunc(v.Nodes, func(o status.Node) bool { return o.Name == w.Node && o.Drained != "" })
 	})
-	fmt.Fprintf(c.out, "; %s", english.Plural(v.Counts.Waiting, "job waits", "jobs wait"))
+	fmt.Fprintf(c.out, "; %s", english.Plural(v.Counts.Waiting, "job waiting", "jobs waiting"))
 	if !others {
-		fmt.Fprint(c.out, ", and no other worker takes jobs")
+		fmt.Fprint(c.out, ", and no other GPU is accepting jobs")
 	}
 	fmt.Fprintln(c.out)
 	return nil
@@ -136,7 +136,7 @@ func (d *nodeDrain) late(c *client, v status.View, n status.Node, took time.Dura
 			return err
 		}
 	}
-	return fmt.Errorf("%s: %s after %s; the machine stays drained. Repeat the command to go on waiting, cancel the jobs, or end the drain with --undo", n.Name, remaining(at), d.Deadline)
+	return fmt.Errorf("%s: %s after %s; the machine stays drained. Run the command again to keep waiting, cancel the jobs, or end the drain with --undo", n.Name, remaining(at), d.Deadline)
 }
 
 // jobsOn are the jobs that a node's workers hold.
@@ -161,17 +161,17 @@ func idsOf(all []status.Job) []string {
 // maxNamed bounds the jobs that are named in a sentence.
 const maxNamed = 4
 
-// remaining is "2 still there (user004 LTX-2 42 %, user011 Flux)".
+// remaining is "2 jobs still running (user004 LTX-2 42%, user011 Flux)".
 func remaining(all []status.Job) string {
 	names := make([]string, len(all))
 	for i, j := range all {
 		names[i] = strings.TrimSpace(fmt.Sprintf("%s %s", j.User, j.Title))
 		if j.Percent >= 0 {
-			names[i] += fmt.Sprintf(" %d %%", j.Percent)
+			names[i] += fmt.Sprintf(" %d%%", j.Percent)
 		}
 	}
 	if len(all) == 0 {
-		return "no job left there"
+		return "no jobs running"
 	}
-	return fmt.Sprintf("%s still there (%s)", english.Plural(len(all), "job", "jobs"), screen.Short(names, maxNamed))
+	return fmt.Sprintf("%s still running (%s)", english.Plural(len(all), "job", "jobs"), screen.Short(names, maxNamed))
 }

@@ -21,37 +21,39 @@ import (
 // grammar is the command line. The flags of run, config show and unit are made from
 // the one settings table.
 type grammar struct {
-	StateDir *string       `name:"state-dir" placeholder:"DIR" help:"State folder of the agent to run or to talk to. [$$COMFYUME_STATE_DIR]"`
-	Addr     string        `placeholder:"HOST:PORT" help:"Address of the running agent's site. Default: read from its state folder."`
-	Timeout  time.Duration `default:"30s" help:"How long to wait for a running agent's answer."`
-	JSON     bool          `name:"json" help:"Answer as JSON."`
+	StateDir *string       `name:"state-dir" placeholder:"DIR" help:"State folder of the agent to run or connect to. [$$COMFYUME_STATE_DIR]"`
+	Addr     string        `placeholder:"HOST:PORT" help:"Address of the running agent. Default: read from its state folder."`
+	Timeout  time.Duration `default:"30s" placeholder:"DURATION" help:"How long to wait for the agent to respond. Default: 30s."`
+	JSON     bool          `name:"json" help:"Print the output as JSON."`
 
-	Run       runCommand     `cmd:"" default:"withargs" help:"Run the agent. This is what happens without a command."`
-	Status    statusCommand  `cmd:"" help:"Show leader, nodes, workers and queue on one screen."`
-	Submit    submitCommand  `cmd:"" help:"Queue a workflow for a user, as their own page would."`
-	Connect   local.Command  `cmd:"" help:"Give programs on this machine your ComfyUI of a workshop, at an address like that of a ComfyUI of your own."`
-	Queue     queueCommands  `cmd:"" help:"The queue."`
-	Job       jobCommands    `cmd:"" help:"One job."`
-	Class     teach.Commands `cmd:"" help:"What you say and hand out to the class, lessons, and hands."`
-	Errors    errorsCommand  `cmd:"" help:"What went wrong for a user, or what an error id is about, and what to do."`
-	Node      nodeCommands   `cmd:"" help:"The machines."`
-	Worker    workerCommands `cmd:"" help:"The ComfyUIs on the machines."`
-	Model     model.Commands `cmd:"" help:"Model files: what there is, fetching, verifying."`
-	Pack      plan.Pack      `cmd:"" help:"Packs of custom nodes: what was asked for, environments, scripts for pages."`
-	ComfyUI   comfyCommands  `cmd:"" name:"comfyui" help:"The version of ComfyUI that machines install."`
-	Doctor    doctorCommand  `cmd:"" help:"Say what is wrong with this machine and the workshop, and the cure. Exits with 1 on a fault, 3 on a warning."`
-	Rehearse  plan.Rehearse  `cmd:"" help:"Run every template on every GPU machine, and say whether the class can begin."`
-	Timetable plan.Timetable `cmd:"" help:"What happens by the clock."`
-	Cost      plan.Cost      `cmd:"" help:"What machines cost, and the budget."`
-	Notify    plan.Notify    `cmd:"" help:"Messages for who is not looking."`
-	Disk      diskCommand    `cmd:"" help:"The machines' disks: how full, until when, and what is kept there."`
-	Backup    backupCommands `cmd:"" help:"Backups of the whole workshop, on the node that was started with --backup-to."`
-	Import    importCommands `cmd:"" help:"Import from another installation."`
-	Raft      raftCommands   `cmd:"" help:"The replicated log that holds the workshop's data."`
-	User      userCommands   `cmd:"" help:"Who may sign in."`
-	Config    configCommands `cmd:"" help:"The settings."`
-	Unit      unitCommand    `cmd:"" help:"Print the systemd unit of a node with these settings."`
-	Version   versionCommand `cmd:"" help:"Print the version of this build."`
+	Run       runCommand     `cmd:"" default:"withargs" help:"Start the agent. This is the default command. Each setting can be a flag or an environment variable. Secrets, such as ADMIN_PASSWORD and USER_CREDENTIALS_USER001=NAME:PASSWORD, can only be set in the environment or a file."`
+	Status    statusCommand  `cmd:"" help:"Show an overview of the machines, GPUs, queue and problems. Exits with 3 if the workshop is degraded, or 5 if there is no leader."`
+	Submit    submitCommand  `cmd:"" help:"Queue a workflow on behalf of a user."`
+	Connect   local.Command  `cmd:"" help:"Connect apps on this computer to your workshop ComfyUI, as if it were running locally."`
+	Queue     queueCommands  `cmd:"" help:"View, pause and limit the job queue."`
+	Job       jobCommands    `cmd:"" help:"Inspect, cancel, retry and reorder jobs."`
+	Class     teach.Commands `cmd:"" help:"Run a class: announcements, handouts, lessons, raised hands and overnight renders."`
+	Errors    errorsCommand  `cmd:"" help:"Show a user's recent errors, or look up an error ID, with suggested fixes."`
+	Node      nodeCommands   `cmd:"" aliases:"machine" help:"List, add, drain and remove machines."`
+	Worker    workerCommands `cmd:"" aliases:"gpu" help:"Manage GPUs and the ComfyUI process that runs on each one."`
+	Model     model.Commands `cmd:"" help:"List, download, verify and delete models."`
+	Pack      plan.Pack      `cmd:"" help:"Review, install and remove node packs (custom nodes), and control their browser scripts."`
+	ComfyUI   comfyCommands  `cmd:"" name:"comfyui" help:"Update or roll back ComfyUI on the GPU machines."`
+	Doctor    doctorCommand  `cmd:"" help:"Check this machine and the workshop for problems, and suggest fixes. Exits with 1 on a failure, or 3 on a warning."`
+	Rehearse  plan.Rehearse  `cmd:"" help:"Run every template on every GPU machine, and report whether the workshop is ready for class."`
+	Timetable plan.Timetable `cmd:"" help:"Schedule warm-up, class modes and the end of class. Times are in the workshop's time zone."`
+	Cost      plan.Cost      `cmd:"" help:"Show costs, and set the budget and machine prices."`
+	Notify    plan.Notify    `cmd:"" help:"Test notifications."`
+	Disk      diskCommand    `cmd:"" help:"Show each machine's disk usage and when its disk is expected to fill up."`
+	Backup    backupCommands `cmd:"" help:"Back up and restore the workshop. Run these commands on the server that was started with --backup-to."`
+	Import    importCommands `cmd:"" help:"Import data from another installation."`
+	Raft      raftCommands   `cmd:"" aliases:"replication" help:"Inspect and recover the replicated log that stores the workshop's data."`
+	User      userCommands   `cmd:"" help:"Manage accounts, sign-in cards and API tokens."`
+	Config    configCommands `cmd:"" help:"Show and change settings."`
+	Unit      unitCommand    `cmd:"" help:"Generate a systemd unit that runs the agent with the given settings."`
+	Version   versionCommand `cmd:"" help:"Print the version."`
+
+	Completion completionCommand `cmd:"" help:"Set up tab completion for bash, zsh or fish."`
 }
 
 // settingFlags are the flags of the settings table: a pointer to a struct that
@@ -76,6 +78,9 @@ func newSettingFlags() settingFlags {
 			help += ", default " + s.Default
 		}
 		tag := fmt.Sprintf(`name:%s help:%s group:%s placeholder:%s`, strconv.Quote(s.Name), strconv.Quote(help+"]"), strconv.Quote(s.Group), strconv.Quote(strings.ToUpper(string(s.Shape))))
+		if s.Shape == config.Path {
+			tag += ` completion-predictor:"file"`
+		}
 		f.Tag = reflect.StructTag(tag)
 		fields = append(fields, f)
 		if s.Was != "" {
@@ -116,13 +121,27 @@ func (s settingFlags) given(g *grammar) map[string]string {
 // left is how kong's wish to exit (after --help) travels up to dispatch.
 type left int
 
-// dispatch parses the arguments and runs what they ask for.
-func dispatch(t *terminal) (err error) {
-	g := &grammar{
+// newGrammar returns an empty command line, ready to be parsed into.
+func newGrammar() *grammar {
+	return &grammar{
 		Run: runCommand{settingFlags: newSettingFlags()}, Config: configCommands{Show: configShow{settingFlags: newSettingFlags()}},
 		Doctor: doctorCommand{newSettingFlags()}, Unit: unitCommand{settingFlags: newSettingFlags()}, Worker: newWorkerCommands(),
 		Job: jobCommands{Cancel: jobAct{verb: "cancel"}, Retry: jobAct{verb: "retry"}}, Raft: raftCommands{Promote: raftTake{verb: "promote"}, Recover: raftTake{verb: "recover"}},
 	}
+}
+
+// newParser returns the parser for g. Help, completion and the command reference all derive from it.
+func newParser(g *grammar, options ...kong.Option) (*kong.Kong, error) {
+	return kong.New(g, append([]kong.Option{
+		kong.Name(program),
+		kong.Help(printHelp),
+		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoAppSummary: true}),
+	}, options...)...)
+}
+
+// dispatch parses the arguments and runs what they ask for.
+func dispatch(t *terminal) (err error) {
+	g := newGrammar()
 	defer func() {
 		switch p := recover().(type) {
 		case nil:
@@ -135,15 +154,9 @@ func dispatch(t *terminal) (err error) {
 		}
 	}()
 	var unreached error // it is for people, and kong would put the name of a type before it
-	parser, err := kong.New(g,
-		kong.Name("comfyume-agent"),
-		kong.Description("One program turns a few machines into a ComfyUI workshop. Try it here: comfyume-agent --dev\n\n"+
-			"Every setting is a flag or an environment key; secrets (ADMIN_PASSWORD, USER_CREDENTIALS_USER001=NAME:PASSWORD) come by environment or file only. "+
-			"Exit codes: 0 OK, 1 failed, 2 wrong usage, 3 degraded, 4 no agent answers, 5 no leader, 10 not found."),
+	parser, err := newParser(g,
 		kong.Writers(t.out, t.err),
 		kong.Exit(func(code int) { panic(left(code)) }),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true}),
-		kong.UsageOnError(),
 		kong.Bind(t, g),
 		kong.BindTo(context.Background(), (*context.Context)(nil)),
 		// A command that wants a client has an agent to talk to, one that wants a view has its
@@ -164,9 +177,12 @@ func dispatch(t *terminal) (err error) {
 	if err != nil {
 		return fmt.Errorf("build the command line: %w", err)
 	}
-	k, err := parser.Parse(t.args)
+	if completing(t) {
+		return printCompletions(parser)
+	}
+	k, err := parser.Parse(helpAsFlag(t.args))
 	if err != nil {
-		return &exit{exitUsage, err.Error() + "\nSee comfyume-agent --help"}
+		return usageError(parser, t.args, err)
 	}
 	t.json = g.JSON
 	err = k.Run()

@@ -9,27 +9,27 @@ import (
 )
 
 type importCommands struct {
-	V1 importV1 `cmd:"" name:"v1" help:"Bring the predecessor's workshop (v1) into this one: its files, accounts and settings. Reports every file and key; importing twice does no harm."`
+	V1 importV1 `cmd:"" name:"v1" help:"Import files, accounts and settings from a ComfyuME v1 installation. Reports every file and setting, and is safe to run again."`
 }
 
 // importV1 are the fields of importv1.Sources as flags.
 type importV1 struct {
-	UserData string `placeholder:"DIR" help:"Its user_data, with userNNN/ of each person: workflows and settings are taken."`
-	Outputs  string `placeholder:"DIR" help:"Its outputs, with userNNN/ of each person."`
-	Inputs   string `placeholder:"DIR" help:"Its inputs, with userNNN/ of each person."`
-	Env      string `placeholder:"FILE" help:"Its .env: makes the accounts, and lists what the other keys are called today."`
-	Htpasswd string `placeholder:"FILE" help:"Its htpasswd file: accounts are made with the old passwords."`
-	WriteEnv string `placeholder:"FILE" help:"Write the settings of --env into a new file that this node can be started with."`
-	DryRun   bool   `help:"Say what would be done, and change nothing."`
+	UserData string `placeholder:"DIR" help:"The v1 user_data folder, with a userNNN/ folder per participant. Imports workflows and settings."`
+	Outputs  string `placeholder:"DIR" help:"The v1 outputs folder, with a userNNN/ folder per participant."`
+	Inputs   string `placeholder:"DIR" help:"The v1 inputs folder, with a userNNN/ folder per participant."`
+	Env      string `placeholder:"FILE" help:"The v1 .env file. Creates the accounts and lists the current names of the other settings."`
+	Htpasswd string `placeholder:"FILE" help:"The v1 htpasswd file. Creates accounts with their existing passwords."`
+	WriteEnv string `placeholder:"FILE" help:"Convert the settings in --env and save them to a new file for use with --env-file."`
+	DryRun   bool   `help:"Show what would be imported without changing anything."`
 }
 
 // Validate asks for something to import.
 func (i *importV1) Validate() error {
 	if i.UserData+i.Outputs+i.Inputs+i.Env+i.Htpasswd == "" {
-		return errors.New("give at least one of --user-data, --outputs, --inputs, --env and --htpasswd")
+		return errors.New("specify at least one of --user-data, --outputs, --inputs, --env or --htpasswd")
 	}
 	if i.WriteEnv != "" && i.Env == "" {
-		return errors.New("--write-env needs --env")
+		return errors.New("--write-env requires --env")
 	}
 	return nil
 }

@@ -19,15 +19,15 @@ import (
 )
 
 type jobCommands struct {
-	Show   jobShow `cmd:"" help:"Show one job."`
-	Cancel jobAct  `cmd:"" help:"Cancel one job."`
-	Retry  jobAct  `cmd:"" help:"Queue the workflow of an ended job again for the same user; prints the new id."`
-	Now    jobNow  `cmd:"" help:"Start waiting jobs now: a running job that loses little is stopped and goes back to its place in the queue."`
-	Move   jobMove `cmd:"" help:"Move waiting jobs to the front, in the order in which they are named."`
+	Show   jobShow `cmd:"" help:"Show a job's details."`
+	Cancel jobAct  `cmd:"" help:"Cancel a job."`
+	Retry  jobAct  `cmd:"" help:"Queue a finished job again for the same user, and print the new job ID."`
+	Now    jobNow  `cmd:"" help:"Start waiting jobs now. If no GPU is idle, a running job with little progress to lose is stopped and requeued."`
+	Move   jobMove `cmd:"" help:"Move waiting jobs to the front of the queue, in the order given."`
 }
 
 type jobShow struct {
-	ID string `arg:"" help:"Prompt id, the beginning of one, or USER/ID."`
+	ID string `arg:"" help:"Job ID (the prompt ID), a unique prefix, or USER/ID."`
 }
 
 func (j *jobShow) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
@@ -47,38 +47,38 @@ func describeJob(w io.Writer, r admin.JobReport, zone cluster.TimeZone) {
 	line("id", r.Job.Prompt)
 	line("user", string(r.Job.User))
 	line("state", string(r.Job.State))
-	line("place", strconv.Itoa(r.Job.Position))
+	line("position", strconv.Itoa(r.Job.Position))
 	if r.Job.State.Waiting() && r.Job.Start > 0 {
-		line("begins", zone.Stamp(time.UnixMilli(r.Job.Start), time.TimeOnly)+", runs about "+screen.Runs(r.Job))
+		line("starts", zone.Stamp(time.UnixMilli(r.Job.Start), time.TimeOnly)+", takes about "+screen.Runs(r.Job))
 	}
 	line("workflow", r.Job.Title)
-	line("why", r.Job.Reason)
-	line("worker", r.Job.Worker)
+	line("reason", r.Job.Reason)
+	line("gpu", r.Job.Worker)
 	if r.Job.Percent >= 0 {
-		line("progress", fmt.Sprintf("%d %%, node %s", r.Job.Percent, screen.Dash(r.Job.At)))
+		line("progress", fmt.Sprintf("%d%%, node %s", r.Job.Percent, screen.Dash(r.Job.At)))
 		line("stage", r.Job.Stage)
 	}
 	line("attempt", strconv.FormatUint(r.Epoch, 10))
-	line("before on", strings.Join(r.Past, ", "))
+	line("previous GPUs", strings.Join(r.Past, ", "))
 	line("lost attempts", strconv.Itoa(int(r.Job.Strikes)))
 	line("outputs", strconv.FormatInt(r.Job.Outputs, 10))
 	line("queued", screen.MomentIn(zone, r.Job.Created))
 	line("started", screen.MomentIn(zone, r.Job.Started))
-	line("ended", screen.MomentIn(zone, r.Job.Ended))
+	line("finished", screen.MomentIn(zone, r.Job.Ended))
 	switch r.Job.Copies {
 	case 1:
-		line("safe", "on one machine only so far")
+		line("stored", "on one machine so far")
 	case 2:
-		line("safe", "on two machines")
+		line("stored", "on two machines")
 	}
 	for _, o := range r.Orphans {
-		line("late result", fmt.Sprintf("attempt %d on %s: %s, %s, came %s; kept for a day, shown to nobody", o.Epoch, o.Worker, o.State, english.Plural(int(o.Outputs), "output", "outputs"), screen.MomentIn(zone, o.At)))
+		line("late result", fmt.Sprintf("attempt %d on %s: %s, %s, received %s; hidden from the user and kept for one day", o.Epoch, o.Worker, o.State, english.Plural(int(o.Outputs), "output", "outputs"), screen.MomentIn(zone, o.At)))
 	}
 }
 
 // jobAct is cancel or retry.
 type jobAct struct {
-	ID   string `arg:"" help:"Prompt id, the beginning of one, or USER/ID."`
+	ID   string `arg:"" help:"Job ID (the prompt ID), a unique prefix, or USER/ID."`
 	verb string
 }
 
@@ -94,14 +94,14 @@ func (j *jobAct) Run(ctx context.Context, c *client) error {
 }
 
 type jobMove struct {
-	IDs   []string `arg:"" name:"id" help:"Prompt ids, their beginnings, or USER/ID."`
-	First bool     `help:"To the very front, in every mode."`
+	IDs   []string `arg:"" name:"id" help:"Job IDs (prompt IDs), unique prefixes, or USER/ID."`
+	First bool     `help:"Move to the front of the queue, regardless of the queue mode."`
 }
 
 // Validate wants to know where to.
 func (j *jobMove) Validate() error {
 	if !j.First {
-		return errors.New("say where to: --first")
+		return errors.New("specify a position: --first")
 	}
 	return nil
 }
@@ -111,11 +111,11 @@ func (j *jobMove) Run(ctx context.Context, c *client) error {
 }
 
 type jobNow struct {
-	IDs []string `arg:"" name:"id" help:"Prompt ids, their beginnings, or USER/ID."`
+	IDs []string `arg:"" name:"id" help:"Job IDs (prompt IDs), unique prefixes, or USER/ID."`
 }
 
 func (j *jobNow) Run(ctx context.Context, c *client) error {
-	return moveJobs(ctx, c, j.IDs, status.NowJobs, "starts as soon as a GPU is free; running jobs are stopped for it: %s")
+	return moveJobs(ctx, c, j.IDs, status.NowJobs, "starting as soon as a GPU is available (running jobs may be requeued): %s")
 }
 
 // moveJobs moves jobs. All must wait: what is said to have moved, has.
@@ -131,9 +131,9 @@ func moveJobs(ctx context.Context, c *client, ids []string, verb status.Verb, sa
 		}
 		switch {
 		case r.Job.State == jobs.Held:
-			return fmt.Errorf("job %s/%s is held until its user signs in again and has no place in the queue; nothing was moved", r.Job.User, r.Job.Prompt)
+			return fmt.Errorf("job %s/%s is on hold until its owner signs in again, so it has no queue position; no jobs were moved", r.Job.User, r.Job.Prompt)
 		case !r.Job.State.Waiting():
-			return fmt.Errorf("job %s/%s is not waiting any more, it is %s; nothing was moved", r.Job.User, r.Job.Prompt, r.Job.State)
+			return fmt.Errorf("job %s/%s is no longer waiting (state: %s); no jobs were moved", r.Job.User, r.Job.Prompt, r.Job.State)
 		}
 		key := cluster.JobKey{User: r.Job.User, Prompt: r.Job.Prompt}
 		moved.Jobs, names = append(moved.Jobs, key), append(names, key.String())

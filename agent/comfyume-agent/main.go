@@ -18,7 +18,8 @@
 //	disk.go      disk                            settings.go  config
 //	classroom/   class                           people/      user add, card, rename, remove
 //	local/       connect                         plan/        rehearse, comfyui, pack, timetable, cost
-//	timezone.go  the zone of printed times
+//	timezone.go  the zone of printed times       help.go      --help, usage errors
+//	examples.go  the examples in --help          complete.go  tab completion
 //	unit.go      unit                            (folders are packages: they have the client as asked)
 package main
 

@@ -14,12 +14,12 @@ import (
 )
 
 type nodeCommands struct {
-	Ls     nodeList    `cmd:"" help:"List the machines of the workshop."`
-	Show   nodeShow    `cmd:"" help:"Show one machine."`
-	Drain  nodeDrain   `cmd:"" help:"Drain a machine: it gets no new jobs, and this waits until the running ones are done."`
-	Forget nodeForget  `cmd:"" help:"Remove a machine that is gone from the workshop for good."`
-	Invite plan.Invite `cmd:"" help:"Print the script that makes one blank machine a GPU machine of this workshop."`
-	Leave  nodeLeave   `cmd:"" help:"Remove this machine from the workshop for good, and stop its agent."`
+	Ls     nodeList    `cmd:"" help:"List the workshop's machines."`
+	Show   nodeShow    `cmd:"" help:"Show a machine's details."`
+	Drain  nodeDrain   `cmd:"" help:"Stop sending jobs to a machine and wait for its running jobs to finish."`
+	Forget nodeForget  `cmd:"" name:"remove" aliases:"forget" help:"Permanently remove an offline machine from the workshop."`
+	Invite plan.Invite `cmd:"" help:"Generate a setup script that adds a new GPU machine to the workshop."`
+	Leave  nodeLeave   `cmd:"" help:"Permanently remove this machine from the workshop and stop its agent."`
 }
 
 type nodeList struct{}
@@ -37,7 +37,7 @@ func findNode(v status.View, word string) (status.Node, error) {
 }
 
 type nodeShow struct {
-	Name string `arg:"" help:"Name or id of the node, or the beginning of one."`
+	Name string `arg:"" help:"Machine name or ID, or a unique prefix."`
 }
 
 func (s *nodeShow) Run(c *client, v status.View) error {
@@ -66,7 +66,7 @@ func (s *nodeShow) Run(c *client, v status.View) error {
 
 type nodeForget struct {
 	asking
-	Name string `arg:"" help:"Name or id of the node."`
+	Name string `arg:"" help:"Machine name or ID."`
 }
 
 // Run forgets a node. Which one is left to the agent: before there is a table
@@ -75,18 +75,18 @@ func (f *nodeForget) Run(ctx context.Context, c *client, v status.View) error {
 	word := f.Name
 	if n, err := findNode(v, f.Name); err == nil {
 		f.Name, word = n.Name, string(n.ID)
-		fmt.Fprintf(c.err, "%s (%s) will be removed from the workshop for good. %s If it comes back, it joins as a new machine.\n", n.Name, screen.Roles(n), takesAway(n, "Whatever is only on its disk is lost: files that no other machine has, and changes that had reached one machine only."))
+		fmt.Fprintf(c.err, "%s (%s) will be permanently removed from the workshop. %s If it reconnects, it will join as a new machine.\n", n.Name, screen.Roles(n), takesAway(n, "Any files or changes stored only on that machine will be lost."))
 		if n.Leader || n.Voter {
-			fmt.Fprintf(c.err, "It loses its vote. %s\n", v.Head.Survives)
+			fmt.Fprintf(c.err, "It will no longer vote in leader elections. %s\n", v.Head.Survives)
 		}
 	}
-	if err := f.confirm(c.terminal, fmt.Sprintf("Forget %s?", f.Name)); err != nil {
+	if err := f.confirm(c.terminal, fmt.Sprintf("Remove %s?", f.Name)); err != nil {
 		return err
 	}
 	if err := c.post(ctx, "/api/node/forget", url.Values{"node": {word}}, struct{}{}, nil); err != nil {
 		return err
 	}
-	return c.told(map[string]string{"forgotten": f.Name}, "%s is forgotten", f.Name)
+	return c.told(map[string]string{"forgotten": f.Name}, "removed %s", f.Name)
 }
 
 // takesAway says what goes with a node: one that only runs jobs holds nothing.
@@ -96,17 +96,17 @@ func takesAway(n status.Node, core string) string {
 			return core
 		}
 	}
-	return "It is a GPU-only node and holds no workshop data; jobs that run there start again elsewhere."
+	return "It is a GPU-only machine and stores no workshop data; its running jobs will restart elsewhere."
 }
 
 type nodeLeave struct{ asking }
 
 func (l *nodeLeave) Run(ctx context.Context, c *client, v status.View) error {
-	what := "Jobs that run here start again elsewhere; files that only this machine has will be missing. Its state folder stays on disk."
+	what := "Its running jobs will restart elsewhere, and files stored only on this machine will be unavailable. Its state folder will stay on disk."
 	if n, err := findNode(v, v.Head.Node); err == nil {
 		what = takesAway(n, what)
 	}
-	fmt.Fprintf(c.err, "%s will leave the workshop for good and its agent will stop. %s If it is only away for an hour, stop the agent instead.\n", v.Head.Node, what)
+	fmt.Fprintf(c.err, "%s will permanently leave the workshop and its agent will stop. %s To take it offline temporarily, stop the agent instead.\n", v.Head.Node, what)
 	if err := l.confirm(c.terminal, fmt.Sprintf("Remove %s?", v.Head.Node)); err != nil {
 		return err
 	}

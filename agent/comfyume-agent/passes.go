@@ -13,15 +13,15 @@ import (
 )
 
 type userLink struct {
-	Names []string      `arg:"" optional:"" name:"name" help:"Whose."`
-	All   bool          `help:"Of everybody who may sign in."`
-	TTL   time.Duration `name:"ttl" default:"24h" help:"How long it may be used."`
+	Names []string      `arg:"" optional:"" name:"username" help:"Usernames."`
+	All   bool          `help:"All users who can sign in."`
+	TTL   time.Duration `name:"ttl" default:"24h" help:"How long the link is valid."`
 }
 
 // Validate asks for one of both.
 func (u *userLink) Validate() error {
 	if (len(u.Names) == 0) != u.All {
-		return errors.New("give names, or --all")
+		return errors.New("specify either usernames or --all")
 	}
 	return nil
 }
@@ -48,16 +48,16 @@ func (u *userLink) Run(ctx context.Context, c *client) error {
 		}
 	}
 	if !c.json {
-		fmt.Fprintf(c.err, "each link works once, within %s; earlier links of the same person no longer work\n", u.TTL)
+		fmt.Fprintf(c.err, "each link works once and expires in %s; the user's earlier links no longer work\n", u.TTL)
 	}
 	return nil
 }
 
 type userToken struct {
-	Name string        `arg:"" help:"Whose."`
-	TTL  time.Duration `name:"ttl" default:"720h" help:"How long it is valid."`
-	List bool          `name:"ls" help:"List the valid ones instead of making one."`
-	End  string        `placeholder:"ID" help:"Revoke the one with this id instead of making one."`
+	Name string        `arg:"" name:"username" help:"Username."`
+	TTL  time.Duration `name:"ttl" default:"720h" help:"How long the API token is valid."`
+	List bool          `name:"ls" help:"List the user's active API tokens instead of creating one."`
+	End  string        `placeholder:"ID" help:"Revoke the API token with this ID instead of creating one."`
 }
 
 func (u *userToken) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
@@ -68,7 +68,7 @@ func (u *userToken) Run(ctx context.Context, c *client, zone cluster.TimeZone) e
 		if err := c.post(ctx, person(u.Name, "signout"), url.Values{"token": {u.End}}, nil, nil); err != nil {
 			return err
 		}
-		return c.told(map[string]any{"name": u.Name, "ended": u.End}, "token %s of %s is revoked", u.End, u.Name)
+		return c.told(map[string]any{"name": u.Name, "ended": u.End}, "revoked API token %s for %s", u.End, u.Name)
 	}
 	var p admin.Pass
 	if err := c.post(ctx, person(u.Name, "token"), ttl(u.TTL), nil, &p); err != nil {
@@ -77,7 +77,7 @@ func (u *userToken) Run(ctx context.Context, c *client, zone cluster.TimeZone) e
 	if err := c.told(p, "%s", p.Token); err != nil || c.json {
 		return err
 	}
-	fmt.Fprintf(c.err, "send it as Authorization: Bearer TOKEN; it is valid until %s\n", zone.Stamp(p.Until, time.DateTime))
+	fmt.Fprintf(c.err, "send this token in the header Authorization: Bearer TOKEN; it is valid until %s\n", zone.Stamp(p.Until, time.DateTime))
 	return nil
 }
 
@@ -95,14 +95,14 @@ func (u *userToken) list(ctx context.Context, c *client, zone cluster.TimeZone) 
 }
 
 type userSignout struct {
-	Name string `arg:"" help:"Whose."`
+	Name string `arg:"" name:"username" help:"Username."`
 }
 
 func (u *userSignout) Run(ctx context.Context, c *client) error {
 	if err := c.post(ctx, person(u.Name, "signout"), nil, nil, nil); err != nil {
 		return err
 	}
-	return c.told(map[string]any{"name": u.Name, "signed_out": true}, "%s is signed out everywhere; the password still works", u.Name)
+	return c.told(map[string]any{"name": u.Name, "signed_out": true}, "%s is signed out everywhere; their password still works", u.Name)
 }
 
 func person(name, what string) string { return "/api/users/" + url.PathEscape(name) + "/" + what }

@@ -17,19 +17,19 @@ import (
 )
 
 type queueCommands struct {
-	Ls     queueList   `cmd:"" help:"List the jobs that wait or run."`
-	Pause  queuePause  `cmd:"" help:"Start no new jobs: for everybody, for one user, or on one worker. Running jobs go on."`
-	Resume queueResume `cmd:"" help:"End a pause."`
-	Class  queueClass  `cmd:"" help:"Print or choose what the class does: free, demo, hands-off, sprint N, wind-down HH:MM."`
-	Quota  queueQuota  `cmd:"" help:"Limit how much a user may queue, run at once, use the GPUs in 24 hours, and store."`
-	Boost  queueBoost  `cmd:"" help:"Let a user's jobs go before others' for a while."`
-	Mode   queueMode   `cmd:"" help:"Print or choose the rule that orders waiting jobs: fair, fifo, round-robin or priority."`
+	Ls     queueList   `cmd:"" help:"List waiting and running jobs."`
+	Pause  queuePause  `cmd:"" help:"Stop starting jobs for everyone, one user or one GPU. Running jobs continue."`
+	Resume queueResume `cmd:"" help:"Resume after a pause."`
+	Class  queueClass  `cmd:"" help:"Show or set the class mode: normal, demo, instructor-only, job-limit N or wind-down HH:MM."`
+	Quota  queueQuota  `cmd:"" help:"Limit a user's queued jobs, running jobs, daily GPU time and storage."`
+	Boost  queueBoost  `cmd:"" help:"Temporarily give a user's jobs priority."`
+	Mode   queueMode   `cmd:"" help:"Show or set the queue order: fair, fifo, round-robin or priority."`
 }
 
 type queueList struct {
-	State string `placeholder:"STATE" help:"Only this state; 'all' adds the newest ended jobs."`
-	User  string `placeholder:"NAME" help:"Only this user's."`
-	Limit int    `placeholder:"N" help:"List at most this many."`
+	State string `placeholder:"STATE" help:"Show only jobs in this state. 'all' includes recently finished jobs."`
+	User  string `placeholder:"NAME" help:"Show only this user's jobs."`
+	Limit int    `placeholder:"N" help:"Maximum number of jobs to show."`
 }
 
 func (q *queueList) Run(ctx context.Context, c *client) error {
@@ -58,9 +58,9 @@ func (q *queueList) Run(ctx context.Context, c *client) error {
 
 // scoped is what a pause holds up, said in one of three ways.
 type scoped struct {
-	Scope  string `arg:"" optional:"" help:"all (the default), user/NAME or worker/ID."`
-	User   string `placeholder:"NAME" help:"The same as user/NAME."`
-	Worker string `placeholder:"ID" help:"The same as worker/ID."`
+	Scope  string `arg:"" optional:"" help:"all (the default), user/NAME, or worker/ID for a GPU."`
+	User   string `placeholder:"NAME" help:"Same as user/NAME."`
+	Worker string `placeholder:"ID" help:"Same as worker/ID."`
 }
 
 // Validate refuses two scopes at once.
@@ -72,10 +72,10 @@ func (s *scoped) Validate() error {
 		}
 	}
 	if given > 1 {
-		return errors.New("give one of SCOPE, --user and --worker")
+		return errors.New("specify only one of SCOPE, --user or --worker")
 	}
 	if kind, name, _ := strings.Cut(s.scope(), "/"); kind != "all" && (kind != "user" && kind != "worker" || name == "") {
-		return fmt.Errorf("%q cannot be paused: use all, user/NAME or worker/ID", s.Scope)
+		return fmt.Errorf("%q is not a valid scope: use all, user/NAME or worker/ID", s.Scope)
 	}
 	return nil
 }
@@ -97,9 +97,9 @@ func (s *scoped) check(v status.View) error {
 	kind, name, _ := strings.Cut(s.scope(), "/")
 	switch {
 	case kind == "user" && !slices.ContainsFunc(v.People, func(p status.Person) bool { return string(p.Name) == name }):
-		return &exit{exitNotFound, fmt.Sprintf("there is no user %q: %s", name, cure.SeeUsers.Say())}
+		return &exit{exitNotFound, fmt.Sprintf("user %q not found; %s", name, cure.SeeUsers.Say())}
 	case kind == "worker" && !slices.ContainsFunc(v.Workers, func(w status.Worker) bool { return string(w.ID) == name }):
-		return &exit{exitNotFound, fmt.Sprintf("there is no worker %q: %s", name, cure.SeeWorkers.Say())}
+		return &exit{exitNotFound, fmt.Sprintf("GPU %q not found; %s", name, cure.SeeWorkers.Say())}
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ type pauseAnswer struct {
 
 type queuePause struct {
 	scoped
-	Why string `placeholder:"TEXT" help:"The reason; everybody can see it."`
+	Why string `placeholder:"TEXT" help:"Reason for the pause, shown to everyone."`
 }
 
 // maxWhy is the longest reason that is kept, in bytes.
@@ -132,7 +132,7 @@ const maxWhy = 200
 
 func (q *queuePause) Run(ctx context.Context, c *client, v status.View) error {
 	if len(q.Why) > maxWhy {
-		return &exit{exitUsage, fmt.Sprintf("--why can have at most %d characters, this has %d", maxWhy, len(q.Why))}
+		return &exit{exitUsage, fmt.Sprintf("--why is limited to %d characters (got %d)", maxWhy, len(q.Why))}
 	}
 	if err := q.check(v); err != nil {
 		return err
@@ -142,7 +142,7 @@ func (q *queuePause) Run(ctx context.Context, c *client, v status.View) error {
 		resume = cure.ResumeScope.Say(q.scope())
 	}
 	return c.done(ctx, status.Action{Verb: status.PauseQueue, Scope: q.scope(), Why: q.Why}, pauseAnswer{q.scope(), true},
-		"%s is paused: new jobs wait, running jobs go on. Resume with: %s", q.what(), resume)
+		"%s is paused: new jobs will wait and running jobs will continue. Resume with: %s", q.what(), resume)
 }
 
 type queueResume struct{ scoped }
@@ -166,7 +166,7 @@ func (q *queueResume) Run(ctx context.Context, c *client, v status.View) error {
 	if !q.paused(v) {
 		return c.told(pauseAnswer{q.scope(), false}, "%s was not paused", q.what())
 	}
-	return c.told(pauseAnswer{q.scope(), false}, "%s goes on", q.what())
+	return c.told(pauseAnswer{q.scope(), false}, "resumed %s", q.what())
 }
 
 type queueMode struct {

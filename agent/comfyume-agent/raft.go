@@ -14,13 +14,13 @@ import (
 )
 
 type raftCommands struct {
-	Ls       raftList         `cmd:"" help:"Show who holds the workshop's data, how up to date each is, and which losses it would survive."`
-	Transfer raftTransfer     `cmd:"" help:"Hand leadership to another node that votes. Nothing is lost."`
-	Promote  raftTake         `cmd:"" help:"On a stand-by whose voters are gone for good: make it the leader. Says first what may be lost."`
-	Recover  raftTake         `cmd:"" help:"On a voter whose other voters are gone for good: make it the leader. Says first what may be lost."`
-	Remove   nodeForget       `cmd:"" help:"The same as node forget."`
-	Salvage  raftSalvage      `cmd:"" help:"List what this node had accepted before it had to join another history; with a name, restore it."`
-	Snapshot snapshotCommands `cmd:"" help:"The workshop's data as a file, without pictures and models."`
+	Ls       raftList         `cmd:"" help:"Show the servers that store workshop data, their replication status and the fault tolerance."`
+	Transfer raftTransfer     `cmd:"" help:"Transfer leadership to another voting server. No data is lost."`
+	Promote  raftTake         `cmd:"" help:"Make this standby server the leader after all voting servers are permanently lost. Shows possible data loss first."`
+	Recover  raftTake         `cmd:"" help:"Make this voting server the leader after the other voters are permanently lost. Shows possible data loss first."`
+	Remove   nodeForget       `cmd:"" help:"Same as 'node remove'."`
+	Salvage  raftSalvage      `cmd:"" help:"List or restore changes that this server set aside when it rejoined a workshop whose history had diverged."`
+	Snapshot snapshotCommands `cmd:"" help:"Save or restore the workshop's data, excluding media files and models."`
 }
 
 type raftList struct{}
@@ -41,7 +41,7 @@ func (*raftList) Run(c *client, v status.View) error {
 }
 
 type raftTransfer struct {
-	Name string `arg:"" optional:"" help:"The new leader. Without a name the best node is chosen."`
+	Name string `arg:"" optional:"" help:"The new leader. Default: the most suitable server."`
 }
 
 // handOver bounds the wait for the new leader to be known here.
@@ -55,12 +55,12 @@ func (r *raftTransfer) Run(ctx context.Context, c *client, v status.View) error 
 		case err != nil:
 			return err
 		case n.Leader:
-			return c.told(map[string]string{"leader": n.Name}, "%s is the leader already", n.Name)
+			return c.told(map[string]string{"leader": n.Name}, "%s is already the leader", n.Name)
 		}
 		to = string(n.ID)
 	}
 	if v.Head.Leader != "" && v.Head.Voters == 1 {
-		return fmt.Errorf("%s is the only node that votes, so nobody can take over: %s", v.Head.Leader, cure.SeeLog.Say())
+		return fmt.Errorf("%s is the only voting server, so leadership cannot be transferred; %s", v.Head.Leader, cure.SeeLog.Say())
 	}
 	was := v.Head.Leader
 	if err := c.post(ctx, "/api/raft/transfer", url.Values{"to": {to}}, struct{}{}, nil); err != nil {
@@ -68,17 +68,17 @@ func (r *raftTransfer) Run(ctx context.Context, c *client, v status.View) error 
 	}
 	for limit := time.Now().Add(handOver); time.Now().Before(limit); time.Sleep(100 * time.Millisecond) {
 		if v, err := c.view(ctx); err == nil && v.Head.Leader != "" && v.Head.Leader != was {
-			return c.told(map[string]string{"leader": v.Head.Leader}, "%s is the leader now; nothing is lost", v.Head.Leader)
+			return c.told(map[string]string{"leader": v.Head.Leader}, "%s is now the leader; no data was lost", v.Head.Leader)
 		}
 	}
-	return &exit{exitNoLeader, fmt.Sprintf("%s has handed over, but the new leader is not known here yet: %s", was, cure.SeeLogSoon.Say())}
+	return &exit{exitNoLeader, fmt.Sprintf("%s has stepped down, but the new leader is not known yet; %s", was, cure.SeeLogSoon.Say())}
 }
 
 // raftTake is promote or recover.
 type raftTake struct {
 	verb string
 	asking
-	Force bool `help:"Do it although a voter still answers. That makes two histories, and one of them is given up."`
+	Force bool `help:"Continue even if a voting server is still reachable. This creates two diverging histories, and one of them will be discarded."`
 }
 
 // Run says what taking over would mean, asks, and does it.
@@ -95,7 +95,7 @@ func (k *raftTake) Run(ctx context.Context, c *client) error {
 		return &exit{exitFailed, f.Text}
 	}
 	fmt.Fprintln(c.err, f.Text)
-	if err := k.confirm(c.terminal, "Make this node the leader?"); err != nil {
+	if err := k.confirm(c.terminal, "Make this server the leader?"); err != nil {
 		return err
 	}
 	if err := c.post(ctx, "/api/raft/take", q, struct{}{}, &f); err != nil {

@@ -17,11 +17,11 @@ import (
 type backupRestore struct {
 	asking
 	withKit
-	Name  string `arg:"" optional:"" help:"Which one, as backup ls names it, or a time (\"2026-03-01 14:30\"): the newest one from before. Default: the newest."`
-	User  string `placeholder:"NAME" help:"Only this person's files: they are added to what the person has now, nothing is replaced."`
-	File  string `placeholder:"PATH" help:"Only this file or folder of theirs, e.g. output/film.mp4 or documents/workflows."`
-	Plain string `placeholder:"FOLDER" help:"Change nothing in the workshop: write the files under their own names into this folder. Needs no running agent and no key."`
-	At    string `name:"place" placeholder:"PLACE" help:"Which backup target, or a part of its name. Default: the first."`
+	Name  string `arg:"" optional:"" help:"Backup name from 'backup ls', or a time (\"2026-03-01 14:30\") to use the last backup before it. Default: the latest."`
+	User  string `placeholder:"NAME" help:"Restore only this user's files. Existing files are not overwritten."`
+	File  string `placeholder:"PATH" help:"Restore only this file or folder of the user, e.g. output/clip.mp4 or documents/workflows."`
+	Plain string `placeholder:"FOLDER" help:"Extract the files to this folder under their original names, without changing the workshop. Needs no running agent or recovery key."`
+	At    string `name:"place" placeholder:"TARGET" help:"Backup target, or part of its name. Default: the first target."`
 }
 
 // Run restores into a folder, into the running workshop, or prepares an empty
@@ -54,14 +54,14 @@ func (r *backupRestore) Run(ctx context.Context, t *terminal, g *grammar) error 
 		return err
 	}
 	fmt.Fprintln(t.err, said.Text)
-	if err := r.confirm(t, "Restore the workshop, on all machines?"); err != nil {
+	if err := r.confirm(t, "Restore the workshop on all machines?"); err != nil {
 		return err
 	}
 	ask.Confirm = true
 	if err := c.post(ctx, "/api/backup/restore", nil, ask, &said); err != nil {
 		return err
 	}
-	return t.told(said, "%s Files are read from the backup when they are needed, and copied here in the background.", said.Text)
+	return t.told(said, "%s Files are being copied here in the background, and are read from the backup until then.", said.Text)
 }
 
 // resolveTime fixes the zone of a time that was given in place of a backup's name, and says which
@@ -75,7 +75,7 @@ func (r *backupRestore) resolveTime(ctx context.Context, t *terminal, c *client)
 		zone = c.timeZone(ctx)
 	}
 	r.Name = backups.ResolveTime(r.Name, zone)
-	fmt.Fprintf(t.err, "using the newest backup made by %s\n", r.Name)
+	fmt.Fprintf(t.err, "using the last backup made at or before %s\n", r.Name)
 }
 
 // person brings files of one person back into the running workshop.
@@ -90,11 +90,11 @@ func (r *backupRestore) person(ctx context.Context, c *client) error {
 	for _, one := range out.Failed {
 		fmt.Fprintln(c.err, "not restored:", one)
 	}
-	if err := c.told(out, "backup %s: %s of %s restored, %d were there already", out.Backup, english.Plural(out.Taken, "file", "files"), r.User, out.Already); err != nil {
+	if err := c.told(out, "backup %s: restored %s for %s; %d already existed", out.Backup, english.Plural(out.Taken, "file", "files"), r.User, out.Already); err != nil {
 		return err
 	}
 	if len(out.Failed) > 0 {
-		return &exit{exitFailed, english.Plural(len(out.Failed), "file was", "files were") + " not restored, for the reasons above; try an older backup"}
+		return &exit{exitFailed, english.Plural(len(out.Failed), "file was", "files were") + " not restored (see above); try an older backup"}
 	}
 	return nil
 }
@@ -105,11 +105,11 @@ func (r *backupRestore) machine(ctx context.Context, t *terminal, v *config.Valu
 	if err != nil {
 		return &exit{exitFailed, err.Error()}
 	}
-	text := fmt.Sprintf("This machine is %s now, as of %s (backup %s, %s). Start the agent as it was started there", out.Node, humanize.Time(out.Made), out.Backup, english.Plural(out.Jobs, "job", "jobs"))
+	text := fmt.Sprintf("Restored this machine as %s from %s (backup %s, %s). Start the agent with its original settings", out.Node, humanize.Time(out.Made), out.Backup, english.Plural(out.Jobs, "job", "jobs"))
 	if out.Env != "" {
 		text += ": " + cure.StartWithEnv.Say(out.Env)
 	}
-	return t.told(out, "%s. If the old machine comes back, empty its state folder before you start it.", text)
+	return t.told(out, "%s. If you recover the old machine, empty its state folder before starting its agent.", text)
 }
 
 func (r *backupRestore) plain(ctx context.Context, t *terminal, v *config.Values) error {
@@ -122,7 +122,7 @@ func (r *backupRestore) plain(ctx context.Context, t *terminal, v *config.Values
 		for _, p := range tally.Mismatched {
 			fmt.Fprintln(t.err, "not restored:", p)
 		}
-		return fmt.Errorf("%d of %d files of backup %s were not restored: they are damaged there, or another file of that name is in the folder. Try an older backup, or an empty folder", n, tally.Files, name)
+		return fmt.Errorf("could not restore %d of %d files from backup %s: they are corrupt, or the folder already has different files with those names. Try an older backup or an empty folder", n, tally.Files, name)
 	}
-	return t.told(tally, "%s of backup %s in %s (%s, all compared, %s)", english.Plural(tally.Restored, "file", "files"), name, r.Plain, screen.Size(tally.Bytes), time.Since(begin).Round(time.Millisecond))
+	return t.told(tally, "extracted %s from backup %s to %s (%s, all verified, %s)", english.Plural(tally.Restored, "file", "files"), name, r.Plain, screen.Size(tally.Bytes), time.Since(begin).Round(time.Millisecond))
 }

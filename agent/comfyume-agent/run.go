@@ -39,10 +39,10 @@ func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 		cfg.Logger.Info(note)
 	}
 	if cfg.Notify, cfg.Watchdog, err = life.ServiceManager(); err != nil {
-		cfg.Logger.Warn("cannot tell the service manager how this node is", "err", err)
+		cfg.Logger.Warn("cannot report status to the service manager", "err", err)
 	}
 	if err := agent.Conceal(); err != nil {
-		cfg.Logger.Warn("other users of this machine may be able to read this agent's environment: give secrets in files (..._FILE)", "err", err)
+		cfg.Logger.Warn("other users on this machine may be able to read the agent's environment; pass secrets in files (..._FILE)", "err", err)
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
@@ -67,28 +67,28 @@ func welcome(t *terminal, w agent.Welcome) {
 	command := func(words string) string {
 		return fmt.Sprintf("%s %s --state-dir=%s", cure.Word(os.Args[0]), words, cure.Word(filepath.Dir(w.TokenFile)))
 	}
-	fmt.Fprintf(t.out, "\nComfyUME %s runs on %s (%s)\n  ComfyUI       %s\n", version, w.Node, w.Roles, w.ComfyUI)
+	fmt.Fprintf(t.out, "\nComfyuME %s is running on %s (%s)\n  ComfyUI       %s\n", version, w.Node, w.Roles, w.ComfyUI)
 	if w.Credentials != "" {
-		fmt.Fprintf(t.out, "  passwords     made once, in %s\n", w.Credentials)
+		fmt.Fprintf(t.out, "  Passwords     saved in %s\n", w.Credentials)
 	}
 	if w.Participants != "" {
-		fmt.Fprintf(t.out, "  participants  %s\n  instructor    %s\n", w.Participants, w.Instructor)
+		fmt.Fprintf(t.out, "  Participants  %s\n  Instructor    %s\n", w.Participants, w.Instructor)
 	}
-	fmt.Fprintf(t.out, "  this node     %s (token: %s)\n", w.Site, w.TokenFile)
+	fmt.Fprintf(t.out, "  This machine  %s (token: %s)\n", w.Site, w.TokenFile)
 	if w.Participants != "" && w.FirstLink == "" {
 		for _, who := range []cluster.User{w.First, w.Admin} {
-			fmt.Fprintf(t.out, "  a link to sign in: %s\n", command("user link "+string(who)))
+			fmt.Fprintf(t.out, "  Get a sign-in link: %s\n", command("user link "+string(who)))
 		}
 	}
 	if w.SiteLink != "" {
-		fmt.Fprintln(t.out, "Open one of these links; each signs you in once:")
+		fmt.Fprintln(t.out, "Sign in with one of these single-use links:")
 	}
-	for _, l := range []struct{ who, link string }{{"participant", w.FirstLink}, {"instructor", w.AdminLink}, {"this node", w.SiteLink}} {
+	for _, l := range []struct{ who, link string }{{"Participant", w.FirstLink}, {"Instructor", w.AdminLink}, {"This machine", w.SiteLink}} {
 		if l.link != "" {
 			fmt.Fprintf(t.out, "  %-12s  %s\n", l.who, l.link)
 		}
 	}
-	fmt.Fprintf(t.out, "See how it is:  %s\n", command("status"))
+	fmt.Fprintf(t.out, "Check the status: %s\n", command("status"))
 }
 
 type versionCommand struct{}

@@ -23,7 +23,7 @@ import (
 
 type raftSalvage struct {
 	asking
-	Name string `arg:"" optional:"" help:"Name of the history, as the list says it."`
+	Name string `arg:"" optional:"" help:"Name of the history to restore. Omit it to list them."`
 }
 
 func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
@@ -37,15 +37,15 @@ func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone)
 	}
 	i := slices.IndexFunc(list.Left, func(l admin.Left) bool { return l.Name == s.Name })
 	if i < 0 {
-		return &exit{exitNotFound, fmt.Sprintf("there is no earlier history %q on this node: %s", s.Name, cure.SeeSalvage.Say())}
+		return &exit{exitNotFound, fmt.Sprintf("there is no earlier history %q on this server; %s", s.Name, cure.SeeSalvage.Say())}
 	}
 	found := list.Left[i]
 	describeLeft(c.err, found, zone)
 	if len(found.Jobs)+len(found.Docs)+found.Files == 0 {
 		return c.told(found, "%s has nothing to restore", s.Name)
 	}
-	fmt.Fprintln(c.err, "Jobs that had not ended run again. Nothing that the workshop has now is replaced: documents of the same name are restored as \"NAME (salvaged)\", files under salvaged/. Passwords stay as they are.")
-	if err := s.confirm(c.terminal, "Restore this?"); err != nil {
+	fmt.Fprintln(c.err, "Unfinished jobs will run again. Existing data is not overwritten: documents with the same name are restored as \"NAME (salvaged)\", and files go under salvaged/. Passwords are not changed.")
+	if err := s.confirm(c.terminal, "Restore this history?"); err != nil {
 		return err
 	}
 	var rest admin.Left
@@ -58,10 +58,10 @@ func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone)
 func (s *raftSalvage) list(c *client, all []admin.Left, zone cluster.TimeZone) error {
 	return c.show(admin.LeftBehind{Schema: 1, Left: all}, func(w io.Writer) {
 		if len(all) == 0 {
-			fmt.Fprintln(c.err, "there is no earlier history on this node; other nodes may have one, ask them too")
+			fmt.Fprintln(c.err, "there is no earlier history on this server; check the other servers too")
 			return
 		}
-		fmt.Fprintln(w, "NAME\tGENERATION\tLEFT\tJOBS\tDOCUMENTS\tFILES\tPASSWORDS")
+		fmt.Fprintln(w, "NAME\tGENERATION\tSET ASIDE\tJOBS\tDOCUMENTS\tFILES\tPASSWORDS")
 		for _, l := range all {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime), len(l.Jobs), len(l.Docs), l.Files, len(l.Accounts))
 		}
@@ -73,7 +73,7 @@ func (s *raftSalvage) list(c *client, all []admin.Left, zone cluster.TimeZone) e
 const maxListed = 20
 
 func describeLeft(out io.Writer, l admin.Left, zone cluster.TimeZone) {
-	fmt.Fprintf(out, "%s (generation %s, left %s) has what the workshop lacks: %s, %s, %s\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime),
+	fmt.Fprintf(out, "%s (generation %s, set aside %s) contains data missing from the workshop: %s, %s, %s\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime),
 		english.Plural(len(l.Jobs), "job", "jobs"), english.Plural(len(l.Docs), "document", "documents"), english.Plural(l.Files, "file", "files"))
 	for _, part := range []struct {
 		noun string
@@ -88,22 +88,22 @@ func describeLeft(out io.Writer, l admin.Left, zone cluster.TimeZone) {
 		}
 	}
 	if len(l.Accounts) > 0 {
-		fmt.Fprintf(out, "  other passwords of %s; if one is missed, %s\n", screen.Short(l.Accounts, maxListed), cure.NewPassword.Say("NAME"))
+		fmt.Fprintf(out, "  different passwords for %s (not restored); %s\n", screen.Short(l.Accounts, maxListed), cure.NewPassword.Say("NAME"))
 	}
 }
 
 type snapshotCommands struct {
-	Save    snapshotSave    `cmd:"" help:"Save the workshop's data to a file. Pictures and models are not in it."`
-	Restore snapshotRestore `cmd:"" help:"Restore the workshop's data from a file. Says first what is lost."`
+	Save    snapshotSave    `cmd:"" help:"Save the workshop's data to a file. Media files and models are not included."`
+	Restore snapshotRestore `cmd:"" help:"Restore the workshop's data from a file. Shows what will be lost first."`
 }
 
 type snapshotSave struct {
-	File string `arg:"" type:"path" help:"File to write; it must not exist."`
+	File string `arg:"" type:"path" completion-predictor:"file" help:"File to create. It must not already exist."`
 }
 
 func (s *snapshotSave) Run(ctx context.Context, t *terminal, g *grammar) error {
 	if _, err := os.Lstat(s.File); err == nil {
-		return fmt.Errorf("%s exists already: name another file", s.File)
+		return fmt.Errorf("%s already exists: choose another file name", s.File)
 	}
 	c, err := connect(t, g)
 	if err != nil {
@@ -123,10 +123,10 @@ func (s *snapshotSave) Run(ctx context.Context, t *terminal, g *grammar) error {
 	}
 	n, err := writeWhole(s.File, r.Body)
 	if err != nil {
-		return fmt.Errorf("the snapshot was not written: %w", err)
+		return fmt.Errorf("cannot save the snapshot: %w", err)
 	}
 	if !t.json {
-		fmt.Fprintln(t.err, "It holds jobs, workflows, accounts with their password hashes, and the names of files: keep it private. It does not hold the files themselves.")
+		fmt.Fprintln(t.err, "Keep this snapshot private: it contains jobs, workflows, accounts, password hashes and file names. It does not contain the files themselves.")
 	}
 	return t.told(map[string]any{"file": s.File, "bytes": n}, "saved %s (%s)", s.File, humanize.Bytes(uint64(n)))
 }
@@ -151,7 +151,7 @@ func writeWhole(path string, body io.Reader) (n int64, err error) {
 
 type snapshotRestore struct {
 	asking
-	File string `arg:"" type:"path" help:"File that snapshot save wrote."`
+	File string `arg:"" type:"path" completion-predictor:"file" help:"A file created by 'raft snapshot save'."`
 }
 
 // beginning is enough of a snapshot to tell what it is, in bytes.
@@ -160,7 +160,7 @@ const beginning = 2 << 20
 func (s *snapshotRestore) Run(ctx context.Context, t *terminal, g *grammar) error {
 	f, err := os.Open(s.File)
 	if err != nil {
-		return fmt.Errorf("the snapshot cannot be read: %w", err)
+		return fmt.Errorf("cannot read the snapshot: %w", err)
 	}
 	defer f.Close()
 	c, err := connect(t, g)
@@ -173,11 +173,11 @@ func (s *snapshotRestore) Run(ctx context.Context, t *terminal, g *grammar) erro
 		return err
 	}
 	fmt.Fprintln(t.err, text)
-	if err := s.confirm(t, "Restore the workshop's data, on all machines?"); err != nil {
+	if err := s.confirm(t, "Restore the workshop's data on all machines?"); err != nil {
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return fmt.Errorf("read the snapshot again: %w", err)
+		return fmt.Errorf("rewind the snapshot: %w", err)
 	}
 	if text, err = s.send(ctx, c, url.Values{"confirm": {"true"}}, f); err != nil {
 		return err

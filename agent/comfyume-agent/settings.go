@@ -12,14 +12,14 @@ import (
 )
 
 type configCommands struct {
-	Show configShow `cmd:"" help:"Print every setting of the running agent, or what the settings given here would amount to. Secrets are never shown."`
-	Set  configSet  `cmd:"" help:"Change a setting of the whole workshop while it runs, on every machine at once. Without a name: list those that there are."`
+	Show configShow `cmd:"" help:"Show the running agent's settings, or preview the effect of the flags you pass. Secrets are never shown."`
+	Set  configSet  `cmd:"" help:"Change a workshop setting on all machines without a restart. With no arguments, list the workshop settings."`
 }
 
 type configSet struct {
-	Key   string `arg:"" optional:"" help:"Which setting, as the list names it."`
-	Value string `arg:"" optional:"" help:"Its new value."`
-	Undo  bool   `help:"Take the change back: what the machines were started with holds again."`
+	Key   string `arg:"" optional:"" help:"Setting name. Omit it to list the settings."`
+	Value string `arg:"" optional:"" help:"New value."`
+	Undo  bool   `help:"Revert to the value the agents were started with."`
 }
 
 // Run changes one and prints it, or prints all.
@@ -27,7 +27,7 @@ func (s *configSet) Run(ctx context.Context, c *client) error {
 	var all options.Listed
 	switch {
 	case s.Key != "" && (s.Value == "") != s.Undo:
-		return &exit{exitUsage, "give a new value, or --undo"}
+		return &exit{exitUsage, "specify either a new value or --undo"}
 	case s.Key == "":
 		if err := c.get(ctx, "/api/settings", nil, &all); err != nil {
 			return err
@@ -47,8 +47,8 @@ func (s *configSet) Run(ctx context.Context, c *client) error {
 
 type configShow struct {
 	settingFlags `embed:""`
-	Origin       bool `help:"Say where each value comes from: page (set while the workshop runs), flag, env, env-file or default."`
-	Here         bool `help:"Show what an agent started from here would use, not what the running one uses."`
+	Origin       bool `help:"Show the source of each value: page (the dashboard or 'config set'), flag, env, env-file or default."`
+	Here         bool `help:"Show the settings a new agent would get from this shell, instead of the running agent's."`
 }
 
 // Run prints the settings of the agent that runs. Who gives some wants to know what run
@@ -64,12 +64,12 @@ func (c *configShow) Run(ctx context.Context, t *terminal, g *grammar) error {
 		}
 		switch {
 		case err == nil:
-			fmt.Fprintf(t.err, "the settings of %s (state folder %s)\n", all.Node, all.StateDir)
+			fmt.Fprintf(t.err, "settings for %s (state folder %s)\n", all.Node, all.StateDir)
 			return c.print(t, all)
 		case !away(err):
 			return err
 		}
-		fmt.Fprintf(t.err, "%v. An agent started from here would use:\n", err)
+		fmt.Fprintf(t.err, "%v. An agent started from this shell would use:\n", err)
 	}
 	values, err := t.settings(c.given(g))
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 )
 
 type statusCommand struct {
-	Watch bool `short:"w" help:"Go on showing it, once a second, until Ctrl-C."`
+	Watch bool `short:"w" help:"Refresh every second until you press Ctrl-C."`
 }
 
 // Run prints one screen. It exits 3 when the node is not ready or degraded
@@ -46,7 +46,7 @@ func (*statusCommand) once(ctx context.Context, c *client) error {
 	}
 	var v status.View
 	if err := json.Unmarshal(raw, &v); err != nil {
-		return fmt.Errorf("read the agent's answer: %w", err)
+		return fmt.Errorf("read the agent's response: %w", err)
 	}
 	if c.json {
 		if _, err := c.out.Write(append(raw, '\n')); err != nil {

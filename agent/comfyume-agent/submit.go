@@ -17,12 +17,13 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/dustin/go-humanize/english"
 )
 
 type submitCommand struct {
-	File string `arg:"" help:"Workflow in API format, '-' reads it from standard input."`
-	User string `required:"" placeholder:"NAME" help:"Whose job it is."`
-	Wait bool   `help:"Wait until the job has ended; exit 1 if it failed."`
+	File string `arg:"" completion-predictor:"file" help:"Workflow file in API format, or - for standard input."`
+	User string `required:"" placeholder:"NAME" help:"Username to submit the job as."`
+	Wait bool   `help:"Wait for the job to finish, and exit with 1 if it fails."`
 }
 
 func (s *submitCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
@@ -45,7 +46,7 @@ func (s *submitCommand) Run(ctx context.Context, t *terminal, g *grammar) error 
 		PromptID string `json:"prompt_id"`
 	}
 	if err := json.Unmarshal(raw, &accepted); err != nil {
-		return fmt.Errorf("read the agent's answer: %w", err)
+		return fmt.Errorf("read the agent's response: %w", err)
 	}
 	if !s.Wait {
 		if t.json {
@@ -54,7 +55,7 @@ func (s *submitCommand) Run(ctx context.Context, t *terminal, g *grammar) error 
 		fmt.Fprintln(t.out, accepted.PromptID)
 		return nil
 	}
-	fmt.Fprintf(t.err, "queued as %s; Ctrl-C stops waiting, not the job\n", accepted.PromptID)
+	fmt.Fprintf(t.err, "queued as %s; Ctrl-C stops waiting without cancelling the job\n", accepted.PromptID)
 	return s.wait(ctx, c, accepted.PromptID)
 }
 
@@ -65,7 +66,7 @@ func (s *submitCommand) body(t *terminal) ([]byte, error) {
 	if s.File != "-" {
 		f, err := os.Open(s.File)
 		if err != nil {
-			return nil, fmt.Errorf("the workflow cannot be read: %w", err)
+			return nil, fmt.Errorf("cannot read the workflow: %w", err)
 		}
 		defer f.Close()
 		in = f
@@ -76,12 +77,12 @@ func (s *submitCommand) body(t *terminal) ([]byte, error) {
 	}
 	var top map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &top); err != nil {
-		return nil, fmt.Errorf("%s is not a workflow: it is not a JSON object", s.File)
+		return nil, fmt.Errorf("%s is not a workflow: expected a JSON object", s.File)
 	}
 	_, nodes := top["nodes"]
 	_, links := top["links"]
 	if nodes && links {
-		return nil, fmt.Errorf("%s is a workflow as ComfyUI's page saves it, which a queue cannot run: open it in ComfyUI, choose Workflow > Export (API), and submit that file", s.File)
+		return nil, fmt.Errorf("%s is not in API format: open it in ComfyUI, choose Workflow > Export (API), and submit the exported file", s.File)
 	}
 	if _, ok := top["prompt"]; ok {
 		return raw, nil
@@ -161,10 +162,10 @@ func report(c *client, r admin.JobReport) error {
 		}
 	} else {
 		took := time.Duration(r.Job.Ended-r.Job.Created) * time.Millisecond
-		fmt.Fprintf(c.out, "%s %s after %s, %d outputs\n", r.Job.Prompt, r.Job.State, took.Round(10*time.Millisecond), r.Job.Outputs)
+		fmt.Fprintf(c.out, "%s %s after %s, %s\n", r.Job.Prompt, r.Job.State, took.Round(10*time.Millisecond), english.Plural(int(r.Job.Outputs), "output", ""))
 	}
 	if r.Job.State == jobs.Done {
 		return nil
 	}
-	return fmt.Errorf("the job is %s: %s", r.Job.State, r.Job.Reason)
+	return fmt.Errorf("job %s: %s", r.Job.State, r.Job.Reason)
 }

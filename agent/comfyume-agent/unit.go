@@ -11,9 +11,9 @@ import (
 
 type unitCommand struct {
 	settingFlags `embed:""`
-	Launchd      bool   `help:"Print a job of launchd instead, for a Mac."`
-	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user that runs the agent. Default: root where the agent starts ComfyUI or has a hook, else comfyume."`
-	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Most memory that the node may use, ComfyUI included, e.g. 2GiB, or none. Default: half of this machine's, or 15/16 where the agent starts ComfyUI."`
+	Launchd      bool   `help:"Generate a launchd job for macOS instead."`
+	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user to run the agent as. Default: root if the agent starts ComfyUI or has a hook, otherwise comfyume."`
+	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the agent and ComfyUI, e.g. 2GiB, or none. Default: half of this machine's memory, or 15/16 if the agent starts ComfyUI."`
 }
 
 func (c *unitCommand) Run(t *terminal, g *grammar) error {
@@ -23,7 +23,7 @@ func (c *unitCommand) Run(t *terminal, g *grammar) error {
 	}
 	binary, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("find our own binary: %w", err)
+		return fmt.Errorf("locate the agent binary: %w", err)
 	}
 	if real, err := filepath.EvalSymlinks(binary); err == nil {
 		binary = real
@@ -40,7 +40,7 @@ func (c *unitCommand) Run(t *terminal, g *grammar) error {
 	}
 	fmt.Fprint(t.out, unit.Text)
 	if _, err := user.Lookup(unit.User); err != nil && !c.Launchd {
-		unit.Notes = append(unit.Notes, fmt.Sprintf("there is no user %s on this machine yet: useradd --system --shell /usr/sbin/nologin %s", unit.User, unit.User))
+		unit.Notes = append(unit.Notes, fmt.Sprintf("user %s does not exist on this machine. Create it with: useradd --system --shell /usr/sbin/nologin %s", unit.User, unit.User))
 	}
 	for _, note := range unit.Notes {
 		fmt.Fprintf(t.err, "note: %s\n", note)

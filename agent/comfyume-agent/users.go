@@ -18,13 +18,13 @@ import (
 )
 
 type userCommands struct {
-	Ls userList `cmd:"" help:"List who may sign in."`
+	Ls userList `cmd:"" help:"List users."`
 	people.Commands
-	Passwd  userPasswd  `cmd:"" help:"Set a password, read from standard input; if it is empty, one is made and printed once."`
-	Disable userDisable `cmd:"" help:"Block a person; their work stays."`
-	Link    userLink    `cmd:"" help:"Make a link that signs a person in once, at any gateway."`
-	Token   userToken   `cmd:"" help:"Make, list or revoke tokens with which a person's programs sign in."`
-	Signout userSignout `cmd:"" help:"Sign a person out everywhere: browsers, links, tokens. The password still works."`
+	Passwd  userPasswd  `cmd:"" help:"Set a user's password from standard input. If the input is empty, generate a password and print it once."`
+	Disable userDisable `cmd:"" aliases:"block" help:"Block a user from signing in. Their work is kept."`
+	Link    userLink    `cmd:"" help:"Create a single-use sign-in link that works at any gateway."`
+	Token   userToken   `cmd:"" help:"Create, list or revoke a user's API tokens."`
+	Signout userSignout `cmd:"" help:"Sign a user out of all browsers and revoke their links and API tokens. Their password still works."`
 }
 
 type userList struct{}
@@ -35,9 +35,9 @@ func (*userList) Run(ctx context.Context, c *client) error {
 		return err
 	}
 	return c.show(list, func(w io.Writer) {
-		fmt.Fprintln(w, "USER\tNAME\tSTATE\tRUNNING\tWAITING\tFILES\tLAST ERROR")
+		fmt.Fprintln(w, "USER\tNAME\tSTATE\tRUNNING\tWAITING\tSTORAGE\tLAST ERROR")
 		for _, p := range list.Users {
-			state := "away"
+			state := "offline"
 			switch {
 			case p.Disabled:
 				state = "blocked"
@@ -50,7 +50,7 @@ func (*userList) Run(ctx context.Context, c *client) error {
 }
 
 type userPasswd struct {
-	Name string `arg:"" help:"Whose."`
+	Name string `arg:"" name:"username" help:"Username."`
 }
 
 func (u *userPasswd) Run(ctx context.Context, c *client) error {
@@ -65,14 +65,14 @@ func (u *userPasswd) Run(ctx context.Context, c *client) error {
 	if made.Password != "" || c.json {
 		return c.told(made, "%s:%s", made.Name, made.Password)
 	}
-	fmt.Fprintf(c.err, "the password of %s is changed\n", u.Name)
+	fmt.Fprintf(c.err, "changed the password for %s\n", u.Name)
 	return nil
 }
 
 // readPassword takes one line; a terminal is asked without echo.
 func readPassword(t *terminal, name string) (string, error) {
 	if f, ok := t.in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-		fmt.Fprintf(t.err, "new password for %s (leave empty to have one made): ", name)
+		fmt.Fprintf(t.err, "New password for %s (leave empty to generate one): ", name)
 		b, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(t.err)
 		if err != nil {
@@ -88,8 +88,8 @@ func readPassword(t *terminal, name string) (string, error) {
 }
 
 type userDisable struct {
-	Name cluster.User `arg:"" help:"Whom."`
-	Undo bool         `help:"Unblock them."`
+	Name cluster.User `arg:"" name:"username" help:"Username."`
+	Undo bool         `help:"Unblock the user."`
 }
 
 func (u *userDisable) Run(ctx context.Context, c *client) error {

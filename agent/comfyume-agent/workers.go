@@ -16,13 +16,13 @@ import (
 )
 
 type workerCommands struct {
-	Ls      workerList `cmd:"" help:"List the ComfyUIs of all machines."`
-	Log     workerLog  `cmd:"" help:"Print what a worker's ComfyUI printed last, on whichever machine it is."`
-	Restart workerAct  `cmd:"" help:"Restart a worker's ComfyUI. A job that runs there goes back to its place in the queue."`
-	Stop    workerAct  `cmd:"" help:"Stop a worker's ComfyUI until it is started again."`
-	Start   workerAct  `cmd:"" help:"Start a ComfyUI that was stopped."`
-	Free    workerAct  `cmd:"" help:"Free the GPU memory of an idle ComfyUI."`
-	Release workerAct  `cmd:"" help:"Give a quarantined worker jobs again."`
+	Ls      workerList `cmd:"" help:"List the GPUs on all machines."`
+	Log     workerLog  `cmd:"" help:"Show recent ComfyUI output for a GPU on any machine."`
+	Restart workerAct  `cmd:"" help:"Restart ComfyUI on a GPU. Its running job is requeued."`
+	Stop    workerAct  `cmd:"" help:"Stop ComfyUI on a GPU until you start it again."`
+	Start   workerAct  `cmd:"" help:"Start ComfyUI on a stopped GPU."`
+	Free    workerAct  `cmd:"" help:"Free the memory of an idle GPU."`
+	Release workerAct  `cmd:"" help:"Release a GPU from quarantine so it accepts jobs again."`
 }
 
 type workerList struct{}
@@ -41,12 +41,12 @@ func (*workerList) Run(c *client, v status.View) error {
 
 // named is the worker that a command is about.
 type named struct {
-	ID string `arg:"" help:"Worker, as worker ls calls it, e.g. verda-1/0."`
+	ID string `arg:"" help:"GPU ID from 'worker ls', e.g. verda-1/0."`
 }
 
 type workerLog struct {
 	named
-	Lines int `short:"n" default:"100" help:"How many lines; 0 = all that are kept (2000)."`
+	Lines int `short:"n" default:"100" help:"Number of lines to show. 0 shows all stored lines (up to 2000)."`
 }
 
 func (l *workerLog) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
@@ -75,17 +75,17 @@ type workerAct struct {
 
 func (w *workerAct) Run(ctx context.Context, c *client) error {
 	if !strings.Contains(w.ID, "/") {
-		return &exit{exitUsage, fmt.Sprintf("%q is not a worker: workers are called NODE/NUMBER, %s", w.ID, cure.SeeWorkers.Say())}
+		return &exit{exitUsage, fmt.Sprintf("%q is not a GPU ID: use MACHINE/NUMBER; %s", w.ID, cure.SeeWorkers.Say())}
 	}
 	return c.done(ctx, status.Action{Verb: w.verb, Worker: cluster.WorkerID(w.ID)}, map[string]string{"worker": w.ID, "done": string(w.verb)}, w.done, w.ID)
 }
 
 func newWorkerCommands() workerCommands {
 	return workerCommands{
-		Restart: workerAct{verb: status.RestartWorker, done: "ComfyUI of %s restarts; " + cure.SeeWorkers.Say()},
-		Stop:    workerAct{verb: status.StopWorker, done: "ComfyUI of %s is stopped until you start it again"},
-		Start:   workerAct{verb: status.StartWorker, done: "ComfyUI of %s starts; " + cure.SeeWorkers.Say()},
-		Free:    workerAct{verb: status.FreeWorker, done: "the GPU memory of %s is free; the next job loads its models again"},
-		Release: workerAct{verb: status.ReleaseWorker, done: "%s takes jobs again"},
+		Restart: workerAct{verb: status.RestartWorker, done: "restarting ComfyUI on GPU %s; " + cure.SeeWorkers.Say()},
+		Stop:    workerAct{verb: status.StopWorker, done: "ComfyUI on GPU %s is stopped until you start it again"},
+		Start:   workerAct{verb: status.StartWorker, done: "starting ComfyUI on GPU %s; " + cure.SeeWorkers.Say()},
+		Free:    workerAct{verb: status.FreeWorker, done: "freed the memory on GPU %s; the next job will reload its models"},
+		Release: workerAct{verb: status.ReleaseWorker, done: "GPU %s is accepting jobs again"},
 	}
 }

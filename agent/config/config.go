@@ -201,7 +201,7 @@ func (v *Values) Config() (Config, error) {
 		return Config{}, cluster.Errorf(cluster.Invalid, "--log-level: %v", err)
 	}
 	if c.Dev && c.AuthKey != "" {
-		v.Notes = append(v.Notes, "COMFYUME_TS_AUTHKEY is set and not used: --dev has no other nodes")
+		v.Notes = append(v.Notes, "COMFYUME_TS_AUTHKEY is ignored because --dev runs on a single machine")
 	}
 	for _, d := range parseList(v.Text("models-dir")) {
 		c.ModelDirs = append(c.ModelDirs, Absolute(d))
@@ -234,9 +234,9 @@ func Participants(rows []Value) (map[cluster.User]Secret, error) {
 		case !ok || password == "":
 			return nil, cluster.Errorf(cluster.Invalid, "%s must be NAME:PASSWORD", r.Key)
 		case !u.Valid():
-			return nil, cluster.Errorf(cluster.Invalid, "%s: the name before the colon can only have letters, digits, '-', '_' and '.'", r.Key)
+			return nil, cluster.Errorf(cluster.Invalid, "%s: the username before the colon can contain only letters, digits, '-', '_' and '.'", r.Key)
 		case out[u] != "":
-			return nil, cluster.Errorf(cluster.Invalid, "%s: the name %s is in two keys", r.Key, u)
+			return nil, cluster.Errorf(cluster.Invalid, "%s: the username %s is defined twice", r.Key, u)
 		case len(password) > maxPassword:
 			return nil, cluster.Errorf(cluster.Invalid, "%s: the password is over %d bytes long", r.Key, maxPassword)
 		default:
@@ -254,43 +254,43 @@ func (c *Config) Validate() error {
 	bad := func(format string, args ...any) error { return cluster.Errorf(cluster.Invalid, format, args...) }
 	switch {
 	case len(c.Roles) == 0:
-		return bad("say what this node does, e.g. --roles=gateway,queue,gpu, or use --dev for a whole workshop on this machine")
+		return bad("specify this machine's roles, e.g. --roles=gateway,queue,gpu, or use --dev to run a complete workshop locally. See comfyume-agent --help")
 	case c.Dev && (!c.Has(cluster.Queue) || !c.Has(cluster.Gateway)):
-		return bad("--dev --roles=%s: a workshop on one machine alone needs the roles queue and gateway", JoinRoles(c.Roles))
+		return bad("--dev --roles=%s: a single-machine workshop needs the queue and gateway roles", JoinRoles(c.Roles))
 	case c.Form && !c.Has(cluster.Queue):
-		return bad("--form --roles=%s: only a node with the role queue can form a workshop", JoinRoles(c.Roles))
+		return bad("--form --roles=%s: only a server with the queue role can create a workshop", JoinRoles(c.Roles))
 	case c.Has(cluster.GPU) && !c.Dev && len(c.ComfyUIURLs) == 0 && !c.Starts():
-		return bad("the role gpu needs a ComfyUI: give --comfyui-dir=FOLDER to have it started here, or --comfyui-url=http://127.0.0.1:8188 for one that runs (--comfyui-url=sketch is our own small one); --comfyui-version=0.29.0 installs one")
+		return bad("the gpu role needs a ComfyUI: use --comfyui-version=0.29.0 to install one, --comfyui-dir=FOLDER to start an existing installation, or --comfyui-url=http://127.0.0.1:8188 to connect to a running one (--comfyui-url=sketch uses the built-in stand-in)")
 	case !c.Has(cluster.GPU) && len(c.ComfyUIURLs) > 0:
-		return bad("--comfyui-url is given but --roles=%s has no gpu: add gpu, or leave the address out", JoinRoles(c.Roles))
+		return bad("--comfyui-url requires the gpu role: add gpu to --roles=%s, or remove the flag", JoinRoles(c.Roles))
 	case !c.Has(cluster.GPU) && c.ProbeListen != "":
-		return bad("--probe-listen is for a serverless container, and --roles=%s has no gpu: leave it out", JoinRoles(c.Roles))
+		return bad("--probe-listen is for serverless GPU containers: add gpu to --roles=%s, or remove the flag", JoinRoles(c.Roles))
 	case c.RetainTrash > 0 && c.RetainTrash < time.Hour:
-		return bad("--retain-trash=%s: use an hour or more, e.g. 24h", c.RetainTrash)
+		return bad("--retain-trash=%s: must be at least one hour, e.g. 24h", c.RetainTrash)
 	case len(c.BackupTo) > 0 && !c.Keeps():
-		return bad("--backup-to=%s: only a node with the role gateway or backup has all files to keep", c.BackupTo[0].Spec)
+		return bad("--backup-to=%s: only a machine with the gateway or backup role stores all the files needed for a backup", c.BackupTo[0].Spec)
 	case c.Has(cluster.Backup) && len(c.BackupTo) == 0:
-		return bad("the role backup needs to know where to: --backup-to=dir:/mnt/backup or --backup-to=s3:https://HOST/BUCKET")
+		return bad("the backup role needs a backup target: --backup-to=dir:/mnt/backup or --backup-to=s3:https://HOST/BUCKET")
 	case len(c.BackupTo) > 0 && c.BackupEvery < time.Second:
-		return bad("--backup-every=%s: use a second or more, e.g. 5m", c.BackupEvery)
+		return bad("--backup-every=%s: must be at least one second, e.g. 5m", c.BackupEvery)
 	case c.Wake != "" && !c.Has(cluster.Queue):
-		return bad("--wake is for a node that can lead the queue, and --roles=%s has no queue: give it there", JoinRoles(c.Roles))
+		return bad("--wake requires the queue role, which is not in --roles=%s: set it on a queue server instead", JoinRoles(c.Roles))
 	case !c.Has(cluster.GPU) && c.ComfyUIDir != "":
-		return bad("--comfyui-dir is given but --roles=%s has no gpu: add gpu, or leave the folder out", JoinRoles(c.Roles))
+		return bad("--comfyui-dir requires the gpu role: add gpu to --roles=%s, or remove the flag", JoinRoles(c.Roles))
 	case c.Starts() && (c.WorkersPerGPU < 1 || c.WorkersPerGPU > 3):
-		return bad("--workers-per-gpu=%d: one to three processes share a GPU", c.WorkersPerGPU)
+		return bad("--workers-per-gpu=%d: must be between 1 and 3", c.WorkersPerGPU)
 	case c.Starts() && (c.ComfyUIPort < 1 || c.ComfyUIPort > 65000):
-		return bad("--comfyui-port=%d: use a port of 1 to 65000", c.ComfyUIPort)
+		return bad("--comfyui-port=%d: must be between 1 and 65000", c.ComfyUIPort)
 	case len(c.NotifyTo) > 0 && !c.Core():
-		return bad("--notify is for a node that holds the workshop data: give it to the gateway")
+		return bad("--notify only works on a server that stores workshop data: set it on the gateway instead")
 	case c.StateDir == "":
-		return bad("--state-dir is empty: name a folder")
+		return bad("--state-dir is empty: specify a folder")
 	case c.AdminUsername == "" || !cluster.User(c.AdminUsername).Valid():
 		return bad("ADMIN_USERNAME=%s: use letters, digits, '-', '_' and '.' only", c.AdminUsername)
 	case len(c.AdminPassword) > maxPassword:
 		return bad("ADMIN_PASSWORD is over %d bytes long", maxPassword)
 	case c.Users > 999:
-		return bad("--num-users=%d: at most 999", c.Users)
+		return bad("--num-users=%d: the maximum is 999", c.Users)
 	case !cluster.User(c.UserPrefix + "001").Valid():
 		return bad("--user-prefix=%s: use letters and digits", c.UserPrefix)
 	}
@@ -300,7 +300,7 @@ func (c *Config) Validate() error {
 	for _, arg := range strings.Fields(c.ComfyUIArgs) {
 		name, _, _ := strings.Cut(arg, "=")
 		if slices.Contains([]string{"--listen", "--port", "--multi-user", "--tls-keyfile", "--tls-certfile", "--enable-cors-header", "--extra-model-paths-config"}, name) {
-			return bad("--comfyui-args: %s is the agent's own: ComfyUI is reached from this machine only, and --comfyui-port and --models-dir say the rest", name)
+			return bad("--comfyui-args: %s is managed by the agent, which keeps ComfyUI private to this machine; use --comfyui-port and --models-dir to set its port and model folders", name)
 		}
 	}
 	for u := range c.Participants {
@@ -319,7 +319,7 @@ func (c *Config) Validate() error {
 		}
 		if p, err := url.Parse(u); err != nil || p.Host == "" || p.Scheme != "http" && p.Scheme != "https" {
 			if strings.Contains(strings.Join(c.ComfyUIURLs, ","), "@") { // what cannot be read may be a password
-				return bad("--comfyui-url: use an address such as http://NAME:PASSWORD@127.0.0.1:8188, and in the password write @ : / # ? %% and commas as %%40 %%3A %%2F %%23 %%3F %%25 %%2C")
+				return bad("--comfyui-url: use an address such as http://NAME:PASSWORD@127.0.0.1:8188, and encode @ : / # ? %% and commas in the password as %%40 %%3A %%2F %%23 %%3F %%25 %%2C")
 			}
 			return bad("--comfyui-url=%s: use an address such as http://127.0.0.1:8188", u)
 		}
@@ -331,13 +331,13 @@ func (c *Config) validateGateway() error {
 	name, err := url.Parse("https://" + c.Domain)
 	switch {
 	case c.Domain != "" && (err != nil || name.Hostname() != c.Domain || strings.ContainsAny(c.Domain, "@:*[")):
-		return cluster.Errorf(cluster.Invalid, "--domain=%s: use a host name alone, e.g. comfy.example.net", c.Domain)
+		return cluster.Errorf(cluster.Invalid, "--domain=%s: use only a host name, e.g. comfy.example.net", c.Domain)
 	case (c.TLSCert == "") != (c.TLSKey == ""):
-		return cluster.Errorf(cluster.Invalid, "--tls-cert and --tls-key belong together: give both (SSL_CERT_PATH and SSL_KEY_PATH), or neither")
+		return cluster.Errorf(cluster.Invalid, "--tls-cert and --tls-key must be used together: set both (SSL_CERT_PATH and SSL_KEY_PATH) or neither")
 	}
 	for _, n := range c.WebNames {
 		if !sitename.Valid(n) {
-			return cluster.Errorf(cluster.Invalid, "--web-names=%s: use host names alone, e.g. studio.lan", n)
+			return cluster.Errorf(cluster.Invalid, "--web-names=%s: use only host names, e.g. studio.lan", n)
 		}
 	}
 	if addr := c.RedirectListen; addr != "" && addr != RedirectOff {
@@ -345,7 +345,7 @@ func (c *Config) validateGateway() error {
 			return cluster.Errorf(cluster.Invalid, "--redirect-listen=%s: use HOST:PORT, e.g. :80, or off", addr)
 		}
 		if c.TLSCert == "" {
-			return cluster.Errorf(cluster.Invalid, "--redirect-listen=%s redirects browsers to HTTPS, and there is no certificate: give --tls-cert and --tls-key", addr)
+			return cluster.Errorf(cluster.Invalid, "--redirect-listen=%s redirects browsers to HTTPS, but there is no certificate: set --tls-cert and --tls-key", addr)
 		}
 	}
 	return nil

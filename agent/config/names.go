@@ -30,11 +30,11 @@ func OwnName(instructor cluster.User) cluster.User {
 func CheckName(u, instructor cluster.User) error {
 	switch {
 	case !u.Valid():
-		return cluster.Errorf(cluster.Invalid, "%q cannot be a user's name: it may have 1 to 64 letters, digits, '-', '_' or '.'", u)
+		return cluster.Errorf(cluster.Invalid, "%q is not a valid username: use 1 to 64 letters, digits, '-', '_' or '.'", u)
 	case u == instructor:
-		return cluster.Errorf(cluster.Invalid, "%s is the instructor's name and a participant's: change ADMIN_USERNAME or the participant's name", u)
+		return cluster.Errorf(cluster.Invalid, "%s is already the instructor's username: change ADMIN_USERNAME or the participant's username", u)
 	case slices.Contains(reservedNames(), string(u)):
-		return cluster.Errorf(cluster.Invalid, "%q cannot be a user's name: it is a page of the site", u)
+		return cluster.Errorf(cluster.Invalid, "%q is not a valid username: it is reserved for a ComfyuME page", u)
 	}
 	return nil
 }

@@ -28,11 +28,11 @@ func (l *loader) renamed(given map[string]string, where string, flags bool) erro
 			continue
 		}
 		if _, both := given[now]; both {
-			return cluster.Errorf(cluster.Invalid, "%s%s is the old name of %s%s, and %s has both: remove the old one", dashes, old, dashes, now, where)
+			return cluster.Errorf(cluster.Invalid, "%s%s is the old name of %s%s, and %s sets both: remove the old one", dashes, old, dashes, now, where)
 		}
 		delete(given, old)
 		given[now] = text
-		l.out.Notes = append(l.out.Notes, fmt.Sprintf("%s%s is called %s%s now: please change it in %s. The old name still works in this release", dashes, old, dashes, now, where))
+		l.out.Notes = append(l.out.Notes, fmt.Sprintf("%s%s has been renamed to %s%s: update it in %s. The old name still works in this release", dashes, old, dashes, now, where))
 	}
 	return nil
 }

@@ -116,40 +116,40 @@ func TestRefusedSettings(t *testing.T) {
 	}{
 		{"misspelt key", nil, []string{"COMFYUME_STATEDIR=/x"}, "did you mean COMFYUME_STATE_DIR"},
 		{"misspelt key in the env file", map[string]string{"env-file": file(t, "COMFYUME_ROLLS=queue\n")}, nil, "did you mean COMFYUME_ROLES"},
-		{"file form of what is no secret", nil, []string{"COMFYUME_ROLES_FILE=/x"}, "unknown key COMFYUME_ROLES_FILE"},
+		{"file form of what is no secret", nil, []string{"COMFYUME_ROLES_FILE=/x"}, "unknown variable COMFYUME_ROLES_FILE"},
 		{"no such env file", map[string]string{"env-file": "/no/such/file"}, nil, "does not exist"},
-		{"damaged env file", map[string]string{"env-file": file(t, "A=1\nADMIN_PASSWORD=\"topsecret\nno end")}, nil, "KEY=value lines: look at line 2"},
-		{"secret by flag", map[string]string{"admin-password": "topsecret"}, nil, "never as a flag"},
+		{"damaged env file", map[string]string{"env-file": file(t, "A=1\nADMIN_PASSWORD=\"topsecret\nno end")}, nil, "syntax error on line 2: expected KEY=value"},
+		{"secret by flag", map[string]string{"admin-password": "topsecret"}, nil, "cannot be passed as a flag"},
 		{"secret twice", nil, []string{"ADMIN_PASSWORD=topsecret", "ADMIN_PASSWORD_FILE=" + secret}, "remove one"},
-		{"secret's file is missing", nil, []string{"ADMIN_PASSWORD_FILE=/no/such/file"}, "cannot be read"},
+		{"secret's file is missing", nil, []string{"ADMIN_PASSWORD_FILE=/no/such/file"}, "cannot read the file"},
 		{"secret's file is empty", nil, []string{"ADMIN_PASSWORD_FILE=" + file(t, "\n")}, "is empty"},
 		{"no number", map[string]string{"num-users": "many"}, nil, "--num-users=many: use a whole number"},
 		{"negative number", map[string]string{"max-queue-depth": "-1"}, nil, "whole number"},
 		{"no duration", nil, []string{"COMFYUME_GRACE=soon"}, "COMFYUME_GRACE=soon: use a duration"},
 		{"no size", map[string]string{"max-body": "0"}, nil, "use a size"},
 		{"no switch", nil, []string{"COMFYUME_DEV=maybe"}, "true or false"},
-		{"unknown word", map[string]string{"log-level": "loud"}, nil, "use debug, info, warn, error"},
+		{"unknown word", map[string]string{"log-level": "loud"}, nil, "use one of: debug, info, warn, error"},
 		{"participant without a password", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=topsecret"}, "must be NAME:PASSWORD"},
 		{"participant with a path for a name", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=../x:topsecret"}, "before the colon"},
-		{"one participant twice", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=a:topsecret", "USER_CREDENTIALS_USER002=a:topsecret"}, "is in two keys"},
-		{"instructor is a participant", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=admin:topsecret"}, "instructor's name"},
-		{"participant named like a page", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=queue:topsecret"}, "a page of the site"},
-		{"no roles", nil, nil, "say what this node does"},
+		{"one participant twice", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=a:topsecret", "USER_CREDENTIALS_USER002=a:topsecret"}, "is defined twice"},
+		{"instructor is a participant", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=admin:topsecret"}, "instructor's username"},
+		{"participant named like a page", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=queue:topsecret"}, "reserved for a ComfyuME page"},
+		{"no roles", nil, nil, "specify this machine's roles"},
 		{"unknown role", map[string]string{"roles": "gatway"}, nil, "unknown role"},
-		{"backup without a place", map[string]string{"roles": "queue,backup"}, nil, "needs to know where to"},
-		{"a place on a node without files", map[string]string{"roles": "queue", "backup-to": "dir:/mnt/x"}, nil, "only a node with the role gateway or backup"},
+		{"backup without a place", map[string]string{"roles": "queue,backup"}, nil, "needs a backup target"},
+		{"a place on a node without files", map[string]string{"roles": "queue", "backup-to": "dir:/mnt/x"}, nil, "only a machine with the gateway or backup role"},
 		{"R2 spelled wrong", map[string]string{"roles": "gateway,queue", "backup-to": "s3:https://a.r2.cloudflarestorage.com.eu/b"}, nil, "s3:https://a.eu.r2.cloudflarestorage.com/b"},
 		{"gpu alone without ComfyUI", map[string]string{"roles": "gpu"}, nil, "needs a ComfyUI"},
 		{"dev without a gateway", map[string]string{"dev": "true", "roles": "queue"}, nil, "queue and gateway"},
-		{"a node that cannot form", map[string]string{"roles": "gateway", "form": "true"}, nil, "role queue"},
-		{"unknown network", map[string]string{"roles": "queue", "network": "token-ring"}, nil, "use tailnet, loopback"},
+		{"a node that cannot form", map[string]string{"roles": "gateway", "form": "true"}, nil, "queue role"},
+		{"unknown network", map[string]string{"roles": "queue", "network": "token-ring"}, nil, "use one of: tailnet, loopback"},
 		{"gpu without ComfyUI", map[string]string{"roles": "gateway,queue,gpu"}, nil, "--comfyui-url"},
 		{"ComfyUI without gpu", map[string]string{"roles": "gateway,queue", "comfyui-url": "http://127.0.0.1:1"}, nil, "add gpu"},
 		{"no address", map[string]string{"dev": "true", "comfyui-url": "127.0.0.1:8188"}, nil, "use an address such as"},
-		{"a password that no address can hold", map[string]string{"dev": "true"}, []string{"COMFYUME_COMFYUI_URL=http://ann:topsecret#1@127.0.0.1:8188"}, "write @"},
+		{"a password that no address can hold", map[string]string{"dev": "true"}, []string{"COMFYUME_COMFYUI_URL=http://ann:topsecret#1@127.0.0.1:8188"}, "encode @"},
 		{"a password with a comma", map[string]string{"dev": "true", "comfyui-url": "http://ann:topsecret,1@127.0.0.1:8188"}, nil, "%2C"},
 		{"no port", map[string]string{"dev": "true", "gateway-listen": "localhost"}, nil, "use HOST:PORT"},
-		{"too many users", map[string]string{"dev": "true", "num-users": "1000"}, nil, "at most 999"},
+		{"too many users", map[string]string{"dev": "true", "num-users": "1000"}, nil, "the maximum is 999"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v, err := load(t, c.flags, c.env...)
@@ -251,7 +251,7 @@ func TestPasswordsWithQuotesOfDocker(t *testing.T) {
 	if got := effective(t, "user_credentials_c1", map[string]string{"env-file": file(t, env[2]+" # Carla\n")}); got.Text != `c1:say "hi"` {
 		t.Errorf("from an env file: %q", got.Text)
 	}
-	if len(v.Notes) != 1 || !strings.Contains(v.Notes[0], "ADMIN_PASSWORD, ADMIN_USERNAME, USER_CREDENTIALS_C1 were taken off") || strings.Contains(v.Notes[0], "secret") {
+	if len(v.Notes) != 1 || !strings.Contains(v.Notes[0], "removed the quotes around ADMIN_PASSWORD, ADMIN_USERNAME, USER_CREDENTIALS_C1 (") || strings.Contains(v.Notes[0], "secret") {
 		t.Errorf("notes = %q", v.Notes)
 	}
 }
@@ -287,9 +287,9 @@ func TestRenamedSettings(t *testing.T) {
 		key   string
 		note  string
 	}{
-		{map[string]string{"keep": "dir:/mnt/x"}, nil, "--backup-to", "--keep is called --backup-to now: please change it in the command line"},
-		{nil, []string{"COMFYUME_KEEP=dir:/mnt/x"}, "COMFYUME_BACKUP_TO", "COMFYUME_KEEP is called COMFYUME_BACKUP_TO now: please change it in the environment"},
-		{map[string]string{"env-file": file(t, "COMFYUME_KEEP=dir:/mnt/x\n")}, nil, "COMFYUME_BACKUP_TO", "COMFYUME_KEEP is called COMFYUME_BACKUP_TO now"},
+		{map[string]string{"keep": "dir:/mnt/x"}, nil, "--backup-to", "--keep has been renamed to --backup-to: update it in the command line"},
+		{nil, []string{"COMFYUME_KEEP=dir:/mnt/x"}, "COMFYUME_BACKUP_TO", "COMFYUME_KEEP has been renamed to COMFYUME_BACKUP_TO: update it in the environment"},
+		{map[string]string{"env-file": file(t, "COMFYUME_KEEP=dir:/mnt/x\n")}, nil, "COMFYUME_BACKUP_TO", "COMFYUME_KEEP has been renamed to COMFYUME_BACKUP_TO"},
 	} {
 		v, err := load(t, c.flags, c.env...)
 		if err != nil {

@@ -167,7 +167,7 @@ func (l *loader) unquote() {
 		}
 	}
 	if len(changed) > 0 {
-		l.out.Notes = append(l.out.Notes, "the quotes around "+strings.Join(changed, ", ")+" were taken off: docker run --env-file passes them on. A password that really has them goes into a file, named by its key with "+FileSuffix)
+		l.out.Notes = append(l.out.Notes, "removed the quotes around "+strings.Join(changed, ", ")+" (docker run --env-file keeps them). If a password really includes quotes, put it in a file and use the variable ending in "+FileSuffix)
 	}
 }
 
@@ -187,7 +187,7 @@ func (l *loader) readEnvFile() error {
 	}
 	l.file = file
 	if slices.ContainsFunc(slices.Sorted(maps.Keys(file)), func(k string) bool { return strings.HasPrefix(k, "REDIS_") }) {
-		l.out.Notes = append(l.out.Notes, "the REDIS_ keys of "+path+" are not used: there is no Redis any more")
+		l.out.Notes = append(l.out.Notes, "the REDIS_ variables in "+path+" are ignored: ComfyuME no longer uses Redis")
 	}
 	if err := l.renamed(file, path, false); err != nil {
 		return err
@@ -216,7 +216,7 @@ func (l *loader) unknown(env map[string]string, where string) error {
 	}
 	for _, k := range slices.Sorted(maps.Keys(env)) {
 		if strings.HasPrefix(k, EnvPrefix) && k != TokenKey && !slices.Contains(known, k) {
-			return cluster.Errorf(cluster.Invalid, "unknown key %s in %s: did you mean %s?", k, where, Nearest(k, known))
+			return cluster.Errorf(cluster.Invalid, "unknown variable %s in %s: did you mean %s?", k, where, Nearest(k, known))
 		}
 	}
 	return nil
@@ -226,7 +226,7 @@ func (l *loader) value(s Setting) (Value, error) {
 	v := Value{Setting: s}
 	if text, ok := l.flags[s.Name]; ok {
 		if s.Secret {
-			return v, cluster.Errorf(cluster.Invalid, "--%s is a secret: give it as %s or in the file that %s names, never as a flag", s.Name, s.Env, s.Env+FileSuffix)
+			return v, cluster.Errorf(cluster.Invalid, "--%s is a secret and cannot be passed as a flag: set %s, or set %s to the path of a file containing it", s.Name, s.Env, s.Env+FileSuffix)
 		}
 		v.Text, v.Origin, v.Key = text, FromFlag, "--"+s.Name
 		return v, s.Check(v)
@@ -260,13 +260,13 @@ func lookup(env map[string]string, key string, secret bool) (text, from string, 
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return "", "", cluster.Errorf(cluster.Invalid, "the file of %s cannot be read: %v", key+FileSuffix, err)
+		return "", "", cluster.Errorf(cluster.Invalid, "cannot read the file set in %s: %v", key+FileSuffix, err)
 	}
 	if text, err = written.Text(b); err != nil {
-		return "", "", cluster.Errorf(cluster.Invalid, "the file of %s cannot be read: %s", key+FileSuffix, cluster.MessageOf(err))
+		return "", "", cluster.Errorf(cluster.Invalid, "cannot read the file set in %s: %s", key+FileSuffix, cluster.MessageOf(err))
 	}
 	if text = strings.TrimRight(text, "\n"); text == "" {
-		return "", "", cluster.Errorf(cluster.Invalid, "the file of %s is empty: %s", key+FileSuffix, path)
+		return "", "", cluster.Errorf(cluster.Invalid, "the file set in %s is empty: %s", key+FileSuffix, path)
 	}
 	return text, key + FileSuffix, nil
 }
@@ -308,7 +308,7 @@ func (v *Values) Lines() string {
 			continue
 		}
 		if strings.HasSuffix(r.Text, `\`) { // no quotes hold it
-			fmt.Fprintf(&out, "# %s ends with a backslash: enter it by hand\n", r.Env)
+			fmt.Fprintf(&out, "# %s ends with a backslash: enter it manually\n", r.Env)
 			continue
 		}
 		fmt.Fprintf(&out, "%s=%s\n", r.Env, envfile.Quoted(r.Text))
@@ -341,7 +341,7 @@ func (s Setting) Check(v Value) error {
 		return cluster.Errorf(cluster.Invalid, "%s=%s: %s", v.Key, v.Shown(), want)
 	}
 	if len(s.Words) > 0 && !slices.Contains(s.Words, v.Text) {
-		return fail("use " + strings.Join(s.Words, ", "))
+		return fail("use one of: " + strings.Join(s.Words, ", "))
 	}
 	var err error
 	switch s.Shape {

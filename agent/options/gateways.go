@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
@@ -20,7 +21,7 @@ func (o *Options) Join(n *node.Node) {
 	}
 	peer.Handle(n.Server, verbFolder, peer.CoreOnly, func(_ context.Context, _ peer.Who, path string) (struct{}, error) {
 		if _, err := os.ReadDir(path); err != nil {
-			return struct{}{}, invalid("No gateway can read a folder %s (%v). Make it there, or correct its name.", path, err)
+			return struct{}{}, invalid("No gateway can read the folder %s (%v). Create it on a gateway server, or check the path.", path, err)
 		}
 		return struct{}{}, nil
 	})
@@ -41,7 +42,7 @@ func (o *Options) found(ctx context.Context, path string) error {
 	if o.cfg.Has(cluster.Gateway) {
 		all = append([]cluster.NodeID{n.Self.ID}, all...)
 	}
-	err := error(cluster.Errorf(cluster.Unavailable, "No gateway answers, so nobody knows whether there is a folder %s. Start one first.", path))
+	err := error(cluster.Errorf(cluster.Unavailable, "Can't check the folder %s because no gateway is online. Start one first.", path))
 	for _, id := range all {
 		if err = n.Client.Call(ctx, id, verbFolder, path, nil); err == nil {
 			return nil
@@ -50,10 +51,19 @@ func (o *Options) found(ctx context.Context, path string) error {
 	return err
 }
 
+// templates lists the templates that the gateways have reported. There are none before Join.
+func (o *Options) templates() []status.Template {
+	n := o.node.Load()
+	if n == nil {
+		return nil
+	}
+	all, _ := reports.TemplatesSaid(n.Reports.List(), time.Now())
+	return all
+}
+
 // opens lists the workflows that can open first.
 func (o *Options) opens() (out []string) {
-	all, _ := reports.TemplatesSaid(o.node.Load().Reports.List(), time.Now())
-	for _, t := range all {
+	for _, t := range o.templates() {
 		if templates.CanOpen(t.Name) {
 			out = append(out, t.Name)
 		}
@@ -66,8 +76,7 @@ func (o *Options) automaticFirst() string {
 	if o.FirstTemplate() != "" {
 		return ""
 	}
-	all, _ := reports.TemplatesSaid(o.node.Load().Reports.List(), time.Now())
-	for _, t := range all {
+	for _, t := range o.templates() {
 		if t.Default {
 			return t.Name
 		}

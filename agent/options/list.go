@@ -57,30 +57,30 @@ func (o *Options) rows() []row {
 	limit := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return []row{
 		{Setting{Key: keyTimeZone, Title: "Time zone", Kind: "text", Value: o.text(keyTimeZone, ""), Help: "A region and city, such as Australia/Sydney. Every page and command shows and accepts times in this zone."}, option(keyTimeZone, parseTimeZone), false},
-		{Setting{Key: keyTemplates, Title: "Templates folder", Kind: "text", Value: o.TemplateDir(), Help: "A folder on a gateway, such as /srv/templates. Workflows in it are there for everybody."}, func(ctx context.Context, text string) (cluster.Command, error) {
+		{Setting{Key: keyTemplates, Title: "Templates folder", Kind: "text", Value: o.TemplateDir(), Help: "A folder on a gateway server, such as /srv/templates. Its workflows are available to everyone."}, func(ctx context.Context, text string) (cluster.Command, error) {
 			path, err := o.folder(ctx, text)
 			return &state.SetOption{Key: keyTemplates, Value: path}, err
 		}, false},
-		{Setting{Key: keyFirst, Title: "Opens first", Kind: "choice", Choices: o.choices(), Value: o.FirstTemplate(), Automatic: o.automaticFirst(), Help: "The template that people see when they come for the first time."}, option(keyFirst, o.first), false},
+		{Setting{Key: keyFirst, Title: "Default template", Kind: "choice", Choices: o.choices(), Value: o.FirstTemplate(), Automatic: o.automaticFirst(), Help: "The template that opens on a participant's first visit."}, option(keyFirst, o.first), false},
 
-		{Setting{Key: "queued", Title: "Jobs in the queue, each person", Kind: "number", Value: limit(all.Queued), Help: "0 means no limit. Somebody with limits of their own keeps those."}, quota(func(q *state.Quota, n int64) { q.Queued = n }), true},
-		{Setting{Key: "running", Title: "Jobs running at a time, each person", Kind: "number", Value: limit(all.Running), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Running = n }), true},
-		{Setting{Key: "gpu-minutes", Title: "GPU minutes in 24 hours, each person", Kind: "number", Value: limit(all.Minutes), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Minutes = n }), true},
-		{Setting{Key: "disk", Title: "Files of each person, in GB", Kind: "number", Value: strconv.FormatFloat(float64(all.Bytes/1e7)/100, 'f', -1, 64), Help: "0 means no limit."}, func(_ context.Context, text string) (cluster.Command, error) {
+		{Setting{Key: "queued", Title: "Queued jobs per participant", Kind: "number", Value: limit(all.Queued), Help: "0 means no limit. Individual limits override this."}, quota(func(q *state.Quota, n int64) { q.Queued = n }), true},
+		{Setting{Key: "running", Title: "Running jobs per participant", Kind: "number", Value: limit(all.Running), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Running = n }), true},
+		{Setting{Key: "gpu-minutes", Title: "GPU minutes per participant (24 hours)", Kind: "number", Value: limit(all.Minutes), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Minutes = n }), true},
+		{Setting{Key: "disk", Title: "Storage quota per participant (GB)", Kind: "number", Value: strconv.FormatFloat(float64(all.Bytes/1e7)/100, 'f', -1, 64), Help: "0 means no limit."}, func(_ context.Context, text string) (cluster.Command, error) {
 			n, err := gigabytes(text)
 			return &state.SetDisk{Bytes: n}, err
 		}, true},
-		{Setting{Key: keyWaiting, Title: "Jobs in the queue, everybody together", Kind: "number", Value: strconv.FormatUint(o.MaxWaiting(), 10), Help: "0 means no limit."}, option(keyWaiting, func(text string) (string, error) {
+		{Setting{Key: keyWaiting, Title: "Maximum queue length", Kind: "number", Value: strconv.FormatUint(o.MaxWaiting(), 10), Help: "0 means no limit."}, option(keyWaiting, func(text string) (string, error) {
 			n, err := number(text)
 			return limit(n), err
 		}), false},
 
-		{Setting{Key: keyOutputs, Title: "Keep results, in days", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "0 keeps them for ever. Older results are deleted for good, but not in the first hour after a change."}, option(keyOutputs, keepOutputs), false},
-		{Setting{Key: keyTemp, Title: "Keep previews, in days", Kind: "days", Value: inDays(o.KeepTemp()), Help: "Pictures of preview nodes, which nobody saved."}, option(keyTemp, keepTemp), false},
-		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The name under which people come in, such as comfy.example.net. Sign-in links and cards begin with it."}, option(keyDomain, o.webName), false},
+		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "0 keeps results forever. Older results are permanently deleted, starting one hour after you change this."}, option(keyOutputs, keepOutputs), false},
+		{Setting{Key: keyTemp, Title: "Keep previews (days)", Kind: "days", Value: inDays(o.KeepTemp()), Help: "Temporary images from preview nodes."}, option(keyTemp, keepTemp), false},
+		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The workshop's domain name, such as comfy.example.net. Used in sign-in links and on cards."}, option(keyDomain, o.webName), false},
 
-		o.fixed("tls-cert", "Certificate", "The file that makes the web address safe. A renewed one is read by itself."),
-		o.fixed("frontend-version", "ComfyUI pages", "The version of ComfyUI's pages that people get."),
+		o.fixed("tls-cert", "Certificate", "The TLS certificate for HTTPS. Renewed certificates are loaded automatically."),
+		o.fixed("frontend-version", "ComfyUI frontend", "The version of the ComfyUI interface that participants use."),
 	}
 }
 
@@ -95,7 +95,7 @@ func (o *Options) choices() []string {
 
 // fixed is a setting that holds from the start to the end of an agent.
 func (o *Options) fixed(key, title, help string) row {
-	s := Setting{Key: key, Title: title, Kind: "text", Help: help, How: "Start each gateway again with --" + key + "."}
+	s := Setting{Key: key, Title: title, Kind: "text", Help: help, How: "Restart each gateway with --" + key + "."}
 	for _, v := range o.cfg.Shown {
 		if v.Name == key {
 			s.Value = v.Value
@@ -115,13 +115,13 @@ func (o *Options) List() (out []Setting) {
 			r.Choices = []string{}
 		}
 		if v, ok := set.Option(r.Key); ok && !readable(r.Key, v.Value) {
-			r.Help = "A newer version of this software has set it to " + v.Value + ", which this machine does not understand. " + r.Help
+			r.Help = "A newer version of ComfyuME set this to " + v.Value + ", which this machine doesn't support. " + r.Help
 		}
 		out = append(out, r.Setting)
 	}
 	for _, v := range set.Options {
 		if v.Value != "" && !slices.ContainsFunc(out, func(s Setting) bool { return s.Key == v.Key }) {
-			out = append(out, Setting{Key: v.Key, Title: v.Key, Help: "This machine's version does not know this setting.", Kind: "text", Choices: []string{}, Value: v.Value, From: fromPage, How: "Change it at a machine with a newer version."})
+			out = append(out, Setting{Key: v.Key, Title: v.Key, Help: "The ComfyuME version on this machine doesn't support this setting.", Kind: "text", Choices: []string{}, Value: v.Value, From: fromPage, How: "Change it from a machine running a newer version."})
 		}
 	}
 	return out
@@ -155,9 +155,9 @@ func (o *Options) Set(ctx context.Context, key, text string) error {
 				keys = append(keys, r.Key)
 			}
 		}
-		return cluster.Errorf(cluster.NotFound, "There is no setting %q. Did you mean %s?", key, config.Nearest(key, keys))
+		return cluster.Errorf(cluster.NotFound, "Unknown setting %q. Did you mean %s?", key, config.Nearest(key, keys))
 	case all[i].change == nil:
-		return cluster.Errorf(cluster.Conflict, "This cannot be changed while the workshop runs. %s", all[i].How)
+		return cluster.Errorf(cluster.Conflict, "This setting can't be changed while the workshop is running. %s", all[i].How)
 	}
 	if text == "" && all[i].limit {
 		text = "0"

@@ -44,7 +44,7 @@ func invalid(format string, args ...any) error {
 func number(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n < 0 {
-		return 0, invalid("%q is not a number. Use a whole number, such as 20; 0 means no limit.", text)
+		return 0, invalid("%q is not a valid number. Enter a whole number such as 20, or 0 for no limit.", text)
 	}
 	return n, nil
 }
@@ -60,7 +60,7 @@ func days(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
 		return d, nil
 	}
-	return 0, invalid("%q is not a number of days. Use one such as 30.", text)
+	return 0, invalid("%q is not a number of days. Enter a number such as 30.", text)
 }
 
 // inDays is a time as people read it.
@@ -79,7 +79,7 @@ func written(d time.Duration) string {
 func keepOutputs(text string) (string, error) {
 	d, err := days(text)
 	if err == nil && d > 0 && d < day {
-		err = invalid("Results must be kept for a day at least. 0 keeps them for ever.")
+		err = invalid("Results must be kept for at least one day. Enter 0 to keep them forever.")
 	}
 	return written(d), err
 }
@@ -87,7 +87,7 @@ func keepOutputs(text string) (string, error) {
 func keepTemp(text string) (string, error) {
 	d, err := days(text)
 	if err == nil && d < time.Hour {
-		err = invalid("Previews must be kept for an hour at least, which is 0.05 days.")
+		err = invalid("Previews must be kept for at least one hour (0.05 days).")
 	}
 	return written(d), err
 }
@@ -99,7 +99,7 @@ func gigabytes(text string) (int64, error) {
 	}
 	n, err := humanize.ParseBytes(text)
 	if err != nil || n > 1<<50 {
-		return 0, invalid("%q is not a size. Use a number of GB, such as 50; 0 means no limit.", text)
+		return 0, invalid("%q is not a valid size. Enter a number of GB such as 50, or 0 for no limit.", text)
 	}
 	return int64(n), nil
 }
@@ -108,14 +108,14 @@ func gigabytes(text string) (int64, error) {
 func (o *Options) webName(text string) (string, error) {
 	name := strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(text, "https://"), "http://"), "/"))
 	if !sitename.Valid(name) || !strings.Contains(name, ".") {
-		return "", invalid("%q is not the name of a web address. Use one such as comfy.example.net, without a port.", text)
+		return "", invalid("%q is not a valid domain name. Enter a name such as comfy.example.net, without a port.", text)
 	}
 	return name, o.covers(name)
 }
 
 func (o *Options) folder(ctx context.Context, path string) (string, error) {
 	if !filepath.IsAbs(path) {
-		return "", invalid("%q is not a whole path. Use one such as /srv/templates.", path)
+		return "", invalid("%q is not an absolute path. Enter a path such as /srv/templates.", path)
 	}
 	return filepath.Clean(path), o.found(ctx, path)
 }
@@ -123,7 +123,7 @@ func (o *Options) folder(ctx context.Context, path string) (string, error) {
 func (o *Options) first(name string) (string, error) {
 	name = strings.TrimSuffix(name, ".json")
 	if all := o.opens(); !slices.Contains(all, name) {
-		return "", invalid("No template called %q can open first. There are: %s.", name, strings.Join(all, ", "))
+		return "", invalid("%q can't be the default template. Choose one of: %s.", name, strings.Join(all, ", "))
 	}
 	return name, nil
 }

@@ -127,7 +127,7 @@ func TestAddsWhoCanBeAdded(t *testing.T) {
 		{User: "user004", Title: "Mara"},
 		{Title: "ben", Error: "as user002"},
 		{Title: "MARA", Error: "as user004"},
-		{User: "../x", Error: "cannot be a user's name"},
+		{User: "../x", Error: "is not a valid username"},
 		{User: "admin", Error: "instructor"},
 		{User: "login", Error: "a page"},
 		{User: "user001", Title: "Zoe", Error: "already"},

@@ -11,7 +11,7 @@ import (
 func Card(out io.Writer, title, user, password, link string) {
 	door, _, _ := strings.Cut(link, "/s/")
 	if password == "" {
-		password = "(as before)"
+		password = "(unchanged)"
 	}
-	fmt.Fprintf(out, "%s\n  open      %s\n  or        %s/%s/\n  name      %s\n  password  %s\n\n", title, link, door, user, user, password)
+	fmt.Fprintf(out, "%s\n  open      %s\n  or        %s/%s/\n  username  %s\n  password  %s\n\n", title, link, door, user, user, password)
 }

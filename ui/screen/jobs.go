@@ -15,14 +15,14 @@ import (
 
 // Jobs writes one line per job.
 func Jobs(w io.Writer, v status.View, all []status.Job) {
-	fmt.Fprintln(w, "#\tUSER\tSTATE\tWORKFLOW\tQUEUED\tBEGINS\tRUNS\tWORKER\tPROGRESS\tID\tWHY")
+	fmt.Fprintln(w, "#\tUSER\tSTATE\tWORKFLOW\tQUEUED\tSTARTS\tDURATION\tGPU\tPROGRESS\tID\tREASON")
 	for _, j := range all {
 		place, progress := "-", "-"
 		if j.Position > 0 {
 			place = strconv.Itoa(j.Position)
 		}
 		if j.Percent >= 0 {
-			progress = fmt.Sprintf("%d %%", j.Percent)
+			progress = fmt.Sprintf("%d%%", j.Percent)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", place, j.User, j.State, Dash(j.Title), humanize.Time(time.UnixMilli(j.Created)), begins(v.Now, j), Runs(j), Dash(j.Worker), progress, j.Prompt, whyWaits(v, j))
 	}
@@ -48,9 +48,9 @@ func Runs(j status.Job) string {
 func whyWaits(v status.View, j status.Job) string {
 	var out []string
 	if j.Copies == 1 && !j.State.Ended() {
-		out = append(out, "on one machine only")
+		out = append(out, "not replicated yet")
 	}
-	if j.State.Waiting() && !strings.Contains(j.Reason, "paused") {
+	if j.State.Waiting() && !strings.Contains(strings.ToLower(j.Reason), "paused") {
 		out = append(out, pausedWhy(v, j.User))
 	}
 	out = append(out, j.Reason)

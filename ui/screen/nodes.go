@@ -15,14 +15,14 @@ import (
 
 // Nodes writes one line per machine.
 func Nodes(w io.Writer, v status.View) {
-	fmt.Fprintln(w, "NODE\tROLES\tSTATE\tIN THE LOG\tLAST SEEN\tVERSION\tLEVEL\tDISK\tNOTE")
+	fmt.Fprintln(w, "MACHINE\tROLES\tSTATE\tREPLICATION\tLAST SEEN\tVERSION\tDATA FORMAT\tDISK\tNOTE")
 	for _, n := range v.Nodes {
 		disk := "-"
 		if n.Disk >= 0 {
-			disk = fmt.Sprintf("%d %%", n.Disk)
+			disk = fmt.Sprintf("%d%%", n.Disk)
 		}
 		if n.Space != nil && n.Space.Full >= 0 {
-			disk += ", 90 % " + status.FullWords(n.Space.Full)
+			disk += ", 90% full " + status.FullWords(n.Space.Full)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\n", n.Name, Roles(n), n.State, Dash(n.Part), seen(v, n), Dash(n.Version), n.Level, disk, nodeNote(n))
 	}
@@ -37,29 +37,29 @@ func Node(w io.Writer, v status.View, n status.Node) {
 	}
 	state := n.State
 	if n.Since > 0 {
-		state += ", for " + Age(v.Now-n.Since)
+		state += " for " + Age(v.Now-n.Since)
 	}
 	line("name", n.Name)
 	line("id", string(n.ID))
 	line("roles", Roles(n))
 	line("state", state)
-	line("in the log", Dash(n.Part))
+	line("replication", Dash(n.Part))
 	line("last seen", seen(v, n))
 	line("version", n.Version)
-	line("level", strconv.FormatUint(uint64(n.Level), 10))
+	line("data format", strconv.FormatUint(uint64(n.Level), 10))
 	if n.Disk >= 0 {
-		line("disk", fmt.Sprintf("%d %% used where the state is kept", n.Disk))
+		line("disk", fmt.Sprintf("%d%% used (state folder)", n.Disk))
 	}
 	if s := n.Space; s != nil {
-		line("disk 90 % full", status.FullWords(s.Full))
+		line("disk 90% full", status.FullWords(s.Full))
 		line("files", fmt.Sprintf("%d, %s", s.Blobs, humanize.Bytes(uint64(s.Bytes))))
 	}
 	if n.Price > 0 {
-		line("costs", fmt.Sprintf("%s an hour, %s so far", status.Money(n.Price, n.Currency), status.Money(n.Spent, n.Currency)))
+		line("cost", fmt.Sprintf("%s per hour, %s so far", status.Money(n.Price, n.Currency), status.Money(n.Spent, n.Currency)))
 	}
-	line("waits for", n.Waits)
+	line("waiting for", n.Waits)
 	if n.Drained != "" {
-		line("drained by", n.Drained+"; end it with: "+cure.Undrain.Say(n.Name))
+		line("drained by", n.Drained+"; undo with: "+cure.Undrain.Say(n.Name))
 	}
 }
 
@@ -89,7 +89,7 @@ func nodeNote(n status.Node) string {
 
 // Disks writes one line per machine, and how many files are on one machine only.
 func Disks(w io.Writer, v status.View) {
-	fmt.Fprintln(w, "NODE\tUSED\tFREE\tTOTAL\t90 % FULL\tFILES\tSIZE\tBEING WRITTEN\tTRASH\tDAMAGED\tMISSING\tREAD AGAIN")
+	fmt.Fprintln(w, "MACHINE\tUSED\tFREE\tTOTAL\t90% FULL\tFILES\tSIZE\tPARTIAL\tTRASH\tCORRUPT\tMISSING\tLAST VERIFIED")
 	var keepers []string
 	for _, n := range v.Nodes {
 		diskRow(w, n, v.TimeZone())
@@ -101,9 +101,9 @@ func Disks(w io.Writer, v status.View) {
 	switch len(keepers) {
 	case 0:
 	case 1:
-		fmt.Fprintf(w, "at risk: %s, only %s keeps files\n", files, keepers[0])
+		fmt.Fprintf(w, "at risk: %s; only %s stores files\n", files, keepers[0])
 	default:
-		fmt.Fprintf(w, "at risk: %s that only one reachable machine has\n", files)
+		fmt.Fprintf(w, "at risk: %s stored on only one online machine\n", files)
 	}
 }
 
@@ -117,7 +117,7 @@ func diskRow(w io.Writer, n status.Node, zone cluster.TimeZone) {
 	if s.Keeper || s.Blobs > 0 {
 		kept = fmt.Sprintf("%d\t%s\t%d\t%d\t%d\t%d\t%s", s.Blobs, Size(s.Bytes), s.Partial, s.Trash, s.Damaged, s.Missing, Dash(MomentIn(zone, s.Scrubbed)))
 	}
-	fmt.Fprintf(w, "%s\t%d %%\t%s\t%s\t%s\t%s\n", n.Name, s.Used, Size(s.Free), Size(s.Total), status.FullWords(s.Full), kept)
+	fmt.Fprintf(w, "%s\t%d%%\t%s\t%s\t%s\t%s\n", n.Name, s.Used, Size(s.Free), Size(s.Total), status.FullWords(s.Full), kept)
 }
 
 // Size is a number of bytes as people say it; less than none is none.
@@ -125,7 +125,7 @@ func Size(n int64) string { return humanize.Bytes(uint64(max(0, n))) }
 
 // Log writes who holds the log, and how far it is.
 func Log(w io.Writer, v status.View) {
-	fmt.Fprintln(w, "NODE\tPART\tINDEX\tBEHIND BY\tLAST CONTACT")
+	fmt.Fprintln(w, "MACHINE\tROLE\tINDEX\tLAG\tLAST CONTACT")
 	for _, s := range v.Log.Servers {
 		index, lag := "-", "-"
 		if s.Index > 0 {
@@ -143,12 +143,12 @@ func Log(w io.Writer, v status.View) {
 	fmt.Fprintf(w, "leader\t%s\n", strings.TrimPrefix(Leader(v), "leader "))
 	fmt.Fprintf(w, "workshop\t%s\n", Dash(v.Log.Workshop))
 	fmt.Fprintf(w, "generation\t%s\n", v.Log.Generation)
-	fmt.Fprintf(w, "level\t%d\n", v.Head.Level)
-	fmt.Fprintf(w, "newest entry\t%d\n", v.Log.Last)
-	copied := "not known: there is no second machine for copies"
+	fmt.Fprintf(w, "data format\t%d\n", v.Head.Level)
+	fmt.Fprintf(w, "latest entry\t%d\n", v.Log.Last)
+	copied := "no (there is no second server)"
 	if v.Log.Copied > 0 {
 		copied = fmt.Sprintf("up to entry %d", v.Log.Copied)
 	}
-	fmt.Fprintf(w, "on two machines\t%s\n", copied)
-	fmt.Fprintf(w, "survives\t%s\n", Dash(v.Head.Survives))
+	fmt.Fprintf(w, "replicated\t%s\n", copied)
+	fmt.Fprintf(w, "fault tolerance\t%s\n", Dash(v.Head.Survives))
 }

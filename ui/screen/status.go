@@ -29,7 +29,7 @@ func Status(out io.Writer, v status.View) error {
 	fmt.Fprintf(out, "workshop   %s   %s   %s, %s\n", Leader(v), state, queue, Dash(v.Head.Mode))
 	Notes(out, v)
 	if v.Head.Survives != "" {
-		fmt.Fprintf(out, "survives   %s\n", v.Head.Survives)
+		fmt.Fprintf(out, "fault tolerance: %s\n", v.Head.Survives)
 	}
 	Pauses(out, v)
 	w := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
@@ -42,13 +42,13 @@ func Status(out io.Writer, v status.View) error {
 		return err
 	}
 	fmt.Fprintf(out, "QUEUE      %d waiting, %d running, %d done, %d failed, %d cancelled\n", v.Counts.Waiting, v.Counts.Running, v.Counts.Done, v.Counts.Failed, v.Counts.Cancelled)
-	fmt.Fprintf(out, "PEOPLE     %d of %d online\n", v.Counts.Online, v.Counts.People)
+	fmt.Fprintf(out, "USERS      %d of %d online\n", v.Counts.Online, v.Counts.People)
 	for _, b := range v.Backups {
 		fmt.Fprintf(out, "BACKUP     %s\n", BackupIn(v.TimeZone(), b))
 	}
 	for _, t := range v.Templates {
 		if t.Lacks != "" && len(t.Runs) > 0 {
-			fmt.Fprintf(out, "- template %s runs on %s only; the others lack %s\n", t.Name, workerNames(v.Workers, t.Runs), t.Lacks)
+			fmt.Fprintf(out, "- template %s can only run on %s; other GPUs are missing %s\n", t.Name, workerNames(v.Workers, t.Runs), t.Lacks)
 		}
 	}
 	for _, p := range v.Attention {
@@ -69,14 +69,14 @@ func Backup(b status.Backup) string { return BackupIn(cluster.TimeZone{}, b) }
 
 // BackupIn is Backup with times in the given zone.
 func BackupIn(zone cluster.TimeZone, b status.Backup) string {
-	text := b.Place + ": none yet"
+	text := b.Place + ": no backups yet"
 	if b.Made > 0 {
 		text = fmt.Sprintf("%s: %s, %s, %s", b.Place, humanize.Time(time.UnixMilli(b.Made)), english.Plural(b.Files, "file", "files"), humanize.Bytes(uint64(max(0, b.Bytes))))
 	}
 	if b.Proven > 0 {
-		text += ", last proven restore " + MomentIn(zone, b.Proven)
+		text += ", last restore drill passed " + MomentIn(zone, b.Proven)
 	} else {
-		text += ", no restore proven yet"
+		text += ", restore not tested yet"
 	}
 	if b.Problem != "" {
 		text += "; " + b.Problem

@@ -88,7 +88,7 @@ func Leader(v status.View) string {
 // and why nothing can be changed.
 func Notes(out io.Writer, v status.View) {
 	if v.Head.Via != "" {
-		fmt.Fprintf(out, "shown by %s, %s old\n", v.Head.Via, Age(v.Now-v.Head.Seen))
+		fmt.Fprintf(out, "reported by %s %s ago\n", v.Head.Via, Age(v.Now-v.Head.Seen))
 	}
 	now := time.UnixMilli(v.Now)
 	_, workshop := v.TimeZone().In(now).Zone()

@@ -13,13 +13,13 @@ import (
 
 // Workers writes one line per ComfyUI process.
 func Workers(w io.Writer, all []status.Worker) {
-	fmt.Fprintln(w, "WORKER\tSTATE\tCOMFYUI\tDEVICE\tVRAM\tLOAD\tHEAT\tMODELS\tSWAPS/H\tJOB")
+	fmt.Fprintln(w, "GPU\tSTATE\tCOMFYUI\tDEVICE\tVRAM\tLOAD\tTEMP\tMODELS\tSWAPS/H\tJOB")
 	for _, k := range all {
 		job, vram := "-", "-"
 		if k.Job != nil {
 			job = k.Job.String()
 			if k.Percent >= 0 {
-				job += fmt.Sprintf(" %d %%", k.Percent)
+				job += fmt.Sprintf(" %d%%", k.Percent)
 			}
 		}
 		if k.VRAM > 0 {
@@ -27,7 +27,7 @@ func Workers(w io.Writer, all []status.Worker) {
 		}
 		load, heat := "-", "-"
 		if k.Load >= 0 && k.Heat >= 0 && k.Load+k.Heat > 0 {
-			load, heat = fmt.Sprintf("%d %%", k.Load), fmt.Sprintf("%d C", k.Heat)
+			load, heat = fmt.Sprintf("%d%%", k.Load), fmt.Sprintf("%d C", k.Heat)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.ID, k.State, Dash(k.ComfyUI), Dash(k.Device), vram, load, heat, resident(k.Models), swaps(k), job)
 	}
@@ -55,20 +55,20 @@ func swaps(k status.Worker) string {
 // Packs writes one line per form of a pack of custom nodes.
 func Packs(w io.Writer, v status.View) {
 	if len(v.Packs) == 0 {
-		fmt.Fprintln(w, "no machine has custom nodes with scripts for pages")
+		fmt.Fprintln(w, "no installed node packs have browser scripts")
 		return
 	}
-	fmt.Fprintln(w, "PACK\tIN PAGES\tFORM\tFILES\tSIZE\tWORKERS")
+	fmt.Fprintln(w, "NODE PACK\tSCRIPTS ALLOWED\tVERSION\tFILES\tSIZE\tGPUS")
 	for _, p := range v.Packs {
 		for _, f := range p.Forms {
 			gets := "no"
 			switch {
 			case p.Since == 0:
-				gets = "waits for you"
+				gets = "needs approval"
 			case f.Given:
 				gets = "yes"
 			case p.Given:
-				gets = "another form"
+				gets = "other version"
 			}
 			var at []string
 			for _, id := range f.Workers {

@@ -30,28 +30,28 @@ type Agent interface {
 
 // Commands of the noun.
 type Commands struct {
-	Say   say   `cmd:"" help:"Say a sentence to everybody, or to some: it is read inside their ComfyUI."`
-	Unsay unsay `cmd:"" help:"Take back what was said last."`
-	Hands hands `cmd:"" help:"List the hands that are up."`
-	Lower lower `cmd:"" help:"Lower a hand."`
+	Say   say   `cmd:"" name:"announce" aliases:"say" help:"Show an announcement in ComfyUI, to everyone or to selected participants."`
+	Unsay unsay `cmd:"" name:"retract" aliases:"unsay" help:"Retract the latest announcement."`
+	Hands hands `cmd:"" help:"List raised hands."`
+	Lower lower `cmd:"" help:"Lower a participant's hand."`
 
-	Handout  handout `cmd:"" help:"Hand a workflow out: it stands in everybody's ComfyUI at once, in the folder Class."`
-	Handouts list    `cmd:"" help:"List what is handed out, and how many have opened it."`
-	Recall   recall  `cmd:"" help:"Take handouts back. Copies that people have saved stay."`
-	Lesson   lesson  `cmd:"" help:"Begin a lesson, in which each run of your own ComfyUI is handed out as the next step."`
-	Look     look    `cmd:"" help:"Print where somebody's ComfyUI can be seen, without changing anything there; or ask them first."`
-	Looks    looks   `cmd:"" help:"Print or choose who allows such looks: each person (ask), or nobody has to, because the class was told (told)."`
-	Dailies  dailies `cmd:"" help:"Print how the dailies stand, or plan the night in which they are rendered."`
+	Handout  handout `cmd:"" help:"Hand out a workflow. It appears immediately in the Class folder in each participant's ComfyUI."`
+	Handouts list    `cmd:"" help:"List handouts and how many participants have opened each one."`
+	Recall   recall  `cmd:"" help:"Retract handouts. Participants keep any copies they have saved."`
+	Lesson   lesson  `cmd:"" help:"Start or end a lesson. During a lesson, each workflow you run is handed out as the next step."`
+	Look     look    `cmd:"" name:"view" aliases:"look" help:"Print a link to a read-only view of a participant's workspace, asking their permission first if required."`
+	Looks    looks   `cmd:"" name:"view-consent" aliases:"looks" help:"Show or set whether viewing a workspace needs the participant's permission."`
+	Dailies  dailies `cmd:"" name:"overnight" aliases:"dailies" help:"Show, schedule or stop overnight renders."`
 }
 
 type say struct {
-	Text []string       `arg:"" help:"What to say."`
-	To   []cluster.User `placeholder:"NAME,..." help:"To whom. Without it: to everybody."`
+	Text []string       `arg:"" help:"Announcement text."`
+	To   []cluster.User `placeholder:"NAME" help:"Usernames of the recipients. Default: everyone."`
 }
 
 // Run says it.
 func (s *say) Run(ctx context.Context, a Agent) error {
-	text, to := strings.Join(s.Text, " "), "everybody"
+	text, to := strings.Join(s.Text, " "), "everyone"
 	if len(s.To) > 0 {
 		to = fmt.Sprint(s.To[0])
 		for _, u := range s.To[1:] {
@@ -61,7 +61,7 @@ func (s *say) Run(ctx context.Context, a Agent) error {
 	if err := a.Act(ctx, status.Action{Verb: status.SayText, Text: text, Users: s.To}); err != nil {
 		return err
 	}
-	return a.Told(map[string]any{"text": text, "to": append([]cluster.User{}, s.To...)}, "said to %s", to)
+	return a.Told(map[string]any{"text": text, "to": append([]cluster.User{}, s.To...)}, "announced to %s", to)
 }
 
 type unsay struct{}
@@ -69,13 +69,13 @@ type unsay struct{}
 // Run takes the newest sentence back.
 func (*unsay) Run(ctx context.Context, a Agent, v status.View) error {
 	if len(v.Classroom.Said) == 0 {
-		return errors.New("nothing was said yet")
+		return errors.New("there are no announcements to retract")
 	}
 	last := v.Classroom.Said[0]
 	if err := a.Act(ctx, status.Action{Verb: status.UnsayText, Until: last.At}); err != nil {
 		return err
 	}
-	return a.Told(last, "taken back: %s", last.Text)
+	return a.Told(last, "retracted: %s", last.Text)
 }
 
 type hands struct{}
@@ -96,7 +96,7 @@ func (*hands) Run(a Agent, v status.View) error {
 	}
 	slices.SortStableFunc(up, func(a, b hand) int { return int(a.Since - b.Since) })
 	return a.Show(map[string]any{"hands": up}, func(w io.Writer) {
-		fmt.Fprintln(w, "USER\tNAME\tFOR\tABOUT")
+		fmt.Fprintln(w, "USER\tNAME\tWAITING\tQUESTION")
 		for _, h := range up {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", h.User, h.Title, (time.Duration(v.Now-h.Since) * time.Millisecond).Round(time.Second), h.Text)
 		}
@@ -104,16 +104,16 @@ func (*hands) Run(a Agent, v status.View) error {
 }
 
 type lower struct {
-	User cluster.User `arg:"" help:"Whose."`
+	User cluster.User `arg:"" name:"username" help:"Username."`
 }
 
 // Run lowers it.
 func (l *lower) Run(ctx context.Context, a Agent, v status.View) error {
 	if !slices.ContainsFunc(v.People, func(p status.Person) bool { return p.Name == l.User && p.Hand > 0 }) {
-		return cluster.Errorf(cluster.NotFound, "the hand of %s is not up", l.User)
+		return cluster.Errorf(cluster.NotFound, "%s has not raised their hand", l.User)
 	}
 	if err := a.Act(ctx, status.Action{Verb: status.LowerHand, User: l.User}); err != nil {
 		return err
 	}
-	return a.Told(map[string]any{"user": l.User}, "the hand of %s is down", l.User)
+	return a.Told(map[string]any{"user": l.User}, "lowered %s's hand", l.User)
 }

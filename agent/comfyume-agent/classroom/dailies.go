@@ -14,10 +14,10 @@ import (
 )
 
 type dailies struct {
-	From   string `placeholder:"HH:MM" help:"When they begin, in the workshop's time zone. Default: now."`
-	Until  string `placeholder:"HH:MM" xor:"end" help:"When they end, such as 07:00."`
-	Budget string `placeholder:"AMOUNT" help:"What they may take: money (\"20 EUR\") or GPU time (90m, 4h). Default: no limit."`
-	Stop   bool   `xor:"end" help:"End them now. What is not done waits for the next night."`
+	From   string `placeholder:"HH:MM" help:"Start time, in the workshop's time zone. Default: now."`
+	Until  string `placeholder:"HH:MM" xor:"end" help:"End time, e.g. 07:00."`
+	Budget string `placeholder:"AMOUNT" help:"Spending limit, as money (\"20 EUR\") or GPU time (90m, 4h). Default: no limit."`
+	Stop   bool   `xor:"end" help:"Stop rendering now. Unfinished renders wait for the next scheduled night."`
 }
 
 // Run plans the night, ends it, or says how it stands.
@@ -40,7 +40,7 @@ func (d *dailies) Run(ctx context.Context, a Agent, v status.View) (err error) {
 
 func (d *dailies) night(from time.Time, zone cluster.TimeZone) (n status.Night, err error) {
 	if d.Until == "" {
-		return n, errors.New("say when the dailies end, such as --until 07:00")
+		return n, errors.New("specify an end time for overnight renders, e.g. --until 07:00")
 	}
 	if d.From != "" {
 		if from, err = zone.Next(d.From, from); err != nil {
@@ -58,7 +58,7 @@ func (d *dailies) night(from time.Time, zone cluster.TimeZone) (n status.Night, 
 		n.Budget, n.Currency = money.Hour, money.Currency
 	}
 	if d.Budget != "" && n.Budget <= 0 {
-		return n, fmt.Errorf(`%q is not a budget: use money, such as "20 EUR", or GPU time, such as 90m`, d.Budget)
+		return n, fmt.Errorf(`%q is not a valid budget: use an amount such as "20 EUR", or GPU time such as 90m`, d.Budget)
 	}
 	return n, nil
 }
@@ -70,18 +70,18 @@ func NextTime(clock string, after time.Time) (time.Time, error) {
 
 func hours(n status.Night, now time.Time, zone cluster.TimeZone) string {
 	if n.Until <= now.UnixMilli() {
-		return "no night is planned, so dailies wait. " + cure.PlanDailies.Say()
+		return "Overnight rendering is not scheduled. " + cure.PlanDailies.Say()
 	}
-	limit := "without a limit"
+	limit := "with no budget limit"
 	if n.Budget > 0 {
-		limit = "for at most " + amount(n.Budget, n.Currency)
+		limit = "with a budget of " + amount(n.Budget, n.Currency)
 	}
 	from, until := time.UnixMilli(n.From), time.UnixMilli(n.Until)
 	zones := zone.Abbreviation(from)
 	if later := zone.Abbreviation(until); later != zones {
 		zones += ", then " + later + " after the clocks change"
 	}
-	return fmt.Sprintf("dailies render from %s until %s, %s (times in %s)", zone.In(from).Format("Mon 15:04"), zone.In(until).Format("Mon 15:04"), limit, zones)
+	return fmt.Sprintf("overnight renders are scheduled from %s until %s, %s (times in %s)", zone.In(from).Format("Mon 15:04"), zone.In(until).Format("Mon 15:04"), limit, zones)
 }
 
 func amount(n int64, currency string) string {

@@ -21,10 +21,10 @@ import (
 )
 
 type handout struct {
-	File string         `arg:"" help:"Workflow as ComfyUI saves it, or a PNG that ComfyUI made with it. Files that it loads are taken from your own ComfyUI."`
-	Name string         `placeholder:"NAME" help:"How people find it. Default: the file's name."`
-	Note string         `placeholder:"TEXT" help:"A sentence that comes with it."`
-	To   []cluster.User `placeholder:"NAME,..." help:"To whom. Without it: to everybody, also who comes later."`
+	File string         `arg:"" completion-predictor:"file" help:"A workflow saved from ComfyUI, or a PNG with an embedded workflow. Its input files are copied from your own workspace."`
+	Name string         `placeholder:"NAME" help:"Name shown to participants. Default: the file name."`
+	Note string         `placeholder:"TEXT" help:"A short note shown with the handout."`
+	To   []cluster.User `placeholder:"NAME" help:"Usernames of the recipients. Default: everyone, including participants added later."`
 }
 
 // Run hands it out.
@@ -38,7 +38,7 @@ func (h *handout) Run(ctx context.Context, a Agent) error {
 		ask.Workflow, err = readWorkflow(h.File)
 	}
 	if err != nil {
-		return fmt.Errorf("the workflow cannot be read: %w", err)
+		return fmt.Errorf("cannot read the workflow: %w", err)
 	}
 	var given handouts.Given
 	if err := a.Post(ctx, "/api/handout", ask, &given); err != nil {
@@ -46,10 +46,10 @@ func (h *handout) Run(ctx context.Context, a Agent) error {
 	}
 	lacks := ""
 	if len(given.Missing) > 0 {
-		lacks = "\nit loads " + strings.Join(given.Missing, ", ") + ", which your own ComfyUI does not have: upload that there and hand the workflow out again"
+		lacks = "\nThe workflow uses files that are missing from your workspace: " + strings.Join(given.Missing, ", ") + ". Upload them in ComfyUI and hand it out again"
 	}
 	if len(given.Problems) > 0 {
-		lacks += "\nit opens with values in the wrong fields: " + given.Problems[0] + ". Correct that node's fields in ComfyUI and hand the workflow out again"
+		lacks += "\nThe workflow opens with values in the wrong fields: " + given.Problems[0] + ". Correct that node's fields in ComfyUI and hand the workflow out again"
 	}
 	return a.Told(given, "handout %d: %s%s", given.Number, ask.Name, lacks)
 }
@@ -91,25 +91,25 @@ func (*list) Run(a Agent, v status.View) error {
 	return a.Show(v.Classroom, func(w io.Writer) {
 		fmt.Fprintln(w, "NUMBER\tNAME\tSTEP\tTO\tOPENED\tFILES\tSENT\tNOTE")
 		for _, h := range v.Classroom.Handouts {
-			step, to, people := "-", "everybody", cmp.Or(len(h.To), len(v.People))
+			step, to, people := "-", "everyone", cmp.Or(len(h.To), len(v.People))
 			if h.Step > 0 {
 				step = strconv.FormatInt(h.Step, 10)
 			}
 			if len(h.To) == 1 {
 				to = string(h.To[0])
 			} else if len(h.To) > 1 {
-				to = fmt.Sprintf("%d people", people)
+				to = fmt.Sprintf("%d participants", people)
 			}
 			fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d of %d\t%d\t%s\t%s\n", h.Number, h.Name, step, to, len(h.Opened), people, h.Files, humanize.Time(time.UnixMilli(h.At)), h.Note)
 		}
 		if l := v.Classroom.Lesson; l != nil {
-			fmt.Fprintf(w, "\nThe lesson %s goes on: each run of your own ComfyUI is its next step.\n", l.Name)
+			fmt.Fprintf(w, "\nLesson %s is in progress: each workflow you run is handed out as the next step.\n", l.Name)
 		}
 	})
 }
 
 type recall struct {
-	Number []int64 `arg:"" help:"Their numbers: see comfyume-agent class handouts."`
+	Number []int64 `arg:"" help:"Handout numbers from 'class handouts'."`
 }
 
 // Run takes them back.
@@ -118,7 +118,7 @@ func (r *recall) Run(ctx context.Context, a Agent) error {
 		if err := a.Act(ctx, status.Action{Verb: status.RecallHandout, N: n}); err != nil {
 			return err
 		}
-		if err := a.Told(map[string]int64{"recalled": n}, "handout %d is taken back", n); err != nil {
+		if err := a.Told(map[string]int64{"recalled": n}, "retracted handout %d", n); err != nil {
 			return err
 		}
 	}
@@ -126,14 +126,14 @@ func (r *recall) Run(ctx context.Context, a Agent) error {
 }
 
 type lesson struct {
-	Name string `arg:"" optional:"" help:"What it is called."`
-	End  bool   `help:"End it. Its steps stay."`
+	Name string `arg:"" optional:"" help:"Lesson name."`
+	End  bool   `help:"End the lesson. Its steps remain available."`
 }
 
 // Validate asks for one of both.
 func (l *lesson) Validate() error {
 	if (l.Name == "") != l.End {
-		return errors.New("give the lesson's name, or --end")
+		return errors.New("specify either a lesson name or --end")
 	}
 	return nil
 }
@@ -143,9 +143,9 @@ func (l *lesson) Run(ctx context.Context, a Agent) error {
 	if err := a.Act(ctx, status.Action{Verb: status.SetLesson, Text: l.Name}); err != nil {
 		return err
 	}
-	said := "the lesson %shas ended; its steps stay"
+	said := "the lesson %shas ended; its steps remain available"
 	if !l.End {
-		said = "the lesson %s has begun: each run of your own ComfyUI is its next step"
+		said = "started lesson %s: each workflow you run is handed out as the next step"
 	}
 	return a.Told(map[string]string{"lesson": l.Name}, said, l.Name)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 type look struct {
-	User cluster.User `arg:"" help:"Whose ComfyUI."`
+	User cluster.User `arg:"" name:"username" help:"Username."`
 }
 
 // Run opens it, or asks for it.
@@ -19,13 +19,13 @@ func (l *look) Run(ctx context.Context, a Agent) error {
 		return err
 	}
 	if at.Asked {
-		return a.Told(at, "%s was asked; when they allow it, run this again", at.User)
+		return a.Told(at, "asked %s for permission; run this command again once they accept", at.User)
 	}
 	return a.Told(at, "%s", at.URL)
 }
 
 type looks struct {
-	Mode string `arg:"" optional:"" help:"told or ask."`
+	Mode string `arg:"" optional:"" help:"ask (each participant must give permission) or told (you have told the class that you can view their workspaces)."`
 }
 
 // Run chooses, or says what holds.
@@ -36,9 +36,9 @@ func (l *looks) Run(ctx context.Context, a Agent, v status.View) error {
 	} else if err := a.Act(ctx, status.Action{Verb: status.SetLooks, Mode: mode}); err != nil {
 		return err
 	}
-	words := "ask: each person is asked before anybody looks into their ComfyUI"
+	words := "ask: each participant must give permission before you can view their workspace"
 	if mode == "told" {
-		words = "told: the class knows that its ComfyUIs may be looked at"
+		words = "told: the class has been told that you can view their workspaces without asking"
 	}
 	return a.Told(map[string]string{"looks": mode}, "%s", words)
 }

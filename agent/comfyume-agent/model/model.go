@@ -28,17 +28,17 @@ type Agent interface {
 
 // Commands of the noun.
 type Commands struct {
-	Ls       list     `cmd:"" help:"List the models: size, state, and what uses them."`
-	Show     show     `cmd:"" help:"Print all that is known of a model: SHA-256, link, licence, machines."`
-	Fetch    fetch    `cmd:"" help:"Bring models onto every GPU machine, also those that join later."`
-	Prefetch prefetch `cmd:"" help:"Fetch what templates load, in the order in which you name them; without a name, all."`
-	Cancel   cancel   `cmd:"" help:"Stop fetching models. Whole copies stay."`
-	Verify   verify   `cmd:"" help:"Have every machine read its copies again; without a name, all."`
-	Accept   accept   `cmd:"" help:"Take the file that the machines have as the right one."`
-	Keep     keep     `cmd:"" help:"Put models into the backups."`
-	Share    share    `cmd:"" help:"Give everybody a participant's own model."`
+	Ls       list     `cmd:"" help:"List models with their size, status and usage."`
+	Show     show     `cmd:"" help:"Show a model's details: checksum, download link, licence and machines."`
+	Fetch    fetch    `cmd:"" name:"download" aliases:"fetch" help:"Download models to every GPU machine, including machines that join later."`
+	Prefetch prefetch `cmd:"" help:"Download the models that templates use, in the order given. Default: all templates."`
+	Cancel   cancel   `cmd:"" help:"Cancel model downloads. Completed copies are kept."`
+	Verify   verify   `cmd:"" help:"Verify the model files on every machine. Default: all models."`
+	Accept   accept   `cmd:"" help:"Accept the file currently on the machines as the correct version of a model."`
+	Keep     keep     `cmd:"" name:"backup" aliases:"keep" help:"Include models in backups."`
+	Share    share    `cmd:"" help:"Share a participant's model with everyone."`
 	Rm       remove   `cmd:"" help:"Delete models from all machines."`
-	Settings settings `cmd:"" help:"Print or set the workshop's country and purpose, for licences, and the speed of downloads."`
+	Settings settings `cmd:"" help:"Show or set the download speed limit, and the country and purpose used for licence checks."`
 }
 
 func do(ctx context.Context, a Agent, action status.ModelAction) (out status.Models, err error) {
@@ -47,7 +47,7 @@ func do(ctx context.Context, a Agent, action status.ModelAction) (out status.Mod
 }
 
 type list struct {
-	Unused bool `help:"Only those that no template loads, and no job of the last week."`
+	Unused bool `help:"Show only models not used by any template or by any job in the last week."`
 }
 
 // Run lists them.
@@ -62,7 +62,7 @@ func (l *list) Run(ctx context.Context, a Agent) error {
 
 func table(a Agent, all status.Models) error {
 	return a.Show(all, func(w io.Writer) {
-		fmt.Fprintln(w, "MODEL\tSIZE\tSTATE\tJOBS\tTEMPLATES\tWHERE")
+		fmt.Fprintln(w, "MODEL\tSIZE\tSTATE\tJOBS\tTEMPLATES\tDETAILS")
 		for _, m := range all.Models {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%s\t%s\n", m.Key, size(m.Size), m.State, m.Jobs, cmp.Or(usedBy(m), "-"), m.Words)
 		}
@@ -95,7 +95,7 @@ func size(n int64) string {
 
 // Named are the models that a command is about.
 type Named struct {
-	Models []string `arg:"" name:"model" help:"FOLDER/FILE, or the file's name alone."`
+	Models []string `arg:"" name:"model" help:"Model as FOLDER/FILE, or just the file name."`
 }
 
 func (n Named) do(ctx context.Context, a Agent, action status.ModelAction, done string) error {
@@ -131,60 +131,60 @@ func (s *show) Run(ctx context.Context, a Agent) error {
 			line("model", m.Key)
 			line("state", string(m.State))
 			line("size", size(m.Size))
-			line("sha256", cmp.Or(string(m.SHA256), "not known"))
-			line("sha256 from", string(m.Witness))
-			line("link", cmp.Or(m.Link, "not known"))
-			line("licence", strings.TrimSpace(cmp.Or(m.Licence.Name, "not known")+" "+m.Licence.Link))
+			line("sha256", cmp.Or(string(m.SHA256), "unknown"))
+			line("sha256 source", string(m.Witness))
+			line("link", cmp.Or(m.Link, "unknown"))
+			line("licence", strings.TrimSpace(cmp.Or(m.Licence.Name, "unknown")+" "+m.Licence.Link))
 			line("note", m.Warning)
 			line("templates", usedBy(m))
 			line("backup", m.Backup)
 			for _, c := range m.Copies {
 				if c.SHA256 != "" && c.SHA256 != m.SHA256 {
-					c.Words += " (it has " + string(c.SHA256) + ")"
+					c.Words += " (checksum " + string(c.SHA256) + ")"
 				}
 				line("on "+c.Name, c.Words)
 			}
-			line("to do", m.Cure)
+			line("fix", m.Cure)
 		}
 	})
 }
 
 // Run stops them.
 func (c *cancel) Run(ctx context.Context, a Agent) error {
-	return c.do(ctx, a, status.ModelAction{Verb: "cancel"}, "no longer fetched")
+	return c.do(ctx, a, status.ModelAction{Verb: "cancel"}, "download cancelled")
 }
 
 // Run accepts them.
 func (c *accept) Run(ctx context.Context, a Agent) error {
-	return c.do(ctx, a, status.ModelAction{Verb: "accept"}, "accepted as it is")
+	return c.do(ctx, a, status.ModelAction{Verb: "accept"}, "current file accepted")
 }
 
 // Run has them kept.
 func (c *keep) Run(ctx context.Context, a Agent) error {
-	return c.do(ctx, a, status.ModelAction{Verb: "keep"}, "will be copied to the gateway, and from there into backups")
+	return c.do(ctx, a, status.ModelAction{Verb: "keep"}, "will be copied to the server and included in backups")
 }
 
 // Run shares them.
 func (c *share) Run(ctx context.Context, a Agent) error {
-	return c.do(ctx, a, status.ModelAction{Verb: "share"}, "shared with everybody")
+	return c.do(ctx, a, status.ModelAction{Verb: "share"}, "shared with everyone")
 }
 
 type remove struct {
 	Named
-	Force bool `help:"Also if templates or jobs use it, or it cannot be fetched again."`
+	Force bool `help:"Delete even if templates or jobs use the model, or it cannot be downloaded again."`
 }
 
 // Run has them deleted.
 func (c *remove) Run(ctx context.Context, a Agent) error {
-	return c.do(ctx, a, status.ModelAction{Verb: "rm", Force: c.Force}, "machines are deleting it")
+	return c.do(ctx, a, status.ModelAction{Verb: "rm", Force: c.Force}, "deleting from all machines")
 }
 
 type fetch struct {
 	Named
 	Waiting
-	Link   string `placeholder:"URL" help:"Where the file is, if the catalogue does not know."`
-	SHA256 string `name:"sha256" placeholder:"HEX" help:"What the file must have, if its link does not say."`
-	First  bool   `help:"Before all other downloads."`
+	Link   string `placeholder:"URL" help:"Download link, if the model is not in the catalogue."`
+	SHA256 string `name:"sha256" placeholder:"HEX" help:"Expected SHA-256 checksum, if the download site does not provide one."`
+	First  bool   `help:"Move to the front of the download queue."`
 }
 
 // Run asks for them.
@@ -193,9 +193,9 @@ func (f *fetch) Run(ctx context.Context, a Agent, p Progress) error {
 }
 
 type prefetch struct {
-	Templates []string `arg:"" optional:"" name:"template" help:"As comfyume-agent model ls names them."`
+	Templates []string `arg:"" optional:"" name:"template" help:"Template names from 'model ls'."`
 	Waiting
-	First    bool `help:"Before all other downloads."`
+	First    bool `help:"Move to the front of the download queue."`
 	Optional bool `help:"Also download the models of bypassed and muted nodes."`
 }
 
@@ -205,7 +205,7 @@ func (f *prefetch) Run(ctx context.Context, a Agent, p Progress) error {
 }
 
 type verify struct {
-	Models []string `arg:"" optional:"" name:"model" help:"FOLDER/FILE, or the file's name alone."`
+	Models []string `arg:"" optional:"" name:"model" help:"Model as FOLDER/FILE, or just the file name."`
 	Waiting
 }
 
@@ -215,9 +215,9 @@ func (v *verify) Run(ctx context.Context, a Agent, p Progress) error {
 }
 
 type settings struct {
-	Country *string `placeholder:"CODE" help:"Where the workshop is, such as DE."`
+	Country *string `placeholder:"CODE" help:"Two-letter code of the workshop's country, e.g. AU."`
 	Purpose *string `enum:"commercial,non-commercial" placeholder:"WORD" help:"commercial or non-commercial."`
-	Limit   *uint16 `placeholder:"MB" help:"Megabytes a second that each machine may fetch. 0: no limit."`
+	Limit   *uint16 `placeholder:"MB" help:"Download speed limit per machine, in MB/s. 0 means no limit."`
 }
 
 // Run changes what is given.

@@ -33,23 +33,23 @@ type Agent interface {
 
 // Commands of the noun.
 type Commands struct {
-	Add    add    `cmd:"" help:"Add people and print their sign-in cards, once."`
-	Card   card   `cmd:"" aliases:"reset" help:"Make new passwords and sign-in cards for people and print them, once."`
-	Rename rename `cmd:"" help:"Say how people call somebody. Their sign-in name stays."`
-	Remove remove `cmd:"" help:"Remove a person: their jobs end, what they stored is kept until somebody of that name is added again."`
+	Add    add    `cmd:"" help:"Add users and print their sign-in cards. Passwords are shown only once."`
+	Card   card   `cmd:"" aliases:"reset" help:"Reset users' passwords and print new sign-in cards. Passwords are shown only once."`
+	Rename rename `cmd:"" help:"Change a user's display name. Their username stays the same."`
+	Remove remove `cmd:"" help:"Remove a user and cancel their jobs. Their files are kept, and come back if you add the same username again."`
 }
 
 type add struct {
-	Name   cluster.User `arg:"" optional:"" help:"Sign-in name of one person."`
-	Count  int          `placeholder:"N" help:"Add this many, with the next free numbers."`
-	File   []byte       `type:"filecontent" placeholder:"FILE" help:"Add everybody in this list, a name a line, as pasted from anywhere; - is standard input."`
-	Prefix string       `help:"What the numbered names begin with, if not as usual."`
+	Name   cluster.User `arg:"" optional:"" name:"username" help:"Username for a single new user."`
+	Count  int          `placeholder:"N" help:"Add this many users, with the next available numbers."`
+	File   []byte       `type:"filecontent" placeholder:"FILE" completion-predictor:"file" help:"Add everyone listed in this file, one name per line. Use - for standard input."`
+	Prefix string       `help:"Prefix for numbered usernames. Default: the workshop's usual prefix."`
 }
 
 // Validate asks for somebody.
 func (u *add) Validate() error {
 	if u.Name == "" && u.Count <= 0 && u.File == nil {
-		return errors.New("give a name, or --count, or --file")
+		return errors.New("specify a username, --count or --file")
 	}
 	return nil
 }
@@ -64,15 +64,15 @@ func (u *add) Run(ctx context.Context, a Agent) error {
 }
 
 type card struct {
-	Names []cluster.User `arg:"" optional:"" name:"name" help:"Whose."`
-	All   bool           `help:"Of everybody who may sign in."`
-	Keep  bool           `help:"Leave the passwords as they are and make new links only."`
+	Names []cluster.User `arg:"" optional:"" name:"username" help:"Usernames."`
+	All   bool           `help:"All users who can sign in."`
+	Keep  bool           `help:"Keep the current passwords and create only new sign-in links."`
 }
 
 // Validate asks for one of both.
 func (u *card) Validate() error {
 	if (len(u.Names) == 0) != u.All {
-		return errors.New("give names, or --all")
+		return errors.New("specify either usernames or --all")
 	}
 	return nil
 }
@@ -119,8 +119,8 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 }
 
 type rename struct {
-	Name  cluster.User `arg:"" help:"Whom."`
-	Title string       `arg:"" optional:"" help:"How people call them; leave it out for their sign-in name."`
+	Name  cluster.User `arg:"" name:"username" help:"Username."`
+	Title string       `arg:"" optional:"" name:"display-name" help:"New display name. Omit it to show the username instead."`
 }
 
 // Run renames them.
@@ -129,23 +129,23 @@ func (u *rename) Run(ctx context.Context, a Agent) error {
 	if err := a.Ask(ctx, "/api/rename", said, nil); err != nil {
 		return err
 	}
-	return a.Told(said, "%s is called %s", u.Name, cmp.Or(u.Title, string(u.Name)))
+	return a.Told(said, "%s is now shown as %s", u.Name, cmp.Or(u.Title, string(u.Name)))
 }
 
 type remove struct {
-	Name  cluster.User `arg:"" help:"Whom."`
-	Files bool         `help:"Also remove everything that they stored: workflows, settings, uploads, results. This cannot be undone."`
-	Yes   bool         `short:"y" help:"Do not ask before acting. Scripts need this."`
+	Name  cluster.User `arg:"" name:"username" help:"Username."`
+	Files bool         `help:"Also delete all their workflows, settings, uploads and results. This cannot be undone."`
+	Yes   bool         `short:"y" help:"Skip the confirmation prompt. Required in scripts."`
 }
 
 // Run removes them. Only what cannot be undone is asked about.
 func (u *remove) Run(ctx context.Context, a Agent) error {
-	said, what := map[string]any{"user": u.Name, "files": u.Files}, "; what they stored is kept"
+	said, what := map[string]any{"user": u.Name, "files": u.Files}, "; their files are kept"
 	if u.Files {
-		what = " and everything that they stored"
+		what = " and all their files"
 	}
 	if u.Files && !u.Yes {
-		if err := a.Sure(fmt.Sprintf("Remove %s%s, for good?", u.Name, what)); err != nil {
+		if err := a.Sure(fmt.Sprintf("Permanently remove %s%s?", u.Name, what)); err != nil {
 			return err
 		}
 	}

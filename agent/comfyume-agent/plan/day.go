@@ -16,18 +16,24 @@ import (
 
 // Timetable is that noun. Its times are in the workshop's time zone, or this machine's if none is set.
 type Timetable struct {
-	Ls   stepList   `cmd:"" default:"1" help:"List the steps."`
-	Day  classDay   `cmd:"" help:"Plan a day: warm-up half an hour before, free run, wind-down in the last ten minutes, end."`
-	Add  stepAdd    `cmd:"" help:"Add one step."`
-	Move stepMove   `cmd:"" help:"Move a step to another time."`
-	Skip stepSkip   `cmd:"" help:"Leave a step out."`
+	Ls   stepList   `cmd:"" default:"1" help:"List the timetable's steps."`
+	Day  classDay   `cmd:"" help:"Schedule a class day: a warm-up 30 minutes before the start, Normal mode during class, and Wind down for the last 10 minutes."`
+	Add  stepAdd    `cmd:"" help:"Add a step."`
+	Move stepMove   `cmd:"" help:"Reschedule a step."`
+	Skip stepSkip   `cmd:"" help:"Skip a step."`
 	Rm   stepRemove `cmd:"" help:"Remove a step."`
+}
+
+// ClassMode translates the dashboard's name for a class mode to the value that the API uses.
+// Any other name is returned unchanged.
+func ClassMode(name string) string {
+	return cmp.Or(map[string]string{"normal": "free", "instructor-only": "hands-off", "job-limit": "sprint"}[name], name)
 }
 
 // When is a time as people type it.
 type When struct {
 	Day  string `arg:"" help:"today, tomorrow, or a date such as 2027-01-18."`
-	Time string `arg:"" help:"Such as 09:00."`
+	Time string `arg:"" help:"Time, e.g. 09:00."`
 }
 
 func (w When) millis(zone cluster.TimeZone) (int64, error) {
@@ -36,7 +42,7 @@ func (w When) millis(zone cluster.TimeZone) (int64, error) {
 	}
 	t, err := zone.Parse("2006-01-02 15:04", w.Day+" "+w.Time)
 	if err != nil {
-		return 0, errors.New("give the day as today, tomorrow or 2027-01-18, and the time as 09:00")
+		return 0, errors.New("invalid day or time: use today, tomorrow or a date such as 2027-01-18, and a time such as 09:00")
 	}
 	return t.UnixMilli(), nil
 }
@@ -47,7 +53,7 @@ func clock(zone cluster.TimeZone, millis int64) string {
 
 // Numbered is the step that a command is about.
 type Numbered struct {
-	Step int64 `arg:"" help:"Its number in the list."`
+	Step int64 `arg:"" help:"Step number from 'timetable ls'."`
 }
 
 type (
@@ -55,13 +61,13 @@ type (
 	stepRemove struct{ Numbered }
 	classDay   struct {
 		When
-		Until    string `arg:"" help:"When it ends, such as 17:00."`
-		Machines int64  `default:"1" help:"How many GPU machines it needs."`
+		Until    string `arg:"" help:"End time, e.g. 17:00."`
+		Machines int64  `default:"1" help:"Number of GPU machines the class needs."`
 	}
 	stepAdd struct {
 		When
-		Step string `arg:"" help:"warm-up, free, demo, hands-off, sprint, wind-down or end."`
-		N    int64  `arg:"" optional:"" help:"Machines of a warm-up, or jobs each of a sprint. Default: 1."`
+		Step string `arg:"" help:"warm-up, normal, demo, instructor-only, job-limit, wind-down or end. free, hands-off and sprint also work."`
+		N    int64  `arg:"" optional:"" help:"For warm-up, the number of machines. For job-limit, the number of jobs per participant. Default: 1."`
 	}
 	stepMove struct {
 		Numbered
@@ -69,7 +75,7 @@ type (
 	}
 	stepSkip struct {
 		Numbered
-		Undo bool `help:"Have it done after all."`
+		Undo bool `help:"Reinstate a skipped step."`
 	}
 )
 
@@ -83,13 +89,13 @@ func steps(ctx context.Context, a Agent, zone cluster.TimeZone, o status.Order, 
 		return err
 	}
 	return a.Show(map[string]any{"steps": p.Steps}, func(w io.Writer) {
-		fmt.Fprintln(w, "STEP\tWHEN\tSTATE\tWHAT")
+		fmt.Fprintln(w, "STEP\tWHEN\tSTATE\tACTION")
 		for _, s := range p.Steps {
-			state := "to come"
+			state := "upcoming"
 			if s.Skipped {
 				state = "skipped"
 			} else if s.Done {
-				state = "over"
+				state = "done"
 			}
 			fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", s.ID, clock(zone, s.At), state, s.Words)
 		}
@@ -113,7 +119,7 @@ func (c *classDay) Run(ctx context.Context, a Agent, v status.View) error {
 func (c *stepAdd) Run(ctx context.Context, a Agent, v status.View) error {
 	zone := v.TimeZone()
 	at, err := c.millis(zone)
-	return steps(ctx, a, zone, status.Order{Verb: "timetable/add", At: at, Name: c.Step, N: c.N}, err)
+	return steps(ctx, a, zone, status.Order{Verb: "timetable/add", At: at, Name: ClassMode(c.Step), N: c.N}, err)
 }
 
 // Run moves it.
@@ -137,20 +143,20 @@ func (c *stepRemove) Run(ctx context.Context, a Agent, v status.View) error {
 
 // Cost is that noun.
 type Cost struct {
-	Ls     costList `cmd:"" default:"1" help:"Print what was spent, by machine, day and person, and the forecast."`
-	Budget budget   `cmd:"" help:"Set what machines may cost. When it is spent, paid machines finish their jobs and get no more."`
-	Price  price    `cmd:"" help:"Say what an hour of a machine costs, whatever it or its provider says."`
+	Ls     costList `cmd:"" default:"1" help:"Show costs by machine, day and participant, with a forecast."`
+	Budget budget   `cmd:"" help:"Set the budget. When it runs out, rented machines finish their current jobs and accept no more."`
+	Price  price    `cmd:"" help:"Override a machine's hourly price."`
 }
 
 type (
 	costList struct{}
 	budget   struct {
-		Amount []string `arg:"" help:"Such as 200 EUR, or none."`
-		Since  string   `placeholder:"DAY" help:"From which day on it counts. Default: as before, else today."`
+		Amount []string `arg:"" help:"Amount and currency, e.g. 200 EUR, or none to remove the budget."`
+		Since  string   `placeholder:"DAY" help:"Count spending from this day. Default: the current budget's start, or today."`
 	}
 	price struct {
-		Node   string   `arg:"" help:"Name of the machine."`
-		Amount []string `arg:"" help:"Such as 0.70 EUR."`
+		Node   string   `arg:"" name:"machine" help:"Machine name."`
+		Amount []string `arg:"" help:"Hourly price and currency, e.g. 0.70 EUR."`
 	}
 )
 
@@ -163,7 +169,7 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 	}
 	c := p.Costs
 	return a.Show(c, func(w io.Writer) {
-		fmt.Fprintf(w, "spent\t%s\nof that, idle\t%s\nan hour now\t%s\n", c.Spent, c.Idle, c.Hour)
+		fmt.Fprintf(w, "spent\t%s\nspent while idle\t%s\ncurrent hourly cost\t%s\n", c.Spent, c.Idle, c.Hour)
 		if c.Until > 0 {
 			fmt.Fprintf(w, "forecast\t%s by %s\n", c.Forecast, clock(zone, c.Until))
 		}
@@ -171,11 +177,11 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 			fmt.Fprintf(w, "budget\t%s of %s spent since %s\n", status.Money(c.Used, b.Currency), status.Money(b.Amount, b.Currency), clock(zone, b.From))
 		}
 		if c.RunsOut > 0 {
-			fmt.Fprintf(w, "lasts until\t%s\n", clock(zone, c.RunsOut))
+			fmt.Fprintf(w, "budget runs out\t%s\n", clock(zone, c.RunsOut))
 		}
 		for i, lines := range [][]status.CostLine{c.Machines, c.Days, c.People} {
 			if len(lines) > 0 {
-				fmt.Fprintf(w, "\n%s\tTIME\tCOST\n", []string{"MACHINE", "DAY", "PERSON"}[i])
+				fmt.Fprintf(w, "\n%s\tTIME\tCOST\n", []string{"MACHINE", "DAY", "PARTICIPANT"}[i])
 			}
 			for _, l := range lines {
 				fmt.Fprintf(w, "%s\t%s\t%s\n", l.Name, span(l.Millis), l.Cost)

@@ -16,12 +16,12 @@ import (
 
 // Invite is node invite.
 type Invite struct {
-	GPU      bool              `name:"gpu" required:"" help:"The machine will run jobs (role gpu). Other nodes are not invited: they join with a key of your own."`
-	TTL      time.Duration     `name:"ttl" default:"24h" help:"How long the key can be used to join."`
-	NFS      string            `name:"nfs" placeholder:"HOST:/PATH" help:"Shared volume to mount, for models and the installed ComfyUI."`
-	Set      map[string]string `mapsep:"none" placeholder:"FLAG=VALUE" help:"A setting of the machine's agent, e.g. --set gpu-price='0.70 EUR'. May be repeated."`
-	NoModels bool              `help:"Do not ask for the models of the templates."`
-	As       string            `enum:"script,container,command" default:"script" help:"script: for a startup script or cloud-init. container: the same as a start command. command: for a machine that has the agent and a running ComfyUI."`
+	GPU      bool              `name:"gpu" required:"" help:"Invite a GPU machine. Servers cannot be invited; they join with your own Tailscale key."`
+	TTL      time.Duration     `name:"ttl" default:"24h" help:"How long the join key is valid."`
+	NFS      string            `name:"nfs" placeholder:"HOST:/PATH" help:"Shared volume to mount for models and the ComfyUI installation."`
+	Set      map[string]string `mapsep:"none" placeholder:"FLAG=VALUE" help:"Agent setting for the new machine, e.g. --set gpu-price='0.70 EUR'. Can be repeated."`
+	NoModels bool              `help:"Do not download the template models."`
+	As       string            `enum:"script,container,command" default:"script" help:"Output format: script (a startup script or cloud-init), container (a container start command) or command (for a machine that already has the agent and a running ComfyUI)."`
 }
 
 // Run prints the text and nothing else, so that it can go into a file.
@@ -35,7 +35,7 @@ func (i *Invite) Run(ctx context.Context, a Agent, t Talk) error {
 		return err
 	}
 	if inv.Key != "" {
-		inv.Notes = append(inv.Notes, "Its key lets one machine join, until "+v.TimeZone().Stamp(inv.Expires, time.DateTime)+".")
+		inv.Notes = append(inv.Notes, "The join key works for one machine and is valid until "+v.TimeZone().Stamp(inv.Expires, time.DateTime)+".")
 	}
 	for _, note := range inv.Notes {
 		fmt.Fprintln(t, note)
@@ -45,16 +45,16 @@ func (i *Invite) Run(ctx context.Context, a Agent, t Talk) error {
 
 // ComfyUI is that noun, as far as it needs an agent.
 type ComfyUI struct {
-	Ls       versions `cmd:"" help:"List the machines' versions, and how far each is with installing."`
-	Update   update   `cmd:"" help:"Install a version beside the one that runs, rehearse it, and switch if it passes."`
-	Rollback rollback `cmd:"" help:"Go back to the version before, or end a trial."`
+	Ls       versions `cmd:"" help:"List each machine's ComfyUI version and installation progress."`
+	Update   update   `cmd:"" help:"Install a version alongside the current one, rehearse it, and switch to it if it passes."`
+	Rollback rollback `cmd:"" help:"Roll back to the previous version, or cancel an update in progress."`
 }
 
 type (
 	versions struct{}
 	rollback struct{}
 	update   struct {
-		Version string `arg:"" help:"A release, such as 0.29.0."`
+		Version string `arg:"" help:"ComfyUI version, e.g. 0.29.0."`
 		Force   bool   `help:"Switch without a rehearsal."`
 	}
 )
@@ -68,7 +68,7 @@ func doing(t status.Task) string {
 
 func failure(w io.Writer, t status.Task) {
 	if t.Failed {
-		fmt.Fprintf(w, "\n%s says:\n  | %s\n-> %s\n", t.Node, strings.Join(t.Lines, "\n  | "), t.Cure)
+		fmt.Fprintf(w, "\nOutput from %s:\n  | %s\n-> %s\n", t.Node, strings.Join(t.Lines, "\n  | "), t.Cure)
 	}
 }
 
@@ -104,7 +104,7 @@ func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
 		return tell(ctx, a, status.Order{Verb: "comfyui/switch", Name: u.Version})
 	}
 	p, err := follow(ctx, a, t, status.Order{Verb: "comfyui/update", Name: u.Version}, func(p status.Plan) string {
-		line := "trying " + u.Version
+		line := "testing " + u.Version
 		for _, m := range p.Machines {
 			if line += "; " + m.Node + ": " + string(m.Phase); m.Failed && strings.HasPrefix(m.Words, p.Software.Trial) {
 				return ""
@@ -121,12 +121,12 @@ func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
 	case err != nil:
 		return err
 	case p.Software.Trial != "":
-		return errors.Join(machines(a, p), errors.New("nothing was changed, and machines go on trying. "+cure.EndTrial.Say()))
+		return errors.Join(machines(a, p), errors.New("the installation failed, so the current version is still in use; machines will keep retrying. "+cure.EndTrial.Say()))
 	case p.Software.Version != strings.TrimPrefix(u.Version, "v"):
-		return errors.Join(a.Show(p, func(w io.Writer) { report(w, p.Rehearsal) }), errors.New(u.Version+" did not pass, so nothing was changed"))
+		return errors.Join(a.Show(p, func(w io.Writer) { report(w, p.Rehearsal) }), errors.New(u.Version+" did not pass the rehearsal, so the current version is still in use"))
 	}
 	return a.Show(p, func(w io.Writer) {
 		report(w, p.Rehearsal)
-		fmt.Fprintf(w, "Machines switch to %s when their jobs are done.\n", p.Software.Version)
+		fmt.Fprintf(w, "Machines will switch to %s when their current jobs finish.\n", p.Software.Version)
 	})
 }

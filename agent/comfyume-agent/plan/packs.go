@@ -18,19 +18,19 @@ import (
 
 // Pack is that noun.
 type Pack struct {
-	Ls       packList     `cmd:"" help:"List the packs that were asked for, the environments, and the packs that bring scripts for pages."`
-	Add      packAdd      `cmd:"" help:"Have a pack read, or a newer commit of one, and print what it brings. Nothing is installed."`
-	Show     packShow     `cmd:"" help:"Print what a pack brings."`
-	Approve  packApprove  `cmd:"" help:"Install the commit that was read, into an environment on every GPU machine."`
-	Rm       packRemove   `cmd:"" help:"Decline a pack, or take it out."`
-	Rollback packRollback `cmd:"" help:"Undo the last change of an environment."`
-	Allow    packAllow    `cmd:"" help:"Allow a pack's files in participants' pages, as they are now. If a machine changes them, allow them again."`
-	Forbid   packForbid   `cmd:"" help:"Stop giving a pack's files to pages. Its nodes go on working."`
+	Ls       packList     `cmd:"" help:"List requested node packs, environments, and node packs with browser scripts."`
+	Add      packAdd      `cmd:"" help:"Check a node pack, or a newer commit of one, and show the scan report. Nothing is installed yet."`
+	Show     packShow     `cmd:"" help:"Show the scan report for a node pack."`
+	Approve  packApprove  `cmd:"" help:"Install the checked commit into an environment on every GPU machine."`
+	Rm       packRemove   `cmd:"" help:"Decline a request or uninstall a node pack."`
+	Rollback packRollback `cmd:"" help:"Undo the last change to an environment."`
+	Allow    packAllow    `cmd:"" help:"Allow the current version of a node pack's scripts to run in participants' browsers. If they change, you must allow them again."`
+	Forbid   packForbid   `cmd:"" name:"block" aliases:"forbid" help:"Block a node pack's browser scripts. Its nodes keep working."`
 }
 
 // Named is the pack that a command is about.
 type Named struct {
-	Pack string `arg:"" help:"Pack, as pack ls calls it."`
+	Pack string `arg:"" help:"Node pack name from 'pack ls'."`
 }
 
 type (
@@ -39,20 +39,20 @@ type (
 	packRemove struct{ Named }
 	packForbid struct{ Named }
 	packAdd    struct {
-		Pack   string `arg:"" help:"Its name, the name of one of its nodes, or the link of its repository."`
-		Commit string `help:"A tag, branch or whole commit. Default: the newest."`
+		Pack   string `arg:"" help:"Node pack name, the name of one of its nodes, or its repository URL."`
+		Commit string `help:"Tag, branch or full commit hash. Default: the latest commit."`
 	}
 	packApprove struct {
 		Named
-		Commit string `arg:"" help:"The commit, as pack show prints it."`
-		Into   string `placeholder:"ENVIRONMENT" help:"Default: common, or one of its own if it changes libraries."`
+		Commit string `arg:"" help:"Commit hash from 'pack show'."`
+		Into   string `placeholder:"ENVIRONMENT" help:"Environment to install into. Default: common, or a separate environment if the node pack changes Python libraries."`
 	}
 	packRollback struct {
-		Environment string `arg:"" help:"As pack ls calls it."`
+		Environment string `arg:"" help:"Environment name from 'pack ls'."`
 	}
 	packAllow struct {
 		Named
-		Form string `arg:"" optional:"" help:"Form, as pack ls calls it, where machines have several."`
+		Form string `arg:"" optional:"" name:"version" help:"Script version from 'pack ls', if machines have different versions."`
 	}
 )
 
@@ -69,7 +69,7 @@ func (*packList) Run(ctx context.Context, a Agent, t Talk, v status.View) error 
 		for _, e := range p.Environments {
 			fmt.Fprintf(w, "\nenvironment %s\n", e.Name)
 			for _, pin := range e.Packs {
-				fmt.Fprintf(w, "  has %s\t%.10s\n", pin.Name, pin.Commit)
+				fmt.Fprintf(w, "  pack %s\t%.10s\n", pin.Name, pin.Commit)
 			}
 			for _, t := range e.On {
 				fmt.Fprintf(w, "  on %s\t%s\n", t.Node, t.Words)
@@ -88,7 +88,7 @@ func (c *packAdd) Run(ctx context.Context, a Agent, t Talk) error {
 	name := ""
 	p, err := follow(ctx, a, t, status.Order{Verb: "pack/ask", Name: c.Pack, Commit: c.Commit}, func(p status.Plan) string {
 		if name, _, _ = strings.Cut(cmp.Or(p.Words, name), ":"); find(p, name).State == operations.Reading {
-			return "reading " + name
+			return "checking " + name
 		}
 		return ""
 	})
@@ -113,21 +113,21 @@ func (c *packShow) Run(ctx context.Context, a Agent) error {
 	all, err := order(ctx, a, status.Order{})
 	p := find(all, c.Pack)
 	if p.Name == "" {
-		return cmp.Or(err, error(cluster.Errorf(cluster.NotFound, "Nobody has asked for a pack %q: %s", c.Pack, cure.SeePacks.Say())))
+		return cmp.Or(err, error(cluster.Errorf(cluster.NotFound, "node pack %q has not been requested; %s", c.Pack, cure.SeePacks.Say())))
 	}
 	return a.Show(p, func(w io.Writer) {
 		row := func(name string, lines ...string) {
 			fmt.Fprintf(w, "%s\t%s\n", name, strings.ReplaceAll(cmp.Or(strings.Join(lines, "\n"), "-"), "\n", "\n\t"))
 		}
 		row(p.Name, strings.TrimSpace(p.Words+"\n"+p.Said))
-		row("asked by", strings.Trim(fmt.Sprint(p.AskedBy), "[]"))
-		row("from", p.Link)
+		row("requested by", strings.Trim(fmt.Sprint(p.AskedBy), "[]"))
+		row("source", p.Link)
 		row("commit", p.Commit)
 		row("size", humanize.Bytes(uint64(p.Bytes)))
 		row("requires", strings.Join(p.Requirements, ", "))
-		row("libraries", p.Changes...)
-		row("its code", p.Does...)
-		row("names hosts", strings.Join(p.Hosts, ", "))
+		row("library changes", p.Changes...)
+		row("scan findings", p.Does...)
+		row("hosts mentioned", strings.Join(p.Hosts, ", "))
 		row("environment", p.Into)
 		if p.State == operations.Asked {
 			fmt.Fprintf(w, "\n%s\n", cure.ApprovePack.Say(p.Name, p.Commit[:10]))
@@ -152,12 +152,12 @@ func (c *packRollback) Run(ctx context.Context, a Agent) error {
 
 // Run allows its scripts.
 func (c *packAllow) Run(ctx context.Context, a Agent) error {
-	return scripts(ctx, a, status.Action{Verb: status.AllowPack, Pack: c.Pack, Form: c.Form}, "pages get %s when they are reloaded")
+	return scripts(ctx, a, status.Action{Verb: status.AllowPack, Pack: c.Pack, Form: c.Form}, "allowed the browser scripts of %s; participants need to reload ComfyUI")
 }
 
 // Run forbids them.
 func (c *packForbid) Run(ctx context.Context, a Agent) error {
-	return scripts(ctx, a, status.Action{Verb: status.ForbidPack, Pack: c.Pack}, "pages no longer get %s when they are reloaded")
+	return scripts(ctx, a, status.Action{Verb: status.ForbidPack, Pack: c.Pack}, "blocked the browser scripts of %s; this takes effect when participants reload ComfyUI")
 }
 
 func scripts(ctx context.Context, a Agent, act status.Action, words string) error {

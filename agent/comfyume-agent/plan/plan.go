@@ -92,9 +92,9 @@ func Checkup(w io.Writer, c status.Checkup, all bool) {
 
 // Rehearse is that command.
 type Rehearse struct {
-	Templates []string `arg:"" optional:"" name:"template" help:"Only these. Default: all."`
-	Last      bool     `xor:"what" help:"Print the last report instead, with the same exit code."`
-	Stop      bool     `xor:"what" help:"Stop the rehearsal that is on."`
+	Templates []string `arg:"" optional:"" name:"template" help:"Templates to rehearse. Default: all."`
+	Last      bool     `xor:"what" help:"Show the last report instead, with the same exit code."`
+	Stop      bool     `xor:"what" help:"Stop the current rehearsal."`
 }
 
 // Run waits for the end, and fails unless the class can begin.
@@ -128,29 +128,29 @@ func (r *Rehearse) Run(ctx context.Context, a Agent, t Talk) error {
 }
 
 func report(w io.Writer, r status.Rehearsal) {
-	fmt.Fprintln(w, "TEMPLATE\tWORKER\tRESULT\tTIME\tPEAK MEMORY\t")
+	fmt.Fprintln(w, "TEMPLATE\tGPU\tRESULT\tTIME\tPEAK MEMORY\t")
 	for _, l := range r.Lines {
 		took, memory := "-", "-"
 		if l.Result == operations.Passed {
 			took, memory = span(l.Millis), humanize.Bytes(uint64(l.VRAM))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", l.Template, l.Worker, cmp.Or(l.Result, "to come"), took, memory, l.Words)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", l.Template, l.Worker, cmp.Or(l.Result, "pending"), took, memory, l.Words)
 		if l.Cure != "" {
 			fmt.Fprintf(w, "\t\t\t\t\t-> %s\n", l.Cure)
 		}
 	}
 	if len(r.Sizes) > 0 {
-		fmt.Fprintf(w, "\nHow many GPUs: %s, replayed\nGPUS\tUSUAL WAIT\tLONG WAIT\tCOST\tSPEED\n", r.Class)
+		fmt.Fprintf(w, "\nEstimated waits by number of GPUs, simulated from %s\nGPUS\tTYPICAL WAIT\tLONG WAIT\tCOST\tTIMINGS FROM\n", r.Class)
 	}
 	for _, s := range r.Sizes {
-		fmt.Fprintf(w, "%d x %s\t%s\t%s\t%s\t%s\n", s.GPUs, s.Device, span(s.Median), span(s.Long), s.Cost, map[bool]string{true: "as rehearsed", false: "as on that day"}[s.Measured])
+		fmt.Fprintf(w, "%d x %s\t%s\t%s\t%s\t%s\n", s.GPUs, s.Device, span(s.Median), span(s.Long), s.Cost, map[bool]string{true: "rehearsal", false: "that day's jobs"}[s.Measured])
 	}
 	fmt.Fprintln(w)
 }
 
 // Notify is that noun.
 type Notify struct {
-	Test notifyTest `cmd:"" help:"Send a message to each address of this node's --notify."`
+	Test notifyTest `cmd:"" help:"Send a test notification to each --notify address of this server."`
 }
 
 type notifyTest struct{}

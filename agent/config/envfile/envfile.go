@@ -22,7 +22,7 @@ import (
 func Read(path string, secret func(key string) bool) (map[string]string, error) {
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, cluster.Errorf(cluster.Invalid, "the env file %s does not exist: check its name", path)
+		return nil, cluster.Errorf(cluster.Invalid, "the env file %s does not exist: check the path", path)
 	}
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "the env file %s cannot be read: %v", path, err)
@@ -40,7 +40,7 @@ func parse(text, path string, secret func(key string) bool) (map[string]string, 
 	literal, errLiteral := godotenv.Unmarshal(maskDollars(text))
 	if err != nil || errLiteral != nil {
 		// The parser's own message quotes the line, which may hold a password.
-		return nil, cluster.Errorf(cluster.Invalid, "the env file %s cannot be read as KEY=value lines: look at line %d", path, damagedLine(text))
+		return nil, cluster.Errorf(cluster.Invalid, "the env file %s has a syntax error on line %d: expected KEY=value", path, damagedLine(text))
 	}
 	for k, v := range literal {
 		if secret(k) {

@@ -31,7 +31,7 @@ func Launchd(v *config.Values, binary, home string) (Written, error) {
 	w.line("</dict></plist>")
 	w.secrets()
 	for i, note := range w.notes {
-		w.notes[i] = strings.Replace(note, SecretsFile, "a file that --env-file names", 1)
+		w.notes[i] = strings.Replace(note, SecretsFile, "a file passed to --env-file", 1)
 	}
 	return Written{Text: w.text.String(), Notes: w.notes}, nil
 }

@@ -126,7 +126,7 @@ func TestUnitKeepsWhatWasSet(t *testing.T) {
 		t.Error("what stands in the env file stands in the unit as well")
 	}
 	for _, key := range []string{"ADMIN_PASSWORD", "COMFYUME_TS_AUTHKEY", "COMFYUME_COMFYUI_URL"} {
-		if !slices.ContainsFunc(w.Notes, func(n string) bool { return strings.HasPrefix(n, key+" is set here") }) {
+		if !slices.ContainsFunc(w.Notes, func(n string) bool { return strings.HasPrefix(n, key+" is a secret and was left out") }) {
 			t.Errorf("no note says that %s must be brought otherwise: %q", key, w.Notes)
 		}
 	}

@@ -142,7 +142,7 @@ func TestHostWasTerminatedWithItsConfiguration(t *testing.T) {
 		if out := does(t, a, "backup", "drill", "--env-file="+kit); !strings.Contains(out, "mismatched=0 identity=same jobs=1 ") {
 			t.Error(out)
 		}
-		if out := does(t, a, "backup", "status"); !strings.Contains(out, "last proven restore 20") {
+		if out := does(t, a, "backup", "status"); !strings.Contains(out, "last restore drill passed 20") {
 			t.Error(out)
 		}
 		readable(t, k.path, "user001/output/kept_00001_.png", picture)
@@ -353,7 +353,7 @@ func TestPersonsFilesAtAPointInTime(t *testing.T) {
 				args = append(args, name)
 			}
 			out, err := command(t, args...).CombinedOutput()
-			if err != nil || !strings.Contains(string(out), "all compared") {
+			if err != nil || !strings.Contains(string(out), "all verified") {
 				t.Fatalf("%v\n%s", err, out)
 			}
 			if got, err := os.ReadFile(filepath.Join(to, "user001/documents/workflows/film.json")); err != nil || string(got) != want {
@@ -384,7 +384,7 @@ func TestOnePersonsFileComesBack(t *testing.T) {
 		t.Fatal(code, err)
 	}
 	out := does(t, a, "backup", "restore", "--user=user001", "--file=documents/workflows")
-	if !strings.Contains(out, "1 file of user001 restored, 0 were there already") || !strings.Contains(out, "film.json -> documents/workflows/film (restored).json") {
+	if !strings.Contains(out, "restored 1 file for user001; 0 already existed") || !strings.Contains(out, "film.json -> documents/workflows/film (restored).json") {
 		t.Error(out)
 	}
 	for name, want := range map[string]string{"film.json": spoilt, "film%20(restored).json": film} {
@@ -392,7 +392,7 @@ func TestOnePersonsFileComesBack(t *testing.T) {
 			t.Errorf("%s is %.60q, %v", name, raw, err)
 		}
 	}
-	if out := does(t, a, "backup", "restore", "--user=user001"); !strings.Contains(out, "0 files of user001 restored, 2 were there already") {
+	if out := does(t, a, "backup", "restore", "--user=user001"); !strings.Contains(out, "restored 0 files for user001; 2 already existed") {
 		t.Error(out)
 	}
 	if _, _, again, err := c.Do("GET", keptView, nil); err != nil || !bytes.Equal(again, picture) {

@@ -118,7 +118,7 @@ func TestWelcomeInAJournal(t *testing.T) {
 			t.Errorf("the journal has %q:\n%s", secret, a.Output())
 		}
 	}
-	commands := regexp.MustCompile(`a link to sign in: (.*)`).FindAllStringSubmatch(a.Output(), -1)
+	commands := regexp.MustCompile(`Get a sign-in link: (.*)`).FindAllStringSubmatch(a.Output(), -1)
 	if len(commands) != 2 {
 		t.Fatalf("%d commands in\n%s", len(commands), a.Output())
 	}
