@@ -41,7 +41,7 @@ func TestPackIsReadyWhenGatewaysListItsNodes(t *testing.T) {
 	}}}
 	expect := func(when string, ready bool) {
 		t.Helper()
-		if words := d.standing(software, pack); strings.HasPrefix(strings.ToLower(words), "ready") != ready {
+		if words := d.standing(software, pack); strings.Contains(words, "reload ComfyUI") != ready {
 			t.Errorf("%s: the pack is %q, want ready = %v", when, words, ready)
 		}
 	}

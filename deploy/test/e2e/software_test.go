@@ -292,10 +292,9 @@ func TestPacksAreAskedForApprovedAndRolledBack(t *testing.T) {
 		if s.says(t, "installed; reload", "pack", "show", name); realComfyUI() == "" {
 			return
 		}
-		e2e.Until(t, time.Minute, "a reload shows its node", func() bool { // a busy gateway rests between two readings
-			_, _, raw, _ := ann.Do("GET", "/object_info/"+class, nil)
-			return bytes.Contains(raw, []byte(class))
-		})
+		if _, _, raw, err := ann.Do("GET", "/object_info/"+class, nil); err != nil || !bytes.Contains(raw, []byte(class)) {
+			t.Fatalf("%s is reported as installed, but /object_info/%s is %s (%v)", name, class, raw, err)
+		}
 		entry, _ := run(t, ann, with(class), "tab")
 		if used++; e2e.Uniform(ann.Fetch(t, entry, "9"), rgb, 8) != nil {
 			t.Errorf("%s did not make %06x", name, rgb)
