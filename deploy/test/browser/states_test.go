@@ -252,10 +252,10 @@ func TestEveryPageOfTheDashboard(t *testing.T) {
 	browser.Require(t)
 	url := show(t, lesson{}, pictures())
 	for n, c := range []struct{ name, page, press, wants string }{
-		{"queue", "#queue", "", "Waits for a GPU that has LTX-2 loaded"},
+		{"queue", "#queue", "", "Waiting for a GPU that has LTX-2 loaded"},
 		{"machines", "#machines", "", "Templates"},
 		{"people", "#people", "", "Mara Lindqvist"},
-		{"person", "", `document.getElementById("tile-user002")`, "Make the picture smaller"},
+		{"person", "", `document.getElementById("tile-user002")`, "Use a smaller image"},
 		{"needs", "", `document.querySelector(".needs [aria-expanded]")`, "In the Load Image box"},
 		{"find", "", `document.getElementById("find")`, "Send a workflow to everyone"},
 		{"more", "", `document.querySelector('[aria-label="More class actions"]')`, "Start a lesson"},

@@ -1,5 +1,5 @@
 // Is it paid for, is it safe: the four facts at the top of Machines. A tone says that something must be done.
-import { count, day, list, money, since, span, sums } from "./words.js";
+import { count, day, list, money, since, span, sums, upper } from "./words.js";
 
 export const facts = (view, now, costs) => [cost(view, costs), backup(view, now), copies(view), address(view, now)];
 
@@ -22,7 +22,7 @@ function backup({ backups }, now) {
   const name = "Last backup";
   if (!backups?.length) return { name, words: "None", tone: "hold", line: "Set a destination with --backup-to" };
   const bad = backups.find((b) => b.problem);
-  if (bad) return { name, words: "Problem", tone: "bad", line: bad.problem };
+  if (bad) return { name, words: "Problem", tone: "bad", line: upper(bad.problem) };
   const made = Math.max(...backups.map((b) => b.made));
   const proven = Math.max(...backups.map((b) => b.proven));
   const line = `${count(backups.length, "destination")}. ${proven ? `Test restore passed ${since(now - proven)}` : "No test restore yet"}`;
@@ -40,7 +40,7 @@ function copies({ log, head, counts }) {
 function address({ head }, now) {
   const name = "Web address";
   const host = head.address?.replace(/^https?:\/\//, "") ?? "";
-  if (!host) return { name, words: "None", tone: "hold", line: "No gateway is online, so no one can sign in" };
+  if (!host) return { name, words: "None", tone: "hold", line: "No gateway online. No one can sign in" };
   if (!head.certificate) return head.address.startsWith("https:") ? { name, words: host, line: "The certificate is managed externally" } : { name, words: host, tone: "hold", line: "Not encrypted. Use on a local network only" };
   const soon = head.certificate - now < 14 * 86_400_000;
   return { name, words: `Valid for ${span(head.certificate - now)}`, line: `The certificate for ${host} expires on ${day(head.certificate)}`, tone: soon ? "hold" : undefined };

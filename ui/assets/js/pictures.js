@@ -11,7 +11,7 @@ const withoutPoster = new Set(); // users whose last result has no image to show
  * @param {string} user
  * @returns {string}
  */
-export const placeholderOf = (user) => (withoutPoster.has(user) ? "No preview available" : "No image or video yet");
+export const placeholderOf = (user) => (withoutPoster.has(user) ? "No preview available" : "No results yet");
 
 /** picture is a person's newest picture, a preview while a job of theirs runs. It goes on by itself. */
 export function picture(user, { alt = "" } = {}) {

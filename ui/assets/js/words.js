@@ -51,8 +51,8 @@ export const first = (title) => title.split(" ")[0];
 /** list is some names in a sentence: Mara, Jonas and Priya. */
 export const list = (names) => (names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`);
 
-/** upper begins a sentence. */
-export const upper = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+/** upper capitalises a sentence, unless it starts with a command. */
+export const upper = (text) => (text.startsWith("comfyume-agent") ? text : text.charAt(0).toUpperCase() + text.slice(1));
 
 /** names reads a pasted list: one person a line, without numbers and bullets in front, each once. */
 export const names = (text) => [...new Set(text.split(/[\r\n]+/).map((line) => line.replace(/^[\s\d.)•*–-]+/, "").replace(/[\s,;]+$/, "").replace(/\s+/g, " ")))].filter(Boolean);

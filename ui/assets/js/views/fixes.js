@@ -24,9 +24,9 @@ const fixes = {
   quotas: () => action("Change limits", settings),
   models: openMachines,
   templates({ what }) {
-    const unlinked = view.templates.flatMap((t) => t.no_link ?? []).find((id) => /no download link/i.test(what) && what.includes(` ${id.split("/").pop()}`));
+    const unlinked = view.templates.flatMap((t) => t.no_link ?? []).find((id) => what.includes(` needs ${id.split("/").pop()},`));
     if (unlinked) return addLinkButton(unlinked);
-    const template = view.templates.find((t) => what.startsWith(`${t.name} runs `)) ?? view.templates.find((t) => what.startsWith(`${t.name} `));
+    const template = view.templates.find((t) => what.startsWith(`${t.name} runs `));
     if (!template) return openMachines();
     if (template.lacks?.includes("node ")) return action("Add a node pack", addPack);
     return action("Download models", () => prefetch(template.name));
@@ -39,7 +39,7 @@ const fixes = {
   },
   dashboard({ what, cure = "" }) {
     if (view.head.paused && what.startsWith("the queue is paused")) return action("Resume", resume);
-    return /set (the )?budget|cost budget/i.test(cure) ? action("Set budget", setBudget) : openMachines();
+    return cure.includes("comfyume-agent cost budget") ? action("Set budget", setBudget) : openMachines();
   },
 };
 

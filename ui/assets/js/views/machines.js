@@ -139,12 +139,12 @@ function gpuCard({ w, s, held, price }) {
     w.heat >= 0 && ["Temperature", `${w.heat} °C`],
     w.load >= 0 && ["Utilisation", `${w.load}%`],
     ["Loaded models", w.models?.map(short).join(", ") || "None"],
-    w.swaps > 0 && ["Model loads, last hour", `${w.swaps}${w.loading_s ? ` (${w.loading_s} s total)` : ""}`],
+    w.swaps > 0 && ["Loads in last hour", `${w.swaps}${w.loading_s ? ` (${w.loading_s} s total)` : ""}`],
     price && ["Price", `${money(price.hour, price.currency)} per hour`],
     ["ComfyUI", w.comfyui || "Unknown"],
   ].filter(Boolean);
   return el("li.gpu-card", { "data-tone": s.tone },
-    el("div.line", el("span.dot"), el("b", w.name || w.id), el("span.quiet.grow.cut", w.device || w.id), more(w.name || w.id, gpuActs(w, held))),
+    el("div.line", el("span.dot"), el("b", w.name || w.id), el("span.quiet.grow.cut", w.device || w.node), more(w.name || w.id, gpuActs(w, held))),
     el("div.line", el("span.cut.grow", s.words), s.until && until(s.until)),
     s.job ? jobProgress(s.job, w.name || w.id) : progress(0, w.name || w.id, s.tone),
     el("dl", rows.map(([name, value]) => el("div", el("dt", name), el("dd.cut", { title: value }, value)))));
