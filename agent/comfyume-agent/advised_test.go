@@ -232,9 +232,6 @@ func TestAdvisedCommands(t *testing.T) {
 		for end := time.Now().Add(10 * time.Second); code == exitDegraded && time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 			code, said = p.types(line) // a check has yet to see what the command before did
 		}
-		for end := time.Now().Add(time.Minute); strings.Contains(said, "no GPUs are accepting jobs. To diagnose") && time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-			code, said = p.types(line) // the leader has yet to hear that the ComfyUI is back which a command before restarted
-		}
 		if strings.Contains(said, "repeat it with --yes") {
 			code, said = p.types(line + " --yes")
 		}
