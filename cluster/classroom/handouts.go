@@ -174,15 +174,15 @@ func (c *HandOut) plan(t *Table, now int64, actor string) (func() any, error) {
 	case !validName(h.Name):
 		return nil, errName("workflow")
 	case len(h.Data) == 0 || len(h.Data) > MaxData || h.Size <= 0:
-		return nil, cluster.Errorf(cluster.Invalid, "a handout has a workflow of at most %d kB", MaxData>>10)
+		return nil, cluster.Errorf(cluster.Invalid, "a handout needs a workflow of at most %d kB", MaxData>>10)
 	case len(h.Inputs) > MaxInputs || slices.ContainsFunc(h.Inputs, func(in Input) bool { return !in.valid() }):
-		return nil, cluster.Errorf(cluster.Invalid, "a handout may bring %d files, each with a name", MaxInputs)
+		return nil, cluster.Errorf(cluster.Invalid, "a handout can include up to %d files, and each needs a name", MaxInputs)
 	case slices.ContainsFunc(h.To, func(u cluster.User) bool { return !u.Valid() }):
-		return nil, cluster.Errorf(cluster.Invalid, "not a user's name")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid username")
 	case c.Lesson != 0 && (l == nil || l.Since != c.Lesson || c.Form == "" || len(c.Form) > maxForm || slices.Contains(l.Forms, c.Form)):
-		return nil, cluster.Errorf(cluster.Conflict, "the lesson is over, or has this step")
+		return nil, cluster.Errorf(cluster.Conflict, "the lesson has ended, or already includes this step")
 	case len(t.handouts) >= MaxHandouts:
-		return nil, cluster.Errorf(cluster.Quota, "%d workflows are handed out already: recall some.", MaxHandouts)
+		return nil, cluster.Errorf(cluster.Quota, "The limit of %d handouts has been reached. Recall some first.", MaxHandouts)
 	}
 	return func() any {
 		t.number++
@@ -202,13 +202,13 @@ func (c *HandOut) plan(t *Table, now int64, actor string) (func() any, error) {
 }
 
 func errName(of string) error {
-	return cluster.Errorf(cluster.Invalid, "A %s needs a name of 1 to %d letters without slashes, not beginning with a dot.", of, MaxName)
+	return cluster.Errorf(cluster.Invalid, "A %s name must be 1 to %d characters long, with no slashes, and can't start with a dot.", of, MaxName)
 }
 
 func (c *Recall) plan(t *Table, _ int64, _ string) (func() any, error) {
 	i := t.find(c.Number)
 	if i < 0 {
-		return nil, cluster.Errorf(cluster.NotFound, "There is no handout %d.", c.Number)
+		return nil, cluster.Errorf(cluster.NotFound, "Handout %d not found.", c.Number)
 	}
 	return func() any { t.handouts = slices.Delete(slices.Clone(t.handouts), i, i+1); return nil }, nil
 }
@@ -216,7 +216,7 @@ func (c *Recall) plan(t *Table, _ int64, _ string) (func() any, error) {
 func (c *Opened) plan(t *Table, now int64, _ string) (func() any, error) {
 	i := t.find(c.Number)
 	if i < 0 || !t.handouts[i].For(c.User) {
-		return nil, cluster.Errorf(cluster.NotFound, "There is no handout %d.", c.Number)
+		return nil, cluster.Errorf(cluster.NotFound, "Handout %d not found.", c.Number)
 	}
 	return func() any {
 		h := t.handouts[i]

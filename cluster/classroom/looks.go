@@ -89,7 +89,7 @@ func (c *SetLooks) plan(t *Table, now int64, _ string) (func() any, error) {
 
 func (c *AllowLook) plan(t *Table, now int64, _ string) (func() any, error) {
 	if !c.User.Valid() || c.Until < 0 {
-		return nil, cluster.Errorf(cluster.Invalid, "not a user's name")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid username")
 	}
 	return func() any {
 		l := t.looks[c.User]
@@ -104,7 +104,7 @@ func (c *AllowLook) plan(t *Table, now int64, _ string) (func() any, error) {
 
 func (c *LookAt) plan(t *Table, now int64, actor string) (func() any, error) {
 	if !c.User.Valid() {
-		return nil, cluster.Errorf(cluster.Invalid, "not a user's name")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid username")
 	}
 	return func() any {
 		l, at := t.looks[c.User], now

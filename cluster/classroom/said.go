@@ -69,16 +69,16 @@ func (c *Say) plan(t *Table, now int64, actor string) (func() any, error) {
 	if c.Undo != 0 {
 		i := slices.IndexFunc(t.said, func(s Said) bool { return s.At == c.Undo })
 		if i < 0 {
-			return nil, cluster.Errorf(cluster.NotFound, "This was taken back already, or is too long ago.")
+			return nil, cluster.Errorf(cluster.NotFound, "This announcement has already been retracted, or is too old to retract.")
 		}
 		return func() any { t.said = slices.Delete(slices.Clone(t.said), i, i+1); return nil }, nil
 	}
 	text := strings.TrimSpace(c.Text)
 	if text == "" || len(text) > maxText || !utf8.ValidString(text) {
-		return nil, cluster.Errorf(cluster.Invalid, "A message has 1 to %d letters.", maxText)
+		return nil, cluster.Errorf(cluster.Invalid, "A message must be 1 to %d characters long.", maxText)
 	}
 	if slices.ContainsFunc(c.To, func(u cluster.User) bool { return !u.Valid() }) {
-		return nil, cluster.Errorf(cluster.Invalid, "not a user's name")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid username")
 	}
 	return func() any {
 		at := now
@@ -93,7 +93,7 @@ func (c *Say) plan(t *Table, now int64, actor string) (func() any, error) {
 
 func (c *RaiseHand) plan(t *Table, now int64, _ string) (func() any, error) {
 	if !c.User.Valid() {
-		return nil, cluster.Errorf(cluster.Invalid, "not a user's name")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid username")
 	}
 	return func() any {
 		if c.Undo {

@@ -75,7 +75,7 @@ func (c *Ask) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 	fresh, u := Daily{Wish: c.Wish, State: Waiting}, c.Job.ID.User
 	usable := u.Valid() && jobs.ValidPromptID(fresh.Try(1e9).Prompt) && len(c.Job.Body) > 0 && len(c.Job.Body) <= jobs.MaxBody
 	if !usable || len(c.Changes) > MaxChanges || t.find(c.Job.ID) != nil {
-		return nil, nil, cluster.Errorf(cluster.Invalid, "not a daily")
+		return nil, nil, cluster.Errorf(cluster.Invalid, "invalid overnight render")
 	}
 	same, open, size := -1, 1, c.size()
 	for i := range t.rows {
@@ -88,7 +88,7 @@ func (c *Ask) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 		}
 	}
 	if open > MaxOpen || size > MaxBytes {
-		return nil, nil, cluster.Errorf(cluster.Quota, "You have %d dailies waiting, and there is no room for more. Remove some that you can do without.", open-1)
+		return nil, nil, cluster.Errorf(cluster.Quota, "Your overnight queue is full (%d waiting). Remove some renders to add more.", open-1)
 	}
 	return func() {
 		if same >= 0 {
@@ -123,7 +123,7 @@ func (c *Withdraw) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 	d := t.find(c.ID)
 	switch {
 	case d == nil:
-		return nil, nil, cluster.Errorf(cluster.NotFound, "This daily is not on your list any more.")
+		return nil, nil, cluster.Errorf(cluster.NotFound, "This overnight render is no longer in your list.")
 	case d.State.AtWork(): // its row is needed until its GPU time is charged
 		return func() { d.State = Rendering }, d.cancel(c.ID.User), nil
 	}
@@ -143,7 +143,7 @@ func (c *SetNight) plan(t *Table, now int64) (func(), cluster.Command, error) {
 	}
 	p := c.Plan
 	if p.From = max(p.From, now); p.Until <= p.From || p.Until > now+longest.Milliseconds() || p.Budget < 0 || len(p.Currency) > 3 {
-		return nil, nil, cluster.Errorf(cluster.Invalid, "Dailies need a time to end that is after their start, and within three days.")
+		return nil, nil, cluster.Errorf(cluster.Invalid, "Overnight renders must end after they start, and within the next three days.")
 	}
 	return func() {
 		if !t.night.Open(now) || p.Currency != t.night.Currency {
@@ -156,7 +156,7 @@ func (c *SetNight) plan(t *Table, now int64) (func(), cluster.Command, error) {
 func (c *Begin) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 	d := t.find(c.ID)
 	if d == nil || d.State != Waiting || c.Try <= d.Tries {
-		return nil, nil, cluster.Errorf(cluster.Stale, "daily %s does not wait", c.ID)
+		return nil, nil, cluster.Errorf(cluster.Stale, "overnight render %s is not waiting", c.ID)
 	}
 	job := d.Job
 	job.ID, job.Priority, job.MaxWaiting, job.Front = d.Try(c.Try), jobs.Overnight, 0, false
@@ -166,7 +166,7 @@ func (c *Begin) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 func (c *Yield) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 	d := t.find(c.ID)
 	if d == nil || d.State != Rendering {
-		return nil, nil, cluster.Errorf(cluster.Stale, "daily %s does not render", c.ID)
+		return nil, nil, cluster.Errorf(cluster.Stale, "overnight render %s is not running", c.ID)
 	}
 	return func() { d.State = Yielding }, &jobs.Cancel{IDs: []jobs.ID{d.Last()}, Reason: jobs.Because(jobs.WhyDailyYields)}, nil
 }

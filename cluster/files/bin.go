@@ -52,7 +52,7 @@ func (f *File) back() File {
 
 func (c *Discard) plan(t *Table, now int64) (func() any, error) {
 	if !c.User.Valid() || len(c.Files) == 0 || len(c.Files) > MaxRemoved {
-		return nil, cluster.Errorf(cluster.Invalid, "name 1 to %d files to remove", MaxRemoved)
+		return nil, cluster.Errorf(cluster.Invalid, "select 1 to %d files to delete", MaxRemoved)
 	}
 	return func() any {
 		h, gone := t.home(c.User), map[Place]bool{}

@@ -30,7 +30,7 @@ func (t *Table) Fits(cmd cluster.Command) error {
 			}
 		}
 		if _, there := t.read(c.User).files[c.Place]; n >= MaxUploads && !(there && c.Overwrite) {
-			return cluster.Errorf(cluster.Quota, "You have uploaded %d files, as many as one person can have. Remove some at /%s/workshop/files and try again.", n, c.User)
+			return cluster.Errorf(cluster.Quota, "You've reached the limit of %d uploaded files. Delete some at /%s/workshop/files and try again.", n, c.User)
 		}
 	}
 	return nil
@@ -53,7 +53,7 @@ func (t *Table) settingsFit(c *PutSettings) error {
 		after += n
 	}
 	if len(with) > MaxSettings && len(with) > len(have) || after > MaxSettingsBytes && after > before {
-		return cluster.Errorf(cluster.Quota, "This setting was not kept: your ComfyUI would have %d settings of %s, and one person can have %d of %s.", len(with), gigabytes(int64(after)), MaxSettings, gigabytes(MaxSettingsBytes))
+		return cluster.Errorf(cluster.Quota, "Couldn't save this setting. You would have %d settings (%s), and the limit is %d settings (%s).", len(with), gigabytes(int64(after)), MaxSettings, gigabytes(MaxSettingsBytes))
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (t *Table) docFits(c *PutDoc) error {
 	docs := t.read(c.User).docs
 	old := docs[c.Path]
 	if old == nil && len(docs) >= MaxDocs {
-		return cluster.Errorf(cluster.Quota, "This was not saved: you have %d workflows and documents, as many as one person can have. Delete some and save again.", len(docs))
+		return cluster.Errorf(cluster.Quota, "Couldn't save: you've reached the limit of %d workflows and documents. Delete some and try again.", len(docs))
 	}
 	var have int64
 	for _, d := range docs {
@@ -73,7 +73,7 @@ func (t *Table) docFits(c *PutDoc) error {
 		with -= old.Size
 	}
 	if with > MaxDocsBytes && with > have {
-		return cluster.Errorf(cluster.Quota, "This was not saved: your workflows and documents would take %s, and there is room for %s. Delete some and save again.", gigabytes(with), gigabytes(MaxDocsBytes))
+		return cluster.Errorf(cluster.Quota, "Couldn't save: your workflows and documents would use %s, and the limit is %s. Delete some and try again.", gigabytes(with), gigabytes(MaxDocsBytes))
 	}
 	return nil
 }

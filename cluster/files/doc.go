@@ -46,7 +46,7 @@ const (
 // paths are refused: no stored path ever means something outside its user.
 func CleanPath(p string) (string, error) {
 	if len(p) > maxPath || !utf8.ValidString(p) || strings.HasPrefix(p, "/") {
-		return "", cluster.Errorf(cluster.Invalid, "not a usable path")
+		return "", cluster.Errorf(cluster.Invalid, "invalid file path")
 	}
 	var parts []string
 	for part := range strings.SplitSeq(p, "/") {
@@ -59,7 +59,7 @@ func CleanPath(p string) (string, error) {
 		parts = append(parts, part)
 	}
 	if len(parts) == 0 {
-		return "", cluster.Errorf(cluster.Invalid, "a path is missing")
+		return "", cluster.Errorf(cluster.Invalid, "a file path is required")
 	}
 	return strings.Join(parts, "/"), nil
 }
@@ -74,11 +74,11 @@ func CleanSubfolder(p string) (string, error) {
 
 func checkName(n string) error {
 	if n == "" || n == "." || n == ".." || len(n) > maxName || !utf8.ValidString(n) {
-		return cluster.Errorf(cluster.Invalid, "not a usable file name")
+		return cluster.Errorf(cluster.Invalid, "invalid file name")
 	}
 	for _, r := range n {
 		if r < 0x20 || r == 0x7f || r == '\\' || r == '/' {
-			return cluster.Errorf(cluster.Invalid, "not a usable file name")
+			return cluster.Errorf(cluster.Invalid, "invalid file name")
 		}
 	}
 	return nil

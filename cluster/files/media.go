@@ -15,14 +15,14 @@ import (
 
 func checkPlace(u cluster.User, p Place) error {
 	if !u.Valid() || !p.Area.Valid() {
-		return cluster.Errorf(cluster.Invalid, "not a place for a file")
+		return cluster.Errorf(cluster.Invalid, "invalid file location")
 	}
 	sub, err := CleanSubfolder(p.Subfolder)
 	if err != nil {
 		return err
 	}
 	if sub != p.Subfolder {
-		return cluster.Errorf(cluster.Invalid, "not a usable path")
+		return cluster.Errorf(cluster.Invalid, "invalid file path")
 	}
 	return checkName(p.Name)
 }
@@ -35,7 +35,7 @@ func (c *PutInput) plan(t *Table, now int64) (func() any, error) {
 		return nil, err
 	}
 	if !c.Ref.Valid() || c.Size < 0 {
-		return nil, cluster.Errorf(cluster.Invalid, "not a blob reference")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid blob reference")
 	}
 	place := c.Place
 	if !c.Overwrite {
@@ -65,7 +65,7 @@ func (t *Table) freeName(c *PutInput) (Place, error) {
 			return Place{}, err
 		}
 	}
-	return Place{}, cluster.Errorf(cluster.Conflict, "too many files are called %.60q", c.Place.Name)
+	return Place{}, cluster.Errorf(cluster.Conflict, "too many files are named %.60q", c.Place.Name)
 }
 
 // numbered matches the names that ComfyUI's save nodes give: prefix, five or
@@ -75,7 +75,7 @@ var numbered = regexp.MustCompile(`^(.*)_(\d{5,9})_?(\.[^.]*)?$`)
 func (c *PutOutputs) plan(t *Table, now int64) (func() any, error) {
 	for _, o := range c.Outputs {
 		if o.Area == Input || o.Item == "" || len(o.Item) > maxPath || !o.Ref.Valid() || o.Size < 0 || !o.Proxies.valid() {
-			return nil, cluster.Errorf(cluster.Invalid, "not an output")
+			return nil, cluster.Errorf(cluster.Invalid, "invalid output file")
 		}
 		if err := checkPlace(c.User, Place{o.Area, o.Sub, o.Name}); err != nil {
 			return nil, err
@@ -147,7 +147,7 @@ func (c *Adopt) plan(t *Table, _ int64) (func() any, error) {
 			return nil, err
 		}
 		if !f.Ref.Valid() || f.Size < 0 || len(f.Item) > maxPath || len(f.Prompt) > maxName {
-			return nil, cluster.Errorf(cluster.Invalid, "not a file")
+			return nil, cluster.Errorf(cluster.Invalid, "invalid file record")
 		}
 	}
 	return func() any {
@@ -192,7 +192,7 @@ func (h *home) nextName(o NewOutput) Place {
 
 func (c *Expire) plan(t *Table, _ int64) (func() any, error) {
 	if !c.User.Valid() {
-		return nil, cluster.Errorf(cluster.Invalid, "not a user name")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid file owner")
 	}
 	return func() any {
 		h := t.home(c.User)

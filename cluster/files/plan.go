@@ -21,14 +21,14 @@ func (t *Table) Plan(cmd cluster.Command, now int64) (mutate func() any, user cl
 
 func checkPath(u cluster.User, path string) error {
 	if !u.Valid() {
-		return cluster.Errorf(cluster.Invalid, "not a user name")
+		return cluster.Errorf(cluster.Invalid, "invalid file owner")
 	}
 	clean, err := CleanPath(path)
 	if err != nil {
 		return err
 	}
 	if clean != path {
-		return cluster.Errorf(cluster.Invalid, "not a usable path")
+		return cluster.Errorf(cluster.Invalid, "invalid file path")
 	}
 	return nil
 }
@@ -44,10 +44,10 @@ func (c *PutDoc) plan(t *Table, now int64) (func() any, error) {
 		return nil, err
 	}
 	if len(c.Data) > MaxInline {
-		return nil, cluster.Errorf(cluster.TooLarge, "a document row holds at most %d kB", MaxInline>>10)
+		return nil, cluster.Errorf(cluster.TooLarge, "an inline document cannot exceed %d kB", MaxInline>>10)
 	}
 	if c.Ref != "" && !c.Ref.Valid() {
-		return nil, cluster.Errorf(cluster.Invalid, "not a blob reference")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid blob reference")
 	}
 	old, exists := t.live(c.User, c.Path)
 	if exists && c.IfAbsent {
@@ -100,7 +100,7 @@ func (c *MoveDoc) plan(t *Table, now int64) (func() any, error) {
 		return nil, cluster.Errorf(cluster.NotFound, "no such file")
 	}
 	if len(c.Data) > MaxInline {
-		return nil, cluster.Errorf(cluster.TooLarge, "a document row holds at most %d kB", MaxInline>>10)
+		return nil, cluster.Errorf(cluster.TooLarge, "an inline document cannot exceed %d kB", MaxInline>>10)
 	}
 	if _, taken := t.live(c.User, c.To); taken && !c.Overwrite {
 		return nil, cluster.Errorf(cluster.Conflict, "File already exists")
@@ -125,7 +125,7 @@ const maxSetting = 256 << 10
 
 func (c *PutSettings) plan(t *Table, _ int64) (func() any, error) {
 	if !c.User.Valid() {
-		return nil, cluster.Errorf(cluster.Invalid, "not a user name")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid file owner")
 	}
 	for _, s := range c.Settings {
 		if s.Key == "" || len(s.Key) > maxName || len(s.Value) > maxSetting {

@@ -59,7 +59,7 @@ const MaxRemoved = 500
 
 func (c *Remove) plan(t *Table, _ int64) (func() any, error) {
 	if !c.User.Valid() || len(c.Files) == 0 || len(c.Files) > MaxRemoved {
-		return nil, cluster.Errorf(cluster.Invalid, "name 1 to %d files to remove", MaxRemoved)
+		return nil, cluster.Errorf(cluster.Invalid, "select 1 to %d files to delete", MaxRemoved)
 	}
 	return func() any {
 		h, gone := t.home(c.User), map[Place]bool{}
@@ -136,7 +136,7 @@ func (u Used) Over(user cluster.User, n, bound int64) error {
 	if n > 0 {
 		more = fmt.Sprintf(" and this file has %s", gigabytes(n))
 	}
-	return cluster.Errorf(cluster.Quota, "You use %s of the %s that you may have%s: results %s, uploads %s, documents %s. Nothing was changed. Remove what you do not need any more at /%s/workshop/files, or ask the instructor.",
+	return cluster.Errorf(cluster.Quota, "Not enough storage. You're using %s of your %s quota%s. Your usage: results %s, uploads %s, documents %s. Nothing was changed. Delete files you no longer need at /%s/workshop/files, or ask your instructor for more space.",
 		gigabytes(u.Total()), gigabytes(bound), more, gigabytes(u.Outputs), gigabytes(u.Inputs), gigabytes(u.Docs), user)
 }
 

@@ -41,11 +41,11 @@ func (j *Job) check() error {
 	}
 	switch {
 	case !j.State.Ended() && !j.State.Waiting() && !j.State.Active():
-		return cluster.Errorf(cluster.Invalid, "job %s cannot be %q", j.ID, j.State)
+		return cluster.Errorf(cluster.Invalid, "job %s has an invalid state %q", j.ID, j.State)
 	case j.History != "" && !j.History.Valid(), j.State == Done && j.History == "":
-		return cluster.Errorf(cluster.Invalid, "the ended job %s names no history", j.ID)
+		return cluster.Errorf(cluster.Invalid, "finished job %s has no history reference", j.ID)
 	case len(j.Preview) > MaxPreview:
-		return cluster.Errorf(cluster.TooLarge, "the preview item of job %s is over %d bytes", j.ID, MaxPreview)
+		return cluster.Errorf(cluster.TooLarge, "the preview for job %s exceeds %d bytes", j.ID, MaxPreview)
 	case j.State.Ended() && len(j.Body) == 0:
 		return nil
 	}

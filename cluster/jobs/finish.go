@@ -9,9 +9,9 @@ import (
 // passed refuses a lease that is not, or no more, the job's.
 func passed(j *Job, l Lease) error {
 	if l.Epoch >= j.Epoch {
-		return cluster.Errorf(cluster.Stale, "epoch %d of job %s is not worker %s's; it is at %d", l.Epoch, j.ID, l.Worker, j.Epoch)
+		return cluster.Errorf(cluster.Stale, "epoch %d of job %s is not assigned to worker %s (current epoch: %d)", l.Epoch, j.ID, l.Worker, j.Epoch)
 	}
-	return cluster.Errorf(cluster.Stale, "epoch %d of job %s has passed; it is at %d", l.Epoch, j.ID, j.Epoch)
+	return cluster.Errorf(cluster.Stale, "epoch %d of job %s is out of date (current epoch: %d)", l.Epoch, j.ID, j.Epoch)
 }
 
 // leased returns the row a lease speaks for, if it is still the newest attempt.

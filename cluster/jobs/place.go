@@ -16,7 +16,7 @@ func (c *Move) plan(t *Table, now int64) (func() any, []ID, error) {
 	}
 	calm := func(id ID) bool { return !t.rows[id].Urgent }
 	if next := t.rows[c.Before]; next != nil && next.Urgent && next.State.Waiting() && slices.ContainsFunc(moved, calm) {
-		return nil, nil, cluster.Errorf(cluster.Conflict, "Job %s is to begin now: nothing goes before it.", c.Before)
+		return nil, nil, cluster.Errorf(cluster.Conflict, "Job %s is set to run now, so other jobs can't be moved ahead of it.", c.Before)
 	}
 	places := slices.DeleteFunc(slices.Clone(c.Left), func(p Place) bool { j := t.rows[p.Job]; return j == nil || !j.State.Waiting() })
 	ids := slices.Clone(moved)
@@ -33,7 +33,7 @@ func (c *Move) plan(t *Table, now int64) (func() any, []ID, error) {
 		}
 	}
 	if t.circular(places) {
-		return nil, nil, cluster.Errorf(cluster.Conflict, "The queue has changed meanwhile. Look at it and try again.")
+		return nil, nil, cluster.Errorf(cluster.Conflict, "The queue has changed. Check the new order and try again.")
 	}
 	return func() any {
 		for _, id := range moved {

@@ -28,7 +28,7 @@ func (t *Table) Plan(cmd cluster.Command, now int64) (mutate func() any, touched
 
 func checkID(id ID) error {
 	if !id.User.Valid() || !ValidPromptID(id.Prompt) {
-		return cluster.Errorf(cluster.Invalid, "a job needs a user and a prompt id of 1 to %d letters, digits, '-', '_' or '.'", MaxPromptID)
+		return cluster.Errorf(cluster.Invalid, "a job needs a username and a prompt ID of 1 to %d letters, digits, '-', '_' or '.'", MaxPromptID)
 	}
 	return nil
 }

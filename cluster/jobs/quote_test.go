@@ -18,7 +18,7 @@ func TestQuotedReasons(t *testing.T) {
 		{missing, missing, missing.Say()},
 		{jobs.Because(jobs.WhySays, "a:b", "Errno: 5%"), "Errno: 5%", "X says: Errno: 5%"},
 		{jobs.Because(jobs.WhySays, "mello", missing), missing, "X says: " + missing.Say()},
-		{thrice, thrice, "Tried three times without a result. Last: X says: a: b"},
+		{thrice, thrice, "Failed after three attempts. Last error: X says: a: b"},
 	} {
 		if got := tc.reason.Unquote(); got != tc.unquoted {
 			t.Errorf("%q.Unquote() = %q, want %q", tc.reason, got, tc.unquoted)

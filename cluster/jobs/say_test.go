@@ -20,8 +20,8 @@ func TestReasonsAreSaid(t *testing.T) {
 		want string
 	}{
 		{jobs.Because(jobs.WhyCancelled, "admin"), "cancelled by admin"},
-		{jobs.Because(jobs.WhyInputRefused, "a: 100%3A.png", 413), `ComfyUI did not take the input file "a: 100%3A.png" (answer 413). It may be too large.`},
-		{jobs.Because(jobs.WhyThrice, jobs.Because(jobs.WhyNoProgress, "1m30s", "mello/0")), "Tried three times without a result. Last: it showed no progress for 1m30s on mello/0"},
+		{jobs.Because(jobs.WhyInputRefused, "a: 100%3A.png", 413), `ComfyUI rejected the input file "a: 100%3A.png" (HTTP 413). It may be too large.`},
+		{jobs.Because(jobs.WhyThrice, jobs.Because(jobs.WhyNoProgress, "1m30s", "mello/0")), "Failed after three attempts. Last error: no progress for 1m30s on mello/0"},
 		{jobs.Because(jobs.WhySays, "mello", jobs.Because(jobs.WhyStoppedHere)), "mello says: ComfyUI stopped while running this job"},
 		{jobs.Said("=cancelled:admin"), "cancelled:admin"},
 		{"No such colour: 5%", "No such colour: 5%"},

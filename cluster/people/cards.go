@@ -44,9 +44,9 @@ func (c *GiveCard) plan(t *Table, now int64) (func() any, error) {
 	case err != nil:
 		return nil, err
 	case !c.Name.Valid() || !c.Card.valid() || c.Card.Kind != Card || c.Card.Until <= now || c.Card.Left < 1 || len(c.Hash) > maxHash || c.New && c.Hash == "":
-		return nil, cluster.Errorf(cluster.Invalid, "not a sign-in card that could be given")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid sign-in card")
 	case c.New && known:
-		return nil, cluster.Errorf(cluster.Conflict, "user %q exists already", c.Name)
+		return nil, cluster.Errorf(cluster.Conflict, "user %q already exists", c.Name)
 	case !c.New && !known:
 		return nil, cluster.Errorf(cluster.NotFound, "there is no user %q", c.Name)
 	case known && p.Disabled:

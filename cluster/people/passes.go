@@ -119,10 +119,10 @@ func (c *Give) plan(t *Table, now int64) (func() any, error) {
 	case p.Disabled:
 		return nil, cluster.Errorf(cluster.Conflict, "%s is blocked: unblock them first", c.Name)
 	case !c.Pass.valid() || c.Pass.Kind != Link && c.Pass.Kind != Token || c.Pass.Until <= now:
-		return nil, cluster.Errorf(cluster.Invalid, "not a link or token that could be given")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid sign-in link or API token")
 	}
 	if tokens := open(t.Tokens(c.Name), now); c.Pass.Kind == Token && len(tokens) >= maxTokens {
-		return nil, cluster.Errorf(cluster.Quota, "%s has %d tokens: end those that are not used any more", c.Name, len(tokens))
+		return nil, cluster.Errorf(cluster.Quota, "%s already has %d API tokens: revoke any that are no longer in use", c.Name, len(tokens))
 	}
 	return func() any {
 		r := t.row(c.Name, now)
@@ -141,7 +141,7 @@ func (c *Redeem) plan(t *Table, now int64) (func() any, error) {
 		at = slices.IndexFunc(r.Given, func(p Pass) bool { return p.ID == c.ID && p.Kind != Token && p.Until > now })
 	}
 	if at < 0 {
-		return nil, cluster.Errorf(cluster.Conflict, "This sign-in link was used already, or a newer one was made, or its time is over. Ask the instructor for another.")
+		return nil, cluster.Errorf(cluster.Conflict, "This sign-in link has already been used, has been replaced or has expired. Ask your instructor for a new one.")
 	}
 	return func() any {
 		if r.Given[at].Left--; r.Given[at].Left <= 0 { // a link has none left from the beginning
@@ -156,12 +156,12 @@ func (c *EndPass) plan(t *Table, now int64) (func() any, error) {
 	known := ok && slices.ContainsFunc(r.Given, func(p Pass) bool { return p.ID == c.Pass.ID })
 	switch {
 	case !c.Name.Valid():
-		return nil, cluster.Errorf(cluster.Invalid, "not a user's name")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid username")
 	case c.All || known:
 	case c.Pass.Kind != Session:
-		return nil, cluster.Errorf(cluster.NotFound, "%s has no such token", c.Name)
+		return nil, cluster.Errorf(cluster.NotFound, "%s has no such API token", c.Name)
 	case !c.Pass.valid():
-		return nil, cluster.Errorf(cluster.Invalid, "not a session")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid session")
 	}
 	return func() any {
 		r := t.row(c.Name, now)

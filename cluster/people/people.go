@@ -190,21 +190,21 @@ func (c *Call) plan(t *Table, _ int64) (func() any, error) {
 func checkTitle(said string) (title string, err error) {
 	title = strings.Join(strings.Fields(said), " ")
 	if len(title) > maxTitle || !utf8.ValidString(title) || strings.ContainsFunc(title, unicode.IsControl) {
-		return "", cluster.Errorf(cluster.Invalid, "a name has %d letters at most", maxTitle)
+		return "", cluster.Errorf(cluster.Invalid, "a display name can be at most %d characters long", maxTitle)
 	}
 	return title, nil
 }
 
 func (c *Put) plan(t *Table, now int64) (func() any, error) {
 	if !c.Name.Valid() {
-		return nil, cluster.Errorf(cluster.Invalid, "a user name has 1 to 64 letters, digits, '-', '_' or '.'")
+		return nil, cluster.Errorf(cluster.Invalid, "a username must be 1 to 64 letters, digits, '-', '_' or '.'")
 	}
 	if c.Hash == "" || len(c.Hash) > maxHash {
-		return nil, cluster.Errorf(cluster.Invalid, "not a password hash")
+		return nil, cluster.Errorf(cluster.Invalid, "invalid password hash")
 	}
 	old, exists := t.rows[c.Name]
 	if exists && c.IfAbsent {
-		return nil, cluster.Errorf(cluster.Conflict, "user %q exists already", c.Name)
+		return nil, cluster.Errorf(cluster.Conflict, "user %q already exists", c.Name)
 	}
 	if !exists && c.IfPresent {
 		return nil, cluster.Errorf(cluster.NotFound, "there is no user %q", c.Name)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 )
@@ -33,7 +35,7 @@ func ParseClassMode(s string) (ClassMode, error) {
 	if slices.Contains(ClassModes(), m) {
 		return m, nil
 	}
-	return "", cluster.Errorf(cluster.Invalid, "There is no class mode %q. Use free, demo, hands-off, sprint or wind-down.", s)
+	return "", cluster.Errorf(cluster.Invalid, "Unknown class mode %q. Use free, demo, hands-off, sprint or wind-down.", s)
 }
 
 // Class is a class mode with its numbers.
@@ -53,11 +55,11 @@ func (c Class) endTime() string { return c.TimeZone.Clock(time.UnixMilli(c.Until
 func (c Class) Words() string {
 	switch c.Mode {
 	case Demo:
-		return "The instructor shows something: their jobs go first, yours come after them."
+		return "The instructor is giving a demo. Their jobs run first, then yours."
 	case HandsOff:
-		return "Hands off: only the instructor's jobs begin now. Yours wait and keep their place."
+		return "Only the instructor's jobs can start right now. Yours keep their position in the queue."
 	case Sprint:
-		return fmt.Sprintf("A sprint: everybody gets %d jobs, and the rest waits until it is over.", c.N)
+		return fmt.Sprintf("Everyone can run %s for now. Any others will wait until the limit is lifted.", english.Plural(c.N, "job", ""))
 	case WindDown:
 		return fmt.Sprintf("The class ends at %s. Only jobs that can finish by then will start.", c.endTime())
 	}
@@ -76,16 +78,16 @@ const day = 24 * 60 * 60 * 1000
 func (r *round) blocks(p *person) string {
 	v := r.view
 	if v.Paused.Users[p.name] {
-		return "this user's jobs are paused"
+		return "jobs are paused for this account"
 	}
 	if v.Class.Mode == Sprint && p.sprinted >= v.Class.N {
-		return fmt.Sprintf("sprint: this user has had their %d jobs; the rest begins when the sprint is over", v.Class.N)
+		return fmt.Sprintf("job limit reached (%s each); this job will start when the limit is lifted", english.Plural(v.Class.N, "job", ""))
 	}
 	switch l := p.limits; {
 	case l.Running > 0 && p.running >= l.Running:
-		return fmt.Sprintf("this user may have %d jobs running at a time", l.Running)
+		return fmt.Sprintf("this account is limited to %s at a time", english.Plural(l.Running, "running job", ""))
 	case p.spent:
-		return fmt.Sprintf("this user has had their %d minutes of GPU time for 24 hours", l.Minutes)
+		return fmt.Sprintf("this account has reached its GPU time limit (%d min per 24 hours)", l.Minutes)
 	}
 	return ""
 }
@@ -123,7 +125,7 @@ func (r *round) holds(j *jobs.Job, w cluster.WorkerID) string {
 	switch {
 	case j.Priority == jobs.Overnight: // it has the night's own hours
 	case v.Class.Mode == HandsOff && j.Priority != jobs.Instructor && !j.Urgent:
-		return "hands off: only the instructor's jobs begin now"
+		return "only the instructor's jobs can start right now"
 	case v.Class.Mode == WindDown:
 		run, load := v.expect(j, w, r.coldOn(w, j.LoadKey()))
 		if v.Now+run+load > v.Class.Until {

@@ -56,7 +56,7 @@ func (f *Forecast) Turn(t *jobs.Table, id jobs.ID) (jobs.Turn, bool) {
 	if !ok || j.State != jobs.Pending || len(f.Told) < MaxForecast {
 		return jobs.Turn{}, false
 	}
-	turn := jobs.Turn{Position: len(f.Told), Run: unknownRun, Reason: "many jobs go before it"}
+	turn := jobs.Turn{Position: len(f.Told), Run: unknownRun, Reason: "many jobs ahead"}
 	t.Waiting(func(o *jobs.Job) bool {
 		if _, before := known[o.ID]; !before {
 			turn.Position++
@@ -87,7 +87,7 @@ func Look(v View) *Forecast {
 		turn, ok := known[t.Job]
 		if !ok { // it is behind the first MaxForecast as things are
 			j, _ := v.Jobs.Job(t.Job)
-			turn = jobs.Turn{Run: t.Run, Reason: cmp.Or(r.held(&j, all), "many jobs go before it")}
+			turn = jobs.Turn{Run: t.Run, Reason: cmp.Or(r.held(&j, all), "many jobs ahead")}
 		}
 		t.Turn, t.Position = turn, i+1
 		if t.Start > 0 && t.Start >= f.Last.Start {
@@ -237,7 +237,7 @@ func (r *round) foretell(f *Forecast, h *head, c jobs.Claim) {
 // why explains the wait of a job that has a turn.
 func (r *round) why(t jobs.Turn, j *jobs.Job, c jobs.Claim, wait int64) string {
 	if j.NotBefore > r.view.Now {
-		return "it is tried again after a pause: its last attempt was lost"
+		return "the last attempt was interrupted; retrying shortly"
 	}
 	gpu := r.view.WorkerName(c.Worker)
 	var text string
@@ -252,7 +252,7 @@ func (r *round) why(t jobs.Turn, j *jobs.Job, c jobs.Claim, wait int64) string {
 		text = fmt.Sprintf("%d jobs ahead. Starts in about %s.", ahead, roughly(wait))
 	}
 	if t.Load > 0 {
-		text += fmt.Sprintf(" %s then loads %s (about %s).", gpu, names(j.Models), roughly(t.Load))
+		text += fmt.Sprintf(" %s then needs to load %s (about %s).", gpu, names(j.Models), roughly(t.Load))
 	}
 	return text
 }
@@ -290,9 +290,9 @@ func (r *round) held(j *jobs.Job, all []jobs.Claim) string {
 	case r.keeps(r.person(j.ID.User), j) != "":
 		return r.keeps(r.person(j.ID.User), j)
 	case len(all) == 0:
-		return "No GPU is connected: it waits until one joins."
+		return "No GPU is online. This job will start when one connects."
 	case !slices.ContainsFunc(all, r.view.takes):
-		return "every GPU is paused or drained"
+		return "all GPUs are paused or drained"
 	}
 	return r.holds(j, all[0].Worker)
 }
@@ -306,22 +306,22 @@ func (r *round) lacks(j *jobs.Job, all []jobs.Claim) string {
 		return "waiting for a GPU with more memory than " + j.NoRoom[len(j.NoRoom)-1].Device
 	}
 	if lack := missing(j.Classes, all); lack != "" {
-		return "waiting for a GPU node that has " + lack
+		return "waiting for a GPU that has the node " + lack
 	}
 	return r.lacksModel(j, all)
 }
 
 // LacksModel begins the reason of a job that waits for a model and nothing else.
-const LacksModel = "waiting for a GPU node that has the model "
+const LacksModel = "waiting for a GPU that has the model "
 
 // lacksModel is said of a job that only workers which are away could run.
 func (r *round) lacksModel(j *jobs.Job, all []jobs.Claim) string {
 	for _, c := range all {
 		if m := r.view.unlisted(c, j.Models); m != "" {
-			return LacksModel + m + ": the one that has it is not here"
+			return LacksModel + m + " (the machine that has it is offline)"
 		}
 	}
-	return "waiting for a GPU node that has what it needs"
+	return "waiting for a GPU with the required nodes and models"
 }
 
 // missing names the classes that no worker has; if each has some of them, those

@@ -40,8 +40,8 @@ func TestForecastSaysWhenWhereAndWhy(t *testing.T) {
 	}
 	want := []string{
 		"p6 #1 in 6 load 0 run 10: Next on GPU 1. Starts in about 6 s.",
-		"p7 #2 in 16 load 25 run 40: 1 job ahead. Starts in about 16 s. GPU 1 then loads ltx (about 25 s).",
-		fmt.Sprintf("p8 #3 in %d load 0 run 10: waiting for a GPU node that has Missing", -now/1000),
+		"p7 #2 in 16 load 25 run 40: 1 job ahead. Starts in about 16 s. GPU 1 then needs to load ltx (about 25 s).",
+		fmt.Sprintf("p8 #3 in %d load 0 run 10: waiting for a GPU that has the node Missing", -now/1000),
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("forecast:\n%s\nwant:\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -63,13 +63,13 @@ func TestWhatHoldsAJobUpIsSaid(t *testing.T) {
 		want string
 	}{
 		{policy.View{Idle: all, Paused: policy.Pause{All: true}}, "the queue is paused"},
-		{policy.View{Idle: all, Paused: policy.Pause{Users: map[cluster.User]bool{"user001": true}}}, "this user's jobs are paused"},
-		{policy.View{Idle: all, Paused: policy.Pause{Workers: map[cluster.WorkerID]bool{"a": true}}}, "every GPU is paused or drained"},
+		{policy.View{Idle: all, Paused: policy.Pause{Users: map[cluster.User]bool{"user001": true}}}, "jobs are paused for this account"},
+		{policy.View{Idle: all, Paused: policy.Pause{Workers: map[cluster.WorkerID]bool{"a": true}}}, "all GPUs are paused or drained"},
 		{
 			policy.View{Idle: all, Class: policy.Class{Mode: policy.WindDown, Until: 42 * 60_000, TimeZone: cluster.TimeZoneNamed("Australia/Sydney")}},
 			"On hold: this won't finish before class ends at 10:42.",
 		},
-		{policy.View{}, "No GPU is connected: it waits until one joins."},
+		{policy.View{}, "No GPU is online. This job will start when one connects."},
 	} {
 		tt.view.Jobs, tt.view.Now = queue(waiting(1)), now
 		f := policy.Look(tt.view)

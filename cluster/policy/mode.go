@@ -32,5 +32,5 @@ func ParseMode(s string) (Mode, error) {
 	if slices.Contains(Modes(), m) {
 		return m, nil
 	}
-	return "", cluster.Errorf(cluster.Invalid, "There is no queue mode %q. Use fair, fifo, round-robin or priority.", s)
+	return "", cluster.Errorf(cluster.Invalid, "Unknown queue mode %q. Use fair, fifo, round-robin or priority.", s)
 }

@@ -282,7 +282,7 @@ func TestParseMode(t *testing.T) {
 		}
 	}
 	for s, want := range map[string]string{
-		"random": `There is no queue mode "random". Use fair, fifo, round-robin or priority.`,
+		"random": `Unknown queue mode "random". Use fair, fifo, round-robin or priority.`,
 	} {
 		if _, err := policy.ParseMode(s); cluster.CodeOf(err) != cluster.Invalid || err.Error() != want {
 			t.Errorf("ParseMode(%q) = %v, want %q", s, err, want)

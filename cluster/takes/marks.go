@@ -54,7 +54,7 @@ func (t *Table) Plan(cmd cluster.Command, ft *files.Table) (mutate func() any, u
 	switch c := cmd.(type) {
 	case *SetMark:
 		if !c.User.Valid() || !c.Mark.Valid() || len(c.Paths) == 0 || len(c.Paths) > MaxMarked {
-			return nil, "", cluster.Errorf(cluster.Invalid, "name 1 to %d takes, and star, reject or nothing", MaxMarked)
+			return nil, "", cluster.Errorf(cluster.Invalid, "select 1 to %d takes, and a mark of star, reject or none", MaxMarked)
 		}
 		return func() any {
 			n := 0
@@ -69,9 +69,9 @@ func (t *Table) Plan(cmd cluster.Command, ft *files.Table) (mutate func() any, u
 	case *SetNote:
 		switch {
 		case !c.User.Valid() || len(c.Note) > MaxNote:
-			return nil, "", cluster.Errorf(cluster.Invalid, "a note has at most %d bytes", MaxNote)
+			return nil, "", cluster.Errorf(cluster.Invalid, "a note can be at most %d bytes long", MaxNote)
 		case !there(c.User, c.Path):
-			return nil, "", cluster.Errorf(cluster.NotFound, "there is no such take")
+			return nil, "", cluster.Errorf(cluster.NotFound, "take not found")
 		}
 		return func() any { t.row(c.User, c.Path).Note = c.Note; return nil }, c.User, nil
 	}

@@ -216,8 +216,8 @@ func TestTheLimitThatHoldsIsNamed(t *testing.T) {
 		typ, says, cure string
 	}{
 		{nil, "queue_full", "The queue is full", "comfyume-agent config set max-queue-depth "},
-		{prompts.TooManyQueued(3), "too_many_queued", "You can have 3 at a time", "comfyume-agent queue quota user001 --queued "},
-		{prompts.TooMuchGPU(5), "too_much_gpu_time", "Your limit is 5 minutes", "comfyume-agent queue quota user001 --gpu-minutes "},
+		{prompts.TooManyQueued(3), "too_many_queued", "You can have up to 3 in the queue", "comfyume-agent queue quota user001 --queued "},
+		{prompts.TooMuchGPU(5), "too_much_gpu_time", "Your limit is 5 min per 24 hours", "comfyume-agent queue quota user001 --gpu-minutes "},
 	} {
 		own = c.limit
 		a := send().want(t, 429)

@@ -88,7 +88,7 @@ func TestWorkGoesHome(t *testing.T) {
 	}
 	some := w.carried(ann, "")
 	there := some["ComfyUI/user/default/workflows/Takes/Scene 3/Rain_/002 rain_00003_.json"] != "" // the gateway may remember it
-	if said := strings.Contains(some["Contact sheet.html"], "Its workflow is not in this file"); some["Takes/Scene 3/Rain_/002 rain_00003_.png"] != "p4" || said == there {
+	if said := strings.Contains(some["Contact sheet.html"], "The workflow isn't included"); some["Takes/Scene 3/Rain_/002 rain_00003_.png"] != "p4" || said == there {
 		t.Errorf("a workflow is there: %t; that it is not is said: %t", there, said)
 	}
 

@@ -27,10 +27,10 @@ func TestDailyDiffersOnlyInWhatWasNamed(t *testing.T) {
 	}
 	for body, words := range map[string]string{
 		change("1", "width", "64.0"):            "Change at least one setting",
-		change("1", "width", "99999999"):        "EmptyImage refuses this: Value 99999999 bigger than max",
-		change("1", "width", `["2",0]`):         "is not a value for width",
-		change("2", "seed", "5"):                "has no setting",
-		change("9", "filename_prefix", `"../"`): "has no setting",
+		change("1", "width", "99999999"):        "The EmptyImage node rejected these settings: Value 99999999 bigger than max",
+		change("1", "width", `["2",0]`):         "is not a valid value for width",
+		change("2", "seed", "5"):                "setting in node",
+		change("9", "filename_prefix", `"../"`): "setting in node",
 	} {
 		if got := w.post(ann, at, body).want(t, 400).body; !strings.Contains(got, words) {
 			t.Errorf("%s is answered with %s", body, got)
@@ -62,7 +62,7 @@ func TestDailyDiffersOnlyInWhatWasNamed(t *testing.T) {
 	for i := 1; i < dailies.MaxOpen; i++ {
 		w.do(&dailies.Ask{Wish: dailies.Wish{Draft: fmt.Sprint(i), Job: jobs.Submit{ID: jobs.ID{User: ann, Prompt: fmt.Sprint("d", i)}, Body: []byte("x")}}})
 	}
-	if got := w.post(ann, at, change("1", "width", "128")).want(t, 429).body; !strings.Contains(got, "You have 100 dailies waiting") {
+	if got := w.post(ann, at, change("1", "width", "128")).want(t, 429).body; !strings.Contains(got, "overnight queue is full (100 waiting)") {
 		t.Errorf("one too many is answered with %s", got)
 	}
 }

@@ -36,7 +36,7 @@ func TestDiskIsFullAndNobodyNotices(t *testing.T) { // predecessor 61
 		}
 		a.want(t, 507).json(t, &said)
 		text := said.Error.Message + " " + said.Error.Details
-		if said.Error.Type != "no_space" || said.Nodes == nil || !strings.Contains(text, "87 % full") || !strings.Contains(text, "Tell the instructor") {
+		if said.Error.Type != "no_space" || said.Nodes == nil || !strings.Contains(text, "87% full") || !strings.Contains(text, "Tell your instructor") {
 			t.Errorf("%s is refused with %s", what, a.body)
 		}
 	}
@@ -82,7 +82,7 @@ func TestDiskQuotaSaysWhatToRemove(t *testing.T) {
 	big := strings.Repeat("x", 39_000)
 	w.upload(ann, "/upload/image", part{"image", "big.png", big}).want(t, 200)
 	a := w.upload(ann, "/upload/image", part{"image", "more.png", big[:1500]}).want(t, 429)
-	for _, say := range []string{"You use 39 kB of the 40 kB", "uploads 39 kB", "/user001/workshop/files"} {
+	for _, say := range []string{"using 39 kB of your 40 kB", "uploads 39 kB", "/user001/workshop/files"} {
 		if !strings.Contains(a.body, say) {
 			t.Errorf("%q is not said: %s", say, a.body)
 		}
@@ -90,13 +90,13 @@ func TestDiskQuotaSaysWhatToRemove(t *testing.T) {
 	w.upload(bob, "/upload/image", part{"image", "more.png", big[:1500]}).want(t, 200)
 	w.post(ann, "/userdata/workflows%2Fmine.json?overwrite=true", `{"nodes":["`+big[:2000]+`"]}`).want(t, 200)
 	a = w.post(ann, "/prompt", `{"prompt":`+graph("p1")+`}`).want(t, 429)
-	if !strings.Contains(a.body, `"disk_quota"`) || !strings.Contains(a.body, "You use 42 kB of the 40 kB") {
+	if !strings.Contains(a.body, `"disk_quota"`) || !strings.Contains(a.body, "using 42 kB of your 40 kB") {
 		t.Errorf("the job is refused with %s", a.body)
 	}
 
 	page := w.get(ann, "/user001/workshop/files").want(t, 200).body
 	picked := regexp.MustCompile(`name="file" value="([^"]*big.png)"`).FindStringSubmatch(page)
-	if picked == nil || strings.Contains(page, "more.png") || !strings.Contains(page, "You use 41 kB of your 40 kB") {
+	if picked == nil || strings.Contains(page, "more.png") || !strings.Contains(page, "You're using 41 kB of your 40 kB") {
 		t.Fatalf("the page of files: %s", page)
 	}
 	form := url.Values{"file": {picked[1], "nonsense"}}.Encode()

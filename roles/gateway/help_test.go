@@ -35,7 +35,7 @@ func TestOwnPages(t *testing.T) {
 	if a := b.open("/user001/workshop/help"); !strings.Contains(a.body, `href="/user001/workshop/desk"`) || !strings.Contains(a.body, "red") {
 		t.Errorf("the help of somebody who is signed in: %d %.300s", a.status, a.body)
 	}
-	if !strings.Contains(b.open("/workshop/help").body, "Ask for its pack") {
+	if !strings.Contains(b.open("/workshop/help").body, "Request node pack") {
 		t.Error("the help does not say how to request a missing node")
 	}
 }

@@ -98,7 +98,7 @@ func TestSignInPage(t *testing.T) {
 	if !strings.Contains(page.body, `name="next" value="/user001/?workflow=x%20y"`) || !strings.Contains(page.header.Get("Content-Security-Policy"), "default-src 'none'") {
 		t.Errorf("the page: %s\n%s", page.body, page.header)
 	}
-	if b.signIn("user001", "wrong", "").want(t, 401); !strings.Contains(b.last.body, "The name or the password is wrong") || len(b.jar) != 0 || b.last.header.Get("WWW-Authenticate") != "" {
+	if b.signIn("user001", "wrong", "").want(t, 401); !strings.Contains(b.last.body, "Incorrect username or password") || len(b.jar) != 0 || b.last.header.Get("WWW-Authenticate") != "" {
 		t.Errorf("a wrong password: %s", b.last.body)
 	}
 	a = b.signIn(" user001 ", right+" of user001", "/user001/?workflow=x%20y").want(t, 303)
@@ -241,7 +241,7 @@ func TestSignInLink(t *testing.T) {
 	}
 	b.open("/user002/").want(t, 200)
 	again := w.browser()
-	if again.send("POST", "/login", "link="+text).want(t, 401); !strings.Contains(again.last.body, "used already") || len(again.jar) != 0 {
+	if again.send("POST", "/login", "link="+text).want(t, 401); !strings.Contains(again.last.body, "already been used") || len(again.jar) != 0 {
 		t.Errorf("a second time: %s", again.last.body)
 	}
 	again.open("/login?link="+text).want(t, 401)

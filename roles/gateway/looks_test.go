@@ -63,7 +63,7 @@ func TestWhoLooksChangesNothing(t *testing.T) {
 				}
 				a := w.ask(q)
 				silent := a.status == 200 && a.body == "" && (strings.Contains(pattern, "settings") || strings.Contains(pattern, "subscribe"))
-				said := a.status == 403 && a.problem(t).Error.Message == "You are only looking at this ComfyUI: nothing can be changed here."
+				said := a.status == 403 && a.problem(t).Error.Message == "You're viewing this workspace in read-only mode, so you can't make changes."
 				if changes++; !silent && !said && a.status != 404 {
 					t.Errorf("%s %s: %d %.300s", method, path, a.status, a.body)
 				}
@@ -74,7 +74,7 @@ func TestWhoLooksChangesNothing(t *testing.T) {
 	if changed != 0 {
 		t.Errorf("who looks made %d changes", changed)
 	}
-	if strings.Contains(fmt.Sprint(w.gw.Problems()), "only looking") {
+	if strings.Contains(fmt.Sprint(w.gw.Problems()), "read-only mode") {
 		t.Error("what was refused to who looks stands as somebody's trouble")
 	}
 	if text := at[len("/look/"):]; strings.Contains(w.logged.String(), text) {
@@ -200,18 +200,18 @@ func TestWhoIsLookedAtKnows(t *testing.T) {
 	if look() != 0 {
 		t.Fatal("nobody was asked")
 	}
-	shows("teacher asks to look at your ComfyUI", "Allow for an hour")
+	shows("teacher is asking to view your workspace", "Allow for an hour")
 	b.send("POST", "/user002/workshop/", "look=60").want(t, 303)
 	if look() == 0 {
 		t.Error("it is not allowed")
 	}
-	shows("The instructor may look at your ComfyUI for now.", "<p>teacher, just now: your ComfyUI</p>")
+	shows("The instructor can currently view your workspace.", "<p>just now: teacher viewed your workspace</p>")
 	b.send("POST", "/user002/workshop/", "look=0").want(t, 303)
 	if look() != 0 {
 		t.Error("it is allowed still")
 	}
 	w.do(&classroom.SetLooks{}, &classroom.LookAt{User: bob, Results: true})
-	shows("As your class was told", "<p>teacher, just now: your results</p>")
+	shows("As announced in class", "<p>just now: teacher viewed your results</p>")
 	var now struct {
 		Look struct {
 			AskedBy string `json:"asked_by"`
@@ -262,13 +262,13 @@ func TestALookEnds(t *testing.T) {
 			t.Fatal(err)
 		}
 		a := w.ask(ask{target: at + "/api/settings"}).want(t, 403)
-		if !strings.Contains(a.body, "This look is over") {
+		if !strings.Contains(a.body, "Your access has ended") {
 			t.Errorf("%s: %s", what, a.body)
 		}
 		if err := p.ended(); !websocket.IsCloseError(err, websocket.ClosePolicyViolation) {
 			t.Errorf("%s: the socket ended with %v", what, err)
 		}
-		if page := w.browser().follow(at+"/").want(t, 403); !strings.Contains(page.body, "<p>This look is over") {
+		if page := w.browser().follow(at+"/").want(t, 403); !strings.Contains(page.body, "<p>Your access has ended") {
 			t.Errorf("%s: the page says %s", what, page.body)
 		}
 		w.do(&people.Disable{Name: bob, Undo: true})

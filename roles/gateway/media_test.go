@@ -307,7 +307,7 @@ func TestPictureThatPromisesTooMuch(t *testing.T) {
 	large := string(raw) + strings.Repeat("x", 300<<10) // for a small one no preview is made
 	w.upload(ann, "/upload/image", part{"image", "wide.png", large}).want(t, 200)
 	for _, channel := range []string{"rgb", "a"} {
-		if p := w.get(ann, "/view?filename=wide.png&type=input&channel="+channel).want(t, 413).problem(t); !strings.Contains(p.Error.Message, "too large to be converted") {
+		if p := w.get(ann, "/view?filename=wide.png&type=input&channel="+channel).want(t, 413).problem(t); !strings.Contains(p.Error.Message, "too large to convert") {
 			t.Errorf("%s: %q", channel, p.Error.Message)
 		}
 	}

@@ -52,7 +52,7 @@ func TestWithoutAnyGPU(t *testing.T) {
 	p.say(`{"type":"feature_flags","data":{"supports_preview_metadata":true}}`)
 	p.waitFor("feature_flags")
 	id := w.submit(ann, "tab1", "p1")
-	p.waitFor("frame text Queued. This sta") // at the node that saves; clipped by the test's page
+	p.waitFor("frame text Queued. This job") // at the node that saves; clipped by the test's page
 	if j := w.job(ann, id); j.State != jobs.Pending || strings.Join(j.Classes, " ") != "EmptyImage SaveImage Seeded" {
 		t.Errorf("the job is %s and needs %v", j.State, j.Classes)
 	}

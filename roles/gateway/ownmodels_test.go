@@ -28,13 +28,13 @@ func TestOwnModelIsItsOwnersAlone(t *testing.T) {
 		{"checkpoints", "a.ckpt", good, "must be .safetensors"},
 		{"custom_nodes", "a.safetensors", good, "has no model folder"},
 		{"../loras", "a.safetensors", good, "has no model folder"},
-		{"loras", "GW-files.safetensors", good, "cannot be the name"},
+		{"loras", "GW-files.safetensors", good, "isn't a valid model name"},
 		{"loras", "a.safetensors", "", "is empty"},
 		{"loras", "a.safetensors", "PK\x03\x04 pickled", "can run code"},
-		{"loras", "a.safetensors", good[:499], "is cut off"},
-		{"checkpoints", "sd.safetensors", good, "The workshop has a model called"},
+		{"loras", "a.safetensors", good[:499], "is incomplete"},
+		{"checkpoints", "sd.safetensors", good, "The workshop already has a model called"},
 		{"checkpoints", "../../mine.safetensors", good, `"name":"mine.safetensors"}`},
-		{"checkpoints", "mine.safetensors", good, "You have a model called"},
+		{"checkpoints", "mine.safetensors", good, "You already have a model called"},
 	} {
 		if got := bring(c[0], c[1], c[2]); !strings.Contains(got, c[3]) {
 			t.Errorf("%s/%s is answered with %s", c[0], c[1], got)

@@ -68,10 +68,10 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 			web.Redirect(ctx, "/admin/", fasthttp.StatusFound)
 			return
 		}
-		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "You are signed in as the instructor. The dashboard is at /admin/, and its button My ComfyUI opens yours; this one belongs to a participant."))
+		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "You're signed in as the instructor, and this workspace belongs to a participant. To open your own, choose My ComfyUI on the dashboard at /admin/."))
 		return
 	case prefix != "" && prefix != "/"+string(id.User):
-		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "This is not your ComfyUI. Yours is at /%s/.", id.User))
+		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "This workspace belongs to someone else. Yours is at /%s/.", id.User))
 		return
 	}
 	c := &web.Call{RequestCtx: ctx, Life: g.life, ID: id, User: id.User, Prefix: prefix, Path: rest, Memory: g.memory}

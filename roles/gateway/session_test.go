@@ -79,7 +79,7 @@ func TestDocumentDeletedElsewhereCanBeMade(t *testing.T) {
 func TestCutOffGatewayDoesNotSayThatATemplateStands(t *testing.T) {
 	w := open(t, options{visited: true, replica: behind{}, templates: folder(t, map[string]string{"t.json": `{"nodes":[]}`})})
 	at := "/api/userdata/workflows%2Ft.json"
-	if a, now := w.post(ann, at+"?overwrite=false", "{}").want(t, 503), w.get(ann, at).want(t, 200); !strings.Contains(a.body, "nothing was changed") || now.body != `{"nodes":[]}` {
+	if a, now := w.post(ann, at+"?overwrite=false", "{}").want(t, 503), w.get(ann, at).want(t, 200); !strings.Contains(a.body, "Nothing was changed") || now.body != `{"nodes":[]}` {
 		t.Errorf("%s, and there stands %s", a.body, now.body)
 	}
 }

@@ -100,7 +100,7 @@ func TestSettingsAreBounded(t *testing.T) {
 			break
 		}
 	}
-	if p := refused.want(t, 429).problem(t); !strings.Contains(p.Error.Message, "was not kept") || !strings.Contains(p.Error.Message, "can have 2000 of 1 MB") {
+	if p := refused.want(t, 429).problem(t); !strings.Contains(p.Error.Message, "Couldn't save this setting") || !strings.Contains(p.Error.Message, "the limit is 2000 settings (1 MB)") {
 		t.Errorf("%q", p.Error.Message)
 	}
 	before := w.log.commits()

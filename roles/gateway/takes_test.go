@@ -133,7 +133,7 @@ func TestTakeIsMadeAgain(t *testing.T) {
 	caps := abilities()
 	caps.ExperimentModels["checkpoints"] = []byte(`[{"name": "sd.safetensors", "pathIndex": 0, "size": 2}]`)
 	w.worker("gpu/0", caps)
-	want := `["The model sd.safetensors is another file now.","Your file sky.png was replaced."]`
+	want := `["The model sd.safetensors has been replaced with a different file.","Your file sky.png was replaced."]`
 	w.until("the gateway says "+want, func() bool {
 		a := w.post(ann, at+"/again", "")
 		return a.status == 409 && strings.Contains(a.body, want)

@@ -29,9 +29,9 @@ func TestWhyNothingBeginsIsSaidToWhoWaits(t *testing.T) {
 	w.submit(ann, "tab1", "p1")
 	say("the queue is paused by ann: lunch until 13:00")
 	w.do(&state.SetPause{Scope: state.PauseAll})
-	p.waitFor("frame text Queued. It keeps") // clipped by the test's page
-	greeted().waitFor("frame text Queued. It keeps")
-	if text := w.get(ann, "/user001/workshop/waiting").want(t, 200).body; !strings.Contains(text, "number 1") || !strings.Contains(text, "paused by ann: lunch until 13:00") {
+	p.waitFor("frame text Queued, but on h") // clipped by the test's page
+	greeted().waitFor("frame text Queued, but on h")
+	if text := w.get(ann, "/user001/workshop/waiting").want(t, 200).body; !strings.Contains(text, "position 1") || !strings.Contains(text, "paused by ann: lunch until 13:00") {
 		t.Errorf("the page says %s", text)
 	}
 	say("")
@@ -64,14 +64,14 @@ func TestMyPlaceInTheQueue(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	page := string(w.get(ann, "/user001/workshop/waiting").want(t, 200).body)
-	if !strings.Contains(page, "number 3") || !strings.Contains(page, "2 jobs are waiting") || strings.Contains(page, "p-theirs") {
+	if !strings.Contains(page, "position 3") || !strings.Contains(page, "2 jobs waiting") || strings.Contains(page, "p-theirs") {
 		t.Errorf("the page says %s", page)
 	}
 
 	// Queued a moment ago: the leader has not told its place yet.
 	w.do(&jobs.Submit{ID: jobs.ID{User: ann, Prompt: "p-new"}, BodyHash: "h", Body: []byte("b")})
 	page = string(w.get(ann, "/user001/workshop/waiting").want(t, 200).body)
-	if strings.Contains(page, "number 0") || !strings.Contains(page, "its place will be known in a moment") {
+	if strings.Contains(page, "position 0") || !strings.Contains(page, "Checking queue position") {
 		t.Errorf("of a job without a place the page says %s", page)
 	}
 }

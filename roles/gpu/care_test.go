@@ -73,7 +73,7 @@ func TestOOMCrashStopsTheClass(t *testing.T) { // predecessor 15
 		id := jobs.ID{User: u, Prompt: p}
 		b.submit(p, failing("oom"), func(c *jobs.Submit) { c.ID = id })
 		row := b.ends(id)
-		if row.State != jobs.Failed || !strings.Contains(row.Failure.Message.Say(), "Use a smaller picture") {
+		if row.State != jobs.Failed || !strings.Contains(row.Failure.Message.Say(), "Use a smaller image") {
 			t.Errorf("%s: %s %+v", p, row.State, row.Failure)
 		}
 	}

@@ -276,7 +276,7 @@ func TestResultsNameIsNotGivenBack(t *testing.T) {
 	}
 	b := newBench(t, s.url, nil)
 	row := b.ends(b.submit("p-1", thing, nil))
-	if prompts != 1 || row.State != jobs.Failed || row.Failure.NodeID != "1" || !strings.Contains(row.Failure.Message.Say(), `made "a_00007_.png"`) {
+	if prompts != 1 || row.State != jobs.Failed || row.Failure.NodeID != "1" || !strings.Contains(row.Failure.Message.Say(), `saved "a_00007_.png"`) {
 		t.Errorf("%d renders, %s %+v", prompts, row.State, row.Failure)
 	}
 }

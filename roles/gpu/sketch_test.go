@@ -328,7 +328,7 @@ func TestStoppedNodeGivesItsJobBack(t *testing.T) {
 	b.queue.mu.Lock()
 	row, _ := b.queue.jobs.Job(id)
 	b.queue.mu.Unlock()
-	if row.State != jobs.Pending || row.Strikes != 0 || row.Reason.Say() != "this node was stopped" {
+	if row.State != jobs.Pending || row.Strikes != 0 || row.Reason.Say() != "the GPU machine was stopped" {
 		t.Errorf("row %+v", row)
 	}
 	client, err := client.New(client.Config{BaseURL: s.url})

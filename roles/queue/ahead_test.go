@@ -137,7 +137,7 @@ func TestWhatWasGivenAheadIsTakenBack(t *testing.T) {
 			b := p.claimHolding("a", a).gets("p2")
 			p.do(&jobs.Front{IDs: []jobs.ID{id("p3")}})
 			p.verdict(b, jobs.Lost)
-			if r := p.row("p2"); r.Strikes != 0 || !strings.Contains(r.Reason.Say(), "put before it") {
+			if r := p.row("p2"); r.Strikes != 0 || !strings.Contains(r.Reason.Say(), "moved ahead of this one") {
 				t.Errorf("p2 has %d strikes, reason %q", r.Strikes, r.Reason)
 			}
 			p.claimHolding("a", a).gets("p3")

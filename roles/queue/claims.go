@@ -64,7 +64,7 @@ func (s *Scheduler) Claim(ctx context.Context, want jobs.Claim) (jobs.Assignment
 		if old.Worker != c.Worker {
 			return false
 		}
-		old.refuse(cluster.Errorf(cluster.Stale, "worker %s asked again", c.Worker))
+		old.refuse(cluster.Errorf(cluster.Stale, "worker %s sent a newer request", c.Worker))
 		return true
 	})
 	s.claims = append(s.claims, c)
@@ -139,7 +139,7 @@ func (s *Scheduler) commit(ctx context.Context, grants []grant) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if _, err := s.propose.Propose(ctx, cmds...); err != nil {
-		s.log.Warn("an assignment was not accepted", "jobs", len(grants), "code", cluster.CodeOf(err), "err", err)
+		s.log.Warn("job assignment rejected", "jobs", len(grants), "code", cluster.CodeOf(err), "err", err)
 	}
 	s.committing.Add(-1)
 	// The error speaks of the last command only; the table speaks of each.

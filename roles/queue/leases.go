@@ -117,10 +117,10 @@ func (s *Scheduler) takeBack(ctx context.Context, r recall) {
 	_, err := s.propose.Propose(ctx, &jobs.Requeue{Lease: r.lease, Reason: r.reason})
 	switch cluster.CodeOf(err) {
 	case "":
-		s.log.Info("job taken back", "job", r.lease.Job, "worker", r.lease.Worker, "epoch", r.lease.Epoch, "reason", r.reason.Say())
+		s.log.Info("job requeued", "job", r.lease.Job, "worker", r.lease.Worker, "epoch", r.lease.Epoch, "reason", r.reason.Say())
 	case cluster.Stale, cluster.NotFound: // it ended in the meantime
 	default:
-		s.log.Warn("a job could not be taken back", "job", r.lease.Job, "err", err)
+		s.log.Warn("could not requeue a job", "job", r.lease.Job, "err", err)
 	}
 }
 

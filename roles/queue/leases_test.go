@@ -55,7 +55,7 @@ func TestSilentBeforeStarted(t *testing.T) {
 		p.is("p1", "assigned a 1")
 		p.pass(ttl)
 		p.is("p1", "pending  1")
-		if r := p.row("p1"); r.Reason.Say() != "its worker stopped answering" {
+		if r := p.row("p1"); r.Reason.Say() != "the GPU stopped responding" {
 			t.Errorf("reason %q", r.Reason)
 		}
 	})

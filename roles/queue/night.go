@@ -29,7 +29,7 @@ func (s *Scheduler) night(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if _, err := s.propose.Propose(ctx, cmds...); err != nil {
-		s.log.Warn("a daily was not begun or stopped", "err", err)
+		s.log.Warn("could not start or stop an overnight render", "err", err)
 	}
 	if g.claim != nil {
 		s.settle(g)

@@ -23,7 +23,7 @@ func (s *Scheduler) Started(ctx context.Context, l jobs.Lease) (uint64, error) {
 // GpuDone commits that the GPU is free and outputs are being stored.
 func (s *Scheduler) GpuDone(ctx context.Context, l jobs.Lease) error {
 	if _, err := s.report(ctx, l, &jobs.GpuDone{Lease: l}); err != nil {
-		return fmt.Errorf("free the gpu: %w", err)
+		return fmt.Errorf("release the GPU: %w", err)
 	}
 	return nil
 }
@@ -40,14 +40,14 @@ func (s *Scheduler) Outputs(ctx context.Context, l jobs.Lease, outs []files.NewO
 	}
 	out, err := s.report(ctx, l, &files.PutOutputs{User: l.Job.User, Prompt: l.Job.Prompt, Worker: l.Worker, Epoch: l.Epoch, Outputs: fresh})
 	if err != nil {
-		return nil, 0, fmt.Errorf("enter outputs: %w", err)
+		return nil, 0, fmt.Errorf("record outputs: %w", err)
 	}
 	var places []files.Place
 	if err := out.Decode(&places); err != nil {
-		return nil, 0, fmt.Errorf("read the outputs' names: %w", err)
+		return nil, 0, fmt.Errorf("read output names: %w", err)
 	}
 	if len(places) != len(fresh) {
-		return nil, 0, fmt.Errorf("read the outputs' names: %d for %d files", len(places), len(fresh))
+		return nil, 0, fmt.Errorf("read output names: got %d for %d files", len(places), len(fresh))
 	}
 	for i, o := range outs {
 		if p, had := again[o.Item]; had {
@@ -69,7 +69,7 @@ func (s *Scheduler) Finish(ctx context.Context, f jobs.Finish) error {
 func (s *Scheduler) Requeue(ctx context.Context, l jobs.Lease, strike bool, reason jobs.Reason) error {
 	reason = reason.WithWorkerName(l.Worker, s.names()[l.Worker]) // a worker does not know its display name
 	if _, err := s.report(ctx, l, &jobs.Requeue{Lease: l, Strike: strike, Reason: reason}); err != nil {
-		return fmt.Errorf("give job back: %w", err)
+		return fmt.Errorf("requeue job: %w", err)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (s *Scheduler) OutOfMemory(ctx context.Context, l jobs.Lease, m jobs.Memory
 	}
 	r := &jobs.Requeue{Lease: l, Strike: true, Reason: jobs.Because(jobs.WhyMoreMemory, m.Device), NoRoom: &m}
 	if _, err := s.report(ctx, l, r); err != nil {
-		return false, fmt.Errorf("give job back: %w", err)
+		return false, fmt.Errorf("requeue job: %w", err)
 	}
 	return true, nil
 }
@@ -113,7 +113,7 @@ func (s *Scheduler) report(ctx context.Context, l jobs.Lease, cmd cluster.Comman
 // next renewal and in no other way, so a worker renews at least every 2 s.
 func (s *Scheduler) Renew(_ context.Context, l jobs.Lease) (jobs.Verdict, error) {
 	if !s.leads() {
-		return "", cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does")
+		return "", cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
 	}
 	var row jobs.Job
 	var found, late bool
@@ -125,7 +125,7 @@ func (s *Scheduler) Renew(_ context.Context, l jobs.Lease) (jobs.Verdict, error)
 	case found && l.Epoch > row.Epoch:
 		// The lease is newer than the table here: a new leader that has not applied
 		// everything yet. The worker must not lose its job for that.
-		return "", cluster.Errorf(cluster.Unavailable, "this node is catching up; ask again")
+		return "", cluster.Errorf(cluster.Unavailable, "this server is catching up with the replicated log; try again")
 	case late && s.wasRecalled(l):
 		return jobs.Lost, nil
 	case late:

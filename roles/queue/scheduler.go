@@ -44,7 +44,7 @@ const beat = time.Second
 const patience = 10 * time.Second
 
 // errStopping answers claims when Run has ended.
-var errStopping = cluster.Errorf(cluster.Unavailable, "this node is stopping")
+var errStopping = cluster.Errorf(cluster.Unavailable, "this server is shutting down")
 
 // Reader gives a look at the job table; state.Machine is one.
 type Reader interface {
@@ -142,10 +142,10 @@ type Scheduler struct {
 // New checks the configuration and returns a scheduler that does nothing before Run.
 func New(c Config) (*Scheduler, error) {
 	if c.Jobs == nil || c.Propose == nil || c.Watch == nil || c.Leads == nil {
-		return nil, errors.New("queue: Jobs, Propose, Watch and Leads are needed")
+		return nil, errors.New("queue: Jobs, Propose, Watch and Leads are required")
 	}
 	if c.LeaseTTL < 0 {
-		return nil, cluster.Errorf(cluster.Invalid, "a lease of %s is not possible", c.LeaseTTL)
+		return nil, cluster.Errorf(cluster.Invalid, "invalid lease duration %s", c.LeaseTTL)
 	}
 	if c.LeaseTTL == 0 {
 		c.LeaseTTL = DefaultLeaseTTL
@@ -291,7 +291,7 @@ func (s *Scheduler) follower() {
 	var keep []*claim
 	for _, c := range s.claims {
 		if !c.inFlight && now.Sub(c.since) >= s.ttl {
-			c.refuse(cluster.Errorf(cluster.NoLeader, "this node does not lead; ask the one that does"))
+			c.refuse(cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader"))
 			continue
 		}
 		keep = append(keep, c)

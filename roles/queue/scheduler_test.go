@@ -135,9 +135,9 @@ func TestFailureNamesTheGPUAsPagesDo(t *testing.T) {
 		reason jobs.Reason
 		want   string
 	}{
-		{"mello/1", stalled("mello/1"), "it showed no progress for 10m0s on GPU 2"},
-		{"mello/1", jobs.Because(jobs.WhySays, "mello", stalled("mello/1")), "mello says: it showed no progress for 10m0s on GPU 2"},
-		{"unnamed/0", stalled("unnamed/0"), "it showed no progress for 10m0s on unnamed/0"},
+		{"mello/1", stalled("mello/1"), "no progress for 10m0s on GPU 2"},
+		{"mello/1", jobs.Because(jobs.WhySays, "mello", stalled("mello/1")), "mello says: no progress for 10m0s on GPU 2"},
+		{"unnamed/0", stalled("unnamed/0"), "no progress for 10m0s on unnamed/0"},
 		{"mello/1", jobs.Because(jobs.WhySays, "mello", "100%: no file on mello/1"), "mello says: 100%: no file on mello/1"},
 	} {
 		play(t, func(p *stage) {
@@ -151,7 +151,7 @@ func TestFailureNamesTheGPUAsPagesDo(t *testing.T) {
 				}
 				p.pass(2 * time.Minute) // the pause after a strike
 			}
-			if got := p.row("p1").Failure.Message.Say(); got != "Tried three times without a result. Last: "+c.want {
+			if got := p.row("p1").Failure.Message.Say(); got != "Failed after three attempts. Last error: "+c.want {
 				t.Errorf("got %q, want it to end with %q", got, c.want)
 			}
 		})

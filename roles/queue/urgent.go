@@ -25,10 +25,10 @@ func (s *Scheduler) urge(ctx context.Context) {
 		_, err := s.propose.Propose(ctx, p)
 		cancel()
 		if err != nil {
-			s.log.Warn("a job was not stopped for another", "job", p.Lease.Job, "worker", p.Lease.Worker, "err", err)
+			s.log.Warn("could not preempt a job", "job", p.Lease.Job, "worker", p.Lease.Worker, "err", err)
 			continue
 		}
-		s.log.Info("job stopped for another", "job", p.Lease.Job, "worker", p.Lease.Worker, "reason", p.Reason.Say())
+		s.log.Info("job preempted", "job", p.Lease.Job, "worker", p.Lease.Worker, "reason", p.Reason.Say())
 		s.mu.Lock()
 		s.emptied[p.Lease.Worker] = time.Now()
 		s.mu.Unlock()
@@ -77,7 +77,7 @@ func (s *Scheduler) emptying(now time.Time) (coming int, skip map[cluster.Worker
 			coming++
 		case !s.stubborn[w]:
 			s.stubborn[w] = true
-			s.log.Warn("a worker did not stop its job in time; the next one is asked", "worker", w, "within", stopWithin)
+			s.log.Warn("a worker did not stop its job in time; trying the next worker", "worker", w, "within", stopWithin)
 		}
 		skip[w] = true
 	}

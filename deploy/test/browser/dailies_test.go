@@ -55,7 +55,7 @@ func TestDailies(t *testing.T) {
 	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{made.Takes[0].ID, made.Takes[1].ID}, "mark": "star"}, nil)
 	p.Reload()
 	p.Click("^Render 2 takes tonight$")
-	p.Click("^Add to my dailies$")
+	p.Click("^Add to overnight renders$")
 	p.WaitText("Change at least one setting")
 	p.ClickOn("dialog [name=width]", 1)
 	p.Type("112")
@@ -63,7 +63,7 @@ func TestDailies(t *testing.T) {
 	p.Type(kb.Enter)
 	e2e.Until(t, time.Minute, "both wait", func() bool { return p.Text(`String(document.querySelectorAll(".daily").length)`) == "2" })
 	p.WaitText("Width 64 → 112")
-	p.WaitText("No night is planned yet")
+	p.WaitText("Nothing is scheduled yet")
 
 	board := instructor(t, a)
 	board.ClickOn(`a[href="#queue"]`, 1)
@@ -82,7 +82,7 @@ func TestDailies(t *testing.T) {
 	everywhere(t, p, "dailies")
 	p.Click("^Compare$")
 	p.WaitText("A 112 × 64")
-	p.WaitText("The same in both: steps")
+	p.WaitText("Same in both: steps")
 }
 
 // ProRes and EXR are shown by their proxies, frame for frame, and go home untouched. A playlist that
@@ -115,7 +115,7 @@ func TestWhatBrowsersCannotShowHasAProxy(t *testing.T) {
 	render(t, ann, "large.png", photo(t, 1))
 
 	p := deskPage(t, a, "takes")
-	p.WaitText("Damaged")
+	p.WaitText("Corrupt")
 	e2e.Until(t, time.Minute, "three posters", func() bool {
 		return p.Text(`String(document.querySelectorAll('.cell img[src*="poster="]').length)`) == "3"
 	})
@@ -163,11 +163,11 @@ func TestUploadGoesOnAfterABreak(t *testing.T) {
 	p.WaitText("8.4 MB of 14 MB")
 	a.Kill()
 	p.Text(`String(goOn())`)
-	p.WaitText("No connection, at 8.4 MB")
+	p.WaitText("Connection lost at 8.4 MB")
 	everywhere(t, p, "uploads")
 	a.Launch(t)
 	a.Ready(t, time.Minute)
-	p.WaitText("Latest uploads")
+	p.WaitText("Recent uploads")
 	_, _, got, err := a.Client("user001").Do("GET", "/view?type=input&filename=A001_C003+harbour.mov", nil)
 	if parts := p.Text("String(arrived)"); err != nil || !bytes.Equal(got, bytes.Repeat([]byte("frame 7"), 2e6)) || parts != "3" {
 		t.Errorf("%d bytes are there, in %s more parts: %v", len(got), parts, err)

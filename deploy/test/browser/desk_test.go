@@ -44,7 +44,7 @@ func TestDeskOfTheDay(t *testing.T) {
 		}
 		states++
 	}
-	p.WaitText("Choose a template to begin with")
+	p.WaitText("Choose a template to get started")
 	p.WaitText("First picture")
 	see("new")
 
@@ -53,13 +53,13 @@ func TestDeskOfTheDay(t *testing.T) {
 	}
 	queue(ann, 600)
 	p.WaitText("Step ")
-	p.WaitText("Where you were")
+	p.WaitText("Last saved")
 	if at := p.Text(`[...document.links].find((a) => a.textContent === "Continue in ComfyUI").search`); at != "?shot=Scene%203%2FShot%2012" {
 		t.Errorf("Continue leads to %q", at)
 	}
 	e2e.Until(t, time.Minute, "the picture develops", func() bool { return p.Text(`String(document.querySelector(".now .screen > img").naturalWidth)`) != "0" })
 	queue(ann, 60)
-	p.WaitText("You are next")
+	p.WaitText("You're next")
 	see("busy")
 
 	steer("queue", "pause", "--why", "lunch until 13:00")
@@ -76,7 +76,7 @@ func TestDeskOfTheDay(t *testing.T) {
 
 	for _, mode := range [][]string{{"demo"}, {"sprint", "3"}, {"wind-down", "23:59"}} {
 		steer(append([]string{"queue", "class"}, mode...)...)
-		p.WaitText(map[string]string{"demo": "The instructor shows something", "sprint": "everybody gets 3 jobs", "wind-down": "The class ends at"}[mode[0]])
+		p.WaitText(map[string]string{"demo": "The instructor is giving a demo", "sprint": "Everyone can run 3 jobs", "wind-down": "The class ends at"}[mode[0]])
 		see(mode[0])
 	}
 	steer("queue", "class", "free")
@@ -87,15 +87,15 @@ func TestDeskOfTheDay(t *testing.T) {
 	e2e.Until(t, time.Minute, "the same waits again", func() bool { return len(listed(t, ann)) == 2 })
 	ann.JSON(t, "POST", "/queue", map[string]any{"clear": true}, nil)
 	ann.JSON(t, "POST", "/interrupt", map[string]any{}, nil)
-	p.WaitText("Nothing of yours runs")
+	p.WaitText("No jobs running")
 	see("idle")
 
 	p.Click("^Raise hand$")
-	p.WaitText("What do you need?")
+	p.WaitText("What do you need help with?")
 	see("hand")
 	p.Text(`document.querySelector("textarea").value = "My film is black"`)
 	p.Text(`(document.querySelector("dialog [data-yes]").click(), "")`)
-	p.WaitText("Hand up")
+	p.WaitText("Hand raised")
 	var class struct{ Hand struct{ Text string } }
 	if ann.JSON(t, "GET", "/workshop/class", nil, &class); class.Hand.Text != "My film is black" {
 		t.Errorf("the instructor reads %q", class.Hand.Text)
@@ -113,8 +113,8 @@ func TestDeskOfTheDay(t *testing.T) {
 	ann.JSON(t, "GET", "/workshop/takes", nil, &room)
 	steer("queue", "quota", "user001", fmt.Sprintf("--disk=%dB", room.Used+1))
 	p.Goto(a.URL + "/user001/workshop/desk")
-	p.WaitText("Your space is nearly full")
-	if said := p.Text(`document.querySelector(".notice").innerText`); !strings.HasSuffix(strings.TrimSpace(said), "B.\n\nMake room") {
+	p.WaitText("Your storage is almost full")
+	if said := p.Text(`document.querySelector(".notice").innerText`); !strings.HasSuffix(strings.TrimSpace(said), "B.\n\nFree up space") {
 		t.Errorf("who has no space left reads %q", said)
 	}
 	see("full")

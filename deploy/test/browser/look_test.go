@@ -52,7 +52,7 @@ func TestTheInstructorLooks(t *testing.T) {
 		return func() bool { all := p.Nodes(); return len(all) > 0 && all[0].Title == title }
 	}
 	e2e.Until(t, 2*time.Minute, "the page with her last workflow", shows("Ann's first"))
-	p.WaitText("You are looking at user001's ComfyUI until")
+	p.WaitText("Viewing user001's workspace (read-only). Access ends at")
 	for _, n := range p.Nodes() {
 		if n.Type == "SaveImage" {
 			p.WaitExecutedImage(n.ID)
@@ -64,7 +64,7 @@ func TestTheInstructorLooks(t *testing.T) {
 	e2e.Until(t, 2*time.Minute, "the page to follow her", shows("Ann's second"))
 	p.QueueByButton()
 	p.WaitDialog()
-	if said := p.DialogText(); !strings.Contains(said, "You are only looking at this ComfyUI: nothing can be changed here.") {
+	if said := p.DialogText(); !strings.Contains(said, "You're viewing this workspace in read-only mode, so you can't make changes.") {
 		t.Errorf("Run says %q", said)
 	}
 	keep(p, "look-2-refused")
@@ -83,6 +83,6 @@ func TestTheInstructorLooks(t *testing.T) {
 	}
 
 	ann.JSON(t, "POST", "/workshop/look", map[string]int{"minutes": 0}, nil)
-	p.WaitText("This look is over")
+	p.WaitText("Your access has ended")
 	keep(p, "look-3-over")
 }

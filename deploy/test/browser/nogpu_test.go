@@ -27,7 +27,7 @@ func TestPageWithoutAnyGPU(t *testing.T) {
 		}
 	}
 	p.QueueByButton()
-	p.WaitText("starts when a GPU machine joins")
+	p.WaitText("will start when a GPU comes online")
 	keep(p, "no-gpu")
 	var q struct {
 		Pending [][]any `json:"queue_pending"`

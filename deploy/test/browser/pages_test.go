@@ -98,7 +98,7 @@ func TestSignInAndHelpOnEachScreen(t *testing.T) {
 	}
 	see("sign-in")
 	try("user001", "four wrong words here")
-	p.WaitText("Look at your card")
+	p.WaitText("Check your card")
 	see("wrong")
 	e2e.Until(t, 2*time.Minute, "too many wrong passwords", func() bool {
 		var guessing sync.WaitGroup // typed one by one they can take so long that each is heard
@@ -108,11 +108,11 @@ func TestSignInAndHelpOnEachScreen(t *testing.T) {
 		}
 		guessing.Wait()
 		try("user001", "the last guess")
-		return strings.Contains(p.Text(`document.body.innerText`), "Too many wrong passwords")
+		return strings.Contains(p.Text(`document.body.innerText`), "Too many incorrect passwords")
 	})
 	see("too-many")
 	p.Goto(a.URL + "/login?link=old")
-	p.WaitText("used already")
+	p.WaitText("already been used")
 	see("old-link")
 	p.Goto(a.URL + "/workshop/help")
 	see("help")
@@ -132,6 +132,6 @@ func TestSignInAndHelpOnEachScreen(t *testing.T) {
 	p.WaitText("signed in as user002")
 	see("sign-out")
 	p.Submit()
-	p.WaitText("You are signed out")
+	p.WaitText("You're signed out")
 	see("signed-out")
 }

@@ -57,17 +57,17 @@ func TestTheInstructorIsHeardInsideComfyUI(t *testing.T) {
 		t.Errorf("it was seen after %s ms", ms)
 	}
 	command("queue", "pause", "--why", "lunch until 13:00")
-	p.WaitText(": lunch until 13:00. Your jobs wait") // likewise
+	p.WaitText(": lunch until 13:00. Your jobs keep their position") // likewise
 	keep(p, "said-1-pause")
 	command("queue", "resume")
 	p.Click("^OK$")
 
 	p.Click("^Raise hand$")
-	p.WaitText("The instructor sees your hand")
+	p.WaitText("Your instructor will see your raised hand")
 	p.Text(`document.activeElement.value = "Where is the LoRA?"`)
 	keep(p, "said-2-hand")
 	p.Click("^Raise hand$")
-	p.WaitText("Your hand is up: Where is the LoRA?")
+	p.WaitText("Your hand is raised: Where is the LoRA?")
 	if said := command("class", "hands"); !strings.Contains(said, "user001") || !strings.Contains(said, "Where is the LoRA?") {
 		t.Errorf("the instructor reads %s", said)
 	}
@@ -76,7 +76,7 @@ func TestTheInstructorIsHeardInsideComfyUI(t *testing.T) {
 	gone := func(text string) func() bool {
 		return func() bool { return p.Text(`String(document.body.innerText.includes("`+text+`"))`) == "false" }
 	}
-	e2e.Until(t, time.Minute, "the hand is down on the page", gone("Your hand is up"))
+	e2e.Until(t, time.Minute, "the hand is down on the page", gone("Your hand is raised"))
 	judge(t, p, usual)
 
 	// What was read is not said again, neither after a reload nor at the root; and a page that

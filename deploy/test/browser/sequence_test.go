@@ -49,7 +49,7 @@ func TestImageSequenceOnTheTakesPage(t *testing.T) {
 	}
 	p.Type(kb.Escape)
 	p.Type(kb.Delete)
-	p.WaitText("1 take removed.")
+	p.WaitText("1 take deleted.")
 	p.WaitText("4 takes")
 	p.Click("^Undo$")
 	p.WaitText("24 frames")

@@ -68,7 +68,7 @@ func TestLinkWorkAndSignOut(t *testing.T) {
 	p.WaitText("This browser is signed in as user001")
 	keep(p, "signin-2-sign-out")
 	p.Submit()
-	p.WaitText("You are signed out")
+	p.WaitText("You're signed out")
 	if got := p.Text(`localStorage.length + " " + document.cookie`); got != "0 " {
 		t.Errorf("left in the browser: %q", got)
 	}
@@ -79,7 +79,7 @@ func TestLinkWorkAndSignOut(t *testing.T) {
 	}
 	judge(t, p, usual)
 	p.Goto(invitation)
-	p.WaitText("used already")
+	p.WaitText("already been used")
 	keep(p, "signin-3-used")
 }
 

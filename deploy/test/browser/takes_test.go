@@ -138,7 +138,7 @@ func TestTakes(t *testing.T) {
 	p.Screen(1280, 800, false)
 	p.WaitText("4 takes")
 	p.WaitText("Scene 3/Shot 12")
-	for _, words := range []string{"OpenEXR", "Damaged"} {
+	for _, words := range []string{"OpenEXR", "Corrupt"} {
 		p.WaitText(words)
 	}
 	run(0x405060, 7002)
@@ -154,7 +154,7 @@ func TestTakes(t *testing.T) {
 	p.ClickOn(".player textarea", 1)
 	p.Type("This one: hold it longer")
 	p.ClickOn(".player .comparer", 1)
-	for _, words := range []string{"What differs", "Seed", "A 7002", "B 7001"} {
+	for _, words := range []string{"Differences", "Seed", "A 7002", "B 7001"} {
 		p.WaitText(words)
 	}
 	look(t, p, "takes-compare")
@@ -166,13 +166,13 @@ func TestTakes(t *testing.T) {
 	p.Reload()
 	p.WaitText("5 takes")
 	p.Click("^Starred$")
-	p.WaitText("1 take of 5")
+	p.WaitText("1 of 5 takes")
 	p.ClickOn(".cell", 1)
 	e2e.Until(t, time.Minute, "the note is there", func() bool {
 		return p.Text(`document.querySelector(".player textarea")?.value ?? ""`) == "This one: hold it longer"
 	})
 	p.Type(kb.Escape)
-	p.Click("^Films$")
+	p.Click("^Videos$")
 
 	p.ClickOn(`.cell[title*="sure"]`, 1)
 	p.WaitText("frame 1 of 48")
@@ -191,14 +191,14 @@ func TestTakes(t *testing.T) {
 	}
 
 	p.Screen(1280, 800, false)
-	p.Click("^Pictures$")
+	p.Click("^Images$")
 	p.ClickOn(`.cell[title^="Take 1"]`, 1)
 	p.Type(kb.Escape)
 	p.Type(kb.Delete)
-	p.WaitText("1 take removed.")
-	p.WaitText("3 takes of 4")
+	p.WaitText("1 take deleted.")
+	p.WaitText("3 of 4 takes")
 	p.Click("^Undo$")
-	p.WaitText("4 takes of 5")
+	p.WaitText("4 of 5 takes")
 	home := p.Text(`fetch([...document.links].find((a) => a.textContent.includes("Download all")).href).then(async (r) => r.status + " " + (await r.text()))`)
 	for _, part := range []string{"200 PK", "Takes/Scene 3/Shot 12/002 ", "Contact sheet.html", "This one: hold it longer"} {
 		if !strings.Contains(home, part) {
@@ -206,12 +206,12 @@ func TestTakes(t *testing.T) {
 		}
 	}
 	p.ClickOn(`.cell[title^="Take 1"]`, 1)
-	p.Click("^Open its workflow$")
+	p.Click("^Open workflow$")
 	p.WaitAppReady()
 	e2e.Until(t, time.Minute, "its workflow is open", func() bool { return p.ActiveWorkflow().Path == "workflows/Scene 3/Shot 12 take 1.json" })
 
 	q := browser.Open(t, browser.Options{URL: a.URL + "/user002/workshop/takes", User: "user002", Password: a.Client("user002").Pass, FrontendLabel: "no takes"})
-	q.WaitText("Nothing was made yet")
+	q.WaitText("No takes yet")
 	look(t, q, "takes-none")
 }
 

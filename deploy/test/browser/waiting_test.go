@@ -14,7 +14,7 @@ import (
 )
 
 // lineOfJob is what ComfyUI's page says of the first that waits.
-var lineOfJob = regexp.MustCompile(`Unsaved workflow: place 1, begins at about (\d\d:\d\d)\. \w.+\.`)
+var lineOfJob = regexp.MustCompile(`Unsaved workflow: position 1, starts at about (\d\d:\d\d)\. \w.+\.`)
 
 // TestWhoWaitsReadsUntilWhen: while somebody else has the GPU, each frontend says of each waiting job its place, at what
 // time it begins, and why it waits. Before there is one, it asks for nothing.
@@ -41,7 +41,7 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 			e2e.Until(t, time.Minute, "the GPU works", func() bool { return listed(t, other)[0].State == "running" })
 			p.SetBatchCount(2)
 			p.QueueByButton()
-			p.WaitText("Unsaved workflow: place 2, begins at about ")
+			p.WaitText("Unsaved workflow: position 2, starts at about ")
 			e2e.Until(t, time.Minute, "the page says the time that is expected", func() bool {
 				said := lineOfJob.FindStringSubmatch(p.Text(`document.body.innerText`))
 				begins := time.Now().Add(time.Duration(listed(t, mine)[0].Wait) * time.Second)
@@ -50,10 +50,10 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 			keep(p, "waiting-1-"+version)
 			p.Click("^Hide 1 notice$")
 			p.Click("^Show 1 notice$")
-			p.WaitText("Unsaved workflow: place 2")
+			p.WaitText("Unsaved workflow: position 2")
 
 			other.JSON(t, "POST", "/interrupt", map[string]any{}, nil)
-			e2e.Until(t, time.Minute, "nothing waits", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Unsaved workflow: place") })
+			e2e.Until(t, time.Minute, "nothing waits", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Unsaved workflow: position") })
 			judge(t, p, version)
 			keep(p, "waiting-2-"+version)
 		})
@@ -92,7 +92,7 @@ func TestComfyUIWithAndWithoutOurScripts(t *testing.T) {
 			p := deskPage(t, a, "help")
 			p.Goto(a.URL + "/user001/?take=" + made.Takes[0].ID)
 			p.WaitAppReady()
-			p.WaitText("Not saved take")
+			p.WaitText("Unsaved Workflow take")
 			e2e.Until(t, time.Minute, "the take's nodes are there", func() bool {
 				return p.Text(`String(app.graph.nodes.some((n) => n.type === "SketchSlow"))`) == "true"
 			})

@@ -104,8 +104,8 @@ func TestDoctorNamesSixteenFaults(t *testing.T) {
 		{"two agents", `a and c are connected to the same ComfyUI\n.*Stop one`, func() { gpu("c", "", "--comfyui-url", strings.Replace(comfy.URL(), "127.0.0.1", "localhost", 1)) }},
 		{"dead worker", `FAIL +ComfyUI +a .*\n.*Start ComfyUI`, kill},
 		{"no GPU", `no GPUs are accepting jobs\n.*node invite`, b.Kill},
-		{"certificate without chain", `without those of its issuers.*\n.*--tls-cert`, func() { lonely(t, dir, 90, true) }},
-		{"certificate expired", `FAIL +certificate .*ended on.*\n.*--tls-cert`, func() { lonely(t, dir, -1, false) }},
+		{"certificate without chain", `missing the intermediate certificates.*\n.*--tls-cert`, func() { lonely(t, dir, 90, true) }},
+		{"certificate expired", `FAIL +certificate .*expired on.*\n.*--tls-cert`, func() { lonely(t, dir, -1, false) }},
 	} {
 		at, args, out := s.Agent, []string{"doctor"}, ""
 		if strings.HasPrefix(f.name, "certificate") { // where no agent runs

@@ -195,13 +195,13 @@ func TestDoorOverTLS(t *testing.T) {
 	if _, err := ws.Next(5 * time.Second); err != nil {
 		t.Errorf("the socket did not live through the renewal: %v", err)
 	}
-	e2e.Until(t, time.Minute, "the dashboard tells that it ends soon", func() bool { return strings.Contains(site(t, a, "/api/status"), "the certificate ends on") })
+	e2e.Until(t, time.Minute, "the dashboard tells that it ends soon", func() bool { return strings.Contains(site(t, a, "/api/status"), "the certificate expires on") })
 	if m := site(t, a, "/metrics"); !strings.Contains(m, "comfyume_gateway_tls_not_after_seconds 1.") || !strings.Contains(m, "comfyume_gateway_tls_valid 1") || !strings.Contains(m, `comfyume_signin_hashed_total 1`) {
 		t.Error("the metrics do not tell")
 	}
 	ca.issue(4, 60, "other.test")
 	e2e.Until(t, time.Minute, "the dashboard tells that the name is wrong", func() bool {
-		return strings.Contains(site(t, a, "/api/status"), "the certificate is for other.test, 127.0.0.1 and not for door.test")
+		return strings.Contains(site(t, a, "/api/status"), "the certificate is for other.test, 127.0.0.1, not door.test")
 	})
 	if h := site(t, a, "/healthz"); !strings.Contains(h, `"degraded":["certificate"]`) {
 		t.Errorf("healthz: %s", h)

@@ -70,7 +70,7 @@ func (p *Proxy) Serve(ctx *fasthttp.RequestCtx, raw string) {
 		ctx.SetUserValue(web.UserKey, id.User)
 		switch {
 		case !id.Instructor:
-			err = cluster.Errorf(cluster.Forbidden, "The dashboard is for the instructor. Your ComfyUI is at /%s/.", id.User)
+			err = cluster.Errorf(cluster.Forbidden, "Only the instructor can open the dashboard. Your workspace is at /%s/.", id.User)
 		case !login.Steers(ctx, id):
 			err = login.ErrNoTab
 		}
@@ -95,7 +95,7 @@ func (p *Proxy) relay(ctx *fasthttp.RequestCtx, raw string, id signin.Identity) 
 	}
 	w := p.start(p.cfg.Handler(string(id.User)), req, id)
 	if w == nil {
-		web.Fail(ctx, cluster.Errorf(cluster.Unavailable, "The dashboard's server is restarting."))
+		web.Fail(ctx, cluster.Errorf(cluster.Unavailable, "The dashboard server is restarting."))
 		return
 	}
 	<-w.ready
@@ -159,7 +159,7 @@ func (p *Proxy) start(h http.Handler, req *http.Request, id signin.Identity) *re
 	w := newRelayed(cancel)
 	p.asking[w] = id
 	// At the end a write that nobody takes must not hold the handler.
-	stop := context.AfterFunc(p.life, func() { _ = w.read.CloseWithError(errors.New("the gateway is closing")) })
+	stop := context.AfterFunc(p.life, func() { _ = w.read.CloseWithError(errors.New("the gateway is shutting down")) })
 	p.open.Go(func() {
 		defer cancel()
 		defer stop()
@@ -194,7 +194,7 @@ func (p *Proxy) Dismiss(holds func(signin.Identity) bool) {
 	for w, id := range p.asking {
 		if id.User != "" && !holds(id) { // nobody's is the page itself
 			w.leave()
-			_ = w.read.CloseWithError(errors.New("the sign-in has ended"))
+			_ = w.read.CloseWithError(errors.New("the session has ended"))
 		}
 	}
 }
@@ -210,7 +210,7 @@ func (p *Proxy) Close(ctx context.Context) {
 	select {
 	case <-done:
 	case <-ctx.Done():
-		p.cfg.Logger.Warn("a page of the dashboard did not end")
+		p.cfg.Logger.Warn("a dashboard request did not finish before shutdown")
 	}
 }
 
@@ -264,7 +264,7 @@ func (b *relayed) finish() {
 // has gone: then the request's context is over and the handler cannot write.
 func (b *relayed) copyTo(w *bufio.Writer) {
 	defer b.leave()
-	defer b.read.CloseWithError(errors.New("the browser is gone"))
+	defer b.read.CloseWithError(errors.New("the browser disconnected"))
 	buf := make([]byte, 16<<10)
 	for {
 		n, err := b.read.Read(buf)

@@ -54,7 +54,7 @@ func (a *API) Upload(c *web.Call) {
 func (a *API) asked(c *web.Call) (files.File, bool) {
 	f, _, ok := a.byID(c.User, c.Params["id"])
 	if !ok {
-		refuse(c, fasthttp.StatusNotFound, notFound, "There is no such file.", nil)
+		refuse(c, fasthttp.StatusNotFound, notFound, "File not found.", nil)
 	}
 	return f, ok
 }
@@ -88,5 +88,5 @@ func (a *API) Remove(c *web.Call) {
 
 // NotByHash is asked before each upload, and has the bytes sent.
 func NotByHash(c *web.Call) {
-	refuse(c, fasthttp.StatusNotFound, "blob_not_found", "Files are not found by their hash here: upload it.", nil)
+	refuse(c, fasthttp.StatusNotFound, "blob_not_found", "Looking up files by hash is not supported. Upload the file instead.", nil)
 }

@@ -29,11 +29,11 @@ const (
 func (a *API) Events(c *web.Call) {
 	j, ok := a.row(c.User, c.Params["id"])
 	if !ok {
-		refuse(c, fasthttp.StatusNotFound, notFound, "There is no such job.", nil)
+		refuse(c, fasthttp.StatusNotFound, notFound, "Job not found.", nil)
 		return
 	}
 	if !a.begin(c.User) {
-		refuse(c, fasthttp.StatusTooManyRequests, "too_many_streams", "Too many jobs are followed at once: ask for the job itself.", nil)
+		refuse(c, fasthttp.StatusTooManyRequests, "too_many_streams", "Too many event streams are open. Poll the job instead.", nil)
 		return
 	}
 	heard := make(chan jobs.Event, 16)

@@ -90,23 +90,23 @@ func (a *API) Submit(c *web.Call) {
 		Extra    json.RawMessage `json:"extra_data,omitempty"`
 	}
 	if err := json.Unmarshal(c.Body, &body); err != nil || rawjson.Begins(body.Workflow) != '{' {
-		refuse(c, fasthttp.StatusUnprocessableEntity, "invalid_workflow", "The request has no workflow in API format.", nil)
+		refuse(c, fasthttp.StatusUnprocessableEntity, "invalid_workflow", "The request must include a workflow in API format.", nil)
 		return
 	}
 	if !rawjson.IsNull(body.Metadata) {
-		refuse(c, fasthttp.StatusUnprocessableEntity, "metadata_not_supported", "Jobs have no labels in a workshop.", nil)
+		refuse(c, fasthttp.StatusUnprocessableEntity, "metadata_not_supported", "Job metadata is not supported.", nil)
 		return
 	}
 	graph, missing := a.resolve(c.User, body.Workflow)
 	if len(missing) > 0 {
-		refuse(c, fasthttp.StatusUnprocessableEntity, "missing_asset", "A file that the workflow names is not here: upload it again.", map[string]any{"missing_ids": missing})
+		refuse(c, fasthttp.StatusUnprocessableEntity, "missing_asset", "A file used by this workflow is missing. Upload it again.", map[string]any{"missing_ids": missing})
 		return
 	}
 	id := uuid.NewString()
 	if key := c.Request.Header.Peek("Idempotency-Key"); len(key) > 0 {
 		id = uuid.NewSHA1(uuid.NameSpaceOID, key).String() // ids are a person's own
 		if _, used := a.row(c.User, id); used {
-			refuse(c, fasthttp.StatusUnprocessableEntity, "idempotency_key_reuse", "This Idempotency-Key has queued a job already: "+id, nil)
+			refuse(c, fasthttp.StatusUnprocessableEntity, "idempotency_key_reuse", "This Idempotency-Key was already used for job "+id, nil)
 			return
 		}
 	}
@@ -131,7 +131,7 @@ func (a *API) row(u cluster.User, id string) (j jobs.Job, ok bool) {
 func (a *API) answer(c *web.Call, status int, id string) {
 	j, ok := a.row(c.User, id)
 	if !ok {
-		refuse(c, fasthttp.StatusNotFound, notFound, "There is no such job.", nil)
+		refuse(c, fasthttp.StatusNotFound, notFound, "Job not found.", nil)
 		return
 	}
 	now, err := a.told(c, at(c), &j)
@@ -160,7 +160,7 @@ func (a *API) Cancel(c *web.Call) {
 func (a *API) Workflow(c *web.Call) {
 	j, ok := a.row(c.User, c.Params["id"])
 	if !ok {
-		refuse(c, fasthttp.StatusNotFound, notFound, "There is no such job.", nil)
+		refuse(c, fasthttp.StatusNotFound, notFound, "Job not found.", nil)
 		return
 	}
 	item, err := a.cfg.Reader.Item(&j)
@@ -187,7 +187,7 @@ func (a *API) List(c *web.Call) {
 	limit, err1 := c.Number("limit", listed)
 	from, err2 := c.Number("cursor", 0)
 	if err1 != nil || err2 != nil || limit < 1 || limit > mostListed || from < 0 {
-		refuse(c, fasthttp.StatusBadRequest, invalidRequest, "limit is a number from 1 to 100, cursor what the page before said.", nil)
+		refuse(c, fasthttp.StatusBadRequest, invalidRequest, "limit must be a number from 1 to 100, and cursor must come from the previous page.", nil)
 		return
 	}
 	var rows []jobs.Job

@@ -57,10 +57,10 @@ func (f *Server) Serve(ctx *fasthttp.RequestCtx, path string) bool {
 	}
 	whole, err := os.Open(file)
 	if err != nil {
-		f.Log.Error("a frontend file cannot be read", "path", path, "err", err)
+		f.Log.Error("cannot read a frontend file", "path", path, "err", err)
 		ctx.Response.ResetBody()
 		h.Del(fasthttp.HeaderContentEncoding)
-		web.Plain(ctx, fasthttp.StatusInternalServerError, "500: a file of the page is missing; tell the instructor")
+		web.Plain(ctx, fasthttp.StatusInternalServerError, "500: A file needed by this page is missing. Tell your instructor.")
 		return true
 	}
 	ctx.SetBodyStream(whole, int(size)) // closed after it was sent

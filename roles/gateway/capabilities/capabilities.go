@@ -241,12 +241,12 @@ func (k *Known) describe(ctx context.Context, all []machine) {
 			switch {
 			case inventory.Unfit(err):
 				unfit[said] = err.Error()
-				k.cfg.Logger.Warn("what a worker says of itself is not used", "worker", w.ID, "why", err)
+				k.cfg.Logger.Warn("ignoring a worker's reported capabilities", "worker", w.ID, "why", err)
 			case err != nil:
 				k.lacking = true
 				if !k.told[w.Caps] { // once, not at every try
 					k.told[w.Caps] = true
-					k.cfg.Logger.Warn("a worker's capabilities cannot be read now; they are tried again", "ref", w.Caps.Short(), "err", err)
+					k.cfg.Logger.Warn("cannot read a worker's capabilities; will retry", "ref", w.Caps.Short(), "err", err)
 				}
 			default:
 				docs[w.Caps] = doc
@@ -281,7 +281,7 @@ func (k *Known) describe(ctx context.Context, all []machine) {
 	k.prints = prints
 	k.version++
 	k.mu.Unlock()
-	k.cfg.Logger.Info("capabilities known", "machines", len(voices), "classes", merged.Info.Len())
+	k.cfg.Logger.Info("capabilities updated", "machines", len(voices), "classes", merged.Info.Len())
 }
 
 // open reads one document; left is what its machine may still say.
@@ -292,7 +292,7 @@ func (k *Known) open(ctx context.Context, ref cluster.Ref, left *int64) (*invent
 	}
 	defer f.Close()
 	if *left -= f.Size(); *left < 0 {
-		return nil, fmt.Errorf("%w: its machine describes more than %d MB in all", rawjson.ErrTooLarge, maxOfMachine>>20)
+		return nil, fmt.Errorf("%w: the machine's capability data exceeds %d MB in total", rawjson.ErrTooLarge, maxOfMachine>>20)
 	}
 	return inventory.ReadDescription(f)
 }

@@ -141,7 +141,7 @@ func (k *Known) settlePacks(ctx context.Context) {
 		case row.Changed == 0 && forms[0].core && k.wants(name):
 			if err := k.allow(ctx, name, forms[0], true); err != nil {
 				now.due = true
-				k.cfg.Logger.Debug("allowing a pack of custom nodes", "pack", name, "err", err)
+				k.cfg.Logger.Debug("could not allow a node pack", "pack", name, "err", err)
 			}
 		case row.Files == "":
 		case have != nil && have.files == row.Files:
@@ -150,7 +150,7 @@ func (k *Known) settlePacks(ctx context.Context) {
 			p, err := k.pack(ctx, row.Files)
 			if err != nil {
 				now.due = true
-				k.cfg.Logger.Debug("reading a pack of custom nodes", "pack", name, "err", err)
+				k.cfg.Logger.Debug("could not read a node pack", "pack", name, "err", err)
 				if have != nil {
 					now.given[name] = have
 				}
@@ -206,7 +206,7 @@ func (k *Known) allow(ctx context.Context, name string, form PackForm, ifAbsent 
 	}
 	p := doc.Packs()[name]
 	if p == nil {
-		return cluster.Errorf(cluster.NotFound, "the machine that had the pack %s describes itself otherwise now: try again", name)
+		return cluster.Errorf(cluster.NotFound, "the machine with the node pack %s has changed its installed nodes: try again", name)
 	}
 	raw, _, err := p.Encode()
 	if err != nil {
@@ -233,7 +233,7 @@ func (k *Known) AllowPack(ctx context.Context, name, form string) error {
 	all := k.Packs()
 	i := slices.IndexFunc(all, func(p Pack) bool { return p.Name == name })
 	if i < 0 {
-		return cluster.Errorf(cluster.NotFound, "no machine has a pack %q with files for pages: %s", name, cure.SeePacks.Say())
+		return cluster.Errorf(cluster.NotFound, "no machine has a node pack %q with browser scripts: %s", name, cure.SeePacks.Say())
 	}
 	forms := slices.DeleteFunc(slices.Clone(all[i].Forms), func(f PackForm) bool {
 		return f.Files == all[i].Allowed || !strings.HasPrefix(string(f.Files), form)
@@ -242,11 +242,11 @@ func (k *Known) AllowPack(ctx context.Context, name, form string) error {
 	case len(forms) == 1:
 		return k.allow(ctx, name, forms[0], false)
 	case len(forms) > 1:
-		return cluster.Errorf(cluster.Conflict, "the machines have different forms of the pack %s, so name the one that you mean: %s", name, cure.SeePacks.Say())
+		return cluster.Errorf(cluster.Conflict, "the machines have different versions of the node pack %s, so specify which one: %s", name, cure.SeePacks.Say())
 	case all[i].Allowed != "" && strings.HasPrefix(string(all[i].Allowed), form):
 		return nil // pages have it
 	}
-	return cluster.Errorf(cluster.NotFound, "no machine has the form %q of the pack %s now: %s", form, name, cure.SeePacks.Say())
+	return cluster.Errorf(cluster.NotFound, "no machine currently has version %q of the node pack %s: %s", form, name, cure.SeePacks.Say())
 }
 
 // Extensions are the page's own scripts, ours, and those of the custom nodes that the

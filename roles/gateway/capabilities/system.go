@@ -32,7 +32,7 @@ func Users(c *web.Call) {
 
 // RefusedUsers is POST /users.
 func RefusedUsers(c *web.Call) {
-	c.Fail(cluster.Errorf(cluster.Forbidden, "People are added by the instructor."))
+	c.Fail(cluster.Errorf(cluster.Forbidden, "Only the instructor can add users."))
 }
 
 // SystemStats is the worker's own description without its paths, with the
@@ -41,7 +41,7 @@ func (k *Known) SystemStats(c *web.Call) {
 	var s comfy.SystemStats
 	if raw := k.Doc().SystemStats; len(raw) > 0 {
 		if err := json.Unmarshal(raw, &s); err != nil {
-			k.cfg.Logger.Warn("a worker's system_stats cannot be read", "err", err)
+			k.cfg.Logger.Warn("cannot read a worker's system_stats", "err", err)
 		}
 	}
 	if s.System.ComfyUIVersion == "" {
@@ -174,10 +174,10 @@ func (k *Known) InternalFiles(c *web.Call) {
 
 // AssetsOff answers for the assets API, which is off in a workshop.
 func AssetsOff(c *web.Call) {
-	web.JSON(c.RequestCtx, fasthttp.StatusServiceUnavailable, []byte(`{"error": {"code": "SERVICE_DISABLED", "message": "Assets are off in this workshop.", "details": {}}}`))
+	web.JSON(c.RequestCtx, fasthttp.StatusServiceUnavailable, []byte(`{"error": {"code": "SERVICE_DISABLED", "message": "Assets are disabled in this workshop.", "details": {}}}`))
 }
 
 // NoManager answers for the Manager, which installs code.
 func NoManager(c *web.Call) {
-	c.Fail(cluster.Errorf(cluster.Forbidden, "Installing nodes or models from the page is off in a workshop. Ask the instructor."))
+	c.Fail(cluster.Errorf(cluster.Forbidden, "Installing nodes or models from ComfyUI is disabled in this workshop. Ask your instructor."))
 }

@@ -21,6 +21,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/written"
 )
@@ -103,15 +105,15 @@ func (f *File) look() {
 		pair, err = parse(cert, key)
 	}
 	if f.wrong = f.sentence(err); f.wrong != nil {
-		f.log.Warn("the certificate files cannot be used; the certificate that was read before goes on", "err", f.wrong)
+		f.log.Warn("cannot load the certificate files; still using the previous certificate", "err", f.wrong)
 		return
 	}
 	f.served = &pair
 	if why := f.valid(); why != nil {
-		f.log.Warn("the certificate is not good for this gateway", "err", why)
+		f.log.Warn("the certificate is not valid for this server", "err", why)
 	}
 	if !first {
-		f.log.Info("a new certificate is served", "names", strings.Join(names(pair.Leaf), " "), "until", pair.Leaf.NotAfter.UTC().Format(time.DateOnly))
+		f.log.Info("serving a new certificate", "names", strings.Join(names(pair.Leaf), " "), "until", pair.Leaf.NotAfter.UTC().Format(time.DateOnly))
 	}
 }
 
@@ -145,13 +147,13 @@ func (f *File) sentence(err error) error {
 	case err == nil:
 		return nil
 	case errors.As(err, &path):
-		return cluster.Errorf(cluster.Invalid, "the certificate file %s cannot be read (%v): check --tls-cert and --tls-key, and that this user may read them", path.Path, path.Err)
+		return cluster.Errorf(cluster.Invalid, "cannot read the certificate file %s (%v): check --tls-cert and --tls-key, and that this user has permission to read both files", path.Path, path.Err)
 	case errors.Is(err, errLocked):
-		return cluster.Errorf(cluster.Invalid, "the key in %s has a passphrase, and nobody could type it at each start: write it without one (openssl pkey -in %s -out NEWFILE), for this user alone, and give that with --tls-key", f.cfg.Key, f.cfg.Key)
+		return cluster.Errorf(cluster.Invalid, "the key in %s is protected by a passphrase, which is not supported: save a copy without one (openssl pkey -in %s -out NEWFILE), make it readable only by this user, and pass it to --tls-key", f.cfg.Key, f.cfg.Key)
 	case strings.Contains(err.Error(), "private key does not match"):
-		return cluster.Errorf(cluster.Invalid, "the key in %s is not the one of the certificate in %s: copy both from the same renewal", f.cfg.Key, f.cfg.Cert)
+		return cluster.Errorf(cluster.Invalid, "the key in %s does not match the certificate in %s: copy both from the same renewal", f.cfg.Key, f.cfg.Cert)
 	}
-	return cluster.Errorf(cluster.Invalid, "the certificate in %s and the key in %s cannot be used: %v", f.cfg.Cert, f.cfg.Key, err)
+	return cluster.Errorf(cluster.Invalid, "cannot use the certificate in %s with the key in %s: %v", f.cfg.Cert, f.cfg.Key, err)
 }
 
 // TLS is how the gateway speaks: TLS 1.2 or 1.3, HTTP/1.1, whatever certificate is
@@ -194,7 +196,7 @@ func (f *File) Covers(host string) bool { return host != "" && f.Leaf().VerifyHo
 // Fits refuses a name for which the certificate is not. Without one every name does.
 func (f *File) Fits(host string) error {
 	if f != nil && !f.Covers(host) {
-		return cluster.Errorf(cluster.Invalid, "The certificate is for %s and not for %s, so browsers would refuse it. First put one for that name where --tls-cert and --tls-key point.", strings.Join(names(f.Leaf()), ", "), host)
+		return cluster.Errorf(cluster.Invalid, "The certificate is for %s, not %s, so browsers would reject it. First install a certificate for that name at the --tls-cert and --tls-key paths.", strings.Join(names(f.Leaf()), ", "), host)
 	}
 	return nil
 }
@@ -210,11 +212,11 @@ func (f *File) valid() error {
 	leaf, now, host := f.served.Leaf, f.cfg.Now(), f.cfg.Host()
 	switch {
 	case now.After(leaf.NotAfter):
-		return cluster.Errorf(cluster.Unavailable, "the certificate ended on %s: browsers refuse it. Renew it; the new files are read by themselves", f.Day(leaf.NotAfter))
+		return cluster.Errorf(cluster.Unavailable, "the certificate expired on %s, so browsers will reject it. Renew it; the new files are loaded automatically", f.Day(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
-		return cluster.Errorf(cluster.Unavailable, "the certificate begins on %s: is this machine's clock right?", f.Day(leaf.NotBefore))
+		return cluster.Errorf(cluster.Unavailable, "the certificate is not valid until %s: check this machine's clock", f.Day(leaf.NotBefore))
 	case host != "" && leaf.VerifyHostname(host) != nil:
-		return cluster.Errorf(cluster.Unavailable, "the certificate is for %s and not for %s: browsers refuse it. Give the right files with --tls-cert and --tls-key, or the right name with --domain", strings.Join(names(leaf), ", "), host)
+		return cluster.Errorf(cluster.Unavailable, "the certificate is for %s, not %s, so browsers will reject it. Set the correct files with --tls-cert and --tls-key, or the correct name with --domain", strings.Join(names(leaf), ", "), host)
 	}
 	return nil
 }
@@ -227,11 +229,11 @@ func (f *File) Fresh(margin time.Duration) error {
 	left := f.served.Leaf.NotAfter.Sub(f.cfg.Now())
 	switch {
 	case alone(f.served):
-		return cluster.Errorf(cluster.Unavailable, "%s has the certificate without those of its issuers: programs and some browsers refuse it. The file that has them all is the one to give; certbot calls it fullchain.pem", f.cfg.Cert)
+		return cluster.Errorf(cluster.Unavailable, "%s is missing the intermediate certificates, so API clients and some browsers will reject it. Use the file with the full chain (certbot calls it fullchain.pem)", f.cfg.Cert)
 	case f.wrong != nil && f.cfg.Now().Sub(f.since) >= settle:
-		return cluster.Errorf(cluster.Unavailable, "%s. The certificate that was read before goes on until %s", cluster.MessageOf(f.wrong), f.Day(f.served.Leaf.NotAfter))
+		return cluster.Errorf(cluster.Unavailable, "%s. The previous certificate is still in use and expires on %s", cluster.MessageOf(f.wrong), f.Day(f.served.Leaf.NotAfter))
 	case left < margin:
-		return cluster.Errorf(cluster.Unavailable, "the certificate ends on %s, in %d days", f.Day(f.served.Leaf.NotAfter), max(0, int(left/(24*time.Hour))))
+		return cluster.Errorf(cluster.Unavailable, "the certificate expires on %s, in %s", f.Day(f.served.Leaf.NotAfter), english.Plural(max(0, int(left/(24*time.Hour))), "day", ""))
 	}
 	return nil
 }
@@ -256,7 +258,7 @@ func names(leaf *x509.Certificate) []string {
 		out = append(out, ip.String())
 	}
 	if len(out) == 0 {
-		return []string{"no name at all"}
+		return []string{"no host name"}
 	}
 	return out
 }

@@ -115,7 +115,7 @@ func TestRenewalIsServedWithoutARestart(t *testing.T) {
 		at.write(at.cert, []byte("nonsense"))
 		served("nonsense", 2)
 		time.Sleep(time.Minute)
-		if err := f.Fresh(0); err == nil || !strings.Contains(err.Error(), "goes on until") {
+		if err := f.Fresh(0); err == nil || !strings.Contains(err.Error(), "is still in use and expires on") {
 			t.Errorf("nonsense for a minute: %v", err)
 		}
 		if err := os.Remove(at.key); err != nil {
@@ -152,9 +152,9 @@ func TestWhatBrowsersWouldRefuse(t *testing.T) {
 		{"good", issue(t, 1, now.Add(-time.Hour), now.AddDate(0, 0, 60), "door.test"), "door.test", "", ""},
 		{"a pattern", issue(t, 1, now.Add(-time.Hour), now.AddDate(0, 0, 60), "*.test"), "door.test", "", ""},
 		{"no name asked for", issue(t, 1, now.Add(-time.Hour), now.AddDate(0, 0, 60), "other.test"), "", "", ""},
-		{"another name", issue(t, 1, now.Add(-time.Hour), now.AddDate(0, 0, 60), "other.test", "www.other.test"), "door.test", "is for other.test, www.other.test and not for door.test", ""},
-		{"a name of before the year 2000", issue(t, 1, now.Add(-time.Hour), now.AddDate(0, 0, 60)), "door.test", "is for no name at all and not for door.test", ""},
-		{"ended", issue(t, 1, now.AddDate(0, 0, -9), now.AddDate(0, 0, -1), "door.test"), "door.test", "ended on", "in 0 days"},
+		{"another name", issue(t, 1, now.Add(-time.Hour), now.AddDate(0, 0, 60), "other.test", "www.other.test"), "door.test", "is for other.test, www.other.test, not door.test", ""},
+		{"a name of before the year 2000", issue(t, 1, now.Add(-time.Hour), now.AddDate(0, 0, 60)), "door.test", "is for no host name, not door.test", ""},
+		{"ended", issue(t, 1, now.AddDate(0, 0, -9), now.AddDate(0, 0, -1), "door.test"), "door.test", "expired on", "in 0 days"},
 		{"not begun", issue(t, 1, now.AddDate(0, 0, 1), now.AddDate(0, 0, 60), "door.test"), "door.test", "clock", ""},
 		{"ends soon", issue(t, 1, now.AddDate(0, 0, -9), now.AddDate(0, 0, 9).Add(time.Hour), "door.test"), "door.test", "", "in 9 days"},
 	} {
@@ -183,12 +183,12 @@ func TestFilesThatCannotBeServed(t *testing.T) {
 		cert, key []byte
 		want      string
 	}{
-		"the key of another":  {good.cert, other.key, "not the one of the certificate"},
-		"two certificates":    {good.cert, good.cert, "cannot be used"},
-		"two keys":            {good.key, good.key, "cannot be used"},
-		"the wrong way round": {good.key, good.cert, "cannot be used"},
-		"nothing":             {nil, nil, "cannot be used"},
-		"half a file":         {good.cert[:len(good.cert)/2], good.key, "cannot be used"},
+		"the key of another":  {good.cert, other.key, "does not match the certificate"},
+		"two certificates":    {good.cert, good.cert, "cannot use the certificate"},
+		"two keys":            {good.key, good.key, "cannot use the certificate"},
+		"the wrong way round": {good.key, good.cert, "cannot use the certificate"},
+		"nothing":             {nil, nil, "cannot use the certificate"},
+		"half a file":         {good.cert[:len(good.cert)/2], good.key, "cannot use the certificate"},
 	} {
 		at := newFiles(t)
 		at.put(issued{c.cert, c.key})
@@ -201,7 +201,7 @@ func TestFilesThatCannotBeServed(t *testing.T) {
 		}
 	}
 	_, _, err := newFiles(t).load("")
-	if cluster.CodeOf(err) != cluster.Invalid || !strings.Contains(err.Error(), "cannot be read") || !strings.Contains(err.Error(), "--tls-cert") {
+	if cluster.CodeOf(err) != cluster.Invalid || !strings.Contains(err.Error(), "cannot read the certificate file") || !strings.Contains(err.Error(), "--tls-cert") {
 		t.Errorf("no files: %v", err)
 	}
 }

@@ -120,7 +120,7 @@ func TestKeyWithAPassphrase(t *testing.T) {
 		t.Skipf("openssl: %v %s", err, out)
 	}
 	_, _, err := locked.load("door.test")
-	if err == nil || !strings.Contains(err.Error(), "has a passphrase") {
+	if err == nil || !strings.Contains(err.Error(), "is protected by a passphrase") {
 		t.Fatalf("%v", err)
 	}
 	_, rest, _ := strings.Cut(err.Error(), "(openssl ")

@@ -47,7 +47,7 @@ func (d *Desk) wish(c *web.Call, wanted []setting) (w dailies.Wish, err error) {
 		return w, err
 	}
 	if len(draft.Changed) > 0 {
-		return w, cluster.Errorf(cluster.Conflict, "%s More than your settings would differ: make a new draft first.", draft.Changed[0])
+		return w, cluster.Errorf(cluster.Conflict, "%s The final render wouldn't match this draft. Make a new draft first.", draft.Changed[0])
 	}
 	edits, err := editsOf(settingsOf(draft.Graph, draft.Outputs, d.Known.Info()), wanted)
 	if err != nil {
@@ -67,7 +67,7 @@ func (d *Desk) wish(c *web.Call, wanted []setting) (w dailies.Wish, err error) {
 		return w, inOneSentence(err)
 	}
 	if job.APINodes {
-		return w, cluster.Errorf(cluster.Invalid, "This workflow uses paid API nodes, which need your sign-in. Run it from ComfyUI.")
+		return w, cluster.Errorf(cluster.Invalid, "This workflow uses paid API nodes, which require you to be signed in. Run it from ComfyUI instead.")
 	}
 	job.WorkflowID, job.Title = draft.Take.Shot, "Daily: "+job.Title
 	w.Job, w.Draft, w.Guess = *job, draft.Take.Path, guess(draft.Take.GPUTime, edits)
@@ -79,7 +79,7 @@ func inOneSentence(err error) error {
 	if p, ok := errors.AsType[*comfy.PromptError](err); ok {
 		for _, id := range slices.Sorted(maps.Keys(p.Nodes)) {
 			if n := p.Nodes[id]; len(n.Errors) > 0 {
-				return cluster.Errorf(cluster.Invalid, "%s refuses this: %s (%.200s).", n.ClassType, n.Errors[0].Message, n.Errors[0].Details)
+				return cluster.Errorf(cluster.Invalid, "The %s node rejected these settings: %s (%.200s).", n.ClassType, n.Errors[0].Message, n.Errors[0].Details)
 			}
 		}
 	}

@@ -140,25 +140,25 @@ func (e edit) change() dailies.Change {
 // editsOf holds what is wanted against what there is. Errors are Invalid.
 func editsOf(have, wanted []setting) (out []edit, err error) {
 	if len(wanted) > dailies.MaxChanges {
-		return nil, cluster.Errorf(cluster.Invalid, "A daily can differ from its draft in %d settings at most.", dailies.MaxChanges)
+		return nil, cluster.Errorf(cluster.Invalid, "You can change up to %d settings for an overnight render.", dailies.MaxChanges)
 	}
 	for _, w := range wanted {
 		i := slices.IndexFunc(have, func(s setting) bool { return s.Node == w.Node && s.Input == w.Input })
 		if i < 0 {
-			return nil, cluster.Errorf(cluster.Invalid, "This take's workflow has no setting %.60q in node %.20s. Choose the settings for this take by itself.", w.Input, w.Node)
+			return nil, cluster.Errorf(cluster.Invalid, "This take's workflow has no %.60q setting in node %.20s. Set up this take separately.", w.Input, w.Node)
 		}
 		s := have[i]
 		have = slices.Delete(have, i, i+1) // it is named once
 		text, _ := rawjson.Text(w.Value)
 		if _, ok := number(w.Value); !(ok && s.Options == nil) && !slices.Contains(s.Options, text) {
-			return nil, cluster.Errorf(cluster.Invalid, "%.60s is not a value for %s.", w.Value, s.Name)
+			return nil, cluster.Errorf(cluster.Invalid, "%.60s is not a valid value for %s.", w.Value, s.Name)
 		}
 		if !widgets.Equal(s.Value, w.Value) {
 			out = append(out, edit{s, w.Value})
 		}
 	}
 	if len(out) == 0 {
-		return nil, cluster.Errorf(cluster.Invalid, "Change at least one setting: the same settings give the same take.")
+		return nil, cluster.Errorf(cluster.Invalid, "Change at least one setting. The same settings would produce the same take.")
 	}
 	return out, nil
 }

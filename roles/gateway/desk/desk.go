@@ -27,7 +27,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
 	"desk":    {title: "Desk", styles: []string{"still"}},
-	"dailies": {title: "Dailies", styles: []string{"still"}},
+	"dailies": {title: "Overnight renders", styles: []string{"still"}},
 	"uploads": {title: "Uploads"},
 	"takes":   {title: "Takes", styles: []string{"still", "player"}},
 }

@@ -201,7 +201,7 @@ func TestIndexThatDoesNotHelp(t *testing.T) {
 		index := httptest.NewServer(answer)
 		_, err := load(t, frontend.Config{SHA256: pin, Dir: t.TempDir(), Index: index.URL})
 		index.Close()
-		if cluster.CodeOf(err) != cluster.Unavailable || !strings.Contains(err.Error(), "Cure:") || strings.Contains(err.Error(), "\n") {
+		if cluster.CodeOf(err) != cluster.Unavailable || !strings.Contains(err.Error(), "Fix:") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

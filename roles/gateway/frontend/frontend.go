@@ -86,7 +86,7 @@ func Load(ctx context.Context, cfg Config) (*Files, error) {
 	}
 	cfg.Logger = cfg.Logger.With("component", "frontend")
 	if !versionForm.MatchString(cfg.Version) {
-		return nil, cluster.Errorf(cluster.Invalid, "%q is not a version of the frontend; it looks like %s", cfg.Version, DefaultVersion)
+		return nil, cluster.Errorf(cluster.Invalid, "%q is not a valid frontend version (example: %s)", cfg.Version, DefaultVersion)
 	}
 	pin := strings.ToLower(cfg.SHA256)
 	if pin == "" {
@@ -117,23 +117,23 @@ func (cfg Config) firstUse() string {
 func (cfg Config) first(ctx context.Context) (*Files, error) {
 	wheel, err := cfg.find(ctx, "")
 	if err != nil {
-		return nil, cluster.Errorf(cluster.CodeOf(err), "%s. Versions that were tried with this agent: %s", cluster.MessageOf(err), strings.Join(knownVersions(), ", "))
+		return nil, cluster.Errorf(cluster.CodeOf(err), "%s. Versions tested with this agent: %s", cluster.MessageOf(err), strings.Join(knownVersions(), ", "))
 	}
 	pin, err := wheels.Sum(wheel)
 	if err != nil {
-		return nil, fmt.Errorf("read the frontend's wheel: %w", err)
+		return nil, fmt.Errorf("read the frontend wheel: %w", err)
 	}
 	f, err := cfg.load(ctx, pin)
 	if err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(cfg.pinFile()), 0o700); err != nil {
-		return nil, fmt.Errorf("keep the frontend's digest: %w", err)
+		return nil, fmt.Errorf("save the frontend checksum: %w", err)
 	}
 	if err := os.WriteFile(cfg.pinFile(), []byte(pin+"\n"), 0o600); err != nil {
-		return nil, fmt.Errorf("keep the frontend's digest: %w", err)
+		return nil, fmt.Errorf("save the frontend checksum: %w", err)
 	}
-	cfg.Logger.Warn("this version of the frontend was not tried with this agent; from now on only this wheel is taken for it", "version", cfg.Version, "sha256", pin)
+	cfg.Logger.Warn("this frontend version has not been tested with this agent; pinning it to this wheel's checksum", "version", cfg.Version, "sha256", pin)
 	return f, nil
 }
 
@@ -152,10 +152,10 @@ func (cfg Config) load(ctx context.Context, pin string) (*Files, error) {
 	if f, err := open(tree, cfg.Version, pin); err == nil {
 		return f, nil
 	} else if _, missing := os.Stat(tree); missing == nil {
-		cfg.Logger.Warn("the unpacked frontend is not whole; unpacking it again", "err", err)
+		cfg.Logger.Warn("the unpacked frontend is incomplete; unpacking it again", "err", err)
 	}
 	if err := sweep(cfg.Dir); err != nil {
-		return nil, fmt.Errorf("clear what a killed start left: %w", err)
+		return nil, fmt.Errorf("clean up after an interrupted start: %w", err)
 	}
 	wheel, err := cfg.find(ctx, pin)
 	if err != nil {
@@ -228,7 +228,7 @@ func (f *Files) verify() error {
 				return fmt.Errorf("frontend file %s: %w", path, err)
 			}
 			if sum != a.sums[i] {
-				return fmt.Errorf("frontend file %s is not what was unpacked; restart the agent to unpack it again", path)
+				return fmt.Errorf("frontend file %s has changed since it was unpacked; restart the agent to unpack it again", path)
 			}
 		}
 	}

@@ -60,7 +60,7 @@ const (
 func unpack(wheel, tree, pin string) error {
 	z, err := zip.OpenReader(wheel)
 	if err != nil {
-		return cluster.Errorf(cluster.Invalid, "%s is not a whole wheel (%v); fetch it again", wheel, err)
+		return cluster.Errorf(cluster.Invalid, "%s is incomplete or not a valid wheel (%v); download it again", wheel, err)
 	}
 	defer z.Close()
 	if err := os.MkdirAll(filepath.Dir(tree), 0o700); err != nil {
@@ -82,7 +82,7 @@ func unpack(wheel, tree, pin string) error {
 			continue
 		}
 		if !filepath.IsLocal(filepath.FromSlash(name)) || strings.Contains(name, `\`) || path.Clean(name) != name || f.UncompressedSize64 > maxFile || len(z.File) > maxFiles {
-			return cluster.Errorf(cluster.Invalid, "the wheel holds a file that leaves its folder or is too large: %.100q", f.Name)
+			return cluster.Errorf(cluster.Invalid, "the wheel contains a file that has an unsafe path or is too large: %.100q", f.Name)
 		}
 		group.Go(func() error {
 			it, err := unpackFile(f, filepath.Join(tmp, "static", filepath.FromSlash(name)))
@@ -99,7 +99,7 @@ func unpack(wheel, tree, pin string) error {
 		m.Files = append(m.Files, it)
 	}
 	if !slices.ContainsFunc(m.Files, func(i item) bool { return i.Path == "index.html" }) {
-		return cluster.Errorf(cluster.Invalid, "%s holds no ComfyUI frontend", wheel)
+		return cluster.Errorf(cluster.Invalid, "%s does not contain a ComfyUI frontend", wheel)
 	}
 	slices.SortFunc(m.Files, func(a, b item) int { return strings.Compare(a.Path, b.Path) })
 	raw, err := json.MarshalIndent(m, "", " ")
@@ -173,7 +173,7 @@ func open(tree, version, pin string) (*Files, error) {
 	}
 	var m manifest
 	if err := json.Unmarshal(raw, &m); err != nil || m.Wheel != pin {
-		return nil, fmt.Errorf("the tree's manifest is damaged")
+		return nil, fmt.Errorf("the frontend manifest is corrupt")
 	}
 	f := &Files{version: version, root: tree, byPath: make(map[string]*Asset, len(m.Files))}
 	for _, it := range m.Files {

@@ -30,7 +30,7 @@ type Desk struct {
 func (d *Desk) Picture(c *web.Call) {
 	f, ok := d.Media.Held(c.User, c.Params["id"])
 	if !ok {
-		web.JSON(c.RequestCtx, fasthttp.StatusNotFound, []byte(`{"error": "This picture is not here any more."}`))
+		web.JSON(c.RequestCtx, fasthttp.StatusNotFound, []byte(`{"error": "This image is no longer available."}`))
 		return
 	}
 	d.Media.Whole(c, f)
@@ -57,7 +57,7 @@ func (d *Desk) ModelKinds(c *web.Call) {
 	from, err1 := c.Number("offset", 0)
 	most, err2 := c.Number("limit", len(keys))
 	if len(keys) == 0 || err1 != nil || err2 != nil || from < 0 || most < 0 {
-		web.JSON(c.RequestCtx, fasthttp.StatusNotFound, []byte(`{"error": "No machine says what kind of models it has."}`))
+		web.JSON(c.RequestCtx, fasthttp.StatusNotFound, []byte(`{"error": "No machine has reported its model types."}`))
 		return
 	}
 	out := map[string]json.RawMessage{}
@@ -80,5 +80,5 @@ func NoSharedWorkflows(c *web.Call) { c.JSON([]byte(`{"status": "success"}`)) }
 // NoModelUploads refuses a LoRA of krita's own.
 func NoModelUploads(c *web.Call) {
 	c.SetConnectionClose() // it can be large, and is not read
-	web.JSON(c.RequestCtx, fasthttp.StatusForbidden, []byte(`{"error": "Models cannot be added from a program in a workshop. Ask the instructor."}`))
+	web.JSON(c.RequestCtx, fasthttp.StatusForbidden, []byte(`{"error": "Models can't be added through the API in this workshop. Ask your instructor."}`))
 }

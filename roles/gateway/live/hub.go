@@ -100,7 +100,7 @@ func (h *Hub) Run(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			return fmt.Errorf("watch the table: %w", err)
+			return fmt.Errorf("watch the job table: %w", err)
 		}
 		all := ch.Tables["all"] > 0
 		if all || ch.Tables["models"] > 0 {
@@ -321,7 +321,7 @@ func (h *Hub) CloseAll() {
 	h.closed = true
 	for _, a := range h.users {
 		for s := range a.socks {
-			s.bye(websocket.CloseGoingAway, "the workshop's server is restarting")
+			s.bye(websocket.CloseGoingAway, "the workshop server is restarting")
 		}
 	}
 	h.mu.Unlock()

@@ -98,7 +98,7 @@ func (h *Hub) Socket(c *web.Call) {
 		return
 	}
 	if h.crowded(c.User) {
-		c.Fail(cluster.Errorf(cluster.Quota, "You have %d pages or programs connected. Close some of them.", maxSockets))
+		c.Fail(cluster.Errorf(cluster.Quota, "You already have %d tabs or apps connected. Close some and try again.", maxSockets))
 		return
 	}
 	client := string(c.QueryArgs().Peek("clientId"))
@@ -112,7 +112,7 @@ func (h *Hub) Socket(c *web.Call) {
 		CheckOrigin: func(*fasthttp.RequestCtx) bool { return true },
 	}
 	if err := up.Upgrade(c.RequestCtx, s.serve); err != nil {
-		h.log.Debug("socket not opened", "user", c.User, "err", err)
+		h.log.Debug("could not open a WebSocket", "user", c.User, "err", err)
 	}
 }
 

@@ -142,7 +142,7 @@ func readForm(ctx *fasthttp.RequestCtx) (url.Values, error) {
 	}
 	form, err := url.ParseQuery(string(body.All()))
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "This form cannot be read. Load the page again.")
+		return nil, cluster.Errorf(cluster.Invalid, "Couldn't read this form. Reload the page and try again.")
 	}
 	return form, nil
 }
@@ -152,7 +152,7 @@ func (p *Pages) notSignedIn(ctx *fasthttp.RequestCtx, v signInView, err error) {
 	v.Wrong = cluster.MessageOf(err)
 	code := cluster.CodeOf(err)
 	if code == cluster.Unauthorized && v.Name != "" && v.Link == "" {
-		v.Wrong = "The name or the password is wrong. Look at your card again: four words, in their order. If both are right, ask your instructor to let you in."
+		v.Wrong = "Incorrect username or password. Check your card and enter the four words in order. If it still doesn't work, ask your instructor."
 	}
 	if code == cluster.Quota {
 		ctx.Response.Header.Set(fasthttp.HeaderRetryAfter, retryAfter)
@@ -178,7 +178,7 @@ func whereTo(next string, id signin.Identity) string {
 func (p *Pages) loginBasic(ctx *fasthttp.RequestCtx) {
 	id, err := p.signIn.Basic(p.life, string(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)), web.Address(ctx))
 	if id.Instructor { // refused, so that the browser forgets it: it would send the password for every page here
-		err = cluster.Errorf(cluster.Unauthorized, "The instructor signs in at /admin/.")
+		err = cluster.Errorf(cluster.Unauthorized, "Instructors sign in at /admin/.")
 	}
 	if err != nil {
 		if cluster.CodeOf(err) == cluster.Unauthorized {
@@ -211,7 +211,7 @@ func (p *Pages) Logout(ctx *fasthttp.RequestCtx) {
 			return
 		}
 		if err := p.signIn.EndSession(p.life, web.Cookie(ctx, sessionCookie), form.Get("everywhere") != ""); err != nil {
-			p.log.Warn("a session was ended in its browser only", "err", err)
+			p.log.Warn("could not revoke a session; signed out in the browser only", "err", err)
 		}
 		for _, name := range []string{sessionCookie, personCookie} {
 			web.SetCookie(ctx, name, "", 0)

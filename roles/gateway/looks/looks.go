@@ -54,10 +54,10 @@ type tables interface {
 }
 
 // errOver answers who looks for longer than they may.
-var errOver = cluster.Errorf(cluster.Forbidden, "This look is over: it lasts an hour at most, and ends when it is no longer allowed. Look again from the dashboard.")
+var errOver = cluster.Errorf(cluster.Forbidden, "Your access has ended. It lasts up to an hour, or until the participant revokes it. You can open the workspace again from the dashboard.")
 
 // errOnly answers who would change something.
-var errOnly = cluster.Errorf(cluster.Forbidden, "You are only looking at this ComfyUI: nothing can be changed here.")
+var errOnly = cluster.Errorf(cluster.Forbidden, "You're viewing this workspace in read-only mode, so you can't make changes.")
 
 // Serve answers a request below Prefix; route is what answers participants below theirs.
 func (d *Desk) Serve(ctx *fasthttp.RequestCtx, raw string, route func(*web.Call)) {

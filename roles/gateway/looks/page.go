@@ -21,7 +21,7 @@ var script []byte
 func (d *Desk) Page(c *web.Call) {
 	a, ok := d.Files.Lookup("index.html")
 	if !ok {
-		c.Fail(cluster.Errorf(cluster.Internal, "the frontend has no page"))
+		c.Fail(cluster.Errorf(cluster.Internal, "the frontend has no index.html"))
 		return
 	}
 	page, err := os.ReadFile(a.Path)

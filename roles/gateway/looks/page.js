@@ -67,7 +67,7 @@ localStorage.workflow = '{"nodes":[],"links":[],"version":0.4}'; // or the page 
     const now = await ask("state");
     const zone = await import(`${base}workshop/ui/assets/js/zone.js`);
     zone.setZone(now.time_zone);
-    bar.textContent = `You are looking at ${now.name}'s ComfyUI until ${zone.clockWithZone(now.until)}. Nothing can be changed here.`;
+    bar.textContent = `Viewing ${now.name}'s workspace (read-only). Access ends at ${zone.clockWithZone(now.until)}.`;
     if (!bar.isConnected) document.body.append(bar);
     if (!document.title.startsWith(now.name)) document.title = now.name + ": ComfyUI";
     if (!ready() || now.work === shown) return;

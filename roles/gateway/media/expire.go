@@ -38,7 +38,7 @@ func (m *Store) ExpireTemp(ctx context.Context) {
 	for _, u := range users {
 		if _, err := web.Commit(ctx, m.cfg.Propose, &files.Expire{User: u, Before: before}); err != nil {
 			if ctx.Err() == nil {
-				m.cfg.Logger.Warn("old temporary files were not removed", "user", u, "err", err)
+				m.cfg.Logger.Warn("could not delete expired temporary files", "user", u, "err", err)
 			}
 			return
 		}
@@ -63,11 +63,11 @@ func (m *Store) ExpireOutputs(ctx context.Context) {
 		for part := range slices.Chunk(all, files.MaxRemoved) {
 			if _, err := web.Commit(ctx, m.cfg.Propose, &files.Remove{User: u, Files: part}); err != nil {
 				if ctx.Err() == nil {
-					m.cfg.Logger.Warn("old results were not removed", "user", u, "err", err)
+					m.cfg.Logger.Warn("could not delete expired results", "user", u, "err", err)
 				}
 				return
 			}
 		}
-		m.cfg.Logger.Info("old results were removed", "user", u, "files", len(all))
+		m.cfg.Logger.Info("deleted expired results", "user", u, "files", len(all))
 	}
 }

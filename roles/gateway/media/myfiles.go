@@ -29,9 +29,9 @@ func (m *Store) FilesPage(c *web.Call) {
 	all, used := m.largest(c.User)
 	var rows []myFile
 	for _, f := range all[:min(len(all), maxListed)] {
-		kind := "result"
+		kind := "Result"
 		if f.Place.Area == files.Input {
-			kind = "upload"
+			kind = "Upload"
 		}
 		name := f.Place.Name
 		if f.Place.Subfolder != "" {
@@ -77,7 +77,7 @@ func (m *Store) Remove(c *web.Call, f files.File) error {
 func (m *Store) RemoveFiles(c *web.Call) {
 	form, err := url.ParseQuery(string(c.Body))
 	if err != nil {
-		c.Fail(cluster.Errorf(cluster.Invalid, "The page sent something that cannot be read: reload it."))
+		c.Fail(cluster.Errorf(cluster.Invalid, "Couldn't read this request. Reload the page and try again."))
 		return
 	}
 	cmd := &files.Remove{User: c.User}

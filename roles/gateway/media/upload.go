@@ -36,7 +36,7 @@ type form struct {
 const maxField = 64 << 10
 
 // errUnusable is answered as ComfyUI does, without a word.
-var errUnusable = errors.New("the upload has no file, or no folder to put it in")
+var errUnusable = errors.New("the upload has no file or no valid destination folder")
 
 // readForm streams a multipart body: the file goes to the blob store as it comes and
 // is never whole in memory. It is kept only if the whole form is well and fits finds
@@ -45,7 +45,7 @@ var errUnusable = errors.New("the upload has no file, or no folder to put it in"
 func (m *Store) readForm(c *web.Call, part string, fits func(*form) error) (*form, error) {
 	kind, params, err := mime.ParseMediaType(string(c.Request.Header.ContentType()))
 	if err != nil || kind != "multipart/form-data" || params["boundary"] == "" {
-		return nil, cluster.Errorf(cluster.Invalid, "An upload is multipart/form-data with the file in its part \"image\".")
+		return nil, cluster.Errorf(cluster.Invalid, "Uploads must be multipart/form-data, with the file in the \"image\" field.")
 	}
 	own := m.cfg.Quotas.Of(c.User)
 	if err := own.Room(int64(max(0, c.Request.Header.ContentLength()))); err != nil {
@@ -67,7 +67,7 @@ func (m *Store) readForm(c *web.Call, part string, fits func(*form) error) (*for
 	f.name = file.FileName()
 	f.file = own.Arrive(file, func() error {
 		if again, err := f.read(parts); err != nil || again != nil {
-			return cmp.Or(err, error(cluster.Errorf(cluster.Invalid, "An upload holds one file.")))
+			return cmp.Or(err, error(cluster.Errorf(cluster.Invalid, "Upload one file at a time.")))
 		}
 		var err error
 		if f.place, err = f.target(); err != nil {
@@ -103,14 +103,14 @@ func (f *form) read(parts *multipart.Reader) (file *multipart.Part, err error) {
 			return nil, err
 		}
 		if len(raw) > maxField || len(f.fields) > 50 {
-			return nil, cluster.Errorf(cluster.Invalid, "A field of the upload is too long.")
+			return nil, cluster.Errorf(cluster.Invalid, "A form field in the upload is too long.")
 		}
 		f.fields[part.FormName()] = string(raw)
 	}
 }
 
 // ErrTooLarge refuses a file over MaxUpload.
-var ErrTooLarge = cluster.Errorf(cluster.TooLarge, "This file is larger than the workshop accepts. Tell the instructor if you need it.")
+var ErrTooLarge = cluster.Errorf(cluster.TooLarge, "This file is over the workshop's upload limit. Ask your instructor if you need to use it.")
 
 type limitedReader struct {
 	r    io.Reader
@@ -134,7 +134,7 @@ func uploadError(err error) error {
 	case errors.Is(err, errUnusable):
 		return errUnusable
 	}
-	return cluster.Errorf(cluster.Invalid, "The upload broke off or is not well formed; send it again.")
+	return cluster.Errorf(cluster.Invalid, "The upload was interrupted or malformed. Try again.")
 }
 
 // refused answers an upload that was not taken.
@@ -250,7 +250,7 @@ func (m *Store) Receive(c *web.Call) (files.File, error) {
 			return err
 		}
 		if f.place = files.PlaceOf(files.Input, clean); workflow.IsModel(clean) {
-			return cluster.Errorf(cluster.Forbidden, "Models cannot be added from a program in a workshop. Ask the instructor.")
+			return cluster.Errorf(cluster.Forbidden, "Models can't be added through the API in this workshop. Ask your instructor.")
 		}
 		m.cfg.Files(func(t *files.Table) { err = t.Fits(f.command(c.User)) })
 		return err

@@ -125,7 +125,7 @@ func (m *Store) Whole(c *web.Call, f files.File) {
 	b, err := m.cfg.Blobs.Open(c, f.Ref)
 	if err != nil {
 		// The row says that it exists: this is no 404.
-		c.Fail(fmt.Errorf("a file's bytes are missing: %s", err.Error())) // its code, NotFound, must not get out
+		c.Fail(fmt.Errorf("the file's contents are missing from storage: %s", err.Error())) // its code, NotFound, must not get out
 		return
 	}
 	serveFile(c, b, f)
@@ -163,13 +163,13 @@ func (m *Store) source(c *web.Call, f files.File) picture.Source {
 func unread(err error) error {
 	switch {
 	case errors.Is(err, picture.ErrUnreadable):
-		return cluster.Errorf(cluster.Invalid, "This picture cannot be read.")
+		return cluster.Errorf(cluster.Invalid, "This image can't be read.")
 	case errors.Is(err, picture.ErrTooMuch):
-		return cluster.Errorf(cluster.TooLarge, "This picture is too large to be converted here.")
+		return cluster.Errorf(cluster.TooLarge, "This image is too large to convert.")
 	case errors.Is(err, picture.ErrSizes):
-		return cluster.Errorf(cluster.Invalid, "The mask and its picture have different sizes.")
+		return cluster.Errorf(cluster.Invalid, "The mask and the image are different sizes.")
 	case errors.Is(err, picture.ErrBusy):
-		return cluster.Errorf(cluster.Unavailable, "Many pictures are being converted. Try again in a minute.")
+		return cluster.Errorf(cluster.Unavailable, "The server is busy converting images. Try again in a minute.")
 	}
 	return err
 }
@@ -207,7 +207,7 @@ func (m *Store) preview(c *web.Call, f files.File, spec string) {
 	out := c.Hold()
 	if err := m.pictures.Preview(c, string(c.User), quality, out, m.source(c, f)); err != nil {
 		_ = out.Close()
-		m.cfg.Logger.Debug("a picture is served as it is", "user", c.User, "err", err)
+		m.cfg.Logger.Debug("serving an image without converting it", "user", c.User, "err", err)
 		m.Whole(c, f)
 		return
 	}
@@ -223,7 +223,7 @@ const widest = 1024
 func (m *Store) small(c *web.Call, f files.File, most int) {
 	raw, err := m.shelf.Small(c, string(c.User), string(f.Ref), min(max(most, 1), widest), m.source(c, f))
 	if err != nil {
-		m.cfg.Logger.Debug("a picture is served as it is", "user", c.User, "err", err)
+		m.cfg.Logger.Debug("serving an image without converting it", "user", c.User, "err", err)
 		m.Whole(c, f)
 		return
 	}

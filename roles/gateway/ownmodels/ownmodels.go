@@ -92,26 +92,26 @@ func (d *Desk) Fits(id catalogue.ID, size int64) error {
 	}
 	switch t := d.Catalogue(); {
 	case t.Model(id).Version > 0:
-		return cluster.Errorf(cluster.Conflict, "You have a model called %s already. Remove it first, or rename the new one.", id.Name)
+		return cluster.Errorf(cluster.Conflict, "You already have a model called %s. Remove it first, or rename the new one.", id.Name)
 	case d.Known.Shares(id.Name) || t.Model(catalogue.ID{Folder: id.Folder, Name: id.Name}).Wanted != 0:
-		return cluster.Errorf(cluster.Conflict, "The workshop has a model called %s already. If yours is another one, rename it.", id.Name)
+		return cluster.Errorf(cluster.Conflict, "The workshop already has a model called %s. If yours is different, rename it.", id.Name)
 	case size > d.Most:
-		return cluster.Errorf(cluster.TooLarge, "A model of your own may have %s. Ask the instructor to fetch this one for everybody.", web.InBytes(d.Most))
+		return cluster.Errorf(cluster.TooLarge, "Personal models can be up to %s each. Ask your instructor to download this one for everyone.", web.InBytes(d.Most))
 	case t.Owned(id.Owner)+size > MaxOwned:
-		return cluster.Errorf(cluster.Quota, "Your own models may take %s together. Remove one, or ask the instructor to fetch this one for everybody.", web.InBytes(MaxOwned))
+		return cluster.Errorf(cluster.Quota, "Your models can use up to %s in total. Remove one, or ask your instructor to download this one for everyone.", web.InBytes(MaxOwned))
 	}
 	return d.Quotas.Of(id.Owner).Room(size)
 }
 
 func plain(id catalogue.ID) error {
 	if !strings.HasSuffix(id.Name, ".safetensors") {
-		return cluster.Errorf(cluster.Invalid, "Models must be .safetensors files: other kinds can run code on the GPU machines. Raise your hand if you need this one.")
+		return cluster.Errorf(cluster.Invalid, "Models must be .safetensors files, because other formats can run code on the GPU machines. Raise your hand if you need this one.")
 	}
 	if !slices.Contains(workflow.ModelKinds(), id.Folder) {
-		return cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder %.60q. Choose one such as loras or checkpoints.", id.Folder)
+		return cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder called %.60q. Choose one such as loras or checkpoints.", id.Folder)
 	}
 	if private.Named(id.Name) || strings.Contains(id.Name, "/") {
-		return cluster.Errorf(cluster.Invalid, "%.60q cannot be the name of a model. Use a plain file name.", id.Name)
+		return cluster.Errorf(cluster.Invalid, "%.60q isn't a valid model name. Use a simple file name.", id.Name)
 	}
 	return id.Check()
 }
@@ -119,7 +119,7 @@ func plain(id catalogue.ID) error {
 // Enter takes an upload that is whole. Invalid: it is no model, and never will be.
 func (d *Desk) Enter(c *web.Call, id catalogue.ID, f io.ReaderAt, size int64) (err error) {
 	if t := weights.Check(id.Name, f, size); t != "" {
-		return cluster.Errorf(cluster.Invalid, "This is not a usable model: %s. Download it again from where you got it.", t.Error())
+		return cluster.Errorf(cluster.Invalid, "This isn't a valid model file: %s. Download it again from the original source.", t.Error())
 	}
 	if err := d.Fits(id, size); err != nil {
 		return err
@@ -173,9 +173,9 @@ func (d *Desk) Fetch(c *web.Call) {
 			return "", err
 		}
 		if m.Facts, err = d.Hub.Look(c.Life, hub.LinkOf(m)); err != nil {
-			return "", cluster.Errorf(cluster.Invalid, "This link cannot be used: %s. You can upload the file instead.", catalogue.TroubleOf(err).Error())
+			return "", cluster.Errorf(cluster.Invalid, "Can't use this link: %s. You can upload the file instead.", catalogue.TroubleOf(err).Error())
 		}
-		return m.Name + " is on its way. Press R in ComfyUI, and you can queue jobs with it.", d.own(c, m)
+		return m.Name + " is queued for download. Press R in ComfyUI to start using it in jobs.", d.own(c, m)
 	})
 }
 
@@ -189,13 +189,13 @@ func (d *Desk) Ask(c *web.Call) {
 		switch was := d.Catalogue().Model(m.ID); {
 		case err != nil:
 		case was.Wanted != 0 || d.Known.Shares(m.Name):
-			return "The workshop has " + m.Name + ", or is fetching it. Press R, and you can queue jobs with it.", nil
+			return "The workshop already has " + m.Name + ", or is downloading it. Press R in ComfyUI to start using it in jobs.", nil
 		case was.Version > 0:
-			return m.Name + " is on the instructor's list of models to fetch. Raise your hand if you need it now.", nil
+			return m.Name + " has already been requested. Raise your hand if you need it now.", nil
 		default:
 			_, err = web.Commit(c, d.Propose, &catalogue.Put{Model: m})
 		}
-		return "The instructor is asked for " + m.Name + ".", err
+		return "Sent your instructor a request for " + m.Name + ".", err
 	})
 }
 
@@ -203,9 +203,9 @@ func (d *Desk) Ask(c *web.Call) {
 func (d *Desk) Remove(c *web.Call) {
 	d.with(c, func(m catalogue.Model) (string, error) {
 		if m = d.Catalogue().Model(m.ID); m.Version == 0 {
-			return "", cluster.Errorf(cluster.NotFound, "You have no such model.")
+			return "", cluster.Errorf(cluster.NotFound, "Model not found.")
 		}
 		_, err := web.Commit(c, d.Propose, &catalogue.Put{Model: m, Drop: true})
-		return m.Name + " is removed.", err
+		return m.Name + " was removed.", err
 	})
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // errEnough ends the writing when all that was asked for is sent.
-var errEnough = errors.New("the part that was asked for is sent")
+var errEnough = errors.New("the requested range has been sent")
 
 // sent is a part on its way. Who closes it early ends the reading of files too, which may take minutes.
 type sent struct {

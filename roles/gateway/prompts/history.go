@@ -62,7 +62,7 @@ func (p *Queue) writeHistory(c *web.Call, rows []jobs.Job) {
 		e, err := p.cfg.Jobs.Entry(c, j)
 		if err != nil {
 			// One damaged entry must not empty the whole list.
-			p.cfg.Logger.Error("a history entry cannot be read", "job", j.ID, "err", err)
+			p.cfg.Logger.Error("cannot read a history entry", "job", j.ID, "err", err)
 			continue
 		}
 		out.Add(before, rawjson.Encode(j.ID.Prompt))
@@ -107,9 +107,9 @@ func (p *Queue) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 	case !ok:
 		return nil, cluster.Errorf(cluster.NotFound, "there is no job %s", id)
 	case !row.State.Ended():
-		return nil, cluster.Errorf(cluster.Conflict, "job %s has not ended: it is %s", id, row.State)
+		return nil, cluster.Errorf(cluster.Conflict, "job %s has not finished: it is %s", id, row.State)
 	case row.History == "" && len(row.Body) == 0:
-		return nil, cluster.Errorf(cluster.Conflict, "job %s was cancelled before it ran, so its workflow was not kept", id)
+		return nil, cluster.Errorf(cluster.Conflict, "job %s was cancelled before it ran, so its workflow was not saved", id)
 	}
 	e, err := p.cfg.Jobs.Entry(ctx, &row)
 	if err != nil {

@@ -86,7 +86,7 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 	}
 	if len(req.ClientID) > jobview.MaxClientID {
 		// It stands in the row; a page's own is a UUID.
-		return comfy.PromptResponse{}, comfy.NewPromptError("invalid_client_id", "The client_id cannot be used", fmt.Sprintf("Use at most %d bytes.", jobview.MaxClientID))
+		return comfy.PromptResponse{}, comfy.NewPromptError("invalid_client_id", "Invalid client_id", fmt.Sprintf("Use at most %d bytes.", jobview.MaxClientID))
 	}
 	w, err := p.check(user, req)
 	if err != nil {
@@ -261,7 +261,7 @@ func (p *Queue) inputsOf(user cluster.User, graph *workflow.Graph, info *workflo
 		if class, _ := info.Class(n.ClassType); class.Takes(n.ClassType, input) == workflow.Folder {
 			set := p.cfg.Media.Folder(user, value)
 			if len(set) > maxSet {
-				return "", cluster.Errorf(cluster.TooLarge, "The folder %q has %d files; a job can bring %d along. Use a smaller folder.", value, len(set), maxSet)
+				return "", cluster.Errorf(cluster.TooLarge, "The folder %q has %d files, but a job can use at most %d. Use a smaller folder.", value, len(set), maxSet)
 			}
 			for _, f := range set {
 				add(f.Place.Subfolder+"/"+f.Place.Name, f)
@@ -270,7 +270,7 @@ func (p *Queue) inputsOf(user cluster.User, graph *workflow.Graph, info *workflo
 		if n.ClassType == comfy.LoadHeld && !seen[value] {
 			f, ok := p.cfg.Media.Held(user, value)
 			if !ok {
-				return "", cluster.Errorf(cluster.Invalid, "A picture for this job is not here any more. Send it again.")
+				return "", cluster.Errorf(cluster.Invalid, "An input image for this job is no longer available. Upload it again.")
 			}
 			add(value, f)
 		}
@@ -356,6 +356,6 @@ func (p *Queue) release(u cluster.User, tokens map[string]string) {
 		p.secrets.put(id, tokens)
 	}
 	if _, err := web.Commit(context.Background(), p.cfg.Propose, &jobs.Release{User: u, Secrets: p.cfg.Node}); err != nil {
-		p.cfg.Logger.Warn("held jobs were not released", "user", u, "err", err)
+		p.cfg.Logger.Warn("could not release held jobs", "user", u, "err", err)
 	}
 }

@@ -19,13 +19,13 @@ const (
 // TooManyQueued refuses who has as many jobs in the queue as they may.
 func TooManyQueued(n int64) error {
 	return comfy.NewPromptError(TypeTooManyQueued, "You have reached your limit of queued jobs",
-		fmt.Sprintf("You can have %d at a time. Queue more when one of them is done.", n)).WithStatus(fasthttp.StatusTooManyRequests)
+		fmt.Sprintf("You can have up to %d in the queue at a time. Try again when one has finished.", n)).WithStatus(fasthttp.StatusTooManyRequests)
 }
 
 // TooMuchGPU refuses who has had their GPU time of a day.
 func TooMuchGPU(minutes int64) error {
 	return comfy.NewPromptError(TypeTooMuchGPU, "You have used up your GPU time for today",
-		fmt.Sprintf("Your limit is %d minutes in 24 hours. Ask the instructor if you need more.", minutes)).WithStatus(fasthttp.StatusTooManyRequests)
+		fmt.Sprintf("Your limit is %d min per 24 hours. Ask your instructor if you need more.", minutes)).WithStatus(fasthttp.StatusTooManyRequests)
 }
 
 // submitError turns a refused commit into what the page shows.
@@ -38,9 +38,9 @@ func submitError(err error) error {
 	case cluster.Quota:
 		return comfy.NewPromptError("queue_full", "The queue is full", known.Message).WithStatus(fasthttp.StatusTooManyRequests)
 	case cluster.NoLeader, cluster.Unavailable:
-		return comfy.NewPromptError("unavailable", "The workshop's queue cannot take jobs right now", known.Message+" Nothing is lost: queue it again in a moment.").WithStatus(fasthttp.StatusServiceUnavailable)
+		return comfy.NewPromptError("unavailable", "The queue can't accept jobs right now", known.Message+" Your workflow is safe. Try again in a moment.").WithStatus(fasthttp.StatusServiceUnavailable)
 	case cluster.Conflict:
-		return comfy.NewPromptError("prompt_id_used", "This prompt_id is taken", known.Message).WithStatus(fasthttp.StatusConflict)
+		return comfy.NewPromptError("prompt_id_used", "This prompt_id is already in use", known.Message).WithStatus(fasthttp.StatusConflict)
 	}
 	return err
 }

@@ -88,22 +88,25 @@ func (p *Queue) WaitingPage(c *web.Call) {
 
 // words is a job in one sentence.
 func (j waitingJob) words() string {
+	if j.State == "held" {
+		return fmt.Sprintf("%s: on hold (%s)", j.Title, j.Reason)
+	}
 	if j.State != "waiting" {
-		return fmt.Sprintf("%s: %s %s", j.Title, j.State, j.Reason)
+		return j.Title + ": running"
 	}
 	if j.Position == 0 { // queued a moment ago: the leader has not told its place yet
-		return fmt.Sprintf("%s: waiting; its place will be known in a moment", j.Title)
+		return fmt.Sprintf("%s: waiting. Checking queue position…", j.Title)
 	}
-	when := "not known yet when it starts"
+	when := "no estimated start time"
 	if j.Wait > 0 {
 		when = fmt.Sprintf("starts in about %s, takes about %s", time.Duration(j.Wait)*time.Second, time.Duration(j.Load+j.Run)*time.Second)
 	}
-	return fmt.Sprintf("%s: number %d, %s; %s", j.Title, j.Position, when, j.Reason)
+	return fmt.Sprintf("%s: position %d, %s · %s", j.Title, j.Position, when, j.Reason)
 }
 
 // waitsForGPU is what a page shows at a workflow that was queued while no GPU
 // machine is there.
-const waitsForGPU = "Queued. This starts when a GPU machine joins the workshop; you can go on editing or close the page."
+const waitsForGPU = "Queued. This job will start when a GPU comes online. You can keep editing or close the page."
 
 // HoldsUp is what keeps every job of a user from beginning, in words for their page: no
 // GPU, or a pause with its reason.
@@ -112,7 +115,7 @@ func (p *Queue) HoldsUp(u cluster.User) string {
 		return waitsForGPU
 	}
 	if why := p.held(u); why != "" {
-		return "Queued. It keeps its place and waits: " + why + "."
+		return "Queued, but on hold: " + why + "."
 	}
 	return ""
 }

@@ -102,7 +102,7 @@ func (w *words) unread(id jobs.ID, waited time.Duration) (soon bool) {
 // refused answers as that ComfyUI did, and takes the job out of the history.
 func (w *words) refused(ctx context.Context, id jobs.ID, f jobs.Failure) error {
 	if _, err := web.Commit(ctx, w.cfg.Propose, &jobs.Forget{User: id.User, IDs: []string{id.Prompt}}); err != nil {
-		w.cfg.Logger.Warn("a refused workflow stays in the history", "job", id, "err", err)
+		w.cfg.Logger.Warn("could not remove a rejected workflow from the history", "job", id, "err", err)
 	}
 	message, details, _ := strings.Cut(f.Message.Say(), "\n")
 	refusal := comfy.NewPromptError(f.Type, message, details)

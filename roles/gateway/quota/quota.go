@@ -75,7 +75,7 @@ func (s *Person) Change() (done func()) {
 }
 
 // ErrTooMany is for whom Log refuses.
-var ErrTooMany = cluster.Errorf(cluster.Quota, "That was too many changes at once. Wait a minute and try again.")
+var ErrTooMany = cluster.Errorf(cluster.Quota, "Too many changes in a short time. Wait a minute and try again.")
 
 // Log reports whether n bytes more may go into the log now, and counts them.
 func (s *Person) Log(n int) bool {
@@ -110,7 +110,7 @@ func (s *Person) NotReplaced(n int64) error {
 	have := s.all.cfg.Catalogue().Owned(s.user)
 	s.all.cfg.Files(func(t *files.Table) { have += t.Used(s.user).Total() })
 	if s.Lately(0)+n > have+s.all.cfg.MaxReplaced {
-		return cluster.Errorf(cluster.Quota, "You have replaced or removed more than %s since yesterday, which stays on the workshop's disk for a day. Small changes are saved; try again tomorrow with large files, or ask the instructor.", web.InBytes(s.all.cfg.MaxReplaced))
+		return cluster.Errorf(cluster.Quota, "You've replaced or deleted more than %s in the last day, and that space takes a day to free up. Small changes will still be saved. For large files, try again tomorrow or ask your instructor.", web.InBytes(s.all.cfg.MaxReplaced))
 	}
 	return nil
 }

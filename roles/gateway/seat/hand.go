@@ -30,7 +30,7 @@ func (s *Seats) raise(c *web.Call, text string, undo bool) error {
 		return nil
 	}
 	if !s.cfg.Quotas.Of(c.User).Log(entry) {
-		return cluster.Errorf(cluster.Quota, "Your hand went up and down too often. Wait a minute and try again.")
+		return cluster.Errorf(cluster.Quota, "You've raised and lowered your hand too many times. Wait a minute and try again.")
 	}
 	_, err := web.Commit(c, s.cfg.Propose, &classroom.RaiseHand{User: c.User, Text: text, Undo: undo})
 	return err
@@ -62,7 +62,7 @@ func (s *Seats) Page(c *web.Call) {
 	}
 	var looks []line
 	for _, one := range n.Look.Last {
-		looks = append(looks, line{s.ago(one.At), one.Actor, map[bool]string{true: "your results", false: "your ComfyUI"}[one.Results]})
+		looks = append(looks, line{s.ago(one.At), one.Actor, map[bool]string{true: "your results", false: "your workspace"}[one.Results]})
 	}
 	web.Page(c.RequestCtx, "class", map[string]any{"Now": n, "Said": lines, "Looks": looks, "TimeZone": n.TimeZone, "Home": c.Prefix + "/"})
 }
@@ -83,7 +83,7 @@ func (s *Seats) ago(at int64) string {
 func (s *Seats) Answer(c *web.Call) {
 	form, err := url.ParseQuery(string(c.Body))
 	if err != nil {
-		c.Fail(cluster.Errorf(cluster.Invalid, "The page sent something that cannot be read: reload it."))
+		c.Fail(cluster.Errorf(cluster.Invalid, "Couldn't read this request. Reload the page and try again."))
 		return
 	}
 	if minutes := form.Get("look"); minutes != "" {

@@ -44,10 +44,10 @@ func (s *Seats) look(t *classroom.Table, u cluster.User) look {
 // no, and ends looks that go on.
 func (s *Seats) allow(c *web.Call, minutes int64) error {
 	if minutes < 0 || minutes > longest {
-		return cluster.Errorf(cluster.Invalid, "Say for how many minutes, at most %d. 0 is no.", longest)
+		return cluster.Errorf(cluster.Invalid, "Enter up to %d minutes, or 0 to decline.", longest)
 	}
 	if !s.cfg.Quotas.Of(c.User).Log(entry) {
-		return cluster.Errorf(cluster.Quota, "You have answered too often. Wait a minute and try again.")
+		return cluster.Errorf(cluster.Quota, "You've changed workspace access too many times. Wait a minute and try again.")
 	}
 	answer := &classroom.AllowLook{User: c.User}
 	if minutes > 0 {

@@ -6,6 +6,8 @@ import (
 	"encoding/base64"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
 )
@@ -43,7 +45,7 @@ func (s *SignIn) behind(text, remote string) (Identity, pass, error) {
 		return s.valid(text, people.Link)
 	}
 	if _, wait := s.cards.pay(remote); wait > 0 {
-		return Identity{}, pass{}, cluster.Errorf(cluster.Quota, "Too many sign-in links that do not work. Wait %d seconds and try again, or sign in with your password.", int(wait.Seconds())+1)
+		return Identity{}, pass{}, cluster.Errorf(cluster.Quota, "Too many invalid sign-in links. Try again in %s, or sign in with your password.", english.Plural(int(wait.Seconds())+1, "second", ""))
 	}
 	var p pass
 	now := s.cfg.Now().UnixMilli()

@@ -125,7 +125,7 @@ func TestQuotaNamesTheWait(t *testing.T) {
 	for i := range 11 {
 		_, err = s.Basic(t.Context(), basic("user001", fmt.Sprint(i)), "here")
 	}
-	if cluster.CodeOf(err) != cluster.Quota || !strings.Contains(cluster.MessageOf(err), "Wait 6 seconds") && !strings.Contains(cluster.MessageOf(err), "Wait 7 seconds") {
+	if cluster.CodeOf(err) != cluster.Quota || !strings.Contains(cluster.MessageOf(err), "Try again in 6 seconds") && !strings.Contains(cluster.MessageOf(err), "Try again in 7 seconds") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/cluster"
 )
 
@@ -53,7 +55,7 @@ func (l *limits) pay(ctx context.Context, g *guess) (done func(result), err erro
 	asked, wait := l.pairs.pay(g.payer)
 	g.asked = asked
 	if wait > 0 {
-		return nil, cluster.Errorf(cluster.Quota, "Too many wrong passwords. Wait %d seconds and try again.", int(wait.Seconds())+1)
+		return nil, cluster.Errorf(cluster.Quota, "Too many incorrect passwords. Try again in %s.", english.Plural(int(wait.Seconds())+1, "second", ""))
 	}
 	if g.home {
 		return func(r result) { l.settle(g, r, false) }, nil
@@ -67,7 +69,7 @@ func (l *limits) pay(ctx context.Context, g *guess) (done func(result), err erro
 		}
 	}
 	l.pairs.giveBack(g.payer)
-	return nil, cluster.Errorf(cluster.Quota, "There were many wrong passwords for this name from several places. Wait %d seconds and try again; or use a browser in which you have signed in before, another network, or a sign-in link from the instructor.", int(wait.Seconds())+1)
+	return nil, cluster.Errorf(cluster.Quota, "Too many incorrect passwords for this username from several locations. Try again in %s. You can also use a browser you've signed in with before, a different network, or a sign-in link from your instructor.", english.Plural(int(wait.Seconds())+1, "second", ""))
 }
 
 // result is what came of a guess.

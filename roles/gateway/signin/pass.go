@@ -46,11 +46,11 @@ const (
 // write makes a text.
 func (s *SignIn) write(p pass) (string, error) {
 	if s.cfg.Key == nil {
-		return "", errors.New("this node has no key to sign with")
+		return "", errors.New("this machine has no signing key")
 	}
 	body, err := cluster.Marshal(p)
 	if err != nil {
-		return "", fmt.Errorf("encode a pass: %w", err)
+		return "", fmt.Errorf("encode a sign-in token: %w", err)
 	}
 	pub, _ := s.cfg.Key.Public().(ed25519.PublicKey)
 	raw := append(append(make([]byte, 0, 256), pub[:keyID]...), body...)
@@ -164,7 +164,7 @@ func passwordMark(hash string, changed int64) []byte {
 func (s *SignIn) give(u cluster.User, kind people.PassKind, life time.Duration) (pass, string, error) {
 	id, hash, changed := s.lookup(u)
 	if id.User == "" {
-		return pass{}, "", cluster.Errorf(cluster.NotFound, "no user %q can sign in", u)
+		return pass{}, "", cluster.Errorf(cluster.NotFound, "user %q does not exist or cannot sign in", u)
 	}
 	now := s.cfg.Now()
 	p := pass{
@@ -182,9 +182,9 @@ func (p pass) row() people.Pass { return people.Pass{ID: p.ID, Kind: p.Kind, Unt
 func randomID() string {
 	raw := make([]byte, 16)
 	if _, err := rand.Read(raw); err != nil {
-		panic(fmt.Sprintf("the system has no randomness: %v", err)) // documented never to happen
+		panic(fmt.Sprintf("the system random number generator failed: %v", err)) // documented never to happen
 	}
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
-var errNoPass = cluster.Errorf(cluster.Unauthorized, "Please sign in: your sign-in has ended or is not known here.")
+var errNoPass = cluster.Errorf(cluster.Unauthorized, "Please sign in. Your session has expired or is no longer valid.")

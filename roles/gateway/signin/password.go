@@ -27,7 +27,7 @@ const (
 // HashPassword makes the hash that the people table keeps.
 func HashPassword(password string) (string, error) {
 	if password == "" || len(password) > maxPassword {
-		return "", cluster.Errorf(cluster.Invalid, "a password has 1 to %d bytes", maxPassword)
+		return "", cluster.Errorf(cluster.Invalid, "a password must be 1 to %d bytes long", maxPassword)
 	}
 	h, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if err != nil {
@@ -59,7 +59,7 @@ func GeneratePassword() string {
 	const letters = "abcdefghjkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789-_"
 	raw := make([]byte, 24)
 	if _, err := rand.Read(raw); err != nil {
-		panic(fmt.Sprintf("the system has no randomness: %v", err)) // documented never to happen
+		panic(fmt.Sprintf("the system random number generator failed: %v", err)) // documented never to happen
 	}
 	for i, b := range raw {
 		raw[i] = letters[int(b)%len(letters)]
@@ -130,7 +130,7 @@ func ReadHtpasswd(r io.Reader) ([]people.Put, error) {
 	}
 	text, err := written.Text(raw)
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "the htpasswd file cannot be read: %s", cluster.MessageOf(err))
+		return nil, cluster.Errorf(cluster.Invalid, "cannot read the htpasswd file: %s", cluster.MessageOf(err))
 	}
 	var out []people.Put
 	n := 0
@@ -144,9 +144,9 @@ func ReadHtpasswd(r io.Reader) ([]people.Put, error) {
 		hash, _, _ := strings.Cut(rest, ":") // nginx allows a comment behind it
 		switch {
 		case !known(hash):
-			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file has no hash that is safe to keep: make it anew with htpasswd -B FILE NAME", n)
+			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file does not use a secure hash: recreate it with htpasswd -B FILE NAME", n)
 		case !cluster.User(name).Valid():
-			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file: a name can only have letters, digits, '-', '_' and '.'", n)
+			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file: a username can only contain letters, digits, '-', '_' and '.'", n)
 		}
 		out = append(out, people.Put{Name: cluster.User(name), Hash: hash})
 	}

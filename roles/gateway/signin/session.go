@@ -56,7 +56,7 @@ func (s *SignIn) end(ctx context.Context, p pass, everywhere bool) error {
 // behind /login?link= of a gateway.
 func (s *SignIn) NewLink(ctx context.Context, u cluster.User, life time.Duration) (text string, until time.Time, err error) {
 	if life < time.Minute || life > MaxLinkLife {
-		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "a sign-in link lasts from a minute to %d days", MaxLinkLife/(24*time.Hour))
+		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "a sign-in link must be valid for between 1 minute and %d days", MaxLinkLife/(24*time.Hour))
 	}
 	return s.grant(ctx, u, people.Link, life)
 }
@@ -65,14 +65,14 @@ func (s *SignIn) NewLink(ctx context.Context, u cluster.User, life time.Duration
 // Bearer.
 func (s *SignIn) NewToken(ctx context.Context, u cluster.User, life time.Duration) (text string, until time.Time, err error) {
 	if life < time.Minute || life > MaxLife {
-		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "a token lasts from a minute to a year")
+		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "an API token must be valid for between 1 minute and 1 year")
 	}
 	return s.grant(ctx, u, people.Token, life)
 }
 
 func (s *SignIn) grant(ctx context.Context, u cluster.User, kind people.PassKind, life time.Duration) (string, time.Time, error) {
 	if u == s.cfg.Instructor && kind != people.Link {
-		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "tokens are for participants: the instructor signs in with the password or a link")
+		return "", time.Time{}, cluster.Errorf(cluster.Invalid, "API tokens are for participants only: the instructor signs in with a password or a sign-in link")
 	}
 	p, text, err := s.give(u, kind, life)
 	if err != nil || u == s.cfg.Instructor { // whose link stands in the table once it was used
@@ -95,7 +95,7 @@ func (s *SignIn) LinkFor(text, remote string) (cluster.User, error) {
 	return id.User, err
 }
 
-var errLink = cluster.Errorf(cluster.Unauthorized, "This sign-in link no longer works: it was used already, a newer one was made, or it has expired. Sign in with your password, or ask the instructor for another link.")
+var errLink = cluster.Errorf(cluster.Unauthorized, "This sign-in link no longer works. It has already been used, has been replaced or has expired. Sign in with your password, or ask your instructor for a new link.")
 
 // Called is how people call somebody who signs in.
 func (s *SignIn) Called(u cluster.User) string {

@@ -146,7 +146,7 @@ func New(cfg Config) (*SignIn, error) {
 		sure: newMemo[[32]byte, struct{}](maxKnown, trust, cfg.Now), cards: newTries(cardBurst, pairEvery, maxNames, cfg.Now),
 	}
 	if _, err := rand.Read(s.key); err != nil {
-		return nil, fmt.Errorf("make a key: %w", err)
+		return nil, fmt.Errorf("generate a key: %w", err)
 	}
 	return s, nil
 }
@@ -164,9 +164,9 @@ func (s *SignIn) Counts() Counts {
 	return Counts{s.hashed.Load(), s.refused.Load(), s.limited.Load(), s.late.Load()}
 }
 
-var errUnauthorized = cluster.Errorf(cluster.Unauthorized, "Please sign in: the name or the password is missing or wrong.")
+var errUnauthorized = cluster.Errorf(cluster.Unauthorized, "Please sign in. The username or password is missing or incorrect.")
 
-var errOpening = cluster.Errorf(cluster.Unavailable, "The workshop is still opening. Try again in a moment.")
+var errOpening = cluster.Errorf(cluster.Unavailable, "The workshop is still starting. Try again in a moment.")
 
 func (s *SignIn) opening() bool { return s.cfg.Opening != nil && s.cfg.Opening() }
 

@@ -45,7 +45,7 @@ func (s *SignIn) NewTab(text string) (proof string, err error) {
 // EndTab signs one tab out, at every gateway.
 func (s *SignIn) EndTab(ctx context.Context, id Identity) error {
 	if id.by == nil || id.by.Kind != tab {
-		return cluster.Errorf(cluster.Invalid, "only a tab that is signed in can be signed out")
+		return cluster.Errorf(cluster.Invalid, "this tab is not signed in")
 	}
 	return s.end(ctx, *id.by, false)
 }

@@ -103,8 +103,8 @@ func (d *Desk) Take(c *web.Call) {
 }
 
 var (
-	errAway       = cluster.Errorf(cluster.Unavailable, "The workflow of this take cannot be read now: the machine that keeps it is away. Try again in a minute.")
-	errNoWorkflow = cluster.Errorf(cluster.NotFound, "The workflow of this take was not kept: it came from elsewhere.")
+	errAway       = cluster.Errorf(cluster.Unavailable, "This take's workflow is unavailable because the machine that stores it is offline. Try again in a minute.")
+	errNoWorkflow = cluster.Errorf(cluster.NotFound, "No workflow was saved with this take because it was created elsewhere.")
 )
 
 // Workflow is GET /workshop/takes/{take}/workflow, as the page had it that queued the job;
@@ -169,7 +169,7 @@ func (d *Desk) Again(c *web.Call) {
 	}
 	if changed := draft.Changed; len(changed) > 0 && !asked.Anyway {
 		web.JSON(c.RequestCtx, fasthttp.StatusConflict, rawjson.Encode(map[string]any{
-			"error":   comfy.ErrorDetail{Type: "changed", Message: "This cannot become the same take again.", Details: changed[0]},
+			"error":   comfy.ErrorDetail{Type: "changed", Message: "This take can't be reproduced exactly.", Details: changed[0]},
 			"changed": changed,
 		}))
 		return
@@ -194,7 +194,7 @@ func (d *Desk) changed(u cluster.User, m *made) []string {
 	if info := d.cfg.Known.Info(); info != nil { // else no GPU was ever seen
 		for _, name := range m.graph.Classes() {
 			if _, known := info.Class(name); !known && !d.cfg.Known.Replaced(name) {
-				out = append(out, fmt.Sprintf("No GPU has the node %s any more.", name))
+				out = append(out, fmt.Sprintf("The %s node is no longer installed on any GPU.", name))
 			}
 		}
 		names := slices.Sorted(maps.Keys(m.entry.Used.Models))
@@ -202,16 +202,16 @@ func (d *Desk) changed(u cluster.User, m *made) []string {
 			switch was := m.entry.Used.Models[names[i]]; {
 			case was == "":
 			case now == "":
-				out = append(out, fmt.Sprintf("No GPU has the model %s any more.", names[i]))
+				out = append(out, fmt.Sprintf("The model %s is no longer available on any GPU.", names[i]))
 			case !capabilities.SameModel(was, now):
-				out = append(out, fmt.Sprintf("The model %s is another file now.", names[i]))
+				out = append(out, fmt.Sprintf("The model %s has been replaced with a different file.", names[i]))
 			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.entry.Used.Inputs)) {
 		switch f, there := d.cfg.Media.UserFile(u, name); {
 		case !there:
-			out = append(out, fmt.Sprintf("Your file %s was removed.", name))
+			out = append(out, fmt.Sprintf("Your file %s was deleted.", name))
 		case string(f.Ref) != m.entry.Used.Inputs[name]:
 			out = append(out, fmt.Sprintf("Your file %s was replaced.", name))
 		}

@@ -14,7 +14,7 @@ import (
 // MaxAsked bounds what comes with a request about takes, in bytes.
 const MaxAsked = 256 << 10
 
-var errGone = cluster.Errorf(cluster.NotFound, "This take is not here any more. Reload the page.")
+var errGone = cluster.Errorf(cluster.NotFound, "This take no longer exists. Reload the page.")
 
 // found are the caller's files of some ids, or those that can come back; others are left out.
 // The ID of an image sequence stands for all its frames, in order.

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/written"
@@ -102,7 +104,7 @@ func readFile(path string) ([]byte, error) {
 	defer f.Close()
 	raw, err := io.ReadAll(io.LimitReader(f, classroom.MaxTemplate+1))
 	if len(raw) > classroom.MaxTemplate {
-		return nil, fmt.Errorf("it is larger than %d MB", classroom.MaxTemplate>>20)
+		return nil, fmt.Errorf("the file is larger than %d MB", classroom.MaxTemplate>>20)
 	}
 	if err != nil {
 		return nil, err
@@ -138,7 +140,7 @@ func (f folder) wrong(now time.Time) (out []string) {
 		}
 	}
 	if f.over > 0 {
-		out = append(out, fmt.Sprintf("%d files are left out, because a folder may have %d workflows", f.over, classroom.MaxTemplates))
+		out = append(out, fmt.Sprintf("%s skipped, because a templates folder can contain at most %d workflows", english.Plural(f.over, "file", ""), classroom.MaxTemplates))
 	}
 	return out
 }

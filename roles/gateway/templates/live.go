@@ -97,7 +97,7 @@ func (l *Live) look(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil && l.lost == nil {
-		l.cfg.Logger.Warn("the templates folder cannot be read", "folder", dir, "err", err)
+		l.cfg.Logger.Warn("cannot read the templates folder", "folder", dir, "err", err)
 	}
 	if l.lost, l.looked = err, now; err != nil && dir == l.folder.dir {
 		next = l.folder
@@ -132,13 +132,13 @@ func (l *Live) Problem() (what string, file bool) {
 	wrong := l.folder.wrong(now)
 	switch first := strings.TrimSuffix(l.first, ".json"); {
 	case now.Sub(l.looked) > silentAfter:
-		return fmt.Sprintf("the disk of the templates folder %s does not answer", l.folder.dir), false
+		return fmt.Sprintf("the disk with the templates folder %s is not responding", l.folder.dir), false
 	case len(wrong) > mostNamed:
-		return fmt.Sprintf("%s and %d more files", strings.Join(wrong[:mostNamed], "; "), len(wrong)-mostNamed), true
+		return fmt.Sprintf("%s and %d more", strings.Join(wrong[:mostNamed], "; "), len(wrong)-mostNamed), true
 	case len(wrong) > 0:
 		return strings.Join(wrong, "; "), true
 	case l.lost != nil && len(l.others) == 0:
-		return fmt.Sprintf("the templates folder %s cannot be read: %v", l.folder.dir, l.lost), false
+		return fmt.Sprintf("cannot read the templates folder %s: %v", l.folder.dir, l.lost), false
 	case first != "" && set.Opens(first) != nil:
 		return cluster.MessageOf(set.Opens(first)), false
 	}

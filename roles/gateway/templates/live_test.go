@@ -100,7 +100,7 @@ func TestFolderIsAlive(t *testing.T) {
 		}
 		time.Sleep(4 * time.Second)
 		p, _ := d.Problem()
-		for _, part := range []string{"package.json: ComfyUI did not save it", "rain.json: it is cut off", "sea.json: it was exported for programs"} {
+		for _, part := range []string{"package.json: the file is not a ComfyUI workflow", "rain.json: the file is incomplete", "sea.json: the file is in API format"} {
 			if !strings.Contains(p, part) {
 				t.Errorf("%q does not say %q", p, part)
 			}
@@ -110,7 +110,7 @@ func TestFolderIsAlive(t *testing.T) {
 		d.put("sea.json", strings.Replace(saved, "Save", "S\xe4ve", 1), 2)
 		time.Sleep(6 * time.Second)
 		d.has("Notepad's", map[string]string{"rain.json": saved, "package.json": saved})
-		if p, _ := d.Problem(); !strings.Contains(p, "sea.json: line 1 has letters that are not UTF-8") {
+		if p, _ := d.Problem(); !strings.Contains(p, "sea.json: line 1 contains characters that are not valid UTF-8") {
 			t.Errorf("of Latin-1 it says %q", p)
 		}
 

@@ -36,9 +36,9 @@ func (n needs) list(files map[string][]string) {
 
 // Why a file is no template.
 var (
-	errDamaged  = errors.New("it is cut off or damaged")
-	errExported = errors.New("it was exported for programs; in ComfyUI use Save or Export, not Export (API)")
-	errOther    = errors.New("ComfyUI did not save it")
+	errDamaged  = errors.New("the file is incomplete or corrupt")
+	errExported = errors.New("the file is in API format; in ComfyUI, use Save or Export instead of Export (API)")
+	errOther    = errors.New("the file is not a ComfyUI workflow")
 )
 
 // needsOf finds the node classes and models that a workflow uses, including those in subgraphs.

@@ -105,9 +105,9 @@ func (t *Set) choose(first string) string {
 func (t *Set) Opens(first string) error {
 	switch {
 	case t.ByName[first+".json"] == nil:
-		return cluster.Errorf(cluster.Invalid, "There is no template %q. There are: %s.", first, strings.Join(t.stems(), ", "))
+		return cluster.Errorf(cluster.Invalid, "Template %q not found. Available templates: %s.", first, strings.Join(t.stems(), ", "))
 	case !CanOpen(first):
-		return cluster.Errorf(cluster.Invalid, "The template %q cannot open first, because of its name. Rename its file: only letters, digits, _, - and dots.", first)
+		return cluster.Errorf(cluster.Invalid, "The template %q can't be the default because of its file name. Rename it using only letters, digits, underscores, hyphens and dots.", first)
 	}
 	return nil
 }

@@ -123,7 +123,7 @@ func (d *Desk) Put(c *web.Call) {
 			return u, nil
 		}
 		if want := min(Part, u.Size-u.Have); int64(len(c.Body)) != want {
-			return nil, cluster.Errorf(cluster.Invalid, "This part must have %d bytes.", want)
+			return nil, cluster.Errorf(cluster.Invalid, "This upload chunk must be %d bytes.", want)
 		}
 		if err := d.Quotas.Of(c.User).Room(u.Size); err != nil { // at its end it is copied into the store
 			return nil, err
@@ -138,7 +138,7 @@ func (d *Desk) Put(c *web.Call) {
 func (d *Desk) Finish(c *web.Call) {
 	d.with(c, func(u upload) (any, error) {
 		if u.Have < u.Size {
-			return nil, cluster.Errorf(cluster.Conflict, "Only %s of this file has arrived. Choose it again to send the rest.", web.InBytes(u.Have))
+			return nil, cluster.Errorf(cluster.Conflict, "Only %s of this file has been uploaded. Choose it again to resume.", web.InBytes(u.Have))
 		}
 		f, err := os.Open(u.path)
 		if err != nil {
@@ -174,7 +174,7 @@ func (d *Desk) with(c *web.Call, do func(upload) (any, error)) {
 	all := d.unfinished(c.User)
 	i := slices.IndexFunc(all, func(u upload) bool { return u.ID == c.Params["id"] })
 	if i < 0 {
-		c.Fail(cluster.Errorf(cluster.NotFound, "This upload is not here any more. Choose the file again."))
+		c.Fail(cluster.Errorf(cluster.NotFound, "This upload is no longer available. Choose the file again."))
 		return
 	}
 	said, err := do(all[i])

@@ -68,7 +68,7 @@ func (ud *Store) PutSettings(c *web.Call) {
 // PutSetting stores one value, whatever content type the page gave it.
 func (ud *Store) PutSetting(c *web.Call) {
 	if !json.Valid(c.Body) {
-		c.Fail(cluster.Errorf(cluster.Invalid, "A setting's value is JSON."))
+		c.Fail(cluster.Errorf(cluster.Invalid, "A setting's value must be valid JSON."))
 		return
 	}
 	ud.keepSettings(c, &files.PutSettings{User: c.User, Settings: []files.Setting{{Key: c.Params["id"], Value: c.Body}}})
@@ -81,7 +81,7 @@ func (ud *Store) keepSettings(c *web.Call, cmd *files.PutSettings) {
 	var err error
 	ud.cfg.Files(func(t *files.Table) { err = t.Fits(cmd) })
 	if err == nil && !own.Log(len(c.Body)) {
-		err = cluster.Errorf(cluster.Quota, "This setting was not kept: yours were changed too often. Wait a minute and change it again.")
+		err = cluster.Errorf(cluster.Quota, "Couldn't save this setting because you've made too many changes. Wait a minute and try again.")
 	}
 	if err != nil {
 		c.Fail(err)

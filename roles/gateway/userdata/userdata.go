@@ -189,7 +189,7 @@ func (ud *Store) notLent(c *web.Call, path string) error {
 		ctx, cancel := context.WithTimeout(c, newestWithin)
 		defer cancel()
 		if ud.cfg.Newest(ctx) != nil {
-			return cluster.Errorf(cluster.Unavailable, "This server cannot find out now whether you removed the workflow of that name; nothing was changed. Try again in a moment.")
+			return cluster.Errorf(cluster.Unavailable, "The server can't check right now whether you deleted a workflow with this name. Nothing was changed. Try again in a moment.")
 		}
 	}
 	if l, ok := ud.lentAt(c.User, path); !ok || l.theirs {
@@ -222,7 +222,7 @@ func (ud *Store) document(ctx context.Context, u cluster.User, path string) (io.
 		f, err := ud.cfg.Blobs.Open(ctx, d.Ref)
 		if err != nil {
 			// The row says that it exists: not found would invite a page to replace it.
-			return nil, 0, fmt.Errorf("a document's bytes are missing: %s", err.Error()) // its code, NotFound, must not get out
+			return nil, 0, fmt.Errorf("the document's contents are missing from storage: %s", err.Error()) // its code, NotFound, must not get out
 		}
 		return f, f.Size(), nil
 	case own && !d.Gone:

@@ -93,7 +93,7 @@ func ReadBody(ctx *fasthttp.RequestCtx, body *Held, limit int64) error {
 	case n > limit:
 		return TooLarge(limit)
 	case err != nil || announced >= 0 && n != announced:
-		return cluster.Errorf(cluster.Invalid, "The request broke off; nothing was changed. Try again.")
+		return cluster.Errorf(cluster.Invalid, "The request was interrupted and nothing was changed. Try again.")
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func SanePath(raw string) bool {
 	return true
 }
 
-var errBehind = cluster.Errorf(cluster.Unavailable, "This server has not heard yet of what you did at another one; nothing was changed. Try again in a moment.")
+var errBehind = cluster.Errorf(cluster.Unavailable, "This server is still syncing your recent changes. Nothing was changed. Try again in a moment.")
 
 // Fair takes back a refusal of a change by a gateway that is behind: that a file
 // does not exist, say, may be because it has not heard of it.

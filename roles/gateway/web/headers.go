@@ -124,7 +124,7 @@ func IsUpgrade(ctx *fasthttp.RequestCtx) bool {
 // ErrServiceWorker answers a browser that fetches a script to stand between the
 // gateway and every page of it from then on, also the next person's sign-in. Whatever
 // a participant's page can load could be such a script; the frontend has none.
-var ErrServiceWorker = cluster.Errorf(cluster.Forbidden, "Pages of the workshop cannot register service workers.")
+var ErrServiceWorker = cluster.Errorf(cluster.Forbidden, "Workshop pages cannot register service workers.")
 
 // Hosts are all the names under which a request asks for the gateway: a proxy may
 // have put another in the place of the one that the browser opened.
@@ -211,4 +211,4 @@ func FromPage(ctx *fasthttp.RequestCtx) bool {
 }
 
 // ErrOtherSite answers what SameOrigin refuses.
-var ErrOtherSite = cluster.Errorf(cluster.Forbidden, "This request comes from another site and was refused. If it was the workshop's own page, a proxy before the workshop hides the name that was opened: in nginx, add proxy_set_header Host $http_host;")
+var ErrOtherSite = cluster.Errorf(cluster.Forbidden, "This request was blocked because it came from another site. If it came from a workshop page, a proxy is not forwarding the original Host header. In nginx, add: proxy_set_header Host $http_host;")

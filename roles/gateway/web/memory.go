@@ -45,7 +45,7 @@ func (m *Memory) take(u cluster.User, n int64) error {
 	with := m.of[u] + n
 	switch {
 	case with > m.one:
-		return cluster.Errorf(cluster.Quota, "You have too many large requests at once. Wait until one has finished and try again.")
+		return cluster.Errorf(cluster.Quota, "You have too many large requests in progress. Wait for one to finish and try again.")
 	case with > smallHeld && m.all+n > maxHeldAll:
 		return cluster.Errorf(cluster.Unavailable, "The server is busy with many large requests. Try again in a minute.")
 	}

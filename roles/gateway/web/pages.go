@@ -29,25 +29,26 @@ var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncM
 	"look": func() htmltemplate.CSS { return htmltemplate.CSS(look) },
 }).Parse(read("door.html") + read("help.html") + `{{define "head"}}{{template "top" .}}<body class="page">{{end}}
 {{define "zone"}}{{with .}}<p><small>Time zone: {{.}}</small></p>{{end}}{{end}}
-{{define "waiting"}}{{template "head" "My place in the queue"}}{{template "places" .Home}}<main><h1>My jobs</h1>
-{{range .Rows}}<p title="{{.Prompt}}">{{.Words}}</p>{{else}}<p>You have no jobs waiting or running.</p>{{end}}<p>In the whole workshop {{.Waiting}} jobs are waiting and {{.Running}} are running.</p>{{template "zone" .TimeZone}}</main></body></html>{{end}}
+{{define "counts"}}{{.Waiting}} {{if eq .Waiting 1}}job{{else}}jobs{{end}} waiting, {{.Running}} running.{{end}}
+{{define "waiting"}}{{template "head" "My jobs"}}{{template "places" .Home}}<main><h1>My jobs</h1>
+{{range .Rows}}<p title="{{.Prompt}}">{{.Words}}</p>{{else}}<p>You have no jobs waiting or running.</p>{{end}}<p>Across the workshop: {{template "counts" .}}</p>{{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "class"}}{{template "head" "Workshop"}}{{template "places" .Home}}<main><h1>Workshop</h1>
-{{with .Now.Paused}}<p class="wrong">Paused by {{.Actor}}{{with .Why}}: {{.}}{{end}}. Your jobs wait and keep their place.</p>{{end}}{{with .Now.Class}}<p class="wrong">{{.}}</p>{{end}}
-{{range .Said}}<p>{{.Text}}<br><small>{{.Actor}}, {{.Ago}}</small></p>{{else}}<p>The instructor has said nothing to you today.</p>{{end}}
-<form method="post" action="{{.Home}}workshop/">{{with .Now.Hand}}<p>Your hand is up{{with .Text}}: {{.}}{{else}}.{{end}}</p><p><button class="button" name="undo" value="1">Lower my hand</button></p>{{else}}<label>Do you need the instructor? Write what it is about, if you like. <input name="text" maxlength="200"></label><p><button class="button">Raise hand</button></p>{{end}}</form>
-<form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} asks to look at your ComfyUI: your workflow, queue and pictures, as you see them. Nothing can be changed that way.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">No</button></p>
-{{else if .Told}}<p>As your class was told, the instructor may look at your ComfyUI. Nothing can be changed that way.</p>{{else if .Until}}<p>The instructor may look at your ComfyUI for now. <button class="button" name="look" value="0">End this</button></p>{{end}}{{end}}</form>
-{{with .Looks}}<h2>Who looked</h2>{{range .}}<p>{{.Actor}}, {{.Ago}}: {{.Text}}</p>{{end}}{{end}}
+{{with .Now.Paused}}<p class="wrong">Paused by {{.Actor}}{{with .Why}}: {{.}}{{end}}. Your jobs keep their position in the queue.</p>{{end}}{{with .Now.Class}}<p class="wrong">{{.}}</p>{{end}}
+{{range .Said}}<p>{{.Text}}<br><small>{{.Actor}}, {{.Ago}}</small></p>{{else}}<p>No announcements today.</p>{{end}}
+<form method="post" action="{{.Home}}workshop/">{{with .Now.Hand}}<p>Your hand is raised{{with .Text}}: {{.}}{{else}}.{{end}}</p><p><button class="button" name="undo" value="1">Lower hand</button></p>{{else}}<label>What do you need help with? (optional) <input name="text" maxlength="200"></label><p><button class="button">Raise hand</button></p>{{end}}</form>
+<form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} is asking to view your workspace. They'll see your workflow, queue and results, but can't change anything.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">Decline</button></p>
+{{else if .Told}}<p>As announced in class, the instructor can view your workspace. They can't change anything.</p>{{else if .Until}}<p>The instructor can currently view your workspace. <button class="button" name="look" value="0">Revoke access</button></p>{{end}}{{end}}</form>
+{{with .Looks}}<h2>Access history</h2>{{range .}}<p>{{.Ago}}: {{.Actor}} viewed {{.Text}}</p>{{end}}{{end}}
 {{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "files"}}{{template "head" "My files"}}{{template "places" .Home}}<main><h1>My files</h1>
-<p>You use {{.Total}}{{with .Bound}} of your {{.}}{{end}}: results {{.Results}}, uploads {{.Uploads}}, documents {{.Documents}}. Files that you remove here are gone for good; workflows stay.</p>
+<p>You're using {{.Total}}{{with .Bound}} of your {{.}}{{end}}: results {{.Results}}, uploads {{.Uploads}}, documents {{.Documents}}. Deleting files here is permanent. Your workflows aren't affected.</p>
 <form method="post" action="{{.Action}}"><table>{{range .Rows}}<tr><td><input type="checkbox" name="file" value="{{.Value}}" aria-label="{{.Name}}"></td><td><a href="{{.Link}}">{{.Name}}</a></td><td>{{.Kind}}</td><td>{{.Size}}</td><td>{{.Day}}</td></tr>{{else}}<tr><td>You have no results or uploads.</td></tr>{{end}}</table>
-{{if .More}}<p>The largest are shown; there are {{.More}} more.</p>{{end}}{{if .Rows}}<p><button class="button">Remove what is ticked</button></p>{{end}}</form>{{template "zone" .TimeZone}}</main></body></html>{{end}}
-{{define "misnamed"}}{{template "head" "Another name"}}<main><h1>The workshop has another name</h1><p>{{.}}</p>
-<p>Behind a proxy: it must pass on the name that was opened. In nginx: <code>proxy_set_header Host $http_host;</code></p></main></body></html>{{end}}
-{{define "lookover"}}{{template "head" "Not open"}}<main><h1>Not open to you now</h1><p>{{.}}</p></main></body></html>{{end}}
-{{define "health"}}{{template "head" "Health"}}<main><h1>{{if .Ready}}The workshop is open{{else}}The workshop is not ready{{end}}</h1>
-<p>{{with .Since}}Since {{.}}. {{end}}{{.Waiting}} jobs waiting, {{.Running}} running.</p><p>If something is wrong, it says so on the <a href="/admin/">dashboard</a>.</p></main></body></html>{{end}}`))
+{{if .More}}<p>Showing your largest files ({{.More}} more not shown).</p>{{end}}{{if .Rows}}<p><button class="button">Delete selected files</button></p>{{end}}</form>{{template "zone" .TimeZone}}</main></body></html>{{end}}
+{{define "misnamed"}}{{template "head" "Wrong address"}}<main><h1>This workshop uses a different address</h1><p>{{.}}</p>
+<p>If the workshop is behind a proxy, the proxy must forward the original Host header. In nginx: <code>proxy_set_header Host $http_host;</code></p></main></body></html>{{end}}
+{{define "lookover"}}{{template "head" "No access"}}<main><h1>You don't have access to this workspace</h1><p>{{.}}</p></main></body></html>{{end}}
+{{define "health"}}{{template "head" "System status"}}<main><h1>{{if .Ready}}The workshop is open{{else}}The workshop is not ready{{end}}</h1>
+<p>{{with .Since}}Since {{.}}. {{end}}{{template "counts" .}}</p><p>Instructors can see any problems on the <a href="/admin/">dashboard</a>.</p></main></body></html>{{end}}`))
 
 // FailPage answers with an error: a person sees a page that says it, a script what it gets
 // from Fail.

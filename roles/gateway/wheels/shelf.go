@@ -86,10 +86,10 @@ func (s *Shelf) Fill(ctx context.Context, from Source, list []Wheel) error {
 func shelve(byPath map[string]*zip.File, file string) error {
 	z, err := zip.OpenReader(file)
 	if err != nil {
-		return cluster.Errorf(cluster.Invalid, "%s is not a whole wheel (%v); fetch it again", file, err)
+		return cluster.Errorf(cluster.Invalid, "%s is incomplete or not a valid wheel (%v); download it again", file, err)
 	}
 	if len(z.File) > maxFiles {
-		return errors.Join(cluster.Errorf(cluster.Invalid, "%s holds more than %d files", file, maxFiles), z.Close())
+		return errors.Join(cluster.Errorf(cluster.Invalid, "%s contains more than %d files", file, maxFiles), z.Close())
 	}
 	for _, f := range z.File {
 		m := served.FindStringSubmatch(f.Name)

@@ -63,10 +63,10 @@ func (s Source) Find(ctx context.Context, w Wheel) (string, error) {
 		if err == nil {
 			return path, nil
 		}
-		s.Logger.Warn("a wheel was found and not used", "path", path, "err", err)
+		s.Logger.Warn("ignoring an unusable wheel", "path", path, "err", err)
 	}
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
-		return "", fmt.Errorf("keep the wheel: %w", err)
+		return "", fmt.Errorf("save the wheel: %w", err)
 	}
 	var why []error
 	for _, fetch := range []func(context.Context, Wheel, string) error{s.fetchIndex, s.fetchPip} {
@@ -78,7 +78,7 @@ func (s Source) Find(ctx context.Context, w Wheel) (string, error) {
 		}
 		why = append(why, err)
 	}
-	return "", cluster.Errorf(cluster.Unavailable, "the %s %s is missing and could not be fetched (%v). Cure: on a machine with internet run `pip download --no-deps %s==%s`, put %s into %s, and start again",
+	return "", cluster.Errorf(cluster.Unavailable, "the %s %s is missing and could not be downloaded (%v). Fix: on a machine with internet access, run `pip download --no-deps %s==%s`, copy %s into %s, and restart",
 		w.Title, w.Version, oneLine(errors.Join(why...)), w.Distribution, w.Version, w.Name(), s.Dir)
 }
 
@@ -88,10 +88,10 @@ func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", ";
 func Check(path, pin string) error {
 	got, err := Sum(path)
 	if err != nil {
-		return cluster.Errorf(cluster.Unavailable, "the wheel %s cannot be read: %v", path, err)
+		return cluster.Errorf(cluster.Unavailable, "cannot read the wheel %s: %v", path, err)
 	}
 	if got != pin && pin != "" {
-		return cluster.Errorf(cluster.Invalid, "the wheel %s has sha256 %s, wanted %s; fetch it again, or check the digest that was wanted", path, got, pin)
+		return cluster.Errorf(cluster.Invalid, "the wheel %s has sha256 %s, expected %s; download it again, or check the expected checksum", path, got, pin)
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func (s Source) fetchIndex(ctx context.Context, w Wheel, dest string) error {
 		}
 		named := strings.ToLower(strings.TrimPrefix(link.Fragment, "sha256="))
 		if w.SHA256 == "" && !cluster.Ref(named).Valid() {
-			return fmt.Errorf("the package index names no sha256 of %s", w.Name())
+			return fmt.Errorf("the package index lists no sha256 for %s", w.Name())
 		}
 		link.Fragment = ""
 		body, err := get(ctx, link.String())
@@ -158,20 +158,20 @@ func (s Source) fetchIndex(ctx context.Context, w Wheel, dest string) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("the package index has no %s", w.Name())
+	return fmt.Errorf("the package index does not list %s", w.Name())
 }
 
 func get(ctx context.Context, u string) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u, nil)
 	if err != nil {
-		return nil, fmt.Errorf("ask the package index: %w", err)
+		return nil, fmt.Errorf("query the package index: %w", err)
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("ask the package index: %w", err)
+		return nil, fmt.Errorf("query the package index: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, errors.Join(fmt.Errorf("the package index answered %s", resp.Status), resp.Body.Close())
+		return nil, errors.Join(fmt.Errorf("the package index returned %s", resp.Status), resp.Body.Close())
 	}
 	return resp.Body, nil
 }
@@ -180,14 +180,14 @@ func get(ctx context.Context, u string) (io.ReadCloser, error) {
 func save(r io.Reader, dest string) error {
 	f, err := os.CreateTemp(filepath.Dir(dest), "wheel-*")
 	if err != nil {
-		return fmt.Errorf("keep the wheel: %w", err)
+		return fmt.Errorf("save the wheel: %w", err)
 	}
 	_, err = io.Copy(f, io.LimitReader(r, maxWheel))
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), dest)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("keep the wheel: %w", err), os.Remove(f.Name()))
+		return errors.Join(fmt.Errorf("save the wheel: %w", err), os.Remove(f.Name()))
 	}
 	return nil
 }
@@ -197,16 +197,16 @@ func save(r io.Reader, dest string) error {
 func (s Source) fetchPip(ctx context.Context, w Wheel, dest string) error {
 	python, err := exec.LookPath("python3")
 	if err != nil {
-		return errors.New("there is no python3 with pip here")
+		return errors.New("python3 with pip is not installed")
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(dest), "pip-*")
 	if err != nil {
-		return fmt.Errorf("keep the wheel: %w", err)
+		return fmt.Errorf("save the wheel: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
-	s.Logger.Info("fetching a wheel with pip", "package", w.Distribution, "version", w.Version)
+	s.Logger.Info("downloading a wheel with pip", "package", w.Distribution, "version", w.Version)
 	cmd := exec.CommandContext(ctx, python, "-m", "pip", "download", "--quiet", "--disable-pip-version-check", "--no-input",
 		"--no-deps", "--only-binary=:all:", "--dest", dir, w.Distribution+"=="+w.Version)
 	cmd.WaitDelay = 5 * time.Second

@@ -17,8 +17,8 @@ func TestExplain(t *testing.T) {
 		{&jobs.Failure{Type: "RuntimeError", Message: "shapes differ\n", NodeType: "VAEDecode"}, "The VAEDecode node reported an error.", "shapes differ"},
 		{&jobs.Failure{Type: "torch.OutOfMemoryError", Message: "Allocation on device", NodeType: "KSampler"}, "The GPU ran out of memory.", "Allocation on device"},
 		{&jobs.Failure{Type: "torch.OutOfMemoryError", Message: jobs.Because(jobs.WhyTooLarge, "")}, "The GPU ran out of memory, and no other", ""},
-		{&jobs.Failure{Type: "worker_lost", Message: jobs.Because(jobs.WhyVanished)}, "The GPU machine stopped", "its machine is gone"},
-		{&jobs.Failure{Type: "input_missing", Message: jobs.Because(jobs.WhyInputMissing, "a.mov")}, `The input file "a.mov" is not stored`, ""},
+		{&jobs.Failure{Type: "worker_lost", Message: jobs.Because(jobs.WhyVanished)}, "The GPU machine stopped", "the GPU machine went offline"},
+		{&jobs.Failure{Type: "input_missing", Message: jobs.Because(jobs.WhyInputMissing, "a.mov")}, `The input file "a.mov" is no longer available`, ""},
 		{&jobs.Failure{Type: "invalid_prompt", Message: "Bad graph"}, "ComfyUI couldn't run this workflow.", "Bad graph"},
 
 		// From a machine that has only the gpu role.
@@ -28,7 +28,7 @@ func TestExplain(t *testing.T) {
 		{&jobs.Failure{Message: remote(jobs.Because(jobs.WhyInputMissing, "a.mov"))}, `The GPU machine says: The input file "a.mov"`, ""},
 		{
 			&jobs.Failure{Type: "worker_lost", Message: jobs.Because(jobs.WhyThrice, remote(jobs.Because(jobs.WhyForgotten)))},
-			"The GPU machine stopped", "Tried three times without a result. Last: The GPU machine says: ComfyUI has lost this job",
+			"The GPU machine stopped", "Failed after three attempts. Last error: The GPU machine says: ComfyUI lost track of this job",
 		},
 	} {
 		if got := explain(tc.failure, []string{"KSampler", "VAEDecode"}); !strings.HasPrefix(got.Reason, tc.reason) || got.Detail != tc.detail {

@@ -116,7 +116,7 @@ func (h *Handler) request(ctx context.Context, j *jobs.Job) ([]byte, error) {
 	}
 	extra, err := rawjson.ParseObject(rawjson.OrEmpty(entry.Prompt.ExtraData))
 	if err != nil || rawjson.Begins(entry.Prompt.Prompt) != '{' {
-		return nil, cluster.Errorf(cluster.NotFound, "This job's workflow wasn't kept. Run it again from ComfyUI.")
+		return nil, cluster.Errorf(cluster.NotFound, "This job's workflow wasn't saved. Run it again from ComfyUI.")
 	}
 	extra.Delete("create_time")
 	shots.Pin(&extra, j.WorkflowID)

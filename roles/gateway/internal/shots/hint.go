@@ -45,7 +45,7 @@ var (
 	// tabSuffix matches what is appended to the title of a reopened take and of a second tab with the same name.
 	tabSuffix = regexp.MustCompile(`( take \d+)?( \(\d+\))?$`)
 	// placeholder matches the titles of tabs whose workflow has no name.
-	placeholder = regexp.MustCompile(`^(Unsaved Workflow|Not saved( take)?|where_you_were)$`)
+	placeholder = regexp.MustCompile(`^(Unsaved Workflow( take)?|Not saved( take)?|where_you_were)$`)
 )
 
 // workflowName returns the name of the workflow in the tab, or "" if it has none.

@@ -40,7 +40,7 @@ async function ask(path, body) {
   const headers = { "Content-Type": "application/json" };
   const r = await api.fetchApi(path, { method: "POST", headers, body: JSON.stringify(body) });
   const said = await r.json().catch(() => ({}));
-  if (!r.ok) throw new Error(said.error?.message ?? `The workshop answered ${r.status}.`);
+  if (!r.ok) throw new Error(said.error?.message ?? `The request failed (HTTP ${r.status}).`);
   if (said.read) now = said; // it answered with how things stand
   return said;
 }

@@ -19,7 +19,7 @@ export function handouts({ handouts: all }) {
 
 const words = (h) => {
   const who = `${h.actor[0].toUpperCase()}${h.actor.slice(1)}`;
-  return `${h.step ? `${h.lesson}: step ${h.step} is there.` : `${who} sent a workflow: ${h.name}.`} ${h.note ?? ""}`;
+  return `${h.step ? `${h.lesson}: step ${h.step} is ready.` : `${who} sent a workflow: ${h.name}.`} ${h.note ?? ""}`;
 };
 
 // list brings the page's list up to date. Before the first workflow is open there is nothing to make an entry of.
@@ -62,7 +62,7 @@ function withFiles(w) {
 
 async function open(h) {
   const store = app.extensionManager.workflow, w = store.getWorkflowByPath(h.path);
-  if (!w) throw new Error("Reload the page: it is among your workflows, in the folder Class.");
+  if (!w) throw new Error("Reload the page, then open this handout from the Class folder under Workflows.");
   if (store.isActive(w)) return;
   if (!w.isLoaded) await w.load();
   await app.loadGraphData(w.activeState, true, true, w);

@@ -31,7 +31,7 @@ export function followModels(changed) {
     changed();
     if (document.querySelector(".p-dialog-mask")) { // older frontends list missing models in a dialog, which covers our cards
       const detail = "Close this dialog, then request the model in the lower left corner.";
-      app.extensionManager.toast.add({ severity: "info", summary: "Models are downloaded by the workshop", detail, life: 8000 });
+      app.extensionManager.toast.add({ severity: "info", summary: "Models download to the workshop's GPU machines", detail, life: 8000 });
     }
   };
   let asked = 0;
@@ -54,9 +54,9 @@ export function models(_, ask) {
   const licence = (name) => ({ key: `licence ${name}`, text: licences[name], buttons: [{ words: "OK", press: () => read.add(name) }] });
   const missing = (m) => {
     const way = (words, path) => ({ words, press: async () => (m.words = (await ask(path, m)).words) });
-    const ways = m.words ? [] : [way("Ask the instructor", "/workshop/models/ask"), way("Fetch it for me", "/workshop/models")];
+    const ways = m.words ? [] : [way("Ask instructor", "/workshop/models/ask"), way("Add to my models", "/workshop/models")];
     return {
-      key: `model ${m.link}`, text: m.words ?? `${m.name} is needed on the workshop's GPU machines, not on your computer.`,
+      key: `model ${m.link}`, text: m.words ?? `${m.name} needs to be downloaded to the workshop's GPU machines, not to your computer.`,
       buttons: [...ways, { words: m.words ? "OK" : "Not now", press: () => wanted.delete(m.link) }],
     };
   };

@@ -16,7 +16,7 @@ export async function openAsked() {
   try {
     await (take ? openTake(take) : openShot(all, shot));
   } catch (e) {
-    app.extensionManager.toast.add({ severity: "error", summary: "The workflow was not opened", detail: e.message });
+    app.extensionManager.toast.add({ severity: "error", summary: "Couldn't open the workflow", detail: e.message });
   }
 }
 
@@ -32,13 +32,13 @@ async function ready() {
 async function openTake(id) {
   const from = `/workshop/takes/${encodeURIComponent(id)}`;
   const [{ shot, n }, workflow] = await Promise.all([from, `${from}/workflow`].map(read));
-  const name = `${shot || "Not saved"} take ${n ?? ""}`.trim();
+  const name = `${shot || "Unsaved Workflow"} take ${n ?? ""}`.trim();
   await (workflow.nodes ? app.loadGraphData(workflow, true, true, name) : app.loadApiJson(workflow, name));
 }
 
 async function read(path) {
   const answer = await api.fetchApi(path), said = await answer.json().catch(() => ({}));
-  if (!answer.ok) throw new Error(said.error?.message ?? `The workshop answered ${answer.status}.`);
+  if (!answer.ok) throw new Error(said.error?.message ?? `The request failed (HTTP ${answer.status}).`);
   return said;
 }
 

@@ -31,10 +31,10 @@ export function followPacks(changed) {
 export function packs(_, ask) {
   const card = (p) => {
     const answer = answers.get(p.key), close = { words: answer ? "OK" : "Not now", press: () => answers.set(p.key, "") };
-    const send = async () => answers.set(p.key, `${(await ask("/workshop/packs", p)).words} You can follow it under Uploads.`);
+    const send = async () => answers.set(p.key, `${(await ask("/workshop/packs", p)).words} You can track your request on the Uploads page.`);
     return {
-      key: `pack ${p.key}`, text: answer ?? `The workshop does not have the node ${p.classes[0]}.`,
-      buttons: answer ? [close] : [{ words: "Ask for its pack", press: send }, close],
+      key: `pack ${p.key}`, text: answer ?? `The ${p.classes[0]} node isn't installed in this workshop.`,
+      buttons: answer ? [close] : [{ words: "Request node pack", press: send }, close],
     };
   };
   return missed.filter((p) => answers.get(p.key) !== "").slice(0, 1).map(card);

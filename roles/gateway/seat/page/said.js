@@ -5,6 +5,6 @@ export const said = (now) => now.said.slice(0, 3).map((s) => ({ key: `said ${s.a
 
 /** queue is who has paused the jobs and why, and what the class does. */
 export const queue = ({ paused, class: words, class_since: since }) => [
-  ...(paused ? [{ key: `paused ${paused.at}`, at: paused.at, text: `Paused by ${paused.actor}${paused.why ? `: ${paused.why}` : ""}. Your jobs wait and keep their place.` }] : []),
+  ...(paused ? [{ key: `paused ${paused.at}`, at: paused.at, text: `Paused by ${paused.actor}${paused.why ? `: ${paused.why}` : ""}. Your jobs keep their position in the queue.` }] : []),
   ...(words ? [{ key: `class ${since}`, at: since, text: textWithZone(words) }] : []),
 ];

@@ -12,7 +12,7 @@ let jobs = [];
 export function waiting() {
   if (!jobs.length) return [];
   const more = jobs.length - lines, rest = more > 0 ? [`${more} more waiting.`] : [];
-  const all = { words: "All my jobs", press: () => void open("workshop/waiting", "_blank") };
+  const all = { words: "View all my jobs", press: () => void open("workshop/waiting", "_blank") };
   return [{
     key: "waiting", status: true, text: [...jobs.slice(0, lines).map(line), ...rest].join("\n"),
     buttons: more > 0 ? [all] : [],
@@ -20,9 +20,9 @@ export function waiting() {
 }
 
 const upper = (s) => s.slice(0, 1).toUpperCase() + s.slice(1);
-const place = (j) => (j.position ? `place ${j.position}` : "waits");
-const begins = (j) => `${place(j)}${j.wait_s ? `, begins at about ${clock(j.at)}` : ""}`;
-const why = (j) => (j.reason ? `${upper(j.reason).replace(/\.$/, "")}.` : "Its place is known in a moment.");
+const place = (j) => (j.position ? `position ${j.position}` : "waiting");
+const begins = (j) => `${place(j)}${j.wait_s ? `, starts at about ${clock(j.at)}` : ""}`;
+const why = (j) => (j.reason ? `${upper(j.reason).replace(/\.$/, "")}.` : "Checking queue position…");
 const line = (j) => `${j.title || "Untitled"}: ${begins(j)}. ${j.wait_s ? why(j) : textWithZone(why(j))}`;
 
 /** follow keeps the list as it is at the gateway, and calls show when it has changed. */

@@ -12,13 +12,13 @@ import { clock, count } from "../parts/words.js";
 const pathOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/");
 
 function hours({ from, until, open, spent_percent: spent }) {
-  if (!until) return "No night is planned yet. What you ask for waits until the instructor plans one.";
-  if (!open) return `They render from ${clock(from)} until ${clock(until)}. Everybody gets an equal share.`;
-  const budget = spent ? ` ${spent} % of the budget is spent; what does not fit waits for the next night.` : "";
-  return `They render until ${clock(until)}, whenever a GPU has nothing else to do.${budget}`;
+  if (!until) return "Nothing is scheduled yet. Your renders will stay queued until your instructor schedules them.";
+  if (!open) return `Scheduled from ${clock(from)} until ${clock(until)}. Everyone gets an equal share of GPU time.`;
+  const budget = spent ? ` ${spent}% of the budget has been used. Renders that don't fit will wait for the next night.` : "";
+  return `Rendering until ${clock(until)}, whenever a GPU is idle.${budget}`;
 }
 
-const head = ({ words, ids }) => el("header.head", el("div", el("h1.far", "Dailies"), el("p.quiet", words)),
+const head = ({ words, ids }) => el("header.head", el("div", el("h1.far", "Overnight renders"), el("p.quiet", words)),
   ids.length > 0 && link("Download with contact sheet", `takes/home.zip?only=${ids}`, { icon: "save", download: true }));
 
 const starred = (shots) => el("section.stack", el("h2", "Starred drafts"), shots.map((takes) => el("div.shot",
@@ -29,7 +29,7 @@ const starred = (shots) => el("section.stack", el("h2", "Starred drafts"), shots
 
 const states = {
   waiting: ["clock", "Waiting"], yielding: ["clock", "Waiting"], rendering: ["play", "Rendering"],
-  failed: ["alert", "Failed"], cancelled: ["close", "Stopped"], done: ["check", "No new take"],
+  failed: ["alert", "Failed"], cancelled: ["close", "Stopped"], done: ["check", "No output"],
 };
 
 const blank = (shape, words) => el("div.still", el("span.plain", icon(shape), words));
@@ -62,23 +62,23 @@ function daily({ id, draft, name, made, changes, state, why, sibling }) {
   const remove = () => act(post(`dailies/${id}/remove`, {}).then(read));
   const again = draft && !sibling && !["rendering", "yielding"].includes(state);
   return el("li.daily",
-    el("figure", draft ? still(draft) : blank("bin", "Removed"), el("figcaption", "Draft")),
-    el("figure", result ? still(result) : blank(...states[state]), el("figcaption", result ? called(result) : "Daily")),
+    el("figure", draft ? still(draft) : blank("bin", "Deleted"), el("figcaption", "Draft")),
+    el("figure", result ? still(result) : blank(...states[state]), el("figcaption", result ? called(result) : "Final render")),
     el("h3", draft ? title(draft) : name),
     el("p.quiet", changes.map((c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · ")),
     why && el("p", why),
     el("div.line",
-      result && link(draft ? "Compare" : "Watch", `takes#${result.id}${draft ? `+${draft.id}` : ""}`, { icon: "compare" }),
-      again && button(state === "waiting" ? "Change" : "Ask again", { press: () => tonight([draft], read) }),
-      !sibling && button(state === "rendering" ? "Stop" : "Take off the list", { look: "plain", press: remove })));
+      result && link(draft ? "Compare" : "View", `takes#${result.id}${draft ? `+${draft.id}` : ""}`, { icon: "compare" }),
+      again && button(state === "waiting" ? "Edit" : "Queue again", { press: () => tonight([draft], read) }),
+      !sibling && button(state === "rendering" ? "Stop" : "Remove", { look: "plain", press: remove })));
 }
 
 const sheet = (words) => (list) => el("section.stack", el("h2", words), el("ul.dailies", list.map(daily)));
 
 const nothing = () => el("div.shot", el("h2", "Draft by day, render by night"),
-  el("p", "Star the takes that you like. Here you give them more steps, a larger size or a better model, ",
-    "and they are rendered again after class."),
-  el("div.line", link("Go to my takes", "takes", { icon: "star", look: "main" })));
+  el("p", "Star your best takes, then come back here to choose more steps, a larger size or a better model. ",
+    "The final versions will render after class."),
+  el("div.line", link("Go to Takes", "takes", { icon: "star", look: "main" })));
 
 async function read() {
   const [night, { takes }] = await Promise.all([get("dailies"), get("takes")]);
@@ -93,13 +93,13 @@ async function read() {
   parts($("#main"), [
     ["head", { words: hours(night), ids: all.flatMap((d) => d.made.map((t) => t.id)).slice(0, 600) }, head],
     ["starred", some([...Map.groupBy(drafts, (t) => t.shot_id).values()]), starred],
-    ["open", some(withBatches(all.filter((d) => !d.job).reverse(), takes)), sheet("To be rendered")],
+    ["open", some(withBatches(all.filter((d) => !d.job).reverse(), takes)), sheet("Queued")],
     ["ended", some(withBatches(all.filter((d) => d.job), takes)), sheet("Contact sheet")],
     ["nothing", !all.length && !drafts.length, nothing],
   ]);
 }
 
-frame("Dailies");
+frame("Overnight");
 act(read());
 const quietly = () => document.hidden || read().catch(() => {}); // it is tried again
 let soon = 0;

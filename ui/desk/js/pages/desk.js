@@ -78,18 +78,18 @@ function draw() {
   parts(left, [job ? [job.prompt_id, { id: job.prompt_id, title: named(job), last: takes[0] }, running] : ["rest", takes[0] ?? {}, resting]]);
   parts(right, [["sheet", { waits, everybody: { running: queue.running, waiting: queue.waiting } }, sheet]]);
   showProgress();
-  if (!$(".now .progress[aria-valuenow]")) document.title = `${job ? named(job) : "Desk"} · ComfyUI workshop`;
+  if (!$(".now .progress[aria-valuenow]")) document.title = `${job ? named(job) : "Desk"} · ComfyuME`;
 }
 
 const whereYouWere = ({ shot: name, at }) => el("header.head",
-  el("div", el("p.quiet", name ? `Where you were, ${moment(at)}` : "Nothing is saved yet"), el("h1.far", name || "Your workflow")),
+  el("div", el("p.quiet", name ? `Last saved: ${moment(at)}` : "No saved workflows yet"), el("h1.far", name || "Your workflow")),
   link("Continue in ComfyUI", name ? shot(name) : "../", { icon: "out", look: "main" }));
 
 const moment = (at) => (day(at) === "Today" ? clock(at) : `${day(at)}, ${clock(at)}`);
 
 const begin = ({ name, templates }) => el("section.begin",
-  el("header.head", el("div", el("h1.far", `Welcome, ${name.split(" ")[0]}`), el("p.quiet", "Choose a template to begin with. You can change everything in it.")),
-    link("Empty ComfyUI", "../", { icon: "out" })),
+  el("header.head", el("div", el("h1.far", `Welcome, ${name.split(" ")[0]}`), el("p.quiet", "Choose a template to get started. You can change anything in it.")),
+    link("Open ComfyUI", "../", { icon: "out" })),
   el("div.strip", templates.map((t) => el("a", { href: `../?template=${encodeURIComponent(t)}&source=workshop` },
     el("span.screen", el("img", { src: `../api/workflow_templates/workshop/${encodeURIComponent(t)}.jpg`, alt: "" })),
     el("b", upper(t.replaceAll("_", " ")))))));
@@ -97,9 +97,9 @@ const begin = ({ name, templates }) => el("section.begin",
 const about = (t) => `${t.shot || "Unsaved workflow"}${t.n ? `, take ${t.n}` : ""}`;
 
 const resting = (last) => el("section.now", { "aria-labelledby": "now" },
-  el("div.screen", last.id ? large(last) : el("p.quiet", "What you make is shown here while it develops.")),
-  el("div.line", el("div.grow", el("h2#now", "Nothing of yours runs"), last.id && el("p.quiet", `Above: your last take, ${about(last)}, ${moment(last.at)}.`)),
-    last.id && link("Watch it", `takes#${last.id}`, { icon: "play" })));
+  el("div.screen", last.id ? large(last) : el("p.quiet", "A live preview appears here while your job is running.")),
+  el("div.line", el("div.grow", el("h2#now", "No jobs running"), last.id && el("p.quiet", `Latest take: ${about(last)} · ${moment(last.at)}`)),
+    last.id && link("View take", `takes#${last.id}`, { icon: "play" })));
 
 const latest = (takes) => el("section.latest", { "aria-labelledby": "latest" },
   el("div.line", el("h2#latest.grow", "Latest takes"), link("All takes", "takes", { look: "plain" })),

@@ -2,11 +2,11 @@
 import { $, el } from "../parts/dom.js";
 
 const answers = [...document.querySelectorAll("details")], heads = document.querySelectorAll("main h2");
-const find = el("input", { type: "search", autocomplete: "off", placeholder: "A word, a message or an error id" });
+const find = el("input", { type: "search", autocomplete: "off", placeholder: "Keyword, error message or error ID" });
 const text = el("input", { type: "hidden", name: "text" });
 const none = el("form", { method: "post", action: "./", hidden: true }, text,
-  el("p", { role: "status" }, "Nothing here is about that. Raise your hand: your instructor sees what you typed."), el("button.button", "Raise hand"));
-$("h1").after(el("label", "What does the page say?", find), none);
+  el("p", { role: "status" }, "No matching help topics. Raise your hand to send this question to your instructor."), el("button.button", "Raise hand"));
+$("h1").after(el("label", "Search help", find), none);
 
 find.addEventListener("input", () => {
   const words = find.value.toLowerCase().split(/[^\p{L}\p{N}]+/u).filter((word) => word.length > 2);

@@ -11,10 +11,10 @@ import { clock, count, day, size } from "../parts/words.js";
 const kinds = {
   all: ["All", () => true],
   star: ["Starred", (t) => t.mark === "star"],
-  film: ["Films", (t) => t.kind === "film"],
-  picture: ["Pictures", (t) => t.kind === "picture" && !t.sequence],
+  film: ["Videos", (t) => t.kind === "film"],
+  picture: ["Images", (t) => t.kind === "picture" && !t.sequence],
   sequence: ["Image sequences", (t) => Boolean(t.sequence)],
-  sound: ["Sounds", (t) => t.kind === "sound"], other: ["Other files", (t) => !way(t) && !t.sequence],
+  sound: ["Audio", (t) => t.kind === "sound"], other: ["Other files", (t) => !way(t) && !t.sequence],
 };
 const orders = { shot: "By shot", day: "By day", none: "Newest first", size: "Largest first" };
 const view = { kind: "all", shot: null, find: "", order: store.get("takes.order", "shot"), wide: store.get("takes.wide", 250) };
@@ -45,7 +45,7 @@ function update() {
   const list = chosen(), here = takes.filter((t) => !gone.has(t.id));
   tools(here);
   const many = count(list.length, "take");
-  $("#many").textContent = list.length === here.length ? many : `${many} of ${here.length.toLocaleString("en")}`;
+  $("#many").textContent = list.length === here.length ? many : `${list.length.toLocaleString("en")} of ${count(here.length, "take")}`;
   $("#tools").hidden = $("#home").hidden = !here.length;
   $("#nothing").hidden = list.length > 0;
   if (!list.length) $("#nothing").replaceChildren(...nothing(here.length));
@@ -54,10 +54,10 @@ function update() {
 }
 
 const nothing = (some) => (some
-  ? [el("p", "No take is like that."), button("Show all", { press: all })]
+  ? [el("p", "No takes match your search."), button("Show all", { press: all })]
   : [
-    el("h2", "Nothing was made yet"),
-    el("p", "Press Run in ComfyUI. Each picture, film and sound appears here, with what made it."),
+    el("h2", "No takes yet"),
+    el("p", "Press Run in ComfyUI. Every image, video and audio file you generate appears here with its settings."),
     link("Open ComfyUI", "../", { icon: "out", look: "main" }),
   ]);
 
@@ -121,7 +121,7 @@ function head({ head: words, items }) {
   return [el("div", { role: "gridcell" }, el("h2.cut", words), el("span.quiet.cut", about)),
     el("span.line", { role: "gridcell" },
       open && link("Open workflow", `../?${new URLSearchParams({ shot })}`, { icon: "flow", look: "plain", "aria-label": `Open workflow ${shot}` }),
-      button("Select all", { look: "plain", label: `Select all of ${words}`, press: () => pickAll(items) }))];
+      button("Select all", { look: "plain", label: `Select all in ${words}`, press: () => pickAll(items) }))];
 }
 
 // What is selected, and what can be done with it.
@@ -162,8 +162,8 @@ function deeds() {
     ...(list.length === 2 ? [button("Compare", { icon: "compare", look: "main", press: () => show(...list) })] : []),
     button("Star", { icon: "star", press: () => mark(list, "star").then(clear) }),
     download(list),
-    button("Remove", { icon: "bin", press: () => remove(list) }),
-    button("Select nothing", { icon: "close", square: true, look: "plain", press: clear }));
+    button("Delete", { icon: "bin", press: () => remove(list) }),
+    button("Clear selection", { icon: "close", square: true, look: "plain", press: clear }));
 }
 
 const everything = () => `takes/home.zip?until=${takes[0]?.at ?? 0}`;
@@ -182,7 +182,7 @@ function packed(list) {
 function download(list) {
   const { href, download: name } = list.length > 1 ? { href: packed(list), download: true } : downloadLink(list[0]);
   if (href) return link(name === true ? "Download ZIP" : "Download", href, { icon: "save", download: name });
-  return button("Download ZIP", { icon: "save", press: () => toast(`Select up to ${most} takes, or press Download all.`) });
+  return button("Download ZIP", { icon: "save", press: () => toast(`Select up to ${most} takes, or use Download all.`) });
 }
 
 /** attempt does what changes something, and says why it failed. */
@@ -215,7 +215,7 @@ function remove(list) {
   };
   put(true);
   const removed = attempt(() => post("takes/remove", { ids: ids(list) }), () => put(false));
-  toast(`${count(list.length, "take")} removed.`, async () => {
+  toast(`${count(list.length, "take")} deleted.`, async () => {
     await removed;
     if (await attempt(() => post("takes/restore", { ids: ids(list) }))) put(false);
   });
@@ -225,12 +225,12 @@ function remove(list) {
 async function again(t, anyway = false) {
   try {
     await post(`takes/${encodeURIComponent(t.id)}/again`, { anyway });
-    toast("It is queued again, exactly the same.");
+    toast("Queued again with the same settings.");
   } catch (e) {
     const { changed } = e.said ?? {};
     if (!changed) return toast(e.message, null, "bad");
     const body = el("ul.stack", changed.map((words) => el("li", words)));
-    dialog({ title: e.message, body, yes: "Run it anyway", do: () => again(t, true) });
+    dialog({ title: e.message, body, yes: "Run anyway", do: () => again(t, true) });
   }
 }
 
@@ -291,18 +291,18 @@ function keys(e) {
 const byHand = (name, key, more) => el("select", { id: key, "aria-label": name, ...more });
 frame("Takes");
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.far", "Takes"), el("p#many.quiet", { role: "status" }, "Looking for them")),
+  el("header.head", el("div", el("h1.far", "Takes"), el("p#many.quiet", { role: "status" }, "Loading…")),
     link("Download all", "takes/home.zip",
-      { icon: "save", id: "home", download: true, hidden: true, title: "One ZIP: takes by shot, workflows, a contact sheet" }),
+      { icon: "save", id: "home", download: true, hidden: true, title: "Download a ZIP of your takes, workflows and a contact sheet" }),
     el("div#space.space")),
-  el("div#tools.tools", { role: "toolbar", "aria-label": "What is shown", hidden: true },
-    el("span#kinds.choices", { role: "group", "aria-label": "Show" }),
-    el("input", { type: "search", placeholder: "Shot, note, model, seed", "aria-label": "Find takes", oninput: (e) => {
+  el("div#tools.tools", { role: "toolbar", "aria-label": "Filters", hidden: true },
+    el("span#kinds.choices", { role: "group", "aria-label": "Filter by type" }),
+    el("input", { type: "search", placeholder: "Search takes", "aria-label": "Search takes by shot, prompt, note, model or seed", oninput: (e) => {
       view.find = e.target.value;
       update();
     } }),
     byHand("Shot", "shot"),
-    byHand("Order", "order", { onchange: (e) => {
+    byHand("Sort order", "order", { onchange: (e) => {
       view.order = e.target.value;
       store.set("takes.order", view.order);
       update();

@@ -31,7 +31,7 @@ async function carry(file, one) {
   try {
     const { name } = await send(file, one.folder, (news) => draw(Object.assign(one, news)), one.stop.signal);
     chosen.delete(one);
-    toast(`${name} is uploaded. Press R in ComfyUI, and loader nodes offer it.`);
+    toast(`Uploaded ${name}. Press R in ComfyUI to see it in loader nodes.`);
   } catch (e) {
     one.trouble = e.message;
   }
@@ -50,9 +50,9 @@ async function cancel({ key, id }) {
 function words(u) {
   const far = `${size(u.have)} of ${size(u.size)}`;
   if (u.trouble) return u.trouble;
-  if (!u.stop) return `Stopped at ${far}. Choose the same file again to send the rest.`;
-  if (u.waits) return `No connection, at ${far}. It goes on by itself.`;
-  return u.have === u.size ? "It has arrived and is being stored." : far;
+  if (!u.stop) return `Stopped at ${far}. Choose the same file again to resume.`;
+  if (u.waits) return `Connection lost at ${far}. The upload will resume automatically.`;
+  return u.have === u.size ? "Upload complete. Saving…" : far;
 }
 
 const coming = (u) => el("li", el("b", u.name),
@@ -81,13 +81,13 @@ const picker = el("input", { type: "file", multiple: true, hidden: true, onchang
 } });
 frame("Uploads");
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.far", "Uploads"), el("p.quiet", "If an upload breaks off, it goes on where it was."))),
-  el("div.drop", el("p", "Drop footage, pictures, sound or models here."), picker,
+  el("header.head", el("div", el("h1.far", "Uploads"), el("p.quiet", "Interrupted uploads resume automatically."))),
+  el("div.drop", el("p", "Drop footage, images, audio or models here."), picker,
     button("Choose files", { icon: "up", look: "main", press: () => picker.click() })),
-  el("ul#coming.rows", { "aria-label": "On their way" }),
+  el("ul#coming.rows", { "aria-label": "Uploads in progress" }),
   myModels, myPacks,
   el("section#files.stack", { hidden: true },
-    el("div.line", el("h2.grow", "Latest uploads"), link("Remove files", "files", { look: "plain" })),
+    el("div.line", el("h2.grow", "Recent uploads"), link("Manage files", "files", { look: "plain" })),
     el("ul#stored.rows")));
 addEventListener("dragover", (e) => e.preventDefault());
 addEventListener("drop", (e) => {

@@ -56,7 +56,7 @@ export function origin(take, seen = {}) {
   const kind = [take.sequence?.name ?? file.filename, seen.codec ? codecOf(seen.codec) : format(take), seen.bits > 8 && `${seen.bits}-bit`, size(take.size)];
   return [
     ["File", kind.filter(Boolean).join(", ")],
-    ["Made", `${day(at)}, ${clock(at)}${ms ? `, in ${about(ms / 1000)} on ${gpu || "a GPU"}` : ""}`],
+    ["Created", `${day(at)}, ${clock(at)}${ms ? ` (took ${about(ms / 1000)}${gpu ? ` on ${gpu}` : ""})` : ""}`],
     ...(take.cost ? [["Cost", `${take.cost < 1e4 ? "under " : ""}${money(Math.max(1e4, take.cost), take.currency)}`]] : []),
   ];
 }

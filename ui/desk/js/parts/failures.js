@@ -30,7 +30,7 @@ export function failures(all, changed) {
     return send("failures/dismiss", { ids }, () => toast(`Dismissed ${count(ids.length, "failed job")}.`, undo));
   };
   /** @type {(f: Failure) => Promise<void>} */
-  const retry = (f) => send(`failures/${encodeURIComponent(f.prompt_id)}/retry`, {}, () => toast(`${f.title} is queued again.`));
+  const retry = (f) => send(`failures/${encodeURIComponent(f.prompt_id)}/retry`, {}, () => toast(`Queued ${f.title} again.`));
 
   const rows = all.map((f) => el("div.notice.failure", { "data-tone": "bad", role: "status" },
     icon("alert"),

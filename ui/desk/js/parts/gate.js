@@ -9,13 +9,13 @@ export const post = (path, body) => ask(path, { method: "POST", headers: { "Cont
 /** ask is either. What it throws has the status, 0 if nothing was answered. */
 export async function ask(path, options) {
   const answer = await fetch(path, options).catch(() => {
-    const words = "The workshop cannot be reached. Look at your network; what waits or runs goes on.";
+    const words = "Can't connect. Check your internet connection. Your jobs are still queued.";
     throw Object.assign(new Error(words), { status: 0 });
   });
   if (answer.status === 401) location.reload(); // it asks who this is
   const said = await answer.json().catch(() => ({}));
   const { ok, status } = answer;
-  if (!ok) throw Object.assign(new Error(said.error?.message ?? `The workshop answered ${status}.`), { said, status });
+  if (!ok) throw Object.assign(new Error(said.error?.message ?? `The request failed (HTTP ${status}).`), { said, status });
   return said;
 }
 

@@ -4,7 +4,8 @@ import { codecOf, format, shown, way } from "./file.js";
 import { head } from "./head.js";
 import { release } from "./still.js";
 
-const untouched = "The download is the file itself, untouched.";
+const untouched = "Download it to get the original file.";
+const kindLabels = { film: "Video", picture: "Image", sound: "Audio" };
 
 /**
  * Medium is what stands on the stage for a take: node in the page, video if it plays. seen is what the file says of
@@ -15,15 +16,15 @@ export class Medium {
     this.take = take;
     this.told = told;
     this.seen = {};
-    this.node = el("div.medium", { role: "group", "aria-label": `${take.kind} ${take.file.filename}` });
+    this.node = el("div.medium", { role: "group", "aria-label": `${kindLabels[take.kind] ?? "File"} ${take.file.filename}` });
     this.head = head(take).then((said) => this.learn(said));
     const kind = way(take);
     if (kind === "img") this.picture();
     else if (kind === "video") this.film();
-    else this.say(format(take), `Browsers cannot show such files. ${untouched}`);
+    else this.say(format(take), `This file type can't be previewed in a browser. ${untouched}`);
     if (take.sequence) {
-      const first = take.proxy ? "an 8-bit proxy of the first" : "the first";
-      this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames, showing ${first}. The download has all the originals.`));
+      const first = take.proxy ? "an 8-bit proxy of the first frame" : "the first frame";
+      this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames. Showing ${first}. The download includes every original frame.`));
     } else if (take.proxy) this.node.append(el("p.proxy", `8-bit proxy. ${untouched}`));
   }
 
@@ -34,9 +35,9 @@ export class Medium {
   }
 
   picture() {
-    const img = el("img", { alt: `Picture ${this.take.file.filename}`, src: shown(this.take) });
+    const img = el("img", { alt: `Image ${this.take.file.filename}`, src: shown(this.take) });
     img.onload = () => this.take.proxy || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
-    img.onerror = () => this.say("This picture cannot be shown", `It may be damaged. ${untouched}`);
+    img.onerror = () => this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
     this.node.append(img);
   }
 
@@ -56,8 +57,8 @@ export class Medium {
   async unplayed() {
     const { codec } = await this.head;
     this.drop();
-    if (codec) this.say(`${codecOf(codec)}: this browser cannot play it`, untouched);
-    else this.say("This file cannot be played", `It may be damaged. ${untouched}`);
+    if (codec) this.say(`This browser can't play ${codecOf(codec)}`, untouched);
+    else this.say("This file can't be played", `It may be corrupt. ${untouched}`);
     this.told();
   }
 

@@ -27,15 +27,15 @@ export function folderOf(files, then) {
 function byLink() {
   const link = el("input", { type: "url", autofocus: true }), folder = kinds(), name = el("input");
   dialog({
-    title: "Add a model by link", yes: "Add",
+    title: "Add a model from a link", yes: "Add",
     body: [el("label", "Public link to the .safetensors file", link), el("label", "Folder", folder),
-      el("label", "File name (empty: as in the link)", name)],
+      el("label", "File name (optional)", name)],
     do: () => change("models", { link: link.value, folder: folder.value, name: name.value }),
   });
 }
 
 const remove = (m) => dialog({
-  title: `Remove ${m.name}?`, yes: "Remove", danger: true, body: el("p", "Jobs that load it will fail."),
+  title: `Remove ${m.name}?`, yes: "Remove", danger: true, body: el("p", "Jobs that use this model will fail."),
   do: () => change("models/remove", m),
 });
 
@@ -43,15 +43,15 @@ const ready = (m) => ["verified", "unverified", "checking"].includes(m.state);
 
 function words(m) {
   if (ready(m)) return "Ready";
-  return m.state && m.state !== "missing" ? m.words : "Waits for a GPU machine";
+  return m.state && m.state !== "missing" ? m.words : "Waiting for a GPU machine";
 }
 
 const row = (m) => el("li", el("b", m.name), button("Remove", { label: `Remove ${m.name}`, press: () => remove(m) }),
   el(m.state === "failed" ? "p.refused" : "p.quiet", `${m.folder} · ${size(m.size)} · ${words(m)}`));
 
 export const myModels = el("section.stack",
-  el("div.line", el("h2.grow", "My models"), button("Add by link", { icon: "link", press: byLink })),
-  el("p.quiet", "Your own LoRAs and checkpoints, as .safetensors. Other participants do not see them."), list);
+  el("div.line", el("h2.grow", "My models"), button("Add from link", { icon: "link", press: byLink })),
+  el("p.quiet", "Your own LoRAs and checkpoints (.safetensors files). Other participants can't see them."), list);
 
 /** readModels brings the list up to date, and again as long as one is on its way. */
 export async function readModels() {

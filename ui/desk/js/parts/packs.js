@@ -10,7 +10,7 @@ const draw = (said) => keep(list, said.packs, "name", (p) =>
 function askForOne() {
   const name = el("input", { required: true, autofocus: true });
   dialog({
-    title: "Ask for a pack", yes: "Ask", body: el("label", "Its name, one of its nodes, or its link", name),
+    title: "Request a node pack", yes: "Send request", body: el("label", "Node pack name, link, or the name of one of its nodes", name),
     do: async () => {
       const said = name.reportValidity() && await post("packs", { name: name.value }).catch((e) => void toast(e.message, null, "bad"));
       if (said) draw(said);
@@ -20,8 +20,8 @@ function askForOne() {
 }
 
 export const myPacks = el("section.stack",
-  el("div.line", el("h2.grow", "Custom nodes"), button("Ask for a pack", { icon: "plus", press: askForOne })),
-  el("p.quiet", "The instructor looks at a pack before it is installed, for everybody."), list);
+  el("div.line", el("h2.grow", "Custom nodes"), button("Request node pack", { icon: "plus", press: askForOne })),
+  el("p.quiet", "Your instructor reviews each node pack before it's installed for everyone."), list);
 
 export async function readPacks() {
   if (!document.hidden) await get("packs").then(draw, () => {});

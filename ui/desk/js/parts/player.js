@@ -13,7 +13,7 @@ const calm = matchMedia("(prefers-reduced-motion: reduce)");
 
 /** called is a take within its shot; what no job of the workshop made has no number. title is it anywhere. */
 export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
-export const shotOf = (take) => take.shot || (take.shot_id ? `Not saved, ${day(take.at).toLowerCase()}` : "Without a workflow");
+export const shotOf = (take) => take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");
 export const title = (take) => `${called(take)}, ${shotOf(take)}`;
 
 const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
@@ -41,10 +41,10 @@ class Player {
     } });
     this.time = el("output.time");
     this.wiper = el("input.wiper", { type: "range", min: 0, max: 100, step: 0.5, value: 50, oninput: () => this.cut(),
-      "aria-label": "Where take A ends and take B begins" });
+      "aria-label": "Wipe position" });
     this.transport = el("div.transport", this.playing,
-      button("One frame back", { square: true, icon: "back", look: "plain", press: () => this.film.step(-1) }),
-      button("One frame on", { square: true, icon: "next", look: "plain", press: () => this.film.step(1) }), this.seek, this.time);
+      button("Previous frame", { square: true, icon: "back", look: "plain", press: () => this.film.step(-1) }),
+      button("Next frame", { square: true, icon: "next", look: "plain", press: () => this.film.step(1) }), this.seek, this.time);
     this.top = el("header");
     this.reel = el("nav.reel");
     this.side = el("aside");
@@ -169,9 +169,9 @@ class Player {
     this.redraw(this.top,
       button("Close", { square: true, icon: "back", look: "plain", press: () => this.box.close() }),
       el("h1.cut", b && together(a, b) ? shotOf(a) : title(a)),
-      b ? el("span.choices", { role: "group", "aria-label": "Compare by" }, ways.map((one) => this.choice(...one))) : this.markers(a),
-      button(b ? "End compare" : "Compare",
-        { icon: "compare", class: "button comparer", label: b ? "End compare" : "Compare with another take", press: () => this.compare() }),
+      b ? el("span.choices", { role: "group", "aria-label": "Comparison mode" }, ways.map((one) => this.choice(...one))) : this.markers(a),
+      button(b ? "Exit compare" : "Compare",
+        { icon: "compare", class: "button comparer", label: b ? "Exit compare" : "Compare with another take", press: () => this.compare() }),
       !b && link("Download", downloadLink(a).href, { icon: "save", class: "button getter", download: downloadLink(a).download, "aria-label": "Download" }));
   }
 
@@ -212,7 +212,7 @@ class Player {
       else if (take !== a) this.b = take;
       this.show();
     };
-    this.reel.setAttribute("aria-label", b ? "Choose take B" : "Takes of this shot");
+    this.reel.setAttribute("aria-label", b ? "Choose take B" : "Takes in this shot");
     this.redraw(this.reel, all.slice(from, from + reel).map((take) => el("button",
       { type: "button", "aria-current": take === a || take === b ? "true" : null, onclick: choose(take) },
       still(take), take === a && b && "A ", take === b && "B ", el("span.unseen", "take "), take.n && String(take.n), take.mark === "star" && " ★")));
@@ -227,21 +227,21 @@ class Player {
     if (b) {
       const { differ, same } = differences(of(a), of(b), this.more.get(a)?.nodes, this.more.get(b)?.nodes);
       const nothing = this.how.more ? "No differences in the recorded settings." : "Only the files are compared here, not their prompts or settings.";
-      this.redraw(this.side, el("h2", "What differs"),
+      this.redraw(this.side, el("h2", "Differences"),
         differ.map(([name, x, y]) => el("section", el("h3", name),
           el("p", el("b", "A "), this.words(name, x, y)), el("p", el("b", "B "), this.words(name, y, x)))),
-        el("p.quiet", differ.length ? same.length > 0 && `The same in both: ${same.join(", ")}.` : nothing),
+        el("p.quiet", differ.length ? same.length > 0 && `Same in both: ${same.join(", ")}.` : nothing),
         this.note("Note on A", a), this.note("Note on B", b));
       return;
     }
     const { workflow, again } = this.more.get(a) ?? {};
     this.redraw(this.side,
-      (workflow || again) && el("div.deeds", workflow && link("Open its workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" }),
-        again && button("Run again", { icon: "retry", title: "Exactly the same, with the same seed", press: () => this.how.again(a) })),
-      workflow === false && el("p.quiet", "Its workflow was not kept: it came from elsewhere."),
+      (workflow || again) && el("div.deeds", workflow && link("Open workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" }),
+        again && button("Run again", { icon: "retry", title: "Run again with the same settings and seed", press: () => this.how.again(a) })),
+      workflow === false && el("p.quiet", "No workflow was saved with this take because it was created elsewhere."),
       this.note("Note", a),
       el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)])),
-      this.how.drop && button("Remove this take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
+      this.how.drop && button("Delete take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
   }
 
   words(name, text, other) {
@@ -252,7 +252,7 @@ class Player {
   note(words, take) {
     if (!this.how.note) return null;
     const write = (e) => this.how.note(take, e.target.value);
-    return el("label", words, el("textarea", { rows: 2, maxlength: 500, placeholder: "Only you see it", oninput: write }, take.note));
+    return el("label", words, el("textarea", { rows: 2, maxlength: 500, placeholder: "Only you can see this note", oninput: write }, take.note));
   }
 
   drop() {

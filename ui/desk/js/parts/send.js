@@ -19,7 +19,7 @@ export async function send(file, folder, told, signal) {
       for (let at = have; at < file.size; pause = 500) {
         told({ id, have: at, waits: false });
         const body = await file.slice(at, at + part).arrayBuffer().catch(() => {
-          throw new Error("The file was changed or moved, or is a folder. Choose it again.");
+          throw new Error("Can't read this file. It may have been changed or moved, or it may be a folder. Choose it again.");
         });
         const either = AbortSignal.any([signal, AbortSignal.timeout(forOnePart)]);
         at = (await ask(`uploads/${id}?at=${at}`, { method: "PUT", body, signal: either })).have ?? at;

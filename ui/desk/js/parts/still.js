@@ -81,7 +81,7 @@ function picture(host, take) {
       seen.add(url);
       host.prepend(img);
     } catch {
-      host.prepend(plain("alert", "Damaged"));
+      host.prepend(plain("alert", "Corrupt"));
     }
   });
 }
@@ -95,7 +95,7 @@ function film(host, take, told) {
   if (kept) show(kept);
   else films.want(host, () => firstFrame(take).then(show, async () => {
     const { codec } = await head(take); // what no browser plays is not damaged
-    host.prepend(codec ? plain("film", codecOf(codec)) : plain("alert", "Damaged"));
+    host.prepend(codec ? plain("film", codecOf(codec)) : plain("alert", "Corrupt"));
   }));
 }
 

@@ -8,7 +8,7 @@ import { count } from "./words.js";
 function field(s) {
   const input = s.options
     ? el("select", [...new Set([s.value, ...s.options])].map((value) => el("option", value)))
-    : el("input", { type: "number", step: "any", placeholder: `${s.value}, as in the draft` });
+    : el("input", { type: "number", step: "any", placeholder: `${s.value} (same as draft)` });
   input.name = s.name;
   const change = () => {
     if (input.value === "" || input.value === s.value) return [];
@@ -27,10 +27,10 @@ export async function tonight(takes, asked) {
   let left = takes;
   dialog({
     title: `Render ${takes.length > 1 ? count(takes.length, "take") : called(takes[0])} tonight`,
-    yes: "Add to my dailies",
+    yes: "Add to overnight renders",
     body: [
-      el("p", "Fill in what should differ. Seed, prompt and everything else stay as they are. ",
-        "With most models another size changes the composition."),
+      el("p", "Choose the settings to change for the final render. The seed, prompt and other settings stay the same. ",
+        "With most models, changing the size also changes the composition."),
       labels(true),
       fixedSteps && el("p.quiet", `This workflow has no Steps setting: it uses a fixed schedule of ${takes[0].steps} steps.`),
       labels(false).length > 0 && el("details", el("summary", "Other settings"), el("div.stack", labels(false))),
@@ -40,7 +40,7 @@ export async function tonight(takes, asked) {
       for (const t of left) await post(`takes/${t.id}/daily`, { changes }).catch((e) => refused.set(t, e.message));
       left = [...refused.keys()];
       asked();
-      if (left.length) toast(`Not added: ${left.map(called).join(", ")}. ${refused.get(left[0])}`, null, "bad");
+      if (left.length) toast(`Couldn't add ${left.map(called).join(", ")}. ${refused.get(left[0])}`, null, "bad");
       return !left.length;
     },
   });

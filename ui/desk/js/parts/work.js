@@ -22,7 +22,7 @@ export const running = ({ id, title, last }) => el("section.now", { "aria-labell
   el("div.screen", placeholder(last), el("img", { alt: `Preview of ${title}`, hidden: true })),
   el("span.progress", { role: "progressbar", "data-job": id, "aria-label": `Progress of ${title}`, "aria-valuemin": 0, "aria-valuemax": 100 }, el("span")),
   el("div.line", el("div.grow", el("h2#now", title), el("p.quiet.stage-name", "Running")), el("p.when"),
-    button("Stop", { onclick: () => cancel(id, title, "was stopped. Nothing of it is kept.") })));
+    button("Stop", { onclick: () => cancel(id, title, "was stopped. No output was saved.") })));
 
 /** develop shows the newest preview. */
 export function develop(picture) {
@@ -37,9 +37,9 @@ export function develop(picture) {
 
 /** sheet is what comes next; everybody has the numbers of the whole workshop. */
 export const sheet = ({ waits, everybody }) => el("section.sheet", { "aria-labelledby": "next" },
-  el("h2#next", "Next"),
-  el("ol", waits.length ? waits.map(row) : el("li.none", "Nothing waits. Press Run in ComfyUI, and it stands here with its time.")),
-  el("p", `Times are estimates. In the whole workshop ${count(everybody.running, "job")} ${everybody.running === 1 ? "runs" : "run"} and ${everybody.waiting || "none"} ${everybody.waiting === 1 ? "waits" : "wait"}. You can close your laptop: jobs go on.`));
+  el("h2#next", "Up next"),
+  el("ol", waits.length ? waits.map(row) : el("li.none", "No jobs waiting. Press Run in ComfyUI and your job will appear here with an estimated start time.")),
+  el("p", `Times are estimates. Across the workshop: ${count(everybody.running, "job")} running, ${everybody.waiting || "none"} waiting. Your jobs keep running if you close your laptop.`));
 
 /**
  * A job with a reason but no start time needs more than its turn, such as a missing model, and others may pass it.
@@ -50,17 +50,17 @@ export const sheet = ({ waits, everybody }) => el("section.sheet", { "aria-label
  */
 function queueStatus(position, at, reason) {
   if (!position || (reason && !at)) return "Waiting";
-  return position === 1 ? "You are next" : `${upper(place(position))} in line`;
+  return position === 1 ? "You're next" : `${upper(place(position))} in line`;
 }
 
 function row({ id, title, at, position, run, reason, shot: saved }) {
-  const more = button(`More about ${title}`, { icon: "more", square: true, look: "plain", onclick: () => menu(more, [
-    saved && { icon: "out", words: "Open its workflow", run: () => location.assign(shot(saved)) },
-    { icon: "close", words: "Remove it", run: () => cancel(id, title, "was removed.") },
+  const more = button(`Actions for ${title}`, { icon: "more", square: true, look: "plain", onclick: () => menu(more, [
+    saved && { icon: "out", words: "Open workflow", run: () => location.assign(shot(saved)) },
+    { icon: "close", words: "Cancel job", run: () => cancel(id, title, "was cancelled.") },
   ]) });
-  return el("li", at ? el("time", at) : el("span.open", "not yet known"), el("h3", title), more,
+  return el("li", at ? el("time", at) : el("span.open", "No estimate"), el("h3", title), more,
     el("p.place", queueStatus(position, at, reason), run && el("span.quiet", ` · takes ${about(run)}`)),
-    el("p.quiet.small", reason ? `${upper(reason).replace(/\.$/, "")}.` : "Its place is known in a moment."));
+    el("p.quiet.small", reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…"));
 }
 
 /** cancel ends a job at once; undo queues the same again, with the same seed. */
