@@ -12,7 +12,7 @@ const step = (...children) => el("li", el("div.stack", ...children));
 const invitations = {
   script: ["Ubuntu virtual machine (Verda, Lambda)", "Paste this as the machine's startup script or user data"],
   container: ["Container (RunPod, Vast.ai)", "Paste this as the container's start command"],
-  command: ["Machine with comfyume-agent installed and ComfyUI running", "Run this command on the machine"],
+  command: ["Machine with the agent installed and ComfyUI running", "Run this command on the machine"],
 };
 
 /** addMachine ends in one text: no address, no port, no order of commands to keep in mind. */
