@@ -85,7 +85,7 @@ func TestOOMCrashStopsTheClass(t *testing.T) { // predecessor 15
 	}
 	tooLarge("user008", "p-1")
 	waitFor(t, "quarantine", func() bool { return b.worker.Status().Phase == gpu.Cordoned && n.Generation() == 2 })
-	if why := b.worker.Status().Problem; !strings.Contains(why, "3 jobs of several people ran out of GPU memory") || !strings.Contains(n.said(), "3 jobs of several") {
+	if why := b.worker.Status().Problem; !strings.Contains(why, "3 jobs from different participants ran out of memory") || !strings.Contains(n.said(), "3 jobs from different") {
 		t.Errorf("it says %q, restarted for %q", why, n.said())
 	}
 	next := b.submit("p-4", redPicture, nil)
@@ -130,7 +130,7 @@ func TestCancelledJobLaterShowsCompletedAndTheGPUContinues(t *testing.T) { // pr
 	if row := b.ends(b.submit("p-2", redPicture, nil)); row.State != jobs.Done {
 		t.Errorf("the next job is %s", row.State)
 	}
-	if !strings.Contains(n.said(), "did not stop a job of user007") {
+	if !strings.Contains(n.said(), "failed to stop a job for user007") {
 		t.Errorf("restarted for %q", n.said())
 	}
 	row := b.row(id, "the end", func(jobs.Job) bool { return true })
@@ -191,7 +191,7 @@ func TestWorkerOfAnotherVersionThanTheTemplates(t *testing.T) { // predecessor 3
 	b := newBench(t, startSketch(t).url, func(c *gpu.Config) { c.Version = "0.11.0" })
 	id := b.submit("p-1", redPicture, nil)
 	waitFor(t, "the worker to stand aside", func() bool { return b.worker.Status().Phase == gpu.Cordoned })
-	if why := b.worker.Status().Problem; !strings.Contains(why, "is of version sketch-0.1 and shall be 0.11.0") {
+	if why := b.worker.Status().Problem; !strings.Contains(why, "version sketch-0.1, but --comfyui-version requires 0.11.0") {
 		t.Errorf("it says %q", why)
 	}
 	if row := b.row(id, "the job", func(jobs.Job) bool { return true }); row.State != jobs.Pending {
