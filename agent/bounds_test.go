@@ -19,45 +19,45 @@ import (
 
 // bounds say which constants the rows of deploy/guide/limits.md are made of.
 var bounds = map[string][]string{
-	"results made small, for the dashboard and takes": {"roles/picture.maxShelf"},
-	"connections":            {"cluster/listener.mostConnections", "cluster/listener.mostStrangers"},
-	"a request's header":     {"roles/gateway.headerWithin"},
-	"passwords for one name": {"roles/gateway/signin.pairBurst", "roles/gateway/signin.pairEvery", "roles/gateway/signin.nameBurst", "roles/gateway/signin.nameEvery"},
-	"people who wait for their password to be checked": {"roles/gateway/signin.maxWaiting"},
-	"pages and programs that listen":                   {"roles/gateway/live.maxSockets"},
-	"what waits to be sent to a page":                  {"roles/gateway/live.hardQueue"},
-	"those of all people":                              {"roles/gateway/web.maxHeldAll", "roles/gateway/web.smallHeld"},
-	"settings of one person's ComfyUI":                 {"cluster/files.MaxSettings", "cluster/files.MaxSettingsBytes"},
-	"changes of settings":                              {"roles/gateway/quota.loggedAtOnce", "roles/gateway/quota.loggedASecond"},
-	"workflows and documents":                          {"cluster/files.MaxDocs", "cluster/files.MaxInline", "cluster/files.MaxDocsInline"},
-	"a workflow in the queue":                          {"cluster/jobs.MaxBody"},
-	"workflows and documents, on the disk":             {"cluster/files.MaxDocsBytes"},
-	"dailies that wait":                                {"cluster/dailies.MaxOpen", "cluster/dailies.MaxBytes"},
-	"unfinished uploads":                               {"roles/gateway/uploads.MaxUnfinished"},
-	"own models":                                       {"roles/gateway/ownmodels.MaxOwned", "cluster/catalogue.MaxOfOne"},
-	"uploads":                                          {"cluster/files.MaxUploads"},
-	"files that were replaced or removed, which can be brought back for a day": {"roles/gateway/quota.maxReplaced"},
-	"pixels":                               {"roles/picture.MaxPixels"},
-	"passes over them (a JPEG's scans)":    {"roles/picture.MaxScans", "roles/picture.MaxPassed"},
-	"a picture's file":                     {"roles/picture.MaxBytes"},
-	"time":                                 {"roles/picture.MaxWork", "roles/picture.Within"},
-	"memory":                               {"roles/picture.MaxMemory"},
-	"pictures at once":                     {"roles/picture.AtOnce", "roles/picture.OfOne", "roles/picture.Waits"},
-	"requests of one machine to a gateway": {"cluster/peer.maxOpen", "cluster/peer.everySecond"},
-	"one of them":                          {"cluster/peer.maxRequest"},
-	"tracing a take's facts":               {"roles/comfy/workflow.maxTraceSteps", "roles/comfy/workflow.maxOutputs", "roles/comfy/workflow.maxNameBytes"},
-	"a take's seeds and other prompts":     {"roles/comfy/workflow.maxListed"},
-	"a prompt in the list of takes":        {"roles/gateway/takes.maxPromptBytes", "roles/gateway/takes.maxListedTextBytes"},
-	"a take's note":                        {"cluster/takes.MaxNote"},
-	"a workflow's name in a job":           {"roles/gateway/internal/shots.maxName"},
-	"values in a saved or queued workflow": {"roles/gateway/internal/widgets.maxValues"},
-	"memory for telling apart workflows with the same id": {"roles/gateway/internal/shots.maxOutlineBytes"},
-	"waiting for job histories after a restart":           {"roles/gateway/internal/sequence.readTimeout"},
-	"structure of a video whose length is read":           {"roles/gateway/internal/clipinfo.maxBoxes", "roles/gateway/internal/clipinfo.maxElements"},
-	"one request": nil, // of settings, which the documents' own test knows
-	"requests and converted pictures of one person at once": nil,
-	"all files of one person":                               nil,
-	"an upload that is refused":                             nil,
+	"Thumbnails":                                {"roles/picture.maxShelf"},
+	"Connections":                               {"cluster/listener.mostConnections", "cluster/listener.mostStrangers"},
+	"Time to send request headers":              {"roles/gateway.headerWithin"},
+	"Password attempts per username":            {"roles/gateway/signin.pairBurst", "roles/gateway/signin.pairEvery", "roles/gateway/signin.nameBurst", "roles/gateway/signin.nameEvery"},
+	"Sign-ins waiting for a password check":     {"roles/gateway/signin.maxWaiting"},
+	"Connected tabs and programs":               {"roles/gateway/live.maxSockets"},
+	"Unsent messages per tab":                   {"roles/gateway/live.hardQueue"},
+	"Request and image memory in total":         {"roles/gateway/web.maxHeldAll", "roles/gateway/web.smallHeld"},
+	"ComfyUI settings":                          {"cluster/files.MaxSettings", "cluster/files.MaxSettingsBytes"},
+	"Rate of settings changes":                  {"roles/gateway/quota.loggedAtOnce", "roles/gateway/quota.loggedASecond"},
+	"Saved workflows and documents":             {"cluster/files.MaxDocs", "cluster/files.MaxInline", "cluster/files.MaxDocsInline"},
+	"Queued workflow size":                      {"cluster/jobs.MaxBody"},
+	"Total size of workflows and documents":     {"cluster/files.MaxDocsBytes"},
+	"Queued overnight renders":                  {"cluster/dailies.MaxOpen", "cluster/dailies.MaxBytes"},
+	"Unfinished uploads":                        {"roles/gateway/uploads.MaxUnfinished"},
+	"Personal models":                           {"roles/gateway/ownmodels.MaxOwned", "cluster/catalogue.MaxOfOne"},
+	"Uploaded files":                            {"cluster/files.MaxUploads"},
+	"Files replaced or deleted in the last day": {"roles/gateway/quota.maxReplaced"},
+	"Pixels":                                {"roles/picture.MaxPixels"},
+	"JPEG scans":                            {"roles/picture.MaxScans", "roles/picture.MaxPassed"},
+	"Image file size":                       {"roles/picture.MaxBytes"},
+	"Conversion time":                       {"roles/picture.MaxWork", "roles/picture.Within"},
+	"Conversion memory":                     {"roles/picture.MaxMemory"},
+	"Concurrent conversions":                {"roles/picture.AtOnce", "roles/picture.OfOne", "roles/picture.Waits"},
+	"Requests from one machine":             {"cluster/peer.maxOpen", "cluster/peer.everySecond"},
+	"Size of a machine's request":           {"cluster/peer.maxRequest"},
+	"Tracing a take's settings":             {"roles/comfy/workflow.maxTraceSteps", "roles/comfy/workflow.maxOutputs", "roles/comfy/workflow.maxNameBytes"},
+	"Seeds and additional prompts per take": {"roles/comfy/workflow.maxListed"},
+	"Prompt text in the list of takes":      {"roles/gateway/takes.maxPromptBytes", "roles/gateway/takes.maxListedTextBytes"},
+	"Note on a take":                        {"cluster/takes.MaxNote"},
+	"Workflow name in a job":                {"roles/gateway/internal/shots.maxName"},
+	"Values in a workflow":                  {"roles/gateway/internal/widgets.maxValues"},
+	"Memory for distinguishing workflows with the same ID": {"roles/gateway/internal/shots.maxOutlineBytes"},
+	"Wait for job histories after a restart":               {"roles/gateway/internal/sequence.readTimeout"},
+	"Video structure read to find its duration":            {"roles/gateway/internal/clipinfo.maxBoxes", "roles/gateway/internal/clipinfo.maxElements"},
+	"Request size, except uploads":                         nil, // of settings, which the documents' own test knows
+	"Request and image memory per user":                    nil,
+	"All files":                                            nil,
+	"Rejected uploads":                                     nil,
 }
 
 // source is a package as it is written: its constants, and its texts.
@@ -158,19 +158,13 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 		said.WriteString(known[dir].texts)
 	}
 	verbs := strings.NewReplacer("%d", "…", "%s", "…", "%q", "…", "%.60q", "…")
-	texts, seen, part := verbs.Replace(said.String()), map[string]bool{}, ""
+	texts, seen := verbs.Replace(said.String()), map[string]bool{}
 	for line := range strings.Lines(string(raw)) {
-		if name, ok := strings.CutPrefix(line, "## "); ok {
-			part = strings.TrimSpace(name)
-		}
 		cells := strings.Split(line, "|")
-		if len(cells) != 5 || strings.HasPrefix(cells[1], "---") || cells[1] == " of " {
+		if len(cells) != 5 || strings.HasPrefix(cells[1], "---") || cells[1] == " Resource " {
 			continue
 		}
 		row := strings.TrimSpace(cells[1])
-		if part == "On the disk" && row == "workflows and documents" {
-			row += ", on the disk"
-		}
 		names, ok := bounds[row]
 		if !ok || seen[row] {
 			t.Errorf("%q is no row that this test knows, or stands there twice", row)
@@ -191,8 +185,8 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 				t.Errorf("%s: %s is one of %q, and the guide says %q", row, name, words(c), cells[2])
 			}
 		}
-		if _, quoted, ok := strings.Cut(cells[3], "«"); ok {
-			quoted, _, _ = strings.Cut(quoted, "»")
+		if _, quoted, ok := strings.Cut(cells[3], `"`); ok {
+			quoted, _, _ = strings.Cut(quoted, `"`)
 			if quoted = strings.TrimSuffix(quoted, "…"); !strings.Contains(texts, quoted) {
 				t.Errorf("%s: nobody is told %q", row, quoted)
 			}

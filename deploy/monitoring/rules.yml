@@ -1,4 +1,4 @@
-# Alerts for a Prometheus that scrapes the gateway under the job name comfyume; see deploy/guide/plan.md.
+# Alerts for a Prometheus that scrapes the gateway under the job name comfyume; see deploy/guide/monitoring.md.
 groups:
   - name: comfyume
     rules:

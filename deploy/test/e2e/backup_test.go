@@ -516,7 +516,7 @@ func TestBackupIsRestoredWithoutThisProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, script, _ := strings.Cut(string(guide), "## Without this program")
+	_, script, _ := strings.Cut(string(guide), "## Restore without ComfyuME")
 	_, script, found := strings.Cut(script, "    cd /mnt/backup\n")
 	script, _, ends := strings.Cut(script, "      done\n")
 	if !found || !ends {

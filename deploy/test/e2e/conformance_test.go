@@ -145,7 +145,7 @@ func conformFailure(t *testing.T, direct, door *e2e.Client) {
 }
 
 // errorID is what the gateway adds to an error and a ComfyUI does not: the id by
-// which it is found (deploy/guide/workshop.md).
+// which it is found (deploy/guide/troubleshooting.md).
 var errorID = regexp.MustCompile(`\n?Error id [0-9a-z-]{8}\n?$`)
 
 // withoutID is an error's text without that id and without the name of the file
