@@ -129,7 +129,7 @@ func TestAddsWhoCanBeAdded(t *testing.T) {
 		{Title: "MARA", Error: "as user004"},
 		{User: "../x", Error: "is not a valid username"},
 		{User: "admin", Error: "instructor"},
-		{User: "login", Error: "a page"},
+		{User: "login", Error: "reserved for a ComfyuME page"},
 		{User: "user001", Title: "Zoe", Error: "already"},
 		{User: "zoe", Title: "Zoe"},
 		{User: "user005", Title: "Ida"},
