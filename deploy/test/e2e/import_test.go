@@ -124,7 +124,11 @@ func (o *oldTree) junk(t *testing.T, u string) (said []string) {
 		if err := os.Symlink(to, filepath.Join(top, link)); err != nil {
 			t.Fatal(err, outside)
 		}
-		said = append(said, "ignored outputs/"+u+"/"+link+": the link is broken or points outside the folder")
+		why := "the link is broken or points outside the folder"
+		if link == "loop" {
+			why = "link to a folder"
+		}
+		said = append(said, "ignored outputs/"+u+"/"+link+": "+why)
 	}
 	if err := os.Symlink("default", filepath.Join(o.dir, "user_data", u, "user")); err != nil {
 		t.Fatal(err)
