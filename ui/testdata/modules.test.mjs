@@ -123,6 +123,7 @@ test("messages name GPUs as the page does, except in paths and commands", () => 
     ["cannot read /srv/mello/0 or mello/0.log", "Cannot read /srv/mello/0 or mello/0.log"],
     ["see comfyume-agent worker log mello/0", "See comfyume-agent worker log mello/0"],
     ["comfyume-agent queue resume", "comfyume-agent queue resume"],
+    ["comfyui: no GPU has connected", "No GPU has connected"],
     ["mello: the disk is full", "mello: the disk is full"],
     ["", ""],
   ]) assert.equal(sentence(view, text), want);

@@ -60,7 +60,7 @@ export function withGpuNames(view, text) {
  * @returns {string}
  */
 export function sentence(view, text) {
-  const named = withGpuNames(view, text);
+  const named = withGpuNames(view, text).replace(/^([\w.-]+: )?comfyui: /, "$1"); // this check's message names its own subject
   return view.nodes.some((n) => n.name === named.split(/[ :']/, 1)[0]) ? named : upper(named);
 }
 
