@@ -88,7 +88,7 @@ func describeLeft(out io.Writer, l admin.Left, zone cluster.TimeZone) {
 		}
 	}
 	if len(l.Accounts) > 0 {
-		fmt.Fprintf(out, "  different passwords for %s (not restored); %s\n", screen.Short(l.Accounts, maxListed), cure.NewPassword.Say("NAME"))
+		fmt.Fprintf(out, "  passwords not restored for %s; if a password no longer works, %s\n", screen.Short(l.Accounts, maxListed), cure.NewPassword.Say("NAME"))
 	}
 }
 

@@ -67,7 +67,7 @@ const TokenKey = EnvPrefix + "TOKEN"
 func Settings() []Setting {
 	rows := []Setting{
 		{Name: "roles", Shape: List, Group: groupNode, Help: "Comma-separated roles of this machine: gateway, queue, gpu or backup. With --dev, the default is gateway, queue and gpu."},
-		{Name: "dev", Shape: Switch, Default: "false", Group: groupNode, Help: "Run a complete workshop on this machine only. Uses sketch, a built-in CPU stand-in for ComfyUI, unless you configure a real ComfyUI."},
+		{Name: "dev", Shape: Switch, Default: "false", Group: groupNode, Help: "Run a complete workshop on this machine only. Uses sketch, a built-in CPU simulator of ComfyUI, unless you configure a real ComfyUI."},
 		{Name: "state-dir", Shape: Path, Default: DefaultStateDir(), Group: groupNode, Help: "Folder for the agent's persistent data. Each agent needs its own."},
 		{Name: "hostname", Shape: Text, Group: groupNode, Help: "Display name of this machine. Default: its host name."},
 		{Name: "site-listen", Shape: Text, Default: "127.0.0.1:7180", Group: groupNode, Help: "Address of this machine's local dashboard and admin API. If the default port is in use, the next free port is chosen."},
@@ -124,7 +124,7 @@ func Settings() []Setting {
 		{Name: "node-web", Shape: List, Group: groupFrontend, Help: "Node packs (by folder name) whose scripts can run in participants' browsers without your approval, or * for all. See 'pack ls'. Default: none."},
 		{Name: "default-template", Shape: Text, Group: groupFrontend, Help: "The template that opens on a participant's first visit."},
 
-		{Name: "comfyui-url", Shape: List, Group: GroupGPU, Help: "URL of a running ComfyUI, e.g. http://127.0.0.1:8188, or sketch for the built-in CPU stand-in. For several, use commas or repeat the flag."},
+		{Name: "comfyui-url", Shape: List, Group: GroupGPU, Help: "URL of a running ComfyUI, e.g. http://127.0.0.1:8188, or sketch for the built-in CPU simulator. For several, use commas or repeat the flag."},
 		{Name: "comfyui-dir", Shape: Path, Group: GroupGPU, Help: "Folder of a ComfyUI installation (containing main.py). The agent starts and supervises one process per GPU, reachable only from this machine."},
 		{Name: "workers-per-gpu", Shape: Number, Default: "1", Group: GroupGPU, Help: "Number of ComfyUI processes per GPU, from 1 to 3."},
 		{Name: "comfyui-port", Shape: Number, Default: "8188", Group: GroupGPU, Help: "Port for the first ComfyUI process. Further processes use the next free ports."},

@@ -87,7 +87,7 @@ func (d *door) heard(r *http.Response) error {
 	switch {
 	case r.StatusCode == http.StatusUnauthorized:
 		d.ended.Do(func() {
-			d.screen.say("%s does not take your token any more. End this, start it again, and type a new one from the instructor.", d.to.Host)
+			d.screen.say("%s no longer accepts your API token. Ask your instructor for a new one, then restart this command.", d.to.Host)
 		})
 	case r.StatusCode == http.StatusOK && r.Request.Method == http.MethodPost && strings.HasSuffix(r.Request.URL.Path, "/prompt"):
 		d.look()
@@ -108,8 +108,8 @@ func (d *door) failed(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() != nil { // the program has gone
 		return
 	}
-	d.screen.trouble("%s does not answer (%v). It is tried again with each request.", d.to.Host, cause(err))
-	p := comfy.NewPromptError("unavailable", "The workshop does not answer. Try again in a moment.", d.to.Host)
+	d.screen.trouble("Can't reach %s (%v). The next request will try again.", d.to.Host, cause(err))
+	p := comfy.NewPromptError("unavailable", "Can't reach the workshop. Try again in a moment.", d.to.Host)
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(http.StatusBadGateway)
 	_, _ = w.Write(p.Encode()) // a program that has gone reads nothing
@@ -122,13 +122,13 @@ func (d *door) patientDial(ctx context.Context, network, addr string) (net.Conn,
 	for end := time.Now().Add(awayFor); ; {
 		conn, err := dialer.DialContext(ctx, network, addr)
 		if err == nil {
-			d.screen.well("%s answers.", d.to.Host)
+			d.screen.well("Reconnected to %s.", d.to.Host)
 			return conn, nil
 		}
 		if ctx.Err() != nil || time.Now().After(end) {
 			return nil, err
 		}
-		d.screen.trouble("%s does not answer (%v). Trying again.", d.to.Host, cause(err))
+		d.screen.trouble("Can't reach %s (%v). Retrying…", d.to.Host, cause(err))
 		select {
 		case <-ctx.Done():
 		case <-time.After(dialAgain):

@@ -34,8 +34,8 @@ type Terminal struct {
 
 // Command is connect.
 type Command struct {
-	Workshop string `arg:"" placeholder:"ADDRESS" help:"The workshop's web address, as you open it in the browser."`
-	Listen   string `default:"127.0.0.1:8188" placeholder:"HOST:PORT" help:"Where your programs find ComfyUI."`
+	Workshop string `arg:"" placeholder:"ADDRESS" help:"The workshop's web address, as shown in your browser."`
+	Listen   string `default:"127.0.0.1:8188" placeholder:"HOST:PORT" help:"Local address that your apps connect to."`
 }
 
 // Run serves until it is ended.
@@ -56,12 +56,12 @@ func (c *Command) Run(ctx context.Context, t Terminal) error {
 	if err := d.signIn(ctx, t); err != nil {
 		return err
 	}
-	screen.say("Your ComfyUI of %s is at http://%s now. Ctrl-C ends it.", to.Host, ln.Addr())
+	screen.say("Connected to %s. Your ComfyUI is available at http://%s (press Ctrl-C to disconnect).", to.Host, ln.Addr())
 	if to.Scheme == "http" && !loopback(to.Host) {
-		screen.say("The way to %s is not encrypted: who listens there can read your token.", to.Host)
+		screen.say("The connection to %s is not encrypted, so others on the network could read your API token.", to.Host)
 	}
 	if !loopback(ln.Addr().String()) {
-		screen.say("Everybody who reaches this address can work in your name there.")
+		screen.say("Anyone who can reach this address can use your workshop account.")
 	}
 	return d.serve(ctx, ln)
 }
@@ -73,7 +73,7 @@ func workshop(given string) (*url.URL, error) {
 	}
 	u, err := url.Parse(given)
 	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
-		return nil, cluster.Errorf(cluster.Invalid, "%q is no web address: give the workshop's as you open it in the browser, such as https://comfy.example.net", given)
+		return nil, cluster.Errorf(cluster.Invalid, "%q is not a valid web address: use the workshop's address from your browser, such as https://comfy.example.net", given)
 	}
 	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
 }
@@ -81,7 +81,7 @@ func workshop(given string) (*url.URL, error) {
 func listen(ctx context.Context, at string) (net.Listener, error) {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", at)
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be used: %w. If another program listens there, perhaps a ComfyUI of your own, end that; or choose another port with --listen=127.0.0.1:8189 and give it to your program", at, cause(err))
+		return nil, fmt.Errorf("cannot listen on %s: %w. If another program (such as a local ComfyUI) is using that port, close it, or add --listen=127.0.0.1:8189 and use that port in your app", at, cause(err))
 	}
 	return ln, nil
 }
@@ -105,6 +105,6 @@ func (d *door) serve(ctx context.Context, ln net.Listener) error {
 	if err := s.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("listen on %s: %w", ln.Addr(), err)
 	}
-	d.screen.say("Ended. What was queued goes on in the workshop.")
+	d.screen.say("Disconnected. Your queued jobs will still run.")
 	return nil
 }

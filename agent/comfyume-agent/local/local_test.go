@@ -84,7 +84,7 @@ func connected(t *testing.T, w *workshop) string {
 		}
 	})
 	for limit := time.Now().Add(time.Minute); time.Now().Before(limit); time.Sleep(time.Millisecond) {
-		if _, rest, ok := strings.Cut(said.String(), "is at http://"); ok {
+		if _, rest, ok := strings.Cut(said.String(), "is available at http://"); ok {
 			addr, _, _ := strings.Cut(rest, " ")
 			return addr
 		}
@@ -206,11 +206,11 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 	defer taken.Close()
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for _, c := range []struct{ address, listen, token, want string }{
-		{w.URL, "127.0.0.1:0", "old", "does not take the token in COMFYUME_TOKEN: it has ended"},
-		{w.URL, "127.0.0.1:0", "", "there is no token: give it in COMFYUME_TOKEN"},
-		{w.URL, taken.Addr().String(), token, taken.Addr().String() + " cannot be used: address already in use"},
-		{"http://127.0.0.1:1", "127.0.0.1:0", token, "http://127.0.0.1:1 does not answer: connection refused"},
-		{"ftp://x", "127.0.0.1:0", token, "is no web address"},
+		{w.URL, "127.0.0.1:0", "old", "rejected the API token in COMFYUME_TOKEN: it has expired"},
+		{w.URL, "127.0.0.1:0", "", "no API token found: set COMFYUME_TOKEN"},
+		{w.URL, taken.Addr().String(), token, "cannot listen on " + taken.Addr().String() + ": address already in use"},
+		{"http://127.0.0.1:1", "127.0.0.1:0", token, "cannot reach http://127.0.0.1:1: connection refused"},
+		{"ftp://x", "127.0.0.1:0", token, "is not a valid web address"},
 	} {
 		cmd := local.Command{Workshop: c.address, Listen: c.listen}
 		if err := cmd.Run(t.Context(), local.Terminal{In: strings.NewReader(""), Out: io.Discard, Token: c.token}); err == nil || !strings.Contains(err.Error(), c.want) {

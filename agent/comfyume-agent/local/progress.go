@@ -177,11 +177,11 @@ func (d *door) compare(ctx context.Context, open map[string]job, now []job) {
 		delete(gone, j.Prompt)
 		switch {
 		case j.State == "running":
-			foot = j.name() + " runs" + d.screen.stepNow()
+			foot = j.name() + " is running" + d.screen.stepNow()
 		case foot == "" && j.Reason == "":
-			foot = j.name() + " waits"
+			foot = j.name() + " is waiting"
 		case foot == "":
-			foot = j.name() + " waits: " + j.Reason
+			foot = j.name() + " is waiting: " + j.Reason
 		}
 	}
 	if len(now) > 1 {
@@ -213,15 +213,15 @@ func (d *door) ending(ctx context.Context, j job) string {
 		} `json:"execution_error"`
 	}
 	if _, err := d.ask(ctx, "/api/jobs/"+url.PathEscape(j.Prompt), &is); err != nil {
-		return "has ended"
+		return "is no longer in the queue"
 	}
 	switch is.Status {
 	case "completed":
-		return "is done"
+		return "finished"
 	case "failed":
 		return "failed: " + strings.TrimSpace(is.Error.Message)
 	case "cancelled":
 		return "was cancelled"
 	}
-	return "has ended"
+	return "is no longer in the queue"
 }

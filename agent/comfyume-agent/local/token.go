@@ -20,7 +20,7 @@ import (
 // was typed here before, else one that is typed now.
 func (d *door) signIn(ctx context.Context, t Terminal) error {
 	if d.token = strings.TrimSpace(t.Token); d.token != "" {
-		return d.try(ctx, "the token in COMFYUME_TOKEN")
+		return d.try(ctx, "the API token in COMFYUME_TOKEN")
 	}
 	path, err := keptAt(d.to.Host)
 	if err != nil {
@@ -28,26 +28,26 @@ func (d *door) signIn(ctx context.Context, t Terminal) error {
 	}
 	kept, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the token that was kept: %w", err)
+		return fmt.Errorf("read the saved API token: %w", err)
 	}
 	if d.token = strings.TrimSpace(string(kept)); d.token != "" {
-		err = d.try(ctx, "the token that is kept in "+path)
+		err = d.try(ctx, "the API token saved in "+path)
 		if cluster.CodeOf(err) != cluster.Unauthorized {
 			return err
 		}
-		d.screen.say("The token that was kept has ended.")
+		d.screen.say("Your saved API token is no longer valid.")
 	}
 	if d.token, err = typed(t, d.to.Host); err != nil {
 		return err
 	}
-	if err := d.try(ctx, "this token"); err != nil {
+	if err := d.try(ctx, "this API token"); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("keep the token: %w", err)
+		return fmt.Errorf("save the API token: %w", err)
 	}
 	if err := os.WriteFile(path, []byte(d.token+"\n"), 0o600); err != nil {
-		return fmt.Errorf("keep the token: %w", err)
+		return fmt.Errorf("save the API token: %w", err)
 	}
 	return nil
 }
@@ -56,7 +56,7 @@ func (d *door) signIn(ctx context.Context, t Terminal) error {
 func keptAt(host string) (string, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
-		return "", fmt.Errorf("there is no folder to keep the token in (%w): give it in COMFYUME_TOKEN", err)
+		return "", fmt.Errorf("no folder is available to save the API token (%w): set COMFYUME_TOKEN instead", err)
 	}
 	return filepath.Join(dir, "comfyume", "token-"+strings.ReplaceAll(strings.ToLower(host), ":", "_")), nil
 }
@@ -65,17 +65,17 @@ func keptAt(host string) (string, error) {
 func typed(t Terminal, host string) (string, error) {
 	in, ok := t.In.(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
-		return "", errors.New("there is no token: give it in COMFYUME_TOKEN, or type this command in a terminal once, which asks for it and keeps it")
+		return "", errors.New("no API token found: set COMFYUME_TOKEN, or run this command once in a terminal to enter and save one")
 	}
-	fmt.Fprintf(t.Out, "Your token for %s, from the instructor (it does not show): ", host)
+	fmt.Fprintf(t.Out, "Enter your API token for %s (from your instructor; input is hidden): ", host)
 	raw, err := term.ReadPassword(int(in.Fd()))
 	fmt.Fprintln(t.Out)
 	if err != nil {
-		return "", fmt.Errorf("read the token: %w", err)
+		return "", fmt.Errorf("read the API token: %w", err)
 	}
 	token := strings.TrimSpace(string(raw))
 	if token == "" {
-		return "", errors.New("no token was typed; the instructor makes one for you")
+		return "", errors.New("no API token entered; ask your instructor for one")
 	}
 	return token, nil
 }
@@ -87,13 +87,13 @@ func (d *door) try(ctx context.Context, which string) error {
 	code, err := d.ask(ctx, "/prompt", nil)
 	switch {
 	case err != nil:
-		return cluster.Errorf(cluster.Unavailable, "%s does not answer: %v. Is it the workshop's address, and has the workshop begun?", d.to, cause(err))
+		return cluster.Errorf(cluster.Unavailable, "cannot reach %s: %v. Check the address and that the workshop is running", d.to, cause(err))
 	case code == http.StatusUnauthorized:
-		return cluster.Errorf(cluster.Unauthorized, "%s does not take %s: it has ended, or is for another workshop. Ask the instructor for a new one", d.to.Host, which)
+		return cluster.Errorf(cluster.Unauthorized, "%s rejected %s: it has expired, was revoked or is for another workshop. Ask your instructor for a new one", d.to.Host, which)
 	case code/100 == 3:
-		return cluster.Errorf(cluster.Invalid, "%s leads on to another address: give that one, most likely with https://", d.to)
+		return cluster.Errorf(cluster.Invalid, "%s redirects to another address: use that address instead (it probably starts with https://)", d.to)
 	case code != http.StatusOK:
-		return cluster.Errorf(cluster.Unavailable, "%s answers, and not as a workshop does (%d). Is it the right address?", d.to, code)
+		return cluster.Errorf(cluster.Unavailable, "%s does not look like a ComfyuME workshop (HTTP %d). Check the address", d.to, code)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func TestProgramsThatKnowOnlyHostAndPort(t *testing.T) {
 		return len(queue.Pending) == 0
 	})
 	a.Kill()
-	e2e.Until(t, time.Minute, "the terminal says that the gateway is away", func() bool { return strings.Contains(said(), "does not answer") })
+	e2e.Until(t, time.Minute, "the terminal says that the gateway is away", func() bool { return strings.Contains(said(), "Can't reach") })
 	a.Launch(t)
 	ws.UntilEnd(t, accepted.ID, 90*time.Second)
 	var history map[string]e2e.Entry
@@ -55,7 +55,7 @@ func TestProgramsThatKnowOnlyHostAndPort(t *testing.T) {
 	if err := e2e.Uniform(program.Fetch(t, history[accepted.ID], "9"), 0x102030, 16); err != nil {
 		t.Error(err)
 	}
-	e2e.Until(t, time.Minute, "the terminal says that the job is done", func() bool { return strings.Contains(said(), "SketchSlow is done") })
+	e2e.Until(t, time.Minute, "the terminal says that the job is done", func() bool { return strings.Contains(said(), "SketchSlow finished") })
 }
 
 // sendFilm sends a file of n bytes that is nowhere whole.
