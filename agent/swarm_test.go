@@ -70,7 +70,7 @@ func TestFormingWaitsForAMachineThatIsOff(t *testing.T) {
 		if l := a.Lineage(); l.Cluster != "" {
 			t.Fatalf("it formed %s although old may hold the workshop", l)
 		}
-		if waits := a.Core.Waits(); !strings.Contains(waits, "old") || !strings.Contains(waits, "node forget") {
+		if waits := a.Core.Waits(); !strings.Contains(waits, "old") || !strings.Contains(waits, "node remove") {
 			t.Errorf("it says %q", waits)
 		}
 		a.Core.Forming.Ignore("id-old")

@@ -112,7 +112,7 @@ func commandLines(code string) (out [][]string) {
 
 // checkCommandLine parses documented arguments with the real grammar. A code span may merely name a
 // command or flag, so only code blocks must have all required arguments.
-func checkCommandLine(t *testing.T, args []string, complete bool) (err error) {
+func checkCommandLine(t *testing.T, shared *kong.Kong, args []string, complete bool) (err error) {
 	t.Helper()
 	args = helpAsFlag(args)
 	// A placeholder can stand for a word, a number or a duration, so try one of each.
@@ -121,14 +121,13 @@ func checkCommandLine(t *testing.T, args []string, complete bool) (err error) {
 		for i, arg := range args {
 			filled[i] = placeholder.ReplaceAllString(arg, value)
 		}
-		parser := testParser(t)
 		var ctx *kong.Context
-		if ctx, err = kong.Trace(parser, filled); err != nil {
+		if ctx, err = kong.Trace(shared, filled); err != nil {
 			return err
 		}
 		err = ctx.Error
 		if err == nil && complete && !slices.Contains(args, "--help") {
-			_, err = parser.Parse(filled)
+			_, err = testParser(t).Parse(filled) // a used parser remembers which required flags were set
 		}
 		if err == nil || !complete && strings.Contains(err.Error(), `"EOL"`) || isCommandPlaceholder(ctx.Selected(), args) {
 			return nil
@@ -147,14 +146,14 @@ func isCommandPlaceholder(selected *kong.Node, args []string) bool {
 }
 
 func TestDocumentedCommandsParse(t *testing.T) {
-	checked := 0
+	parser, checked := testParser(t), 0
 	eachFragment(t, func(path string, f fragment) {
 		if !f.span && !f.block {
 			return
 		}
 		for _, args := range commandLines(f.text) {
 			checked++
-			if err := checkCommandLine(t, args, f.block); err != nil {
+			if err := checkCommandLine(t, parser, args, f.block); err != nil {
 				t.Errorf("%s:%d: %s: %v", path, f.line, f.text, err)
 			}
 		}
@@ -165,6 +164,7 @@ func TestDocumentedCommandsParse(t *testing.T) {
 }
 
 func TestDocumentCheckFindsMistakes(t *testing.T) {
+	parser := testParser(t)
 	for document, valid := range map[string]bool{
 		"Run `comfyume-agent node drain` first.":                                    true,
 		"Use `comfyume-agent --env-file`.":                                          true,
@@ -182,7 +182,7 @@ func TestDocumentCheckFindsMistakes(t *testing.T) {
 		var errs []error
 		for _, f := range fragments(document) {
 			for _, args := range commandLines(f.text) {
-				errs = append(errs, checkCommandLine(t, args, f.block))
+				errs = append(errs, checkCommandLine(t, parser, args, f.block))
 			}
 		}
 		if len(errs) != 1 || (errs[0] == nil) != valid {

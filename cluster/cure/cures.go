@@ -5,7 +5,7 @@ const (
 	Upgrade       Cure = "Install the same version as on the other machines."
 	UpgradeOthers Cure = "Upgrade the other machines. New features become available once they all run the new version."
 	UpgradeOlder  Cure = "Upgrade the older machines one at a time."
-	StartNode     Cure = "Start the machine. If it is permanently gone, remove it: `comfyume-agent node forget %s`"
+	StartNode     Cure = "Start the machine. If it is permanently gone, remove it: `comfyume-agent node remove %s`"
 	StartVoters   Cure = "start %s"
 	Promote       Cure = "if it is permanently lost, run this on a standby server: `comfyume-agent raft promote`"
 	PromoteHere   Cure = "Start %s. If it is permanently lost, run this here: `comfyume-agent raft promote`"
@@ -24,7 +24,7 @@ const (
 	SeeUsers      Cure = "see `comfyume-agent user ls`"
 	SeeStatus     Cure = "see `comfyume-agent status`"
 	LeaveThere    Cure = "to remove it, run `comfyume-agent node leave` on that machine"
-	FormOrForget  Cure = "start that machine. If it is permanently gone, restart this one with --form, or run this here: `comfyume-agent node forget %s`"
+	FormOrForget  Cure = "start that machine. If it is permanently gone, restart this one with --form, or run this here: `comfyume-agent node remove %s`"
 	Salvage       Cure = "`comfyume-agent raft salvage`"
 	SeeSalvage    Cure = "see `comfyume-agent raft salvage`"
 	SalvageOne    Cure = "The counts show what is missing from the workshop. To restore one of these histories: `comfyume-agent raft salvage %s`"
@@ -32,7 +32,7 @@ const (
 	Undrain       Cure = "`comfyume-agent node drain --undo %s`"
 	JoinGPU       Cure = "`comfyume-agent --roles=gpu --comfyui-url=%s`"
 	InviteNode    Cure = "create a new key in the Tailscale admin console or with `comfyume-agent node invite --gpu`, then restart with that key"
-	ForgetNodes   Cure = "list the machines with `comfyume-agent node ls`, then remove unused ones with `comfyume-agent node forget %s`"
+	ForgetNodes   Cure = "list the machines with `comfyume-agent node ls`, then remove unused ones with `comfyume-agent node remove %s`"
 	DrainGiveBack Cure = "If you don't need the machine, run `comfyume-agent node drain %s`, then delete it at your provider. A shutdown command (--idle-hook) can do this automatically."
 )
 
@@ -71,7 +71,7 @@ const (
 	ResumeScope     Cure = "`comfyume-agent queue resume %s`"
 	QuotaOf         Cure = "`comfyume-agent queue quota %s --queued 20`"
 	DiskOf          Cure = "`comfyume-agent queue quota %s --disk 50GB`"
-	Sprint          Cure = "`comfyume-agent queue class sprint 5`"
+	Sprint          Cure = "`comfyume-agent queue class job-limit 5`"
 	Help            Cure = "`comfyume-agent --help`"
 	SetMode         Cure = "`comfyume-agent queue mode %s`"
 	ShowJob         Cure = "to check again: `comfyume-agent job show %s`"
@@ -167,7 +167,7 @@ const (
 	MountModels   Cure = "Mount the machine's models folder (--models-dir), or fix its permissions. Downloads will then resume automatically."
 	ModelRetried  Cure = "The download will be retried automatically."
 	AnswerAsk     Cure = "Download or remove it under Machines > Models."
-	PlanDailies   Cure = "To schedule overnight renders: `comfyume-agent class dailies --until 07:00`"
+	PlanDailies   Cure = "To schedule overnight renders: `comfyume-agent class overnight --until 07:00`"
 )
 
 // Of a machine that is being set up, and what the doctor finds.
