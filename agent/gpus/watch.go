@@ -28,7 +28,7 @@ type watchdog struct {
 	asked    time.Time   // needed, last
 	failed   time.Time   // the idle hook, last
 
-	began time.Time
+	heard time.Time // the latest contact with the workshop, or the start
 	mu    sync.Mutex
 	busy  time.Time // when a job was there last; mu guards it
 	idle  bool      // the hook for this idle time has run
@@ -39,8 +39,8 @@ type watchdog struct {
 const watchEvery = time.Second
 
 func (w *watchdog) watch(ctx context.Context) error {
-	w.began = w.now()
-	w.worked(w.began)
+	w.heard = w.now()
+	w.worked(w.heard)
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	for {
@@ -69,11 +69,11 @@ func (w *watchdog) look(ctx context.Context) {
 	if idle := now.Sub(w.lastJob()); !w.idle && cfg.IdleHook != "" && now.Sub(w.failed) >= hookAgain && (released || idle >= cfg.IdleAfter && w.spare(ctx, now)) {
 		w.idle = w.release(ctx, "no job has run here for "+idle.Round(time.Second).String())
 	}
-	heard := w.contact()
-	if heard.Before(w.began) {
-		heard = w.began
+	// A server reports no contact at all during an election, so the latest contact is remembered.
+	if heard := w.contact(); heard.After(w.heard) {
+		w.heard = heard
 	}
-	switch lost := now.Sub(heard); {
+	switch lost := now.Sub(w.heard); {
 	case lost < cfg.DeadManAfter:
 		w.dead = false
 	case !w.dead && cfg.DeadManHook != "":

@@ -29,7 +29,7 @@ func dog(t *testing.T, cfg config.Config) (w *watchdog, now *time.Time, ran *[]s
 		all = append(all, event+": "+command)
 		return nil
 	}
-	w.began = clock
+	w.heard = clock
 	w.worked(clock)
 	f.dog = w
 	return w, &clock, &all
@@ -61,6 +61,28 @@ func TestHooksRunOnceAndNothingRunsWithoutThem(t *testing.T) {
 	}
 	if p, _ := idle[0].Problem("g", &b, *now); !strings.Contains(p.What, "0.70 EUR per hour") {
 		t.Errorf("people are told %+v", p)
+	}
+}
+
+func TestElectionDoesNotRunTheDeadManHook(t *testing.T) {
+	w, now, ran := dog(t, config.Config{DeadManAfter: 15 * time.Minute, DeadManHook: "delete"})
+	hasLeader := true
+	w.contact = func() time.Time {
+		if hasLeader {
+			return *now
+		}
+		return time.Time{}
+	}
+	after := func(d time.Duration) { *now = now.Add(d); w.look(t.Context()) }
+	after(time.Hour)
+	hasLeader = false
+	after(14 * time.Minute)
+	if len(*ran) != 0 {
+		t.Fatalf("after 14 minutes without a leader, ran %v", *ran)
+	}
+	after(time.Minute)
+	if len(*ran) != 1 {
+		t.Errorf("after 15 minutes without a leader, ran %v", *ran)
 	}
 }
 
