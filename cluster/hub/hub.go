@@ -80,17 +80,22 @@ var inward = []netip.Prefix{
 	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("64:ff9b::a9fe:0/112"),
 }
 
+// checkAddress refuses link-local addresses, and private ones unless near is set.
+func checkAddress(address string, near bool) error {
+	to, err := netip.ParseAddrPort(address)
+	a := to.Addr().Unmap()
+	private := !a.IsGlobalUnicast() || a.IsPrivate() || slices.ContainsFunc(inward, func(p netip.Prefix) bool { return p.Contains(a) })
+	if err != nil || a.IsLinkLocalUnicast() || private && !near {
+		return catalogue.Inward
+	}
+	return nil
+}
+
 // transport looks at the address that is dialled, so no name can lead elsewhere between a check and its
 // use. It speaks HTTP/1: ranges on one connection are no faster than one range.
 func transport(near bool) *http.Transport {
 	d := net.Dialer{Timeout: 15 * time.Second, Control: func(_, address string, _ syscall.RawConn) error {
-		to, err := netip.ParseAddrPort(address)
-		a := to.Addr().Unmap()
-		private := !a.IsGlobalUnicast() || a.IsPrivate() || slices.ContainsFunc(inward, func(p netip.Prefix) bool { return p.Contains(a) })
-		if err != nil || a.IsLinkLocalUnicast() || private && !near {
-			return catalogue.Inward
-		}
-		return nil
+		return checkAddress(address, near)
 	}}
 	return &http.Transport{DialContext: d.DialContext, DisableCompression: true, MaxIdleConnsPerHost: 32, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10}
 }

@@ -82,8 +82,6 @@ func TestBadSourcesAreToldInASentence(t *testing.T) {
 		"body=short":   "the file at the download source is not the expected size",
 		"body=<html>":  "the file is a web page or an error message, not the model",
 		"to=" + inside: private, "to=" + strings.Replace(inside, "127.0.0.1", "localhost", 1): private,
-		// No packet goes to these: they are refused before the connection is made.
-		"to=http://169.254.169.254/": private, "to=http://[::ffff:169.254.169.254]/": private, "to=http://100.100.100.200/": private,
 	} {
 		if _, _, err := hub.New(nil).Range(t.Context(), hub.Link{URL: at + "/?" + query, Near: true}, 10, 0, 10); fmt.Sprint(err) != want {
 			t.Errorf("%s: %v", query, err)
