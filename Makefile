@@ -96,6 +96,11 @@ lint:
 lint-scripts:
 	@PYTHON='$(PYTHON)' sh deploy/check.sh lint-scripts
 
+## make docs: Regenerate the command, settings and metrics references
+.PHONY: docs
+docs:
+	@CGO_ENABLED=0 $(GO) test -trimpath -tags nodynamic -run '^TestReference' ./agent ./agent/comfyume-agent -update
+
 ## make dist: Build static binaries for three platforms, with checksums
 dist:
 	@VERSION='$(VERSION)' sh deploy/check.sh dist
