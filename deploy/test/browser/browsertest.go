@@ -53,8 +53,8 @@ type Page struct {
 	seen *collector
 }
 
-// chromiumPaths are where Debian, Ubuntu and Fedora put the browser.
-var chromiumPaths = []string{"chromium", "chromium-browser", "google-chrome", "google-chrome-stable"}
+// chromiumPaths are where Debian, Ubuntu and Fedora put the browser. The headless shell comes first because it needs less CPU time.
+var chromiumPaths = []string{"chromium-headless-shell", "chromium", "chromium-browser", "google-chrome", "google-chrome-stable"}
 
 // Require returns the path of the browser. Without one the test is skipped with a sentence, except on CI, where it fails:
 // there the browser is part of the contract.
