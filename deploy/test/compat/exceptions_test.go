@@ -1,0 +1,57 @@
+//go:build compat
+
+package compat
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+)
+
+// exceptions are the differences from a23c8c2 that 43d700e introduced on purpose. Undoing one would
+// break programs written for 43d700e. The newest release has no exceptions.
+var exceptions = []struct {
+	release string
+	finding *regexp.Regexp
+	reason  string
+}{
+	{
+		"a23c8c2", regexp.MustCompile(`^Go name changed by a later release: `),
+		"43d700e split the large packages; a Go name is kept in the form that 43d700e gave it",
+	},
+	{
+		"a23c8c2", regexp.MustCompile(`^user add --count=2 .*: field \.(name|password) is missing$`),
+		"adding several users prints one document with cards instead of one document per user",
+	},
+	{
+		"a23c8c2", regexp.MustCompile(`^route GET /healthz as anonymous: field \.(checks|degraded|version) is missing$`),
+		"the public /healthz gives no details to strangers; the node's own site still has them",
+	},
+	{
+		"a23c8c2", regexp.MustCompile(`^invalid prompt: field \.error\.type was "invalid_prompt" and is now \["missing_node_type" `),
+		"an unknown node type is rejected with the error type that current ComfyUI uses",
+	},
+}
+
+// renamedSettings are listed by config show under a new name since 43d700e. The old flags and
+// environment keys still work.
+var renamedSettings = map[string]string{
+	"keep":            "backup-to",
+	"keep-every":      "backup-every",
+	"keep-key-id":     "backup-key-id",
+	"keep-key-secret": "backup-key-secret",
+	"keep-ca":         "backup-ca",
+	"keep-legacy":     "backup-legacy",
+}
+
+// report fails the test with a difference from the release, unless it is an exception.
+func (r *release) report(t *testing.T, format string, args ...any) {
+	t.Helper()
+	finding := fmt.Sprintf(format, args...)
+	for _, e := range exceptions {
+		if e.release == r.name && e.finding.MatchString(finding) {
+			return
+		}
+	}
+	t.Error(finding)
+}
