@@ -50,7 +50,7 @@ func (t *Table) orphan(c *Finish, now int64) (func() any, []ID, error) {
 	case t.orphans[same].History == c.History:
 		return func() any { return Finished{Orphan: true} }, nil, nil
 	default:
-		return nil, nil, cluster.Errorf(cluster.Stale, "epoch %d of job %s has brought another result before", c.Lease.Epoch, c.Lease.Job)
+		return nil, nil, cluster.Errorf(cluster.Stale, "epoch %d of job %s has already reported a different result", c.Lease.Epoch, c.Lease.Job)
 	}
 	return func() any {
 		if kept := t.Orphans(c.Lease.Job); len(kept) >= OrphansPerJob {

@@ -29,7 +29,7 @@ const starred = (shots) => el("section.stack", el("h2", "Starred drafts"), shots
 
 const states = {
   waiting: ["clock", "Waiting"], yielding: ["clock", "Waiting"], rendering: ["play", "Rendering"],
-  failed: ["alert", "Failed"], cancelled: ["close", "Stopped"], done: ["check", "No output"],
+  failed: ["alert", "Failed"], cancelled: ["close", "Stopped"], done: ["check", "No new take"],
 };
 
 const blank = (shape, words) => el("div.still", el("span.plain", icon(shape), words));

@@ -14,7 +14,7 @@ const calm = matchMedia("(prefers-reduced-motion: reduce)");
 /** called is a take within its shot; what no job of the workshop made has no number. title is it anywhere. */
 export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
 export const shotOf = (take) => take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");
-export const title = (take) => `${called(take)}, ${shotOf(take)}`;
+export const title = (take) => `${called(take)} · ${shotOf(take)}`;
 
 const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 
