@@ -22,13 +22,13 @@ var advises = regexp.MustCompile(`^cure|Cure`)
 // elsewhere are the files where a command may stand outside the registry, and why.
 func elsewhere() map[string]string {
 	return map[string]string{
-		"agent/config/settings.go":        "help of settings: TestCommandsOfTheGuides reads it",
-		"agent/config/service/unit.go":    "comments of a file",
-		"agent/importv1/env.go":           "comments of a file",
-		"agent/backups/verbs.go":          "comments of a file",
-		"cluster/state/members.go":        "builds of level 4 keep these words: see before5.go",
-		"cluster/state/before5.go":        "the wording that builds of level 4 store",
-		"agent/comfyume-agent/grammar.go": "help",
+		"agent/config/settings.go":         "help of settings: TestCommandsOfTheGuides reads it",
+		"agent/config/service/unit.go":     "comments of a file",
+		"agent/importv1/env.go":            "comments of a file",
+		"agent/backups/verbs.go":           "comments of a file",
+		"cluster/state/members.go":         "builds of level 4 keep these words: see before5.go",
+		"cluster/state/before5.go":         "the wording that builds of level 4 store",
+		"agent/comfyume-agent/examples.go": "examples in help: TestExamplesParse parses them",
 	}
 }
 

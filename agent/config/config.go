@@ -254,7 +254,7 @@ func (c *Config) Validate() error {
 	bad := func(format string, args ...any) error { return cluster.Errorf(cluster.Invalid, format, args...) }
 	switch {
 	case len(c.Roles) == 0:
-		return bad("specify this machine's roles, e.g. --roles=gateway,queue,gpu, or use --dev to run a complete workshop locally. See comfyume-agent --help")
+		return bad("specify this machine's roles, e.g. --roles=gateway,queue,gpu, or use --dev to run a complete workshop locally (see --help)")
 	case c.Dev && (!c.Has(cluster.Queue) || !c.Has(cluster.Gateway)):
 		return bad("--dev --roles=%s: a single-machine workshop needs the queue and gateway roles", JoinRoles(c.Roles))
 	case c.Form && !c.Has(cluster.Queue):
