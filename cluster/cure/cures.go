@@ -158,11 +158,11 @@ const (
 // Of models and dailies.
 const (
 	SeeModels     Cure = "To list the models: `comfyume-agent model ls`"
-	FetchAnew     Cure = "To download it again: `comfyume-agent model fetch %s`"
-	FetchOrAccept Cure = "If this is the file you want, run `comfyume-agent model accept %s`. To download it again, run `comfyume-agent model fetch %s`"
-	GiveLink      Cure = "Add a download link for the file: `comfyume-agent model fetch %s --link LINK`"
-	GiveDigest    Cure = "Specify the checksum of the correct file: `comfyume-agent model fetch %s --sha256 SHA256`"
-	OpenGate      Cure = "Accept the model's terms at %s and start the GPU machines with that account's HF_TOKEN (or CIVITAI_TOKEN). Then run: `comfyume-agent model fetch %s`"
+	FetchAnew     Cure = "To download it again: `comfyume-agent model download %s`"
+	FetchOrAccept Cure = "If this is the file you want, run `comfyume-agent model accept %s`. To download it again, run `comfyume-agent model download %s`"
+	GiveLink      Cure = "Add a download link for the file: `comfyume-agent model download %s --link LINK`"
+	GiveDigest    Cure = "Specify the checksum of the correct file: `comfyume-agent model download %s --sha256 SHA256`"
+	OpenGate      Cure = "Accept the model's terms at %s and start the GPU machines with that account's HF_TOKEN (or CIVITAI_TOKEN). Then run: `comfyume-agent model download %s`"
 	RoomForModels Cure = "Free up disk space and the download will resume automatically. To list unused models: `comfyume-agent model ls --unused`"
 	MountModels   Cure = "Mount the machine's models folder (--models-dir), or fix its permissions. Downloads will then resume automatically."
 	ModelRetried  Cure = "The download will be retried automatically."

@@ -186,7 +186,7 @@ func TestPointerIsKeptFromJobsAndReplaced(t *testing.T) {
 			s.t.Errorf("unfit at the start: %v", got)
 		}
 		s.edit(lora, s.known)
-		s.reads("a Git LFS pointer, not the model. To download it again: comfyume-agent model fetch loras/grain.safetensors")
+		s.reads("a Git LFS pointer, not the model. To download it again: comfyume-agent model download loras/grain.safetensors")
 		s.edit(lora, s.wanted)
 		s.reads("a: verified")
 		if s.have(a); len(a.Unfit()) > 0 {

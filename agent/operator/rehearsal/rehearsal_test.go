@@ -167,7 +167,7 @@ func TestEveryTemplateGetsAVerdict(t *testing.T) {
 			}
 			return downloadFor(5 * time.Minute)(elapsed)
 		}},
-		{name: "no link", model: always(unlinked), failure: "model fetch checkpoints/ltx.safetensors --link LINK", within: 20 * time.Second},
+		{name: "no link", model: always(unlinked), failure: "model download checkpoints/ltx.safetensors --link LINK", within: 20 * time.Second},
 		{name: "a wrong link", model: always(modelIn(status.ModelFailed, 0, "the source has no such file", "")), failure: "ltx.safetensors could not be downloaded: the source has no such file", within: 20 * time.Second},
 		{name: "a source that stays silent", model: always(silent), failure: "the source does not answer", within: 3 * time.Minute},
 		{name: "a stalled download", model: always(modelIn(status.ModelComing, 5, "", "")), failure: "no progress for 10 minutes", within: 11 * time.Minute},

@@ -42,7 +42,7 @@ func TestMissingLinkAndOptionalModelWithoutAGPU(t *testing.T) {
 	board.WaitText("No download link for main.safetensors")
 	board.WaitText("Optional, not downloaded: dolly.safetensors")
 	look(t, board, "models-no-link")
-	const fix = "model fetch checkpoints/main.safetensors --link LINK"
+	const fix = "model download checkpoints/main.safetensors --link LINK"
 	for _, out := range []string{run(1, "doctor"), run(0, "model", "prefetch", "--no-wait"), run(1, "rehearse", "--last")} {
 		if !strings.Contains(out, fix) || strings.Contains(out, "model prefetch") || strings.Contains(out, "dolly") {
 			t.Errorf("want only the advice %q in:\n%s", fix, out)
