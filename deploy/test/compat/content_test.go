@@ -87,6 +87,9 @@ func (w *workshop) setUpClass() {
 	w.run("queue pause user/lee --why=lunch")
 	w.run("queue quota kim --queued=17 --running=2 --gpu-minutes=600 --disk=3GB")
 	w.run("queue boost kim --for=5h")
+	w.run("queue quota user001 --queued=1")
+	w.run("queue pause user/user001")
+	w.submit("user001", "at-limit", e2e.Inverted(5, imageSize, "limit"))
 	if !w.has("timetable day") {
 		return
 	}

@@ -125,6 +125,10 @@ func (w *workshop) observe() map[string]any {
 			w.t.Fatalf("%s: signing in as %s returned %d", w.binary, sender, status)
 		}
 	}
+	// No route reports a job quota, so try to exceed it.
+	if got := w.send("user001", "POST /prompt", w.encode(map[string]any{"prompt": e2e.Inverted(6, imageSize, "limit")})); got.status < 400 {
+		w.t.Errorf("%s: a job over the quota returned %d", w.binary, got.status)
+	}
 	for _, user := range []string{"kim", "lee"} {
 		read(user, "/settings")
 		read(user, "/queue")
@@ -172,8 +176,8 @@ func (w *workshop) observe() map[string]any {
 	return seen
 }
 
-// unstoredFields are sentences, estimates, or changed by reading.
-var unstoredFields = strings.Fields("reason words error actor class expected_run expected online visited opened")
+// unstoredFields are sentences, estimates, totals that are recomputed periodically, or changed by reading.
+var unstoredFields = strings.Fields("reason words error actor class expected expected_start expected_load expected_run disk used online visited opened")
 
 // expect checks that today's build returns everything that the release did.
 func (w *workshop) expect(stored map[string]any) {

@@ -84,9 +84,7 @@ func compareReplies(t *testing.T, old, current *workshop) {
 		was, now := old.replies[label], current.replies[label]
 		var optional func(string) bool
 		if liveReplies.MatchString(label) {
-			optional = func(path string) bool {
-				return strings.HasSuffix(path, "[]") || optionalFields[path[strings.LastIndex(path, ".")+1:]]
-			}
+			optional = func(key string) bool { return key == "[]" || optionalFields[key] }
 		}
 		// The exit codes of these two say whether the machine has a warning.
 		reportsHealth := label == "doctor" || label == "status"

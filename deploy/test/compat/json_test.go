@@ -137,17 +137,19 @@ func (s schema) add(path, key string, v any) {
 	}
 }
 
+// measuredFields are durations, costs and estimates. Any reply omits them when they round to zero or
+// have not been computed yet.
+var measuredFields = strings.Fields("cost currency gpu gpu_ms copies expected_start expected_load expected_run expected_end wait_s load_s run_s")
+
 // lostFields lists the paths, types and enumerated values of s that current lacks. A document that
-// reports live conditions has an optional function, which says whether a path may be absent; its
+// reports live conditions has an optional function, which says whether a key may be absent; its
 // enumerated values are not compared.
-func (s schema) lostFields(current schema, optional func(path string) bool) (lost []string) {
+func (s schema) lostFields(current schema, optional func(key string) bool) (lost []string) {
 	for _, path := range slices.Sorted(maps.Keys(s)) {
 		if current[path] == nil {
-			parentExists := path == "" || current[strings.TrimSuffix(path, "[]")] != nil
-			if path != "" && !strings.HasSuffix(path, "[]") {
-				parentExists = current[path[:strings.LastIndex(path, ".")]] != nil
-			}
-			if parentExists && (optional == nil || !optional(path)) {
+			parent, key := splitPath(path)
+			reportedAbove := path != "" && current[parent] == nil
+			if !reportedAbove && !slices.Contains(measuredFields, key) && (optional == nil || !optional(key)) {
 				lost = append(lost, "field "+path+" is missing")
 			}
 			continue
@@ -159,6 +161,17 @@ func (s schema) lostFields(current schema, optional func(path string) bool) (los
 		}
 	}
 	return lost
+}
+
+// splitPath separates the last key of a schema path, which is "[]" for an array's elements.
+func splitPath(path string) (parent, key string) {
+	if parent, ok := strings.CutSuffix(path, "[]"); ok {
+		return parent, "[]"
+	}
+	if i := strings.LastIndex(path, "."); i >= 0 {
+		return path[:i], path[i+1:]
+	}
+	return "", ""
 }
 
 // TestComparisons checks that the comparisons accept additions and notice each kind of loss.
