@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
@@ -44,7 +45,17 @@ func (q *queueClass) Run(ctx context.Context, c *client) error {
 	if class == "" {
 		class = "free"
 	}
-	return c.told(map[string]string{"class": class}, "%s", class)
+	return c.told(map[string]string{"class": class}, "%s", displayClassMode(class))
+}
+
+// displayClassMode replaces the API's name for the mode at the start of text with the name in --help.
+func displayClassMode(text string) string {
+	for _, name := range []string{"normal", "instructor-only", "job-limit"} {
+		if rest, ok := strings.CutPrefix(text, plan.ClassMode(name)); ok {
+			return name + rest
+		}
+	}
+	return text
 }
 
 // clockTime reads HH:MM as the next such time in the workshop's zone.

@@ -222,7 +222,8 @@ func TestDocumentsNameRealFlags(t *testing.T) {
 			})
 		}
 		for _, m := range flagName.FindAllStringSubmatch(text, -1) {
-			if ofBench := strings.HasPrefix(path, "deploy/bench/") && bench[m[1]]; !known[m[1]] && !ofBench {
+			ofBench := bench[m[1]] && (strings.HasPrefix(path, "deploy/bench/") || strings.Contains(text, "make bench-queue"))
+			if !known[m[1]] && !ofBench {
 				t.Errorf("%s:%d: no command has the flag --%s (if it is another program's, add that to foreignFlags)", path, f.line, m[1])
 			}
 		}
