@@ -194,7 +194,7 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 			case up > 0:
 				return fmt.Sprintf("%d of %s responding", up, english.Plural(len(all), "GPU", "")), nil
 			case len(all) == 1 && all[0].State == reports.WorkerSetUp:
-				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "GPU %s is still being set up", all[0].ID), cure.SeeSoftware.Say())
+				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "GPU %s is still being set up", all[0].ID), "For setup progress, "+cure.SeeSoftware.Say())
 			case coming != "":
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI is starting: %s", strings.Join(down, "; ")), cure.WaitComfyUI.Say(coming))
 			}

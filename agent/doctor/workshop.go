@@ -117,7 +117,7 @@ func (w *ward) workers() {
 			up++
 			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("GPU %s is accepting jobs (ComfyUI %s on %s)", k.ID, k.ComfyUI, k.Device), "")
 		case reports.Starts(k):
-			w.note(status.Warn, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.SeeSoftware.Say())
+			w.note(status.Warn, "ComfyUI", k.Node, reports.Doing(k, time.Now()), "For setup progress, "+cure.SeeSoftware.Say())
 		case k.Ours:
 			w.note(status.Fail, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.RestartWorker.Say(k.ID, k.ID))
 		case k.State != reports.WorkerNone:

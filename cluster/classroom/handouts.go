@@ -182,7 +182,7 @@ func (c *HandOut) plan(t *Table, now int64, actor string) (func() any, error) {
 	case c.Lesson != 0 && (l == nil || l.Since != c.Lesson || c.Form == "" || len(c.Form) > maxForm || slices.Contains(l.Forms, c.Form)):
 		return nil, cluster.Errorf(cluster.Conflict, "the lesson has ended, or already includes this step")
 	case len(t.handouts) >= MaxHandouts:
-		return nil, cluster.Errorf(cluster.Quota, "The limit of %d handouts has been reached. Recall some first.", MaxHandouts)
+		return nil, cluster.Errorf(cluster.Quota, "The limit of %d handouts has been reached. Retract some first.", MaxHandouts)
 	}
 	return func() any {
 		t.number++
@@ -202,7 +202,7 @@ func (c *HandOut) plan(t *Table, now int64, actor string) (func() any, error) {
 }
 
 func errName(of string) error {
-	return cluster.Errorf(cluster.Invalid, "A %s name must be 1 to %d characters long, with no slashes, and can't start with a dot.", of, MaxName)
+	return cluster.Errorf(cluster.Invalid, "A %s name must be 1 to %d characters long (fewer with accents or emoji). It can't contain slashes or start with a dot.", of, MaxName)
 }
 
 func (c *Recall) plan(t *Table, _ int64, _ string) (func() any, error) {

@@ -75,7 +75,7 @@ func (c *Say) plan(t *Table, now int64, actor string) (func() any, error) {
 	}
 	text := strings.TrimSpace(c.Text)
 	if text == "" || len(text) > maxText || !utf8.ValidString(text) {
-		return nil, cluster.Errorf(cluster.Invalid, "A message must be 1 to %d characters long.", maxText)
+		return nil, cluster.Errorf(cluster.Invalid, "A message must be 1 to %d characters long (fewer with accents or emoji).", maxText)
 	}
 	if slices.ContainsFunc(c.To, func(u cluster.User) bool { return !u.Valid() }) {
 		return nil, cluster.Errorf(cluster.Invalid, "invalid username")

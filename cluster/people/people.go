@@ -190,7 +190,7 @@ func (c *Call) plan(t *Table, _ int64) (func() any, error) {
 func checkTitle(said string) (title string, err error) {
 	title = strings.Join(strings.Fields(said), " ")
 	if len(title) > maxTitle || !utf8.ValidString(title) || strings.ContainsFunc(title, unicode.IsControl) {
-		return "", cluster.Errorf(cluster.Invalid, "a display name can be at most %d characters long", maxTitle)
+		return "", cluster.Errorf(cluster.Invalid, "a display name can be at most %d characters long (fewer with accents or emoji)", maxTitle)
 	}
 	return title, nil
 }

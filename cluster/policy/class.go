@@ -35,7 +35,7 @@ func ParseClassMode(s string) (ClassMode, error) {
 	if slices.Contains(ClassModes(), m) {
 		return m, nil
 	}
-	return "", cluster.Errorf(cluster.Invalid, "Unknown class mode %q. Use free, demo, hands-off, sprint or wind-down.", s)
+	return "", cluster.Errorf(cluster.Invalid, "Unknown class mode %q. Use free (Normal), demo, hands-off (Instructor only), sprint (Job limit) or wind-down.", s)
 }
 
 // Class is a class mode with its numbers.
@@ -59,7 +59,7 @@ func (c Class) Words() string {
 	case HandsOff:
 		return "Only the instructor's jobs can start right now. Yours keep their position in the queue."
 	case Sprint:
-		return fmt.Sprintf("Everyone can run %s for now. Any others will wait until the limit is lifted.", english.Plural(c.N, "job", ""))
+		return fmt.Sprintf("Everyone can run %s for now. Additional jobs will wait until the limit is lifted.", english.Plural(c.N, "job", ""))
 	case WindDown:
 		return fmt.Sprintf("The class ends at %s. Only jobs that can finish by then will start.", c.endTime())
 	}

@@ -187,7 +187,12 @@ func (r *round) begun(f *Forecast) {
 		}
 		if j.State == jobs.Assigned {
 			run, load := r.view.expect(&j, j.Worker, r.coldOn(j.Worker, j.LoadKey()))
-			f.tell(j.ID, jobs.Turn{Position: len(f.Told) + 1, Start: max(f.Now+second, r.freeAt[j.Worker]-load-run), Load: load, Run: run, Worker: j.Worker, Reason: fmt.Sprintf("Next on %s. About to start.", r.view.WorkerName(j.Worker))})
+			start, when := max(f.Now+second, r.freeAt[j.Worker]-load-run), "About to start."
+			if wait := start - f.Now; wait > second { // assigned behind a job that is still running
+				when = fmt.Sprintf("Starts in about %s.", roughly(wait))
+			}
+			reason := fmt.Sprintf("Next on %s. %s", r.view.WorkerName(j.Worker), when)
+			f.tell(j.ID, jobs.Turn{Position: len(f.Told) + 1, Start: start, Load: load, Run: run, Worker: j.Worker, Reason: reason})
 		}
 		if load := j.LoadKey(); load != "" {
 			r.loaded[j.Worker] = load

@@ -56,6 +56,22 @@ func TestForecastSaysWhenWhereAndWhy(t *testing.T) {
 	}
 }
 
+func TestAssignedJobIsAboutToStartOnlyOnAnIdleGPU(t *testing.T) {
+	past := []jobs.Job{ran(1, "a", "F", "flux", 1, 35_000), ran(2, "a", "F", "flux", 100_000, 10_000)}
+	running := jobs.Job{ID: jobs.ID{User: "bob", Prompt: "now"}, Seq: 5, Order: 5, State: jobs.Running, Worker: "a", Epoch: 1, Form: "F", Models: []string{"flux"}, Created: now - 9000, Started: now - 1000}
+	assigned := with(waitingOf("ann", 6), formed("F", "flux"))
+	assigned.State, assigned.Worker, assigned.Epoch = jobs.Assigned, "a", 1
+	for want, open := range map[string][]jobs.Job{
+		"Next on GPU 1. About to start.":  {assigned},
+		"Next on GPU 1. Starts in about ": {running, assigned},
+	} {
+		f := policy.Look(policy.View{Jobs: queue(slices.Concat(past, open)...), Mode: policy.FIFO, Now: now, Busy: []jobs.Claim{worker("a")}, Names: map[cluster.WorkerID]string{"a": "GPU 1"}})
+		if got := f.Turns()[assigned.ID].Reason; !strings.HasPrefix(got, want) {
+			t.Errorf("reason = %q, want prefix %q", got, want)
+		}
+	}
+}
+
 func TestWhatHoldsAJobUpIsSaid(t *testing.T) {
 	all := []jobs.Claim{worker("a")}
 	for _, tt := range []struct {

@@ -42,7 +42,7 @@ func edit(steps []operations.Step, o status.Order) ([]operations.Step, error) {
 	case (verb == "add" || verb == "move") && o.At < now-minute:
 		return nil, errOver
 	case verb == "add" && words(operations.Step{Do: o.Name}) == "":
-		return nil, cluster.Errorf(cluster.Invalid, "Unknown step %.30q. Use warm-up, free, demo, hands-off, sprint, wind-down or end.", o.Name)
+		return nil, cluster.Errorf(cluster.Invalid, "Unknown step %.30q. Use warm-up, free (Normal), demo, hands-off (Instructor only), sprint (Job limit), wind-down or end.", o.Name)
 	case verb == "add":
 		return add(steps, operations.Step{At: o.At, Do: o.Name, N: max(1, o.N)}), nil
 	case i < 0:

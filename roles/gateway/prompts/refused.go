@@ -24,7 +24,7 @@ func TooManyQueued(n int64) error {
 
 // TooMuchGPU refuses who has had their GPU time of a day.
 func TooMuchGPU(minutes int64) error {
-	return comfy.NewPromptError(TypeTooMuchGPU, "You have used up your GPU time for today",
+	return comfy.NewPromptError(TypeTooMuchGPU, "You have reached your GPU time limit",
 		fmt.Sprintf("Your limit is %d min per 24 hours. Ask your instructor if you need more.", minutes)).WithStatus(fasthttp.StatusTooManyRequests)
 }
 

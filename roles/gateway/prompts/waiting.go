@@ -3,7 +3,6 @@ package prompts
 import (
 	"encoding/json"
 	"fmt"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -99,9 +98,17 @@ func (j waitingJob) words() string {
 	}
 	when := "no estimated start time"
 	if j.Wait > 0 {
-		when = fmt.Sprintf("starts in about %s, takes about %s", time.Duration(j.Wait)*time.Second, time.Duration(j.Load+j.Run)*time.Second)
+		when = fmt.Sprintf("starts in about %s, takes about %s", formatSeconds(j.Wait), formatSeconds(j.Load+j.Run))
 	}
 	return fmt.Sprintf("%s: position %d, %s · %s", j.Title, j.Position, when, j.Reason)
+}
+
+// formatSeconds rounds an estimate for display: "40 s", "3 min".
+func formatSeconds(seconds int64) string {
+	if seconds < 90 {
+		return fmt.Sprintf("%d s", seconds)
+	}
+	return fmt.Sprintf("%d min", (seconds+30)/60)
 }
 
 // waitsForGPU is what a page shows at a workflow that was queued while no GPU
