@@ -49,7 +49,7 @@ try() { # TARGET ROLES FLAGS
 	inside "comfyume-$1" "comfyume-agent --dev --roles=queue,gateway,gpu --gateway-listen=127.0.0.1:0 $3 &
 		trap 'kill \$!; wait' EXIT
 		until comfyume-agent worker ls 2>&1 | grep -q ' idle '; do [ \$SECONDS -lt 300 ]; sleep 0.5; done
-		comfyume-agent rehearse first_picture | grep 'delivered and read'" >>"$log" 2>&1
+		comfyume-agent rehearse first_picture | grep 'received and verified'" >>"$log" 2>&1
 	echo "image roles=$2 built=$((built - began))s ready=$((SECONDS - built))s"
 }
 

@@ -22,7 +22,10 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 			continue
 		}
 		for _, p := range h.Say(name, f.Now) {
-			if h.Member.ID != f.Self {
+			// A GPU-only machine's disk report is a quotation, which already names the machine.
+			if quoted, ok := strings.CutPrefix(p.What, reports.NameDisk+": "); ok && strings.HasPrefix(quoted, h.Member.Name+" says: ") {
+				p.What = "disk warning: " + quoted
+			} else if h.Member.ID != f.Self {
 				p.What = h.Member.Name + ": " + p.What
 			}
 			out = append(out, p)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -151,13 +152,30 @@ func grid(known []people.Person, online map[cluster.User]int, load map[cluster.U
 // auditedJob is how a line of the audit names a job.
 var auditedJob = regexp.MustCompile(`\bjob ([^\s/]+)/([^\s:]+)`)
 
+// withModeLabel returns an audit line's text, with a class mode named as on the dashboard.
+func withModeLabel(a state.Audit) string {
+	if a.Kind != state.KindSetClass || len(a.Names) == 0 {
+		return a.What
+	}
+	mode := a.Names[0]
+	labels := map[policy.ClassMode]string{
+		policy.FreeRun:  "Normal",
+		policy.Demo:     "Demo",
+		policy.HandsOff: "Instructor only",
+		policy.Sprint:   "Job limit",
+		policy.WindDown: "Wind down",
+	}
+	label := cmp.Or(labels[policy.ClassMode(mode)], mode)
+	return strings.NewReplacer("mode to "+mode, "mode to "+label, "(job limit: ", "(jobs per participant: ").Replace(a.What)
+}
+
 // audit is who did what, newest first. The table names jobs by their ids; people by their
 // numbers, as the lists do.
 func (v *Core) audit() (out []status.Act) {
 	lines := v.Node.Core.Machine.Audits(status.MaxAudit)
 	v.Node.Core.Machine.Jobs(func(t *jobs.Table) {
 		for _, a := range lines {
-			what := auditedJob.ReplaceAllStringFunc(a.What, func(said string) string {
+			what := auditedJob.ReplaceAllStringFunc(withModeLabel(a), func(said string) string {
 				m := auditedJob.FindStringSubmatch(said)
 				if j, ok := t.Job(jobs.ID{User: cluster.User(m[1]), Prompt: m[2]}); ok {
 					return fmt.Sprintf("job %s #%d", j.ID.User, j.Number)

@@ -190,7 +190,11 @@ func (f *Forming) first(ctx context.Context, m met) error {
 		for _, p := range m.silent {
 			names = append(names, p.Name)
 		}
-		f.wait(fmt.Sprintf("%s may have the workshop data but is not responding; %s", strings.Join(names, ", "), cure.FormOrForget.Say(names[0])))
+		format := "%s may have the workshop data but is not responding; %s"
+		if len(names) > 1 {
+			format = "%s may have the workshop data but are not responding; %s"
+		}
+		f.wait(fmt.Sprintf(format, strings.Join(names, ", "), cure.FormOrForget.Say(names[0])))
 		return nil
 	}
 	lowest := cluster.NodeID("")

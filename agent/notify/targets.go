@@ -47,7 +47,7 @@ func newTarget(address, secret string) (*target, error) {
 		u.RawQuery = strings.ReplaceAll(u.RawQuery, "+", "%2B") // me+workshop@ has no space in it
 		for _, one := range append(u.Query()["to"], u.Query().Get("to"), u.Query().Get("from")) {
 			if a, err := mail.ParseAddress(one); err != nil || a.Address != one {
-				return nil, errors.New("an email address needs ?from=ADDRESS&to=ADDRESS")
+				return nil, errors.New("an smtp:// address needs ?from=ADDRESS&to=ADDRESS")
 			}
 		}
 	}

@@ -68,7 +68,7 @@ func (m *Machine) Beginning() string {
 	if m.Level() > 1 || !errors.Is(m.Permits(KindSetClass), errAgreeing) {
 		return ""
 	}
-	return "the workshop is being formed"
+	return "the workshop is still being created"
 }
 
 var errAgreeing = cluster.Errorf(cluster.Unavailable, "The servers are still agreeing on a data format. Try again in a moment.")

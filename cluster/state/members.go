@@ -126,7 +126,7 @@ func (t *nodes) put(c *PutNode, now int64, level uint32) (func() any, error) {
 	case n.Core() && n.Level < level:
 		return nil, cluster.Errorf(cluster.Invalid, "machine %s only supports up to data format %d, but this workshop uses format %d: upgrade that machine", n.Name, n.Level, level)
 	case !known && len(t.rows) >= maxNodes && !t.forgettable():
-		return nil, cluster.Errorf(cluster.Quota, "the workshop has reached its limit of %d machines: remove unused ones with comfyume-agent node forget", maxNodes)
+		return nil, cluster.Errorf(cluster.Quota, "the workshop has reached its limit of %d machines: remove unused ones with comfyume-agent node remove", maxNodes)
 	}
 	return func() any {
 		if !known && len(t.rows) >= maxNodes {

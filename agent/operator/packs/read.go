@@ -86,7 +86,7 @@ func (r repository) git(ctx context.Context, in string, args ...string) (string,
 	out, said := &bounded{}, &bounded{}
 	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = string(r), strings.NewReader(in), out, said, time.Second
 	if err := cmd.Run(); err != nil {
-		return "", errors.New(cmp.Or(said.text.String(), "it is too large, or took too long"))
+		return "", errors.New(cmp.Or(said.text.String(), "the repository is too large, or the download timed out"))
 	}
 	return out.text.String(), nil
 }
@@ -103,7 +103,7 @@ func (b *bounded) Write(p []byte) (int, error) {
 // inspect fetches the commit that is asked for, and notes what is in it.
 func inspect(ctx context.Context, p *operations.Pack) error {
 	if _, err := exec.LookPath("git"); err != nil {
-		return errors.New("git is not installed on the machine that leads: apt-get install git")
+		return errors.New("git is not installed on the leader; install it with apt-get install git")
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
@@ -148,7 +148,7 @@ func describe(p *operations.Pack, names []string, code, requirements string) err
 	case !slices.Contains(names, "__init__.py"):
 		return errors.New("it has no __init__.py, so ComfyUI would not load it")
 	case p.Bytes > maxBytes || len(strings.Join(p.Requirements, " ")) > maxRequirements:
-		return errors.New("it is over 1 GB, or has too many requirements")
+		return errors.New("the node pack is over 1 GB or has too many requirements")
 	}
 	for _, s := range signs() {
 		if s.text != nil && s.text.MatchString(code) || s.file != nil && slices.ContainsFunc(names, s.file.MatchString) || s.code == "links" && others {

@@ -84,7 +84,7 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	// The instructor changes the zone in Settings; the open page follows without a reload.
 	admin.Click("^Machines")
 	unfold(admin)
-	admin.WaitText("set the class mode to wind-down until " + sydney)
+	admin.WaitText("set the class mode to Wind down until " + sydney)
 	press(admin, "Settings")
 	admin.Click("^Workshop settings")
 	wait(admin, `input[name="time-zone"]`)
@@ -96,7 +96,7 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	admin.Click("^Save$")
 	perth := clockIn("Australia/Perth", end)
 	admin.WaitText("Wind down until " + perth)
-	admin.WaitText("set the class mode to wind-down until " + perth)
+	admin.WaitText("set the class mode to Wind down until " + perth)
 	admin.WaitText("Perth time")
 	keep(admin, "zone-6-perth")
 	desk.WaitText("The class ends at " + perth)

@@ -219,7 +219,7 @@ func Attention(w World) (out []status.Problem) {
 			switch t := row.Judge(c); {
 			case name == "" || t == "" || row.Owner != "" && !t.Passes(): // its owner reads that
 			case row.Wanted == 0 && has(h, c.ID):
-				damaged = append(damaged, status.Problem{Level: status.Warn, Short: name + " has a damaged model", Cure: cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
+				damaged = append(damaged, status.Problem{Level: status.Warn, Short: name + " has a corrupt model", Cure: cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
 			case row.Wanted != 0 && c.Trouble != "" && c.Trouble == h.Failure(c.ID):
 				failed = append(failed, status.Problem{Level: status.Warn, Short: name + " cannot download a model", Cure: cureOf(row, t), What: fmt.Sprintf("machine %s cannot download %q: %s", name, c.Name, t.Error())})
 			}
