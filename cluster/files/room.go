@@ -134,7 +134,7 @@ func (t *Table) CheckRoom(c *PutInput, bound int64) error {
 func (u Used) Over(user cluster.User, n, bound int64) error {
 	more := ""
 	if n > 0 {
-		more = fmt.Sprintf(", and this file needs %s", gigabytes(n))
+		more = fmt.Sprintf(" and this file has %s", gigabytes(n)) // stored at levels 3 and 4, so it cannot be reworded
 	}
 	return cluster.Errorf(cluster.Quota, "Not enough storage. You're using %s of your %s quota%s. Your usage: results %s, uploads %s, documents %s. Nothing was changed. Delete files you no longer need at /%s/workshop/files, or ask your instructor for more space.",
 		gigabytes(u.Total()), gigabytes(bound), more, gigabytes(u.Outputs), gigabytes(u.Inputs), gigabytes(u.Docs), user)

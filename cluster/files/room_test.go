@@ -54,7 +54,7 @@ func TestRoomOfAnUpload(t *testing.T) {
 		}
 	}
 	err := tab.CheckRoom(in("c.png", "c", 200_000_000, false), 4_000_000_000)
-	want := "Not enough storage. You're using 3.9 GB of your 4.0 GB quota, and this file needs 200 MB. Your usage: results 3.2 GB, uploads 700 MB, documents 0 kB. Nothing was changed. Delete files you no longer need at /ann/workshop/files, or ask your instructor for more space."
+	want := "Not enough storage. You're using 3.9 GB of your 4.0 GB quota and this file has 200 MB. Your usage: results 3.2 GB, uploads 700 MB, documents 0 kB. Nothing was changed. Delete files you no longer need at /ann/workshop/files, or ask your instructor for more space."
 	if cluster.CodeOf(err) != cluster.Quota || cluster.MessageOf(err) != want {
 		t.Errorf("it says %v", err)
 	}
