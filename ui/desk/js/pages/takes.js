@@ -120,7 +120,7 @@ function head({ head: words, items }) {
   const about = [count(items.length, "take"), view.order === "shot" && model && ` · ${model}`];
   return [el("div", { role: "gridcell" }, el("h2.cut", words), el("span.quiet.cut", about)),
     el("span.line", { role: "gridcell" },
-      open && link("Open workflow", `../?${new URLSearchParams({ shot })}`, { icon: "flow", look: "plain", "aria-label": `Open workflow ${shot}` }),
+      open && link("Open shot", `../?${new URLSearchParams({ shot })}`, { icon: "flow", look: "plain", "aria-label": `Open shot ${shot} in ComfyUI` }),
       button("Select all", { look: "plain", label: `Select all in ${words}`, press: () => pickAll(items) }))];
 }
 
