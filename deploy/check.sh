@@ -140,7 +140,7 @@ whole_processes() {
 }
 
 browsers() {
-	(export COMFYUME_BENCH=short CI=true && tagged_tests browser Test -short -timeout 25m)
+	(export COMFYUME_BENCH=short CI=true && tagged_tests browser Test -short -parallel 3 -timeout 25m)
 }
 
 # What strangers' bytes meet first gets thousands of inputs, made of the known attacks.

@@ -33,6 +33,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
@@ -47,9 +48,13 @@ func ofGuides(t *testing.T) (out []advised) {
 	if err != nil || len(paths) < 10 {
 		t.Fatalf("%d guides: %v", len(paths), err)
 	}
-	short := regexp.MustCompile(`^(status|submit|connect|queue|job|class|errors|node|worker|disk|backup|import|raft|user|config|unit) [a-zA-Z-]`)
+	reference, err := filepath.Glob("../../deploy/guide/reference/*.md")
+	if err != nil || len(reference) == 0 {
+		t.Fatalf("%d reference pages: %v", len(reference), err)
+	}
+	short := regexp.MustCompile(`^(status|submit|connect|queue|job|class|errors|node|worker|disk|backup|import|raft|user|config|unit|model|pack|rehearse|timetable|cost|comfyui|notify) [a-zA-Z-]`)
 	within := regexp.MustCompile("`([^`]+)`")
-	for _, path := range append(paths, "../../README.md") {
+	for _, path := range slices.Concat(paths, reference, []string{"../../README.md"}) {
 		raw, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -61,6 +66,9 @@ func ofGuides(t *testing.T) (out []advised) {
 					out = append(out, advised{strings.TrimSpace(line), where})
 				}
 				continue
+			}
+			if slices.Contains(reference, path) {
+				continue // Their sentences give syntax and names. The examples are in code blocks.
 			}
 			for _, m := range within.FindAllStringSubmatch(text, -1) {
 				switch {
@@ -100,17 +108,19 @@ type situation struct{ line, first, says, reason string }
 func situations() []situation {
 	const idle = `until comfyume-agent worker free verda-1/0; do sleep 0.2; done` // it answers
 	const undrain = "comfyume-agent node drain --undo verda-1"
+	const newKit = "rm kit.env && comfyume-agent backup init --new-kit --kit=kit.env && comfyume-agent backup run"
 	return []situation{
 		{line: `raft transfer$`, says: "the only voting server", reason: "two machines have one vote"},
 		{line: `raft (promote|recover)`, says: "no recovery is needed", reason: "nobody is lost here; tests of the swarm lose them"},
 		{line: `raft salvage .`, says: "there is no earlier history", reason: "likewise"},
 		{line: `backup init --kit=kit.env`, says: "file exists", reason: "this test began with it"},
+		{line: `backup drill`, first: newKit},
 		{line: `class lower`, says: "has not raised their hand", reason: "nobody here raises one; the browser tests do"},
 		{line: `class handout `, first: `echo '{"nodes":[{"id":1,"type":"EmptyImage"}],"links":[],"version":0.4}' >shot.json`},
 		{line: `class recall`, says: "Handout 3 not found", reason: "an invented number"},
 		{line: `class (unsay|retract)`, first: "comfyume-agent class say Hello"},
 		{line: `errors 1a2b3c4d`, says: "no recent request or job", reason: "an invented id"},
-		{line: `backup restore --env-file=kit.env$`, first: "rm kit.env && comfyume-agent backup init --new-kit --kit=kit.env && comfyume-agent backup run", says: "must be restored on the leader", reason: "the other one leads here"},
+		{line: `backup restore --env-file=kit.env$`, first: newKit, says: "must be restored on the leader", reason: "the other one leads here"},
 		{line: `model prefetch \w`, says: "No template named", reason: "those of the small ComfyUI load none; TestModelsTravel has one"},
 		{line: `model share`, says: "There is no model", reason: "nobody here brings one; TestModelsTravel does"},
 		{line: `model (show tint|(fetch|download) tint$|accept tint)`, first: undrain + " && comfyume-agent model fetch loras/tint.safetensors --link $LINK"},
@@ -125,7 +135,7 @@ func situations() []situation {
 		{line: `snapshot restore`, says: "must be restored on the leader", reason: "the other one leads here, and the guide says where it is done"},
 		{line: `node (forget|remove)`, says: "is still online: to remove it, run", reason: "it is not gone; tests of the swarm forget one that is"},
 		{line: `user token user007 --end`, first: "comfyume-agent user token user007"},
-		{line: `user (token|link|passwd) user007`, first: "comfyume-agent user disable --undo user007"},
+		{line: `user (token|link|passwd|card) user007`, first: "comfyume-agent user disable --undo user007"},
 		{line: `user add --file class.txt`, first: "echo '1. Ida Berg' >class.txt"},
 		{line: `worker (free|log|restart|stop)`, first: idle},
 		{line: `cp film.mp4`, first: "touch film.mp4"},
@@ -138,7 +148,8 @@ func placeholders(line, it string) string {
 	for _, r := range [][2]string{
 		{`%s --(queued|disk|gpu-minutes)`, "user007 --$1"},
 		{`(model \w+) %s`, "$1 tint"},
-		{`LINK_OR_NAME`, "file://$$HOME/grain"},
+		{`LINK_OR_NAME|https://github.com/example/film-grain`, "file://$$HOME/grain"},
+		{`loras/film.safetensors --link=URL`, "loras/tint.safetensors --link=LINK"},
 		{`(pack (show|rm)) %s`, "$1 grain"},
 		{`(pack approve) .*`, "$1 grain $$(git -C grain rev-parse HEAD)"},
 		{`rehearse %s`, "rehearse first_picture"},
@@ -163,7 +174,7 @@ func placeholders(line, it string) string {
 		{`class handout FILE`, "class handout shot.json"},
 		{`snapshot (save|restore) FILE`, "snapshot $1 table.bin"},
 		{`"(TIME|2026-11-28 14:30)"`, `"$$(date '+%Y-%m-%d %H:%M:%S')"`},
-		{`(job \w+|salvage|--end) (ID|%s|NAME)`, "$1 " + it},
+		{`(job \w+|salvage|--end) (ID|%s|NAME|3f2a9c1e)`, "$1 " + it},
 		{`^(.* --watch)$`, `timeout 2 $1; [ $$? = 124 ]`},
 		{`/opt/ComfyUI`, "$$HOME/ComfyUI"},
 		{`/mnt/\w+(/models)?`, "$$HOME/mnt"},
@@ -180,11 +191,15 @@ func placeholders(line, it string) string {
 }
 
 // starter are lines that start an agent.
-var starter = regexp.MustCompile(`comfyume-agent --(dev|roles|network|env-file)`)
+var starter = regexp.MustCompile(`comfyume-agent (run )?--(dev|roles|network|env-file)`)
+
+// incomplete matches the usage errors of a command that a sentence only mentions by name.
+var incomplete = regexp.MustCompile(`expected "<|expected one of|: specify `)
 
 // TestAdvisedCommands types every command that the guides and the product's own advice
 // have, as an ordinary user, in a workshop where there is something to it.
 func TestAdvisedCommands(t *testing.T) {
+	t.Parallel()
 	all := append(ofGuides(t), ofCures(t)...)
 	if len(all) < 150 {
 		t.Fatalf("only %d commands were found", len(all))
@@ -229,7 +244,10 @@ func TestAdvisedCommands(t *testing.T) {
 			p.must(known[i].first)
 		}
 		code, said := p.types(line)
-		for end := time.Now().Add(10 * time.Second); code == exitDegraded && time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+		expected := func() bool {
+			return i >= 0 && known[i].says != "" && regexp.MustCompile(known[i].says).MatchString(said)
+		}
+		for end := time.Now().Add(time.Minute); code == exitDegraded && !expected() && time.Now().Before(end); time.Sleep(pollInterval) {
 			code, said = p.types(line) // a check has yet to see what the command before did
 		}
 		if strings.Contains(said, "repeat it with --yes") {
@@ -239,9 +257,8 @@ func TestAdvisedCommands(t *testing.T) {
 			p.must("comfyume-agent queue resume")
 		}
 		switch {
-		case code == 0:
-		case i >= 0 && known[i].says != "" && regexp.MustCompile(known[i].says).MatchString(said):
-		case strings.HasPrefix(a.where, "deploy/") && strings.Contains(said, `expected "<`): // the name of a command, not a line to type
+		case code == 0 || expected():
+		case strings.HasPrefix(a.where, "deploy/") && code == exitUsage && !strings.Contains(line, " --") && incomplete.MatchString(said): // the name of a command, not a line to type
 			continue
 		default:
 			t.Errorf("%s: %s (typed %s)\nended with %d: %s", a.where, a.line, line, code, said)
@@ -259,6 +276,7 @@ func TestAdvisedCommands(t *testing.T) {
 // ordinary user, and finds it with `comfyume-agent status`. The guides' own example of
 // several machines runs all at once.
 func TestAdvisedStarts(t *testing.T) {
+	t.Parallel()
 	guides, n := map[string][]string{}, 0
 	for _, a := range append(ofGuides(t), ofCures(t)...) {
 		where, _, _ := strings.Cut(a.where, ":")
@@ -273,7 +291,7 @@ func TestAdvisedStarts(t *testing.T) {
 	for where, lines := range guides {
 		t.Run(filepath.Base(where), func(t *testing.T) {
 			p := newTypist(t, "starts")
-			p.env = append(p.env, "COMFYUME_NODE_DOCS=false", "ADMIN_PASSWORD=secret-admin", "USER_CREDENTIALS_USER001=user001:secret-one")
+			p.env = append(p.env, "ADMIN_PASSWORD=secret-admin", "USER_CREDENTIALS_USER001=user001:secret-one")
 			if err := certificate(p.home); err != nil {
 				t.Fatal(err)
 			}
@@ -349,7 +367,7 @@ func (p *typist) saves(user, name string) {
 func (p *typist) until(line, says string) {
 	p.t.Helper()
 	want := regexp.MustCompile(says)
-	for limit := time.Now().Add(time.Minute); ; {
+	for limit := time.Now().Add(time.Minute); ; time.Sleep(pollInterval) {
 		_, said := p.types(line)
 		if want.MatchString(said) {
 			return
@@ -426,7 +444,8 @@ func newTypist(t *testing.T, name string) *typist {
 	if err := setup(&e); err != nil {
 		t.Fatal(err)
 	}
-	p.env = append(e.Vars, "PATH="+home+"/bin:"+os.Getenv("PATH"), "TMPDIR="+home+"/tmp", "LANG=C.UTF-8")
+	p.env = append(e.Vars, "PATH="+home+"/bin:"+os.Getenv("PATH"), "TMPDIR="+home+"/tmp", "LANG=C.UTF-8",
+		"COMFYUME_COMFYUI_PORT="+e2e.FreePort(t), "COMFYUME_COMFYUI_SOURCE=file://"+home+"/ComfyUI")
 	if os.Getuid() == 0 {
 		p.who = &syscall.Credential{Uid: 54321, Gid: 54321}
 		p.owns()
@@ -507,7 +526,7 @@ func (p *typist) begin(line string) (end func()) {
 			p.t.Logf("%s\nsaid:\n%s", line, said.String())
 		}
 	})
-	for limit := time.Now().Add(time.Minute); ; {
+	for limit := time.Now().Add(time.Minute); ; time.Sleep(pollInterval) {
 		if code, _ := p.types("comfyume-agent status"); code >= 0 && code != 4 { // one answers, whatever it says
 			return end
 		}

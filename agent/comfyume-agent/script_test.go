@@ -24,6 +24,9 @@ import (
 	"github.com/ahelme/comfyume/agent"
 )
 
+// pollInterval is the pause between runs of a command that is waiting for a condition. Each run is a process.
+const pollInterval = 200 * time.Millisecond
+
 // TestMain lets the scripts run this very program as comfyume-agent.
 func TestMain(m *testing.M) {
 	agent.Main()
@@ -32,6 +35,7 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the command line as people and scripts do: testdata/*.txt.
 func TestScripts(t *testing.T) {
+	t.Parallel()
 	testscript.Run(t, testscript.Params{
 		Dir:      "testdata",
 		Setup:    setup,
@@ -64,6 +68,7 @@ func setup(e *testscript.Env) error {
 	wheel := filepath.Join(e.WorkDir, "comfyui_frontend_package-9.9.9-py3-none-any.whl")
 	sum := sha256.Sum256(buf.Bytes())
 	e.Setenv("HOME", e.WorkDir)
+	e.Setenv("COMFYUME_NODE_DOCS", "false")
 	e.Setenv("COMFYUME_FRONTEND_VERSION", "9.9.9")
 	e.Setenv("COMFYUME_FRONTEND_WHEEL", wheel)
 	e.Setenv("COMFYUME_FRONTEND_SHA256", hex.EncodeToString(sum[:]))
@@ -131,7 +136,7 @@ func until(ts *testscript.TestScript, _ bool, args []string) {
 		if time.Now().After(deadline) {
 			ts.Fatalf("%q is not said after a minute", args[0])
 		}
-		<-time.After(50 * time.Millisecond)
+		<-time.After(pollInterval)
 	}
 }
 

@@ -93,7 +93,9 @@ func TestNewGatewayWhileItsNeighbourIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.do(&models.PutWorker{Worker: models.Worker{ID: "gpu/0", Node: "gpu", Caps: ref, CapsSize: int64(len(raw))}})
-	w.until("the log says so", func() bool { return strings.Contains(w.logged.String(), "cannot read a worker's capabilities; will retry") })
+	w.until("the log says so", func() bool {
+		return strings.Contains(w.logged.String(), "cannot read a worker's capabilities; will retry")
+	})
 	w.submit(ann, "tab1", "p1")
 	if err := os.Rename(file+".away", file); err != nil {
 		t.Fatal(err)

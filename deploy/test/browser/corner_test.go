@@ -39,6 +39,7 @@ const cornerProblems = `(() => {
 })()`
 
 func TestNoticesTakeOneCornerAndCoverNoDialog(t *testing.T) {
+	t.Parallel()
 	browser.Require(t)
 	for _, version := range versions() {
 		t.Run(version, func(t *testing.T) {

@@ -45,6 +45,7 @@ var failGraph = strings.NewReplacer("SketchSlow", "SketchFail", `[1,4,9,"fixed"]
 //
 // With -short, as in the gate, the whole day is for the usual frontend; the others take the short tour.
 func TestMatrix(t *testing.T) {
+	t.Parallel()
 	browser.Require(t)
 	dir := t.TempDir()
 	for name, graph := range map[string]string{"first_steps": coreGraph(1), "second_thoughts": coreGraph(2)} {

@@ -16,6 +16,7 @@ import (
 // A named workflow keeps its takes when one of them is reopened and saved under another name. The new name is then
 // used in another browser, and an instructor who looks sees the nodes although they are far from the origin.
 func TestShotsFollowTheTabName(t *testing.T) {
+	t.Parallel()
 	browser.Require(t)
 	for _, version := range versions() {
 		t.Run(version, func(t *testing.T) {

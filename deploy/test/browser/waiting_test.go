@@ -19,6 +19,7 @@ var lineOfJob = regexp.MustCompile(`Unsaved workflow: position 1, starts at abou
 // TestWhoWaitsReadsUntilWhen: while somebody else has the GPU, each frontend says of each waiting job its place, at what
 // time it begins, and why it waits. Before there is one, it asks for nothing.
 func TestWhoWaitsReadsUntilWhen(t *testing.T) {
+	t.Parallel()
 	browser.Require(t)
 	for _, version := range versions() {
 		t.Run(version, func(t *testing.T) {
@@ -79,6 +80,7 @@ func listed(t *testing.T, c *e2e.Client) []openJob {
 
 // What a program queued has no drawing, and opens all the same. And if one of our scripts does not load, ComfyUI is as ever.
 func TestComfyUIWithAndWithoutOurScripts(t *testing.T) {
+	t.Parallel()
 	browser.Require(t)
 	for _, version := range versions() {
 		t.Run(version, func(t *testing.T) {

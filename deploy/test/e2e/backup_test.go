@@ -171,7 +171,7 @@ func TestHostWasTerminatedWithItsConfiguration(t *testing.T) {
 		if again, err := os.ReadFile(filepath.Join(dir, "node-id")); err != nil || !bytes.Equal(again, id) {
 			t.Errorf("the machine is %s and was %s, %v", again, id, err)
 		}
-		b := e2e.Start(t, e2e.Options{StateDir: dir, Env: k.env, Args: []string{"--backup-to=" + k.spec, "--backup-every=1s"}})
+		b := e2e.Start(t, e2e.Options{StateDir: dir, SharedFrontend: true, Env: k.env, Args: []string{"--backup-to=" + k.spec, "--backup-every=1s"}})
 		c = b.Client("user001")
 		found(t, c, picture, job)
 		if !opensWithPlate(c, "workflows/Class/01 Rain.json") {
@@ -218,7 +218,7 @@ func TestBucketKeysWereLostAfterTheRestore(t *testing.T) {
 	if info, err := os.Stat(settings); err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatal(info, err)
 	}
-	b := e2e.Start(t, e2e.Options{StateDir: dir, Args: []string{"--env-file=" + settings, "--backup-every=1s"}})
+	b := e2e.Start(t, e2e.Options{StateDir: dir, SharedFrontend: true, Args: []string{"--env-file=" + settings, "--backup-every=1s"}})
 	found(t, b.Client("user001"), picture, job)
 	e2e.Until(t, time.Minute, "the backups go on in the bucket", func() bool {
 		all, _ := filepath.Glob(filepath.Join(s.Bucket, "manifests", "*.json"))
@@ -257,7 +257,7 @@ func TestDeadMountTookTheBackupsWithIt(t *testing.T) {
 	if out, err := command(t, "backup", "restore", "--env-file="+kit, "--state-dir="+dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	b := e2e.Start(t, e2e.Options{StateDir: dir, Args: []string{"--backup-to=" + k.spec}})
+	b := e2e.Start(t, e2e.Options{StateDir: dir, SharedFrontend: true, Args: []string{"--backup-to=" + k.spec}})
 	found(t, b.Client("user001"), picture, job)
 }
 
@@ -285,7 +285,7 @@ func TestNewestBackupOfSeveralPlaces(t *testing.T) {
 	if out, err := command(t, "backup", "restore", "--env-file="+kit, "--state-dir="+dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	b := e2e.Start(t, e2e.Options{StateDir: dir, Args: []string{"--backup-to=" + both}})
+	b := e2e.Start(t, e2e.Options{StateDir: dir, SharedFrontend: true, Args: []string{"--backup-to=" + both}})
 	found(t, b.Client("user001"), picture, job)
 }
 

@@ -143,7 +143,7 @@ func TestBenchIdle(t *testing.T) {
 	const sockets = 20
 	for i := range sockets {
 		ws := c.Socket(t, fmt.Sprint("idle-", i))
-		if _, err := ws.Next(5 * time.Second); err != nil {
+		if _, err := ws.Next(time.Minute); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -68,7 +68,7 @@ func drillAt(t *testing.T, k keeping, size int) {
 	if out, err := command(t, "backup", "restore", "--env-file="+kit, "--state-dir="+dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	b := e2e.Start(t, e2e.Options{StateDir: dir, Env: k.env, Args: []string{"--backup-to=" + k.spec, "--backup-every=1h"}})
+	b := e2e.Start(t, e2e.Options{StateDir: dir, SharedFrontend: testing.Short(), Env: k.env, Args: []string{"--backup-to=" + k.spec, "--backup-every=1h"}})
 	c = b.Client("user001")
 	if code, _, _, err := c.Do("GET", "/", nil); err != nil || code != 200 {
 		t.Fatalf("the page: %d, %v", code, err)

@@ -85,10 +85,11 @@ func TestConnectionsThatSayNothing(t *testing.T) {
 }
 
 // TestSignInUnderAFlood: five hundred addresses guess the instructor's password as
-// fast as they can. With the right one somebody is in within three seconds from a new
-// address, twenty times of twenty, and a participant as well.
+// fast as they can. The right password from a new address is accepted twenty times of twenty,
+// for a participant as well, without queueing behind the guesses: at most 50 of them, about three
+// seconds of hashing, are checked meanwhile.
 func TestSignInUnderAFlood(t *testing.T) {
-	const addresses, logins, within = 500, 20, 3 * time.Second
+	const addresses, logins, guessesAhead = 500, 20, 50
 	a := e2e.Start(t, e2e.Options{})
 	client := &http.Client{
 		Transport:     &http.Transport{MaxIdleConnsPerHost: addresses + logins},
@@ -133,13 +134,13 @@ func TestSignInUnderAFlood(t *testing.T) {
 		if i%4 == 3 {
 			name, password = "user001", a.Client("user001").Pass
 		}
-		at := time.Now()
+		at, before := time.Now(), looked.Load()
 		code, err := login(t.Context(), name, password, fmt.Sprint("198.18.78.", i))
-		took := time.Since(at)
-		if slowest = max(slowest, took); err == nil && code == http.StatusSeeOther && took <= within {
+		slowest = max(slowest, time.Since(at))
+		if ahead := looked.Load() - before; err == nil && code == http.StatusSeeOther && ahead <= guessesAhead {
 			in++
 		} else {
-			t.Errorf("sign-in %d as %s: %d, %v after %s", i, name, code, err, took)
+			t.Errorf("sign-in %d as %s: %d, %v after %d guesses", i, name, code, err, ahead)
 		}
 	}
 	lasted := time.Since(begin)

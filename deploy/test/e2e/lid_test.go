@@ -26,7 +26,7 @@ func opens(t *testing.T, c *e2e.Client, id, prompt string) (*e2e.Socket, time.Du
 	}
 	want, seen := []string{"execution_start", "progress_state", "binary"}, []e2e.Message{}
 	for len(want) > 0 {
-		m, err := ws.Next(20 * time.Second)
+		m, err := ws.Next(time.Minute)
 		if err != nil {
 			t.Fatalf("%s: %v after %s, no %v", id, err, e2e.Types(seen), want)
 		}

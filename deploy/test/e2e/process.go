@@ -38,6 +38,8 @@ type Options struct {
 	Binary   string   // "" = Binary(t)
 	Screen   *os.File // a terminal in the place of standard output
 	TLS      bool     // Args give the gateway a certificate, which http.DefaultClient trusts
+	// SharedFrontend spares an existing StateDir the unpacking of the frontend. A fresh one always shares it.
+	SharedFrontend bool
 	// Roles makes it one node of several instead of a whole workshop: "queue,gateway".
 	// The nodes of one test share a Hall, a folder, and have a Name each.
 	Roles, Hall, Name string
@@ -116,7 +118,7 @@ func Start(t testing.TB, o Options) *Agent {
 			t.Logf("the agent said:\n%s", a.Output())
 		}
 	})
-	if fresh && a.hasDoor() {
+	if (fresh || o.SharedFrontend) && a.hasDoor() {
 		defer share(t, a.StateDir)()
 	}
 	a.Launch(t)

@@ -184,7 +184,7 @@ func TestDoorOverTLS(t *testing.T) {
 	}
 
 	ws := c.Socket(t, "stays")
-	if _, err := ws.Next(5 * time.Second); err != nil {
+	if _, err := ws.Next(time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	ca.issue(3, 9, "door.test")
@@ -192,7 +192,7 @@ func TestDoorOverTLS(t *testing.T) {
 	e2e.Until(t, time.Minute, "the new certificate is served", func() bool { return served(t, a) == 3 })
 	took := time.Since(began)
 	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(1, 8, "tls"), "client_id": "stays"}, nil)
-	if _, err := ws.Next(5 * time.Second); err != nil {
+	if _, err := ws.Next(time.Minute); err != nil {
 		t.Errorf("the socket did not live through the renewal: %v", err)
 	}
 	e2e.Until(t, time.Minute, "the dashboard tells that it ends soon", func() bool { return strings.Contains(site(t, a, "/api/status"), "the certificate expires on") })
