@@ -117,11 +117,11 @@ func (f *feed) refresh() error {
 	view := f.src.View().Filled()
 	raw, err := json.Marshal(view)
 	if err != nil {
-		return fmt.Errorf("encode dashboard data: %w", err)
+		return fmt.Errorf("could not encode the dashboard data: %w", err)
 	}
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &members); err != nil {
-		return fmt.Errorf("decode dashboard data: %w", err)
+		return fmt.Errorf("could not decode the dashboard data: %w", err)
 	}
 	delete(members, "now") // moves by itself; it travels with every event
 	f.made, f.now = time.Now(), view.Now

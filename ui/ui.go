@@ -138,11 +138,11 @@ func load() map[string]file {
 		return nil
 	})
 	if err != nil {
-		panic(fmt.Sprintf("ui: read embedded files: %v", err)) // they are part of the program
+		panic(fmt.Sprintf("ui: could not read the embedded files: %v", err)) // they are part of the program
 	}
 	out[""] = withPreloads(out)
 	if err := loadDesk(out); err != nil {
-		panic(fmt.Sprintf("ui: read embedded files: %v", err))
+		panic(fmt.Sprintf("ui: could not read the embedded files: %v", err))
 	}
 	return out
 }
@@ -308,7 +308,7 @@ func (h *page) pass(kind status.PassKind) http.HandlerFunc {
 // asked reads what a button asks for, and who pressed it.
 func asked(w http.ResponseWriter, r *http.Request) (a status.Action, actor string, err error) {
 	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxAction)).Decode(&a); err != nil {
-		return a, "", cluster.Errorf(cluster.Invalid, "the request body must be a JSON object with fields such as verb, user and prompt_id")
+		return a, "", cluster.Errorf(cluster.Invalid, "the request body must be a JSON object with fields such as \"verb\", \"user\" and \"prompt_id\"")
 	}
 	if actor = cluster.Actor(r.Context()); actor == "" {
 		return a, "", cluster.Errorf(cluster.Unauthorized, "sign in first")

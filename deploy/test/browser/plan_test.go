@@ -83,7 +83,7 @@ func TestTheEveningBefore(t *testing.T) {
 	board.Type("200" + kb.Enter)
 	board.WaitText("Budget of €200.00")
 	press("Rehearse")
-	board.WaitText("A replay of the 20 jobs")
+	board.WaitText("Based on a simulation of the 20 jobs")
 	board.Text(`String(document.querySelectorAll("details").forEach((d) => (d.open = true)))`)
 	board.Screen(1440, 2400, false)
 	look(t, board, "plan")

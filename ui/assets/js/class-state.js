@@ -7,7 +7,7 @@ export const classModes = {
   free: { words: "Normal", also: "free run", hint: "Everyone's jobs run in queue order.", icon: "play" },
   demo: { words: "Demo", hint: "Your jobs start first, then everyone else's.", icon: "bolt" },
   "hands-off": { words: "Instructor only", also: "hands off hands-off", hint: "Only your jobs start. Other jobs stay in the queue.", icon: "hand" },
-  sprint: { words: "Job limit", also: "sprint", hint: "Everyone gets the same number of jobs.", icon: "gauge" },
+  sprint: { words: "Job limit", also: "sprint", hint: "Everyone can run the same number of jobs.", icon: "gauge" },
   "wind-down": { words: "Wind down", hint: "Only jobs that can finish before class ends will start.", icon: "clock" },
 };
 
@@ -69,6 +69,6 @@ export function classState(view, now, quiet) {
 function nextStart(head, now) {
   if (!head.next_start) return "";
   const when = head.next_start > now ? `at about ${clock(head.next_start)}` : "within a minute";
-  const whose = ["fair", "round-robin"].includes(head.mode) ? " for someone with nothing queued" : "";
+  const whose = ["fair", "round-robin"].includes(head.mode) ? " if its owner has no other jobs queued" : "";
   return ` A new job would start ${when}${whose}.`;
 }

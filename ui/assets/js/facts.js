@@ -20,7 +20,7 @@ function cost({ nodes }, costs) {
 
 function backup({ backups }, now) {
   const name = "Last backup";
-  if (!backups?.length) return { name, words: "None", tone: "hold", line: "Set a destination with --backup-to" };
+  if (!backups?.length) return { name, words: "None", tone: "hold", line: "To enable backups, start a server with --backup-to" };
   const bad = backups.find((b) => b.problem);
   if (bad) return { name, words: "Problem", tone: "bad", line: upper(bad.problem) };
   const made = Math.max(...backups.map((b) => b.made));
@@ -34,13 +34,13 @@ function copies({ log, head, counts }) {
   const holders = log.servers.map((s) => s.node).filter((n) => !head.lost?.includes(n));
   const risk = counts.at_risk ? `. ${count(counts.at_risk, "file")} on one machine only` : "";
   if (holders.length > 1 && !head.lost?.length) return { name, words: `${holders.length} copies`, line: `Stored on ${list(holders)}${risk}`, tone: risk ? "hold" : undefined };
-  return { name, words: "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "A disk failure could lose work" };
+  return { name, words: "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "Work could be lost if the disk fails" };
 }
 
 function address({ head }, now) {
   const name = "Web address";
   const host = head.address?.replace(/^https?:\/\//, "") ?? "";
-  if (!host) return { name, words: "None", tone: "hold", line: "No gateway online. No one can sign in" };
+  if (!host) return { name, words: "None", tone: "hold", line: "No one can sign in until a gateway server is online" };
   if (!head.certificate) return head.address.startsWith("https:") ? { name, words: host, line: "The certificate is managed externally" } : { name, words: host, tone: "hold", line: "Not encrypted. Use on a local network only" };
   const soon = head.certificate - now < 14 * 86_400_000;
   return { name, words: `Valid for ${span(head.certificate - now)}`, line: `The certificate for ${host} expires on ${day(head.certificate)}`, tone: soon ? "hold" : undefined };

@@ -24,7 +24,7 @@ export class Ticket {
    */
   renew() {
     this.#pending = this.#pending.then(async () => {
-      if (!this.#timer) return "These results were closed.";
+      if (!this.#timer) return "The results viewer was closed.";
       const [error, answer] = await post({ user: this.#user, ticket: this.value }, "api/playback");
       if (!error) this.value = answer.ticket;
       return error;

@@ -48,8 +48,8 @@ export const cards = can((names) => {
   dialog({
     title: users.length === 1 ? `New sign-in card for ${whose}?` : `New sign-in cards for ${whose}?`, yes: users.length === 1 ? "Reset password" : "Reset passwords",
     body: el("p", users.length === 1
-      ? `If you reset the password, ${whose}'s current password and card will stop working, and they will be signed out.`
-      : "If you reset passwords, current passwords and cards will stop working, and everyone will be signed out."),
+      ? `If you choose to reset, ${whose}'s current password and card will stop working, and they will be signed out.`
+      : "If you choose to reset, current passwords and cards will stop working, and everyone will be signed out."),
     also: [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
     do: () => void make(users, false),
   });

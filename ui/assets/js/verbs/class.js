@@ -65,7 +65,7 @@ export const myComfyUI = can(async () => {
 /** demoNow lets the instructor's next job start at once, and goes where that is queued. */
 export const demoNow = can(async () => {
   const back = { verb: "class", mode: view.head.doing === "hands-off" ? "hands-off" : "free" };
-  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your next job will start immediately, and anyone it delays will see why.", back))) myComfyUI();
+  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your next job will start immediately, and anyone whose job is delayed will see why.", back))) myComfyUI();
 });
 
 const to = (names) => (names ? "" : el("p", el("b", "To: "), `everyone (${view.people.length})`));

@@ -22,7 +22,7 @@ export function dailiesWords(d) {
   ].filter(Boolean).join(" ");
 }
 
-export const stopDailies = can(() => act({ verb: "dailies" }, "Overnight renders stopped. The rest will wait until you schedule them again."));
+export const stopDailies = can(() => act({ verb: "dailies" }, "Overnight renders stopped. The remaining renders will wait until you schedule them again."));
 
 export const planDailies = can(() => {
   const d = view.classroom.dailies, planned = d.until > now();

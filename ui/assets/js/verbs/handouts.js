@@ -38,7 +38,7 @@ async function fromFile(file) {
 export const push = can(async (names) => {
   const all = await flows();
   const file = el("input", { type: "file", accept: ".json,application/json", "aria-label": "Workflow from a file" });
-  const note = el("input", { placeholder: "Change only the prompt", maxlength: 300 });
+  const note = el("input", { placeholder: "For example: try changing only the prompt", maxlength: 300 });
   const own = all.length ? all.slice(0, maxShown).map(choice) : el("p", "You haven't saved any workflows in your ComfyUI yet. Choose a file instead.");
   const flow = el("div.stack", { role: "radiogroup", "aria-label": "Workflow" }, own);
   file.addEventListener("change", () => flow.querySelectorAll("input").forEach((r) => (r.checked = false)));
@@ -56,7 +56,7 @@ export const push = can(async (names) => {
       const answer = await ask(handout, "api/handout");
       if (!answer) return;
       const lacks = answer.missing?.length ? ` These input files weren't found: ${answer.missing.join(", ")}.` : "";
-      const misplaced = answer.problems?.length ? ` It opens with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and send it again.` : "";
+      const misplaced = answer.problems?.length ? ` The workflow will open with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and send it again.` : "";
       toast(`“${handout.name}” sent to ${everybody(names)}.${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
     },
   });

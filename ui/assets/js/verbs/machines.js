@@ -97,7 +97,7 @@ const ofWorker = (verb, w) => ({ verb, worker: w.id });
 const sure = (verb, words, w, what) => {
   const go = () => act(ofWorker(verb, w), what);
   if (!w.job) return go();
-  return dialog({ title: `${words} ComfyUI on ${w.name}?`, yes: words, danger: true, do: go, body: el("p", "A job is running on this GPU. It will return to its position in the queue and start over.") });
+  return dialog({ title: `${words} ComfyUI on ${w.name}?`, yes: words, danger: true, do: go, body: el("p", "A job is running on this GPU. The job will return to its position in the queue and start over.") });
 };
 
 export const restart = can((w) => sure("restart-worker", "Restart", w, `Restarting ComfyUI on ${w.name}…`));

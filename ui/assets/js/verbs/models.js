@@ -32,7 +32,7 @@ function outcome(models, subject) {
   const some = (...states) => models.some((m) => states.includes(m.state));
   if (some("coming", "waiting")) return `Downloading ${subject}…`;
   if (models.some((m) => m.state === "missing" && m.wanted)) return `${upper(subject)} will be downloaded when a GPU machine connects.`;
-  if (some("missing", "failed", "damaged")) return `Couldn't download ${subject}. See Models for the reason.`;
+  if (some("missing", "failed", "damaged")) return `Couldn't download ${subject}. See Machines > Models for the reason.`;
   return `Every connected GPU machine already has ${subject}.`;
 }
 
@@ -47,7 +47,7 @@ async function download(action, subject) {
   if (!models) return undefined;
   const linked = models.filter((m) => !m.needs_link), unlinked = models.filter((m) => m.needs_link);
   if (!unlinked.length) toast(outcome(linked, subject));
-  else if (linked.some((m) => ["coming", "waiting"].includes(m.state))) toast("Downloading the models that have a link…");
+  else if (linked.some((m) => ["coming", "waiting"].includes(m.state))) toast("Downloading the models with known links…");
   return unlinked;
 }
 

@@ -24,7 +24,7 @@ export const planDay = can(() => {
   const n = field("number", 1, { min: 1 });
   form("Plan a day", "Add to timetable", { Date: day, "Start time": from, "End time": until, "GPU machines": n },
     () => order("timetable/day", { at: at(day, from), until: at(day, until), n: Number(n.value) }),
-    "GPU machines warm up 30 minutes before class. You need to start them yourself unless the workshop has a --wake command.");
+    "GPU machines warm up 30 minutes before class. You need to start them yourself unless the server is set up to start them (--wake).");
 });
 
 const kinds = {

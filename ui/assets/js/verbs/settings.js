@@ -28,9 +28,9 @@ function emptyChoice(setting) {
 }
 
 const origins = {
-  page: "Set on this page. Clear it to restore the startup value.",
-  "command line": "Set on the command line.",
-  environment: "Set by an environment variable.",
+  page: "Changed on this page. Clear it to use the value the server was started with.",
+  "command line": "This value comes from the server's command line.",
+  environment: "This value comes from an environment variable on the server.",
   default: "Using the default.",
 };
 

@@ -39,7 +39,7 @@ export function review(p) {
     title: p.name, wide: true, yes: open && "Approve this commit", no: "Not now",
     body: [
       el("dl.stack.model", rows.map(([name, words]) => el("div", el("dt", el("b", name)), el("dd", words)))),
-      open && [el("label", "Environment (node packs must share one to be used in the same workflow)", into),
+      open && [el("label", "Environment (node packs used in one workflow must be in the same environment)", into),
         el("p.quiet", "A node pack has the same access to the GPU machines as ComfyUI, and can see every job in its environment.")],
     ],
     do: () => order("pack/approve", { name: p.name, commit: p.commit, into: into.value }),

@@ -113,7 +113,7 @@ export function draw() {
   fill("templates", view.templates.map((t) => ({ ...t, ...gapOf(t.name), names: t.runs.map(nameOf) })), "name", template, "No templates.");
   fill("packs", view.packs, "name", pack, "");
   scripts.hidden = !view.packs.length;
-  fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "No backups yet. Start a server with --backup-to to back up everyone's work.");
+  fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "No backups yet. To back up everyone's work, start a server with --backup-to.");
   fill("audit", view.audit.map((a, i) => ({ ...a, what: withGpuNames(view, a.what), key: `${a.at} ${i}` })), "key", deed, "No activity yet.");
   fill("log", view.log.servers, "node", server, "This machine has no copy of the workshop data.");
   nodes.fill(view.nodes.map((n) => ({ ...n, ago: ago(n.seen) })));

@@ -50,7 +50,7 @@ function files(p) {
 function more(p) {
   const press = (e) => menu(e.currentTarget, [
     { icon: "say", words: "Message", run: () => say([p.name]) },
-    { icon: "qr", words: "Sign-in card", hint: "Can also reset the password.", run: () => cards([p.name]) },
+    { icon: "qr", words: "Sign-in card", hint: "Create a new card, with the option to reset the password.", run: () => cards([p.name]) },
     { icon: "link", words: "Sign-in link", hint: "Single use. The password doesn't change.", run: () => link(p.name) },
     { icon: "link", words: "API token", run: () => token(p.name) },
     { icon: "gauge", words: "Limits", run: () => limits(p.name) },

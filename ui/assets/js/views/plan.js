@@ -23,7 +23,7 @@ const when = (at) => `${day(at)}, ${clock(at)}`;
 const act = (words, press, how) => button(words, { acts: true, press, ...how });
 
 const sizes = table("Estimated wait and cost by number of GPUs", [
-  { head: "GPUs", cell: (s) => [`${s.gpus} × ${s.device}`, !s.measured && el("span.sub", "Assumes the same GPU speed as that day")] },
+  { head: "GPUs", cell: (s) => [`${s.gpus} × ${s.device}`, !s.measured && el("span.sub", "Assumes these GPUs are as fast as those used in that class")] },
   { head: "Typical wait", class: "tight", cell: (s) => span(s.median_wait) },
   { head: "Long wait", class: "tight large", cell: (s) => span(s.long_wait) },
   { head: "Cost", class: "tight", cell: (s) => sums(s.cost) || "No price set" },
@@ -118,7 +118,7 @@ export function draw() {
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
   fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker) })), "key", run);
   sizing.hidden = !r?.sizes.length;
-  replayed.textContent = `A replay of ${r?.class}. About 1 job in 20 waits at least as long as the long wait.`;
+  replayed.textContent = `Based on a simulation of ${r?.class}. About 1 job in 20 waits for the “Long wait” time or more.`;
   sizes.fill(keyed(r?.sizes));
   fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing scheduled.");
   fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No costs yet. Set a machine's price on the Machines page to track spending.");

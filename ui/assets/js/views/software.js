@@ -28,7 +28,7 @@ function state(t) {
 function machine(m) {
   const words = [m.version && `ComfyUI ${m.version}`, m.words !== "ready" && upper(m.words), m.left && `about ${m.left} min left`];
   const far = (100 * phases.indexOf(m.phase)) / phases.length;
-  return el("li", el("div.grow", el("b", m.node), el("span.sub", words.filter(Boolean).join(" · ") || "Uses an existing ComfyUI"),
+  return el("li", el("div.grow", el("b", m.node), el("span.sub", words.filter(Boolean).join(" · ") || "Uses an existing ComfyUI installation"),
     !m.failed && far >= 0 && progress(far, `Setting up ${m.node}`, "hold"), printed(m)), state(m));
 }
 

@@ -14,7 +14,7 @@ const pathOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).joi
 function hours({ from, until, open, spent_percent: spent }) {
   if (!until) return "Nothing is scheduled yet. Your renders will stay queued until your instructor schedules them.";
   if (!open) return `Scheduled from ${clock(from)} until ${clock(until)}. Everyone gets an equal share of GPU time.`;
-  const budget = spent ? ` ${spent}% of the budget has been used. Renders that don't fit will wait for the next night.` : "";
+  const budget = spent ? ` ${spent}% of the budget has been used. If it runs out, the remaining renders will wait for the next night.` : "";
   return `Rendering until ${clock(until)}, whenever a GPU is idle.${budget}`;
 }
 

@@ -4,7 +4,7 @@ import { codecOf, format, shown, way } from "./file.js";
 import { head } from "./head.js";
 import { release } from "./still.js";
 
-const untouched = "Download it to get the original file.";
+const untouched = "You can download the original file.";
 const kindLabels = { film: "Video", picture: "Image", sound: "Audio" };
 
 /**
