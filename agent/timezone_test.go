@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 var (
@@ -31,6 +33,7 @@ func bypassesTimeZone(file, line string) bool {
 }
 
 func TestNoCodeBypassesTheTimeZone(t *testing.T) {
+	race.SkipSlow(t)
 	exempt := []string{
 		"cluster/timezone.go", "ui/assets/js/zone.js", // the implementations
 		"roles/backup/run.go", // backup names are in UTC

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/alecthomas/kong"
 )
 
@@ -146,6 +147,7 @@ func isCommandPlaceholder(selected *kong.Node, args []string) bool {
 }
 
 func TestDocumentedCommandsParse(t *testing.T) {
+	race.SkipSlow(t)
 	parser, checked := testParser(t), 0
 	eachFragment(t, func(path string, f fragment) {
 		if !f.span && !f.block {

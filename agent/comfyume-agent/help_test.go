@@ -13,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // testParser returns the real parser, except that it reads no files, prints nothing and never exits.
@@ -81,6 +82,7 @@ func TestOverviewFitsOneScreenAndListsEveryCommand(t *testing.T) {
 }
 
 func TestEveryCommandHasHelpWithExamples(t *testing.T) {
+	race.SkipSlow(t)
 	for _, node := range subcommands(testParser(t).Model.Node) {
 		text := helpFor(t, node.Name)
 		if !strings.Contains(text, "\nExamples:\n") {
@@ -98,6 +100,7 @@ func TestEveryCommandHasHelpWithExamples(t *testing.T) {
 }
 
 func TestExamplesParse(t *testing.T) {
+	race.SkipSlow(t)
 	for _, e := range examples() {
 		ctx, err := testParser(t).Parse(shellWords(e.args))
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/comfy"
 )
 
@@ -213,7 +214,7 @@ func TestManyTakes(t *testing.T) {
 		runtime.ReadMemStats(&after)
 		allocated := after.TotalAlloc - before.TotalAlloc
 		t.Logf("the %s request allocated %d MB", request, allocated>>20)
-		if n != 2000 || allocated > limit {
+		if n != 2000 || allocated > limit && !race.Enabled { // The race detector allocates more.
 			t.Errorf("the %s request listed %d takes and allocated %d MB, want 2000 and at most %d MB", request, n, allocated>>20, limit>>20)
 		}
 	}

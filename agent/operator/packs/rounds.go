@@ -196,7 +196,7 @@ func (d *Desk) Concerns() (out []status.Problem) {
 	for _, m := range d.builders() {
 		if i := slices.IndexFunc(s.Environments, func(e operations.Environment) bool { return m.Report.Tasks[e.Key()].Failed }); i >= 0 {
 			what := fmt.Sprintf("machine %s could not install the node packs in the %s environment", m.Name, s.Environments[i].Name)
-			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " is missing node packs", What: what, Cure: "For details, " + cure.SeePacks.Say()})
+			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " is missing node packs", What: what, Cure: cure.CheckPacks.Say()})
 		}
 	}
 	return out

@@ -3,8 +3,8 @@ package race
 
 import "testing"
 
-// SkipSlow skips a test that moves a lot of data or replays many minutes of a workshop. The race
-// detector makes such tests about ten times slower, and `make test` runs them without it.
+// SkipSlow skips a test that processes a lot of data or replays many minutes of a workshop. The
+// race detector makes such tests several times slower, and `make test` runs them without it.
 func SkipSlow(t testing.TB) {
 	t.Helper()
 	if Enabled {

@@ -81,7 +81,7 @@ var errEnded = errors.New("ComfyUI has exited")
 func (p *Process) notStarted(err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("Python was not found at %s: install it (python3-venv on Debian and Ubuntu), or set another path with --comfyui-python", p.cfg.Python)
+		return fmt.Errorf("could not find Python at %s: install it (python3-venv on Debian and Ubuntu), or set another path with --comfyui-python", p.cfg.Python)
 	case errors.Is(err, fs.ErrPermission):
 		who := "the agent's user"
 		if u := p.user.Load(); u != nil {

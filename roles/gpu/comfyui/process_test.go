@@ -255,7 +255,7 @@ func TestWhatIsMissingIsNamed(t *testing.T) {
 	for _, c := range []struct{ name, acts, python, want string }{
 		{"package", "no package", "", "Python package requests is missing"},
 		{"library", "no library", "", "libgomp.so.1 is missing"},
-		{"python", "well", "/nowhere/python", "Python was not found at /nowhere/python"},
+		{"python", "well", "/nowhere/python", "could not find Python at /nowhere/python"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := start(t, c.acts, func(cfg *comfyui.Config) {

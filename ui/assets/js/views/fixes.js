@@ -39,7 +39,7 @@ const fixes = {
   },
   dashboard({ what, cure = "" }) {
     if (view.head.paused && what.startsWith("the queue is paused")) return action("Resume", resume);
-    return cure.includes("comfyume-agent cost budget") ? action("Set budget", setBudget) : openMachines();
+    return cure.includes("cost budget") ? action("Set budget", setBudget) : openMachines();
   },
 };
 
