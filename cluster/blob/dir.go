@@ -72,11 +72,11 @@ func OpenDir(cfg DirConfig) (*Dir, error) {
 	}
 	d := &Dir{cfg: cfg, verified: map[Ref]stamp{}, listed: map[Ref]listed{}, partials: map[Ref]*Partial{}, shelves: map[string]bool{}}
 	if err := os.RemoveAll(d.tmp()); err != nil {
-		return nil, fmt.Errorf("clear unfinished blobs: %w", err)
+		return nil, fmt.Errorf("could not remove partial files: %w", err)
 	}
 	for _, dir := range []string{cfg.Path, d.tmp(), d.partial(""), filepath.Join(cfg.Path, "blobs"), filepath.Join(cfg.Path, "quarantine")} {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
-			return nil, fmt.Errorf("create the blob store: %w", err)
+			return nil, fmt.Errorf("could not create the file store: %w", err)
 		}
 	}
 	err := filepath.WalkDir(filepath.Join(cfg.Path, "blobs"), func(_ string, e fs.DirEntry, err error) error {
@@ -91,7 +91,7 @@ func OpenDir(cfg DirConfig) (*Dir, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("count the blobs: %w", err)
+		return nil, fmt.Errorf("could not count the stored files: %w", err)
 	}
 	d.expire()
 	return d, nil
@@ -121,7 +121,7 @@ func (d *Dir) Usage() (Usage, error) {
 func (d *Dir) Left() (int64, error) {
 	free, total, err := d.cfg.Space(d.cfg.Path)
 	if err != nil {
-		return 0, fmt.Errorf("check free disk space: %w", err)
+		return 0, fmt.Errorf("could not check free disk space: %w", err)
 	}
 	return max(0, free-d.reserved.Load()-d.keep(total, NewUntil)), nil
 }
@@ -156,7 +156,7 @@ func (d *Dir) put(ctx context.Context, r io.Reader, size int64, until int64) (re
 	}
 	f, err := os.CreateTemp(d.tmp(), "put-*")
 	if err != nil {
-		return "", 0, fmt.Errorf("store a blob: %w", err)
+		return "", 0, fmt.Errorf("could not store a file: %w", err)
 	}
 	defer func() {
 		if err != nil {
@@ -260,7 +260,7 @@ func (d *Dir) Remove(ref Ref) error {
 		return nil
 	}
 	if err := errors.Join(err, os.Remove(d.path(ref))); err != nil {
-		return fmt.Errorf("remove a blob: %w", err)
+		return fmt.Errorf("could not delete a stored file: %w", err)
 	}
 	d.blobs.Add(-1)
 	d.bytes.Add(-info.Size())
@@ -289,11 +289,11 @@ func (d *Dir) open(ref Ref) (*os.File, fs.FileInfo, error) {
 		return nil, nil, cluster.Errorf(cluster.NotFound, "the file is not stored on this machine")
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("open a blob: %w", err)
+		return nil, nil, fmt.Errorf("could not open a stored file: %w", err)
 	}
 	info, err := f.Stat()
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("open a blob: %w", err), f.Close())
+		return nil, nil, errors.Join(fmt.Errorf("could not open a stored file: %w", err), f.Close())
 	}
 	return f, info, nil
 }
@@ -313,7 +313,7 @@ func storeError(err error) error {
 	if isFull(err) {
 		return errNoSpace(0)
 	}
-	return fmt.Errorf("store a blob: %w", err)
+	return fmt.Errorf("could not store a file: %w", err)
 }
 
 func syncDir(path string) error {

@@ -38,7 +38,7 @@ func (d *Dir) keep(total, until int64) int64 {
 func (d *Dir) Room(n int64) error {
 	free, total, err := d.cfg.Space(d.cfg.Path)
 	if err != nil {
-		return fmt.Errorf("check free disk space: %w", err)
+		return fmt.Errorf("could not check free disk space: %w", err)
 	}
 	left := free - d.reserved.Load() - d.keep(total, NewUntil)
 	switch {
@@ -66,7 +66,7 @@ func Percent(free, total int64) int {
 func (r *reservation) want(n int64) error {
 	free, total, err := r.d.cfg.Space(r.d.cfg.Path)
 	if err != nil {
-		return fmt.Errorf("check free disk space: %w", err)
+		return fmt.Errorf("could not check free disk space: %w", err)
 	}
 	if free-r.d.reserved.Add(n) < r.d.keep(total, r.until) {
 		r.d.reserved.Add(-n)

@@ -65,11 +65,11 @@ func (d *Dir) Discard(ref Ref, since, now time.Time) (bool, error) {
 		return false, nil
 	}
 	if err := errors.Join(err, os.MkdirAll(d.trash(), 0o700)); err != nil {
-		return false, fmt.Errorf("discard a blob: %w", err)
+		return false, fmt.Errorf("could not move a file to the trash: %w", err)
 	}
 	// The time first: with an old one it might be purged at once.
 	if err := errors.Join(os.Chtimes(path, now, now), os.Rename(path, to)); err != nil {
-		return false, fmt.Errorf("discard a blob: %w", err)
+		return false, fmt.Errorf("could not move a file to the trash: %w", err)
 	}
 	d.blobs.Add(-1)
 	d.bytes.Add(-info.Size())
@@ -138,7 +138,7 @@ func (d *Dir) Scrub(ctx context.Context, ref Ref, pause func(n int64)) error {
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("verify a blob: %w", err)
+		return fmt.Errorf("could not verify a stored file: %w", err)
 	}
 	done, err := d.checkAt(ctx, ref, f, info, nil, pause)
 	var known *cluster.Error

@@ -66,7 +66,7 @@ func (d *Dir) Reread(ctx context.Context, ref Ref) (int64, error) {
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return 0, fmt.Errorf("verify a blob: %w", err)
+		return 0, fmt.Errorf("could not verify a stored file: %w", err)
 	}
 	done, err := d.check(ctx, ref, f, info, nil)
 	if err == nil && !done {
@@ -98,7 +98,7 @@ func (d *Dir) checkAt(ctx context.Context, ref Ref, f *os.File, info fs.FileInfo
 			break
 		}
 		if err != nil {
-			return true, fmt.Errorf("verify a blob: %w", err)
+			return true, fmt.Errorf("could not verify a stored file: %w", err)
 		}
 	}
 	if hex.EncodeToString(sum.Sum(nil)) == string(ref) {
@@ -106,7 +106,7 @@ func (d *Dir) checkAt(ctx context.Context, ref Ref, f *os.File, info fs.FileInfo
 		return true, nil
 	}
 	if err := d.setAside(ref, f.Name(), info); err != nil {
-		return true, fmt.Errorf("quarantine a corrupt blob: %w", err)
+		return true, fmt.Errorf("could not quarantine a corrupt file: %w", err)
 	}
 	return true, cluster.Errorf(cluster.Internal, "the stored copy of this file is corrupt and has been quarantined; tell your instructor (checksum %s)", ref.Short())
 }

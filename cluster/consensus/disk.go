@@ -122,7 +122,7 @@ func fillBallast(dir string, size int64) error {
 	}
 	f, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
-		return fmt.Errorf("reserve disk space for the replicated log: %w", err)
+		return fmt.Errorf("could not reserve disk space for the replicated log: %w", err)
 	}
 	chunk := make([]byte, 1<<20)
 	for rest := size; rest > 0 && err == nil; rest -= int64(len(chunk)) {
@@ -130,7 +130,7 @@ func fillBallast(dir string, size int64) error {
 	}
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		_ = os.Remove(path + ".tmp") // the error that matters is err
-		return fmt.Errorf("reserve disk space for the replicated log: %w", err)
+		return fmt.Errorf("could not reserve disk space for the replicated log: %w", err)
 	}
 	return os.Rename(path+".tmp", path)
 }
@@ -139,7 +139,7 @@ func fillBallast(dir string, size int64) error {
 func freeSpace(dir string) (int64, error) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {
-		return 0, fmt.Errorf("check disk space for the replicated log: %w", err)
+		return 0, fmt.Errorf("could not check disk space for the replicated log: %w", err)
 	}
 	return int64(s.Bavail) * int64(s.Bsize), nil //nolint:gosec,unconvert // types differ between systems
 }
@@ -154,7 +154,7 @@ func exists(path string) bool {
 func LockFolder(dir string) (lock io.Closer, err error) {
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("lock the folder %s: %w", dir, err)
+		return nil, fmt.Errorf("could not lock the folder %s: %w", dir, err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		return nil, errors.Join(cluster.Errorf(cluster.Conflict, "%s is in use by another comfyume-agent. Stop it, or give this one its own --state-dir.", dir), f.Close())

@@ -33,7 +33,7 @@ func moveEarlier(dir string, log hclog.Logger) error {
 	if exists(at(earlierVotes)) && !exists(at(storeFile)) {
 		log.Warn("converting the replicated log from an older format", "folder", dir)
 		if err := rewrite(dir, at(newStore), log); err != nil {
-			return fmt.Errorf("convert the replicated log from an older format: %w", err)
+			return fmt.Errorf("could not convert the replicated log from an older format: %w", err)
 		}
 		if err := os.Rename(filepath.Join(at(newStore), storeFile), at(storeFile)); err != nil {
 			return err

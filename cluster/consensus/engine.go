@@ -73,7 +73,7 @@ func (p *parts) close() error {
 // open opens the log's files and the way to the others. The lock is held.
 func (l *Log) open() (*parts, error) {
 	if err := os.MkdirAll(l.logDir(), 0o700); err != nil {
-		return nil, fmt.Errorf("create the replicated log folder: %w", err)
+		return nil, fmt.Errorf("could not create the replicated log folder: %w", err)
 	}
 	logger := newHclog(l.log)
 	files, err := openStore(l.logDir(), logger)
@@ -82,13 +82,13 @@ func (l *Log) open() (*parts, error) {
 	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(l.logDir(), keptSnapshots, logger)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open the snapshot folder: %w", err), files.Close())
+		return nil, errors.Join(fmt.Errorf("could not open the snapshot folder: %w", err), files.Close())
 	}
 	id := serverID(l.cfg.Node, l.who.Load().Incarnation)
 	way := Stream(newAlone(string(id)))
 	if l.cfg.Stream != nil {
 		if way, err = l.cfg.Stream(l.who.Load().Incarnation); err != nil {
-			return nil, errors.Join(fmt.Errorf("open the replication transport: %w", err), files.Close())
+			return nil, errors.Join(fmt.Errorf("could not open the replication transport: %w", err), files.Close())
 		}
 	}
 	p := &parts{snaps: snaps, heard: newHeard()}
@@ -132,7 +132,7 @@ func (l *Log) start() error {
 		return errors.Join(err, p.close())
 	}
 	if e.raft, err = raft.NewRaft(p.conf, &fsm{m: l.cfg.Machine}, cache, p.store, p.snaps, p.trans); err != nil {
-		return errors.Join(fmt.Errorf("start raft: %w", err), p.close())
+		return errors.Join(fmt.Errorf("could not start replication: %w", err), p.close())
 	}
 	go e.readNotify(l.news)
 	l.engine.Store(e)
@@ -177,7 +177,7 @@ func (e *engine) hasState() bool {
 func (e *engine) bootstrap() error {
 	self := raft.Configuration{Servers: []raft.Server{{ID: e.id, Address: e.addr}}}
 	if err := e.raft.BootstrapCluster(self).Error(); err != nil {
-		return fmt.Errorf("create the cluster: %w", err)
+		return fmt.Errorf("could not create the workshop: %w", err)
 	}
 	e.leadAlone(rpcTimeout)
 	return nil
@@ -328,6 +328,6 @@ func (l *Log) halt(why *cluster.Error) {
 	l.why.Store(why)
 	l.handOver(2 * time.Second)
 	if err := l.stopEngine(why); err != nil {
-		l.log.Warn("could not stop raft cleanly", "err", err)
+		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
 }

@@ -34,7 +34,7 @@ func (l *Log) Recover() error {
 		who.Aside = left.Name
 	}
 	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is taking over as leader; try again in a moment")); err != nil {
-		l.log.Warn("could not stop raft cleanly", "err", err)
+		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
 	before := who.Generation
 	who.Generation = cluster.Generation{Number: before.Number + 1, Mark: randomName(4)}
@@ -47,7 +47,7 @@ func (l *Log) Recover() error {
 	if err := l.finishPending(); err != nil {
 		return err
 	}
-	l.log.Warn("this server is now the leader of a new generation", "from", before, "to", who.Generation)
+	l.log.Warn("this server is now the leader and has started a new generation of the workshop data", "from", before, "to", who.Generation)
 	return l.start()
 }
 
@@ -64,14 +64,14 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 		return nil // known already
 	}
 	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is switching to a newer generation of the workshop data; try again in a moment")); err != nil {
-		l.log.Warn("could not stop raft cleanly", "err", err)
+		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
 	left, err := json.Marshal(who)
 	if err != nil {
-		return fmt.Errorf("record the archived log's identity: %w", err)
+		return fmt.Errorf("could not record the archived log's identity: %w", err)
 	}
 	if err := os.WriteFile(filepath.Join(l.logDir(), identityFile), left, 0o600); err != nil {
-		return fmt.Errorf("record the archived log's identity: %w", err)
+		return fmt.Errorf("could not record the archived log's identity: %w", err)
 	}
 	who.Generation, who.Incarnation = to.Generation, randomName(8)
 	who.Pending = pendingAside
@@ -101,12 +101,12 @@ func (l *Log) finishPending() error {
 		}
 	case pendingAside:
 		if err := os.MkdirAll(filepath.Join(l.cfg.Dir, asideFolder), 0o700); err != nil {
-			return fmt.Errorf("archive the replicated log: %w", err)
+			return fmt.Errorf("could not archive the replicated log: %w", err)
 		}
 		to := filepath.Join(l.cfg.Dir, asideFolder, who.Aside)
 		if !exists(to) {
 			if err := os.Rename(l.logDir(), to); err != nil {
-				return fmt.Errorf("archive the replicated log: %w", err)
+				return fmt.Errorf("could not archive the replicated log: %w", err)
 			}
 			if err := syncFolder(l.cfg.Dir); err != nil {
 				return err
@@ -127,10 +127,10 @@ func (l *Log) takeBack(name string) error {
 		return nil
 	}
 	if err := os.RemoveAll(l.logDir()); err != nil {
-		return fmt.Errorf("restore the archived log: %w", err)
+		return fmt.Errorf("could not restore the archived log: %w", err)
 	}
 	if err := os.Rename(from, l.logDir()); err != nil {
-		return fmt.Errorf("restore the archived log: %w", err)
+		return fmt.Errorf("could not restore the archived log: %w", err)
 	}
 	return syncFolder(l.cfg.Dir)
 }
@@ -145,7 +145,7 @@ func (l *Log) recoverAlone() error {
 	self := raft.Configuration{Servers: []raft.Server{{ID: p.conf.LocalID, Address: raft.ServerAddress(p.conf.LocalID)}}}
 	err = raft.RecoverCluster(p.conf, &fsm{m: l.cfg.Fresh()}, p.store, p.store, p.snaps, p.trans, self)
 	if err != nil {
-		err = fmt.Errorf("recover from this server's replicated log: %w", err)
+		err = fmt.Errorf("could not recover from this server's replicated log: %w", err)
 	}
 	return errors.Join(err, p.close())
 }
@@ -179,7 +179,7 @@ func (l *Log) Asides() ([]Aside, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("list archived logs: %w", err)
+		return nil, fmt.Errorf("could not list archived logs: %w", err)
 	}
 	var out []Aside
 	for _, e := range entries {

@@ -56,7 +56,7 @@ func readIdentity(dir string) (identity, error) {
 		}
 		return id, nil
 	case !errors.Is(err, fs.ErrNotExist):
-		return id, fmt.Errorf("read the log's identity: %w", err)
+		return id, fmt.Errorf("could not read the replicated log's identity: %w", err)
 	}
 	id.Incarnation = randomName(8)
 	return id, id.write(dir)
@@ -72,10 +72,10 @@ func randomName(bytes int) string {
 func (i identity) write(dir string) error {
 	raw, err := json.MarshalIndent(i, "", "  ")
 	if err != nil {
-		return fmt.Errorf("write the log's identity: %w", err)
+		return fmt.Errorf("could not save the replicated log's identity: %w", err)
 	}
 	if err := folder.Write(filepath.Join(dir, identityFile), append(raw, '\n')); err != nil {
-		return fmt.Errorf("write the log's identity: %w", err)
+		return fmt.Errorf("could not save the replicated log's identity: %w", err)
 	}
 	return nil
 }

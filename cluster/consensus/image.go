@@ -54,7 +54,7 @@ func (l *Log) Snapshot() (Image, io.ReadCloser, error) {
 		return Image{}, nil, cluster.Errorf(cluster.Unavailable, "this server is still applying a membership change; try again in a moment")
 	}
 	if err != nil {
-		return Image{}, nil, fmt.Errorf("take a snapshot: %w", err)
+		return Image{}, nil, fmt.Errorf("could not take a snapshot: %w", err)
 	}
 	im := Image{
 		Lineage: l.Lineage(), Index: meta.Index, Term: meta.Term, Size: meta.Size, Level: l.who.Load().Level,
@@ -80,7 +80,7 @@ func (l *Log) Restore(ctx context.Context, im Image, body io.Reader) error {
 	}
 	meta := &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: im.Index, Term: im.Term, Size: im.Size}
 	if err := e.raft.Restore(meta, body, timeout); err != nil {
-		return fmt.Errorf("restore the workshop data: %w", proposeError(err))
+		return fmt.Errorf("could not restore the workshop data: %w", proposeError(err))
 	}
 	return nil
 }
@@ -95,7 +95,7 @@ func (l *Log) Refetch(im Image, body io.Reader) error {
 		return cluster.Errorf(cluster.Conflict, "the snapshot is from a different workshop or generation (%s)", im.Lineage)
 	}
 	if err := l.stopEngine(cluster.Errorf(cluster.NoLeader, "this server is downloading a fresh copy of the workshop data; try again in a moment")); err != nil {
-		l.log.Warn("could not stop raft cleanly", "err", err)
+		l.log.Warn("could not stop replication cleanly", "err", err)
 	}
 	if err := l.install(im, body); err != nil {
 		return err
@@ -121,17 +121,17 @@ func (l *Log) install(im Image, body io.Reader) (err error) {
 	}
 	sink, err := p.snaps.Create(raft.SnapshotVersion(im.SnapshotShape), im.Index, im.Term, conf, im.ServersIndex, p.trans)
 	if err != nil {
-		return fmt.Errorf("install the snapshot: %w", err)
+		return fmt.Errorf("could not install the snapshot: %w", err)
 	}
 	if n, err := io.Copy(sink, body); err != nil || n != im.Size {
-		return errors.Join(fmt.Errorf("install the snapshot: received %d of %d bytes", n, im.Size), err, sink.Cancel())
+		return errors.Join(fmt.Errorf("could not install the snapshot: received only %d of %d bytes", n, im.Size), err, sink.Cancel())
 	}
 	if err := sink.Close(); err != nil {
-		return fmt.Errorf("install the snapshot: %w", err)
+		return fmt.Errorf("could not install the snapshot: %w", err)
 	}
 	list, err := p.snaps.List()
 	if err != nil {
-		return fmt.Errorf("list the snapshots: %w", err)
+		return fmt.Errorf("could not list the snapshots: %w", err)
 	}
 	if list[0].Index != im.Index {
 		return cluster.Errorf(cluster.Unavailable, "this server's snapshot is newer than the leader's; downloading the workshop data again")
@@ -143,21 +143,21 @@ func (l *Log) install(im Image, body io.Reader) (err error) {
 func replay(ctx context.Context, dir string, store raft.LogStore, m Machine, logger hclog.Logger) error {
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, keptSnapshots, logger)
 	if err != nil {
-		return fmt.Errorf("open the snapshot folder: %w", err)
+		return fmt.Errorf("could not open the snapshot folder: %w", err)
 	}
 	list, err := snaps.List()
 	if err != nil {
-		return fmt.Errorf("list the snapshots: %w", err)
+		return fmt.Errorf("could not list the snapshots: %w", err)
 	}
 	drive := &fsm{m: m}
 	first, err := store.FirstIndex()
 	if err != nil {
-		return fmt.Errorf("read the log: %w", err)
+		return fmt.Errorf("could not read the replicated log: %w", err)
 	}
 	if len(list) > 0 {
 		_, body, err := snaps.Open(list[0].ID)
 		if err != nil {
-			return fmt.Errorf("open the snapshot: %w", err)
+			return fmt.Errorf("could not open the snapshot: %w", err)
 		}
 		if err := drive.Restore(body); err != nil {
 			return err
@@ -166,12 +166,12 @@ func replay(ctx context.Context, dir string, store raft.LogStore, m Machine, log
 	}
 	last, err := store.LastIndex()
 	if err != nil {
-		return fmt.Errorf("read the log: %w", err)
+		return fmt.Errorf("could not read the replicated log: %w", err)
 	}
 	for i := max(first, 1); i <= last && ctx.Err() == nil; i++ {
 		var entry raft.Log
 		if err := store.GetLog(i, &entry); err != nil {
-			return fmt.Errorf("read entry %d: %w", i, err)
+			return fmt.Errorf("could not read log entry %d: %w", i, err)
 		}
 		if entry.Type == raft.LogCommand {
 			drive.Apply(&entry)

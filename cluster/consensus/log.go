@@ -136,7 +136,7 @@ func Open(cfg Config) (*Log, error) {
 		cfg.Holder = func(cluster.NodeID) bool { return false }
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the replicated log folder: %w", err)
+		return nil, fmt.Errorf("could not create the replicated log folder: %w", err)
 	}
 	l := &Log{cfg: cfg, log: cfg.Logger.With("component", "consensus"), leading: make(chan bool, 1), full: make(chan struct{}, 1)}
 	l.batcher = newBatcher(l)

@@ -168,14 +168,14 @@ func (l *Log) change(ctx context.Context, what string, do func(e *engine, prev u
 	}
 	f := e.raft.GetConfiguration()
 	if err := f.Error(); err != nil {
-		return fmt.Errorf("read the configuration: %w", err)
+		return fmt.Errorf("could not read the list of servers: %w", err)
 	}
 	timeout := 10 * time.Second
 	if d, ok := ctx.Deadline(); ok {
 		timeout = time.Until(d)
 	}
 	if err := do(e, f.Index(), timeout).Error(); err != nil {
-		return fmt.Errorf("%s: %w", what, proposeError(err))
+		return fmt.Errorf("could not %s: %w", what, proposeError(err))
 	}
 	l.log.Info("cluster membership changed", "change", what)
 	return nil

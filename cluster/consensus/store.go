@@ -60,7 +60,7 @@ func openStore(dir string, log hclog.Logger) (_ *store, err error) {
 		return nil, damaged(dir, err)
 	}
 	if s.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: s.path, BoltOptions: &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType}}); err != nil {
-		return nil, fmt.Errorf("open the replicated log: %w", err)
+		return nil, fmt.Errorf("could not open the replicated log: %w", err)
 	}
 	return s, nil
 }

@@ -19,14 +19,14 @@ const maxDescription = 1 << 20
 func WriteImage(w io.Writer, im Image, body io.Reader) error {
 	raw, err := cluster.Marshal(im)
 	if err != nil {
-		return fmt.Errorf("encode the snapshot header: %w", err)
+		return fmt.Errorf("could not encode the snapshot header: %w", err)
 	}
 	head := binary.BigEndian.AppendUint32([]byte(imageMagic), uint32(len(raw))) //nolint:gosec // a description is small
 	if _, err := w.Write(append(head, raw...)); err != nil {
-		return fmt.Errorf("write the snapshot: %w", err)
+		return fmt.Errorf("could not write the snapshot: %w", err)
 	}
 	if _, err := io.Copy(w, body); err != nil {
-		return fmt.Errorf("write the snapshot: %w", err)
+		return fmt.Errorf("could not write the snapshot: %w", err)
 	}
 	return nil
 }

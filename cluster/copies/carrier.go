@@ -76,7 +76,7 @@ func (m *moving) Close() (err error) {
 func (c carrier) ask(ctx context.Context, node cluster.NodeID, method string, q url.Values, body io.Reader, size int64) (*http.Response, error) {
 	r, err := http.NewRequestWithContext(ctx, method, "?"+q.Encode(), body)
 	if err != nil {
-		return nil, fmt.Errorf("encode the %s request: %w", verbBlob, err)
+		return nil, fmt.Errorf("could not encode the %s request: %w", verbBlob, err)
 	}
 	r.ContentLength = size
 	return c.client.Do(node, verbBlob, r)
@@ -137,7 +137,7 @@ func (c carrier) put(ctx context.Context, node cluster.NodeID, q url.Values, bod
 	}
 	var k kept
 	if err := cluster.Unmarshal(raw, &k); err != nil {
-		return "", fmt.Errorf("read the upload response from %s: %w", node, err)
+		return "", fmt.Errorf("could not read the upload response from %s: %w", node, err)
 	}
 	return k.Ref, nil
 }

@@ -77,7 +77,7 @@ func (f *fetching) judge(node cluster.NodeID, err error) error {
 		log.Warn("a previously downloaded chunk is corrupt; downloading it again")
 	case errors.Is(err, blob.ErrChunk) && node == f.giver:
 		f.wrong[node] = true
-		err = f.accuse(node, "a chunk does not match the machine's own chunk list")
+		err = f.accuse(node, "a chunk does not match the chunk list from the same machine")
 	case errors.Is(err, blob.ErrChunk): // who of the two is right is known when the whole is
 		f.wrong[node] = true
 		err = cluster.Errorf(cluster.Internal, "machine %s or machine %s has a corrupt copy of file %s: a chunk from one does not match the other's chunk list", node, f.giver, f.ref.Short())
@@ -88,7 +88,7 @@ func (f *fetching) judge(node cluster.NodeID, err error) error {
 		err = f.accuse(f.giver, "its chunk list does not match the file's checksum")
 	default:
 		log.Info("file transfer interrupted; resuming", "err", err)
-		err = fmt.Errorf("download a file from %s: %w", node, err)
+		err = fmt.Errorf("could not download a file from %s: %w", node, err)
 	}
 	return err
 }

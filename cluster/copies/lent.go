@@ -67,7 +67,7 @@ type atMost struct {
 func (r *atMost) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p[:min(int64(len(p)), r.left+1)])
 	if r.left -= int64(n); r.left < 0 {
-		return 0, cluster.Errorf(cluster.TooLarge, "this machine has temporarily reached its upload limit: earlier uploads that belong to no job are using the space")
+		return 0, cluster.Errorf(cluster.TooLarge, "this machine has temporarily reached its upload limit because of earlier uploads that are not linked to a job")
 	}
 	return n, err
 }

@@ -198,7 +198,7 @@ type kept struct {
 func answerKept(w http.ResponseWriter, what kept) error {
 	raw, err := cluster.Marshal(what)
 	if err != nil {
-		return fmt.Errorf("encode the response: %w", err)
+		return fmt.Errorf("could not encode the response: %w", err)
 	}
 	_, _ = w.Write(raw) // the sender asks again when it does not hear
 	return nil

@@ -30,7 +30,7 @@ func (t *Table) Fits(cmd cluster.Command) error {
 			}
 		}
 		if _, there := t.read(c.User).files[c.Place]; n >= MaxUploads && !(there && c.Overwrite) {
-			return cluster.Errorf(cluster.Quota, "You've reached the limit of %d uploaded files. Delete some at /%s/workshop/files and try again.", n, c.User)
+			return cluster.Errorf(cluster.Quota, "You've reached the limit of %d uploaded files. Delete some on the My files page (/%s/workshop/files) and try again.", n, c.User)
 		}
 	}
 	return nil

@@ -53,18 +53,18 @@ func Write(path string, data []byte) error {
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
-		return fmt.Errorf("write %s: %w", filepath.Base(path), err)
+		return fmt.Errorf("writing %s failed: %w", filepath.Base(path), err)
 	}
 	_, err = f.Write(data)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write %s: %w", filepath.Base(path), err)
+		return fmt.Errorf("writing %s failed: %w", filepath.Base(path), err)
 	}
 	if err := os.Rename(tmp, path); err != nil {
-		return fmt.Errorf("write %s: %w", filepath.Base(path), err)
+		return fmt.Errorf("writing %s failed: %w", filepath.Base(path), err)
 	}
 	d, err := os.Open(filepath.Dir(path))
 	if err != nil {
-		return fmt.Errorf("sync the folder of %s: %w", filepath.Base(path), err)
+		return fmt.Errorf("syncing the folder that contains %s failed: %w", filepath.Base(path), err)
 	}
 	return errors.Join(d.Sync(), d.Close())
 }

@@ -127,7 +127,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 	}
 	list, err := memberlist.Create(g.options(t))
 	if err != nil {
-		return errors.Join(fmt.Errorf("start gossip: %w", err), t.Shutdown())
+		return errors.Join(fmt.Errorf("could not start gossip: %w", err), t.Shutdown())
 	}
 	if err := g.begin(list); err != nil {
 		return errors.Join(err, list.Shutdown())
@@ -189,7 +189,7 @@ func (g *Gossip) Leave(ctx context.Context) error {
 		within = min(within, max(time.Until(until), time.Millisecond))
 	}
 	if err := list.Leave(within); err != nil {
-		return fmt.Errorf("announce that this machine is leaving: %w", err)
+		return fmt.Errorf("could not announce that this machine is leaving: %w", err)
 	}
 	return nil
 }

@@ -48,11 +48,11 @@ func (t *transport) look(ctx context.Context) ([]entry, error) {
 		hello = string([]byte{labelKind, byte(len(t.label))}) + t.label + request
 	}
 	if _, err := ours.Write([]byte(hello)); err != nil {
-		return nil, fmt.Errorf("query memberlist: %w", err)
+		return nil, fmt.Errorf("member list query: %w", err)
 	}
 	nodes, err := newReader(ours).message()
 	if err != nil {
-		return nil, fmt.Errorf("read the memberlist response: %w", err)
+		return nil, fmt.Errorf("member list response: %w", err)
 	}
 	seen := make([]entry, 0, len(nodes))
 	for _, n := range nodes {
@@ -73,7 +73,7 @@ func entryOf(n map[string]any) (entry, error) {
 	addr, ok := netip.AddrFromSlice(ip)
 	states := []State{Alive, Slow, Dead, Left} // in memberlist's order
 	if len(name) == 0 || !ok || !known || number < 0 || int(number) >= len(states) {
-		return entry{}, errors.New("the memberlist response contains an invalid entry")
+		return entry{}, errors.New("the member list contains an invalid entry")
 	}
 	return entry{id: cluster.NodeID(name), addr: addr.Unmap(), meta: bytes.Clone(meta), state: states[number]}, nil
 }

@@ -94,7 +94,7 @@ func encode(m Meta) ([]byte, error) {
 		err = fmt.Errorf("%d bytes is over the limit of %d", len(b), maxMeta)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("encode this machine's metadata: %w", err)
+		return nil, fmt.Errorf("could not encode this machine's metadata: %w", err)
 	}
 	return b, nil
 }
@@ -106,7 +106,7 @@ func decode(id cluster.NodeID, b []byte) (Meta, error) {
 	}
 	var r record
 	if err := cluster.Unmarshal(b, &r); err != nil {
-		return Meta{}, fmt.Errorf("decode the metadata of %s: %w", id, err)
+		return Meta{}, fmt.Errorf("could not decode the metadata of %s: %w", id, err)
 	}
 	m := Meta{
 		Member:      cluster.Member{ID: id, Name: r.Name, Version: r.Version, Level: r.Level},

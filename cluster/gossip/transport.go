@@ -48,11 +48,11 @@ var _ memberlist.Transport = (*transport)(nil)
 func newTransport(cfg Config, g *gate, log *slog.Logger, lose func(error)) (*transport, error) {
 	pc, err := cfg.Network.ListenPacket(cfg.Port)
 	if err != nil {
-		return nil, fmt.Errorf("open gossip UDP port %d: %w", cfg.Port, err)
+		return nil, fmt.Errorf("could not open gossip UDP port %d: %w", cfg.Port, err)
 	}
 	ln, err := cfg.Network.Listen(cfg.Port)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open gossip TCP port %d: %w", cfg.Port, err), pc.Close())
+		return nil, errors.Join(fmt.Errorf("could not open gossip TCP port %d: %w", cfg.Port, err), pc.Close())
 	}
 	t := &transport{
 		net: cfg.Network, self: netip.AddrPortFrom(cfg.Addr, cfg.Port), label: cfg.Label, gate: g, log: log, lose: lose,

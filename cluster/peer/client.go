@@ -44,7 +44,7 @@ func NewClient(g *Gate) *Client {
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			node, _, err := net.SplitHostPort(addr)
 			if err != nil {
-				return nil, fmt.Errorf("dial %q: %w", addr, err)
+				return nil, fmt.Errorf("invalid address %q: %w", addr, err)
 			}
 			// A machine that is gone does not even refuse.
 			ctx, cancel := context.WithTimeout(ctx, helloWithin)
@@ -83,7 +83,7 @@ func (c *Client) Local(s *Server, self Who) { c.local, c.who = s, self }
 func (c *Client) Call(ctx context.Context, node cluster.NodeID, v Verb, in, out any) error {
 	raw, err := cluster.Marshal(in)
 	if err != nil {
-		return fmt.Errorf("encode the %s request: %w", v, err)
+		return fmt.Errorf("could not encode the %s request: %w", v, err)
 	}
 	if c.local != nil && node == c.who.Node {
 		return c.local.self(ctx, c.who, v, raw, out)
@@ -108,7 +108,7 @@ func (c *Client) Call(ctx context.Context, node cluster.NodeID, v Verb, in, out 
 		return nil
 	}
 	if err := who.read(answer, out); err != nil {
-		return fmt.Errorf("read the response from %s to %s: %w", node, v, err)
+		return fmt.Errorf("could not read the response from %s to %s: %w", node, v, err)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (c *Client) Stream(ctx context.Context, node cluster.NodeID, v Verb) (io.Re
 func (c *Client) send(ctx context.Context, node cluster.NodeID, method string, v Verb, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, "", body)
 	if err != nil {
-		return nil, fmt.Errorf("encode the %s request: %w", v, err)
+		return nil, fmt.Errorf("could not encode the %s request: %w", v, err)
 	}
 	return c.Do(node, v, req)
 }
@@ -185,7 +185,9 @@ type unreached struct {
 	cause error
 }
 
-func (u *unreached) Error() string { return fmt.Sprintf("connect to %s: %v", u.node, u.cause) }
+func (u *unreached) Error() string {
+	return fmt.Sprintf("could not connect to %s: %v", u.node, u.cause)
+}
 
 func (u *unreached) Unwrap() []error {
 	return []error{cluster.Errorf(cluster.Unavailable, "machine %s is not responding; try again in a moment", u.node), u.cause}

@@ -102,14 +102,14 @@ func (g *Gate) heard(from Who, theirs cluster.Lineage) {
 func (g *Gate) compare(who Who, theirs cluster.Lineage) *cluster.Error {
 	ours, from := g.cfg.Lineage(), who.Node
 	if ours.Cluster == "" || theirs.Cluster != ours.Cluster {
-		return cluster.Errorf(cluster.Forbidden, "%s does not belong to this workshop (it has %s; this machine has %s)", from, theirs, ours)
+		return cluster.Errorf(cluster.Forbidden, "%s does not belong to this workshop (its workshop ID is %s; this machine's is %s)", from, theirs, ours)
 	}
 	switch c := theirs.Generation.Compare(ours.Generation); {
 	case c > 0:
 		g.heard(who, theirs)
-		return cluster.Errorf(cluster.Stale, "%s is on the newer generation %s; this machine is on %s", from, theirs.Generation, ours.Generation)
+		return cluster.Errorf(cluster.Stale, "%s has a newer generation of the workshop data (%s); this machine has %s", from, theirs.Generation, ours.Generation)
 	case c < 0:
-		return cluster.Errorf(cluster.Stale, "%s is on the older generation %s; this machine is on %s", from, theirs.Generation, ours.Generation)
+		return cluster.Errorf(cluster.Stale, "%s has an older generation of the workshop data (%s); this machine has %s", from, theirs.Generation, ours.Generation)
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func (g *Gate) Dial(ctx context.Context, node cluster.NodeID, port uint16, p Pur
 func (g *Gate) open(ctx context.Context, c net.Conn, node cluster.NodeID, p Purpose, target string) (net.Conn, error) {
 	err := g.greet(ctx, c, node, p, target)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open a %s stream to %s: %w", p, node, err), c.Close())
+		return nil, errors.Join(fmt.Errorf("could not open a %s stream to %s: %w", p, node, err), c.Close())
 	}
 	return c, nil
 }
@@ -324,7 +324,7 @@ func WhoOf(c net.Conn) Who {
 func writeFrame(w io.Writer, v any) error {
 	raw, err := cluster.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("write a frame: %w", err)
+		return fmt.Errorf("sending a message failed: %w", err)
 	}
 	_, err = w.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, len(raw)+4), uint32(len(raw))), raw...)) //nolint:gosec // frames are far below 4 GiB
 	return err
@@ -341,7 +341,7 @@ func readFrame(r io.Reader, limit int, v any) error {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if uint64(n) > uint64(limit) {
-		return cluster.Errorf(cluster.TooLarge, "a frame of %d bytes is over the limit of %d", n, limit)
+		return cluster.Errorf(cluster.TooLarge, "a message of %d bytes is over the limit of %d", n, limit)
 	}
 	// A length is only a word: memory is taken as the bytes come.
 	var raw bytes.Buffer
@@ -350,7 +350,7 @@ func readFrame(r io.Reader, limit int, v any) error {
 		return err
 	}
 	if err := cluster.Unmarshal(raw.Bytes(), v); err != nil {
-		return fmt.Errorf("read a frame: %w", err)
+		return fmt.Errorf("receiving a message failed: %w", err)
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (p Proposals) Propose(ctx context.Context, cmds ...cluster.Command) (cluste
 		}
 		id, err := uuid.NewV7()
 		if err != nil {
-			return cluster.Outcome{}, fmt.Errorf("generate a command ID: %w", err)
+			return cluster.Outcome{}, fmt.Errorf("could not generate a command ID: %w", err)
 		}
 		if raw[i], err = state.Encode(c, id.String(), actor); err != nil {
 			return cluster.Outcome{}, err
@@ -102,7 +102,7 @@ func (p Proposals) Propose(ctx context.Context, cmds ...cluster.Command) (cluste
 		return cluster.Outcome{}, err
 	}
 	if len(out.Answers) != len(cmds) {
-		return cluster.Outcome{}, fmt.Errorf("commit: received %d results for %d commands", len(out.Answers), len(cmds))
+		return cluster.Outcome{}, fmt.Errorf("the leader returned %d results for %d commands", len(out.Answers), len(cmds))
 	}
 	o := cluster.Outcome{Index: out.Index}
 	o.Body, err = state.DecodeAnswer(out.Answers[len(out.Answers)-1])

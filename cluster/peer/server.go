@@ -103,7 +103,7 @@ func question[In, Out any](access Access, do func(ctx context.Context, who Who, 
 		}
 		answer, err := cluster.Marshal(out)
 		if err != nil {
-			return nil, fmt.Errorf("encode the response: %w", err)
+			return nil, fmt.Errorf("could not encode the response: %w", err)
 		}
 		return answer, nil
 	}

@@ -60,7 +60,7 @@ func (n *node) follow() {
 		w, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState)
 		if err != nil {
 			if ctx.Err() == nil {
-				n.cfg.Logger.Error("could not watch the tailnet connection", "err", err)
+				n.cfg.Logger.Error("could not monitor the tailnet connection", "err", err)
 			}
 			return
 		}

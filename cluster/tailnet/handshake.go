@@ -61,23 +61,23 @@ func (h *registry) introduce(c net.Conn, me, to cluster.NodeID, port uint16) err
 	p := parties{dialer: me, listener: to, dialerNonce: random(nonceSize), port: port}
 	hello := binary.BigEndian.AppendUint16(append([]byte(magic), p.dialerNonce...), port)
 	if _, err := c.Write(append(hello, me...)); err != nil {
-		return fmt.Errorf("send the handshake: %w", err)
+		return fmt.Errorf("sending the handshake failed: %w", err)
 	}
 	answer := make([]byte, nonceSize+idSize+macSize)
 	if _, err := io.ReadFull(c, answer); err != nil {
-		return fmt.Errorf("read the handshake response: %w", err)
+		return fmt.Errorf("no handshake response: %w", err)
 	}
 	p.listenerNonce = answer[:nonceSize]
 	id, mac := answer[nonceSize:nonceSize+idSize], answer[nonceSize+idSize:]
 	if string(id) != string(to) || !hmac.Equal(mac, h.sign("accept", p)) {
-		return cluster.Errorf(cluster.Forbidden, "The program listening there is not workshop machine %s. Another program is using its port.", to)
+		return cluster.Errorf(cluster.Forbidden, "Machine %s could not be reached because another program is using its port.", to)
 	}
 	if _, err := c.Write(h.sign("dial", p)); err != nil {
-		return fmt.Errorf("send authentication: %w", err)
+		return fmt.Errorf("sending authentication failed: %w", err)
 	}
 	ok := make([]byte, 1)
 	if _, err := io.ReadFull(c, ok); err != nil || ok[0] != welcome {
-		return fmt.Errorf("wait for the handshake to complete: %w", errors.Join(err, cluster.Errorf(cluster.Forbidden, "Machine %s rejected the connection.", to)))
+		return fmt.Errorf("the handshake did not complete: %w", errors.Join(err, cluster.Errorf(cluster.Forbidden, "Machine %s rejected the connection.", to)))
 	}
 	return nil
 }

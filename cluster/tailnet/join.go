@@ -81,7 +81,7 @@ func Tailnet(ctx context.Context, cfg Config) (Network, error) {
 	}
 	for _, name := range []string{"TS_AUTHKEY", "TS_AUTH_KEY", "TS_CLIENT_SECRET", "TS_CLIENT_ID", "TS_ID_TOKEN", "TS_AUDIENCE"} {
 		if err := os.Unsetenv(name); err != nil {
-			return nil, fmt.Errorf("clear %s: %w", name, err)
+			return nil, fmt.Errorf("could not clear %s: %w", name, err)
 		}
 	}
 	envknob.SetNoLogsNoSupport()
@@ -148,7 +148,7 @@ func openState(cfg Config) (ipn.StateStore, error) {
 		return new(mem.Store), nil
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the tailnet folder: %w", err)
+		return nil, fmt.Errorf("could not create the tailnet folder: %w", err)
 	}
 	path := filepath.Join(cfg.Dir, stateFile)
 	state, err := store.NewFileStore(logger.Discard, path)
@@ -179,7 +179,7 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 	dir := cfg.Dir
 	if cfg.Ephemeral {
 		if dir, err = os.MkdirTemp("", "comfyume-tailnet-"); err != nil {
-			return nil, fmt.Errorf("create a temporary tailnet folder: %w", err)
+			return nil, fmt.Errorf("could not create a temporary tailnet folder: %w", err)
 		}
 		n.scratch = dir
 	}
@@ -193,7 +193,7 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 		Ephemeral: cfg.Ephemeral, ControlURL: cfg.ControlURL, Logf: talk(cfg.Logger), UserLogf: talk(cfg.Logger),
 	}
 	if err := n.server.Start(); err != nil { // a server that did not start is not closed
-		return nil, errors.Join(fmt.Errorf("start the tailnet client: %w", err), n.sweep())
+		return nil, errors.Join(fmt.Errorf("could not start the tailnet client: %w", err), n.sweep())
 	}
 	defer func() {
 		if err != nil {
@@ -202,14 +202,14 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 	}()
 	c, err := n.server.LocalClient()
 	if err != nil {
-		return nil, fmt.Errorf("start the tailnet client: %w", err)
+		return nil, fmt.Errorf("could not start the tailnet client: %w", err)
 	}
 	// With a transport of its own: that of c is never closed.
 	n.idle.DialContext = c.Dial
 	n.client = &local.Client{Dial: c.Dial, Transport: &n.idle, OmitAuth: true}
 	w, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState)
 	if err != nil {
-		return nil, fmt.Errorf("watch the tailnet connection: %w", err)
+		return nil, fmt.Errorf("could not monitor the tailnet connection: %w", err)
 	}
 	err = n.admitted(ctx, w)
 	_ = w.Close() // nothing more is read
@@ -240,11 +240,11 @@ func lastPort(path string) (uint16, error) {
 	}
 	c, err := net.ListenUDP("udp4", nil)
 	if err != nil {
-		return 0, fmt.Errorf("pick a port for the tailnet: %w", err)
+		return 0, fmt.Errorf("could not pick a port for the tailnet: %w", err)
 	}
 	port := uint16(c.LocalAddr().(*net.UDPAddr).Port)
 	if err := errors.Join(c.Close(), write(path, []byte(strconv.Itoa(int(port))+"\n"), passing)); err != nil {
-		return 0, fmt.Errorf("save the tailnet port: %w", err)
+		return 0, fmt.Errorf("could not save the tailnet port: %w", err)
 	}
 	return port, nil
 }
@@ -256,7 +256,7 @@ func (n *node) admitted(ctx context.Context, w *local.IPNBusWatcher) error {
 		note, err := w.Next()
 		if err != nil {
 			if ctx.Err() == nil {
-				return fmt.Errorf("wait for the tailnet: %w", err)
+				return fmt.Errorf("stopped waiting for the tailnet: %w", err)
 			}
 			return fmt.Errorf("%w (%w)", door.waited(), context.Cause(ctx))
 		}
@@ -290,7 +290,7 @@ func (n *node) admitted(ctx context.Context, w *local.IPNBusWatcher) error {
 				return errNoKey
 			}
 			if err := n.client.StartLoginInteractive(ctx); err != nil {
-				return fmt.Errorf("request reauthorisation: %w", err)
+				return fmt.Errorf("could not request reauthorisation: %w", err)
 			}
 		default:
 		}

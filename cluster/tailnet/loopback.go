@@ -46,7 +46,7 @@ func loopbackOn(cfg LoopbackConfig, can func(netip.Addr) bool) (Network, error) 
 	}
 	if cfg.Name == "" {
 		if cfg.Name, err = os.Hostname(); err != nil {
-			return nil, fmt.Errorf("get the hostname: %w", err)
+			return nil, fmt.Errorf("could not get the hostname: %w", err)
 		}
 	}
 	if cfg.Registry != "" {
@@ -94,10 +94,10 @@ func (l *alone) ListenPacket(port uint16) (net.PacketConn, error) {
 func (l *alone) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	ap, err := netip.ParseAddrPort(addr)
 	if err != nil {
-		return nil, fmt.Errorf("dial %q: %w", addr, err)
+		return nil, fmt.Errorf("invalid address %q: %w", addr, err)
 	}
 	if !ap.Addr().IsLoopback() {
-		return nil, fmt.Errorf("dial %s: this machine is in standalone mode and cannot reach other machines", addr)
+		return nil, fmt.Errorf("cannot connect to %s: this machine is in standalone mode", addr)
 	}
 	return (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 }
@@ -128,11 +128,11 @@ func nodeID(path string) (cluster.NodeID, error) {
 		return "", cluster.Errorf(cluster.Invalid, "%s does not contain a valid machine ID. Restore the file from a copy of the state folder, or start with an empty --state-dir.", path)
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("read the machine ID: %w", err)
+		return "", fmt.Errorf("could not read the machine ID: %w", err)
 	}
 	id := "n" + hex.EncodeToString(random(8))
 	if err := write(path, []byte(id+"\n"), durable); err != nil {
-		return "", fmt.Errorf("save the machine ID: %w", err)
+		return "", fmt.Errorf("could not save the machine ID: %w", err)
 	}
 	return cluster.NodeID(id), nil
 }

@@ -58,7 +58,7 @@ func (n *loopbackNode) Self() Peer { return n.me.peer(true) }
 
 func (n *loopbackNode) Listen(port uint16) (net.Listener, error) {
 	if !n.enter() {
-		return nil, fmt.Errorf("listen on port %d: %w", port, net.ErrClosed)
+		return nil, fmt.Errorf("could not listen on port %d: %w", port, net.ErrClosed)
 	}
 	defer n.leave()
 	var raw *net.TCPListener
@@ -81,7 +81,7 @@ func (n *loopbackNode) Listen(port uint16) (net.Listener, error) {
 
 func (n *loopbackNode) ListenPacket(port uint16) (net.PacketConn, error) {
 	if !n.enter() {
-		return nil, fmt.Errorf("listen on port %d: %w", port, net.ErrClosed)
+		return nil, fmt.Errorf("could not listen on port %d: %w", port, net.ErrClosed)
 	}
 	defer n.leave()
 	var raw *net.UDPConn
@@ -120,11 +120,11 @@ func (n *loopbackNode) claim(ports map[uint16]string, port uint16, open func(net
 		}
 	}
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("listen on port %d: %w", port, err)
+		return netip.AddrPort{}, fmt.Errorf("could not listen on port %d: %w", port, err)
 	}
 	ap, err := netip.ParseAddrPort(bound.String())
 	if err != nil {
-		return netip.AddrPort{}, fmt.Errorf("listen on port %d: %w", port, err)
+		return netip.AddrPort{}, fmt.Errorf("could not listen on port %d: %w", port, err)
 	}
 	if port == 0 {
 		for port = ap.Port(); ports[port] != "" || port == 0; {
@@ -179,7 +179,7 @@ func (n *loopbackNode) dialer() *net.Dialer {
 
 func (n *loopbackNode) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if !n.enter() {
-		return nil, fmt.Errorf("dial %s: %w", addr, net.ErrClosed)
+		return nil, fmt.Errorf("connection to %s failed: %w", addr, net.ErrClosed)
 	}
 	defer n.leave()
 	ctx, cancel := n.until(ctx)
@@ -189,7 +189,7 @@ func (n *loopbackNode) Dial(ctx context.Context, addr string) (net.Conn, error) 
 		if ctx.Err() != nil {
 			err = context.Cause(ctx)
 		}
-		return nil, fmt.Errorf("dial %s: %w", addr, err)
+		return nil, fmt.Errorf("connection to %s failed: %w", addr, err)
 	}
 	return c, nil
 }

@@ -59,7 +59,7 @@ func (p *loopbackPackets) WriteTo(b []byte, addr net.Addr) (int, error) {
 	}
 	ap, err := netip.ParseAddrPort(addr.String())
 	if err != nil {
-		return 0, fmt.Errorf("send to %s: %w", addr, err)
+		return 0, fmt.Errorf("could not send to %s: %w", addr, err)
 	}
 	to := p.of.routes.to(p.of.hall, ap.Addr().Unmap(), ap.Port())
 	there, err := netip.ParseAddrPort(to.UDP[ap.Port()])

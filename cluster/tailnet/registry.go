@@ -70,11 +70,11 @@ const (
 // openRegistry makes the folder and its secret when they are not there.
 func openRegistry(dir string) (*registry, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("create the loopback registry: %w", err)
+		return nil, fmt.Errorf("could not create the loopback registry: %w", err)
 	}
 	info, err := os.Stat(dir)
 	if err != nil {
-		return nil, fmt.Errorf("check the loopback registry: %w", err)
+		return nil, fmt.Errorf("could not check the loopback registry: %w", err)
 	}
 	if info.Mode().Perm()&0o077 != 0 {
 		return nil, cluster.Errorf(cluster.Invalid, "Other users of this machine could join the workshop through %s; run `chmod 700 %s`.", dir, dir)
@@ -90,12 +90,12 @@ func (h *registry) readSecret() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		h.secret = random(secretSize)
 		if err := write(path, []byte(hex.EncodeToString(h.secret)+"\n"), durable); err != nil {
-			return fmt.Errorf("create the loopback registry secret: %w", err)
+			return fmt.Errorf("could not create the loopback registry secret: %w", err)
 		}
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read the loopback registry secret: %w", err)
+		return fmt.Errorf("could not read the loopback registry secret: %w", err)
 	}
 	h.secret, err = hex.DecodeString(strings.TrimSpace(string(raw)))
 	if err != nil || len(h.secret) != secretSize {
@@ -108,12 +108,12 @@ func (h *registry) readSecret() error {
 func (h *registry) guard(do func() error) error {
 	f, err := os.OpenFile(filepath.Join(h.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("open the loopback registry lock: %w", err)
+		return fmt.Errorf("could not open the loopback registry lock: %w", err)
 	}
 	defer func() { _ = f.Close() }() // and with it the lock
 	ok, err := lock(f, syscall.LOCK_EX, hallWait)
 	if err != nil {
-		return fmt.Errorf("lock the loopback registry: %w", err)
+		return fmt.Errorf("could not lock the loopback registry: %w", err)
 	}
 	if !ok {
 		return cluster.Errorf(cluster.Unavailable, "Another agent on this machine has kept %s locked for more than %s. Find the agent that is suspended or hung, and stop it.", f.Name(), hallWait)
@@ -147,7 +147,7 @@ func (h *registry) path(id cluster.NodeID, suffix string) string {
 func (h *registry) list() ([]registration, error) {
 	entries, err := os.ReadDir(h.dir)
 	if err != nil {
-		return nil, fmt.Errorf("read the loopback registry: %w", err)
+		return nil, fmt.Errorf("could not read the loopback registry: %w", err)
 	}
 	var all []registration
 	for _, e := range entries {
@@ -187,10 +187,10 @@ func (h *registry) write(r registration) error {
 	r.Updated = time.Now().UnixMilli()
 	raw, err := json.MarshalIndent(r, "", " ")
 	if err != nil {
-		return fmt.Errorf("write this agent's registration: %w", err)
+		return fmt.Errorf("could not write this agent's registration: %w", err)
 	}
 	if err := write(h.path(r.ID, nodeSuffix), append(raw, '\n'), passing); err != nil {
-		return fmt.Errorf("write this agent's registration: %w", err)
+		return fmt.Errorf("could not write this agent's registration: %w", err)
 	}
 	return nil
 }
@@ -212,7 +212,7 @@ func (h *registry) own(id cluster.NodeID) (*os.File, error) {
 	for {
 		f, err := os.OpenFile(h.path(id, aliveSuffix), os.O_CREATE|os.O_RDWR, 0o600)
 		if err != nil {
-			return nil, fmt.Errorf("lock this agent's registration: %w", err)
+			return nil, fmt.Errorf("could not lock this agent's registration: %w", err)
 		}
 		ok, err := lock(f, syscall.LOCK_EX, time.Second)
 		if err == nil && !ok {
@@ -228,7 +228,7 @@ func (h *registry) own(id cluster.NodeID) (*os.File, error) {
 			return f, nil
 		}
 		if err := f.Close(); err != nil {
-			return nil, fmt.Errorf("lock this agent's registration: %w", err)
+			return nil, fmt.Errorf("could not lock this agent's registration: %w", err)
 		}
 	}
 }

@@ -62,10 +62,10 @@ func keepSeat(dir string, r registration) error {
 	}
 	raw, err := json.Marshal(registration{ID: r.ID, Name: r.Name, Wanted: r.Wanted, Addr: r.Addr})
 	if err != nil {
-		return fmt.Errorf("save this agent's address: %w", err)
+		return fmt.Errorf("could not save this agent's address: %w", err)
 	}
 	if err := write(filepath.Join(dir, seatFile), raw, passing); err != nil {
-		return fmt.Errorf("save this agent's address: %w", err)
+		return fmt.Errorf("could not save this agent's address: %w", err)
 	}
 	return nil
 }

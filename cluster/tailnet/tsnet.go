@@ -52,7 +52,7 @@ func (n *node) addr(port uint16) string { return netip.AddrPortFrom(n.self.Addr,
 
 func (n *node) Listen(port uint16) (net.Listener, error) {
 	if !n.enter() {
-		return nil, fmt.Errorf("listen on port %d: %w", port, net.ErrClosed)
+		return nil, fmt.Errorf("could not listen on port %d: %w", port, net.ErrClosed)
 	}
 	defer n.leave()
 	ln, err := n.server.Listen("tcp", n.addr(port))
@@ -61,7 +61,7 @@ func (n *node) Listen(port uint16) (net.Listener, error) {
 	}
 	at, err := netip.ParseAddrPort(ln.Addr().String())
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("listen on port %d: %w", port, err), ln.Close())
+		return nil, errors.Join(fmt.Errorf("could not listen on port %d: %w", port, err), ln.Close())
 	}
 	l := &nodeListener{Listener: ln, at: net.TCPAddrFromAddrPort(at), of: n}
 	return l, n.keep(l)
@@ -69,7 +69,7 @@ func (n *node) Listen(port uint16) (net.Listener, error) {
 
 func (n *node) ListenPacket(port uint16) (net.PacketConn, error) {
 	if !n.enter() {
-		return nil, fmt.Errorf("listen on port %d: %w", port, net.ErrClosed)
+		return nil, fmt.Errorf("could not listen on port %d: %w", port, net.ErrClosed)
 	}
 	defer n.leave()
 	pc, err := n.server.ListenPacket("udp", n.addr(port))
@@ -85,7 +85,7 @@ func taken(port uint16, err error) error {
 	if s := err.Error(); strings.Contains(s, "already open") || strings.Contains(s, "in use") {
 		return portTaken(port)
 	}
-	return fmt.Errorf("listen on tailnet port %d: %w", port, err)
+	return fmt.Errorf("could not listen on tailnet port %d: %w", port, err)
 }
 
 func portTaken(port uint16) error {
@@ -94,7 +94,7 @@ func portTaken(port uint16) error {
 
 func (n *node) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if !n.enter() {
-		return nil, fmt.Errorf("dial %s: %w", addr, net.ErrClosed)
+		return nil, fmt.Errorf("connection to %s failed: %w", addr, net.ErrClosed)
 	}
 	defer n.leave()
 	ctx, cancel := n.until(ctx)
@@ -102,7 +102,7 @@ func (n *node) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	// The library would look for an address that is not in the tailnet on
 	// this machine's other networks.
 	if _, err := n.WhoIs(ctx, addr); err != nil {
-		return nil, fmt.Errorf("dial %s: %w", addr, err)
+		return nil, fmt.Errorf("connection to %s failed: %w", addr, err)
 	}
 	c, err := n.server.Dial(ctx, "tcp", addr)
 	if err != nil {
@@ -111,11 +111,11 @@ func (n *node) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		} else if strings.Contains(err.Error(), "refused") {
 			err = syscall.ECONNREFUSED // the library's own type says so in words only
 		}
-		return nil, fmt.Errorf("dial %s: %w", addr, err)
+		return nil, fmt.Errorf("connection to %s failed: %w", addr, err)
 	}
 	k := newConn(c, n)
 	if err := n.keep(k); err != nil {
-		return nil, fmt.Errorf("dial %s: %w", addr, err)
+		return nil, fmt.Errorf("connection to %s failed: %w", addr, err)
 	}
 	return k, nil
 }
@@ -127,7 +127,7 @@ func (n *node) Peers(ctx context.Context) ([]Peer, error) {
 	defer n.leave()
 	st, err := n.client.Status(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list tailnet machines: %w", err)
+		return nil, fmt.Errorf("could not list tailnet machines: %w", err)
 	}
 	peers := make([]Peer, 0, len(st.Peer))
 	for _, p := range st.Peer {
@@ -180,7 +180,7 @@ func (n *node) WhoIs(ctx context.Context, remote string) (Identity, error) {
 			return Identity{}, unknown(remote)
 		}
 		if err != nil {
-			return Identity{}, fmt.Errorf("identify %s: %w", remote, err)
+			return Identity{}, fmt.Errorf("could not identify %s: %w", remote, err)
 		}
 		id := Identity{Node: cluster.NodeID(w.Node.StableID), Name: label(w.Node.Name, w.Node.ComputedName), Tags: w.Node.Tags}
 		if w.UserProfile != nil && len(id.Tags) == 0 { // tagged machines belong to nobody
@@ -197,7 +197,7 @@ func (n *node) KeyExpiry(ctx context.Context) (time.Time, error) {
 	defer n.leave()
 	st, err := n.client.StatusWithoutPeers(ctx)
 	if err != nil {
-		return time.Time{}, fmt.Errorf("get the key expiry: %w", err)
+		return time.Time{}, fmt.Errorf("could not get the tailnet key's expiry date: %w", err)
 	}
 	if st.Self == nil || st.Self.KeyExpiry == nil {
 		return time.Time{}, nil
@@ -234,7 +234,7 @@ func (n *node) sweep() error {
 func (n *node) lookAtSelf(ctx context.Context) (Peer, error) {
 	st, err := n.client.StatusWithoutPeers(ctx)
 	if err != nil {
-		return Peer{}, fmt.Errorf("get this machine's tailnet status: %w", err)
+		return Peer{}, fmt.Errorf("could not get this machine's tailnet status: %w", err)
 	}
 	if st.Self == nil || len(st.Self.TailscaleIPs) == 0 {
 		return Peer{}, errors.New("the tailnet did not assign this machine an address")

@@ -106,7 +106,7 @@ func (s *Scrub) round(ctx context.Context) error {
 	})
 	all, err := s.cfg.Local.List()
 	if err != nil {
-		return fmt.Errorf("list the files: %w", err)
+		return fmt.Errorf("listing the stored files failed: %w", err)
 	}
 	saved := time.Now()
 	for _, k := range all {
@@ -159,7 +159,7 @@ func (s *Scrub) save() error {
 		err = folder.Write(s.cfg.State, raw)
 	}
 	if err != nil {
-		return fmt.Errorf("save integrity check progress: %w", err)
+		return fmt.Errorf("could not save integrity check progress: %w", err)
 	}
 	return nil
 }
