@@ -255,7 +255,7 @@ func (v *Vault) Relock(ctx context.Context, lock string) error {
 func (v *Vault) putSmall(ctx context.Context, name string, value any) error {
 	raw, err := json.MarshalIndent(value, "", " ")
 	if err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
+		return fmt.Errorf("could not write %s: %w", name, err)
 	}
 	raw = append(raw, '\n')
 	sum := sha256.Sum256(raw)

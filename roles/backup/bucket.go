@@ -53,7 +53,7 @@ func newBucket(t Target, log *slog.Logger) (*bucket, error) {
 		BucketLookup: minio.BucketLookupPath, MaxRetries: bucketTries, Transport: carrier,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", t, err)
+		return nil, fmt.Errorf("could not open %s: %w", t, err)
 	}
 	return &bucket{t: t, core: core, log: log}, nil
 }
@@ -136,7 +136,7 @@ func (b *bucket) Put(ctx context.Context, name string, from io.ReaderAt, size in
 func (b *bucket) putWhole(ctx context.Context, name string, from io.ReaderAt, size int64, sum string, o minio.PutObjectOptions) error {
 	m, s, n, err := sums(ctx, io.NewSectionReader(from, 0, size))
 	if err != nil {
-		return fmt.Errorf("read %s: %w", name, err)
+		return fmt.Errorf("could not read %s: %w", name, err)
 	}
 	if n != size || s != sum {
 		return cluster.Errorf(cluster.Internal, "%s did not match its checksum and was not stored", name)

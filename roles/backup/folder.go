@@ -67,7 +67,7 @@ func (f folder) Put(ctx context.Context, name string, from io.ReaderAt, size int
 		return err
 	}
 	if free, _, err := blob.Space(f.path); err != nil {
-		return fmt.Errorf("check free space in %s: %w", f.path, err)
+		return fmt.Errorf("could not check free space in %s: %w", f.path, err)
 	} else if free-size < spare {
 		return cluster.Errorf(cluster.NoSpace, "%s does not have room for another %d MB: free up space, or store backups elsewhere. Nothing was changed", f.path, size>>20)
 	}
@@ -109,7 +109,7 @@ func (f folder) failed(name string, err error) error {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return cluster.Errorf(cluster.NoSpace, "%s is full: free up space, or store backups elsewhere", f.path)
 	}
-	return fmt.Errorf("write %s in %s: %w", name, f.path, err)
+	return fmt.Errorf("could not write %s in %s: %w", name, f.path, err)
 }
 
 // flush keeps names over a power cut, up to the folder itself.
@@ -120,7 +120,7 @@ func (f folder) flush(dir string) error {
 			err = errors.Join(d.Sync(), d.Close())
 		}
 		if err != nil {
-			return fmt.Errorf("sync %s: %w", dir, err)
+			return fmt.Errorf("could not sync %s: %w", dir, err)
 		}
 		if dir == f.path || len(dir) <= len(f.path) {
 			return nil
@@ -138,11 +138,11 @@ func (f folder) Open(_ context.Context, name string) (io.ReadCloser, int64, erro
 		return nil, 0, cluster.Errorf(cluster.NotFound, "%s was not found in %s", name, f.path)
 	}
 	if err != nil {
-		return nil, 0, fmt.Errorf("read %s: %w", name, err)
+		return nil, 0, fmt.Errorf("could not read %s: %w", name, err)
 	}
 	info, err := file.Stat()
 	if err != nil {
-		return nil, 0, errors.Join(fmt.Errorf("read %s: %w", name, err), file.Close())
+		return nil, 0, errors.Join(fmt.Errorf("could not read %s: %w", name, err), file.Close())
 	}
 	return file, info.Size(), nil
 }
@@ -183,17 +183,17 @@ func (f folder) List(_ context.Context, prefix string) (map[string]int64, error)
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", f.path, err)
+		return nil, fmt.Errorf("could not list %s: %w", f.path, err)
 	}
 	return out, nil
 }
 
 func (f folder) Move(_ context.Context, from, to string) error {
 	if err := os.MkdirAll(filepath.Dir(f.at(to)), 0o700); err != nil {
-		return fmt.Errorf("move %s: %w", from, err)
+		return fmt.Errorf("could not move %s: %w", from, err)
 	}
 	if err := os.Rename(f.at(from), f.at(to)); err != nil {
-		return fmt.Errorf("move %s: %w", from, err)
+		return fmt.Errorf("could not move %s: %w", from, err)
 	}
 	return nil
 }

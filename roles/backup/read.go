@@ -71,7 +71,7 @@ func (v *Vault) List(ctx context.Context) ([]Head, error) {
 	slices.SortFunc(out, func(a, b Head) int { return cmp.Or(b.Made.Compare(a.Made), cmp.Compare(b.Index, a.Index)) })
 	if len(bad) > 0 {
 		slices.Sort(bad)
-		return out, cluster.Errorf(cluster.Internal, "these manifests cannot be read: %s", strings.Join(bad, ", "))
+		return out, cluster.Errorf(cluster.Internal, "these backup manifests cannot be read: %s", strings.Join(bad, ", "))
 	}
 	return out, nil
 }
@@ -107,7 +107,7 @@ func (v *Vault) manifest(ctx context.Context, name string) (*Manifest, error) {
 		m.Schema, m.Table.File = schema, tables+m.Table.File
 	}
 	if err != nil || !m.sound() || m.Name != name {
-		return nil, cluster.Errorf(cluster.Invalid, "the manifest %s cannot be read", name)
+		return nil, cluster.Errorf(cluster.Invalid, "the backup manifest %s cannot be read", name)
 	}
 	return &m, nil
 }
@@ -199,15 +199,15 @@ func (v *Vault) OpenTable(ctx context.Context, m *Manifest, k Key) ([]byte, erro
 // OpenSecrets returns the own files of the machine that made a backup, by name.
 func (v *Vault) OpenSecrets(ctx context.Context, m *Manifest, k Key) (map[string][]byte, error) {
 	if m.Secrets == nil {
-		return nil, cluster.Errorf(cluster.NotFound, "backup %s does not include the server's own files", m.Name)
+		return nil, cluster.Errorf(cluster.NotFound, "backup %s does not include the server's secrets and identity files", m.Name)
 	}
-	raw, err := v.open(ctx, "the server file archive in backup "+m.Name, m.Secrets, k)
+	raw, err := v.open(ctx, "the secrets archive in backup "+m.Name, m.Secrets, k)
 	if err != nil {
 		return nil, err
 	}
 	var out map[string][]byte
 	if err := json.Unmarshal(raw, &out); err != nil {
-		return nil, cluster.Errorf(cluster.Internal, "the server file archive in backup %s cannot be read: choose a different backup", m.Name)
+		return nil, cluster.Errorf(cluster.Internal, "the secrets archive in backup %s cannot be read: choose a different backup", m.Name)
 	}
 	return out, nil
 }

@@ -70,7 +70,7 @@ func (v *Vault) table(ctx context.Context, from Source, known marker) (*Manifest
 	}
 	im, err := from.Write(ctx, w)
 	if err = errors.Join(err, w.Close()); err != nil {
-		return nil, nil, fmt.Errorf("back up the workshop data: %w", err)
+		return nil, nil, fmt.Errorf("backup of the workshop data failed: %w", err)
 	}
 	if !slices.Contains(known.Workshops, im.Workshop) {
 		return nil, nil, cluster.Errorf(cluster.Conflict, "%s contains backups from a different workshop (%s), so nothing was written. %s", v.Place(), strings.Join(known.Workshops, ", "), cure.BackupForeign.Say())
@@ -98,11 +98,11 @@ func (v *Vault) object(ctx context.Context, prefix string, raw []byte) (*Object,
 func (v *Vault) secrets(ctx context.Context, from Source, lock string) (*Object, error) {
 	all, err := from.Secrets()
 	if err != nil {
-		return nil, fmt.Errorf("back up this machine's own files: %w", err)
+		return nil, fmt.Errorf("could not back up this machine's secrets and identity files: %w", err)
 	}
 	plain, err := json.Marshal(all)
 	if err != nil {
-		return nil, fmt.Errorf("back up this machine's own files: %w", err)
+		return nil, fmt.Errorf("could not back up this machine's secrets and identity files: %w", err)
 	}
 	sum := sha256.Sum256(plain)
 	digest := hex.EncodeToString(sum[:])
@@ -116,7 +116,7 @@ func (v *Vault) secrets(ctx context.Context, from Source, lock string) (*Object,
 	}
 	_, err = w.Write(plain)
 	if err = errors.Join(err, w.Close()); err != nil {
-		return nil, fmt.Errorf("back up this machine's own files: %w", err)
+		return nil, fmt.Errorf("could not back up this machine's secrets and identity files: %w", err)
 	}
 	o, err := v.object(ctx, secrets, raw.Bytes())
 	if err == nil {
@@ -174,7 +174,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 				v.log.Warn("could not back up a file", "ref", ref.Short(), "err", err)
 				m.Missing = append(m.Missing, ref)
 			default:
-				return fmt.Errorf("back up file %s: %w", ref.Short(), err)
+				return fmt.Errorf("backup of file %s failed: %w", ref.Short(), err)
 			}
 			return nil
 		})
@@ -230,7 +230,7 @@ func (v *Vault) alone(ctx context.Context) (context.Context, func(), error) {
 	me := running{Owner: v.cfg.Owner, Mark: rand.Text(), At: time.Now().UTC()}
 	raw, err := json.Marshal(me)
 	if err != nil {
-		return nil, nil, fmt.Errorf("start a backup: %w", err)
+		return nil, nil, fmt.Errorf("the backup did not start: %w", err)
 	}
 	err = v.shelf.Create(ctx, runningFile, raw)
 	if cluster.CodeOf(err) == cluster.Conflict {

@@ -73,7 +73,7 @@ func RewriteOutputFiles(raw json.RawMessage, fn func(key string, i int, item Fil
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("rewrite output files: %w", err)
+		return nil, fmt.Errorf("could not rewrite the output file names: %w", err)
 	}
 	return rawjson.Splice(raw, edits), nil
 }
@@ -103,7 +103,7 @@ func eachFile(raw json.RawMessage, fn func(f OutputFile, fields []rawjson.Span) 
 		return nil
 	}
 	if err := rawjson.Check(raw); err != nil {
-		return fmt.Errorf("read output: %w", err)
+		return fmt.Errorf("invalid node output: %w", err)
 	}
 	lists, _ := rawjson.ObjectSpans(raw, 0)
 	for _, list := range lists {

@@ -35,21 +35,21 @@ func (q QueueItem) Encode() json.RawMessage {
 func (q *QueueItem) UnmarshalJSON(raw []byte) error {
 	parts, err := rawjson.ParseArray(raw)
 	if err != nil {
-		return fmt.Errorf("read queue item: %w", err)
+		return fmt.Errorf("invalid queue item: %w", err)
 	}
 	if len(parts) < 4 {
-		return fmt.Errorf("read queue item of %d elements: %w", len(parts), rawjson.ErrMalformed)
+		return fmt.Errorf("invalid queue item of %d elements: %w", len(parts), rawjson.ErrMalformed)
 	}
 	var out QueueItem
 	if err := json.Unmarshal(parts[0], &out.Number); err != nil {
-		return fmt.Errorf("read queue item: %w", err)
+		return fmt.Errorf("invalid queue item: %w", err)
 	}
 	out.PromptID = rawjson.Scalar(parts[1])
 	out.Prompt = append(out.Prompt, parts[2]...)
 	out.ExtraData = append(out.ExtraData, parts[3]...)
 	if len(parts) > 4 && !rawjson.IsNull(parts[4]) {
 		if err := json.Unmarshal(parts[4], &out.Outputs); err != nil {
-			return fmt.Errorf("read queue item: %w", err)
+			return fmt.Errorf("invalid queue item: %w", err)
 		}
 	}
 	*q = out
@@ -154,10 +154,10 @@ func (m *HistoryMessage) UnmarshalJSON(raw []byte) error {
 	}
 	parts, err := rawjson.ParseArray(raw)
 	if err != nil {
-		return fmt.Errorf("read history message: %w", err)
+		return fmt.Errorf("invalid history message: %w", err)
 	}
 	if len(parts) != 2 {
-		return fmt.Errorf("read history message of %d elements: %w", len(parts), rawjson.ErrMalformed)
+		return fmt.Errorf("invalid history message of %d elements: %w", len(parts), rawjson.ErrMalformed)
 	}
 	m.Type = rawjson.Scalar(parts[0])
 	m.Data = append(json.RawMessage(nil), parts[1]...)

@@ -125,7 +125,7 @@ func (r *PromptRequest) Encode() (json.RawMessage, error) {
 	if !rawjson.IsNull(r.ExtraData) {
 		var err error
 		if extra, err = rawjson.ParseObject(r.ExtraData); err != nil {
-			return nil, fmt.Errorf("write extra_data: %w", err)
+			return nil, fmt.Errorf("could not write extra_data: %w", err)
 		}
 	}
 	for _, name := range SecretNames() {

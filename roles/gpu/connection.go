@@ -120,7 +120,7 @@ func (w *Worker) deafen(b *wire.Inbox) {
 func (w *Worker) systemStats(ctx context.Context) (comfy.SystemStats, error) {
 	stats, err := w.client.SystemStats(ctx)
 	if err != nil {
-		return stats, fmt.Errorf("get ComfyUI's status: %w", err)
+		return stats, fmt.Errorf("could not get ComfyUI's status: %w", err)
 	}
 	w.note(func(s *Status) {
 		s.Version, s.Frontend = stats.System.ComfyUIVersion, stats.System.RequiredFrontendVersion

@@ -113,7 +113,7 @@ func (w *Worker) Busy() bool {
 // Free lets ComfyUI give its memory back. Models are loaded anew with the next job.
 func (w *Worker) Free(ctx context.Context) error {
 	if err := w.client.Free(ctx); err != nil {
-		return fmt.Errorf("free GPU memory: %w", err)
+		return fmt.Errorf("could not free GPU memory: %w", err)
 	}
 	_, err := w.systemStats(ctx)
 	return err

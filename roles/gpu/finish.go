@@ -31,7 +31,7 @@ func (a *attempt) report(ctx context.Context) error {
 		}
 	}
 	if err := a.freed(); err != nil {
-		return fmt.Errorf("report that the GPU is idle: %w", err)
+		return fmt.Errorf("could not report that the GPU is idle: %w", err)
 	}
 	for item, p := range a.Placed {
 		if !a.Kept(ctx, p.Ref) {
@@ -141,7 +141,7 @@ func (a *attempt) finish(ctx context.Context, e outcome.Ending, past *comfy.Hist
 		return a.w.cfg.Depot.Keep(ctx, a.Lease, ref)
 	})
 	if err != nil {
-		return fmt.Errorf("store the job history: %w", err)
+		return fmt.Errorf("could not store the job history: %w", err)
 	}
 	s := comfy.SummarizeOutputs(a.Outputs)
 	f := jobs.Finish{Lease: a.Lease, State: e.State, Failure: e.Failure, History: ref, Outputs: int64(s.Count), Previewable: int64(s.Previewable), Preview: outcome.Bounded(s.Preview)}

@@ -117,7 +117,7 @@ func (v *vigil) saw(ctx context.Context, s sighting) error {
 func (v *vigil) rejoin(ctx context.Context, silent time.Duration) {
 	v.renewed, v.rejoined = silent, true
 	if err := v.w.rejoin(ctx); err != nil {
-		v.w.log.Debug("could not reconnect to check on a job with no updates", "err", err)
+		v.w.log.Debug("could not reconnect to ComfyUI to check a job that stopped reporting progress", "err", err)
 	}
 }
 

@@ -179,7 +179,7 @@ type Worker struct {
 // New checks the configuration; it makes no call.
 func New(cfg Config) (*Worker, error) {
 	if cfg.ID == "" || cfg.Queue == nil || cfg.Blobs == nil {
-		return nil, errors.New("start a GPU worker: an ID, a queue and a blob store are required")
+		return nil, errors.New("could not start a GPU worker: an ID, a queue and a blob store are required")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -206,7 +206,7 @@ func New(cfg Config) (*Worker, error) {
 	log := cfg.Logger.With("component", "gpu", "worker", string(cfg.ID))
 	client, err := client.New(client.Config{BaseURL: cfg.URL, Dial: cfg.Dial, Logger: log})
 	if err != nil {
-		return nil, fmt.Errorf("start a GPU worker: %w", err)
+		return nil, fmt.Errorf("could not start a GPU worker: %w", err)
 	}
 	if dir := cfg.Footage.InputDir; dir != "" {
 		if err := dir.RemoveStaged(); err != nil {
@@ -290,7 +290,7 @@ func (w *Worker) Run(ctx context.Context) error {
 
 // errAgain ends a claim that shall be made anew: the connection is gone, or
 // ComfyUI can do something else by now.
-var errAgain = errors.New("ComfyUI must be checked again first")
+var errAgain = errors.New("ComfyUI must be checked again before it can accept a job")
 
 // ready connects and probes as far as it is needed, when no job has ComfyUI. A
 // job that has it and lost the connection, or came to nothing, is waited for.

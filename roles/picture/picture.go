@@ -145,7 +145,7 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 	case err == nil:
 		return nil
 	case !errors.As(err, &exit):
-		return fmt.Errorf("read an image: %w", err)
+		return fmt.Errorf("could not read the image: %w", err)
 	case exit.ExitCode() == codeUnreadable:
 		return ErrUnreadable
 	case exit.ExitCode() == codeSizes:

@@ -15,7 +15,7 @@ import (
 func (s *Scheduler) Started(ctx context.Context, l jobs.Lease) (uint64, error) {
 	out, err := s.report(ctx, l, &jobs.Started{Lease: l, Price: s.price(l.Worker)})
 	if err != nil {
-		return 0, fmt.Errorf("start job: %w", err)
+		return 0, fmt.Errorf("could not start the job: %w", err)
 	}
 	return out.Index, nil
 }
@@ -23,7 +23,7 @@ func (s *Scheduler) Started(ctx context.Context, l jobs.Lease) (uint64, error) {
 // GpuDone commits that the GPU is free and outputs are being stored.
 func (s *Scheduler) GpuDone(ctx context.Context, l jobs.Lease) error {
 	if _, err := s.report(ctx, l, &jobs.GpuDone{Lease: l}); err != nil {
-		return fmt.Errorf("release the GPU: %w", err)
+		return fmt.Errorf("the queue did not release the GPU: %w", err)
 	}
 	return nil
 }
@@ -40,14 +40,14 @@ func (s *Scheduler) Outputs(ctx context.Context, l jobs.Lease, outs []files.NewO
 	}
 	out, err := s.report(ctx, l, &files.PutOutputs{User: l.Job.User, Prompt: l.Job.Prompt, Worker: l.Worker, Epoch: l.Epoch, Outputs: fresh})
 	if err != nil {
-		return nil, 0, fmt.Errorf("record outputs: %w", err)
+		return nil, 0, fmt.Errorf("the queue did not save the outputs: %w", err)
 	}
 	var places []files.Place
 	if err := out.Decode(&places); err != nil {
-		return nil, 0, fmt.Errorf("read output names: %w", err)
+		return nil, 0, fmt.Errorf("invalid output file names: %w", err)
 	}
 	if len(places) != len(fresh) {
-		return nil, 0, fmt.Errorf("read output names: got %d for %d files", len(places), len(fresh))
+		return nil, 0, fmt.Errorf("received %d output file names for %d files", len(places), len(fresh))
 	}
 	for i, o := range outs {
 		if p, had := again[o.Item]; had {
@@ -60,7 +60,7 @@ func (s *Scheduler) Outputs(ctx context.Context, l jobs.Lease, outs []files.NewO
 // Finish ends an attempt. The same report again is answered as the first time.
 func (s *Scheduler) Finish(ctx context.Context, f jobs.Finish) error {
 	if _, err := s.report(ctx, f.Lease, &f); err != nil {
-		return fmt.Errorf("finish job: %w", err)
+		return fmt.Errorf("could not mark the job as finished: %w", err)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func (s *Scheduler) Finish(ctx context.Context, f jobs.Finish) error {
 func (s *Scheduler) Requeue(ctx context.Context, l jobs.Lease, strike bool, reason jobs.Reason) error {
 	reason = reason.WithWorkerName(l.Worker, s.names()[l.Worker]) // a worker does not know its display name
 	if _, err := s.report(ctx, l, &jobs.Requeue{Lease: l, Strike: strike, Reason: reason}); err != nil {
-		return fmt.Errorf("requeue job: %w", err)
+		return fmt.Errorf("could not requeue the job: %w", err)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (s *Scheduler) OutOfMemory(ctx context.Context, l jobs.Lease, m jobs.Memory
 	}
 	r := &jobs.Requeue{Lease: l, Strike: true, Reason: jobs.Because(jobs.WhyMoreMemory, m.Device), NoRoom: &m}
 	if _, err := s.report(ctx, l, r); err != nil {
-		return false, fmt.Errorf("requeue job: %w", err)
+		return false, fmt.Errorf("could not requeue the job: %w", err)
 	}
 	return true, nil
 }
@@ -91,7 +91,7 @@ func (s *Scheduler) OutOfMemory(ctx context.Context, l jobs.Lease, m jobs.Memory
 // Hold parks a job that cannot begin.
 func (s *Scheduler) Hold(ctx context.Context, l jobs.Lease, reason jobs.Reason) error {
 	if _, err := s.report(ctx, l, &jobs.Hold{Lease: l, Reason: reason}); err != nil {
-		return fmt.Errorf("hold job: %w", err)
+		return fmt.Errorf("could not put the job on hold: %w", err)
 	}
 	return nil
 }

@@ -206,7 +206,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 			if err == nil {
 				return nil
 			}
-			return fmt.Errorf("watch the job table: %w", err)
+			return fmt.Errorf("could not watch for job changes: %w", err)
 		case _, ok := <-news:
 			if !ok {
 				news = nil

@@ -100,14 +100,14 @@ type Server struct {
 // New makes the folders and listens; requests wait until Run.
 func New(cfg Config) (*Server, error) {
 	if cfg.Dir == "" {
-		return nil, errors.New("start sketch: a working folder is required")
+		return nil, errors.New("could not start Sketch: a working folder is required")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	opts, err := parseArguments(cfg.Args)
 	if err != nil {
-		return nil, fmt.Errorf("start sketch: %w", err)
+		return nil, fmt.Errorf("could not start Sketch: %w", err)
 	}
 	if cfg.MaxUpload == 0 {
 		cfg.MaxUpload = opts.maxUpload
@@ -120,7 +120,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	dir, err := filepath.Abs(cfg.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("start sketch: %w", err)
+		return nil, fmt.Errorf("could not start Sketch: %w", err)
 	}
 	s := &Server{
 		cfg: cfg, options: opts, log: cfg.Logger, classes: nodes.NewLibrary(),
@@ -131,11 +131,11 @@ func New(cfg Config) (*Server, error) {
 	s.queue = newQueue(func(remaining int) { s.hub.broadcast(events.Status(remaining, "")) })
 	s.exec = newExecutor(s)
 	if err := os.RemoveAll(s.studio.Folders.Path("temp")); err != nil {
-		return nil, fmt.Errorf("start sketch: empty temp: %w", err)
+		return nil, fmt.Errorf("could not empty Sketch's temp folder: %w", err)
 	}
 	for _, f := range disk.Names() {
 		if err := os.MkdirAll(s.studio.Folders.Path(f), 0o755); err != nil {
-			return nil, fmt.Errorf("start sketch: %w", err)
+			return nil, fmt.Errorf("could not start Sketch: %w", err)
 		}
 	}
 	s.listener = cfg.Listener
@@ -145,7 +145,7 @@ func New(cfg Config) (*Server, error) {
 			addr = "127.0.0.1:0"
 		}
 		if s.listener, err = net.Listen("tcp", addr); err != nil {
-			return nil, fmt.Errorf("start sketch: %w", err)
+			return nil, fmt.Errorf("could not start Sketch: %w", err)
 		}
 	}
 	s.http = &http.Server{Handler: s.routes(), ReadHeaderTimeout: 30 * time.Second, IdleTimeout: 2 * time.Minute}
@@ -159,7 +159,7 @@ func (s *Server) URL() string { return "http://" + s.listener.Addr().String() }
 // nothing.
 func (s *Server) Close() error {
 	if err := s.listener.Close(); err != nil && !errors.Is(err, net.ErrClosed) {
-		return fmt.Errorf("close sketch: %w", err)
+		return fmt.Errorf("could not shut down Sketch: %w", err)
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func (s *Server) Run(ctx context.Context) error {
 	case <-s.exited:
 		err = ErrExited
 	case err = <-served:
-		err = fmt.Errorf("serve sketch: %w", err)
+		err = fmt.Errorf("the Sketch server stopped: %w", err)
 	}
 	cancel()
 	// Cut, not drained: nothing may outlive a process that died.

@@ -75,7 +75,7 @@ func (c *Client) SystemStats(ctx context.Context) (comfy.SystemStats, error) {
 	}
 	s := comfy.SystemStats{Raw: raw}
 	if err := json.Unmarshal(raw, &s); err != nil {
-		return comfy.SystemStats{}, fmt.Errorf("read system_stats: %w", err)
+		return comfy.SystemStats{}, fmt.Errorf("invalid system_stats response: %w", err)
 	}
 	return s, nil
 }
@@ -121,7 +121,7 @@ func (c *Client) File(ctx context.Context, path string, limit int64) (body []byt
 		return nil, "", &StatusError{Method: http.MethodGet, Path: path, Status: resp.StatusCode}
 	}
 	if body, err = io.ReadAll(io.LimitReader(resp.Body, limit+1)); err != nil {
-		return nil, "", fmt.Errorf("GET %s: read response: %w", path, err)
+		return nil, "", fmt.Errorf("response to GET %s: %w", path, err)
 	}
 	if int64(len(body)) > limit {
 		return nil, "", fmt.Errorf("GET %s: %w", path, rawjson.ErrTooLarge)
@@ -142,7 +142,7 @@ func (c *Client) Prompt(ctx context.Context, body json.RawMessage) (comfy.Prompt
 	}
 	var r comfy.PromptResponse
 	if err := json.Unmarshal(rawjson.Sanitize(raw), &r); err != nil {
-		return comfy.PromptResponse{}, fmt.Errorf("read prompt response: %w", err)
+		return comfy.PromptResponse{}, fmt.Errorf("invalid response to the prompt: %w", err)
 	}
 	return r, nil
 }
@@ -163,7 +163,7 @@ func (c *Client) Queue(ctx context.Context) (comfy.Queue, error) {
 		return q, err
 	}
 	if err := json.Unmarshal(raw, &q); err != nil {
-		return q, fmt.Errorf("read queue: %w", err)
+		return q, fmt.Errorf("invalid queue response: %w", err)
 	}
 	return q, nil
 }
@@ -177,14 +177,14 @@ func (c *Client) History(ctx context.Context, id string) (entry comfy.HistoryEnt
 	}
 	all, err := rawjson.ParseObject(raw)
 	if err != nil {
-		return entry, false, fmt.Errorf("read history: %w", err)
+		return entry, false, fmt.Errorf("invalid job history: %w", err)
 	}
 	one, ok := all.Lookup(id)
 	if !ok {
 		return entry, false, nil
 	}
 	if err := json.Unmarshal(one, &entry); err != nil {
-		return entry, false, fmt.Errorf("read history: %w", err)
+		return entry, false, fmt.Errorf("invalid job history: %w", err)
 	}
 	return entry, true, nil
 }
@@ -203,7 +203,7 @@ func (c *Client) DeleteQueued(ctx context.Context, ids ...string) error {
 // stops whatever it runs, and that may be somebody else's.
 func (c *Client) Interrupt(ctx context.Context, promptID string) error {
 	if promptID == "" {
-		return errors.New("interrupt: no prompt ID")
+		return errors.New("a prompt ID is required to interrupt a job")
 	}
 	return c.post(ctx, "/interrupt", map[string]any{"prompt_id": promptID})
 }
@@ -238,10 +238,10 @@ func (c *Client) call(ctx context.Context, method, path string, body []byte) ([]
 	limit := largest(path)
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: read response: %w", method, path, err)
+		return nil, fmt.Errorf("response to %s %s: %w", method, path, err)
 	}
 	if int64(len(raw)) > limit {
-		return nil, fmt.Errorf("%s %s: read response: %w", method, path, rawjson.ErrTooLarge)
+		return nil, fmt.Errorf("response to %s %s: %w", method, path, rawjson.ErrTooLarge)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return raw, &StatusError{Method: method, Path: path, Status: resp.StatusCode, Body: string(raw[:min(len(raw), 200)])}

@@ -24,7 +24,7 @@ const (
 )
 
 // ErrSocketClosed is what Read returns after Close.
-var ErrSocketClosed = errors.New("socket is closed")
+var ErrSocketClosed = errors.New("the WebSocket is closed")
 
 // Event is what a socket delivers: either a Message or a Frame.
 type Event struct {
@@ -68,16 +68,16 @@ func (c *Client) Dial(ctx context.Context, clientID string, flags map[string]any
 	conn, resp, err := dialer.DialContext(ctx, u.String(), header)
 	if err != nil {
 		if resp != nil {
-			return nil, fmt.Errorf("open socket: %w", &StatusError{Method: "GET", Path: "/ws", Status: resp.StatusCode})
+			return nil, fmt.Errorf("WebSocket connection failed: %w", &StatusError{Method: "GET", Path: "/ws", Status: resp.StatusCode})
 		}
-		return nil, fmt.Errorf("open socket: %w", err)
+		return nil, fmt.Errorf("WebSocket connection failed: %w", err)
 	}
 	line.left = open
 	conn.SetReadLimit(MaxFrame)
 	if flags != nil {
 		if err := conn.WriteMessage(websocket.TextMessage, events.FeatureFlags(flags).Encode()); err != nil {
 			conn.Close()
-			return nil, fmt.Errorf("open socket: %w", err)
+			return nil, fmt.Errorf("WebSocket connection failed: %w", err)
 		}
 	}
 	s := &Socket{conn: conn, events: make(chan Event, 16), done: make(chan struct{})}
@@ -166,7 +166,7 @@ func (s *Socket) fail(err error) {
 	case <-s.done:
 		s.err = ErrSocketClosed
 	default:
-		s.err = fmt.Errorf("read socket: %w", err)
+		s.err = fmt.Errorf("WebSocket connection lost: %w", err)
 	}
 }
 

@@ -25,7 +25,7 @@ func (c *Client) View(ctx context.Context, item comfy.FileItem) (body io.ReadClo
 	req.Header.Set("Accept-Encoding", "identity")
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, 0, fmt.Errorf("view %s: %w", item.Filename, err)
+		return nil, 0, fmt.Errorf("download of %s failed: %w", item.Filename, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
@@ -59,19 +59,19 @@ func (c *Client) Upload(ctx context.Context, to comfy.Upload, from io.Reader) (c
 	req.Header.Set("Content-Type", form.FormDataContentType())
 	resp, err := c.uploads.Do(req)
 	if err != nil {
-		return comfy.FileItem{}, fmt.Errorf("upload %s: %w", to.Name, err)
+		return comfy.FileItem{}, fmt.Errorf("upload of %s failed: %w", to.Name, err)
 	}
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if err != nil {
-		return comfy.FileItem{}, fmt.Errorf("upload %s: read response: %w", to.Name, err)
+		return comfy.FileItem{}, fmt.Errorf("response to the upload of %s: %w", to.Name, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return comfy.FileItem{}, &StatusError{Method: http.MethodPost, Path: "/upload/image", Status: resp.StatusCode, Body: string(raw[:min(len(raw), 200)])}
 	}
 	var answer comfy.UploadResponse
 	if err := json.Unmarshal(bytes.TrimSpace(raw), &answer); err != nil {
-		return comfy.FileItem{}, fmt.Errorf("upload %s: read response: %w", to.Name, err)
+		return comfy.FileItem{}, fmt.Errorf("response to the upload of %s: %w", to.Name, err)
 	}
 	return comfy.FileItem{Filename: answer.Name, Subfolder: answer.Subfolder, Type: answer.Type}, nil
 }
@@ -84,7 +84,7 @@ func (c *Client) hold(ctx context.Context, id string, from io.Reader) error {
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return fmt.Errorf("upload %s: %w", id, err)
+		return fmt.Errorf("upload of %s failed: %w", id, err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusCreated {

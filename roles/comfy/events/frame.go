@@ -50,32 +50,32 @@ type PreviewMeta struct {
 // custom nodes send their own and those travel verbatim.
 func ParseFrame(raw []byte) (Frame, error) {
 	if len(raw) < 4 {
-		return Frame{}, fmt.Errorf("read frame of %d bytes: %w", len(raw), rawjson.ErrMalformed)
+		return Frame{}, fmt.Errorf("invalid WebSocket frame of %d bytes: %w", len(raw), rawjson.ErrMalformed)
 	}
 	f := Frame{Event: binary.BigEndian.Uint32(raw), Payload: raw[4:], Raw: raw}
 	switch f.Event {
 	case EventPreview:
 		if len(f.Payload) < 4 {
-			return Frame{}, fmt.Errorf("read preview frame: %w", rawjson.ErrMalformed)
+			return Frame{}, fmt.Errorf("invalid preview frame: %w", rawjson.ErrMalformed)
 		}
 		f.Format, f.Payload = binary.BigEndian.Uint32(f.Payload), f.Payload[4:]
 	case EventText:
 		node, rest, ok := cutCounted(f.Payload)
 		if !ok {
-			return Frame{}, fmt.Errorf("read text frame: %w", rawjson.ErrMalformed)
+			return Frame{}, fmt.Errorf("invalid text frame: %w", rawjson.ErrMalformed)
 		}
 		f.Node, f.Payload = string(node), rest
 	case EventPreviewMetadata:
 		meta, rest, ok := cutCounted(f.Payload)
 		if !ok {
-			return Frame{}, fmt.Errorf("read preview frame: %w: metadata longer than the frame", rawjson.ErrMalformed)
+			return Frame{}, fmt.Errorf("invalid preview frame: %w: its metadata is longer than the frame", rawjson.ErrMalformed)
 		}
 		if err := rawjson.Check(meta); err != nil {
-			return Frame{}, fmt.Errorf("read preview frame: %w", err)
+			return Frame{}, fmt.Errorf("invalid preview frame: %w", err)
 		}
 		var m PreviewMeta
 		if err := json.Unmarshal(meta, &m); err != nil {
-			return Frame{}, fmt.Errorf("read preview frame: %w: %w", rawjson.ErrMalformed, err)
+			return Frame{}, fmt.Errorf("invalid preview frame: %w: %w", rawjson.ErrMalformed, err)
 		}
 		f.Meta, f.Payload, f.Format = meta, rest, formatOf(m.ImageType)
 	}

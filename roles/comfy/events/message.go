@@ -37,12 +37,12 @@ type Message struct {
 func ParseMessage(raw []byte) (Message, error) {
 	fields, err := rawjson.ParseObject(rawjson.Sanitize(raw))
 	if err != nil {
-		return Message{}, fmt.Errorf("read message: %w", err)
+		return Message{}, fmt.Errorf("invalid ComfyUI message: %w", err)
 	}
 	typ, _ := fields.Lookup("type")
 	name, ok := rawjson.Text(typ)
 	if !ok {
-		return Message{}, fmt.Errorf("read message: %w: no type", rawjson.ErrMalformed)
+		return Message{}, fmt.Errorf("invalid ComfyUI message: %w: it has no type", rawjson.ErrMalformed)
 	}
 	data, _ := fields.Lookup("data")
 	return Message{Type: name, Data: data}, nil
@@ -62,7 +62,7 @@ func (m Message) Encode() []byte {
 // Decode reads the data into one of this package's structs.
 func (m Message) Decode(into any) error {
 	if err := json.Unmarshal(m.Data, into); err != nil {
-		return fmt.Errorf("read %s message: %w", m.Type, err)
+		return fmt.Errorf("invalid %s message: %w", m.Type, err)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (m Message) WithPromptID(id string) (Message, error) {
 		return m, nil
 	}
 	if err := rawjson.Check(m.Data); err != nil {
-		return m, fmt.Errorf("rewrite prompt id of %s message: %w", m.Type, err)
+		return m, fmt.Errorf("could not rewrite the prompt ID in the %s message: %w", m.Type, err)
 	}
 	top, ok := rawjson.ObjectSpans(m.Data, 0)
 	if !ok {

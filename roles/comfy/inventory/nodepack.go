@@ -73,7 +73,7 @@ const maxPackName = 200
 // Encode writes the pack. The same files give the same bytes, in every build.
 func (p *NodePack) Encode() (raw []byte, digest string, err error) {
 	if raw, err = json.Marshal(p); err != nil {
-		return nil, "", fmt.Errorf("encode node pack: %w", err)
+		return nil, "", fmt.Errorf("could not encode the node pack: %w", err)
 	}
 	sum := sha256.Sum256(raw)
 	return raw, hex.EncodeToString(sum[:]), nil
@@ -83,14 +83,14 @@ func (p *NodePack) Encode() (raw []byte, digest string, err error) {
 func ReadNodePack(r io.Reader) (*NodePack, error) {
 	raw, err := io.ReadAll(io.LimitReader(r, maxPack+1))
 	if err != nil {
-		return nil, fmt.Errorf("read node pack: %w", err)
+		return nil, fmt.Errorf("invalid node pack data: %w", err)
 	}
 	if len(raw) > maxPack {
-		return nil, fmt.Errorf("read node pack: %w", rawjson.ErrTooLarge)
+		return nil, fmt.Errorf("invalid node pack data: %w", rawjson.ErrTooLarge)
 	}
 	p := &NodePack{}
 	if err := json.Unmarshal(raw, p); err != nil {
-		return nil, fmt.Errorf("read node pack: %w: %w", rawjson.ErrMalformed, err)
+		return nil, fmt.Errorf("invalid node pack data: %w: %w", rawjson.ErrMalformed, err)
 	}
 	return p, nil
 }

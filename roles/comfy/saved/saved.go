@@ -132,7 +132,7 @@ func parse(raw []byte) (*document, error) {
 		Definitions struct{ Subgraphs []graph }
 	}
 	if err := json.Unmarshal(raw, &top); err != nil {
-		return nil, fmt.Errorf("read the workflow: %w", err)
+		return nil, fmt.Errorf("could not read the workflow: %w", err)
 	}
 	doc := &document{graph: top.graph, subgraphs: map[string]*graph{}}
 	for _, g := range top.Definitions.Subgraphs {

@@ -54,19 +54,19 @@ type Link struct {
 // one, another reader the first, and what was checked must be what runs.
 func ParseGraph(raw json.RawMessage) (*Graph, error) {
 	if err := rawjson.Check(raw); err != nil {
-		return nil, fmt.Errorf("read prompt: %w", err)
+		return nil, fmt.Errorf("invalid workflow: %w", err)
 	}
 	spans, ok := rawjson.ObjectSpans(raw, 0)
 	if !ok {
-		return nil, fmt.Errorf("read prompt: %w: expected an object of nodes", rawjson.ErrMalformed)
+		return nil, fmt.Errorf("invalid workflow: %w: expected an object of nodes", rawjson.ErrMalformed)
 	}
 	if len(spans) > MaxNodes {
-		return nil, fmt.Errorf("read prompt of %d nodes: %w", len(spans), rawjson.ErrTooLarge)
+		return nil, fmt.Errorf("workflow with %d nodes: %w", len(spans), rawjson.ErrTooLarge)
 	}
 	g := &Graph{raw: raw, byID: make(map[string]*Node, len(spans))}
 	for _, s := range spans {
 		if _, twice := g.byID[s.Key]; twice {
-			return nil, fmt.Errorf("read prompt: %w: node %q appears twice", rawjson.ErrMalformed, s.Key)
+			return nil, fmt.Errorf("invalid workflow: %w: node %q appears twice", rawjson.ErrMalformed, s.Key)
 		}
 		n, err := parseNode(raw, s)
 		if err != nil {
@@ -81,13 +81,13 @@ func ParseGraph(raw json.RawMessage) (*Graph, error) {
 func parseNode(raw []byte, at rawjson.Span) (*Node, error) {
 	fields, ok := rawjson.ObjectSpans(raw, at.Start)
 	if !ok {
-		return nil, fmt.Errorf("read node %q: %w: not an object", at.Key, rawjson.ErrMalformed)
+		return nil, fmt.Errorf("invalid node %q: %w: not an object", at.Key, rawjson.ErrMalformed)
 	}
 	n := &Node{ID: at.Key, start: at.Start, end: at.End}
 	seen := map[string]bool{}
 	for _, f := range fields {
 		if seen[f.Key] {
-			return nil, fmt.Errorf("read node %q: %w: %q appears twice", n.ID, rawjson.ErrMalformed, f.Key)
+			return nil, fmt.Errorf("invalid node %q: %w: %q appears twice", n.ID, rawjson.ErrMalformed, f.Key)
 		}
 		seen[f.Key] = true
 		value := json.RawMessage(raw[f.Start:f.End])
@@ -110,13 +110,13 @@ func parseNode(raw []byte, at rawjson.Span) (*Node, error) {
 func parseInputs(raw []byte, at rawjson.Span, node string) ([]Input, error) {
 	spans, ok := rawjson.ObjectSpans(raw, at.Start)
 	if !ok {
-		return nil, fmt.Errorf("read inputs of node %q: %w: not an object", node, rawjson.ErrMalformed)
+		return nil, fmt.Errorf("invalid inputs in node %q: %w: not an object", node, rawjson.ErrMalformed)
 	}
 	inputs := make([]Input, 0, len(spans))
 	seen := make(map[string]bool, len(spans))
 	for _, s := range spans {
 		if seen[s.Key] {
-			return nil, fmt.Errorf("read inputs of node %q: %w: %q appears twice", node, rawjson.ErrMalformed, s.Key)
+			return nil, fmt.Errorf("invalid inputs in node %q: %w: %q appears twice", node, rawjson.ErrMalformed, s.Key)
 		}
 		seen[s.Key] = true
 		value := json.RawMessage(raw[s.Start:s.End:s.End])
@@ -203,10 +203,10 @@ func (n *Node) Text(name string) (string, bool) {
 func (g *Graph) SetInput(node, input string, raw json.RawMessage) error {
 	n, ok := g.byID[node]
 	if !ok {
-		return fmt.Errorf("set input %q of node %q: no such node", input, node)
+		return fmt.Errorf("could not set input %q of node %q: no such node", input, node)
 	}
 	if err := rawjson.Check(raw); err != nil {
-		return fmt.Errorf("set input %q of node %q: %w", input, node, err)
+		return fmt.Errorf("could not set input %q of node %q: %w", input, node, err)
 	}
 	for i := range n.Inputs {
 		if in := &n.Inputs[i]; in.Name == input {
@@ -214,7 +214,7 @@ func (g *Graph) SetInput(node, input string, raw json.RawMessage) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("set input %q of node %q: no such input", input, node)
+	return fmt.Errorf("could not set input %q of node %q: no such input", input, node)
 }
 
 // AddText gives a node an input that its document does not have, or replaces it.
@@ -222,7 +222,7 @@ func (g *Graph) SetInput(node, input string, raw json.RawMessage) error {
 func (g *Graph) AddText(node, input, value string) error {
 	n, ok := g.byID[node]
 	if !ok || n.room == 0 {
-		return fmt.Errorf("add input %q to node %q: the node has no inputs", input, node)
+		return fmt.Errorf("could not add input %q to node %q: the node has no inputs", input, node)
 	}
 	if _, has := n.Input(input); has {
 		return g.SetText(node, input, value)
@@ -269,7 +269,7 @@ func (g *Graph) Strings(fn func(n *Node, input, value string) (string, error)) e
 			}
 			raw, err := rawjson.RewriteStrings(in.Raw, func(s string) (string, error) { return fn(n, in.Name, s) })
 			if err != nil {
-				return fmt.Errorf("rewrite input %q of node %q: %w", in.Name, n.ID, err)
+				return fmt.Errorf("input %q of node %q: %w", in.Name, n.ID, err)
 			}
 			if raw != nil {
 				in.Raw, in.changed = raw, true

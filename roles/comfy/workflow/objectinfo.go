@@ -71,7 +71,7 @@ func NewObjectInfo(classes ...*Class) *ObjectInfo {
 func ParseObjectInfo(raw []byte) (*ObjectInfo, error) {
 	fields, err := rawjson.ParseObject(rawjson.Sanitize(raw))
 	if err != nil {
-		return nil, fmt.Errorf("read object_info: %w", err)
+		return nil, fmt.Errorf("invalid node definitions (object_info): %w", err)
 	}
 	classes := make([]*Class, len(fields))
 	for i, f := range fields {
@@ -99,7 +99,7 @@ func (o *ObjectInfo) With(classes ...*Class) *ObjectInfo {
 func (o *ObjectInfo) WithOptions(class, input string, options []string) (*ObjectInfo, error) {
 	c, ok := o.Class(class)
 	if !ok {
-		return nil, fmt.Errorf("replace options of %s.%s: no such class", class, input)
+		return nil, fmt.Errorf("could not replace the options of %s.%s: no such node type", class, input)
 	}
 	changed, err := c.WithOptions(input, options)
 	if err != nil {
@@ -252,7 +252,7 @@ func (in InputSpec) OptionNames() []string {
 func (c *Class) WithOptions(input string, options []string) (*Class, error) {
 	at, ok := c.optionsSpan(input)
 	if !ok {
-		return nil, fmt.Errorf("replace options of %s.%s: not a list", c.Name, input)
+		return nil, fmt.Errorf("could not replace the options of %s.%s: the input is not a list", c.Name, input)
 	}
 	return ParseClass(c.Name, rawjson.Splice(c.Raw, []rawjson.Edit{{Start: at.Start, End: at.End, Value: rawjson.Encode(rawjson.NotNil(options))}})), nil
 }

@@ -206,7 +206,7 @@ func (k *Known) allow(ctx context.Context, name string, form PackForm, ifAbsent 
 	}
 	p := doc.Packs()[name]
 	if p == nil {
-		return cluster.Errorf(cluster.NotFound, "the machine with the node pack %s has changed its installed nodes: try again", name)
+		return cluster.Errorf(cluster.NotFound, "the installed nodes have changed on the machine that has the node pack %s: try again", name)
 	}
 	raw, _, err := p.Encode()
 	if err != nil {

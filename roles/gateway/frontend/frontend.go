@@ -121,17 +121,17 @@ func (cfg Config) first(ctx context.Context) (*Files, error) {
 	}
 	pin, err := wheels.Sum(wheel)
 	if err != nil {
-		return nil, fmt.Errorf("read the frontend wheel: %w", err)
+		return nil, fmt.Errorf("could not read the frontend wheel: %w", err)
 	}
 	f, err := cfg.load(ctx, pin)
 	if err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(filepath.Dir(cfg.pinFile()), 0o700); err != nil {
-		return nil, fmt.Errorf("save the frontend checksum: %w", err)
+		return nil, fmt.Errorf("could not save the frontend checksum: %w", err)
 	}
 	if err := os.WriteFile(cfg.pinFile(), []byte(pin+"\n"), 0o600); err != nil {
-		return nil, fmt.Errorf("save the frontend checksum: %w", err)
+		return nil, fmt.Errorf("could not save the frontend checksum: %w", err)
 	}
 	cfg.Logger.Warn("this frontend version has not been tested with this agent; pinning it to this wheel's checksum", "version", cfg.Version, "sha256", pin)
 	return f, nil
@@ -155,7 +155,7 @@ func (cfg Config) load(ctx context.Context, pin string) (*Files, error) {
 		cfg.Logger.Warn("the unpacked frontend is incomplete; unpacking it again", "err", err)
 	}
 	if err := sweep(cfg.Dir); err != nil {
-		return nil, fmt.Errorf("clean up after an interrupted start: %w", err)
+		return nil, fmt.Errorf("could not clean up after an interrupted start: %w", err)
 	}
 	wheel, err := cfg.find(ctx, pin)
 	if err != nil {
@@ -163,7 +163,7 @@ func (cfg Config) load(ctx context.Context, pin string) (*Files, error) {
 	}
 	begin := time.Now()
 	if err := unpack(wheel, tree, pin); err != nil {
-		return nil, fmt.Errorf("unpack the frontend: %w", err)
+		return nil, fmt.Errorf("could not unpack the frontend: %w", err)
 	}
 	cfg.Logger.Info("frontend unpacked", "version", cfg.Version, "took", time.Since(begin).Round(time.Millisecond))
 	return open(tree, cfg.Version, pin)

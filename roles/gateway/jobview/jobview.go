@@ -81,11 +81,11 @@ func (r *Reader) stored(ctx context.Context, j *jobs.Job) (comfy.HistoryEntry, e
 	}
 	defer f.Close()
 	if f.Size() > maxHistory {
-		return comfy.HistoryEntry{}, fmt.Errorf("history of %d bytes: %w", f.Size(), rawjson.ErrTooLarge)
+		return comfy.HistoryEntry{}, fmt.Errorf("job history of %d bytes: %w", f.Size(), rawjson.ErrTooLarge)
 	}
 	packed, err := io.ReadAll(f)
 	if err != nil {
-		return comfy.HistoryEntry{}, fmt.Errorf("read history: %w", err)
+		return comfy.HistoryEntry{}, fmt.Errorf("invalid job history: %w", err)
 	}
 	raw, err := comfy.Unpack(packed)
 	if err != nil {
@@ -93,7 +93,7 @@ func (r *Reader) stored(ctx context.Context, j *jobs.Job) (comfy.HistoryEntry, e
 	}
 	var e comfy.HistoryEntry
 	if err := json.Unmarshal(raw, &e); err != nil {
-		return comfy.HistoryEntry{}, fmt.Errorf("read history: %w", err)
+		return comfy.HistoryEntry{}, fmt.Errorf("invalid job history: %w", err)
 	}
 	r.keep(kept{string(j.History), e, len(raw)})
 	return e, nil

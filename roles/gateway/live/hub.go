@@ -100,7 +100,7 @@ func (h *Hub) Run(ctx context.Context) error {
 			if ctx.Err() != nil {
 				return nil
 			}
-			return fmt.Errorf("watch the job table: %w", err)
+			return fmt.Errorf("could not watch for job changes: %w", err)
 		}
 		all := ch.Tables["all"] > 0
 		if all || ch.Tables["models"] > 0 {

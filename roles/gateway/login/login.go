@@ -142,7 +142,7 @@ func readForm(ctx *fasthttp.RequestCtx) (url.Values, error) {
 	}
 	form, err := url.ParseQuery(string(body.All()))
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "Couldn't read this form. Reload the page and try again.")
+		return nil, cluster.Errorf(cluster.Invalid, "Couldn't process this form. Reload the page and try again.")
 	}
 	return form, nil
 }

@@ -77,7 +77,7 @@ func (m *Store) Remove(c *web.Call, f files.File) error {
 func (m *Store) RemoveFiles(c *web.Call) {
 	form, err := url.ParseQuery(string(c.Body))
 	if err != nil {
-		c.Fail(cluster.Errorf(cluster.Invalid, "Couldn't read this request. Reload the page and try again."))
+		c.Fail(cluster.Errorf(cluster.Invalid, "Couldn't process this request. Reload the page and try again."))
 		return
 	}
 	cmd := &files.Remove{User: c.User}

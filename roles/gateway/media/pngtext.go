@@ -36,7 +36,7 @@ func (m *Store) pngTexts(c *web.Call, ref cluster.Ref) ([]byte, error) {
 		if _, err := io.ReadFull(f, head[:]); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return texts, nil
 		} else if err != nil {
-			return nil, fmt.Errorf("read an image: %w", err)
+			return nil, fmt.Errorf("could not read the image: %w", err)
 		}
 		size := int64(binary.BigEndian.Uint32(head[:4])) + 4 // and its sum
 		switch kind := string(head[4:]); {
@@ -50,7 +50,7 @@ func (m *Store) pngTexts(c *web.Call, ref cluster.Ref) ([]byte, error) {
 			texts = append(append(texts, head[:]...), body...)
 		default:
 			if _, err := f.Seek(size, io.SeekCurrent); err != nil {
-				return nil, fmt.Errorf("read an image: %w", err)
+				return nil, fmt.Errorf("could not read the image: %w", err)
 			}
 		}
 	}

@@ -175,7 +175,7 @@ func (d *Desk) Fetch(c *web.Call) {
 		if m.Facts, err = d.Hub.Look(c.Life, hub.LinkOf(m)); err != nil {
 			return "", cluster.Errorf(cluster.Invalid, "Can't use this link: %s. You can upload the file instead.", catalogue.TroubleOf(err).Error())
 		}
-		return m.Name + " is queued for download. Press R in ComfyUI to start using it in jobs.", d.own(c, m)
+		return m.Name + " is queued for download. Press R in ComfyUI to refresh the model lists.", d.own(c, m)
 	})
 }
 
@@ -189,7 +189,7 @@ func (d *Desk) Ask(c *web.Call) {
 		switch was := d.Catalogue().Model(m.ID); {
 		case err != nil:
 		case was.Wanted != 0 || d.Known.Shares(m.Name):
-			return "The workshop already has " + m.Name + ", or is downloading it. Press R in ComfyUI to start using it in jobs.", nil
+			return "The workshop already has " + m.Name + ", or is downloading it. Press R in ComfyUI to refresh the model lists.", nil
 		case was.Version > 0:
 			return m.Name + " has already been requested. Raise your hand if you need it now.", nil
 		default:

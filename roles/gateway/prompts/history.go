@@ -113,7 +113,7 @@ func (p *Queue) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 	}
 	e, err := p.cfg.Jobs.Entry(ctx, &row)
 	if err != nil {
-		return nil, fmt.Errorf("read the history of job %s: %w", id, err)
+		return nil, fmt.Errorf("could not read the history of job %s: %w", id, err)
 	}
 	return json.Marshal(struct {
 		Prompt   json.RawMessage `json:"prompt"`

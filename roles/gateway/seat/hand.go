@@ -83,7 +83,7 @@ func (s *Seats) ago(at int64) string {
 func (s *Seats) Answer(c *web.Call) {
 	form, err := url.ParseQuery(string(c.Body))
 	if err != nil {
-		c.Fail(cluster.Errorf(cluster.Invalid, "Couldn't read this request. Reload the page and try again."))
+		c.Fail(cluster.Errorf(cluster.Invalid, "Couldn't process this request. Reload the page and try again."))
 		return
 	}
 	if minutes := form.Get("look"); minutes != "" {

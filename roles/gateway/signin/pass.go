@@ -50,7 +50,7 @@ func (s *SignIn) write(p pass) (string, error) {
 	}
 	body, err := cluster.Marshal(p)
 	if err != nil {
-		return "", fmt.Errorf("encode a sign-in token: %w", err)
+		return "", fmt.Errorf("could not encode a sign-in token: %w", err)
 	}
 	pub, _ := s.cfg.Key.Public().(ed25519.PublicKey)
 	raw := append(append(make([]byte, 0, 256), pub[:keyID]...), body...)

@@ -31,7 +31,7 @@ func HashPassword(password string) (string, error) {
 	}
 	h, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if err != nil {
-		return "", fmt.Errorf("hash a password: %w", err)
+		return "", fmt.Errorf("could not hash the password: %w", err)
 	}
 	return string(h), nil
 }
@@ -123,7 +123,7 @@ func verifyEvenly(hash, password string) bool {
 func ReadHtpasswd(r io.Reader) ([]people.Put, error) {
 	raw, err := io.ReadAll(io.LimitReader(r, maxHtpasswd+1))
 	if err != nil {
-		return nil, fmt.Errorf("read the htpasswd file: %w", err)
+		return nil, fmt.Errorf("could not read the htpasswd file: %w", err)
 	}
 	if len(raw) > maxHtpasswd {
 		return nil, cluster.Errorf(cluster.Invalid, "the htpasswd file is larger than %d bytes", maxHtpasswd)

@@ -119,7 +119,7 @@ func (d *Desk) Note(c *web.Call) {
 		}
 	})
 	if len(cmds) > 1 && len(asked.Note) > takes.MaxNote { // shortening it would delete the notes of some frames
-		c.Fail(cluster.Errorf(cluster.Invalid, "The note wasn't saved. This sequence combines the notes of its frames: shorten them to %d bytes.", takes.MaxNote))
+		c.Fail(cluster.Errorf(cluster.Invalid, "The note wasn't saved because it's too long. It combines the notes from every frame in this sequence. Shorten it to %d bytes or fewer.", takes.MaxNote))
 		return
 	}
 	d.commit(c, len(cmd.Path)+len(cmd.Note), cmds...)

@@ -48,7 +48,7 @@ func (c *Call) Gzipped(packed []byte) {
 	}
 	var out bytes.Buffer
 	if _, err := fasthttp.WriteGunzip(&out, packed); err != nil {
-		c.Fail(fmt.Errorf("decompress a response: %w", err))
+		c.Fail(fmt.Errorf("could not decompress the response: %w", err))
 		return
 	}
 	c.JSON(out.Bytes())
@@ -112,7 +112,7 @@ func (a *LongAnswer) Send() {
 	err := a.z.Close()
 	packers.Put(a.z)
 	if err != nil {
-		a.c.Fail(fmt.Errorf("compress a response: %w", err))
+		a.c.Fail(fmt.Errorf("could not compress the response: %w", err))
 		return
 	}
 	a.c.Gzipped(a.body.Bytes())

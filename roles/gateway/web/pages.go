@@ -68,7 +68,7 @@ func Page(ctx *fasthttp.RequestCtx, name string, data any) {
 	ctx.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, formPolicy)
 	ctx.Response.Header.Set("Cross-Origin-Opener-Policy", "same-origin") // a password is typed here: no page that opened this one may put another in its place
 	if err := pages.ExecuteTemplate(ctx, name, data); err != nil {
-		Fail(ctx, fmt.Errorf("write the page %s: %w", name, err))
+		Fail(ctx, fmt.Errorf("could not render the %s page: %w", name, err))
 	}
 }
 

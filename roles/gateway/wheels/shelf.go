@@ -131,11 +131,11 @@ func (s *Shelf) Read(name string) (raw []byte, ok bool, err error) {
 	}
 	r, err := f.Open()
 	if err != nil {
-		return nil, true, fmt.Errorf("read %s: %w", f.Name, err)
+		return nil, true, fmt.Errorf("could not read %s: %w", f.Name, err)
 	}
 	raw, err = io.ReadAll(io.LimitReader(r, maxFile)) // its CRC is checked at the end
 	if err = errors.Join(err, r.Close()); err != nil {
-		return nil, true, fmt.Errorf("read %s: %w", f.Name, err)
+		return nil, true, fmt.Errorf("could not read %s: %w", f.Name, err)
 	}
 	return raw, true, nil
 }

@@ -66,7 +66,7 @@ func (s Source) Find(ctx context.Context, w Wheel) (string, error) {
 		s.Logger.Warn("ignoring an unusable wheel", "path", path, "err", err)
 	}
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
-		return "", fmt.Errorf("save the wheel: %w", err)
+		return "", fmt.Errorf("could not save the wheel: %w", err)
 	}
 	var why []error
 	for _, fetch := range []func(context.Context, Wheel, string) error{s.fetchIndex, s.fetchPip} {
@@ -133,7 +133,7 @@ func (s Source) fetchIndex(ctx context.Context, w Wheel, dest string) error {
 	defer page.Close()
 	raw, err := io.ReadAll(io.LimitReader(page, 16<<20))
 	if err != nil {
-		return fmt.Errorf("read the package index: %w", err)
+		return fmt.Errorf("invalid response from the package index: %w", err)
 	}
 	for _, m := range href.FindAllSubmatch(raw, -1) {
 		link, err := base.Parse(html.UnescapeString(string(m[1])))
@@ -164,11 +164,11 @@ func (s Source) fetchIndex(ctx context.Context, w Wheel, dest string) error {
 func get(ctx context.Context, u string) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u, nil)
 	if err != nil {
-		return nil, fmt.Errorf("query the package index: %w", err)
+		return nil, fmt.Errorf("the request to the package index failed: %w", err)
 	}
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("query the package index: %w", err)
+		return nil, fmt.Errorf("the request to the package index failed: %w", err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, errors.Join(fmt.Errorf("the package index returned %s", resp.Status), resp.Body.Close())
@@ -180,14 +180,14 @@ func get(ctx context.Context, u string) (io.ReadCloser, error) {
 func save(r io.Reader, dest string) error {
 	f, err := os.CreateTemp(filepath.Dir(dest), "wheel-*")
 	if err != nil {
-		return fmt.Errorf("save the wheel: %w", err)
+		return fmt.Errorf("could not save the wheel: %w", err)
 	}
 	_, err = io.Copy(f, io.LimitReader(r, maxWheel))
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = os.Rename(f.Name(), dest)
 	}
 	if err != nil {
-		return errors.Join(fmt.Errorf("save the wheel: %w", err), os.Remove(f.Name()))
+		return errors.Join(fmt.Errorf("could not save the wheel: %w", err), os.Remove(f.Name()))
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func (s Source) fetchPip(ctx context.Context, w Wheel, dest string) error {
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(dest), "pip-*")
 	if err != nil {
-		return fmt.Errorf("save the wheel: %w", err)
+		return fmt.Errorf("could not save the wheel: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)

@@ -34,7 +34,7 @@ func closeDoor(beside string) (section []byte, err error) {
 	path := filepath.Join(dir, doorNode)
 	err = errors.Join(os.MkdirAll(dir, 0o750), os.Chmod(dir, 0o755), os.WriteFile(path, neighbours, 0o600), os.Chmod(path, 0o644)) //nolint:gosec // ComfyUI's user reads it
 	if err != nil {
-		return nil, fmt.Errorf("set up isolation between ComfyUI instances: %w", err)
+		return nil, fmt.Errorf("could not set up isolation between ComfyUI instances: %w", err)
 	}
 	return fmt.Appendf(nil, "comfyume_neighbours:\n  custom_nodes: %s\n", quote(dir)), nil
 }

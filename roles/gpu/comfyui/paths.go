@@ -19,7 +19,7 @@ var modelEndings = []string{".ckpt", ".pt", ".pt2", ".bin", ".pth", ".safetensor
 func ModelFolders(dir string) (map[string][]string, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("read the models folder: %w", err)
+		return nil, fmt.Errorf("could not read the models folder: %w", err)
 	}
 	out := map[string][]string{}
 	for _, e := range entries {
@@ -129,7 +129,7 @@ func models(out []Model, key, root string) ([]Model, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the models folder: %w", err)
+		return nil, fmt.Errorf("could not read the models folder: %w", err)
 	}
 	return out, nil
 }

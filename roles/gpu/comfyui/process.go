@@ -121,7 +121,7 @@ type Process struct {
 // New checks the configuration. Nothing is started before Run.
 func New(cfg Config) (*Process, error) {
 	if cfg.Dir == "" || cfg.Port == 0 || cfg.Work == "" {
-		return nil, errors.New("start ComfyUI: a folder, a port and a working folder are required")
+		return nil, errors.New("could not start ComfyUI: an installation folder, a port and a working folder are required")
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

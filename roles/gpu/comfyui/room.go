@@ -90,7 +90,7 @@ func (p *Process) lay() (paths string, err error) {
 		}
 	}
 	if err != nil {
-		return "", fmt.Errorf("create ComfyUI's working folder: %w", err)
+		return "", fmt.Errorf("could not create ComfyUI's working folder: %w", err)
 	}
 	text, err := modelPaths(p.cfg.Work, p.cfg.ModelDirs)
 	if err != nil {
@@ -109,7 +109,7 @@ func (p *Process) lay() (paths string, err error) {
 	// Beside the working folder: in it ComfyUI's user could put a link to somewhere else.
 	paths = p.cfg.Work + "-model-paths.yaml"
 	if err := errors.Join(os.WriteFile(paths, text, 0o600), os.Chmod(paths, 0o644)); err != nil { //nolint:gosec // another user reads it
-		return "", fmt.Errorf("write the list of model folders: %w", err)
+		return "", fmt.Errorf("could not write the list of model folders: %w", err)
 	}
 	return paths, nil
 }

@@ -80,7 +80,7 @@ func (in *Installer) Publish(ctx context.Context, dir string) error {
 	tar := exec.CommandContext(ctx, "tar", "-cf", "-", "-C", dir, "--exclude="+whole, ".")
 	tar.Stdout = z
 	if err := errors.Join(tar.Run(), z.Close(), f.Sync()); err != nil {
-		return fmt.Errorf("archive %s: %w", dir, err)
+		return fmt.Errorf("could not archive %s: %w", dir, err)
 	}
 	return os.Rename(f.Name(), to)
 }

@@ -120,7 +120,7 @@ func (in *Installer) uv(ctx context.Context, dir string, args ...string) (string
 	path := cmp.Or(os.Getenv("UV"), filepath.Join(in.Dir, "uv-"+uvVersion))
 	if _, err := os.Stat(path); err != nil {
 		if err := fetchUV(ctx, path); err != nil {
-			return "", fmt.Errorf("download uv %s: %w", uvVersion, err)
+			return "", fmt.Errorf("could not download uv %s: %w", uvVersion, err)
 		}
 	}
 	return in.run(ctx, dir, append([]string{path}, args...)...)

@@ -43,11 +43,11 @@ func Conceal() error {
 	for i, blank := range []func([]byte){blankAddresses, blankSecrets} {
 		text := make([]byte, at[2*i+1]-at[2*i])
 		if _, err := mem.ReadAt(text, at[2*i]); err != nil {
-			return fmt.Errorf("read the process arguments and environment: %w", err)
+			return fmt.Errorf("could not read the process arguments and environment: %w", err)
 		}
 		blank(text)
 		if _, err := mem.WriteAt(text, at[2*i]); err != nil {
-			return fmt.Errorf("hide the process arguments and environment: %w", err)
+			return fmt.Errorf("could not hide the process arguments and environment: %w", err)
 		}
 	}
 	return unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0)

@@ -24,7 +24,7 @@ func (u *User) Holds(port int) error {
 	case len(all) == 0:
 		return fmt.Errorf("port %d: %w", port, syscall.ECONNREFUSED)
 	case slices.ContainsFunc(all, func(id uint32) bool { return id != u.uid }):
-		return fmt.Errorf("port %d is in use by a different program from the one that was started", port)
+		return fmt.Errorf("port %d is in use by a program that the agent did not start", port)
 	}
 	return nil
 }

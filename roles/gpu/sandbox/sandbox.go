@@ -92,7 +92,7 @@ func Start(cfg Config) (*Program, error) {
 	err = cmd.Start()
 	_ = said.Close() // the guard has its own
 	if err != nil {
-		return nil, fmt.Errorf("start the sandbox supervisor: %w", err)
+		return nil, fmt.Errorf("could not start the sandbox supervisor: %w", err)
 	}
 	p := &Program{cfg: &cfg, guard: cmd, line: line}
 	a, err := p.hear(append(told, '\n'), says)
@@ -114,13 +114,13 @@ func Start(cfg Config) (*Program, error) {
 // hear tells the guard its order and reads its answer.
 func (p *Program) hear(order []byte, from *os.File) (a answer, err error) {
 	if _, err := p.line.(io.Writer).Write(order); err != nil {
-		return a, fmt.Errorf("send the command to the sandbox supervisor: %w", err)
+		return a, fmt.Errorf("could not send the command to the sandbox supervisor: %w", err)
 	}
 	if err := from.SetReadDeadline(time.Now().Add(started)); err != nil {
 		return a, err
 	}
 	if err := json.NewDecoder(from).Decode(&a); err != nil {
-		return a, fmt.Errorf("read the sandbox supervisor's response: %w", err)
+		return a, fmt.Errorf("could not read the sandbox supervisor's response: %w", err)
 	}
 	return a, nil
 }

@@ -87,13 +87,13 @@ const maxTasks = 4096
 // agent's. What the program leaves behind comes to this process.
 func renounce(other bool) error {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("become the subreaper for child processes: %w", err)
+		return fmt.Errorf("could not become the subreaper for child processes: %w", err)
 	}
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("prevent privilege escalation: %w", err)
+		return fmt.Errorf("could not prevent privilege escalation: %w", err)
 	}
 	if err := unix.Prctl(unix.PR_CAP_AMBIENT, unix.PR_CAP_AMBIENT_CLEAR_ALL, 0, 0, 0); err != nil {
-		return fmt.Errorf("drop ambient capabilities: %w", err)
+		return fmt.Errorf("could not drop ambient capabilities: %w", err)
 	}
 	var now unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NPROC, &now); err != nil || !other || now.Max <= maxTasks {

@@ -77,7 +77,7 @@ func (r Reader) Read(ctx context.Context) ([]GPU, Tool, error) {
 		}
 		all, err := t.parse(raw)
 		if err != nil {
-			return nil, t.tool, fmt.Errorf("parse the output of %s: %w", t.tool, err)
+			return nil, t.tool, fmt.Errorf("could not parse the output of %s: %w", t.tool, err)
 		}
 		return all, t.tool, nil
 	}
@@ -97,7 +97,7 @@ func (r Reader) run(ctx context.Context, path string, args []string) ([]byte, er
 	cmd.Stdout, cmd.Stderr = &limited{buf: &out}, &limited{buf: &bad}
 	cmd.WaitDelay = time.Second
 	if err := cmd.Start(); err != nil {
-		return nil, fmt.Errorf("run %s: %w", path, err)
+		return nil, fmt.Errorf("could not run %s: %w", path, err)
 	}
 	done := make(chan error, 1) // one send
 	go func() { done <- cmd.Wait() }()

@@ -42,7 +42,7 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 	steady.SystemStats = withoutFree(stats)
 	raw, err := json.Marshal(&steady)
 	if err != nil {
-		return fmt.Errorf("describe ComfyUI: %w", err)
+		return fmt.Errorf("could not report ComfyUI's capabilities: %w", err)
 	}
 	sum := sha256.Sum256(raw)
 	digest := hex.EncodeToString(sum[:])
@@ -55,14 +55,14 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 		packed, err = caps.Lean().Encode()
 	}
 	if err != nil {
-		return fmt.Errorf("describe ComfyUI: %w", err)
+		return fmt.Errorf("could not report ComfyUI's capabilities: %w", err)
 	}
 	ref, size, err := r.Blobs.Put(ctx, bytes.NewReader(packed), int64(len(packed)))
 	if err != nil {
-		return fmt.Errorf("store ComfyUI's capabilities: %w", err)
+		return fmt.Errorf("could not store ComfyUI's capabilities: %w", err)
 	}
 	if err := r.Keep(ctx, ref); err != nil {
-		return fmt.Errorf("store ComfyUI's capabilities: %w", err)
+		return fmt.Errorf("could not store ComfyUI's capabilities: %w", err)
 	}
 	row := r.Worker
 	row.Version, row.Caps, row.CapsSize = stats.System.ComfyUIVersion, ref, size
@@ -70,7 +70,7 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 		row.Device, row.VRAM = stats.Devices[0].Name, stats.Devices[0].VRAMTotal
 	}
 	if err := r.Enter(ctx, row); err != nil {
-		return fmt.Errorf("register the GPU: %w", err)
+		return fmt.Errorf("could not register the GPU: %w", err)
 	}
 	r.digest, r.entered = digest, time.Now()
 	r.Log.Info("registered ComfyUI", "version", row.Version, "device", row.Device, "capabilities", ref.Short())

@@ -20,7 +20,7 @@ import (
 func Ask(ctx context.Context, from *client.Client, m *Mirror, over any, stats comfy.SystemStats) (*inventory.Capabilities, *workflow.ObjectInfo, error) {
 	raw, err := from.GetJSON(ctx, "/object_info")
 	if err != nil {
-		return nil, nil, fmt.Errorf("get the node list: %w", err)
+		return nil, nil, fmt.Errorf("could not get ComfyUI's node list: %w", err)
 	}
 	info, err := workflow.ParseObjectInfo(raw)
 	if err != nil {
@@ -28,7 +28,7 @@ func Ask(ctx context.Context, from *client.Client, m *Mirror, over any, stats co
 	}
 	if info.Len() == 0 {
 		// Served on, an empty list would open every page with all nodes missing.
-		return nil, nil, errors.New("get the node list: ComfyUI returned an empty list")
+		return nil, nil, errors.New("ComfyUI returned an empty node list")
 	}
 	c := &inventory.Capabilities{SystemStats: stats.Raw, ObjectInfo: raw, Models: map[string][]string{}, ExperimentModels: map[string]json.RawMessage{}}
 	a := asker{client: from, ctx: ctx}
@@ -72,7 +72,7 @@ func (a *asker) raw(path string) json.RawMessage {
 	case errors.As(err, &status), errors.Is(err, rawjson.ErrMalformed):
 		return nil
 	case err != nil:
-		a.err = fmt.Errorf("get ComfyUI's capabilities: %w", err)
+		a.err = fmt.Errorf("could not get ComfyUI's capabilities: %w", err)
 		return nil
 	}
 	return raw

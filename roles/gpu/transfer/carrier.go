@@ -99,7 +99,7 @@ func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in job
 		case errors.As(err, &status) && status.Status < 500:
 			return "", outcome.Refuse("input_refused", jobs.WhyInputRefused, in.Name, status.Status)
 		case time.Now().After(patience):
-			c.Log.Warn("could not stage an input", "err", err)
+			c.Log.Warn("could not transfer an input file to ComfyUI", "err", err)
 			if code == cluster.Unavailable { // it may come back: the third try fails
 				return "", outcome.GiveUp(true, jobs.WhyInputAway, in.Name)
 			}
@@ -119,7 +119,7 @@ func (c *Carrier) Upload(ctx context.Context, done map[string]string, in jobs.In
 		return value, nil
 	}
 	if err := c.Depot.Fetch(ctx, c.Lease, in.Ref); err != nil {
-		return "", fmt.Errorf("download an input: %w", err)
+		return "", fmt.Errorf("input file download failed: %w", err)
 	}
 	file, err := c.Blobs.Open(ctx, in.Ref)
 	if err != nil {
@@ -145,7 +145,7 @@ func sendInput(ctx context.Context, comfyUI *client.Client, folder, name string,
 	defer end()
 	got, err := comfyUI.Upload(ctx, comfy.Upload{Name: name, Subfolder: folder, Type: "input", Overwrite: true}, moving(content))
 	if err != nil {
-		return "", fmt.Errorf("upload an input: %w", err)
+		return "", fmt.Errorf("input file: %w", err)
 	}
 	// The name is ComfyUI's word: it can be another than was asked for.
 	return path.Join(strings.ReplaceAll(got.Subfolder, `\`, "/"), got.Filename), nil
@@ -246,7 +246,7 @@ func (c *Carrier) fetchOnce(ctx context.Context, names *embedded.Names, item com
 	ref, kept, err := c.Blobs.Put(ctx, names.Reader(raw), hint)
 	switch {
 	case err != nil:
-		return "", 0, fmt.Errorf("store an output: %w", err)
+		return "", 0, fmt.Errorf("saving to storage failed: %w", err)
 	case size >= 0 && raw.n != size:
 		return "", 0, fmt.Errorf("received %d of %d bytes: %w", raw.n, size, io.ErrUnexpectedEOF)
 	}

@@ -52,7 +52,7 @@ func (c *Carrier) uploadFootage(ctx context.Context, done map[string]string, in 
 		cache.makeRoom(ctx, 2*in.Size) // the blob and ComfyUI's copy
 	}
 	if err := c.Depot.Fetch(ctx, c.Lease, in.Ref); err != nil {
-		return "", fmt.Errorf("download an input: %w", err)
+		return "", fmt.Errorf("input file download failed: %w", err)
 	}
 	value, err := c.placeFootage(ctx, in, folder, name)
 	if err != nil {

@@ -38,7 +38,7 @@ func (d InputDir) checkSpace(size int64) error {
 }
 
 // errNoPlaceholder means that a file cannot be written directly and has to be uploaded.
-var errNoPlaceholder = errors.New("the placeholder cannot be written")
+var errNoPlaceholder = errors.New("the file cannot be written directly to ComfyUI's input folder")
 
 // fill writes content into an empty file that ComfyUI has created, so that the file and its
 // folders belong to ComfyUI's user. After a failure the file is empty again.

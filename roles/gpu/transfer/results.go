@@ -30,7 +30,7 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 	output = comfy.NameHeld(output)
 	found, err := comfy.OutputFiles(output)
 	if err != nil {
-		return nil, fmt.Errorf("read the output of node %s: %w", node, err)
+		return nil, fmt.Errorf("could not read the output of node %s: %w", node, err)
 	}
 	var fresh []files.NewOutput
 	var items []comfy.FileItem
@@ -48,11 +48,11 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 			err = &outcome.Refusal{Failure: jobs.Failure{Type: "result_name", Message: jobs.Because(jobs.WhyResultName, baseName(f.Item.Filename)), NodeID: node, NodeType: d.ClassOf(node)}}
 		}
 		if err != nil {
-			return nil, fmt.Errorf("download an output of node %s: %w", node, err)
+			return nil, fmt.Errorf("could not download an output of node %s: %w", node, err)
 		}
 		result := files.NewOutput{Item: c.key(node, f), Area: area, Sub: cleanSub(d.Undo.Sub(f.Item.Subfolder)), Name: baseName(f.Item.Filename), Ref: ref, Size: size}
 		if err := c.secure(ctx, d, node, result); err != nil {
-			return nil, fmt.Errorf("store an output of node %s: %w", node, err)
+			return nil, fmt.Errorf("could not store an output of node %s: %w", node, err)
 		}
 		items = append(items, f.Item)
 		fresh = append(fresh, result)
@@ -63,10 +63,10 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 		}
 		places, err := c.Enter(ctx, fresh)
 		if err == nil && len(places) != len(fresh) {
-			err = fmt.Errorf("got %d names for %d files", len(places), len(fresh))
+			err = fmt.Errorf("received %d file names for %d files", len(places), len(fresh))
 		}
 		if err != nil {
-			return nil, fmt.Errorf("record the outputs of node %s: %w", node, err)
+			return nil, fmt.Errorf("could not record the outputs of node %s: %w", node, err)
 		}
 		c.entered = append(c.entered, fresh...)
 		for i, item := range items {

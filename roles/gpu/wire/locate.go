@@ -22,7 +22,7 @@ const (
 func Locate(ctx context.Context, c *client.Client, id string) (Whereabouts, error) {
 	q, err := c.Queue(ctx)
 	if err != nil {
-		return Nowhere, fmt.Errorf("look for a job in ComfyUI: %w", err)
+		return Nowhere, fmt.Errorf("could not check the job's status in ComfyUI: %w", err)
 	}
 	switch {
 	case q.IsRunning(id):
@@ -32,7 +32,7 @@ func Locate(ctx context.Context, c *client.Client, id string) (Whereabouts, erro
 	}
 	_, ok, err := c.History(ctx, id)
 	if err != nil {
-		return Nowhere, fmt.Errorf("look for a job in ComfyUI: %w", err)
+		return Nowhere, fmt.Errorf("could not check the job's status in ComfyUI: %w", err)
 	}
 	if ok {
 		return Past, nil

@@ -81,7 +81,7 @@ func backup(row catalogue.Model) string {
 	case row.Kept:
 		return "the full file, along with the workshop's other files"
 	case row.Keep:
-		return "not yet: requires a GPU machine that has the model, and free space on the server of twice its size"
+		return "not yet: a GPU machine must have the model, and the server needs twice the model's size in free space"
 	case row.Link != "":
 		return "link and checksum only"
 	}

@@ -36,11 +36,11 @@ func (f Folders) Path(folder string) string { return filepath.Join(f.Root, folde
 // Resolve makes the path of a file, which need not be there.
 func (f Folders) Resolve(folder, subfolder, name string) (string, error) {
 	if !slices.Contains(Names(), folder) {
-		return "", fmt.Errorf("find file: no folder %q", folder)
+		return "", fmt.Errorf("there is no folder %q", folder)
 	}
 	rel := filepath.Join(filepath.FromSlash(subfolder), filepath.FromSlash(name))
 	if filepath.IsAbs(subfolder) || strings.HasPrefix(subfolder, "/") || !filepath.IsLocal(rel) || strings.ContainsRune(rel, 0) {
-		return "", fmt.Errorf("find file: %w", ErrOutside)
+		return "", fmt.Errorf("could not find the file: %w", ErrOutside)
 	}
 	return filepath.Join(f.Path(folder), rel), nil
 }
@@ -53,7 +53,7 @@ func (f Folders) Annotated(name string) (string, error) {
 		folder = "input"
 	}
 	if strings.HasPrefix(base, "/") {
-		return "", fmt.Errorf("find file: %w", ErrOutside)
+		return "", fmt.Errorf("could not find the file: %w", ErrOutside)
 	}
 	return f.Resolve(folder, "", base)
 }
@@ -72,7 +72,7 @@ func (f Folders) Exists(name string) bool {
 func (f Folders) List(folder string) ([]string, error) {
 	entries, err := os.ReadDir(f.Path(folder))
 	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", folder, err)
+		return nil, fmt.Errorf("could not list %s: %w", folder, err)
 	}
 	type file struct {
 		name string
@@ -107,7 +107,7 @@ func (f Folders) List(folder string) ([]string, error) {
 func (f Folders) Upload(header *multipart.FileHeader, to comfy.Upload) (comfy.UploadResponse, error) {
 	file, err := header.Open()
 	if err != nil {
-		return comfy.UploadResponse{}, fmt.Errorf("read upload: %w", err)
+		return comfy.UploadResponse{}, fmt.Errorf("could not read the upload: %w", err)
 	}
 	defer file.Close()
 	path, err := f.Resolve(to.Type, to.Subfolder, to.Name)
@@ -115,7 +115,7 @@ func (f Folders) Upload(header *multipart.FileHeader, to comfy.Upload) (comfy.Up
 		return comfy.UploadResponse{}, err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return comfy.UploadResponse{}, fmt.Errorf("store upload: %w", err)
+		return comfy.UploadResponse{}, fmt.Errorf("could not store the upload: %w", err)
 	}
 	name := to.Name
 	if !to.Overwrite {
@@ -129,7 +129,7 @@ func (f Folders) Upload(header *multipart.FileHeader, to comfy.Upload) (comfy.Up
 		}
 	}
 	if err := WriteFrom(filepath.Join(filepath.Dir(path), name), file); err != nil {
-		return comfy.UploadResponse{}, fmt.Errorf("store upload: %w", err)
+		return comfy.UploadResponse{}, fmt.Errorf("could not store the upload: %w", err)
 	}
 	return comfy.UploadResponse{Name: name, Subfolder: to.Subfolder, Type: to.Type}, nil
 }
@@ -141,7 +141,7 @@ func freeName(dir, name string, content io.Reader) (free string, same bool, err 
 	stem := strings.TrimSuffix(name, ext)
 	sum, err := digest(content)
 	if err != nil {
-		return "", false, fmt.Errorf("read upload: %w", err)
+		return "", false, fmt.Errorf("could not read the upload: %w", err)
 	}
 	for i := 1; ; i++ {
 		old, err := os.Open(filepath.Join(dir, name))
@@ -149,11 +149,11 @@ func freeName(dir, name string, content io.Reader) (free string, same bool, err 
 			return name, false, nil
 		}
 		if err != nil {
-			return "", false, fmt.Errorf("store upload: %w", err)
+			return "", false, fmt.Errorf("could not store the upload: %w", err)
 		}
 		have, err := digest(old)
 		if err = errors.Join(err, old.Close()); err != nil {
-			return "", false, fmt.Errorf("store upload: %w", err)
+			return "", false, fmt.Errorf("could not store the upload: %w", err)
 		}
 		if bytes.Equal(have, sum) {
 			return name, true, nil
@@ -191,7 +191,7 @@ func WriteFrom(path string, content io.Reader) error {
 func NextNumber(dir, prefix string) (int, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("number files: %w", err)
+		return 0, fmt.Errorf("could not choose the next file number: %w", err)
 	}
 	highest := 0
 	for _, e := range entries {

@@ -83,7 +83,7 @@ func encodePNG(img image.Image, chunks []textChunk, level png.CompressionLevel) 
 	var b bytes.Buffer
 	e := png.Encoder{CompressionLevel: level}
 	if err := e.Encode(&b, img); err != nil {
-		return nil, fmt.Errorf("encode image: %w", err)
+		return nil, fmt.Errorf("image encoding failed: %w", err)
 	}
 	return insertText(b.Bytes(), chunks)
 }
@@ -99,7 +99,7 @@ func (m *Images) EncodePreview() ([]byte, error) {
 	}
 	var b bytes.Buffer
 	if err := jpeg.Encode(&b, small.picture(0), &jpeg.Options{Quality: 90}); err != nil {
-		return nil, fmt.Errorf("encode preview: %w", err)
+		return nil, fmt.Errorf("preview encoding failed: %w", err)
 	}
 	return b.Bytes(), nil
 }

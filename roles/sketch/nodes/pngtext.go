@@ -23,7 +23,7 @@ const pngHead = 8 + 4 + 4 + 13 + 4
 // insertText puts tEXt chunks right after the header.
 func insertText(png []byte, chunks []textChunk) ([]byte, error) {
 	if len(png) < pngHead || string(png[12:16]) != "IHDR" {
-		return nil, fmt.Errorf("write PNG text: not a PNG")
+		return nil, fmt.Errorf("metadata can only be added to a PNG file")
 	}
 	out := bytes.NewBuffer(make([]byte, 0, len(png)+1024))
 	out.Write(png[:pngHead])

@@ -112,7 +112,7 @@ func (h *Handler) retry(c *web.Call, prompt string) (string, error) {
 func (h *Handler) request(ctx context.Context, j *jobs.Job) ([]byte, error) {
 	entry, err := h.Jobs.Entry(ctx, j)
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Unavailable, "This job's workflow can't be read right now. Try again in a minute.")
+		return nil, cluster.Errorf(cluster.Unavailable, "This job's workflow can't be loaded right now. Try again in a minute.")
 	}
 	extra, err := rawjson.ParseObject(rawjson.OrEmpty(entry.Prompt.ExtraData))
 	if err != nil || rawjson.Begins(entry.Prompt.Prompt) != '{' {

@@ -124,7 +124,7 @@ func (b box) write(out *bytes.Buffer) error {
 	out.Write(b.raw)
 	if b.fields != nil {
 		if _, err := mp4.Marshal(out, b.fields, mp4.Context{}); err != nil {
-			return fmt.Errorf("write %s box: %w", b.kind, err)
+			return fmt.Errorf("MP4 %s box: %w", b.kind, err)
 		}
 	}
 	for _, child := range b.children {
