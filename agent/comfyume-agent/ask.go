@@ -57,7 +57,7 @@ func (t *terminal) emit(v any) error {
 	const version = `{"schema_version":1`
 	raw, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("encode the response: %w", err)
+		return fmt.Errorf("could not encode the response: %w", err)
 	}
 	switch {
 	case bytes.HasPrefix(raw, []byte(`{"schema_version":`)):

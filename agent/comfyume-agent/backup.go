@@ -23,7 +23,7 @@ type backupCommands struct {
 	Ls      backupList    `cmd:"" help:"List backups, newest first."`
 	Status  backupStatus  `cmd:"" help:"Show the status of each backup target and its last restore drill."`
 	Verify  backupVerify  `cmd:"" help:"Verify every file in a backup against its checksum."`
-	Drill   backupDrill   `cmd:"" help:"Test a restore: restore everything to an empty folder using only the recovery kit, then compare the result."`
+	Drill   backupDrill   `cmd:"" help:"Test a backup by restoring it to an empty folder, using only the recovery kit, and verifying the result."`
 	Restore backupRestore `cmd:"" help:"Restore the workshop from a backup, rebuild a lost server on an empty machine, or extract files to a folder."`
 }
 
@@ -40,7 +40,7 @@ type backupAsked struct {
 
 type backupInit struct {
 	Kit    string `placeholder:"FILE" help:"Save the recovery kit to this new file instead of printing it."`
-	NewKit bool   `help:"Replace the existing key. Future backups will need the new recovery kit."`
+	NewKit bool   `help:"Replace the existing recovery key. Future backups will need the new recovery kit."`
 }
 
 func (i *backupInit) Run(ctx context.Context, c *client) error {
@@ -71,7 +71,7 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 	case file != nil:
 		_, err := file.WriteString(out.Kit)
 		if err := errors.Join(err, file.Sync()); err != nil {
-			return fmt.Errorf("write the recovery kit: %w; create another with --new-kit", err)
+			return fmt.Errorf("could not save the recovery kit: %w; run the command again with --new-kit to create a new one", err)
 		}
 		out.Kit = ""
 		fmt.Fprintf(c.err, "Saved the recovery kit to %s. Move it off this machine and keep it safe: anyone who has it can read every backup, and you need it to restore the secrets in them.\n", i.Kit)
@@ -164,8 +164,8 @@ func (v *backupVerify) Run(ctx context.Context, c *client, zone cluster.TimeZone
 
 // withKit is part of commands that need what the kit holds.
 type withKit struct {
-	EnvFile string   `placeholder:"KIT" help:"The recovery kit, or any file of KEY=value lines."`
-	To      []string `name:"backup-to" placeholder:"TARGET" help:"Backup location, if it is not in the recovery kit."`
+	EnvFile string   `placeholder:"KIT" help:"Read the backup settings from this recovery kit, or from any file of KEY=value lines."`
+	To      []string `name:"backup-to" placeholder:"TARGET" help:"Backup target to use, if the recovery kit does not include it."`
 	Keep    []string `hidden:""` // the old name
 }
 

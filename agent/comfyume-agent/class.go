@@ -15,7 +15,7 @@ import (
 )
 
 type queueClass struct {
-	Mode string `arg:"" optional:"" help:"normal, demo (the instructor's jobs go first), instructor-only, job-limit N (N jobs each) or wind-down HH:MM. free, hands-off and sprint also work."`
+	Mode string `arg:"" optional:"" help:"Class mode: normal, demo (the instructor's jobs go first), instructor-only, job-limit N (N jobs each) or wind-down HH:MM. The old names free, hands-off and sprint also work."`
 	What string `arg:"" optional:"" name:"value" help:"For job-limit, the number of jobs per participant. For wind-down, the time the class ends, in the workshop's time zone."`
 }
 
@@ -104,7 +104,7 @@ func (q *queueQuota) Run(ctx context.Context, c *client) error {
 
 type queueBoost struct {
 	User string        `arg:"" help:"Username."`
-	For  time.Duration `default:"10m" placeholder:"TIME" help:"How long the boost lasts. 0 ends it."`
+	For  time.Duration `default:"10m" placeholder:"TIME" help:"How long the boost lasts. Use 0 to end a boost."`
 }
 
 func (q *queueBoost) Run(ctx context.Context, c *client) error {

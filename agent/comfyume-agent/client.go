@@ -154,7 +154,7 @@ func (c *client) get(ctx context.Context, path string, query url.Values, out any
 func (c *client) post(ctx context.Context, path string, query url.Values, body, out any) error {
 	raw, err := json.Marshal(body)
 	if err != nil {
-		return fmt.Errorf("build the request: %w", err)
+		return fmt.Errorf("could not build the request: %w", err)
 	}
 	return c.call(ctx, http.MethodPost, path, query, bytes.NewReader(raw), out)
 }
@@ -171,7 +171,7 @@ func (c *client) call(ctx context.Context, method, path string, query url.Values
 		return nil
 	}
 	if err := json.Unmarshal(raw, out); err != nil {
-		return fmt.Errorf("read the agent's response: %w", err)
+		return fmt.Errorf("could not read the agent's response: %w", err)
 	}
 	return nil
 }
@@ -201,7 +201,7 @@ func (c *client) open(ctx context.Context, method, path string, query url.Values
 	}
 	req, err := http.NewRequestWithContext(ctx, method, u, body)
 	if err != nil {
-		return nil, fmt.Errorf("build the request: %w", err)
+		return nil, fmt.Errorf("could not build the request: %w", err)
 	}
 	req.Header.Set("Authorization", "Bearer "+c.token)
 	req.Header.Set("Content-Type", "application/json")

@@ -31,7 +31,7 @@ func completing(t *terminal) bool {
 func printCompletions(parser *kong.Kong) error {
 	root, err := kongcompletion.Command(parser, kongcompletion.WithPredictor("file", complete.PredictFiles("*")))
 	if err != nil {
-		return fmt.Errorf("prepare tab completion: %w", err)
+		return fmt.Errorf("could not prepare tab completion: %w", err)
 	}
 	// The default command's flags are valid as long as no other command has been typed.
 	root.Flags = root.Sub[parser.Model.DefaultCmd.Name].GlobalFlags

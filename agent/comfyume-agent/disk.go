@@ -13,8 +13,8 @@ import (
 )
 
 type diskCommand struct {
-	Block bool   `help:"Check this machine's disk and exit with 1 if it is at least 90% full. For scripts; works without a running agent."`
-	Path  string `arg:"" optional:"" type:"path" help:"With --block, any folder on the disk to check. Default: the state folder."`
+	Block bool   `help:"Check this machine's disk and exit with code 1 if it is at least 90% full. For scripts; works without a running agent."`
+	Path  string `arg:"" optional:"" type:"path" help:"Check the disk that contains this folder (requires --block). Default: the state folder."`
 }
 
 func (d *diskCommand) Run(ctx context.Context, t *terminal, g *grammar) error {

@@ -36,7 +36,7 @@ func (d *doctorCommand) Run(ctx context.Context, t *terminal, g *grammar) error 
 
 type comfyCommands struct {
 	plan.ComfyUI `embed:""`
-	Install      comfyInstall `cmd:"" hidden:"" help:"Install the configured ComfyUI version without starting it. For building machine images."`
+	Install      comfyInstall `cmd:"" hidden:"" help:"Install the configured ComfyUI version without starting it. Use this when building machine images."`
 }
 
 type comfyInstall struct{}

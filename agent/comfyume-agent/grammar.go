@@ -27,9 +27,9 @@ type grammar struct {
 	JSON     bool          `name:"json" help:"Print the output as JSON."`
 
 	Run       runCommand     `cmd:"" default:"withargs" help:"Start the agent. This is the default command. Each setting can be a flag or an environment variable. Secrets, such as ADMIN_PASSWORD and USER_CREDENTIALS_USER001=NAME:PASSWORD, can only be set in the environment or a file."`
-	Status    statusCommand  `cmd:"" help:"Show an overview of the machines, GPUs, queue and problems. Exits with 3 if the workshop is degraded, or 5 if there is no leader."`
+	Status    statusCommand  `cmd:"" help:"Show an overview of the machines, GPUs, queue and problems. Exits with code 3 if the workshop is degraded, or 5 if there is no leader."`
 	Submit    submitCommand  `cmd:"" help:"Queue a workflow on behalf of a user."`
-	Connect   local.Command  `cmd:"" help:"Connect apps on this computer to your workshop ComfyUI, as if it were running locally."`
+	Connect   local.Command  `cmd:"" help:"Connect apps on this computer to your ComfyUI in the workshop, as if it were running locally."`
 	Queue     queueCommands  `cmd:"" help:"View, pause and limit the job queue."`
 	Job       jobCommands    `cmd:"" help:"Inspect, cancel, retry and reorder jobs."`
 	Class     teach.Commands `cmd:"" help:"Run a class: announcements, handouts, lessons, raised hands and overnight renders."`
@@ -39,7 +39,7 @@ type grammar struct {
 	Model     model.Commands `cmd:"" help:"List, download, verify and delete models."`
 	Pack      plan.Pack      `cmd:"" help:"Review, install and remove node packs (custom nodes), and control their browser scripts."`
 	ComfyUI   comfyCommands  `cmd:"" name:"comfyui" help:"Update or roll back ComfyUI on the GPU machines."`
-	Doctor    doctorCommand  `cmd:"" help:"Check this machine and the workshop for problems, and suggest fixes. Exits with 1 on a failure, or 3 on a warning."`
+	Doctor    doctorCommand  `cmd:"" help:"Check this machine and the workshop for problems, and suggest fixes. Exits with code 1 on a failure, or 3 on a warning."`
 	Rehearse  plan.Rehearse  `cmd:"" help:"Run every template on every GPU machine, and report whether the workshop is ready for class."`
 	Timetable plan.Timetable `cmd:"" help:"Schedule warm-up, class modes and the end of class. Times are in the workshop's time zone."`
 	Cost      plan.Cost      `cmd:"" help:"Show costs, and set the budget and machine prices."`
@@ -175,7 +175,7 @@ func dispatch(t *terminal) (err error) {
 		kong.BindSingletonProvider(func(c *client) people.Agent { return asked{c} }),
 	)
 	if err != nil {
-		return fmt.Errorf("build the command line: %w", err)
+		return fmt.Errorf("could not set up the command-line parser: %w", err)
 	}
 	if completing(t) {
 		return printCompletions(parser)

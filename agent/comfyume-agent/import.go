@@ -9,7 +9,7 @@ import (
 )
 
 type importCommands struct {
-	V1 importV1 `cmd:"" name:"v1" help:"Import files, accounts and settings from a ComfyuME v1 installation. Reports every file and setting, and is safe to run again."`
+	V1 importV1 `cmd:"" name:"v1" help:"Import files, accounts and settings from a ComfyuME v1 installation. The result is reported for each file and setting, and it is safe to import again."`
 }
 
 // importV1 are the fields of importv1.Sources as flags.
@@ -17,7 +17,7 @@ type importV1 struct {
 	UserData string `placeholder:"DIR" help:"The v1 user_data folder, with a userNNN/ folder per participant. Imports workflows and settings."`
 	Outputs  string `placeholder:"DIR" help:"The v1 outputs folder, with a userNNN/ folder per participant."`
 	Inputs   string `placeholder:"DIR" help:"The v1 inputs folder, with a userNNN/ folder per participant."`
-	Env      string `placeholder:"FILE" help:"The v1 .env file. Creates the accounts and lists the current names of the other settings."`
+	Env      string `placeholder:"FILE" help:"The v1 .env file. Creates the accounts and lists the new names of the other settings."`
 	Htpasswd string `placeholder:"FILE" help:"The v1 htpasswd file. Creates accounts with their existing passwords."`
 	WriteEnv string `placeholder:"FILE" help:"Convert the settings in --env and save them to a new file for use with --env-file."`
 	DryRun   bool   `help:"Show what would be imported without changing anything."`

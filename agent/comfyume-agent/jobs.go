@@ -22,7 +22,7 @@ type jobCommands struct {
 	Show   jobShow `cmd:"" help:"Show a job's details."`
 	Cancel jobAct  `cmd:"" help:"Cancel a job."`
 	Retry  jobAct  `cmd:"" help:"Queue a finished job again for the same user, and print the new job ID."`
-	Now    jobNow  `cmd:"" help:"Start waiting jobs now. If no GPU is idle, a running job with little progress to lose is stopped and requeued."`
+	Now    jobNow  `cmd:"" help:"Start waiting jobs now. If no GPU is idle, a running job that has made little progress is stopped and requeued."`
 	Move   jobMove `cmd:"" help:"Move waiting jobs to the front of the queue, in the order given."`
 }
 
@@ -95,13 +95,13 @@ func (j *jobAct) Run(ctx context.Context, c *client) error {
 
 type jobMove struct {
 	IDs   []string `arg:"" name:"id" help:"Job IDs (prompt IDs), unique prefixes, or USER/ID."`
-	First bool     `help:"Move to the front of the queue, regardless of the queue mode."`
+	First bool     `help:"Move to the front of the queue, regardless of the queue order."`
 }
 
 // Validate wants to know where to.
 func (j *jobMove) Validate() error {
 	if !j.First {
-		return errors.New("specify a position: --first")
+		return errors.New("add --first to move the jobs to the front of the queue")
 	}
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 
 type userLink struct {
 	Names []string      `arg:"" optional:"" name:"username" help:"Usernames."`
-	All   bool          `help:"All users who can sign in."`
+	All   bool          `help:"Create a link for every user who can sign in."`
 	TTL   time.Duration `name:"ttl" default:"24h" help:"How long the link is valid."`
 }
 

@@ -18,8 +18,8 @@ import (
 
 type queueCommands struct {
 	Ls     queueList   `cmd:"" help:"List waiting and running jobs."`
-	Pause  queuePause  `cmd:"" help:"Stop starting jobs for everyone, one user or one GPU. Running jobs continue."`
-	Resume queueResume `cmd:"" help:"Resume after a pause."`
+	Pause  queuePause  `cmd:"" help:"Pause the queue for everyone, one user or one GPU. Running jobs continue."`
+	Resume queueResume `cmd:"" help:"Resume the queue for everyone, one user or one GPU."`
 	Class  queueClass  `cmd:"" help:"Show or set the class mode: normal, demo, instructor-only, job-limit N or wind-down HH:MM."`
 	Quota  queueQuota  `cmd:"" help:"Limit a user's queued jobs, running jobs, daily GPU time and storage."`
 	Boost  queueBoost  `cmd:"" help:"Temporarily give a user's jobs priority."`
@@ -58,7 +58,7 @@ func (q *queueList) Run(ctx context.Context, c *client) error {
 
 // scoped is what a pause holds up, said in one of three ways.
 type scoped struct {
-	Scope  string `arg:"" optional:"" help:"all (the default), user/NAME, or worker/ID for a GPU."`
+	Scope  string `arg:"" optional:"" help:"Scope: all (the default), user/NAME, or worker/ID for a GPU."`
 	User   string `placeholder:"NAME" help:"Same as user/NAME."`
 	Worker string `placeholder:"ID" help:"Same as worker/ID."`
 }
@@ -170,7 +170,7 @@ func (q *queueResume) Run(ctx context.Context, c *client, v status.View) error {
 }
 
 type queueMode struct {
-	Mode string `arg:"" optional:"" help:"fair, fifo, round-robin or priority."`
+	Mode string `arg:"" optional:"" help:"Queue order: fair, fifo, round-robin or priority."`
 }
 
 func (q *queueMode) Run(ctx context.Context, c *client) error {

@@ -19,8 +19,8 @@ type backupRestore struct {
 	withKit
 	Name  string `arg:"" optional:"" help:"Backup name from 'backup ls', or a time (\"2026-03-01 14:30\") to use the last backup before it. Default: the latest."`
 	User  string `placeholder:"NAME" help:"Restore only this user's files. Existing files are not overwritten."`
-	File  string `placeholder:"PATH" help:"Restore only this file or folder of the user, e.g. output/clip.mp4 or documents/workflows."`
-	Plain string `placeholder:"FOLDER" help:"Extract the files to this folder under their original names, without changing the workshop. Needs no running agent or recovery key."`
+	File  string `placeholder:"PATH" help:"Restore only one of the user's files or folders, e.g. output/clip.mp4 or documents/workflows."`
+	Plain string `placeholder:"FOLDER" help:"Extract the files to this folder under their original names, without changing the workshop. Works without a running agent or the recovery key."`
 	At    string `name:"place" placeholder:"TARGET" help:"Backup target, or part of its name. Default: the first target."`
 }
 

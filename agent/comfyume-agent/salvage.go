@@ -23,7 +23,7 @@ import (
 
 type raftSalvage struct {
 	asking
-	Name string `arg:"" optional:"" help:"Name of the history to restore. Omit it to list them."`
+	Name string `arg:"" optional:"" help:"Name of the earlier history (changes this server set aside) to restore. Omit it to list the histories."`
 }
 
 func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
@@ -94,7 +94,7 @@ func describeLeft(out io.Writer, l admin.Left, zone cluster.TimeZone) {
 
 type snapshotCommands struct {
 	Save    snapshotSave    `cmd:"" help:"Save the workshop's data to a file. Media files and models are not included."`
-	Restore snapshotRestore `cmd:"" help:"Restore the workshop's data from a file. Shows what will be lost first."`
+	Restore snapshotRestore `cmd:"" help:"Restore the workshop's data from a file. Shows what will be lost before asking you to confirm."`
 }
 
 type snapshotSave struct {
@@ -177,7 +177,7 @@ func (s *snapshotRestore) Run(ctx context.Context, t *terminal, g *grammar) erro
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return fmt.Errorf("rewind the snapshot: %w", err)
+		return fmt.Errorf("could not reread the snapshot: %w", err)
 	}
 	if text, err = s.send(ctx, c, url.Values{"confirm": {"true"}}, f); err != nil {
 		return err

@@ -46,7 +46,7 @@ func (*statusCommand) once(ctx context.Context, c *client) error {
 	}
 	var v status.View
 	if err := json.Unmarshal(raw, &v); err != nil {
-		return fmt.Errorf("read the agent's response: %w", err)
+		return fmt.Errorf("could not read the agent's response: %w", err)
 	}
 	if c.json {
 		if _, err := c.out.Write(append(raw, '\n')); err != nil {

@@ -23,7 +23,7 @@ import (
 type submitCommand struct {
 	File string `arg:"" completion-predictor:"file" help:"Workflow file in API format, or - for standard input."`
 	User string `required:"" placeholder:"NAME" help:"Username to submit the job as."`
-	Wait bool   `help:"Wait for the job to finish, and exit with 1 if it fails."`
+	Wait bool   `help:"Wait for the job to finish, and exit with code 1 if it fails."`
 }
 
 func (s *submitCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
@@ -46,7 +46,7 @@ func (s *submitCommand) Run(ctx context.Context, t *terminal, g *grammar) error 
 		PromptID string `json:"prompt_id"`
 	}
 	if err := json.Unmarshal(raw, &accepted); err != nil {
-		return fmt.Errorf("read the agent's response: %w", err)
+		return fmt.Errorf("could not read the agent's response: %w", err)
 	}
 	if !s.Wait {
 		if t.json {
@@ -73,7 +73,7 @@ func (s *submitCommand) body(t *terminal) ([]byte, error) {
 	}
 	raw, err := io.ReadAll(in)
 	if err != nil {
-		return nil, fmt.Errorf("read the workflow: %w", err)
+		return nil, fmt.Errorf("could not read the workflow: %w", err)
 	}
 	var top map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &top); err != nil {

@@ -12,8 +12,8 @@ import (
 type unitCommand struct {
 	settingFlags `embed:""`
 	Launchd      bool   `help:"Generate a launchd job for macOS instead."`
-	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user to run the agent as. Default: root if the agent starts ComfyUI or has a hook, otherwise comfyume."`
-	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the agent and ComfyUI, e.g. 2GiB, or none. Default: half of this machine's memory, or 15/16 if the agent starts ComfyUI."`
+	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user to run the agent as. Default: root if the agent starts ComfyUI or runs a hook command, otherwise comfyume."`
+	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the agent and ComfyUI, e.g. 2GiB, or none. Default: half of this machine's memory, or 15/16 of it if the agent starts ComfyUI."`
 }
 
 func (c *unitCommand) Run(t *terminal, g *grammar) error {
@@ -23,7 +23,7 @@ func (c *unitCommand) Run(t *terminal, g *grammar) error {
 	}
 	binary, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("locate the agent binary: %w", err)
+		return fmt.Errorf("could not locate the agent binary: %w", err)
 	}
 	if real, err := filepath.EvalSymlinks(binary); err == nil {
 		binary = real

@@ -76,13 +76,13 @@ func readPassword(t *terminal, name string) (string, error) {
 		b, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(t.err)
 		if err != nil {
-			return "", fmt.Errorf("read the password: %w", err)
+			return "", fmt.Errorf("could not read the password: %w", err)
 		}
 		return string(b), nil
 	}
 	line, err := bufio.NewReader(t.in).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
-		return "", fmt.Errorf("read the password: %w", err)
+		return "", fmt.Errorf("could not read the password: %w", err)
 	}
 	return strings.TrimRight(line, "\r\n"), nil
 }

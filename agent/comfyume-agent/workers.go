@@ -22,7 +22,7 @@ type workerCommands struct {
 	Stop    workerAct  `cmd:"" help:"Stop ComfyUI on a GPU until you start it again."`
 	Start   workerAct  `cmd:"" help:"Start ComfyUI on a stopped GPU."`
 	Free    workerAct  `cmd:"" help:"Free the memory of an idle GPU."`
-	Release workerAct  `cmd:"" help:"Release a GPU from quarantine so it accepts jobs again."`
+	Release workerAct  `cmd:"" help:"Return a quarantined GPU to service so it accepts jobs again."`
 }
 
 type workerList struct{}

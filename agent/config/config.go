@@ -260,7 +260,7 @@ func (c *Config) Validate() error {
 	case c.Form && !c.Has(cluster.Queue):
 		return bad("--form --roles=%s: only a server with the queue role can create a workshop", JoinRoles(c.Roles))
 	case c.Has(cluster.GPU) && !c.Dev && len(c.ComfyUIURLs) == 0 && !c.Starts():
-		return bad("the gpu role needs a ComfyUI: use --comfyui-version=0.29.0 to install one, --comfyui-dir=FOLDER to start an existing installation, or --comfyui-url=http://127.0.0.1:8188 to connect to a running one (--comfyui-url=sketch uses the built-in simulator)")
+		return bad("the gpu role needs ComfyUI: use --comfyui-version=0.29.0 to install one, --comfyui-dir=FOLDER to start an existing installation, or --comfyui-url=http://127.0.0.1:8188 to connect to a running one (--comfyui-url=sketch uses the built-in simulator)")
 	case !c.Has(cluster.GPU) && len(c.ComfyUIURLs) > 0:
 		return bad("--comfyui-url requires the gpu role: add gpu to --roles=%s, or remove the flag", JoinRoles(c.Roles))
 	case !c.Has(cluster.GPU) && c.ProbeListen != "":

@@ -139,7 +139,7 @@ func TestRefusedSettings(t *testing.T) {
 		{"backup without a place", map[string]string{"roles": "queue,backup"}, nil, "needs a backup target"},
 		{"a place on a node without files", map[string]string{"roles": "queue", "backup-to": "dir:/mnt/x"}, nil, "only a machine with the gateway or backup role"},
 		{"R2 spelled wrong", map[string]string{"roles": "gateway,queue", "backup-to": "s3:https://a.r2.cloudflarestorage.com.eu/b"}, nil, "s3:https://a.eu.r2.cloudflarestorage.com/b"},
-		{"gpu alone without ComfyUI", map[string]string{"roles": "gpu"}, nil, "needs a ComfyUI"},
+		{"gpu alone without ComfyUI", map[string]string{"roles": "gpu"}, nil, "needs ComfyUI"},
 		{"dev without a gateway", map[string]string{"dev": "true", "roles": "queue"}, nil, "queue and gateway"},
 		{"a node that cannot form", map[string]string{"roles": "gateway", "form": "true"}, nil, "queue role"},
 		{"unknown network", map[string]string{"roles": "queue", "network": "token-ring"}, nil, "use one of: tailnet, loopback"},

@@ -167,7 +167,7 @@ func (l *loader) unquote() {
 		}
 	}
 	if len(changed) > 0 {
-		l.out.Notes = append(l.out.Notes, "removed the quotes around "+strings.Join(changed, ", ")+" (docker run --env-file keeps them). If a password really includes quotes, put it in a file and use the variable ending in "+FileSuffix)
+		l.out.Notes = append(l.out.Notes, "removed the quotes around "+strings.Join(changed, ", ")+" (docker run --env-file keeps them). If a password really includes quotes, put it in a file and set the matching variable that ends in "+FileSuffix)
 	}
 }
 

@@ -103,7 +103,7 @@ func (b *Bringer) writeEnv(path string) error {
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
-		return fmt.Errorf("--write-env must create a new file: %w", err)
+		return fmt.Errorf("could not create the --write-env file (it must not already exist): %w", err)
 	}
 	_, err = f.Write(text)
 	return errors.Join(err, f.Sync(), f.Close())

@@ -94,7 +94,7 @@ func (m *mapper) row(key string) Key {
 			continue
 		}
 		if r.needs != "" && m.file[r.needs] == "" {
-			return Key{Ignored: fmt.Sprintf("it has no effect without %s", r.needs)}
+			return Key{Ignored: fmt.Sprintf("this setting has no effect without %s", r.needs)}
 		}
 		if r.change != nil {
 			text = r.change(text)
@@ -234,7 +234,7 @@ func v1Dropped() []v1Reason {
 		{[]string{"ENABLE_PRIORITY"}, "priorities are available in every queue mode"},
 		{[]string{"SERVER_MODE", "INFERENCE_MODE", "INFERENCE_PROVIDER", "COMFYUI_MODE"}, "use --roles to set what a machine does"},
 		{[]string{"USE_HOST_NGINX"}, "nginx is no longer used; browsers connect directly to the gateway"},
-		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "uploads of up to 10 GB need no setting"},
+		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "uploads of up to 10 GB are allowed without this setting"},
 		{[]string{"ADMIN_PORT"}, "the dashboard no longer has its own port; it is at /admin/ on the workshop's web address"},
 		{[]string{"DEBUG", "VERBOSE_LOGS", "QM_LOG_LEVEL"}, "use COMFYUME_LOG_LEVEL to control logging"},
 		{[]string{"SERVERLESS_*"}, "serverless containers now run the agent directly; see deploy/guide/gpu.md"},
@@ -243,7 +243,7 @@ func v1Dropped() []v1Reason {
 		{[]string{"NTFY_TOPIC"}, "use COMFYUME_NOTIFY=ntfy://ntfy.sh/TOPIC instead"},
 		{[]string{"WORKER_*", "LOCAL_GPU_DEVICE"}, "the agent on each GPU machine manages its GPUs automatically; see deploy/guide/gpu.md"},
 		{[]string{"ENABLE_VRAM_MONITORING", "VRAM_*"}, "GPU memory is always monitored"},
-		{[]string{"ENV_VERSION", "ENV_DATE", "ENV_FILE_PATH", "PROJECT_NAME"}, "it only described the old installation"},
+		{[]string{"ENV_VERSION", "ENV_DATE", "ENV_FILE_PATH", "PROJECT_NAME"}, "this setting only applied to the old installation"},
 	}
 }
 

@@ -238,7 +238,7 @@ func (im *Import) enter(ctx context.Context, f File, p string, data []byte) erro
 	}
 	var entered []files.Place
 	if err := out.Decode(&entered); err != nil {
-		return fmt.Errorf("read the list of imported files: %w", err)
+		return fmt.Errorf("could not read the list of imported files: %w", err)
 	}
 	if len(entered) == 0 {
 		return cluster.Errorf(cluster.Conflict, "another file was saved under this name during the import")

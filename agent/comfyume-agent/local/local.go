@@ -103,7 +103,7 @@ func (d *door) serve(ctx context.Context, ln net.Listener) error {
 	defer func() { <-ended }()
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	if err := s.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("listen on %s: %w", ln.Addr(), err)
+		return fmt.Errorf("could not accept connections on %s: %w", ln.Addr(), err)
 	}
 	d.screen.say("Disconnected. Your queued jobs will still run.")
 	return nil

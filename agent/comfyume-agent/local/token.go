@@ -28,7 +28,7 @@ func (d *door) signIn(ctx context.Context, t Terminal) error {
 	}
 	kept, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read the saved API token: %w", err)
+		return fmt.Errorf("could not read the saved API token: %w", err)
 	}
 	if d.token = strings.TrimSpace(string(kept)); d.token != "" {
 		err = d.try(ctx, "the API token saved in "+path)
@@ -44,10 +44,10 @@ func (d *door) signIn(ctx context.Context, t Terminal) error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("save the API token: %w", err)
+		return fmt.Errorf("could not save the API token: %w", err)
 	}
 	if err := os.WriteFile(path, []byte(d.token+"\n"), 0o600); err != nil {
-		return fmt.Errorf("save the API token: %w", err)
+		return fmt.Errorf("could not save the API token: %w", err)
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func typed(t Terminal, host string) (string, error) {
 	raw, err := term.ReadPassword(int(in.Fd()))
 	fmt.Fprintln(t.Out)
 	if err != nil {
-		return "", fmt.Errorf("read the API token: %w", err)
+		return "", fmt.Errorf("could not read the API token: %w", err)
 	}
 	token := strings.TrimSpace(string(raw))
 	if token == "" {

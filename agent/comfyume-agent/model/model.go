@@ -196,7 +196,7 @@ type prefetch struct {
 	Templates []string `arg:"" optional:"" name:"template" help:"Template names from 'model ls'."`
 	Waiting
 	First    bool `help:"Move to the front of the download queue."`
-	Optional bool `help:"Also download the models of bypassed and muted nodes."`
+	Optional bool `help:"Also download models used by bypassed and muted nodes."`
 }
 
 // Run asks for theirs.
@@ -216,7 +216,7 @@ func (v *verify) Run(ctx context.Context, a Agent, p Progress) error {
 
 type settings struct {
 	Country *string `placeholder:"CODE" help:"Two-letter code of the workshop's country, e.g. AU."`
-	Purpose *string `enum:"commercial,non-commercial" placeholder:"WORD" help:"commercial or non-commercial."`
+	Purpose *string `enum:"commercial,non-commercial" placeholder:"WORD" help:"How the workshop's results are used: commercial or non-commercial."`
 	Limit   *uint16 `placeholder:"MB" help:"Download speed limit per machine, in MB/s. 0 means no limit."`
 }
 

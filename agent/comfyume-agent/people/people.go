@@ -36,12 +36,12 @@ type Commands struct {
 	Add    add    `cmd:"" help:"Add users and print their sign-in cards. Passwords are shown only once."`
 	Card   card   `cmd:"" aliases:"reset" help:"Reset users' passwords and print new sign-in cards. Passwords are shown only once."`
 	Rename rename `cmd:"" help:"Change a user's display name. Their username stays the same."`
-	Remove remove `cmd:"" help:"Remove a user and cancel their jobs. Their files are kept, and come back if you add the same username again."`
+	Remove remove `cmd:"" help:"Remove a user and cancel their jobs. Their files are kept, and are restored if you add the same username again."`
 }
 
 type add struct {
 	Name   cluster.User `arg:"" optional:"" name:"username" help:"Username for a single new user."`
-	Count  int          `placeholder:"N" help:"Add this many users, with the next available numbers."`
+	Count  int          `placeholder:"N" help:"Add this many users, with the next available numbered usernames."`
 	File   []byte       `type:"filecontent" placeholder:"FILE" completion-predictor:"file" help:"Add everyone listed in this file, one name per line. Use - for standard input."`
 	Prefix string       `help:"Prefix for numbered usernames. Default: the workshop's usual prefix."`
 }
@@ -65,7 +65,7 @@ func (u *add) Run(ctx context.Context, a Agent) error {
 
 type card struct {
 	Names []cluster.User `arg:"" optional:"" name:"username" help:"Usernames."`
-	All   bool           `help:"All users who can sign in."`
+	All   bool           `help:"Create new cards for every user who can sign in."`
 	Keep  bool           `help:"Keep the current passwords and create only new sign-in links."`
 }
 
@@ -120,7 +120,7 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 
 type rename struct {
 	Name  cluster.User `arg:"" name:"username" help:"Username."`
-	Title string       `arg:"" optional:"" name:"display-name" help:"New display name. Omit it to show the username instead."`
+	Title string       `arg:"" optional:"" name:"display-name" help:"New display name. Omit it to clear the display name, so that the username is used."`
 }
 
 // Run renames them.

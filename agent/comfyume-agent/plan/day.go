@@ -18,7 +18,7 @@ import (
 type Timetable struct {
 	Ls   stepList   `cmd:"" default:"1" help:"List the timetable's steps."`
 	Day  classDay   `cmd:"" help:"Schedule a class day: a warm-up 30 minutes before the start, Normal mode during class, and Wind down for the last 10 minutes."`
-	Add  stepAdd    `cmd:"" help:"Add a step."`
+	Add  stepAdd    `cmd:"" help:"Add a step to the timetable."`
 	Move stepMove   `cmd:"" help:"Reschedule a step."`
 	Skip stepSkip   `cmd:"" help:"Skip a step."`
 	Rm   stepRemove `cmd:"" help:"Remove a step."`
@@ -32,7 +32,7 @@ func ClassMode(name string) string {
 
 // When is a time as people type it.
 type When struct {
-	Day  string `arg:"" help:"today, tomorrow, or a date such as 2027-01-18."`
+	Day  string `arg:"" help:"Day: today, tomorrow, or a date such as 2027-01-18."`
 	Time string `arg:"" help:"Time, e.g. 09:00."`
 }
 
@@ -66,7 +66,7 @@ type (
 	}
 	stepAdd struct {
 		When
-		Step string `arg:"" help:"warm-up, normal, demo, instructor-only, job-limit, wind-down or end. free, hands-off and sprint also work."`
+		Step string `arg:"" help:"Type of step: warm-up, normal, demo, instructor-only, job-limit, wind-down or end. The old names free, hands-off and sprint also work."`
 		N    int64  `arg:"" optional:"" help:"For warm-up, the number of machines. For job-limit, the number of jobs per participant. Default: 1."`
 	}
 	stepMove struct {

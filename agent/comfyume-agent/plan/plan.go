@@ -93,7 +93,7 @@ func Checkup(w io.Writer, c status.Checkup, all bool) {
 // Rehearse is that command.
 type Rehearse struct {
 	Templates []string `arg:"" optional:"" name:"template" help:"Templates to rehearse. Default: all."`
-	Last      bool     `xor:"what" help:"Show the last report instead, with the same exit code."`
+	Last      bool     `xor:"what" help:"Show the last report instead of rehearsing. The exit code reflects that report."`
 	Stop      bool     `xor:"what" help:"Stop the current rehearsal."`
 }
 
@@ -150,7 +150,7 @@ func report(w io.Writer, r status.Rehearsal) {
 
 // Notify is that noun.
 type Notify struct {
-	Test notifyTest `cmd:"" help:"Send a test notification to each --notify address of this server."`
+	Test notifyTest `cmd:"" help:"Send a test notification to each address in this server's --notify setting."`
 }
 
 type notifyTest struct{}

@@ -13,6 +13,6 @@ import (
 
 func main() {
 	var c local.Command
-	k := kong.Parse(&c, kong.Name("comfyume-connect"), kong.Description("Connect apps on this computer to your workshop ComfyUI, as if it were running locally."))
+	k := kong.Parse(&c, kong.Name("comfyume-connect"), kong.Description("Connect apps on this computer to your ComfyUI in the workshop, as if it were running locally."))
 	k.FatalIfErrorf(c.Run(context.Background(), local.Terminal{In: os.Stdin, Out: os.Stdout, Token: os.Getenv("COMFYUME_TOKEN")}))
 }
