@@ -206,10 +206,10 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	registry := prometheus.NewRegistry()
 	if err := newMetrics(registry, source, a.health, a.space); err != nil {
-		return nil, fmt.Errorf("register the metrics: %w", err)
+		return nil, fmt.Errorf("could not register the metrics: %w", err)
 	}
 	if err := a.gatewayMetrics(registry); err != nil {
-		return nil, fmt.Errorf("register the gateway metrics: %w", err)
+		return nil, fmt.Errorf("could not register the gateway metrics: %w", err)
 	}
 	a.roles.open(board, a.health)
 	a.site.Open(admin.Routes(a.admin, board, registry), a.health)

@@ -91,7 +91,7 @@ func checkCommit(p cluster.Proposer, waits func() string) life.Check {
 			if err != nil {
 				return "", err
 			}
-			return fmt.Sprintf("entry %d committed in %s", out.Index, time.Since(begin).Round(time.Millisecond)), nil
+			return fmt.Sprintf("log entry %d committed in %s", out.Index, time.Since(begin).Round(time.Millisecond)), nil
 		},
 	}
 }

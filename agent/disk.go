@@ -60,7 +60,7 @@ func newGauge(dir string, now func() time.Time) *gauge {
 func (g *gauge) look() (status.Space, error) {
 	free, total, err := g.measure(g.dir)
 	if err != nil {
-		return status.Space{}, fmt.Errorf("measure disk usage: %w", err)
+		return status.Space{}, fmt.Errorf("could not measure disk usage: %w", err)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -85,7 +85,7 @@ func (a *Agent) openRedirect() error {
 		stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
 		defer stop()
 		if err := ln.Serve(srv); !errors.Is(err, http.ErrServerClosed) {
-			return fmt.Errorf("serve the redirect: %w", err)
+			return fmt.Errorf("the HTTP to HTTPS redirect failed: %w", err)
 		}
 		return nil
 	})

@@ -91,7 +91,7 @@ func (a *Agent) startRoles(ctx context.Context) (err error) {
 func (a *Agent) startGateway(ctx context.Context) error {
 	binary, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("locate the agent binary: %w", err)
+		return fmt.Errorf("could not locate the agent binary: %w", err)
 	}
 	search := []string{filepath.Dir(binary), filepath.Join(filepath.Dir(binary), "wheels")}
 	if a.cfg.WheelDir != "" {

@@ -226,7 +226,7 @@ func (a *Accounts) readMade() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("read the credentials: %w", err)
+		return fmt.Errorf("could not read the credentials: %w", err)
 	}
 	for line := range strings.Lines(string(b)) {
 		if name, password, ok := strings.Cut(strings.TrimSpace(line), ":"); ok && !strings.HasPrefix(name, "#") {
@@ -259,7 +259,7 @@ func (a *Accounts) enter(ctx context.Context) error {
 	// password that was set by hand would be overwritten by the given one: what is
 	// proposed first returns when everything before it has been applied here.
 	if _, err := a.propose.Propose(ctx, &state.Noop{}); err != nil {
-		return fmt.Errorf("wait for the workshop data: %w", err)
+		return fmt.Errorf("could not sync the workshop data: %w", err)
 	}
 	given, err := a.given()
 	if err != nil {
@@ -393,10 +393,10 @@ func (a *Accounts) enterInstructor(ctx context.Context, seen map[cluster.User]st
 	}
 	hash, err := signin.HashPassword(string(password))
 	if err != nil {
-		return fmt.Errorf("hash the instructor's password: %w", err)
+		return fmt.Errorf("could not hash the instructor's password: %w", err)
 	}
 	if _, err := a.propose.Propose(ctx, &state.SetInstructor{Hash: hash, IfAbsent: a.cfg.AdminPassword == ""}); err != nil {
-		return fmt.Errorf("create the instructor's account: %w", err)
+		return fmt.Errorf("could not create the instructor's account: %w", err)
 	}
 	if a.cfg.AdminPassword == "" {
 		if a.tables.Settings().Instructor != hash {
@@ -426,7 +426,7 @@ func (a *Accounts) put(ctx context.Context, due map[cluster.User]Account, ifAbse
 	}
 	hashes, err := signin.HashAll(ctx, passwords, runtime.NumCPU())
 	if err != nil {
-		return nil, fmt.Errorf("hash the passwords: %w", err)
+		return nil, fmt.Errorf("could not hash the passwords: %w", err)
 	}
 	cmds, out := make([]cluster.Command, len(names)), map[cluster.User]string{}
 	for i, u := range names {
@@ -434,7 +434,7 @@ func (a *Accounts) put(ctx context.Context, due map[cluster.User]Account, ifAbse
 		cmds[i], out[u] = &people.Put{Name: u, Hash: hashes[i], IfAbsent: ifAbsent}, hashes[i]
 	}
 	if _, err := a.propose.Propose(ctx, cmds...); err != nil {
-		return out, fmt.Errorf("save the accounts: %w", err)
+		return out, fmt.Errorf("could not save the accounts: %w", err)
 	}
 	a.log.Info("accounts saved", "count", len(names), "took", time.Since(begin).Round(time.Millisecond))
 	return out, nil
@@ -443,7 +443,7 @@ func (a *Accounts) put(ctx context.Context, due map[cluster.User]Account, ifAbse
 func (a *Accounts) writeSeen(seen map[cluster.User]string) error {
 	raw, err := json.Marshal(seen)
 	if err != nil {
-		return fmt.Errorf("record the applied accounts: %w", err)
+		return fmt.Errorf("could not record which accounts have been set up: %w", err)
 	}
 	return folder.Write(filepath.Join(a.dir, AppliedFile), raw)
 }
@@ -455,11 +455,11 @@ func (a *Accounts) readSeen() (map[cluster.User]string, error) {
 		return seen, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the record of applied accounts: %w", err)
+		return nil, fmt.Errorf("could not read the record of which accounts have been set up: %w", err)
 	}
 	if err := json.Unmarshal(b, &seen); err != nil {
 		// Forgetting costs one more entry of the given passwords, no more.
-		a.log.Warn("the record of applied accounts is corrupt; applying them again", "file", AppliedFile)
+		a.log.Warn("the record of which accounts have been set up is corrupt; setting them up again", "file", AppliedFile)
 		return map[cluster.User]string{}, nil
 	}
 	return seen, nil

@@ -173,7 +173,7 @@ func seen(v status.View, id string) (status.Job, error) {
 			return j, nil
 		}
 	}
-	return status.Job{}, cluster.Errorf(cluster.NotFound, "job %q is not among the jobs visible on this machine", id)
+	return status.Job{}, cluster.Errorf(cluster.NotFound, "job %q was not found in this machine's job list", id)
 }
 
 // retry queues an ended job again and answers the new one's id.

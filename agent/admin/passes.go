@@ -70,7 +70,7 @@ func (a *API) Own(ctx context.Context) (cluster.User, error) {
 	}
 	hash, err := signin.HashPassword(signin.GeneratePassword())
 	if err != nil {
-		return own, fmt.Errorf("create the instructor's workspace: %w", err)
+		return own, fmt.Errorf("could not create the instructor's workspace: %w", err)
 	}
 	_, err = a.node.Core.Propose.Propose(ctx, &people.Put{Name: own, Hash: hash, IfAbsent: true})
 	return own, err

@@ -117,7 +117,7 @@ func NewSalvage(ctx context.Context, c *node.Core, aside consensus.Aside) (*Salv
 	}
 	old, ok := m.(*state.Machine)
 	if !ok {
-		return nil, fmt.Errorf("salvage: the history has the unexpected type %T", m)
+		return nil, fmt.Errorf("the earlier history has an unexpected type: %T", m)
 	}
 	s := &Salvage{aside: aside, docs: map[cluster.User][]files.Doc{}, files: map[cluster.User][]files.File{}, said: map[cluster.User][]takes.Take{}}
 	var known []people.Person
@@ -290,7 +290,7 @@ func (s *Salvage) bringFiles(ctx context.Context) (map[jobs.ID]map[files.Place]f
 			}
 			var entered []files.Place
 			if err := out.Decode(&entered); err != nil {
-				return nil, fmt.Errorf("read the list of restored files: %w", err)
+				return nil, fmt.Errorf("could not read the list of restored files: %w", err)
 			}
 			var again []files.File
 			for _, f := range part {
@@ -320,12 +320,12 @@ func (s *Salvage) bringFiles(ctx context.Context) (map[jobs.ID]map[files.Place]f
 func (s *Salvage) renamed(ctx context.Context, j *jobs.Job, moved map[files.Place]files.Place) (cluster.Ref, error) {
 	f, err := s.Blobs.Open(ctx, j.History)
 	if err != nil {
-		return "", fmt.Errorf("read the history of job %s: %w", j.ID, err)
+		return "", fmt.Errorf("could not read the history of job %s: %w", j.ID, err)
 	}
 	defer f.Close()
 	packed, err := io.ReadAll(f)
 	if err != nil {
-		return "", fmt.Errorf("read the history of job %s: %w", j.ID, err)
+		return "", fmt.Errorf("could not read the history of job %s: %w", j.ID, err)
 	}
 	raw, err := comfy.Unpack(packed)
 	if err != nil {
@@ -333,7 +333,7 @@ func (s *Salvage) renamed(ctx context.Context, j *jobs.Job, moved map[files.Plac
 	}
 	var entry comfy.HistoryEntry
 	if err := json.Unmarshal(raw, &entry); err != nil {
-		return "", fmt.Errorf("read the history of job %s: %w", j.ID, err)
+		return "", fmt.Errorf("could not read the history of job %s: %w", j.ID, err)
 	}
 	for i, field := range entry.Outputs {
 		own, err := comfy.RewriteOutputFiles(field.Value, func(_ string, _ int, item comfy.FileItem) (comfy.FileItem, error) {

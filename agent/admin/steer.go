@@ -130,11 +130,11 @@ func (a *API) Foresee(ctx context.Context, c *node.Core, verb string) Forecast {
 	case me < 0:
 		f.Text = "This machine has no copy of the workshop data: " + a.node.Core.Waits()
 	case !a.cfg.Has(cluster.Queue):
-		f.Text = "This machine cannot become the leader because it does not have the queue role. Run this on a server that does, or restart this machine with queue in --roles."
+		f.Text = "This machine cannot become the leader because it does not have the queue role. Run this on a server that does, or add queue to this machine's --roles and restart it."
 	case s.Leader != "":
 		f.Text = fmt.Sprintf("%s is the leader and replication is working, so no recovery is needed. %s.", a.nameOf(s.Leader), cure.Transfer.Say())
 	case verb == "promote" && s.Servers[me].Voter:
-		f.Text = "This server already has a vote. " + cure.Recover.Say()
+		f.Text = "This is already a voting server. " + cure.Recover.Say()
 	case verb == "recover" && !s.Servers[me].Voter:
 		f.Text = "This is a standby server, so it has no vote. " + cure.PromoteThis.Say()
 	default:

@@ -87,7 +87,7 @@ func retryAt(ctx context.Context, g *gateway.Gateway, id jobs.ID) (jobs.ID, erro
 		PromptID string `json:"prompt_id"`
 	}
 	if err := json.Unmarshal(answer, &accepted); err != nil {
-		return jobs.ID{}, fmt.Errorf("read the retry response: %w", err)
+		return jobs.ID{}, fmt.Errorf("invalid response to the retry request: %w", err)
 	}
 	return jobs.ID{User: id.User, Prompt: accepted.PromptID}, nil
 }

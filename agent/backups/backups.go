@@ -259,7 +259,7 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 	// A machine that others have left behind has an old table, and a backup of it would
 	// pass for the newest.
 	if err := b.core.Newest(ctx); err != nil {
-		return backup.Image{}, fmt.Errorf("check that this machine's workshop data is up to date: %w", err)
+		return backup.Image{}, fmt.Errorf("could not confirm that this machine's workshop data is up to date: %w", err)
 	}
 	all := cluster.Change{Tables: map[string]uint64{"all": 1}}
 	refs := b.core.Machine.Refs(all)
@@ -341,7 +341,7 @@ func (p *backupPlace) problem(every time.Duration) error {
 	case !p.behind.IsZero() && late > 3*every+time.Minute:
 		return cluster.Errorf(cluster.Unavailable, "the workshop has changed, but there has been no backup to %s for %s", p.vault.Place(), late.Round(time.Second))
 	case p.drill != nil && !p.drill.Proven():
-		return cluster.Errorf(cluster.Internal, "the last drill could not restore everything from %s: %s", p.vault.Place(), p.drill)
+		return cluster.Errorf(cluster.Internal, "the last restore drill could not recover everything from %s: %s", p.vault.Place(), p.drill)
 	}
 	return nil
 }

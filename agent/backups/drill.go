@@ -146,10 +146,10 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 func drillFits(dir string, m *backup.Manifest) error {
 	free, total, err := blob.Space(dir)
 	if err != nil {
-		return fmt.Errorf("check free space in %s: %w", dir, err)
+		return fmt.Errorf("could not check free space in %s: %w", dir, err)
 	}
 	if keep := total / 100 * (100 - blob.NewUntil); free-m.Bytes() < keep {
-		return cluster.Errorf(cluster.NoSpace, "a drill needs %s of temporary space, but the disk holding %s has only %s available; %s", humanize.Bytes(uint64(m.Bytes())), dir, humanize.Bytes(uint64(max(0, free-keep))), cure.RestorePlain.Say("FOLDER")) //nolint:gosec // not negative
+		return cluster.Errorf(cluster.NoSpace, "a restore drill needs %s of temporary space, but the disk holding %s has only %s available; %s", humanize.Bytes(uint64(m.Bytes())), dir, humanize.Bytes(uint64(max(0, free-keep))), cure.RestorePlain.Say("FOLDER")) //nolint:gosec // not negative
 	}
 	return nil
 }

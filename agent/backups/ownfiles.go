@@ -39,7 +39,7 @@ func ownFiles(cfg *config.Config) (map[string][]byte, error) {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil
 		case err != nil:
-			return fmt.Errorf("read %s: %w", name, err)
+			return fmt.Errorf("could not read %s: %w", name, err)
 		case len(raw) <= maxOwn:
 			out[name] = raw
 		}
@@ -67,7 +67,7 @@ func ownFiles(cfg *config.Config) (map[string][]byte, error) {
 		return add(filepath.ToSlash(rel), path)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read the tailnet identity: %w", err)
+		return nil, fmt.Errorf("could not read the tailnet identity: %w", err)
 	}
 	if cfg.TLSCert != "" {
 		if err := errors.Join(add(ownCert, cfg.TLSCert), add(ownKey, cfg.TLSKey)); err != nil {

@@ -85,7 +85,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 		}
 		to := filepath.Join(cfg.StateDir, rel)
 		if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-			return out, fmt.Errorf("restore %s: %w", name, err)
+			return out, fmt.Errorf("could not restore %s: %w", name, err)
 		}
 		data := own[name]
 		if name == ownSettings {
@@ -206,7 +206,7 @@ func FinishRestore(ctx context.Context, cfg *config.Config, w *Workshop) error {
 	if string(w.Log.Lineage().Cluster) == what.Workshop || !w.Log.Leads() {
 		log.Warn("other servers have newer workshop data; using that instead of the backup", "backup", what.Backup)
 	} else if err := putBack(ctx, w, path); err != nil {
-		return fmt.Errorf("restore backup %s: %w", what.Backup, err)
+		return fmt.Errorf("could not restore backup %s: %w", what.Backup, err)
 	}
 	what.Entered = true
 	raw, err := json.Marshal(what)

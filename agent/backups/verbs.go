@@ -143,7 +143,7 @@ func Prepare(ctx context.Context, b *Backups, in Asked) (any, error) {
 	var key backup.Key
 	if lock == "" || in.NewKit {
 		if key, err = backup.NewKey(); err != nil {
-			return nil, fmt.Errorf("generate a recovery key: %w", err)
+			return nil, fmt.Errorf("could not generate a recovery key: %w", err)
 		}
 		lock = key.Lock()
 	}

@@ -196,7 +196,7 @@ func moved(out cluster.Outcome, err error) error {
 	}
 	var moved jobs.Touched
 	if err := out.Decode(&moved); err != nil {
-		return fmt.Errorf("decode moved jobs: %w", err)
+		return fmt.Errorf("could not read the list of moved jobs: %w", err)
 	}
 	if len(moved.IDs) == 0 {
 		return cluster.Errorf(cluster.Conflict, "none of these jobs is still waiting, so there is nothing to move")

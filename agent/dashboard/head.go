@@ -95,7 +95,7 @@ func (v *Core) survives(s consensus.Status) string {
 	case n == 1:
 		return fmt.Sprintf("The workshop data is stored on one machine (%s). It survives a crash or power cut, but not the loss of that machine or its disk.", voters[0])
 	case n == 2:
-		return "There are 2 voting servers, so losing either would block all changes. This is temporary: the workshop automatically adjusts to 1 or 3."
+		return "There are 2 voting servers, so losing either would block all changes. This is temporary: the workshop automatically adjusts to 1 or 3 voting servers."
 	case len(silent) >= (n+1)/2:
 		return fmt.Sprintf("There are %d voting servers, and %s are not responding. Changes are blocked until one of them is back online. No saved data has been lost.", n, strings.Join(silent, " and "))
 	case len(silent) > 0:

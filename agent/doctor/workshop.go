@@ -147,7 +147,7 @@ func (w *ward) templates() {
 		}
 	}
 	if runs > 0 {
-		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d have all the nodes and models they need", runs, len(w.Templates)), "")
+		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d templates have all the nodes and models they need", runs, len(w.Templates)), "")
 	}
 }
 

@@ -50,7 +50,7 @@ func newMeter(dir string, price jobs.Price, now func() time.Time) (*meter, error
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:
-		return nil, fmt.Errorf("read this machine's cost record: %w", err)
+		return nil, fmt.Errorf("could not read this machine's cost record: %w", err)
 	default:
 		_ = json.Unmarshal(raw, &m.kept) // a damaged one begins anew
 	}

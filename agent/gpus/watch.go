@@ -113,9 +113,9 @@ func (w *watchdog) worked(at time.Time) { w.mu.Lock(); w.busy = at; w.mu.Unlock(
 func (w *watchdog) lastJob() time.Time { w.mu.Lock(); defer w.mu.Unlock(); return w.busy }
 
 func (w *watchdog) hook(ctx context.Context, event, command, why string) (worked bool) {
-	w.f.log.Warn("running a hook", "event", event, "why", why)
+	w.f.log.Warn("running a hook command", "event", event, "why", why)
 	if err := w.run(ctx, event, command); err != nil {
-		w.f.log.Error("a hook failed", "event", event, "err", err)
+		w.f.log.Error("a hook command failed", "event", event, "err", err)
 		return false
 	}
 	return true

@@ -45,7 +45,7 @@ func (d *Desk) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return nil
 		case err != nil && !late:
-			return fmt.Errorf("watch the instructor's jobs: %w", err)
+			return fmt.Errorf("could not watch the instructor's jobs: %w", err)
 		case late || left || d.concerns(ch):
 			left = !d.steps(ctx, seen)
 		}

@@ -92,7 +92,7 @@ func (s *Stack) Stop(grace time.Duration) error {
 		slow.Stop()
 		if err != nil {
 			s.log.Error("shutdown step failed", "step", steps[i].name, "took", time.Since(begin), "err", err)
-			all = errors.Join(all, fmt.Errorf("stop %s: %w", steps[i].name, err))
+			all = errors.Join(all, fmt.Errorf("could not stop %s: %w", steps[i].name, err))
 			continue
 		}
 		s.log.Debug("stopped", "step", steps[i].name, "took", time.Since(begin))

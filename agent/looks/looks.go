@@ -64,7 +64,7 @@ func at(ctx context.Context, a *admin.API, core *node.Core, u cluster.User) (Loo
 	}
 	var began int64
 	if err := out.Decode(&began); err != nil {
-		return Look{}, fmt.Errorf("decode the start time of the workspace view: %w", err)
+		return Look{}, fmt.Errorf("could not decode the start time of the workspace view: %w", err)
 	}
 	if began == 0 {
 		return Look{User: u, Asked: true}, nil

@@ -139,7 +139,7 @@ func (m *Member) follow(ctx context.Context) error {
 			continue
 		}
 		if err := m.Raft.Rejoin(hi.Lineage); err != nil {
-			return fmt.Errorf("join the newer generation: %w", err)
+			return fmt.Errorf("could not switch to the newer workshop data: %w", err)
 		}
 		return nil
 	}

@@ -119,7 +119,7 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 		})
 		switch {
 		case len(found) == 0 && a.Verb == "prefetch":
-			return nil, cluster.Errorf(cluster.NotFound, "No template named %.80q uses a model. %s", name, cure.SeeModels.Say())
+			return nil, cluster.Errorf(cluster.NotFound, "No template named %.80q uses any models. %s", name, cure.SeeModels.Say())
 		case len(found) == 0 && a.Verb == "fetch" && a.Link != "":
 			folder, file, _ := strings.Cut(name, "/")
 			found = []status.Model{{Model: catalogue.Model{ID: catalogue.ID{Folder: workflow.ModelKind(folder), Name: file}}}}
@@ -204,7 +204,7 @@ func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Mo
 }
 
 func errPickle(id catalogue.ID) error {
-	return cluster.Errorf(cluster.Invalid, "Files like %s can run code, so they are only copied with a checksum you trust. Provide one with --sha256, or first accept a copy that is already on a machine.", id.Name)
+	return cluster.Errorf(cluster.Invalid, "Files like %s can run code, so copying them requires a checksum you trust. Provide one with --sha256, or first accept a copy that is already on a machine.", id.Name)
 }
 
 // agreed is what all machines that have read their copy have.

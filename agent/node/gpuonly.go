@@ -191,7 +191,7 @@ type Shown struct {
 
 func (s Shown) read() (v status.View, err error) {
 	if err := json.Unmarshal(s.JSON, &v); err != nil {
-		return v, fmt.Errorf("read the server's status: %w", err)
+		return v, fmt.Errorf("could not read the server's status: %w", err)
 	}
 	return v, nil
 }

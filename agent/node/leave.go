@@ -28,10 +28,10 @@ func (s *Node) Leave(ctx context.Context, actor string) error {
 	}
 	status := s.Core.Raft.Status()
 	if len(status.Servers) == 0 {
-		return cluster.Errorf(cluster.Conflict, "this machine has not joined the workshop yet; stop it instead of leaving")
+		return cluster.Errorf(cluster.Conflict, "this machine has not joined the workshop yet, so it cannot leave; stop the agent instead")
 	}
 	if others := slices.DeleteFunc(status.Servers, func(v consensus.Server) bool { return v.Node == s.Self.ID }); len(others) == 0 {
-		return cluster.Errorf(cluster.Conflict, "this server has the only copy of the workshop data; stop it instead of leaving, or add another server first")
+		return cluster.Errorf(cluster.Conflict, "this server has the only copy of the workshop data; stop the agent instead, or add another server before leaving")
 	}
 	s.Core.Membership.Leave(true)
 	out := s.Core.Propose.As(actor).Parting()
@@ -84,7 +84,7 @@ func (s *Node) sayGoodbye(ctx context.Context) error {
 		return nil
 	}
 	if err := g.Leave(ctx); err != nil {
-		return fmt.Errorf("notify the other machines: %w", err)
+		return fmt.Errorf("could not notify the other machines: %w", err)
 	}
 	return nil
 }

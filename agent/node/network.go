@@ -35,7 +35,7 @@ func Join(ctx context.Context, cfg *config.Config, login func(url string)) (tail
 	if name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return nil, fmt.Errorf("get the hostname: %w", err)
+			return nil, fmt.Errorf("could not get the hostname: %w", err)
 		}
 		name = "comfyume-" + host
 	}
@@ -80,7 +80,7 @@ func (r *Reach) known(id cluster.NodeID) peer.Who {
 func (r *Reach) Peers(ctx context.Context) ([]tailnet.Peer, error) {
 	all, err := r.Net.Peers(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list the machines on the network: %w", err)
+		return nil, fmt.Errorf("machine discovery failed: %w", err)
 	}
 	all = slices.DeleteFunc(all, func(p tailnet.Peer) bool {
 		return !slices.Contains(p.Tags, cluster.TagCore) && !slices.Contains(p.Tags, cluster.TagGPU)

@@ -270,7 +270,7 @@ func (s *Node) Start(stack *life.Stack, people http.Handler) error {
 	if !s.Alone {
 		site, err := s.listen(cluster.PortSite, "network site")
 		if err != nil {
-			return fmt.Errorf("listen on the network: %w", err)
+			return fmt.Errorf("could not listen on the network: %w", err)
 		}
 		stack.Run("network site", func(ctx context.Context) error { return s.serve(ctx, site, people) })
 		if s.Core != nil {
@@ -309,7 +309,7 @@ func (s *Node) serve(ctx context.Context, ln *listener.Listener, people http.Han
 	go func() { served <- ln.Serve(srv) }()
 	select {
 	case err := <-served:
-		return fmt.Errorf("serve the network site: %w", err)
+		return fmt.Errorf("the web server for other machines failed: %w", err)
 	case <-ctx.Done():
 	}
 	cut()

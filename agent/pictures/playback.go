@@ -89,7 +89,7 @@ func (p *Pictures) issueTicket(w http.ResponseWriter, r *http.Request) error {
 		in.Ticket = rand.Text()
 	}
 	if !ticketFormat.MatchString(in.Ticket) {
-		return cluster.Errorf(cluster.Invalid, "Invalid playback ticket.")
+		return cluster.Errorf(cluster.Invalid, "This playback link is invalid.")
 	}
 	if err := p.authorize(r.Context(), in.User); err != nil {
 		return err

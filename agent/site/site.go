@@ -109,11 +109,11 @@ func siteToken(path string) (string, error) {
 		return t, nil
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("read the site token: %w", err)
+		return "", fmt.Errorf("could not read the dashboard token: %w", err)
 	}
 	raw := make([]byte, 24)
 	if _, err := rand.Read(raw); err != nil {
-		return "", fmt.Errorf("generate a token: %w", err)
+		return "", fmt.Errorf("could not generate the dashboard token: %w", err)
 	}
 	t := hex.EncodeToString(raw)
 	return t, folder.Write(path, []byte(t+"\n"))
@@ -137,7 +137,7 @@ func (s *Site) Run(ctx context.Context) error {
 	go func() { served <- s.Ln.Serve(srv) }()
 	select {
 	case err := <-served:
-		return fmt.Errorf("serve the site: %w", err)
+		return fmt.Errorf("the dashboard's web server failed: %w", err)
 	case <-ctx.Done():
 	}
 	cut()
@@ -299,10 +299,10 @@ func (s *Site) Alive(ctx context.Context) error {
 	asks := &http.Transport{DisableKeepAlives: true}
 	resp, err := (&http.Client{Transport: asks}).Do(r)
 	if err != nil {
-		return fmt.Errorf("query the local health endpoint: %w", err)
+		return fmt.Errorf("could not query the local health endpoint: %w", err)
 	}
 	if err := resp.Body.Close(); err != nil {
-		return fmt.Errorf("query the local health endpoint: %w", err)
+		return fmt.Errorf("could not query the local health endpoint: %w", err)
 	}
 	if h := s.Health.Load(); h != nil {
 		return h.Stuck()

@@ -56,7 +56,7 @@ func (r *replica) run(ctx context.Context) error {
 	go func() { served <- r.ln.Serve(srv) }()
 	select {
 	case err := <-served:
-		return fmt.Errorf("serve the platform probe: %w", err)
+		return fmt.Errorf("the serverless probe listener failed: %w", err)
 	case <-ctx.Done():
 	}
 	cut()
@@ -148,7 +148,7 @@ func (w *waker) look(ctx context.Context, calls *sync.WaitGroup) {
 		calls.Go(func() {
 			err := w.hold(ctx)
 			if err != nil && ctx.Err() == nil {
-				w.log.Warn("a keep-alive request to a replica ended early", "err", err)
+				w.log.Warn("a keep-alive request to a serverless replica ended early", "err", err)
 				select { // a platform that refuses is not asked all the time
 				case <-ctx.Done():
 				case <-time.After(wakeAfterFail):

@@ -62,7 +62,7 @@ func (r *Registry) Find(ctx context.Context, name string, classes []string, trus
 	}
 	all := r.list(ctx)
 	if len(all) == 0 {
-		return operations.Pin{}, cluster.Errorf(cluster.NotFound, "The node pack directory is unavailable right now. Enter a link to the node pack instead.")
+		return operations.Pin{}, cluster.Errorf(cluster.NotFound, "Node pack search is unavailable right now. Enter a link to the node pack instead.")
 	}
 	if len(classes) == 0 {
 		classes = []string{name}

@@ -268,7 +268,7 @@ func (d *Desk) await(ctx context.Context, run *operations.Run, j *jobs.Job, node
 	if len(j.Models) > 0 {
 		all, err := d.Models(ctx, status.ModelAction{Verb: "show"})
 		if err != nil {
-			return fmt.Errorf("read the state of the models: %w", err)
+			return fmt.Errorf("model status is unavailable: %w", err)
 		}
 		// A job with a start time has its models: an attached ComfyUI may have files that the agent does not see.
 		if why := state.downloads.observe(all.Models, j.Models, node); why != "" && turn.Start == 0 {
