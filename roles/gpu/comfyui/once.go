@@ -89,7 +89,7 @@ func (p *Process) notStarted(err error) error {
 		}
 		return fmt.Errorf("%s does not have permission to run %s: move it, and anything it links to, out of other users' home folders, or choose a user with access using --comfyui-user", strings.TrimSpace(who), p.cfg.Python)
 	}
-	return fmt.Errorf("start ComfyUI: %w", err)
+	return fmt.Errorf("ComfyUI did not start: %w", err)
 }
 
 // obituary says why the process ended.
