@@ -28,7 +28,7 @@ const (
 	FormOrForget  Cure = "start that machine. If it is permanently gone, restart this one with --form, or run this here: `comfyume-agent node remove %s`"
 	Salvage       Cure = "`comfyume-agent raft salvage`"
 	SeeSalvage    Cure = "see `comfyume-agent raft salvage`"
-	SalvageOne    Cure = "The counts show what is missing from the workshop. To restore one of these histories: `comfyume-agent raft salvage %s`"
+	SalvageOne    Cure = "The counts show how much of each history is missing from the workshop. To restore one of these histories: `comfyume-agent raft salvage %s`"
 	StartQueue    Cure = "Start a server with the queue role. Check that both machines are on the same tailnet and that this machine's key has tag:comfyume-gpu."
 	Undrain       Cure = "`comfyume-agent node drain --undo %s`"
 	JoinGPU       Cure = "`comfyume-agent --roles=gpu --comfyui-url=%s`"
@@ -86,14 +86,14 @@ const (
 	NewPassword     Cure = "reset it with `comfyume-agent user passwd %s`"
 	MoreQueued      Cure = "They can queue again when one of their jobs finishes. To raise their limit: `comfyume-agent queue quota %s --queued 50`"
 	MoreGPUTime     Cure = "GPU time is counted over the last 24 hours, so it frees up gradually. To raise their limit: `comfyume-agent queue quota %s --gpu-minutes 600`"
-	MoreDisk        Cure = "They can delete files at /%s/workshop/files. To raise their storage quota: `comfyume-agent queue quota %s --disk 50GB`"
+	MoreDisk        Cure = "They can delete files on their My files page (/%s/workshop/files). To raise their storage quota: `comfyume-agent queue quota %s --disk 50GB`"
 	QueueFull       Cure = "The queue will accept jobs again once some of the waiting jobs have started. To raise the overall limit: `comfyume-agent config set max-queue-depth 4000`"
 )
 
 // ComfyUI.
 const (
 	WorkerLog       Cure = "Check ComfyUI's log: `comfyume-agent worker log %s`"
-	WorkerRelease   Cure = "Check what else is using the GPU, then return it to service: `comfyume-agent worker release %s`"
+	WorkerRelease   Cure = "Check whether another program is using the GPU, then return the GPU to service: `comfyume-agent worker release %s`"
 	OnePage         Cure = "Another program may be connected to that ComfyUI with the agent's client ID. Make sure only this agent can reach its port."
 	OwnUser         Cure = "Run the agent as root so that each ComfyUI gets its own system user. To set this up as a service, see `comfyume-agent unit --help`"
 	EachUser        Cure = "Remove --comfyui-user so that each ComfyUI gets its own system user."
@@ -111,7 +111,7 @@ const (
 	Frontend        Cure = "Restart this agent to unpack the frontend again. Without internet access, add --frontend-wheel."
 	Templates       Cure = "Save the workflow again in ComfyUI, or remove the file from the templates folder."
 	TemplatesFolder Cure = "Check the templates folder and the default template in Workshop settings."
-	Wheel           Cure = "Copy the wheel file into the folder shown in the error and restart this agent, or set --%s=false"
+	Wheel           Cure = "Copy the Python package (.whl file) into the folder shown in the error and restart this agent, or set --%s=false"
 	Certificate     Cure = "Put a valid certificate and key at the --tls-cert and --tls-key paths. The agent reloads them automatically."
 	Renew           Cure = "Renew the certificate if it expires soon, and put the new files at the --tls-cert and --tls-key paths. The agent reloads them automatically."
 	LogIn           Cure = "open %s and sign in"
@@ -146,7 +146,7 @@ const (
 	QueueAgain     Cure = "Queue the workflow again to give it a new job ID."
 	OtherPromptID  Cure = "The participant's program must send a different prompt_id, or omit it."
 	Reload         Cure = "Reload the page."
-	OwnAddress     Cure = "The participant opened someone else's address or followed a link from another site. Send them to /%s/."
+	OwnAddress     Cure = "The participant opened someone else's address or followed a link from another site. Their own ComfyUI is at the workshop's address followed by /%s/."
 	SmallerFile    Cure = "Use a smaller file. The --max-body setting limits the size of everything except uploads."
 	AsItSays       Cure = "Follow the instructions in the message, or wait for the time shown and try again."
 	FewVoters      Cure = "Too few voting servers are online. See Machines > Needs attention."
@@ -168,7 +168,7 @@ const (
 	RoomForModels Cure = "Free up disk space and the download will resume automatically. To list unused models: `comfyume-agent model ls --unused`"
 	MountModels   Cure = "Mount the machine's models folder (--models-dir), or fix its permissions. Downloads will then resume automatically."
 	ModelRetried  Cure = "The download will be retried automatically."
-	AnswerAsk     Cure = "Download or remove it under Machines > Models."
+	AnswerAsk     Cure = "Download or remove the model under Machines > Models."
 	PlanDailies   Cure = "To schedule overnight renders: `comfyume-agent class overnight --until 07:00`"
 )
 
@@ -204,7 +204,7 @@ const (
 	RightVolume   Cure = "Mount the volume that contains your models. If this is the right volume, a successful rehearsal will clear this warning: `comfyume-agent rehearse`"
 	OneAgent      Cure = "Stop one of the two agents, or point it to a separate ComfyUI with --comfyui-url."
 	DiskForAll    Cure = "Raise the storage quota for everyone with `comfyume-agent config set disk 50`, or for one participant with `comfyume-agent queue quota %s --disk 50GB`"
-	BackupTo      Cure = "Start a gateway or backup machine with --backup-to."
+	BackupTo      Cure = "To turn on backups, start a gateway or backup machine with --backup-to."
 )
 
 // Of rehearsals, packs, the timetable, money and messages.
@@ -214,7 +214,7 @@ const (
 	StopRehearsal Cure = "To stop it: `comfyume-agent rehearse --stop`"
 	MendTemplate  Cure = "Add any missing models or nodes, or fix the template, then run: `comfyume-agent rehearse %s`"
 	AddPack       Cure = "Choose *Add a node pack* under Machines > Node packs and enter the missing node's name, or edit the template."
-	AnswerPack    Cure = "Review it under Machines > Node packs, or run: `comfyume-agent pack show %s`"
+	AnswerPack    Cure = "Review the request under Machines > Node packs, or run: `comfyume-agent pack show %s`"
 	ApprovePack   Cure = "A node pack has the same access to the GPU machines as ComfyUI itself. If you trust it, run: `comfyume-agent pack approve %s %s`"
 	BrokenPack    Cure = "Other node packs are not affected. See the error with `comfyume-agent pack show %s`, or dismiss this warning with `comfyume-agent pack rm %s`"
 	SeeTimetable  Cure = "To list the steps: `comfyume-agent timetable`"
@@ -222,5 +222,5 @@ const (
 	SetPrice      Cure = "Set the machine's price in the budget's currency, for example: `comfyume-agent cost price %s 0.70 EUR`"
 	DeleteMachine Cure = "Delete the machine in your provider's console. Verda keeps billing for machines that are only shut down."
 	VerdaClient   Cure = "Check COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET. Until then, costs are based on the last known prices."
-	Notify        Cure = "Check that --notify address, then run this on the same machine: `comfyume-agent notify test`"
+	Notify        Cure = "Check this address in --notify, then run this on the same machine: `comfyume-agent notify test`"
 )

@@ -140,7 +140,7 @@ func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack 
 		}
 	}
 	if key, _ := preview(s, p); p.State == operations.Asked && len(p.Requirements) > 0 {
-		out.Changes = []string{"waiting for a GPU machine to check for library changes"}
+		out.Changes = []string{"waiting for a GPU machine to check which Python libraries would change"}
 		for _, m := range d.builders() {
 			if t, ok := m.Report.Tasks[key]; ok {
 				if out.Changes = append([]string{m.Name + " reports:"}, t.Lines...); len(t.Lines) == 0 {
