@@ -116,7 +116,7 @@ func (a *Accounts) Run(ctx context.Context) error {
 		if time.Since(begin) > soon {
 			level = slog.LevelWarn
 		}
-		a.log.Log(ctx, level, "accounts have not been created yet", "err", err)
+		a.log.Log(ctx, level, "could not set up the accounts; retrying", "err", err)
 		select {
 		case <-time.After(retry):
 		case <-ctx.Done():
@@ -226,7 +226,7 @@ func (a *Accounts) readMade() error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("could not read the credentials: %w", err)
+		return fmt.Errorf("could not read the generated passwords file: %w", err)
 	}
 	for line := range strings.Lines(string(b)) {
 		if name, password, ok := strings.Cut(strings.TrimSpace(line), ":"); ok && !strings.HasPrefix(name, "#") {
@@ -459,7 +459,7 @@ func (a *Accounts) readSeen() (map[cluster.User]string, error) {
 	}
 	if err := json.Unmarshal(b, &seen); err != nil {
 		// Forgetting costs one more entry of the given passwords, no more.
-		a.log.Warn("the record of which accounts have been set up is corrupt; setting them up again", "file", AppliedFile)
+		a.log.Warn("the record of which accounts have been set up is corrupt; ignoring it and reapplying the configured passwords where needed", "file", AppliedFile)
 		return map[cluster.User]string{}, nil
 	}
 	return seen, nil

@@ -173,7 +173,7 @@ func seen(v status.View, id string) (status.Job, error) {
 			return j, nil
 		}
 	}
-	return status.Job{}, cluster.Errorf(cluster.NotFound, "job %q was not found in this machine's job list", id)
+	return status.Job{}, cluster.Errorf(cluster.NotFound, "job %q was not found among the queued and recent jobs", id)
 }
 
 // retry queues an ended job again and answers the new one's id.
@@ -240,7 +240,7 @@ func (a *API) find(id string) (jobs.Job, error) {
 	case 1:
 		return begins[0], nil
 	}
-	return jobs.Job{}, cluster.Errorf(cluster.Conflict, "%d jobs match %q; use more of the ID, or USER/ID", len(begins), id)
+	return jobs.Job{}, cluster.Errorf(cluster.Conflict, "%d jobs match %q; enter more characters of the ID, or use USER/ID", len(begins), id)
 }
 
 // UserList answers GET /api/users.

@@ -31,7 +31,7 @@ func (a *API) backupVerb(do func(ctx context.Context, b *backups.Backups, in bac
 			err = json.Unmarshal(raw, &in)
 		}
 		if err != nil {
-			site.Refuse(w, cluster.Errorf(cluster.Invalid, "invalid request"))
+			site.Refuse(w, cluster.Errorf(cluster.Invalid, "the backup request is not valid JSON"))
 			return
 		}
 		b, err := a.ownBackups()

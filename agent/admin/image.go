@@ -72,7 +72,7 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	case err != nil:
 		return "", err
 	case im.Level > state.Level:
-		return "", cluster.Errorf(cluster.Invalid, "the snapshot uses data format %d, but this version only supports up to data format %d; upgrade first", im.Level, state.Level)
+		return "", cluster.Errorf(cluster.Invalid, "the snapshot uses data format %d, but this version only supports up to data format %d; upgrade comfyume-agent on this server first", im.Level, state.Level)
 	}
 	made := humanize.Time(time.UnixMilli(im.Made))
 	text := fmt.Sprintf("This snapshot was taken %s (log entry %d of workshop %s). Restoring it resets the workshop data to that point. Jobs, documents, accounts and files added since then will be lost.", made, im.Index, im.Lineage)

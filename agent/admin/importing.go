@@ -22,7 +22,7 @@ func (a *API) v1(r *http.Request) (*importv1.Import, error) {
 	}
 	gw := a.Gateway()
 	if gw == nil {
-		return nil, cluster.Errorf(cluster.Forbidden, "this machine does not store files; run the import on a server with the gateway role (%s)", cure.SeeNodes.Say())
+		return nil, cluster.Errorf(cluster.Forbidden, "this machine does not store files; run this command on a server with the gateway role (%s)", cure.SeeNodes.Say())
 	}
 	if a.Accounts.Prepared() != nil {
 		return nil, cluster.Errorf(cluster.Unavailable, "accounts are still being set up; try again in a moment")

@@ -140,14 +140,14 @@ func (a *API) Foresee(ctx context.Context, c *node.Core, verb string) Forecast {
 	default:
 		f.Allowed = true
 		if alive := a.answeringVoters(ctx, s); len(alive) > 0 {
-			f.Text = fmt.Sprintf("%s can still be reached. Taking over while another voting server is online splits the workshop data in two, and the older copy is set aside. ", strings.Join(alive, " and "))
+			f.Text = fmt.Sprintf("%s can still be reached. Taking over now would create two conflicting copies of the workshop data. The other server's copy would stay on its disk but no longer be used. ", strings.Join(alive, " and "))
 			if f.Allowed = a.forced(ctx); !f.Allowed {
-				f.Text += "Stop it first, or use --force."
+				f.Text += "Stop the other server first, or use --force."
 			}
 		}
 	}
 	if f.Allowed {
-		f.Text += fmt.Sprintf("This server has the workshop data up to entry %d, including every change confirmed on two machines. Later changes accepted by %s may be missing. They remain on that machine's disk, and you can restore them with %s when it is back online. %s", s.Last, orNobody(voters), cure.Salvage.Say(), rejoins(others))
+		f.Text += fmt.Sprintf("This server has the workshop data up to log entry %d, including every change confirmed on two machines. Later changes accepted by %s may be missing. They remain on that machine's disk, and you can restore them with %s when it is back online. %s", s.Last, orNobody(voters), cure.Salvage.Say(), rejoins(others))
 	}
 	return f
 }

@@ -79,9 +79,9 @@ func retryAt(ctx context.Context, g *gateway.Gateway, id jobs.ID) (jobs.ID, erro
 		}
 		var p comfy.PromptError
 		if json.Unmarshal(answer, &p) == nil && p.Detail.Message != "" {
-			return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow is no longer accepted: %s", id.User, p.Detail.Message)
+			return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow could not be queued again: %s", id.User, p.Detail.Message)
 		}
-		return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow is no longer accepted (HTTP %d)", id.User, status)
+		return jobs.ID{}, cluster.Errorf(cluster.Invalid, "%s's workflow could not be queued again (HTTP %d)", id.User, status)
 	}
 	var accepted struct {
 		PromptID string `json:"prompt_id"`

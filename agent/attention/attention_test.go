@@ -70,7 +70,7 @@ func TestEverythingWrongInAFewWords(t *testing.T) {
 		"Disk on verda is 95% full", "GPU 2 keeps crashing", "ComfyUI isn't running on verda",
 		"mac has a newer version", "GPU 3 and GPU 4 offline", "attic offline", "Version mismatch",
 		"Queue paused", "Freya Jensen paused", "GPU 2 paused", "New jobs paused on mello", "1 job not replicated",
-		"Frontend too old for GPU 2", "Invalid node list from GPU 2", "1 node pack to review", "2 templates can't run",
+		"Frontend too old for GPU 2", "Invalid ComfyUI node list from GPU 2", "1 node pack to review", "2 templates can't run",
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)

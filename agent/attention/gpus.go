@@ -55,7 +55,7 @@ func described(d reports.Described, workers []status.Worker) (out []status.Probl
 		node, _, _ := strings.Cut(string(u.Worker), "/")
 		out = append(out, status.Problem{
 			Level: status.Warn, What: fmt.Sprintf("the list of nodes and models reported by GPU %s cannot be used: %s", u.Worker, u.Why),
-			Short: "Invalid node list from " + gpu(workers, u.Worker), Cure: cure.LessListed.Say(node),
+			Short: "Invalid ComfyUI node list from " + gpu(workers, u.Worker), Cure: cure.LessListed.Say(node),
 		})
 	}
 	var waiting []string
@@ -75,7 +75,7 @@ func described(d reports.Described, workers []status.Worker) (out []status.Probl
 	}
 	if n := len(waiting); n > 0 {
 		out = append(out, status.Problem{
-			Level: status.Warn, What: fmt.Sprintf("node pack scripts need your approval to run in participants' browsers: %s. Until then, the nodes work but their custom controls are missing", quotedNames(waiting)),
+			Level: status.Warn, What: fmt.Sprintf("node pack scripts need your approval to run in participants' browsers: %s. Until you approve them, the nodes work but their custom controls are missing", quotedNames(waiting)),
 			Short: english.Plural(n, "node pack", "") + " to review", Cure: cure.AllowPack.Say(waiting[0]),
 		})
 	}

@@ -335,7 +335,7 @@ func (p *backupPlace) problem(every time.Duration) error {
 	case p.err != nil:
 		return p.err
 	case p.damaged > 0:
-		return cluster.Errorf(cluster.Internal, "found %s in the backups in %s; the next backup will replace corrupt files", english.Plural(p.damaged, "corrupt file", ""), p.vault.Place())
+		return cluster.Errorf(cluster.Internal, "found %s in the backups in %s; the next backup will save fresh copies", english.Plural(p.damaged, "corrupt file", ""), p.vault.Place())
 	case p.last != nil && p.last.Missing > 0:
 		return cluster.Errorf(cluster.Internal, "%s missing from the last backup in %s", english.Plural(p.last.Missing, "file is", "files are"), p.vault.Place())
 	case !p.behind.IsZero() && late > 3*every+time.Minute:

@@ -83,7 +83,7 @@ func (b *Backups) drill(ctx context.Context, p *backupPlace, key backup.Key) (*b
 	}
 	d.Node = b.node
 	if err := p.vault.Record(ctx, &d.Drill); err != nil {
-		b.log.Warn("could not save the drill result", "place", p.vault.Place(), "err", err)
+		b.log.Warn("could not save the restore drill result to the backup target", "place", p.vault.Place(), "err", err)
 	}
 	p.mu.Lock()
 	p.drill = &d.Drill
@@ -116,7 +116,7 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 		return nil, err
 	}
 	if err := errors.Join(os.RemoveAll(scratch), os.MkdirAll(scratch, 0o700)); err != nil {
-		return nil, cluster.Errorf(cluster.Unavailable, "cannot create the drill folder %s: %v", scratch, err)
+		return nil, cluster.Errorf(cluster.Unavailable, "cannot create the temporary folder %s for the restore drill: %v", scratch, err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	tally, err := v.Plain(ctx, m, everything(m), scratch)

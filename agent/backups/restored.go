@@ -188,7 +188,7 @@ func FinishRestore(ctx context.Context, cfg *config.Config, w *Workshop) error {
 	}
 	var what bringing
 	if err := json.Unmarshal([]byte(note), &what); err != nil {
-		return cluster.Errorf(cluster.Invalid, "cannot read %s in the state folder; empty the folder and restore again", bringNote)
+		return cluster.Errorf(cluster.Invalid, "%s in the state folder is corrupt; empty the folder and restore again", bringNote)
 	}
 	path := filepath.Join(cfg.StateDir, bringTable)
 	if w == nil || what.Entered {
@@ -204,7 +204,7 @@ func FinishRestore(ctx context.Context, cfg *config.Config, w *Workshop) error {
 		}
 	}
 	if string(w.Log.Lineage().Cluster) == what.Workshop || !w.Log.Leads() {
-		log.Warn("other servers have newer workshop data; using that instead of the backup", "backup", what.Backup)
+		log.Warn("other servers already have the workshop data; using their copy instead of the backup", "backup", what.Backup)
 	} else if err := putBack(ctx, w, path); err != nil {
 		return fmt.Errorf("could not restore backup %s: %w", what.Backup, err)
 	}
@@ -258,7 +258,7 @@ func (b *Backups) goOn(ctx context.Context) {
 		}
 		if err != nil && ctx.Err() == nil {
 			done = false
-			b.log.Warn("backups to this target have not resumed yet", "place", p.vault.Place(), "err", err)
+			b.log.Warn("could not resume backups to this target after the restore; will retry", "place", p.vault.Place(), "err", err)
 		}
 	}
 	if done {

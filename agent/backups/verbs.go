@@ -85,7 +85,7 @@ func (b *Backups) place(name string) (*backupPlace, error) {
 			return p, nil
 		}
 	}
-	return nil, cluster.Errorf(cluster.NotFound, "this machine has no backup target named %q: %s", name, cure.BackupPlaces.Say())
+	return nil, cluster.Errorf(cluster.NotFound, "this machine has no backup target matching %q: %s", name, cure.BackupPlaces.Say())
 }
 
 func (b *Backups) placeNames() (out []string) {

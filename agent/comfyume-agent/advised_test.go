@@ -250,7 +250,7 @@ func TestAdvisedCommands(t *testing.T) {
 		for end := time.Now().Add(time.Minute); code == exitDegraded && !expected() && time.Now().Before(end); time.Sleep(pollInterval) {
 			code, said = p.types(line) // a check has yet to see what the command before did
 		}
-		if strings.Contains(said, "repeat it with --yes") {
+		if strings.Contains(said, "run it again with --yes") {
 			code, said = p.types(line + " --yes")
 		}
 		if it != ended {

@@ -26,7 +26,7 @@ func (a asking) confirm(t *terminal, question string) error {
 		return nil
 	}
 	if f, ok := t.in.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-		return &exit{exitUsage, "this command needs confirmation, but standard input is not a terminal. To continue, repeat it with --yes"}
+		return &exit{exitUsage, "this command needs confirmation, but standard input is not a terminal. To continue, run it again with --yes"}
 	}
 	fmt.Fprintf(t.err, "%s [y/N] ", question)
 	line, err := bufio.NewReader(t.in).ReadString('\n')

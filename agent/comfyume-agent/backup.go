@@ -48,7 +48,7 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 	var err error
 	if i.Kit != "" { // before the key is made: it is shown once
 		if file, err = os.OpenFile(i.Kit, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
-			return &exit{exitUsage, fmt.Sprintf("cannot write the recovery kit: %v. No changes were made; choose a file that does not exist yet", err)}
+			return &exit{exitUsage, fmt.Sprintf("cannot write the recovery kit: %v. No changes were made; --kit must be a new file in a folder you can write to", err)}
 		}
 		defer file.Close()
 	}
@@ -60,7 +60,7 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 		return err
 	}
 	if out.Problem != "" {
-		fmt.Fprintf(c.err, "Initialisation failed: %s. %s\n", out.Problem, cure.BackupInitAgain.Say())
+		fmt.Fprintf(c.err, "Backup setup was only partly completed: %s. %s\n", out.Problem, cure.BackupInitAgain.Say())
 	}
 	switch {
 	case out.Kit == "" && file != nil:
@@ -74,11 +74,11 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 			return fmt.Errorf("could not save the recovery kit: %w; run the command again with --new-kit to create a new one", err)
 		}
 		out.Kit = ""
-		fmt.Fprintf(c.err, "Saved the recovery kit to %s. Move it off this machine and keep it safe: anyone who has it can read every backup, and you need it to restore the secrets in them.\n", i.Kit)
+		fmt.Fprintf(c.err, "Saved the recovery kit to %s. Move it off this machine and keep it safe: anyone who has it can read every backup, and you need it to restore the workshop.\n", i.Kit)
 	case out.Kit != "" && !c.json:
 		fmt.Fprintln(c.err, "This recovery kit is shown only once. Store it somewhere other than the workshop's machines: anyone who has it can read every backup.")
 		fmt.Fprint(c.out, out.Kit)
-		fmt.Fprintln(c.err, "You need this kit to restore the secrets in your backups.")
+		fmt.Fprintln(c.err, "You need this kit to restore the workshop from a backup.")
 		return nil
 	}
 	return c.told(out, "%s: ready; %s", strings.Join(out.Places, ", "), cure.BackupFirst.Say())

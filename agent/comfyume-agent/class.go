@@ -15,7 +15,7 @@ import (
 )
 
 type queueClass struct {
-	Mode string `arg:"" optional:"" help:"Class mode: normal, demo (the instructor's jobs go first), instructor-only, job-limit N (N jobs each) or wind-down HH:MM. The old names free, hands-off and sprint also work."`
+	Mode string `arg:"" optional:"" help:"Class mode: normal, demo (the instructor's jobs go first), instructor-only, job-limit N (N jobs per participant) or wind-down HH:MM. The old names free, hands-off and sprint also work."`
 	What string `arg:"" optional:"" name:"value" help:"For job-limit, the number of jobs per participant. For wind-down, the time the class ends, in the workshop's time zone."`
 }
 
@@ -99,7 +99,7 @@ func (q *queueQuota) Run(ctx context.Context, c *client) error {
 	if err := c.act(ctx, status.Action{Verb: status.SetQuota, User: cluster.User(q.User), Queued: q.Queued, N: q.Running, Minutes: q.Minutes}); err != nil {
 		return err
 	}
-	return c.told(q, "%s: %d queued, %d running, %d GPU minutes per 24 hours (0 = no limit)", who, q.Queued, q.Running, q.Minutes)
+	return c.told(q, "%s: up to %d jobs queued, %d running, %d GPU minutes per 24 hours (0 = no limit)", who, q.Queued, q.Running, q.Minutes)
 }
 
 type queueBoost struct {

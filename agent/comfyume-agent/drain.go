@@ -20,7 +20,7 @@ type nodeDrain struct {
 	Name     string        `arg:"" help:"Machine name or ID, or a unique prefix."`
 	Undo     bool          `help:"End the drain, so the machine accepts jobs again."`
 	Deadline time.Duration `placeholder:"10m" help:"Stop waiting after this long and exit with code 1. The machine stays drained."`
-	HandBack bool          `name:"hand-back" help:"At the deadline, requeue any jobs still running so they restart on another machine. This happens even if you stop the command."`
+	HandBack bool          `name:"hand-back" help:"At the deadline, requeue any jobs still running so they restart on another machine. This happens even if you press Ctrl-C."`
 }
 
 // drainEvery is how often a waiting drain looks, and drainSays how often it
@@ -52,7 +52,7 @@ func (d *nodeDrain) Run(ctx context.Context, c *client, v status.View) error {
 	if d.Undo {
 		text := "%s is accepting jobs again"
 		if n.Drained == "" {
-			text = "%s was not drained"
+			text = "%s is not drained, so there is nothing to undo"
 		}
 		return c.done(ctx, status.Action{Verb: status.UndrainNode, Node: string(n.ID)}, drained{Node: n.Name, Running: []string{}, Waiting: v.Counts.Waiting}, text, n.Name)
 	}

@@ -21,7 +21,7 @@ import (
 type jobCommands struct {
 	Show   jobShow `cmd:"" help:"Show a job's details."`
 	Cancel jobAct  `cmd:"" help:"Cancel a job."`
-	Retry  jobAct  `cmd:"" help:"Queue a finished job again for the same user, and print the new job ID."`
+	Retry  jobAct  `cmd:"" help:"Queue a completed, failed or cancelled job again for the same user, and print the new job ID."`
 	Now    jobNow  `cmd:"" help:"Start waiting jobs now. If no GPU is idle, a running job that has made little progress is stopped and requeued."`
 	Move   jobMove `cmd:"" help:"Move waiting jobs to the front of the queue, in the order given."`
 }
@@ -95,7 +95,7 @@ func (j *jobAct) Run(ctx context.Context, c *client) error {
 
 type jobMove struct {
 	IDs   []string `arg:"" name:"id" help:"Job IDs (prompt IDs), unique prefixes, or USER/ID."`
-	First bool     `help:"Move to the front of the queue, regardless of the queue order."`
+	First bool     `help:"Put the jobs ahead of all other waiting jobs. Required."`
 }
 
 // Validate wants to know where to.
@@ -131,7 +131,7 @@ func moveJobs(ctx context.Context, c *client, ids []string, verb status.Verb, sa
 		}
 		switch {
 		case r.Job.State == jobs.Held:
-			return fmt.Errorf("job %s/%s is on hold until its owner signs in again, so it has no queue position; no jobs were moved", r.Job.User, r.Job.Prompt)
+			return fmt.Errorf("job %s/%s is on hold until its owner signs in to Comfy.org again, so it has no queue position; no jobs were moved", r.Job.User, r.Job.Prompt)
 		case !r.Job.State.Waiting():
 			return fmt.Errorf("job %s/%s is no longer waiting (state: %s); no jobs were moved", r.Job.User, r.Job.Prompt, r.Job.State)
 		}

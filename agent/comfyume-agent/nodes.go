@@ -102,7 +102,7 @@ func takesAway(n status.Node, core string) string {
 type nodeLeave struct{ asking }
 
 func (l *nodeLeave) Run(ctx context.Context, c *client, v status.View) error {
-	what := "Its running jobs will restart elsewhere, and files stored only on this machine will be unavailable. Its state folder will stay on disk."
+	what := "Its running jobs will restart on another machine, and files stored only on this machine will be unavailable. Its state folder will stay on disk."
 	if n, err := findNode(v, v.Head.Node); err == nil {
 		what = takesAway(n, what)
 	}

@@ -35,7 +35,7 @@ type Commands struct {
 	Hands hands `cmd:"" help:"List raised hands."`
 	Lower lower `cmd:"" help:"Lower a participant's hand."`
 
-	Handout  handout `cmd:"" help:"Hand out a workflow. It appears immediately in the Class folder in each participant's ComfyUI."`
+	Handout  handout `cmd:"" help:"Hand out a workflow. It appears immediately in the Class folder of each recipient's ComfyUI."`
 	Handouts list    `cmd:"" help:"List handouts and how many participants have opened each one."`
 	Recall   recall  `cmd:"" help:"Retract handouts. Participants keep any copies they have saved."`
 	Lesson   lesson  `cmd:"" help:"Start or end a lesson. During a lesson, each workflow you run is handed out as the next step."`

@@ -51,7 +51,7 @@ func (h *handout) Run(ctx context.Context, a Agent) error {
 	if len(given.Problems) > 0 {
 		lacks += "\nThe workflow opens with values in the wrong fields: " + given.Problems[0] + ". Correct that node's fields in ComfyUI and hand the workflow out again"
 	}
-	return a.Told(given, "handout %d: %s%s", given.Number, ask.Name, lacks)
+	return a.Told(given, "sent handout %d: %s%s", given.Number, ask.Name, lacks)
 }
 
 // readWorkflow accepts the same text encodings as the templates folder.
@@ -61,7 +61,7 @@ func readWorkflow(path string) (json.RawMessage, error) {
 		return nil, err
 	}
 	if len(raw) > handouts.MaxRequest {
-		return nil, fmt.Errorf("%s is over %d MB. Upload images instead of pasting them into nodes", path, handouts.MaxRequest>>20)
+		return nil, fmt.Errorf("%s is over %d MB. If it contains embedded images, upload them as files instead", path, handouts.MaxRequest>>20)
 	}
 	text, err := written.Text(raw)
 	if err != nil {

@@ -25,7 +25,7 @@ func (l *look) Run(ctx context.Context, a Agent) error {
 }
 
 type looks struct {
-	Mode string `arg:"" optional:"" help:"Use 'ask' (each participant must give permission) or 'told' (you have told the class that you can view their workspaces)."`
+	Mode string `arg:"" optional:"" help:"Use 'ask' (each participant must give permission) or 'told' (no permission is needed, because you have told the class that you can view their workspaces)."`
 }
 
 // Run chooses, or says what holds.

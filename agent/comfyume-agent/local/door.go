@@ -108,7 +108,7 @@ func (d *door) failed(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() != nil { // the program has gone
 		return
 	}
-	d.screen.trouble("Can't reach %s (%v). The next request will try again.", d.to.Host, cause(err))
+	d.screen.trouble("Can't reach %s (%v). Try again from your app in a moment.", d.to.Host, cause(err))
 	p := comfy.NewPromptError("unavailable", "Can't reach the workshop. Try again in a moment.", d.to.Host)
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(http.StatusBadGateway)

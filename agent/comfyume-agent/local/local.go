@@ -61,7 +61,7 @@ func (c *Command) Run(ctx context.Context, t Terminal) error {
 		screen.say("The connection to %s is not encrypted, so others on the network could read your API token.", to.Host)
 	}
 	if !loopback(ln.Addr().String()) {
-		screen.say("Anyone who can reach this address can use your workshop account.")
+		screen.say("Anyone who can reach the --listen address on this computer can use your workshop account.")
 	}
 	return d.serve(ctx, ln)
 }

@@ -109,7 +109,7 @@ func (s *screen) hear(said []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.step = ""; m.Type == "progress" && m.Data.Max > 1 {
-		s.step = fmt.Sprintf(", %.0f of %.0f", m.Data.Value, m.Data.Max)
+		s.step = fmt.Sprintf(", step %.0f of %.0f", m.Data.Value, m.Data.Max)
 	}
 }
 
@@ -185,7 +185,7 @@ func (d *door) compare(ctx context.Context, open map[string]job, now []job) {
 		}
 	}
 	if len(now) > 1 {
-		foot = fmt.Sprintf("%s (%d more)", foot, len(now)-1)
+		foot = fmt.Sprintf("%s (%d more in the queue)", foot, len(now)-1)
 	}
 	for _, j := range gone {
 		d.screen.say("%s %s %s", d.timeZone(ctx).Stamp(time.Now(), "15:04"), j.name(), d.ending(ctx, j))

@@ -93,7 +93,7 @@ func (d *door) try(ctx context.Context, which string) error {
 	case code/100 == 3:
 		return cluster.Errorf(cluster.Invalid, "%s redirects to another address: use that address instead (it probably starts with https://)", d.to)
 	case code != http.StatusOK:
-		return cluster.Errorf(cluster.Unavailable, "%s does not look like a ComfyuME workshop (HTTP %d). Check the address", d.to, code)
+		return cluster.Errorf(cluster.Unavailable, "%s does not look like a ComfyuME workshop (HTTP %d). Check the address and that the workshop is running", d.to, code)
 	}
 	return nil
 }

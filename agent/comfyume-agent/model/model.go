@@ -32,7 +32,7 @@ type Commands struct {
 	Show     show     `cmd:"" help:"Show a model's details: checksum, download link, licence and machines."`
 	Fetch    fetch    `cmd:"" name:"download" aliases:"fetch" help:"Download models to every GPU machine, including machines that join later."`
 	Prefetch prefetch `cmd:"" help:"Download the models that templates use, in the order given. Default: all templates."`
-	Cancel   cancel   `cmd:"" help:"Cancel model downloads. Completed copies are kept."`
+	Cancel   cancel   `cmd:"" help:"Cancel model downloads. Machines that have finished downloading keep their copy."`
 	Verify   verify   `cmd:"" help:"Verify the model files on every machine. Default: all models."`
 	Accept   accept   `cmd:"" help:"Accept the file currently on the machines as the correct version of a model."`
 	Keep     keep     `cmd:"" name:"backup" aliases:"keep" help:"Include models in backups."`
@@ -182,7 +182,7 @@ func (c *remove) Run(ctx context.Context, a Agent) error {
 type fetch struct {
 	Named
 	Waiting
-	Link   string `placeholder:"URL" help:"Download link, if the model is not in the catalogue."`
+	Link   string `placeholder:"URL" help:"Download link, if the workshop does not have one for this model."`
 	SHA256 string `name:"sha256" placeholder:"HEX" help:"Expected SHA-256 checksum, if the download site does not provide one."`
 	First  bool   `help:"Move to the front of the download queue."`
 }
