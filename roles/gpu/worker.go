@@ -210,7 +210,7 @@ func New(cfg Config) (*Worker, error) {
 	}
 	if dir := cfg.Footage.InputDir; dir != "" {
 		if err := dir.RemoveStaged(); err != nil {
-			log.Warn("could not remove the inputs of earlier jobs", "err", err)
+			log.Warn("could not remove leftover input files from ComfyUI's input folder", "err", err)
 		}
 	}
 	w := &Worker{cfg: cfg, log: log, client: client, rooms: names.NewRooms(cfg.Key, cfg.ID), turn: make(chan struct{}, 1)}

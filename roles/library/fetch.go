@@ -247,7 +247,7 @@ func (l *Library) name(part *download.File, at string, c catalogue.Copy) error {
 		if os.Rename(at, aside) != nil {
 			return catalogue.Unwritable
 		}
-		l.cfg.Logger.Warn("a different file had this model's name and was moved aside; delete it if it is not needed", "path", aside)
+		l.cfg.Logger.Warn("renamed an existing file that had the same name as the downloaded model; delete the renamed file if it is not needed", "path", aside)
 	}
 	if err := part.Name(at); err != nil {
 		return err

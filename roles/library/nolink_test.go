@@ -23,7 +23,7 @@ func TestModelWithoutALinkIsNamedUntilItHasASource(t *testing.T) {
 		}
 		a := s.start("a", s.t.TempDir())
 		s.write(a.path(), s.file)
-		s.reads("a: matches the first copy")
+		s.reads("a: matches the file on the first machine that had it")
 		if s.dispatcher.View(s.world())[0].NeedsLink || s.world().WithoutLink("video") != nil {
 			s.t.Error("a model that was copied by hand still needs a link")
 		}

@@ -46,7 +46,7 @@ const (
 var (
 	ErrUnreadable = errors.New("this image is corrupt or in an unsupported format")
 	ErrTooMuch    = errors.New("this image needs too much time or memory to process")
-	ErrSizes      = errors.New("the two images are different sizes")
+	ErrSizes      = errors.New("the image and its mask are different sizes")
 	ErrBusy       = errors.New("too many images are being processed; try again")
 )
 

@@ -139,7 +139,7 @@ func (s *Scheduler) commit(ctx context.Context, grants []grant) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if _, err := s.propose.Propose(ctx, cmds...); err != nil {
-		s.log.Warn("job assignment rejected", "jobs", len(grants), "code", cluster.CodeOf(err), "err", err)
+		s.log.Warn("could not assign jobs to GPUs; will retry", "jobs", len(grants), "code", cluster.CodeOf(err), "err", err)
 	}
 	s.committing.Add(-1)
 	// The error speaks of the last command only; the table speaks of each.

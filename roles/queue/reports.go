@@ -15,7 +15,7 @@ import (
 func (s *Scheduler) Started(ctx context.Context, l jobs.Lease) (uint64, error) {
 	out, err := s.report(ctx, l, &jobs.Started{Lease: l, Price: s.price(l.Worker)})
 	if err != nil {
-		return 0, fmt.Errorf("could not start the job: %w", err)
+		return 0, fmt.Errorf("could not mark the job as started: %w", err)
 	}
 	return out.Index, nil
 }
@@ -23,7 +23,7 @@ func (s *Scheduler) Started(ctx context.Context, l jobs.Lease) (uint64, error) {
 // GpuDone commits that the GPU is free and outputs are being stored.
 func (s *Scheduler) GpuDone(ctx context.Context, l jobs.Lease) error {
 	if _, err := s.report(ctx, l, &jobs.GpuDone{Lease: l}); err != nil {
-		return fmt.Errorf("the queue did not release the GPU: %w", err)
+		return fmt.Errorf("could not mark the GPU as free: %w", err)
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func (s *Scheduler) emptying(now time.Time) (coming int, skip map[cluster.Worker
 			coming++
 		case !s.stubborn[w]:
 			s.stubborn[w] = true
-			s.log.Warn("a worker did not stop its job in time; trying the next worker", "worker", w, "within", stopWithin)
+			s.log.Warn("a GPU did not stop its preempted job in time; trying another GPU", "worker", w, "within", stopWithin)
 		}
 		skip[w] = true
 	}

@@ -209,11 +209,11 @@ func (s *Server) getSocket(w http.ResponseWriter, r *http.Request) {
 func (s *Server) objectInfo() *workflow.ObjectInfo {
 	files, err := s.studio.Folders.List("input")
 	if err != nil {
-		s.log.Warn("could not list images", "err", err)
+		s.log.Warn("could not list the input folder", "err", err)
 	}
 	info, err := s.classes.Offering(files)
 	if err != nil { // LoadImage is in the library, so this cannot be
-		s.log.Error("could not list images", "err", err)
+		s.log.Error("could not add input files to the node definitions", "err", err)
 		return s.classes.Info
 	}
 	return info

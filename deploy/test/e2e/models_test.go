@@ -123,7 +123,7 @@ func TestModelsTravel(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.says(t, "verda-1", "model", "show", "tint")
-	s.says(t, "in use, but differs from the file", "model", "prefetch")
+	s.says(t, "available, but differs from the file", "model", "prefetch")
 	if err := os.Remove(one); err != nil || o.sent.Load() > 9 {
 		t.Fatalf("prefetch replaces a file that is in use: %v", err)
 	}

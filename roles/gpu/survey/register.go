@@ -51,7 +51,7 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 	}
 	packed, err := caps.Encode()
 	if errors.Is(err, rawjson.ErrTooLarge) { // jobs need its nodes and models; pages do without the rest
-		r.Log.Warn("ComfyUI's capabilities are too large; omitting model previews and frontend scripts", "err", err)
+		r.Log.Warn("ComfyUI's list of nodes and models is too large; omitting model previews and frontend scripts", "err", err)
 		packed, err = caps.Lean().Encode()
 	}
 	if err != nil {

@@ -24,9 +24,9 @@ func Sentence(url string, err error) string {
 	case errors.As(err, &status) && status.Status/100 == 3:
 		return fmt.Sprintf("%s returned a redirect (HTTP %d), and redirects aren't followed. Use ComfyUI's direct address.", url, status.Status)
 	case errors.As(err, &status) && status.Status == 401:
-		return fmt.Sprintf("%s requires a valid username and password. Provide them as http://NAME:PASSWORD@HOST:PORT.", url)
+		return fmt.Sprintf("%s requires a valid username and password. Include them in the address: http://NAME:PASSWORD@HOST:PORT.", url)
 	case errors.As(err, &status):
-		return fmt.Sprintf("%s returned HTTP %d for %s. Check that this is a ComfyUI address.", url, status.Status, status.Path)
+		return fmt.Sprintf("%s returned HTTP %d for %s. Check that this is a ComfyUI address and that ComfyUI is working.", url, status.Status, status.Path)
 	case errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout():
 		return fmt.Sprintf("%s didn't respond in time. It may still be loading.", url)
 	}

@@ -145,7 +145,7 @@ func sendInput(ctx context.Context, comfyUI *client.Client, folder, name string,
 	defer end()
 	got, err := comfyUI.Upload(ctx, comfy.Upload{Name: name, Subfolder: folder, Type: "input", Overwrite: true}, moving(content))
 	if err != nil {
-		return "", fmt.Errorf("input file: %w", err)
+		return "", fmt.Errorf("input file upload failed: %w", err)
 	}
 	// The name is ComfyUI's word: it can be another than was asked for.
 	return path.Join(strings.ReplaceAll(got.Subfolder, `\`, "/"), got.Filename), nil
@@ -214,7 +214,7 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 		case cluster.CodeOf(err) == cluster.NoSpace, errors.As(err, &status) && status.Status == http.StatusBadRequest:
 			return "", 0, err
 		case n < tries:
-			c.Log.Warn("could not download an output", "try", n, "err", err)
+			c.Log.Warn("could not download an output from ComfyUI; retrying", "try", n, "err", err)
 			pause.Wait(ctx)
 			continue
 		case errors.As(err, &status) && status.NotFound():
@@ -225,7 +225,7 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 			}
 			return "", 0, outcome.GiveUp(true, jobs.WhyResultMissing)
 		}
-		c.Log.Warn("could not download an output", "try", n, "err", err)
+		c.Log.Warn("could not download an output from ComfyUI; giving up", "try", n, "err", err)
 		return "", 0, outcome.GiveUp(true, jobs.WhyResultUnread)
 	}
 }

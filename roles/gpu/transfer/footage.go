@@ -91,7 +91,7 @@ func (c *Carrier) placeFootage(ctx context.Context, in jobs.Input, folder, name 
 		if !errors.Is(err, errNoPlaceholder) {
 			return value, err
 		}
-		c.Log.Warn("uploading footage because ComfyUI's input folder is not writable", "err", err)
+		c.Log.Warn("could not copy footage directly; falling back to HTTP upload", "err", err)
 	}
 	if c.AwaitEarlierJobs != nil {
 		if err := c.AwaitEarlierJobs(ctx); err != nil {

@@ -170,7 +170,7 @@ func (c *FootageCache) evict(ctx context.Context, e *footageEntry) {
 	}
 	if c.cfg.RemoveBlobs && e.downloaded {
 		if err := c.cfg.Store.Remove(e.ref); err != nil {
-			c.cfg.Logger.Warn("could not remove downloaded footage", "ref", e.ref.Short(), "err", err)
+			c.cfg.Logger.Warn("could not remove cached footage; will retry", "ref", e.ref.Short(), "err", err)
 			return
 		}
 		c.logJournalError(c.journal.remove(e.ref))

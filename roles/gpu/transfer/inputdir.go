@@ -32,7 +32,7 @@ func (d InputDir) withParent(do func(parent *os.Root, folder string) error) erro
 func (d InputDir) checkSpace(size int64) error {
 	const reserve = 512 << 20
 	if free, _, err := blob.Space(string(d)); err == nil && free-reserve < size {
-		return cluster.Errorf(cluster.NoSpace, "ComfyUI's input folder has %d MB free, which is not enough for a %d MB file", free/1e6, size/1e6)
+		return cluster.Errorf(cluster.NoSpace, "ComfyUI's input folder has %d MB free, which is not enough for a %d MB file plus a safety margin", free/1e6, size/1e6)
 	}
 	return nil
 }

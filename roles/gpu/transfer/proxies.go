@@ -65,7 +65,7 @@ func (c *Carrier) AddProxies(ctx context.Context, maker MakeProxies) {
 	ctx, cancel := context.WithTimeout(ctx, keepWithin)
 	defer cancel()
 	if _, err := c.Enter(ctx, with); err != nil {
-		c.Log.Info("could not record posters and proxies", "err", err)
+		c.Log.Info("could not attach posters and proxies to the job's results", "err", err)
 	}
 }
 

@@ -81,7 +81,7 @@ func backup(row catalogue.Model) string {
 	case row.Kept:
 		return "the full file, along with the workshop's other files"
 	case row.Keep:
-		return "not yet: a GPU machine must have the model, and the server needs twice the model's size in free space"
+		return "pending (a GPU machine must have the model, and the server needs free space of twice the model's size)"
 	case row.Link != "":
 		return "link and checksum only"
 	}
@@ -104,13 +104,13 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable):
 		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), cureOf(row, wrong)
 	case unread(row, c):
-		out.State, out.Words = status.ModelChecking, "in use, verifying checksum"
+		out.State, out.Words = status.ModelChecking, "available, verifying checksum"
 	case row.SHA256 == "":
 		out.State, out.Words = status.ModelUnverified, "file looks valid (no checksum available)"
 	case row.SHA256 != c.SHA256:
-		out.State, out.Words = status.ModelUnverified, "in use, but differs from the file at its download link"
+		out.State, out.Words = status.ModelUnverified, "available, but differs from the file at its download link"
 	case row.Witness == catalogue.ByMachine:
-		out.State, out.Words = status.ModelUnverified, "matches the first copy (the source provides no checksum)"
+		out.State, out.Words = status.ModelUnverified, "matches the file on the first machine that had it (the source provides no checksum)"
 	default:
 		out.State, out.Words = status.ModelVerified, "verified"
 	}
@@ -140,7 +140,7 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 	case failure != "" && p.Try == row.Wanted && (m.ordered[row.ID] == "" || failure.Passes()):
 		out.Words, advice = failure.Error(), cureOf(row, failure)
 	case len(sums) > 1 && !sums[""]:
-		out.Words, advice = "other machines have different files with this name", cure.GiveDigest.Say(row.String())
+		out.Words, advice = "other machines have conflicting files with this name", cure.GiveDigest.Say(row.String())
 	case len(sums) == 0 && row.Link == "" && !row.Kept && len(d.holders(w, m, row)) == 0:
 		out.Words, advice = "no download link for this model, and no online machine has a copy", cureOf(row, catalogue.NoFile)
 	default:
@@ -196,7 +196,7 @@ func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time
 				continue
 			}
 			if row := w.Model(c.ID); row.Judge(c) != "" {
-				return fmt.Sprintf("the model %s is corrupt on %s (%s); tell your instructor", name, w.Names[m.Node], row.Judge(c).Error()), at
+				return fmt.Sprintf("the model %s can't be used on %s (%s); tell your instructor", name, w.Names[m.Node], row.Judge(c).Error()), at
 			}
 		}
 	}

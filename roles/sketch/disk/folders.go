@@ -40,7 +40,7 @@ func (f Folders) Resolve(folder, subfolder, name string) (string, error) {
 	}
 	rel := filepath.Join(filepath.FromSlash(subfolder), filepath.FromSlash(name))
 	if filepath.IsAbs(subfolder) || strings.HasPrefix(subfolder, "/") || !filepath.IsLocal(rel) || strings.ContainsRune(rel, 0) {
-		return "", fmt.Errorf("could not find the file: %w", ErrOutside)
+		return "", fmt.Errorf("invalid file path: %w", ErrOutside)
 	}
 	return filepath.Join(f.Path(folder), rel), nil
 }
@@ -53,7 +53,7 @@ func (f Folders) Annotated(name string) (string, error) {
 		folder = "input"
 	}
 	if strings.HasPrefix(base, "/") {
-		return "", fmt.Errorf("could not find the file: %w", ErrOutside)
+		return "", fmt.Errorf("invalid file path: %w", ErrOutside)
 	}
 	return f.Resolve(folder, "", base)
 }

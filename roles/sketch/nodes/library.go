@@ -138,7 +138,7 @@ func coreClasses() []Class {
 		},
 		{
 			Name: "PreviewImage", display: "Preview Image", category: "image", output: true, outputs: []string{}, Run: previewImage,
-			description: "Previews the images. They are deleted when the server stops.", inputs: append([]input{image1("images")}, hiddenPrompt()...),
+			description: "Previews the images without saving them to the output folder.", inputs: append([]input{image1("images")}, hiddenPrompt()...),
 		},
 		{
 			Name: "SaveImage", display: "Save Image", category: "image", output: true, outputs: []string{}, Run: saveImage,

@@ -7,7 +7,7 @@ export const classModes = {
   free: { words: "Normal", also: "free run", hint: "Everyone's jobs run in queue order.", icon: "play" },
   demo: { words: "Demo", hint: "Your jobs start first, then everyone else's.", icon: "bolt" },
   "hands-off": { words: "Instructor only", also: "hands off hands-off", hint: "Only your jobs start. Other jobs stay in the queue.", icon: "hand" },
-  sprint: { words: "Job limit", also: "sprint", hint: "Everyone can run the same number of jobs.", icon: "gauge" },
+  sprint: { words: "Job limit", also: "sprint", hint: "Each participant can run a set number of jobs.", icon: "gauge" },
   "wind-down": { words: "Wind down", hint: "Only jobs that can finish before class ends will start.", icon: "clock" },
 };
 

@@ -40,7 +40,7 @@ export const commands = () => [
     ["plus", "Add people", addPeople],
     ["print", "New sign-in cards", () => cards()],
     ["eye", view.classroom.told ? "Ask before viewing workspaces" : "View workspaces without asking", toldOfLooks,
-      view.classroom.told ? "" : "Tell the class first", "the class was told that you may look into"],
+      view.classroom.told ? "" : "Let the class know before you turn this on", "the class was told that you may look into"],
     ["settings", "Workshop settings", settings],
     ["settings", "Dark theme", () => theme("dark"), "", "colours"],
     ["settings", "Light theme", () => theme("light"), "", "colours"],

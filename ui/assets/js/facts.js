@@ -34,7 +34,7 @@ function copies({ log, head, counts }) {
   const holders = log.servers.map((s) => s.node).filter((n) => !head.lost?.includes(n));
   const risk = counts.at_risk ? `. ${count(counts.at_risk, "file")} on one machine only` : "";
   if (holders.length > 1 && !head.lost?.length) return { name, words: `${holders.length} copies`, line: `Stored on ${list(holders)}${risk}`, tone: risk ? "hold" : undefined };
-  return { name, words: "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "Work could be lost if the disk fails" };
+  return { name, words: "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "Work could be lost if the server's disk fails" };
 }
 
 function address({ head }, now) {

@@ -31,7 +31,7 @@ export function showCards(all) {
     yes: cards.length ? "Print" : null, no: "Close", also: cards.length ? [copy] : [],
     body: [
       wrong.length > 0 && el("div.trouble", { "data-tone": "bad" }, el("b", `Couldn't create ${wrong.length === 1 ? "a card" : "cards"} for ${count(wrong.length, "person", "people")}`), el("ul", wrong.map(refused))),
-      cards.length > 0 && el("p.quiet", "Print or copy the cards now. Passwords are only shown once, but you can create new cards at any time."), sheet(),
+      cards.length > 0 && el("p.quiet", "Print or copy the cards now. They are only shown once, but you can create new ones at any time."), sheet(),
     ],
     do: () => {
       document.getElementById("paper").replaceChildren(sheet());
@@ -49,7 +49,7 @@ export const cards = can((names) => {
     title: users.length === 1 ? `New sign-in card for ${whose}?` : `New sign-in cards for ${whose}?`, yes: users.length === 1 ? "Reset password" : "Reset passwords",
     body: el("p", users.length === 1
       ? `If you choose to reset, ${whose}'s current password and card will stop working, and they will be signed out.`
-      : "If you choose to reset, current passwords and cards will stop working, and everyone will be signed out."),
+      : "If you choose to reset, their current passwords and cards will stop working, and they will be signed out."),
     also: [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
     do: () => void make(users, false),
   });

@@ -18,7 +18,7 @@ export const pause = can(() =>
     yes: "Pause",
     body: [
       el("p", "Running jobs will finish. Other jobs stay in the queue until you resume."),
-      el("label", "Reason (shown to everyone)", el("input", { placeholder: "Lunch until two", autofocus: true, maxlength: 200 })),
+      el("label", "Reason (shown to everyone)", el("input", { placeholder: "For example: lunch until 14:00", autofocus: true, maxlength: 200 })),
     ],
     do: (box) => act(hold(box.querySelector("input").value.trim()), "Class paused. Running jobs will finish.", release),
   }),
@@ -78,7 +78,7 @@ export const say = can((names, text = "") =>
     body: [
       to(names),
       el("label", "Message", el("textarea", { rows: 3, autofocus: true, maxlength: 300 }, text)),
-      el("p.quiet.small", "The message appears in their ComfyUI immediately and stays until they dismiss it."),
+      el("p.quiet.small", "The message appears in each recipient's ComfyUI immediately and stays until they dismiss it."),
     ],
     do: (box) => {
       const field = box.querySelector("textarea");

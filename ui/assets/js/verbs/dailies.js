@@ -38,7 +38,7 @@ export const planDailies = can(() => {
       el("p", dailiesWords(d)),
       el("label", `${labelWithZone("Start time")}, or leave blank to start now`, from), el("label", labelWithZone("End time"), until),
       el("label", "Budget (leave blank for no limit)", budget), el("label", "Budget unit", of),
-      el("p.quiet", "Everyone gets an equal share, and regular jobs take priority. ",
+      el("p.quiet", "Everyone gets an equal share of GPU time, and regular jobs take priority. ",
         "A GPU machine must stay online. The budget only covers rendering time; you pay for a rented machine until you stop it."),
     ],
     do: () => {

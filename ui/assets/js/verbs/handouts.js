@@ -46,7 +46,7 @@ export const push = can(async (names) => {
   dialog({
     title: `Send a workflow to ${everybody(names)}`, yes: "Send",
     body: [flow, el("label", "Or choose a file", file), el("label", "Note (optional)", note),
-      el("p.quiet.small", "The workflow and its input files appear in their ComfyUI immediately. Their own work isn't overwritten.")],
+      el("p.quiet.small", "The workflow and its input files appear in each recipient's ComfyUI immediately. Their own work isn't overwritten.")],
     do: async () => {
       const chosen = flow.querySelector(":checked");
       const handout = { note: note.value.trim(), users: names ?? [] };
@@ -55,7 +55,7 @@ export const push = can(async (names) => {
       if (!handout.workflow && !handout.from) return;
       const answer = await ask(handout, "api/handout");
       if (!answer) return;
-      const lacks = answer.missing?.length ? ` These input files weren't found: ${answer.missing.join(", ")}.` : "";
+      const lacks = answer.missing?.length ? ` These input files weren't found, so they weren't included: ${answer.missing.join(", ")}.` : "";
       const misplaced = answer.problems?.length ? ` The workflow will open with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and send it again.` : "";
       toast(`“${handout.name}” sent to ${everybody(names)}.${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
     },
@@ -93,8 +93,8 @@ export const lesson = can(() => {
   return dialog({
     title: "Start a lesson", yes: "Start",
     body: [
-      el("label", "Lesson name", el("input", { autofocus: true, maxlength: 60, placeholder: "Light and shadow" })),
-      el("p", "Until you end the lesson, each workflow you run in your ComfyUI is shared with everyone as a numbered step. Latecomers can open the steps in order to catch up."),
+      el("label", "Lesson name", el("input", { autofocus: true, maxlength: 60, placeholder: "For example: Light and shadow" })),
+      el("p", "Until you end the lesson, each workflow you run in your ComfyUI is shared with everyone as a numbered step. Latecomers can catch up by opening the steps one by one."),
     ],
     do: (box) => {
       const name = box.querySelector("input").value.trim();

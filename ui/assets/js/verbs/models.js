@@ -47,7 +47,7 @@ async function download(action, subject) {
   if (!models) return undefined;
   const linked = models.filter((m) => !m.needs_link), unlinked = models.filter((m) => m.needs_link);
   if (!unlinked.length) toast(outcome(linked, subject));
-  else if (linked.some((m) => ["coming", "waiting"].includes(m.state))) toast("Downloading the models with known links…");
+  else if (linked.some((m) => ["coming", "waiting"].includes(m.state))) toast("Downloading the models that have a download link…");
   return unlinked;
 }
 
@@ -102,7 +102,7 @@ export const byLink = can((m) => {
 });
 
 const checksumSources = {
-  hub: "from the download site", instructor: "entered by the instructor", upload: "calculated on upload", machine: "calculated from the first copy",
+  hub: "from the download site", instructor: "entered by the instructor", upload: "calculated on upload", machine: "calculated by the first machine that had the file",
 };
 
 export function details(m) {
@@ -111,7 +111,7 @@ export function details(m) {
     ["Size", m.size > 0 && bytes(m.size)],
     ["SHA-256", m.sha256 && `${m.sha256} (${checksumSources[m.sha256_from] ?? "source unknown"})`],
     ["Link", m.link],
-    ["Licence", m.licence.link && [out(m.licence.link, m.licence.name || "View model page"), m.licence.gated && ", gated"]],
+    ["Licence", m.licence.link && [out(m.licence.link, m.licence.name || "View model page"), m.licence.gated && ", access must be requested"]],
     ["In backups", upper(m.backup)],
     ...m.copies.map((c) => [`On ${c.name}`, [upper(c.words), c.sha256 && c.sha256 !== m.sha256 && `. This copy's checksum is ${c.sha256}`]]),
   ];
@@ -128,7 +128,7 @@ export const terms = can((was) => {
     body: [
       el("label", "Workshop country (two-letter code)", country),
       el("label.inline", commercial, "Work made in this workshop is used commercially"),
-      el("p.quiet", "Models with a known country or commercial restriction are flagged. An unflagged model may still be restricted, so always read its licence."),
+      el("p.quiet", "Models whose licence is known to restrict commercial use or use in your country are flagged. An unflagged model may still be restricted, so always read its licence."),
       el("label", "Speed limit per machine in MB/s (leave blank for no limit)", limit),
     ],
     do: () => send("terms", {

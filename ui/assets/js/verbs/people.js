@@ -59,7 +59,7 @@ export const lowerHand = can((name) => act({ verb: "hand", user: name }, `Lowere
 export const workspace = can(async (name) => {
   const answer = await ask({ user: name }, "api/look");
   if (!answer) return;
-  if (answer.asked) toast(`Request sent to ${call(name)}. When they agree, this button changes to “View workspace”.`);
+  if (answer.asked) toast(`Request sent to ${call(name)}. When they agree, the button will change to “View workspace”.`);
   else if (!open(answer.url, "_blank", "noopener")) toast(`Opening ${call(name)}'s workspace in a new tab (view only). They can see that you viewed it.`);
 });
 
@@ -87,7 +87,7 @@ export const remove = can((name) => {
     title: `Remove ${call(name)}?`, yes: "Remove", danger: true,
     body: [
       el("p", `${call(name)} will no longer be able to sign in${open ? `, and their ${count(open, "unfinished job")} will be cancelled` : ""}.`),
-      el("label.choice", files, "Delete their files too", el("small", `Permanently deletes their workflows, uploads and results. If you keep the files, you can restore the account later with: comfyume-agent user add ${name}`)),
+      el("label.choice", files, "Delete their files too", el("small", `Permanently deletes their workflows, uploads and results. If you keep the files, you can restore the account later by running: comfyume-agent user add ${name}`)),
     ],
     do: async () => {
       if (await ask({ user: name, files: files.checked }, "api/remove")) toast(`Removed ${name}${files.checked ? " and deleted their files" : ". Their files were kept"}.`);
