@@ -57,7 +57,7 @@ export async function recover() {
   const [why, plan] = await get("api/takeover");
   const problem = view.attention.find((a) => a.what === readonly);
   const wait = `Check the power and network connection of ${list(lost) || "the leader"}. This page will reconnect automatically.`;
-  const steps = [wait, plan.allowed ? `If the connection can't be restored, let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
+  const steps = [wait, plan.allowed ? `If you can't bring it back online, let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
   dialog({
     title: lost.length ? `No response from ${list(lost)}` : "The workshop has no leader", no: "Not now",
     yes: plan.allowed ? `Let ${node} take over` : null, danger: true,
