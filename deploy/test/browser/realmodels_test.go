@@ -3,7 +3,6 @@
 package browser_test
 
 import (
-	"fmt"
 	osuser "os/user"
 	"testing"
 	"time"
@@ -18,13 +17,13 @@ func TestMissingModelInARealComfyUI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, version := range versions() {
+	for _, version := range versions() {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			// Pages offer links to few hosts. This one has 47 MB.
 			flow := loading("grain.safetensors", "https://huggingface.co/timm/resnet18.a1_in1k/resolve/main/model.safetensors")
 			a := start(t, version, "--models-dir", t.TempDir(),
-				"--comfyui-dir", dir, "--comfyui-args=--cpu", "--comfyui-user="+me.Username, "--comfyui-port", fmt.Sprint(18400+10*i))
+				"--comfyui-dir", dir, "--comfyui-args=--cpu", "--comfyui-user="+me.Username, "--comfyui-port", e2e.FreePort(t))
 			e2e.Until(t, 5*time.Minute, "ComfyUI has started", func() bool {
 				var classes map[string]any
 				a.Client("user001").JSON(t, "GET", "/object_info", nil, &classes)

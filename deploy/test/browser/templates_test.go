@@ -121,8 +121,8 @@ func openTemplate(t *testing.T, p *browser.Page, file, version string, has map[s
 			p.WaitText(class)
 		}
 	}
-	// The newer frontends look for models only in nodes that the server has; this one reads the template alone.
-	if version == usual {
+	// The newer frontends look for models only in nodes that the server has; the oldest reads the template alone.
+	if version == frontends[0] {
 		for _, model := range missing.models {
 			p.WaitText(model)
 		}
