@@ -57,7 +57,7 @@ func Node(w io.Writer, v status.View, n status.Node) {
 	if n.Price > 0 {
 		line("cost", fmt.Sprintf("%s per hour, %s so far", status.Money(n.Price, n.Currency), status.Money(n.Spent, n.Currency)))
 	}
-	line("waiting for", n.Waits)
+	line("note", n.Waits)
 	if n.Drained != "" {
 		line("drained by", n.Drained+"; undo with: "+cure.Undrain.Say(n.Name))
 	}

@@ -49,7 +49,7 @@ func swaps(k status.Worker) string {
 	if k.Loading == 0 {
 		return strconv.Itoa(k.Swaps)
 	}
-	return fmt.Sprintf("%d, %d s", k.Swaps, k.Loading)
+	return fmt.Sprintf("%d (%d s total)", k.Swaps, k.Loading)
 }
 
 // Packs writes one line per form of a pack of custom nodes.
@@ -68,7 +68,7 @@ func Packs(w io.Writer, v status.View) {
 			case f.Given:
 				gets = "yes"
 			case p.Given:
-				gets = "other version"
+				gets = "no (another version is allowed)"
 			}
 			var at []string
 			for _, id := range f.Workers {

@@ -63,7 +63,7 @@ func TestDailies(t *testing.T) {
 	p.Type(kb.Enter)
 	e2e.Until(t, time.Minute, "both wait", func() bool { return p.Text(`String(document.querySelectorAll(".daily").length)`) == "2" })
 	p.WaitText("Width 64 → 112")
-	p.WaitText("Nothing is scheduled yet")
+	p.WaitText("No overnight session is scheduled yet")
 
 	board := instructor(t, a)
 	board.ClickOn(`a[href="#queue"]`, 1)

@@ -24,7 +24,7 @@ export const planDay = can(() => {
   const n = field("number", 1, { min: 1 });
   form("Plan a day", "Add to timetable", { Date: day, "Start time": from, "End time": until, "GPU machines": n },
     () => order("timetable/day", { at: at(day, from), until: at(day, until), n: Number(n.value) }),
-    "GPU machines warm up 30 minutes before class. You need to start them yourself unless the server is set up to start them (--wake).");
+    "Warm-up begins 30 minutes before class. Start the GPU machines yourself by then, unless the server is set up to start them (--wake).");
 });
 
 const kinds = {
@@ -35,7 +35,7 @@ export const addStep = can(() => {
   const next = plan?.steps.find((s) => !s.done)?.at ?? now();
   const day = date(next), time = field("time", ""), n = field("number", 1, { min: 1 });
   const kind = el("select", Object.entries(kinds).map(([value, words]) => el("option", { value }, words)));
-  form("Add a step", "Add", { Step: kind, Date: day, Time: time, "Jobs per person (Job limit) or number of machines (Warm up)": n },
+  form("Add a step", "Add", { Step: kind, Date: day, Time: time, "Jobs per person (for Job limit) or number of machines (for Warm up). Other steps ignore this.": n },
     () => order("timetable/add", { name: kind.value, at: at(day, time), n: Number(n.value) }));
 });
 

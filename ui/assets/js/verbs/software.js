@@ -15,8 +15,8 @@ const named = (title, yes, label, verb, hint) => can(() => {
 });
 
 export const update = named("Update ComfyUI", "Install and test", "Version (for example, 0.29.0)", "comfyui/update",
-  "The new version is installed alongside the current one and tested with a rehearsal. Machines only switch if it passes.");
-export const addPack = named("Add a node pack", "Check node pack", "Node pack name, node name or repository link", "pack/ask",
+  "The new version is installed alongside the current one and tested with a rehearsal. Machines switch to it only if the rehearsal passes.");
+export const addPack = named("Add a node pack", "Check node pack", "Node pack name, repository link, or the name of one of its nodes", "pack/ask",
   "The node pack won't be installed until you review and approve it.");
 
 export const rollBack = can(() => order("comfyui/rollback"));
@@ -30,10 +30,10 @@ export function review(p) {
   const rows = [
     ["Requested by", list((p.asked_by ?? []).map(call)) || "You"],
     ["Source", `${p.link}, commit ${p.commit.slice(0, 10)}, ${bytes(p.bytes)}`],
-    ["Requires", p.requirements?.join(", ") || "No libraries"],
+    ["Requires", p.requirements?.join(", ") || "No Python libraries"],
     p.state === "asked" && ["Library changes", p.changes?.map((line) => el("div", line)) ?? "None"],
     ["Code scan", p.does?.map((line) => el("div", upper(line))) ?? "No risky code found. This scan is not a guarantee."],
-    ["Hosts mentioned in the code", p.hosts?.join(", ") || "None"],
+    ["Internet addresses in the code", p.hosts?.join(", ") || "None"],
   ].filter(Boolean);
   dialog({
     title: p.name, wide: true, yes: open && "Approve this commit", no: "Not now",

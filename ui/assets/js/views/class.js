@@ -92,5 +92,5 @@ function welcome() {
   const machine = button("Add a GPU machine", { icon: "plus", acts: true, press: addMachine });
   return el("div.welcome.card", el("h2", "Two steps to your first class"), el("ol.steps",
     step("Add participants", "Paste their names to create a sign-in card with a QR code for each person.", people),
-    step("Add a GPU machine", "Run one command on the machine. Until then, participants can edit workflows and their jobs stay queued.", machine)));
+    step("Add a GPU machine", "Run one command on the machine to connect it. Until then, participants can edit workflows, but their jobs stay queued.", machine)));
 }

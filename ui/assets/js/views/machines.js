@@ -46,7 +46,7 @@ function stateOf(n) {
 function diskOf(n) {
   if (n.disk < 0) return dash();
   const { free, full_s: full } = n.space ?? { full_s: -1 };
-  const soon = full >= 0 && full < 7 * 86400 ? `, full in ${span(full * 1000)}` : "";
+  const soon = full >= 0 && full < 7 * 86400 ? `, 90% full in ${span(full * 1000)}` : "";
   return meter(n.disk, `Disk usage on ${n.name}`, n.disk >= 90 ? "bad" : n.disk >= 70 && "hold", free === undefined ? `${n.disk}% full` : `${bytes(free)} free${soon}`);
 }
 
@@ -109,7 +109,7 @@ export function draw() {
   fill("facts", facts(view, at, plan?.costs), "name", fact);
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
-  fill("gpus", gpus, "id", gpuCard, "No GPU machines yet. Participants can edit workflows, and their jobs stay queued.");
+  fill("gpus", gpus, "id", gpuCard, "No GPU machines yet. Participants can edit workflows, but their jobs stay queued.");
   fill("templates", view.templates.map((t) => ({ ...t, ...gapOf(t.name), names: t.runs.map(nameOf) })), "name", template, "No templates.");
   fill("packs", view.packs, "name", pack, "");
   scripts.hidden = !view.packs.length;
@@ -118,7 +118,7 @@ export function draw() {
   fill("log", view.log.servers, "node", server, "This machine has no copy of the workshop data.");
   nodes.fill(view.nodes.map((n) => ({ ...n, ago: ago(n.seen) })));
   survives.textContent = view.head.survives;
-  const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "not replicated to a second machine";
+  const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "no replication to a second machine confirmed";
   expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;
 }
 
@@ -139,7 +139,7 @@ function gpuCard({ w, s, held, price }) {
     w.heat >= 0 && ["Temperature", `${w.heat} °C`],
     w.load >= 0 && ["Utilisation", `${w.load}%`],
     ["Loaded models", w.models?.map(short).join(", ") || "None"],
-    w.swaps > 0 && ["Loads in last hour", `${w.swaps}${w.loading_s ? ` (${w.loading_s} s total)` : ""}`],
+    w.swaps > 0 && ["Model loads (1 h)", `${w.swaps}${w.loading_s ? ` (${w.loading_s} s total)` : ""}`],
     price && ["Price", `${money(price.hour, price.currency)} per hour`],
     ["ComfyUI", w.comfyui || "Unknown"],
   ].filter(Boolean);
@@ -159,12 +159,12 @@ function template(t) {
   if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet", pill("Can't run", "hold"));
   if (t.damaged) return line(`A copy of ${t.damaged} is corrupt`, pill("Corrupt", "bad"));
   const state = t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" });
-  return line(`Runs on ${t.names.join(", ")}${t.lacks ? `. Missing on other GPUs: ${t.lacks}` : ""}`, state);
+  return line(`Runs on ${t.names.join(", ")}${t.lacks ? `. Other GPUs are missing ${t.lacks}` : ""}`, state);
 }
 
 function pack(p) {
   const state = p.since ? pill(p.given ? "Allowed" : "Blocked", p.given ? "go" : "none") : pill("Needs review", "hold");
-  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Different version: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${f.workers.map(nameOf).join(", ")}`,
+  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Different version, not yet allowed: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${f.workers.map(nameOf).join(", ")}`,
     !f.given && button("Allow", { label: `Allow ${p.name}`, acts: true, press: () => verbs.allowPack(p, f) }));
   return el("li", el("div.grow", el("b", p.name), p.forms.map(form)), state,
     (p.given || !p.since) && button("Block", { label: `Block ${p.name}`, acts: true, press: () => verbs.forbidPack(p) }));

@@ -20,7 +20,7 @@ export async function showError(id) {
   const [why, t] = await get(`api/troubles?of=${encodeURIComponent(id.trim().toLowerCase())}`);
   if (why) return toast(why, { bad: true });
   const whose = t.requests[0]?.user;
-  const silent = t.silent.length ? ` ${t.silent.join(", ")} didn't respond, so this list may be incomplete.` : "";
+  const silent = t.silent.length ? ` ${t.silent.join(", ")} didn't respond, so some errors may be missing.` : "";
   return dialog({
     title: whose ? `What went wrong for ${personOf(view, whose).title}` : "Error ID not found",
     body: t.requests.length ? [refusedList(t.requests), silent && el("p", silent)] : el("p", `No server has recorded error ID ${id} since it last started.${silent}`),

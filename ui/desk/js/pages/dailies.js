@@ -12,9 +12,9 @@ import { clock, count } from "../parts/words.js";
 const pathOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/");
 
 function hours({ from, until, open, spent_percent: spent }) {
-  if (!until) return "Nothing is scheduled yet. Your renders will stay queued until your instructor schedules them.";
+  if (!until) return "No overnight session is scheduled yet. Any renders you add will stay queued until your instructor schedules one.";
   if (!open) return `Scheduled from ${clock(from)} until ${clock(until)}. Everyone gets an equal share of GPU time.`;
-  const budget = spent ? ` ${spent}% of the budget has been used. If it runs out, the remaining renders will wait for the next night.` : "";
+  const budget = spent ? ` ${spent}% of tonight's budget has been used. If it runs out, the remaining renders will wait for the next night.` : "";
   return `Rendering until ${clock(until)}, whenever a GPU is idle.${budget}`;
 }
 

@@ -182,7 +182,7 @@ function packed(list) {
 function download(list) {
   const { href, download: name } = list.length > 1 ? { href: packed(list), download: true } : downloadLink(list[0]);
   if (href) return link(name === true ? "Download ZIP" : "Download", href, { icon: "save", download: name });
-  return button("Download ZIP", { icon: "save", press: () => toast(`Select up to ${most} takes, or use Download all.`) });
+  return button("Download ZIP", { icon: "save", press: () => toast(`Too many takes for one ZIP. Select up to ${most}, or use Download all.`) });
 }
 
 /** attempt does what changes something, and says why it failed. */

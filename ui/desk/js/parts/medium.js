@@ -25,7 +25,7 @@ export class Medium {
     if (take.sequence) {
       const first = take.proxy ? "an 8-bit proxy of the first frame" : "the first frame";
       this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames. Showing ${first}. The download includes every original frame.`));
-    } else if (take.proxy) this.node.append(el("p.proxy", `8-bit proxy. ${untouched}`));
+    } else if (take.proxy) this.node.append(el("p.proxy", `Showing an 8-bit proxy. ${untouched}`));
   }
 
   learn(said) {

@@ -43,7 +43,7 @@ const ready = (m) => ["verified", "unverified", "checking"].includes(m.state);
 
 function words(m) {
   if (ready(m)) return "Ready";
-  return m.state && m.state !== "missing" ? m.words : "Waiting for a GPU machine";
+  return m.state && m.state !== "missing" ? m.words : "Waiting to be copied to a GPU machine";
 }
 
 const row = (m) => el("li", el("b", m.name), button("Remove", { label: `Remove ${m.name}`, press: () => remove(m) }),

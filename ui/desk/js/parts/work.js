@@ -59,7 +59,7 @@ function row({ id, title, at, position, run, reason, shot: saved }) {
     { icon: "close", words: "Cancel job", run: () => cancel(id, title, "was cancelled.") },
   ]) });
   return el("li", at ? el("time", at) : el("span.open", "No estimate"), el("h3", title), more,
-    el("p.place", queueStatus(position, at, reason), run && el("span.quiet", ` · takes ${about(run)}`)),
+    el("p.place", queueStatus(position, at, reason), run && el("span.quiet", ` · will take ${about(run)}`)),
     el("p.quiet.small", reason ? `${upper(reason).replace(/\.$/, "")}.` : "Checking queue position…"));
 }
 
