@@ -76,7 +76,7 @@ func (a *Agent) openRedirect() error {
 		if given {
 			return err
 		}
-		a.log.Warn("the HTTP to HTTPS redirect is unavailable; the address may not load without https://", "err", err)
+		a.log.Warn("the HTTP to HTTPS redirect is unavailable; visitors may need to type https:// before the workshop's address", "err", err)
 		return nil
 	}
 	a.plain = ln

@@ -77,7 +77,7 @@ func (u *userToken) Run(ctx context.Context, c *client, zone cluster.TimeZone) e
 	if err := c.told(p, "%s", p.Token); err != nil || c.json {
 		return err
 	}
-	fmt.Fprintf(c.err, "send this token in the header Authorization: Bearer TOKEN; it is valid until %s\n", zone.Stamp(p.Until, time.DateTime))
+	fmt.Fprintf(c.err, "send this token in the HTTP header 'Authorization: Bearer TOKEN'; it is valid until %s\n", zone.Stamp(p.Until, time.DateTime))
 	return nil
 }
 
@@ -102,7 +102,7 @@ func (u *userSignout) Run(ctx context.Context, c *client) error {
 	if err := c.post(ctx, person(u.Name, "signout"), nil, nil, nil); err != nil {
 		return err
 	}
-	return c.told(map[string]any{"name": u.Name, "signed_out": true}, "%s is signed out everywhere; their password still works", u.Name)
+	return c.told(map[string]any{"name": u.Name, "signed_out": true}, "%s is signed out everywhere and their links and API tokens are revoked; their password still works", u.Name)
 }
 
 func person(name, what string) string { return "/api/users/" + url.PathEscape(name) + "/" + what }

@@ -132,7 +132,7 @@ const maxWhy = 200
 
 func (q *queuePause) Run(ctx context.Context, c *client, v status.View) error {
 	if len(q.Why) > maxWhy {
-		return &exit{exitUsage, fmt.Sprintf("--why is limited to %d characters (got %d)", maxWhy, len(q.Why))}
+		return &exit{exitUsage, fmt.Sprintf("--why is limited to %d bytes (got %d)", maxWhy, len(q.Why))}
 	}
 	if err := q.check(v); err != nil {
 		return err
@@ -142,7 +142,7 @@ func (q *queuePause) Run(ctx context.Context, c *client, v status.View) error {
 		resume = cure.ResumeScope.Say(q.scope())
 	}
 	return c.done(ctx, status.Action{Verb: status.PauseQueue, Scope: q.scope(), Why: q.Why}, pauseAnswer{q.scope(), true},
-		"%s is paused: new jobs will wait and running jobs will continue. Resume with: %s", q.what(), resume)
+		"%s is paused: queued jobs will wait and running jobs will continue. Resume with: %s", q.what(), resume)
 }
 
 type queueResume struct{ scoped }

@@ -19,7 +19,7 @@ type raftCommands struct {
 	Promote  raftTake         `cmd:"" help:"Make this standby server the leader after all voting servers are permanently lost. Shows what data could be lost before asking you to confirm."`
 	Recover  raftTake         `cmd:"" help:"Make this voting server the leader after the other voters are permanently lost. Shows what data could be lost before asking you to confirm."`
 	Remove   nodeForget       `cmd:"" help:"Same as 'node remove'."`
-	Salvage  raftSalvage      `cmd:"" help:"List or restore changes that this server set aside when it rejoined a workshop whose history had diverged."`
+	Salvage  raftSalvage      `cmd:"" help:"List or restore changes left out of the workshop when this server rejoined with conflicting data."`
 	Snapshot snapshotCommands `cmd:"" help:"Save or restore the workshop's data, excluding media files and models."`
 }
 
@@ -78,7 +78,7 @@ func (r *raftTransfer) Run(ctx context.Context, c *client, v status.View) error 
 type raftTake struct {
 	verb string
 	asking
-	Force bool `help:"Continue even if a voting server is still reachable. This creates two diverging histories, and one of them will be discarded."`
+	Force bool `help:"Continue even if a voting server is still reachable. This creates two conflicting copies of the workshop data, and only one will stay in use."`
 }
 
 // Run says what taking over would mean, asks, and does it.

@@ -21,7 +21,7 @@ type backupRestore struct {
 	User  string `placeholder:"NAME" help:"Restore only this user's files. Existing files are not overwritten."`
 	File  string `placeholder:"PATH" help:"Restore only one of the user's files or folders, e.g. output/clip.mp4 or documents/workflows."`
 	Plain string `placeholder:"FOLDER" help:"Extract the files to this folder under their original names, without changing the workshop. Works without a running agent or the recovery key."`
-	At    string `name:"place" placeholder:"TARGET" help:"Backup target, or part of its name. Default: the first target."`
+	At    string `name:"place" placeholder:"TARGET" help:"Backup target to restore from (part of its name is enough). Default: the first target."`
 }
 
 // Run restores into a folder, into the running workshop, or prepares an empty
@@ -61,7 +61,7 @@ func (r *backupRestore) Run(ctx context.Context, t *terminal, g *grammar) error 
 	if err := c.post(ctx, "/api/backup/restore", nil, ask, &said); err != nil {
 		return err
 	}
-	return t.told(said, "%s Files are being copied here in the background, and are read from the backup until then.", said.Text)
+	return t.told(said, "%s Files are being copied to this machine in the background, and are read from the backup until the copy finishes.", said.Text)
 }
 
 // resolveTime fixes the zone of a time that was given in place of a backup's name, and says which

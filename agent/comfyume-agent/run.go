@@ -74,7 +74,7 @@ func welcome(t *terminal, w agent.Welcome) {
 	if w.Participants != "" {
 		fmt.Fprintf(t.out, "  Participants  %s\n  Instructor    %s\n", w.Participants, w.Instructor)
 	}
-	fmt.Fprintf(t.out, "  This machine  %s (token: %s)\n", w.Site, w.TokenFile)
+	fmt.Fprintf(t.out, "  This machine  %s (token file: %s)\n", w.Site, w.TokenFile)
 	if w.Participants != "" && w.FirstLink == "" {
 		for _, who := range []cluster.User{w.First, w.Admin} {
 			fmt.Fprintf(t.out, "  Get a sign-in link: %s\n", command("user link "+string(who)))

@@ -23,7 +23,7 @@ import (
 
 type raftSalvage struct {
 	asking
-	Name string `arg:"" optional:"" help:"Name of the earlier history (changes this server set aside) to restore. Omit it to list the histories."`
+	Name string `arg:"" optional:"" help:"Name of the earlier history (changes left out when this server rejoined) to restore. Omit it to list the histories."`
 }
 
 func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
@@ -44,7 +44,7 @@ func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone)
 	if len(found.Jobs)+len(found.Docs)+found.Files == 0 {
 		return c.told(found, "%s has nothing to restore", s.Name)
 	}
-	fmt.Fprintln(c.err, "Unfinished jobs will run again. Existing data is not overwritten: documents with the same name are restored as \"NAME (salvaged)\", and files go under salvaged/. Passwords are not changed.")
+	fmt.Fprintln(c.err, "Unfinished jobs will run again. Existing data is not overwritten: workflows and other documents whose names are taken are restored as \"NAME (salvaged)\", and files go under salvaged/. Passwords are not changed.")
 	if err := s.confirm(c.terminal, "Restore this history?"); err != nil {
 		return err
 	}

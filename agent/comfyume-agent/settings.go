@@ -48,7 +48,7 @@ func (s *configSet) Run(ctx context.Context, c *client) error {
 type configShow struct {
 	settingFlags `embed:""`
 	Origin       bool `help:"Show the source of each value: page (the dashboard or 'config set'), flag, env, env-file or default."`
-	Here         bool `help:"Show the settings a new agent would get from this shell, instead of the running agent's."`
+	Here         bool `help:"Show the settings an agent started from this shell would use, instead of the running agent's."`
 }
 
 // Run prints the settings of the agent that runs. Who gives some wants to know what run

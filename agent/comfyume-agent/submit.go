@@ -136,7 +136,7 @@ func (s *submitCommand) wait(ctx context.Context, c *client, prompt string) erro
 		err := c.get(ctx, "/api/job", url.Values{"id": {s.User + "/" + prompt}}, &r)
 		switch {
 		case ctx.Err() != nil:
-			fmt.Fprintf(c.err, "still %s; %s\n", r.Job.State, cure.ShowJob.Say(prompt))
+			fmt.Fprintf(c.err, "the job is still %s; %s\n", r.Job.State, cure.ShowJob.Say(prompt))
 			return nil
 		case away(err) || cluster.CodeOf(err) == cluster.Unavailable:
 			// The agent restarts; an accepted job survives that.

@@ -11,7 +11,7 @@ import (
 
 type unitCommand struct {
 	settingFlags `embed:""`
-	Launchd      bool   `help:"Generate a launchd job for macOS instead."`
+	Launchd      bool   `help:"Generate a launchd job for macOS instead of a systemd unit."`
 	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user to run the agent as. Default: root if the agent starts ComfyUI or runs a hook command, otherwise comfyume."`
 	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the agent and ComfyUI, e.g. 2GiB, or none. Default: half of this machine's memory, or 15/16 of it if the agent starts ComfyUI."`
 }
@@ -40,7 +40,7 @@ func (c *unitCommand) Run(t *terminal, g *grammar) error {
 	}
 	fmt.Fprint(t.out, unit.Text)
 	if _, err := user.Lookup(unit.User); err != nil && !c.Launchd {
-		unit.Notes = append(unit.Notes, fmt.Sprintf("user %s does not exist on this machine. Create it with: useradd --system --shell /usr/sbin/nologin %s", unit.User, unit.User))
+		unit.Notes = append(unit.Notes, fmt.Sprintf("OS user %s does not exist on this machine. Create it with: useradd --system --shell /usr/sbin/nologin %s", unit.User, unit.User))
 	}
 	for _, note := range unit.Notes {
 		fmt.Fprintf(t.err, "note: %s\n", note)

@@ -24,7 +24,7 @@ type userCommands struct {
 	Disable userDisable `cmd:"" aliases:"block" help:"Block a user from signing in. Their work is kept."`
 	Link    userLink    `cmd:"" help:"Create a single-use sign-in link that works at any gateway."`
 	Token   userToken   `cmd:"" help:"Create, list or revoke a user's API tokens."`
-	Signout userSignout `cmd:"" help:"Sign a user out of all browsers and revoke their links and API tokens. Their password still works."`
+	Signout userSignout `cmd:"" help:"Sign a user out of all browsers and revoke their sign-in links and API tokens. Their password still works."`
 }
 
 type userList struct{}

@@ -260,7 +260,7 @@ func (c *Config) Validate() error {
 	case c.Form && !c.Has(cluster.Queue):
 		return bad("--form --roles=%s: only a server with the queue role can create a workshop", JoinRoles(c.Roles))
 	case c.Has(cluster.GPU) && !c.Dev && len(c.ComfyUIURLs) == 0 && !c.Starts():
-		return bad("the gpu role needs ComfyUI: use --comfyui-version=0.29.0 to install one, --comfyui-dir=FOLDER to start an existing installation, or --comfyui-url=http://127.0.0.1:8188 to connect to a running one (--comfyui-url=sketch uses the built-in simulator)")
+		return bad("the gpu role needs ComfyUI: use --comfyui-version=0.29.0 to install it, --comfyui-dir=FOLDER to start an existing installation, or --comfyui-url=http://127.0.0.1:8188 to connect to a running one (--comfyui-url=sketch uses the built-in simulator)")
 	case !c.Has(cluster.GPU) && len(c.ComfyUIURLs) > 0:
 		return bad("--comfyui-url requires the gpu role: add gpu to --roles=%s, or remove the flag", JoinRoles(c.Roles))
 	case !c.Has(cluster.GPU) && c.ProbeListen != "":
@@ -282,7 +282,7 @@ func (c *Config) Validate() error {
 	case c.Starts() && (c.ComfyUIPort < 1 || c.ComfyUIPort > 65000):
 		return bad("--comfyui-port=%d: must be between 1 and 65000", c.ComfyUIPort)
 	case len(c.NotifyTo) > 0 && !c.Core():
-		return bad("--notify only works on a server that stores workshop data: set it on the gateway instead")
+		return bad("--notify only works on a server that stores workshop data: set it on a gateway or queue server instead")
 	case c.StateDir == "":
 		return bad("--state-dir is empty: specify a folder")
 	case c.AdminUsername == "" || !cluster.User(c.AdminUsername).Valid():

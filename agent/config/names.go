@@ -32,7 +32,7 @@ func CheckName(u, instructor cluster.User) error {
 	case !u.Valid():
 		return cluster.Errorf(cluster.Invalid, "%q is not a valid username: use 1 to 64 letters, digits, '-', '_' or '.'", u)
 	case u == instructor:
-		return cluster.Errorf(cluster.Invalid, "%s is already the instructor's username: change ADMIN_USERNAME or the participant's username", u)
+		return cluster.Errorf(cluster.Invalid, "%s is already the instructor's username: choose another username for the participant, or change ADMIN_USERNAME", u)
 	case slices.Contains(reservedNames(), string(u)):
 		return cluster.Errorf(cluster.Invalid, "%q is not a valid username: it is reserved for a ComfyuME page", u)
 	}

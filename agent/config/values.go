@@ -167,7 +167,7 @@ func (l *loader) unquote() {
 		}
 	}
 	if len(changed) > 0 {
-		l.out.Notes = append(l.out.Notes, "removed the quotes around "+strings.Join(changed, ", ")+" (docker run --env-file keeps them). If a password really includes quotes, put it in a file and set the matching variable that ends in "+FileSuffix)
+		l.out.Notes = append(l.out.Notes, "removed the quotes around "+strings.Join(changed, ", ")+" (docker run --env-file keeps them). If a password really includes quotes, put it in a file and set that file's path in the same variable with the suffix "+FileSuffix)
 	}
 }
 
@@ -308,7 +308,7 @@ func (v *Values) Lines() string {
 			continue
 		}
 		if strings.HasSuffix(r.Text, `\`) { // no quotes hold it
-			fmt.Fprintf(&out, "# %s ends with a backslash: enter it manually\n", r.Env)
+			fmt.Fprintf(&out, "# %s ends with a backslash and cannot be saved in this file: set it manually\n", r.Env)
 			continue
 		}
 		fmt.Fprintf(&out, "%s=%s\n", r.Env, envfile.Quoted(r.Text))

@@ -62,7 +62,7 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 		case mode == policy.Sprint && a.N <= 0:
 			return cluster.Errorf(cluster.Invalid, "Job limit mode needs a number of jobs per person, such as 3.")
 		case mode == policy.WindDown && a.Until <= v.Now().UnixMilli():
-			return cluster.Errorf(cluster.Invalid, "Wind down mode needs the time that class ends, such as 17:30.")
+			return cluster.Errorf(cluster.Invalid, "Wind down mode needs a class end time in the future, such as 17:30.")
 		}
 		return cluster.Commit(ctx, p, &state.SetClass{Mode: string(mode), N: a.N, Until: a.Until})
 	case status.SetQuota:

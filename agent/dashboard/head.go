@@ -97,7 +97,7 @@ func (v *Core) survives(s consensus.Status) string {
 	case n == 2:
 		return "There are 2 voting servers, so losing either would block all changes. This is temporary: the workshop automatically adjusts to 1 or 3 voting servers."
 	case len(silent) >= (n+1)/2:
-		return fmt.Sprintf("There are %d voting servers, and %s are not responding. Changes are blocked until one of them is back online. No saved data has been lost.", n, strings.Join(silent, " and "))
+		return fmt.Sprintf("There are %d voting servers, and %s are not responding. Changes are blocked until a majority of the voting servers are online. No saved data has been lost.", n, strings.Join(silent, " and "))
 	case len(silent) > 0:
 		return fmt.Sprintf("There are %d voting servers, and %s is not responding. The workshop data is safe, but losing another server would block all changes.", n, silent[0])
 	}

@@ -50,7 +50,7 @@ func ServePacks(s *peer.Server, here func() *gateway.Gateway) {
 
 // allowPack has a gateway do it: only they read the files.
 func (v *Core) allowPack(ctx context.Context, actor string, a status.Action) error {
-	var err error = cluster.Errorf(cluster.Unavailable, "no gateway is responding")
+	var err error = cluster.Errorf(cluster.Unavailable, "cannot allow the scripts because no gateway is responding")
 	for _, h := range v.Node.Reports.List() {
 		if h.Described == nil || v.Now().Sub(h.At) > reports.Fresh {
 			continue

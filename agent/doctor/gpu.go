@@ -162,7 +162,7 @@ func (p *patient) comfyUI(ctx context.Context) (out []sign) {
 	case p.ComfyUIDir == "":
 		return out
 	case err != nil:
-		return append(out, ill("no-main", "%s has no main.py", p.ComfyUIDir)...)
+		return append(out, ill("no-main", "%s has no main.py, so it is not a ComfyUI folder", p.ComfyUIDir)...)
 	}
 	return append(out, well("installed in %s", p.ComfyUIDir)...)
 }

@@ -90,7 +90,7 @@ func (w *ward) machines(ctx context.Context) {
 		if c.Share != "" && shares == nil {
 			shares = []string{c.Share}
 		} else if c.Share != "" && !slices.Contains(shares, c.Share) {
-			w.note(status.Warn, "share", n.Name, "this machine's shared volume differs from the one used by the other machines or in the last rehearsal", cure.RightVolume.Say())
+			w.note(status.Warn, "share", n.Name, "the machine's shared volume differs from the one used by the other machines or in the last rehearsal", cure.RightVolume.Say())
 		}
 		for _, place := range c.Comfies[:min(len(c.Comfies), peer.MaxWorkers)] {
 			if other := drivers[place]; other != "" {
@@ -102,7 +102,7 @@ func (w *ward) machines(ctx context.Context) {
 	peers, _ := w.node.Reach.Peers(ctx) // then nobody answered either
 	for _, p := range peers {
 		if p.Relay != "" && p.Online {
-			w.note(status.Warn, "tailnet", p.Name, "this machine is connected through the relay "+p.Relay+", which is slow for videos and models", cure.OpenOutgoing.Say())
+			w.note(status.Warn, "tailnet", p.Name, "the machine has no direct connection and is using the relay "+p.Relay+", which is slow for videos and models", cure.OpenOutgoing.Say())
 		}
 	}
 }
@@ -143,7 +143,7 @@ func (w *ward) templates() {
 			w.note(status.Fail, "templates", "", fmt.Sprintf("%s needs %s, which has no download link", t.Name, path.Base(model)), cure.GiveLink.Say(model))
 		}
 		if t.Lacks != "" && !lacksOnly(t.Lacks, t.NoLink) {
-			w.note(level, "templates", "", fmt.Sprintf("%s runs on %s; missing: %s", t.Name, english.Plural(len(t.Runs), "GPU", ""), t.Lacks), advice.Say())
+			w.note(level, "templates", "", fmt.Sprintf("%s can run on %s; missing: %s", t.Name, english.Plural(len(t.Runs), "GPU", ""), t.Lacks), advice.Say())
 		}
 	}
 	if runs > 0 {

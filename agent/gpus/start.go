@@ -147,7 +147,7 @@ func startSketch(cfg *config.Config, stack *life.Stack) (url string, err error) 
 				return err
 			}
 			for s, err = open(url[len("http://"):]); err != nil; s, err = open(url[len("http://"):]) {
-				cfg.Logger.Warn("could not restart the Sketch simulator", "err", err)
+				cfg.Logger.Warn("could not restart the Sketch simulator; retrying", "err", err)
 				select {
 				case <-time.After(sketchPause):
 				case <-ctx.Done():

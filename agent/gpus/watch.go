@@ -67,7 +67,7 @@ func (w *watchdog) look(ctx context.Context) {
 	}
 	released := w.released.Swap(false)
 	if idle := now.Sub(w.lastJob()); !w.idle && cfg.IdleHook != "" && now.Sub(w.failed) >= hookAgain && (released || idle >= cfg.IdleAfter && w.spare(ctx, now)) {
-		w.idle = w.release(ctx, "no job has run here for "+idle.Round(time.Second).String())
+		w.idle = w.release(ctx, "no job has run on this machine for "+idle.Round(time.Second).String())
 	}
 	// A server reports no contact at all during an election, so the latest contact is remembered.
 	if heard := w.contact(); heard.After(w.heard) {

@@ -42,8 +42,8 @@ type Commands struct {
 type add struct {
 	Name   cluster.User `arg:"" optional:"" name:"username" help:"Username for a single new user."`
 	Count  int          `placeholder:"N" help:"Add this many users, with the next available numbered usernames."`
-	File   []byte       `type:"filecontent" placeholder:"FILE" completion-predictor:"file" help:"Add everyone listed in this file, one name per line. Use - for standard input."`
-	Prefix string       `help:"Prefix for numbered usernames. Default: the workshop's usual prefix."`
+	File   []byte       `type:"filecontent" placeholder:"FILE" completion-predictor:"file" help:"Add everyone listed in this file, one display name per line. Use - for standard input."`
+	Prefix string       `help:"Prefix for numbered usernames. Default: the workshop's user-prefix setting."`
 }
 
 // Validate asks for somebody.

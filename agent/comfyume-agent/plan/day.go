@@ -188,7 +188,7 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 			}
 		}
 		if len(c.Days) > 0 {
-			fmt.Fprintf(w, "\ndays start at %s\n", zone.Stamp(zone.StartOfDay(time.UnixMilli(v.Now), 0), "15:04"))
+			fmt.Fprintf(w, "\ndaily totals are counted from %s\n", zone.Stamp(zone.StartOfDay(time.UnixMilli(v.Now), 0), "15:04"))
 		}
 	})
 }

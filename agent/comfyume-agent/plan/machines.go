@@ -46,7 +46,7 @@ func (i *Invite) Run(ctx context.Context, a Agent, t Talk) error {
 // ComfyUI is that noun, as far as it needs an agent.
 type ComfyUI struct {
 	Ls       versions `cmd:"" help:"List each machine's ComfyUI version and installation progress."`
-	Update   update   `cmd:"" help:"Install a version alongside the current one, rehearse it, and switch to it if it passes."`
+	Update   update   `cmd:"" help:"Install a version alongside the current one, test it in a rehearsal, and switch to it if it passes."`
 	Rollback rollback `cmd:"" help:"Roll back to the previous version, or cancel an update in progress."`
 }
 
@@ -55,7 +55,7 @@ type (
 	rollback struct{}
 	update   struct {
 		Version string `arg:"" help:"ComfyUI version, e.g. 0.29.0."`
-		Force   bool   `help:"Switch without a rehearsal."`
+		Force   bool   `help:"Switch to this version without a rehearsal."`
 	}
 )
 

@@ -19,12 +19,12 @@ import (
 // Pack is that noun.
 type Pack struct {
 	Ls       packList     `cmd:"" help:"List node pack requests, environments, and installed packs that have browser scripts."`
-	Add      packAdd      `cmd:"" help:"Check a node pack, or a newer commit of one, and show the scan report. Nothing is installed yet."`
+	Add      packAdd      `cmd:"" help:"Scan a node pack, or a newer commit of one, and show the report. Nothing is installed yet."`
 	Show     packShow     `cmd:"" help:"Show the scan report for a node pack."`
 	Approve  packApprove  `cmd:"" help:"Approve a node pack's scanned commit and install it on every GPU machine."`
 	Rm       packRemove   `cmd:"" help:"Decline a request or uninstall a node pack."`
 	Rollback packRollback `cmd:"" help:"Undo the last change to a node pack environment."`
-	Allow    packAllow    `cmd:"" help:"Allow the current version of a node pack's scripts to run in participants' browsers. If they change, you must allow them again."`
+	Allow    packAllow    `cmd:"" help:"Allow the current version of a node pack's scripts to run in participants' browsers. If the scripts change, you must allow them again."`
 	Forbid   packForbid   `cmd:"" name:"block" aliases:"forbid" help:"Block a node pack's browser scripts. Its nodes keep working."`
 }
 

@@ -93,7 +93,7 @@ func Checkup(w io.Writer, c status.Checkup, all bool) {
 // Rehearse is that command.
 type Rehearse struct {
 	Templates []string `arg:"" optional:"" name:"template" help:"Templates to rehearse. Default: all."`
-	Last      bool     `xor:"what" help:"Show the last report instead of rehearsing. The exit code reflects that report."`
+	Last      bool     `xor:"what" help:"Show the last report without starting a rehearsal. The exit code reflects that report."`
 	Stop      bool     `xor:"what" help:"Stop the current rehearsal."`
 }
 

@@ -100,11 +100,11 @@ func (w *unitWriter) write() {
 	w.line("# The agent reports when it is ready, and extends this timeout while it is still starting.\nTimeoutStartSec=%.0f", config.Opening.Seconds())
 	w.line("# Restart the agent if it hangs. Its stack traces are written to the journal.\nWatchdogSec=%.0f", signOfLife.Seconds())
 	w.line("# Do not restart after a requested stop (0) or invalid settings (2).\nRestart=always\nRestartSec=2\nRestartPreventExitStatus=0 2")
-	w.line("# The agent requeues running jobs and then stops its own ComfyUI processes.\nKillMode=mixed\nTimeoutStopSec=%.0f", (c.Grace + stopSlack).Seconds())
+	w.line("# On shutdown, the agent requeues running jobs and then stops its own ComfyUI processes.\nKillMode=mixed\nTimeoutStopSec=%.0f", (c.Grace + stopSlack).Seconds())
 	w.line("# The agent reads this limit at startup (\"limits\" in the log) and stays below it.\nMemoryMax=%s", w.memory)
 	if w.starts() {
 		w.line("# Keep the agent running if the kernel kills ComfyUI for using too much memory.\nOOMPolicy=continue")
-		w.line("# Each ComfyUI runs in its own cgroup, so its child processes stop with it. The agent limits their number.\nDelegate=yes\nTasksMax=infinity")
+		w.line("# Each ComfyUI runs in its own cgroup, so its child processes stop with it. The agent limits the number of processes.\nDelegate=yes\nTasksMax=infinity")
 	}
 	w.folders()
 	w.fence()
@@ -272,7 +272,7 @@ func (w *unitWriter) secrets() {
 			if r.Origin == config.FromFlag { // an address with a password in it
 				key = r.Env
 			}
-			w.notes = append(w.notes, fmt.Sprintf("%s is a secret and was left out of the unit: add it to %s (mode 0600)", key, SecretsFile))
+			w.notes = append(w.notes, fmt.Sprintf("%s is a secret and was left out of the service file: add it to %s (mode 0600)", key, SecretsFile))
 		}
 	}
 	if path := config.Absolute(w.v.Text("env-file")); path != "" {

@@ -148,7 +148,7 @@ func (w *waker) look(ctx context.Context, calls *sync.WaitGroup) {
 		calls.Go(func() {
 			err := w.hold(ctx)
 			if err != nil && ctx.Err() == nil {
-				w.log.Warn("a keep-alive request to a serverless replica ended early", "err", err)
+				w.log.Warn("a request to start or keep a serverless replica running failed; retrying while there are jobs", "err", err)
 				select { // a platform that refuses is not asked all the time
 				case <-ctx.Done():
 				case <-time.After(wakeAfterFail):
@@ -172,7 +172,7 @@ func (w *waker) tell(ctx context.Context, want int) {
 	}
 	pause := wakeAgain
 	if err := life.Hook(ctx, w.target, "COMFYUME_REPLICAS="+strconv.Itoa(want)); err != nil {
-		w.log.Warn("the wake command failed", "err", err)
+		w.log.Warn("the wake command failed; retrying while there are jobs", "err", err)
 		pause = wakeAfterFail
 	}
 	w.again = time.Now().Add(pause)

@@ -96,7 +96,7 @@ func (k *Keeper) tell(key string) install.Tell {
 			return
 		}
 		k.report.Tasks[key], k.since[key] = operations.Progress{Phase: phase}, time.Now()
-		k.log.Info("software", "task", key, "phase", phase)
+		k.log.Info("software setup progress", "task", key, "phase", phase)
 	}
 }
 
