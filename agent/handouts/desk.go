@@ -135,7 +135,7 @@ func (d *Desk) pack(raw []byte) (parcel, error) {
 		return p, err
 	}
 	if p.packed = comfy.Pack(p.workflow); len(p.packed) > classroom.MaxData {
-		return p, cluster.Errorf(cluster.TooLarge, "This workflow is too large to send (%d kB compressed; the limit is %d kB). This is usually caused by images pasted into nodes. Upload them instead.", len(p.packed)>>10, classroom.MaxData>>10)
+		return p, cluster.Errorf(cluster.TooLarge, "This workflow is too large to send (%d kB compressed; the limit is %d kB). This is usually caused by images pasted into nodes. Upload those images as files instead.", len(p.packed)>>10, classroom.MaxData>>10)
 	}
 	return p, nil
 }

@@ -81,7 +81,7 @@ func readAsk(w http.ResponseWriter, r *http.Request) (ask, error) {
 	var large *http.MaxBytesError
 	switch err := json.NewDecoder(http.MaxBytesReader(w, r.Body, MaxRequest)).Decode(&in); {
 	case errors.As(err, &large):
-		return ask{}, cluster.Errorf(cluster.TooLarge, "This workflow is over %d MB. This is usually caused by images pasted into nodes. Upload them instead.", MaxRequest>>20)
+		return ask{}, cluster.Errorf(cluster.TooLarge, "This workflow is over %d MB. This is usually caused by images pasted into nodes. Upload those images as files instead.", MaxRequest>>20)
 	case err != nil:
 		return ask{}, cluster.Errorf(cluster.Invalid, "invalid request: %v", err)
 	}

@@ -132,7 +132,7 @@ func (b *Bringer) Run(ctx context.Context, ask Ask, lines io.Writer) (*Report, e
 	stopped := b.bring(ctx, b.tree.found, ready.Room)
 	report := b.report.end(b.env, ready.Accounts)
 	if stopped == nil && b.report.missed > 0 {
-		stopped = fmt.Errorf("%s not imported; fix the lines marked \"missed\", then import again", things(b.report.missed))
+		stopped = fmt.Errorf("%s not imported; fix the problems marked \"missed\", then import again", things(b.report.missed))
 	}
 	return report, stopped
 }

@@ -227,11 +227,11 @@ func v1Dropped() []v1Reason {
 	return []v1Reason{
 		{[]string{"REDIS_*", "APP_SERVER_REDIS_*", "INFERENCE_SERVER_REDIS_*"}, "Redis is no longer used; the queue is stored in the replicated log"},
 		{[]string{"QUEUE_MANAGER_*"}, "there is no separate queue manager; servers elect a leader automatically"},
-		{[]string{config.FormatKey}, "this describes the format of the other keys; importing it as an account would let anyone sign in"},
-		{[]string{"OUTPUTS_PATH"}, "to import these files, use --outputs=FOLDER"},
-		{[]string{"INPUTS_PATH"}, "to import these files, use --inputs=FOLDER"},
+		{[]string{config.FormatKey}, "this is an example of the account format, not a real account; importing it would let anyone sign in"},
+		{[]string{"OUTPUTS_PATH"}, "to import the files in this folder, use --outputs=FOLDER"},
+		{[]string{"INPUTS_PATH"}, "to import the files in this folder, use --inputs=FOLDER"},
 		{[]string{"JOB_TIMEOUT", "COMFYUI_TIMEOUT", "HTTP_CLIENT_TIMEOUT"}, "jobs no longer have a time limit; a job is only stopped if it stalls (see --no-progress)"},
-		{[]string{"ENABLE_PRIORITY"}, "priorities are available in every queue mode"},
+		{[]string{"ENABLE_PRIORITY"}, "no longer needed; priorities are available in every queue mode"},
 		{[]string{"SERVER_MODE", "INFERENCE_MODE", "INFERENCE_PROVIDER", "COMFYUI_MODE"}, "use --roles to set what a machine does"},
 		{[]string{"USE_HOST_NGINX"}, "nginx is no longer used; browsers connect directly to the gateway"},
 		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "uploads of up to 10 GB are allowed without this setting"},
@@ -259,7 +259,7 @@ func (e *Env) EnvFile() ([]byte, error) {
 	gpu := false
 	for _, k := range rows {
 		if strings.ContainsAny(k.text, "'\n\r") || strings.HasSuffix(k.text, `\`) {
-			return nil, cluster.Errorf(cluster.Invalid, "%s cannot be written to a file because it contains a quotation mark or line break, or ends in a backslash; set %s manually", k.Key, k.Setting)
+			return nil, cluster.Errorf(cluster.Invalid, "%s cannot be written to the --write-env file because its value contains a quotation mark or line break, or ends in a backslash; remove it from the old .env, import again, then set %s manually", k.Key, k.Setting)
 		}
 		if k.GPU && !gpu {
 			gpu = true

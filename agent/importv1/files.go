@@ -120,7 +120,7 @@ func (im *Import) Look(f File) (Place, error) {
 		}
 	}
 	if free == "" {
-		return Place{}, cluster.Errorf(cluster.Conflict, "%d other files belonging to %s already use this name; rename the file", maxNames, f.User)
+		return Place{}, cluster.Errorf(cluster.Conflict, "this name and its alternatives are taken by %d other files belonging to %s; rename the file", maxNames, f.User)
 	}
 	_, err := files.CleanPath(free)
 	return Place{Path: free}, err
@@ -199,7 +199,7 @@ func (im *Import) Take(ctx context.Context, f File, body io.Reader) (Place, erro
 			return place, err
 		}
 	}
-	return Place{}, cluster.Errorf(cluster.Conflict, "%s keeps saving files under the same name; try again", f.User)
+	return Place{}, cluster.Errorf(cluster.Conflict, "%s saved other files under this name during the import; import again", f.User)
 }
 
 var errChanged = cluster.Errorf(cluster.Invalid, "the file changed while it was being read; import again")
@@ -266,7 +266,7 @@ func (im *Import) Settings(ctx context.Context, u cluster.User, body io.Reader, 
 	out := Kept{Kept: []string{}}
 	raw, err := io.ReadAll(body)
 	if err != nil {
-		return out, cluster.Errorf(cluster.TooLarge, "the settings are incomplete or larger than %d MB", MaxSettings>>20)
+		return out, cluster.Errorf(cluster.TooLarge, "the settings file was not fully received or is larger than %d MB", MaxSettings>>20)
 	}
 	fields, err := rawjson.ParseObject(bytes.TrimPrefix(raw, []byte("\xef\xbb\xbf")))
 	if err != nil {

@@ -78,7 +78,7 @@ func (w *tree) walk(a folder) {
 		case hidden(name):
 			w.leave(root, name, source, "hidden")
 		case err != nil && mine:
-			w.report.miss(source, "the link is broken or points outside the folder; specify its target folder instead")
+			w.report.miss(source, "the link is broken or points outside the folder; replace the link with the folder itself")
 		case err != nil:
 			w.report.ignore(source, 1, linkOr(e, err))
 		case !info.IsDir():
@@ -165,7 +165,7 @@ func (w *tree) link(rel, source string, a folder) {
 	case reason != "":
 		w.report.ignore(source, 1, reason)
 	case a.whole:
-		w.report.ignore(source, 1, "link to a folder; its target is imported from its own location")
+		w.report.ignore(source, 1, "link to a folder; the folder it points to is imported separately")
 	default:
 		w.report.miss(source, "links to folders are not followed; replace the link with the folder itself")
 	}

@@ -9,7 +9,7 @@ case $(uname -m) in
 {{- range $machine, $sum := .Digests}}
 {{$machine}}) sum={{$sum}} ;;
 {{- end}}
-*) echo "The gateway has no agent binary for $(uname -m)." >&2; exit 1 ;;
+*) echo "The gateway has no agent binary for this machine's architecture ($(uname -m))." >&2; exit 1 ;;
 esac
 
 settings() { cat "$agent" /etc/comfyume/* /etc/systemd/system/comfyume.service 2>/dev/null | sha256sum; }

@@ -99,7 +99,7 @@ func (d *Desk) check(lifetime string) (time.Duration, error) {
 	case err != nil || ttl <= 0:
 		return 0, cluster.Errorf(cluster.Invalid, "--ttl takes a duration such as 24h")
 	case d.Config.Dev:
-		return 0, cluster.Errorf(cluster.Conflict, "machines cannot join a workshop started with --dev; restart it on a tailnet or with --network=loopback")
+		return 0, cluster.Errorf(cluster.Conflict, "machines cannot join a workshop started with --dev; restart it without --dev, either on a tailnet or with --network=loopback")
 	case d.Node.Core == nil:
 		return 0, cluster.Errorf(cluster.Forbidden, "You can't add machines from a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	case d.Node.Core.Machine.Operations().Ledger.Spent():
@@ -152,7 +152,7 @@ func (d *Desk) mint(ctx context.Context, ttl time.Duration) (out Invitation, err
 	case cfg.Network == config.NetLoopback:
 		return Invitation{Command: run + " --network=loopback --loopback-dir=" + cfg.LoopbackDir + " --state-dir=DIR", Expires: time.Now().Add(ttl)}, nil
 	case cfg.ClientSecret == "":
-		return out, cluster.Errorf(cluster.Invalid, "creating a key requires the tailnet's OAuth client; set COMFYUME_TS_CLIENT_SECRET (scope auth_keys, tag %s) on this server, or create a key manually in the Tailscale admin console (ephemeral, pre-approved, tag %s)", cluster.TagGPU, cluster.TagGPU)
+		return out, cluster.Errorf(cluster.Invalid, "creating a Tailscale auth key requires the tailnet's OAuth client; set COMFYUME_TS_CLIENT_SECRET (scope auth_keys, tag %s) on this server, or create a key manually in the Tailscale admin console (ephemeral, pre-approved, tag %s)", cluster.TagGPU, cluster.TagGPU)
 	case cfg.ControlURL != "":
 		run += " --control-url=" + cfg.ControlURL
 	}

@@ -176,10 +176,10 @@ func (f *Forming) look(ctx context.Context) error {
 	}
 	var names []string
 	for id, gs := range lines {
-		names = append(names, fmt.Sprintf("%s has %s", gs[0].Name, id))
+		names = append(names, fmt.Sprintf("%s is in workshop %s", gs[0].Name, id))
 	}
 	slices.Sort(names)
-	f.wait("there are two workshops on this network (" + strings.Join(names, ", ") + "): stop the machines in one of them")
+	f.wait("there are two workshops on this network (" + strings.Join(names, ", ") + "): stop the machines of the one you do not want to join")
 	return nil
 }
 

@@ -84,7 +84,7 @@ func (m *Member) Run(ctx context.Context) error {
 		cancel()
 		text := ""
 		if err != nil && ctx.Err() == nil {
-			m.Log.Debug("membership update failed", "err", err)
+			m.Log.Debug("could not update replication membership; will retry", "err", err)
 			text = life.Sentence(err)
 		}
 		m.Mu.Lock()

@@ -78,7 +78,7 @@ func (m *Models) relink(ctx context.Context, row *catalogue.Model, link string, 
 	case named && other:
 		return cluster.Errorf(cluster.Invalid, "The file at this link doesn't match the SHA-256 checksum you entered.")
 	case !named && there && facts.SHA256 == "" && row.Link != was:
-		return cluster.Errorf(cluster.Conflict, "The workshop already has a file named %s, and this link has no checksum to compare it with. Enter the SHA-256 checksum too, or remove the existing file first.", row.Name)
+		return cluster.Errorf(cluster.Conflict, "The workshop already has a file named %s, and this link provides no checksum to confirm it is the same file. Enter the SHA-256 checksum too, or remove the existing file first.", row.Name)
 	case other:
 		row.Facts = catalogue.Facts{}
 	}

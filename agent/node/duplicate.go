@@ -168,7 +168,7 @@ func (s *Node) WatchDuplicates(ctx context.Context) error {
 				all[id] = me
 			}
 			if s.AskDuplicate(ctx, id, me) {
-				return cluster.Errorf(cluster.Conflict, "this agent is stopping because another machine is already running with the same identity (%s). This happens when a state folder is copied, or a backup is restored while the original machine is still running. To join as a new machine, empty the state folder %s. To use this machine instead, stop the other one", s.Self.Name, s.cfg.StateDir)
+				return cluster.Errorf(cluster.Conflict, "this agent is stopping because another machine is already running with the same identity (%s). This happens when a state folder is copied, or a backup is restored while the original machine is still running. To join as a new machine, empty the state folder %s. To replace the other machine, stop it and start this agent again", s.Self.Name, s.cfg.StateDir)
 			}
 		}
 		select {

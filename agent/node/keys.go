@@ -33,7 +33,7 @@ func KeptKey(dir, name string) ([]byte, error) {
 	path := filepath.Join(dir, name)
 	b, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("could not read the %s: %w", name, err)
+		return nil, fmt.Errorf("could not read the %s file: %w", name, err)
 	}
 	if key, err := hex.DecodeString(strings.TrimSpace(string(b))); err == nil && len(key) == ed25519.SeedSize {
 		return key, nil

@@ -84,7 +84,7 @@ func (s *Node) sayGoodbye(ctx context.Context) error {
 		return nil
 	}
 	if err := g.Leave(ctx); err != nil {
-		return fmt.Errorf("could not notify the other machines: %w", err)
+		return fmt.Errorf("this machine has left the workshop but could not notify the other machines: %w", err)
 	}
 	return nil
 }

@@ -189,7 +189,7 @@ func (s *Node) Gateways() []cluster.NodeID {
 // AtGateway asks this node's gateway, or another one's.
 func (s *Node) AtGateway(ctx context.Context, v peer.Verb, in, out any) error {
 	if s.Core == nil {
-		return cluster.Errorf(cluster.Forbidden, "a GPU-only machine cannot change the workshop; run this on a server (%s)", cure.SeeNodes.Say())
+		return cluster.Errorf(cluster.Forbidden, "this is not available on a GPU-only machine; use a server instead (%s)", cure.SeeNodes.Say())
 	}
 	all := s.Gateways()
 	if s.cfg.Has(cluster.Gateway) {

@@ -156,7 +156,7 @@ func (n *Notifier) Test(ctx context.Context, _ struct{}) (sent struct {
 }, err error,
 ) {
 	if len(n.targets) == 0 {
-		return sent, cluster.Errorf(cluster.Conflict, "Notifications are not set up on this machine. Start it with --notify.")
+		return sent, cluster.Errorf(cluster.Conflict, "Notifications are not set up on this machine. Restart the agent with --notify.")
 	}
 	head := n.view().Head
 	for _, t := range n.targets {

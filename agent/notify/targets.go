@@ -41,13 +41,13 @@ type target struct {
 func newTarget(address, secret string) (*target, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" || !slices.Contains([]string{"https", "http", "ntfy", "ntfy+http", "smtp", "smtps"}, u.Scheme) {
-		return nil, errors.New("use https://HOST/PATH, ntfy://HOST/TOPIC or smtp://NAME:PASSWORD@HOST:587?from=ADDRESS&to=ADDRESS")
+		return nil, errors.New("not a supported URL; use https://HOST/PATH, ntfy://HOST/TOPIC or smtp://NAME:PASSWORD@HOST:587?from=ADDRESS&to=ADDRESS")
 	}
 	if strings.HasPrefix(u.Scheme, "smtp") {
 		u.RawQuery = strings.ReplaceAll(u.RawQuery, "+", "%2B") // me+workshop@ has no space in it
 		for _, one := range append(u.Query()["to"], u.Query().Get("to"), u.Query().Get("from")) {
 			if a, err := mail.ParseAddress(one); err != nil || a.Address != one {
-				return nil, errors.New("an smtp:// address needs ?from=ADDRESS&to=ADDRESS")
+				return nil, errors.New("an smtp:// URL needs valid email addresses in ?from=ADDRESS&to=ADDRESS")
 			}
 		}
 	}

@@ -63,7 +63,7 @@ func (o *Options) rows() []row {
 		}, false},
 		{Setting{Key: keyFirst, Title: "Default template", Kind: "choice", Choices: o.choices(), Value: o.FirstTemplate(), Automatic: o.automaticFirst(), Help: "The template that opens on a participant's first visit."}, option(keyFirst, o.first), false},
 
-		{Setting{Key: "queued", Title: "Queued jobs per participant", Kind: "number", Value: limit(all.Queued), Help: "0 means no limit. Individual limits override this."}, quota(func(q *state.Quota, n int64) { q.Queued = n }), true},
+		{Setting{Key: "queued", Title: "Queued jobs per participant", Kind: "number", Value: limit(all.Queued), Help: "0 means no limit. A limit set for an individual participant overrides this."}, quota(func(q *state.Quota, n int64) { q.Queued = n }), true},
 		{Setting{Key: "running", Title: "Running jobs per participant", Kind: "number", Value: limit(all.Running), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Running = n }), true},
 		{Setting{Key: "gpu-minutes", Title: "GPU minutes per participant (24 hours)", Kind: "number", Value: limit(all.Minutes), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Minutes = n }), true},
 		{Setting{Key: "disk", Title: "Storage quota per participant (GB)", Kind: "number", Value: strconv.FormatFloat(float64(all.Bytes/1e7)/100, 'f', -1, 64), Help: "0 means no limit."}, func(_ context.Context, text string) (cluster.Command, error) {
@@ -75,7 +75,7 @@ func (o *Options) rows() []row {
 			return limit(n), err
 		}), false},
 
-		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "0 keeps results forever. Older results are permanently deleted, starting one hour after you change this."}, option(keyOutputs, keepOutputs), false},
+		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "0 keeps results forever. Otherwise, results older than this are permanently deleted, starting one hour after you change this."}, option(keyOutputs, keepOutputs), false},
 		{Setting{Key: keyTemp, Title: "Keep previews (days)", Kind: "days", Value: inDays(o.KeepTemp()), Help: "How long to keep temporary images from preview nodes."}, option(keyTemp, keepTemp), false},
 		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The workshop's domain name, such as comfy.example.net. Used in sign-in links and on cards."}, option(keyDomain, o.webName), false},
 
@@ -95,7 +95,7 @@ func (o *Options) choices() []string {
 
 // fixed is a setting that holds from the start to the end of an agent.
 func (o *Options) fixed(key, title, help string) row {
-	s := Setting{Key: key, Title: title, Kind: "text", Help: help, How: "Restart each gateway with --" + key + "."}
+	s := Setting{Key: key, Title: title, Kind: "text", Help: help, How: "To change it, restart each gateway with --" + key + "."}
 	for _, v := range o.cfg.Shown {
 		if v.Name == key {
 			s.Value = v.Value

@@ -51,7 +51,7 @@ func (o *Options) answer(w http.ResponseWriter, err error) {
 // here refuses on a node without the table.
 func (o *Options) here() error {
 	if n := o.node.Load(); n == nil || n.Core == nil {
-		return cluster.Errorf(cluster.Forbidden, "Workshop settings aren't available on a GPU-only machine. Use a server instead; %s.", cure.SeeNodes.Say())
+		return cluster.Errorf(cluster.Forbidden, "Workshop settings aren't available on a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
 	}
 	return nil
 }

@@ -77,8 +77,8 @@ func (p *Pictures) Room() ui.Room {
 }
 
 var (
-	errGuest     = cluster.Errorf(cluster.Forbidden, "Previews aren't available on a GPU-only machine. Open the dashboard on a server.")
-	errNoGateway = cluster.Errorf(cluster.Unavailable, "Previews are unavailable until a gateway is back online.")
+	errGuest     = cluster.Errorf(cluster.Forbidden, "Previews and results aren't available on a GPU-only machine. Open the dashboard on a server.")
+	errNoGateway = cluster.Errorf(cluster.Unavailable, "Previews and results are unavailable until a gateway is back online.")
 )
 
 func (p *Pictures) room(f func(w http.ResponseWriter, r *http.Request) error) http.HandlerFunc {

@@ -205,7 +205,7 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		if b == nil {
 			return p, false
 		}
-		p.What = fmt.Sprintf("the machine has been idle for %s and costs %s per hour (%s so far)", roundly(now.Sub(time.UnixMilli(w.Since)).Round(time.Minute)), status.Money(b.Price.Hour, b.Price.Currency), status.Money(b.Spent, b.Price.Currency))
+		p.What = fmt.Sprintf("the machine has been idle for %s and costs %s per hour (%s spent so far)", roundly(now.Sub(time.UnixMilli(w.Since)).Round(time.Minute)), status.Money(b.Price.Hour, b.Price.Currency), status.Money(b.Spent, b.Price.Currency))
 		p.Cure = cure.DrainGiveBack.Say(node)
 		return p, true
 	default:

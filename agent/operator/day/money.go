@@ -155,8 +155,8 @@ func (d *Money) Concerns() (out []status.Problem) {
 			out = append(out, status.Problem{Level: status.Warn, Cause: "billed " + m.Name, Short: m.Name + " is offline but still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
 		if d := m.Drain; m.Here && d != nil && (d.Actor == byTimetable || d.Actor == byBudget) && world.Now()-d.At > 2*secondThoughts {
-			what := fmt.Sprintf("machine %s is still running and being billed, although %s has stopped it from taking jobs", m.Name, d.Actor)
-			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still running", What: what, Cure: cure.DeleteMachine.Say()})
+			what := fmt.Sprintf("machine %s is still running and being billed, although it no longer accepts jobs because of %s", m.Name, d.Actor)
+			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
 		if p := l.Last(m.ID).Price; m.Here && b.Amount > 0 && p.Hour > 0 && p.Currency != b.Currency {
 			what := fmt.Sprintf("machine %s is billed in %s, so it isn't counted in the %s budget", m.Name, p.Currency, b.Currency)

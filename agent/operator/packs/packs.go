@@ -57,7 +57,7 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error)
 	case "pack/remove":
 		return edit(operations.DidRemove, remove)
 	case "pack/rollback":
-		return "Rolling back the last change to " + o.Name + "…", d.EditSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
+		return "Rolling back the last change to the " + o.Name + " environment…", d.EditSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
 			e := s.Environment(o.Name)
 			if e == nil {
 				return cluster.Errorf(cluster.NotFound, "There is no environment %.60q: %s", o.Name, cure.SeePacks.Say())

@@ -129,7 +129,7 @@ func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 	case len(d.builders()) > 0:
 		return "approved; installing"
 	}
-	return "approved; waiting for a GPU machine with an agent-managed ComfyUI"
+	return "approved; waiting for a GPU machine that can install node packs"
 }
 
 func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack {

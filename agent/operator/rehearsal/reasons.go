@@ -12,7 +12,7 @@ func displayReason(stored string) string {
 		{"it calls a paid service", "the template uses a paid service"},
 		{"it needs custom nodes, which a version on trial does not have", "the template needs node packs, which aren't available while testing a new ComfyUI version"},
 		{"the gateway does not know this template or its nodes now", "the template or its nodes are not currently available on the gateway"},
-		{"it loads ", "the template needs "},
+		{"it loads ", "the template needs the input file "},
 		{"it ran, and gave no result", "the job ran but produced no output"},
 	}
 	suffixes := [][2]string{

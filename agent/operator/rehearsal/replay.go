@@ -87,7 +87,7 @@ func (d *Desk) sizes(r operations.Rehearsal) (words string, out []status.Sizing)
 			out = append(out, s)
 		}
 	}
-	return fmt.Sprintf("the %d jobs of %s", len(class), d.TimeZone().In(time.UnixMilli(class[0].at)).Format("2 January")), out
+	return fmt.Sprintf("the %d jobs from %s", len(class), d.TimeZone().In(time.UnixMilli(class[0].at)).Format("2 January")), out
 }
 
 // pace is how much longer a device took in the rehearsal than the same workflows did in the class.

@@ -22,21 +22,21 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
 	version, err := operations.ParseVersion(o.Name)
 	switch {
 	case o.Verb == "comfyui/rollback" && s.Trial != "":
-		return "The trial of " + s.Trial + " was cancelled. Nothing was changed.", d.endTrial(ctx, s.Trial)
+		return "The trial of ComfyUI " + s.Trial + " was cancelled. Nothing was changed.", d.endTrial(ctx, s.Trial)
 	case o.Verb == "comfyui/rollback" && s.Previous == "":
 		return "", cluster.Errorf(cluster.Conflict, "ComfyUI has not been updated, so there is nothing to roll back to.")
 	case o.Verb == "comfyui/rollback":
-		return "GPU machines will roll back to " + s.Previous + " once their current jobs finish.", d.switchTo(ctx, s.Previous)
+		return "GPU machines will roll back to ComfyUI " + s.Previous + " once their current jobs finish.", d.switchTo(ctx, s.Previous)
 	case err != nil:
 		return "", err
 	case o.Verb == "comfyui/switch":
-		return "GPU machines will install " + version + " and switch to it once their current jobs finish.", d.switchTo(ctx, version)
+		return "GPU machines will install ComfyUI " + version + " and switch to it once their current jobs finish.", d.switchTo(ctx, version)
 	case o.Verb != "comfyui/update":
 		return "", world.Unknown(o)
 	case len(d.installers()) == 0:
 		return "", cluster.Errorf(cluster.Conflict, "Can't test %s because no machine with an agent-installed ComfyUI is online. %s", version, cure.AddGPU.Say())
 	}
-	return "Installing " + version + " alongside the current version. GPU machines will switch to it if it passes a rehearsal.", d.EditSoftware(ctx, operations.DidTry, version, func(s *operations.Software) error {
+	return "Installing ComfyUI " + version + " alongside the current version. GPU machines will switch to it if it passes a rehearsal.", d.EditSoftware(ctx, operations.DidTry, version, func(s *operations.Software) error {
 		s.Trial, s.Tried = version, world.Now()
 		return nil
 	})

@@ -148,7 +148,7 @@ func TestModelsTravel(t *testing.T) {
 		{"fetch custom_nodes/x.safetensors --link " + o.link, "has no model folder"},
 		{"fetch loras/x.safetensors --sha256 00 --link " + o.link, "doesn't match the SHA-256 checksum"},
 		{"fetch loras/x.ckpt --link " + strings.Replace(o.link, "resolve", "x", 1), "can run code"},
-		{"fetch tint --link http://127.0.0.1:1/mistyped", "has no checksum to compare it with"},
+		{"fetch tint --link http://127.0.0.1:1/mistyped", "provides no checksum to confirm it is the same file"},
 		{"fetch nothing", "There is no model"},
 		{"rm tint", "It is required by upscale. To remove it anyway, add --force"},
 	} {
