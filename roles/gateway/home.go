@@ -126,7 +126,7 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 	}
 	if c.Params["file"] == g.templates.Now().First+".json" && g.neverVisited(c) && c.ID.LooksAt() == "" {
 		if _, err := web.Commit(c, g.cfg.Propose, &people.Visit{Name: c.User}); err != nil {
-			g.log.Warn("could not record a first visit", "user", c.User, "err", err)
+			g.log.Warn("could not record a user's first visit; the default template will open again next time", "user", c.User, "err", err)
 		}
 	}
 	c.JSON(t.Data)

@@ -116,7 +116,7 @@ func (a *attempt) work(ctx context.Context) {
 	cancel(nil)
 	keeper.Wait()
 	if err != nil {
-		log.Warn("attempt ended without a result", "err", err)
+		log.Warn("a job attempt ended without a result", "err", err)
 		a.letGo(ctx, err)
 	}
 	if a.restart != "" && w.cfg.Process != nil {

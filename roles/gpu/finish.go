@@ -35,7 +35,7 @@ func (a *attempt) report(ctx context.Context) error {
 	}
 	for item, p := range a.Placed {
 		if !a.Kept(ctx, p.Ref) {
-			a.w.log.Error("a stored output is missing", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "item", item.Type, "ref", p.Ref.Short())
+			a.w.log.Error("a stored output is missing; returning the job to the queue", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "item", item.Type, "ref", p.Ref.Short())
 			return outcome.GiveUp(false, jobs.WhyResultGone)
 		}
 	}
@@ -91,7 +91,7 @@ func (a *attempt) past(ctx context.Context) (*comfy.HistoryEntry, error) {
 		case err != nil && !a.Ended():
 			return nil, outcome.GiveUp(true, jobs.WhyStoppedHere)
 		default:
-			a.w.log.Warn("ComfyUI has no history for a job", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "err", err)
+			a.w.log.Warn("could not get a job's history from ComfyUI; using its live events instead", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "err", err)
 			return nil, nil
 		}
 		pause.Wait(ctx)
@@ -160,7 +160,7 @@ func (a *attempt) finish(ctx context.Context, e outcome.Ending, past *comfy.Hist
 	cancel()
 	a.closing.Store(true)
 	if err := a.w.insist(ctx, func(ctx context.Context) error { return a.w.cfg.Queue.Finish(ctx, f) }); err != nil {
-		return fmt.Errorf("finish: %w", err)
+		return fmt.Errorf("could not report that the job finished: %w", err)
 	}
 	a.w.log.Info("job finished", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "state", e.State, "outputs", s.Count)
 	return nil

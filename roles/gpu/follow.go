@@ -129,7 +129,7 @@ func (v *vigil) post(ctx context.Context) {
 type otherID string
 
 func (o otherID) Error() string {
-	return fmt.Sprintf("ComfyUI assigned a different prompt ID, %q", string(o))
+	return fmt.Sprintf("ComfyUI ignored the requested prompt ID and assigned %q", string(o))
 }
 
 // maxPosts is how often a prompt is sent whose fate is unknown each time.

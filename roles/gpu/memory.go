@@ -42,7 +42,7 @@ func (a *attempt) elsewhere(ctx context.Context) (bool, error) {
 		return err
 	})
 	if err != nil {
-		return false, fmt.Errorf("could not move the job to a GPU with more memory: %w", err)
+		return false, fmt.Errorf("could not report that the job ran out of GPU memory: %w", err)
 	}
 	if moved {
 		w.log.Warn("job ran out of GPU memory; moving it to a larger GPU", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "device", m.Device)

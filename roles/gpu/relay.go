@@ -144,7 +144,7 @@ func (a *attempt) remember(m events.Message) {
 func (a *attempt) own(m events.Message) (events.Message, bool) {
 	own, err := m.WithPromptID(a.Row.ID.Prompt)
 	if err != nil {
-		a.w.log.Warn("skipping an invalid message", "type", m.Type, "err", err)
+		a.w.log.Warn("skipping an invalid message from ComfyUI", "type", m.Type, "err", err)
 		return m, false
 	}
 	return a.Undo.Scrub(own), true
@@ -191,7 +191,7 @@ const saver = "SaveImageWebsocket"
 func (a *attempt) frame(f events.Frame) {
 	own, err := f.WithPromptID(a.Row.ID.Prompt)
 	if err != nil {
-		a.w.log.Warn("skipping an invalid frame", "err", err)
+		a.w.log.Warn("skipping an invalid binary message from ComfyUI", "err", err)
 		return
 	}
 	if own.Event == events.EventText {
@@ -205,12 +205,12 @@ func (a *attempt) frame(f events.Frame) {
 func (a *attempt) executed(ctx context.Context, m events.Message) error {
 	fields, err := rawjson.ParseObject(m.Data)
 	if err != nil {
-		a.w.log.Warn("skipping an invalid output", "err", err)
+		a.w.log.Warn("skipping an invalid node output from ComfyUI", "err", err)
 		return nil
 	}
 	var e events.ExecutedData
 	if err := m.Decode(&e); err != nil {
-		a.w.log.Warn("skipping an invalid output", "err", err)
+		a.w.log.Warn("skipping an invalid node output from ComfyUI", "err", err)
 		return nil
 	}
 	a.busy.Store(true) // ComfyUI may be done before this is

@@ -172,7 +172,7 @@ const missedWithin = 10 * time.Minute
 
 // miss notes that ComfyUI did not tell of a job what it should have.
 func (w *Worker) miss(what string) {
-	w.log.Warn("missed a job event from ComfyUI; reconnecting", "what", what)
+	w.log.Warn("missed a job event from ComfyUI", "what", what)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.missed = append(w.missed, time.Now())

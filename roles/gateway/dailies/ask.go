@@ -67,7 +67,7 @@ func (d *Desk) wish(c *web.Call, wanted []setting) (w dailies.Wish, err error) {
 		return w, inOneSentence(err)
 	}
 	if job.APINodes {
-		return w, cluster.Errorf(cluster.Invalid, "This workflow uses paid API nodes, which require you to be signed in. Run it from ComfyUI instead.")
+		return w, cluster.Errorf(cluster.Invalid, "This workflow uses paid API nodes, which need your Comfy.org sign-in and can't run overnight. Run it from ComfyUI instead.")
 	}
 	job.WorkflowID, job.Title = draft.Take.Shot, "Daily: "+job.Title
 	w.Job, w.Draft, w.Guess = *job, draft.Take.Path, guess(draft.Take.GPUTime, edits)

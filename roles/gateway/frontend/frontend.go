@@ -152,7 +152,7 @@ func (cfg Config) load(ctx context.Context, pin string) (*Files, error) {
 	if f, err := open(tree, cfg.Version, pin); err == nil {
 		return f, nil
 	} else if _, missing := os.Stat(tree); missing == nil {
-		cfg.Logger.Warn("the unpacked frontend is incomplete; unpacking it again", "err", err)
+		cfg.Logger.Warn("the unpacked frontend is incomplete or corrupt; unpacking it again", "err", err)
 	}
 	if err := sweep(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("could not clean up after an interrupted start: %w", err)

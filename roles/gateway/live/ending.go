@@ -199,7 +199,7 @@ func (h *Hub) terminal(ctx context.Context, j *jobs.Job) events.Message {
 	}
 	e, err := h.cfg.Jobs.Entry(ctx, j)
 	if err != nil {
-		h.log.Error("cannot read a job's history", "job", j.ID, "err", err)
+		h.log.Error("cannot read a job's history; reporting its result without details", "job", j.ID, "err", err)
 		return jobview.Terminal(j, nil)
 	}
 	return jobview.Terminal(j, &e)

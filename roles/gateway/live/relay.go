@@ -26,7 +26,7 @@ func (h *Hub) event(ev jobs.Event) {
 		return
 	}
 	if !sound(ev) {
-		h.log.Debug("skipping an invalid event", "job", ev.Job, "type", ev.Type)
+		h.log.Debug("skipping an invalid job event from a GPU", "job", ev.Job, "type", ev.Type)
 		return
 	}
 	l := a.live[ev.Job.Prompt]

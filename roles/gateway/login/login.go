@@ -211,7 +211,7 @@ func (p *Pages) Logout(ctx *fasthttp.RequestCtx) {
 			return
 		}
 		if err := p.signIn.EndSession(p.life, web.Cookie(ctx, sessionCookie), form.Get("everywhere") != ""); err != nil {
-			p.log.Warn("could not revoke a session; signed out in the browser only", "err", err)
+			p.log.Warn("could not revoke a session; the user was signed out of their current browser only", "err", err)
 		}
 		for _, name := range []string{sessionCookie, personCookie} {
 			web.SetCookie(ctx, name, "", 0)

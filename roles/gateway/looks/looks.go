@@ -54,7 +54,7 @@ type tables interface {
 }
 
 // errOver answers who looks for longer than they may.
-var errOver = cluster.Errorf(cluster.Forbidden, "Your access has ended. It lasts up to an hour, or until the participant revokes it. You can open the workspace again from the dashboard.")
+var errOver = cluster.Errorf(cluster.Forbidden, "Your access has ended. It expires after an hour at most, or when the participant revokes it. Use the dashboard to view the workspace again.")
 
 // errOnly answers who would change something.
 var errOnly = cluster.Errorf(cluster.Forbidden, "You're viewing this workspace in read-only mode, so you can't make changes.")

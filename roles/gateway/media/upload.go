@@ -103,7 +103,7 @@ func (f *form) read(parts *multipart.Reader) (file *multipart.Part, err error) {
 			return nil, err
 		}
 		if len(raw) > maxField || len(f.fields) > 50 {
-			return nil, cluster.Errorf(cluster.Invalid, "A form field in the upload is too long.")
+			return nil, cluster.Errorf(cluster.Invalid, "The upload has too many form fields, or one of them is too long.")
 		}
 		f.fields[part.FormName()] = string(raw)
 	}
@@ -134,7 +134,7 @@ func uploadError(err error) error {
 	case errors.Is(err, errUnusable):
 		return errUnusable
 	}
-	return cluster.Errorf(cluster.Invalid, "The upload was interrupted or malformed. Try again.")
+	return cluster.Errorf(cluster.Invalid, "The upload was interrupted or couldn't be read. Try again.")
 }
 
 // refused answers an upload that was not taken.

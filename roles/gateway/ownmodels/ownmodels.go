@@ -105,13 +105,13 @@ func (d *Desk) Fits(id catalogue.ID, size int64) error {
 
 func plain(id catalogue.ID) error {
 	if !strings.HasSuffix(id.Name, ".safetensors") {
-		return cluster.Errorf(cluster.Invalid, "Models must be .safetensors files, because other formats can run code on the GPU machines. Raise your hand if you need this one.")
+		return cluster.Errorf(cluster.Invalid, "Models must be .safetensors files, because other formats can run code on the GPU machines. Ask your instructor if you need this model.")
 	}
 	if !slices.Contains(workflow.ModelKinds(), id.Folder) {
 		return cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder called %.60q. Choose one such as loras or checkpoints.", id.Folder)
 	}
 	if private.Named(id.Name) || strings.Contains(id.Name, "/") {
-		return cluster.Errorf(cluster.Invalid, "%.60q isn't a valid model name. Use a simple file name.", id.Name)
+		return cluster.Errorf(cluster.Invalid, "%.60q isn't a valid model name because it contains a slash or a reserved name (such as gw-files). Rename the file.", id.Name)
 	}
 	return id.Check()
 }
@@ -175,7 +175,7 @@ func (d *Desk) Fetch(c *web.Call) {
 		if m.Facts, err = d.Hub.Look(c.Life, hub.LinkOf(m)); err != nil {
 			return "", cluster.Errorf(cluster.Invalid, "Can't use this link: %s. You can upload the file instead.", catalogue.TroubleOf(err).Error())
 		}
-		return m.Name + " is queued for download. Press R in ComfyUI to refresh the model lists.", d.own(c, m)
+		return m.Name + " is queued for download. When it finishes, press R in ComfyUI to refresh the model lists.", d.own(c, m)
 	})
 }
 

@@ -62,7 +62,7 @@ func (p *Queue) writeHistory(c *web.Call, rows []jobs.Job) {
 		e, err := p.cfg.Jobs.Entry(c, j)
 		if err != nil {
 			// One damaged entry must not empty the whole list.
-			p.cfg.Logger.Error("cannot read a history entry", "job", j.ID, "err", err)
+			p.cfg.Logger.Error("cannot read a history entry; leaving it out of the list", "job", j.ID, "err", err)
 			continue
 		}
 		out.Add(before, rawjson.Encode(j.ID.Prompt))
@@ -107,7 +107,7 @@ func (p *Queue) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 	case !ok:
 		return nil, cluster.Errorf(cluster.NotFound, "there is no job %s", id)
 	case !row.State.Ended():
-		return nil, cluster.Errorf(cluster.Conflict, "job %s has not finished: it is %s", id, row.State)
+		return nil, cluster.Errorf(cluster.Conflict, "job %s has not finished (state: %s)", id, row.State)
 	case row.History == "" && len(row.Body) == 0:
 		return nil, cluster.Errorf(cluster.Conflict, "job %s was cancelled before it ran, so its workflow was not saved", id)
 	}

@@ -209,7 +209,7 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 		return nil, err
 	}
 	if len(packed) > jobs.MaxBody {
-		return nil, cluster.Errorf(cluster.TooLarge, "This workflow is too large to queue: %d kB after compression, the limit is %d kB. Images pasted into nodes are the usual cause: upload them instead.", len(packed)>>10, jobs.MaxBody>>10)
+		return nil, cluster.Errorf(cluster.TooLarge, "This workflow is too large to queue: it's %d kB after compression, and the limit is %d kB. If you pasted images into nodes, upload them instead.", len(packed)>>10, jobs.MaxBody>>10)
 	}
 	inputs, err := p.inputsOf(user, graph, info)
 	if err != nil {
@@ -356,6 +356,6 @@ func (p *Queue) release(u cluster.User, tokens map[string]string) {
 		p.secrets.put(id, tokens)
 	}
 	if _, err := web.Commit(context.Background(), p.cfg.Propose, &jobs.Release{User: u, Secrets: p.cfg.Node}); err != nil {
-		p.cfg.Logger.Warn("could not release held jobs", "user", u, "err", err)
+		p.cfg.Logger.Warn("could not resume jobs that were waiting for a Comfy.org sign-in", "user", u, "err", err)
 	}
 }

@@ -30,7 +30,7 @@ func (p *Queue) Queue(c *web.Call) {
 			item, err := p.cfg.Jobs.Item(j)
 			if err != nil {
 				// One damaged row must not empty the whole list.
-				p.cfg.Logger.Error("cannot read a queued job", "job", j.ID, "err", err)
+				p.cfg.Logger.Error("cannot read a queued job; leaving it out of the list", "job", j.ID, "err", err)
 				continue
 			}
 			out.Add(before, item.Encode())

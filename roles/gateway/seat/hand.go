@@ -30,7 +30,7 @@ func (s *Seats) raise(c *web.Call, text string, undo bool) error {
 		return nil
 	}
 	if !s.cfg.Quotas.Of(c.User).Log(entry) {
-		return cluster.Errorf(cluster.Quota, "You've raised and lowered your hand too many times. Wait a minute and try again.")
+		return cluster.Errorf(cluster.Quota, "Too many changes in a short time. Wait a minute and try again.")
 	}
 	_, err := web.Commit(c, s.cfg.Propose, &classroom.RaiseHand{User: c.User, Text: text, Undo: undo})
 	return err

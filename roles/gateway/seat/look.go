@@ -47,7 +47,7 @@ func (s *Seats) allow(c *web.Call, minutes int64) error {
 		return cluster.Errorf(cluster.Invalid, "Enter up to %d minutes, or 0 to decline.", longest)
 	}
 	if !s.cfg.Quotas.Of(c.User).Log(entry) {
-		return cluster.Errorf(cluster.Quota, "You've changed workspace access too many times. Wait a minute and try again.")
+		return cluster.Errorf(cluster.Quota, "Too many changes in a short time. Wait a minute and try again.")
 	}
 	answer := &classroom.AllowLook{User: c.User}
 	if minutes > 0 {

@@ -144,7 +144,7 @@ func ReadHtpasswd(r io.Reader) ([]people.Put, error) {
 		hash, _, _ := strings.Cut(rest, ":") // nginx allows a comment behind it
 		switch {
 		case !known(hash):
-			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file does not use a secure hash: recreate it with htpasswd -B FILE NAME", n)
+			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file has an invalid or unsupported password hash: recreate it with htpasswd -B FILE NAME", n)
 		case !cluster.User(name).Valid():
 			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file: a username can only contain letters, digits, '-', '_' and '.'", n)
 		}

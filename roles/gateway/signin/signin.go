@@ -146,7 +146,7 @@ func New(cfg Config) (*SignIn, error) {
 		sure: newMemo[[32]byte, struct{}](maxKnown, trust, cfg.Now), cards: newTries(cardBurst, pairEvery, maxNames, cfg.Now),
 	}
 	if _, err := rand.Read(s.key); err != nil {
-		return nil, fmt.Errorf("could not generate a key: %w", err)
+		return nil, fmt.Errorf("could not generate the sign-in cache key: %w", err)
 	}
 	return s, nil
 }

@@ -103,8 +103,8 @@ func (d *Desk) Take(c *web.Call) {
 }
 
 var (
-	errAway       = cluster.Errorf(cluster.Unavailable, "This take's workflow is unavailable because the machine that stores it is offline. Try again in a minute.")
-	errNoWorkflow = cluster.Errorf(cluster.NotFound, "No workflow was saved with this take because it was created elsewhere.")
+	errAway       = cluster.Errorf(cluster.Unavailable, "This take's workflow can't be loaded right now. The machine that stores it may be offline. Try again in a minute.")
+	errNoWorkflow = cluster.Errorf(cluster.NotFound, "No workflow was saved with this take. It may have been created outside this workshop.")
 )
 
 // Workflow is GET /workshop/takes/{take}/workflow, as the page had it that queued the job;

@@ -134,7 +134,7 @@ func (l *Live) Problem() (what string, file bool) {
 	case now.Sub(l.looked) > silentAfter:
 		return fmt.Sprintf("the disk with the templates folder %s is not responding", l.folder.dir), false
 	case len(wrong) > mostNamed:
-		return fmt.Sprintf("%s and %d more", strings.Join(wrong[:mostNamed], "; "), len(wrong)-mostNamed), true
+		return fmt.Sprintf("%s; and %d more", strings.Join(wrong[:mostNamed], "; "), len(wrong)-mostNamed), true
 	case len(wrong) > 0:
 		return strings.Join(wrong, "; "), true
 	case l.lost != nil && len(l.others) == 0:

@@ -138,7 +138,7 @@ func (d *Desk) Put(c *web.Call) {
 func (d *Desk) Finish(c *web.Call) {
 	d.with(c, func(u upload) (any, error) {
 		if u.Have < u.Size {
-			return nil, cluster.Errorf(cluster.Conflict, "Only %s of this file has been uploaded. Choose it again to resume.", web.InBytes(u.Have))
+			return nil, cluster.Errorf(cluster.Conflict, "Only %s of this file has been uploaded. Choose the same file again to resume.", web.InBytes(u.Have))
 		}
 		f, err := os.Open(u.path)
 		if err != nil {
@@ -174,7 +174,7 @@ func (d *Desk) with(c *web.Call, do func(upload) (any, error)) {
 	all := d.unfinished(c.User)
 	i := slices.IndexFunc(all, func(u upload) bool { return u.ID == c.Params["id"] })
 	if i < 0 {
-		c.Fail(cluster.Errorf(cluster.NotFound, "This upload is no longer available. Choose the file again."))
+		c.Fail(cluster.Errorf(cluster.NotFound, "This upload is no longer available. Choose the file again to restart the upload."))
 		return
 	}
 	said, err := do(all[i])

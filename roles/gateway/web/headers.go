@@ -211,4 +211,4 @@ func FromPage(ctx *fasthttp.RequestCtx) bool {
 }
 
 // ErrOtherSite answers what SameOrigin refuses.
-var ErrOtherSite = cluster.Errorf(cluster.Forbidden, "This request was blocked because it came from another site. If it came from a workshop page, a proxy is not forwarding the original Host header. In nginx, add: proxy_set_header Host $http_host;")
+var ErrOtherSite = cluster.Errorf(cluster.Forbidden, "This request was blocked because it came from another site. If you were on a workshop page, tell your instructor that the proxy must forward the original Host header. In nginx: proxy_set_header Host $http_host;")

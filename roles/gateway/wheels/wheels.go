@@ -78,7 +78,7 @@ func (s Source) Find(ctx context.Context, w Wheel) (string, error) {
 		}
 		why = append(why, err)
 	}
-	return "", cluster.Errorf(cluster.Unavailable, "the %s %s is missing and could not be downloaded (%v). Fix: on a machine with internet access, run `pip download --no-deps %s==%s`, copy %s into %s, and restart",
+	return "", cluster.Errorf(cluster.Unavailable, "the %s %s is missing and could not be downloaded (%v). Fix: on a machine with internet access, run `pip download --no-deps %s==%s`, copy %s into %s on this machine, and restart the agent",
 		w.Title, w.Version, oneLine(errors.Join(why...)), w.Distribution, w.Version, w.Name(), s.Dir)
 }
 
@@ -197,7 +197,7 @@ func save(r io.Reader, dest string) error {
 func (s Source) fetchPip(ctx context.Context, w Wheel, dest string) error {
 	python, err := exec.LookPath("python3")
 	if err != nil {
-		return errors.New("python3 with pip is not installed")
+		return errors.New("cannot use pip because python3 is not installed")
 	}
 	dir, err := os.MkdirTemp(filepath.Dir(dest), "pip-*")
 	if err != nil {

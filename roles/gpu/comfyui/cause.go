@@ -20,7 +20,7 @@ var known = []struct {
 		return fmt.Sprintf("the system library %s is missing: install it with your package manager%s", f[1], packageOf(f[1]))
 	}},
 	{regexp.MustCompile(`Found no NVIDIA driver|Torch not compiled with CUDA enabled|No CUDA GPUs are available|no NVIDIA driver on your system`), func([]string, string) string {
-		return "PyTorch cannot find a GPU: check the driver with nvidia-smi and that PyTorch was built with CUDA, or use --comfyui-args=--cpu to run without a GPU"
+		return "PyTorch cannot find a GPU: check that nvidia-smi works and that PyTorch was built with CUDA, or use --comfyui-args=--cpu to run without a GPU"
 	}},
 	{regexp.MustCompile(`address already in use`), func([]string, string) string {
 		return "its port is in use by another program"
@@ -58,7 +58,7 @@ func cause(lines []Line, python string) string {
 func packageOf(lib string) string {
 	for prefix, pkg := range map[string]string{"libgomp.so": "libgomp1", "libGL.so": "libgl1", "libgthread-2": "libglib2.0-0", "libglib-2": "libglib2.0-0", "libcuda.so": "the NVIDIA driver", "libsndfile": "libsndfile1"} {
 		if strings.HasPrefix(lib, prefix) {
-			return ", on Debian and Ubuntu: " + pkg
+			return " (on Debian and Ubuntu, install " + pkg + ")"
 		}
 	}
 	return ""

@@ -87,7 +87,7 @@ func (p *Process) notStarted(err error) error {
 		if u := p.user.Load(); u != nil {
 			who = "the ComfyUI user " + u.Name
 		}
-		return fmt.Errorf("%s does not have permission to run %s: move it, and anything it links to, out of other users' home folders, or choose a user with access using --comfyui-user", strings.TrimSpace(who), p.cfg.Python)
+		return fmt.Errorf("%s does not have permission to run %s: move Python, and anything it links to, out of other users' home folders, or choose a user with access using --comfyui-user", strings.TrimSpace(who), p.cfg.Python)
 	}
 	return fmt.Errorf("ComfyUI did not start: %w", err)
 }

@@ -313,7 +313,7 @@ func (p *Process) failed(steady bool, err error) {
 	}
 	p.mu.Unlock()
 	p.say(err.Error())
-	p.log.Warn("ComfyUI exited", "err", err)
+	p.log.Warn("ComfyUI exited or failed to start; retrying", "err", err)
 	p.note(func(s *State) {
 		s.Phase, s.PID, s.Problem = Again, 0, err.Error()
 		if recent >= loopEnds {

@@ -97,7 +97,7 @@ func (in *Installer) unpack(ctx context.Context, dir string, tell Tell) ([]strin
 	defer f.Close()
 	var st syscall.Stat_t // ComfyUI's user, and so a pack, may be able to write to the share
 	if syscall.Fstat(int(f.Fd()), &st) != nil || int(st.Uid) != os.Geteuid() || st.Mode&0o022 != 0 {
-		return nil, fmt.Errorf("ignoring %s: another user could have modified it", f.Name())
+		return nil, fmt.Errorf("ignoring %s: it is owned or writable by another user", f.Name())
 	}
 	tell(operations.Unpack)
 	z, err := zstd.NewReader(f)

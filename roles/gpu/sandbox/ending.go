@@ -83,7 +83,7 @@ func Clear(dir string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("could not find leftover processes: %w", err)
+		return fmt.Errorf("could not check for leftover processes: %w", err)
 	}
 	var homes []string
 	for _, e := range entries {

@@ -19,7 +19,7 @@ const (
 	maxParsed   = 16 << 20 // bytes of all boxes that are decoded
 )
 
-var errTooComplex = errors.New("the file's structure exceeds the limits")
+var errTooComplex = errors.New("the MP4 file is too complex to inspect")
 
 type mp4Track struct {
 	id              uint32

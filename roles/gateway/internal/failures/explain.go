@@ -28,7 +28,7 @@ func explain(f *jobs.Failure, classes []string) explanation {
 	fromComfyUI := original == jobs.Said(original.Say())
 	switch {
 	case fromComfyUI && strings.Contains(f.Type, "OutOfMemory"):
-		return explanation{"The GPU ran out of memory. Use a smaller size, fewer frames or a smaller model.", message}
+		return explanation{"The GPU ran out of memory. Use a lower resolution, fewer frames or a smaller model.", message}
 	case f.Type == "worker_lost":
 		return explanation{"The GPU machine stopped before the job finished. Retry it, or ask your instructor if it happens again.", message}
 	case !fromComfyUI: // the workshop's own messages are written for participants

@@ -31,7 +31,7 @@ export function followModels(changed) {
     changed();
     if (document.querySelector(".p-dialog-mask")) { // older frontends list missing models in a dialog, which covers our cards
       const detail = "Close this dialog, then request the model in the lower left corner.";
-      app.extensionManager.toast.add({ severity: "info", summary: "Models download to the workshop's GPU machines", detail, life: 8000 });
+      app.extensionManager.toast.add({ severity: "info", summary: "Models must be downloaded to the workshop's GPU machines", detail, life: 8000 });
     }
   };
   let asked = 0;
