@@ -38,7 +38,7 @@ func TestWhoPausedAndWhyIsSaid(t *testing.T) {
 
 // What the class does is said to its participants, and not to who does it.
 func TestTheClassIsForParticipants(t *testing.T) {
-	for mode, want := range map[string]string{"free": "", "demo": "Their jobs run first", "hands-off": "Yours keep their position", "sprint": "can run 3 jobs", "wind-down": "The class ends at"} {
+	for mode, want := range map[string]string{"free": "", "demo": "Their jobs run first", "hands-off": "Yours keep their position", "sprint": "is limited to 3 jobs", "wind-down": "The class ends at"} {
 		set := state.Settings{Class: &state.Class{Mode: mode, N: 3, Since: 7}}
 		if q := held.Queue(set, "user001", "teacher"); (q.Class == "") != (want == "") || !strings.Contains(q.Class, want) || q.Since != 7 {
 			t.Errorf("%s: %+v, want %q", mode, q, want)

@@ -38,7 +38,7 @@ type allowance struct {
 	open  int
 }
 
-var errFlood = cluster.Errorf(cluster.Quota, "this machine is sending too many requests")
+var errFlood = cluster.Errorf(cluster.Quota, "too many requests from one GPU machine; try again in a moment")
 
 // begin lets a machine ask, after a while if it asks much. end must be called.
 func (a *allowances) begin(ctx context.Context, id cluster.NodeID) (mine *allowance, end func(), err error) {

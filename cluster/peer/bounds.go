@@ -103,7 +103,7 @@ func (w Who) outputs(out []files.NewOutput, kept func(cluster.Ref) (size int64, 
 		}
 		for _, ref := range o.Proxies.Refs() {
 			if size, known := kept(ref); !known || size <= 0 || size > files.MaxProxy {
-				return cluster.Errorf(cluster.Invalid, "no machine has this proxy file")
+				return cluster.Errorf(cluster.Invalid, "an output's proxy file is missing or has an invalid size")
 			}
 		}
 	}

@@ -108,7 +108,7 @@ func (c *Client) Call(ctx context.Context, node cluster.NodeID, v Verb, in, out 
 		return nil
 	}
 	if err := who.read(answer, out); err != nil {
-		return fmt.Errorf("could not read the response from %s to %s: %w", node, v, err)
+		return fmt.Errorf("could not read the response from %s to the %s request: %w", node, v, err)
 	}
 	return nil
 }
@@ -168,7 +168,7 @@ var errFollowed error = cluster.Errorf(cluster.Unavailable, "this machine has ju
 
 // ErrStill ends what another node leaves without an answer, or without a byte more, for
 // too long.
-var ErrStill error = cluster.Errorf(cluster.Unavailable, "the other machine stopped responding during the transfer")
+var ErrStill error = cluster.Errorf(cluster.Unavailable, "the other machine stopped responding")
 
 // Unreached is a connection to a node that could not be made or did not last: the cause
 // of ctx when that has ended, else Unavailable for people with err for the log.

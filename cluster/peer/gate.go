@@ -224,7 +224,7 @@ func (l *gated) check(c net.Conn) {
 	s := &stream{Conn: c, l: l}
 	who, err := l.g.receive(c, l.purpose, l.target)
 	if err != nil {
-		l.g.cfg.Logger.Debug("refused a stream", "purpose", l.purpose, "remote", c.RemoteAddr().String(), "err", err)
+		l.g.cfg.Logger.Debug("refused a connection from another machine", "purpose", l.purpose, "remote", c.RemoteAddr().String(), "err", err)
 		_ = s.Close()
 		return
 	}
@@ -251,7 +251,7 @@ func (g *Gate) receive(c net.Conn, p Purpose, target string) (Who, error) {
 	w := welcome{Lineage: g.cfg.Lineage()}
 	switch {
 	case err != nil, h.Version != helloVersion, h.Purpose != p, who.Node != h.Node, !p.admits(who):
-		w.Err, w.Lineage = cluster.Errorf(cluster.Forbidden, "this machine is not authorised to open this stream"), cluster.Lineage{}
+		w.Err, w.Lineage = cluster.Errorf(cluster.Forbidden, "the connecting machine is not authorised to open this stream"), cluster.Lineage{}
 	case h.Target != target:
 		w.Err = cluster.Errorf(cluster.Stale, "the requested replicated log has been replaced by a new one")
 	default:
@@ -324,7 +324,7 @@ func WhoOf(c net.Conn) Who {
 func writeFrame(w io.Writer, v any) error {
 	raw, err := cluster.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("sending a message failed: %w", err)
+		return fmt.Errorf("could not encode a message: %w", err)
 	}
 	_, err = w.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, len(raw)+4), uint32(len(raw))), raw...)) //nolint:gosec // frames are far below 4 GiB
 	return err
@@ -350,7 +350,7 @@ func readFrame(r io.Reader, limit int, v any) error {
 		return err
 	}
 	if err := cluster.Unmarshal(raw.Bytes(), v); err != nil {
-		return fmt.Errorf("receiving a message failed: %w", err)
+		return fmt.Errorf("could not decode a message: %w", err)
 	}
 	return nil
 }

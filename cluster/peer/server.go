@@ -202,9 +202,9 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, name Verb) (err e
 	v, ok := s.find(name)
 	switch {
 	case !ok:
-		return cluster.Errorf(cluster.NotFound, "this machine does not support the %.40q request", name)
+		return cluster.Errorf(cluster.NotFound, "the receiving machine does not support the %.40q request", name)
 	case v.access == CoreOnly && !who.Believed(OfOthers):
-		return cluster.Errorf(cluster.Forbidden, "machine %s only runs jobs and is not allowed to make this request", who.Name)
+		return cluster.Errorf(cluster.Forbidden, "machine %s has only the gpu role and is not allowed to make this request", who.Name)
 	}
 	if !v.anyLine {
 		if err := s.gate.compare(who, readLineage(r.Header)); err != nil {

@@ -89,7 +89,7 @@ func (w Who) Says(text string) string {
 func (w Who) refusal(status int, leader cluster.NodeID, raw []byte, v Verb) *Refused {
 	why := &cluster.Error{}
 	if err := cluster.Unmarshal(raw, why); err != nil || !why.Code.Known() {
-		return &Refused{Why: cluster.Errorf(cluster.Unavailable, "%s returned HTTP %d for %s", cmp.Or(w.Name, string(w.Node)), status, v)}
+		return &Refused{Why: cluster.Errorf(cluster.Unavailable, "%s returned HTTP %d for the %s request", cmp.Or(w.Name, string(w.Node)), status, v)}
 	}
 	if w.Believed(OfTheTable) {
 		return &Refused{Why: why, Leader: leader}

@@ -60,8 +60,8 @@ func TestRefusals(t *testing.T) {
 		{gpu, cluster.NoLeader, "ask b", cluster.Unavailable, "g says: ask b", ""},
 		{gpu, cluster.Stale, "later", cluster.Unavailable, "g says: later", ""},
 		{gpu, cluster.Conflict, "two\nlines\x1b[2J and \u202eturned", cluster.Conflict, "g says: two lines[2J and turned", ""},
-		{gpu, "made up", "x", cluster.Unavailable, "g returned HTTP 409 for v", ""},
-		{gpu, "", "x", cluster.Unavailable, "g returned HTTP 409 for v", ""},
+		{gpu, "made up", "x", cluster.Unavailable, "g returned HTTP 409 for the v request", ""},
+		{gpu, "", "x", cluster.Unavailable, "g returned HTTP 409 for the v request", ""},
 	} {
 		raw, err := cluster.Marshal(cluster.Errorf(c.code, "%s", c.text))
 		if err != nil {

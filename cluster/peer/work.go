@@ -315,7 +315,7 @@ func ServeWork(s *Server, c WorkConfig) {
 		waits := false // a job without tokens waits for none
 		c.Table.Jobs(func(t *jobs.Table) { j, ok := t.Job(in.Lease.Job); waits = ok && j.Secrets != "" })
 		if !waits {
-			return nothing{}, cluster.Errorf(cluster.Invalid, "job %s does not need sign-in credentials", in.Lease.Job.Prompt)
+			return nothing{}, cluster.Errorf(cluster.Invalid, "job %s does not use a Comfy.org sign-in, so it cannot be put on hold for one", in.Lease.Job.Prompt)
 		}
 		return nothing{}, c.Scheduler.Hold(ctx, in.Lease, jobs.Because(jobs.WhySignIn)) // there is no other reason, whatever its worker says
 	})

@@ -59,7 +59,7 @@ func (c Class) Words() string {
 	case HandsOff:
 		return "Only the instructor's jobs can start right now. Yours keep their position in the queue."
 	case Sprint:
-		return fmt.Sprintf("Everyone can run %s for now. Additional jobs will wait until the limit is lifted.", english.Plural(c.N, "job", ""))
+		return fmt.Sprintf("Everyone is limited to %s for now. Additional jobs will wait until the limit is lifted.", english.Plural(c.N, "job", ""))
 	case WindDown:
 		return fmt.Sprintf("The class ends at %s. Only jobs that can finish by then will start.", c.endTime())
 	}

@@ -35,7 +35,7 @@ func (a *approval) ask(url string) {
 // waited says for what a node waited in vain.
 func (a *approval) waited() error {
 	if a.url != "" {
-		return cluster.Errorf(cluster.Unavailable, "This machine is waiting for approval to join the tailnet. Open %s, or start it with an auth key.", a.url)
+		return cluster.Errorf(cluster.Unavailable, "This machine is waiting for approval to join the tailnet. Approve it at %s, or start the agent with an auth key.", a.url)
 	}
 	return cluster.Errorf(cluster.Unavailable, "The tailnet control server %s did not respond. Check this machine's internet connection and try again.", a.cfg.ControlURL)
 }
@@ -49,7 +49,7 @@ func refused(cfg Config, said string) error {
 		said = strings.ReplaceAll(said, cfg.AuthKey, "the key")
 		return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this machine's auth key (%s); %s.", said, cure.InviteNode.Say())
 	}
-	return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this machine (%s). Reauthorise it in the admin console, or start it with a new auth key.", said)
+	return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this machine (%s). Reauthorise it in the Tailscale admin console, or start the agent with a new auth key.", said)
 }
 
 // follow watches for the day on which the node must be let in again.
@@ -85,9 +85,9 @@ func (n *node) follow() {
 			}
 			if *note.State == ipn.NeedsLogin && !asked {
 				asked = true
-				n.cfg.Logger.Warn("this machine's tailnet key has expired; it needs to be reauthorised")
+				n.cfg.Logger.Warn("this machine's tailnet key has expired; requesting reauthorisation")
 				if err := n.askAgain(ctx); err != nil && ctx.Err() == nil {
-					n.cfg.Logger.Error("could not request reauthorisation", "err", err)
+					n.cfg.Logger.Error("could not request tailnet reauthorisation", "err", err)
 				}
 			}
 		}

@@ -83,7 +83,7 @@ func (c *MintConfig) check() error {
 	}
 	switch {
 	case !strings.HasPrefix(c.ClientSecret, clientSecretPrefix):
-		return cluster.Errorf(cluster.Invalid, "Creating auth keys requires an OAuth client secret, which starts with %q. Create one in the admin console under Settings > OAuth clients, with the auth_keys scope.", clientSecretPrefix)
+		return cluster.Errorf(cluster.Invalid, "Creating auth keys requires an OAuth client secret, which starts with %q. Create one in the Tailscale admin console under Settings > OAuth clients, with the auth_keys scope.", clientSecretPrefix)
 	case len(c.Tags) == 0:
 		return cluster.Errorf(cluster.Invalid, "An auth key needs a tag for the machines that will use it.")
 	case c.TTL < time.Second || c.TTL > maxTTL:
@@ -186,9 +186,9 @@ func (c *MintConfig) refused(status int, body []byte) error {
 	tags := strings.Join(c.Tags, ", ")
 	switch {
 	case status == http.StatusUnauthorized:
-		return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this OAuth client secret (%s). Create a new client in the admin console with the auth_keys scope and the tag %s.", why, tags)
+		return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this OAuth client secret (%s). Create a new client in the Tailscale admin console with the auth_keys scope and the tag %s.", why, tags)
 	case status == http.StatusForbidden || status == http.StatusNotFound:
-		return cluster.Errorf(cluster.Forbidden, "This OAuth client is not allowed to create keys for %s (%s). Give it the auth_keys scope and that tag in the admin console.", tags, why)
+		return cluster.Errorf(cluster.Forbidden, "This OAuth client is not allowed to create keys for %s (%s). Give it the auth_keys scope and that tag in the Tailscale admin console.", tags, why)
 	case status == http.StatusTooManyRequests || status >= http.StatusInternalServerError:
 		return cluster.Errorf(cluster.Unavailable, "The tailnet API cannot create a key right now (%s). Try again in a minute.", why)
 	}

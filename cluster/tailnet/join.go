@@ -221,7 +221,7 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 	}
 	for _, tag := range cfg.Tags {
 		if !slices.Contains(n.self.Tags, tag) {
-			return nil, cluster.Errorf(cluster.Forbidden, "This machine joined the tailnet without the tag %s, so the other machines will not recognise it. Remove it in the admin console and restart it with a key for that tag.", tag)
+			return nil, cluster.Errorf(cluster.Forbidden, "This machine joined the tailnet without the tag %s, so the other machines will not recognise it. Remove the machine in the Tailscale admin console, then restart the agent with an auth key for that tag.", tag)
 		}
 	}
 	n.follow()
@@ -256,7 +256,7 @@ func (n *node) admitted(ctx context.Context, w *local.IPNBusWatcher) error {
 		note, err := w.Next()
 		if err != nil {
 			if ctx.Err() == nil {
-				return fmt.Errorf("stopped waiting for the tailnet: %w", err)
+				return fmt.Errorf("lost contact with the tailnet client while joining: %w", err)
 			}
 			return fmt.Errorf("%w (%w)", door.waited(), context.Cause(ctx))
 		}
@@ -290,7 +290,7 @@ func (n *node) admitted(ctx context.Context, w *local.IPNBusWatcher) error {
 				return errNoKey
 			}
 			if err := n.client.StartLoginInteractive(ctx); err != nil {
-				return fmt.Errorf("could not request reauthorisation: %w", err)
+				return fmt.Errorf("could not request tailnet reauthorisation: %w", err)
 			}
 		default:
 		}

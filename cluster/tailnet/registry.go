@@ -99,7 +99,7 @@ func (h *registry) readSecret() error {
 	}
 	h.secret, err = hex.DecodeString(strings.TrimSpace(string(raw)))
 	if err != nil || len(h.secret) != secretSize {
-		return cluster.Errorf(cluster.Invalid, "The secret in %s is corrupt. Stop the agents on this machine, delete the file and restart them.", path)
+		return cluster.Errorf(cluster.Invalid, "The secret in %s is corrupt. Stop the agents on this machine, delete the file, then start the agents again.", path)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func (s *Scrub) Run(ctx context.Context) error {
 			continue
 		}
 		if err := s.round(ctx); err != nil && ctx.Err() == nil {
-			s.log.Warn("file integrity check failed", "err", err)
+			s.log.Warn("file integrity check did not complete; will retry", "err", err)
 		}
 	}
 }

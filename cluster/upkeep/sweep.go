@@ -144,7 +144,7 @@ func (s *Sweep) purge(ctx context.Context, now time.Time, named map[cluster.Ref]
 		return fmt.Errorf("deleting corrupt files failed: %w", err)
 	}
 	if discarded+purged+old > 0 {
-		s.log.Info("swept", "into_trash", discarded, "out_of_trash", purged, "damaged_removed", old)
+		s.log.Info("file cleanup finished", "into_trash", discarded, "out_of_trash", purged, "damaged_removed", old)
 	}
 	return nil
 }

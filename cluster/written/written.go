@@ -20,7 +20,7 @@ func Text(raw []byte) (string, error) {
 	if bytes.HasPrefix(raw, []byte("\xff\xfe")) || bytes.HasPrefix(raw, []byte("\xfe\xff")) { // Notepad's «Unicode», PowerShell's >
 		var err error
 		if raw, err = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewDecoder().Bytes(raw); err != nil {
-			return "", cluster.Errorf(cluster.Invalid, "the file is corrupt: %v", err)
+			return "", cluster.Errorf(cluster.Invalid, "the file cannot be read as UTF-16 text: %v", err)
 		}
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(raw), "\ufeff"))

@@ -230,7 +230,7 @@ func (v *Vault) Prepare(ctx context.Context, workshop, lock string) (string, err
 // locked compares the lock of a place with the one that this machine knows.
 func (v *Vault) locked(m marker) error {
 	if v.cfg.Lock != "" && m.Lock != v.cfg.Lock {
-		return cluster.Errorf(cluster.Conflict, "%s is encrypted with a different key from the one this machine uses, so nothing was written. If you reinitialised it on purpose: %s", v.Place(), cure.BackupNewKit.Say())
+		return cluster.Errorf(cluster.Conflict, "%s is encrypted with a different key from the one this machine uses, so nothing was written. If you changed the key on purpose: %s", v.Place(), cure.BackupNewKit.Say())
 	}
 	return nil
 }
@@ -264,7 +264,7 @@ func (v *Vault) putSmall(ctx context.Context, name string, value any) error {
 	}
 	again, err := small(ctx, v.shelf, name)
 	if err != nil || !bytes.Equal(again, raw) {
-		return cluster.Errorf(cluster.Internal, "%s did not match when read back from %s (%v)", name, v.Place(), err)
+		return cluster.Errorf(cluster.Internal, "could not verify %s after writing it to %s (read error: %v)", name, v.Place(), err)
 	}
 	return nil
 }
@@ -280,7 +280,7 @@ func (v *Vault) marker(ctx context.Context) (marker, error) {
 		return m, err
 	}
 	if err := json.Unmarshal(raw, &m); err != nil || m.Schema < 1 || m.Schema > schema {
-		return m, cluster.Errorf(cluster.Conflict, "%s in %s cannot be read (%v), so nothing was written", markerFile, v.Place(), err)
+		return m, cluster.Errorf(cluster.Conflict, "%s in %s is corrupt or from a newer version of ComfyuME (parse error: %v), so nothing was written", markerFile, v.Place(), err)
 	}
 	return m, nil
 }

@@ -42,7 +42,7 @@ const bucketTries = 4
 
 func newBucket(t Target, log *slog.Logger) (*bucket, error) {
 	if t.keys.ID == "" || t.keys.Secret == "" {
-		return nil, cluster.Errorf(cluster.Invalid, "%s requires access keys: set R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY (or their _FILE variants) and restart", t)
+		return nil, cluster.Errorf(cluster.Invalid, "%s requires access keys: set R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY (or their _FILE variants) and restart the agent", t)
 	}
 	carrier, err := t.carrier()
 	if err != nil {
@@ -145,7 +145,7 @@ func (b *bucket) putWhole(ctx context.Context, name string, from io.ReaderAt, si
 	defer w.stop()
 	_, err = b.core.PutObject(ctx, b.t.bucket, b.at(name), w.reader(io.NewSectionReader(from, 0, size)), size, base64Of(m), s, o)
 	if err != nil {
-		return b.failed("put", name, w.why(err))
+		return b.failed("upload", name, w.why(err))
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, int64, e
 	ctx, w := whileItMoves(ctx, b.t.still)
 	body, info, _, err := b.core.GetObject(ctx, b.t.bucket, b.at(name), minio.GetObjectOptions{})
 	if err != nil {
-		err = b.failed("get", name, w.why(err))
+		err = b.failed("download", name, w.why(err))
 		w.stop()
 		return nil, 0, err
 	}
@@ -219,7 +219,7 @@ func (b *bucket) Remove(ctx context.Context, name string) error {
 // stillFor is how long a transfer with a bucket may stand still.
 const stillFor = 30 * time.Second
 
-var errStill = cluster.Errorf(cluster.Unavailable, "the transfer stalled because the backup target is not responding; it will be retried with the next backup")
+var errStill = cluster.Errorf(cluster.Unavailable, "the transfer stalled because the backup target is not responding")
 
 // watch ends a transfer that stands still.
 type watch struct {

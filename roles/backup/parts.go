@@ -47,7 +47,7 @@ func (b *bucket) putParts(ctx context.Context, name string, from io.ReaderAt, si
 		return errors.Join(cluster.Errorf(cluster.Internal, "%s did not match its checksum and was not stored", name), b.core.AbortMultipartUpload(ctx, b.t.bucket, b.at(name), id))
 	}
 	if _, err := b.core.CompleteMultipartUpload(ctx, b.t.bucket, b.at(name), id, done, minio.PutObjectOptions{}); err != nil {
-		return b.failed("complete", name, err)
+		return b.failed("finish uploading", name, err)
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (b *bucket) upload(ctx context.Context, name string) (id string, parts map[
 	if id == "" {
 		id, err = b.core.NewMultipartUpload(ctx, b.t.bucket, b.at(name), minio.PutObjectOptions{})
 		if err != nil {
-			return "", nil, b.failed("begin", name, err)
+			return "", nil, b.failed("start uploading", name, err)
 		}
 		return id, parts, nil
 	}

@@ -121,7 +121,7 @@ func (v *Vault) plainFile(ctx context.Context, to folder, f File, size int64) er
 		return to.failed(f.Path, err)
 	}
 	if is, err := same(); err != nil || !is {
-		return cluster.Errorf(cluster.Internal, "the file did not match when read back from disk (%v)", err)
+		return cluster.Errorf(cluster.Internal, "the restored file could not be verified against its checksum (read error: %v)", err)
 	}
 	return nil
 }

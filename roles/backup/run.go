@@ -171,7 +171,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 			case all.Err() != nil:
 				return context.Cause(all)
 			case code == cluster.NotFound, code == cluster.Internal:
-				v.log.Warn("could not back up a file", "ref", ref.Short(), "err", err)
+				v.log.Warn("could not back up a file; continuing without it", "ref", ref.Short(), "err", err)
 				m.Missing = append(m.Missing, ref)
 			default:
 				return fmt.Errorf("backup of file %s failed: %w", ref.Short(), err)
@@ -289,7 +289,7 @@ func (v *Vault) stillMine(ctx context.Context, me *running) error {
 	var now running
 	old, err := small(ctx, v.shelf, runningFile)
 	if err == nil && json.Unmarshal(old, &now) == nil && now.Mark != me.Mark {
-		return cluster.Errorf(cluster.Conflict, "another machine has taken over the backups in %s", v.Place())
+		return cluster.Errorf(cluster.Conflict, "this backup was stopped because another machine started backing up to %s", v.Place())
 	}
 	if err != nil {
 		return nil //nolint:nilerr // the place is away: the copying itself finds that out

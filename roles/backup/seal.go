@@ -29,7 +29,7 @@ func NewKey() (Key, error) {
 func ParseKey(text string) (Key, error) {
 	id, err := age.ParseX25519Identity(strings.TrimSpace(text))
 	if err != nil {
-		return Key{}, cluster.Errorf(cluster.Invalid, "the recovery key is invalid: it starts with AGE-SECRET-KEY-1 and is listed in the recovery kit as COMFYUME_RECOVERY_KEY")
+		return Key{}, cluster.Errorf(cluster.Invalid, "the recovery key is invalid: a valid key starts with AGE-SECRET-KEY-1 and is listed in the recovery kit as COMFYUME_RECOVERY_KEY")
 	}
 	return Key{id}, nil
 }
@@ -59,7 +59,7 @@ func seal(to io.Writer, lock string) (io.WriteCloser, error) {
 	}
 	w, err := age.Encrypt(to, r)
 	if err != nil {
-		return nil, fmt.Errorf("encrypt: %w", err)
+		return nil, fmt.Errorf("could not encrypt the backup: %w", err)
 	}
 	return w, nil
 }
@@ -75,7 +75,7 @@ func unseal(from io.Reader, k Key) (io.Reader, error) {
 		return nil, cluster.Errorf(cluster.Forbidden, "the recovery key does not match these backups: use the recovery kit that was created for them")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("decrypt: %w", err)
+		return nil, fmt.Errorf("could not decrypt the backup: %w", err)
 	}
 	return r, nil
 }

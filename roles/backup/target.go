@@ -61,7 +61,7 @@ func ParseTarget(spec string, legacy []string) (Target, error) {
 		return bad("bucket URLs must use https")
 	}
 	if right, wrong := r2Host(t.host); wrong {
-		return bad("%s is not a Cloudflare R2 address; use s3:https://%s%s", t.host, right, u.Path)
+		return bad("%s is not a valid Cloudflare R2 address; use s3:https://%s%s", t.host, right, u.Path)
 	}
 	if strings.HasSuffix(t.host, r2Domain) {
 		t.region = "auto"

@@ -61,7 +61,9 @@ func TestTwoWorkers(t *testing.T) {
 	gone := cluster.Ref(strings.Repeat("0", 64))
 	w.do(&models.PutWorker{Worker: models.Worker{ID: "gpu/2", Node: "gpu", Caps: gone}})
 	w.do(&models.PutWorker{Worker: models.Worker{ID: "gpu/3", Node: "gpu", Caps: w.put([]byte("not what it should be"))}})
-	w.until("the log says so", func() bool { return strings.Contains(w.logged.String(), "cannot read a worker's capabilities") })
+	w.until("the log says so", func() bool {
+		return strings.Contains(w.logged.String(), "cannot read a GPU's list of nodes and models")
+	})
 	w.until("the instructor can read it", func() bool { u := w.gw.Unfit(); return len(u) == 1 && u[0].Worker == "gpu/3" })
 	if d := cmp.Diff(before, classes()); d != "" {
 		t.Errorf("unreadable descriptions changed what is served: %s", d)

@@ -94,7 +94,7 @@ func TestNewGatewayWhileItsNeighbourIsAway(t *testing.T) {
 	}
 	w.do(&models.PutWorker{Worker: models.Worker{ID: "gpu/0", Node: "gpu", Caps: ref, CapsSize: int64(len(raw))}})
 	w.until("the log says so", func() bool {
-		return strings.Contains(w.logged.String(), "cannot read a worker's capabilities; will retry")
+		return strings.Contains(w.logged.String(), "cannot read a GPU's list of nodes and models; will retry")
 	})
 	w.submit(ann, "tab1", "p1")
 	if err := os.Rename(file+".away", file); err != nil {

@@ -76,7 +76,7 @@ func TestDeskOfTheDay(t *testing.T) {
 
 	for _, mode := range [][]string{{"demo"}, {"sprint", "3"}, {"wind-down", "23:59"}} {
 		steer(append([]string{"queue", "class"}, mode...)...)
-		p.WaitText(map[string]string{"demo": "The instructor is giving a demo", "sprint": "Everyone can run 3 jobs", "wind-down": "The class ends at"}[mode[0]])
+		p.WaitText(map[string]string{"demo": "The instructor is giving a demo", "sprint": "Everyone is limited to 3 jobs", "wind-down": "The class ends at"}[mode[0]])
 		see(mode[0])
 	}
 	steer("queue", "class", "free")

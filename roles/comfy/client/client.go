@@ -121,7 +121,7 @@ func (c *Client) File(ctx context.Context, path string, limit int64) (body []byt
 		return nil, "", &StatusError{Method: http.MethodGet, Path: path, Status: resp.StatusCode}
 	}
 	if body, err = io.ReadAll(io.LimitReader(resp.Body, limit+1)); err != nil {
-		return nil, "", fmt.Errorf("response to GET %s: %w", path, err)
+		return nil, "", fmt.Errorf("could not read the response to GET %s: %w", path, err)
 	}
 	if int64(len(body)) > limit {
 		return nil, "", fmt.Errorf("GET %s: %w", path, rawjson.ErrTooLarge)
@@ -238,10 +238,10 @@ func (c *Client) call(ctx context.Context, method, path string, body []byte) ([]
 	limit := largest(path)
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, limit+1))
 	if err != nil {
-		return nil, fmt.Errorf("response to %s %s: %w", method, path, err)
+		return nil, fmt.Errorf("could not read the response to %s %s: %w", method, path, err)
 	}
 	if int64(len(raw)) > limit {
-		return nil, fmt.Errorf("response to %s %s: %w", method, path, rawjson.ErrTooLarge)
+		return nil, fmt.Errorf("could not read the response to %s %s: %w", method, path, rawjson.ErrTooLarge)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return raw, &StatusError{Method: method, Path: path, Status: resp.StatusCode, Body: string(raw[:min(len(raw), 200)])}

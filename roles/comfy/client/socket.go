@@ -133,7 +133,7 @@ func (s *Socket) receive(c *Client) {
 		}
 		e, err := parseEvent(kind, raw)
 		if err != nil {
-			c.log.Warn("skipping an invalid event", "bytes", len(raw), "err", err)
+			c.log.Warn("skipping an invalid WebSocket message from ComfyUI", "bytes", len(raw), "err", err)
 			continue
 		}
 		select {

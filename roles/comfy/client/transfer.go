@@ -64,14 +64,14 @@ func (c *Client) Upload(ctx context.Context, to comfy.Upload, from io.Reader) (c
 	defer resp.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if err != nil {
-		return comfy.FileItem{}, fmt.Errorf("response to the upload of %s: %w", to.Name, err)
+		return comfy.FileItem{}, fmt.Errorf("could not read ComfyUI's response to the upload of %s: %w", to.Name, err)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return comfy.FileItem{}, &StatusError{Method: http.MethodPost, Path: "/upload/image", Status: resp.StatusCode, Body: string(raw[:min(len(raw), 200)])}
 	}
 	var answer comfy.UploadResponse
 	if err := json.Unmarshal(bytes.TrimSpace(raw), &answer); err != nil {
-		return comfy.FileItem{}, fmt.Errorf("response to the upload of %s: %w", to.Name, err)
+		return comfy.FileItem{}, fmt.Errorf("could not read ComfyUI's response to the upload of %s: %w", to.Name, err)
 	}
 	return comfy.FileItem{Filename: answer.Name, Subfolder: answer.Subfolder, Type: answer.Type}, nil
 }

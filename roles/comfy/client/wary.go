@@ -113,7 +113,7 @@ type steady struct {
 	n      int64
 }
 
-var errCrawls = errors.New("the server is sending data too slowly")
+var errCrawls = errors.New("ComfyUI is sending the file too slowly")
 
 // Read reads on, unless next to nothing has come for long.
 func (s *steady) Read(p []byte) (int, error) {

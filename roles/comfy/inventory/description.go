@@ -42,7 +42,7 @@ type Description struct {
 func (c *Capabilities) Encode() ([]byte, error) {
 	raw, err := json.Marshal(c)
 	if err != nil {
-		return nil, fmt.Errorf("encoding failed: %w", err)
+		return nil, fmt.Errorf("could not encode the capability data: %w", err)
 	}
 	if err := bounded(raw); err != nil {
 		return nil, err
@@ -50,10 +50,10 @@ func (c *Capabilities) Encode() ([]byte, error) {
 	var buf bytes.Buffer
 	w := gzip.NewWriter(&buf) // no name and no time in the header
 	if _, err := w.Write(raw); err != nil {
-		return nil, fmt.Errorf("compression failed: %w", err)
+		return nil, fmt.Errorf("could not compress the capability data: %w", err)
 	}
 	if err := w.Close(); err != nil {
-		return nil, fmt.Errorf("compression failed: %w", err)
+		return nil, fmt.Errorf("could not compress the capability data: %w", err)
 	}
 	if buf.Len() > MaxDescription {
 		return nil, fmt.Errorf("%w: over %d MB compressed", rawjson.ErrTooLarge, MaxDescription>>20)
@@ -73,7 +73,7 @@ func (c *Capabilities) Lean() *Capabilities {
 func DecodeCapabilities(r io.Reader) (*Capabilities, error) {
 	packed, err := io.ReadAll(io.LimitReader(r, MaxDescription+1))
 	if err != nil {
-		return nil, fmt.Errorf("invalid capability data: %w", err)
+		return nil, fmt.Errorf("could not read the capability data: %w", err)
 	}
 	if len(packed) > MaxDescription {
 		return nil, fmt.Errorf("%w: over %d MB compressed", rawjson.ErrTooLarge, MaxDescription>>20)

@@ -33,7 +33,7 @@ func (a *API) Events(c *web.Call) {
 		return
 	}
 	if !a.begin(c.User) {
-		refuse(c, fasthttp.StatusTooManyRequests, "too_many_streams", "Too many event streams are open. Poll the job instead.", nil)
+		refuse(c, fasthttp.StatusTooManyRequests, "too_many_streams", "You have too many event streams open. Close one, or poll the job instead.", nil)
 		return
 	}
 	heard := make(chan jobs.Event, 16)

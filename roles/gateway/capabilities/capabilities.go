@@ -241,12 +241,12 @@ func (k *Known) describe(ctx context.Context, all []machine) {
 			switch {
 			case inventory.Unfit(err):
 				unfit[said] = err.Error()
-				k.cfg.Logger.Warn("ignoring a worker's reported capabilities", "worker", w.ID, "why", err)
+				k.cfg.Logger.Warn("ignoring a GPU's list of nodes and models because it is invalid or too large", "worker", w.ID, "why", err)
 			case err != nil:
 				k.lacking = true
 				if !k.told[w.Caps] { // once, not at every try
 					k.told[w.Caps] = true
-					k.cfg.Logger.Warn("cannot read a worker's capabilities; will retry", "ref", w.Caps.Short(), "err", err)
+					k.cfg.Logger.Warn("cannot read a GPU's list of nodes and models; will retry", "ref", w.Caps.Short(), "err", err)
 				}
 			default:
 				docs[w.Caps] = doc

@@ -141,7 +141,7 @@ func (k *Known) settlePacks(ctx context.Context) {
 		case row.Changed == 0 && forms[0].core && k.wants(name):
 			if err := k.allow(ctx, name, forms[0], true); err != nil {
 				now.due = true
-				k.cfg.Logger.Debug("could not allow a node pack", "pack", name, "err", err)
+				k.cfg.Logger.Debug("could not enable a node pack's browser scripts; will retry", "pack", name, "err", err)
 			}
 		case row.Files == "":
 		case have != nil && have.files == row.Files:
@@ -150,7 +150,7 @@ func (k *Known) settlePacks(ctx context.Context) {
 			p, err := k.pack(ctx, row.Files)
 			if err != nil {
 				now.due = true
-				k.cfg.Logger.Debug("could not read a node pack", "pack", name, "err", err)
+				k.cfg.Logger.Debug("could not read a node pack's browser scripts; will retry", "pack", name, "err", err)
 				if have != nil {
 					now.given[name] = have
 				}
@@ -206,7 +206,7 @@ func (k *Known) allow(ctx context.Context, name string, form PackForm, ifAbsent 
 	}
 	p := doc.Packs()[name]
 	if p == nil {
-		return cluster.Errorf(cluster.NotFound, "the installed nodes have changed on the machine that has the node pack %s: try again", name)
+		return cluster.Errorf(cluster.NotFound, "the node pack %s has just changed on the machine that has it: try again", name)
 	}
 	raw, _, err := p.Encode()
 	if err != nil {

@@ -41,7 +41,7 @@ func (k *Known) SystemStats(c *web.Call) {
 	var s comfy.SystemStats
 	if raw := k.Doc().SystemStats; len(raw) > 0 {
 		if err := json.Unmarshal(raw, &s); err != nil {
-			k.cfg.Logger.Warn("cannot read a worker's system_stats", "err", err)
+			k.cfg.Logger.Warn("cannot read a GPU's system_stats", "err", err)
 		}
 	}
 	if s.System.ComfyUIVersion == "" {

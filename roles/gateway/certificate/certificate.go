@@ -105,12 +105,12 @@ func (f *File) look() {
 		pair, err = parse(cert, key)
 	}
 	if f.wrong = f.sentence(err); f.wrong != nil {
-		f.log.Warn("cannot load the certificate files; still using the previous certificate", "err", f.wrong)
+		f.log.Warn("cannot load the certificate files; keeping the previous certificate, if any", "err", f.wrong)
 		return
 	}
 	f.served = &pair
 	if why := f.valid(); why != nil {
-		f.log.Warn("the certificate is not valid for this server", "err", why)
+		f.log.Warn("browsers will reject the certificate", "err", why)
 	}
 	if !first {
 		f.log.Info("serving a new certificate", "names", strings.Join(names(pair.Leaf), " "), "until", pair.Leaf.NotAfter.UTC().Format(time.DateOnly))
