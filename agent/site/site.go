@@ -61,7 +61,7 @@ func (s *Site) DelayRequests(wait func(ctx context.Context, path string)) { s.de
 func (s *Site) AskToLogIn(url string) {
 	s.Login.Store(&url)
 	if url != "" {
-		s.log.Warn("this machine has not joined the tailnet yet; open the link and sign in", "link", url)
+		s.log.Warn("this machine has not joined the tailnet yet; open the link and sign in to Tailscale", "link", url)
 	}
 }
 
@@ -156,7 +156,7 @@ func (s *Site) Run(ctx context.Context) error {
 func Names(cfg *config.Config) sitename.Names {
 	machine, err := os.Hostname()
 	if err != nil {
-		cfg.Logger.Warn("could not get this machine's hostname; pages will not be served under that name", "err", err)
+		cfg.Logger.Warn("could not get this machine's hostname; the dashboard and workshop will not be reachable by hostname", "err", err)
 	}
 	more := cfg.WebNames
 	if cfg.Domain != "" { // also when the page has set another: who has one open there goes on
@@ -219,7 +219,7 @@ func (s *Site) IsToken(given string) bool {
 // opening is why there is nothing to see yet.
 func (s *Site) opening() error {
 	if url := s.Login.Load(); url != nil && *url != "" {
-		return cluster.Errorf(cluster.Unavailable, "this machine has not joined the tailnet yet; open %s and sign in", *url)
+		return cluster.Errorf(cluster.Unavailable, "this machine has not joined the tailnet yet; open %s and sign in to Tailscale", *url)
 	}
 	return life.ErrOpening
 }
@@ -267,7 +267,7 @@ func (s *Site) InWords() (ready bool, say string) {
 	r := h.Report()
 	if r.Ready {
 		if len(r.Degraded) > 0 {
-			return true, "ready, with warnings (see the health page): " + strings.Join(r.Degraded, ", ")
+			return true, "ready, with warnings (see /healthz): " + strings.Join(r.Degraded, ", ")
 		}
 		return true, "ready"
 	}

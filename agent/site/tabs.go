@@ -95,4 +95,4 @@ func bearer(r *http.Request) string {
 	return text
 }
 
-var errNoToken = cluster.Errorf(cluster.Unauthorized, "a token is required; you can find it in the file %q in the agent's state folder", TokenFile)
+var errNoToken = cluster.Errorf(cluster.Unauthorized, "a valid dashboard token is required; you can find it in the file %q in the agent's state folder", TokenFile)

@@ -213,7 +213,7 @@ func (p *Partial) Adopt(ctx context.Context, l Chunks) (err error) {
 	p.d.expire()
 	raw, err := cluster.Marshal(l)
 	if err != nil {
-		return fmt.Errorf("could not write the chunk list: %w", err)
+		return fmt.Errorf("could not encode the chunk list: %w", err)
 	}
 	if p.f == nil {
 		if p.f, err = os.OpenFile(p.d.partial(p.ref), os.O_RDWR|os.O_CREATE, 0o600); err != nil {

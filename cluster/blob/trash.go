@@ -93,7 +93,7 @@ func (d *Dir) BringBack(ref Ref) bool {
 		return false
 	}
 	if err := syncDir(filepath.Dir(d.path(ref))); err != nil {
-		d.cfg.Logger.Warn("could not sync a file restored from the trash", "ref", ref.Short(), "err", err)
+		d.cfg.Logger.Warn("restored a file from the trash, but could not flush its folder to disk", "ref", ref.Short(), "err", err)
 	}
 	d.blobs.Add(1)
 	d.bytes.Add(info.Size())

@@ -174,7 +174,7 @@ func (t *Table) Plan(cmd cluster.Command) (func(), error) {
 		return func() { t.hold(c.Holding) }, c.Check()
 	case *SetTerms:
 		if !country.MatchString(c.Country) || c.Rate != 0 && c.Rate < 1e6 {
-			return nil, cluster.Errorf(cluster.Invalid, "Enter a two-letter country code, such as DE, and a speed limit of at least 1 MB/s.")
+			return nil, cluster.Errorf(cluster.Invalid, "The country must be a two-letter code such as DE, and any speed limit must be at least 1 MB/s.")
 		}
 		return func() { t.terms = c.Terms }, nil
 	}
@@ -194,7 +194,7 @@ func (t *Table) check(c *Put) error {
 	case m.Size < 0 || m.Size > MaxSize || (m.SHA256 != "" || m.Kept) && !m.SHA256.Valid() || len(m.Link) > MaxLink || c.Deed > Stored:
 		return cluster.Errorf(cluster.Invalid, "The model's size, link or SHA-256 checksum is invalid. A SHA-256 checksum is 64 hexadecimal characters.")
 	case m.Version == 0 && (theirs >= MaxOfOne && c.Deed != Shared || len(t.models) >= MaxModels):
-		return cluster.Errorf(cluster.Quota, "The model list is full. Remove a model you no longer need.")
+		return cluster.Errorf(cluster.Quota, "The limit on models and model requests has been reached. Remove one you no longer need.")
 	}
 	return m.Check()
 }

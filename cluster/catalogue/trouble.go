@@ -49,7 +49,7 @@ var sentences = map[Trouble]string{
 	WrongDigest: "the file's SHA-256 checksum does not match",
 	Rotten:      "the file has become corrupt on disk",
 
-	Gated:      "the download requires signing in or accepting a licence",
+	Gated:      "the download source requires an account or licence acceptance",
 	NoFile:     "the file was not found at the download source",
 	WrongSize:  "the file at the download source is not the expected size",
 	NoSize:     "the download source did not report the file's size",

@@ -174,9 +174,9 @@ func (c *HandOut) plan(t *Table, now int64, actor string) (func() any, error) {
 	case !validName(h.Name):
 		return nil, errName("workflow")
 	case len(h.Data) == 0 || len(h.Data) > MaxData || h.Size <= 0:
-		return nil, cluster.Errorf(cluster.Invalid, "a handout needs a workflow of at most %d kB", MaxData>>10)
+		return nil, cluster.Errorf(cluster.Invalid, "a handout's workflow cannot be empty or larger than %d kB after compression", MaxData>>10)
 	case len(h.Inputs) > MaxInputs || slices.ContainsFunc(h.Inputs, func(in Input) bool { return !in.valid() }):
-		return nil, cluster.Errorf(cluster.Invalid, "a handout can include up to %d files, and each needs a name", MaxInputs)
+		return nil, cluster.Errorf(cluster.Invalid, "a handout can include up to %d files, and each must have a valid file name", MaxInputs)
 	case slices.ContainsFunc(h.To, func(u cluster.User) bool { return !u.Valid() }):
 		return nil, cluster.Errorf(cluster.Invalid, "invalid username")
 	case c.Lesson != 0 && (l == nil || l.Since != c.Lesson || c.Form == "" || len(c.Form) > maxForm || slices.Contains(l.Forms, c.Form)):

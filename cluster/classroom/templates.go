@@ -47,7 +47,7 @@ func (c *SetFolder) plan(t *Table, _ int64, _ string) (func() any, error) {
 	at, known := slices.BinarySearchFunc(t.folders, f.Node, func(f Folder, id cluster.NodeID) int { return cmp.Compare(f.Node, id) })
 	switch {
 	case f.Node == "" || len(f.Node)+len(f.Dir) > 2*maxPath || len(f.Templates) > MaxTemplates || slices.ContainsFunc(f.Templates, func(w Template) bool { return !w.valid() }):
-		return nil, cluster.Errorf(cluster.Invalid, "a templates folder can contain up to %d workflows, and each needs a name", MaxTemplates)
+		return nil, cluster.Errorf(cluster.Invalid, "a templates folder can contain up to %d workflows, each a .json file of at most 16 MiB", MaxTemplates)
 	case !known && len(t.folders) >= maxFolders:
 		return nil, cluster.Errorf(cluster.Quota, "the limit of %d servers with a templates folder has been reached", maxFolders)
 	}

@@ -48,7 +48,7 @@ func (b *batcher) propose(ctx context.Context, cmds [][]byte) ([][]byte, uint64,
 		p.bytes += len(c)
 	}
 	if p.bytes > maxEntryBytes {
-		return nil, 0, cluster.Errorf(cluster.TooLarge, "%d kB is over the limit of %d kB for one change", p.bytes>>10, maxEntryBytes>>10)
+		return nil, 0, cluster.Errorf(cluster.TooLarge, "this change is too large to save (%d kB; the limit is %d kB)", p.bytes>>10, maxEntryBytes>>10)
 	}
 	select {
 	case b.in <- p:

@@ -157,7 +157,7 @@ func LockFolder(dir string) (lock io.Closer, err error) {
 		return nil, fmt.Errorf("could not lock the folder %s: %w", dir, err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		return nil, errors.Join(cluster.Errorf(cluster.Conflict, "%s is in use by another comfyume-agent. Stop it, or give this one its own --state-dir.", dir), f.Close())
+		return nil, errors.Join(cluster.Errorf(cluster.Conflict, "%s is in use by another comfyume-agent. Stop that agent, or start this one with a different --state-dir.", dir), f.Close())
 	}
 	return f, nil
 }

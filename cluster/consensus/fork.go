@@ -59,7 +59,7 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 	who := *l.who.Load()
 	switch {
 	case to.Cluster != who.Cluster:
-		return cluster.Errorf(cluster.Conflict, "that data belongs to a different workshop (%s)", to)
+		return cluster.Errorf(cluster.Conflict, "cannot switch to data from a different workshop (%s)", to)
 	case to.Generation.Compare(who.Generation) <= 0:
 		return nil // known already
 	}
@@ -84,7 +84,7 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 		return err
 	}
 	l.cfg.Machine.Reset()
-	l.log.Warn("switched to a newer generation; changes that only this server had accepted are archived: "+cure.SeeSalvage.Say(), "generation", to.Generation, "aside", who.Aside)
+	l.log.Warn("switched to a newer generation of the workshop data and archived the changes that only this server had accepted; "+cure.SeeSalvage.Say(), "generation", to.Generation, "aside", who.Aside)
 	return l.start()
 }
 

@@ -44,7 +44,7 @@ func (l *Log) Snapshot() (Image, io.ReadCloser, error) {
 	case errors.Is(err, raft.ErrNothingNewToSnapshot):
 		list, lerr := e.snaps.List()
 		if lerr != nil || len(list) == 0 {
-			return Image{}, nil, cluster.Errorf(cluster.NotFound, "there is no workshop data to save yet")
+			return Image{}, nil, cluster.Errorf(cluster.NotFound, "there is no workshop data to snapshot yet")
 		}
 		meta, body, err = e.snaps.Open(list[0].ID)
 	case err == nil:

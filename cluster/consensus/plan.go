@@ -143,7 +143,7 @@ func removeLeft(s Situation) Step {
 		}
 		if v.Node == s.Self {
 			if to, ok := s.heir(); ok {
-				return Step{DoTransfer, to, "the leader is leaving"}
+				return Step{DoTransfer, to, "the leader is leaving the workshop"}
 			}
 			continue
 		}

@@ -144,7 +144,7 @@ func firstBuild(dir string) error {
 
 // damaged says what to do when the disk lost what this node had promised to keep.
 func damaged(dir string, err error) error {
-	return cluster.Errorf(cluster.Internal, "%v. This server cannot start from it. If other servers have the workshop data, move the folder %s elsewhere and restart: this server will rejoin and copy the data from them. If this was the only server, restore a snapshot or a backup.", err, filepath.Dir(dir))
+	return cluster.Errorf(cluster.Internal, "%v. This server cannot start. If other servers have the workshop data, move the folder %s elsewhere and restart: this server will rejoin and copy the data from them. If this was the only server, restore a snapshot or a backup.", err, filepath.Dir(dir))
 }
 
 // IsMonotonic says that entries have no gaps: raft empties the log when a

@@ -77,7 +77,7 @@ func (f *fetching) judge(node cluster.NodeID, err error) error {
 		log.Warn("a previously downloaded chunk is corrupt; downloading it again")
 	case errors.Is(err, blob.ErrChunk) && node == f.giver:
 		f.wrong[node] = true
-		err = f.accuse(node, "a chunk does not match the chunk list from the same machine")
+		err = f.accuse(node, "a chunk it sent does not match its own chunk list")
 	case errors.Is(err, blob.ErrChunk): // who of the two is right is known when the whole is
 		f.wrong[node] = true
 		err = cluster.Errorf(cluster.Internal, "machine %s or machine %s has a corrupt copy of file %s: a chunk from one does not match the other's chunk list", node, f.giver, f.ref.Short())
@@ -87,7 +87,7 @@ func (f *fetching) judge(node cluster.NodeID, err error) error {
 		clear(f.wrong) // that they do not agree with it says nothing against them
 		err = f.accuse(f.giver, "its chunk list does not match the file's checksum")
 	default:
-		log.Info("file transfer interrupted; resuming", "err", err)
+		log.Info("could not download a file from this peer; will retry or use another machine", "err", err)
 		err = fmt.Errorf("could not download a file from %s: %w", node, err)
 	}
 	return err

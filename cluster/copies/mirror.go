@@ -111,7 +111,7 @@ func (m *Mirror) last(ctx context.Context, ref cluster.Ref) error {
 	defer r.Close()
 	got, _, err := m.cfg.Local.Put(ctx, r, size)
 	if err == nil && got != ref {
-		err = cluster.Errorf(cluster.Internal, "the stored copy of file %s is corrupt", ref.Short())
+		err = cluster.Errorf(cluster.Internal, "the backup copy of file %s is corrupt", ref.Short())
 	}
 	return err
 }

@@ -35,7 +35,7 @@ const maxLarge = 1 << 42
 func number(q url.Values, name string) (int64, error) {
 	n, err := strconv.ParseInt(q.Get(name), 10, 64)
 	if err != nil || n < 0 {
-		return 0, cluster.Errorf(cluster.Invalid, "the request has no valid %s", name)
+		return 0, cluster.Errorf(cluster.Invalid, "the request's %s parameter is missing or invalid", name)
 	}
 	return n, nil
 }

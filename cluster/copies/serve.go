@@ -55,7 +55,7 @@ func leaseOf(q url.Values) (jobs.Lease, error) {
 	}
 	epoch, err := strconv.ParseUint(q.Get("epoch"), 10, 64)
 	if err != nil {
-		return jobs.Lease{}, cluster.Errorf(cluster.Invalid, "the request does not include a job lease")
+		return jobs.Lease{}, cluster.Errorf(cluster.Invalid, "the request's job lease has an invalid epoch")
 	}
 	return jobs.Lease{
 		Job:    jobs.ID{User: cluster.User(q.Get("user")), Prompt: q.Get("job")},

@@ -17,18 +17,18 @@ import (
 // written to: better one sentence now than a failed upload in class.
 func Open(dir string) error {
 	cure := func(err error) error {
-		reason := "cannot be used"
+		reason := "cannot be used: fix the error shown"
 		switch {
 		case errors.Is(err, fs.ErrPermission):
-			reason = "is not writable"
+			reason = "is not writable: give this user write access (chown)"
 		case errors.Is(err, syscall.EROFS):
-			reason = "is on a read-only disk"
+			reason = "is on a read-only disk: remount the disk as writable"
 		case errors.Is(err, syscall.ENOSPC):
-			reason = "is on a full disk"
+			reason = "is on a full disk: free up space"
 		case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
-			reason = "is not a folder"
+			reason = "is not a folder: move the file that is in the way"
 		}
-		return cluster.Errorf(cluster.Unavailable, "the state folder %s %s: make sure this user can write to it (chown), or choose another with --state-dir (%v)", dir, reason, err)
+		return cluster.Errorf(cluster.Unavailable, "the state folder %s %s, or choose another folder with --state-dir (error: %v)", dir, reason, err)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return cure(err)

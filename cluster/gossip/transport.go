@@ -126,7 +126,7 @@ func (t *transport) ended(err error, what string) bool {
 		t.lose(fmt.Errorf("the socket for %s was closed: %w", what, err))
 		return true
 	}
-	t.log.Debug("cannot receive "+what, "err", err)
+	t.log.Debug("could not receive gossip "+what, "err", err)
 	pause(t.ctx, 10*time.Millisecond)
 	return false
 }

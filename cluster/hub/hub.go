@@ -46,7 +46,7 @@ func LinkOf(m catalogue.Model) Link {
 func Clean(link string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(link))
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || len(link) > catalogue.MaxLink/3 {
-		return "", cluster.Errorf(cluster.Invalid, "This is not a valid download link. It should start with https://.")
+		return "", cluster.Errorf(cluster.Invalid, "This is not a valid download link. It must start with https:// and be at most 333 characters long.")
 	}
 	q := u.Query()
 	q.Del("token")
@@ -56,7 +56,7 @@ func Clean(link string) (string, error) {
 		secret = secret || !slices.Contains([]string{"type", "format", "size", "fp", "fileId", "dl"}, key)
 	}
 	if secret {
-		return "", cluster.Errorf(cluster.Invalid, "This link may contain a password or signature, which the workshop won't store. Use the plain link to the file.")
+		return "", cluster.Errorf(cluster.Invalid, "This link may contain a password or signature, which the workshop won't store. Use a link without a username, password or anything after the question mark.")
 	}
 	if u.RawQuery, u.Fragment = q.Encode(), ""; u.Host == "huggingface.co" {
 		u.Path = strings.Replace(u.Path, "/blob/", "/resolve/", 1)

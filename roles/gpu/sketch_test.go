@@ -345,7 +345,7 @@ func TestMissingTokensHoldTheJob(t *testing.T) {
 	b := newBench(t, startSketch(t).url, nil)
 	id := b.submit("p-1", redPicture, func(c *jobs.Submit) { c.Secrets = "gateway" })
 	row := b.row(id, "the job to be held", func(j jobs.Job) bool { return j.State == jobs.Held })
-	if row.Reason.Say() != "sign in again" {
+	if row.Reason.Say() != "sign in to Comfy.org again, then run a workflow to resume this job" {
 		t.Errorf("reason %q", row.Reason)
 	}
 }

@@ -117,7 +117,7 @@ func TestAttachedComfyUIsUploadLimitIsNamed(t *testing.T) {
 	if _, _, history, err := c.Do("GET", "/history/"+id, nil); err != nil || !bytes.Contains(history, []byte("over this GPU's upload limit")) {
 		t.Errorf("the participant sees %s, %v", history, err)
 	}
-	if status := site(t, a, "/api/status"); !strings.Contains(status, "ComfyUI on that machine with --max-upload-size 10240") {
+	if status := site(t, a, "/api/status"); !strings.Contains(status, "ComfyUI on the GPU machine with --max-upload-size 10240") {
 		t.Errorf("the instructor is not told the flag: %s", status)
 	}
 }
