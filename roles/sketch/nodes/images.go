@@ -126,7 +126,7 @@ func load(ctx context.Context, readers *picture.Readers, path string, limit int)
 	case errors.Is(err, picture.ErrUnreadable):
 		return nil, nil, Raise("PIL.UnidentifiedImageError", "the file is corrupt or is not in an image format that Sketch supports")
 	case errors.Is(err, picture.ErrTooMuch):
-		return nil, nil, outOfMemory("the image exceeds Sketch's memory limit")
+		return nil, nil, outOfMemory("the image exceeds Sketch's time or memory limit")
 	case err != nil:
 		return nil, nil, Raise("OSError", "the image cannot be read: %v", err)
 	}

@@ -48,7 +48,7 @@ export function classState(view, now, quiet) {
     const why = pause.why ? `${pause.why.replace(/[.!]$/, "")}. ` : "";
     return is("paused", "Paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
   }
-  if (!participants(view).length) return is("empty", "Almost ready", "Add participants, then a GPU machine.");
+  if (!participants(view).length) return is("empty", "Almost ready", "Add participants to get started.");
   if (!view.workers.some(isThere)) return is("no-gpu", "No GPU", `Participants can edit workflows. ${waiting ? kept : "New jobs will wait"} for a GPU machine.`);
   if (h.doing && h.doing !== "free") {
     const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };

@@ -15,7 +15,7 @@ function cost({ nodes }, costs) {
   const spent = sums(costs?.spent) || byCurrency(nodes, "spent"); // the leader knows of machines that have left
   const hour = byCurrency(nodes.filter((n) => n.state === "alive" || n.state === "slow"), "price");
   if (!spent && !hour) return { name, words: "None", line: "No machine has a price set" };
-  return { name, words: spent || "None", line: hour ? `Currently ${hour} per hour` : "No rented machines are online" };
+  return { name, words: spent || "None", line: hour ? `Currently ${hour} per hour` : "No machine with a price set is online" };
 }
 
 function backup({ backups }, now) {
@@ -34,7 +34,7 @@ function copies({ log, head, counts }) {
   const holders = log.servers.map((s) => s.node).filter((n) => !head.lost?.includes(n));
   const risk = counts.at_risk ? `. ${count(counts.at_risk, "file")} on one machine only` : "";
   if (holders.length > 1 && !head.lost?.length) return { name, words: `${holders.length} copies`, line: `Stored on ${list(holders)}${risk}`, tone: risk ? "hold" : undefined };
-  return { name, words: "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "Work could be lost if the server's disk fails" };
+  return { name, words: holders.length > 1 ? `${holders.length} copies` : "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "Work on only one server could be lost if its disk fails" };
 }
 
 function address({ head }, now) {

@@ -39,7 +39,7 @@ const choose = {
       title: "Wind down", yes: "Start",
       body: [
         el("label", labelWithZone("Class ends at"), el("input", { type: "time", value: clock(now() + 30 * 60_000), autofocus: true })),
-        el("p", "Only jobs that can finish by then will start. The others keep their position in the queue."),
+        el("p", "Only jobs that can finish by then will start. The others keep their position in the queue. In the last 10 minutes, running jobs that won't finish in time are stopped and requeued."),
       ],
       do: (box) => {
         const { value } = box.querySelector("input");
@@ -65,7 +65,7 @@ export const myComfyUI = can(async () => {
 /** demoNow lets the instructor's next job start at once, and goes where that is queued. */
 export const demoNow = can(async () => {
   const back = { verb: "class", mode: view.head.doing === "hands-off" ? "hands-off" : "free" };
-  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your next job will start immediately, and anyone whose job is delayed will see why.", back))) myComfyUI();
+  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your jobs start first, interrupting a running job if necessary. Its owner will see why.", back))) myComfyUI();
 });
 
 const to = (names) => (names ? "" : el("p", el("b", "To: "), `everyone (${view.people.length})`));
@@ -78,7 +78,7 @@ export const say = can((names, text = "") =>
     body: [
       to(names),
       el("label", "Message", el("textarea", { rows: 3, autofocus: true, maxlength: 300 }, text)),
-      el("p.quiet.small", "The message appears in each recipient's ComfyUI immediately and stays until they dismiss it."),
+      el("p.quiet.small", "The message appears in each recipient's ComfyUI immediately and stays for up to 12 hours, or until they dismiss it."),
     ],
     do: (box) => {
       const field = box.querySelector("textarea");

@@ -30,7 +30,7 @@ async function fromFile(file) {
   } catch {
     // said below
   }
-  toast(`${file.name} isn't a ComfyUI workflow file. Use Export in ComfyUI's menu to create one.`, { bad: true });
+  toast(`${file.name} isn't a ComfyUI workflow in JSON format. Use Export in ComfyUI's menu, not Export (API).`, { bad: true });
   return null;
 }
 
@@ -94,7 +94,7 @@ export const lesson = can(() => {
     title: "Start a lesson", yes: "Start",
     body: [
       el("label", "Lesson name", el("input", { autofocus: true, maxlength: 60, placeholder: "For example: Light and shadow" })),
-      el("p", "Until you end the lesson, each workflow you run in your ComfyUI is shared with everyone as a numbered step. Latecomers can catch up by opening the steps one by one."),
+      el("p", "Until you end the lesson, each workflow you run in your ComfyUI is shared with everyone as a numbered step, unless only the seed changed. Latecomers can catch up by opening the steps one by one."),
     ],
     do: (box) => {
       const name = box.querySelector("input").value.trim();

@@ -31,7 +31,7 @@ export const toFront = can((ids) => {
 });
 
 export const startNow = can((ids) =>
-  act({ verb: "now", jobs: refs(ids) }, `${upper(about(ids))} will start as soon as a GPU is available.`));
+  act({ verb: "now", jobs: refs(ids) }, `${upper(about(ids))} will start as soon as possible. Running jobs may be interrupted.`));
 
 /** step moves one job a place up (-1) or down (1). */
 export const step = can((id, by) => {
