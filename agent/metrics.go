@@ -50,7 +50,7 @@ func newMetrics(reg prometheus.Registerer, source ui.Source, h *life.Health, spa
 		damaged:   desc("files_damaged_total", "Corrupt files found by integrity checks."),
 		scrubbed:  desc("files_scrubbed_timestamp_seconds", "Unix timestamp of the last completed integrity check of all files, or 0 if there has been none."),
 		atRisk:    desc("files_at_risk_current", "Files stored on only one machine, as seen from this machine."),
-		made:      desc("backup_last_success_timestamp_seconds", "Unix timestamp of the last complete backup, or 0 if there has been none.", "place"),
+		made:      desc("backup_last_success_timestamp_seconds", "Unix timestamp of the latest backup, or 0 if it is incomplete or there has been none.", "place"),
 		proven:    desc("backup_last_proven_restore_timestamp_seconds", "Unix timestamp of the last successful restore drill, or 0 if there has been none.", "place"),
 		kept:      desc("backup_in_order", "1 if backups to this target are healthy.", "place"),
 		attention: desc("attention_current", "Problems that need attention, by cause. These are the problems that --notify reports.", "cause"),

@@ -91,7 +91,7 @@ func readAsk(w http.ResponseWriter, r *http.Request) (ask, error) {
 	}
 	if len(in.Picture) > 0 {
 		if in.Workflow = inPicture(in.Picture); in.Workflow == nil {
-			return ask{}, cluster.Errorf(cluster.Invalid, "There is no workflow in this image. Only PNG files saved by ComfyUI contain one, and editing them in another app can remove it.")
+			return ask{}, cluster.Errorf(cluster.Invalid, "There is no workflow in this image. Use a PNG file saved by ComfyUI. Editing it in another app can remove the workflow.")
 		}
 	}
 	return ask{in.Name, in.Note, in.Users, in.From, comfy.Pack(in.Workflow), actor}, nil

@@ -119,7 +119,7 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 		})
 		switch {
 		case len(found) == 0 && a.Verb == "prefetch":
-			return nil, cluster.Errorf(cluster.NotFound, "No template named %.80q uses any models. %s", name, cure.SeeModels.Say())
+			return nil, cluster.Errorf(cluster.NotFound, "No template named %.80q requires any models. %s", name, cure.SeeModels.Say())
 		case len(found) == 0 && a.Verb == "fetch" && a.Link != "":
 			folder, file, _ := strings.Cut(name, "/")
 			found = []status.Model{{Model: catalogue.Model{ID: catalogue.ID{Folder: workflow.ModelKind(folder), Name: file}}}}

@@ -77,7 +77,7 @@ func (d *Desk) ask(ctx context.Context, o status.Order) (words string, err error
 		return "", err
 	}
 	if o.Commit != "" && !operations.ValidName(o.Commit) {
-		return "", cluster.Errorf(cluster.Invalid, "Enter a tag, a branch or a full commit hash.")
+		return "", cluster.Errorf(cluster.Invalid, "Enter a tag, a branch or a full commit hash. If the name contains a slash or another special character, use the commit hash.")
 	}
 	err = d.EditSoftware(ctx, operations.DidAsk, pin.Name, func(s *operations.Software) error {
 		p := s.Pack(pin.Name)
@@ -136,7 +136,7 @@ func (d *Desk) approve(s *operations.Software, p *operations.Pack, o status.Orde
 	case len(o.Commit) < 7 || !strings.HasPrefix(p.Commit, o.Commit):
 		return "", cluster.Errorf(cluster.Conflict, "That commit doesn't match the version of %s that was checked. %s", p.Name, cure.AnswerPack.Say(p.Name))
 	case !operations.ValidName(into):
-		return "", cluster.Errorf(cluster.Invalid, "Environment names can contain only letters, digits and hyphens.")
+		return "", cluster.Errorf(cluster.Invalid, "Environment names must start with a letter or digit, and can have up to 80 letters, digits, hyphens, underscores and dots.")
 	}
 	if s.Environment(into) == nil {
 		n := len(s.Environments)

@@ -80,7 +80,7 @@ func (d *Desk) Begin(ctx context.Context, on []world.Machine, only []string, tri
 		case r.Running():
 			return nil, cluster.Errorf(cluster.Conflict, "A rehearsal is already running. %s", cure.StopRehearsal.Say())
 		case len(runs) == 0:
-			return nil, cluster.Errorf(cluster.Conflict, "Can't start a rehearsal because no GPUs are accepting jobs. %s", cure.Doctor.Say())
+			return nil, cluster.Errorf(cluster.Conflict, "Can't start a rehearsal because no GPUs are accepting jobs, or there are no templates. %s", cure.Doctor.Say())
 		case len(runs) > operations.MaxRuns:
 			return nil, cluster.Errorf(cluster.TooLarge, "This rehearsal would need %d jobs, which is too many. Specify only the templates you need.", len(runs))
 		}

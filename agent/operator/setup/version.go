@@ -34,7 +34,7 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
 	case o.Verb != "comfyui/update":
 		return "", world.Unknown(o)
 	case len(d.installers()) == 0:
-		return "", cluster.Errorf(cluster.Conflict, "Can't test %s because no machine with an agent-installed ComfyUI is online. %s", version, cure.AddGPU.Say())
+		return "", cluster.Errorf(cluster.Conflict, "Can't test %s because no machine with an agent-installed ComfyUI is online and accepting jobs. %s", version, cure.AddGPU.Say())
 	}
 	return "Installing ComfyUI " + version + " alongside the current version. GPU machines will switch to it if it passes a rehearsal.", d.EditSoftware(ctx, operations.DidTry, version, func(s *operations.Software) error {
 		s.Trial, s.Tried = version, world.Now()
