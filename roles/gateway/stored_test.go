@@ -170,7 +170,7 @@ func TestReplacingWithoutEndIsBounded(t *testing.T) {
 	if n < 3 || n > 4 {
 		t.Errorf("%d documents of 1 MB were stored for one, with 3 MB to replace", n)
 	}
-	if p := save(0).want(t, 429).problem(t); !strings.Contains(p.Error.Message, "try again tomorrow") {
+	if p := save(0).want(t, 429).problem(t); !strings.Contains(p.Error.Message, "try again in a day or two") {
 		t.Errorf("%q", p.Error.Message)
 	}
 	w.upload(ann, "/upload/image", part{"image", "a.png", strings.Repeat("x", 1<<20)}).want(t, 429)

@@ -85,7 +85,7 @@ func TestOOMCrashStopsTheClass(t *testing.T) { // predecessor 15
 	}
 	tooLarge("user008", "p-1")
 	waitFor(t, "quarantine", func() bool { return b.worker.Status().Phase == gpu.Cordoned && n.Generation() == 2 })
-	if why := b.worker.Status().Problem; !strings.Contains(why, "3 jobs from different participants ran out of memory") || !strings.Contains(n.said(), "3 jobs from different") {
+	if why := b.worker.Status().Problem; !strings.Contains(why, "3 jobs from more than one participant ran out of memory") || !strings.Contains(n.said(), "3 jobs from more than one") {
 		t.Errorf("it says %q, restarted for %q", why, n.said())
 	}
 	next := b.submit("p-4", redPicture, nil)

@@ -70,7 +70,7 @@ func (w *Worker) suspect(u cluster.User) string {
 	if few {
 		return ""
 	}
-	why := fmt.Sprintf("%d jobs from different participants ran out of memory on this GPU within %d minutes.", oomLimit, int(oomWithin.Minutes()))
+	why := fmt.Sprintf("%d jobs from more than one participant ran out of memory on this GPU within %d minutes.", oomLimit, int(oomWithin.Minutes()))
 	w.Cordon(Quarantine, why+" "+cure.WorkerRelease.Say(w.cfg.ID))
 	return why
 }

@@ -146,7 +146,7 @@ func ReadHtpasswd(r io.Reader) ([]people.Put, error) {
 		case !known(hash):
 			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file has an invalid or unsupported password hash: recreate it with htpasswd -B FILE NAME", n)
 		case !cluster.User(name).Valid():
-			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file: a username can only contain letters, digits, '-', '_' and '.'", n)
+			return nil, cluster.Errorf(cluster.Invalid, "line %d of the htpasswd file: a username must be 1 to 64 unaccented letters, digits, '-', '_' or '.', starting with a letter or digit", n)
 		}
 		out = append(out, people.Put{Name: cluster.User(name), Hash: hash})
 	}
