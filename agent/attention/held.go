@@ -40,7 +40,7 @@ func heldUp(seen status.View) (out []status.Problem) {
 	}
 	if single > 0 {
 		out = append(out, status.Problem{
-			Level: status.Warn, What: english.Plural(single, "queued job is", "queued jobs are") + " stored on only one machine because the standby server has not caught up",
+			Level: status.Warn, What: english.Plural(single, "queued job is", "queued jobs are") + " stored on only one machine because no other server has caught up",
 			Short: english.Plural(single, "job", "") + " not replicated", Cure: cure.CheckReplicas.Say(),
 		})
 	}

@@ -72,11 +72,11 @@ func clockTime(ctx context.Context, c *client, s string) (int64, error) {
 }
 
 type queueQuota struct {
-	User    string `arg:"" optional:"" help:"Username. Omit it to set the default for participants without their own limits."`
+	User    string `arg:"" optional:"" help:"Username. Omit it to set the default for participants without their own limits. Setting all of a user's limits to 0 restores the default."`
 	Queued  int64  `placeholder:"N" help:"Maximum jobs waiting or running; further jobs are rejected. 0 means no limit."`
 	Running int64  `placeholder:"N" help:"Maximum jobs running at the same time. 0 means no limit."`
 	Minutes int64  `name:"gpu-minutes" placeholder:"N" help:"Maximum GPU minutes per 24 hours. 0 means no limit."`
-	Disk    string `placeholder:"SIZE" help:"Storage quota, e.g. 20GB; 0 removes it. If this is the only flag, the other limits are unchanged."`
+	Disk    string `placeholder:"SIZE" help:"Storage quota, e.g. 20GB; 0 removes it. If this is the only flag, the other limits are unchanged; otherwise, any you omit are set to 0."`
 }
 
 func (q *queueQuota) Run(ctx context.Context, c *client) error {
@@ -93,7 +93,7 @@ func (q *queueQuota) Run(ctx context.Context, c *client) error {
 			return err
 		}
 		if q.Queued+q.Running+q.Minutes == 0 {
-			return c.told(q, "%s: storage quota %s (0 = no limit)", who, humanize.Bytes(bytes))
+			return c.told(q, "%s: storage quota %s (0 = not set)", who, humanize.Bytes(bytes))
 		}
 	}
 	if err := c.act(ctx, status.Action{Verb: status.SetQuota, User: cluster.User(q.User), Queued: q.Queued, N: q.Running, Minutes: q.Minutes}); err != nil {

@@ -20,7 +20,7 @@ type nodeDrain struct {
 	Name     string        `arg:"" help:"Machine name or ID, or a unique prefix."`
 	Undo     bool          `help:"End the drain, so the machine accepts jobs again."`
 	Deadline time.Duration `placeholder:"10m" help:"Stop waiting after this long and exit with code 1. The machine stays drained."`
-	HandBack bool          `name:"hand-back" help:"At the deadline, requeue any jobs still running so they restart on another machine. This happens even if you press Ctrl-C."`
+	HandBack bool          `name:"hand-back" help:"At the deadline (immediately if there is none), requeue any jobs still running so they restart on another machine. This happens even if you press Ctrl-C."`
 }
 
 // drainEvery is how often a waiting drain looks, and drainSays how often it

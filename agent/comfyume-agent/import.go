@@ -17,7 +17,7 @@ type importV1 struct {
 	UserData string `placeholder:"DIR" help:"The v1 user_data folder, with a userNNN/ folder per participant. Imports workflows and settings."`
 	Outputs  string `placeholder:"DIR" help:"The v1 outputs folder, with a userNNN/ folder per participant."`
 	Inputs   string `placeholder:"DIR" help:"The v1 inputs folder, with a userNNN/ folder per participant."`
-	Env      string `placeholder:"FILE" help:"The v1 .env file. Creates the accounts it defines and shows the current equivalent of each other setting."`
+	Env      string `placeholder:"FILE" help:"The v1 .env file. Creates the accounts it defines and shows how the remaining settings map to this version."`
 	Htpasswd string `placeholder:"FILE" help:"The v1 htpasswd file. Creates accounts with their existing passwords."`
 	WriteEnv string `placeholder:"FILE" help:"Convert the settings in --env and save them to a new file for use with --env-file."`
 	DryRun   bool   `help:"Show what would be imported without changing anything."`

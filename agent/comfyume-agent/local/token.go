@@ -89,7 +89,7 @@ func (d *door) try(ctx context.Context, which string) error {
 	case err != nil:
 		return cluster.Errorf(cluster.Unavailable, "cannot reach %s: %v. Check the address and that the workshop is running", d.to, cause(err))
 	case code == http.StatusUnauthorized:
-		return cluster.Errorf(cluster.Unauthorized, "%s rejected %s: it has expired, was revoked or is for another workshop. Ask your instructor for a new one", d.to.Host, which)
+		return cluster.Errorf(cluster.Unauthorized, "%s rejected %s: it is mistyped, has expired, was revoked or is for another workshop. Ask your instructor for a new one", d.to.Host, which)
 	case code/100 == 3:
 		return cluster.Errorf(cluster.Invalid, "%s redirects to another address: use that address instead (it probably starts with https://)", d.to)
 	case code != http.StatusOK:
