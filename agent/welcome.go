@@ -59,7 +59,7 @@ func (a *Agent) Welcome(ctx context.Context, links bool) Welcome {
 // whichComfyUI says what runs this node's jobs.
 func whichComfyUI(c *config.Config) string {
 	if !c.Has(cluster.GPU) {
-		return "none on this machine; jobs will stay queued until a GPU machine joins"
+		return "not on this machine; jobs run on the workshop's GPU machines"
 	}
 	var all []string
 	if c.Installs() {

@@ -19,7 +19,7 @@ func TestWhichComfyUIRunsTheJobs(t *testing.T) {
 		{config.Config{Roles: gpu, ComfyUIDir: "/srv/ComfyUI"}, "starting from /srv/ComfyUI", "sketch"},
 		{config.Config{Roles: gpu, ComfyUIURLs: []string{"http://ann:hush@10.0.0.7:8188"}}, "@10.0.0.7:8188", "hush"},
 		{config.Config{Roles: gpu, ComfyUIDir: "/srv/ComfyUI", ComfyUIURLs: []string{config.SketchURL}}, "sketch (built-in", "8188"},
-		{config.Config{Roles: []cluster.Role{cluster.Gateway}}, "jobs will stay queued until a GPU machine joins", "sketch"},
+		{config.Config{Roles: []cluster.Role{cluster.Gateway}}, "not on this machine; jobs run on the workshop's GPU machines", "sketch"},
 	} {
 		if got := whichComfyUI(&c.cfg); !strings.Contains(got, c.says) || strings.Contains(got, c.lies) {
 			t.Errorf("%+v: %q", c.cfg.ComfyUIURLs, got)

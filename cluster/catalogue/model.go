@@ -49,7 +49,7 @@ func (id ID) Check() error {
 	case !folderName.MatchString(id.Folder) || id.Owner != "" && !id.Owner.Valid():
 		return cluster.Errorf(cluster.Invalid, "%.60q is not a model folder. Use a folder such as checkpoints, loras or vae.", id.Folder)
 	case len(id.Name) > 200 || !utf8.ValidString(id.Name) || strings.ContainsFunc(id.Name, unseen) || slices.ContainsFunc(strings.Split(id.Name, "/"), odd):
-		return cluster.Errorf(cluster.Invalid, "%.60q is not a valid model name. Use up to 200 characters, with no backslashes and no dot or slash at the start.", id.Name)
+		return cluster.Errorf(cluster.Invalid, "%.60q is not a valid model name. Use up to 200 characters, with no backslashes. File and subfolder names can't be empty or start with a dot.", id.Name)
 	case !slices.Contains(endings, strings.ToLower(path.Ext(id.Name))):
 		return cluster.Errorf(cluster.Invalid, "%.60q doesn't look like a model file. The name must end in a model extension such as .safetensors or .gguf.", id.Name)
 	}

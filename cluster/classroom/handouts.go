@@ -202,7 +202,7 @@ func (c *HandOut) plan(t *Table, now int64, actor string) (func() any, error) {
 }
 
 func errName(of string) error {
-	return cluster.Errorf(cluster.Invalid, "A %s name must be 1 to %d characters long (fewer with accents or emoji). It can't contain slashes or start with a dot.", of, MaxName)
+	return cluster.Errorf(cluster.Invalid, "A %s name must be 1 to %d characters long (fewer with accents or emoji). It can't contain slashes, start with a dot, or start or end with a space.", of, MaxName)
 }
 
 func (c *Recall) plan(t *Table, _ int64, _ string) (func() any, error) {

@@ -46,7 +46,7 @@ func LinkOf(m catalogue.Model) Link {
 func Clean(link string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(link))
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || len(link) > catalogue.MaxLink/3 {
-		return "", cluster.Errorf(cluster.Invalid, "This is not a valid download link. It must start with https:// and be at most 333 characters long.")
+		return "", cluster.Errorf(cluster.Invalid, "This is not a valid download link. It must start with https:// or http:// and be at most 333 characters long.")
 	}
 	q := u.Query()
 	q.Del("token")
