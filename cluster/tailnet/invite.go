@@ -170,7 +170,7 @@ func (c *MintConfig) tokenError(err error) error {
 
 func (c *MintConfig) unreachable(err error) error {
 	// The wrapped error may name the URL, never the body that holds the secret.
-	return fmt.Errorf("%w (%w)", cluster.Errorf(cluster.Unavailable, "The tailnet API did not respond, so no key was created. Check this machine's internet connection and try again."), err)
+	return fmt.Errorf("%w (%w)", cluster.Errorf(cluster.Unavailable, "The tailnet API did not respond. Check this machine's internet connection and try again."), err)
 }
 
 // refused says what the API said, in a sentence with the cure.

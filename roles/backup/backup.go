@@ -27,6 +27,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -263,8 +264,11 @@ func (v *Vault) putSmall(ctx context.Context, name string, value any) error {
 		return err
 	}
 	again, err := small(ctx, v.shelf, name)
-	if err != nil || !bytes.Equal(again, raw) {
-		return cluster.Errorf(cluster.Internal, "could not verify %s after writing it to %s (read error: %v)", name, v.Place(), err)
+	if err == nil && !bytes.Equal(again, raw) {
+		err = errors.New("the contents differ")
+	}
+	if err != nil {
+		return cluster.Errorf(cluster.Internal, "could not verify %s after writing it to %s (%v)", name, v.Place(), err)
 	}
 	return nil
 }
@@ -279,8 +283,12 @@ func (v *Vault) marker(ctx context.Context) (marker, error) {
 	if err != nil {
 		return m, err
 	}
-	if err := json.Unmarshal(raw, &m); err != nil || m.Schema < 1 || m.Schema > schema {
-		return m, cluster.Errorf(cluster.Conflict, "%s in %s is corrupt or from a newer version of ComfyuME (parse error: %v), so nothing was written", markerFile, v.Place(), err)
+	err = json.Unmarshal(raw, &m)
+	if err == nil && (m.Schema < 1 || m.Schema > schema) {
+		err = fmt.Errorf("unsupported backup format %d", m.Schema)
+	}
+	if err != nil {
+		return m, cluster.Errorf(cluster.Conflict, "%s in %s is corrupt or from a newer version of ComfyuME (%v), so nothing was written", markerFile, v.Place(), err)
 	}
 	return m, nil
 }

@@ -66,7 +66,10 @@ func (t Target) carrier() (*http.Transport, error) {
 	}
 	raw, err := os.ReadFile(t.keys.CA)
 	roots := x509.NewCertPool()
-	if err != nil || !roots.AppendCertsFromPEM(raw) {
+	if err == nil && !roots.AppendCertsFromPEM(raw) {
+		err = errors.New("no valid PEM certificate found")
+	}
+	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "--backup-ca=%s does not contain a readable certificate (%v)", t.keys.CA, err)
 	}
 	c.TLSClientConfig.RootCAs = roots

@@ -69,7 +69,7 @@ func (f folder) Put(ctx context.Context, name string, from io.ReaderAt, size int
 	if free, _, err := blob.Space(f.path); err != nil {
 		return fmt.Errorf("could not check free space in %s: %w", f.path, err)
 	} else if free-size < spare {
-		return cluster.Errorf(cluster.NoSpace, "%s does not have room for another %d MB: free up space, or choose another location", f.path, size>>20)
+		return cluster.Errorf(cluster.NoSpace, "%s does not have room for another %d MB: free up space, or choose another location", f.path, (size+spare)>>20)
 	}
 	path := f.at(name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

@@ -59,7 +59,7 @@ func (v *Vault) Plain(ctx context.Context, m *Manifest, list []File, to string) 
 		return t, cluster.Errorf(cluster.Invalid, "could not create %s: %v", to, err)
 	}
 	if free, _, err := blob.Space(to); err == nil && free-t.Bytes < spare {
-		return t, cluster.Errorf(cluster.NoSpace, "%s has %d MB free, but the restore needs %d MB: choose another folder. Nothing was written", to, free>>20, t.Bytes>>20)
+		return t, cluster.Errorf(cluster.NoSpace, "%s has %d MB free, but the restore needs %d MB: choose another folder. Nothing was written", to, free>>20, (t.Bytes+spare)>>20)
 	}
 	shelf := folder{to}
 	for _, f := range list {
@@ -120,8 +120,10 @@ func (v *Vault) plainFile(ctx context.Context, to folder, f File, size int64) er
 	if err := os.Rename(tmp.Name(), to.at(f.Path)); err != nil {
 		return to.failed(f.Path, err)
 	}
-	if is, err := same(); err != nil || !is {
+	if is, err := same(); err != nil {
 		return cluster.Errorf(cluster.Internal, "the restored file could not be verified against its checksum (read error: %v)", err)
+	} else if !is {
+		return cluster.Errorf(cluster.Internal, "the restored file does not match its checksum")
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func Users(c *web.Call) {
 
 // RefusedUsers is POST /users.
 func RefusedUsers(c *web.Call) {
-	c.Fail(cluster.Errorf(cluster.Forbidden, "Only the instructor can add users."))
+	c.Fail(cluster.Errorf(cluster.Forbidden, "Users can't be added from ComfyUI. The instructor can add them on the dashboard."))
 }
 
 // SystemStats is the worker's own description without its paths, with the

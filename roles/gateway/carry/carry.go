@@ -61,7 +61,7 @@ func (k *Carrier) Home(c *web.Call) {
 	}
 	chosen, all := choose(c, existing)
 	if len(chosen) == 0 && !all {
-		c.Fail(cluster.Errorf(cluster.NotFound, "These takes no longer exist. Reload the page and select again."))
+		c.Fail(cluster.Errorf(cluster.NotFound, "No takes match this selection. Reload the page and select again."))
 		return
 	}
 	content, err := k.pack(c, chosen, layOut(existing), all)
