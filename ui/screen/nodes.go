@@ -145,7 +145,7 @@ func Log(w io.Writer, v status.View) {
 	fmt.Fprintf(w, "generation\t%s\n", v.Log.Generation)
 	fmt.Fprintf(w, "data format\t%d\n", v.Head.Level)
 	fmt.Fprintf(w, "latest entry\t%d\n", v.Log.Last)
-	copied := "no (there is no second server)"
+	copied := "not confirmed on a second server"
 	if v.Log.Copied > 0 {
 		copied = fmt.Sprintf("up to entry %d", v.Log.Copied)
 	}
