@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -136,7 +137,7 @@ func (s *submitCommand) wait(ctx context.Context, c *client, prompt string) erro
 		err := c.get(ctx, "/api/job", url.Values{"id": {s.User + "/" + prompt}}, &r)
 		switch {
 		case ctx.Err() != nil:
-			fmt.Fprintf(c.err, "the job is still %s; %s\n", r.Job.State, cure.ShowJob.Say(prompt))
+			fmt.Fprintf(c.err, "the job is still %s; %s\n", cmp.Or(r.Job.State, said, jobs.Pending), cure.ShowJob.Say(prompt))
 			return nil
 		case away(err) || cluster.CodeOf(err) == cluster.Unavailable:
 			// The agent restarts; an accepted job survives that.

@@ -86,6 +86,6 @@ func newWorkerCommands() workerCommands {
 		Stop:    workerAct{verb: status.StopWorker, done: "ComfyUI on GPU %s is stopped until you start it again"},
 		Start:   workerAct{verb: status.StartWorker, done: "starting ComfyUI on GPU %s; " + cure.SeeWorkers.Say()},
 		Free:    workerAct{verb: status.FreeWorker, done: "freed the memory on GPU %s; the next job will reload its models"},
-		Release: workerAct{verb: status.ReleaseWorker, done: "GPU %s is accepting jobs again"},
+		Release: workerAct{verb: status.ReleaseWorker, done: "GPU %s is out of quarantine"},
 	}
 }

@@ -234,7 +234,7 @@ func Participants(rows []Value) (map[cluster.User]Secret, error) {
 		case !ok || password == "":
 			return nil, cluster.Errorf(cluster.Invalid, "%s must be NAME:PASSWORD", r.Key)
 		case !u.Valid():
-			return nil, cluster.Errorf(cluster.Invalid, "%s: the username before the colon can contain only letters, digits, '-', '_' and '.'", r.Key)
+			return nil, cluster.Errorf(cluster.Invalid, "%s: the username before the colon must be 1 to 64 letters, digits, '-', '_' or '.', starting with a letter or digit", r.Key)
 		case out[u] != "":
 			return nil, cluster.Errorf(cluster.Invalid, "%s: the username %s is defined twice", r.Key, u)
 		case len(password) > maxPassword:
@@ -286,13 +286,13 @@ func (c *Config) Validate() error {
 	case c.StateDir == "":
 		return bad("--state-dir is empty: specify a folder")
 	case c.AdminUsername == "" || !cluster.User(c.AdminUsername).Valid():
-		return bad("ADMIN_USERNAME=%s: use letters, digits, '-', '_' and '.' only", c.AdminUsername)
+		return bad("ADMIN_USERNAME=%s: use up to 64 letters, digits, '-', '_' or '.', starting with a letter or digit", c.AdminUsername)
 	case len(c.AdminPassword) > maxPassword:
 		return bad("ADMIN_PASSWORD is over %d bytes long", maxPassword)
 	case c.Users > 999:
 		return bad("--num-users=%d: the maximum is 999", c.Users)
 	case !cluster.User(c.UserPrefix + "001").Valid():
-		return bad("--user-prefix=%s: use letters and digits", c.UserPrefix)
+		return bad("--user-prefix=%s: use up to 61 letters, digits, '-', '_' or '.', starting with a letter or digit", c.UserPrefix)
 	}
 	if _, err := operations.ParseVersion(c.ComfyUIVersion); c.Installs() && err != nil {
 		return bad("--comfyui-version: %v", err)

@@ -30,7 +30,7 @@ func OwnName(instructor cluster.User) cluster.User {
 func CheckName(u, instructor cluster.User) error {
 	switch {
 	case !u.Valid():
-		return cluster.Errorf(cluster.Invalid, "%q is not a valid username: use 1 to 64 letters, digits, '-', '_' or '.'", u)
+		return cluster.Errorf(cluster.Invalid, "%q is not a valid username: use up to 64 letters, digits, '-', '_' or '.', starting with a letter or digit", u)
 	case u == instructor:
 		return cluster.Errorf(cluster.Invalid, "%s is already the instructor's username: choose another username for the participant, or change ADMIN_USERNAME", u)
 	case slices.Contains(reservedNames(), string(u)):

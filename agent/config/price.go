@@ -13,7 +13,7 @@ func ParsePrice(s string) (jobs.Price, error) {
 	if s == "" {
 		return jobs.Price{}, nil
 	}
-	bad := errors.New(`use an hourly price and currency, e.g. "0.70 EUR"`)
+	bad := errors.New(`use an hourly price and a three-letter currency code in capitals, e.g. "0.70 EUR"`)
 	number, currency, ok := strings.Cut(strings.TrimSpace(s), " ")
 	whole, part, _ := strings.Cut(number, ".")
 	if currency = strings.TrimSpace(currency); !ok || len(currency) != 3 || strings.ToUpper(currency) != currency || len(part) > 6 || len(whole) > 6 {

@@ -142,7 +142,7 @@ func Settings() []Setting {
 		{Name: "hf-token", Env: "HF_TOKEN", Shape: Text, Secret: true, Group: GroupGPU, Help: "Hugging Face token for downloading gated models."},
 		{Name: "civitai-token", Env: "CIVITAI_TOKEN", Shape: Text, Secret: true, Group: GroupGPU, Help: "Civitai token for downloading models."},
 		{Name: "gpu-price", Shape: Text, Group: GroupGPU, Help: "Hourly price of this machine, with its currency, e.g. --gpu-price=\"0.70 EUR\"."},
-		{Name: "idle-after", Shape: Duration, Default: "30m", Group: GroupGPU, Help: "How long a GPU machine can go without a job before it counts as idle and runs its shutdown command (--idle-hook)."},
+		{Name: "idle-after", Shape: Duration, Default: "30m", Group: GroupGPU, Help: "How long a GPU machine can go without a job before it counts as idle. It then runs its shutdown command (--idle-hook), unless a scheduled class or overnight render needs it."},
 		{Name: "idle-hook", Shape: Text, Group: GroupGPU, Help: "Shutdown command (run with sh -c) for an idle machine. Without one, an idle machine keeps running. Verda and some other providers keep billing until a machine is deleted."},
 		{Name: "dead-man-after", Shape: Duration, Default: "15m", Group: GroupGPU, Help: "How long this machine can be out of contact with the workshop before it runs --dead-man-hook."},
 		{Name: "dead-man-hook", Shape: Text, Group: GroupGPU, Help: "Command to run (with sh -c) when this machine has lost contact with the workshop."},

@@ -66,7 +66,7 @@ func (v *Core) readOnly(s consensus.Status) string {
 	case s.Stopped != "":
 		return s.Stopped
 	case s.Leader == "":
-		return "There is no leader because too few voting servers are responding. You can view everything, but you cannot queue jobs or make changes."
+		return "There is no leader, usually because too few voting servers are responding. You can view everything, but you cannot queue jobs or make changes."
 	}
 	return ""
 }

@@ -109,7 +109,7 @@ func (p *patient) certificate(context.Context) []sign {
 	case !p.Has(cluster.Gateway) || p.TLSCert == "" && strings.HasPrefix(p.GatewayListen, "127."):
 		return nil
 	case p.TLSCert == "":
-		return ill("plain", "no TLS certificate is set, so passwords are sent unencrypted")
+		return ill("plain", "no TLS certificate is set, so passwords are sent unencrypted unless a proxy provides HTTPS")
 	}
 	f, err := certificate.Load(certificate.Config{Cert: p.TLSCert, Key: p.TLSKey, Host: func() string { return p.Domain }, Logger: slog.New(slog.DiscardHandler)})
 	if err == nil {
@@ -160,7 +160,7 @@ func (p *patient) leftovers(ctx context.Context) []sign {
 	case names != nil:
 		return ill("leftovers", "%s (%s), including %s", english.Plural(len(names), "unfinished download", ""), humanize.Bytes(uint64(size)), names[0])
 	case len(p.ModelDirs) > 0:
-		return well("no unfinished downloads")
+		return well("no abandoned downloads")
 	}
 	return nil
 }

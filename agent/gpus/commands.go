@@ -212,7 +212,7 @@ func (f *Fleet) leaveWithin(in leaveAsk) {
 	within := time.Duration(in.Within) * time.Millisecond
 	l := &leaving{why: "New jobs on this machine were paused by " + in.Actor + ".", at: time.Now().Add(within)}
 	if within > 0 {
-		l.why = fmt.Sprintf("New jobs on this machine were paused by %s. Jobs still running at %s will move to another GPU.", in.Actor, f.node.TimeZone().Stamp(l.at, time.TimeOnly))
+		l.why = fmt.Sprintf("New jobs on this machine were paused by %s. Jobs still running at %s will return to the queue.", in.Actor, f.node.TimeZone().Stamp(l.at, time.TimeOnly))
 	}
 	f.leave = l
 	all := f.all

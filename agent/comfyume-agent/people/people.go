@@ -135,7 +135,7 @@ func (u *rename) Run(ctx context.Context, a Agent) error {
 type remove struct {
 	Name  cluster.User `arg:"" name:"username" help:"Username."`
 	Files bool         `help:"Also delete all their workflows, settings, uploads and results. This cannot be undone."`
-	Yes   bool         `short:"y" help:"Skip the confirmation prompt. Required in scripts."`
+	Yes   bool         `short:"y" help:"Skip the confirmation prompt for --files. Required with --files in scripts."`
 }
 
 // Run removes them. Only what cannot be undone is asked about.
