@@ -35,6 +35,7 @@ func TestConformance(t *testing.T) {
 		t.Fatalf("no prompts in %s: %v", dir, err)
 	}
 	r := &realOne{t: t, address: strings.TrimSuffix(address, "/"), files: map[string]bool{}}
+	r.uploadInputs(files)
 	if r.info, err = workflow.ParseObjectInfo(r.ask("GET", "/object_info", nil)); err != nil {
 		t.Fatal(err)
 	}
