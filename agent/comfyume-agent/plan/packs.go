@@ -152,12 +152,12 @@ func (c *packRollback) Run(ctx context.Context, a Agent) error {
 
 // Run allows its scripts.
 func (c *packAllow) Run(ctx context.Context, a Agent) error {
-	return scripts(ctx, a, status.Action{Verb: status.AllowPack, Pack: c.Pack, Form: c.Form}, "allowed the browser scripts of %s; participants need to reload ComfyUI")
+	return scripts(ctx, a, status.Action{Verb: status.AllowPack, Pack: c.Pack, Form: c.Form}, "allowed browser scripts from %s; participants need to reload ComfyUI")
 }
 
 // Run forbids them.
 func (c *packForbid) Run(ctx context.Context, a Agent) error {
-	return scripts(ctx, a, status.Action{Verb: status.ForbidPack, Pack: c.Pack}, "blocked the browser scripts of %s; this takes effect when participants reload ComfyUI")
+	return scripts(ctx, a, status.Action{Verb: status.ForbidPack, Pack: c.Pack}, "blocked browser scripts from %s; this takes effect when participants reload ComfyUI")
 }
 
 func scripts(ctx context.Context, a Agent, act status.Action, words string) error {
