@@ -79,10 +79,21 @@ func (in *Installer) Publish(ctx context.Context, dir string) error {
 	}
 	tar := exec.CommandContext(ctx, "tar", "-cf", "-", "-C", dir, "--exclude="+whole, ".")
 	tar.Stdout = z
-	if err := errors.Join(tar.Run(), z.Close(), f.Sync()); err != nil {
+	if err := errors.Join(ignoreChangedFiles(tar.Run()), z.Close(), f.Sync()); err != nil {
 		return fmt.Errorf("could not archive %s: %w", dir, err)
 	}
 	return os.Rename(f.Name(), to)
+}
+
+// ignoreChangedFiles drops GNU tar's exit status 1, which means that the archive is complete but a
+// file changed while it was read. A running ComfyUI writes bytecode into its folder, and installing
+// another version adds hard links to the same libraries. Other tars use 1 for real errors.
+func ignoreChangedFiles(err error) error {
+	var exit *exec.ExitError
+	if runtime.GOOS == "linux" && errors.As(err, &exit) && exit.ExitCode() == 1 {
+		return nil
+	}
+	return err
 }
 
 // unpack fills a folder from the share. After an error it is to be made anew.
