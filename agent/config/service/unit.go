@@ -255,7 +255,8 @@ func (w *unitWriter) below(tops ...string) bool {
 		all = append(all, c.LoopbackDir)
 	}
 	for _, r := range w.v.All() {
-		if r.Shape == config.Path && r.Name != "loopback-dir" {
+		// These two are listed above. The default state folder here is that of the user who prints the unit.
+		if r.Shape == config.Path && r.Name != "loopback-dir" && r.Name != "state-dir" {
 			all = append(all, config.Absolute(r.Text))
 		}
 	}
