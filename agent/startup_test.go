@@ -37,6 +37,7 @@ func TestRequestsDuringStartupWaitForTheAccounts(t *testing.T) {
 		{"POST", r.site + "/api/import/v1", "{}", "user002"},
 		{"GET", r.site + "/api/users", "", "user002"},
 		{"GET", r.door + "/api/queue", "", "queue_running"},
+		{"GET", r.door + "/user001/api/queue", "", "queue_running"},
 	} {
 		sent.Add(1)
 		wrote := sync.OnceFunc(sent.Done)

@@ -47,12 +47,13 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 		g.looks.Serve(ctx, raw, g.route)
 		return
 	}
-	prefix, rest := g.splitPrefix(raw)
 	id, err := g.login.Identify(ctx)
 	if err != nil {
 		g.login.Stranger(ctx, raw, err)
 		return
 	}
+	// Identify may wait for a restarted gateway's accounts, which the prefix is looked up in.
+	prefix, rest := g.splitPrefix(raw)
 	ctx.SetUserValue(web.UserKey, id.User)
 	asked(ctx, true)
 	if !login.Brought(ctx, id) && !web.SameOrigin(ctx) {
