@@ -169,7 +169,7 @@ func fileText(t *testing.T, path string) string {
 // ownTemplateFiles lists the workflows in COMFYUME_TEMPLATES that save a result.
 func ownTemplateFiles(t *testing.T) []string {
 	t.Helper()
-	dir := os.Getenv("COMFYUME_TEST_TEMPLATES")
+	dir := os.Getenv("COMFYUME_TEMPLATES")
 	if dir == "" {
 		return nil
 	}
