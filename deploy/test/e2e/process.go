@@ -254,6 +254,13 @@ func (a *Agent) Output() string {
 	return a.output.String()
 }
 
+// WaitForOutput waits until the process has printed text. Output arrives through a pipe, so it
+// can lag behind an HTTP response that the process sent later.
+func (a *Agent) WaitForOutput(t testing.TB, text string) {
+	t.Helper()
+	Until(t, time.Minute, fmt.Sprintf("the agent has printed %q", text), func() bool { return strings.Contains(a.Output(), text) })
+}
+
 type writer struct{ a *Agent }
 
 func (w writer) Write(p []byte) (int, error) {

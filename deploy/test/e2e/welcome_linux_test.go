@@ -109,6 +109,7 @@ func TestWelcomeOnATerminal(t *testing.T) {
 func TestWelcomeInAJournal(t *testing.T) {
 	dir := t.TempDir() + "/it's a workshop"
 	a := e2e.Start(t, e2e.Options{StateDir: dir})
+	a.WaitForOutput(t, "Check the status: ") // the last line of the welcome
 	token, err := os.ReadFile(dir + "/token")
 	if err != nil {
 		t.Fatal(err)
