@@ -29,6 +29,8 @@ type Capabilities struct {
 	Previews         map[string]WebFile         `json:"previews,omitempty"`  // by "folder/name": pictures of models
 	Web              map[string]WebFile         `json:"web,omitempty"`       // by path: what custom nodes bring for the page
 	Saved            Saved                      `json:"saved,omitempty"`     // by user: what only they may see in its lists
+	// Workspaces reports that this ComfyUI runs every job in a private workspace.
+	Workspaces bool `json:"workspaces,omitempty"`
 }
 
 // Saved is what people have saved at a server for later jobs of theirs, datasets
