@@ -71,7 +71,7 @@ const (
 // Input is an uploaded file that the job needs on the worker.
 type Input struct {
 	Value string      `cbor:"1,keyasint" json:"value"` // as the graph names it, e.g. "a.png" or "sub/a.png [output]"
-	Name  string      `cbor:"2,keyasint" json:"name"`  // base name
+	Name  string      `cbor:"2,keyasint" json:"name"`  // base name; empty if the file is only there in case a computed path refers to it
 	Ref   cluster.Ref `cbor:"3,keyasint" json:"ref"`
 	Size  int64       `cbor:"4,keyasint" json:"size"`
 }

@@ -38,6 +38,7 @@ func Agree(voices []Voice) *Description {
 	maps.DeleteFunc(replacements, func(old string, _ json.RawMessage) bool { _, lives := out.Info.Class(old); return lives })
 	c.NodeReplacements = rawjson.Encode(replacements)
 	c.I18n = nil
+	c.FileLists = elected(e, func(d *Description) map[string][]FileSource { return d.FileLists }, func(s []FileSource) string { return string(rawjson.Encode(s)) })
 	for _, v := range e.believed() {
 		for _, d := range v.Says {
 			for folder, names := range d.Models {
@@ -46,6 +47,7 @@ func Agree(voices []Voice) *Description {
 			c.Embeddings = append(c.Embeddings, d.Embeddings...)
 			fill(c.ExperimentModels, d.ExperimentModels)
 			c.Saved.Join(d.Saved)
+			c.Workspaces = c.Workspaces || d.Workspaces // a worker without them checks each job itself
 			own := d.I18n
 			if !v.Core {
 				own = translated(own, func(class string) bool { c, ok := out.Info.Class(class); return ok && c.Core() })

@@ -31,6 +31,8 @@ type Capabilities struct {
 	Saved            Saved                      `json:"saved,omitempty"`     // by user: what only they may see in its lists
 	// Workspaces reports that this ComfyUI runs every job in a private workspace.
 	Workspaces bool `json:"workspaces,omitempty"`
+	// FileLists identifies the lists that choose from the user's files. Sift derives it from the markers.
+	FileLists FileLists `json:"file_lists,omitempty"`
 }
 
 // Saved is what people have saved at a server for later jobs of theirs, datasets

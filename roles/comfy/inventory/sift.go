@@ -12,8 +12,13 @@ import (
 
 // Sift leaves names out of all lists of a description, which is changed, and of
 // the classes that belong to it. The bare private folder stays: by it is known
-// that an input chooses from the folders of input.
+// that an input chooses from the folders of input. Markers are recorded in FileLists and removed.
 func (c *Capabilities) Sift(info *workflow.ObjectInfo, drop func(list, name string) bool) *workflow.ObjectInfo {
+	if lists := fileListsOf(info); lists != nil {
+		c.FileLists = lists
+	}
+	maps.DeleteFunc(c.FileLists, func(_ string, sources []FileSource) bool { return oversized(sources) })
+	c.Embeddings = slices.DeleteFunc(slices.Clone(c.Embeddings), private.Named) // their owners find them in Models
 	for folder, names := range c.Models {
 		c.Models[folder] = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return drop("models/"+folder, name) })
 	}
@@ -26,7 +31,7 @@ func (c *Capabilities) Sift(info *workflow.ObjectInfo, drop func(list, name stri
 	}
 	maps.DeleteFunc(c.Metadata, func(key string, _ json.RawMessage) bool { return private.Named(key) })
 	maps.DeleteFunc(c.Previews, func(key string, _ WebFile) bool { return private.Named(key) })
-	return info.Sift(func(class, input, option string) bool {
+	return withoutMarkers(info.Sift(func(class, input, option string) bool {
 		return option == private.Folder || !drop(class+"."+input, option)
-	})
+	}))
 }

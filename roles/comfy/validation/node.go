@@ -162,7 +162,7 @@ func (v *validation) checkValue(d *verdict, class *workflow.Class, spec workflow
 		return
 	}
 	isNumber = isNumber || spec.Type == "INT" || spec.Type == "FLOAT"
-	if v.checkFiles(d, class.Name, spec, class.Takes(class.Name, spec.Name), raw) || itself(class.Name, spec.Name) || !v.exact(class) {
+	if v.checkFiles(d, class.Name, spec, raw) || itself(class.Name, spec.Name) || !v.exact(class) {
 		return
 	}
 	// Until 2026 a ComfyUI looked only into lists that stand in the place of the type.
@@ -176,7 +176,19 @@ func (v *validation) checkValue(d *verdict, class *workflow.Class, spec workflow
 func (v *validation) exact(class *workflow.Class) bool { return v.opt.Strict || class.Core() }
 
 // checkFiles looks for files that the value names, and reports whether it names any by its kind.
-func (v *validation) checkFiles(d *verdict, class string, spec workflow.InputSpec, takes workflow.Takes, raw json.RawMessage) bool {
+func (v *validation) checkFiles(d *verdict, class string, spec workflow.InputSpec, raw json.RawMessage) bool {
+	described, _ := v.info.Class(class)
+	takes, inPack := described.Takes(class, spec.Name), described != nil && !described.Core()
+	if name, ok := rawjson.Text(raw); ok && inPack && takes != workflow.File && v.opt.Missing != nil {
+		if missing, checked := v.opt.Missing(described, spec.Name, name); checked {
+			if missing && takes == workflow.Folder {
+				d.foreign(spec, workflow.Folder, name)
+			} else if missing {
+				d.foreign(spec, workflow.File, name)
+			}
+			return true
+		}
+	}
 	exists := v.opt.FileExists
 	if takes == workflow.Folder {
 		exists = v.opt.FolderExists
@@ -192,6 +204,9 @@ func (v *validation) checkFiles(d *verdict, class string, spec workflow.InputSpe
 		name, ok := rawjson.Text(r)
 		if !ok || takes == workflow.File && (name == "" || name == "none" && !reads(class, spec.Name)) || exists(name) {
 			continue
+		}
+		if inPack && v.opt.FileExists != nil && v.opt.FileExists(name) {
+			continue // a pack may list files beside folders
 		}
 		if spec.Upload == "" && !itself(class, spec.Name) {
 			takes = workflow.Folder // ComfyUI looks into its list, and says so

@@ -21,6 +21,9 @@ type Options struct {
 	// FolderExists reports the same of a folder whose files a node reads. Nil: it must
 	// stand in the list of the class.
 	FolderExists func(name string) bool
+	// Missing reports whether a node pack's list of the user's files lacks a value. checked is false
+	// for any other input. Nil: no such list is known.
+	Missing func(class *workflow.Class, input, value string) (missing, checked bool)
 	// Replaced reports whether a server knows a class under a newer name, so that
 	// its absence from the classes is no error. Nil: none is replaced.
 	Replaced func(class string) bool
@@ -163,7 +166,7 @@ func (v *validation) foreign() map[string]bool {
 			if !ok {
 				spec.Name = in.Name
 			}
-			v.checkFiles(d, n.ClassType, spec, class.Takes(n.ClassType, in.Name), unwrapped(in.Raw))
+			v.checkFiles(d, n.ClassType, spec, unwrapped(in.Raw))
 		}
 		if len(d.errors) == 0 {
 			continue

@@ -89,6 +89,16 @@ func (t *tracer) reserveText(size int) bool {
 	return true
 }
 
+// Constants returns a function that evaluates an input to its text, following links through
+// primitives and ComfyUI's string nodes. The function reports false for any other value.
+func (g *Graph) Constants() func(*Input) (string, bool) {
+	t := newTracer(g)
+	return func(in *Input) (string, bool) {
+		c := t.constant(in)
+		return c.text, c.kind == kindString
+	}
+}
+
 // constantAt evaluates the first of the named inputs that n has.
 func (t *tracer) constantAt(n *Node, names ...string) constant {
 	return t.constant(t.input(n, names...))

@@ -3,6 +3,7 @@ package workflow
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"path"
 	"slices"
 	"strings"
@@ -17,19 +18,47 @@ var modelEndings = []string{".safetensors", ".sft", ".ckpt", ".pt", ".pth", ".bi
 const maxModels = 64
 
 // Models are the model files that the graph names, sorted, each once, with
-// slashes whatever the page's machine writes.
+// slashes whatever the page's machine writes. Names in nested values count unless their entry is
+// switched off.
 func (g *Graph) Models() []string {
 	var out []string
 	for _, n := range g.Nodes {
 		for _, in := range n.Inputs {
-			if v, ok := rawjson.Text(in.Raw); ok && in.Link == nil && IsModel(v) {
-				out = append(out, strings.ReplaceAll(v, `\`, "/"))
+			if in.Link == nil {
+				out = appendModels(out, in.Raw, maxModelDepth)
 			}
 		}
 	}
 	slices.Sort(out)
 	out = slices.Compact(out)
 	return out[:min(len(out), maxModels)]
+}
+
+// maxModelDepth bounds how deeply Models looks into a value.
+const maxModelDepth = 6
+
+func appendModels(out []string, raw json.RawMessage, depth int) []string {
+	if v, ok := rawjson.Text(raw); ok && IsModel(v) {
+		return append(out, strings.ReplaceAll(v, `\`, "/"))
+	}
+	var values []json.RawMessage
+	switch first := rawjson.Begins(raw); {
+	case depth == 0:
+	case first == '[':
+		values, _ = rawjson.ParseArray(raw) // ParseGraph has checked the syntax
+	case first == '{':
+		fields, _ := rawjson.ParseObject(raw)
+		for _, f := range fields {
+			if string(f.Value) == "false" && slices.Contains([]string{"on", "enabled", "active"}, f.Key) {
+				return out
+			}
+			values = append(values, f.Value)
+		}
+	}
+	for _, v := range values {
+		out = appendModels(out, v, depth-1)
+	}
+	return out
 }
 
 // Models are the model files that the nodes offer in their lists, with slashes.

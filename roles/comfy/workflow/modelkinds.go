@@ -14,6 +14,14 @@ func ModelKinds() []string {
 	}
 }
 
+// OutputModelFolders are the folders of its output in which ComfyUI also looks for models.
+func OutputModelFolders() []string {
+	return []string{"checkpoints", "clip", "diffusion_models", "loras", "vae"}
+}
+
+// DatasetFolder is the folder of output that holds the training datasets in a job's workspace.
+const DatasetFolder = "datasets"
+
 // ModelKind is what ComfyUI calls a folder of models: two old names mean newer ones (its folder_paths.py).
 func ModelKind(folder string) string {
 	switch folder {

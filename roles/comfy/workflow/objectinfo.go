@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/roles/comfy/private"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 )
 
@@ -59,6 +60,8 @@ type InputSpec struct {
 	Multiselect bool
 	Remote      bool
 	dynamic     *dynamic // nil for one that stands for itself
+
+	listsFolders bool // the server filled the list with the folders of input
 }
 
 // NewObjectInfo gathers classes in the order given; a later one of the same name wins.
@@ -182,7 +185,9 @@ func sectionsOf(raw json.RawMessage) []InputSpec {
 			continue // null, or a kind of section that is not known here
 		}
 		for _, in := range inputs {
-			out = append(out, parseInputSpec(in.Key, section, in.Value))
+			spec := parseInputSpec(in.Key, section, in.Value)
+			spec.listsFolders = slices.ContainsFunc(spec.Options, func(o json.RawMessage) bool { return string(o) == `"`+private.Folder+`"` })
+			out = append(out, spec)
 		}
 	}
 	return out
@@ -254,7 +259,12 @@ func (c *Class) WithOptions(input string, options []string) (*Class, error) {
 	if !ok {
 		return nil, fmt.Errorf("could not replace the options of %s.%s: the input is not a list", c.Name, input)
 	}
-	return ParseClass(c.Name, rawjson.Splice(c.Raw, []rawjson.Edit{{Start: at.Start, End: at.End, Value: rawjson.Encode(rawjson.NotNil(options))}})), nil
+	out := ParseClass(c.Name, rawjson.Splice(c.Raw, []rawjson.Edit{{Start: at.Start, End: at.End, Value: rawjson.Encode(rawjson.NotNil(options))}}))
+	for i := range out.Inputs { // replacing a list does not change what the node does with the input
+		before, _ := c.Input(out.Inputs[i].Name)
+		out.Inputs[i].listsFolders = before.listsFolders
+	}
+	return out, nil
 }
 
 // optionsSpan finds the list inside Raw, in either of its syntaxes.

@@ -3,8 +3,6 @@ package workflow
 import (
 	"slices"
 	"strings"
-
-	"github.com/ahelme/comfyume/roles/comfy/private"
 )
 
 // Takes says what a node does with the value of an input, as far as files go.
@@ -58,18 +56,19 @@ func (c *Class) Takes(class, input string) Takes {
 		return Text
 	case in.Upload != "", in.Type == "WEBCAM":
 		return File
-	case slices.Contains(in.OptionNames(), private.Folder):
+	case in.listsFolders:
 		return Folder
-	case in.Type == "STRING" && strings.HasPrefix(c.PythonModule, "custom_nodes") && !c.OutputNode && pathLike(input):
+	case in.Type == "STRING" && strings.HasPrefix(c.PythonModule, "custom_nodes") && !c.OutputNode && IsPathName(input):
 		return AnyPath
 	}
 	return Text
 }
 
-// savesModel reports whether a class that writes files is given a model to write.
+// savesModel reports whether a class that writes files requires a model to write. An optional one,
+// such as the VAE of a video saver, is only a tool.
 func (c *Class) savesModel() bool {
 	return c != nil && c.OutputNode && slices.ContainsFunc(c.Inputs, func(in InputSpec) bool {
-		return slices.Contains([]string{"MODEL", "CLIP", "CLIP_VISION", "VAE", "LORA_MODEL"}, in.Type)
+		return in.Section == Required && slices.Contains([]string{"MODEL", "CLIP", "CLIP_VISION", "VAE", "LORA_MODEL"}, in.Type)
 	})
 }
 
@@ -78,8 +77,8 @@ var unflagged = []string{
 	"LoadLatent.latent", "LoadImageOutput.image", "Load3D.model_file", "Load3DAnimation.model_file", "OpenAIInputFiles.file", "GeminiInputFiles.file", "WebcamCapture.image",
 }
 
-// pathLike reports whether an input is called what people call paths.
-func pathLike(input string) bool {
+// IsPathName reports whether an input's name suggests that it holds a path.
+func IsPathName(input string) bool {
 	words := strings.FieldsFunc(strings.ToLower(input), func(r rune) bool { return r == '_' || r == ' ' || r == '-' || r == '.' })
 	return slices.ContainsFunc(words, func(w string) bool {
 		return slices.Contains([]string{"path", "paths", "dir", "directory", "folder", "file", "files", "filename", "filepath"}, w)

@@ -55,9 +55,9 @@ func (k *Known) ModelsIn(c *web.Call) {
 	c.Answer(web.NotNil(slices.Concat(names, k.savedModels(c.User, folder))))
 }
 
-// savedModels are the model files that a user's nodes left on workers, and those that are on their way.
+// savedModels are the model files that a user's nodes saved, and those that are on their way.
 func (k *Known) savedModels(u cluster.User, folder string) []string {
-	return beyond(k.modelNames()[folder], k.Doc().Saved[string(u)]["models/"+folder], k.wanted(u)[folder])
+	return beyond(k.modelNames()[folder], k.Doc().Saved[string(u)]["models/"+folder], k.wanted(u)[folder], k.resultModels(u, folder))
 }
 
 // wanted are, by folder, the models that machines are to fetch for everybody or for this user. They can be

@@ -10,6 +10,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/comfy/inventory"
+	"github.com/ahelme/comfyume/roles/comfy/private"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -126,6 +128,7 @@ type offer struct {
 	files  map[files.Area][]string // in the root of an area; two more lists stand under names of their own
 	saved  map[string][]string     // by "Class.input": what earlier jobs of theirs have left at some ComfyUI
 	wanted map[string][]string     // see Known.wanted
+	lists  inventory.FileLists
 }
 
 const (
@@ -135,13 +138,17 @@ const (
 
 // Offered lists what of a user's files ComfyUI would list.
 func (k *Known) Offered(u cluster.User) offer {
-	out := offer{files: map[files.Area][]string{}, saved: k.Doc().Saved[string(u)], wanted: k.wanted(u)}
+	doc := k.Doc()
+	out := offer{files: map[files.Area][]string{}, saved: doc.Saved[string(u)], wanted: k.wanted(u), lists: doc.FileLists}
+	use := nestedUseOf(doc.FileLists)
 	k.cfg.Tables.Files(func(t *files.Table) {
 		for _, area := range []files.Area{files.Input, files.Output} {
 			for _, f := range t.Files(u, area) {
 				sub := f.Place.Subfolder
 				if sub == "" {
 					out.files[area] = append(out.files[area], f.Place.Name)
+				} else if doc.Workspaces {
+					out.addNested(f.Place, use)
 				}
 				if area == files.Output || sub == "" {
 					continue
@@ -172,7 +179,7 @@ func (o offer) key(version int) [32]byte {
 			h.Write([]byte{0})
 		}
 	}
-	for _, area := range []files.Area{files.Input, files.Output, offer3D, offerFolders} {
+	for _, area := range slices.Sorted(maps.Keys(o.files)) {
 		add(string(area), o.files[area])
 	}
 	for _, list := range slices.Sorted(maps.Keys(o.saved)) {
@@ -217,6 +224,8 @@ func (o offer) Apply(info *workflow.ObjectInfo, names []string) (*workflow.Objec
 
 // choices are those of one input; false if they are the same for everybody.
 func (o offer) choices(class *workflow.Class, in workflow.InputSpec) ([]string, bool) {
+	sources := o.lists.Of(class.Name, in.Name)
+	var listed []string
 	switch class.Takes(class.Name, in.Name) {
 	case workflow.File:
 		area := files.Input
@@ -233,12 +242,21 @@ func (o offer) choices(class *workflow.Class, in workflow.InputSpec) ([]string, 
 		}
 		return own, true
 	case workflow.Folder:
-		return pick(o.files[offerFolders], ""), true
+		if class.Core() || len(sources) == 0 {
+			return pick(o.files[offerFolders], ""), true
+		}
+		// ComfyUI creates the 3d folder while it lists its nodes.
+		fixed := slices.DeleteFunc(in.OptionNames(), func(name string) bool { return name == private.Folder || name == "3d" })
+		return append(fixed, beyond(fixed, o.listed(sources))...), true
+	case workflow.Dataset:
+		listed = o.files[offerDatasets]
+	default:
+		listed = o.listed(sources)
 	}
 	if in.Type != workflow.TypeCombo {
 		return nil, false
 	}
-	own := beyond(in.OptionNames(), o.saved[class.Name+"."+in.Name], o.wanted[workflow.Loads(class.Name, in.Name)])
+	own := beyond(in.OptionNames(), listed, o.saved[class.Name+"."+in.Name], o.wanted[workflow.Loads(class.Name, in.Name)])
 	return append(in.OptionNames(), own...), len(own) > 0
 }
 

@@ -53,8 +53,14 @@ func (k *Known) SystemStats(c *web.Call) {
 	c.JSON(s.Encode())
 }
 
-// Embeddings is GET /embeddings.
-func (k *Known) Embeddings(c *web.Call) { c.Answer(web.NotNil(k.Doc().Embeddings)) }
+// Embeddings is GET /embeddings: the shared ones and the caller's own, without extensions.
+func (k *Known) Embeddings(c *web.Call) {
+	shared, own := k.Doc().Embeddings, k.savedModels(c.User, "embeddings")
+	for i, name := range own {
+		own[i] = strings.TrimSuffix(name, path.Ext(name))
+	}
+	c.Answer(web.NotNil(slices.Concat(shared, beyond(shared, own))))
+}
 
 // I18n is GET /i18n: what custom nodes translate.
 func (k *Known) I18n(c *web.Call) { writeRaw(c, k.Doc().I18n) }

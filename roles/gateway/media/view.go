@@ -254,6 +254,16 @@ func (m *Store) Folder(user cluster.User, name string) (out []files.File) {
 	return out
 }
 
+// All lists a user's uploads, results and temporary files.
+func (m *Store) All(user cluster.User) (out []files.File) {
+	m.cfg.Files(func(t *files.Table) {
+		for _, area := range []files.Area{files.Input, files.Output, files.Temp} {
+			out = append(out, t.Files(user, area)...)
+		}
+	})
+	return out
+}
+
 // Owns reports whether a string of a graph names a file of the user's, or a folder
 // with files of theirs.
 func (m *Store) Owns(user cluster.User, value string) bool {

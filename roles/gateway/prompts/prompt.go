@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/staging"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -136,7 +137,8 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 // checked is a workflow of which at least a part can run.
 type checked struct {
 	graph      *workflow.Graph
-	info       *workflow.ObjectInfo // nil: no worker is known
+	info       *workflow.ObjectInfo   // nil: no worker is known
+	doc        *inventory.Description // what info was made from
 	outputs    []string
 	nodeErrors comfy.NodeErrors // of the parts that cannot
 }
@@ -157,7 +159,8 @@ func (p *Queue) Prepare(user cluster.User, req *comfy.PromptRequest) (*jobs.Subm
 
 // check refuses what a ComfyUI would, what is not the user's, and who has no room for results.
 func (p *Queue) check(user cluster.User, req *comfy.PromptRequest) (checked, error) {
-	info := p.cfg.Known.Info()
+	doc := p.cfg.Known.Doc()
+	info := doc.Info
 	graph, err := workflow.ParseGraph(req.Prompt)
 	if err != nil {
 		return checked{}, comfy.InvalidJSON(err)
@@ -172,7 +175,7 @@ func (p *Queue) check(user cluster.User, req *comfy.PromptRequest) (checked, err
 		return checked{}, comfy.InvalidJSON(err)
 	}
 	outputs, nodeErrors, refusal := validation.Check(graph, info, p.checks(user, req, info))
-	if refusal == nil {
+	if refusal == nil && !doc.Workspaces { // a workspace holds nobody else's files, and other workers check again
 		refusal = validation.Trespasses(req, graph, info, owns)
 	}
 	if refusal != nil {
@@ -181,7 +184,7 @@ func (p *Queue) check(user cluster.User, req *comfy.PromptRequest) (checked, err
 	if err := p.cfg.Room(user, 0); err != nil {
 		return checked{}, roomError(err)
 	}
-	return checked{graph, info, outputs, nodeErrors}, nil
+	return checked{graph, info, doc, outputs, nodeErrors}, nil
 }
 
 // checks are what a workflow is held against. While this gateway does not know
@@ -196,8 +199,33 @@ func (p *Queue) checks(user cluster.User, req *comfy.PromptRequest, info *workfl
 		PartialTargets: req.PartialExecutionTargets,
 		FileExists:     func(name string) bool { _, ok := p.cfg.Media.UserFile(user, name); return ok },
 		FolderExists:   func(name string) bool { return len(p.cfg.Media.Folder(user, name)) > 0 },
+		Missing:        p.missingFrom(user, p.cfg.Known.Doc().FileLists),
 		Replaced:       p.cfg.Known.Replaced,
 		Forms:          p.cfg.Known.Doc().Forms,
+	}
+}
+
+// missingFrom returns validation.Options.Missing for a user. Packs often accept more than they list,
+// so a URL or any spelling of one of the user's files is left for the pack to judge.
+func (p *Queue) missingFrom(user cluster.User, lists inventory.FileLists) func(*workflow.Class, string, string) (bool, bool) {
+	return func(class *workflow.Class, input, value string) (missing, checked bool) {
+		var areas []string
+		for _, source := range lists.Of(class.Name, input) {
+			if source.ModelFolder == "" {
+				areas = append(areas, source.Area)
+			}
+		}
+		if len(areas) == 0 {
+			return false, false
+		}
+		if value == "" || strings.Contains(value, "://") || capabilities.Offers(class, input, value) {
+			return false, true
+		}
+		return !slices.ContainsFunc(staging.Paths(value, areas...), func(at string) bool {
+			area, name, _ := strings.Cut(at, "/")
+			_, exists := p.cfg.Media.UserFile(user, name+" ["+area+"]")
+			return exists
+		}), true
 	}
 }
 
@@ -211,7 +239,7 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 	if len(packed) > jobs.MaxBody {
 		return nil, cluster.Errorf(cluster.TooLarge, "This workflow is too large to queue: it's %d kB after compression, and the limit is %d kB. If you pasted images into nodes, upload them instead.", len(packed)>>10, jobs.MaxBody>>10)
 	}
-	inputs, err := p.inputsOf(user, graph, info)
+	inputs, err := p.inputsOf(user, w)
 	if err != nil {
 		return nil, err
 	}
@@ -239,55 +267,10 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 	return cmd, nil
 }
 
-// maxSet is how many files of folders one job may bring along.
-const maxSet = 2000
-
-// inputsOf collects the files of the user that the graph names: every string
-// that is, after its " [type]", a file they have, and what lies in folders that
-// nodes read as a whole.
-func (p *Queue) inputsOf(user cluster.User, graph *workflow.Graph, info *workflow.ObjectInfo) ([]jobs.Input, error) {
-	var out []jobs.Input
-	seen := map[string]bool{}
-	add := func(value string, f files.File) {
-		if !seen[value] {
-			seen[value] = true
-			out = append(out, jobs.Input{Value: value, Name: f.Place.Name, Ref: f.Ref, Size: f.Size})
-		}
-	}
-	err := graph.Strings(func(n *workflow.Node, input, value string) (string, error) {
-		if value == "" || len(value) > 1500 {
-			return value, nil
-		}
-		if class, _ := info.Class(n.ClassType); class.Takes(n.ClassType, input) == workflow.Folder {
-			set := p.cfg.Media.Folder(user, value)
-			if len(set) > maxSet {
-				return "", cluster.Errorf(cluster.TooLarge, "The folder %q has %d files, but a job can use at most %d. Use a smaller folder.", value, len(set), maxSet)
-			}
-			for _, f := range set {
-				add(f.Place.Subfolder+"/"+f.Place.Name, f)
-			}
-		}
-		if n.ClassType == comfy.LoadHeld && !seen[value] {
-			f, ok := p.cfg.Media.Held(user, value)
-			if !ok {
-				return "", cluster.Errorf(cluster.Invalid, "An input image for this job is no longer available. Upload it again.")
-			}
-			add(value, f)
-		}
-		if !seen[value] {
-			if f, ok := p.cfg.Media.UserFile(user, value); ok {
-				add(value, f)
-			}
-		}
-		return value, nil
-	})
-	return out, err
-}
-
 // needs are the models that a job loads. What its user has brought, or saved at one machine, is
-// theirs, whatever others call by that name.
+// theirs, whatever others call by that name. A model among the user's results is an input instead.
 func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
-	out := graph.Models()
+	out := slices.DeleteFunc(graph.Models(), func(name string) bool { return p.cfg.Known.IsResult(user, name) })
 	info, saved := p.cfg.Known.Info(), p.cfg.Known.Doc().Saved[string(user)]
 	for i, name := range out {
 		if p.cfg.Known.Owns(user, name) {
@@ -297,7 +280,7 @@ func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
 	for _, n := range graph.Nodes {
 		for _, in := range n.Inputs {
 			name, ok := n.Text(in.Name)
-			if !ok || !slices.Contains(saved[n.ClassType+"."+in.Name], name) {
+			if !ok || !slices.Contains(saved[n.ClassType+"."+in.Name], name) || p.cfg.Known.IsResult(user, name) {
 				continue
 			}
 			if class, _ := info.Class(n.ClassType); !capabilities.Offers(class, in.Name, name) {

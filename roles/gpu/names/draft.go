@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -21,15 +22,16 @@ import (
 
 // Draft is a job's prompt on its way to one ComfyUI, and what things are called there.
 type Draft struct {
-	ID     string // the prompt's at ComfyUI
-	user   cluster.User
-	inputs []jobs.Input
-	rooms  Rooms
-	Listed Listing         // what ComfyUI listed
-	Graph  *workflow.Graph // as ComfyUI gets it
-	Undo   *undo
-	Names  *embedded.Names // what stands in ComfyUI's files and what the user calls it
-	Saves  bool            // it leaves something at ComfyUI for later jobs
+	ID      string // the prompt's at ComfyUI
+	user    cluster.User
+	inputs  []jobs.Input
+	folders map[string]bool // the values of folder inputs; set by Read
+	rooms   Rooms
+	Listed  Listing         // what ComfyUI listed
+	Graph   *workflow.Graph // as ComfyUI gets it
+	Undo    *undo
+	Names   *embedded.Names // what stands in ComfyUI's files and what the user calls it
+	Saves   bool            // it leaves something at ComfyUI for later jobs
 	// Deliver uploads an input into a folder and returns how the graph has to name it.
 	Deliver func(ctx context.Context, in jobs.Input, folder, name string) (string, error)
 	log     *slog.Logger
@@ -42,11 +44,47 @@ func NewDraft(id string, user cluster.User, inputs []jobs.Input, names Rooms, li
 
 // Read takes a prompt over. What is wrong with it is an error.
 func (d *Draft) Read(prompt json.RawMessage) (err error) {
-	d.Undo = newUndo(d.rooms.results(d.user, prompt, d.inputs), d.rooms.Saved(d.user))
 	if d.Graph, err = workflow.ParseGraph(prompt); err != nil {
 		return err
 	}
-	return d.Graph.Settle(d.Listed.Info, string(d.user), d.Owns)
+	if err := d.Graph.Settle(d.Listed.Info, string(d.user), d.Owns); err != nil {
+		return err
+	}
+	if err := d.dropUnusedInputs(); err != nil {
+		return err
+	}
+	d.Undo = newUndo(d.rooms.results(d.user, prompt, d.inputs), d.rooms.Saved(d.user))
+	return nil
+}
+
+// dropUnusedInputs keeps only the inputs that Adapt uploads and renames. The gateway adds others for
+// workers that have workspaces. Here they would make a path such as "temp" pass as the user's own
+// folder while it still led to everyone's files.
+func (d *Draft) dropUnusedInputs() error {
+	values, folders, paths := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	err := d.Graph.Strings(func(n *workflow.Node, input, value string) (string, error) {
+		values[value] = true
+		switch d.takes(n, input) {
+		case workflow.Folder:
+			folders[value] = true
+		case workflow.AnyPath:
+			paths[value] = true
+		}
+		return value, nil
+	})
+	d.inputs = slices.DeleteFunc(slices.Clone(d.inputs), func(in jobs.Input) bool {
+		if _, area := workflow.SplitAnnotation(in.Value); area == "" {
+			for dir := path.Dir(in.Value); dir != "." && dir != "/"; dir = path.Dir(dir) {
+				if folders[dir] {
+					return false
+				}
+			}
+		}
+		return !values[in.Value]
+	})
+	maps.DeleteFunc(folders, func(value string, _ bool) bool { return paths[value] }) // a path is not renamed
+	d.folders = folders
+	return err
 }
 
 // Adapt brings the inputs to ComfyUI and gives all files the names that they have
@@ -65,7 +103,7 @@ func (d *Draft) Adapt(ctx context.Context) error {
 
 // Owns reports whether a string of the graph names what the job brings along.
 func (d *Draft) Owns(value string) bool {
-	return slices.ContainsFunc(d.inputs, func(in jobs.Input) bool { return in.Value == value }) || len(inFolder(d.inputs, value)) > 0
+	return slices.ContainsFunc(d.inputs, func(in jobs.Input) bool { return in.Value == value }) || d.folders[value] && len(inFolder(d.inputs, value)) > 0
 }
 
 // ClassOf is the class of a node, "" for one that is not in the graph.

@@ -10,9 +10,6 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// modelFolders are those of its output in which ComfyUI looks for models, too.
-var modelFolders = []string{"checkpoints", "clip", "diffusion_models", "loras", "vae"}
-
 // prefixes puts what the job writes into folders of its own: results cannot meet
 // another's, and a save node never answers from another user's cache. What a later
 // job reads, datasets and models, lies in the room of its user.
@@ -33,7 +30,7 @@ func (d *Draft) prefixes() {
 			case workflow.Writes:
 				name = d.Undo.folder + "/" + name
 			case workflow.WritesModel:
-				if d.Saves = true; deeper && slices.Contains(modelFolders, kind) {
+				if d.Saves = true; deeper && slices.Contains(workflow.OutputModelFolders(), kind) {
 					name = kind + "/" + saved + "/" + rest
 				} else {
 					name = saved + "/" + name

@@ -160,7 +160,9 @@ func (r *Record) Entry(e Ending, past *comfy.HistoryEntry) comfy.HistoryEntry {
 func Used(j *jobs.Job) comfy.Used {
 	u := comfy.Used{Inputs: map[string]string{}, Models: map[string]string{}}
 	for _, in := range j.Inputs {
-		u.Inputs[in.Value] = string(in.Ref)
+		if in.Name != "" { // the others are only guesses
+			u.Inputs[in.Value] = string(in.Ref)
+		}
 	}
 	for i, name := range j.Models[:min(len(j.Models), len(j.Recipe.Prints))] {
 		u.Models[name] = j.Recipe.Prints[i]
