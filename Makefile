@@ -70,11 +70,12 @@ TEST_PYTHON := $(CACHE)/test-python
 SCREENSHOTS ?= $(CACHE)/screenshots
 PROMPTS     ?= $(CACHE)/prompts
 DEBIAN      ?= $(CACHE)/debian
-## make test-real COMFYUI_DIR=DIR [TEMPLATES=DIR] [ONLY=Class]: Everything that needs a real ComfyUI
+PACKS_DIR   ?= $(COMFYUME_PACKS_DIR)
+## make test-real COMFYUI_DIR=DIR [TEMPLATES=DIR] [PACKS_DIR=DIR] [ONLY=Class]: Everything that needs a real ComfyUI
 test-real: require-comfyui all browser-wheels $(TEST_PYTHON)/installed
 	@mkdir -p '$(PROMPTS)' '$(SCREENSHOTS)'
 	@OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_TEMPLATES='$(abspath $(TEMPLATES))' \
-	  COMFYUME_TEST_PYTHON=$(TEST_PYTHON)/bin/python COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' \
+	  COMFYUME_TEST_PYTHON=$(TEST_PYTHON)/bin/python COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' COMFYUME_PACKS_DIR='$(abspath $(PACKS_DIR))' \
 	  COMFYUME_PROMPTS='$(abspath $(PROMPTS))' COMFYUME_TEST_DEBIAN='$(abspath $(wildcard $(DEBIAN)))' ONLY='$(ONLY)' sh deploy/check.sh real
 	@echo "screenshots: $(SCREENSHOTS)"
 .PHONY: require-comfyui
@@ -82,6 +83,7 @@ require-comfyui:
 	@test -f "$(COMFYUI_DIR)/main.py" -a -x "$(COMFYUI_DIR)/.venv/bin/python" || \
 	  { echo "COMFYUI_DIR must be a folder with main.py and .venv: make test-real COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
 	@test -z "$(TEMPLATES)" -o -d "$(TEMPLATES)" || { echo "TEMPLATES is not a folder: $(TEMPLATES)"; exit 2; }
+	@test -z "$(PACKS_DIR)" -o -d "$(PACKS_DIR)" || { echo "PACKS_DIR is not a folder: $(PACKS_DIR)"; exit 2; }
 $(TEST_PYTHON)/installed: deploy/test/requirements.txt
 	@$(PYTHON) -m venv $(TEST_PYTHON)
 	@$(TEST_PYTHON)/bin/pip install --quiet --disable-pip-version-check --requirement $<

@@ -7,6 +7,7 @@
 //	socket.go     a page's WebSocket
 //	graph.go      workflows, and what they must give
 //	projector.go  a ComfyUI that only sends previews
+//	packs*.go     node packs in a real ComfyUI, with and without the agent
 package e2e
 
 import (
