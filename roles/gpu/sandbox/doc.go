@@ -4,8 +4,8 @@
 // comes about; that it gets nothing of ours, no open file and no secret of the
 // environment; and, where this agent may, that it has an OS user of its own, so
 // that it can read, change and end nobody else's things. It can say whose program
-// listens at a port (ports.go). It refuses to keep the program from the network,
-// and from what everybody on the machine may read.
+// listens at a port (ports.go). With an Access, Landlock limits the files that the
+// program can open. The network is not restricted.
 //
 //	agent --pipe--> guard --------> program ---> whatever it starts,
 //	sandbox.go      guard.go           |         in sessions of its own if it likes

@@ -35,8 +35,7 @@ func Main() {
 
 // guard starts a program and stays until nothing of it is left.
 func guard() int {
-	// Attributes of the program are set on this thread, and it dies with this thread.
-	runtime.LockOSThread()
+	runtime.LockOSThread() // The process is listed under this thread's name.
 	rename(guardName)
 	closeOnExec()
 	deaf := make(chan os.Signal, 1) // caught and not ignored: the program would inherit that
@@ -96,16 +95,34 @@ func (o *order) start(g *group) (pid int, err error) {
 	if o.Other {
 		who = &syscall.Credential{Uid: o.UID, Gid: o.GID, Groups: o.Groups}
 	}
-	if err := renounce(o.Other); err != nil {
-		return 0, err
-	}
 	cmd.SysProcAttr = attributes(who)
 	defer g.enter()()
-	if err := cmd.Start(); err != nil {
+	// The program inherits the restrictions of the thread that starts it, and dies with that thread.
+	// The guard's other threads stay unrestricted, so that they can clean up afterwards.
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread()
+		started <- o.startRestricted(cmd)
+		select {}
+	}()
+	if err := <-started; err != nil {
 		return 0, err
 	}
 	limit(cmd.Process.Pid)
 	return cmd.Process.Pid, nil
+}
+
+// startRestricted permanently restricts the calling thread, then starts the program from it.
+func (o *order) startRestricted(cmd *exec.Cmd) error {
+	if err := renounce(o.Other); err != nil {
+		return err
+	}
+	if o.Access != nil {
+		if err := o.Access.restrictThread(); err != nil {
+			return err
+		}
+	}
+	return cmd.Start()
 }
 
 // reap takes the ends of the program and of all that it left to this process,

@@ -23,6 +23,8 @@ type Config struct {
 	// No two programs have the same. Required.
 	Home string
 	User *User // nil = this agent's own
+	// Access limits the files that the program can open. With nil, only file permissions do.
+	Access *Access
 	// Out takes what the program prints. It must take everything.
 	Out io.Writer
 }
@@ -44,6 +46,7 @@ type order struct {
 	UID    uint32
 	GID    uint32
 	Groups []uint32
+	Access *Access
 }
 
 // answer is what a guard says once: which process is the program, or why none is.
@@ -68,7 +71,7 @@ func Start(cfg Config) (*Program, error) {
 	if !prepared.Load() {
 		return nil, errUnprepared
 	}
-	o := order{Args: cfg.Args, Home: cfg.Home}
+	o := order{Args: cfg.Args, Home: cfg.Home, Access: cfg.Access}
 	cfg.User.enter(&o)
 	told, err := json.Marshal(o)
 	if err != nil {

@@ -177,6 +177,17 @@ func gpuGroups(dev string) (out []uint32) {
 	return out
 }
 
+// IDs returns the user's numeric IDs. A nil User has those of this process.
+func (u *User) IDs() (uid, gid int) {
+	if u == nil {
+		return os.Geteuid(), os.Getegid()
+	}
+	return int(u.uid), int(u.gid)
+}
+
+// Exclusive reports whether only one program runs as this user.
+func (u *User) Exclusive() bool { return u.alone() != 0 }
+
 // alone is the user's id if all that runs as it is one program's, else 0.
 func (u *User) alone() uint32 {
 	if u != nil && u.own {

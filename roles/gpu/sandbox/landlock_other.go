@@ -1,0 +1,10 @@
+//go:build !linux
+
+package sandbox
+
+import "errors"
+
+// CheckLandlock returns why Access cannot be enforced on this machine, or nil if it can.
+func CheckLandlock() error { return errors.New("it is only available on Linux") }
+
+func (*Access) restrictThread() error { return CheckLandlock() }
