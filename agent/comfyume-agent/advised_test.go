@@ -34,7 +34,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
-	"github.com/ahelme/comfyume/roles/sketch"
+	"github.com/ahelme/comfyume/deploy/test/standin"
 )
 
 // advised is a command that people read, and where.
@@ -401,11 +401,7 @@ func comfyui() {
 	if err := flags.Parse(os.Args[3:]); err != nil {
 		os.Exit(2)
 	}
-	s, err := sketch.New(sketch.Config{Dir: filepath.Dir(*output), Addr: net.JoinHostPort(*listen, *port), Args: os.Args[3:]})
-	if err == nil {
-		err = s.Run(context.Background())
-	}
-	fmt.Println(err)
+	fmt.Println(standin.Serve(net.JoinHostPort(*listen, *port), filepath.Dir(*output), standin.Options{Args: os.Args[3:]}))
 	os.Exit(1)
 }
 

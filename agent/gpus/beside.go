@@ -61,6 +61,8 @@ func (m machine) Up() (up bool, err error) {
 	for _, w := range m.workers() {
 		if up = up || w.gpu.Status().Phase.Takes(); w.process != nil && w.process.State().Phase == comfyui.Looping {
 			err = &install.Failure{Lines: install.Last(w.printed())}
+		} else if why := w.gpu.CordonedBy(gpu.FailedSelfCheck); why != "" {
+			err = &install.Failure{Lines: []string{why}}
 		}
 	}
 	return up, err
@@ -151,6 +153,9 @@ func (m machine) run(ctx context.Context, w *worker, ready func()) error {
 	defer background(w.gpu.Run)()
 	defer w.member.Leave(m.stops)
 	for !w.gpu.Status().Phase.Takes() {
+		if why := w.gpu.CordonedBy(gpu.FailedSelfCheck); why != "" {
+			return &install.Failure{Lines: []string{why}}
+		}
 		if !software.Rest(ctx, glance) {
 			return nil
 		}

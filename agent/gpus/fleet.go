@@ -138,8 +138,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	w.join(&cfg, n.Self.Name)
 	cfg.Footage.Cache = f.footage
 	if w.process != nil {
-		cfg.Process, cfg.Dial = w.process, w.process.Dial
-		cfg.Footage.InputDir = transfer.InputDir(w.process.InputDir())
+		cfg.Process, cfg.Dial, cfg.Workspaces = w.process, w.process.Dial, w.process.Workspaces()
 	}
 	if n.Core != nil {
 		cfg.Await = f.await
@@ -248,6 +247,9 @@ func (f *Fleet) survey(ctx context.Context) ([]card, sandbox.Users, error) {
 	if err == nil {
 		err = sandbox.Clear(f.rooms()) // what an agent left that was killed would hold the ports and the GPUs
 	}
+	if err == nil {
+		err = comfyui.RemoveCachedInputs(f.rooms())
+	}
 	if err != nil {
 		return nil, users, err
 	}
@@ -291,7 +293,7 @@ func (f *Fleet) launch(w *worker, from install.Base, packs, room string) (err er
 	f.port = freePort(max(f.port+1, f.cfg.ComfyUIPort))
 	w.process, err = comfyui.New(comfyui.Config{
 		Name: string(w.id), Dir: from.Dir, Python: from.Python, PackDir: packs, Args: strings.Fields(f.cfg.ComfyUIArgs), Port: f.port,
-		Work: filepath.Join(f.rooms(), room), ModelDirs: slices.Concat(f.cfg.ModelDirs, f.own),
+		Work: filepath.Join(f.rooms(), room), ModelDirs: f.cfg.ModelDirs, Workspaces: f.workspaces(),
 		Env: append(sandbox.Environment(os.Environ(), f.cfg.ComfyUIEnv), w.card.env...), Users: *f.users, Logger: f.cfg.Logger,
 		Busy: func() bool { return slices.Contains(f.everyone(), w) && w.gpu.Busy() },
 	})

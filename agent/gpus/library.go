@@ -30,7 +30,7 @@ func (f *Fleet) openLibrary(open func(library.Config) *library.Library) error {
 	if cfg.Own = cfg.Into; f.cfg.Starts() && len(f.cfg.ComfyUIURLs) == 0 {
 		// On a share nobody would delete them when this machine has gone.
 		own := filepath.Join(f.rooms(), "models")
-		if os.MkdirAll(own, 0o755) == nil && os.Chmod(own, 0o755) == nil { // else starting ComfyUI says what is wrong there
+		if os.MkdirAll(own, 0o755) == nil && os.Chmod(own, 0o700) == nil { // Jobs get links to them. Else starting ComfyUI says what is wrong there
 			f.own = []string{own}
 			cfg.Own, cfg.Dirs = f.own, slices.Concat(cfg.Dirs, f.own)
 		}

@@ -25,6 +25,7 @@ type attempt struct {
 	outcome.Record   // of its run
 	names.Draft      // of its prompt; the id is another for each attempt
 	transfer.Carrier // of its files
+	files            jobFiles
 	tell             *wire.Teller
 	link             *wire.Link // on which it was prepared
 	in               *wire.Inbox
@@ -36,6 +37,7 @@ type attempt struct {
 	sentOff chan struct{}           // closed when ComfyUI has it, or nothing more is to come
 	left    chan struct{}           // closed when nothing more is to come
 	holds   atomic.Bool             // it has the turn
+	handing sync.Mutex              // held during handOver
 	done    atomic.Bool             // ComfyUI has said its last word
 	closing atomic.Bool             // its end is being reported
 	restart string                  // why ComfyUI is restarted after this job
@@ -78,6 +80,7 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 		Footage: w.cfg.Footage, AwaitEarlierJobs: a.awaitEarlier,
 		Stopping: a.stopping, Enter: a.enter, Log: w.log.With("user", as.Row.ID.User, "job", as.Row.ID.Prompt),
 	}
+	a.files = w.backend.newJob(a)
 	a.in = wire.NewInbox(id, a.lastHeard)
 	a.tell = wire.NewTeller(jobs.Event{Job: as.Row.ID, ClientID: as.Row.ClientID, Epoch: as.Lease.Epoch}, w.cfg.Publish)
 	a.freed = sync.OnceValue(a.free)
@@ -87,6 +90,7 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 // work does one job to its end, whatever that is.
 func (a *attempt) work(ctx context.Context) {
 	defer a.LetGo()
+	defer a.files.close()
 	w, log := a.w, a.Log.With("attempt", a.ID)
 	log.Info("job taken", "epoch", a.Lease.Epoch)
 	jobCtx, cancel := context.WithCancelCause(ctx)
@@ -211,6 +215,9 @@ func (a *attempt) run(ctx context.Context) error {
 		if body, err = a.prepare(ctx); err != nil {
 			return err
 		}
+	}
+	if err := a.files.begin(ctx); err != nil {
+		return err
 	}
 	a.w.listen(a.in)
 	a.busy.Store(false)

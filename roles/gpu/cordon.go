@@ -91,6 +91,13 @@ func (w *Worker) CordonedFor() string {
 	return why
 }
 
+// CordonedBy returns the reason that was given with a key, or "" if there is none.
+func (w *Worker) CordonedBy(key string) string {
+	w.aside.mu.Lock()
+	defer w.aside.mu.Unlock()
+	return w.aside.why[key]
+}
+
 // HandBack gives what the worker has back to the queue, at its place and at no
 // charge to it. What only has to be stored may still be, for some seconds. It
 // does not wait.

@@ -30,6 +30,9 @@ func (a *attempt) report(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := a.files.collect(ctx); err != nil {
+		return err
+	}
 	if err := a.freed(); err != nil {
 		return fmt.Errorf("could not report that the GPU is idle: %w", err)
 	}
@@ -81,7 +84,7 @@ const looks = 4
 func (a *attempt) past(ctx context.Context) (*comfy.HistoryEntry, error) {
 	pause := a.w.backoff()
 	for n := 1; ; n++ {
-		entry, ok, err := a.w.client.History(ctx, a.ID)
+		entry, ok, err := a.files.history(ctx)
 		switch {
 		case ok && err == nil:
 			return &entry, nil

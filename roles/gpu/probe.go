@@ -53,11 +53,13 @@ func (w *Worker) keepReading(ctx context.Context) {
 	next := time.NewTimer(every)
 	defer next.Stop()
 	var since time.Time // when it was due
+	doubted := false
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.doubt:
+			doubted = true
 			r.mu.Lock()
 			rest := time.Until(r.read.Add(soon))
 			r.mu.Unlock()
@@ -75,11 +77,12 @@ func (w *Worker) keepReading(ctx context.Context) {
 		if r.saved.Load() {
 			limit = 3 * moment
 		}
-		if w.Busy() && time.Since(since) < limit {
+		// A routine look must not make the GPU wait between jobs.
+		if w.Busy() && (time.Since(since) < limit || w.backend.listsNeedTurn() && !doubted) {
 			next.Reset(moment)
 			continue
 		}
-		since = time.Time{}
+		since, doubted = time.Time{}, false
 		r.saved.Store(false)
 		if err := w.readAgain(ctx); err != nil && ctx.Err() == nil {
 			w.log.Debug("could not refresh ComfyUI's capabilities", "err", err)
@@ -101,7 +104,16 @@ func (w *Worker) readAgain(ctx context.Context) error {
 		defer cancel()
 		_ = until(ctx, l.Lost)
 	}()
-	err := w.probe(ctx)
+	asked := func() {}
+	if w.backend.listsNeedTurn() {
+		select {
+		case w.turn <- struct{}{}:
+			asked = w.pass
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	err := w.probe(ctx, asked)
 	var away *unreadable
 	switch {
 	case errors.As(err, &away) && ctx.Err() == nil && w.take():
@@ -139,16 +151,18 @@ func (w *Worker) doubted() {
 }
 
 // probe learns what ComfyUI can do and registers it if it is not what was
-// registered before.
-func (w *Worker) probe(ctx context.Context) error {
+// registered before. It calls asked as soon as it no longer needs ComfyUI.
+func (w *Worker) probe(ctx context.Context, asked func()) error {
 	w.reader.mu.Lock()
 	defer w.reader.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	stats, caps, info, err := w.ask(ctx)
+	asked()
 	if err != nil {
 		return &unreadable{err}
 	}
+	w.backend.describe(caps)
 	listed := w.rooms.Sift(caps, info)
 	info = listed.Info
 	classes := make(map[string]bool, info.Len())
@@ -169,6 +183,9 @@ func (w *Worker) ask(ctx context.Context) (stats comfy.SystemStats, c *inventory
 		return stats, nil, nil, err
 	}
 	w.checkVersion(stats)
+	if err := w.backend.beforeListing(ctx); err != nil {
+		return stats, nil, nil, err
+	}
 	c, info, err = survey.Ask(ctx, w.client, w.reader.mirrored, w.connection(), stats)
 	return stats, c, info, err
 }

@@ -14,7 +14,11 @@ import (
 func (a *attempt) locate(ctx context.Context) (wire.Whereabouts, error) {
 	ctx, cancel := context.WithTimeout(ctx, max(callTimeout, a.w.cfg.Patience.Lost/2))
 	defer cancel()
-	return wire.Locate(ctx, a.w.client, a.ID)
+	where, err := wire.Locate(ctx, a.w.client, a.ID)
+	if err == nil && where == wire.Nowhere && a.done.Load() { // A workspace's history is cleared as soon as its job ends.
+		where = wire.Past
+	}
+	return where, err
 }
 
 // search is the look for a job of which nothing is heard. Most are silent because

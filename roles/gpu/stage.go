@@ -6,7 +6,6 @@ import (
 	"errors"
 
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/comfy/validation"
 	"github.com/ahelme/comfyume/roles/gpu/internal/progress"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
@@ -22,13 +21,8 @@ func (a *attempt) prepare(ctx context.Context) (json.RawMessage, error) {
 		return nil, outcome.Unusable(err)
 	}
 	a.Req = req
-	if err := a.Read(req.Prompt); err != nil {
-		return nil, outcome.Unusable(err)
-	}
-	// The gateway has looked as well; it knows neither this ComfyUI nor is it this
-	// machine's own.
-	if refused := validation.Trespasses(req, a.Graph, a.Listed.Info, a.Owns); refused != nil {
-		return nil, a.Rejected(refused)
+	if err := a.files.check(req); err != nil {
+		return nil, err
 	}
 	send := *req
 	if a.Row.Secrets != "" {
@@ -44,7 +38,7 @@ func (a *attempt) prepare(ctx context.Context) (json.RawMessage, error) {
 			return nil, errNoSecrets
 		}
 	}
-	if err := a.Adapt(ctx); err != nil {
+	if err := a.files.stage(ctx); err != nil {
 		return nil, err
 	}
 	a.tracker = progress.New(a.Graph, a.Listed.Info, req.PartialExecutionTargets)

@@ -48,8 +48,10 @@ func (a *attempt) queueUp(ctx context.Context) error {
 // handOver passes the turn on, once: when ComfyUI is seen to be done with the
 // job, or when the attempt ends. It may be called from the socket's reader.
 func (a *attempt) handOver() {
+	a.handing.Lock() // The attempt must not close its files while the reader is still in here.
+	defer a.handing.Unlock()
 	if a.holds.CompareAndSwap(true, false) {
-		a.w.pass()
+		a.files.end(a.w.pass)
 	}
 }
 

@@ -22,6 +22,7 @@
 //	relay.go       messages on their way to pages       search.go    a job that is silent or makes no progress
 //	finish.go      how a job ended                      memory.go    jobs that ran out of memory
 //	keep.go        leases renewed, cancels heard        cordon.go     why a worker takes no jobs
+//	backend.go     how users' files are kept apart      workspaces.go  at a ComfyUI that the agent started
 //	status.go      what a worker does, for pages        probe.go     when it is looked at what ComfyUI can do
 //
 // What needs no worker is in packages beside: names (what files are called there), transfer
@@ -45,6 +46,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/roles/comfy/client"
+	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
 	"github.com/ahelme/comfyume/roles/gpu/names"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 	"github.com/ahelme/comfyume/roles/gpu/survey"
@@ -113,6 +115,9 @@ type Config struct {
 	// Process is the ComfyUI at URL if it can be restarted from here; nil when it
 	// was started by others.
 	Process Process
+	// Workspaces gives each job a private folder at that ComfyUI. With nil, all jobs share its
+	// folders and their files are renamed instead.
+	Workspaces *workspace.Host
 	// Dial connects to ComfyUI. Nil is the standard one.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Working reports signs of work that ComfyUI itself does not tell: its
@@ -149,9 +154,10 @@ type Patience struct {
 
 // Worker drives one ComfyUI.
 type Worker struct {
-	cfg    Config
-	log    *slog.Logger
-	client *client.Client
+	cfg     Config
+	log     *slog.Logger
+	client  *client.Client
+	backend backend
 
 	rooms names.Rooms
 	turn  chan struct{} // room for one: whoever has put it in has ComfyUI
@@ -214,6 +220,10 @@ func New(cfg Config) (*Worker, error) {
 		}
 	}
 	w := &Worker{cfg: cfg, log: log, client: client, rooms: names.NewRooms(cfg.Key, cfg.ID), turn: make(chan struct{}, 1)}
+	w.backend = attachedBackend{}
+	if cfg.Workspaces != nil {
+		w.backend = workspaceBackend{w, cfg.Workspaces}
+	}
 	w.reader.doubt = make(chan struct{}, 1)
 	w.reader.last.Store(&ability{})
 	w.reader.mirrored = survey.NewMirror()
@@ -317,7 +327,7 @@ func (w *Worker) ready(ctx context.Context) error {
 	}
 	if !w.probed {
 		w.note(func(s *Status) { s.Phase = Probing })
-		if err := w.probe(ctx); err != nil {
+		if err := w.probe(ctx, func() {}); err != nil {
 			w.trouble(err)
 			return err
 		}

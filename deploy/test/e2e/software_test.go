@@ -11,8 +11,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"os"
 	"os/exec"
 	"os/user"
@@ -27,25 +25,13 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
-	"github.com/ahelme/comfyume/roles/sketch"
+	"github.com/ahelme/comfyume/deploy/test/standin"
 )
 
 // standIn is what testdata/main.py becomes. A release with a file called broken starts, and refuses every job.
 func standIn(port, dir string) {
-	s, err := sketch.New(sketch.Config{Dir: dir, Addr: "127.0.0.1:0"})
-	if err != nil {
-		panic(err)
-	}
-	go func() { panic(s.Run(context.Background())) }()
-	to, _ := url.Parse(s.URL())
-	mux := http.NewServeMux()
-	mux.Handle("/", httputil.NewSingleHostReverseProxy(to))
-	if _, err := os.Stat("broken"); err == nil {
-		mux.HandleFunc("POST /prompt", func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, `{"error":{"type":"invalid_prompt","message":"this release is broken"},"node_errors":{}}`, http.StatusBadRequest)
-		})
-	}
-	panic(http.ListenAndServe("127.0.0.1:"+port, mux))
+	_, err := os.Stat("broken")
+	panic(standin.Serve("127.0.0.1:"+port, dir, standin.Options{Broken: err == nil}))
 }
 
 func write(t *testing.T, dir string, files map[string]string) string {
@@ -134,7 +120,9 @@ func (s modelShop) starter(t *testing.T, name string, args ...string) *e2e.Agent
 	} else if err == nil {
 		args = append(args, "--comfyui-user="+me.Username, "--comfyui-python=python3")
 	}
-	a := e2e.Start(t, e2e.Options{Roles: "gpu", Hall: s.hall, Name: name, StateDir: dir + "/state", Args: append(args, "--comfyui-args=--cpu", "--comfyui-port", port)})
+	me, _ := os.Executable() // The stand-in is this binary. Landlock hides temporary folders unless PATH names them.
+	path := []string{"PATH=" + os.Getenv("PATH") + ":" + filepath.Dir(me)}
+	a := e2e.Start(t, e2e.Options{Roles: "gpu", Hall: s.hall, Name: name, StateDir: dir + "/state", Env: path, Args: append(args, "--comfyui-args=--cpu", "--comfyui-port", port)})
 	t.Cleanup(func() { a.Stop(t) })
 	return a
 }

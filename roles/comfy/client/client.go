@@ -92,13 +92,22 @@ func (c *Client) ObjectInfo(ctx context.Context) (*workflow.ObjectInfo, error) {
 // GetJSON fetches any JSON document. Python's NaN is already null in it. A
 // status other than 200 is a *StatusError.
 func (c *Client) GetJSON(ctx context.Context, path string) (json.RawMessage, error) {
-	raw, err := c.call(ctx, http.MethodGet, path, nil)
+	return c.callJSON(ctx, http.MethodGet, path, nil)
+}
+
+// PostJSON posts a value as JSON and returns the answer as GetJSON does.
+func (c *Client) PostJSON(ctx context.Context, path string, body any) (json.RawMessage, error) {
+	return c.callJSON(ctx, http.MethodPost, path, rawjson.Encode(body))
+}
+
+func (c *Client) callJSON(ctx context.Context, method, path string, body []byte) (json.RawMessage, error) {
+	raw, err := c.call(ctx, method, path, body)
 	if err != nil {
 		return nil, err
 	}
 	raw = rawjson.Sanitize(raw)
 	if err := rawjson.Check(raw); err != nil {
-		return nil, fmt.Errorf("GET %s: %w", path, err)
+		return nil, fmt.Errorf("%s %s: %w", method, path, err)
 	}
 	return raw, nil
 }

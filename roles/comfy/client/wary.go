@@ -32,7 +32,7 @@ const (
 
 // largest is how much is read of the answer at a path.
 func largest(path string) int64 {
-	for _, big := range []string{"/object_info", "/history", "/queue", "/prompt"} {
+	for _, big := range []string{"/object_info", "/history", "/queue", "/prompt", "/comfyume/"} {
 		if strings.HasPrefix(path, big) {
 			return MaxAnswer
 		}

@@ -9,6 +9,7 @@
 //	process.go     keeps one running
 //	once.go        runs it once
 //	room.go        its command and working folder
+//	workspaces.go  the folders, arguments and Landlock rules of private workspaces
 //	arguments.go   the workshop's default arguments
 //	paths.go       folders of models, and what is in them
 //	cause.go       why it ended, from its last lines

@@ -39,17 +39,17 @@ func closeDoor(beside string) (section []byte, err error) {
 	return fmt.Appendf(nil, "comfyume_neighbours:\n  custom_nodes: %s\n", quote(dir)), nil
 }
 
-// withDoor is arguments under which ComfyUI loads that node, also where it shall load no
+// withNode is arguments under which ComfyUI loads a node of the agent's, also where it shall load no
 // other.
-func withDoor(args []string) []string {
+func withNode(args []string, node string) []string {
 	const none, but = "--disable-all-custom-nodes", "--whitelist-custom-nodes"
 	switch i := slices.Index(args, but); {
 	case !slices.Contains(args, none):
 		return args
 	case i < 0:
-		return append([]string{but, doorNode}, args...)
+		return append([]string{but, node}, args...)
 	default:
-		return slices.Insert(slices.Clone(args), i+1, doorNode)
+		return slices.Insert(slices.Clone(args), i+1, node)
 	}
 }
 

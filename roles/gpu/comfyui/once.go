@@ -35,7 +35,7 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 		p.mu.Unlock()
 	}()
 	p.note(func(s *State) { s.Phase, s.Problem, s.Lacks, s.Unlisted = Booting, "", nil, "" })
-	paths, err := p.lay()
+	folders, err := p.lay()
 	if err != nil {
 		return false, err
 	}
@@ -45,13 +45,16 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 	if err := context.Cause(ctx); err != nil {
 		return false, err
 	}
-	cfg := p.command(paths)
+	cfg := p.command(folders)
 	lines := &splitter{line: p.printed}
 	cfg.Out = lines
 	p.say("starting " + strings.Join(cfg.Args, " "))
 	program, err := sandbox.Start(cfg)
 	if err != nil {
 		return false, p.notStarted(err)
+	}
+	if p.host != nil {
+		p.host.Started(program)
 	}
 	pid := program.PID()
 	p.note(func(s *State) { s.PID, s.Starts = pid, s.Starts+1 })

@@ -37,9 +37,9 @@ func ModelFolders(dir string) (map[string][]string, error) {
 // as JSON writes them, which YAML reads alike; a line feed in a value separates
 // two folders of one kind. Datasets go to the process's own folder: ComfyUI's
 // user may not write beside its code.
-func modelPaths(work string, dirs []string) ([]byte, error) {
+func modelPaths(datasetDir string, dirs []string) ([]byte, error) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "comfyume_own:\n  base_path: %s\n  is_default: true\n  datasets: %s\n", quote(work), datasets)
+	fmt.Fprintf(&b, "comfyume_own:\n  base_path: %s\n  is_default: true\n  datasets: %s\n", quote(filepath.Dir(datasetDir)), filepath.Base(datasetDir))
 	for i, dir := range dirs {
 		folders, err := ModelFolders(dir)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/roles/comfy/client"
+	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 )
 
@@ -59,6 +60,8 @@ type Config struct {
 	PackDir   string   // a further folder of custom nodes, "" = none
 	Env       []string // KEY=value; no secrets of the agent's
 	Users     sandbox.Users
+	// Workspaces gives each job a private folder. With nil, all jobs share the folders in Work.
+	Workspaces *Workspaces
 	// Busy reports whether a job is there: then a silent ComfyUI is left alone.
 	Busy   func() bool
 	Logger *slog.Logger // nil discards
@@ -105,6 +108,7 @@ type Process struct {
 	cfg    Config
 	log    *slog.Logger
 	client *client.Client
+	host   *workspace.Host // nil without workspaces
 	out    ring
 	user   atomic.Pointer[sandbox.User] // nil = this agent's own, or not chosen yet
 
@@ -137,6 +141,9 @@ func New(cfg Config) (*Process, error) {
 	var err error
 	if p.client, err = client.New(client.Config{BaseURL: p.URL(), Dial: p.Dial}); err != nil {
 		return nil, err
+	}
+	if cfg.Workspaces != nil {
+		p.host = p.newHost()
 	}
 	p.state = State{Phase: Booting, Since: time.Now()}
 	return p, nil
@@ -247,6 +254,7 @@ func (p *Process) note(change func(*State)) {
 // Run keeps the process running until ctx ends; then it has ended too.
 func (p *Process) Run(ctx context.Context) error {
 	defer func() { p.user.Load().Release() }()
+	defer p.closeWorkspaces()
 	pause := p.cfg.Pace.Backoff
 	for ctx.Err() == nil {
 		if !p.isWanted() {

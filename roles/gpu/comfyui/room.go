@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strconv"
 
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
@@ -14,31 +16,36 @@ import (
 
 // command is what starts ComfyUI. What must not be otherwise comes last: Python's
 // argparse takes the last word.
-func (p *Process) command(paths string) sandbox.Config {
+func (p *Process) command(l layout) sandbox.Config {
 	c := p.cfg
-	args := []string{c.Python, "-u", filepath.Join(c.Dir, "main.py")}
+	args := []string{c.Python, "-u", filepath.Join(l.code, "main.py")}
 	if p.takes("--database-url") { // by default it is in its own folder, where it may not write, and one for all
-		args = append(args, "--database-url", "sqlite:///"+filepath.Join(c.Work, "user", "comfyui.db"))
+		args = append(args, "--database-url", "sqlite:///"+filepath.Join(l.user, "comfyui.db"))
 	}
-	user := p.user.Load()
-	if user.Wary() {
-		args = append(args, Arguments(withDoor(c.Args))...)
-	} else {
-		args = append(args, Arguments(c.Args)...)
+	user, admin := p.user.Load(), c.Args
+	for _, node := range l.nodes {
+		admin = withNode(admin, node)
 	}
-	for _, d := range workFolders {
-		args = append(args, "--"+d+"-directory", filepath.Join(c.Work, d))
+	args = slices.Concat(args, l.args, Arguments(admin), []string{
+		"--input-directory", l.input, "--output-directory", l.output, "--temp-directory", l.tempParent, "--user-directory", l.user,
+		"--extra-model-paths-config", p.modelPathsFile(), "--disable-auto-launch", "--listen", "127.0.0.1", "--port", strconv.Itoa(c.Port),
+	})
+	env := slices.Concat(l.env, c.Env, []string{"PYTHONUNBUFFERED=1", "PYTHONIOENCODING=utf-8"})
+	if user != nil || p.host != nil { // what it may write to, also where it would take the agent's
+		env = append(env, "HOME="+l.home, "TMPDIR="+l.scratch)
 	}
-	args = append(args, "--extra-model-paths-config", paths, "--disable-auto-launch", "--listen", "127.0.0.1", "--port", strconv.Itoa(c.Port))
-	env := append(append([]string{}, c.Env...), "PYTHONUNBUFFERED=1", "PYTHONIOENCODING=utf-8")
-	if user != nil { // what it may write to, also where it would take the agent's
+	if user != nil {
 		name := cmp.Or(user.Name, "comfyui")
-		env = append(env, "HOME="+c.Work, "TMPDIR="+filepath.Join(c.Work, scratch), "USER="+name, "LOGNAME="+name,
-			"COMFYUI_AGENT_USER="+strconv.Itoa(os.Geteuid()),
+		env = append(env, "USER="+name, "LOGNAME="+name, "COMFYUI_AGENT_USER="+strconv.Itoa(os.Geteuid()),
 			"PYTHONNOUSERSITE=1") // packages that a workflow has put there would run in everybody's
+	} else if home, err := os.UserHomeDir(); err == nil && p.host != nil && runtime.GOOS == "linux" {
+		env = append([]string{"PYTHONUSERBASE=" + filepath.Join(home, ".local")}, env...) // where pip install --user put ComfyUI's libraries
 	}
-	return sandbox.Config{Name: c.Name, Args: args, Dir: c.Dir, Env: env, Home: c.Work, User: user}
+	return sandbox.Config{Name: c.Name, Args: args, Dir: l.code, Env: env, Home: c.Work, User: user, Access: l.access}
 }
+
+// modelPathsFile is beside the working folder: in it ComfyUI's user could put a link to somewhere else.
+func (p *Process) modelPathsFile() string { return p.cfg.Work + "-model-paths.yaml" }
 
 // InputDir is the folder from which this ComfyUI reads inputs.
 func (p *Process) InputDir() string { return filepath.Join(p.cfg.Work, "input") }
@@ -61,14 +68,14 @@ const (
 )
 
 // lay makes the working folder, and the list of model folders beside it.
-func (p *Process) lay() (paths string, err error) {
+func (p *Process) lay() (l layout, err error) {
 	if !exists(filepath.Join(p.cfg.Dir, "main.py")) {
-		return "", fmt.Errorf("ComfyUI was not found in %s (main.py is missing): check --comfyui-dir", p.cfg.Dir)
+		return l, fmt.Errorf("ComfyUI was not found in %s (main.py is missing): check --comfyui-dir", p.cfg.Dir)
 	}
 	user := p.user.Load()
 	if user == nil {
 		if user, err = p.cfg.Users.For(p.cfg.Work); err != nil {
-			return "", err
+			return l, err
 		}
 		p.user.Store(user)
 	}
@@ -77,7 +84,11 @@ func (p *Process) lay() (paths string, err error) {
 	if user != nil && err == nil {
 		err = os.Chmod(parent, 0o711) //nolint:gosec // it may be gone through, not read
 	}
-	for _, d := range append([]string{"", scratch, datasets}, workFolders...) {
+	folders := []string{""}
+	if p.host == nil {
+		folders = append([]string{"", scratch, datasets}, workFolders...)
+	}
+	for _, d := range folders {
 		path := filepath.Join(p.cfg.Work, d)
 		if info, bad := os.Stat(path); bad != nil || !info.IsDir() {
 			_ = os.Remove(path) // a file or a dead link in its place would keep ComfyUI from starting for ever
@@ -90,26 +101,33 @@ func (p *Process) lay() (paths string, err error) {
 		}
 	}
 	if err != nil {
-		return "", fmt.Errorf("could not create ComfyUI's working folder: %w", err)
+		return l, fmt.Errorf("could not create ComfyUI's working folder: %w", err)
 	}
-	text, err := modelPaths(p.cfg.Work, p.cfg.ModelDirs)
+	var before, after []byte
+	if l = p.sharedLayout(); p.host != nil {
+		if l, err = p.workspaceLayout(user); err != nil {
+			return l, err
+		}
+		before, after = p.workspacePaths(), p.privateModelPaths()
+	}
+	text, err := modelPaths(l.datasets, p.cfg.ModelDirs)
 	if err != nil {
-		return "", fmt.Errorf("%w; check --models-dir", err)
+		return l, fmt.Errorf("%w; check --models-dir", err)
 	}
-	if p.cfg.PackDir != "" {
-		text = fmt.Appendf(text, "comfyume_packs:\n  custom_nodes: %s\n", quote(p.cfg.PackDir))
+	text = slices.Concat(before, text, after)
+	if l.packs != "" {
+		text = fmt.Appendf(text, "comfyume_packs:\n  custom_nodes: %s\n", quote(l.packs))
 	}
 	if user.Wary() {
 		section, err := closeDoor(parent)
 		if err != nil {
-			return "", err
+			return l, err
 		}
-		text = append(text, section...)
+		text, l.nodes = append(text, section...), append(l.nodes, doorNode)
 	}
-	// Beside the working folder: in it ComfyUI's user could put a link to somewhere else.
-	paths = p.cfg.Work + "-model-paths.yaml"
+	paths := p.modelPathsFile()
 	if err := errors.Join(os.WriteFile(paths, text, 0o600), os.Chmod(paths, 0o644)); err != nil { //nolint:gosec // another user reads it
-		return "", fmt.Errorf("could not write the list of model folders: %w", err)
+		return l, fmt.Errorf("could not write the list of model folders: %w", err)
 	}
-	return paths, nil
+	return l, nil
 }

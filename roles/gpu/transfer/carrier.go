@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/gpu/embedded"
+	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
 
@@ -57,6 +58,8 @@ type Carrier struct {
 	Stopping func() bool   // whether the job was cancelled
 	Log      *slog.Logger
 	Footage  Footage
+	// Workspace holds the job's files. It is nil for an attached ComfyUI, whose files travel over HTTP.
+	Workspace *workspace.Job
 	// AwaitEarlierJobs returns when the worker's earlier jobs are over. Nil means that there are none.
 	AwaitEarlierJobs func(context.Context) error
 	// Enter enters stored files and returns the user's names in the same order.
@@ -75,13 +78,22 @@ type Carrier struct {
 // BringThere uploads one file under a name, with patience for a ComfyUI that is
 // away, and returns how the graph has to name it. done is what was uploaded over this
 // connection, nil when that is not to be noted.
-func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in jobs.Input, folder, name string) (string, error) {
+func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in jobs.Input, folder, name string) (value string, err error) {
+	err = c.retryInput(ctx, in, func() (err error) {
+		value, err = c.Upload(ctx, done, in, folder, name)
+		return err
+	})
+	return value, err
+}
+
+// retryInput repeats the transfer of one input until it succeeds or the job has to end.
+func (c *Carrier) retryInput(ctx context.Context, in jobs.Input, transfer func() error) error {
 	var patience time.Time // counted from the first failure: a large file may have been under way for long
 	pause := outcome.NewPause(c.Backoff)
 	for {
-		value, err := c.Upload(ctx, done, in, folder, name)
+		err := transfer()
 		if err == nil {
-			return value, nil
+			return nil
 		}
 		if patience.IsZero() {
 			patience = time.Now().Add(c.Lost)
@@ -89,21 +101,21 @@ func (c *Carrier) BringThere(ctx context.Context, done map[string]string, in job
 		var status *client.StatusError
 		switch code := cluster.CodeOf(err); {
 		case context.Cause(ctx) != nil:
-			return "", context.Cause(ctx)
+			return context.Cause(ctx)
 		case c.Stopping():
-			return "", outcome.ErrStopped
+			return outcome.ErrStopped
 		case code == cluster.NotFound:
-			return "", outcome.Refuse("input_missing", jobs.WhyInputMissing, in.Name)
+			return outcome.Refuse("input_missing", jobs.WhyInputMissing, in.Name)
 		case errors.As(err, &status) && status.Status == http.StatusRequestEntityTooLarge:
-			return "", outcome.Refuse("input_refused", jobs.WhyInputTooLarge, in.Name)
+			return outcome.Refuse("input_refused", jobs.WhyInputTooLarge, in.Name)
 		case errors.As(err, &status) && status.Status < 500:
-			return "", outcome.Refuse("input_refused", jobs.WhyInputRefused, in.Name, status.Status)
+			return outcome.Refuse("input_refused", jobs.WhyInputRefused, in.Name, status.Status)
 		case time.Now().After(patience):
 			c.Log.Warn("could not transfer an input file to ComfyUI", "err", err)
 			if code == cluster.Unavailable { // it may come back: the third try fails
-				return "", outcome.GiveUp(true, jobs.WhyInputAway, in.Name)
+				return outcome.GiveUp(true, jobs.WhyInputAway, in.Name)
 			}
-			return "", outcome.GiveUp(true, jobs.WhyInputsRefused)
+			return outcome.GiveUp(true, jobs.WhyInputsRefused)
 		}
 		pause.Wait(ctx)
 	}
@@ -211,7 +223,7 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 			return ref, size, nil
 		case context.Cause(ctx) != nil:
 			return "", 0, context.Cause(ctx)
-		case cluster.CodeOf(err) == cluster.NoSpace, errors.As(err, &status) && status.Status == http.StatusBadRequest:
+		case cluster.CodeOf(err) == cluster.NoSpace, errors.Is(err, workspace.ErrNoResult), errors.As(err, &status) && status.Status == http.StatusBadRequest:
 			return "", 0, err
 		case n < tries:
 			c.Log.Warn("could not download an output from ComfyUI; retrying", "try", n, "err", err)
@@ -231,6 +243,12 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 }
 
 func (c *Carrier) fetchOnce(ctx context.Context, names *embedded.Names, item comfy.FileItem) (cluster.Ref, int64, error) {
+	if c.Workspace != nil && item.Subfolder != comfy.Held {
+		return c.storeResult(ctx, workspace.ItemPath(item))
+	}
+	if names == nil {
+		names = &embedded.Names{}
+	}
 	ctx, moving, end := whileMoving(ctx)
 	defer end()
 	body, size, err := c.Client.View(ctx, item)

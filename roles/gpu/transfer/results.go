@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/client"
+	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
 	"github.com/ahelme/comfyume/roles/gpu/names"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
@@ -41,6 +42,9 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 			continue
 		}
 		ref, size, err := c.fetch(ctx, d.Names, f.Item)
+		if errors.Is(err, workspace.ErrNoResult) { // such as the pattern of a sequence, whose frames are collected later
+			continue
+		}
 		var status *client.StatusError
 		if cluster.CodeOf(err) == cluster.NoSpace {
 			err = noSpace(d, node)

@@ -1,0 +1,72 @@
+package gpu
+
+import (
+	"context"
+
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/inventory"
+	"github.com/ahelme/comfyume/roles/comfy/validation"
+	"github.com/ahelme/comfyume/roles/gpu/outcome"
+)
+
+// backend keeps users' files apart at one ComfyUI. A worker chooses it once: workspaceBackend for
+// a ComfyUI that the agent started, attachedBackend for any other.
+type backend interface {
+	newJob(*attempt) jobFiles
+	// listsNeedTurn reports whether ComfyUI's lists may only be read between jobs.
+	listsNeedTurn() bool
+	// beforeListing prepares ComfyUI for having its lists read.
+	beforeListing(context.Context) error
+	// describe adds what the backend offers to ComfyUI's description.
+	describe(*inventory.Capabilities)
+}
+
+// jobFiles brings one attempt's files to ComfyUI and collects its results. The methods are called
+// in this order; check and stage are repeated if the connection changes before the job begins.
+type jobFiles interface {
+	// check refuses a prompt that could reach other users' files.
+	check(*comfy.PromptRequest) error
+	// stage transfers the inputs, usually while the previous job is still running.
+	stage(context.Context) error
+	// begin is called with the turn, just before the prompt is posted.
+	begin(context.Context) error
+	// end calls pass once the next job may begin. It does not block.
+	end(pass func())
+	history(context.Context) (entry comfy.HistoryEntry, ok bool, err error)
+	// collect delivers the files that no node reported.
+	collect(context.Context) error
+	close()
+}
+
+// attachedBackend gives each user's files their own names in ComfyUI's shared folders. It has to
+// guess which strings of a prompt are file names, so it cannot isolate node packs.
+type attachedBackend struct{}
+
+func (attachedBackend) newJob(a *attempt) jobFiles          { return attachedJob{a} }
+func (attachedBackend) listsNeedTurn() bool                 { return false }
+func (attachedBackend) beforeListing(context.Context) error { return nil }
+func (attachedBackend) describe(*inventory.Capabilities)    {}
+
+type attachedJob struct{ a *attempt }
+
+func (j attachedJob) check(req *comfy.PromptRequest) error {
+	a := j.a
+	if err := a.Read(req.Prompt); err != nil {
+		return outcome.Unusable(err)
+	}
+	// The gateway may have checked too, but it does not know this ComfyUI.
+	if refused := validation.Trespasses(req, a.Graph, a.Listed.Info, a.Owns); refused != nil {
+		return a.Rejected(refused)
+	}
+	return nil
+}
+
+func (j attachedJob) stage(ctx context.Context) error { return j.a.Adapt(ctx) }
+func (attachedJob) begin(context.Context) error       { return nil }
+func (attachedJob) end(pass func())                   { pass() }
+func (attachedJob) collect(context.Context) error     { return nil }
+func (attachedJob) close()                            {}
+
+func (j attachedJob) history(ctx context.Context) (comfy.HistoryEntry, bool, error) {
+	return j.a.w.client.History(ctx, j.a.ID)
+}

@@ -1,0 +1,55 @@
+package workspace
+
+import (
+	"context"
+	_ "embed" // for hook.py
+	"encoding/json"
+	"fmt"
+
+	"github.com/ahelme/comfyume/roles/comfy"
+)
+
+//go:embed hook.py
+var hookSource []byte
+
+// HookName is the file name of the custom node that works with the Host.
+const HookName = "comfyume_workspace.py"
+
+type beginRequest struct {
+	ID        string            `json:"id"`
+	Dir       string            `json:"dir"`
+	Keys      map[string]string `json:"keys"`
+	Other     string            `json:"other"`
+	SelfCheck bool              `json:"self_check,omitempty"`
+}
+
+// report is what the hook knows of a job that has ended.
+type report struct {
+	Prompts int                 `json:"prompts"`
+	History *comfy.HistoryEntry `json:"history"`
+	// Written lists the new files by the node that wrote them.
+	Written map[string][]string `json:"written"`
+	// Downloads are the periods in which a node used the network on nothing but its own initiative.
+	Downloads []period `json:"downloads"`
+}
+
+// period is a start and an end in Unix nanoseconds.
+type period [2]int64
+
+func (h *Host) callBegin(ctx context.Context, request beginRequest) error {
+	_, err := h.cfg.Client.PostJSON(ctx, "/comfyume/begin", request)
+	return err
+}
+
+// callEnd ends the job with that ID, or any job for "". It fails with status 409 while ComfyUI is still running a prompt.
+func (h *Host) callEnd(ctx context.Context, id string) (report, error) {
+	var r report
+	raw, err := h.cfg.Client.PostJSON(ctx, "/comfyume/end", map[string]string{"id": id, "dir": h.live})
+	if err != nil {
+		return r, err
+	}
+	if err := json.Unmarshal(raw, &r); err != nil {
+		return report{}, fmt.Errorf("invalid job report from ComfyUI: %w", err)
+	}
+	return r, nil
+}

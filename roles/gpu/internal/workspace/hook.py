@@ -1,0 +1,373 @@
+"""A custom node, written by comfyume-agent at every start, that separates the jobs of one ComfyUI.
+
+The agent swaps the job's folders, then calls POST /comfyume/begin. It calls POST /comfyume/end
+before it swaps them again. In between, this module keys ComfyUI's caches by user, runs prompts that
+a node pack queues under the job's own ID, and notes what each node wrote or downloaded.
+
+It replaces several internal functions of ComfyUI, so the agent tests it at every start.
+"""
+import asyncio
+import collections
+import dataclasses
+import json
+import multiprocessing
+import os
+import socket
+import ssl
+import sys
+import time
+import urllib.parse
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import app.logger
+import execution
+import folder_paths
+import nodes
+from aiohttp import web
+from comfy_execution.caching import CacheKeySetID, CacheKeySetInputSignature
+from comfy_execution.graph_utils import is_link
+from server import PromptServer
+
+# Values of these types hold their data in memory. Any other may be the path of a temporary file.
+IN_MEMORY_TYPES = {"IMAGE", "MASK", "LATENT", "CONDITIONING", "AUDIO", "MODEL", "CLIP", "VAE", "INT", "FLOAT", "BOOLEAN"}
+# File times come from a clock that can lag by this many seconds.
+FILE_CLOCK_TICK = 0.02
+
+
+@dataclasses.dataclass
+class Job:
+    id: str
+    dir: str
+    keys: dict[str, str]  # by node ID; "" lets users share the node
+    other: str  # the key of nodes that are created while the job runs
+    client_id: str | None = None
+    prompts: int = 0
+    closed: bool = False  # it failed, was interrupted or has reported its end
+    files: set[str] = dataclasses.field(default_factory=set)
+    written: dict[str, list[str]] = dataclasses.field(default_factory=dict)
+    downloads: list[tuple[int, int]] = dataclasses.field(default_factory=list)
+    signatures: dict[str, int] = dataclasses.field(default_factory=dict)
+    transient: set[str] = dataclasses.field(default_factory=set)  # nodes whose results may point into this workspace
+
+
+server = PromptServer.instance
+queue = server.prompt_queue
+job: Job | None = None
+ended_jobs: collections.deque[str] = collections.deque(maxlen=100)
+expired: dict[int, str] = {}  # result signature -> the job that made its cached value unusable
+network_calls = 0
+
+
+def after_call(owner: Any, name: str, action: Callable[[], None]) -> None:
+    original = getattr(owner, name)
+
+    def wrapper(*args: Any, **kwargs: Any) -> Any:
+        try:
+            return original(*args, **kwargs)
+        finally:
+            action()
+
+    setattr(owner, name, wrapper)
+
+
+# Caches
+
+plain_node_signature = CacheKeySetInputSignature.get_immediate_node_signature
+plain_result_signature = CacheKeySetInputSignature.get_node_signature
+plain_instance_key = CacheKeySetID.get_data_key
+
+
+def cache_key(node_id: str) -> str | None:
+    return job.keys.get(node_id, job.other) if job else None
+
+
+def node_class(prompt: Any, node_id: str) -> Any:
+    return nodes.NODE_CLASS_MAPPINGS[prompt.get_node(node_id)["class_type"]]
+
+
+async def node_signature(self: Any, prompt: Any, node_id: str, order: Any) -> list[Any]:
+    """Adds the node's key, which every node after it inherits."""
+    return [*await plain_node_signature(self, prompt, node_id, order), cache_key(node_id)]
+
+
+async def result_signature(self: Any, prompt: Any, node_id: str) -> tuple[Any, str | None]:
+    """Makes a node run again if its files went away with an earlier workspace. This is not inherited."""
+    signature = await plain_result_signature(self, prompt, node_id)
+    if job is None:
+        return signature, None
+    job.signatures[node_id] = hash(signature)
+    if getattr(node_class(prompt, node_id), "OUTPUT_NODE", False):
+        return signature, job.id
+    return signature, expired.get(hash(signature))
+
+
+def instance_key(self: Any, node_id: str) -> tuple[Any, str | None]:
+    """Separates node objects too, because loaders remember what they loaded by its path."""
+    return plain_instance_key(self, node_id), cache_key(node_id)
+
+
+def used_instance_keys(self: Any) -> list[Any]:
+    return [self.get_data_key(node_id) for node_id in self.keys]
+
+
+CacheKeySetInputSignature.get_immediate_node_signature = node_signature
+CacheKeySetInputSignature.get_node_signature = result_signature
+CacheKeySetID.get_data_key = instance_key
+CacheKeySetID.get_used_keys = used_instance_keys
+
+# What each node writes and downloads
+
+plain_execute = execution.execute
+
+
+def list_files(root: str, below: str = "", skip: tuple[str, ...] = ()) -> Iterator[str]:
+    try:
+        with os.scandir(os.path.join(root, below)) as listing:
+            entries = list(listing)
+    except OSError:
+        return
+    for entry in entries:
+        if entry.name in skip or entry.is_symlink():
+            continue
+        if entry.is_dir():
+            yield from list_files(root, below + entry.name + "/")
+        else:
+            yield below + entry.name
+
+
+def workspace_files(current: Job) -> set[str]:
+    return set(list_files(current.dir, skip=("input", "models")))  # Thousands of input frames would slow every node.
+
+
+def inherits_transient(current: Job, prompt: Any, node_id: str) -> bool:
+    for value in prompt.get_node(node_id)["inputs"].values():
+        if is_link(value) and value[0] in current.transient:
+            types = list(getattr(node_class(prompt, value[0]), "RETURN_TYPES", ()))
+            slot = int(value[1])
+            if slot >= len(types) or str(types[slot]) not in IN_MEMORY_TYPES:
+                return True
+    return False
+
+
+def takes_free_text(prompt: Any, node_id: str) -> bool:
+    """Reports whether the user could have chosen what the node downloads, or where it writes."""
+    declared = node_class(prompt, node_id).INPUT_TYPES()
+    specs = {**declared.get("required", {}), **declared.get("optional", {})}
+    for name, value in prompt.get_node(node_id)["inputs"].items():
+        if isinstance(value, bool | int | float) or value == "":
+            continue
+        spec = specs.get(name) or ("*",)
+        options = spec[1].get("options") if spec[0] == "COMBO" and len(spec) > 1 else spec[0]
+        if isinstance(options, list | tuple):
+            if value not in options:
+                return True
+        elif not is_link(value) or str(spec[0]) == "*" or "STRING" in str(spec[0]):
+            return True
+    return False
+
+
+async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *args: Any, **kwargs: Any) -> Any:
+    current, calls, started = job, network_calls, time.time_ns()
+    result = await plain_execute(prompt_server, prompt, caches, node_id, *args, **kwargs)
+    if current is None:
+        return result
+    new_files = workspace_files(current) - current.files
+    if new_files:
+        current.files |= new_files
+        current.written.setdefault(prompt.get_display_node_id(node_id), []).extend(sorted(new_files))
+    if new_files or inherits_transient(current, prompt, node_id):
+        current.transient.add(node_id)
+    if network_calls != calls and result[0] == execution.ExecutionResult.SUCCESS and not takes_free_text(prompt, node_id):
+        current.downloads.append((started, time.time_ns()))
+        await asyncio.sleep(FILE_CLOCK_TICK)  # The next node's files must have later times.
+    return result
+
+
+def count_network_call() -> None:
+    global network_calls
+    network_calls += 1
+
+
+execution.execute = execute
+after_call(socket.socket, "connect", count_network_call)
+after_call(ssl.SSLSocket, "send", count_network_call)  # for a connection that is reused
+
+# Prompts that a node pack queues
+
+plain_put, plain_task_done, plain_send = queue.put, queue.task_done, server.send_sync
+
+
+def put(item: tuple[Any, ...]) -> None:
+    """Queues every prompt under the job's ID, so that the agent sees one job."""
+    number, prompt_id, prompt, extra_data, *rest = item
+    with queue.mutex:
+        if job is None or prompt_id in ended_jobs:
+            raise RuntimeError("This ComfyUI only runs jobs from the workshop's queue.")
+        if job.closed:
+            return
+        if job.prompts == 0:
+            job.client_id = extra_data.get("client_id")
+        elif job.client_id is not None:
+            extra_data = {**extra_data, "client_id": job.client_id}
+        job.prompts += 1
+        plain_put((number, job.id, prompt, extra_data, *rest))
+
+
+def close_job(current: Job) -> None:
+    with queue.mutex:
+        current.closed = True
+        queue.wipe_queue()
+
+
+def task_done(*args: Any, **kwargs: Any) -> None:
+    """Keeps the outputs of the job's earlier prompts in its history, and stops the job at a failure."""
+    with queue.mutex:
+        earlier = queue.history.get(job.id) if job else None
+        plain_task_done(*args, **kwargs)
+        entry = queue.history.get(job.id) if job else None
+        if job is None or entry is None:
+            return
+        for section in ("outputs", "meta") if earlier else ():
+            entry[section] = {**(earlier or {}).get(section, {}), **entry.get(section, {})}
+        if not (entry.get("status") or {}).get("completed"):
+            close_job(job)
+
+
+def send_sync(event: Any, data: Any, *args: Any, **kwargs: Any) -> None:
+    """Reports the end of the job only after its last prompt."""
+    last = event == "executing" and isinstance(data, dict) and data.get("node") is None and "prompt_id" in data
+    if last or event == "execution_success":
+        with queue.mutex:
+            if queue.queue:
+                return
+            if last and job:
+                job.closed = True
+    plain_send(event, data, *args, **kwargs)
+
+
+@web.middleware  # type: ignore[untyped-decorator]
+async def stop_whole_job(request: Any, handler: Any) -> Any:
+    """An interrupt can arrive between two of a job's prompts, where ComfyUI would ignore it."""
+    if request.method == "POST" and request.path in ("/interrupt", "/api/interrupt") and job and job.prompts:
+        body = await request.read()
+        if job and job.id.encode() in body:
+            close_job(job)
+    return await handler(request)
+
+
+queue.put, queue.task_done, server.send_sync = put, task_done, send_sync
+server.app.middlewares.append(stop_whole_job)
+
+# The self-check's nodes, which exist only while it runs
+
+
+class SelfCheckLoader:
+    """Remembers its first file, as ComfyUI's LoRA loader does."""
+
+    RETURN_TYPES = ("STRING",)
+    FUNCTION = "load"
+    text: str | None = None
+
+    @classmethod
+    def INPUT_TYPES(cls) -> dict[str, Any]:
+        return {"required": {"name": ("STRING",), "outside": ("STRING",)}}
+
+    def load(self, name: str, outside: str) -> tuple[str]:
+        if self.text is None:
+            with open(name, encoding="utf-8") as file:  # relative to the working folder
+                self.text = file.read()
+        try:
+            with open(outside, encoding="utf-8") as file:
+                return (file.read(),)
+        except OSError:
+            return (self.text,)
+
+
+class SelfCheckSaver:
+    RETURN_TYPES = ()
+    FUNCTION = "save"
+    OUTPUT_NODE = True
+
+    @classmethod
+    def INPUT_TYPES(cls) -> dict[str, Any]:
+        return {"required": {"name": ("STRING",), "text": ("STRING",)}}
+
+    def save(self, name: str, text: str) -> tuple[()]:
+        with open(os.path.join(folder_paths.get_output_directory(), name), "w", encoding="utf-8") as file:
+            file.write(text)
+        return ()
+
+
+SELF_CHECK_NODES = {"ComfyumeSelfCheckLoader": SelfCheckLoader, "ComfyumeSelfCheckSaver": SelfCheckSaver}
+
+# Routes
+
+
+def busy() -> Any:
+    """A running workflow can reach these routes too, so they refuse while one runs."""
+    return web.Response(status=409, text="A job is running.") if queue.get_tasks_remaining() else None
+
+
+async def begin(request: Any) -> Any:
+    global job
+    asked = await request.json()
+    if (refusal := busy()) is not None:
+        return refusal
+    os.chdir(asked["dir"])
+    folder_paths.filename_list_cache.clear()
+    if asked.get("self_check"):
+        nodes.NODE_CLASS_MAPPINGS.update(SELF_CHECK_NODES)
+    job = Job(asked["id"], asked["dir"], asked["keys"], asked["other"])
+    job.files = workspace_files(job)
+    return web.json_response({})
+
+
+def forget_job_state() -> None:
+    queue.wipe_history()
+    folder_paths.filename_list_cache.clear()
+    for name in SELF_CHECK_NODES:
+        nodes.NODE_CLASS_MAPPINGS.pop(name, None)
+    for entry in list(app.logger.get_logs() or ()):  # /internal/logs would show the job's file names
+        entry["m"] = "\n"
+    # The agent kills ComfyUI's children next. torch.compile starts new workers only if it stopped the old ones itself.
+    compiler = sys.modules.get("torch._inductor.async_compile")
+    if compiler is not None and hasattr(compiler, "shutdown_compile_workers"):
+        compiler.shutdown_compile_workers()
+    getattr(multiprocessing.current_process(), "_config", {}).pop("tempdir", None)  # It was in the workspace.
+
+
+async def end(request: Any) -> Any:
+    global job
+    asked = await request.json()
+    with queue.mutex:
+        if (refusal := busy()) is not None:
+            return refusal
+        if job and asked["id"] not in ("", job.id):  # a late request about an earlier job
+            return web.json_response({})
+        ended, job = job, None
+    report: dict[str, Any] = {}
+    if ended is not None:
+        ended_jobs.append(ended.id)
+        expired.update({ended.signatures[node_id]: ended.id for node_id in ended.transient if node_id in ended.signatures})
+        report = {"prompts": ended.prompts, "written": ended.written, "downloads": ended.downloads}
+        if entry := queue.history.get(ended.id):
+            number, prompt_id, _, _, outputs = entry["prompt"][:5]
+            report["history"] = {**entry, "prompt": [number, prompt_id, {}, {}, outputs]}  # The agent has the workflow.
+    forget_job_state()
+    os.chdir(asked["dir"])
+    return web.Response(text=json.dumps(report, default=str), content_type="application/json")
+
+
+async def web_files(_: Any) -> Any:
+    """Lists every file in the node packs' web folders."""
+    paths = [f"/extensions/{pack}/{name}" for pack, root in nodes.EXTENSION_WEB_DIRS.items() for name in list_files(root)]
+    return web.json_response({"files": sorted(urllib.parse.quote(path) for path in paths)})
+
+
+server.routes.post("/comfyume/begin")(begin)
+server.routes.post("/comfyume/end")(end)
+server.routes.get("/comfyume/web")(web_files)
+os.umask(0o077)  # Another GPU's ComfyUI must not read this one's files in /dev/shm.
+
+NODE_CLASS_MAPPINGS: dict[str, Any] = {}
