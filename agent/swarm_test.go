@@ -488,7 +488,7 @@ var peerLaw = map[peer.Verb]whose{
 	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "tokens": coreNodes, "troubles": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes,
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
-	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/finish": itsJobs,
+	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/deliver": itsJobs, "work/finish": itsJobs,
 	"work/requeue": itsJobs, "work/noroom": itsJobs, "work/hold": itsJobs, "work/secrets": itsJobs,
 	"models/do": coreNodes, "models/report": itsOwn, "models/bytes": itsFiles,
 	"operator/order": coreNodes, "gpu/release": coreNodes, "operator/report": itsOwn, "operator/needed": itsOwn,
@@ -570,7 +570,7 @@ func TestWorkersCannotSpeakForEachOther(t *testing.T) {
 		for v := range lead.Server.Verbs() {
 			for _, l := range []jobs.Lease{held, taken} {
 				in := map[peer.Verb]any{
-					"work/claim": jobs.Claim{Worker: held.Worker}, "work/ahead": jobs.Claim{Worker: held.Worker}, "work/outputs": leased{l}, "work/requeue": leased{l}, "work/noroom": leased{l}, "work/hold": leased{l},
+					"work/claim": jobs.Claim{Worker: held.Worker}, "work/ahead": jobs.Claim{Worker: held.Worker}, "work/outputs": leased{l}, "work/deliver": leased{l}, "work/requeue": leased{l}, "work/noroom": leased{l}, "work/hold": leased{l},
 					"work/finish": jobs.Finish{Lease: l, State: jobs.Failed, History: history}, "work/register": models.Worker{ID: held.Worker, Node: one.Self.ID},
 					"enter": state.Node{Member: cluster.Member{ID: one.Self.ID, Name: one.name}}, "tokens": l.Job, "leave": struct{}{},
 				}[v]

@@ -101,12 +101,14 @@ func (c *Core) wire(s *Node) {
 	}
 }
 
-// sameFor is how long a result is given again: as a ComfyUI remembers it. Later it is a file of
-// its own, which is kept as long as any other.
-const sameFor = 24 * time.Hour
+func (c *Core) storageQuota(u cluster.User) (limit, models int64) {
+	return c.Machine.Settings().Quota(u).Bytes, c.Machine.Catalogue().Owned(u)
+}
 
 func (c *Core) again(id jobs.ID, outs []files.NewOutput) (had map[string]files.Place) {
-	c.Machine.Files(func(t *files.Table) { had = t.Again(id.User, id.Prompt, outs, time.Now().Add(-sameFor).UnixMilli()) })
+	c.Machine.Files(func(t *files.Table) {
+		had = t.Again(id.User, id.Prompt, outs, time.Now().Add(-files.RepeatWindow).UnixMilli())
+	})
 	return had
 }
 
@@ -123,6 +125,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	c.Scheduler, err = queue.New(queue.Config{
 		Jobs: c.Machine, Propose: c.Propose, Watch: func() queue.Watcher { return c.Machine.Watch() },
 		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Again: c.again, Arrival: c.arrival, Names: s.WorkerNames, Logger: s.cfg.Logger,
+		Storage: c.Machine, Quota: c.storageQuota,
 	})
 	if err != nil {
 		return err

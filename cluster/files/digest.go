@@ -26,6 +26,9 @@ func (t *Table) Digest(d *cluster.Digest) {
 			if f.Made > 0 { // since level 6
 				d.Text("made").Int(f.Made)
 			}
+			if f.Origin != (Origin{}) { // since level 8
+				d.Text("origin").Value(f.Origin)
+			}
 		}
 		for k, n := range h.counters {
 			d.Row("counter").Text(user).Text(k).Int(n)

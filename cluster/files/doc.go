@@ -10,6 +10,8 @@
 //	bin.go       results that can come back for a day
 //	snapshot.go  the table as a value                     digest.go    the table as a number
 //	proxies.go   what pages show in place of a result
+//	series.go    files that a node wrote together         delivery.go  their names, repeats and limits
+//	results.go   the command that records them
 package files
 
 import (

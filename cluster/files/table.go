@@ -53,6 +53,7 @@ type File struct {
 	Given   int64       `cbor:"7,keyasint,omitempty"` // the handout that brought it: it takes none of the user's space
 	Made    int64       `cbor:"8,keyasint,omitempty"` // of a result that was discarded: when it was made
 	Proxies Proxies     `cbor:"9,keyasint,omitzero"`
+	Origin  Origin      `cbor:"10,keyasint,omitzero"`
 }
 
 // Setting is one key of a user's ComfyUI settings; Value is raw JSON.

@@ -90,6 +90,8 @@ const (
 	WhyUnreadable    Code = "unreadable"
 	WhyTooLarge      Code = "too-large"
 	WhyNoSpace       Code = "no-space"
+	WhyOverQuota     Code = "over-quota"
+	WhyTooManyFiles  Code = "too-many-files"
 )
 
 // sentences is how they read: the one place where they are worded. A code that was
@@ -145,6 +147,8 @@ var sentences = map[Code]string{
 	WhyUnreadable:    "ComfyUI reported an error, but the details couldn't be read.",
 	WhyTooLarge:      "The GPU ran out of memory%s, and no other GPU in the workshop has more. Use a smaller image or batch size, fewer frames or a smaller model, then try again.",
 	WhyNoSpace:       "The workshop has no storage space left for this job's results. Tell your instructor.",
+	WhyOverQuota:     "Not enough storage for everything this job wrote. Not saved: %s. Saved: %s. Delete files on the My files page or ask your instructor for more space, then run the job again.",
+	WhyTooManyFiles:  "A job can save at most %s files. Not saved: %s. Saved: %s. Split the work into shorter jobs, or save a video instead of frames.",
 }
 
 // Say is the reason as people read it.

@@ -320,6 +320,7 @@ func ServeWork(s *Server, c WorkConfig) {
 		return nothing{}, c.Scheduler.Hold(ctx, in.Lease, jobs.Because(jobs.WhySignIn)) // there is no other reason, whatever its worker says
 	})
 	lease(s, verbSecrets, own, c.secrets)
+	c.serveDeliveries(s, own)
 	c.serveEntries(s)
 }
 

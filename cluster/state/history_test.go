@@ -199,6 +199,28 @@ func history(level uint32) (all []cluster.Command) {
 	do(&operations.SetBudget{Budget: operations.Budget{Amount: 9, Currency: "EUR"}}, &operations.Meter{Rentals: []operations.Rental{{Node: "n2", Until: 9, Price: price}}})
 	do(submit(paid, false), &jobs.Assign{Lease: lease(paid, 1)}, &jobs.Started{Lease: lease(paid, 1), Price: price}, &jobs.Requeue{Lease: lease(paid, 1)})
 	do(&jobs.Assign{Lease: lease(paid, 2)}, &jobs.Started{Lease: lease(paid, 2), Price: price}, &jobs.Finish{Lease: lease(paid, 2), State: jobs.Done, History: ref})
+	if level < 8 {
+		return all
+	}
+
+	// A workspace delivers a video with its companion, a sequence, and a changed upload.
+	w1 := id("ann", "w1")
+	workspace := submit(w1, false)
+	workspace.WorkflowID = "w1"
+	results := func(epoch uint64, placed ...files.PlacedResult) *files.PutResults {
+		return &files.PutResults{User: "ann", Prompt: "w1", Worker: "mello/0", Epoch: epoch, Files: placed, Counters: []files.Counter{{Key: "output//x", N: 4}}}
+	}
+	result := func(item, name string, origin files.Origin) files.PlacedResult {
+		return files.PlacedResult{Place: files.Place{Area: files.Output, Name: name}, Item: item, Ref: ref, Size: 3, Origin: origin}
+	}
+	frame := files.Origin{Series: "b", Fingerprint: "f", Start: 1, Role: files.RoleFrame}
+	do(workspace, &jobs.Assign{Lease: lease(w1, 1)}, &jobs.Started{Lease: lease(w1, 1)}, &files.PutInput{User: "ann", Place: in("a.txt"), Ref: ref, Size: 3})
+	do(results(1, result("9/gifs/0", "x_00004.mp4", files.Origin{Series: "a", Start: 4}), result("9/a/0", "x_00004.png", files.Origin{Series: "a", Start: 4, Role: files.RoleCompanion, CompanionOf: "9/gifs/0"})))
+	do(results(1, result("8/b/0", "p.1001.exr", frame), result("8/b/1", "p.1002.exr", frame)), results(2), results(1, result("8/b/2", "..", frame)), results(1, result("", "p.exr", frame)))
+	changed := files.PlacedResult{Place: in("a.txt"), Item: "7/c/0", Ref: other, Size: 4}
+	do(results(1, changed))
+	changed.Replaces, changed.Backup = ref, "a (original).txt"
+	do(results(1, changed), results(1, changed), &jobs.Finish{Lease: lease(w1, 1), State: jobs.Done, History: ref})
 	return all
 }
 

@@ -263,6 +263,10 @@ func planFiles(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 		if err := m.jobs.CheckLease(jobs.Lease{Job: jobs.ID{User: c.User, Prompt: c.Prompt}, Worker: c.Worker, Epoch: c.Epoch}); err != nil {
 			return nil, err
 		}
+	case *files.PutResults:
+		if err := m.jobs.CheckLease(jobs.Lease{Job: jobs.ID{User: c.User, Prompt: c.Prompt}, Worker: c.Worker, Epoch: c.Epoch}); err != nil {
+			return nil, err
+		}
 	case *files.PutInput:
 		if limit := m.settings.Quota(c.User).Bytes; limit > 0 { // which no build below level 3 can have
 			if err := m.files.CheckRoom(c, limit); err != nil {

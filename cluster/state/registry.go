@@ -27,7 +27,8 @@ import (
 //	5  codes in place of sentences (see before5.go)
 //	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes, dailies, the catalogue
 //	7  operations: software, the rehearsal, the timetable, the ledger
-const baseLevel = 7
+//	8  results from a job's workspace: exact names, fingerprints, companions, new inputs
+const baseLevel = 8
 
 // rows is every command there is, one row each: its type, the level at which it may
 // first be proposed, the table that applies it, on whose word, and what the audit says.
@@ -76,11 +77,12 @@ func rows() []command {
 		row[files.PutSettings](1, planFiles, Core),
 		row[files.PutInput](1, planFiles, Core),
 		row[files.PutOutputs](1, planFiles, Worker, below(6, (*files.PutOutputs).WithoutProxies)),
-		row[files.Adopt](1, planFiles, Core),
+		row[files.Adopt](1, planFiles, Core, below(8, (*files.Adopt).WithoutOrigins)),
 		row[files.Expire](1, planFiles, Core),
 		row[files.Remove](3, planFiles, Core),
 		row[files.Clear](6, planFiles, Instructor),
 		row[files.Discard](6, planFiles, Core),
+		row[files.PutResults](8, planFiles, Worker),
 
 		row[people.Put](1, planPeople, Core, audited(func(_ *Machine, c *people.Put) note { return names(string(c.Name)) }, "set the password for %s")),
 		row[people.Disable](1, planPeople, Instructor, audited(func(_ *Machine, c *people.Disable) note { return names(string(c.Name)).or(c.Undo) }, "disabled %s", "enabled %s")),

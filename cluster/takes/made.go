@@ -3,6 +3,7 @@ package takes
 import (
 	"cmp"
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -40,6 +41,7 @@ func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs
 	for _, row := range t.homes[u] {
 		last[row.Shot] = max(last[row.Shot], row.Number)
 	}
+	sequences := map[[3]string]int64{} // the number that the frames of a sequence share
 	for _, f := range fresh {
 		row, j := t.row(u, f.Place.Path()), made[f.Prompt]
 		if row.Prompt != "" { // of a file that had this name before
@@ -50,9 +52,18 @@ func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs
 		if j.Started > 0 {
 			row.GPUTime = max(0, cmp.Or(j.GpuDone, j.Ended)-j.Started)
 		}
-		if row.Shot != "" {
-			last[row.Shot]++
-			row.Number = last[row.Shot]
+		if row.Shot == "" || f.Origin.Role == files.RoleCompanion { // files have roles since level 8
+			continue
+		}
+		sequence := [3]string{f.Prompt, f.Origin.Series, path.Dir(f.Item)}
+		if n := sequences[sequence]; n > 0 && f.Origin.Role == files.RoleFrame {
+			row.Number = n
+			continue
+		}
+		last[row.Shot]++
+		row.Number = last[row.Shot]
+		if f.Origin.Role == files.RoleFrame {
+			sequences[sequence] = row.Number
 		}
 	}
 }

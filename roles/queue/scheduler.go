@@ -78,7 +78,11 @@ type Config struct {
 	Names func() map[cluster.WorkerID]string
 	// Again finds results that the job's user has already, by item: an unchanged workflow gives
 	// the same file, not a copy. Nil: none.
-	Again    func(id jobs.ID, outs []files.NewOutput) map[string]files.Place
+	Again func(id jobs.ID, outs []files.NewOutput) map[string]files.Place
+	// Storage lets the scheduler name files from workspaces. Nil: Deliver is not supported.
+	Storage Storage
+	// Quota returns a user's storage quota (0 = no limit) and how much of it their own models use. Nil: no limit.
+	Quota    func(cluster.User) (limit, models int64)
 	Logger   *slog.Logger  // nil discards
 	LeaseTTL time.Duration // 0 = DefaultLeaseTTL
 }
@@ -110,6 +114,10 @@ type Scheduler struct {
 	arrival func(string) (string, time.Time)
 	names   func() map[cluster.WorkerID]string
 	again   func(jobs.ID, []files.NewOutput) map[string]files.Place
+	storage Storage
+	quota   func(cluster.User) (limit, models int64)
+
+	nameLocks sync.Map // see lockNames
 
 	kick    chan struct{}  // one token: look again
 	commits sync.WaitGroup // of what was decided
@@ -172,7 +180,7 @@ func New(c Config) (*Scheduler, error) {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Scheduler{
-		jobs: c.Jobs, propose: c.Propose, watch: c.Watch, leads: c.Leads, news: c.Leading,
+		jobs: c.Jobs, propose: c.Propose, watch: c.Watch, leads: c.Leads, news: c.Leading, storage: c.Storage, quota: c.Quota,
 		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, rules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again, arrival: c.Arrival, names: c.Names,
 		kick:   make(chan struct{}, 1),
 		clocks: map[jobs.ID]clock{}, lost: map[jobs.Lease]jobs.Reason{}, workers: map[cluster.WorkerID]*worker{},

@@ -135,6 +135,8 @@ func (p *stage) start() {
 			p.machine.Files(func(t *files.Table) { had = t.Again(id.User, id.Prompt, outs, time.Now().Add(-time.Hour).UnixMilli()) })
 			return had
 		},
+		Storage: p.machine,
+		Quota:   func(u cluster.User) (limit, models int64) { return p.machine.Settings().Quota(u).Bytes, 0 },
 	})
 	if err != nil {
 		p.t.Fatal(err)

@@ -22,10 +22,11 @@ const (
 
 // location is where a take is in the ZIP.
 type location struct {
-	Path     string   // of its file, or of the first frame of a sequence
-	Clip     string   // the name under which an editor finds it
-	frames   []string // paths of all frames of a sequence
-	workflow string   // proposed path of its workflow, below workflowsDir
+	Path       string   // of its file, or of the first frame of a sequence
+	Clip       string   // the name under which an editor finds it
+	frames     []string // paths of all frames of a sequence
+	companions []string // paths of the take's companions
+	workflow   string   // proposed path of its workflow, below workflowsDir
 }
 
 // layOut gives each take its paths, by take ID. It is given all of a user's takes and lets the
@@ -71,8 +72,46 @@ func layOut(all []takes.Take) map[string]location {
 		}
 		out[t.ID] = at
 	}
+	placeCompanions(all, out)
 	return out
 }
+
+// placeCompanions puts each companion beside its take. It runs last, so that a companion never
+// takes a name from a take.
+func placeCompanions(all []takes.Take, layout map[string]location) {
+	used := uniqueNames{}
+	for _, at := range layout {
+		used[parcel.Fold(at.Path)] = true
+		for _, frame := range at.frames {
+			used[parcel.Fold(frame)] = true
+		}
+	}
+	for i := range all {
+		t := &all[i]
+		if len(t.Companions()) == 0 {
+			continue
+		}
+		at := layout[t.ID]
+		frames := map[string]string{} // their names in the ZIP by their stored names, without extensions
+		for n, f := range t.Frames() {
+			frames[withoutExt(f.Place.Name)] = withoutExt(path.Base(at.frames[n]))
+		}
+		for _, f := range t.Companions() {
+			name := f.Place.Name
+			if frame, ok := frames[withoutExt(name)]; ok {
+				name = frame + path.Ext(name) // a caption keeps matching its frame
+			} else if t.Frames() == nil {
+				name = numberPrefix(t) + name
+			}
+			name = path.Dir(at.Path) + "/" + parcel.Name(name)
+			stem, ext := withoutExt(name), path.Ext(name)
+			at.companions = append(at.companions, stem+used.suffix(stem, ext)+ext)
+		}
+		layout[t.ID] = at
+	}
+}
+
+func withoutExt(name string) string { return strings.TrimSuffix(name, path.Ext(name)) }
 
 // maxStem leaves room for the frame number in a name that parcel would otherwise shorten.
 const maxStem = 140

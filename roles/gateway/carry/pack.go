@@ -57,6 +57,9 @@ func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]locat
 		for n, frame := range t.Frames() {
 			media = append(media, k.stored(life, p.frames[n], frame))
 		}
+		for n, companion := range t.Companions() {
+			media = append(media, k.stored(life, p.companions[n], companion))
+		}
 		if t.Kind == "film" {
 			p.video = k.measure(life, t.File)
 		}

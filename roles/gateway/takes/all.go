@@ -20,6 +20,16 @@ type Take struct {
 	Kind string     // picture, film, sound, model or other
 
 	Sequence *Sequence // nil for any other take; a pointer, so that takes can be compared and used as map keys
+
+	companions *[]files.File // a pointer for the same reason
+}
+
+// Companions returns the files that were saved with the take, such as a workflow PNG or captions.
+func (t *Take) Companions() []files.File {
+	if t.companions == nil {
+		return nil
+	}
+	return *t.companions
 }
 
 // Sequence holds the files of an image sequence.
@@ -94,6 +104,13 @@ func takesOf(groups []sequence.Take, names *shots.List) []Take {
 		if group.IsSequence() {
 			out[i].setFrames(group.Results)
 		}
+		if len(group.Companions) > 0 {
+			companions := make([]files.File, len(group.Companions))
+			for n := range companions {
+				companions[n] = group.Companions[n].File
+			}
+			out[i].companions = &companions
+		}
 	}
 	return out
 }
@@ -126,6 +143,9 @@ type imageSequence struct {
 // describe completes the page's view of a take's first file with what applies to the whole take.
 func (t *Take) describe(view *take) {
 	view.ID, view.Number, view.Mark, view.Note = t.ID, t.Number, t.Mark, t.Note
+	for _, f := range t.Companions() {
+		view.Companions = append(view.Companions, f.Place.Name)
+	}
 	if t.Frames() == nil {
 		return
 	}

@@ -38,6 +38,27 @@ func (d *Desk) found(u cluster.User, ids []string, binned bool) (out []files.Fil
 	return out
 }
 
+// foundWithCompanions is found, followed by the companions of those files.
+func (d *Desk) foundWithCompanions(u cluster.User, ids []string, binned bool) []files.File {
+	out := d.found(u, ids, binned)
+	owners := map[sequence.FileKey]bool{}
+	for i := range out {
+		owners[sequence.KeyOf(&out[i])] = true
+	}
+	d.cfg.Tables.Takes(func(_ *takes.Table, t *files.Table) {
+		each := t.Results
+		if binned {
+			each = t.Binned
+		}
+		each(u, func(f *files.File) {
+			if owner, ok := sequence.OwnerOf(f); ok && owners[owner] {
+				out = append(out, *f)
+			}
+		})
+	})
+	return out
+}
+
 // commit makes changes of the caller's, if they have not made too many. size is about what each
 // takes in the log.
 func (d *Desk) commit(c *web.Call, size int, cmds ...cluster.Command) {
@@ -75,12 +96,12 @@ func (d *Desk) Mark(c *web.Call) {
 	if !c.Read(&asked) {
 		return
 	}
-	all := d.found(c.User, asked.IDs, false)
+	all := d.foundWithCompanions(c.User, asked.IDs, false)
 	if len(all) == 0 {
 		c.Fail(errGone)
 		return
 	}
-	// Every frame of a sequence is marked, because expiry spares starred files one by one.
+	// Every frame and companion is marked, because expiry spares starred files one by one.
 	var cmds []cluster.Command
 	size := 0
 	for part := range slices.Chunk(all, markedAtOnce) {
@@ -138,7 +159,7 @@ func (d *Desk) discard(c *web.Call, undo bool) {
 	if !c.Read(&asked) {
 		return
 	}
-	all := d.found(c.User, asked.IDs, undo)
+	all := d.foundWithCompanions(c.User, asked.IDs, undo)
 	if len(all) == 0 {
 		c.Fail(errGone)
 		return

@@ -99,7 +99,8 @@ type take struct {
 	Seeds        []string `json:"seeds,omitempty"` // of every pass, beginning with Seed
 	OtherPrompts []string `json:"other_prompts,omitempty"`
 
-	Sequence *imageSequence `json:"sequence,omitempty"` // File is then its first frame, and Size that of all frames
+	Sequence   *imageSequence `json:"sequence,omitempty"`   // File is then its first frame, and Size that of all frames
+	Companions []string       `json:"companions,omitempty"` // names of the files that were saved with it, in the subfolder of File
 
 	history cluster.Ref
 }

@@ -93,6 +93,7 @@ func rows() map[string]row {
 		"work/claim": func(l *Liar) map[string]any { return l.claims() }, "work/ahead": func(l *Liar) map[string]any { return l.claims() },
 		"work/started": plain, "work/renew": plain, "work/gpudone": plain, "work/secrets": plain,
 		"work/outputs": func(l *Liar) map[string]any { return l.outputs() },
+		"work/deliver": leases(map[int]any{2: []files.Series{{ID: "a", Area: files.Input, Naming: files.InPlace, Count: 1, Files: []files.SeriesFile{{Item: "1", Name: "../../x", Size: -1}}}}}),
 		"work/finish":  func(l *Liar) map[string]any { return l.ends() },
 		"work/requeue": leases(map[int]any{2: true, 3: strings.Repeat(text, 1000)}),
 		"work/noroom":  leases(map[int]any{2: jobs.Memory{Device: text, VRAM: 1 << 62}}),

@@ -1,7 +1,8 @@
 // Package sequence groups a user's output files into takes: the frames of an image sequence are
-// one take, and every other file is a take of its own. The replicated table keeps one row and one
-// number per file, so groups and take numbers are derived on reading. That also covers the
-// results of earlier releases.
+// one take, a companion file belongs to the take that it was saved with, and every other file is a
+// take of its own. The replicated table keeps one row per file and one number per reported
+// file, so groups and take numbers are derived on reading. That also covers the results of
+// earlier releases.
 package sequence
 
 import (
@@ -57,7 +58,7 @@ type key struct {
 
 // keyOf reports false for a file that cannot be a frame.
 func keyOf(f *files.File) (key, bool) {
-	if f.Prompt == "" {
+	if f.Prompt == "" || f.Origin.Role == files.RoleStandalone || f.Origin.Role == files.RoleCompanion {
 		return key{}, false
 	}
 	frame, ok := ParseFrame(f.Place.Name)

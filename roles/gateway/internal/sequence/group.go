@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
 )
 
@@ -23,8 +24,9 @@ type Result struct {
 
 // Take is one file, or the frames of a sequence in order.
 type Take struct {
-	Results []Result
-	Number  int64 // within the shot, from 1; 0 if it has none
+	Results    []Result
+	Companions []Result // files that were saved with it, such as captions; by name
+	Number     int64    // within the shot, from 1; 0 if it has none
 }
 
 // IsSequence reports whether the take is an image sequence.
@@ -63,9 +65,10 @@ func (g *Grouper) GroupQuickly(ctx context.Context, u cluster.User, results []Re
 }
 
 func (g *Grouper) takes(ctx context.Context, r *reader, u cluster.User, results []Result) []Take {
-	all := group(results, func(frames []Result, k key) origin {
+	results, companions := splitCompanions(results)
+	all := group(results, func(frames []Result, k key) workflow.ImageOrigin {
 		// A small batch is nearly always one of stills, as is assumed without its history.
-		optional := !isSequence(unknown, k.ext, len(frames))
+		optional := !workflow.ImageOrigin(0).IsSequence(k.ext, len(frames))
 		return r.summaryOf(ctx, frames[0].Row.History, optional).origins[k.node]
 	})
 	g.number(u, all, func(history cluster.Ref) int64 { return r.summaryOf(ctx, history, false).extraFrames })
@@ -73,6 +76,7 @@ func (g *Grouper) takes(ctx context.Context, r *reader, u cluster.User, results 
 	for _, t := range all {
 		t.Results = slices.DeleteFunc(t.Results, func(r Result) bool { return r.Removed })
 		if len(t.Results) > 0 {
+			t.Companions = companions.of(t.Results)
 			out = append(out, t)
 		}
 	}
@@ -80,7 +84,7 @@ func (g *Grouper) takes(ctx context.Context, r *reader, u cluster.User, results 
 }
 
 // group asks for the origins of the newest candidates first, because pages show those first.
-func group(results []Result, originOf func(frames []Result, k key) origin) []Take {
+func group(results []Result, originOf func(frames []Result, k key) workflow.ImageOrigin) []Take {
 	out := make([]Take, 0, len(results))
 	candidates := map[key][]Result{}
 	for _, r := range results {
@@ -93,7 +97,8 @@ func group(results []Result, originOf func(frames []Result, k key) origin) []Tak
 	newestFirst := func(a, b key) int { return cmp.Compare(candidates[b][0].File.Created, candidates[a][0].File.Created) }
 	for _, k := range slices.SortedFunc(maps.Keys(candidates), newestFirst) {
 		frames := candidates[k]
-		if len(frames) > 1 && sortFrames(frames) && isSequence(originOf(frames, k), k.ext, len(frames)) {
+		unreported := frames[0].File.Origin.Role == files.RoleFrame // the worker has already decided
+		if len(frames) > 1 && sortFrames(frames) && (unreported || originOf(frames, k).IsSequence(k.ext, len(frames))) {
 			out = append(out, Take{Results: frames})
 			continue
 		}

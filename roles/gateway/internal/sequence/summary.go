@@ -20,9 +20,9 @@ const (
 
 // summary holds the parts of a job's history that grouping needs.
 type summary struct {
-	origins     map[string]origin // by save node
-	extraFrames int64             // output files beyond one per take
-	retryAt     time.Time         // set if the history could not be read
+	origins     map[string]workflow.ImageOrigin // by save node
+	extraFrames int64                           // output files beyond one per take
+	retryAt     time.Time                       // set if the history could not be read
 }
 
 // reader reads the histories for one call.
@@ -65,12 +65,12 @@ func (r *reader) summaryOf(ctx context.Context, history cluster.Ref, optional bo
 const maxSaveNodes = 200
 
 func summarize(entry comfy.HistoryEntry) summary {
-	s := summary{origins: map[string]origin{}}
+	s := summary{origins: map[string]workflow.ImageOrigin{}}
 	graph, graphErr := workflow.ParseGraph(entry.Prompt.Prompt)
 	var saved []Result
 	for i, output := range entry.Outputs {
 		if graphErr == nil && i < maxSaveNodes {
-			s.origins[output.Key] = originOf(graph, output.Key)
+			s.origins[output.Key] = graph.ImageOrigin(output.Key)
 		}
 		listed, err := comfy.OutputFiles(output.Value)
 		if err != nil {
@@ -87,7 +87,7 @@ func summarize(entry comfy.HistoryEntry) summary {
 			}})
 		}
 	}
-	grouped := group(saved, func(_ []Result, k key) origin { return s.origins[k.node] })
+	grouped := group(saved, func(_ []Result, k key) workflow.ImageOrigin { return s.origins[k.node] })
 	s.extraFrames = int64(len(saved) - len(grouped))
 	return s
 }

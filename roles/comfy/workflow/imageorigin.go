@@ -1,40 +1,39 @@
-package sequence
+package workflow
 
 import (
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
-	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// origin is where a save node's images come from.
-type origin int
+// ImageOrigin is where a save node's images come from. The zero value means that it is not known.
+type ImageOrigin int
 
 const (
-	unknown origin = iota // the graph does not say, or cannot be read
-	stills                // sampled from a still-image latent: alternatives
-	video                 // a video model or loaded footage: frames
+	fromUnknown ImageOrigin = iota // the graph does not say, or cannot be read
+	fromStills                     // sampled from a still-image latent: alternatives
+	fromVideo                      // a video model or loaded footage: frames
 )
 
 // maxAlternatives is the largest batch of unknown origin that counts as separate takes.
 const maxAlternatives = 8
 
-// isSequence decides whether count numbered images from one node are frames.
-func isSequence(from origin, ext string, count int) bool {
+// IsSequence decides whether count numbered images from one node are frames.
+func (from ImageOrigin) IsSequence(ext string, count int) bool {
 	switch {
-	case count < 2 || from == stills:
+	case count < 2 || from == fromStills:
 		return false
-	case from == video:
+	case from == fromVideo:
 		return true
 	}
 	return count > maxAlternatives || strings.EqualFold(ext, ".exr") || strings.EqualFold(ext, ".dpx")
 }
 
-// originOf follows the links upstream from a save node. Video anywhere on the way wins, because
+// ImageOrigin follows the links upstream from a save node. Video anywhere on the way wins, because
 // the first frame of a video is often sampled as a still in the same graph.
-func originOf(g *workflow.Graph, saveNode string) origin {
-	found := unknown
+func (g *Graph) ImageOrigin(saveNode string) ImageOrigin {
+	found := fromUnknown
 	seen := map[string]bool{saveNode: true}
 	for queue := []string{saveNode}; len(queue) > 0; queue = queue[1:] {
 		n, ok := g.Node(queue[0])
@@ -47,13 +46,13 @@ func originOf(g *workflow.Graph, saveNode string) origin {
 		case counted && frames == "1":
 			// A video model that renders stills, or one frame picked from a video.
 			if batched {
-				found = stills
+				found = fromStills
 			}
 			continue
 		case counted && (batched || hasInput(n, "width")), isVideoClass(n.ClassType):
-			return video
+			return fromVideo
 		case batched && strings.Contains(n.ClassType, "Latent"):
-			found = stills
+			found = fromStills
 		}
 		for _, in := range n.Inputs {
 			if in.Link != nil && !seen[in.Link.Node] {
@@ -66,7 +65,7 @@ func originOf(g *workflow.Graph, saveNode string) origin {
 }
 
 // frameCount returns the value of the node's frame count input, which is "" if it is computed.
-func frameCount(g *workflow.Graph, n *workflow.Node) (value string, ok bool) {
+func frameCount(g *Graph, n *Node) (value string, ok bool) {
 	for _, name := range []string{"length", "num_frames", "video_frames", "frame_count", "frame_load_cap"} {
 		in, ok := n.Input(name)
 		if !ok {
@@ -85,7 +84,7 @@ func frameCount(g *workflow.Graph, n *workflow.Node) (value string, ok bool) {
 	return "", false
 }
 
-func hasInput(n *workflow.Node, name string) bool {
+func hasInput(n *Node, name string) bool {
 	_, ok := n.Input(name)
 	return ok
 }
