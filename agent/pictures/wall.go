@@ -63,6 +63,9 @@ func (p *Pictures) last(u cluster.User) preview {
 		return s
 	}
 	f, err := events.ParseFrame(s.frame)
+	if _, image, ok := f.AnimationFrame(); ok {
+		f.Payload = image
+	}
 	if err != nil || !picture.Showable(f.Payload) {
 		delete(p.said, u)
 		return preview{}

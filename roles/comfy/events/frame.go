@@ -1,6 +1,7 @@
 package events
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -128,9 +129,29 @@ func (f Frame) Preview() bool {
 	return f.Event == EventPreview && f.Format == FormatJPEG || f.Event == EventPreviewMetadata
 }
 
-// PromptID returns the prompt named in the metadata, if there is one.
+// maxAnimationHeader is how many bytes may precede the image in a frame of an animation.
+const maxAnimationHeader = 64
+
+// AnimationFrame splits a frame of an animated preview into the header that gives its position
+// and its JPEG image. VideoHelperSuite and KJNodes send these as plain previews with a header of
+// their own. Unlike other previews, one does not replace the one before it.
+func (f Frame) AnimationFrame() (header, image []byte, ok bool) {
+	if f.Event != EventPreview || f.Format != FormatJPEG {
+		return nil, nil, false
+	}
+	jpegStart := []byte{0xff, 0xd8, 0xff}
+	at := bytes.Index(f.Payload[:min(len(f.Payload), maxAnimationHeader+len(jpegStart))], jpegStart)
+	if at <= 0 {
+		return nil, nil, false
+	}
+	return f.Payload[:at], f.Payload[at:], true
+}
+
+// PromptID returns the prompt named in the metadata, if there is one. Nodes that do not know
+// their prompt send an empty ID.
 func (f Frame) PromptID() (string, bool) {
-	return Message{Data: f.Meta}.PromptID()
+	id, named := Message{Data: f.Meta}.PromptID()
+	return id, named && id != ""
 }
 
 // NodeID returns the node that the frame is about, if it names one.

@@ -47,7 +47,7 @@ func (h *Hub) event(ev jobs.Event) {
 		a.started(ev.Job.Prompt)
 	}
 	h.spread(a, l, said)
-	if said.Type == events.TypeFrame {
+	if said.Binary() {
 		a.shed()
 	}
 }
@@ -149,16 +149,19 @@ func (h *Hub) give(s *sock, prompt string, said events.Said, plain []byte) []byt
 		return plain
 	}
 	f.kind = websocket.BinaryMessage
+	parsed, err := events.ParseFrame(said.Raw)
+	if err != nil {
+		return nil
+	}
+	if f.lane == previewLane {
+		f.node, _ = parsed.NodeID()
+		if _, _, ok := parsed.AnimationFrame(); ok {
+			f.lane = animationLane
+		}
+	}
 	if !s.metadata {
 		if plain == nil {
-			parsed, err := events.ParseFrame(said.Raw)
-			if err != nil {
-				return nil
-			}
-			plain = said.Raw
-			if parsed.Event == events.EventPreviewMetadata {
-				plain = parsed.Downgrade().Raw
-			}
+			plain = parsed.Downgrade().Raw
 		}
 		f.data = plain
 	}

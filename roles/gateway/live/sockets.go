@@ -31,6 +31,13 @@ const (
 	maxHeard    = 10       // messages of a page that are read
 )
 
+// The frames of an animated preview come in bursts and each is shown, so they give way to newer
+// ones only when this much is waiting.
+const (
+	animationQueue   = 256     // frames
+	animationBacklog = 2 << 20 // bytes
+)
+
 // lane is what a frame that is not of its own kind supersedes: the older one of
 // its lane and prompt.
 type lane byte
@@ -41,6 +48,7 @@ const (
 	progressLane
 	stateLane
 	jobProgressLane
+	animationLane
 	pongLane
 )
 
@@ -52,6 +60,7 @@ type frame struct {
 	kind   int // websocket.TextMessage and so on
 	lane   lane
 	prompt string // with a lane
+	node   string // of a preview that names one: it supersedes only that node's
 	data   []byte // shared by sockets: never written to
 }
 
@@ -206,7 +215,7 @@ func (s *sock) enqueue(f frame) {
 		s.mu.Unlock()
 		return
 	}
-	if f.lane == pongLane || f.lane != noLane && len(s.queue) >= softQueue {
+	if s.congested(f.lane) {
 		s.supersede(f)
 	}
 	s.queue = append(s.queue, f)
@@ -219,6 +228,20 @@ func (s *sock) enqueue(f frame) {
 	s.rouse()
 }
 
+// congested reports whether a new frame of a lane must replace an older one.
+func (s *sock) congested(l lane) bool {
+	switch l {
+	case noLane:
+		return false
+	case pongLane:
+		return true
+	case animationLane:
+		return len(s.queue) >= animationQueue || s.waiting >= animationBacklog
+	default:
+		return len(s.queue) >= softQueue
+	}
+}
+
 func (s *sock) rouse() {
 	select {
 	case s.wake <- struct{}{}:
@@ -228,7 +251,7 @@ func (s *sock) rouse() {
 
 // supersede takes the frame out that f is the newer of.
 func (s *sock) supersede(f frame) {
-	at := slices.IndexFunc(s.queue, func(q frame) bool { return q.lane == f.lane && q.prompt == f.prompt })
+	at := slices.IndexFunc(s.queue, func(q frame) bool { return q.lane == f.lane && q.prompt == f.prompt && q.node == f.node })
 	if at >= 0 {
 		s.waiting -= len(s.queue[at].data)
 		s.queue = slices.Delete(s.queue, at, at+1)

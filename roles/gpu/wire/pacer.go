@@ -33,6 +33,8 @@ type Pacer struct {
 	next [lanes]time.Time // when one more of the lane is in time
 	held [lanes]*jobs.Event
 	Due  *time.Timer // runs while something is held
+
+	animation animationQueue
 }
 
 // NewPacer sends what is in time.
@@ -45,13 +47,32 @@ func NewPacer(send func(jobs.Event)) *Pacer {
 // Offer sends e now, or later if nothing newer comes.
 func (p *Pacer) Offer(l Lane, e jobs.Event) {
 	if rest := p.rest(l); rest > 0 {
-		if p.held == [lanes]*jobs.Event{} {
-			p.Due.Reset(rest)
-		}
 		p.held[l] = &e
+		p.schedule()
 		return
 	}
 	p.out(l, e)
+}
+
+// offerAnimationFrame sends one frame of an animated preview as soon as the bandwidth limit
+// allows. Only a newer frame for the same position replaces it.
+func (p *Pacer) offerAnimationFrame(position string, e jobs.Event) {
+	p.animation.add(position, e)
+	p.animation.sendDue(p.send)
+	p.schedule()
+}
+
+// schedule sets Due for the held event that may be sent first.
+func (p *Pacer) schedule() {
+	next, holding := p.animation.delay()
+	for l, e := range p.held {
+		if rest := p.rest(Lane(l)); e != nil && (!holding || rest < next) {
+			next, holding = rest, true
+		}
+	}
+	if holding {
+		p.Due.Reset(next)
+	}
 }
 
 // rest is how long the next event of a lane has to wait.
@@ -66,8 +87,11 @@ func (p *Pacer) out(l Lane, e jobs.Event) {
 	p.send(e)
 }
 
-// Release sends all that is held.
+// Release sends all that is held, except the frames of an animation that exceed its bandwidth
+// limit. Those are dropped, because a page could no longer place them once the next node runs.
 func (p *Pacer) Release() {
+	p.animation.sendDue(p.send)
+	p.animation.frames = nil
 	for _, l := range []Lane{StateLane, ProgressLane, PreviewLane} {
 		if e := p.held[l]; e != nil {
 			p.out(l, *e)
@@ -77,18 +101,11 @@ func (p *Pacer) Release() {
 
 // Fire sends what has waited long enough.
 func (p *Pacer) Fire() {
-	next := every
 	for l, e := range p.held {
-		if e == nil {
-			continue
+		if e != nil && p.rest(Lane(l)) <= 0 {
+			p.out(Lane(l), *e)
 		}
-		if rest := p.rest(Lane(l)); rest > 0 {
-			next = min(next, rest)
-			continue
-		}
-		p.out(Lane(l), *e)
 	}
-	if p.held != [lanes]*jobs.Event{} {
-		p.Due.Reset(next)
-	}
+	p.animation.sendDue(p.send)
+	p.schedule()
 }

@@ -52,6 +52,10 @@ func (t *Teller) Thin(l Lane, m events.Message) {
 func (t *Teller) Frame(f events.Frame, droppable bool) {
 	e := t.event("preview")
 	e.Binary, e.Droppable = f.Raw, droppable
+	if position, _, ok := f.AnimationFrame(); ok && droppable {
+		t.offerAnimationFrame(string(position), e)
+		return
+	}
 	if droppable {
 		t.Offer(PreviewLane, e)
 		return
@@ -90,7 +94,20 @@ func (t *Teller) say(e jobs.Event) {
 		t.publish(e)
 		return
 	}
-	t.untold = append(slices.DeleteFunc(t.untold, func(u jobs.Event) bool { return u.Droppable && u.Type == e.Type }), e)
+	node := previewNode(e)
+	superseded := func(u jobs.Event) bool { return u.Droppable && u.Type == e.Type && previewNode(u) == node }
+	t.untold = append(slices.DeleteFunc(t.untold, superseded), e)
+}
+
+// previewNode returns the node that a preview names, or "". One node's preview does not replace
+// another's.
+func previewNode(e jobs.Event) string {
+	f, err := events.ParseFrame(e.Binary)
+	if err != nil || !f.Preview() {
+		return ""
+	}
+	node, _ := f.NodeID()
+	return node
 }
 
 // MayTell reports whether it is this job's turn to be told of, and tells what

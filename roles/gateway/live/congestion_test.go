@@ -1,0 +1,51 @@
+package live
+
+import (
+	"bytes"
+	"slices"
+	"testing"
+
+	"github.com/ahelme/comfyume/roles/comfy/events"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
+)
+
+// stalled returns a socket that writes nothing, and a function that gives it a preview.
+func stalled() (*sock, func(events.Frame)) {
+	s := newSock(nil, "ann", signin.Identity{}, "tab")
+	s.metadata = true
+	return s, func(f events.Frame) {
+		new(Hub).give(s, "prompt", events.Said{Type: events.TypePreview, Raw: f.Raw}, nil)
+	}
+}
+
+func TestBurstOfAnimationFramesIsKeptWithinABacklogLimit(t *testing.T) {
+	s, give := stalled()
+	frameAt := func(i int) events.Frame {
+		return events.NewPreview(events.FormatJPEG, append([]byte{0, byte(i), 0xff, 0xd8, 0xff}, make([]byte, 30<<10)...))
+	}
+	for i := range 48 {
+		give(frameAt(i))
+	}
+	if len(s.queue) != 48 {
+		t.Errorf("%d of 48 frames are queued", len(s.queue))
+	}
+	for i := range 1000 {
+		give(frameAt(i))
+	}
+	if s.backlog() > animationBacklog+31<<10 {
+		t.Errorf("%d bytes are queued", s.backlog())
+	}
+}
+
+func TestSlowPageKeepsTheLastPreviewOfEachNode(t *testing.T) {
+	s, give := stalled()
+	only := events.NewPreviewMetadata(events.PreviewMeta{NodeID: "1"}, []byte("only"))
+	give(only)
+	for i := range 100 {
+		give(events.NewPreviewMetadata(events.PreviewMeta{NodeID: "2"}, []byte{byte(i)}))
+	}
+	kept := slices.ContainsFunc(s.queue, func(f frame) bool { return bytes.Equal(f.data, only.Raw) })
+	if !kept || len(s.queue) > softQueue {
+		t.Errorf("kept the first node's preview: %v; %d frames are queued", kept, len(s.queue))
+	}
+}
