@@ -29,7 +29,8 @@ func (g *Gateway) static(c *web.Call) {
 	if err == nil && (seat.File(c, "/"+path) || g.caps.NodeWeb(c, "/"+path)) {
 		return
 	}
-	if err != nil || !g.assets.Serve(c.RequestCtx, path) {
+	// A pack's files outside /extensions/ come last, so that they can shadow nothing.
+	if err != nil || !g.assets.Serve(c.RequestCtx, path) && !g.caps.ServeStatic(c, "/"+path) {
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
 	}
 }

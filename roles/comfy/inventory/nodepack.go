@@ -40,6 +40,7 @@ func (d *Description) Packs() map[string]*NodePack {
 		}
 		out[name].Files[decoded] = d.Web[at].Body
 	}
+	d.addStaticFiles(out)
 	listed := map[string]bool{}
 	for _, at := range d.Extensions {
 		decoded, err := url.PathUnescape(at)
@@ -52,6 +53,48 @@ func (d *Description) Packs() map[string]*NodePack {
 	}
 	for _, p := range out {
 		slices.Sort(p.Scripts)
+	}
+	return out
+}
+
+// staticPrefix begins the keys of Web that hold files from outside a pack's web folder. Earlier
+// releases ignore those keys.
+const staticPrefix = "/static/"
+
+// StaticKey returns the key in Web for a file that a pack imports from outside its web folder.
+// at is the file's decoded URL path.
+func StaticKey(pack, at string) string {
+	return (&url.URL{Path: staticPrefix + pack + at}).EscapedPath()
+}
+
+// addStaticFiles gives each pack the files that it imports from outside its web folder. The
+// description is untrusted, so every path is checked.
+func (d *Description) addStaticFiles(packs map[string]*NodePack) {
+	for _, key := range slices.Sorted(maps.Keys(d.Web)) {
+		decoded, err := url.PathUnescape(key)
+		rest, isStatic := strings.CutPrefix(decoded, staticPrefix)
+		if err != nil || !isStatic {
+			continue
+		}
+		name, at, _ := strings.Cut(rest, "/")
+		if p := packs[name]; p != nil && StaticFolder("/"+at) != "" {
+			p.Files["/"+at] = d.Web[key].Body
+		}
+	}
+}
+
+// StaticFiles returns the pack's files outside its web folder, by top-level folder and path.
+func (p *NodePack) StaticFiles() map[string]map[string][]byte {
+	out := map[string]map[string][]byte{}
+	for at, body := range p.Files {
+		folder := StaticFolder(at)
+		if folder == "" {
+			continue
+		}
+		if out[folder] == nil {
+			out[folder] = map[string][]byte{}
+		}
+		out[folder][at] = body
 	}
 	return out
 }

@@ -36,6 +36,18 @@ func GatewayAnswers(route string) bool {
 		slices.Contains([]string{"", "info", "info/refresh", "img"}, call)
 }
 
+// RgthreeLogo is the file from which the gateway answers rgthree's logo routes. The pack itself
+// downloads its logo, so a mirrored response would differ from one start to the next.
+const RgthreeLogo = "/rgthree/common/media/rgthree.svg"
+
+// StaticSource returns the file to mirror for a path that a pack's script refers to.
+func StaticSource(at string) string {
+	if at == "/rgthree/logo.svg" || at == "/rgthree/logo_markup.svg" {
+		return RgthreeLogo
+	}
+	return at
+}
+
 // isRgthreeResource recognises the routes with which rgthree serves folders of static files.
 func isRgthreeResource(route string) bool {
 	return strings.HasPrefix(route, "/rgthree/") && !strings.HasPrefix(route, "/rgthree/api/") &&
@@ -81,7 +93,7 @@ func isReservedFolder(name string) bool {
 		"internal", "interrupt", "jobs", "models", "node_replacements", "object_info", "prompt", "queue", "settings",
 		"system_stats", "upload", "userdata", "users", "v2", "view", "view_metadata", "workflow_templates", "ws",
 		"customnode", "externalmodel", "manager", "snapshot",
-		"admin", "comfyume", "health", "healthz", "login", "logout", "look", "metrics", "readyz", "workshop",
+		"admin", "comfyume", "health", "healthz", "login", "logout", "look", "metrics", "readyz", "s", "workshop",
 		"getpath", "vhs", "viewvideo":
 		return true
 	}

@@ -23,7 +23,9 @@ import (
 type packs struct {
 	known []Pack
 	given map[string]*given // by name: allowed, and brought by a machine that is there
-	due   bool              // something is to be tried again
+	// static holds the packs' files outside /extensions/, by top-level folder and path.
+	static map[string]map[string][]byte
+	due    bool // something is to be tried again
 }
 
 // given is a pack as pages get it.
@@ -159,6 +161,7 @@ func (k *Known) settlePacks(ctx context.Context) {
 			now.given[name] = &given{row.Files, p}
 		}
 	}
+	now.static = staticFiles(now.given, said)
 	slices.SortStableFunc(now.known, func(a, b Pack) int { return cmp.Compare(b.rank(), a.rank()) })
 	now.known = now.known[:min(len(now.known), maxPacks)]
 	k.mu.Lock()
@@ -207,6 +210,11 @@ func (k *Known) allow(ctx context.Context, name string, form PackForm, ifAbsent 
 	p := doc.Packs()[name]
 	if p == nil {
 		return cluster.Errorf(cluster.NotFound, "the node pack %s has just changed on the machine that has it: try again", name)
+	}
+	if !ifAbsent {
+		if err := checkStaticFolders(name, p, k.given()); err != nil {
+			return err
+		}
 	}
 	raw, _, err := p.Encode()
 	if err != nil {

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/url"
-	"path"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,13 +18,13 @@ import (
 // Bounds of what is mirrored of one ComfyUI for pages: it travels and is kept
 // with its description.
 const (
-	maxWebFiles = 600
-	maxWebFile  = 4 << 20  // bytes of one file
-	maxWebAll   = 16 << 20 // and of all
-	maxMetadata = 64 << 10
-	maxPreview  = 256 << 10
-	maxModelAll = 8 << 20 // bytes of all models' metadata, and of all previews
-	maxAsked    = 2000    // models that are asked about
+	maxSubgraphs = 600
+	maxWebFile   = 4 << 20  // bytes of one file
+	maxWebAll    = 16 << 20 // and of all
+	maxMetadata  = 64 << 10
+	maxPreview   = 256 << 10
+	maxModelAll  = 8 << 20 // bytes of all models' metadata, and of all previews
+	maxAsked     = 2000    // models that are asked about
 )
 
 // Mirror is what pages may ask of models and custom nodes, kept between two
@@ -51,7 +49,7 @@ func NewMirror() *Mirror {
 // gives nothing; a.err is set when the connection breaks.
 func (m *Mirror) mirror(a *asker, c *inventory.Capabilities, over any) {
 	if m.from != over || !slices.Equal(m.scripts, c.Extensions) {
-		m.web = a.crawl(c.Extensions)
+		m.web = a.webFiles(c.Extensions)
 		if a.err == nil { // else it is a part of them
 			m.from, m.scripts = over, slices.Clone(c.Extensions)
 		}
@@ -81,65 +79,6 @@ func (a *asker) file(path string, limit int64) (f inventory.WebFile, ok bool) {
 	return f, false
 }
 
-// named matches what a script, a style sheet or a page names as a file of its
-// own beside it.
-var named = regexp.MustCompile("[\"'`(]([^\"'`()\\s<>\\\\]{1,200}\\.(?:js|mjs|css|html|json|wasm|png|jpe?g|gif|svg|webp|ico|woff2?|ttf|md))(?:\\?[^\"'`()\\s]*)?[\"'`)]")
-
-// crawl fetches the scripts of custom nodes and what these name: pages load
-// style sheets and parts of which no list tells.
-func (a *asker) crawl(scripts []string) map[string]inventory.WebFile {
-	out, total := map[string]inventory.WebFile{}, 0
-	asked := map[string]bool{}
-	queue := slices.Clone(scripts)
-	for len(queue) > 0 && len(asked) < maxWebFiles && a.err == nil {
-		at := queue[0]
-		queue = queue[1:]
-		root, ok := packRoot(at)
-		if !ok || asked[at] || strings.Contains(at, "extensions/core/") {
-			continue
-		}
-		asked[at] = true
-		f, ok := a.file(at, maxWebFile)
-		if !ok || total+len(f.Body) > maxWebAll {
-			continue
-		}
-		total += len(f.Body)
-		out[at] = f
-		if !slices.Contains([]string{".js", ".mjs", ".css", ".html"}, path.Ext(at)) {
-			continue
-		}
-		for _, match := range named.FindAllSubmatch(f.Body, 500) {
-			queue = append(queue, within(root, at, string(match[1]))...)
-		}
-	}
-	return out
-}
-
-// packRoot is "/extensions/Pack%20Name/" of a path below it.
-func packRoot(at string) (string, bool) {
-	rest, ok := strings.CutPrefix(at, "/extensions/")
-	pack, file, more := strings.Cut(rest, "/")
-	if !ok || !more || pack == "" || file == "" || path.Clean(at) != at {
-		return "", false
-	}
-	return "/extensions/" + pack + "/", true
-}
-
-// within lists the paths that a name in a file may mean, as far as they are
-// inside its pack.
-func within(root, file, name string) (out []string) {
-	candidates := []string{path.Join(path.Dir(file), name), path.Join(root, name)}
-	if _, tail, ok := strings.Cut(name, "extensions/"); ok {
-		candidates = []string{path.Join("/extensions", tail)}
-	}
-	for _, c := range candidates {
-		if u, err := url.Parse(c); err == nil && strings.HasPrefix(c, root) && u.Host == "" {
-			out = append(out, c)
-		}
-	}
-	return out
-}
-
 // subgraphs fetches the data of each blueprint that is listed.
 func (a *asker) subgraphs(listed json.RawMessage) map[string]json.RawMessage {
 	all, err := rawjson.ParseObject(listed)
@@ -147,7 +86,7 @@ func (a *asker) subgraphs(listed json.RawMessage) map[string]json.RawMessage {
 		return nil
 	}
 	out, total := map[string]json.RawMessage{}, 0
-	for _, f := range all[:min(len(all), maxWebFiles)] {
+	for _, f := range all[:min(len(all), maxSubgraphs)] {
 		raw := a.raw("/global_subgraphs/" + url.PathEscape(f.Key))
 		if len(raw) == 0 || raw[0] != '{' || total+len(raw) > maxWebAll {
 			continue
