@@ -33,7 +33,10 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
+	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/internal/vhs"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/lastwork"
@@ -183,6 +186,8 @@ type Gateway struct {
 	media     *media.Store
 	apiv2     *apiv2.API
 	krita     *krita.Desk
+	vhs       *vhs.Handler
+	rgthree   *rgthree.Handler
 	seats     *seat.Seats
 	takes     *takes.Desk
 	shots     *shots.Index
@@ -265,6 +270,8 @@ func New(cfg Config) *Gateway {
 	})
 	g.apiv2 = apiv2.New(apiv2.Config{Tables: cfg.Tables, Prompts: g.prompts, Reader: g.reader, Media: g.media, Turns: cfg.Turns, Subscribe: cfg.Subscribe, Holds: cfg.SignIn.Holds})
 	g.krita = &krita.Desk{Media: g.media, Known: g.caps}
+	g.vhs = vhs.New(vhs.Config{Files: cfg.Tables.Files, Blobs: cfg.Blobs, ServeFile: g.media.Whole, Converter: ffmpeg.New(cfg.Blobs), Logger: g.log})
+	g.rgthree = &rgthree.Handler{Workshop: g.caps}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.lately = lately{cfg.Replica, g.life}
 	g.login = login.New(g.life, cfg.SignIn, g.log)

@@ -109,6 +109,14 @@ var law = map[string]rule{
 
 	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},
 
+	"GET /vhs/viewvideo": {own, clipAt("/vhs/viewvideo")}, "GET /viewvideo": {own, clipAt("/viewvideo")}, "GET /vhs/viewaudio": {own, clipAt("/vhs/viewaudio")},
+	"GET /vhs/queryvideo": {own, clipAt("/vhs/queryvideo")}, "GET /vhs/getpath": {own, at("/api/vhs/getpath?path=input/")}, "GET /getpath": {own, at("/getpath?path=output/")},
+
+	"GET /rgthree/api/{folder}": {own, at("/rgthree/api/checkpoints")}, "GET /rgthree/api/{folder}/info": {own, at("/rgthree/api/checkpoints/info")},
+	"GET /rgthree/api/{folder}/info/refresh": {own, at("/rgthree/api/checkpoints/info/refresh")}, "GET /rgthree/api/{folder}/img": {shared, nil},
+	"GET /rgthree/api/config": {shared, nil}, "GET /rgthree/api/print": {shared, nil}, "GET /rgthree/api/incompatible-extensions": {shared, nil},
+	"GET /rgthree/logo.svg": {shared, nil}, "GET /rgthree/logo_markup.svg": {shared, nil},
+
 	"GET /internal/logs": {shared, nil}, "GET /internal/logs/raw": {shared, nil}, "PATCH /internal/logs/subscribe": {acts, nil}, "GET /internal/folder_paths": {shared, nil},
 	"GET /internal/files/{type}": {own, at("/internal/files/input", "/internal/files/output", "/internal/files/temp")},
 
@@ -129,6 +137,13 @@ var law = map[string]rule{
 // at is for things that stand at the same address for everybody.
 func at(targets ...string) func(belongings) []string {
 	return func(belongings) []string { return targets }
+}
+
+// clipAt addresses an owner's uploaded video through one of VideoHelperSuite's routes.
+func clipAt(route string) func(belongings) []string {
+	return func(b belongings) []string {
+		return []string{route + "?type=input&filename=" + b.named + ".mp4", "/api" + route + "?type=path&filename=input/" + b.named + ".mp4"}
+	}
 }
 
 func views(b belongings) (out []string) {
@@ -228,8 +243,14 @@ func newCourt(t *testing.T) *court {
 	for _, u := range []cluster.User{cat, eve, dan} {
 		c.w.do(&people.Put{Name: u, Hash: hashOf(right + " of " + string(u))}, &people.Visit{Name: u})
 	}
+	clip, err := os.ReadFile("internal/clipinfo/testdata/16.mp4")
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, u := range []cluster.User{bob, cat, eve, dan} {
-		c.owners = append(c.owners, c.w.settle(u))
+		b := c.w.settle(u)
+		c.w.upload(u, "/upload/image", part{"image", b.named + ".mp4", string(clip) + b.inside}).want(t, 200)
+		c.owners = append(c.owners, b)
 	}
 	c.owners = append(c.owners, belongings{user: boss, named: dashboard, inside: dashboard})
 	c.victim = c.owners[0]
@@ -237,7 +258,6 @@ func newCourt(t *testing.T) *court {
 	good := c.w.session(bob)
 	c.forged = good[:len(good)-2] + map[bool]string{true: "A", false: "B"}[good[len(good)-2] != 'A'] + good[len(good)-1:]
 	c.dan = c.w.shutOut(dan)
-	var err error
 	if c.link, _, err = c.w.sign.NewLink(t.Context(), bob, time.Minute); err != nil {
 		t.Fatal(err)
 	}
@@ -400,7 +420,8 @@ func (c *court) belongs(b belongings) map[string]string {
 		for _, target := range r.finds(b) {
 			a := c.send(l, ask{user: b.user, method: method, target: target})
 			text := a.body + fmt.Sprint(a.header)
-			if a.status != 200 || !strings.Contains(text, b.named) && !strings.Contains(text, b.inside) && !strings.Contains(a.body, `"queue_remaining":2`) {
+			counts := strings.Contains(a.body, `"queue_remaining":2`) || route == "GET /vhs/queryvideo" && strings.Contains(a.body, `"frames":81`)
+			if a.status != 200 || !strings.Contains(text, b.named) && !strings.Contains(text, b.inside) && !counts {
 				c.t.Errorf("%s finds nothing of theirs at %s %s: %d %.200s", b.user, method, target, a.status, a.body)
 			}
 			out[method+" "+target] = a.body

@@ -53,7 +53,7 @@ const maxSettings = 300 << 10
 // from the caller's own rows only. Each exists with and without /api before it
 // unless its pattern has it. A test tries each as every kind of stranger.
 func (g *Gateway) table() []route {
-	return slices.Concat(g.userRoutes(int64(g.cfg.MaxBody)), g.serverRoutes(), g.refusedRoutes())
+	return slices.Concat(g.userRoutes(int64(g.cfg.MaxBody)), g.serverRoutes(), g.packRoutes(), g.refusedRoutes())
 }
 
 // userRoutes are about what the user has and does.

@@ -1,6 +1,6 @@
-// Package clipinfo reads the length, frame rate and audio channels of an MP4, QuickTime, WebM or
-// Matroska file without decoding it. Files are untrusted: time and memory are bounded whatever
-// they contain.
+// Package clipinfo reads the length, frame rate, size and audio channels of an MP4, QuickTime,
+// WebM or Matroska file without decoding it. Files are untrusted: time and memory are bounded
+// whatever they contain.
 package clipinfo
 
 import (
@@ -16,6 +16,8 @@ type Info struct {
 	Rate     float64 // frames per second; the average if Variable
 	Variable bool    // the frames differ in duration
 	Channels int     // 0 without audio
+
+	Width, Height int // in pixels as stored, before any rotation; 0 if the file does not say
 }
 
 // ErrUnreadable is returned for a file of another format, a corrupt one, or one without video.

@@ -51,6 +51,9 @@ func TestRead(t *testing.T) {
 		if err != nil || got != want {
 			t.Errorf("%s: got %s, %v; want %s", name, got, err, want)
 		}
+		if info.Width != 16 || info.Height != 16 {
+			t.Errorf("%s: got %d×%d pixels, want 16×16", name, info.Width, info.Height)
+		}
 	}
 }
 

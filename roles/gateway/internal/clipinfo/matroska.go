@@ -19,6 +19,9 @@ const (
 	idTrackNumber     = 0xd7
 	idTrackType       = 0x83
 	idDefaultDuration = 0x23e383
+	idVideo           = 0xe0
+	idPixelWidth      = 0xb0
+	idPixelHeight     = 0xba
 	idAudio           = 0xe1
 	idChannels        = 0x9f
 	idCluster         = 0x1f43b675
@@ -39,6 +42,7 @@ const maxElements = 1_000_000
 
 type matroskaTrack struct {
 	number, kind, channels uint64
+	width, height          uint64
 	frameNanos             uint64 // 0 if the file does not state it
 }
 
@@ -73,7 +77,7 @@ func readMatroska(file *io.SectionReader) (Info, error) {
 		switch id {
 		case idTrackEntry:
 			r.tracks = append(r.tracks, matroskaTrack{channels: 1})
-		case idSegment, idInfo, idTracks, idAudio, idCluster, idBlockGroup:
+		case idSegment, idInfo, idTracks, idVideo, idAudio, idCluster, idBlockGroup:
 		default:
 			at += int64(size)
 			if at <= file.Size() { // otherwise the file was cut off here
@@ -119,6 +123,10 @@ func (r *matroskaReader) element(id uint64, start []byte) {
 		track.kind = unsigned(start)
 	case idDefaultDuration:
 		track.frameNanos = unsigned(start)
+	case idPixelWidth:
+		track.width = unsigned(start)
+	case idPixelHeight:
+		track.height = unsigned(start)
 	case idChannels:
 		track.channels = unsigned(start)
 	case idTimestamp:
@@ -159,6 +167,7 @@ func (r *matroskaReader) info() Info {
 		t.add(1, t.last)
 	}
 	info := t.info()
+	info.Width, info.Height = int(min(video.width, math.MaxUint16)), int(min(video.height, math.MaxUint16))
 	if fits && !info.Variable {
 		info.Rate = nominalRate(1, stated, 0)
 		info.Seconds = float64(info.Frames) / info.Rate

@@ -28,6 +28,7 @@ type mp4Track struct {
 	edited          float64 // length after its edit list, in the movie's timescale; 0 without one
 	defaultDuration uint32  // of a sample in a fragment
 	channels        int
+	width, height   int
 	timing          timing
 }
 
@@ -50,6 +51,7 @@ func readMP4(file *io.SectionReader) (Info, error) {
 	for _, t := range r.tracks {
 		if t.handler == "vide" && t.timing.frames > 0 {
 			info = r.videoInfo(t)
+			info.Width, info.Height = t.width, t.height
 			break
 		}
 	}
@@ -138,6 +140,7 @@ func (r *mp4Reader) decode(kind string, p payload) {
 	case "elst":
 		t.edited = editedLength(p, version)
 	case "stsd":
+		t.width, t.height = int(p.uint32(40)>>16), int(p.uint32(40)&0xffff)
 		t.channels = int(p.uint32(32) >> 16)
 		if p.uint32(24)>>16 == 2 { // version 2 of QuickTime's sound description
 			t.channels = int(p.uint32(56) & 0xffff)

@@ -1,0 +1,206 @@
+// Package ffmpeg runs ffmpeg and ffprobe on users' files at a gateway. The files are untrusted and
+// the server is small, so each run is isolated from the workshop's data and limited in time,
+// memory and output, and only a few run at once.
+package ffmpeg
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+	"github.com/ahelme/comfyume/roles/picture"
+)
+
+// Limits of one run.
+const (
+	probeTimeout  = 10 * time.Second
+	encodeTimeout = 20 * time.Second // after which ffmpeg is asked to finish what it has
+	finishTimeout = 3 * time.Second
+	maxOutput     = 12 << 20 // bytes
+
+	// limitScript allows 1 GiB of memory and lowers the priority. It discards diagnostics, which
+	// would quote the prompts in a file's tags.
+	limitScript = `exec 2>/dev/null; ulimit -d 1048576; exec nice "$@"`
+)
+
+// ErrUnavailable reports that this machine has no ffmpeg, or no way to isolate it.
+var ErrUnavailable = errors.New("ffmpeg is not available")
+
+// Runner runs the programs for one gateway. It is safe for concurrent use.
+type Runner struct {
+	blobs    blob.Store
+	probes   *limiter
+	encoders *limiter
+}
+
+// New returns a Runner that reads its inputs from blobs.
+func New(blobs blob.Store) *Runner {
+	return &Runner{blobs: blobs, probes: newLimiter(1), encoders: newLimiter(min(2, max(1, runtime.NumCPU()/2)))}
+}
+
+// Probe returns ffprobe's JSON report on the first video stream. entries is its -show_entries.
+func (r *Runner) Probe(ctx context.Context, user cluster.User, in Input, entries string) ([]byte, error) {
+	return r.run(ctx, user, command{
+		program: "ffprobe", limiter: r.probes, timeout: probeTimeout, input: in,
+		output: []string{"-select_streams", "v:0", "-show_entries", entries, "-of", "json"},
+	})
+}
+
+// Encode returns the WebM file that the output options describe. If the time or size limit is
+// reached, the file holds what was encoded until then.
+func (r *Runner) Encode(ctx context.Context, user cluster.User, in Input, options []string) ([]byte, error) {
+	return r.run(ctx, user, command{
+		program: "ffmpeg", limiter: r.encoders, timeout: encodeTimeout, input: in,
+		output: slices.Concat(options, []string{
+			"-nostdin", "-threads", "2", "-filter_threads", "1", "-map_metadata", "-1", "-fs", strconv.Itoa(maxOutput), "-f", "webm", "-y", outputName,
+		}),
+	})
+}
+
+const outputName = "out"
+
+type command struct {
+	program string
+	limiter *limiter
+	timeout time.Duration
+	input   Input
+	output  []string
+}
+
+func (r *Runner) run(ctx context.Context, user cluster.User, cmd command) (_ []byte, err error) {
+	program, err := exec.LookPath(cmd.program)
+	if err != nil {
+		return nil, errors.Join(ErrUnavailable, err)
+	}
+	input, err := cmd.input.arguments()
+	if err != nil {
+		return nil, err
+	}
+	release, err := cmd.limiter.acquire(ctx, user)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+
+	dir, err := os.MkdirTemp("", "comfyume-preview-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	cfg := sandbox.Config{Name: cmd.program, Dir: dir, Home: dir, Out: io.Discard}
+	if err := isolate(&cfg, program); err != nil {
+		return nil, err
+	}
+	defer cfg.User.Release()
+	source, err := serveInput(ctx, r.blobs, cmd.input.Files)
+	if err != nil {
+		return nil, err
+	}
+	defer source.close()
+
+	script := limitScript
+	if cmd.program == "ffprobe" {
+		script += " >" + outputName
+	}
+	cfg.Env = []string{"PATH=/usr/bin:/bin", "http_proxy=" + source.proxyURL}
+	cfg.Args = slices.Concat([]string{
+		"/bin/sh", "-c", script, "sh", program, "-v", "quiet", "-threads", "2", "-max_pixels", strconv.Itoa(picture.MaxPixels),
+	}, input, cmd.output)
+	if err := execute(ctx, cfg, cmd.timeout); err != nil {
+		return nil, fmt.Errorf("%s: %w", cmd.program, err)
+	}
+	return readOutput(dir)
+}
+
+// isolate keeps the program from the workshop's data, with an OS user of its own, with Landlock,
+// or with both. A Linux server that can do neither does not run it. Other systems can never do
+// so, and already run ComfyUI as the agent's user.
+func isolate(cfg *sandbox.Config, program string) error {
+	users, err := sandbox.FindUsers("")
+	if err != nil {
+		return err
+	}
+	if err := sandbox.CheckLandlock(); err == nil {
+		cfg.Access = &sandbox.Access{Hidden: []string{"/"}, Read: systemFiles(program), Write: []string{cfg.Dir}}
+	} else if users.Ours() && runtime.GOOS == "linux" {
+		return errors.Join(ErrUnavailable, err)
+	}
+	if cfg.User, err = users.For(cfg.Dir); err != nil {
+		return err
+	}
+	if err := cfg.User.Own(cfg.Dir); err != nil {
+		cfg.User.Release()
+		return err
+	}
+	return nil
+}
+
+// systemFiles lists what a program needs in order to start.
+func systemFiles(program string) []string {
+	paths := []string{
+		program, "/usr", "/bin", "/lib", "/lib64", "/nix/store", "/etc/ld.so.cache",
+		"/dev/null", "/dev/urandom", "/proc/cpuinfo", "/sys/devices/system/cpu",
+	}
+	if target, err := filepath.EvalSymlinks(program); err == nil {
+		paths = append(paths, filepath.Join(filepath.Dir(target), "..", "lib"))
+	}
+	return paths
+}
+
+// execute runs the program until it ends, its time is up or ctx ends.
+func execute(ctx context.Context, cfg sandbox.Config, timeout time.Duration) error {
+	p, err := sandbox.Start(cfg)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, p.Kill)()
+	terminate := time.AfterFunc(timeout, p.Terminate)
+	defer time.AfterFunc(timeout+finishTimeout, p.Kill).Stop()
+	err = p.Wait()
+	timedOut := !terminate.Stop()
+	var ended *sandbox.Ended
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case timedOut && errors.As(err, &ended) && ended.Signal != syscall.SIGKILL && ended.Signal != syscall.SIGTERM:
+		return nil // ffmpeg caught the signal and completed its file
+	}
+	return err
+}
+
+// readOutput reads the result without trusting it: it follows no link out of dir and waits for no pipe.
+func readOutput(dir string) (_ []byte, err error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, root.Close()) }()
+	f, err := root.OpenFile(outputName, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	// ffmpeg stops a little after -fs, because it finishes the cluster that it is writing.
+	if !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > 2*maxOutput {
+		return nil, errors.New("the output is empty or too large")
+	}
+	out := make([]byte, info.Size())
+	_, err = io.ReadFull(f, out)
+	return out, err
+}

@@ -1,0 +1,125 @@
+package ffmpeg
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+)
+
+func TestMain(m *testing.M) {
+	sandbox.Main()
+	os.Exit(m.Run())
+}
+
+func TestInputIsServedOnlyWithThePassword(t *testing.T) {
+	store, err := blob.OpenDir(blob.DirConfig{Path: t.TempDir(), MinFree: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ref, _, err := store.Put(t.Context(), strings.NewReader("footage"), -1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	source, err := serveInput(t.Context(), store, []blob.Ref{ref})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.close()
+	proxy, err := url.Parse(source.proxyURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tc := range []struct {
+		user   *url.Userinfo
+		file   string
+		status int
+	}{{proxy.User, "0.png", 200}, {proxy.User, "1.png", 404}, {nil, "0.png", 407}, {url.UserPassword("ffmpeg", "guess"), "0", 407}} {
+		client := http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(&url.URL{Scheme: "http", User: tc.user, Host: proxy.Host})}}
+		resp, err := client.Get(inputURL + tc.file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		body, err := io.ReadAll(resp.Body)
+		if err := errors.Join(err, resp.Body.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if resp.StatusCode != tc.status || (string(body) == "footage") != (tc.status == 200) {
+			t.Errorf("%s as %v: %d %q", tc.file, tc.user, resp.StatusCode, body)
+		}
+	}
+}
+
+func TestUnknownFileTypesAreNeverOpened(t *testing.T) {
+	for _, ext := range []string{".m3u8", ".txt", ".ffconcat", ""} {
+		if args, err := (Input{Ext: ext}).arguments(); err == nil {
+			t.Errorf("%q would be read with %q", ext, args)
+		}
+	}
+}
+
+// cancelOnWrite ends a context when the program prints, which shows that it is running.
+type cancelOnWrite context.CancelFunc
+
+func (cancel cancelOnWrite) Write(p []byte) (int, error) {
+	cancel()
+	return len(p), nil
+}
+
+func shell(t *testing.T, script string) sandbox.Config {
+	t.Helper()
+	dir := t.TempDir()
+	return sandbox.Config{Name: "test", Dir: dir, Home: dir, Out: io.Discard, Env: []string{"PATH=/usr/bin:/bin"}, Args: []string{"/bin/sh", "-c", script}}
+}
+
+func TestProgramIsKilledWhenTheRequestEnds(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	cfg := shell(t, "echo running; exec tail -f /dev/null")
+	cfg.Out = cancelOnWrite(cancel)
+	if err := execute(ctx, cfg, time.Hour); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestProgramIsStoppedWhenItsTimeIsUp(t *testing.T) {
+	var ended *sandbox.Ended
+	if err := execute(t.Context(), shell(t, "exec tail -f /dev/null"), 0); !errors.As(err, &ended) || ended.Signal == 0 {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestIsolatedProgramCannotReadTheAgentsFiles(t *testing.T) {
+	if err := sandbox.CheckLandlock(); err != nil {
+		t.Skip("optional: needs Landlock: ", err)
+	}
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte("secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg := shell(t, "echo ran >out; cat '"+secret+"' >>out; true")
+	for _, dir := range []string{filepath.Dir(cfg.Dir), cfg.Dir} {
+		if err := os.Chmod(dir, 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := isolate(&cfg, "/bin/sh"); err != nil {
+		t.Fatal(err)
+	}
+	defer cfg.User.Release()
+	if err := execute(t.Context(), cfg, time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := readOutput(cfg.Dir); err != nil || string(out) != "ran\n" {
+		t.Errorf("got %q, %v", out, err)
+	}
+}
