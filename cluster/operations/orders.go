@@ -42,7 +42,19 @@ type Progress struct {
 	Failed  bool
 	Lines   []string // the last that were printed if it failed; of a preview, what would change
 	Blames  string   // the pack because of which trying again will not help
+	// Faults are all the packs that are to blame. Blames and Lines repeat the first, for leaders of
+	// earlier releases, whose machines do not send Faults either.
+	Faults []Fault `cbor:",omitempty" json:",omitempty"`
 }
+
+// Fault is a pack that keeps its environment from being installed or started.
+type Fault struct {
+	Pack  string
+	Lines []string // the pack's own error
+}
+
+// MaxFaultLines bounds Fault.Lines.
+const MaxFaultLines = 10
 
 // Phase of a task.
 type Phase string
@@ -73,6 +85,7 @@ const MaxLines = 20
 // Bounded is the report made anew, within bounds and with plain texts.
 func (r Report) Bounded() Report {
 	out := Report{Installs: r.Installs, Share: cluster.Plain(r.Share, 32), Tasks: map[string]Progress{}}
+	faults := 0
 	out.Version, _ = ParseVersion(r.Version) // else it has none
 	for key, p := range r.Tasks {
 		if len(key) > 200 || len(out.Tasks) >= 2*MaxPacks || !slices.Contains(Phases(), p.Phase) {
@@ -82,6 +95,14 @@ func (r Report) Bounded() Report {
 		for _, line := range p.Lines[:min(len(p.Lines), MaxLines)] {
 			q.Lines = append(q.Lines, strings.Clone(cluster.Plain(line, 240)))
 		}
+		for _, fault := range p.Faults[:min(len(p.Faults), MaxPacks-faults)] {
+			bounded := Fault{Pack: strings.Clone(cluster.Plain(fault.Pack, 100))}
+			for _, line := range fault.Lines[:min(len(fault.Lines), MaxFaultLines)] {
+				bounded.Lines = append(bounded.Lines, strings.Clone(cluster.Plain(line, 240)))
+			}
+			q.Faults = append(q.Faults, bounded)
+		}
+		faults += len(q.Faults)
 		out.Tasks[key] = q
 	}
 	return out

@@ -91,6 +91,8 @@ type AskedPack struct {
 	Does    []string `json:"does,omitempty"`
 	Changes []string `json:"changes,omitempty"` // of libraries, as a GPU machine worked it out
 	Into    string   `json:"into"`              // its environment, or the one that is proposed
+	// UnsupportedRoutes are the pack's web routes that the gateway does not answer, such as "POST /pack/save".
+	UnsupportedRoutes []string `json:"unsupported_routes,omitempty"`
 }
 
 // Environment is one with how it is on each machine.

@@ -127,6 +127,7 @@ func (c *packShow) Run(ctx context.Context, a Agent) error {
 		row("requires", strings.Join(p.Requirements, ", "))
 		row("library changes", p.Changes...)
 		row("scan findings", p.Does...)
+		row("routes that won't work", p.UnsupportedRoutes...)
 		row("hosts mentioned", strings.Join(p.Hosts, ", "))
 		row("environment", p.Into)
 		if p.State == operations.Asked {

@@ -1,6 +1,7 @@
 package software
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,8 @@ type Extra struct {
 	Trial       string
 	Environment operations.Environment
 	Packs       string // its folder of them
+
+	testOnly bool // stop as soon as it has started, before it is given jobs
 }
 
 // Passing begins the names of their working folders, which go with them.
@@ -30,22 +33,83 @@ func Sweep(dir, name string) {
 	}
 }
 
-// Judge returns an *install.Failure if one that starts has come to nothing. The newest pack is blamed even
-// if an older one fails to import: that one did before. One end may be bad luck, so it takes two.
+// errTestStarted ends a ComfyUI that was only started to see whether it would.
+var errTestStarted = errors.New("the test start succeeded")
+
+// Judge returns an error when a ComfyUI that is starting should be stopped: it is missing a pack, or
+// it keeps exiting. One exit may be bad luck, so it takes two, unless an import timed out.
 func (x *Extra) Judge(s comfyui.State, printed func() string) error {
-	packs := x.Environment.Packs
-	lacked := slices.IndexFunc(packs, func(p operations.Pin) bool { return slices.Contains(s.Lacks, p.Name) })
-	ended := s.Phase == comfyui.Again && s.Starts > 1
-	if lacked < 0 && !ended && s.Phase != comfyui.Looping {
+	switch s.Phase {
+	case comfyui.Ready:
+		return x.judgeImports(s, printed)
+	case comfyui.Again, comfyui.Looping:
+		return x.judgeExit(s, printed())
+	}
+	return nil
+}
+
+func (x *Extra) judgeImports(s comfyui.State, printed func() string) error {
+	failure := &startFailure{}
+	output := lastRun(printed())
+	imports := install.ParseImportLog(output)
+	for _, pack := range x.Environment.Packs {
+		if !slices.Contains(s.Lacks, pack.Name) {
+			continue
+		}
+		lines := imports.Traceback(pack.Name, operations.MaxFaultLines)
+		if len(lines) == 0 {
+			lines = []string{"ComfyUI could not import this node pack."}
+		}
+		failure.lines = lines
+		failure.suspects = append(failure.suspects, operations.Fault{Pack: pack.Name, Lines: lines})
+	}
+	switch {
+	case len(failure.suspects) > 0 && strings.Contains(output, diskFull):
+		return &install.Failure{Lines: failure.lines}
+	case len(failure.suspects) > 0:
+		return failure
+	case x.testOnly:
+		return errTestStarted
+	}
+	return nil
+}
+
+const diskFull = "No space left on device"
+
+func (x *Extra) judgeExit(s comfyui.State, output string) error {
+	if end := strings.LastIndex(output, s.Problem); end >= 0 { // the next run may have begun already
+		output = output[:end+len(s.Problem)]
+	}
+	output = lastRun(output)
+	imports := install.ParseImportLog(output)
+	if s.Phase == comfyui.Again && s.Starts < 2 && !imports.TimedOut {
 		return nil
 	}
-	text := printed()
-	if at := strings.LastIndex(text, "module for custom nodes"); lacked >= 0 && at >= 0 { // the end of its traceback (nodes.py)
-		text = text[:at+strings.Index(text[at:], "\n")]
+	machineAtFault := s.Starts == 0 || strings.Contains(s.Problem, "memory") || strings.Contains(output, diskFull)
+	if x.Environment.Name == "" || machineAtFault {
+		return &install.Failure{Lines: install.Last(output)}
 	}
-	f := &install.Failure{Lines: install.Last(text)}
-	if len(packs) > 0 && (lacked >= 0 || ended && !strings.Contains(s.Problem, "memory")) {
-		f.Blames = packs[len(packs)-1].Name
+	failure := &startFailure{lines: install.Last(output)}
+	for _, pack := range x.Environment.Packs {
+		var lines []string
+		switch {
+		case pack.Name == imports.Interrupted:
+			reason := "ComfyUI stopped while importing this node pack. " + s.Problem
+			if imports.TimedOut {
+				reason = "Importing this node pack took too long."
+			}
+			lines = append([]string{reason}, imports.Traceback(pack.Name, operations.MaxFaultLines-1)...)
+		case slices.Contains(imports.Failed, pack.Name):
+			lines = imports.Traceback(pack.Name, operations.MaxFaultLines)
+		default:
+			continue
+		}
+		failure.suspects = append(failure.suspects, operations.Fault{Pack: pack.Name, Lines: lines})
 	}
-	return f
+	return failure
+}
+
+// lastRun drops the output of a process's earlier runs.
+func lastRun(output string) string {
+	return output[max(0, strings.LastIndex(output, "[comfyume] starting ")):]
 }

@@ -3,7 +3,8 @@
 // that what failed is tried again and reported with its last lines. It refuses to decide what is wanted.
 //
 //	keeper.go  reports and orders      setup.go  from a blank machine to a ComfyUI that can be started
-//	tasks.go   orders, carried out     extra.go  a further ComfyUI, and which pack broke it
+//	tasks.go   orders, carried out     extra.go  a further ComfyUI, and whether it started
+//	environment.go  running an environment     diagnose.go  which packs keep it from starting
 package software
 
 import (
@@ -34,7 +35,8 @@ type Keeper struct {
 	report  operations.Report
 	since   map[string]time.Time // of each task's phase
 	base    install.Base
-	folders map[string]string // that tasks use
+	folders map[string]string                   // that tasks use
+	working map[install.Base][][]operations.Pin // lists of packs that have started
 }
 
 // Installer is that of a machine with these settings.
@@ -46,7 +48,8 @@ func Installer(cfg *config.Config) *install.Installer {
 func New(cfg *config.Config, leader func(context.Context, operations.Report) (operations.Orders, error)) *Keeper {
 	return &Keeper{
 		cfg: cfg, log: cfg.Logger.With("component", "software"), in: Installer(cfg), leader: leader, since: map[string]time.Time{}, folders: map[string]string{},
-		report: operations.Report{Installs: cfg.Installs(), Tasks: map[string]operations.Progress{}},
+		working: map[install.Base][][]operations.Pin{},
+		report:  operations.Report{Installs: cfg.Installs(), Tasks: map[string]operations.Progress{}},
 	}
 }
 
@@ -107,12 +110,12 @@ func (k *Keeper) failed(key string, err error) (passes bool) {
 	was := k.report.Tasks[key]
 	p := operations.Progress{Phase: cmp.Or(was.Phase, operations.Libraries), Failed: true, Lines: install.Last(err.Error())}
 	if f, ok := errors.AsType[*install.Failure](err); ok {
-		p.Blames = f.Blames
+		p.Blames, p.Faults = f.Blames, f.Faults
 	}
 	if k.report.Tasks[key] = p; !was.Failed {
 		k.log.Warn("software setup failed", "task", key, "phase", p.Phase, "err", err)
 	}
-	return p.Blames == ""
+	return p.Blames == "" || p.Phase == operations.Download // a missing repository can come back
 }
 
 // insist does a task until it works, cannot, or ctx ends.

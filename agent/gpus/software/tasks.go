@@ -108,11 +108,7 @@ func (k *Keeper) tasks(m Machine, up bool) map[string]task {
 	}
 	for _, e := range o.Environments {
 		out[e.Key()+base.Dir] = task{key: e.Key(), environment: e.Name, do: func(ctx context.Context, tell install.Tell) error {
-			dir, err := k.in.Environment(ctx, base, e.Packs, tell)
-			if err != nil {
-				return err
-			}
-			return k.beside(ctx, m, e.Key(), dir, Extra{Base: install.Base{Dir: base.Dir, Python: install.PythonOf(dir)}, Packs: install.PacksOf(dir), Environment: e})
+			return k.runEnvironment(ctx, m, base, e, tell)
 		}}
 	}
 	for key, needs := range o.Previews {

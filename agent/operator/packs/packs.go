@@ -4,6 +4,7 @@
 //
 //	packs.go     asking, approving, rolling back     rounds.go  what machines are told, and what they found
 //	registry.go  from a name to a repository         read.go    what is in a commit
+//	routes.go    the web routes in its source
 package packs
 
 import (

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"regexp"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 )
 
@@ -33,14 +35,19 @@ var signs = sync.OnceValue(func() []sign {
 		{"network", "uses the network", nil, re(`(import|from) +(requests|urllib|httpx|socket|huggingface_hub)\b|ClientSession`)},
 		{"pickle", "loads files that can run code (pickle)", nil, re(`pickle\.load|torch\.load|marshal\.load`)},
 		{"pip", "tries to install its own libraries, which will fail in ComfyuME", nil, re(`['"]pip['"], *['"]install`)},
-		{"routes", "adds web routes, which browsers can't reach through ComfyuME", nil, re(`routes\.(get|post)\(`)},
+		{"routes", "adds web routes that the scan couldn't list, and that probably won't work", nil, nil},
 		{"scripts", "includes browser scripts, which you approve separately", re(`\.js$`), nil},
 		{"binaries", "includes compiled code, which can't be reviewed", re(`\.(so|pyc|pyd|dll|exe|whl)$`), nil},
 		{"install", "includes an install.py, which won't be run", re(`^install\.py$`), nil},
 		{"modules", "uses Git submodules, which won't be downloaded", re(`^\.gitmodules$`), nil},
 		{"links", "lists URLs or pip options in its requirements, which will be skipped", nil, nil},
+		{"pyproject", "lists its requirements in pyproject.toml; these will be installed", nil, nil},
+		{"installer-requirements", "lists its requirements in a file that install.py uses; these will be installed", nil, nil},
+		{"cupy", "imports CuPy, which isn't in its requirements, so nodes that need it will fail", nil, nil},
 	}
 })
+
+var importsCuPy = regexp.MustCompile(`(?m)^(import|from) cupy\b`)
 
 var host = regexp.MustCompile(`["']https?://([a-z0-9][a-z0-9.-]{2,60})`)
 
@@ -121,37 +128,65 @@ func inspect(ctx context.Context, p *operations.Pack) error {
 	git("", "init", "--quiet", "--bare")
 	git("", "fetch", "--quiet", "--depth=1", "--", p.Link, cmp.Or(p.Ref, "HEAD"))
 	p.Commit = strings.TrimSpace(git("", "rev-parse", "FETCH_HEAD^{commit}"))
-	var names, code []string
+	var names, pythonFiles, objects []string
 	for line := range strings.SplitSeq(git("", "ls-tree", "-rlz", "FETCH_HEAD"), "\x00") {
 		about, name, _ := strings.Cut(line, "\t")
 		if f := strings.Fields(about); len(f) == 4 && f[1] == "blob" {
 			size, _ := strconv.ParseInt(f[3], 10, 48)
 			if names, p.Bytes = append(names, name), p.Bytes+size; strings.HasSuffix(name, ".py") {
-				code = append(code, f[2]+"\n")
+				pythonFiles, objects = append(pythonFiles, name), append(objects, f[2]+"\n")
 			}
 		}
 	}
-	requirements := ""
-	if slices.Contains(names, "requirements.txt") {
-		requirements = git("", "cat-file", "blob", "FETCH_HEAD:requirements.txt")
-	}
-	text := git(strings.Join(code, ""), "cat-file", "--batch")
+	requirements := install.ReadRequirements(func(name string) string {
+		if !slices.Contains(names, name) {
+			return ""
+		}
+		return git("", "cat-file", "blob", "FETCH_HEAD:"+name)
+	})
+	batch := git(strings.Join(objects, ""), "cat-file", "--batch=%(objectsize)")
 	if err != nil {
 		return err
 	}
-	return describe(p, names, text, requirements)
+	sources := map[string]string{}
+	for _, name := range pythonFiles {
+		header, rest, _ := strings.Cut(batch, "\n")
+		size, err := strconv.Atoi(header)
+		if err != nil || size >= len(rest) {
+			return errors.New("its Python files could not be read")
+		}
+		sources[name], batch = rest[:size], rest[size+1:]
+	}
+	return describe(p, names, sources, requirements)
 }
 
-func describe(p *operations.Pack, names []string, code, requirements string) error {
-	var others bool
-	switch p.Requirements, others = operations.Requirements(requirements); {
+// describe notes what a pack's file names, Python sources and requirements show.
+func describe(p *operations.Pack, names []string, sources map[string]string, requirements install.Requirements) error {
+	p.Requirements = requirements.Lines
+	switch {
 	case !slices.Contains(names, "__init__.py"):
 		return errors.New("it has no __init__.py, so ComfyUI would not load it")
 	case p.Bytes > maxBytes || len(strings.Join(p.Requirements, " ")) > maxRequirements:
 		return errors.New("the node pack is over 1 GB or has too many requirements")
 	}
+	var all strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
+		all.WriteString(sources[name] + "\n")
+	}
+	code := all.String()
+	routes, moreRoutes := findRoutes(sources)
+	found := map[string]bool{
+		"links":                  requirements.Skipped,
+		"routes":                 moreRoutes,
+		"pyproject":              requirements.File == "pyproject.toml",
+		"installer-requirements": !slices.Contains([]string{"", "requirements.txt", "pyproject.toml"}, requirements.File),
+		"cupy":                   importsCuPy.MatchString(code) && !strings.Contains(strings.ToLower(strings.Join(p.Requirements, " ")), "cupy"),
+	}
+	for _, route := range routes {
+		p.Signs = append(p.Signs, routeSign+route)
+	}
 	for _, s := range signs() {
-		if s.text != nil && s.text.MatchString(code) || s.file != nil && slices.ContainsFunc(names, s.file.MatchString) || s.code == "links" && others {
+		if s.text != nil && s.text.MatchString(code) || s.file != nil && slices.ContainsFunc(names, s.file.MatchString) || found[s.code] {
 			p.Signs = append(p.Signs, s.code)
 		}
 	}

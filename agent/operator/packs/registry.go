@@ -21,7 +21,8 @@ import (
 )
 
 // Registry is the list that ComfyUI's manager keeps of packs and their nodes, extension-node-map.json:
-// {"REPOSITORY": [["Class", ...], {"title_aux": "Title"}]}. It is read when it is needed, once an hour.
+// {"REPOSITORY": [["Class", ...], {"title_aux": "Title", "nodename_pattern": "...", "preemptions": ["Class"]}]}.
+// It is read when it is needed, once an hour.
 type Registry struct {
 	URL string
 
@@ -34,6 +35,62 @@ type entry struct {
 	operations.Pin
 	title   string
 	classes []string
+	// pattern matches the names of nodes that the pack generates, which the list cannot enumerate.
+	pattern *regexp.Regexp
+	// preemptions are the classes that originate in this pack, although others list them too.
+	preemptions []string
+}
+
+// builtIn reports whether the entry is ComfyUI itself.
+func (e entry) builtIn() bool { return e.Name == "ComfyUI" }
+
+// claim ranks how strongly an entry claims a node class; 0 is not at all.
+//
+// The Manager's order is ComfyUI, preemptions, listed classes, then patterns. One exception is made:
+// a pattern for a suffix, such as " (rgthree)", is an author's signature, and outranks a pack that
+// copied the node. Other patterns, such as "Hunyuan", match too many unrelated nodes for that.
+func (e entry) claim(class string) int {
+	listed := slices.Contains(e.classes, class)
+	matches := e.pattern != nil && e.pattern.MatchString(class)
+	signed := matches && strings.HasSuffix(e.pattern.String(), "$")
+	switch {
+	case listed && e.builtIn():
+		return 6
+	case slices.Contains(e.preemptions, class):
+		return 5
+	case signed && listed:
+		return 4
+	case signed:
+		return 3
+	case listed:
+		return 2
+	case matches:
+		return 1
+	}
+	return 0
+}
+
+// providers returns the packs that claim all the classes, with the strongest claims in total.
+func providers(all []entry, classes []string) (best []entry) {
+	strongest := 1
+	for _, e := range all {
+		total := 0
+		for _, class := range classes {
+			claim := e.claim(class)
+			if claim == 0 {
+				total = 0
+				break
+			}
+			total += claim
+		}
+		if total > strongest {
+			strongest, best = total, nil
+		}
+		if total == strongest {
+			best = append(best, e)
+		}
+	}
+	return best
 }
 
 // public are the repositories that a participant may name. The leader fetches what is asked for, so any
@@ -67,14 +124,13 @@ func (r *Registry) Find(ctx context.Context, name string, classes []string, trus
 	if len(classes) == 0 {
 		classes = []string{name}
 	}
-	named := func(e entry) bool {
-		return name != "" && (strings.EqualFold(e.Name, name) || strings.EqualFold(e.title, name))
-	}
-	has := func(e entry) bool {
-		return !slices.ContainsFunc(classes, func(c string) bool { return !slices.Contains(e.classes, c) })
-	}
-	for _, fits := range []func(entry) bool{func(e entry) bool { return named(e) && has(e) }, named, has} {
-		switch found := slices.DeleteFunc(slices.Clone(all), func(e entry) bool { return !fits(e) }); {
+	named := slices.DeleteFunc(slices.Clone(all), func(e entry) bool {
+		return name == "" || e.builtIn() || !strings.EqualFold(e.Name, name) && !strings.EqualFold(e.title, name)
+	})
+	for _, found := range [][]entry{providers(named, classes), named, providers(all, classes)} {
+		switch {
+		case slices.ContainsFunc(found, entry.builtIn):
+			return operations.Pin{}, cluster.Errorf(cluster.NotFound, "%.60q is part of ComfyUI itself. If it's missing, the workshop needs a newer version of ComfyUI.", classes[0])
 		case len(found) == 1:
 			return found[0].Pin, nil
 		case len(found) > 1:
@@ -109,13 +165,21 @@ func parseRegistry(r io.Reader) (out []entry) {
 	_ = json.NewDecoder(r).Decode(&all) // what has the form counts
 	for _, link := range slices.Sorted(maps.Keys(all)) {
 		var about struct {
-			Title string `json:"title_aux"`
+			Title       string   `json:"title_aux"`
+			Pattern     string   `json:"nodename_pattern"`
+			Preemptions []string `json:"preemptions"`
 		}
 		var classes []string
 		pin, err := pinOf(link)
-		if errors.Join(err, json.Unmarshal(all[link][0], &classes), json.Unmarshal(all[link][1], &about)) == nil && !strings.HasSuffix(link, ".py") && pin.Name != "ComfyUI" {
-			out = append(out, entry{pin, about.Title, classes})
+		if errors.Join(err, json.Unmarshal(all[link][0], &classes), json.Unmarshal(all[link][1], &about)) != nil || strings.HasSuffix(link, ".py") {
+			continue
 		}
+		e := entry{Pin: pin, title: about.Title, classes: classes, preemptions: about.Preemptions}
+		// Patterns are Python's, and a few may not compile here. One that matches "" would claim everything.
+		if pattern, err := regexp.Compile(about.Pattern); err == nil && !pattern.MatchString("") {
+			e.pattern = pattern
+		}
+		out = append(out, e)
 	}
 	return out
 }

@@ -18,15 +18,20 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// preview is what a machine resolves for a pack that waits: its requirements with those of its neighbours.
-func preview(s operations.Software, p operations.Pack) (key string, needs []string) {
-	needs = slices.Clone(p.Requirements)
+// previews returns what machines resolve for a pack that waits: its own requirements, which show
+// the libraries that it changes, and those together with its neighbours', which show conflicts.
+func previews(s operations.Software, p operations.Pack) (own, together []string) {
+	together = slices.Clone(p.Requirements)
 	if e := cmp.Or(s.Home(p.Name), s.Environment(common)); e != nil {
 		for _, pin := range operations.Without(e.Packs, p.Name) {
-			needs = append(needs, cmp.Or(s.Pack(pin.Name), &operations.Pack{}).Requirements...)
+			together = append(together, cmp.Or(s.Pack(pin.Name), &operations.Pack{}).Requirements...)
 		}
 	}
-	return fmt.Sprintf("preview %.8x", sha256.Sum256(fmt.Append(nil, needs))), needs
+	return p.Requirements, together
+}
+
+func previewKey(needs []string) string {
+	return fmt.Sprintf("preview %.8x", sha256.Sum256(fmt.Append(nil, needs)))
 }
 
 // Orders are the same for all machines.
@@ -39,8 +44,9 @@ func (d *Desk) Orders() operations.Orders {
 		}
 	}
 	for _, p := range s.Packs {
-		if key, needs := preview(s, p); p.State == operations.Asked && len(p.Requirements) > 0 {
-			o.Previews[key] = needs
+		if p.State == operations.Asked && len(p.Requirements) > 0 {
+			own, together := previews(s, p)
+			o.Previews[previewKey(own)], o.Previews[previewKey(together)] = own, together
 		}
 	}
 	return o
@@ -58,8 +64,8 @@ func (d *Desk) Round(ctx context.Context) (err error) {
 		if slices.ContainsFunc(d.builders(), func(m world.Machine) bool { return m.Report.Tasks[e.Key()].Phase == operations.Ready }) {
 			d.worked[e.Number] = e.Revision // so a later failure is a machine's or a new ComfyUI's, and is shown
 		}
-		if lines := d.broken(e); lines != nil && d.worked[e.Number] != e.Revision {
-			err = errors.Join(err, d.takeOut(ctx, e, lines))
+		if faults := d.broken(e); faults != nil && d.worked[e.Number] != e.Revision {
+			err = errors.Join(err, d.takeOut(ctx, e, faults))
 		}
 	}
 	var rows []models.Worker
@@ -72,39 +78,79 @@ func (d *Desk) Round(ctx context.Context) (err error) {
 	return err
 }
 
-// broken is what was printed if every machine blames a pack. One machine alone may be at fault itself, or lie.
-func (d *Desk) broken(e operations.Environment) (lines []string) {
+// broken returns the packs to take out, once every machine blames one: a single machine may be at
+// fault itself, or lie. These are the packs on which the machines agree. Machines import packs in
+// different orders and can crash in different ones, so without agreement one machine's word counts.
+func (d *Desk) broken(e operations.Environment) []operations.Fault {
+	var reports [][]operations.Fault
+	var guess []operations.Fault // by a machine of an earlier release, which always blames the newest pack
 	for _, m := range d.builders() {
 		p := m.Report.Tasks[e.Key()]
 		if p.Blames == "" || len(e.Packs) == 0 {
 			return nil
 		}
-		lines = append([]string{p.Blames, m.Name + " says:"}, p.Lines[max(0, len(p.Lines)-6):]...)
+		var faults []operations.Fault
+		for _, pin := range e.Packs {
+			if i := slices.IndexFunc(p.Faults, func(f operations.Fault) bool { return f.Pack == pin.Name }); i >= 0 {
+				faults = append(faults, reportedBy(m, pin.Name, p.Faults[i].Lines))
+			}
+		}
+		if faults != nil {
+			reports = append(reports, faults)
+			continue
+		}
+		blamed := e.Packs[len(e.Packs)-1].Name
+		if slices.ContainsFunc(e.Packs, func(pin operations.Pin) bool { return pin.Name == p.Blames }) {
+			blamed = p.Blames
+		}
+		guess = []operations.Fault{reportedBy(m, blamed, p.Lines)}
 	}
-	return lines
+	if reports == nil {
+		return guess
+	}
+	agreed := slices.Clone(reports[0])
+	for _, other := range reports[1:] {
+		agreed = slices.DeleteFunc(agreed, func(f operations.Fault) bool {
+			return !slices.ContainsFunc(other, func(o operations.Fault) bool { return o.Pack == f.Pack })
+		})
+	}
+	if len(agreed) == 0 {
+		return reports[0][:1]
+	}
+	return agreed
 }
 
-// takeOut puts the commit before in the place of the blamed pack, or nothing.
-func (d *Desk) takeOut(ctx context.Context, was operations.Environment, lines []string) error {
-	bad := was.Packs[len(was.Packs)-1]
-	if i := slices.IndexFunc(was.Packs, func(p operations.Pin) bool { return p.Name == lines[0] }); i >= 0 {
-		bad = was.Packs[i]
+func reportedBy(m world.Machine, pack string, lines []string) operations.Fault {
+	return operations.Fault{Pack: pack, Lines: append([]string{m.Name + " says:"}, lines[max(0, len(lines)-operations.MaxFaultLines):]...)}
+}
+
+// takeOut replaces each blamed pack with its previous commit, or with nothing. It is one change, so
+// that machines rebuild once.
+func (d *Desk) takeOut(ctx context.Context, was operations.Environment, faults []operations.Fault) error {
+	var names []string
+	for _, f := range faults {
+		names = append(names, f.Pack)
 	}
-	return d.EditSoftware(cluster.ActedBy(ctx, "the workshop"), operations.DidRemove, bad.Name, func(s *operations.Software) error {
+	return d.EditSoftware(cluster.ActedBy(ctx, "the workshop"), operations.DidRemove, cluster.Clip(strings.Join(names, ", "), 400), func(s *operations.Software) error {
 		e := s.Environment(was.Name)
 		if e == nil || e.Revision != was.Revision {
 			return nil
 		}
-		rest := operations.Without(e.Packs, bad.Name)
+		rest := e.Packs
+		for _, name := range names {
+			rest = operations.Without(rest, name)
+		}
 		for _, old := range e.Before {
-			if old.Name == bad.Name && old != bad {
+			if slices.Contains(names, old.Name) && !slices.Contains(e.Packs, old) {
 				rest = append(rest, old)
 			}
 		}
 		set(s, e, rest)
 		e.Before = rest // rolling back must not bring it again
-		if p := s.Pack(bad.Name); p != nil {
-			p.State, p.Said = operations.Broken, strings.Join(lines[1:], "\n")
+		for _, f := range faults {
+			if p := s.Pack(f.Pack); p != nil {
+				p.State, p.Said = operations.Broken, strings.Join(f.Lines, "\n")
+			}
 		}
 		return nil
 	})
@@ -133,28 +179,49 @@ func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 }
 
 func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack {
-	out := status.AskedPack{Pack: p, Words: d.standing(s, p), Into: common}
+	out := status.AskedPack{Pack: p, Words: d.standing(s, p), Into: common, UnsupportedRoutes: unsupportedRoutes(p.Signs)}
 	for _, sign := range signs() {
 		if slices.Contains(p.Signs, sign.code) {
 			out.Does = append(out.Does, sign.words)
 		}
 	}
-	if key, _ := preview(s, p); p.State == operations.Asked && len(p.Requirements) > 0 {
-		out.Changes = []string{"waiting for a GPU machine to check which Python libraries would change"}
-		for _, m := range d.builders() {
-			if t, ok := m.Report.Tasks[key]; ok {
-				if out.Changes = append([]string{m.Name + " reports:"}, t.Lines...); len(t.Lines) == 0 {
-					out.Changes = nil
-				} else if t.Blames != "" || strings.HasPrefix(t.Lines[0], "changes") {
-					out.Into = p.Name
-				}
-			}
+	if p.State == operations.Asked && len(p.Requirements) > 0 {
+		var separate bool
+		out.Changes, separate = d.libraryChanges(s, p)
+		if separate {
+			out.Into = p.Name
 		}
 	}
 	if e := s.Home(p.Name); e != nil {
 		out.Into = e.Name
 	}
 	return out
+}
+
+// libraryChanges describes what a waiting pack would do to the libraries, and reports whether it
+// needs its own environment. Changes that its neighbours have made are not held against it.
+func (d *Desk) libraryChanges(s operations.Software, p operations.Pack) (lines []string, separate bool) {
+	own, together := previews(s, p)
+	lines = []string{"waiting for a GPU machine to check which Python libraries would change"}
+	for _, m := range d.builders() {
+		alone, ok := m.Report.Tasks[previewKey(own)]
+		shared := m.Report.Tasks[previewKey(together)]
+		switch {
+		case !ok:
+		case alone.Blames != "":
+			return append([]string{m.Name + " reports that its requirements can't be installed:"}, alone.Lines...), true
+		case shared.Blames != "":
+			return append([]string{m.Name + " reports that its requirements conflict with other node packs:"}, shared.Lines...), true
+		case len(alone.Lines) == 0:
+			lines = nil
+		default:
+			lines = append([]string{m.Name + " reports:"}, alone.Lines...)
+			if strings.HasPrefix(alone.Lines[0], "changes") {
+				return lines, true
+			}
+		}
+	}
+	return lines, false
 }
 
 // Show adds the packs and the environments.

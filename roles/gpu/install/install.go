@@ -6,6 +6,9 @@
 //	install.go      ComfyUI, and what makes a folder whole     tools.go  running git and uv; uv itself
 //	environment.go  packs, and their libraries over ComfyUI's  share.go  is it mounted; archives on it
 //	flush_linux.go, flush_other.go  onto the disk before the mark
+//	requirements.go  what a pack declares                      opencv.go  one OpenCV build for all packs
+//	startup.go, startup.py  logging each pack's import, and reading that log
+//	previous.go  keeping library versions when a pack is added
 package install
 
 import (

@@ -26,8 +26,14 @@ import (
 
 // Failure is a program that did not do its work.
 type Failure struct {
-	Lines  []string // the last that it printed
-	Blames string   // the pack because of which trying again will not help
+	Lines  []string           // the last that it printed
+	Blames string             // the pack because of which trying again will not help
+	Faults []operations.Fault // every pack that is to blame; see Blame
+}
+
+// Blame returns the failure that some packs have caused. faults must not be empty.
+func Blame(faults []operations.Fault) *Failure {
+	return &Failure{Lines: faults[0].Lines, Blames: faults[0].Pack, Faults: faults}
 }
 
 func (f *Failure) Error() string { return strings.Join(f.Lines, "\n") }

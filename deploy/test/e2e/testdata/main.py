@@ -1,5 +1,5 @@
 """Stands in for ComfyUI's main.py: imports packs as it does, then becomes the small ComfyUI of the tests."""
-import glob, json, os, runpy, sys, traceback
+import glob, importlib.util, json, os, sys, traceback
 
 import tqdm  # of its requirements
 
@@ -12,7 +12,8 @@ failed = []
 for folder in open(flag("--extra-model-paths-config")).read().split("comfyume_packs:\n  custom_nodes:")[1:]:
     for pack in glob.glob(json.loads(folder.splitlines()[0]) + "/*"):
         try:
-            runpy.run_path(pack + "/__init__.py")
+            spec = importlib.util.spec_from_file_location(pack, pack + "/__init__.py")
+            spec.loader.exec_module(importlib.util.module_from_spec(spec))
         except Exception as e:
             traceback.print_exc()
             print(f"Cannot import {pack} module for custom nodes: {e}")

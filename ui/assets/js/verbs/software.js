@@ -33,6 +33,7 @@ export function review(p) {
     ["Requires", p.requirements?.join(", ") || "No Python libraries"],
     p.state === "asked" && ["Library changes", p.changes?.map((line) => el("div", line)) ?? "None"],
     ["Code scan", p.does?.map((line) => el("div", upper(line))) ?? "No risky code found. This scan is not a guarantee."],
+    p.unsupported_routes && ["Web routes that won't work", p.unsupported_routes.map((route) => el("div", route))],
     ["Internet addresses in the code", p.hosts?.join(", ") || "None"],
   ].filter(Boolean);
   dialog({

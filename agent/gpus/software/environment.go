@@ -1,0 +1,79 @@
+package software
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/roles/gpu/install"
+)
+
+// runEnvironment installs an environment and runs it until ctx ends. If it does not start, the
+// error names the packs that are at fault.
+func (k *Keeper) runEnvironment(ctx context.Context, m Machine, base install.Base, e operations.Environment, tell install.Tell) error {
+	dir, err := k.in.Environment(ctx, base, e.Packs, tell)
+	if err != nil {
+		return err
+	}
+	tell(operations.Starting)
+	k.locked(func() { k.folders[e.Key()] = dir })
+	err = m.Beside(ctx, environmentExtra(base, dir, e), func() {
+		k.recordWorking(base, e.Packs)
+		tell(operations.Ready)
+	})
+	failure, ok := errors.AsType[*startFailure](err)
+	if !ok {
+		return err
+	}
+
+	d := diagnosis{
+		start: func(ctx context.Context, packs []operations.Pin) error {
+			subset := e
+			subset.Packs = packs
+			return k.testStart(ctx, m, base, subset)
+		},
+		sameLibraries: func(ctx context.Context, a, b []operations.Pin) (bool, error) {
+			return k.in.SameLibraries(ctx, base, dir, a, b)
+		},
+	}
+	k.locked(func() { d.working = slices.Clone(k.working[base]) })
+	faults, err := d.faults(ctx, e.Packs, failure)
+	switch {
+	case err != nil:
+		return errors.New(err.Error()) // drops any blame: the next attempt finds it properly
+	case len(faults) == 0:
+		return failure
+	}
+	return install.Blame(faults)
+}
+
+// testStart builds an environment and stops it as soon as it has started.
+func (k *Keeper) testStart(ctx context.Context, m Machine, base install.Base, e operations.Environment) error {
+	k.log.Info("starting ComfyUI with fewer node packs to find the one that fails", "environment", e.Name, "packs", len(e.Packs))
+	dir, err := k.in.Environment(ctx, base, e.Packs, func(operations.Phase) {})
+	if err != nil {
+		return err
+	}
+	x := environmentExtra(base, dir, e)
+	x.testOnly = true
+	if err := m.Beside(ctx, x, func() {}); !errors.Is(err, errTestStarted) {
+		return cmp.Or(err, context.Canceled) // Beside only returns nil once ctx has ended
+	}
+	k.recordWorking(base, e.Packs)
+	return nil
+}
+
+func environmentExtra(base install.Base, dir string, e operations.Environment) Extra {
+	return Extra{Base: install.Base{Dir: base.Dir, Python: install.PythonOf(dir)}, Packs: install.PacksOf(dir), Environment: e}
+}
+
+// recordWorking remembers a list of packs that has started, which saves test starts later.
+func (k *Keeper) recordWorking(base install.Base, packs []operations.Pin) {
+	const remembered = 100
+	k.locked(func() {
+		lists := k.working[base]
+		k.working[base] = append(lists[max(0, len(lists)-remembered):], packs)
+	})
+}
