@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -142,5 +144,40 @@ func TestMissingPackFileIsReportedBesideAValidOutput(t *testing.T) {
 	}
 	if err := json.Unmarshal([]byte(body), &answer); err != nil || len(answer.NodeErrors) != 1 || !strings.Contains(string(answer.NodeErrors["1"]), "gone.mp4") {
 		t.Errorf("got %s (%v), want an error for node 1 only", body, err)
+	}
+}
+
+func TestComputedVideoPrefixNeedsAWorkspace(t *testing.T) {
+	const prompt = `{"prompt": {"3": {"class_type": "Text", "inputs": {}}, "4": {"class_type": "Combine", "inputs": {"filename_prefix": ["3", 0]}}}}`
+	openWithPack(t, true).post(ann, "/prompt", prompt).want(t, 200)
+	openWithPack(t, false).post(ann, "/prompt", prompt).want(t, 400)
+	class := workflow.ParseClass("Combine", []byte(`{"input": {"optional": {"vae": ["VAE"]}}, "output_node": true}`))
+	if class.Takes("Combine", "filename_prefix") != workflow.Writes {
+		t.Error("a video saver with an optional VAE is taken for a model saver")
+	}
+}
+
+func TestEmbeddingsAreListedAndAwaitedOnlyForTheirOwner(t *testing.T) {
+	caps := abilities()
+	caps.Embeddings = append(caps.Embeddings, "gw-files/ab-"+string(ann)+"/saved/look") // as an earlier release reports it
+	w := open(t, options{visited: true, caps: caps})
+	w.do(&state.SetLevel{Level: state.Level})
+	id := catalogue.ID{Owner: ann, Folder: "embeddings", Name: "look.safetensors"}
+	w.do(&catalogue.Put{Model: catalogue.Model{ID: id, Link: "https://example.org/look.safetensors", AskedBy: ann, Wanted: 1}})
+	for user, want := range map[cluster.User]string{ann: "easy look " + id.InJobs(), bob: "easy"} {
+		var listed []string
+		w.get(user, "/embeddings").want(t, 200).json(t, &listed)
+		w.post(user, "/prompt", `{"prompt_id": "p", "prompt": {"77": {"class_type": "EmptyImage", "inputs": {"text": "a street, (embedding:look:1.1)"}},`+graph("x")[1:]+`}`).want(t, 200)
+		if got := strings.Join(append(listed, w.job(user, "p").Models...), " "); got != want {
+			t.Errorf("%s: got %q, want %q", user, got, want)
+		}
+	}
+}
+
+func TestNestedModelsAreAwaitedUnlessSwitchedOff(t *testing.T) {
+	w := openWithPack(t, true)
+	w.post(ann, "/prompt", loaderPrompt("p", "LoadPath", `"directory": "", "lora_1": {"on": true, "lora": "a\\on.safetensors"}, "lora_2": {"lora": "off.safetensors", "on": false}`)).want(t, 200)
+	if got := w.job(ann, "p").Models; !slices.Equal(got, []string{"a/on.safetensors"}) {
+		t.Errorf("the job needs %q", got)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/weights"
+	"github.com/ahelme/comfyume/roles/comfy/private"
 	"github.com/ahelme/comfyume/roles/library/download"
 )
 
@@ -184,7 +185,8 @@ func (l *Library) attempt(ctx context.Context, f *fetch, o Fetch) error {
 func (l *Library) begin(ctx context.Context, o Fetch) (*download.File, string, error) {
 	into, below := l.cfg.Into, path.Join(o.ID.Folder, o.ID.Name)
 	if o.ID.Owner != "" {
-		into, below = l.cfg.Own, path.Join(o.ID.Folder, l.cfg.Rooms.Saved(o.ID.Owner), o.ID.Name)
+		saved := l.cfg.Rooms.Saved(o.ID.Owner)
+		into, below = l.cfg.Own, path.Join(o.ID.Folder, saved, private.StoredName(saved, o.ID.Folder, o.ID.Name))
 	}
 	l.scan()
 	l.mu.Lock()

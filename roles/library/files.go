@@ -60,7 +60,7 @@ func (l *Library) walk(found func(id catalogue.ID, at string, s stamp)) {
 				download.Abandon(strings.TrimSuffix(at, download.Ending), 7*24*time.Hour)
 			case info.Mode().IsRegular() && info.Size() <= catalogue.MaxSize:
 				if id, ok := l.idOf(name); ok {
-					found(id, at, stampOf(info))
+					found(id, l.migrateEmbedding(id, at), stampOf(info))
 				}
 			}
 		}
@@ -68,6 +68,20 @@ func (l *Library) walk(found func(id catalogue.ID, at string, s stamp)) {
 	for _, dir := range l.cfg.Dirs {
 		into(dir, "", nil)
 	}
+}
+
+// migrateEmbedding renames a user's embedding that an earlier release stored under its plain name,
+// where anyone's prompt could find it. It returns the file's path.
+func (l *Library) migrateEmbedding(id catalogue.ID, at string) string {
+	if id.Owner == "" || id.Folder != private.EmbeddingsFolder || filepath.Base(at) != id.Name {
+		return at
+	}
+	stored := filepath.Join(filepath.Dir(at), private.StoredName(l.cfg.Rooms.Saved(id.Owner), id.Folder, id.Name))
+	if err := os.Rename(at, stored); err != nil {
+		l.cfg.Logger.Warn("could not make a participant's embedding private", "user", id.Owner, "err", err)
+		return at
+	}
+	return stored
 }
 
 func (l *Library) idOf(below string) (id catalogue.ID, ok bool) {

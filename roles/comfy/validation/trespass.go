@@ -50,7 +50,7 @@ func trespass(d *verdict, n *workflow.Node, class *workflow.Class, in workflow.I
 		spec = workflow.InputSpec{Name: in.Name}
 	}
 	if in.Link != nil {
-		if takes.Literal() {
+		if takes.Literal() || takes == workflow.Writes && class.MaySaveModel() {
 			d.add("custom_validation_failed", "Custom validation failed for node",
 				fmt.Sprintf("%s - The file name comes from node #%s, so the workshop can't check that the file is yours. Enter or choose the file directly in this node", in.Name, in.Link.Node), spec, nil)
 		}

@@ -67,9 +67,16 @@ func (c *Class) Takes(class, input string) Takes {
 // savesModel reports whether a class that writes files requires a model to write. An optional one,
 // such as the VAE of a video saver, is only a tool.
 func (c *Class) savesModel() bool {
-	return c != nil && c.OutputNode && slices.ContainsFunc(c.Inputs, func(in InputSpec) bool {
-		return in.Section == Required && slices.Contains([]string{"MODEL", "CLIP", "CLIP_VISION", "VAE", "LORA_MODEL"}, in.Type)
-	})
+	return c.MaySaveModel() && slices.ContainsFunc(c.Inputs, func(in InputSpec) bool { return in.Section == Required && takesModel(in) })
+}
+
+// MaySaveModel reports whether an output node accepts a model, even optionally.
+func (c *Class) MaySaveModel() bool {
+	return c != nil && c.OutputNode && slices.ContainsFunc(c.Inputs, takesModel)
+}
+
+func takesModel(in InputSpec) bool {
+	return slices.Contains([]string{"MODEL", "CLIP", "CLIP_VISION", "VAE", "LORA_MODEL"}, in.Type)
 }
 
 // unflagged are the core inputs that take a file and do not say so.

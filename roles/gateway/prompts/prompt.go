@@ -277,6 +277,11 @@ func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
 			out[i] = inventory.SavedBy(string(user), name)
 		}
 	}
+	for _, name := range graph.Embeddings() {
+		if p.cfg.Known.Owns(user, name) {
+			out = append(out, inventory.SavedBy(string(user), name))
+		}
+	}
 	for _, n := range graph.Nodes {
 		for _, in := range n.Inputs {
 			name, ok := n.Text(in.Name)

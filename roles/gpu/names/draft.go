@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -93,7 +94,7 @@ func (d *Draft) Adapt(ctx context.Context) error {
 	if err := d.stage(ctx); err != nil {
 		return err
 	}
-	if err := d.localNames(); err != nil {
+	if err := errors.Join(d.localNames(), d.renameEmbeddings(), d.hideOthersModels()); err != nil {
 		return outcome.Unusable(err)
 	}
 	d.prefixes()

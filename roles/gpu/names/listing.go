@@ -14,15 +14,25 @@ type Listing struct {
 	Info    *workflow.ObjectInfo               // without what belongs to single people
 	windows map[string]string                  // names with slashes -> as this ComfyUI lists them
 	saved   map[cluster.User]map[string]string // what people call what they have saved there -> as it lists that
+
+	shared       map[string]bool           // the models that everyone may use
+	privateStems map[string]bool           // the base names, without extension, of all users' own models
+	embeddings   map[cluster.User][]string // each user's own, by file name
 }
 
 // Sift takes out of a description what people have saved at this ComfyUI, and
 // lists it by its owner: nobody else is to read even its name.
 func (r Rooms) Sift(c *inventory.Capabilities, info *workflow.ObjectInfo) Listing {
-	l := Listing{saved: map[cluster.User]map[string]string{}}
+	l := Listing{saved: map[cluster.User]map[string]string{}, privateStems: map[string]bool{}, embeddings: map[cluster.User][]string{}}
 	c.Saved = inventory.Saved{}
 	private := func(list, name string) bool {
+		if workflow.IsModel(name) && private.Named(name) { // also those of other machines on a shared volume
+			l.privateStems[modelStem(name)] = true
+		}
 		if u, own, ok := r.Whose(name); ok {
+			if list == "models/"+private.EmbeddingsFolder {
+				l.embeddings[u] = append(l.embeddings[u], own)
+			}
 			c.Saved.Add(string(u), list, own)
 			if l.saved[u] == nil {
 				l.saved[u] = map[string]string{}
@@ -35,9 +45,9 @@ func (r Rooms) Sift(c *inventory.Capabilities, info *workflow.ObjectInfo) Listin
 	if l.Info = c.Sift(info, private); l.Info != info {
 		c.ObjectInfo = l.Info.Marshal()
 	}
-	shared := l.Info.Models()
+	l.shared = l.Info.Models()
 	for _, names := range l.saved { // what everybody calls so is meant by the name
-		maps.DeleteFunc(names, func(name, _ string) bool { return shared[name] })
+		maps.DeleteFunc(names, func(name, _ string) bool { return l.shared[name] })
 	}
 	l.windows = backslashed(l.Info)
 	return l

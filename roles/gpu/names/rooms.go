@@ -77,5 +77,5 @@ func (r Rooms) Whose(listed string) (u cluster.User, name string, ok bool) {
 	if !found || !saved || name == "" || !u.Valid() || room != r.of(u) {
 		return "", "", false
 	}
-	return u, before + name, true
+	return u, before + private.PlainName(r.Saved(u), name), true
 }

@@ -91,7 +91,8 @@ func (r privateRoot) each(savedPattern string, visit func(kind, saved, name stri
 // addPrivateFiles links the user's private models that the graph names into the workspace.
 func (j *Job) addPrivateFiles(savedFolder string, mentions []mention) error {
 	for _, root := range j.host.privateRoots() {
-		err := root.each(savedFolder, func(kind, saved, name string, info fs.FileInfo) error {
+		err := root.each(savedFolder, func(kind, saved, stored string, info fs.FileInfo) error {
+			name := private.PlainName(saved, stored)
 			if root.target == "models" {
 				kind = workflow.ModelKind(strings.TrimSuffix(kind, "/"))
 			}
@@ -100,7 +101,7 @@ func (j *Job) addPrivateFiles(savedFolder string, mentions []mention) error {
 				return nil
 			}
 			f := stagedFile{path: path.Join(root.target, kind, name), version: fmt.Sprint(stampOf(info)), model: true}
-			return j.added(f, j.link(f.path, filepath.Join(root.dir, saved, name)))
+			return j.added(f, j.link(f.path, filepath.Join(root.dir, saved, stored)))
 		})
 		if err != nil {
 			return err
