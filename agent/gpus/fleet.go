@@ -125,7 +125,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		return err
 	}
 	cfg := gpu.Config{
-		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush,
+		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Deliver: work.Deliver, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush,
 		Register: func(ctx context.Context, row models.Worker) error { return work.Register(ctx, row) }, Logger: f.cfg.Logger,
 		Proxies: f.proxies.Make, Key: key, Version: f.cfg.ComfyUIVersion, Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
 	}

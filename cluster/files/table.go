@@ -42,6 +42,16 @@ func PlaceOf(a Area, clean string) Place {
 	return p
 }
 
+// PlaceOfValue is where a job's input is kept, which its graph names like "sub/a.png [output]".
+func PlaceOfValue(value string) Place {
+	for _, area := range []Area{Input, Output, Temp} {
+		if name, ok := strings.CutSuffix(value, " ["+string(area)+"]"); ok {
+			return PlaceOf(area, name)
+		}
+	}
+	return PlaceOf(Input, value)
+}
+
 // File is a media file of a user. Its bytes are the blob Ref.
 type File struct {
 	Place   Place       `cbor:"1,keyasint"`

@@ -78,6 +78,7 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 	a.Carrier = transfer.Carrier{
 		Client: w.client, Blobs: w.cfg.Blobs, Depot: w.cfg.Depot, Lease: as.Lease, Lost: w.cfg.Patience.Lost, Backoff: w.cfg.Patience.Backoff,
 		Footage: w.cfg.Footage, AwaitEarlierJobs: a.awaitEarlier,
+		SendSeries: a.sendSeries, JobInputs: as.Row.Inputs, ShotID: as.Row.WorkflowID,
 		Stopping: a.stopping, Enter: a.enter, Log: w.log.With("user", as.Row.ID.User, "job", as.Row.ID.Prompt),
 	}
 	a.files = w.backend.newJob(a)

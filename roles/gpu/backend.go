@@ -3,6 +3,7 @@ package gpu
 import (
 	"context"
 
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/validation"
@@ -33,8 +34,8 @@ type jobFiles interface {
 	// end calls pass once the next job may begin. It does not block.
 	end(pass func())
 	history(context.Context) (entry comfy.HistoryEntry, ok bool, err error)
-	// collect delivers the files that no node reported.
-	collect(context.Context) error
+	// collect delivers the files that no node reported. The failure names those over the user's limits.
+	collect(ctx context.Context, succeeded bool) (*jobs.Failure, error)
 	close()
 }
 
@@ -64,8 +65,9 @@ func (j attachedJob) check(req *comfy.PromptRequest) error {
 func (j attachedJob) stage(ctx context.Context) error { return j.a.Adapt(ctx) }
 func (attachedJob) begin(context.Context) error       { return nil }
 func (attachedJob) end(pass func())                   { pass() }
-func (attachedJob) collect(context.Context) error     { return nil }
 func (attachedJob) close()                            {}
+
+func (attachedJob) collect(context.Context, bool) (*jobs.Failure, error) { return nil, nil }
 
 func (j attachedJob) history(ctx context.Context) (comfy.HistoryEntry, bool, error) {
 	return j.a.w.client.History(ctx, j.a.ID)

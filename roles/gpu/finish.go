@@ -30,29 +30,34 @@ func (a *attempt) report(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := a.files.collect(ctx); err != nil {
-		return err
-	}
 	if err := a.freed(); err != nil {
 		return fmt.Errorf("could not report that the GPU is idle: %w", err)
 	}
-	for item, p := range a.Placed {
-		if !a.Kept(ctx, p.Ref) {
-			a.w.log.Error("a stored output is missing; returning the job to the queue", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "item", item.Type, "ref", p.Ref.Short())
-			return outcome.GiveUp(false, jobs.WhyResultGone)
-		}
-	}
 	a.busy.Store(true)
-	a.AddProxies(a.ctx, a.w.cfg.Proxies) // not ctx: a node that stops needs its last seconds to finish
 	a.recall(past)
-	end := a.Ending(past, a.stopping(), a.w.memory())
+	end := a.Ending(past, false, a.w.memory())
 	if end.Unread != nil {
 		a.w.log.Warn("could not parse ComfyUI's error report", "err", end.Unread)
 	}
-	if end.OutOfMemory {
+	if end.OutOfMemory && !a.stopping() {
 		if moved, err := a.elsewhere(ctx); moved || err != nil {
 			return err
 		}
+	}
+	refused, err := a.files.collect(ctx, end.State == jobs.Done)
+	if err != nil {
+		return err
+	}
+	if err := a.CheckPlaced(ctx); err != nil {
+		a.w.log.Error("a stored output is missing; returning the job to the queue", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "err", err)
+		return outcome.GiveUp(false, jobs.WhyResultGone)
+	}
+	a.AddProxies(a.ctx, a.w.cfg.Proxies) // not ctx: a node that stops needs its last seconds to finish
+	switch {
+	case a.stopping():
+		end = a.Interrupted()
+	case refused != nil && end.State == jobs.Done:
+		end = a.Failed(*refused)
 	}
 	return a.finish(ctx, end, past)
 }

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
+	"github.com/ahelme/comfyume/roles/gpu/transfer"
 	"github.com/ahelme/comfyume/roles/gpu/wire"
 )
 
@@ -215,7 +217,10 @@ func (a *attempt) executed(ctx context.Context, m events.Message) error {
 	}
 	a.busy.Store(true) // ComfyUI may be done before this is
 	defer a.busy.Store(false)
-	output, err := a.Bring(ctx, &a.Draft, e.Node, e.Output)
+	output, err := a.BringEarly(ctx, &a.Draft, e.Node, e.Output)
+	if errors.Is(err, transfer.ErrPostponed) {
+		return nil // complete finds the output in history
+	}
 	if err != nil {
 		return err
 	}
@@ -239,4 +244,21 @@ func (a *attempt) enter(ctx context.Context, out []files.NewOutput) (places []fi
 		return err
 	})
 	return places, err
+}
+
+// sendSeries has the queue decide about a workspace's files, and record those that are stored.
+func (a *attempt) sendSeries(ctx context.Context, batch []files.Series) (answers []files.Delivery, err error) {
+	if a.w.cfg.Deliver == nil {
+		return nil, errors.ErrUnsupported
+	}
+	err = a.w.insist(ctx, func(ctx context.Context) error {
+		var index uint64
+		answers, index, err = a.w.cfg.Deliver(ctx, a.Lease, batch)
+		a.tell.Index = max(a.tell.Index, index)
+		return err
+	})
+	if cluster.CodeOf(err) == cluster.NotFound { // if it is the job that is unknown, enter is told so too
+		return nil, errors.ErrUnsupported
+	}
+	return answers, err
 }

@@ -97,6 +97,9 @@ type Config struct {
 	Depot   transfer.Depot
 	Proxies transfer.MakeProxies // nil: results get none
 	Footage transfer.Footage     // the zero value uploads large inputs and leaves them there
+	// Deliver offers and records the files of a job's workspace, like peer.Work.Deliver. With nil,
+	// Queue.Outputs records them one by one.
+	Deliver func(ctx context.Context, l jobs.Lease, batch []files.Series) (answers []files.Delivery, index uint64, err error)
 	// Secrets asks the gateway that took a submit in for the user's tokens; false
 	// when they are gone. Nil means that they always are.
 	Secrets func(ctx context.Context, l jobs.Lease) (map[string]string, bool, error)

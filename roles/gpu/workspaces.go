@@ -178,8 +178,14 @@ func (j *workspaceJob) history(ctx context.Context) (comfy.HistoryEntry, bool, e
 	return comfy.HistoryEntry{}, false, err
 }
 
-func (j *workspaceJob) collect(ctx context.Context) error {
-	return j.a.BringUnreported(ctx, &j.a.Draft)
+func (j *workspaceJob) collect(ctx context.Context, succeeded bool) (*jobs.Failure, error) {
+	a := j.a
+	if succeeded {
+		return a.BringUnreported(ctx, &a.Draft, nil)
+	}
+	// A node that runs once for each batch of a long video has not finished after any one of them.
+	batched := j.job.QueuedPrompts()
+	return a.BringUnreported(ctx, &a.Draft, func(node string) bool { return batched || node == "" || node == a.at })
 }
 
 func (j *workspaceJob) close() {

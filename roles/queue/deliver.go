@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -76,7 +75,7 @@ func (s *Scheduler) deliveryRequest(l jobs.Lease, batch []files.Series) (req fil
 			return
 		}
 		for _, in := range row.Inputs {
-			req.Given[inputPlace(in)] = in.Ref
+			req.Given[files.PlaceOfValue(in.Value)] = in.Ref
 		}
 		t.Held(func(j *jobs.Job) bool {
 			if j.ID.User == l.Job.User {
@@ -86,16 +85,6 @@ func (s *Scheduler) deliveryRequest(l jobs.Lease, batch []files.Series) (req fil
 		})
 	})
 	return req, err
-}
-
-// inputPlace is where the user keeps an input, which a graph names like "sub/a.png [output]".
-func inputPlace(in jobs.Input) files.Place {
-	for _, area := range []files.Area{files.Input, files.Output, files.Temp} {
-		if name, ok := strings.CutSuffix(in.Value, " ["+string(area)+"]"); ok {
-			return files.PlaceOf(area, name)
-		}
-	}
-	return files.PlaceOf(files.Input, in.Value)
 }
 
 // lockNames lets one of a user's jobs at a time choose names and commit them.

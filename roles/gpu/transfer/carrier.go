@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/gpu/embedded"
+	"github.com/ahelme/comfyume/roles/gpu/internal/delivery"
 	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
@@ -64,6 +65,13 @@ type Carrier struct {
 	AwaitEarlierJobs func(context.Context) error
 	// Enter enters stored files and returns the user's names in the same order.
 	Enter func(ctx context.Context, out []files.NewOutput) ([]files.Place, error)
+	// SendSeries offers and records a workspace's files. It fails with errors.ErrUnsupported if
+	// the workshop is too old for that, and Enter is then used instead.
+	SendSeries func(ctx context.Context, batch []files.Series) ([]files.Delivery, error)
+	JobInputs  []jobs.Input // of the job in Workspace
+	ShotID     string       // the ID of its workflow
+
+	delivery *delivery.Deliverer // see deliverer
 
 	Placed  map[comfy.FileItem]Place // files brought home
 	entered []files.NewOutput
@@ -223,7 +231,7 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 			return ref, size, nil
 		case context.Cause(ctx) != nil:
 			return "", 0, context.Cause(ctx)
-		case cluster.CodeOf(err) == cluster.NoSpace, errors.Is(err, workspace.ErrNoResult), errors.As(err, &status) && status.Status == http.StatusBadRequest:
+		case cluster.CodeOf(err) == cluster.NoSpace, errors.As(err, &status) && status.Status == http.StatusBadRequest:
 			return "", 0, err
 		case n < tries:
 			c.Log.Warn("could not download an output from ComfyUI; retrying", "try", n, "err", err)
@@ -243,9 +251,6 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 }
 
 func (c *Carrier) fetchOnce(ctx context.Context, names *embedded.Names, item comfy.FileItem) (cluster.Ref, int64, error) {
-	if c.Workspace != nil && item.Subfolder != comfy.Held {
-		return c.storeResult(ctx, workspace.ItemPath(item))
-	}
 	if names == nil {
 		names = &embedded.Names{}
 	}

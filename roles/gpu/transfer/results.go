@@ -14,7 +14,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/client"
-	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
 	"github.com/ahelme/comfyume/roles/gpu/names"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
@@ -22,16 +21,32 @@ import (
 // Place is where a file of ComfyUI's is now, for its user.
 type Place struct {
 	files.Place
-	Ref cluster.Ref
+	Ref cluster.Ref // "" for a frame pattern, and for the file of an earlier run
 }
 
 // Bring fetches the files of a node's output, keeps them, and returns the output
 // with the user's own names.
 func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output json.RawMessage) (json.RawMessage, error) {
+	return c.bring(ctx, d, node, output, true)
+}
+
+// BringEarly is Bring for a job that is still running. It may fail with ErrPostponed.
+func (c *Carrier) BringEarly(ctx context.Context, d *names.Draft, node string, output json.RawMessage) (json.RawMessage, error) {
+	return c.bring(ctx, d, node, output, false)
+}
+
+func (c *Carrier) bring(ctx context.Context, d *names.Draft, node string, output json.RawMessage, jobEnded bool) (json.RawMessage, error) {
 	output = comfy.NameHeld(output)
 	found, err := comfy.OutputFiles(output)
 	if err != nil {
 		return nil, fmt.Errorf("could not read the output of node %s: %w", node, err)
+	}
+	if c.Workspace != nil { // only the images in ComfyUI's memory have to be downloaded
+		inMemory := func(f comfy.OutputFile) bool { return f.Item.Subfolder == comfy.Held }
+		if output, err = c.bringListed(ctx, d, node, output, slices.DeleteFunc(slices.Clone(found), inMemory), jobEnded); err != nil {
+			return nil, fmt.Errorf("could not deliver the outputs of node %s: %w", node, err)
+		}
+		found = slices.DeleteFunc(found, func(f comfy.OutputFile) bool { return !inMemory(f) })
 	}
 	var fresh []files.NewOutput
 	var items []comfy.FileItem
@@ -42,9 +57,6 @@ func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output
 			continue
 		}
 		ref, size, err := c.fetch(ctx, d.Names, f.Item)
-		if errors.Is(err, workspace.ErrNoResult) { // such as the pattern of a sequence, whose frames are collected later
-			continue
-		}
 		var status *client.StatusError
 		if cluster.CodeOf(err) == cluster.NoSpace {
 			err = noSpace(d, node)

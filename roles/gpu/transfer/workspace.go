@@ -2,65 +2,163 @@ package transfer
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
+	"io/fs"
+	"os"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gpu/internal/delivery"
 	"github.com/ahelme/comfyume/roles/gpu/internal/workspace"
 	"github.com/ahelme/comfyume/roles/gpu/names"
+	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
 
+// How many results are handled at the same time. On a distant link, the round trips of small
+// files would otherwise take longer than their content.
 const (
-	maxResults     = 20_000 // files that one job can deliver
-	resultsPerCall = 500
+	copiesAtOnce  = 4
+	uploadsAtOnce = 32
 )
 
-// storeResult copies a file of the workspace into the blob store.
-func (c *Carrier) storeResult(ctx context.Context, name string) (cluster.Ref, int64, error) {
-	file, size, err := c.Workspace.Open(name)
-	if err != nil {
-		return "", 0, err
+// ErrPostponed is returned by BringEarly for an output that must wait for the end of the job.
+var ErrPostponed = delivery.ErrPostponed
+
+// deliverer returns the job's Deliverer, which it creates on first use.
+func (c *Carrier) deliverer(d *names.Draft) *delivery.Deliverer {
+	if c.delivery != nil {
+		return c.delivery
 	}
-	defer func() { _ = file.Close() }() // It is only read.
-	return c.Blobs.Put(ctx, file, size)
+	var given []files.Place
+	for _, in := range c.JobInputs {
+		given = append(given, files.PlaceOfValue(in.Value))
+	}
+	c.delivery = delivery.New(delivery.Config{
+		Workspace: workspaceFiles{c.Workspace}, Graph: d.Graph, Given: given, Shot: c.ShotID,
+		Store: c.storeBatch, Send: c.SendSeries, Enter: c.Enter, Pause: outcome.NewPause(c.Backoff).Wait,
+	})
+	return c.delivery
+}
+
+// bringListed delivers the workspace's files among those that a node lists, and notes their names
+// in Placed. It returns the output with its references to other delivered files updated.
+func (c *Carrier) bringListed(ctx context.Context, d *names.Draft, node string, output json.RawMessage, listed []comfy.OutputFile, jobEnded bool) (json.RawMessage, error) {
+	deliverer := c.deliverer(d)
+	if err := deliverer.Output(ctx, node, listed, jobEnded); err != nil {
+		return nil, deliveryError(d, node, err)
+	}
+	if c.Placed == nil {
+		c.Placed = map[comfy.FileItem]Place{}
+	}
+	for _, f := range listed {
+		if at, ok := deliverer.Lookup(f.Item); ok {
+			c.Placed[f.Item] = Place{at, deliverer.StoredRef(f.Item)}
+		}
+	}
+	return deliverer.RenameMembers(output), nil
 }
 
 // BringUnreported delivers the files that a job wrote in its workspace and no node reported.
-func (c *Carrier) BringUnreported(ctx context.Context, d *names.Draft) error {
-	results, err := c.Workspace.Results(maxResults)
+// unfinished is nil after a success; otherwise it reports whether a node may have been cut short.
+// The failure, if any, says which of the job's files were over its user's limits.
+func (c *Carrier) BringUnreported(ctx context.Context, d *names.Draft, unfinished func(node string) bool) (*jobs.Failure, error) {
+	deliverer := c.deliverer(d)
+	if err := deliverer.Remaining(ctx, unfinished); err != nil {
+		return nil, deliveryError(d, "", err)
+	}
+	for _, f := range deliverer.Stored() {
+		if f.Role != files.RoleCompanion { // no page shows those
+			c.entered = append(c.entered, f.Output())
+		}
+	}
+	return deliverer.Refusal(), nil
+}
+
+func deliveryError(d *names.Draft, node string, err error) error {
+	if cluster.CodeOf(err) == cluster.NoSpace {
+		return noSpace(d, node)
+	}
+	return err
+}
+
+// storeBatch copies files from the workspace into the blob store, then to where they are kept.
+func (c *Carrier) storeBatch(ctx context.Context, batch []*delivery.File) error {
+	err := inParallel(ctx, copiesAtOnce, batch, func(ctx context.Context, f *delivery.File) error {
+		file, size, err := c.Workspace.Open(f.Path)
+		if err != nil {
+			return err
+		}
+		f.Ref, f.Size, err = c.Blobs.Put(ctx, file, size)
+		return errors.Join(err, file.Close())
+	})
 	if err != nil {
-		return fmt.Errorf("could not list the job's results: %w", err)
+		return fmt.Errorf("could not read a result: %w", err)
 	}
-	for batch := range slices.Chunk(results, resultsPerCall) {
-		var fresh []files.NewOutput
-		for _, r := range batch {
-			ref, size, err := c.storeResult(ctx, r.Path)
-			if errors.Is(err, workspace.ErrNoResult) {
-				continue
-			}
-			if cluster.CodeOf(err) == cluster.NoSpace {
-				return noSpace(d, r.Node)
-			}
-			if err != nil {
-				return fmt.Errorf("could not read a result: %w", err)
-			}
-			folder := r.Item.Subfolder
-			if r.Item.Type == "input" {
-				folder = strings.TrimSuffix("input/"+folder, "/")
-			}
-			result := files.NewOutput{Item: r.Node + "/files/" + r.Path, Area: files.Output, Sub: cleanSub(folder), Name: baseName(r.Item.Filename), Ref: ref, Size: size}
-			if err := c.secure(ctx, d, r.Node, result); err != nil {
-				return fmt.Errorf("could not store a result: %w", err)
-			}
-			fresh = append(fresh, result)
+	var refs []cluster.Ref
+	seen := map[cluster.Ref]bool{}
+	for _, f := range batch {
+		if f.Role != files.RoleCompanion {
+			c.hold(ctx, f.Output())
 		}
-		if _, err := c.Enter(ctx, fresh); err != nil {
-			return fmt.Errorf("could not record the job's results: %w", err)
+		if !seen[f.Ref] {
+			refs, seen[f.Ref] = append(refs, f.Ref), true
 		}
-		c.entered = append(c.entered, fresh...)
 	}
-	return nil
+	return inParallel(ctx, uploadsAtOnce, refs, func(ctx context.Context, ref cluster.Ref) error {
+		return outcome.Insist(ctx, outcome.NewPause(c.Backoff), func(ctx context.Context) error { return c.Depot.Keep(ctx, c.Lease, ref) })
+	})
+}
+
+// CheckPlaced returns an error if a result that this job stored is no longer where it was put.
+func (c *Carrier) CheckPlaced(ctx context.Context) error {
+	var refs []cluster.Ref
+	for _, p := range c.Placed {
+		if p.Ref != "" {
+			refs = append(refs, p.Ref)
+		}
+	}
+	return inParallel(ctx, uploadsAtOnce, refs, func(ctx context.Context, ref cluster.Ref) error {
+		if !c.Kept(ctx, ref) {
+			return fmt.Errorf("file %s is missing", ref.Short())
+		}
+		return nil
+	})
+}
+
+// inParallel stops at the first error.
+func inParallel[T any](ctx context.Context, limit int, items []T, do func(context.Context, T) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(limit)
+	for _, item := range items {
+		group.Go(func() error { return do(ctx, item) })
+	}
+	return group.Wait()
+}
+
+// workspaceFiles adapts a job's workspace for delivery.
+type workspaceFiles struct{ job *workspace.Job }
+
+func (w workspaceFiles) Open(name string) (*os.File, int64, error) {
+	file, size, err := w.job.Open(name)
+	if errors.Is(err, workspace.ErrNoResult) {
+		err = fs.ErrNotExist
+	}
+	return file, size, err
+}
+
+func (w workspaceFiles) Folder(name string) []string { return w.job.FileNames(name) }
+
+func (w workspaceFiles) Unopened(limit int) ([]delivery.Entry, error) {
+	results, err := w.job.Results(limit)
+	entries := make([]delivery.Entry, len(results))
+	for i, r := range results {
+		entries[i] = delivery.Entry{Path: r.Path, Item: r.Item, Node: r.Node, Size: r.Size}
+	}
+	return entries, err
 }

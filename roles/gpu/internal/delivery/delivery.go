@@ -34,8 +34,8 @@ type Entry struct {
 type Workspace interface {
 	// Open fails with fs.ErrNotExist if the job wrote no such file.
 	Open(path string) (*os.File, int64, error)
-	// Folder lists the files directly in one folder.
-	Folder(path string) []Entry
+	// Folder returns the sorted names of the files directly in one folder.
+	Folder(path string) []string
 	// Unopened lists up to limit files, by path, that have not been opened in their present state.
 	Unopened(limit int) ([]Entry, error)
 }
@@ -65,7 +65,7 @@ type Deliverer struct {
 
 	series   []*series
 	byPath   map[string]*File
-	patterns map[string]*File // the first frame, by the path of a reported pattern
+	patterns map[string]*File // one of the frames, by the path of a reported pattern
 	skipped  []*File          // over the file limit, and never read
 
 	numbers    map[unit]bool // the counter values in the workspace
@@ -184,6 +184,3 @@ func (d *Deliverer) Stored() (out []*File) {
 	}
 	return out
 }
-
-// Reported reports whether a node's output lists the file by name.
-func (f *File) Reported() bool { return f.reported }

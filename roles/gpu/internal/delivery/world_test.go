@@ -204,8 +204,11 @@ func (j *job) list(keep func(name string) bool) (out []delivery.Entry) {
 	return out
 }
 
-func (j *job) Folder(dir string) []delivery.Entry {
-	return j.list(func(name string) bool { return path.Dir(name) == dir })
+func (j *job) Folder(dir string) (names []string) {
+	for _, e := range j.list(func(name string) bool { return path.Dir(name) == dir }) {
+		names = append(names, e.Item.Filename)
+	}
+	return names
 }
 
 func (j *job) Unopened(int) ([]delivery.Entry, error) {

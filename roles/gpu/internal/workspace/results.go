@@ -21,8 +21,12 @@ type Result struct {
 	Size int64
 }
 
-// ItemPath returns the path in a workspace of a file that a node reported.
-func ItemPath(item comfy.FileItem) string { return path.Join(item.Type, item.Subfolder, item.Filename) }
+// QueuedPrompts reports whether a job that has ended had queued further prompts.
+func (j *Job) QueuedPrompts() bool {
+	j.host.mu.Lock()
+	defer j.host.mu.Unlock()
+	return j.report != nil && j.report.Prompts > 1
+}
 
 // ErrNoResult means that the job did not write a file of that name: it is missing, is not a regular
 // file, or is an input that the job left unchanged.
@@ -49,6 +53,17 @@ func (j *Job) Open(name string) (*os.File, int64, error) {
 	}
 	j.known[name], j.opened[name] = stampOf(info), true
 	return file, info.Size(), nil
+}
+
+// FileNames returns the sorted names of the regular files in one folder, or none if it cannot be read.
+func (j *Job) FileNames(folder string) (names []string) {
+	entries, _ := fs.ReadDir(nonBlocking{j.tree.Root}, folder) // Results lists what is missed here.
+	for _, entry := range entries {
+		if entry.Type().IsRegular() {
+			names = append(names, entry.Name())
+		}
+	}
+	return names
 }
 
 // isJobsFile excludes devices, pipes and hard links to other users' files, which the agent could read.
