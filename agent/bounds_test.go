@@ -35,6 +35,7 @@ var bounds = map[string][]string{
 	"Queued overnight renders":                  {"cluster/dailies.MaxOpen", "cluster/dailies.MaxBytes"},
 	"Unfinished uploads":                        {"roles/gateway/uploads.MaxUnfinished"},
 	"Personal models":                           {"roles/gateway/ownmodels.MaxOwned", "cluster/catalogue.MaxOfOne"},
+	"Files saved by one job":                    {"cluster/files.MaxJobFiles"},
 	"Uploaded files":                            {"cluster/files.MaxUploads"},
 	"Files replaced or deleted in the last day": {"roles/gateway/quota.maxReplaced"},
 	"Pixels":                                {"roles/picture.MaxPixels"},

@@ -1,6 +1,6 @@
 // One take at full size, or two against each other.
 import { $, button, el, icon, link } from "./dom.js";
-import { downloadLink } from "./file.js";
+import { address, downloadLink } from "./file.js";
 import { Film } from "./film.js";
 import { Medium } from "./medium.js";
 import { differences, facts, marked, origin } from "./differ.js";
@@ -240,7 +240,7 @@ class Player {
         again && button("Run again", { icon: "retry", title: "Run again with the same settings and seed", press: () => this.how.again(a) })),
       workflow === false && el("p.quiet", "This take's workflow isn't available. The take may have been created outside this workshop, or the machine that stores its workflow may be offline."),
       this.note("Note", a),
-      el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)])),
+      el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)]), companions(a)),
       this.how.drop && button("Delete take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
   }
 
@@ -302,4 +302,16 @@ class Player {
     e.preventDefault();
     act();
   }
+}
+
+/**
+ * Returns the row that links to the files saved with a take, or nothing if it has none.
+ * @param {{file: object, companions?: string[]}} take
+ * @returns {HTMLElement[]}
+ */
+function companions(take) {
+  const names = take.companions ?? [], shown = 4;
+  if (names.length === 0) return [];
+  const links = names.slice(0, shown).map((filename) => el("div", el("a", { href: address(take, { filename }), download: filename }, filename)));
+  return [el("dt", "Also saved"), el("dd", links, names.length > shown && el("div", `and ${names.length - shown} more`))];
 }
