@@ -31,5 +31,17 @@ func share(t testing.TB, state string) (begun func()) {
 	return func() {}
 }
 
+// shareIfUnpacked is share for a gateway that Start does not wait for, and that therefore must not be the one to unpack.
+func shareIfUnpacked(t testing.TB, state string) {
+	t.Helper()
+	unpacked.Lock()
+	defer unpacked.Unlock()
+	if whole, _ := filepath.Glob(filepath.Join(unpacked.dir, "*", "manifest.json")); unpacked.dir != "" && len(whole) > 0 {
+		if err := os.Symlink(unpacked.dir, filepath.Join(state, "frontend")); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // Clean removes what Start has left for other tests. TestMain calls it at the end.
 func Clean() { _ = os.RemoveAll(unpacked.dir) }

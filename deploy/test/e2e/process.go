@@ -22,6 +22,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -121,6 +122,8 @@ func Start(t testing.TB, o Options) *Agent {
 	})
 	if (fresh || o.SharedFrontend) && a.hasDoor() {
 		defer share(t, a.StateDir)()
+	} else if fresh && slices.ContainsFunc(o.Args, func(arg string) bool { return strings.HasPrefix(arg, "--roles=gateway") }) {
+		shareIfUnpacked(t, a.StateDir)
 	}
 	a.Launch(t)
 	if a.hasDoor() {
