@@ -62,6 +62,7 @@ func (w *world) settle(u cluster.User) belongings {
 	s.show(events.NewPreviewMetadata(events.PreviewMeta{NodeID: b.inside, PromptID: b.ended}, []byte(b.inside)))
 	w.do(&files.PutOutputs{User: u, Prompt: b.ended, Worker: "gpu/0", Epoch: 1, Outputs: []files.NewOutput{{Item: "9/images/0", Area: files.Output, Name: b.output, Ref: w.put([]byte(b.inside)), Size: int64(len(b.inside))}}})
 	w.do(&state.SetLevel{Level: state.Level})
+	w.do(&catalogue.Put{Model: catalogue.Model{ID: catalogue.ID{Owner: u, Folder: "embeddings", Name: b.inside + "-look.safetensors"}, Wanted: 1}})
 	model := catalogue.Model{ID: catalogue.ID{Owner: u, Folder: "checkpoints", Name: b.inside + ".safetensors"}, Wanted: 1}
 	model.Licence.Name = "cc-by-nc-4.0"
 	w.do(&catalogue.SetTerms{Terms: catalogue.Terms{Commercial: true}}, &catalogue.Put{Model: model})

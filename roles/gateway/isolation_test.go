@@ -86,7 +86,7 @@ var law = map[string]rule{
 	"GET /api/etn/model_info/{folder}": {shared, nil}, "GET /api/etn/languages": {shared, nil}, "POST /api/etn/workflow/{act}": {acts, nil}, "PUT /api/etn/upload/{folder}/{file}": {refused, nil},
 
 	"GET /object_info": {own, at("/api/object_info")}, "GET /object_info/{class}": {own, at("/object_info/LoadImage", "/api/object_info/LoadFromOutput")},
-	"GET /embeddings": {shared, nil}, "GET /models": {shared, nil}, "GET /models/{folder}": {own, at("/models/checkpoints")},
+	"GET /embeddings": {own, at("/embeddings")}, "GET /models": {shared, nil}, "GET /models/{folder}": {own, at("/models/checkpoints")},
 	"GET /experiment/models": {shared, nil}, "GET /experiment/models/{folder}": {own, at("/experiment/models/checkpoints")}, "GET /experiment/models/preview/{rest...}": {shared, nil},
 	"GET /view_metadata/{folder}": {shared, nil}, "GET /extensions": {shared, nil}, "GET /i18n": {shared, nil},
 	"GET /global_subgraphs": {shared, nil}, "GET /global_subgraphs/{id}": {shared, nil}, "GET /node_replacements": {shared, nil}, "GET /default_workflow": {shared, nil},
