@@ -47,6 +47,7 @@ type Fleet struct {
 	meter   *meter
 	proxies *proxies.Maker
 	footage *transfer.FootageCache
+	uploads chan struct{}    // see transfer.LimitedDepot
 	library *library.Library // nil without folders of models
 	own     []string         // the folder of people's own models, if it is one by itself
 	dog     *watchdog
@@ -144,7 +145,8 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		cfg.Await = f.await
 	}
 	if !f.cfg.Has(cluster.Gateway) {
-		cfg.Depot = &copies.Depot{Client: n.Client, Local: n.Blobs, Holders: n.Holders, Logger: f.cfg.Logger}
+		depot := &copies.Depot{Client: n.Client, Local: n.Blobs, Holders: n.Holders, Logger: f.cfg.Logger}
+		cfg.Depot = transfer.LimitedDepot{Depot: depot, Slots: f.uploads}
 	}
 	if w.gpu, err = gpu.New(cfg); err != nil {
 		return err

@@ -35,6 +35,7 @@ type Leader interface {
 func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(library.Config) *library.Library, leader Leader) (*Fleet, error) {
 	f := &Fleet{cfg: cfg, node: n, proxies: proxies.New(cfg.ComfyUIUser), log: cfg.Logger.With("component", "gpus")}
 	// A core node may store the workshop's only copy of a blob.
+	f.uploads = make(chan struct{}, transfer.MachineUploads)
 	f.footage = transfer.NewFootageCache(transfer.FootageCacheConfig{
 		Store: n.Blobs, RemoveBlobs: n.Core == nil, Journal: filepath.Join(cfg.StateDir, "downloaded-footage"), Logger: f.log,
 	})
