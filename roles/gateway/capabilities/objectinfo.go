@@ -11,7 +11,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
-	"github.com/ahelme/comfyume/roles/comfy/private"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -245,8 +244,9 @@ func (o offer) choices(class *workflow.Class, in workflow.InputSpec) ([]string, 
 		if class.Core() || len(sources) == 0 {
 			return pick(o.files[offerFolders], ""), true
 		}
+		markers := inventory.Markers()
 		// ComfyUI creates the 3d folder while it lists its nodes.
-		fixed := slices.DeleteFunc(in.OptionNames(), func(name string) bool { return name == private.Folder || name == "3d" })
+		fixed := slices.DeleteFunc(in.OptionNames(), func(name string) bool { return name == "3d" || slices.Contains(markers, "input/"+name+"/") })
 		return append(fixed, beyond(fixed, o.listed(sources))...), true
 	case workflow.Dataset:
 		listed = o.files[offerDatasets]
