@@ -52,13 +52,17 @@ var bounds = map[string][]string{
 	"Note on a take":                        {"cluster/takes.MaxNote"},
 	"Workflow name in a job":                {"roles/gateway/internal/shots.maxName"},
 	"Values in a workflow":                  {"roles/gateway/internal/widgets.maxValues"},
-	"Memory for distinguishing workflows with the same ID": {"roles/gateway/internal/shots.maxOutlineBytes"},
-	"Wait for job histories after a restart":               {"roles/gateway/internal/sequence.readTimeout"},
-	"Video structure read to find its duration":            {"roles/gateway/internal/clipinfo.maxBoxes", "roles/gateway/internal/clipinfo.maxElements"},
-	"Request size, except uploads":                         nil, // of settings, which the documents' own test knows
-	"Request and image memory per user":                    nil,
-	"All files":                                            nil,
-	"Rejected uploads":                                     nil,
+	"Memory for distinguishing workflows with the same ID":   {"roles/gateway/internal/shots.maxOutlineBytes"},
+	"Wait for job histories after a restart":                 {"roles/gateway/internal/sequence.readTimeout"},
+	"Video structure read to find its duration":              {"roles/gateway/internal/clipinfo.maxBoxes", "roles/gateway/internal/clipinfo.maxElements"},
+	"Files in one folder or frame pattern":                   {"roles/gateway/internal/staging.MaxFiles"},
+	"Files in one job":                                       {"roles/gateway/prompts.maxInputs"},
+	"All of `input` or `output`, named as a folder":          {"roles/gateway/internal/staging.MaxFiles", "roles/gateway/internal/staging.MaxInferredBytes"},
+	"Uploads for a path that is computed while the job runs": {"roles/gateway/internal/staging.MaxFiles", "roles/gateway/internal/staging.MaxInferredBytes"},
+	"Request size, except uploads":                           nil, // of settings, which the documents' own test knows
+	"Request and image memory per user":                      nil,
+	"All files":                                              nil,
+	"Rejected uploads":                                       nil,
 }
 
 // source is a package as it is written: its constants, and its texts.

@@ -13,7 +13,7 @@ import (
 
 // A job's list of inputs must fit into one log entry beside its workflow.
 const (
-	maxInputs     = 2 * staging.MaxFiles
+	maxInputs     = 4000
 	maxInputBytes = 700 << 10
 	inputOverhead = 90 // an input's encoded size without its names
 )

@@ -20,7 +20,7 @@ const (
 	// MaxFiles limits one folder or pattern, and also a job's inferred files together.
 	MaxFiles = 2000
 	// MaxInferredBytes limits the files that a job is given without naming them.
-	MaxInferredBytes = 2_000_000_000
+	MaxInferredBytes = 2 << 30
 
 	maxStrings  = 50_000 // strings and lines examined in one job
 	maxSearches = 200    // folders and patterns expanded in one job
@@ -220,7 +220,7 @@ func (s *selector) nameGroups(ref reference) error {
 		case len(group) > MaxFiles:
 			return FolderTooLarge(ref.value, len(group))
 		case isRoot && !group.fits():
-			return cluster.Errorf(cluster.TooLarge, "The folder %q holds more than %d GB of your files. Name a single file or a subfolder instead.", ref.value, MaxInferredBytes/1_000_000_000)
+			return cluster.Errorf(cluster.TooLarge, "The folder %q holds more than %d GB of your files. Name a single file or a subfolder instead.", ref.value, MaxInferredBytes>>30)
 		}
 		s.name(group)
 	}
