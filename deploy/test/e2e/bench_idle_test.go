@@ -1,0 +1,77 @@
+//go:build real
+
+package e2e_test
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// TestBenchIdleBetweenJobs measures, inside ComfyUI, the time from the end of one job's work to
+// the start of the next one's. Each job loads an upload and saves a file.
+func TestBenchIdleBetweenJobs(t *testing.T) {
+	fixture, gates := newProbeFixture(t)
+	plain := fixture.LaunchPlain(t)
+	workshop := fixture.StartWorkshop(t, e2e.PackWorkshopOptions{Preinstalled: true})
+	plain.Wait(t)
+
+	before := spent(t)
+	direct, _ := measureIdle(t, gates, plain.Client)
+	product, switches := measureIdle(t, gates, workshop.Client("user001"), workshop.Client("user002"))
+	fmt.Printf("idle gaps=%d user_switches=%d p50_ms=%.0f p95_ms=%.0f goal_p95_ms=50 plain_p50_ms=%.0f plain_p95_ms=%.0f others_cores=%.2f\n",
+		len(product), switches, at(product, 50), at(product, 95), at(direct, 50), at(direct, 95), before.others(t))
+}
+
+// measureIdle queues jobs for the users in turn. It returns the gaps between the jobs in
+// milliseconds, and at how many of them the user changed.
+func measureIdle(t *testing.T, gates *jobGates, users ...*e2e.Client) (gaps []float64, switches int) {
+	t.Helper()
+	type timedJob struct {
+		user         *e2e.Client
+		id           string
+		began, ended float64
+	}
+	for _, c := range users {
+		uploadInputs(t, c, map[string][]byte{"notes.txt": []byte("notes of " + c.User)})
+	}
+	gate := rand.Text()
+	jobs := make([]timedJob, sized(61, 5))
+	for i := range jobs {
+		clock := nodeInputs{"file": "input/notes.txt", "gate": "", "seconds": 0.3, "job": i}
+		if i == 0 { // The first job holds the GPU until all are queued.
+			clock["gate"] = gate
+		}
+		graph := withNode(probeGraph(e2e.Graph{}, "ProbeClock", clock), "save", "ProbeSaveUnreported", nodeInputs{"filename_prefix": "times", "text": e2e.Link("probe", 0)})
+		jobs[i].user = users[i%len(users)]
+		jobs[i].id = mustSubmitJob(t, jobs[i].user, graph, gate)
+		gates.awaitReached(t, gate)
+	}
+	// Listening for the end disturbs the measurement less than polling does.
+	last := jobs[len(jobs)-1]
+	socket := last.user.Socket(t, gate)
+	if _, err := socket.Next(jobDeadline); err != nil {
+		t.Fatal(err)
+	}
+	gates.open(gate, "")
+	socket.UntilEnd(t, last.id, jobDeadline)
+
+	for i := range jobs {
+		job := &jobs[i]
+		if _, err := fmt.Sscan(awaitSuccess(t, job.user, job.id).text("show"), &job.began, &job.ended); err != nil {
+			t.Fatal(err)
+		}
+	}
+	slices.SortFunc(jobs, func(a, b timedJob) int { return cmp.Compare(a.began, b.began) })
+	for i := 1; i < len(jobs); i++ {
+		gaps = append(gaps, jobs[i].began-jobs[i-1].ended)
+		if jobs[i].user != jobs[i-1].user {
+			switches++
+		}
+	}
+	return gaps, switches
+}
