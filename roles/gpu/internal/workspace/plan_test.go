@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -90,8 +89,8 @@ func TestOwnModelsAreStagedForTheirOwnerWhenNamed(t *testing.T) {
 		}
 	})
 	must(t, m.Ready(t.Context()))
-	if info, err := os.Stat(m.job("models/loras/" + savedFolder("alice") + "/actor.safetensors")); err != nil || info.Size() != 0 {
-		t.Errorf("the idle workspace has no empty placeholder: %v", err)
+	if got := read(m.job("models/loras/" + savedFolder("alice") + "/actor.safetensors")); !strings.HasSuffix(got, "{}") {
+		t.Errorf("the idle workspace's placeholder holds %q, want a header without tensors", got)
 	}
 }
 

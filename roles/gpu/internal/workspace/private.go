@@ -137,12 +137,20 @@ func (h *Host) refreshIdle(r *run) error {
 	return os.Rename(fresh, h.JobDir())
 }
 
+// emptySafetensors is a model without tensors. ComfyUI logs a traceback if it is asked for the
+// metadata of an empty file.
+const emptySafetensors = "\x02\x00\x00\x00\x00\x00\x00\x00{}"
+
 func (h *Host) addPlaceholders(t tree) error {
 	add := func(name string) error {
 		if strings.HasSuffix(name, "/") {
 			return t.mkdirAll(path.Clean(name))
 		}
-		if err := t.write(name, strings.NewReader(""), 0o644, time.Now()); !errors.Is(err, fs.ErrExist) {
+		content := ""
+		if path.Ext(name) == ".safetensors" {
+			content = emptySafetensors
+		}
+		if err := t.write(name, strings.NewReader(content), 0o644, time.Now()); !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 		return nil
