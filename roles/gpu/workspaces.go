@@ -50,10 +50,11 @@ func (b workspaceBackend) beforeListing(ctx context.Context) error {
 	return err
 }
 
-// restartIfStuck restarts a ComfyUI that is alive but cannot be cleared for the next user.
+// restartIfStuck restarts a ComfyUI that is alive but cannot be cleared for the next user, or read its models.
 func (b workspaceBackend) restartIfStuck(ctx context.Context, err error) {
 	w, link := b.w, b.w.connection()
-	if errors.Is(err, workspace.ErrStuck) && !errors.Is(ctx.Err(), context.Canceled) && w.cfg.Process != nil && !link.Dead() && !link.Doomed.Load() && !w.replaced() {
+	stuck := errors.Is(err, workspace.ErrStuck) || errors.Is(err, workspace.ErrRemounted)
+	if stuck && !errors.Is(ctx.Err(), context.Canceled) && w.cfg.Process != nil && !link.Dead() && !link.Doomed.Load() && !w.replaced() {
 		w.endProcess("restarting ComfyUI: " + err.Error())
 	}
 }

@@ -2,6 +2,7 @@ package comfyui
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -90,6 +91,13 @@ func (p *Process) workspaceLayout(user *sandbox.User) (layout, error) {
 		// By default torch.compile caches in TMPDIR, which lasts for one job.
 		env: []string{"TORCHINDUCTOR_CACHE_DIR=" + filepath.Join(h.HomeDir(), ".cache", "torchinductor")},
 	}
+	if exists(rocmDevice) {
+		env, err := p.miopenEnvironment(user)
+		if err != nil {
+			return layout{}, err
+		}
+		l.env = append(l.env, env...)
+	}
 	if resolved, err := filepath.EvalSymlinks(l.packs); err == nil {
 		l.packs = resolved // ComfyUI finds it by its real path too, and would load every pack twice.
 	}
@@ -100,6 +108,21 @@ func (p *Process) workspaceLayout(user *sandbox.User) (layout, error) {
 		l.access = p.access()
 	}
 	return l, nil
+}
+
+// rocmDevice exists on machines with AMD's GPU driver.
+const rocmDevice = "/dev/kfd"
+
+func (p *Process) miopenDir() string { return p.cfg.Work + "-miopen" }
+
+// miopenEnvironment moves MIOpen's kernel databases out of HOME, into a folder that all of this
+// ComfyUI's users share. MIOpen keeps them open, and SQLite refuses to write to one that has moved.
+func (p *Process) miopenEnvironment(user *sandbox.User) ([]string, error) {
+	dir := p.miopenDir()
+	if err := errors.Join(os.MkdirAll(dir, 0o700), user.Own(dir)); err != nil {
+		return nil, fmt.Errorf("could not create the folder for MIOpen's cache: %w", err)
+	}
+	return []string{"MIOPEN_USER_DB_PATH=" + dir, "MIOPEN_CUSTOM_CACHE_DIR=" + dir}, nil
 }
 
 // workspacePaths returns the sections of the list of model folders for the hook, and for the
@@ -156,14 +179,17 @@ func cacheHeadroom(memory, limit int64) (active, inactive float64) {
 }
 
 // cacheVariables name folders that libraries write to. An administrator who sets one shares it between users.
-var cacheVariables = []string{"CUDA_CACHE_PATH", "HF_HOME", "HF_HUB_CACHE", "MIOPEN_CUSTOM_CACHE_DIR", "MIOPEN_USER_DB_PATH", "TORCH_EXTENSIONS_DIR", "TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR", "TRITON_HOME"}
+var cacheVariables = []string{
+	"CUDA_CACHE_PATH", "CUDA_MPS_PIPE_DIRECTORY", "CUPY_CACHE_DIR", "HF_HOME", "HF_HUB_CACHE", "HF_XET_CACHE", "MIOPEN_CUSTOM_CACHE_DIR", "MIOPEN_USER_DB_PATH",
+	"NUMBA_CACHE_DIR", "PYTORCH_KERNEL_CACHE_PATH", "TORCH_EXTENSIONS_DIR", "TORCH_HOME", "TORCHINDUCTOR_CACHE_DIR", "TRITON_CACHE_DIR", "TRITON_HOME", "XDG_CACHE_HOME",
+}
 
 // access hides every folder with users' data, except for what ComfyUI needs from inside them.
 func (p *Process) access() *sandbox.Access {
 	c, machine := p.cfg, filepath.Dir(p.cfg.Work)
 	a := &sandbox.Access{
 		Hidden: append([]string{machine, "/tmp", "/var/tmp", os.TempDir()}, c.Workspaces.Hidden...),
-		Write:  []string{p.host.Live(), "/dev/shm"},
+		Write:  []string{p.host.Live(), "/dev/shm", p.miopenDir()},
 		Read:   slices.Concat(p.host.Readable(), c.ModelDirs, []string{c.Dir, c.PackDir, p.modelPathsFile(), filepath.Join(machine, doorFolder), filepath.Join(machine, "software")}),
 	}
 	if python, err := exec.LookPath(c.Python); err == nil {

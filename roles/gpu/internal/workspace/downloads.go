@@ -110,7 +110,7 @@ func (s *downloadStore) keep(homeDir string, o owner, periods []period, installe
 	defer func() { _ = home.Close() }() // Nothing is buffered.
 	var kept []download
 	for _, p := range periods[:min(len(periods), 100)] {
-		for _, name := range selectDownloads(changedDuring(home, homeDir, p), installed) {
+		for _, name := range downloadedDuring(home, homeDir, p, installed) {
 			d, err := s.take(home, homeDir, name)
 			if err != nil {
 				s.log.Warn("could not keep a node pack's download for other users", "err", err)
@@ -123,6 +123,26 @@ func (s *downloadStore) keep(homeDir string, o owner, periods []period, installe
 	if len(kept) > 0 && s.share != "" {
 		s.copyToShare(kept)
 	}
+}
+
+// downloadedDuring lists the downloads of a period. Hugging Face's cache names a file only in a link
+// to it, so a link brings the new files that it leads to. A link to an older file is left out.
+func downloadedDuring(home tree, homeDir string, p period, installed func(folder string) bool) (found []string) {
+	changed := changedDuring(home, homeDir, p)
+	for _, name := range selectDownloads(changed, installed) {
+		var chain []string
+		for slices.Contains(changed, name) && !slices.Contains(chain, name) {
+			chain = append(chain, name)
+			target, err := home.Readlink(name)
+			if err != nil { // It is the file itself.
+				found = append(found, chain...)
+				break
+			}
+			name = path.Join(path.Dir(name), target)
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
 }
 
 // changedDuring lists the files of the home's owner, and the links between them, that last changed in a period.
@@ -146,7 +166,8 @@ func changedDuring(home tree, homeDir string, p period) (found []string) {
 // selectDownloads picks the model files, and the configuration files in a new folder that holds one.
 func selectDownloads(changed []string, installed func(folder string) bool) (selected []string) {
 	newFolder := func(name string) (top string) {
-		for dir := path.Dir(name); dir != "." && !installed(dir); dir = path.Dir(dir) {
+		// Every library has its own folder in .cache.
+		for dir := path.Dir(name); dir != "." && dir != ".cache" && !installed(dir); dir = path.Dir(dir) {
 			top = dir
 		}
 		return top

@@ -194,7 +194,7 @@ func (h *Host) homeOf(r *run, user cluster.User) (*home, error) {
 		err = errors.Join(t.mirror(".", template, maxUserCopy), t.Close())
 	}
 	h.mu.Lock()
-	if err == nil && h.run != r {
+	if h.run != r { // The restart may also have removed the template.
 		err = ErrNotReady
 	}
 	if err == nil && r.homes[user] == nil {

@@ -8,13 +8,17 @@ It replaces several internal functions of ComfyUI, so the agent tests it at ever
 """
 import asyncio
 import collections
+import contextlib
 import dataclasses
 import json
-import multiprocessing
+import multiprocessing.resource_sharer
 import os
+import shutil
 import socket
 import ssl
 import sys
+import tempfile
+import threading
 import time
 import urllib.parse
 from collections.abc import Callable, Iterator
@@ -33,6 +37,8 @@ from server import PromptServer
 IN_MEMORY_TYPES = {"IMAGE", "MASK", "LATENT", "CONDITIONING", "AUDIO", "MODEL", "CLIP", "VAE", "INT", "FLOAT", "BOOLEAN"}
 # File times come from a clock that can lag by this many seconds.
 FILE_CLOCK_TICK = 0.02
+# A socket's path has at most 103 bytes on macOS, and multiprocessing adds 32 to the temporary folder's.
+MAX_SOCKET_FOLDER = 70
 
 
 @dataclasses.dataclass
@@ -57,16 +63,17 @@ job: Job | None = None
 ended_jobs: collections.deque[str] = collections.deque(maxlen=100)
 expired: dict[int, str] = {}  # result signature -> the job that made its cached value unusable
 network_calls = 0
+socket_folder: str | None = None  # the job's, if its own temporary folder's path is too long
 
 
-def after_call(owner: Any, name: str, action: Callable[[], None]) -> None:
+def after_call(owner: Any, name: str, action: Callable[[Any], None]) -> None:
     original = getattr(owner, name)
 
-    def wrapper(*args: Any, **kwargs: Any) -> Any:
+    def wrapper(self: Any, *args: Any, **kwargs: Any) -> Any:
         try:
-            return original(*args, **kwargs)
+            return original(self, *args, **kwargs)
         finally:
-            action()
+            action(self)
 
     setattr(owner, name, wrapper)
 
@@ -184,9 +191,10 @@ async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *a
     return result
 
 
-def count_network_call() -> None:
+def count_network_call(connection: socket.socket) -> None:
     global network_calls
-    network_calls += 1
+    if connection.family != socket.AF_UNIX:  # A trainer reaches its data loaders that way, and its weights are private.
+        network_calls += 1
 
 
 execution.execute = execute
@@ -301,6 +309,51 @@ class SelfCheckSaver:
 
 SELF_CHECK_NODES = {"ComfyumeSelfCheckLoader": SelfCheckLoader, "ComfyumeSelfCheckSaver": SelfCheckSaver}
 
+# Libraries that expect their files and child processes to last
+
+
+def reset_compiler() -> None:
+    """torch.compile starts new workers only if it stopped the old ones itself, and remembers files in HOME."""
+    settings: Any = sys.modules.get("torch._inductor.config")
+    if hasattr(settings, "cpp_cache_precompile_headers"):  # They are kept in the job's temporary folder.
+        settings.cpp_cache_precompile_headers = False
+    compiler = sys.modules.get("torch._inductor.async_compile")
+    if compiler is None or not hasattr(compiler, "shutdown_compile_workers"):
+        return
+    pools: set[Any] = getattr(compiler, "_pool_set", set())
+    while pools:  # Stopping them takes seconds. The agent kills them sooner.
+        threading.Thread(target=pools.pop().shutdown, daemon=True).start()
+    compiler.shutdown_compile_workers()
+    if clear_caches := getattr(sys.modules.get("torch._inductor.utils"), "clear_caches", None):
+        clear_caches()
+
+
+def multiprocessing_settings() -> dict[str, Any]:
+    return getattr(multiprocessing.current_process(), "_config", {})
+
+
+def prepare_multiprocessing() -> None:
+    global socket_folder
+    if len(os.fsencode(tempfile.gettempdir())) > MAX_SOCKET_FOLDER:
+        with contextlib.suppress(OSError):  # Most jobs need no socket.
+            socket_folder = tempfile.mkdtemp(prefix="pymp-", dir="/dev/shm" if sys.platform == "linux" else "/tmp")
+            multiprocessing_settings()["tempdir"] = socket_folder
+
+
+def reset_multiprocessing() -> None:
+    """Forgets the job's temporary folder, and the socket in it through which tensors reach child processes."""
+    global socket_folder
+    sharer: Any = vars(multiprocessing.resource_sharer)["_resource_sharer"]
+    try:
+        sharer.stop(timeout=1)
+    except (OSError, EOFError):  # The job deleted the socket.
+        sharer.__init__()
+    multiprocessing_settings().pop("tempdir", None)
+    if socket_folder is not None:
+        shutil.rmtree(socket_folder, ignore_errors=True)
+        socket_folder = None
+
+
 # Routes
 
 
@@ -315,6 +368,7 @@ async def begin(request: Any) -> Any:
     if (refusal := busy()) is not None:
         return refusal
     os.chdir(asked["dir"])
+    prepare_multiprocessing()
     folder_paths.filename_list_cache.clear()
     if asked.get("self_check"):
         nodes.NODE_CLASS_MAPPINGS.update(SELF_CHECK_NODES)
@@ -330,11 +384,8 @@ def forget_job_state() -> None:
         nodes.NODE_CLASS_MAPPINGS.pop(name, None)
     for entry in list(app.logger.get_logs() or ()):  # /internal/logs would show the job's file names
         entry["m"] = "\n"
-    # The agent kills ComfyUI's children next. torch.compile starts new workers only if it stopped the old ones itself.
-    compiler = sys.modules.get("torch._inductor.async_compile")
-    if compiler is not None and hasattr(compiler, "shutdown_compile_workers"):
-        compiler.shutdown_compile_workers()
-    getattr(multiprocessing.current_process(), "_config", {}).pop("tempdir", None)  # It was in the workspace.
+    reset_compiler()
+    reset_multiprocessing()
 
 
 async def end(request: Any) -> Any:

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -57,6 +58,8 @@ type Host struct {
 	live, store, runtime string
 	downloads            *downloadStore
 
+	checked atomic.Bool // mirrors run.checked for status reports, which must not wait for the disk
+
 	mu      sync.Mutex
 	run     *run // nil before the first Reset
 	mounted *Job // nil while the idle workspace is in place
@@ -65,7 +68,8 @@ type Host struct {
 // run is the state that belongs to one start of ComfyUI.
 type run struct {
 	Launch
-	began time.Time
+	began     time.Time     // when its idle home was complete
+	modelDirs []fs.FileInfo // what was at each of ModelDirs then
 
 	// Guarded by Host.mu.
 	process  Process
@@ -113,8 +117,13 @@ func (h *Host) Readable() []string { return []string{h.runtime, h.downloads.loca
 // Reset prepares the idle workspace for a new process. The previous one must have exited. Every
 // user's home is discarded, but the files of the job that was running can still be collected.
 func (h *Host) Reset(l Launch) error {
+	modelDirs := identify(l.ModelDirs)
+	if h.cfg.Share != "" && l.Landlock { // Landlock can only grant a folder that exists.
+		_ = os.Mkdir(h.cfg.Share, 0o755) // It usually exists already. Other failures are logged when a download is copied.
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.checked.Store(false)
 	if h.run == nil {
 		if err := errors.Join(removeTree(h.store), h.migrateSaved()); err != nil {
 			return err
@@ -137,7 +146,7 @@ func (h *Host) Reset(l Launch) error {
 	if l.ExclusiveUser { // An agent that was killed may have left a job's files there.
 		scratch{uid: l.UID, folders: scratchFolders(l, false)}.removeLeftovers(h.cfg.Logger)
 	}
-	h.run = &run{Launch: l, began: time.Now(), homes: map[cluster.User]*home{}}
+	h.run = &run{Launch: l, modelDirs: modelDirs, homes: map[cluster.User]*home{}}
 	for _, dir := range []string{h.live, h.runtime, h.idleJob(), h.idleHome()} {
 		if err := removeTree(dir); err != nil {
 			return err
@@ -156,8 +165,13 @@ func (h *Host) Reset(l Launch) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(idle.Close(), h.createIdleHome(h.run))
+	err = errors.Join(idle.Close(), h.createIdleHome(h.run))
+	h.run.began = time.Now() // The weights that a pack ships with are not downloads.
+	return err
 }
+
+// Checked reports whether the process that was started last has passed the self-check.
+func (h *Host) Checked() bool { return h.checked.Load() }
 
 // Started tells the Host which process Reset prepared for.
 func (h *Host) Started(p Process) {
@@ -197,9 +211,12 @@ func (h *Host) Ready(ctx context.Context) error {
 	if !started {
 		return ErrNotReady
 	}
+	if err := r.checkMounts(); err != nil {
+		return err
+	}
 	if !checked {
 		if err := h.selfCheck(ctx, r); err != nil {
-			return err
+			return asCheckError(ctx, err)
 		}
 	}
 	if err := h.refreshIdle(r); err != nil {

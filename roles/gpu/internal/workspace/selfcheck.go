@@ -76,7 +76,20 @@ func (h *Host) selfCheck(ctx context.Context, r *run) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r.checked = true
+	h.checked.Store(h.run == r)
 	return nil
+}
+
+// asCheckError turns the errors that would recur at every attempt into a *CheckError, so that they
+// are reported. An incompatible ComfyUI raises exceptions in the hook, or in the thread that runs jobs.
+func asCheckError(ctx context.Context, err error) error {
+	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Status >= http.StatusInternalServerError {
+		return &CheckError{"ComfyUI answered the test job with an internal error"}
+	}
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return &CheckError{"the test job did not finish"}
+	}
+	return err
 }
 
 func writeOutsideFile(dir string) error {
