@@ -91,6 +91,8 @@ type Config struct {
 
 	ComfyUIURLs []string // none with Dev and no ComfyUIDir: sketch
 
+	ComfyUILandlock bool // restrict the files that a ComfyUI started here can open, if the kernel can
+
 	ComfyUIDir     string   // folder of a ComfyUI to start here, "" = none
 	ComfyUIPython  string   // "" = the folder's own
 	ComfyUIArgs    string   // more arguments, separated by spaces
@@ -180,8 +182,8 @@ func (v *Values) Config() (Config, error) {
 		NodeDocs: must(parseSwitch(v.Text("node-docs"))), OfficialTemplates: must(parseSwitch(v.Text("official-templates"))), LogFormat: v.Text("log-format"),
 		ComfyUIDir: Absolute(v.Text("comfyui-dir")), ComfyUIPython: v.Text("comfyui-python"), ComfyUIArgs: v.Text("comfyui-args"), ComfyUIPort: int(must(parseNumber(v.Text("comfyui-port")))),
 		ComfyUIUser: v.Text("comfyui-user"), ComfyUIEnv: parseList(v.Text("comfyui-env")), ComfyUIVersion: v.Text("comfyui-version"), WorkersPerGPU: int(must(parseNumber(v.Text("workers-per-gpu")))),
-		NoProgress: must(parseDuration(v.Text("no-progress"))),
-		IdleAfter:  must(parseDuration(v.Text("idle-after"))), IdleHook: v.Text("idle-hook"), DeadManAfter: must(parseDuration(v.Text("dead-man-after"))),
+		NoProgress: must(parseDuration(v.Text("no-progress"))), ComfyUILandlock: must(parseSwitch(v.Text("comfyui-landlock"))),
+		IdleAfter: must(parseDuration(v.Text("idle-after"))), IdleHook: v.Text("idle-hook"), DeadManAfter: must(parseDuration(v.Text("dead-man-after"))),
 		DeadManHook: v.Text("dead-man-hook"), SpotNotice: v.Text("spot-notice"),
 		BackupEvery: must(parseDuration(v.Text("backup-every"))), DrillEvery: must(parseDuration(v.Text("drill-every"))), Given: Secret(v.Lines()), Shown: v.Shown(),
 		RetainOutputs: must(optionalDuration(v.Text("retain-outputs"))), RetainTemp: must(parseDuration(v.Text("retain-temp"))),

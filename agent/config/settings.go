@@ -131,6 +131,7 @@ func Settings() []Setting {
 		{Name: "comfyui-python", Shape: Text, Group: GroupGPU, Help: "Python interpreter for ComfyUI. Default: .venv or venv in the ComfyUI folder, otherwise python3."},
 		{Name: "comfyui-args", Shape: Text, Group: GroupGPU, Help: "Extra ComfyUI arguments, separated by spaces, e.g. --comfyui-args=\"--cpu --lowvram\"."},
 		{Name: "comfyui-user", Shape: Text, Group: GroupGPU, Help: "OS user for all ComfyUI processes on this machine. Default: a separate user per process if the agent runs as root, otherwise the agent's user."},
+		{Name: "comfyui-landlock", Shape: Switch, Default: "true", Group: GroupGPU, Help: "Use Landlock, where Linux provides it, to stop jobs from opening other participants' files. Turn it off only if it blocks a GPU driver or node pack; absolute paths can then leak files."},
 		{Name: "comfyui-env", Shape: List, Group: GroupGPU, Help: "Extra environment variables to pass to ComfyUI, e.g. HF_TOKEN. Any workflow can read them. Safe variables such as PATH and CUDA_... are always passed."},
 		{Name: "comfyui-version", Shape: Text, Group: GroupGPU, Help: "ComfyUI version to install and start, e.g. 0.29.0. With --comfyui-dir or --comfyui-url, ComfyUI only receives jobs if it is running this version."},
 		{Name: "comfyui-source", Shape: Text, Default: "https://github.com/Comfy-Org/ComfyUI", Group: GroupGPU, Help: "Git repository to install ComfyUI from."},

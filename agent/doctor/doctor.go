@@ -4,7 +4,7 @@
 //
 //	doctor.go    the list, and each fault's cure     machine.go   disk, clock, network, certificate, leftovers
 //	gpu.go       driver, share, models, ComfyUI      workshop.go  what only all machines together show
-//	settings.go  those of the last start
+//	settings.go  those of the last start            isolation.go how each machine keeps jobs apart
 package doctor
 
 import (
@@ -157,7 +157,8 @@ func (c chart) findings(node string, believed bool) (out []status.Finding) {
 // Alone examines a machine whose agent does not answer, and says why it does not.
 func Alone(ctx context.Context, cfg *config.Config, why string, running bool) status.Checkup {
 	agent := status.Finding{Check: "agent", Node: "this machine", Level: status.Warn, What: why, Cure: cure.StartAgent.Say()}
-	return sum(append(examine(ctx, cfg, running).findings(agent.Node, true), agent), "This machine is ready.", "This machine is not ready yet")
+	found := append(examine(ctx, cfg, running).findings(agent.Node, true), plannedIsolation(cfg, agent.Node)...)
+	return sum(append(found, agent), "This machine is ready.", "This machine is not ready yet")
 }
 
 func sum(all []status.Finding, good, bad string) status.Checkup {

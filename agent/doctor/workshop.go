@@ -38,11 +38,12 @@ func Room(cfg *config.Config, n *node.Node, view func() status.View) ui.Room {
 		if n.Core == nil {
 			w.found = examine(ctx, cfg, true).findings(n.Self.Name, true)
 			w.workers()
+			w.isolation()
 			w.attention()
 			return sum(w.found, "This machine is ready.", "This machine or its workshop is not ready yet"), nil
 		}
 		w.machines(ctx)
-		for _, look := range []func(){w.workers, w.templates, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
+		for _, look := range []func(){w.workers, w.isolation, w.templates, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
 			look()
 		}
 		return sum(w.found, "Ready for class.", "Not ready for class"), nil
@@ -107,12 +108,17 @@ func (w *ward) machines(ctx context.Context) {
 	}
 }
 
+func (w *ward) drained(k status.Worker) bool {
+	return slices.ContainsFunc(w.Nodes, func(n status.Node) bool { return n.Name == k.Node && n.Drained != "" })
+}
+
 // workers names each. Those of a machine that was given back are no fault.
 func (w *ward) workers() {
 	up := 0
 	for _, k := range w.Workers {
-		switch drained := slices.ContainsFunc(w.Nodes, func(n status.Node) bool { return n.Name == k.Node && n.Drained != "" }); {
-		case drained || k.State == reports.WorkerGone || k.State == reports.WorkerSilent:
+		switch {
+		case w.drained(k) || k.State == reports.WorkerGone || k.State == reports.WorkerSilent:
+		case k.Isolation == status.IsolationFailed: // The isolation check has the fix.
 		case reports.Answers(k):
 			up++
 			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("GPU %s is accepting jobs (ComfyUI %s on %s)", k.ID, k.ComfyUI, k.Device), "")

@@ -7,13 +7,12 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
-	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 )
 
 // workspaces returns how the ComfyUIs that this machine starts keep users' jobs apart.
 func (f *Fleet) workspaces() *comfyui.Workspaces {
 	w := &comfyui.Workspaces{
-		Landlock: sandbox.CheckLandlock() == nil, Hidden: append(f.cfg.KeepFolders(), f.cfg.StateDir),
+		Landlock: f.usesLandlock(), Hidden: append(f.cfg.KeepFolders(), f.cfg.StateDir),
 		PrivateModels: f.own, MemoryLimit: config.MemoryLimit("/"),
 	}
 	if len(f.own) == 0 { // An attached ComfyUI on this machine needs them in the shared folders.

@@ -104,7 +104,7 @@ func readOfWorker(who peer.Who, raw []byte, now time.Time) (r Report, ok bool) {
 	for _, one := range in.Wrong {
 		var w Wrong
 		if json.Unmarshal(one, &w) == nil && (w.Worker == "" || who.Holds(w.Worker)) {
-			r.Wrong = append(r.Wrong, Wrong{Kind: w.Kind, Worker: w.Worker, Text: who.Says(w.Text), Since: since(w.Since, now), Times: within(w.Times, 0, 1000)})
+			r.Wrong = append(r.Wrong, Wrong{Kind: w.Kind, Worker: w.Worker, Text: who.Says(w.Text), Since: since(w.Since, now), Times: within(w.Times, 0, 1000), Landlock: w.Landlock})
 		}
 	}
 	return r, true
@@ -120,7 +120,7 @@ func ownWorker(who peer.Who, w status.Worker, now time.Time) status.Worker {
 	out := status.Worker{
 		ID: w.ID, State: ownState(w.State), Since: since(w.Since, now), ComfyUI: peer.Version(w.ComfyUI), Frontend: peer.Version(w.Frontend), Device: who.Device(w.Device), Detail: who.Says(w.Detail),
 		VRAM: within(w.VRAM, 0, maxBytes), VRAMFree: within(w.VRAMFree, 0, maxBytes), Percent: within(w.Percent, -1, 100), Load: within(w.Load, -1, 100), Heat: within(w.Heat, -1, 200),
-		Stage: w.Stage.Sanitized(), Ours: w.Ours, Starts: within(w.Starts, 0, 1_000_000),
+		Stage: w.Stage.Sanitized(), Ours: w.Ours, Starts: within(w.Starts, 0, 1_000_000), Isolation: w.Isolation.Known(),
 	}
 	if graphNode.MatchString(w.At) {
 		out.At = w.At
@@ -153,6 +153,8 @@ type Wrong struct {
 	Text   string           `json:"text,omitempty"` // the reason, in the machine's or its ComfyUI's words
 	Since  int64            `json:"since,omitempty"`
 	Times  int              `json:"times,omitempty"` // in ten minutes
+
+	Landlock bool `json:"landlock,omitempty"` // it limits the harm of WrongOurUser and WrongOneUser
 }
 
 type wrongKind string
@@ -197,8 +199,14 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		p.Cure = cure.OnePage.Say()
 	case WrongOurUser:
 		p.What, p.Cure = "a workflow can read the state folder, change models and custom nodes, and stop the agent, because ComfyUI runs as the agent's own user", cure.OwnUser.Say()
+		if w.Landlock {
+			p.What = "despite Landlock, a node pack can control or stop the agent and read its user's other files, because ComfyUI runs as the agent's own user"
+		}
 	case WrongOneUser:
 		p.What, p.Cure = "one person's workflow can read or stop another's, because this machine's ComfyUI processes all run as one user", cure.EachUser.Say()
+		if w.Landlock {
+			p.What = "despite Landlock, one person's workflow can watch or stop another's, because this machine's ComfyUI processes all run as one user"
+		}
 	case WrongWritable:
 		p.What, p.Cure = "a workflow can change shared files because ComfyUI's system user can write to these folders", cure.NotWritable.Say()
 	case WrongIdle:

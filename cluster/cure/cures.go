@@ -90,6 +90,16 @@ const (
 	QueueFull       Cure = "The queue will accept jobs again once some of the waiting jobs have started. To raise the overall limit: `comfyume-agent config set max-queue-depth 4000`"
 )
 
+// Isolation of jobs.
+const (
+	TurnOnLandlock       Cure = "Unless Landlock blocks a GPU driver or node pack on that machine, remove --comfyui-landlock=false and restart its agent."
+	GetLandlock          Cure = "Use Linux 5.19 or later, with landlock in the kernel's lsm= list. A container must also allow Landlock's system calls."
+	UseLinux             Cure = "If participants' files must stay private, run their jobs on Linux."
+	FixSelfCheck         Cure = "Check the log with `comfyume-agent worker log %s`, go back to the previous ComfyUI version or remove the newest node pack, then run `comfyume-agent worker restart %s`"
+	ManageComfyUI        Cure = "If you use node packs, let the agent start ComfyUI: replace --comfyui-url with --comfyui-dir."
+	UpgradeForWorkspaces Cure = "Upgrade that machine's agent. Jobs then get private workspaces if the agent starts ComfyUI."
+)
+
 // ComfyUI.
 const (
 	WorkerLog       Cure = "Check ComfyUI's log: `comfyume-agent worker log %s`"

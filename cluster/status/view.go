@@ -232,6 +232,8 @@ type Worker struct {
 	Loading  int              `json:"loading_s"`          // seconds that this took, as far as it is known
 	Lacks    []string         `json:"lacks,omitempty"`    // of the workshop's templates: "name: what it has not"
 	Frontend string           `json:"frontend,omitempty"` // version that this ComfyUI is made for
+
+	Isolation Isolation `json:"isolation,omitempty"`
 }
 
 // Backup is a place of backups, as the node sees it that keeps them there.

@@ -27,7 +27,7 @@ var known = []struct {
 	}},
 	{regexp.MustCompile(`(?i)no space left on device`), func([]string, string) string { return "the disk is full" }},
 	{regexp.MustCompile(`PermissionError: \[Errno 13\] Permission denied: (\S+)`), func(f []string, _ string) string {
-		return fmt.Sprintf("the ComfyUI user cannot access %s: make that user the folder's owner, or choose another user with --comfyui-user", f[1])
+		return fmt.Sprintf("the ComfyUI user cannot access %s: make it readable by all users, or choose another user with --comfyui-user; if ComfyUI must write there, Landlock also has to be off (--comfyui-landlock=false)", f[1])
 	}},
 	{regexp.MustCompile(`can't open file '?([^':]+)'?: \[Errno`), func(f []string, _ string) string {
 		return fmt.Sprintf("%s cannot be read: check --comfyui-dir and the folder's permissions", f[1])

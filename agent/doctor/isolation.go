@@ -1,0 +1,92 @@
+package doctor
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// describeIsolation explains one kind of protection. It reports false if there is nothing to say.
+// The fix for a failed self-check names the worker.
+func describeIsolation(node string, kind status.Isolation, worker cluster.WorkerID) (status.Finding, bool) {
+	const noLandlock, leaks = "private workspaces without Landlock, ", ", so absolute paths can leak files between participants"
+	f := status.Finding{Check: "isolation", Node: node, Level: status.Warn}
+	switch kind {
+	case status.IsolationPending, status.IsolationSimulator:
+		return f, false
+	case status.IsolationLandlock:
+		f.Level, f.What = status.OK, "private workspaces with Landlock"
+	case status.IsolationTurnedOff:
+		f.What, f.Cure = noLandlock+"which is turned off"+leaks, cure.TurnOnLandlock.Say()
+	case status.IsolationNoLandlock:
+		f.What, f.Cure = noLandlock+"which this kernel or container doesn't provide"+leaks, cure.GetLandlock.Say()
+	case status.IsolationNotLinux:
+		f.What, f.Cure = noLandlock+"which macOS doesn't have"+leaks, cure.UseLinux.Say()
+	case status.IsolationFailed:
+		f.Level, f.What, f.Cure = status.Fail, "the workspace self-check failed, so no jobs are accepted", cure.FixSelfCheck.Say(worker, worker)
+	case status.IsolationAttached:
+		f.What, f.Cure = "an attached ComfyUI can't isolate node packs, so they can expose one participant's files to another", cure.ManageComfyUI.Say()
+	default:
+		f.What, f.Cure = "this machine's agent doesn't report its protection, so assume that node packs can expose one participant's files to another", cure.UpgradeForWorkspaces.Say()
+	}
+	return f, true
+}
+
+// isolationFindings has one finding for each kind of protection on each machine.
+func isolationFindings(workers []status.Worker) (found []status.Finding) {
+	type group struct {
+		node string
+		kind status.Isolation
+	}
+	var groups []group
+	members := map[group][]string{}
+	for _, w := range workers {
+		if w.Isolation == "" && (!reports.Answers(w) || strings.Contains(w.Device, "sketch")) || w.State == reports.WorkerGone || w.State == reports.WorkerSilent {
+			continue
+		}
+		g := group{w.Node, w.Isolation}
+		if members[g] == nil {
+			groups = append(groups, g)
+		}
+		members[g] = append(members[g], string(w.ID))
+	}
+	for _, g := range groups {
+		if f, ok := describeIsolation(g.node, g.kind, cluster.WorkerID(members[g][0])); ok {
+			f.What = "GPU " + strings.Join(members[g], ", ") + ": " + f.What
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// isolation says which protection each machine has, except for those that are drained.
+func (w *ward) isolation() {
+	w.found = append(w.found, isolationFindings(slices.DeleteFunc(slices.Clone(w.Workers), w.drained))...)
+}
+
+// plannedIsolation says which protection this machine will have when its agent runs.
+func plannedIsolation(cfg *config.Config, node string) (found []status.Finding) {
+	if !cfg.Has(cluster.GPU) {
+		return nil
+	}
+	var kinds []status.Isolation
+	if cfg.Starts() {
+		kinds = append(kinds, gpus.PlannedIsolation(cfg))
+	}
+	if slices.ContainsFunc(cfg.ComfyUIURLs, func(url string) bool { return url != config.SketchURL }) {
+		kinds = append(kinds, status.IsolationAttached)
+	}
+	for _, kind := range kinds {
+		if f, ok := describeIsolation(node, kind, ""); ok {
+			f.What = "once the agent starts: " + f.What
+			found = append(found, f)
+		}
+	}
+	return found
+}
