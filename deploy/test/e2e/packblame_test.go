@@ -42,6 +42,9 @@ func (s packShop) startGPU(t *testing.T) *e2e.Agent {
 // expect waits until the environment runs, and checks which packs were removed and with what error.
 func (s packShop) expect(t *testing.T, installed []string, removed map[string]string) {
 	t.Helper()
+	for name := range removed {
+		s.says(t, "disabled because", "pack", "show", name)
+	}
 	s.says(t, "installed; reload", "pack", "show", installed[0])
 	for _, p := range planOf(t, s.Agent).Packs {
 		if slices.Contains(installed, p.Name) {
