@@ -105,11 +105,15 @@ func (a *asker) models(m *Mirror, c *inventory.Capabilities) {
 		var list []struct {
 			Name  string `json:"name"`
 			Index int    `json:"pathIndex"`
+			Size  *int64 `json:"size"`
 		}
 		if json.Unmarshal(raw, &list) != nil {
 			continue
 		}
 		for _, one := range list {
+			if one.Size != nil && *one.Size == 0 {
+				continue // a marker or placeholder, for which ComfyUI would log a traceback
+			}
 			key := folder + "/" + workflow.SlashedName(one.Name)
 			_, known := m.metadata[key]
 			if asked++; asked > maxAsked || a.err != nil && !known {

@@ -25,6 +25,11 @@ import (
 // lists come in a different order on each call.
 func surveyPacks(t *testing.T, files map[string]string, listsFolders bool) map[string]*inventory.NodePack {
 	t.Helper()
+	return (&inventory.Description{Capabilities: surveyServer(t, files, listsFolders)}).Packs()
+}
+
+func surveyServer(t *testing.T, files map[string]string, listsFolders bool) *inventory.Capabilities {
+	t.Helper()
 	var scripts, all []string
 	for at := range files {
 		if !strings.HasPrefix(at, "/extensions/") {
@@ -60,7 +65,7 @@ func surveyPacks(t *testing.T, files map[string]string, listsFolders bool) map[s
 	if err != nil {
 		t.Fatal(err)
 	}
-	return (&inventory.Description{Capabilities: caps}).Packs()
+	return caps
 }
 
 func checkFiles(t *testing.T, p *inventory.NodePack, want ...string) {
@@ -123,5 +128,18 @@ func TestLargeWebFolderKeepsItsDigestAndLeavesRoomForOthers(t *testing.T) {
 	}
 	if first, second := digest(), digest(); first != second {
 		t.Errorf("the digest changed from %s to %s", first, second)
+	}
+}
+
+func TestEmptyModelFilesAreNotInspected(t *testing.T) {
+	for size, want := range map[int]int{0: 0, 8: 1} {
+		caps := surveyServer(t, map[string]string{
+			"/experiment/models":       `[{"name": "loras"}]`,
+			"/experiment/models/loras": fmt.Sprintf(`[{"name": "a.safetensors", "size": %d}]`, size),
+			"/view_metadata/loras":     `{"title": "a"}`,
+		}, false)
+		if len(caps.Metadata) != want {
+			t.Errorf("a file of %d bytes has the metadata %s", size, caps.Metadata)
+		}
 	}
 }
