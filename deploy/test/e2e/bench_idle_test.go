@@ -40,9 +40,10 @@ func measureIdle(t *testing.T, gates *jobGates, users ...*e2e.Client) (gaps []fl
 		uploadInputs(t, c, map[string][]byte{"notes.txt": []byte("notes of " + c.User)})
 	}
 	gate := rand.Text()
-	jobs := make([]timedJob, sized(61, 5))
+	// ComfyUI collects garbage between two jobs every ten seconds. Short jobs keep those gaps below 5%.
+	jobs := make([]timedJob, sized(101, 5))
 	for i := range jobs {
-		clock := nodeInputs{"file": "input/notes.txt", "gate": "", "seconds": 0.3, "job": i}
+		clock := nodeInputs{"file": "input/notes.txt", "gate": "", "seconds": 0.2, "job": i}
 		if i == 0 { // The first job holds the GPU until all are queued.
 			clock["gate"] = gate
 		}
@@ -73,5 +74,6 @@ func measureIdle(t *testing.T, gates *jobGates, users ...*e2e.Client) (gaps []fl
 			switches++
 		}
 	}
+	t.Logf("gaps in milliseconds: %.0f", gaps)
 	return gaps, switches
 }
