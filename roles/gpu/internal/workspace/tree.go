@@ -186,7 +186,7 @@ func (n nonBlocking) Open(name string) (fs.File, error) {
 	return n.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 }
 
-// removeTree removes a folder, even if a job made parts of it read-only.
+// removeTree removes a folder, even if a job made parts of it read-only or sticky.
 func removeTree(dir string) error {
 	if os.RemoveAll(dir) == nil {
 		return nil
@@ -195,6 +195,8 @@ func removeTree(dir string) error {
 		// What cannot be unlocked is reported by RemoveAll below.
 		_ = fs.WalkDir(nonBlocking{parent}, filepath.Base(dir), func(at string, entry fs.DirEntry, err error) error {
 			if err == nil && entry.IsDir() {
+				// Without CAP_FOWNER, even root must own a folder to change its mode.
+				_ = parent.Lchown(at, os.Geteuid(), -1)
 				_ = parent.Chmod(at, 0o700)
 			}
 			return nil
