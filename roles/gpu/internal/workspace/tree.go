@@ -186,6 +186,9 @@ func (n nonBlocking) Open(name string) (fs.File, error) {
 	return n.root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 }
 
+// Stat works for a folder that cannot be opened.
+func (n nonBlocking) Stat(name string) (fs.FileInfo, error) { return n.root.Stat(name) }
+
 // removeTree removes a folder, even if a job made parts of it read-only or sticky.
 func removeTree(dir string) error {
 	if os.RemoveAll(dir) == nil {
