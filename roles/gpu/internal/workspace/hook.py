@@ -13,6 +13,7 @@ import dataclasses
 import json
 import multiprocessing.resource_sharer
 import os
+import re
 import shutil
 import socket
 import ssl
@@ -39,6 +40,8 @@ IN_MEMORY_TYPES = {"IMAGE", "MASK", "LATENT", "CONDITIONING", "AUDIO", "MODEL", 
 FILE_CLOCK_TICK = 0.02
 # A socket's path has at most 103 bytes on macOS, and multiprocessing adds 32 to the temporary folder's.
 MAX_SOCKET_FOLDER = 70
+# Tells the agent to clean /dev/shm after the job. It is a file so that it survives a crash.
+SHARED_MEMORY_MARKER = "tmp/.comfyume-shm"
 
 
 @dataclasses.dataclass
@@ -125,7 +128,7 @@ CacheKeySetID.get_used_keys = used_instance_keys
 
 # What each node writes and downloads
 
-plain_execute = execution.execute
+plain_execute, plain_get_output_data = execution.execute, execution.get_output_data
 
 
 def list_files(root: str, below: str = "", skip: tuple[str, ...] = ()) -> Iterator[str]:
@@ -164,7 +167,7 @@ def takes_free_text(prompt: Any, node_id: str) -> bool:
     for name, value in prompt.get_node(node_id)["inputs"].items():
         if isinstance(value, bool | int | float) or value == "":
             continue
-        spec = specs.get(name) or ("*",)
+        spec: Any = specs.get(name) or ("*",)
         options = spec[1].get("options") if spec[0] == "COMBO" and len(spec) > 1 else spec[0]
         if isinstance(options, list | tuple):
             if value not in options:
@@ -191,13 +194,31 @@ async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *a
     return result
 
 
+def names_shared_memory(value: Any, depth: int = 6) -> bool:
+    """Looks for the last part of /dev/shm only, because a node may join it to another input."""
+    if isinstance(value, str | os.PathLike):
+        return re.search(r"\bshm\b", str(value)) is not None
+    if isinstance(value, dict | list | tuple) and depth > 0:
+        return any(names_shared_memory(item, depth - 1) for item in (value.values() if isinstance(value, dict) else value))
+    return False
+
+
+def get_output_data(*args: Any, **kwargs: Any) -> Any:
+    """Sees a node's inputs once its links have been resolved."""
+    if job is not None and names_shared_memory([args, kwargs]):
+        marker = os.path.join(job.dir, SHARED_MEMORY_MARKER)
+        os.makedirs(os.path.dirname(marker), exist_ok=True)
+        open(marker, "ab").close()
+    return plain_get_output_data(*args, **kwargs)
+
+
 def count_network_call(connection: socket.socket) -> None:
     global network_calls
     if connection.family != socket.AF_UNIX:  # A trainer reaches its data loaders that way, and its weights are private.
         network_calls += 1
 
 
-execution.execute = execute
+execution.execute, execution.get_output_data = execute, get_output_data
 after_call(socket.socket, "connect", count_network_call)
 after_call(ssl.SSLSocket, "send", count_network_call)  # for a connection that is reused
 

@@ -130,7 +130,7 @@ func (h *Host) Reset(l Launch) error {
 		}
 	} else {
 		if j := h.mounted; j != nil {
-			j.scratch.removeLeftovers(h.cfg.Logger)
+			j.cleanScratch()
 			h.mounted = nil
 			if err := os.Rename(h.JobDir(), j.dir); err != nil {
 				h.cfg.Logger.Warn("could not keep the files of the job that was running", "err", err)
@@ -186,7 +186,7 @@ func (h *Host) Close() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.mounted != nil {
-		h.mounted.scratch.removeLeftovers(h.cfg.Logger)
+		h.mounted.cleanScratch()
 	}
 	h.run, h.mounted = nil, nil
 	return errors.Join(removeTree(h.live), removeTree(h.store), removeTree(h.runtime))

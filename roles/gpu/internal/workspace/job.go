@@ -121,7 +121,7 @@ func (j *Job) mount(home *home) (beginRequest, error) {
 	if err := t.Close(); err != nil {
 		return beginRequest{}, err
 	}
-	j.home, j.scratch, h.mounted = home, newScratch(j.run.UID, scratchFolders(j.run.Launch, j.usesShm)), j
+	j.home, j.scratch, h.mounted = home, newScratch(j.run.UID, scratchFolders(j.run.Launch, true)), j
 	if err := h.swap(h.idleJob(), h.idleHome(), j.dir, home.dir); err != nil {
 		return beginRequest{}, fmt.Errorf("could not put the job's workspace in place: %w", err)
 	}
@@ -163,7 +163,7 @@ func (j *Job) unmount() error {
 	if h.mounted != j {
 		return nil
 	}
-	j.scratch.removeLeftovers(h.cfg.Logger)
+	j.cleanScratch()
 	if err := h.swap(j.dir, j.home.dir, h.idleJob(), h.idleHome()); err != nil {
 		return fmt.Errorf("could not move the job's workspace away: %w", err)
 	}
@@ -179,6 +179,18 @@ func (j *Job) unmount() error {
 		h.discard(j.dir)
 	}
 	return nil
+}
+
+// sharedMemoryMarker is the file that the hook creates when a node is given a path in /dev/shm.
+const sharedMemoryMarker = "tmp/.comfyume-shm"
+
+// cleanScratch deletes what the mounted job left in shared folders. If other programs run as
+// ComfyUI's user, it does so only after a job that named /dev/shm. The caller holds Host.mu.
+func (j *Job) cleanScratch() {
+	_, err := os.Lstat(filepath.Join(j.host.JobDir(), sharedMemoryMarker))
+	if j.run.ExclusiveUser || j.usesShm || err == nil {
+		j.scratch.removeLeftovers(j.host.cfg.Logger)
+	}
 }
 
 // endMounted ends a job whose own End failed.
