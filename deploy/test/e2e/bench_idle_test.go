@@ -23,8 +23,8 @@ func TestBenchIdleBetweenJobs(t *testing.T) {
 	before := spent(t)
 	direct, _ := measureIdle(t, gates, plain.Client)
 	product, switches := measureIdle(t, gates, workshop.Client("user001"), workshop.Client("user002"))
-	fmt.Printf("idle gaps=%d user_switches=%d p50_ms=%.0f p95_ms=%.0f goal_p95_ms=50 plain_p50_ms=%.0f plain_p95_ms=%.0f others_cores=%.2f\n",
-		len(product), switches, at(product, 50), at(product, 95), at(direct, 50), at(direct, 95), before.others(t))
+	fmt.Printf("idle gaps=%d user_switches=%d p50_ms=%.0f p95_ms=%.0f max_ms=%.0f goal_p95_ms=50 plain_p50_ms=%.0f plain_p95_ms=%.0f plain_max_ms=%.0f others_cores=%.2f\n",
+		len(product), switches, at(product, 50), at(product, 95), slices.Max(product), at(direct, 50), at(direct, 95), slices.Max(direct), before.others(t))
 }
 
 // measureIdle queues jobs for the users in turn. It returns the gaps between the jobs in
@@ -40,7 +40,8 @@ func measureIdle(t *testing.T, gates *jobGates, users ...*e2e.Client) (gaps []fl
 		uploadInputs(t, c, map[string][]byte{"notes.txt": []byte("notes of " + c.User)})
 	}
 	gate := rand.Text()
-	// ComfyUI collects garbage between two jobs every ten seconds. Short jobs keep those gaps below 5%.
+	// ComfyUI collects garbage between two jobs every ten seconds. That is too rare here for the 95th
+	// percentile, but follows every long job, so the maximum is reported too.
 	jobs := make([]timedJob, sized(101, 5))
 	for i := range jobs {
 		clock := nodeInputs{"file": "input/notes.txt", "gate": "", "seconds": 0.2, "job": i}

@@ -3,6 +3,7 @@
 # The ComfyUIs of this machine run different people's workflows, and all of those can
 # reach this port. It answers the agent, root and itself, and nobody else. Whose program
 # is at the other end says the system's table of connections.
+import contextlib
 import os
 import socket
 import struct
@@ -35,7 +36,12 @@ def user_of(transport):
 
 @web.middleware
 async def welcome(request, handler):
+    # Reading the table takes milliseconds, and a connection's peer never changes.
+    if getattr(request.transport, "comfyume_welcome", False):
+        return await handler(request)
     if user_of(request.transport) in WELCOME:
+        with contextlib.suppress(AttributeError):  # Some event loops' transports take no attributes.
+            request.transport.comfyume_welcome = True
         return await handler(request)
     return web.Response(status=403, text="This ComfyUI only accepts requests from the agent that started it and from root.")
 

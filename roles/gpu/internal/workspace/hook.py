@@ -10,6 +10,8 @@ import asyncio
 import collections
 import contextlib
 import dataclasses
+import functools
+import gc
 import json
 import multiprocessing.resource_sharer
 import os
@@ -383,6 +385,16 @@ def busy() -> Any:
     return web.Response(status=409, text="A job is running.") if queue.get_tasks_remaining() else None
 
 
+@functools.cache
+def freeze_startup_objects() -> None:
+    """Exempts what was loaded at the start, before any model, from garbage collection.
+
+    ComfyUI collects after every job that takes over ten seconds, and the GPU waits meanwhile.
+    """
+    gc.collect()
+    gc.freeze()
+
+
 async def begin(request: Any) -> Any:
     global job
     asked = await request.json()
@@ -393,6 +405,7 @@ async def begin(request: Any) -> Any:
     folder_paths.filename_list_cache.clear()
     if asked.get("self_check"):
         nodes.NODE_CLASS_MAPPINGS.update(SELF_CHECK_NODES)
+        freeze_startup_objects()
     job = Job(asked["id"], asked["dir"], asked["keys"], asked["other"])
     job.files = workspace_files(job)
     return web.json_response({})
