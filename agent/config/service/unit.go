@@ -105,6 +105,8 @@ func (w *unitWriter) write() {
 	if w.starts() {
 		w.line("# Keep the agent running if the kernel kills ComfyUI for using too much memory.\nOOMPolicy=continue")
 		w.line("# Each ComfyUI runs in its own cgroup, so its child processes stop with it. The agent limits the number of processes.\nDelegate=yes\nTasksMax=infinity")
+	} else if c.Has(cluster.Gateway) {
+		w.line("# Keep the agent running if the kernel kills ffmpeg for using too much memory.\nOOMPolicy=continue")
 	}
 	w.folders()
 	w.fence()
@@ -213,6 +215,8 @@ func (w *unitWriter) fence() {
 	w.line("RestrictNamespaces=yes\nRestrictSUIDSGID=yes\nRestrictRealtime=yes\nLockPersonality=yes\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK")
 	if !w.starts() {
 		w.line("SystemCallArchitectures=native\nSystemCallFilter=@system-service\nSystemCallErrorNumber=EPERM\nUMask=0077")
+		// Older versions of systemd, such as Debian 12's, leave these out of @system-service.
+		w.line("# The agent isolates ffmpeg with Landlock.\nSystemCallFilter=landlock_create_ruleset landlock_add_rule landlock_restrict_self")
 	}
 	if !w.c.Has(cluster.GPU) {
 		// ProtectClock implies a list of allowed devices (systemd.exec(5)), which would close the GPUs.
