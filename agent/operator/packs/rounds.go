@@ -160,7 +160,7 @@ func (d *Desk) takeOut(ctx context.Context, was operations.Environment, faults [
 func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 	words := map[operations.PackState]string{
 		operations.Reading: "being checked before instructor review", operations.Unreadable: "the repository could not be read as a node pack", operations.Asked: "waiting for instructor approval",
-		operations.Declined: "declined or removed by the instructor", operations.Broken: "disabled because ComfyUI failed to start with it",
+		operations.Declined: "declined or removed by the instructor", operations.Broken: "disabled because it failed to install or load",
 	}[p.State]
 	e := s.Home(p.Name)
 	switch {
@@ -252,7 +252,7 @@ func (d *Desk) Concerns() (out []status.Problem) {
 		case operations.Asked:
 			asked = append(asked, p.Name)
 		case operations.Broken:
-			what := fmt.Sprintf("node pack %q was disabled because ComfyUI failed to start with it", p.Name)
+			what := fmt.Sprintf("node pack %q was disabled because it failed to install or load", p.Name)
 			out = append(out, status.Problem{Level: status.Warn, Short: "A node pack was disabled", What: what, Cure: cure.BrokenPack.Say(p.Name, p.Name)})
 		}
 	}

@@ -40,7 +40,7 @@ const states = {
 // The server's descriptions of these states are addressed to participants.
 const descriptions = {
   reading: "Checking the repository…", unreadable: "Couldn't read the repository as a node pack", asked: "Waiting for your review",
-  declined: "You declined or removed this node pack", broken: "Disabled because ComfyUI failed to start with it",
+  declined: "You declined or removed this node pack", broken: "Disabled because it failed to install or load",
 };
 
 function pack(p) {
