@@ -16,6 +16,7 @@ type role int
 const (
 	roleText    role = iota // a prompt or a fixed choice: only an exact file name counts
 	roleUnknown             // a node pack's string: a folder or pattern counts if it is small
+	roleEither              // a path that may be read or written: like roleUnknown, but only uploads count
 	roleRead                // a path that is read: a file, folder or pattern
 	roleWrite               // a path that is written: earlier results stay out of its way
 )
@@ -42,14 +43,29 @@ func roleOf(class *workflow.Class, n *workflow.Node, input string) role {
 		return roleText
 	case !loads && (saverClass.MatchString(n.ClassType) || outputInput.MatchString(input)):
 		return roleWrite
-	case !loads && class != nil && class.OutputNode: // it may preview a file, or write to a folder
-		return roleText
+	case !loads && class != nil && class.OutputNode:
+		return roleInOutputNode(class, input)
 	case workflow.IsPathName(input), declared && isString && mediaInput.MatchString(input):
 		return roleRead
 	case isString && !isMultiline(spec):
 		return roleUnknown
 	}
 	return roleText
+}
+
+// roleInOutputNode classifies an input of an output node whose name says neither "load" nor "save".
+// If another input says where the node writes, its remaining paths are read.
+func roleInOutputNode(class *workflow.Class, input string) role {
+	isDestination := func(in workflow.InputSpec) bool {
+		return outputInput.MatchString(in.Name) && workflow.IsPathName(in.Name) && !strings.Contains(strings.ToLower(in.Name), "name")
+	}
+	switch {
+	case !workflow.IsPathName(input):
+		return roleText
+	case slices.ContainsFunc(class.Inputs, isDestination):
+		return roleRead
+	}
+	return roleEither
 }
 
 func isMultiline(spec workflow.InputSpec) bool {

@@ -204,12 +204,15 @@ func (s *selector) nameFiles(ref reference) (found bool) {
 
 // nameGroups adds the folders and patterns that ref names.
 func (s *selector) nameGroups(ref reference) error {
-	if ref.role != roleRead && ref.role != roleUnknown {
+	if ref.role == roleText || ref.role == roleWrite {
 		return nil
 	}
 	for _, p := range Paths(ref.value, ref.bases...) {
+		if ref.role == roleEither && !strings.HasPrefix(p, "input/") {
+			continue
+		}
 		group, isRoot := s.expand(p), files.Area(p).Valid()
-		if ref.role == roleUnknown {
+		if ref.role != roleRead {
 			s.suggest(ref.value, p, group)
 			continue
 		}
