@@ -15,9 +15,9 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// Plan completes the workspace once the job's inputs are in it. It adds the private models that the
-// graph names, works out each node's cache key and copies the node packs for a new user. savedFolder
-// is the folder that holds the user's files below each folder of private models.
+// Plan completes the workspace once the job's inputs are in it. It adds the private models and output
+// folders that the graph names, works out each node's cache key and copies the node packs for a new
+// user. savedFolder is the folder that holds the user's files below each folder of private models.
 func (j *Job) Plan(graph *workflow.Graph, info *workflow.ObjectInfo, savedFolder string) error {
 	mentions := map[string][]mention{}
 	var all []mention
@@ -33,6 +33,7 @@ func (j *Job) Plan(graph *workflow.Graph, info *workflow.ObjectInfo, savedFolder
 	if err := j.linkTopLevel(); err != nil {
 		return err
 	}
+	j.createOutputFolders(graph, info)
 	j.keys = planKeys(graph, info, mentions, j.staged)
 	j.downloads = j.host.downloads.list(true)
 	_, err := j.host.homeOf(j.run, j.user)
