@@ -24,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/sketch"
 	"go.uber.org/goleak"
 )
@@ -252,7 +253,7 @@ func TestDeadComfyUIDegradesOnly(t *testing.T) {
 	r := start(t, cfg)
 	degraded := func() bool {
 		h := r.agent.Health()
-		return h.Ready && len(h.Degraded) == 1 && h.Degraded[0] == "comfyui"
+		return h.Ready && slices.Equal(degraded(h), []string{"comfyui"})
 	}
 	until(t, "a ready node without ComfyUI", degraded)
 	if got, _, _ := r.ask(http.MethodGet, r.door+"/queue", user1, ""); got != 200 {
@@ -369,6 +370,9 @@ func TestNoPersonHidesAPage(t *testing.T) {
 		_, path, _ := strings.Cut(route, " /")
 		first, _, _ := strings.Cut(path, "/")
 		if first == "" || strings.HasPrefix(first, "{") {
+			continue
+		}
+		if inventory.GatewayAnswers("/" + strings.Replace(path, "{folder}", "loras", 1)) { // TestPersonNamedAfterAPackKeepsTheirPrefix covers these.
 			continue
 		}
 		cfg.Participants = map[cluster.User]config.Secret{cluster.User(first): "x"}

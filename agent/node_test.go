@@ -12,12 +12,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ahelme/comfyume/agent"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 )
 
@@ -136,8 +138,13 @@ func (r *running) ready() {
 	r.t.Helper()
 	until(r.t, "a ready node with nothing degraded", func() bool {
 		h := r.agent.Health()
-		return h.Ready && len(h.Degraded) == 0
+		return h.Ready && len(degraded(h)) == 0
 	})
+}
+
+// degraded leaves out the disk check, which warns whenever the test machine's disk is 70% full.
+func degraded(h life.Report) []string {
+	return slices.DeleteFunc(slices.Clone(h.Degraded), func(check string) bool { return check == "disk" })
 }
 
 // ask is one request. who is "name:password" for the gateway, "" for nobody, or

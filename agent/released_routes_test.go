@@ -48,3 +48,16 @@ func TestReleasedUserRoutesStillWork(t *testing.T) {
 	}
 	post("/api/users/nobody/disable", `{}`, http.StatusNotFound)
 }
+
+// Earlier releases allowed usernames that are now the first segment of a node pack's routes.
+func TestPersonNamedAfterAPackKeepsTheirPrefix(t *testing.T) {
+	cfg := dev(t, t.TempDir())
+	cfg.Participants["vhs"] = "tape"
+	r := start(t, cfg)
+	r.ready()
+	for who, path := range map[string]string{"vhs:tape": "/vhs/queue", "user001:secret": "/vhs/getpath?path=input/"} {
+		if got, answer, _ := r.ask(http.MethodGet, r.door+path, who, ""); got != http.StatusOK {
+			t.Errorf("GET %s: got %d %s, want 200", path, got, answer)
+		}
+	}
+}

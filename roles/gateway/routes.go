@@ -226,10 +226,15 @@ type router struct {
 	open  []openRoute
 	all   []route
 	first map[string][]int // first segment -> rows
+	packs map[string]bool  // the first segments of node packs' routes
 }
 
 func newRouter(g *Gateway) *router {
-	r := &router{open: g.openTable(), all: g.table(), first: map[string][]int{}}
+	r := &router{open: g.openTable(), all: g.table(), first: map[string][]int{}, packs: map[string]bool{}}
+	for _, row := range g.packRoutes() {
+		seg, _, _ := strings.Cut(row.pattern[1:], "/")
+		r.packs[seg] = true
+	}
 	for i, row := range r.all {
 		seg, _, _ := strings.Cut(row.pattern[1:], "/")
 		r.first[seg] = append(r.first[seg], i)
@@ -240,7 +245,15 @@ func newRouter(g *Gateway) *router {
 // reserved reports whether a path's first segment means something at the root
 // already: a person of that name has no prefix, or they would take the word from
 // everybody.
-func (r *router) reserved(first string) bool {
+//
+// Node packs' words are not reserved, because earlier releases allowed usernames such as "vhs".
+// Only a whole path that is a pack's route takes precedence over that person's prefix.
+func (r *router) reserved(path string) bool {
+	first, _, _ := strings.Cut(path[1:], "/")
+	if r.packs[first] {
+		route, _, _ := r.find("GET", path)
+		return route != nil
+	}
 	return r.first[first] != nil || slices.Contains([]string{"admin", "api", "assets", "extensions", "look", "scripts"}, first) ||
 		slices.ContainsFunc(r.open, func(o openRoute) bool { return strings.Trim(o.path, "/") == first })
 }

@@ -158,7 +158,7 @@ func (g *Gateway) recovered(ctx *fasthttp.RequestCtx) {
 func (g *Gateway) splitPrefix(raw string) (prefix, rest string) {
 	first, tail, slash := strings.Cut(raw[1:], "/")
 	u := cluster.User(first)
-	if !u.Valid() || g.routes.reserved(first) {
+	if !u.Valid() || g.routes.reserved(raw) {
 		return "", raw
 	}
 	known := false
