@@ -110,6 +110,7 @@ const (
 	NotWritable     Cure = "Remove the write permission with chmod -R go-w, or change the folders' owner to a user that ComfyUI doesn't run as."
 	LessListed      Cure = "Remove unused node packs and models from that machine. If you don't trust the machine, stop sending it jobs: `comfyume-agent node drain %s`"
 	AllowPack       Cure = "If you trust the scripts, choose *Allow* under Machines > Node pack scripts, or run `comfyume-agent pack allow %s`. To list all node packs: `comfyume-agent pack ls`"
+	BlockPackFirst  Cure = "first run `comfyume-agent pack block %s`"
 	SeePacks        Cure = "see `comfyume-agent pack ls`"
 	CheckPacks      Cure = "For details, see `comfyume-agent pack ls`"
 	GPUAgain        Cure = "The agent checks again every 30 seconds."

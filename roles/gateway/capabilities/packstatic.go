@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -39,7 +40,7 @@ func checkStaticFolders(name string, p *inventory.NodePack, allowed map[string]*
 		}
 		for folder, theirs := range allowed[other].StaticFiles() {
 			if own[folder] != nil && !maps.EqualFunc(own[folder], theirs, bytes.Equal) {
-				return cluster.Errorf(cluster.Conflict, "the node packs %s and %s have different files under /%s/: to allow %[1]s, first run `comfyume-agent pack block %[2]s`", name, other, folder)
+				return cluster.Errorf(cluster.Conflict, "the node packs %s and %s have different files under /%s/: to allow %s, %s", name, other, folder, name, cure.BlockPackFirst.Say(other))
 			}
 		}
 	}

@@ -41,7 +41,7 @@ func (h *Host) migrateSaved() error {
 			continue
 		}
 		if _, err := os.Lstat(to); err == nil { // An earlier release has run again since. Both folders are kept.
-			to += time.Now().Format("-20060102-150405")
+			to += time.Now().UTC().Format("-20060102-150405")
 		}
 		if err := errors.Join(makeDir(h.savedDir(), 0o700), os.Rename(from, to)); err != nil {
 			return fmt.Errorf("could not move the saved models of an earlier release: %w", err)
