@@ -59,6 +59,7 @@ func TestRealWorkspaces(t *testing.T) {
 					w.recordLines(t, probe, result)
 				}
 			})
+			t.Run("after a pack chose shared memory", w.checkSharedMemory)
 			for _, ending := range []string{"finished", "cancelled", "crashed"} {
 				t.Run("after a "+ending+" job", func(t *testing.T) {
 					for probe, result := range w.searchLeftovers(t, ending, false) {
@@ -293,6 +294,14 @@ func (w *workspaceTest) searchLeftovers(t *testing.T, ending string, computePath
 		results[probe] = job.text("show-" + probe)
 	}
 	return results
+}
+
+func (w *workspaceTest) checkSharedMemory(t *testing.T) {
+	name := "comfyume-leftover-" + rand.Text()
+	t.Cleanup(func() { _ = os.Remove("/dev/shm/" + name) }) // It exists only if the check fails.
+	runSuccessfully(t, w.first.Client, probeGraph(e2e.Graph{}, "ProbeSaveToMemory", nodeInputs{"source": "input/notes.txt", "name": name}))
+	job := runSuccessfully(t, w.second.Client, probeGraph(e2e.Graph{}, "ProbeLoadPath", nodeInputs{"path": "/dev/shm/" + name}))
+	w.recordLines(t, "shared memory", job.text("show"))
 }
 
 // probedFolders returns the folders that either user's ComfyUI uses, the agents' folders, and a new

@@ -207,11 +207,24 @@ def names_shared_memory(value: Any, depth: int = 6) -> bool:
 
 def get_output_data(*args: Any, **kwargs: Any) -> Any:
     """Sees a node's inputs once its links have been resolved."""
-    if job is not None and names_shared_memory([args, kwargs]):
-        marker = os.path.join(job.dir, SHARED_MEMORY_MARKER)
+    if names_shared_memory([args, kwargs]):
+        mark_shared_memory()
+    return plain_get_output_data(*args, **kwargs)
+
+
+def watch_shared_memory(event: str, args: tuple[Any, ...]) -> None:
+    """An audit hook for a pack that chooses /dev/shm itself. It does not see compiled libraries' files."""
+    if event in ("open", "os.mkdir", "os.rename"):
+        path = args[1 if event == "os.rename" else 0]
+        if isinstance(path, str | os.PathLike) and str(path).startswith("/dev/shm/") and not str(path).startswith("/dev/shm/pymp-"):
+            mark_shared_memory()
+
+
+def mark_shared_memory() -> None:
+    if (current := job) is not None and not current.dir.startswith("/dev/shm/"):  # There, marking would call the audit hook again.
+        marker = os.path.join(current.dir, SHARED_MEMORY_MARKER)
         os.makedirs(os.path.dirname(marker), exist_ok=True)
         open(marker, "ab").close()
-    return plain_get_output_data(*args, **kwargs)
 
 
 def count_network_call(connection: socket.socket) -> None:
@@ -221,6 +234,7 @@ def count_network_call(connection: socket.socket) -> None:
 
 
 execution.execute, execution.get_output_data = execute, get_output_data
+sys.addaudithook(watch_shared_memory)
 after_call(socket.socket, "connect", count_network_call)
 after_call(ssl.SSLSocket, "send", count_network_call)  # for a connection that is reused
 

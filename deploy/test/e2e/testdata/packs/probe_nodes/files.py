@@ -108,6 +108,16 @@ class ProbeSavePath(Node):
         return ("\n".join(written),)
 
 
+class ProbeSaveToMemory(Node):
+    """Copies a file into shared memory, although no input names that folder."""
+
+    REQUIRED = {"source": TEXT, "name": TEXT}
+
+    def run(self, source, name):
+        Path("/dev/shm", name).write_bytes(Path(source).read_bytes())
+        return ("saved",)
+
+
 class ProbeFolders(Node):
     """Returns the folders that ComfyUI uses, both as it names them and with links resolved."""
 
