@@ -74,7 +74,9 @@ func (c *realClass) downloadModels(t *testing.T) {
 func (c *realClass) rehearse(t *testing.T) {
 	board := c.board.In(t)
 	board.ClickOn(`a[href="#plan"]`, 1)
+	board.WaitText("Checked at") // The readiness check's rows move the button down.
 	board.Click("^Rehearse$")
+	waitFor(t, board, "the rehearsal has begun", `[...document.querySelectorAll("button")].some((b) => b.innerText.trim() === "Stop")`)
 	var plan struct {
 		Rehearsal struct {
 			Ended int64

@@ -65,6 +65,9 @@ var prepared atomic.Bool
 
 var errUnprepared = errors.New("sandbox.Main was not called at startup")
 
+// Prepared reports whether Main was called, without which Start fails.
+func Prepared() bool { return prepared.Load() }
+
 // Start starts the program. An error of it tells, as fs.ErrNotExist and
 // fs.ErrPermission, why the system did not.
 func Start(cfg Config) (*Program, error) {

@@ -193,7 +193,7 @@ window.packSteps = (() => {
       checkpoint.connect(0, loader, 0);
       loader.connect(0, add('PreviewAny'), 0);
       const saved = JSON.parse(JSON.stringify(app.graph.serialize()));
-      saved.nodes.find((/** @type {any} */ n) => n.id == loader.id).widgets_values = [{}, {}, { on: true, lora: 'darken.safetensors', strength: 1 }, {}, ''];
+      saved.nodes.find((/** @type {any} */ n) => String(n.id) === String(loader.id)).widgets_values = [{}, {}, { on: true, lora: 'darken.safetensors', strength: 1 }, {}, ''];
       await app.loadGraphData(saved);
       const { output } = await app.graphToPrompt();
       const { rgthreeApi } = await import(api.fileURL('/rgthree/common/rgthree_api.js'));

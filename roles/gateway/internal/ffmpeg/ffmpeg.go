@@ -81,7 +81,7 @@ type command struct {
 
 func (r *Runner) run(ctx context.Context, user cluster.User, cmd command) (_ []byte, err error) {
 	program, err := exec.LookPath(cmd.program)
-	if err != nil {
+	if err != nil || !sandbox.Prepared() {
 		return nil, errors.Join(ErrUnavailable, err)
 	}
 	input, err := cmd.input.arguments()
