@@ -169,7 +169,7 @@ func arrows() map[string][]string {
 		"agent/operator/world":      {"agent/reports", "cluster", "cluster/..."},
 		"roles/comfy/saved":         {"roles/comfy/rawjson", "roles/comfy/workflow"},
 		"roles/gateway/ownpacks":    {"cluster/operations", "cluster/status", "roles/gateway/quota", "roles/gateway/web"},
-		"roles/gpu/install":         {"cluster/folder", "cluster/operations", "roles/gpu/sandbox"},
+		"roles/gpu/install":         {"cluster/folder", "cluster/operations", "cluster/written", "roles/gpu/sandbox"},
 		"roles/gpu/turns":           {"cluster/jobs", "roles/gpu"},
 		// Programs that drive or measure the product from outside.
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},

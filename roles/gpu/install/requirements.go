@@ -10,6 +10,7 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // Requirements are the Python libraries that a node pack declares.
@@ -43,7 +44,11 @@ func ReadRequirements(read func(name string) string) Requirements {
 			return
 		}
 		seen = append(seen, name)
-		for line := range strings.Lines(read(name)) {
+		text, err := written.Text([]byte(read(name))) // PowerShell's "pip freeze >" writes UTF-16.
+		if err != nil {
+			r.Skipped = true
+		}
+		for line := range strings.Lines(text) {
 			if include := includeLine.FindStringSubmatch(strings.TrimSpace(line)); include != nil {
 				addFile(path.Join(path.Dir(name), include[1]))
 			} else {

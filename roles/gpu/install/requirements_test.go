@@ -12,6 +12,7 @@ func TestReadRequirements(t *testing.T) {
 	const pyproject = "[project]\ndependencies = [\n  'rich[jupyter]>=13', # a comment\n  \"mss\",\n]\n[build-system]\nrequires = ['setuptools']\n"
 	for want, files := range map[string]map[string]string{
 		"{[]  false}":                                     {"pyproject.toml": "not [ toml"},
+		"{[a b] requirements.txt false}":                  {"requirements.txt": "\xff\xfea\x00\r\x00\n\x00b\x00"},
 		"{[gguf] requirements.txt false}":                 {"requirements.txt": "gguf\n", "pyproject.toml": pyproject},
 		"{[rich[jupyter]>=13 mss] pyproject.toml false}":  {"requirements.txt": "# none\n", "pyproject.toml": pyproject},
 		"{[] pyproject.toml true}":                        {"pyproject.toml": "[project]\ndependencies = ['a @ https://example.net/a.whl']"},
