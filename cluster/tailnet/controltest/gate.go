@@ -127,7 +127,13 @@ type asMachine struct {
 	machine key.MachinePublic
 }
 
+// machineKey is the context key under which this package reads the machine itself.
+type machineKey struct{}
+
 func (a asMachine) Value(k any) any {
+	if k == (machineKey{}) {
+		return a.machine
+	}
 	if fmt.Sprintf("%T", k) == "testcontrol.peerMachinePublicContextKey" {
 		return a.machine
 	}

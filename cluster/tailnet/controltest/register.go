@@ -135,6 +135,14 @@ func (c *Control) pass(w http.ResponseWriter, r *http.Request, req *tailcfg.Regi
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	known := c.upstream.Node(req.NodeKey) != nil
+	// A node that stopped while it was changing its key presents an outdated one. Its machine key still identifies it.
+	if !known && !req.OldNodeKey.IsZero() && c.upstream.Node(req.OldNodeKey) == nil {
+		for _, n := range c.upstream.AllNodes() {
+			if r.Context().Value(machineKey{}) == n.Machine {
+				req.OldNodeKey = n.Key
+			}
+		}
+	}
 	if !known && c.upstream.Node(req.OldNodeKey) != nil {
 		c.rotate(r, req)
 	}
