@@ -44,7 +44,7 @@ type DeliveryRequest struct {
 }
 
 const (
-	// RepeatWindow is how long a result stands in for the same result of a later run. After that
+	// RepeatWindow is how long a stored result is reused for an identical later run. After that
 	// the new result is stored, so that it is retained for as long as any other.
 	RepeatWindow = 24 * time.Hour
 	// deferWindow is how long after its last batch a job still counts as storing a series.

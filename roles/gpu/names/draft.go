@@ -31,7 +31,7 @@ type Draft struct {
 	Listed  Listing         // what ComfyUI listed
 	Graph   *workflow.Graph // as ComfyUI gets it
 	Undo    *undo
-	Names   *embedded.Names // what stands in ComfyUI's files and what the user calls it
+	Names   *embedded.Names // maps the names embedded in ComfyUI's files to the user's names
 	Saves   bool            // it leaves something at ComfyUI for later jobs
 	// Deliver uploads an input into a folder and returns how the graph has to name it.
 	Deliver func(ctx context.Context, in jobs.Input, folder, name string) (string, error)

@@ -39,7 +39,7 @@ type webCrawler struct {
 	bytes int
 }
 
-// packFiles is what has been collected for one pack.
+// packFiles holds the files collected for one pack.
 type packFiles struct {
 	name      string
 	files     map[string]inventory.WebFile

@@ -15,7 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// Workshop is what the gateway knows of models and packs; see capabilities.Known.
+// Workshop provides the gateway's model and pack lists; see capabilities.Known.
 type Workshop interface {
 	Doc() *inventory.Description
 	UserModels(user cluster.User, folder string) []string

@@ -9,7 +9,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// role is what a node appears to do with a string input. ComfyUI does not describe this, so it is
+// role classifies how a node uses a string input. ComfyUI does not describe this, so it is
 // inferred from names and types.
 type role int
 

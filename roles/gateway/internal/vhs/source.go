@@ -19,7 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// source is what a request names: one file, or the images of a folder or frame pattern in order.
+// source holds the requested media: one file, or the images of a folder or frame pattern in order.
 type source struct {
 	files []files.File // never empty
 }

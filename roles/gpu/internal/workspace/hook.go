@@ -23,7 +23,7 @@ type beginRequest struct {
 	SelfCheck bool              `json:"self_check,omitempty"`
 }
 
-// report is what the hook knows of a job that has ended.
+// report is the hook's summary of a finished job.
 type report struct {
 	Prompts int                 `json:"prompts"`
 	History *comfy.HistoryEntry `json:"history"`
