@@ -9,9 +9,10 @@ import (
 
 // Ledger is what was spent.
 type Ledger struct {
-	Rentals []Rental `cbor:"1,keyasint,omitempty"`
-	Charges []Charge `cbor:"2,keyasint,omitempty"`
-	Budget  Budget   `cbor:"3,keyasint,omitzero"`
+	Rentals []Rental    `cbor:"1,keyasint,omitempty"`
+	Charges []Charge    `cbor:"2,keyasint,omitempty"`
+	Budget  Budget      `cbor:"3,keyasint,omitzero"`
+	Display DisplayRate `cbor:"4,keyasint,omitzero"`
 }
 
 // Bounds of the ledger; the oldest rows go.
@@ -51,12 +52,17 @@ type Charge struct {
 	Millis   int64        `cbor:"5,keyasint"`
 }
 
-// Budget bounds what rentals may cost from a time on. Amount 0 is no bound.
+// Budget bounds what rentals may cost from a time on. Amount 0 is no bound, unless Zero is set.
 type Budget struct {
 	Amount   int64  `cbor:"1,keyasint,omitempty" json:"amount"`
 	Currency string `cbor:"2,keyasint,omitempty" json:"currency"`
 	From     int64  `cbor:"3,keyasint,omitempty" json:"from"`
+	// Zero means that nothing may be spent. Only SetZeroBudget sets it.
+	Zero bool `cbor:"4,keyasint,omitempty" json:"zero"`
 }
+
+// IsSet reports whether there is a budget.
+func (b Budget) IsSet() bool { return b.Amount > 0 || b.Zero }
 
 // Cost is that of its part between two times.
 func (r Rental) Cost(from, until int64) int64 {
@@ -75,7 +81,7 @@ func (l Ledger) Used() (sum int64) {
 }
 
 // Spent reports whether there is a budget, and nothing left of it.
-func (l Ledger) Spent() bool { return l.Budget.Amount > 0 && l.Used() >= l.Budget.Amount }
+func (l Ledger) Spent() bool { return l.Budget.IsSet() && l.Used() >= l.Budget.Amount }
 
 // Last is a machine's newest rental, the zero value if it has none.
 func (l Ledger) Last(n cluster.NodeID) Rental {

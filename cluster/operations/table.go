@@ -6,6 +6,7 @@
 //	table.go     the table and its commands      software.go   ComfyUI's version, packs, environments
 //	ledger.go    rentals, jobs' costs, budget    rehearsal.go  each template on each machine
 //	timetable.go steps by the clock              orders.go     what the leader and a GPU machine tell each other
+//	renting.go   rented machines and settings
 package operations
 
 import (
@@ -21,9 +22,10 @@ type Table struct {
 	Rehearsal Rehearsal `cbor:"2,keyasint,omitzero"`
 	Timetable Timetable `cbor:"3,keyasint,omitzero"`
 	Ledger    Ledger    `cbor:"4,keyasint,omitzero"`
+	Renting   Renting   `cbor:"5,keyasint,omitzero"`
 }
 
-// The kinds of this table, all since level 7.
+// The kinds of level 7.
 const (
 	KindSetSoftware cluster.Kind = 900 + iota
 	KindSetRehearsal
@@ -82,6 +84,16 @@ func (t *Table) Plan(cmd cluster.Command) (func(), error) {
 		return func() { t.Ledger.Budget = c.Budget }, nil
 	case *Meter:
 		return func() { t.Ledger.Enter(c.Rentals...) }, nil
+	case *SetRenting:
+		return func() { t.Renting.Settings = c.RentingSettings }, nil
+	case *PutRented:
+		return t.Renting.planPut(c.Rented)
+	case *SetScaled:
+		return func() { t.Renting.Scaled = c.Deployment }, nil
+	case *SetZeroBudget:
+		return func() { t.Ledger.Budget = Budget{Currency: c.Currency, From: c.From, Zero: true} }, nil
+	case *SetDisplayRate:
+		return func() { t.Ledger.Display = c.DisplayRate }, nil
 	}
 	return nil, cluster.Errorf(cluster.Internal, "not an operations command")
 }

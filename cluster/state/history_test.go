@@ -221,6 +221,17 @@ func history(level uint32) (all []cluster.Command) {
 	do(results(1, changed))
 	changed.Replaces, changed.Backup = ref, "a (original).txt"
 	do(results(1, changed), results(1, changed), &jobs.Finish{Lease: lease(w1, 1), State: jobs.Done, History: ref})
+	if level < 9 {
+		return all
+	}
+
+	// A machine is rented and deleted. A change from an old revision is refused.
+	rented := func(revision int64, stage operations.Stage) *operations.PutRented {
+		return &operations.PutRented{Rented: operations.Rented{Revision: revision, Name: "gpu-a", Stage: stage, Reason: operations.ForClass, Price: price}}
+	}
+	do(&operations.SetRenting{RentingSettings: operations.RentingSettings{On: true, MaxMachines: 2, Types: []string{"1H100"}}}, &operations.SetScaled{Deployment: "class"})
+	do(rented(0, operations.StageRequested), rented(0, operations.StageRequested), rented(1, operations.StageDraining), rented(2, operations.StageDeleted), &operations.PutRented{})
+	do(&operations.SetZeroBudget{Currency: "EUR", From: 5}, &operations.SetBudget{}, &operations.SetDisplayRate{DisplayRate: operations.DisplayRate{From: "EUR", Currency: "AUD", Rate: 1_650_000}})
 	return all
 }
 

@@ -29,3 +29,16 @@ func (m *Machine) thenCharge(ids []jobs.ID, change func() any) func() any {
 func noteSoftware(_ *Machine, c *operations.SetSoftware) note {
 	return note{way: uint8(c.Deed), names: []string{c.Name}}
 }
+
+func noteRented(_ *Machine, c *operations.PutRented) note {
+	n := names(c.Name)
+	switch {
+	case c.Stage == operations.StageDeleted:
+		n.way = 3
+	case !c.Stage.Active():
+		n.way = 2
+	case c.Adopted:
+		n.way = 1
+	}
+	return n
+}

@@ -28,7 +28,8 @@ import (
 //	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes, dailies, the catalogue
 //	7  operations: software, the rehearsal, the timetable, the ledger
 //	8  results from a job's workspace: exact names, fingerprints, companions, new inputs
-const baseLevel = 8
+//	9  renting: settings, rented machines, a budget of zero, the display rate
+const baseLevel = 9
 
 // rows is every command there is, one row each: its type, the level at which it may
 // first be proposed, the table that applies it, on whose word, and what the audit says.
@@ -140,6 +141,12 @@ func rows() []command {
 		row[operations.SetTimetable](7, planOperations, Core, audited(func(*Machine, *operations.SetTimetable) note { return note{} }, "changed the timetable")),
 		row[operations.SetBudget](7, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
 		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set a machine's price")),
+
+		row[operations.SetRenting](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "turned on renting or changed its settings", "turned off renting")),
+		row[operations.PutRented](9, planOperations, Core, audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
+		row[operations.SetScaled](9, planOperations, Core, harmless),
+		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
+		row[operations.SetDisplayRate](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetDisplayRate) note { return note{}.or(c.Rate == 0) }, "set the exchange rate", "removed the exchange rate")),
 	}, nextRows()...)
 }
 

@@ -20,12 +20,14 @@ type Plan struct {
 	Environments []Environment       `json:"environments"`
 	Steps        []Step              `json:"steps"`
 	Costs        Costs               `json:"costs"`
+	Renting      Renting             `json:"renting"`
 }
 
 // Order is the body of POST /api/plan. Without a Verb it changes nothing.
 type Order struct {
 	// Verb is rehearsal/begin, stop; comfyui/update, switch, rollback; pack/ask, approve, remove, rollback;
-	// timetable/day, add, move, skip, unskip, remove; cost/budget, price.
+	// timetable/day, add, move, skip, unskip, remove; cost/budget, price, rate; renting/on, off, rent, release,
+	// adopt, refresh.
 	Verb   string       `json:"verb,omitempty"`
 	Name   string       `json:"name,omitempty"`   // a version, pack, link, environment, kind of step or machine
 	Names  []string     `json:"names,omitempty"`  // templates; of pack/ask the classes of node that are missed
@@ -38,6 +40,11 @@ type Order struct {
 	N      int64        `json:"n,omitempty"`
 	Amount string       `json:"amount,omitempty"` // "200 EUR"; "" lifts a budget
 	Zone   int          `json:"zone,omitempty"`   // of the asker's days, in seconds east of UTC; ignored if the workshop has a time zone
+
+	// Renting holds the settings of renting/on.
+	Renting *operations.RentingSettings `json:"renting,omitempty"`
+	Spot    bool                        `json:"spot,omitempty"`    // renting/rent asks for a spot machine
+	DryRun  bool                        `json:"dry_run,omitempty"` // renting/rent only lists its calls
 }
 
 // Task is something that a machine is installing, for people.
@@ -131,6 +138,8 @@ type Costs struct {
 	Machines []CostLine        `json:"machines"`
 	People   []CostLine        `json:"people"`
 	Days     []CostLine        `json:"days"`
+	// Display is the rate at which amounts are also shown in another currency. Its Rate is 0 if there is none.
+	Display operations.DisplayRate `json:"display"`
 }
 
 // CostLine is a machine, a person or a day.

@@ -1,0 +1,188 @@
+package operations
+
+import (
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+)
+
+// Renting holds the admin's settings for renting at Verda, and the machines that the workshop
+// rented or adopted.
+type Renting struct {
+	Settings RentingSettings `cbor:"1,keyasint,omitzero"`
+	Machines []Rented        `cbor:"2,keyasint,omitempty"` // oldest first
+	// Scaled names the container deployment whose minimum replica count the workshop may have
+	// raised. It is set before the count is raised and cleared once no replica is left.
+	Scaled string `cbor:"3,keyasint,omitempty"`
+}
+
+// RentingSettings say what the workshop may rent.
+type RentingSettings struct {
+	On          bool     `cbor:"1,keyasint,omitempty" json:"on"`
+	MaxMachines int64    `cbor:"2,keyasint,omitempty" json:"max_machines"`
+	Types       []string `cbor:"3,keyasint,omitempty" json:"types"` // instance types, in order of preference
+	Spot        bool     `cbor:"4,keyasint,omitempty" json:"spot"`
+	Volume      string   `cbor:"5,keyasint,omitempty" json:"volume"`     // ID of the shared volume, if any
+	Location    string   `cbor:"6,keyasint,omitempty" json:"location"`   // the shared volume's; "" = any
+	Deployment  string   `cbor:"7,keyasint,omitempty" json:"deployment"` // scale these containers instead of renting instances
+	DiskGB      int64    `cbor:"8,keyasint,omitempty" json:"disk_gb"`    // size of the OS volume
+	// Flags are extra agent settings for rented machines, each as NAME=VALUE.
+	Flags []string `cbor:"9,keyasint,omitempty" json:"flags"`
+}
+
+// MaxRented limits the rows of Renting.Machines. Only deleted machines are dropped, oldest first.
+const MaxRented = 200
+
+// Rented is one machine that the workshop may delete. The row is committed before the provider is
+// asked for the machine, and is kept afterwards so that anything that appears late is recognised.
+type Rented struct {
+	Revision int64      `cbor:"1,keyasint" json:"-"`
+	Name     string     `cbor:"2,keyasint" json:"name"` // the host name; random unless Adopted
+	Stage    Stage      `cbor:"3,keyasint" json:"stage"`
+	Reason   Reason     `cbor:"4,keyasint,omitempty" json:"reason"` // why it was rented or, from StageDraining on, released
+	Adopted  bool       `cbor:"5,keyasint,omitempty" json:"adopted"`
+	Type     string     `cbor:"6,keyasint,omitempty" json:"type"`
+	Location string     `cbor:"7,keyasint,omitempty" json:"location"`
+	Spot     bool       `cbor:"8,keyasint,omitempty" json:"spot"`
+	Price    jobs.Price `cbor:"9,keyasint,omitzero" json:"price"`
+
+	// The provider's IDs, once they are known.
+	Instance string `cbor:"10,keyasint,omitempty" json:"instance"`
+	OSVolume string `cbor:"11,keyasint,omitempty" json:"os_volume"`
+	Script   string `cbor:"12,keyasint,omitempty" json:"script"`
+
+	Requested int64 `cbor:"13,keyasint,omitempty" json:"requested"`
+	Joined    int64 `cbor:"14,keyasint,omitempty" json:"joined"`
+	Ready     int64 `cbor:"15,keyasint,omitempty" json:"ready"`      // when it could first run a job
+	Released  int64 `cbor:"16,keyasint,omitempty" json:"released"`   // when it stopped being active
+	KeepUntil int64 `cbor:"17,keyasint,omitempty" json:"keep_until"` // the admin wants it until then, even if idle
+}
+
+// Stage is how far a rented machine is through its life.
+type Stage string
+
+// The stages, in order.
+const (
+	StageRequested Stage = "requested" // the provider may or may not have created it
+	StageRunning   Stage = "running"   // it exists, but may not have joined yet
+	StageDraining  Stage = "draining"  // finishing its jobs and storing their results
+	StageDeleting  Stage = "deleting"
+	StageCleaning  Stage = "cleaning" // the instance is gone; its OS volume and script may not be
+	StageDeleted   Stage = "deleted"
+)
+
+// Active reports whether the machine runs jobs or is expected to.
+func (s Stage) Active() bool { return s == StageRequested || s == StageRunning }
+
+// Billable reports whether an instance may exist at the provider.
+func (s Stage) Billable() bool { return s.Active() || s == StageDraining || s == StageDeleting }
+
+// Reason is a code for why a machine is wanted or released.
+type Reason string
+
+// Why a machine is wanted.
+const (
+	ForClass     Reason = "class"
+	ForJobs      Reason = "jobs"
+	ForOvernight Reason = "overnight"
+	ForAdmin     Reason = "admin"
+)
+
+// Why a machine is released.
+const (
+	ReleasedIdle       Reason = "idle"
+	ReleasedClassEnded Reason = "class-ended"
+	ReleasedBudget     Reason = "budget"
+	ReleasedByAdmin    Reason = "released"
+	ReleasedRentingOff Reason = "renting-off"
+	ReleasedOverLimit  Reason = "over-limit"
+	ReleasedNotJoined  Reason = "not-joined"
+	ReleasedNotReady   Reason = "not-ready"
+	ReleasedSilent     Reason = "silent"
+	ReleasedFailed     Reason = "failed"    // the provider could not start it
+	ReleasedReclaimed  Reason = "reclaimed" // the provider ended it, or somebody deleted it there
+	ReleasedNoStock    Reason = "no-stock"
+	ReleasedRefused    Reason = "refused"
+	ReleasedNotCreated Reason = "not-created" // the request's outcome was unknown, and no machine appeared
+)
+
+// Machine returns the row with a name.
+func (r Renting) Machine(name string) (Rented, bool) {
+	if i := slices.IndexFunc(r.Machines, func(m Rented) bool { return m.Name == name }); i >= 0 {
+		return r.Machines[i], true
+	}
+	return Rented{}, false
+}
+
+// DisplayRate converts costs for display only: one unit of From is Rate millionths of Currency.
+type DisplayRate struct {
+	From     string `cbor:"1,keyasint,omitempty" json:"from"`
+	Currency string `cbor:"2,keyasint,omitempty" json:"currency"`
+	Rate     int64  `cbor:"3,keyasint,omitempty" json:"rate"`
+}
+
+// The kinds of level 9.
+const (
+	KindSetRenting cluster.Kind = 905 + iota
+	KindPutRented
+	KindSetScaled
+	KindSetZeroBudget
+	KindSetDisplayRate
+)
+
+// SetRenting replaces the renting settings.
+type SetRenting struct{ RentingSettings }
+
+// PutRented adds or replaces the row with the same name. It is refused, with Conflict, unless it
+// carries the row's current Revision, which is 0 for a new row.
+type PutRented struct{ Rented }
+
+// SetScaled replaces Renting.Scaled.
+type SetScaled struct {
+	Deployment string `cbor:"1,keyasint,omitempty"`
+}
+
+// SetZeroBudget replaces the budget with one that allows no spending.
+type SetZeroBudget struct {
+	Currency string `cbor:"1,keyasint"`
+	From     int64  `cbor:"2,keyasint"`
+}
+
+// SetDisplayRate replaces the display rate. The zero value removes it.
+type SetDisplayRate struct{ DisplayRate }
+
+// Kind of SetRenting.
+func (SetRenting) Kind() cluster.Kind { return KindSetRenting }
+
+// Kind of PutRented.
+func (PutRented) Kind() cluster.Kind { return KindPutRented }
+
+// Kind of SetScaled.
+func (SetScaled) Kind() cluster.Kind { return KindSetScaled }
+
+// Kind of SetZeroBudget.
+func (SetZeroBudget) Kind() cluster.Kind { return KindSetZeroBudget }
+
+// Kind of SetDisplayRate.
+func (SetDisplayRate) Kind() cluster.Kind { return KindSetDisplayRate }
+
+func (r *Renting) planPut(row Rented) (func(), error) {
+	if row.Name == "" {
+		return nil, cluster.Errorf(cluster.Invalid, "a rented machine must have a name")
+	}
+	old, _ := r.Machine(row.Name)
+	return func() {
+		row.Revision++
+		rows := slices.Clone(r.Machines)
+		if i := slices.IndexFunc(rows, func(m Rented) bool { return m.Name == row.Name }); i >= 0 {
+			rows[i] = row
+		} else {
+			rows = append(rows, row)
+		}
+		if i := slices.IndexFunc(rows, func(m Rented) bool { return m.Stage == StageDeleted }); i >= 0 && len(rows) > MaxRented {
+			rows = slices.Delete(rows, i, i+1)
+		}
+		r.Machines = rows
+	}, same(old.Revision, row.Revision)
+}

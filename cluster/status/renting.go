@@ -1,0 +1,69 @@
+package status
+
+import (
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+// Renting is the part of a Plan that describes rented GPUs.
+type Renting struct {
+	operations.RentingSettings
+	// Connected is false if the leader has no Verda credentials.
+	Connected bool            `json:"connected"`
+	Wanted    []WantedMachine `json:"wanted"`
+	// Machines are those that the workshop rented or adopted, including the last day's deleted ones.
+	Machines []RentedMachine `json:"machines"`
+	Replicas int             `json:"replicas"` // of the container deployment
+	Offers   []Offer         `json:"offers"`   // cheapest first
+	Account  []AccountItem   `json:"account"`
+	Balance  Sums            `json:"balance"` // prepaid; empty if unknown
+	Checked  int64           `json:"checked"` // when the account was last read; 0 = never
+	Problems []Problem       `json:"problems"`
+}
+
+// WantedMachine is a machine that the capacity controller wants.
+type WantedMachine struct {
+	Name   string            `json:"name"` // "" = it does not exist yet
+	Reason operations.Reason `json:"reason"`
+	Words  string            `json:"words"`
+}
+
+// RentedMachine is a machine that the workshop rented or adopted.
+type RentedMachine struct {
+	operations.Rented
+	Node  string `json:"node"`  // its name in the workshop; "" if it is not a member
+	Words string `json:"words"` // its stage and the reason
+}
+
+// Offer is a GPU instance type. Stock is limited to the shared volume's location, if there is one.
+type Offer struct {
+	Type      string     `json:"type"`
+	GPU       string     `json:"gpu"`
+	GPUs      int        `json:"gpus"`
+	VRAMGB    int        `json:"vram_gb"`
+	Price     jobs.Price `json:"price"`
+	SpotPrice jobs.Price `json:"spot_price"`
+	Stock     []string   `json:"stock"` // locations that have it on demand
+	SpotStock []string   `json:"spot_stock"`
+}
+
+// The kinds of AccountItem.
+const (
+	AccountInstance     = "instance"
+	AccountVolume       = "volume"
+	AccountSharedVolume = "shared-volume"
+	AccountScript       = "script"
+)
+
+// AccountItem is something that exists in the Verda account, whoever created it.
+type AccountItem struct {
+	Kind     string     `json:"kind"`
+	ID       string     `json:"id"`
+	Name     string     `json:"name"`
+	Status   string     `json:"status"`
+	Location string     `json:"location"`
+	Price    jobs.Price `json:"price"`
+	// Machine names the row of Renting.Machines that it belongs to. The workshop never deletes an
+	// item without one.
+	Machine string `json:"machine"`
+}
