@@ -2,15 +2,26 @@
 # Sets up this Ubuntu or Debian machine as a GPU machine for {{.Door}}. Run as root. Safe to run again.
 set -eu
 umask 022
-export DEBIAN_FRONTEND=noninteractive
+export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 agent=/usr/local/bin/comfyume-agent state=/var/lib/comfyume secrets=/etc/comfyume/environment
-flags=(--state-dir="$state" --env-file="$secrets"{{range .Flags}} {{word .}}{{end}})
+flags=(--state-dir="$state"{{range .Flags}} {{word .}}{{end}})
 case $(uname -m) in
 {{- range $machine, $sum := .Digests}}
 {{$machine}}) sum={{$sum}} ;;
 {{- end}}
 *) echo "The gateway has no agent binary for this machine's architecture ($(uname -m))." >&2; exit 1 ;;
 esac
+
+# An automatic update can break the GPU driver until the next reboot, or restart services during a class.
+disable_updates() {
+  mkdir -p "$1/apt/apt.conf.d" "$1/needrestart/conf.d"
+  printf 'APT::Periodic::%s "0";\n' Enable Unattended-Upgrade >"$1/apt/apt.conf.d/99comfyume"
+  echo "\$nrconf{restart} = 'l';" >"$1/needrestart/conf.d/comfyume.conf"
+  for timer in apt-daily.timer apt-daily-upgrade.timer; do
+    systemctl disable --now "$timer" >/dev/null 2>&1 || true # not every image has them
+  done
+}
+disable_updates /etc
 
 settings() { cat "$agent" /etc/comfyume/* /etc/systemd/system/comfyume.service 2>/dev/null | sha256sum; }
 before=$(settings)
@@ -30,7 +41,8 @@ rm "$secrets.new"
 packages() {
   [ "$(dpkg-query -W -f '${db:Status-Abbrev}\n' "$@" 2>/dev/null | grep -c '^ii $')" = $# ] && return
   dpkg --configure -a || true # recover from an interrupted install
-  apt-get -q update && apt-get -qy -o DPkg::Lock::Timeout=300 --fix-broken install &&
+  apt-get -q update || echo "Some package sources could not be updated. Installing from the others."
+  apt-get -qy -o DPkg::Lock::Timeout=300 --fix-broken install &&
     apt-get -qy -o DPkg::Lock::Timeout=300 --no-install-recommends install "$@"
 }
 right() { echo "$sum  $1" | sha256sum --check --status 2>/dev/null; }
@@ -46,7 +58,8 @@ done
 
 # Privileged steps run alongside the agent at every boot. The dashboard shows their progress.
 steps() {
-  { nvidia-smi && nvidia-modprobe -u -c0; } >/dev/null 2>&1 || true # the agent is not allowed to load the driver
+  # The agent is not allowed to load the driver. Without persistence mode, every call of nvidia-smi loads it again.
+  { timeout 120 nvidia-smi -pm 1; timeout 120 nvidia-modprobe -u -c0; } >/dev/null 2>&1 || true
   # gcc is for PyTorch's kernels, ffmpeg for video previews.
   packages git ca-certificates python3 python3-dev gcc libc6-dev libgomp1 libgl1 ffmpeg{{if .NFS}} nfs-common{{end}} || return
 {{- if .NFS}}
@@ -58,7 +71,7 @@ prepare() {
   until steps >"$1" 2>&1; do echo "== failed" >>"$1"; sleep 15; done
   echo "== done" >>"$1"
 }
-printf '%s\n' "export DEBIAN_FRONTEND=noninteractive" "$(declare -f packages steps prepare)" \
+printf '%s\n' "export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1" "$(declare -f packages steps prepare)" \
   "prepare $state/prepare.log" >/etc/comfyume/prepare
 touch "$state/prepare.log"
 
@@ -66,6 +79,7 @@ if [ -d /run/systemd/system ]; then
   printf '%s\n' '[Unit]' 'Wants=network-online.target' 'After=network-online.target' '[Service]' \
     'ExecStart=/bin/bash /etc/comfyume/prepare' '[Install]' 'WantedBy=multi-user.target' \
     >/etc/systemd/system/comfyume-prepare.service
+  # The unit loads $secrets as its EnvironmentFile, as on a server.
   "$agent" unit "${flags[@]}" >/etc/systemd/system/comfyume.service
   systemctl daemon-reload
   systemctl enable comfyume-prepare comfyume
@@ -80,4 +94,4 @@ answer=0
 "$agent" status --state-dir="$state" >/dev/null 2>&1 || answer=$?
 [ "$answer" = 4 ] || exit 0
 flock -n /etc/comfyume bash /etc/comfyume/prepare &
-exec "$agent" run "${flags[@]}"
+exec "$agent" run --env-file="$secrets" "${flags[@]}"

@@ -1,0 +1,80 @@
+package invite
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// runScriptFunctions runs a command with the setup script's shell functions. Each stub replaces a
+// program, and the result lists the calls that they received.
+func runScriptFunctions(t *testing.T, stubs map[string]string, command string) (calls string, err error) {
+	t.Helper()
+	text, err := new(script).text()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	log := filepath.Join(dir, "calls")
+	program := "set -eu\n"
+	for name, body := range stubs {
+		program += name + `() { echo "` + name + ` $*" >>"$CALLS"; ` + body + "; }\n"
+	}
+	program += strings.Join(regexp.MustCompile(`(?ms)^(disable_updates|packages|steps)\(\) \{$.*?^\}$`).FindAllString(text, -1), "\n")
+	cmd := exec.Command("bash", "-c", program+"\n"+command)
+	cmd.Env = append(os.Environ(), "CALLS="+log)
+	err = cmd.Run()
+	raw, readErr := os.ReadFile(log)
+	if readErr != nil {
+		t.Fatal(readErr, err)
+	}
+	return string(raw), err
+}
+
+func TestFirstBootInstallsDespiteABrokenAptSource(t *testing.T) {
+	stubs := map[string]string{"dpkg-query": "false", "dpkg": "true", "apt-get": `[ "$2" != update ]`}
+	calls, err := runScriptFunctions(t, stubs, "packages git")
+	if err != nil || !strings.Contains(calls, "install git\n") {
+		t.Errorf("git was not installed: %v\n%s", err, calls)
+	}
+	stubs["apt-get"] = "false"
+	if _, err := runScriptFunctions(t, stubs, "packages git"); err == nil {
+		t.Error("a failed installation was reported as a success")
+	}
+}
+
+func TestFirstBootLoadsTheDriverEvenWithoutPersistenceMode(t *testing.T) {
+	stubs := map[string]string{"dpkg-query": "false", "dpkg": "true", "apt-get": "true", "timeout": `shift; "$@"`, "nvidia-smi": "false", "nvidia-modprobe": "true"}
+	calls, err := runScriptFunctions(t, stubs, "steps")
+	if err != nil || !strings.Contains(calls, "\nnvidia-smi -pm 1\n") || !strings.Contains(calls, "\nnvidia-modprobe -u") {
+		t.Errorf("%v\n%s", err, calls)
+	}
+}
+
+func TestFirstBootDisablesAutomaticUpdates(t *testing.T) {
+	etc := t.TempDir()
+	calls, err := runScriptFunctions(t, map[string]string{"systemctl": "false"}, "disable_updates '"+etc+"'")
+	if err != nil || !strings.Contains(calls, "disable --now apt-daily-upgrade.timer") {
+		t.Errorf("%v\n%s", err, calls)
+	}
+	for name, want := range map[string]string{
+		"apt/apt.conf.d/99comfyume":        `APT::Periodic::Unattended-Upgrade "0";`,
+		"needrestart/conf.d/comfyume.conf": `$nrconf{restart} = 'l';`,
+	} {
+		if got, err := os.ReadFile(filepath.Join(etc, name)); err != nil || !strings.Contains(string(got), want) {
+			t.Errorf("%s = %q, %v; want %s", name, got, err, want)
+		}
+	}
+}
+
+// With --env-file, the unit would have no EnvironmentFile.
+func TestFirstBootLetsSystemdLoadTheEnvironmentFile(t *testing.T) {
+	for line := range strings.Lines(firstBoot) {
+		if got, want := strings.Contains(line, "--env-file"), strings.HasPrefix(line, `exec "$agent" run`); got != want {
+			t.Errorf("only the container's command should have --env-file: %s", line)
+		}
+	}
+}
