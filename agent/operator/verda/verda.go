@@ -1,16 +1,13 @@
-// Package verda reads what machines cost at Verda, and which the account has. It promises to keep the last
-// answer for a while when the API is silent. It refuses to rent, stop or delete anything. Paths and fields
-// are those of Verda's Python SDK 1.25.
+// Package verda is a client for the API of the GPU provider Verda. Paths and fields follow Verda's
+// Python SDK 1.25 and Go SDK 1.4; it has only been run against deploy/test/verdamock.
+//
+// No call sleeps or is repeated, except once after an expired token, so the caller decides what an
+// uncertain outcome means (see Uncertain). No call can delete a shared volume, and errors contain
+// neither credentials nor startup scripts. Amounts are millionths of a currency unit.
 package verda
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -20,12 +17,20 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
-// API is Verda's.
+// API is the address of Verda's API.
 const API = "https://api.verda.com/v1"
 
-// Client is safe for concurrent use. Without an ID it knows nothing.
+// Client is safe for concurrent use. Without a URL and an ID, every call fails with ErrNotConfigured.
 type Client struct {
 	URL, ID, Secret string
+
+	// HTTP sends the requests; nil means http.DefaultClient. Redirects are never followed.
+	HTTP *http.Client
+	// DryRun, if set, receives a description of each call that would change something. Such calls
+	// are not sent, and succeed with placeholder ids.
+	DryRun func(call string)
+
+	session session
 
 	asked time.Time // Refresh's own
 	mu    sync.Mutex
@@ -33,43 +38,30 @@ type Client struct {
 	err   error
 }
 
-type account struct {
-	at       time.Time
-	currency string
-	types    []struct {
-		Name  string `json:"instance_type"`
-		Model string
-		Price json.Number `json:"price_per_hour"` // in quotes
-		Spot  json.Number `json:"spot_price"`
-		GPU   struct {
-			N int `json:"number_of_gpus"`
-		}
-	}
-	instances []struct {
-		Hostname, Status string
-		Type             string    `json:"instance_type"`
-		Spot             bool      `json:"is_spot"`
-		Created          time.Time `json:"created_at"`
-	}
+// Configured reports whether the client has an address and credentials.
+func (c *Client) Configured() bool { return c.URL != "" && c.ID != "" }
+
+// WithDryRun returns a client for the same account whose DryRun is report.
+func (c *Client) WithDryRun(report func(call string)) *Client {
+	return &Client{URL: c.URL, ID: c.ID, Secret: c.Secret, HTTP: c.HTTP, DryRun: report}
 }
 
-// Refresh asks anew if a minute has passed.
+// account is what Refresh read last.
+type account struct {
+	at        time.Time
+	currency  string
+	types     []Type
+	instances []Instance
+}
+
+// Refresh reads prices and instances for Billed and Offer, at most once a minute. If the API fails, the
+// last answer is kept for five minutes.
 func (c *Client) Refresh(ctx context.Context, currency string) error {
 	if c.ID == "" || time.Since(c.asked) < time.Minute {
 		return nil
 	}
-	if c.asked = time.Now(); currency != "USD" {
-		currency = "EUR" // it has these two
-	}
-	var grant struct {
-		Token string `json:"access_token"`
-	}
-	a := account{at: c.asked, currency: currency}
-	body, _ := json.Marshal(map[string]string{"grant_type": "client_credentials", "client_id": c.ID, "client_secret": c.Secret})
-	err := c.call(ctx, "POST /oauth2/token", "", body, &grant)
-	if err == nil {
-		err = cmp.Or(c.call(ctx, "GET /instance-types?currency="+strings.ToLower(currency), grant.Token, nil, &a.types), c.call(ctx, "GET /instances", grant.Token, nil, &a.instances))
-	}
+	c.asked = time.Now()
+	a, err := c.readAccount(ctx, supportedCurrency(currency))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil {
@@ -80,24 +72,28 @@ func (c *Client) Refresh(ctx context.Context, currency string) error {
 	return err
 }
 
-func (c *Client) call(ctx context.Context, route, token string, body []byte, out any) error {
-	method, path, _ := strings.Cut(route, " ")
-	req, err := http.NewRequestWithContext(ctx, method, c.URL+path, bytes.NewReader(body))
-	if err != nil {
-		return err
+func (c *Client) readAccount(ctx context.Context, currency string) (a account, err error) {
+	a = account{at: time.Now(), currency: currency}
+	if a.types, err = c.Types(ctx, currency); err != nil {
+		return a, err
 	}
-	if req.Header.Set("Content-Type", "application/json"); token != "" {
-		req.Header.Set("Authorization", "Bearer "+token)
+	if a.instances, err = c.Instances(ctx); err != nil {
+		return a, err
 	}
-	resp, err := (&http.Client{Timeout: 20 * time.Second}).Do(req)
-	if err != nil {
-		return err
+	// An instance's own price is in the account's currency. If that is unknown or another one, the
+	// list price for the instance's location is used instead.
+	balance, err := c.Balance(ctx)
+	ownPrices := err == nil && balance.Currency == currency
+	for i, in := range a.instances {
+		if ownPrices && in.Price > 0 {
+			continue
+		}
+		a.instances[i].Price = 0
+		if t := slices.IndexFunc(a.types, func(t Type) bool { return t.Name == in.Type }); t >= 0 {
+			a.instances[i].Price = a.types[t].Price(in.Location, in.Spot)
+		}
 	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s returned HTTP %d", route, resp.StatusCode)
-	}
-	return json.NewDecoder(io.LimitReader(resp.Body, 8<<20)).Decode(out)
+	return a, nil
 }
 
 // Err is why nothing is known although there is an ID.
@@ -107,14 +103,14 @@ func (c *Client) Err() error {
 	return c.err
 }
 
-func (a *account) price(n json.Number) jobs.Price {
-	if f, err := n.Float64(); err == nil && f > 0 && f < 1000 {
-		return jobs.Price{Hour: int64(math.Round(f * 1e6)), Currency: a.currency}
+func (a *account) price(hour int64) jobs.Price {
+	if hour > 0 && hour < 1000e6 {
+		return jobs.Price{Hour: hour, Currency: a.currency}
 	}
 	return jobs.Price{}
 }
 
-// Billed is the list price of the instance whose host name a node has, and since when it exists, in
+// Billed is the price of the instance whose host name a node has, and since when it exists, in
 // milliseconds; zero if there is none. One that is shut down is billed too.
 func (c *Client) Billed(node string) (_ jobs.Price, since int64) {
 	c.mu.Lock()
@@ -123,16 +119,9 @@ func (c *Client) Billed(node string) (_ jobs.Price, since int64) {
 		return jobs.Price{}, 0
 	}
 	for _, in := range c.known.instances {
-		if host := strings.ToLower(in.Hostname); node != host && node != "comfyume-"+host || in.Status != "running" && in.Status != "offline" {
-			continue
-		}
-		for _, t := range c.known.types {
-			if in.Spot {
-				t.Price = t.Spot
-			}
-			if t.Name == in.Type {
-				return c.known.price(t.Price), in.Created.UnixMilli()
-			}
+		host := strings.ToLower(in.Hostname)
+		if (node == host || node == "comfyume-"+host) && in.Billed() && in.Price > 0 {
+			return c.known.price(in.Price), in.Created.UnixMilli()
 		}
 	}
 	return jobs.Price{}, 0
@@ -145,7 +134,7 @@ func (c *Client) Offer(device string) (best jobs.Price) {
 	words := strings.Fields(strings.ReplaceAll(strings.ToLower(device), "-", " "))
 	for _, t := range c.known.types {
 		other := slices.ContainsFunc(strings.Fields(strings.ToLower(t.Model)), func(w string) bool { return !slices.Contains(words, w) })
-		if p := c.known.price(t.Price); t.GPU.N == 1 && t.Model != "" && !other && p.Hour > 0 && (best.Hour == 0 || p.Hour < best.Hour) {
+		if p := c.known.price(t.Price("", false)); t.GPUs == 1 && t.Model != "" && !other && p.Hour > 0 && (best.Hour == 0 || p.Hour < best.Hour) {
 			best = p
 		}
 	}

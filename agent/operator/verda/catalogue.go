@@ -1,0 +1,187 @@
+package verda
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// supportedCurrency is USD if that was asked for, and otherwise EUR. Verda has no others.
+func supportedCurrency(currency string) string {
+	if strings.EqualFold(currency, "USD") {
+		return "USD"
+	}
+	return "EUR"
+}
+
+// Balance is the account's prepaid credit. Instance prices are in its currency.
+type Balance struct {
+	Amount   int64
+	Currency string
+}
+
+// Balance reads the account's credit.
+func (c *Client) Balance(ctx context.Context) (Balance, error) {
+	b, err := get[struct {
+		Amount   *amount
+		Currency string
+	}](ctx, c, "/balance")
+	if err != nil {
+		return Balance{}, err
+	}
+	if b.Amount == nil || b.Currency == "" {
+		return Balance{}, unreadable("GET /balance")
+	}
+	return Balance{Amount: int64(*b.Amount), Currency: strings.ToUpper(b.Currency)}, nil
+}
+
+// Type is a kind of machine that Verda offers.
+type Type struct {
+	Name, Model, Description string
+
+	GPUs     int
+	VRAM     int // in GB, of all GPUs together
+	Currency string
+
+	headline listPrice
+	local    []listPrice
+}
+
+type listPrice struct {
+	Location string `json:"location_code"`
+	OnDemand amount `json:"price_per_hour"`
+	Spot     amount `json:"spot_price"`
+}
+
+func (p listPrice) hourly(spot bool) int64 {
+	if spot {
+		return int64(p.Spot)
+	}
+	return int64(p.OnDemand)
+}
+
+// Price is the hourly list price at a location, or the headline price if the location has none.
+func (t Type) Price(location string, spot bool) int64 {
+	for _, p := range t.local {
+		if p.Location == location && p.hourly(spot) > 0 {
+			return p.hourly(spot)
+		}
+	}
+	return t.headline.hourly(spot)
+}
+
+// Rentable reports whether the type has a GPU and boots an ordinary image, which the
+// confidential-computing types do not.
+func (t Type) Rentable() bool { return t.GPUs > 0 && !strings.HasSuffix(t.Name, ".CC") }
+
+type gpuJSON struct {
+	Description string
+	Count       int `json:"number_of_gpus"`
+}
+
+// Types lists the machine types with prices in USD, or else in EUR.
+func (c *Client) Types(ctx context.Context, currency string) ([]Type, error) {
+	currency = supportedCurrency(currency)
+	rows, err := get[[]struct {
+		listPrice
+		Name            string `json:"instance_type"`
+		Model, Currency string
+		GPU             gpuJSON
+		Local           []listPrice `json:"location_prices"`
+		Memory          struct {
+			GB float64 `json:"size_in_gigabytes"`
+		} `json:"gpu_memory"`
+	}](ctx, c, "/instance-types?currency="+strings.ToLower(currency))
+	if err != nil {
+		return nil, err
+	}
+	types := make([]Type, len(rows))
+	for i, r := range rows {
+		types[i] = Type{
+			Name: r.Name, Model: r.Model, Description: r.GPU.Description, GPUs: r.GPU.Count, VRAM: int(r.Memory.GB),
+			Currency: cmp.Or(strings.ToUpper(r.Currency), currency), headline: r.listPrice, local: r.Local,
+		}
+	}
+	return types, nil
+}
+
+// Stock holds the names of the available types, by location.
+type Stock map[string][]string
+
+// Has reports whether a type is available at a location.
+func (s Stock) Has(location, name string) bool { return slices.Contains(s[location], name) }
+
+// Locations lists where a type is available, in alphabetical order.
+func (s Stock) Locations(name string) (out []string) {
+	for location := range s {
+		if s.Has(location, name) {
+			out = append(out, location)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// Stock reads what is available on demand, or as spot machines.
+func (c *Client) Stock(ctx context.Context, spot bool) (Stock, error) {
+	rows, err := get[[]struct {
+		Location string   `json:"location_code"`
+		Types    []string `json:"availabilities"`
+	}](ctx, c, "/instance-availability?is_spot="+strconv.FormatBool(spot))
+	if err != nil {
+		return nil, err
+	}
+	stock := Stock{}
+	for _, r := range rows {
+		stock[r.Location] = r.Types
+	}
+	return stock, nil
+}
+
+var cudaImage = regexp.MustCompile(`^ubuntu-(\d+)\.\d+-cuda-(\d+)\.(\d+)`)
+
+// Image chooses an Ubuntu image for a type: with CUDA 13 if there is one, and otherwise with the newest
+// CUDA. Image names change, so none is fixed in the code.
+func (c *Client) Image(ctx context.Context, typeName string) (string, error) {
+	rows, err := get[[]struct {
+		Name    string `json:"image_type"`
+		Cluster bool   `json:"is_cluster"`
+	}](ctx, c, "/images?instance_type="+url.QueryEscape(typeName))
+	if err != nil {
+		return "", err
+	}
+	var best string
+	var bestRank []int
+	for _, r := range rows {
+		rank := rankImage(r.Name)
+		if !r.Cluster && slices.Compare(rank, bestRank) > 0 {
+			best, bestRank = r.Name, rank
+		}
+	}
+	if best == "" {
+		return "", fmt.Errorf("no Ubuntu image with CUDA is available at Verda for %s", typeName)
+	}
+	return best, nil
+}
+
+// rankImage returns a key that is larger for a better image, or nil for an unsuitable one.
+func rankImage(name string) []int {
+	match := cudaImage.FindStringSubmatch(name)
+	if match == nil || strings.Contains(name, "cluster") || strings.HasSuffix(name, "-cc") {
+		return nil
+	}
+	number := func(i int) int {
+		n, _ := strconv.Atoi(match[i]) // the pattern allows only digits
+		return n
+	}
+	preferred := 0
+	if number(2) == 13 {
+		preferred = 1
+	}
+	return []int{preferred, number(2), number(3), number(1), -len(name)} // the shortest name has the fewest extras
+}

@@ -1,0 +1,107 @@
+package verda
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// Errors that a caller can match with errors.Is.
+var (
+	ErrNotConfigured = errors.New("no Verda credentials are set")
+	ErrNoCapacity    = errors.New("this machine type is sold out at Verda")
+	ErrNoFunds       = errors.New("the Verda balance is too low")
+	ErrUnauthorized  = errors.New("the client ID or secret was rejected by Verda")
+	ErrNotFound      = errors.New("not found at Verda")
+	ErrBusy          = errors.New("not allowed by Verda at the moment")
+	ErrRateLimited   = errors.New("too many requests to Verda")
+	ErrInvalid       = errors.New("the request was rejected by Verda")
+	ErrNoSSHKey      = errors.New("the Verda account has no SSH key, and one is required to rent a machine; add one in the Verda console")
+	ErrNotOSVolume   = errors.New("only a machine's OS volume may be deleted")
+)
+
+// Error is a failed call.
+type Error struct {
+	Route      string        // such as "POST /instances"
+	Status     int           // HTTP status; 0 if there was no reply
+	Code       string        // Verda's error code, if any
+	Message    string        // Verda's explanation, or the network error
+	RetryAfter time.Duration // with ErrRateLimited
+
+	kind      error // one of the errors above, a context's error, or nil
+	uncertain bool
+}
+
+func (e *Error) Error() string {
+	detail := e.Route
+	if e.Status != 0 {
+		detail += fmt.Sprintf(" returned HTTP %d", e.Status)
+	}
+	if e.Message != "" {
+		detail += ": " + e.Message
+	}
+	switch {
+	case e.Status == 0 && !errors.Is(e.kind, ErrRateLimited):
+		return "no reply from Verda (" + detail + ")"
+	case e.kind == nil:
+		return "an error occurred at Verda (" + detail + ")"
+	}
+	return e.kind.Error() + " (" + detail + ")"
+}
+
+func (e *Error) Unwrap() error { return e.kind }
+
+// Uncertain reports whether a call that failed may nevertheless have taken effect. After an uncertain
+// Create, look for the order's tag instead of ordering again.
+func Uncertain(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && e.uncertain
+}
+
+// RetryAfter is how long Verda has asked the caller to wait, or 0.
+func RetryAfter(err error) time.Duration {
+	var e *Error
+	if errors.As(err, &e) {
+		return e.RetryAfter
+	}
+	return 0
+}
+
+// refusal classifies an error reply. "Not found" and "sold out" need Verda's own code, because a proxy
+// or a wrong address can produce the same status and proves neither.
+func refusal(route string, status int, code, message string) *Error {
+	e := &Error{Route: route, Status: status, Code: code, Message: message}
+	switch {
+	case status == http.StatusTooManyRequests:
+		e.kind = ErrRateLimited
+	case code == "service_unavailable" && route == routeCreate:
+		e.kind = ErrNoCapacity
+	case code == "insufficient_funds" || status == http.StatusPaymentRequired:
+		e.kind = ErrNoFunds
+	case code == "unauthorized_request" || status == http.StatusUnauthorized:
+		e.kind = ErrUnauthorized
+	case code == "not_found":
+		e.kind = ErrNotFound
+	case code == "forbidden_action":
+		e.kind = ErrBusy
+	case status >= 400 && status < 500 && status != http.StatusRequestTimeout:
+		e.kind = ErrInvalid
+	default:
+		e.uncertain = true
+	}
+	return e
+}
+
+// unreadable is a successful reply that cannot be used.
+func unreadable(route string) *Error {
+	return &Error{Route: route, Status: http.StatusOK, Message: "the reply is not in the expected format", uncertain: true}
+}
+
+// ignoreNotFound treats a thing that is already gone as deleted.
+func ignoreNotFound(err error) error {
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}

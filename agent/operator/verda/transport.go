@@ -1,0 +1,283 @@
+package verda
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	routeToken  = "POST /oauth2/token"
+	routeCreate = "POST /instances"
+	routeScript = "POST /scripts"
+
+	callTimeout       = 20 * time.Second
+	maxReplyBytes     = 8 << 20
+	maxMessageRunes   = 200
+	defaultRetryAfter = 30 * time.Second
+	maxRetryAfter     = 10 * time.Minute
+	pageSize          = 100
+	maxPages          = 50
+
+	// placeholderID stands for anything that a dry run would have created.
+	placeholderID = "dry-run"
+)
+
+// session is the state that calls share.
+type session struct {
+	mu        sync.Mutex
+	token     string
+	renewAt   time.Time
+	notBefore time.Time // set by a 429
+}
+
+// call sends an authenticated request and returns the body of a successful reply. route is a method and
+// a path, with any query.
+func (c *Client) call(ctx context.Context, route string, in any) ([]byte, error) {
+	if !c.Configured() {
+		return nil, ErrNotConfigured
+	}
+	var body []byte
+	if in != nil {
+		var err error
+		if body, err = json.Marshal(in); err != nil {
+			return nil, fmt.Errorf("encode %s: %w", route, err)
+		}
+	}
+	if c.DryRun != nil && !strings.HasPrefix(route, "GET ") {
+		c.DryRun(strings.TrimSpace(route + " " + string(body)))
+		return []byte(placeholderID), nil
+	}
+	token, fresh, err := c.accessToken(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	reply, err := c.send(ctx, route, token, body)
+	if fresh || !errors.Is(err, ErrUnauthorized) {
+		return reply, err
+	}
+	// A request that was refused for its token had no effect, so even an order can be repeated.
+	if token, _, err = c.accessToken(ctx, token); err != nil {
+		return nil, err
+	}
+	return c.send(ctx, route, token, body)
+}
+
+// accessToken returns the cached token, or signs in if that has expired or is the rejected one.
+func (c *Client) accessToken(ctx context.Context, rejected string) (token string, fresh bool, err error) {
+	s := &c.session
+	s.mu.Lock()
+	token, renewAt := s.token, s.renewAt
+	s.mu.Unlock()
+	if token != rejected && time.Now().Before(renewAt) {
+		return token, false, nil
+	}
+	body, err := json.Marshal(map[string]string{"grant_type": "client_credentials", "client_id": c.ID, "client_secret": c.Secret})
+	if err != nil {
+		return "", false, fmt.Errorf("encode credentials: %w", err)
+	}
+	var grant struct {
+		Token   string  `json:"access_token"`
+		Seconds float64 `json:"expires_in"`
+	}
+	reply, err := c.send(ctx, routeToken, "", body)
+	if err == nil && (json.Unmarshal(reply, &grant) != nil || grant.Token == "") {
+		err = unreadable(routeToken)
+	}
+	var failure *Error
+	if errors.As(err, &failure) {
+		failure.uncertain = false // the caller's own request was never sent
+		if errors.Is(err, ErrNotFound) || errors.Is(err, ErrBusy) {
+			failure.kind = ErrUnauthorized // and this says nothing about the thing it asked for
+		}
+	}
+	if err != nil {
+		return "", false, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.token = grant.Token
+	s.renewAt = time.Now().Add(time.Duration(min(grant.Seconds, 86400) * 0.9 * float64(time.Second)))
+	return grant.Token, true, nil
+}
+
+func (c *Client) send(ctx context.Context, route, token string, body []byte) ([]byte, error) {
+	method, path, _ := strings.Cut(route, " ")
+	route, _, _ = strings.Cut(route, "?")
+	c.session.mu.Lock()
+	wait := time.Until(c.session.notBefore)
+	c.session.mu.Unlock()
+	if wait > 0 {
+		return nil, &Error{Route: route, Message: "waiting as requested", RetryAfter: wait, kind: ErrRateLimited}
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(c.URL, "/")+path, bytes.NewReader(body))
+	if err != nil {
+		return nil, &Error{Route: route, Message: "the API address is not a valid URL"}
+	}
+	req.Header.Set("Content-Type", "application/json")
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	client := *cmp.Or(c.HTTP, http.DefaultClient)
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // it would resend the secret
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, c.noReply(ctx, route, err)
+	}
+	defer func() { _ = resp.Body.Close() }() // nothing was written to it
+	reply, err := io.ReadAll(io.LimitReader(resp.Body, maxReplyBytes))
+	if err != nil {
+		return nil, c.noReply(ctx, route, err)
+	}
+	if resp.StatusCode/100 == 2 {
+		return reply, nil
+	}
+	var said struct{ Code, Message string }
+	_ = json.Unmarshal(reply, &said) // a proxy's page has neither field
+	if route == routeScript {
+		said.Message = "" // it could quote the script, which holds an invitation
+	}
+	failure := refusal(route, resp.StatusCode, said.Code, c.sanitise(said.Message, token))
+	if resp.StatusCode == http.StatusTooManyRequests {
+		failure.RetryAfter = parseRetryAfter(resp.Header.Get("Retry-After"))
+		c.session.mu.Lock()
+		c.session.notBefore = time.Now().Add(failure.RetryAfter)
+		c.session.mu.Unlock()
+	}
+	return nil, failure
+}
+
+func (c *Client) noReply(ctx context.Context, route string, err error) *Error {
+	var withURL *url.Error
+	if errors.As(err, &withURL) {
+		err = withURL.Err
+	}
+	var op *net.OpError
+	neverSent := errors.As(err, &op) && op.Op == "dial"
+	return &Error{Route: route, Message: c.sanitise(err.Error(), ""), kind: ctx.Err(), uncertain: !neverSent}
+}
+
+// sanitise makes a remote message one short line without credentials.
+func (c *Client) sanitise(message, token string) string {
+	for _, secret := range []string{c.Secret, token, c.ID} {
+		if len(secret) >= 6 { // anything shorter would match ordinary words
+			message = strings.ReplaceAll(message, secret, "[hidden]")
+		}
+	}
+	words := strings.FieldsFunc(message, func(r rune) bool { return r == ' ' || !strconv.IsPrint(r) })
+	line := []rune(strings.Join(words, " "))
+	return string(line[:min(len(line), maxMessageRunes)])
+}
+
+func parseRetryAfter(header string) time.Duration {
+	wait := defaultRetryAfter
+	if seconds, err := strconv.ParseInt(header, 10, 32); err == nil {
+		wait = time.Duration(seconds) * time.Second
+	} else if at, err := http.ParseTime(header); err == nil {
+		wait = time.Until(at)
+	}
+	return min(max(wait, time.Second), maxRetryAfter)
+}
+
+func get[T any](ctx context.Context, c *Client, path string) (out T, err error) {
+	reply, err := c.call(ctx, "GET "+path, nil)
+	if err == nil && json.Unmarshal(reply, &out) != nil {
+		err = unreadable("GET " + path)
+	}
+	return out, err
+}
+
+// list reads every page. It stops at a page without new items, in case the server ignores paging.
+func list[T any](ctx context.Context, c *Client, path string, query url.Values, key func(T) string) ([]T, error) {
+	var all []T
+	seen := map[string]bool{}
+	query.Set("pageSize", strconv.Itoa(pageSize))
+	for number := 1; number <= maxPages; number++ {
+		query.Set("page", strconv.Itoa(number))
+		page, err := get[[]T](ctx, c, path+"?"+query.Encode())
+		if number == 1 && errors.Is(err, ErrInvalid) { // not every list is known to accept paging
+			query.Del("page")
+			query.Del("pageSize")
+			return get[[]T](ctx, c, path+"?"+query.Encode())
+		}
+		if err != nil {
+			return nil, err
+		}
+		before := len(all)
+		for _, item := range page {
+			if !seen[key(item)] {
+				seen[key(item)] = true
+				all = append(all, item)
+			}
+		}
+		if len(page) < pageSize || len(all) == before {
+			return all, nil
+		}
+	}
+	return nil, &Error{Route: "GET " + path, Status: http.StatusOK, Message: "the list has too many pages"}
+}
+
+var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
+
+// itemPath refuses an id that would address something else, such as the whole collection.
+func itemPath(collection, id string) (string, error) {
+	if !idPattern.MatchString(id) {
+		return "", fmt.Errorf("%q is not a valid Verda name or id", id)
+	}
+	return collection + "/" + id, nil
+}
+
+func getItem[T any](ctx context.Context, c *Client, collection, id, suffix string) (out T, err error) {
+	path, err := itemPath(collection, id)
+	if err != nil {
+		return out, err
+	}
+	return get[T](ctx, c, path+suffix)
+}
+
+// create posts a new thing and returns its id, which arrives bare, quoted or in an object.
+func (c *Client) create(ctx context.Context, route string, in any) (string, error) {
+	reply, err := c.call(ctx, route, in)
+	if err != nil {
+		return "", err
+	}
+	var created struct{ ID string }
+	if json.Unmarshal(reply, &created) != nil {
+		created.ID = strings.Trim(string(reply), "\" \r\n")
+	}
+	if !idPattern.MatchString(created.ID) {
+		return "", unreadable(route)
+	}
+	return created.ID, nil
+}
+
+// amount is a sum of money in millionths. Verda sends a number in some places and a string in others.
+type amount int64
+
+func (a *amount) UnmarshalJSON(data []byte) error {
+	text := strings.Trim(string(data), `"`)
+	if text == "" || text == "null" {
+		return nil
+	}
+	f, err := strconv.ParseFloat(text, 64)
+	if err != nil || math.IsNaN(f) || math.Abs(f) > 1e12 {
+		return fmt.Errorf("%s is not an amount", data)
+	}
+	*a = amount(math.Round(f * 1e6))
+	return nil
+}

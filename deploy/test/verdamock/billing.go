@@ -1,0 +1,103 @@
+package verdamock
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	prepaidPeriod   = 10 * time.Minute
+	pricePerGBMonth = 0.20
+	hoursPerMonth   = 730
+)
+
+// Bill is an amount in the account's currency, by what it was spent on.
+type Bill struct {
+	Instances float64 // created through the API, or adopted
+	OSVolumes float64 // and any other unshared volume of those instances
+	Shared    float64
+	Foreign   float64 // other instances and their volumes
+	Replicas  float64
+}
+
+// Total is the sum of all parts.
+func (b Bill) Total() float64 { return b.Instances + b.OSVolumes + b.Shared + b.Foreign + b.Replicas }
+
+func (b *Bill) add(rate Bill, hours float64) {
+	b.Instances += rate.Instances * hours
+	b.OSVolumes += rate.OSVolumes * hours
+	b.Shared += rate.Shared * hours
+	b.Foreign += rate.Foreign * hours
+	b.Replicas += rate.Replicas * hours
+}
+
+// Bill is what has been used so far, which is what the account pays after refunds.
+func (m *Mock) Bill() (b Bill) {
+	m.do(func() { b = m.bill })
+	return b
+}
+
+// Rate is what the account currently pays per hour.
+func (m *Mock) Rate() (b Bill) {
+	m.do(func() { b = m.rate() })
+	return b
+}
+
+// SetBalance sets the prepaid balance. At zero, instances end and volumes go to the trash.
+func (m *Mock) SetBalance(amount float64) {
+	m.do(func() {
+		m.funds = m.bill.Total() + amount
+		m.settle()
+	})
+}
+
+func (m *Mock) rate() (b Bill) {
+	for _, in := range m.active {
+		switch {
+		case !in.billed():
+		case in.Foreign:
+			b.Foreign += in.Price
+		default:
+			b.Instances += in.Price
+		}
+	}
+	for _, v := range m.volumes {
+		switch {
+		case v.inTrash():
+		case v.shared():
+			b.Shared += v.hourly()
+		case v.foreign:
+			b.Foreign += v.hourly()
+		default:
+			b.OSVolumes += v.hourly()
+		}
+	}
+	for _, d := range m.deployments {
+		b.Replicas += d.price * float64(len(d.replicas))
+	}
+	return b
+}
+
+// balance excludes the unused part of each instance's prepaid period, which is refunded on deletion.
+func (m *Mock) balance() float64 {
+	left := m.funds - m.bill.Total()
+	for _, in := range m.active {
+		if in.billed() {
+			left -= in.Price * (prepaidPeriod - m.now.Sub(in.Created)%prepaidPeriod).Hours()
+		}
+	}
+	return max(left, 0)
+}
+
+func (m *Mock) runOutOfFunds() {
+	for _, in := range m.active {
+		if in.Ended.IsZero() {
+			m.end(in, "discontinued")
+		}
+	}
+	for _, v := range slices.Clone(m.volumes) {
+		if !v.inTrash() {
+			m.discard(v, false)
+		}
+	}
+}

@@ -1,0 +1,209 @@
+package verdamock
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// instanceType has Verda's naming scheme. The prices are examples.
+type instanceType struct {
+	name, model string
+	gpus, vram  int
+	price       float64 // euros per hour, on demand
+}
+
+const (
+	spotShare      = 0.35
+	dollarsPerEuro = 1.15
+	// The headline price is above the price at any location, so a client that uses it is noticed.
+	headlineMarkup     = 1.04
+	serverlessMarkup   = 1.1
+	defaultLocation    = "FIN-03"
+	defaultOSVolumeGB  = 50
+	maxTagsPerResource = 10
+)
+
+func locations() []string { return []string{"FIN-01", "FIN-02", "FIN-03"} }
+
+func instanceTypes() []instanceType {
+	return []instanceType{
+		{"1H200.141S.44V", "H200", 1, 141, 3.00},
+		{"8H100.80S.176V", "H100", 8, 640, 18.40},
+		{"1H100.80S.30V", "H100", 1, 80, 2.30},
+		{"1RTXPRO6000.30V.CC", "RTX PRO 6000 CC", 1, 96, 0.10},
+		{"1A100.22V", "A100 80GB", 1, 80, 1.30},
+		{"1L40S.20V", "L40S", 1, 48, 0.90},
+		{"1V100.6V", "Tesla V100", 1, 16, 0.14},
+		{"CPU.4V.16G", "CPU Node", 0, 0, 0.03},
+	}
+}
+
+func findType(name string) (instanceType, bool) {
+	all := instanceTypes()
+	i := slices.IndexFunc(all, func(t instanceType) bool { return t.name == name })
+	if i < 0 {
+		return instanceType{}, false
+	}
+	return all[i], true
+}
+
+func (t instanceType) hourly(currency string, spot bool) float64 {
+	price := t.price
+	if spot {
+		price *= spotShare
+	}
+	if currency == "usd" {
+		price *= dollarsPerEuro
+	}
+	return math.Round(price*1e4) / 1e4
+}
+
+// images lists the image types that an instance type supports. CUDA 13 does not support the V100.
+func (t instanceType) images() []string {
+	images := []string{"ubuntu-24.04", "ubuntu-22.04-cuda-12.4", "ubuntu-24.04-cuda-12.6", "jupyter"}
+	if t.model != "Tesla V100" {
+		images = append(images, "ubuntu-24.04-cuda-13.0-open-docker", "ubuntu-24.04-cuda-13.0-open", "ubuntu-24.04-cuda-12.8-open")
+	}
+	return images
+}
+
+// hardware holds the fields that types and instances share.
+func (t instanceType) hardware() object {
+	return object{
+		"instance_type": t.name,
+		"cpu":           object{"description": "22 CPU", "number_of_cores": 22},
+		"gpu":           object{"description": fmt.Sprintf("%dx %s", t.gpus, t.model), "number_of_gpus": t.gpus},
+		"gpu_memory":    object{"description": fmt.Sprintf("%dGB GPU RAM", t.vram), "size_in_gigabytes": t.vram},
+		"memory":        object{"description": "120GB RAM", "size_in_gigabytes": 120},
+		"storage":       object{"description": "dynamic"},
+	}
+}
+
+func quoted(price float64) string { return strconv.FormatFloat(price, 'f', 4, 64) }
+
+func (c *call) currency() (string, bool) {
+	currency := c.query.Get("currency")
+	if currency == "" {
+		return "usd", true
+	}
+	return currency, currency == "usd" || currency == "eur"
+}
+
+func (m *Mock) listTypes(c *call) reply {
+	currency, ok := c.currency()
+	if !ok {
+		return invalid("currency must be usd or eur")
+	}
+	var out []object
+	for _, t := range instanceTypes() {
+		price, spot := t.hourly(currency, false), t.hourly(currency, true)
+		var local []object
+		for _, l := range locations() {
+			local = append(local, object{"location_code": l, "price_per_hour": quoted(price), "spot_price": quoted(spot)})
+		}
+		out = append(out, t.hardware().with(object{
+			"id": "type-" + t.name, "model": t.model, "name": t.model, "display_name": t.model, "manufacturer": "NVIDIA",
+			"description": "Dedicated Hardware Instance", "best_for": []string{}, "p2p": "", "supported_os": t.images(),
+			"currency": currency, "price_per_hour": quoted(price * headlineMarkup), "spot_price": quoted(spot * headlineMarkup),
+			"location_prices": local, "serverless_price": quoted(price * serverlessMarkup), "serverless_spot_price": quoted(spot * serverlessMarkup),
+		}))
+	}
+	return reply{200, out}
+}
+
+func (m *Mock) listContainerTypes(c *call) reply {
+	currency, ok := c.currency()
+	if !ok {
+		return invalid("currency must be usd or eur")
+	}
+	var out []object
+	for _, t := range instanceTypes() {
+		out = append(out, t.hardware().with(object{
+			"id": "container-" + t.name, "model": t.model, "name": t.model, "manufacturer": "NVIDIA", "currency": currency,
+			"serverless_price":      quoted(t.hourly(currency, false) * serverlessMarkup),
+			"serverless_spot_price": quoted(t.hourly(currency, true) * serverlessMarkup),
+		}))
+	}
+	return reply{200, out}
+}
+
+func (m *Mock) listImages(c *call) reply {
+	t, known := findType(c.query.Get("instance_type"))
+	if !known && c.query.Has("instance_type") {
+		return invalid("unknown instance type")
+	}
+	var out []object
+	for _, image := range t.images() {
+		out = append(out, object{
+			"id": "image-" + image, "image_type": image, "name": strings.ReplaceAll(image, "-", " "),
+			"details": strings.Split(image, "-"), "is_default": image == "ubuntu-24.04", "is_cluster": false, "category": "ubuntu",
+		})
+	}
+	return reply{200, out}
+}
+
+func (m *Mock) listLocations(*call) reply {
+	var out []object
+	for _, l := range locations() {
+		out = append(out, object{"code": l, "name": "Finland " + l[len(l)-1:], "country_code": "FI"})
+	}
+	return reply{200, out}
+}
+
+type stockKey struct {
+	name, location string
+	spot           bool
+}
+
+// SetStock sells out or restocks a type. An empty type or location means all of them.
+func (m *Mock) SetStock(name, location string, spot, available bool) {
+	m.do(func() {
+		for _, t := range instanceTypes() {
+			for _, l := range locations() {
+				if (name == "" || name == t.name) && (location == "" || location == l) {
+					m.soldOut[stockKey{t.name, l, spot}] = !available
+				}
+			}
+		}
+	})
+}
+
+// stock lists the available types by location. The Go SDK sends is_spot, and the Python SDK isSpot.
+func (m *Mock) stock(c *call) map[string][]string {
+	spot := c.query.Get("is_spot") == "true" || c.query.Get("isSpot") == "true"
+	out := map[string][]string{}
+	for _, l := range locations() {
+		if only := c.query.Get("location_code"); only != "" && only != l {
+			continue
+		}
+		out[l] = []string{}
+		for _, t := range instanceTypes() {
+			if !m.soldOut[stockKey{t.name, l, spot}] {
+				out[l] = append(out[l], t.name)
+			}
+		}
+	}
+	return out
+}
+
+func (m *Mock) listStock(c *call) reply {
+	stock, out := m.stock(c), []object{}
+	for _, l := range locations() {
+		if names, asked := stock[l]; asked {
+			out = append(out, object{"location_code": l, "availabilities": names})
+		}
+	}
+	return reply{200, out}
+}
+
+func (m *Mock) getStock(c *call) reply {
+	for _, names := range m.stock(c) {
+		if slices.Contains(names, c.id) {
+			return reply{200, true}
+		}
+	}
+	return reply{200, false}
+}
