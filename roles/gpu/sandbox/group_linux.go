@@ -30,11 +30,14 @@ func groupOf(home string) *group {
 	return &group{dir: filepath.Join(our, "comfyui-"+hex.EncodeToString(sum[:6])), our: our}
 }
 
-// newGroup makes it.
-func newGroup(home string) *group {
+// newGroup makes it, inside parent unless that is "".
+func newGroup(home, parent string) *group {
 	g := groupOf(home)
 	if g == nil || join(g.our) != nil { // we could go in, and never out
 		return nil
+	}
+	if parent != "" {
+		g.dir = filepath.Join(parent, filepath.Base(g.dir))
 	}
 	switch err := os.Mkdir(g.dir, 0o755); {
 	case errors.Is(err, fs.ErrExist):

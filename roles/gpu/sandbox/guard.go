@@ -47,7 +47,7 @@ func guard() int {
 	if raw, err := in.ReadBytes('\n'); err != nil || json.Unmarshal(raw, &o) != nil {
 		return 1
 	}
-	g := newGroup(o.Home)
+	g := newGroup(o.Home, o.Group)
 	pid, err := o.start(g)
 	a := answer{PID: pid}
 	if err != nil {
@@ -96,6 +96,7 @@ func (o *order) start(g *group) (pid int, err error) {
 		who = &syscall.Credential{Uid: o.UID, Gid: o.GID, Groups: o.Groups}
 	}
 	cmd.SysProcAttr = attributes(who)
+	raiseOpenFileLimit()
 	defer g.enter()()
 	// The program inherits the restrictions of the thread that starts it, and dies with that thread.
 	// The guard's other threads stay unrestricted, so that they can clean up afterwards.
@@ -110,6 +111,17 @@ func (o *order) start(g *group) (pid int, err error) {
 	}
 	limit(cmd.Process.Pid)
 	return cmd.Process.Pid, nil
+}
+
+// raiseOpenFileLimit passes a high limit of open files on to the program. Go raises its own limit, but
+// gives children the original one, often 1024, unless it is set explicitly.
+func raiseOpenFileLimit() {
+	const enough = 1 << 16 // Some programs close every possible descriptor when they start a child.
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) == nil {
+		limit.Cur = min(limit.Cur, enough)
+		_ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit) // The program also runs with the original limit.
+	}
 }
 
 // startRestricted permanently restricts the calling thread, then starts the program from it.

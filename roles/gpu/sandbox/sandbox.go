@@ -27,6 +27,10 @@ type Config struct {
 	Access *Access
 	// Out takes what the program prints. It must take everything.
 	Out io.Writer
+	// Err takes its standard error instead, if it is not nil.
+	Err io.Writer
+	// Group is the folder of the MemoryGroup that limits the program; "" for none.
+	Group string
 }
 
 // Program is one that runs, with all that it has started.
@@ -47,6 +51,7 @@ type order struct {
 	GID    uint32
 	Groups []uint32
 	Access *Access
+	Group  string
 }
 
 // answer is what a guard says once: which process is the program, or why none is.
@@ -74,7 +79,7 @@ func Start(cfg Config) (*Program, error) {
 	if !prepared.Load() {
 		return nil, errUnprepared
 	}
-	o := order{Args: cfg.Args, Home: cfg.Home, Access: cfg.Access}
+	o := order{Args: cfg.Args, Home: cfg.Home, Access: cfg.Access, Group: cfg.Group}
 	cfg.User.enter(&o)
 	told, err := json.Marshal(o)
 	if err != nil {
@@ -89,6 +94,9 @@ func Start(cfg Config) (*Program, error) {
 	cmd.Args = []string{guardName, cfg.Name}
 	cmd.Dir, cmd.Env = cfg.Dir, append(append([]string{}, cfg.Env...), mark+"="+cfg.Home)
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = cfg.Out, cfg.Out, []*os.File{said}
+	if cfg.Err != nil {
+		cmd.Stderr = cfg.Err
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // what ends a terminal's processes does not end it
 	cmd.WaitDelay = 2 * time.Second
 	line, err := cmd.StdinPipe()

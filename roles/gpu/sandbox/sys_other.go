@@ -53,12 +53,14 @@ func tellsListeners() bool { return false }
 type group struct{}
 
 func groupOf(string) *group          { return nil }
-func newGroup(string) *group         { return nil }
+func newGroup(_, _ string) *group    { return nil }
 func (*group) enter() (leave func()) { return func() {} }
 func (*group) kill()                 {}
 func (*group) empty()                {}
 func (*group) members() []int        { return nil }
 func (*group) remove()               {}
+
+func ownGroup() string { return "" }
 
 // Conceal hides what this process was started with, where the system lets it.
 func Conceal() error { return nil }

@@ -254,11 +254,7 @@ func (u *User) inherit(dir string, before uint32) error {
 // MayWrite reports whether programs can change what is in a folder that is not
 // theirs. For this agent's own user that is not asked: see Ours.
 func (u Users) MayWrite(dir string) bool {
-	as := u.named
-	if u.Each {
-		as = &User{uid: firstUser, gid: firstUser, groups: gpuGroups("/dev")}
-	}
-	return as.mayWrite(dir)
+	return u.typical().mayWrite(dir)
 }
 
 func (u *User) mayWrite(dir string) bool {
