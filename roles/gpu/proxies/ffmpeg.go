@@ -121,7 +121,7 @@ func (b *bench) write(ctx context.Context, how ...string) (blob.Ref, error) {
 	return ref, err
 }
 
-// run returns the beginning of what a program printed. Errors have none of it: a file's tags hold prompts.
+// run returns the beginning of a program's standard output. Errors have none of it: a file's tags hold prompts.
 func (b *bench) run(ctx context.Context, program string, how ...string) ([]byte, error) {
 	path, err := exec.LookPath(program)
 	if err != nil {
@@ -132,7 +132,7 @@ func (b *bench) run(ctx context.Context, program string, how ...string) ([]byte,
 		args = append(args, "-apply_trc", "iec61966_2_1") // its light is linear; screens want sRGB
 	}
 	var said beginning
-	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, []string{"-i", "in"}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: &said})
+	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, []string{"-i", "in"}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: &said, Err: io.Discard})
 	if err != nil {
 		return nil, err
 	}

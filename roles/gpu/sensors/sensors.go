@@ -50,7 +50,7 @@ var ErrNone = errors.New("no GPU was found: neither nvidia-smi nor rocm-smi is i
 // Reader asks the tools. The zero value is for production.
 type Reader struct {
 	Path   func(tool string) (string, error) // nil = exec.LookPath
-	Within time.Duration                     // 0 = 5 s
+	Within time.Duration                     // 0 = 1 min
 }
 
 // Read asks the first tool that is there.
@@ -84,13 +84,17 @@ func (r Reader) Read(ctx context.Context) ([]GPU, Tool, error) {
 	return nil, "", ErrNone
 }
 
+// slowDriver is how long a healthy tool may take. Without persistence mode, nvidia-smi initialises
+// every GPU on each call, which takes seconds for each.
+const slowDriver = time.Minute
+
 // maxOutput bounds what is read of a tool, in bytes.
 const maxOutput = 1 << 20
 
 // run is one call. A tool that hangs in its driver cannot even be killed: it is
 // left behind.
 func (r Reader) run(ctx context.Context, path string, args []string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.Within, 5*time.Second))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.Within, slowDriver))
 	defer cancel()
 	cmd := exec.Command(path, args...) //nolint:gosec // the driver's own tool
 	var out, bad bytes.Buffer
@@ -234,9 +238,7 @@ func Driver(ctx context.Context) string {
 	if err != nil {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	out, _ := exec.CommandContext(ctx, string(tool)).Output() // it has just answered
+	out, _ := Reader{}.run(ctx, string(tool), nil) // it has just answered
 	if m := cudaVersion.FindSubmatch(out); m != nil {
 		return "CUDA " + string(m[1])
 	}
