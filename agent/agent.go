@@ -134,11 +134,9 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 
 	// The network before all that speaks over it, so it is closed after it.
-	if a.network, err = node.Join(ctx, &a.cfg, a.site.AskToLogIn); err != nil {
+	if err := a.joinNetwork(ctx); err != nil {
 		return nil, err
 	}
-	a.stack.Push("network", func(context.Context) error { return a.network.Close() })
-	a.site.AskToLogIn("")
 	me := a.network.Self()
 	a.names.Tailnet = me.Host
 	a.self = cluster.Member{ID: me.ID, Name: me.Name, Roles: cfg.Roles, Version: cfg.Version, Level: state.Level}

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/cluster/tailnet"
 	"github.com/dustin/go-humanize/english"
 )
 
@@ -33,6 +34,9 @@ func (a *Agent) checks() []life.Check {
 		for _, s := range a.roles.shelves {
 			out = append(out, checkShelf(s))
 		}
+	}
+	if network, ok := a.network.(tailnet.Reconnector); ok {
+		out = append(out, checkTailnet(network))
 	}
 	if b := a.backups.Load(); b != nil {
 		out = append(out, backups.Check(b))

@@ -6,6 +6,8 @@ import (
 	"image/png"
 	"net/http"
 	"net/netip"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -14,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet/controltest"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // TestWholePathOverTheTailnet is three machines on a real tailnet whose control
@@ -84,6 +87,50 @@ func TestWholePathOverTheTailnet(t *testing.T) {
 		if v := n.view(); len(v.Nodes) != 3 || v.Head.Leader == "" {
 			t.Errorf("it shows %d nodes led by %q", len(v.Nodes), v.Head.Leader)
 		}
+	}
+}
+
+// A single server that restarts while the control server is unavailable serves its pages and
+// accepts jobs. They run once the control server is back.
+func TestServerStartsWithoutTheControlServer(t *testing.T) {
+	race.SkipSlow(t)
+	control, err := controltest.Start(controltest.Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := control.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	node := func(name string, roles ...cluster.Role) config.Config {
+		cfg := dev(t, t.TempDir())
+		cfg.Dev, cfg.Hostname, cfg.Roles, cfg.ControlURL, cfg.TailnetAPI = false, name, roles, control.URL(), control.URL()
+		cfg.Vote, cfg.Profile, cfg.ClientSecret = consensus.VoteAuto, consensus.Site, config.Secret(control.ClientSecret())
+		return cfg
+	}
+	serverConfig, gpuConfig := node("server", cluster.Queue, cluster.Gateway), node("gpu", cluster.GPU)
+	gpuConfig.ComfyUIURLs = []string{"sketch"}
+	server, gpu := start(t, serverConfig), start(t, gpuConfig)
+	server.picture(user1, server.queue(user1, square(0xff0000)))
+	gpu.stop()
+	server.stop()
+
+	control.SetUnavailable(true)
+	server = start(t, serverConfig)
+	waiting := func() bool {
+		return slices.ContainsFunc(server.view().Attention, func(p status.Problem) bool {
+			return strings.Contains(p.What, "waiting for the tailnet's control server")
+		})
+	}
+	until(t, "the dashboard to say what the server waits for", waiting)
+	id := server.queue(user1, square(0x0080ff))
+
+	control.SetUnavailable(false)
+	until(t, "the problem to clear", func() bool { return !waiting() })
+	start(t, gpuConfig)
+	if _, err := png.Decode(bytes.NewReader(server.picture(user1, id))); err != nil {
+		t.Errorf("the job that was queued offline has no image: %v", err)
 	}
 }
 

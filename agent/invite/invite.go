@@ -152,7 +152,7 @@ func (d *Desk) mint(ctx context.Context, ttl time.Duration) (out Invitation, err
 	case cfg.Network == config.NetLoopback:
 		return Invitation{Command: run + " --network=loopback --loopback-dir=" + cfg.LoopbackDir + " --state-dir=DIR", Expires: time.Now().Add(ttl)}, nil
 	case cfg.ClientSecret == "":
-		return out, cluster.Errorf(cluster.Invalid, "creating a Tailscale auth key requires the tailnet's OAuth client; set COMFYUME_TS_CLIENT_SECRET (scope auth_keys, tag %s) on this server, or create a key manually in the Tailscale admin console (ephemeral, pre-approved, tag %s)", cluster.TagGPU, cluster.TagGPU)
+		return out, cluster.Errorf(cluster.Invalid, "creating a Tailscale auth key requires the tailnet's OAuth client; set COMFYUME_TS_CLIENT_SECRET on this server, or create a key manually (ephemeral, pre-approved, tag %s). %s", cluster.TagGPU, cure.OAuthClient.Say())
 	case cfg.ControlURL != "":
 		run += " --control-url=" + cfg.ControlURL
 	}

@@ -264,6 +264,9 @@ func (h *Health) Problems() []status.Problem {
 	return out
 }
 
+// TailnetCheck names the check of the connection to the tailnet.
+const TailnetCheck = "tailnet"
+
 // ErrOpening is the answer of a node that has not all its parts yet.
 var ErrOpening = cluster.Errorf(cluster.Unavailable, "this machine is still starting; try again in a moment")
 

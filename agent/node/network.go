@@ -10,12 +10,16 @@ import (
 	"path/filepath"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 )
+
+// serverOfflineAfter is how long a server waits for the control server before it starts without it.
+const serverOfflineAfter = 5 * time.Second
 
 // Join joins the network that the settings name. On a tailnet without a
 // key it waits until a person has opened the link that login is given.
@@ -41,9 +45,14 @@ func Join(ctx context.Context, cfg *config.Config, login func(url string)) (tail
 	}
 	// An invitation's key opens once, so its machine keeps its identity for the next start.
 	forgets := !cfg.Core() && (cfg.AuthKey == "" || cfg.ProbeListen != "")
+	var offlineAfter time.Duration
+	if cfg.Core() {
+		offlineAfter = serverOfflineAfter
+	}
 	return tailnet.Tailnet(ctx, tailnet.Config{
 		Dir: filepath.Join(cfg.StateDir, "tailnet"), Hostname: name, AuthKey: string(cfg.AuthKey), ClientSecret: string(cfg.ClientSecret),
 		Tags: []string{cfg.Tag()}, Ephemeral: forgets, ControlURL: cfg.ControlURL, APIURL: cfg.TailnetAPI, Logger: cfg.Logger, Approve: login,
+		OfflineAfter: offlineAfter,
 	})
 }
 

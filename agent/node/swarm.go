@@ -332,6 +332,11 @@ func (s *Node) runGossip(ctx context.Context) error {
 		case <-time.After(membership.LookAround):
 		}
 	}
+	if network, ok := s.Network.(tailnet.Reconnector); ok {
+		if err := network.AwaitConnection(ctx); err != nil {
+			return err
+		}
+	}
 	net := peer.Gossip{Gate: s.gate, Net: s.Network}
 	g, err := gossip.New(gossip.Config{
 		Network: net, Addr: s.Network.Self().Addr, Label: string(s.Lineage().Cluster), Self: s.meta(), Peers: s.Reach.addrs,

@@ -41,16 +41,17 @@ const (
 // people may have an account on this machine. On the machine itself /healthz and
 // /metrics do not, and name nobody.
 type Site struct {
-	Ln     *listener.Listener
-	names  sitename.Names
-	Token  string
-	Tabs   *Tabs
-	Began  time.Time
-	opened atomic.Pointer[http.Handler] // set by open
-	Health atomic.Pointer[life.Health]
-	Login  atomic.Pointer[string] // the link that a person has to open first
-	delay  atomic.Pointer[func(ctx context.Context, path string)]
-	log    *slog.Logger
+	Ln       *listener.Listener
+	names    sitename.Names
+	Token    string
+	Tabs     *Tabs
+	Began    time.Time
+	opened   atomic.Pointer[http.Handler] // set by open
+	Health   atomic.Pointer[life.Health]
+	Login    atomic.Pointer[string] // the link that a person has to open first
+	slowJoin atomic.Bool            // joining the tailnet is taking unusually long
+	delay    atomic.Pointer[func(ctx context.Context, path string)]
+	log      *slog.Logger
 }
 
 // DelayRequests makes each authorised API request call wait before it is handled.
@@ -63,6 +64,22 @@ func (s *Site) AskToLogIn(url string) {
 	if url != "" {
 		s.log.Warn("this machine has not joined the tailnet yet; open the link and sign in to Tailscale", "link", url)
 	}
+}
+
+const waitingForControl = "this machine is waiting for the tailnet's control server, which is not responding"
+
+// ReportSlowJoin explains a start that is held up by the tailnet, unless a sign-in link already does.
+func (s *Site) ReportSlowJoin() {
+	if url := s.Login.Load(); url == nil {
+		s.slowJoin.Store(true)
+		s.log.Warn(waitingForControl)
+	}
+}
+
+// Joined clears the sign-in link and any report of a slow join.
+func (s *Site) Joined() {
+	s.AskToLogIn("")
+	s.slowJoin.Store(false)
 }
 
 // New listens; answers begin with run.
@@ -221,6 +238,9 @@ func (s *Site) opening() error {
 	if url := s.Login.Load(); url != nil && *url != "" {
 		return cluster.Errorf(cluster.Unavailable, "this machine has not joined the tailnet yet; open %s and sign in to Tailscale", *url)
 	}
+	if s.slowJoin.Load() {
+		return cluster.Errorf(cluster.Unavailable, "%s. %s", waitingForControl, cure.ReachTailnet.Say())
+	}
 	return life.ErrOpening
 }
 
@@ -231,7 +251,9 @@ func (s *Site) healthz(w http.ResponseWriter, r *http.Request) {
 	} else {
 		now := life.Opening(s.Began)
 		if url := s.Login.Load(); url != nil && *url != "" {
-			now.Checks = []life.Checked{{Name: "tailnet", Age: -1, Detail: "this machine has not joined the tailnet yet", Cure: cure.LogIn.Say(*url)}}
+			now.Checks = []life.Checked{{Name: life.TailnetCheck, Age: -1, Detail: "this machine has not joined the tailnet yet", Cure: cure.LogIn.Say(*url)}}
+		} else if s.slowJoin.Load() {
+			now.Checks = []life.Checked{{Name: life.TailnetCheck, Age: -1, Detail: waitingForControl, Cure: cure.ReachTailnet.Say()}}
 		}
 		status, body = now.Answer(s.watches(r))
 	}
@@ -265,6 +287,12 @@ func (s *Site) InWords() (ready bool, say string) {
 		return false, oneLine(life.Sentence(s.opening()))
 	}
 	r := h.Report()
+	if i := slices.IndexFunc(r.Checks, func(c life.Checked) bool { return c.Name == life.TailnetCheck && !c.OK }); i >= 0 {
+		if r.Ready {
+			return true, oneLine("serving pages, but not on the tailnet: " + r.Checks[i].Detail)
+		}
+		return false, oneLine("not ready: " + r.Checks[i].Detail)
+	}
 	if r.Ready {
 		if len(r.Degraded) > 0 {
 			return true, "ready, with warnings (see /healthz): " + strings.Join(r.Degraded, ", ")

@@ -126,6 +126,8 @@ const (
 	Certificate     Cure = "Put a valid certificate and key at the --tls-cert and --tls-key paths. The agent reloads them automatically."
 	Renew           Cure = "Renew the certificate if it expires soon, and put the new files at the --tls-cert and --tls-key paths. The agent reloads them automatically."
 	LogIn           Cure = "open %s and sign in to Tailscale"
+	ReachTailnet    Cure = "Check this machine's internet connection, status.tailscale.com, and the machine's entry in the Tailscale admin console. The agent keeps trying."
+	OAuthClient     Cure = "In the Tailscale admin console, the OAuth client needs the auth_keys scope and only the tag tag:comfyume."
 )
 
 // A job that failed.

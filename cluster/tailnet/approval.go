@@ -1,11 +1,7 @@
 package tailnet
 
 import (
-	"context"
-	"errors"
 	"strings"
-
-	"tailscale.com/ipn"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -50,56 +46,4 @@ func refused(cfg Config, said string) error {
 		return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this machine's auth key (%s); %s.", said, cure.InviteNode.Say())
 	}
 	return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this machine (%s). Reauthorise it in the Tailscale admin console, or start the agent with a new auth key.", said)
-}
-
-// follow watches for the day on which the node must be let in again.
-func (n *node) follow() {
-	n.users.Go(func() {
-		ctx, cancel := n.until(context.Background())
-		defer cancel()
-		w, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState)
-		if err != nil {
-			if ctx.Err() == nil {
-				n.cfg.Logger.Error("could not monitor the tailnet connection", "err", err)
-			}
-			return
-		}
-		defer func() { _ = w.Close() }()
-		door, asked := approval{cfg: n.cfg}, false
-		for {
-			note, err := w.Next()
-			if err != nil {
-				return // closed
-			}
-			if m := note.ErrMessage; m != nil {
-				n.cfg.Logger.Error("the tailnet control server reported an error", "err", *m)
-			}
-			if u := note.BrowseToURL; u != nil && *u != "" {
-				door.ask(*u)
-			}
-			if note.State == nil {
-				continue
-			}
-			if *note.State == ipn.Running {
-				asked = false
-			}
-			if *note.State == ipn.NeedsLogin && !asked {
-				asked = true
-				n.cfg.Logger.Warn("this machine's tailnet key has expired; requesting reauthorisation")
-				if err := n.askAgain(ctx); err != nil && ctx.Err() == nil {
-					n.cfg.Logger.Error("could not request tailnet reauthorisation", "err", err)
-				}
-			}
-		}
-	})
-}
-
-// askAgain asks with a fresh key, or for a person. The library would go on
-// with the key of the first time, which is used up.
-func (n *node) askAgain(ctx context.Context) error {
-	key, noKey := n.cfg.mint(ctx) // without one a person is asked
-	if err := n.client.Start(ctx, ipn.Options{AuthKey: key}); err != nil {
-		return errors.Join(noKey, err)
-	}
-	return errors.Join(noKey, n.client.StartLoginInteractive(ctx))
 }

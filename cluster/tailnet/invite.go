@@ -17,6 +17,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 )
 
 // MintConfig says what kind of node a new key lets in.
@@ -83,7 +84,7 @@ func (c *MintConfig) check() error {
 	}
 	switch {
 	case !strings.HasPrefix(c.ClientSecret, clientSecretPrefix):
-		return cluster.Errorf(cluster.Invalid, "Creating auth keys requires an OAuth client secret, which starts with %q. Create one in the Tailscale admin console under Settings > OAuth clients, with the auth_keys scope.", clientSecretPrefix)
+		return cluster.Errorf(cluster.Invalid, "Creating auth keys requires an OAuth client secret, which starts with %q. %s", clientSecretPrefix, cure.OAuthClient.Say())
 	case len(c.Tags) == 0:
 		return cluster.Errorf(cluster.Invalid, "An auth key needs a tag for the machines that will use it.")
 	case c.TTL < time.Second || c.TTL > maxTTL:
@@ -186,11 +187,11 @@ func (c *MintConfig) refused(status int, body []byte) error {
 	tags := strings.Join(c.Tags, ", ")
 	switch {
 	case status == http.StatusUnauthorized:
-		return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this OAuth client secret (%s). Create a new client in the Tailscale admin console with the auth_keys scope and the tag %s.", why, tags)
+		return cluster.Errorf(cluster.Unauthorized, "The tailnet rejected this OAuth client secret (%s). Check that it was copied in full. %s", why, cure.OAuthClient.Say())
 	case status == http.StatusForbidden || status == http.StatusNotFound:
-		return cluster.Errorf(cluster.Forbidden, "This OAuth client is not allowed to create keys for %s (%s). Give it the auth_keys scope and that tag in the Tailscale admin console.", tags, why)
+		return cluster.Errorf(cluster.Forbidden, "This OAuth client is not allowed to create keys for %s (%s). %s", tags, why, cure.OAuthClient.Say())
 	case status == http.StatusTooManyRequests || status >= http.StatusInternalServerError:
 		return cluster.Errorf(cluster.Unavailable, "The tailnet API cannot create a key right now (%s). Try again in a minute.", why)
 	}
-	return cluster.Errorf(cluster.Invalid, "The tailnet API refused to create a key for %s (%s). Check that the tag is in the tailnet policy file.", tags, why)
+	return cluster.Errorf(cluster.Invalid, "The tailnet API refused to create a key for %s (%s). %s Its tag must own %s in the tailnet's access controls, as in deploy/tailnet-policy.json.", tags, why, cure.OAuthClient.Say(), tags)
 }

@@ -57,6 +57,10 @@ type Config struct {
 	// Tailnet itself, later from another goroutine. It must not block. Nil: the
 	// URL is logged.
 	Approve func(url string)
+	// OfflineAfter is how long a node that has joined before waits for the control server. It
+	// then starts with its cached identity and connects in the background; see Reconnector.
+	// Zero waits indefinitely.
+	OfflineAfter time.Duration
 }
 
 // What Dir holds of ours.
@@ -68,12 +72,15 @@ const (
 // errNoKey says that the control server wants a person, or a key we can make.
 var errNoKey = errors.New("an auth key is required")
 
+// errStartOffline ends the wait for the control server after Config.OfflineAfter.
+var errStartOffline = errors.New("starting offline")
+
 // Tailnet joins a tailnet and returns when this node is part of it, or with
 // a sentence that says why not when it is refused or ctx ends. Nothing is
 // sent to Tailscale's log servers. Only cfg counts: the variables TS_AUTHKEY,
 // TS_CLIENT_SECRET and their kin are taken out of the process's environment,
 // so that neither the library nor a child process finds a secret there.
-// The Network is an Expirer.
+// The Network is an Expirer and a Reconnector.
 func Tailnet(ctx context.Context, cfg Config) (Network, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -161,21 +168,31 @@ func openState(cfg Config) (ipn.StateStore, error) {
 
 // enrolled reports whether the identity has been a member of a tailnet.
 func enrolled(state ipn.StateStore) bool {
+	_, member := memberID(state)
+	return member
+}
+
+// memberID returns the ID under which the identity last joined a tailnet.
+func memberID(state ipn.StateStore) (id cluster.NodeID, member bool) {
 	profile, err := state.ReadState(ipn.CurrentProfileStateKey)
 	if err != nil || len(profile) == 0 {
-		return false
+		return "", false
 	}
 	raw, err := state.ReadState(ipn.StateKey(profile))
 	if err != nil {
-		return false
+		return "", false
 	}
 	var p ipn.Prefs
-	return ipn.PrefsFromBytes(raw, &p) == nil && p.Persist != nil && !p.Persist.PrivateNodeKey.IsZero() && !p.LoggedOut
+	if ipn.PrefsFromBytes(raw, &p) != nil || p.Persist == nil || p.Persist.PrivateNodeKey.IsZero() || p.LoggedOut {
+		return "", false
+	}
+	return cluster.NodeID(p.Persist.NodeID), true
 }
 
 // join starts a server and waits until it is a member.
 func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err error) {
-	n := &node{cfg: cfg, opened: newOpened(), member: enrolled(state)}
+	n := &node{cfg: cfg, opened: newOpened(), member: enrolled(state), confirmed: make(chan struct{})}
+	cached, canStartOffline := loadSelf(cfg, state)
 	dir := cfg.Dir
 	if cfg.Ephemeral {
 		if dir, err = os.MkdirTemp("", "comfyume-tailnet-"); err != nil {
@@ -207,25 +224,41 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 	// With a transport of its own: that of c is never closed.
 	n.idle.DialContext = c.Dial
 	n.client = &local.Client{Dial: c.Dial, Transport: &n.idle, OmitAuth: true}
-	w, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState)
-	if err != nil {
-		return nil, fmt.Errorf("could not monitor the tailnet connection: %w", err)
-	}
-	err = n.admitted(ctx, w)
-	_ = w.Close() // nothing more is read
-	if err != nil {
+	switch err := n.awaitAdmission(ctx, canStartOffline); {
+	case errors.Is(err, errStartOffline):
+		n.self = cached
+		cfg.Logger.Warn("starting without the tailnet", "reason", cluster.MessageOf(n.offline()))
+		n.monitor()
+		return n, nil
+	case err != nil:
 		return nil, err
 	}
 	if n.self, err = n.lookAtSelf(ctx); err != nil {
 		return nil, err
 	}
-	for _, tag := range cfg.Tags {
-		if !slices.Contains(n.self.Tags, tag) {
-			return nil, cluster.Errorf(cluster.Forbidden, "This machine joined the tailnet without the tag %s, so the other machines will not recognise it. Remove the machine in the Tailscale admin console, then restart the agent with an auth key for that tag.", tag)
-		}
+	saveSelf(cfg, n.self)
+	if err := checkTags(cfg, n.self); err != nil {
+		return nil, err
 	}
-	n.follow()
+	close(n.confirmed)
+	n.monitor()
 	return n, nil
+}
+
+// awaitAdmission returns nil when the control server has admitted the node, or an error that
+// wraps errStartOffline when the node should start without it.
+func (n *node) awaitAdmission(ctx context.Context, canStartOffline bool) error {
+	if canStartOffline && n.cfg.OfflineAfter > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, n.cfg.OfflineAfter, errStartOffline)
+		defer cancel()
+	}
+	w, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState)
+	if err != nil {
+		return fmt.Errorf("could not monitor the tailnet connection: %w", cmp.Or(context.Cause(ctx), err))
+	}
+	defer func() { _ = w.Close() }() // nothing more is read
+	return n.admitted(ctx, w)
 }
 
 // lastPort gives the port of last time, or picks one and keeps it. Peers go on

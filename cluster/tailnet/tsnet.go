@@ -35,11 +35,16 @@ type node struct {
 	streams atomic.Int64 // open ones
 	who     acquaintances
 	*opened
+
+	confirmed  chan struct{}          // closed once the control server has confirmed or contradicted self
+	confirmErr error                  // set before confirmed is closed
+	problem    atomic.Pointer[string] // why the node is not signed in; nil if there is no known reason
 }
 
 var (
-	_ Network = (*node)(nil)
-	_ Expirer = (*node)(nil)
+	_ Network     = (*node)(nil)
+	_ Expirer     = (*node)(nil)
+	_ Reconnector = (*node)(nil)
 )
 
 func (n *node) Self() Peer {
@@ -125,6 +130,10 @@ func (n *node) Peers(ctx context.Context) ([]Peer, error) {
 		return nil, net.ErrClosed
 	}
 	defer n.leave()
+	// An empty list would let a server conclude that it is the only one.
+	if err := n.offline(); err != nil {
+		return nil, err
+	}
 	st, err := n.client.Status(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("could not list tailnet machines: %w", err)

@@ -258,35 +258,29 @@ func TestAnExpiredNodeIsLetInAgain(t *testing.T) {
 	other := joined(t, tailnet.Config{Dir: t.TempDir(), Hostname: "mac", Tags: []string{cluster.TagCore}, ControlURL: c.URL(), AuthKey: c.NewKey(controltest.KeyOptions{})})
 	id := first.Self().ID
 	back := func() {
-		// The other node's view can be out of date, so the node must see its peer too.
+		// The other node's view can be out of date, so the node must be signed in too.
 		networktest.Await(t, "the node is online", func() bool {
-			for len(asked) > 0 { // The library may replace its login link with a newer one.
-				c.Approve(<-asked)
-			}
-			own, ownErr := first.Peers(t.Context())
 			peers, err := other.Peers(t.Context())
-			return ownErr == nil && len(own) > 0 && err == nil && slices.ContainsFunc(peers, func(p tailnet.Peer) bool { return p.ID == id && p.Online })
+			return err == nil && first.(tailnet.Reconnector).ConnectionProblem() == nil &&
+				slices.ContainsFunc(peers, func(p tailnet.Peer) bool { return p.ID == id && p.Online })
 		})
 	}
 	// While it runs: it asks, and is a member again without a restart. The
 	// second time, too.
 	for range 2 {
 		back()
-		// The control server can lose an expiry that coincides with the end of the previous sign-in.
-		networktest.Await(t, "the node asks to be let in", func() bool {
-			if !c.Expire(id) {
-				t.Fatal("control does not know the node")
-			}
-			select {
-			case url := <-asked:
-				if !c.Approve(url) {
-					t.Errorf("nobody waits at %s", url)
-				}
-				return true
-			case <-time.After(3 * time.Second):
-				return false
-			}
+		if !c.Expire(id) {
+			t.Fatal("control does not know the node")
+		}
+		networktest.Await(t, "the node asks to be let in", func() bool { return len(asked) > 0 })
+		url := <-asked
+		networktest.Await(t, "the node reports the link", func() bool {
+			problem := first.(tailnet.Reconnector).ConnectionProblem()
+			return problem != nil && strings.Contains(problem.Error(), url)
 		})
+		if !c.Approve(url) {
+			t.Errorf("nobody waits at %s", url)
+		}
 	}
 	back()
 	if err := first.Close(); err != nil {

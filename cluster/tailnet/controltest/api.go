@@ -61,11 +61,9 @@ func (c *Control) serveKeys(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	create := req.Capabilities.Devices.Create
-	for _, t := range create.Tags {
-		if !slices.Contains(c.cfg.Tags, t) {
-			answer(w, http.StatusBadRequest, map[string]string{"message": "requested tags [" + t + "] are invalid or not permitted"})
-			return
-		}
+	if !c.clientMayAssign(create.Tags) {
+		answer(w, http.StatusBadRequest, map[string]string{"message": fmt.Sprintf("requested tags %v are invalid or not permitted", create.Tags)})
+		return
 	}
 	if len(create.Tags) == 0 || !create.Preauthorized || req.ExpirySeconds <= 0 {
 		answer(w, http.StatusBadRequest, map[string]string{"message": "a key of an OAuth client needs tags, an expiry and preauthorized"})
@@ -74,4 +72,14 @@ func (c *Control) serveKeys(w http.ResponseWriter, r *http.Request) {
 	expires := time.Now().Add(time.Duration(req.ExpirySeconds) * time.Second).UTC().Round(time.Second)
 	k := c.NewKey(KeyOptions{Reusable: create.Reusable, Ephemeral: create.Ephemeral, Expires: expires, Tags: create.Tags})
 	answer(w, http.StatusOK, map[string]any{"id": random(), "key": k, "created": time.Now().UTC(), "expires": expires})
+}
+
+// clientMayAssign is Tailscale's rule for OAuth clients: a key's tags must be exactly the client's
+// tags, or each be owned by one of them. A subset of the client's tags is not enough.
+func (c *Control) clientMayAssign(tags []string) bool {
+	if slices.Equal(slices.Sorted(slices.Values(tags)), slices.Sorted(slices.Values(c.cfg.ClientTags))) {
+		return true
+	}
+	isClientTag := func(owner string) bool { return slices.Contains(c.cfg.ClientTags, owner) }
+	return !slices.ContainsFunc(tags, func(tag string) bool { return !slices.ContainsFunc(c.cfg.TagOwners[tag], isClientTag) })
 }

@@ -46,6 +46,10 @@ type Config struct {
 	Open bool
 	// Tags that nodes may have; nil = those of the workshop.
 	Tags []string
+	// ClientTags are the OAuth client's tags; nil = only the servers' tag, as the manual instructs.
+	ClientTags []string
+	// TagOwners is the policy file's section of that name; nil = the servers' tag owns all Tags.
+	TagOwners map[string][]string
 	// Logger; nil is silent.
 	Logger *slog.Logger
 }
@@ -63,6 +67,7 @@ type Control struct {
 	servers  []*http.Server
 	relay    *relay
 	running  sync.WaitGroup
+	outage   outage
 
 	mu      sync.Mutex
 	keys    map[string]*authKey
@@ -83,6 +88,15 @@ func Start(cfg Config) (*Control, error) {
 	cfg.Domain = cmp.Or(cfg.Domain, "workshop.test")
 	if cfg.Tags == nil {
 		cfg.Tags = []string{cluster.TagCore, cluster.TagGPU}
+	}
+	if cfg.ClientTags == nil {
+		cfg.ClientTags = []string{cluster.TagCore}
+	}
+	if cfg.TagOwners == nil {
+		cfg.TagOwners = map[string][]string{}
+		for _, tag := range cfg.Tags {
+			cfg.TagOwners[tag] = []string{cluster.TagCore}
+		}
 	}
 	c := &Control{
 		cfg: cfg, log: cfg.Logger, noise: key.NewMachine(), legacy: key.NewMachine().Public(), secret: "tskey-client-test-" + random(),
@@ -106,7 +120,7 @@ func Start(cfg Config) (*Control, error) {
 		Logf: c.logf, TagOwners: owners(cfg.Tags), ExplicitBaseURL: c.url,
 	}
 	c.upgraded = &upgraded{addr: ln.Addr(), conns: make(chan net.Conn), done: make(chan struct{})}
-	c.serve(&http.Server{Handler: c.routes(), ReadHeaderTimeout: 10 * time.Second}, ln)
+	c.serve(&http.Server{Handler: c.outage.guard(c.routes()), ReadHeaderTimeout: 10 * time.Second}, ln)
 	c.serve(c.inner(), c.upgraded)
 	return c, nil
 }

@@ -83,6 +83,8 @@ func (c *Control) Approve(url string) bool {
 // Expire ends a node's membership now, as an admin can: it must be let in
 // again. It reports whether there is such a node.
 func (c *Control) Expire(id cluster.NodeID) bool {
+	c.writing.Lock() // During a registration, the node is listed under both its keys.
+	defer c.writing.Unlock()
 	for _, n := range c.upstream.AllNodes() {
 		if n.StableID != tailcfg.StableNodeID(id) {
 			continue
@@ -93,7 +95,8 @@ func (c *Control) Expire(id cluster.NodeID) bool {
 			m.out = true
 		}
 		c.mu.Unlock()
-		c.change(n.Key, func(n *tailcfg.Node) { n.KeyExpiry, n.Online = time.Now().Add(-time.Minute), new(bool) })
+		n.KeyExpiry, n.Online = time.Now().Add(-time.Minute), new(bool)
+		c.upstream.UpdateNode(n)
 		return m != nil
 	}
 	return false
@@ -181,7 +184,8 @@ func (u *upgraded) Close() error {
 // inner serves what nodes say, in HTTP/2, and knows the machine of each.
 func (c *Control) inner() *http.Server {
 	s := &http.Server{
-		Handler: http.HandlerFunc(c.serveNode), ReadHeaderTimeout: 10 * time.Second, Protocols: new(http.Protocols),
+		Handler: c.outage.guard(http.HandlerFunc(c.serveNode)), ConnState: c.outage.track,
+		ReadHeaderTimeout: 10 * time.Second, Protocols: new(http.Protocols),
 		ConnContext: func(ctx context.Context, nc net.Conn) context.Context {
 			cc, ok := nc.(*controlbase.Conn)
 			if !ok {

@@ -58,6 +58,8 @@ func (c *Control) awaitRelay(ctx context.Context, k key.NodePublic) {
 // disappears. It appears when it has a poll and is at its relay: what is sent
 // to it before is lost, and WireGuard tries again after five seconds only.
 func (c *Control) announce(k key.NodePublic, polls int) {
+	c.writing.Lock() // Held while counting, so that an older count cannot overwrite a newer one.
+	defer c.writing.Unlock()
 	c.mu.Lock()
 	m := c.members[k]
 	if m == nil {
@@ -67,8 +69,6 @@ func (c *Control) announce(k key.NodePublic, polls int) {
 	m.streams += polls
 	there := m.streams > 0 && !m.out
 	c.mu.Unlock()
-	c.writing.Lock()
-	defer c.writing.Unlock()
 	n := c.upstream.Node(k)
 	if n == nil {
 		return
