@@ -22,13 +22,17 @@ type runCommand struct {
 }
 
 func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
+	defer stop()
+	context.AfterFunc(ctx, stop)
+	notify, watchdog, managerErr := life.ServiceManager()
 	values, err := config.Load(c.given(g), t.env)
 	if err != nil {
-		return &exit{exitUsage, err.Error()}
+		return invalidSettings(ctx, t, notify, err)
 	}
 	cfg, err := values.Config()
 	if err != nil {
-		return &exit{exitUsage, err.Error()}
+		return invalidSettings(ctx, t, notify, err)
 	}
 	cfg.Version = version
 	cfg.Logger = agent.NewLogger(&cfg, t.err)
@@ -38,16 +42,14 @@ func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 	for _, note := range values.Notes {
 		cfg.Logger.Info(note)
 	}
-	if cfg.Notify, cfg.Watchdog, err = life.ServiceManager(); err != nil {
-		cfg.Logger.Warn("cannot report status to the service manager", "err", err)
+	cfg.Notify, cfg.Watchdog = notify, watchdog
+	if managerErr != nil {
+		cfg.Logger.Warn("cannot report status to the service manager", "err", managerErr)
 	}
 	if err := agent.Conceal(); err != nil {
 		cfg.Logger.Warn("other users on this machine may be able to read the agent's environment; pass secrets in files (..._FILE)", "err", err)
 	}
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
-	defer stop()
-	context.AfterFunc(ctx, stop)
-	a, err := agent.New(ctx, cfg)
+	a, err := startAgent(ctx, t, cfg)
 	if err != nil {
 		return err
 	}
