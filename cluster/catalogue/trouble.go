@@ -22,6 +22,9 @@ const (
 	Unreadable  Trouble = "unreadable"
 	WrongDigest Trouble = "wrong-digest"
 	Rotten      Trouble = "rotten"
+
+	// NoPermission is a file that the agent can read but ComfyUI cannot. Downloading it again would not help.
+	NoPermission Trouble = "no-permission"
 )
 
 // Of a download.
@@ -48,6 +51,8 @@ var sentences = map[Trouble]string{
 	Unreadable:  "the file cannot be read",
 	WrongDigest: "the file's SHA-256 checksum does not match",
 	Rotten:      "the file has become corrupt on disk",
+
+	NoPermission: "ComfyUI doesn't have permission to read the file, which needs chmod a+r",
 
 	Gated:      "the download source requires an account or licence acceptance",
 	NoFile:     "the file was not found at the download source",

@@ -27,6 +27,9 @@ type file struct {
 	Wrong  bool      // see Orders
 	verify int64     // it is read again if this is neither 0 nor Verified
 	broke  time.Time // when reading it failed behind its header
+
+	denied    bool      // ComfyUI's user may not read it
+	permitted time.Time // when that was last checked
 }
 
 // stamp is the same as long as nobody has written to a file, or put another in its place.
@@ -109,6 +112,7 @@ func (l *Library) scan() {
 		if !known {
 			f = &file{Copy: catalogue.Copy{ID: id, Size: s.Size, Trouble: look(at, s.Size)}, Stamp: s}
 		}
+		l.checkPermissions(at, f, false)
 		now[at], seen[id] = f, true
 	})
 	l.mu.Lock()

@@ -25,7 +25,7 @@ import (
 	"github.com/ahelme/comfyume/roles/library/download"
 )
 
-// Config of a Library. All of it is required.
+// Config of a Library. All but CheckRead and Unavailable is required.
 type Config struct {
 	Node   cluster.NodeID
 	Dirs   []string // as ComfyUI reads them; they may come and go
@@ -42,6 +42,12 @@ type Config struct {
 	// that are no longer those of their name.
 	Changed func(ctx context.Context, stale bool)
 	Logger  *slog.Logger
+
+	// CheckRead reads from a file as ComfyUI's user. With nil, permissions are not checked.
+	CheckRead func(path string) error
+	// Unavailable reports, without blocking, that the folders are not mounted yet or not responding.
+	// Downloads wait meanwhile.
+	Unavailable func() bool
 }
 
 // Rooms are the folders, below one of ComfyUI's, whose files only their owner is offered.
@@ -73,13 +79,30 @@ type Library struct {
 	stale   bool // with what
 }
 
-// New looks at the beginning of every file that it does not remember.
+// New looks at the beginning of every file that it does not remember. If the folders are
+// unavailable, it finishes that in the background.
 func New(cfg Config) *Library {
+	if cfg.Unavailable == nil {
+		cfg.Unavailable = func() bool { return false }
+	}
 	l := &Library{cfg: cfg, limit: download.NewLimit(), news: make(chan struct{}, 1), fetches: map[catalogue.ID]*fetch{}}
 	l.recall()
-	l.scan()
-	l.changed, l.stale = false, false
-	return l
+	scanned := make(chan struct{})
+	go func() {
+		defer close(scanned)
+		l.scan()
+	}()
+	for {
+		select {
+		case <-scanned:
+			l.changed, l.stale = false, false
+			return l
+		case <-time.After(Beat):
+			if cfg.Unavailable() {
+				return l
+			}
+		}
+	}
 }
 
 // lookEvery is how soon a file that somebody has put there is seen, or a share that was mounted.
@@ -102,7 +125,7 @@ func (l *Library) Run(ctx context.Context) error {
 	defer lapse.Stop()
 	for more := true; more; more = pause(ctx, Beat, l.news) {
 		now, fetches := l.report()
-		r := Report{Fetches: fetches}
+		r := Report{Fetches: fetches, Paused: l.cfg.Unavailable()}
 		if !now.Equal(told) {
 			r.Holding = &now
 		}
@@ -115,6 +138,12 @@ func (l *Library) Run(ctx context.Context) error {
 		if told = (catalogue.Holding{}); err == nil && !orders.Again {
 			told = now
 			lapse.Reset(OrdersHold)
+			if r.Paused { // A leader of an earlier release sends orders regardless.
+				orders.Remove = nil
+				for i := range orders.Fetch {
+					orders.Fetch[i].From = ""
+				}
+			}
 			l.judge(orders)
 			l.remove(orders.Remove)
 			l.follow(ctx, &aside, orders)
@@ -138,7 +167,11 @@ func (l *Library) report() (h catalogue.Holding, all []Progress) {
 	defer l.mu.Unlock()
 	h.Node = l.cfg.Node
 	for _, f := range l.files {
-		h.Copies = append(h.Copies, f.Copy)
+		c := f.Copy
+		if f.denied && c.Trouble == "" {
+			c.Trouble = catalogue.NoPermission
+		}
+		h.Copies = append(h.Copies, c)
 	}
 	for id, f := range l.fetches {
 		if all = append(all, f.progress()); f.trouble != "" {
@@ -173,11 +206,11 @@ func (l *Library) Unfit() (out []string) {
 	defer l.mu.Unlock()
 	sound := map[string]bool{}
 	for _, f := range l.files {
-		sound[f.InJobs()] = sound[f.InJobs()] || f.Trouble == "" && !f.Wrong
+		sound[f.InJobs()] = sound[f.InJobs()] || f.Trouble == "" && !f.Wrong && !f.denied
 	}
 	for _, f := range l.files {
 		// Jobs name no folder: half a download in downloads/ must not count for the checkpoint.
-		if (f.Trouble != "" || f.Wrong) && (!sound[f.InJobs()] || slices.Contains(workflow.ModelKinds(), f.Folder)) {
+		if (f.Trouble != "" || f.Wrong || f.denied) && (!sound[f.InJobs()] || slices.Contains(workflow.ModelKinds(), f.Folder)) {
 			out = append(out, f.InJobs())
 		}
 	}

@@ -34,7 +34,8 @@ type shop struct {
 	asked      atomic.Int64
 	answer     func(nth int64) (stalls bool, err error) // nil: all is well
 	noRanges   bool
-	drained    atomic.Bool // machine a
+	drained    atomic.Bool           // machine a
+	configure  func(*library.Config) // of the machines that start next; may be nil
 
 	mu    sync.Mutex
 	table catalogue.Table
@@ -125,7 +126,7 @@ type machine struct {
 
 func (s *shop) start(name cluster.NodeID, dir string) *machine {
 	m := &machine{dir: dir}
-	m.Library = library.New(library.Config{
+	cfg := library.Config{
 		Node: name, Dirs: []string{dir}, Into: []string{dir}, Own: []string{dir}, Memory: dir + string(name) + ".json", Rooms: names.NewRooms([]byte(name), ""), Hub: s,
 		Rendering: m.rendering.Load, Changed: func(_ context.Context, stale bool) { m.stale.CompareAndSwap(false, stale) }, Logger: slog.New(slog.DiscardHandler),
 		Leader: func(_ context.Context, r library.Report) (library.Orders, error) {
@@ -141,7 +142,11 @@ func (s *shop) start(name cluster.NodeID, dir string) *machine {
 			}
 			return piped(func(w io.Writer) error { return other.(*machine).Send(ctx, w, sum, from, to) }), nil
 		},
-	})
+	}
+	if s.configure != nil {
+		s.configure(&cfg)
+	}
+	m.Library = library.New(cfg)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
 	running.Go(func() { _ = m.Run(ctx) })

@@ -22,6 +22,7 @@ const Outside cluster.NodeID = "(link)"
 type Report struct {
 	Holding *catalogue.Holding `cbor:"1,keyasint,omitempty"` // nil: as before
 	Fetches []Progress         `cbor:"2,keyasint,omitempty"`
+	Paused  bool               `cbor:"3,keyasint,omitempty"` // its models folder is not mounted yet, or not responding
 }
 
 // Progress is of a model that a machine fetches, or has tried to.

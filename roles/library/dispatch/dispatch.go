@@ -50,6 +50,7 @@ type machine struct {
 	catalogue.Holding
 	fetches map[catalogue.ID]library.Progress
 	ordered map[catalogue.ID]cluster.NodeID // from where
+	paused  bool                            // see library.Report
 	heard   time.Time
 	changed time.Time // its holding
 	noted   time.Time // its holding last went into the table
@@ -90,6 +91,7 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 		return library.Orders{Again: true}, nil
 	}
 	m.Node, m.heard, m.fetches = node, time.Now(), map[catalogue.ID]library.Progress{}
+	m.paused = r.Paused
 	for _, p := range r.Fetches {
 		p.Size = min(max(p.Size, 0), catalogue.MaxSize)
 		p.Have, p.Speed = min(max(p.Have, 0), p.Size), min(max(p.Speed, 0), catalogue.MaxSize)
@@ -116,10 +118,13 @@ func unread(row catalogue.Model, c catalogue.Copy) bool {
 	return c.SHA256 == "" && c.Trouble == "" || c.SHA256 != "" && row.Verify != 0 && c.Verified != row.Verify
 }
 
+// needsDownload reports whether another copy of the file would fix a problem.
+func needsDownload(t catalogue.Trouble) bool { return t != "" && t != catalogue.NoPermission }
+
 // lacks are the wanted models of which a machine has no good copy, the most urgent first.
 func (w World) lacks(m *machine) (out []catalogue.Model) {
 	for _, row := range w.Models() {
-		if c, has := m.Copy(row.ID); row.Wanted != 0 && (!has || row.Judge(c) != "") {
+		if c, has := m.Copy(row.ID); row.Wanted != 0 && (!has || needsDownload(row.Judge(c))) {
 			out = append(out, row)
 		}
 	}
@@ -142,7 +147,7 @@ func (d *Dispatcher) fetches(w World, m *machine) (out []library.Fetch) {
 	ordered, theirs := map[catalogue.ID]cluster.NodeID{}, false
 	for _, row := range w.lacks(m) {
 		f := library.Fetch{ID: row.ID, Try: row.Wanted}
-		if len(ordered) < atOnce && !w.Drained[m.Node] {
+		if len(ordered) < atOnce && !w.Drained[m.Node] && !m.paused {
 			f.From = d.source(w, m, row)
 		}
 		if f.From == library.Outside && row.Owner != "" { // a participant's link may send a byte a minute
@@ -172,7 +177,7 @@ func (d *Dispatcher) source(w World, m *machine, row catalogue.Model) cluster.No
 	}
 	taken := false // somebody else brings it in
 	for _, o := range d.here() {
-		if o == m || w.Drained[o.Node] {
+		if o == m || w.Drained[o.Node] || o.paused {
 			continue
 		}
 		if c, has := o.Copy(row.ID); has && row.Judge(c) == "" && (c.SHA256 == "" || row.SHA256 == "") && time.Since(o.changed) < hashWithin {
@@ -206,7 +211,7 @@ func (d *Dispatcher) holders(w World, asks *machine, row catalogue.Model) (out [
 	}
 	for _, o := range d.here() {
 		switch {
-		case row.SHA256 == "" || !slices.ContainsFunc(o.Copies, same) || w.Drained[o.Node] && (row.Link != "" || row.Kept):
+		case row.SHA256 == "" || o.paused || !slices.ContainsFunc(o.Copies, same) || w.Drained[o.Node] && (row.Link != "" || row.Kept):
 		case o == asks:
 			out = slices.Insert(out, 0, o.Node)
 		default:

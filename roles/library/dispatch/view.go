@@ -94,14 +94,14 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 	m, wrong := d.machines[h.Node], row.Judge(c)
 	out = status.ModelCopy{Node: h.Node, Name: w.Names[h.Node], SHA256: c.SHA256, Size: c.Size}
 	switch {
-	case m != nil && row.Wanted != 0 && !w.Drained[h.Node] && (!there || wrong != ""):
+	case m != nil && row.Wanted != 0 && !w.Drained[h.Node] && (!there || needsDownload(wrong)):
 		return d.coming(w, row, m, out)
 	case !there:
 	case m == nil:
 		out.State, out.Words = status.ModelMissing, "machine is offline"
 	case slices.Contains(row.Remove, h.Node):
 		out.State, out.Words = status.ModelRemoving, "removing; if this doesn't finish, check that the agent can write to the models folder"
-	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable):
+	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable || wrong == catalogue.NoPermission):
 		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), cureOf(row, wrong)
 	case unread(row, c):
 		out.State, out.Words = status.ModelChecking, "available, verifying checksum"
@@ -126,6 +126,8 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 	}
 	out.State = status.ModelFailed
 	switch failure := m.Failure(row.ID); {
+	case m.paused:
+		out.State, out.Words = status.ModelWaiting, "waiting for the models folder to become available"
 	case p.Size > 0 && failure == "":
 		from := w.Names[p.From]
 		if p.From == library.Outside {
@@ -154,6 +156,8 @@ func cureOf(row catalogue.Model, t catalogue.Trouble) string {
 	switch id := row.String(); {
 	case t == catalogue.Gated:
 		return cure.OpenGate.Say(cmp.Or(row.Licence.Link, row.Link), id)
+	case t == catalogue.NoPermission:
+		return cure.ModelPermissions.Say()
 	case t == catalogue.DiskFull:
 		return cure.RoomForModels.Say()
 	case t == catalogue.Unwritable || t == catalogue.Unreadable:
@@ -212,12 +216,14 @@ func Attention(w World) (out []status.Problem) {
 		out = append(out, all[:min(1, len(all))]...)
 	}
 	for _, h := range w.Holdings() {
-		var damaged, failed []status.Problem
+		var damaged, denied, failed []status.Problem
 		name := w.Names[h.Node]
 		for _, c := range slices.Concat(h.Copies, h.Failed) {
 			row := w.Model(c.ID)
 			switch t := row.Judge(c); {
 			case name == "" || t == "" || row.Owner != "" && !t.Passes(): // its owner reads that
+			case t == catalogue.NoPermission:
+				denied = append(denied, status.Problem{Level: status.Warn, Short: name + " cannot read a model", Cure: cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
 			case row.Wanted == 0 && has(h, c.ID):
 				damaged = append(damaged, status.Problem{Level: status.Warn, Short: name + " has a corrupt model", Cure: cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
 			case row.Wanted != 0 && c.Trouble != "" && c.Trouble == h.Failure(c.ID):
@@ -225,6 +231,7 @@ func Attention(w World) (out []status.Problem) {
 			}
 		}
 		add(damaged)
+		add(denied)
 		add(failed)
 	}
 	var asked []status.Problem

@@ -202,11 +202,12 @@ func (f *File) Discard() { _, _ = os.Remove(f.data.Name()+".map"), os.Remove(f.d
 // Close leaves what has come for the next Open.
 func (f *File) Close() {
 	f.mu.Lock()
-	defer f.mu.Unlock()
 	if f.moved != nil {
 		close(f.moved)
 		f.moved = nil
 	}
+	f.mu.Unlock() // Closing blocks on a stalled volume, and Have must not.
+
 	_, _ = f.data.Close(), f.marks.Close() // Fill has flushed what counts
 }
 
