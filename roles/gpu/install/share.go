@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -36,12 +37,21 @@ func Mounted(share string) (mark string, err error) {
 	return "", nil
 }
 
-// Mark is Mounted, and gives a share that has none its mark.
+// Unwritable reports whether an error is that of a read-only volume, or of one that squashes root.
+func Unwritable(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+}
+
+// Mark is Mounted, and gives a share that has none its mark. A share whose top folder the agent cannot
+// write to is usable without one.
 func Mark(share string) (string, error) {
 	mark, err := Mounted(share)
 	if err == nil && mark == "" {
 		mark = rand.Text()[:16]
 		err = os.WriteFile(filepath.Join(share, Marker), []byte(mark), 0o644)
+		if Unwritable(err) {
+			return "", nil
+		}
 	}
 	return mark, err
 }
@@ -121,7 +131,11 @@ func (in *Installer) unpack(ctx context.Context, dir string, tell Tell) ([]strin
 	}
 	tar := exec.CommandContext(ctx, "tar", "-xpf", "-", "-C", dir)
 	tar.Stdin = struct{ io.Reader }{z}
-	err = tar.Run()
+	var complaints tail
+	tar.Stderr = &complaints
+	if err = tar.Run(); err != nil {
+		err = fmt.Errorf("tar: %w: %s", err, strings.Join(Last(string(complaints.kept)), "; "))
+	}
 	if _, damaged := io.Copy(io.Discard, tar.Stdin); damaged != nil { // its checksum comes last
 		return nil, errors.Join(damaged, os.Remove(f.Name()))
 	}
