@@ -72,6 +72,8 @@ const (
 	WhyDrained        Code = "drained"
 	WhyReclaimed      Code = "reclaimed"
 	WhySays           Code = "says"
+	WhyOutOfRAM       Code = "out-of-ram"
+	WhyVolumeStalled  Code = "volume-stalled"
 )
 
 // And these are why a job failed.
@@ -92,6 +94,9 @@ const (
 	WhyNoSpace       Code = "no-space"
 	WhyOverQuota     Code = "over-quota"
 	WhyTooManyFiles  Code = "too-many-files"
+
+	WhyTooLargeForRAM Code = "too-large-for-ram"
+	WhyModelDenied    Code = "model-denied"
 )
 
 // sentences is how they read: the one place where they are worded. A code that was
@@ -132,6 +137,8 @@ var sentences = map[Code]string{
 	WhyDrained:        "the GPU machine was drained by %s",
 	WhyReclaimed:      "the cloud provider reclaimed the GPU; the job will restart on another one",
 	WhySays:           "%s says: %s",
+	WhyOutOfRAM:       "ComfyUI ran out of system memory (RAM) and was restarted",
+	WhyVolumeStalled:  "the GPU machine's shared volume stopped responding; the job keeps its position in the queue",
 
 	WhyThrice:        "Failed after three attempts. Last error: %s",
 	WhyNoRerun:       "The job was interrupted (%s). It uses paid API nodes, so it wasn't retried automatically.",
@@ -149,6 +156,9 @@ var sentences = map[Code]string{
 	WhyNoSpace:       "The workshop has no storage space left for this job's results. Tell your instructor.",
 	WhyOverQuota:     "Not enough storage for everything this job wrote. Not saved: %s. Saved: %s. Delete files on the My files page or ask your instructor for more space, then run the job again.",
 	WhyTooManyFiles:  "A job can save at most %s files. Not saved: %s. Saved: %s. Split the work into shorter jobs, or save a video instead of frames.",
+
+	WhyTooLargeForRAM: "This job ran out of system memory (RAM). Use fewer frames, a lower resolution or a smaller model, then try again.",
+	WhyModelDenied:    "ComfyUI doesn't have permission to read the model %q. Ask your instructor to run chmod -R a+rX on the models folder, then try again.",
 }
 
 // Say is the reason as people read it.

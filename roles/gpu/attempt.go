@@ -47,6 +47,9 @@ type attempt struct {
 	busy     atomic.Bool // this side works: evidence enough to renew
 	heard    atomic.Bool // ComfyUI has spoken of the job since the last renewal
 
+	lastEvent atomic.Int64 // when it was sent or last heard of, in Unix nanoseconds
+	abandoned atomic.Bool  // RequeueBlocked has returned it to the queue
+
 	sent     bool      // ComfyUI may have it
 	spoke    time.Time // when an event of it came last
 	accepted time.Time // ComfyUI has said so; zero before
@@ -222,8 +225,10 @@ func (a *attempt) run(ctx context.Context) error {
 	}
 	a.w.listen(a.in)
 	a.busy.Store(false)
+	generation := a.w.run
+	a.lastEvent.Store(time.Now().UnixNano())
 	if err := a.follow(ctx, body); err != nil {
-		return err
+		return a.explainCrash(err, generation)
 	}
 	a.busy.Store(true)
 	ctx, cancel := outcome.Linger(ctx, a.w.cfg.Patience.Bye)

@@ -114,7 +114,7 @@ func (w *Worker) HandBack(reason jobs.Reason) {
 func (w *Worker) Busy() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.attempts) > 0
+	return slices.ContainsFunc(w.attempts, func(a *attempt) bool { return !a.abandoned.Load() })
 }
 
 // Free lets ComfyUI give its memory back. Models are loaded anew with the next job.

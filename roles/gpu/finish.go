@@ -35,7 +35,7 @@ func (a *attempt) report(ctx context.Context) error {
 	}
 	a.busy.Store(true)
 	a.recall(past)
-	end := a.Ending(past, false, a.w.memory())
+	end := a.explainUnreadableModel(a.Ending(past, false, a.w.memory()))
 	if end.Unread != nil {
 		a.w.log.Warn("could not parse ComfyUI's error report", "err", end.Unread)
 	}

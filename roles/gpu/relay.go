@@ -43,6 +43,7 @@ func (a *attempt) event(ctx context.Context, e client.Event) error {
 func (a *attempt) hear() {
 	a.heard.Store(true)
 	a.spoke = time.Now()
+	a.lastEvent.Store(a.spoke.UnixNano())
 }
 
 // message relays a message of this prompt as far as it is for its user. How the

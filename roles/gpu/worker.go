@@ -126,6 +126,10 @@ type Config struct {
 	// Working reports signs of work that ComfyUI itself does not tell: its
 	// processor time, the GPU's load. Nil = never.
 	Working func() bool
+	// KilledForMemory reports whether a generation of Process was killed for using too much memory. Nil = never.
+	KilledForMemory func(generation int) bool
+	// ModelDenied reports whether ComfyUI's user may not read a model, named as in jobs. Nil = unknown.
+	ModelDenied func(model string) bool
 	// Key makes the names of the folders in which people's files lie at ComfyUI.
 	// With another one, what they have saved there is theirs no more. Nil makes one.
 	Key []byte

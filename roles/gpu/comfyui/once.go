@@ -48,6 +48,9 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 	cfg := p.command(folders)
 	lines := &splitter{line: p.printed}
 	cfg.Out = lines
+	if pool := p.cfg.Memory; pool != nil && pool.group != nil {
+		cfg.Group = pool.group.Dir
+	}
 	p.say("starting " + strings.Join(cfg.Args, " "))
 	program, err := sandbox.Start(cfg)
 	if err != nil {
@@ -65,7 +68,9 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 	var watch sync.WaitGroup
 	watch.Go(func() { p.terminate(ctx, program, ended) })
 	watch.Go(func() { ready = p.watch(ctx, end) })
+	leavePool := p.joinMemoryPool(ctx, program)
 	werr := program.Wait()
+	outOfMemory := leavePool(werr)
 	close(ended)
 	lines.flush()
 	cause := context.Cause(ctx) // before the watchers are told to go
@@ -74,6 +79,9 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 	steady = !ready.IsZero() && time.Since(ready) >= p.cfg.Pace.Steady
 	if cause != nil {
 		return steady, cause
+	}
+	if outOfMemory != nil { // A job that is too large must not make the next person wait for a longer pause.
+		return steady || !ready.IsZero() && p.cfg.Busy(), outOfMemory
 	}
 	return steady, p.obituary(werr)
 }

@@ -62,6 +62,8 @@ type Config struct {
 	Users     sandbox.Users
 	// Workspaces gives each job a private folder. With nil, all jobs share the folders in Work.
 	Workspaces *Workspaces
+	// Memory is the limit that it shares with the machine's other ComfyUIs; nil for none.
+	Memory *MemoryPool
 	// Busy reports whether a job is there: then a silent ComfyUI is left alone.
 	Busy   func() bool
 	Logger *slog.Logger // nil discards
@@ -120,6 +122,8 @@ type Process struct {
 	spoke  time.Time               // when it last printed something
 	ends   []time.Time             // of runs that were not steady
 	kick   chan struct{}           // one token: do not wait any longer
+
+	memoryKills []memoryKill // the most recent ones
 }
 
 // New checks the configuration. Nothing is started before Run.

@@ -91,6 +91,12 @@ func (p *Process) workspaceLayout(user *sandbox.User) (layout, error) {
 		// By default torch.compile caches in TMPDIR, which lasts for one job.
 		env: []string{"TORCHINDUCTOR_CACHE_DIR=" + filepath.Join(h.HomeDir(), ".cache", "torchinductor")},
 	}
+	if c.Memory != nil {
+		if err := p.installMemoryNode(); err != nil {
+			return layout{}, err
+		}
+		l.nodes = append(l.nodes, memoryNode)
+	}
 	if exists(rocmDevice) {
 		env, err := p.miopenEnvironment(user)
 		if err != nil {
@@ -162,6 +168,9 @@ func (p *Process) cacheArguments() []string {
 		return nil
 	}
 	active, inactive := cacheHeadroom(p.cfg.Workspaces.Memory, p.cfg.Workspaces.MemoryLimit)
+	if pool := p.cfg.Memory; pool != nil { // The memory node makes the limit look like the whole machine.
+		active, inactive = cacheHeadroom(pool.limit, 0)
+	}
 	return []string{"--cache-ram", fmt.Sprintf("%.1f", active), fmt.Sprintf("%.1f", inactive)}
 }
 

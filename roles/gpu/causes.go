@@ -1,0 +1,44 @@
+package gpu
+
+import (
+	"errors"
+	"path"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gpu/outcome"
+)
+
+// explainCrash replaces the error of a job whose ComfyUI was killed for using too much memory. The
+// job gets one more attempt, because a fresh ComfyUI holds nobody else's models. A third would only
+// make everyone wait for another restart.
+func (a *attempt) explainCrash(err error, generation int) error {
+	given, ok := errors.AsType[*outcome.GivenUp](err)
+	killed := a.w.cfg.KilledForMemory
+	if !ok || !given.Strike || killed == nil || !killed(generation) {
+		return err
+	}
+	if a.Row.Strikes == 0 {
+		return outcome.GiveUp(true, jobs.WhyOutOfRAM)
+	}
+	a.over = false // Otherwise the refusal would be taken to mean that ComfyUI is healthy.
+	return outcome.Refuse("out_of_system_memory", jobs.WhyTooLargeForRAM)
+}
+
+// explainUnreadableModel replaces the error of a job that failed because ComfyUI may not read one of
+// its models. The safetensors library reports that as a missing file.
+func (a *attempt) explainUnreadableModel(end outcome.Ending) outcome.Ending {
+	if end.Failure == nil {
+		return end
+	}
+	message, denied := string(end.Failure.Message), a.w.cfg.ModelDenied
+	for _, model := range a.Row.Models {
+		if !strings.Contains(message, path.Base(model)) {
+			continue
+		}
+		if strings.Contains(message, "Permission denied") || strings.Contains(message, "No such file") && denied != nil && denied(model) {
+			return a.Failed(jobs.Failure{Type: "model_permissions", Message: jobs.Because(jobs.WhyModelDenied, model), NodeID: end.Failure.NodeID, NodeType: end.Failure.NodeType})
+		}
+	}
+	return end
+}
