@@ -137,6 +137,7 @@ type Config struct {
 	Watchdog time.Duration
 
 	VerdaID, VerdaSecret Secret
+	VerdaURL             string
 	NotifyTo             []Secret
 	NotifySecret         Secret
 	NotifyAfter          time.Duration
@@ -193,7 +194,7 @@ func (v *Values) Config() (Config, error) {
 		Profile: consensus.Profile(v.Text("raft-profile")), ControlURL: v.Text("control-url"), AdminLogins: parseList(v.Text("admin-login")),
 		AuthKey: Secret(v.Text("ts-authkey")), ClientSecret: Secret(v.Text("ts-client-secret")), HFToken: Secret(v.Text("hf-token")), CivitaiToken: Secret(v.Text("civitai-token")),
 		TailnetAPI: v.Text("control-url"), ComfyUISource: v.Text("comfyui-source"), Share: Absolute(v.Text("share")), PackRegistry: v.Text("pack-registry"),
-		VerdaID: Secret(v.Text("verda-client-id")), VerdaSecret: Secret(v.Text("verda-client-secret")),
+		VerdaID: Secret(v.Text("verda-client-id")), VerdaSecret: Secret(v.Text("verda-client-secret")), VerdaURL: v.Text("verda-url"),
 		NotifySecret: Secret(v.Text("notify-secret")), NotifyAfter: must(parseDuration(v.Text("notify-after"))),
 	}
 	for _, to := range parseList(v.Text("notify")) {
@@ -285,6 +286,8 @@ func (c *Config) Validate() error {
 		return bad("--comfyui-port=%d: must be between 1 and 65000", c.ComfyUIPort)
 	case len(c.NotifyTo) > 0 && !c.Core():
 		return bad("--notify only works on a server that stores workshop data: set it on a gateway or queue server instead")
+	case c.VerdaURL != "" && !safeForCredentials(c.VerdaURL):
+		return bad("--verda-url: use an https address such as https://api.verda.com/v1; http is allowed only on this machine, e.g. http://127.0.0.1:9000/v1")
 	case c.StateDir == "":
 		return bad("--state-dir is empty: specify a folder")
 	case c.AdminUsername == "" || !cluster.User(c.AdminUsername).Valid():
