@@ -34,6 +34,9 @@ func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
 	if err != nil {
 		return invalidSettings(ctx, t, notify, err)
 	}
+	if err := values.ExportEnvFile(); err != nil {
+		return &exit{exitUsage, err.Error()}
+	}
 	cfg.Version = version
 	cfg.Logger = agent.NewLogger(&cfg, t.err)
 	if err := abortOnCrash(); err != nil {
