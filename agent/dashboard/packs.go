@@ -2,10 +2,13 @@ package dashboard
 
 import (
 	"context"
+	"path"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gateway"
@@ -25,6 +28,33 @@ func DescribedBy(g *gateway.Gateway) *reports.Described {
 		out.Unfit = append(out.Unfit, reports.Unfitting{Worker: u.Worker, Why: cluster.Plain(u.Why, 300)})
 	}
 	return out
+}
+
+// withGPUIDs replaces the IDs of node pack environments, which no command accepts, with those of the
+// GPUs on which the environments run.
+func withGPUIDs(packs []status.Pack, gpus []status.Worker) []status.Pack {
+	packs = slices.Clone(packs) // The report is shared with other readers.
+	for i := range packs {
+		forms := slices.Clone(packs[i].Forms)
+		for j, form := range forms {
+			ids := []cluster.WorkerID{}
+			for _, id := range form.Workers {
+				if models.EnvironmentOf(id) < 0 {
+					ids = append(ids, id)
+					continue
+				}
+				for _, gpu := range gpus {
+					if path.Dir(string(gpu.ID)) == path.Dir(string(id)) {
+						ids = append(ids, gpu.ID)
+					}
+				}
+			}
+			slices.Sort(ids)
+			forms[j].Workers = slices.Compact(ids)
+		}
+		packs[i].Forms = forms
+	}
+	return packs
 }
 
 // verbPack asks a gateway to keep a form of a pack and to allow it.

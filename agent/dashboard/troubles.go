@@ -133,6 +133,10 @@ func jobCure(f *jobs.Failure) string {
 	switch f.Type {
 	case "worker_lost":
 		return cure.LostWorker.Say()
+	case "out_of_system_memory":
+		return cure.MoreRAM.Say()
+	case "model_permissions":
+		return cure.ModelPermissions.Say()
 	case "not_retried":
 		return cure.PaidService.Say()
 	case "input_missing", "input_refused":

@@ -97,7 +97,7 @@ func (v *Core) View() status.View {
 		}
 	}
 	out.Counts.AtRisk, _ = reports.AtRisk(all, now)
-	out.Packs = reports.DescribedSaid(all, now).Packs
+	out.Packs = withGPUIDs(reports.DescribedSaid(all, now).Packs, out.Workers)
 	out.Attention = attention.List(attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all}, out)
 	out.Attention = append(out.Attention, dispatch.Attention(models.World(v.Node))...)
 	out.Audit = v.audit()
