@@ -45,6 +45,8 @@ type Progress struct {
 	// Faults are all the packs that are to blame. Blames and Lines repeat the first, for leaders of
 	// earlier releases, whose machines do not send Faults either.
 	Faults []Fault `cbor:",omitempty" json:",omitempty"`
+	// Unwritable says that it failed because the agent cannot write to the shared volume.
+	Unwritable bool `cbor:",omitempty" json:",omitempty"`
 }
 
 // Fault is a pack that keeps its environment from being installed or started.
@@ -91,7 +93,7 @@ func (r Report) Bounded() Report {
 		if len(key) > 200 || len(out.Tasks) >= 2*MaxPacks || !slices.Contains(Phases(), p.Phase) {
 			continue
 		}
-		q := Progress{Phase: p.Phase, Seconds: max(0, min(p.Seconds, 1e7)), Failed: p.Failed, Blames: cluster.Plain(p.Blames, 100)}
+		q := Progress{Phase: p.Phase, Seconds: max(0, min(p.Seconds, 1e7)), Failed: p.Failed, Unwritable: p.Unwritable, Blames: cluster.Plain(p.Blames, 100)}
 		for _, line := range p.Lines[:min(len(p.Lines), MaxLines)] {
 			q.Lines = append(q.Lines, strings.Clone(cluster.Plain(line, 240)))
 		}

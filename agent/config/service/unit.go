@@ -105,6 +105,8 @@ func (w *unitWriter) write() {
 	if w.starts() {
 		w.line("# Keep the agent running if the kernel kills ComfyUI for using too much memory.\nOOMPolicy=continue")
 		w.line("# Each ComfyUI runs in its own cgroup, so its child processes stop with it. The agent limits the number of processes.\nDelegate=yes\nTasksMax=infinity")
+		w.line("# The agent gives ComfyUI a lower memory limit. If a stuck process outlives a crash, that would block the restart.")
+		w.line(`ExecStopPost=-/bin/sh -c "echo -memory >/sys/fs/cgroup/system.slice/%%n/cgroup.subtree_control"`)
 	} else if c.Has(cluster.Gateway) {
 		w.line("# Keep the agent running if the kernel kills ffmpeg for using too much memory.\nOOMPolicy=continue")
 	}
@@ -211,8 +213,9 @@ func (w *unitWriter) fence() {
 	w.line("ProtectKernelTunables=yes\nProtectKernelModules=yes\nProtectKernelLogs=yes\nProtectHostname=yes")
 	if !w.starts() {
 		w.line("ProtectControlGroups=yes")
+		w.line("RestrictSUIDSGID=yes") // It also blocks openat2, without which recent versions of tar cannot unpack ComfyUI.
 	}
-	w.line("RestrictNamespaces=yes\nRestrictSUIDSGID=yes\nRestrictRealtime=yes\nLockPersonality=yes\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK")
+	w.line("RestrictNamespaces=yes\nRestrictRealtime=yes\nLockPersonality=yes\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK")
 	if !w.starts() {
 		w.line("SystemCallArchitectures=native\nSystemCallFilter=@system-service\nSystemCallErrorNumber=EPERM\nUMask=0077")
 		// Older versions of systemd, such as Debian 12's, leave these out of @system-service.

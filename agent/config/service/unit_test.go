@@ -58,7 +58,7 @@ func TestUnitOfEachNode(t *testing.T) {
 			service.Unit{},
 			"root",
 			[]string{"StateDirectory=comfyume comfyume-comfyui", "StateDirectoryMode=0711", "CapabilityBoundingSet=CAP_SETUID CAP_SETGID CAP_CHOWN CAP_DAC_OVERRIDE CAP_KILL", "OOMPolicy=continue", "Delegate=yes", "TasksMax=infinity", "ProtectHome=read-only", "  --models-dir=/mnt/sfs/models,/mnt/more"},
-			[]string{"PrivateDevices", "SystemCallFilter", "UMask", "AmbientCapabilities", "ProtectControlGroups"},
+			[]string{"PrivateDevices", "SystemCallFilter", "UMask", "AmbientCapabilities", "ProtectControlGroups", "RestrictSUIDSGID"},
 		},
 		"starts ComfyUI as itself": {
 			map[string]string{"roles": "gpu", "comfyui-dir": "/opt/ComfyUI"},
@@ -71,7 +71,7 @@ func TestUnitOfEachNode(t *testing.T) {
 			map[string]string{"roles": "gpu", "comfyui-url": "http://127.0.0.1:8188"},
 			service.Unit{},
 			service.User,
-			[]string{"SystemCallFilter=@system-service"},
+			[]string{"SystemCallFilter=@system-service", "RestrictSUIDSGID=yes"},
 			[]string{"PrivateDevices", "OOMPolicy"},
 		},
 		"folders elsewhere": {

@@ -41,7 +41,7 @@ type Keeper struct {
 
 // Installer is that of a machine with these settings.
 func Installer(cfg *config.Config) *install.Installer {
-	return &install.Installer{Dir: filepath.Join(cfg.Rooms(), "software"), Source: cfg.ComfyUISource, Python: cfg.ComfyUIPython, Index: cfg.PackageIndex, Share: cfg.Share}
+	return &install.Installer{Dir: filepath.Join(cfg.Rooms(), "software"), Source: cfg.ComfyUISource, Python: cfg.ComfyUIPython, Index: cfg.PackageIndex, Share: cfg.Share, Logger: cfg.Logger}
 }
 
 // New does nothing yet. Run must run while SetUp and then Keep are called.
@@ -109,6 +109,7 @@ func (k *Keeper) failed(key string, err error) (passes bool) {
 	defer k.mu.Unlock()
 	was := k.report.Tasks[key]
 	p := operations.Progress{Phase: cmp.Or(was.Phase, operations.Libraries), Failed: true, Lines: install.Last(err.Error())}
+	p.Unwritable = errors.Is(err, errUnwritableShare)
 	if f, ok := errors.AsType[*install.Failure](err); ok {
 		p.Blames, p.Faults = f.Blames, f.Faults
 	}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -17,6 +18,8 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
 )
+
+var errUnwritableShare = errors.New("the shared volume is mounted, but it is read-only or exported with root_squash")
 
 // NoGPU notes that the machine cannot begin.
 func (k *Keeper) NoGPU(err error) {
@@ -36,7 +39,9 @@ func (k *Keeper) SetUp(ctx context.Context) (install.Base, error) {
 	base := install.Base{Dir: k.cfg.ComfyUIDir, Python: cmp.Or(k.cfg.ComfyUIPython, comfyui.FindPython(k.cfg.ComfyUIDir))}
 	k.insist(ctx, operations.SetUp, func(tell install.Tell) (err error) {
 		if usual := k.cfg.UsualModels(); slices.Contains(k.cfg.ModelDirs, usual) {
-			err = os.MkdirAll(usual, 0o755)
+			if err = os.MkdirAll(usual, 0o755); k.cfg.Share != "" && install.Unwritable(err) {
+				err = fmt.Errorf("%w: %w", errUnwritableShare, err)
+			}
 		}
 		if err != nil || !k.cfg.Installs() {
 			return err

@@ -37,6 +37,9 @@ func phases() map[operations.Phase]phase {
 func Task(machine string, p operations.Progress) status.Task {
 	all, order := phases(), operations.Phases()
 	now := all[p.Phase]
+	if p.Failed && p.Unwritable {
+		now.words, now.cure = "creating the models folder on the shared volume", cure.UnwritableShare
+	}
 	t := status.Task{Node: machine, Phase: p.Phase, Words: cmp.Or(now.words, "about to start"), Failed: p.Failed}
 	if p.Failed {
 		t.Words, t.Lines, t.Cure = "failed while "+t.Words, p.Lines, now.cure.Say()

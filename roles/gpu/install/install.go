@@ -15,6 +15,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -37,6 +38,8 @@ type Installer struct {
 	Share  string // "" = none
 	// Torch names the GPU and its driver; with it uv chooses PyTorch's build by them. "" = the index's own.
 	Torch string
+	// Logger receives warnings about archives that cannot be used. Nil discards them.
+	Logger *slog.Logger
 
 	mu sync.Mutex
 }
@@ -115,6 +118,9 @@ func (in *Installer) make(ctx context.Context, dir string, tell Tell, build func
 	}
 	list, err := in.unpack(ctx, dir, tell)
 	if err != nil {
+		if in.Logger != nil && ctx.Err() == nil && !errors.Is(err, errNoArchive) {
+			in.Logger.Warn("could not use the archive on the shared volume; installing from scratch", "err", err)
+		}
 		if err = cmp.Or(ctx.Err(), empty(dir)); err == nil {
 			list, err = build()
 		}

@@ -106,12 +106,17 @@ func ignoreChangedFiles(err error) error {
 	return err
 }
 
+var errNoArchive = errors.New("the shared volume has no archive of this installation")
+
 // unpack fills a folder from the share. After an error it is to be made anew.
 func (in *Installer) unpack(ctx context.Context, dir string, tell Tell) ([]string, error) {
 	if in.Share == "" {
-		return nil, fs.ErrNotExist
+		return nil, errNoArchive
 	}
 	f, err := os.OpenFile(in.archive(dir), os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errNoArchive
+	}
 	if err != nil {
 		return nil, err
 	}
