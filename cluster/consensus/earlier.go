@@ -6,73 +6,94 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"maps"
+	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/ahelme/comfyume/cluster/folder"
 )
 
-// What follows reads the store of builds from before December 2026, and goes
-// when nobody upgrades from one any more.
+// This file reads and writes the legacy log format: write-ahead log (WAL) segments in a folder,
+// and the term and vote in a JSON file. Releases up to data format 3 use it.
 
 const (
 	earlierVotes   = "votes.json"
 	earlierEntries = "entries"
-	newStore       = "new-store"
 )
 
-// moveEarlier writes a folder's earlier store anew in today's form. It may be cut
-// off anywhere: the next time it begins again, or only cleans up.
-func moveEarlier(dir string, log hclog.Logger) error {
-	at := func(name string) string { return filepath.Join(dir, name) }
-	if exists(at(earlierVotes)) && !exists(at(storeFile)) {
-		log.Warn("converting the replicated log from an older format", "folder", dir)
-		if err := rewrite(dir, at(newStore), log); err != nil {
-			return fmt.Errorf("could not convert the replicated log from an older format: %w", err)
-		}
-		if err := os.Rename(filepath.Join(at(newStore), storeFile), at(storeFile)); err != nil {
-			return err
-		}
-		if err := syncFolder(dir); err != nil {
-			return err
-		}
-	}
-	return errors.Join(os.RemoveAll(at(newStore)), os.RemoveAll(at(earlierEntries)), os.RemoveAll(at(earlierVotes)))
+// hasLegacyLog reports whether a log folder holds any part of a legacy log.
+func hasLegacyLog(dir string) bool {
+	return exists(filepath.Join(dir, earlierVotes)) || exists(filepath.Join(dir, earlierEntries))
 }
 
-// rewrite puts what dir holds into a store of its own in to.
-func rewrite(dir, to string, log hclog.Logger) error {
+// readLegacyLog reads a whole legacy log. Either of its two parts may be missing.
+func readLegacyLog(dir string) (c contents, err error) {
 	raw, err := os.ReadFile(filepath.Join(dir, earlierVotes))
-	if err != nil {
-		return err
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return c, err
 	}
-	votes := map[string][]byte{}
-	if err := json.Unmarshal(raw, &votes); err != nil {
-		return damaged(dir, fmt.Errorf("%s: %w", earlierVotes, err))
+	if err == nil {
+		if err := json.Unmarshal(raw, &c.votes); err != nil {
+			return c, damaged(dir, &DamagedError{File: filepath.Join(dir, earlierVotes), Why: err})
+		}
 	}
-	old, err := readEarlier(filepath.Join(dir, earlierEntries))
-	if err != nil {
-		return err
+	c.entries, err = readEarlier(filepath.Join(dir, earlierEntries))
+	if _, corrupt := errors.AsType[*DamagedError](err); corrupt {
+		return c, damaged(dir, err)
 	}
-	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(to, 0o700)); err != nil {
-		return err
+	return c, err
+}
+
+// writeSegment writes entries into an existing folder as one segment, with one flush per entry.
+func writeSegment(dir string, entries []*raft.Log) error {
+	if len(entries) == 0 {
+		return nil
 	}
-	s, err := openStore(to, log)
-	if err != nil {
-		return err
+	le, be := binary.LittleEndian, binary.BigEndian
+	var out []byte
+	for i, l := range entries {
+		var appended int64
+		if !l.AppendedAt.IsZero() {
+			appended = l.AppendedAt.UnixNano()
+		}
+		r := be.AppendUint64(make([]byte, earlierHead), l.Term)
+		r = be.AppendUint64(append(r, byte(l.Type)), uint64(appended)) //nolint:gosec // read back as signed
+		r = be.AppendUint32(r, uint32(len(l.Extensions)))              //nolint:gosec // a few bytes
+		r = append(append(r, l.Extensions...), l.Data...)
+		le.PutUint32(r, uint32(len(r)-earlierHead)) //nolint:gosec // entries are far smaller than 4 GiB
+		le.PutUint64(r[8:], l.Index)
+		le.PutUint64(r[16:], uint64(i)+1)
+		le.PutUint32(r[4:], crc32.Update(crc32.Checksum(r[:4], castagnoli), castagnoli, r[8:]))
+		out = append(append(out, r...), make([]byte, -len(r)&7)...)
 	}
-	for _, k := range slices.Sorted(maps.Keys(votes)) {
-		err = errors.Join(err, s.Set([]byte(k), votes[k]))
+	return folder.Write(filepath.Join(dir, fmt.Sprintf("%016x-%016x-fresh.wal", 1, entries[0].Index)), out)
+}
+
+// segment is a file of a legacy log.
+type segment struct {
+	path  string
+	first uint64 // index of its first entry
+}
+
+// segments lists a folder's segments in the order in which they were written. Other files are ignored.
+func segments(dir string) (out []segment, err error) {
+	files, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
-	for part := range slices.Chunk(old, 256) {
-		err = errors.Join(err, s.StoreLogs(part))
+	for _, f := range files {
+		var sequence, first uint64
+		base, isWAL := strings.CutSuffix(f.Name(), ".wal")
+		base = strings.TrimSuffix(base, "-fresh")
+		if _, err := fmt.Sscanf(base, "%16x-%16x", &sequence, &first); err == nil && isWAL && base == fmt.Sprintf("%016x-%016x", sequence, first) {
+			out = append(out, segment{filepath.Join(dir, f.Name()), first})
+		}
 	}
-	return errors.Join(err, s.Close())
+	return out, nil
 }
 
 // earlierHead is that of an earlier record: u32 length of the data, u32 CRC-32C of
@@ -83,30 +104,25 @@ const earlierHead = 32
 // readEarlier reads the entries of files called SEQUENCE-FIRST.wal. One that begins
 // at or before the end of those before it cuts them there; -fresh.wal begins anew.
 func readEarlier(dir string) (out []*raft.Log, err error) {
-	names, err := filepath.Glob(filepath.Join(dir, "*.wal")) // in the order of their sequence
+	all, err := segments(dir)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range names {
+	for _, s := range all {
+		name, first := s.path, s.first
 		b, err := os.ReadFile(name)
 		if err != nil {
 			return nil, err
 		}
-		var seq, first uint64
-		base := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(name), ".wal"), "-fresh")
-		if _, err := fmt.Sscanf(base, "%16x-%16x", &seq, &first); err != nil {
-			continue // none of ours
-		}
 		read, rest := readFlushes(b, first)
-		if len(read) == 0 {
-			continue // its first flush was interrupted
-		}
 		for at := 0; at+earlierHead <= len(rest); at += 8 { // what an interrupted flush left begins where it would have gone
 			if i, before, _, _, ok := earlierRecord(rest[at:]); ok && i-before > first+uint64(len(read)) {
 				return nil, &DamagedError{File: name, Entry: first + uint64(len(read)), Why: errUnsealed}
 			}
 		}
 		switch {
+		case len(read) == 0:
+			continue // its first flush was interrupted
 		case strings.HasSuffix(name, "-fresh.wal") || len(out) == 0:
 			out = nil
 		case first > out[len(out)-1].Index+1:

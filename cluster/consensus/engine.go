@@ -76,7 +76,10 @@ func (l *Log) open() (*parts, error) {
 		return nil, fmt.Errorf("could not create the replicated log folder: %w", err)
 	}
 	logger := newHclog(l.log)
-	files, err := openStore(l.logDir(), logger)
+	if err := l.migrate(l.logDir()); err != nil {
+		return nil, err
+	}
+	files, err := openStore(l.logDir())
 	if err != nil {
 		return nil, err
 	}

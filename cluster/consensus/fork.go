@@ -199,16 +199,27 @@ func (l *Log) Asides() ([]Aside, error) {
 }
 
 // Salvage reads a history that was left behind into a fresh machine, to the
-// last entry that this node had, confirmed or not. It changes nothing.
+// last entry that this node had, confirmed or not. It changes none of its data.
 func (l *Log) Salvage(ctx context.Context, name string) (Machine, error) {
 	if l.cfg.Fresh == nil || name != filepath.Base(name) || !exists(filepath.Join(l.cfg.Dir, asideFolder, name)) {
 		return nil, cluster.Errorf(cluster.NotFound, "this server has no archived log named %q: %s", name, cure.SeeSalvage.Say())
 	}
 	dir := filepath.Join(l.cfg.Dir, asideFolder, name)
-	store, err := openStore(dir, newHclog(l.log))
+	if hasLegacyLog(dir) {
+		l.mu.Lock() // a migration writes the identity
+		err := l.migrate(dir)
+		l.mu.Unlock()
+		if err != nil {
+			return nil, err
+		}
+	}
+	store, err := openStore(dir)
 	if err != nil {
 		return nil, err
 	}
 	m := l.cfg.Fresh()
-	return m, errors.Join(replay(ctx, dir, store, m, newHclog(l.log)), store.Close())
+	if err := errors.Join(replay(ctx, dir, store, m, newHclog(l.log)), store.Close()); err != nil {
+		return m, err
+	}
+	return m, os.RemoveAll(filepath.Join(dir, unreviewedFile))
 }

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 )
 
@@ -54,7 +53,7 @@ func TestLogOnAFullDisk(t *testing.T) {
 	if err := unix.Mount("", dir, "", unix.MS_REMOUNT, "size=8m"); err != nil {
 		t.Fatal(err)
 	}
-	again, err := openStore(dir, hclog.NewNullLogger())
+	again, err := openStore(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

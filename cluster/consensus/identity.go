@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
@@ -45,20 +46,45 @@ func (i identity) lineage() cluster.Lineage {
 	return cluster.Lineage{Cluster: i.Cluster, Generation: i.Generation}
 }
 
+// storedIdentity is identity.json.
+type storedIdentity struct {
+	identity
+	Format uint32 `json:"format,omitempty"` // of this file; absent in format 1 files of older releases
+	// RequiredLevel is the only version that older releases check, so it also covers the way the
+	// log is stored. It is at least the table's level.
+	RequiredLevel uint32  `json:"level"`
+	TableLevel    *uint32 `json:"table_level,omitempty"` // absent: RequiredLevel
+}
+
+// loadIdentity reads identity.json. It returns fs.ErrNotExist if there is none.
+func loadIdentity(dir string) (stored storedIdentity, err error) {
+	path := filepath.Join(dir, identityFile)
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return stored, fmt.Errorf("could not read the replicated log's identity: %w", err)
+	}
+	// A field of a newer format may not decode, but the format number still does.
+	err = json.Unmarshal(b, &stored)
+	if stored.Format > identityFormat {
+		return stored, folder.NewerFormat(path, uint64(stored.Format), identityFormat)
+	}
+	if err != nil || len(stored.Incarnation) < 8 {
+		return stored, cluster.Errorf(cluster.Invalid, "%s is corrupt: restore it from a copy of the state folder, or move the folder %s elsewhere so that this server rejoins the workshop", path, dir)
+	}
+	stored.Level = stored.RequiredLevel
+	if stored.TableLevel != nil {
+		stored.Level = *stored.TableLevel
+	}
+	return stored, nil
+}
+
 // readIdentity reads who this log is, or makes a new one without a history.
 func readIdentity(dir string) (identity, error) {
-	var id identity
-	b, err := os.ReadFile(filepath.Join(dir, identityFile))
-	switch {
-	case err == nil:
-		if err := json.Unmarshal(b, &id); err != nil || len(id.Incarnation) < 8 {
-			return id, cluster.Errorf(cluster.Invalid, "%s is corrupt: restore it from a copy of the state folder, or move the folder %s elsewhere so that this server rejoins the workshop", filepath.Join(dir, identityFile), dir)
-		}
-		return id, nil
-	case !errors.Is(err, fs.ErrNotExist):
-		return id, fmt.Errorf("could not read the replicated log's identity: %w", err)
+	stored, err := loadIdentity(dir)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return stored.identity, err
 	}
-	id.Incarnation = randomName(8)
+	id := identity{Incarnation: randomName(8)}
 	return id, id.write(dir)
 }
 
@@ -69,12 +95,25 @@ func randomName(bytes int) string {
 }
 
 // write keeps the identity: whole or not at all.
-func (i identity) write(dir string) error {
-	raw, err := json.MarshalIndent(i, "", "  ")
+func (i identity) write(dir string) error { return i.writeRequiring(dir, storeLevel) }
+
+// writeRequiring writes the identity so that releases below a data format level refuse the folder.
+// It leaves the file alone if it is already up to date.
+func (i identity) writeRequiring(dir string, level uint32) error {
+	stored := storedIdentity{identity: i, Format: identityFormat, RequiredLevel: max(i.Level, level)}
+	if i.Level < level {
+		stored.TableLevel = &i.Level
+	}
+	raw, err := json.MarshalIndent(stored, "", "  ")
 	if err != nil {
 		return fmt.Errorf("could not save the replicated log's identity: %w", err)
 	}
-	if err := folder.Write(filepath.Join(dir, identityFile), append(raw, '\n')); err != nil {
+	raw = append(raw, '\n')
+	path := filepath.Join(dir, identityFile)
+	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, raw) {
+		return nil
+	}
+	if err := folder.Write(path, raw); err != nil {
 		return fmt.Errorf("could not save the replicated log's identity: %w", err)
 	}
 	return nil

@@ -8,12 +8,13 @@
 //	log.go        what others see                       batch.go      proposals into entries
 //	engine.go     raft, started and stopped             fsm.go        entries into the table
 //	store.go      the log's file                        seal.go       entries with checksums
-//	earlier.go    the file of earlier releases, moved   disk.go       a full disk
+//	earlier.go    the legacy log format                 disk.go       a full disk
 //	identity.go   who this log is                       transport.go  what followers confirmed
 //	members.go    who takes part                        plan.go       who should (pure)
 //	fork.go       recover, rejoin                       image.go      snapshots, in and out
 //	written.go    a snapshot as a file                  alone.go      a node without a network
-//	hclog.go      what raft logs
+//	hclog.go      what raft logs                        format.go     format versions
+//	migrate.go    from the legacy format, and back
 package consensus
 
 import (
@@ -140,15 +141,12 @@ func Open(cfg Config) (*Log, error) {
 	}
 	l := &Log{cfg: cfg, log: cfg.Logger.With("component", "consensus"), leading: make(chan bool, 1), full: make(chan struct{}, 1)}
 	l.batcher = newBatcher(l)
-	if exists(filepath.Join(cfg.Dir, firstFile)) {
-		return nil, firstBuild(cfg.Dir)
+	if _, err := Inspect(cfg.Dir, cfg.Level); err != nil {
+		return nil, err
 	}
 	who, err := readIdentity(cfg.Dir)
 	if err != nil {
 		return nil, err
-	}
-	if cfg.Level > 0 && who.Level > cfg.Level {
-		return nil, cluster.Errorf(cluster.Invalid, "this workshop uses data format %d, but this version only supports up to format %d: install the version that ran here before, or a newer one; nothing was changed", who.Level, cfg.Level)
 	}
 	l.who.Store(&who)
 	l.why.Store(errEmpty)
@@ -157,7 +155,7 @@ func Open(cfg Config) (*Log, error) {
 	if err := l.finishPending(); err != nil {
 		return nil, err
 	}
-	if l.who.Load().Cluster == "" && !exists(filepath.Join(l.logDir(), storeFile)) && !exists(filepath.Join(l.logDir(), earlierVotes)) {
+	if l.who.Load().Cluster == "" && !exists(filepath.Join(l.logDir(), storeFile)) && !hasLegacyLog(l.logDir()) {
 		return l, nil
 	}
 	if err := l.start(); err != nil {

@@ -10,7 +10,6 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
@@ -38,8 +37,8 @@ type store struct {
 	path string
 }
 
-// openStore opens the store of a log's folder.
-func openStore(dir string, log hclog.Logger) (_ *store, err error) {
+// openStore opens the store of a log's folder. A legacy log must be migrated first.
+func openStore(dir string) (_ *store, err error) {
 	if exists(filepath.Join(dir, firstFile)) {
 		return nil, firstBuild(dir)
 	}
@@ -52,17 +51,25 @@ func openStore(dir string, log hclog.Logger) (_ *store, err error) {
 			err = errors.Join(err, lock.Close())
 		}
 	}()
-	if err := moveEarlier(dir, log); err != nil {
-		return nil, err
-	}
 	s := &store{lock: lock, path: filepath.Join(dir, storeFile)}
 	if err := verify(s.path); err != nil {
-		return nil, damaged(dir, err)
+		return nil, refuseStore(dir, err)
 	}
 	if s.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: s.path, BoltOptions: &bbolt.Options{Timeout: time.Second, FreelistType: bbolt.FreelistMapType}}); err != nil {
 		return nil, fmt.Errorf("could not open the replicated log: %w", err)
 	}
+	if err := s.stampFormat(); err != nil && !isFull(err) { // on a full disk, the next start does it
+		return nil, errors.Join(fmt.Errorf("could not record the replicated log's format: %w", err), s.BoltStore.Close())
+	}
 	return s, nil
+}
+
+// refuseStore explains an error of verify.
+func refuseStore(dir string, err error) error {
+	if _, corrupt := errors.AsType[*DamagedError](err); !corrupt && cluster.CodeOf(err) == cluster.Invalid {
+		return err // a newer format
+	}
+	return damaged(dir, err)
 }
 
 // verify reads all of a store's file, if there is one, and changes nothing: where its
@@ -124,8 +131,11 @@ func numbered(path string, size int) error {
 	return nil
 }
 
-// check reads every entry.
+// check reads the format version and every entry.
 func (s *store) check() error {
+	if err := s.checkFormat(); err != nil {
+		return err
+	}
 	first, err := s.FirstIndex()
 	last, err2 := s.LastIndex()
 	var l raft.Log

@@ -12,13 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
 func openedStore(t *testing.T, dir string) *store {
 	t.Helper()
-	s, err := openStore(dir, hclog.NewNullLogger())
+	s, err := openStore(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,7 +227,7 @@ func TestFlippedBitInTheLogIsNamed(t *testing.T) {
 		raw := slices.Clone(whole)
 		bit := r.IntN(len(raw) * 8)
 		raw[bit/8] ^= 1 << (bit % 8)
-		s, err := openStore(file(t, raw), hclog.NewNullLogger())
+		s, err := openStore(file(t, raw))
 		var hurt *DamagedError
 		if errors.As(err, &hurt) || err != nil && bytes.Contains([]byte(err.Error()), []byte("corrupt")) {
 			found++
@@ -271,7 +270,11 @@ func TestLogOfAnEarlierBuildIsTakenOver(t *testing.T) {
 	for i := uint64(1); i < 10; i++ {
 		want[i] = []byte("entry")
 	}
+	l := stoppedLog(t, t.TempDir())
 	for range 2 {
+		if err := l.migrate(dir); err != nil {
+			t.Fatal(err)
+		}
 		s := openedStore(t, dir)
 		if err := want.is(s); err != nil {
 			t.Error(err)

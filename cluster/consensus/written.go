@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/folder"
 )
 
 // An image on the wire and in a file: a line that says what it is, the length
@@ -36,7 +37,14 @@ func ReadImage(r io.Reader) (Image, error) {
 	var im Image
 	bad := cluster.Errorf(cluster.Invalid, "this is not a workshop snapshot")
 	head := make([]byte, len(imageMagic)+4)
-	if _, err := io.ReadFull(r, head); err != nil || string(head[:len(imageMagic)]) != imageMagic {
+	if _, err := io.ReadFull(r, head); err != nil {
+		return im, bad
+	}
+	if string(head[:len(imageMagic)]) != imageMagic {
+		var format uint64
+		if _, err := fmt.Sscanf(string(head), "comfyume table %d", &format); err == nil && format > 1 {
+			return im, folder.NewerFormat("the snapshot", format, 1)
+		}
 		return im, bad
 	}
 	n := binary.BigEndian.Uint32(head[len(imageMagic):])
