@@ -118,6 +118,10 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 		return nil, err
 	}
 	a.stack.Push("folder", func(context.Context) error { return lock.Close() })
+	stored, err := inspectFolder(&a.cfg)
+	if err != nil {
+		return nil, err
+	}
 	doctor.Remember(&a.cfg)
 	a.options = options.New(&a.cfg, func(name string) error { return a.certificate.Fits(name) })
 	a.names = site.Names(&a.cfg)
@@ -141,6 +145,11 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.names.Tailnet = me.Host
 	a.self = cluster.Member{ID: me.ID, Name: me.Name, Roles: cfg.Roles, Version: cfg.Version, Level: state.Level}
 
+	files, err := a.prepare(ctx, stored)
+	if err != nil {
+		return nil, err
+	}
+
 	// This node's part in the workshop: the table, the other nodes.
 	if a.node, err = node.New(&a.cfg, a.network, a.self); err != nil {
 		return nil, err
@@ -148,7 +157,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.startup = startup.NewGate(a.hasLeader)
 	a.site.DelayRequests(a.startup.WaitForRoute)
 	a.options.Join(a.node)
-	a.roles = &roles{began: time.Now()}
+	a.roles = &roles{began: time.Now(), files: files}
 	a.node.Report, a.node.Last = a.report, a.kept
 	source := a.source()
 	a.admin = admin.New(&a.cfg, a.node, source)
@@ -182,7 +191,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 
 	// The roles, gateway before gpu: who is asked before who asks.
-	if err := a.startRoles(ctx); err != nil {
+	if err := a.startRoles(); err != nil {
 		return nil, err
 	}
 

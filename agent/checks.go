@@ -51,6 +51,7 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Cure: cure.Notify.Say(), Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})
 	}
 	out = append(out, checkDisk(a.disk.look))
+	out = append(out, a.upgradeChecks()...)
 	loading := func() bool { g := a.roles.gateway.Load(); return g != nil && g.LoadingDefinitions() }
 	switch {
 	case a.cfg.Has(cluster.GPU):

@@ -2,10 +2,8 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -56,7 +54,7 @@ type roles struct {
 
 // startRoles builds and starts the roles in the order in which they need each
 // other: who is asked before who asks.
-func (a *Agent) startRoles(ctx context.Context) (err error) {
+func (a *Agent) startRoles() (err error) {
 	if a.cfg.Has(cluster.Gateway) {
 		if a.accounts, err = accounts.New(&a.cfg, a.node.Core.Propose, a.node.Core.Machine, a.log); err != nil {
 			return err
@@ -76,7 +74,7 @@ func (a *Agent) startRoles(ctx context.Context) (err error) {
 		a.stack.Run("operator", a.operator.Run)
 	}
 	if a.cfg.Has(cluster.Gateway) {
-		if err := a.startGateway(ctx); err != nil {
+		if err := a.startGateway(); err != nil {
 			return err
 		}
 	}
@@ -88,23 +86,12 @@ func (a *Agent) startRoles(ctx context.Context) (err error) {
 	return nil
 }
 
-func (a *Agent) startGateway(ctx context.Context) error {
-	binary, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("could not locate the agent binary: %w", err)
-	}
-	search := []string{filepath.Dir(binary), filepath.Join(filepath.Dir(binary), "wheels")}
-	if a.cfg.WheelDir != "" {
-		search = append([]string{a.cfg.WheelDir}, search...)
-	}
-	r, core := a.roles, a.node.Core
-	r.files, err = frontend.Load(ctx, frontend.Config{
-		Version: a.cfg.FrontendVersion, Wheel: a.cfg.FrontendWheel, SHA256: a.cfg.FrontendSHA256, Dir: filepath.Join(a.cfg.StateDir, "frontend"),
-		Search: search, Index: a.cfg.PackageIndex, Logger: a.cfg.Logger,
-	})
+func (a *Agent) startGateway() error {
+	search, err := wheelFolders(&a.cfg)
 	if err != nil {
 		return err
 	}
+	r, core := a.roles, a.node.Core
 	from := wheels.Source{Dir: filepath.Join(a.cfg.StateDir, "frontend", "wheels"), Search: search, Index: a.cfg.PackageIndex, Logger: a.cfg.Logger.With("component", "wheels")}
 	var docs, official *wheels.Shelf
 	if a.cfg.NodeDocs {

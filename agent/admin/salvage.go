@@ -32,6 +32,8 @@ type Left struct {
 	Docs     []string `json:"documents"` // USER/PATH of documents that are not there, or are newer
 	Files    int      `json:"files"`     // inputs and outputs
 	Accounts []string `json:"accounts"`  // people whose password was set there; nothing is done about it
+	// MissingAccounts are those of Accounts that the workshop does not have at all.
+	MissingAccounts []string `json:"missing_accounts,omitempty"`
 }
 
 // LeftBehind answers GET /api/raft/salvage.
@@ -107,6 +109,7 @@ type Salvage struct {
 	files    map[cluster.User][]files.File
 	said     map[cluster.User][]takes.Take // with a mark or a note that the table lacks
 	accounts []string
+	missing  []string // of accounts
 }
 
 // NewSalvage reads a history that was left behind and finds what the table lacks.
@@ -136,8 +139,12 @@ func NewSalvage(ctx context.Context, c *node.Core, aside consensus.Aside) (*Salv
 	}
 	c.Machine.People(func(t *people.Table) {
 		for _, p := range known {
-			if now, there := t.Person(p.Name); !there || now.Hash != p.Hash && p.Changed > now.Changed {
+			now, there := t.Person(p.Name)
+			if !there || now.Hash != p.Hash && p.Changed > now.Changed {
 				s.accounts = append(s.accounts, string(p.Name))
+			}
+			if !there {
+				s.missing = append(s.missing, string(p.Name))
 			}
 		}
 	})
@@ -183,7 +190,7 @@ func (s *Salvage) compareFiles(c *node.Core, old *state.Machine, u cluster.User)
 
 // List names what was put aside and is missing in the workshop.
 func (s *Salvage) List() Left {
-	l := Left{Aside: s.aside, Jobs: []string{}, Docs: []string{}, Accounts: append([]string{}, s.accounts...)}
+	l := Left{Aside: s.aside, Jobs: []string{}, Docs: []string{}, Accounts: append([]string{}, s.accounts...), MissingAccounts: s.missing}
 	for _, j := range s.jobs {
 		l.Jobs = append(l.Jobs, fmt.Sprintf("%s (%s)", j.ID, j.State))
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/folder"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -70,8 +71,12 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 	if err != nil {
 		return Prepared{}, err
 	}
-	if _, err := consensus.ReadImage(bytes.NewReader(table)); err != nil {
+	image, err := consensus.ReadImage(bytes.NewReader(table))
+	if err != nil {
 		return Prepared{}, err
+	}
+	if image.Level > state.Level {
+		return Prepared{}, folder.NewerFormat("backup "+m.Name, uint64(image.Level), state.Level)
 	}
 	if err := folder.Open(cfg.StateDir); err != nil {
 		return Prepared{}, err

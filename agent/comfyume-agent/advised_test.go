@@ -110,6 +110,7 @@ func situations() []situation {
 	const undrain = "comfyume-agent node drain --undo verda-1"
 	const newKit = "rm kit.env && comfyume-agent backup init --new-kit --kit=kit.env && comfyume-agent backup run"
 	return []situation{
+		{line: `agent upgrade`, says: "service is not installed|no such file", reason: "these agents are not services; the compat stage upgrades one"},
 		{line: `raft transfer$`, says: "the only voting server", reason: "two machines have one vote"},
 		{line: `raft (promote|recover)`, says: "no recovery is needed", reason: "nobody is lost here; tests of the swarm lose them"},
 		{line: `raft salvage .`, says: "there is no earlier history", reason: "likewise"},

@@ -72,6 +72,8 @@ func examples() []example {
 		{"Create an API token that is valid for a week", "user token user007 --ttl=168h"},
 		{"Show each setting and its source", "config show --origin"},
 		{"Set the workshop's time zone", "config set time-zone Australia/Sydney"},
+		{"Upgrade the installed service to the binary that you are running", "upgrade"},
+		{"Check a new binary without stopping the service", "upgrade ./comfyume-agent-linux-amd64 --check"},
 		{"Generate the systemd unit for a server", "unit --roles=gateway,queue"},
 		{"Show how to enable completion in bash", "completion bash"},
 		{"Print the version as JSON", "version --json"},

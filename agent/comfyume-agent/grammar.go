@@ -51,9 +51,12 @@ type grammar struct {
 	User      userCommands   `cmd:"" help:"Manage accounts, sign-in cards and API tokens."`
 	Config    configCommands `cmd:"" help:"Show and change settings."`
 	Unit      unitCommand    `cmd:"" help:"Generate a systemd unit that runs the agent with the given settings."`
+	Upgrade   upgradeCommand `cmd:"" help:"Upgrade this machine's systemd service. Checks the new version first, and goes back to the old one if it doesn't become healthy. Run as root. If it is interrupted, run it again."`
 	Version   versionCommand `cmd:"" help:"Print the version."`
 
 	Completion completionCommand `cmd:"" help:"Set up tab completion for bash, zsh or fish."`
+
+	UpgradeStep upgradeStep `cmd:"" hidden:"" help:"Run one step of an upgrade as the service's user."`
 }
 
 // settingFlags are the flags of the settings table: a pointer to a struct that
@@ -127,6 +130,7 @@ func newGrammar() *grammar {
 		Run: runCommand{settingFlags: newSettingFlags()}, Config: configCommands{Show: configShow{settingFlags: newSettingFlags()}},
 		Doctor: doctorCommand{newSettingFlags()}, Unit: unitCommand{settingFlags: newSettingFlags()}, Worker: newWorkerCommands(),
 		Job: jobCommands{Cancel: jobAct{verb: "cancel"}, Retry: jobAct{verb: "retry"}}, Raft: raftCommands{Promote: raftTake{verb: "promote"}, Recover: raftTake{verb: "recover"}},
+		UpgradeStep: upgradeStep{settingFlags: newSettingFlags()},
 	}
 }
 

@@ -44,6 +44,7 @@ func tasks() []task {
 			{"model", "Download and verify models"},
 			{"pack", "Install node packs"},
 			{"comfyui", "Update or roll back ComfyUI"},
+			{"backup", "Back up and restore"},
 			{"import", "Import a v1 workshop"},
 		}},
 		{"Monitor and troubleshoot", []summary{
@@ -59,8 +60,8 @@ func tasks() []task {
 			{"config", "Show and change settings"},
 			{"node", "Add or remove machines"},
 			{"worker", "GPU status, logs, restarts"},
-			{"backup", "Back up and restore"},
 			{"raft", "Replication and recovery"},
+			{"upgrade", "Upgrade ComfyuME"},
 			{"unit", "Generate a systemd unit"},
 			{"completion", "Set up tab completion"},
 		}},

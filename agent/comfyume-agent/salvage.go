@@ -87,8 +87,12 @@ func describeLeft(out io.Writer, l admin.Left, zone cluster.TimeZone) {
 			fmt.Fprintf(out, "  %s %s\n", part.noun, name)
 		}
 	}
-	if len(l.Accounts) > 0 {
-		fmt.Fprintf(out, "  passwords not restored for %s; if a password no longer works, %s\n", screen.Short(l.Accounts, maxListed), cure.NewPassword.Say("NAME"))
+	if len(l.MissingAccounts) > 0 {
+		fmt.Fprintf(out, "  accounts not restored: %s; to give someone access to their work, %s\n", screen.Short(l.MissingAccounts, maxListed), cure.AddUser.Say("NAME"))
+	}
+	changed := slices.DeleteFunc(slices.Clone(l.Accounts), func(name string) bool { return slices.Contains(l.MissingAccounts, name) })
+	if len(changed) > 0 {
+		fmt.Fprintf(out, "  passwords not restored for %s; if a password no longer works, %s\n", screen.Short(changed, maxListed), cure.NewPassword.Say("NAME"))
 	}
 }
 

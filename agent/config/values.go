@@ -180,6 +180,9 @@ func (l *loader) readEnvFile() error {
 	if err != nil {
 		return err
 	}
+	if err := checkKitFormat(path, file); err != nil {
+		return err
+	}
 	for k, v := range file {
 		if v == "" {
 			delete(file, k)

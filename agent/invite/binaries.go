@@ -15,12 +15,19 @@ import (
 // Binaries are the agents that a gateway serves: itself, and those beside it that are called as make dist
 // calls them. They are read when they are first asked for, and again when a file has changed.
 type Binaries struct {
+	archive string // folder of the binaries that earlier invitations name; "" = none
+
 	mu   sync.Mutex
 	sums map[string]string // by path, size and time
 }
 
 func paths() map[string]string {
 	self, _ := os.Executable() // else there are none
+	return pathsBeside(self)
+}
+
+// pathsBeside returns the binaries that the agent at self serves, by `uname -m`.
+func pathsBeside(self string) map[string]string {
 	out := map[string]string{}
 	for machine, arch := range map[string]string{"x86_64": "amd64", "aarch64": "arm64"} {
 		if out[machine] = filepath.Join(filepath.Dir(self), "comfyume-agent-linux-"+arch); runtime.GOOS == "linux" && runtime.GOARCH == arch {
@@ -52,11 +59,16 @@ func (b *Binaries) Digests() map[string]string {
 	return out
 }
 
-// Open opens the one with a digest, or fails with NotFound.
+// Open opens the current or archived binary with a digest, or fails with NotFound.
 func (b *Binaries) Open(sum string) (io.ReadCloser, error) {
 	for machine, its := range b.Digests() {
 		if its == sum {
 			return os.Open(paths()[machine])
+		}
+	}
+	if b.archive != "" && cluster.Ref(sum).Valid() {
+		if f, err := os.Open(filepath.Join(b.archive, sum)); err == nil {
+			return f, nil
 		}
 	}
 	return nil, cluster.Errorf(cluster.NotFound, "File not found.")

@@ -52,7 +52,7 @@ fetch() {
     chmod 755 "$agent.new" && mv "$agent.new" "$agent"
 }
 until right "$agent" || fetch; do
-  echo "Could not download the agent. If the gateway was updated, generate a new setup script. Retrying in 15 seconds." >&2
+  echo "Could not download the agent. If this script is over 90 days old or the gateway was replaced, generate a new setup script. Retrying in 15 seconds." >&2
   sleep 15
 done
 

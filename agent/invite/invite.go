@@ -70,9 +70,17 @@ type offer struct {
 
 // Room adds the desk to its node, and is what the page and the command line ask.
 func (d *Desk) Room() ui.Room {
+	d.Binaries.archive = archiveDir(d.Config.StateDir)
 	peer.Handle(d.Node.Server, verbOffer, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (offer, error) {
 		door, err := d.Door()
-		return offer{door, d.Binaries.Digests()}, err
+		if err != nil {
+			return offer{}, err
+		}
+		digests, err := d.Binaries.offer()
+		if err != nil {
+			d.Config.Logger.Warn("could not archive the agent binary; this setup script may stop working when the gateway is upgraded", "err", err)
+		}
+		return offer{door, digests}, nil
 	})
 	return ui.Room{"POST /api/invite": site.Asked(d.invite), "POST /api/node/invite": d.serveKey}
 }

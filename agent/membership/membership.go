@@ -311,6 +311,10 @@ func (m *Member) agree(ctx context.Context, s consensus.Status) error {
 	}
 	if lowest > m.Machine.Level() {
 		m.Log.Info("all servers support a newer data format; upgrading", "from", m.Machine.Level(), "to", lowest)
+		// Record it first, so that an older build refuses the folder even after a crash right here.
+		if err := m.Raft.NoteLevel(lowest); err != nil {
+			return err
+		}
 		if _, err := m.Propose.Propose(ctx, &state.SetLevel{Level: lowest}); err != nil {
 			return err
 		}

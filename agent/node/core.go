@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/membership"
 	"github.com/ahelme/comfyume/cluster"
@@ -85,6 +86,7 @@ func (s *Node) row() state.Node {
 	n := state.Node{Member: s.Self, Vote: string(s.cfg.Vote), Steady: membership.Steady(s.cfg)}
 	if s.Core != nil {
 		n.Incarnation = s.Core.Raft.Incarnation()
+		n.Level = trial.Limit(s.cfg.StateDir, n.Level)
 		n.Key, _ = s.Core.Signing.Public().(ed25519.PublicKey)
 	}
 	return n

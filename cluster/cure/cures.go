@@ -5,6 +5,8 @@ const (
 	Upgrade       Cure = "Install the same version as on the other machines."
 	UpgradeOthers Cure = "Upgrade the other machines. New features become available once they all run the new version."
 	UpgradeOlder  Cure = "Upgrade the older machines one at a time."
+	FinishUpgrade Cure = "If no upgrade is running now, finish it as root on that machine: `comfyume-agent upgrade`"
+	ReviewHistory Cure = "To list and restore it, run this on that server: `comfyume-agent raft salvage`"
 	StartNode     Cure = "Start the machine. If it is permanently gone, remove it: `comfyume-agent node remove %s`"
 	StartVoters   Cure = "start %s"
 	Promote       Cure = "if it is permanently lost, run this on a standby server: `comfyume-agent raft promote`"

@@ -24,7 +24,7 @@ func Nodes(w io.Writer, v status.View) {
 		if n.Space != nil && n.Space.Full >= 0 {
 			disk += ", 90% full " + status.FullWords(n.Space.Full)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\n", n.Name, Roles(n), n.State, Dash(n.Part), seen(v, n), Dash(n.Version), n.Level, disk, nodeNote(n))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%d\t%s\t%s\n", n.Name, Roles(n), n.State, Dash(replicaRole(n.Part)), seen(v, n), Dash(n.Version), n.Level, disk, nodeNote(n))
 	}
 }
 
@@ -43,7 +43,7 @@ func Node(w io.Writer, v status.View, n status.Node) {
 	line("id", string(n.ID))
 	line("roles", Roles(n))
 	line("state", state)
-	line("replication", Dash(n.Part))
+	line("replication", Dash(replicaRole(n.Part)))
 	line("last seen", seen(v, n))
 	line("version", n.Version)
 	line("data format", strconv.FormatUint(uint64(n.Level), 10))
@@ -137,7 +137,7 @@ func Log(w io.Writer, v status.View) {
 				contact = seen(v, n)
 			}
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", s.Node, s.Part, index, lag, contact)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", s.Node, replicaRole(s.Part), index, lag, contact)
 	}
 	fmt.Fprintln(w)
 	fmt.Fprintf(w, "leader\t%s\n", strings.TrimPrefix(Leader(v), "leader "))
@@ -152,3 +152,6 @@ func Log(w io.Writer, v status.View) {
 	fmt.Fprintf(w, "replicated\t%s\n", copied)
 	fmt.Fprintf(w, "fault tolerance\t%s\n", Dash(v.Head.Survives))
 }
+
+// replicaRole spells a server's replication role for people. JSON keeps the released value.
+func replicaRole(part string) string { return strings.ReplaceAll(part, "stand-by", "standby") }

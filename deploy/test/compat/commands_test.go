@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/internal/released"
 )
 
 // TestCommandsAndFlags gives today's build every command of a release with all of its arguments and
@@ -103,7 +104,7 @@ func parseHelp(help string) (c command) {
 // command takes several seconds.
 func helpPage(commit, binary, name string) ([]byte, error) {
 	args := append(strings.Fields(name), "--help")
-	path, err := cached(commit, strings.Join(args, "")+".txt", func(path string) error {
+	path, err := released.Cached(commit, strings.Join(args, "")+".txt", func(path string) error {
 		cmd := exec.Command(binary, args...)
 		cmd.Env = []string{}
 		out, err := cmd.Output()

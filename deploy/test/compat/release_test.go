@@ -10,21 +10,16 @@
 package compat
 
 import (
-	"archive/tar"
-	"bytes"
-	"errors"
 	"flag"
-	"fmt"
-	"io"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"runtime"
 	"sync"
 	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/internal/released"
 )
 
 func TestMain(m *testing.M) {
+	actAsSystemctl()
 	// The scenarios spend much of their time waiting for agents, so run more of them than there are
 	// cores. A -parallel flag still wins, because m.Run parses the flags.
 	if err := flag.Set("test.parallel", "8"); err != nil {
@@ -38,8 +33,8 @@ const repository = "../../.."
 
 // releases are ordered from oldest to newest.
 var releases = []*release{
-	newRelease("a23c8c2f125d366decd224898117d265e1c024f5"),
-	newRelease("43d700ed54a473e1da829256f867c1c24fc4a2db"),
+	newRelease(released.First),
+	newRelease(released.Second),
 }
 
 // release is a released commit. Each part is loaded on first use.
@@ -53,7 +48,7 @@ type release struct {
 
 func newRelease(commit string) *release {
 	r := &release{name: commit[:7]}
-	r.files = sync.OnceValues(func() (map[string][]byte, error) { return archive(commit) })
+	r.files = sync.OnceValues(func() (map[string][]byte, error) { return released.Files(commit) })
 	r.source = sync.OnceValues(func() (source, error) {
 		files, err := r.files()
 		if err != nil {
@@ -61,7 +56,7 @@ func newRelease(commit string) *release {
 		}
 		return parseSource(files)
 	})
-	r.binary = sync.OnceValues(func() (string, error) { return cached(commit, "comfyume-agent", r.build) })
+	r.binary = sync.OnceValues(func() (string, error) { return released.Binary(commit) })
 	r.commands = sync.OnceValues(func() (map[string]command, error) {
 		binary, err := r.binary()
 		if err != nil {
@@ -96,79 +91,4 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// archive returns the files of a commit by path.
-func archive(commit string) (map[string][]byte, error) {
-	var stderr bytes.Buffer
-	cmd := exec.Command("git", "archive", "--format=tar", commit)
-	cmd.Dir, cmd.Stderr = repository, &stderr
-	raw, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("cannot read release %s from the git history; this test needs a full clone (git fetch --unshallow): %w\n%s", commit[:7], err, &stderr)
-	}
-	files := map[string][]byte{}
-	for entries := tar.NewReader(bytes.NewReader(raw)); ; {
-		header, err := entries.Next()
-		if errors.Is(err, io.EOF) {
-			return files, nil
-		}
-		if err == nil && header.Typeflag == tar.TypeReg {
-			files[header.Name], err = io.ReadAll(entries)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read the archive of %s: %w", commit[:7], err)
-		}
-	}
-}
-
-// cached returns the path of a file derived from a commit, calling create if it does not exist yet.
-// The file is renamed into place, so concurrent or interrupted runs never see a partial one.
-func cached(commit, name string, create func(path string) error) (path string, err error) {
-	root, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(root, "comfyume", "releases", fmt.Sprintf("%s-%s-%s-%s", commit, runtime.Version(), runtime.GOOS, runtime.GOARCH))
-	path = filepath.Join(dir, name)
-	if _, err := os.Stat(path); err == nil {
-		return path, nil
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return "", err
-	}
-	scratch, err := os.MkdirTemp(dir, "partial-")
-	if err != nil {
-		return "", err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-	partial := filepath.Join(scratch, name)
-	if err := create(partial); err != nil {
-		return "", err
-	}
-	return path, os.Rename(partial, path)
-}
-
-// build compiles the release as its Makefile did. It unpacks the source beside output.
-func (r *release) build(output string) error {
-	files, err := r.files()
-	if err != nil {
-		return err
-	}
-	dir := output + "-source"
-	for name, content := range files {
-		path := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			return err
-		}
-		if err := os.WriteFile(path, content, 0o644); err != nil {
-			return err
-		}
-	}
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-tags=nodynamic", "-ldflags=-s -w -X main.version="+r.name, "-o", output, "./agent/comfyume-agent")
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build release %s: %w\n%s", r.name, err, out)
-	}
-	return nil
 }

@@ -129,6 +129,12 @@ func (w *workshop) start(folder, flags string) {
 		options.Args = append(options.Args, "--comfyui-url=sketch", "--form")
 	}
 	w.agent = e2e.Start(w.t, options)
+	w.connect()
+}
+
+// connect finds the site of the running agent, and waits until the workshop is usable.
+func (w *workshop) connect() {
+	w.t.Helper()
 	w.vars["state"] = w.agent.StateDir
 	for name, file := range map[string]string{"site": "site", "site-token": "token"} {
 		content, err := os.ReadFile(filepath.Join(w.agent.StateDir, file))

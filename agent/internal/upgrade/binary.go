@@ -1,0 +1,100 @@
+package upgrade
+
+import (
+	"context"
+	"debug/buildinfo"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/internal/systemd"
+)
+
+const binaryName = "comfyume-agent"
+
+// CheckPlatform reports why a file is not an agent for this machine, without running it.
+func CheckPlatform(path string) error { return checkPlatform(path, runtime.GOOS+"/"+runtime.GOARCH) }
+
+func checkPlatform(path, want string) error {
+	info, err := buildinfo.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	if err != nil || !strings.HasSuffix(info.Path, "/agent/"+binaryName) {
+		return fmt.Errorf("%s is not a ComfyuME binary, or it is incomplete", path)
+	}
+	built := map[string]string{}
+	for _, s := range info.Settings {
+		built[s.Key] = s.Value
+	}
+	if got := built["GOOS"] + "/" + built["GOARCH"]; got != want {
+		return fmt.Errorf("%s was built for %s, but this machine needs %s", path, got, want)
+	}
+	return nil
+}
+
+// CheckSuccessor reports why another binary can't take over the upgrade and install itself.
+func CheckSuccessor(ctx context.Context, path string) error {
+	if err := CheckPlatform(path); err != nil {
+		return err
+	}
+	err := exec.CommandContext(ctx, path, StepCommand, StepProbe).Run()
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 2 {
+		return fmt.Errorf("%s is an older release, and this command can't downgrade", path)
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return fmt.Errorf("%s is not executable: run chmod +x on it", path)
+	}
+	if err != nil {
+		return fmt.Errorf("%s does not run, so it may be incomplete: %w", path, err)
+	}
+	return nil
+}
+
+// versionOf asks a binary for its version, which is only shown to people.
+func (u *upgrader) versionOf(ctx context.Context, binary string) string {
+	var answer struct{ Version string }
+	out, err := exec.CommandContext(ctx, binary, "--json", "version").Output()
+	if err != nil || json.Unmarshal(out, &answer) != nil || answer.Version == "" {
+		return "the previous version"
+	}
+	return answer.Version
+}
+
+// installOtherPlatform updates the binary that the gateway serves to GPU machines with the other
+// kind of processor. A failure is only a note, because machines on different versions work together.
+func (u *upgrader) installOtherPlatform() {
+	arch := "amd64"
+	if runtime.GOARCH == arch {
+		arch = "arm64"
+	}
+	name := binaryName + "-linux-" + arch
+	from, to := filepath.Join(filepath.Dir(u.Binary), name), filepath.Join(filepath.Dir(u.unit.Binary), name)
+	err := checkPlatform(from, "linux/"+arch)
+	if err == nil {
+		_, err = systemd.CopyFile(from, to, 0o755)
+	}
+	if _, missing := os.Stat(to); err != nil && missing == nil {
+		u.notes = append(u.notes, fmt.Sprintf("%s was not updated, so new %s GPU machines will get the older version (%v)", to, arch, err))
+	}
+}
+
+// linkInto atomically makes path another name of a file in the same folder.
+func linkInto(file, path string) error {
+	temp := file + ".link"
+	if err := errors.Join(os.RemoveAll(temp), os.Link(file, temp)); err != nil {
+		_, err := systemd.CopyFile(file, path, 0o755) // Some filesystems have no hard links.
+		return err
+	}
+	if err := os.Rename(temp, path); err != nil {
+		return err
+	}
+	// Renaming does nothing if both names are the same file already.
+	return errors.Join(os.RemoveAll(temp), syncFolder(filepath.Dir(path)))
+}

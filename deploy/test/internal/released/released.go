@@ -1,0 +1,104 @@
+// Package released builds the released versions from this repository's history, for tests in the
+// packages directly below deploy/test.
+package released
+
+import (
+	"archive/tar"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+)
+
+// The released commits.
+const (
+	First  = "a23c8c2f125d366decd224898117d265e1c024f5"
+	Second = "43d700ed54a473e1da829256f867c1c24fc4a2db"
+)
+
+// repository is the root of the checkout, relative to the calling test's package.
+const repository = "../../.."
+
+// Binary returns the path of a release's agent, which is built on first use.
+func Binary(commit string) (string, error) {
+	return Cached(commit, "comfyume-agent", func(path string) error { return build(commit, path) })
+}
+
+// Files returns the files of a commit by path.
+func Files(commit string) (map[string][]byte, error) {
+	var stderr bytes.Buffer
+	cmd := exec.Command("git", "archive", "--format=tar", commit)
+	cmd.Dir, cmd.Stderr = repository, &stderr
+	raw, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("cannot read release %s from the git history; this test needs a full clone (git fetch --unshallow): %w\n%s", commit[:7], err, &stderr)
+	}
+	files := map[string][]byte{}
+	for entries := tar.NewReader(bytes.NewReader(raw)); ; {
+		header, err := entries.Next()
+		if errors.Is(err, io.EOF) {
+			return files, nil
+		}
+		if err == nil && header.Typeflag == tar.TypeReg {
+			files[header.Name], err = io.ReadAll(entries)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the archive of %s: %w", commit[:7], err)
+		}
+	}
+}
+
+// Cached returns the path of a file derived from a commit, calling create if it does not exist yet.
+// The file is renamed into place, so concurrent or interrupted runs never see a partial one.
+func Cached(commit, name string, create func(path string) error) (path string, err error) {
+	root, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(root, "comfyume", "releases", fmt.Sprintf("%s-%s-%s-%s", commit, runtime.Version(), runtime.GOOS, runtime.GOARCH))
+	path = filepath.Join(dir, name)
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return "", err
+	}
+	scratch, err := os.MkdirTemp(dir, "partial-")
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	partial := filepath.Join(scratch, name)
+	if err := create(partial); err != nil {
+		return "", err
+	}
+	return path, os.Rename(partial, path)
+}
+
+// build compiles the release as its Makefile did. It unpacks the source beside output.
+func build(commit, output string) error {
+	files, err := Files(commit)
+	if err != nil {
+		return err
+	}
+	dir := output + "-source"
+	for name, content := range files {
+		path := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, content, 0o644); err != nil {
+			return err
+		}
+	}
+	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-tags=nodynamic", "-ldflags=-s -w -X main.version="+commit[:7], "-o", output, "./agent/comfyume-agent")
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build release %s: %w\n%s", commit[:7], err, out)
+	}
+	return nil
+}
