@@ -189,6 +189,9 @@ real() { # FILTER
 	[ "$status" -eq 0 ] && grep -q '^--- PASS' "$CACHE/real.log"
 }
 
+# upgrades is the full form of the compat stage's upgrade tests: ten kills for each release.
+upgrades() { (export COMFYUME_UPGRADE_KILLS=10 && tagged_tests compat TestUpgrade -timeout 30m); }
+
 dist() {
 	rm -rf dist && mkdir -p dist || return 1
 	for target in linux/amd64 linux/arm64 darwin/arm64; do
@@ -209,7 +212,11 @@ run_stage() { # NAME
 	e2e) stage e2e whole_processes ;;
 	browser) stage browser browsers ;;
 	compat) stage compat tagged_tests compat Test -timeout 30m ;;
-	real) stage real real "${ONLY:-Test}" ;;
+	upgrades) stage upgrades upgrades ;;
+	real)
+		stage real real "${ONLY:-Test}"
+		[ -n "${ONLY:-}" ] || stage upgrades upgrades
+		;;
 	arm64)
 		if [ "$(uname -s)/$(uname -m)" = Linux/x86_64 ]; then
 			stage arm64 arm64
