@@ -91,6 +91,8 @@ type Config struct {
 
 	ComfyUIURLs []string // none with Dev and no ComfyUIDir: sketch
 
+	ComfyUIMemory int64 // bytes for all ComfyUIs that are started here; 0 chooses, and Unlimited sets no limit
+
 	ComfyUILandlock bool // restrict the files that a ComfyUI started here can open, if the kernel can
 
 	ComfyUIDir     string   // folder of a ComfyUI to start here, "" = none
@@ -197,6 +199,11 @@ func (v *Values) Config() (Config, error) {
 		VerdaID: Secret(v.Text("verda-client-id")), VerdaSecret: Secret(v.Text("verda-client-secret")), VerdaURL: v.Text("verda-url"),
 		NotifySecret: Secret(v.Text("notify-secret")), NotifyAfter: must(parseDuration(v.Text("notify-after"))),
 	}
+	memory, memoryErr := parseComfyUIMemory(v.Text("comfyui-memory"))
+	if memoryErr != nil {
+		return Config{}, memoryErr
+	}
+	c.ComfyUIMemory = memory
 	for _, to := range parseList(v.Text("notify")) {
 		c.NotifyTo = append(c.NotifyTo, Secret(to))
 	}

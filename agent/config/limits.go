@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ahelme/comfyume/cluster"
 )
 
 // MemoryLimit is how many bytes this process may use by the control groups that
@@ -46,6 +48,23 @@ func MemoryLimit(root string) int64 {
 		}
 	}
 	return least
+}
+
+// Unlimited is the Config.ComfyUIMemory of --comfyui-memory=none.
+const Unlimited = -1
+
+func parseComfyUIMemory(text string) (int64, error) {
+	switch text {
+	case "", "auto":
+		return 0, nil
+	case "none":
+		return Unlimited, nil
+	}
+	n, err := ParseSize(text)
+	if err != nil || n < 64<<20 {
+		return 0, cluster.Errorf(cluster.Invalid, "--comfyui-memory=%s: use auto, none or a size such as 48GiB", text)
+	}
+	return n, nil
 }
 
 // Opening is how long the manager waits for a node that gives no sign while it

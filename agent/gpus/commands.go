@@ -266,6 +266,11 @@ func (f *Fleet) row(w *worker, row *status.Worker) {
 			row.Device = g.Name
 		}
 	}
+	defer func() { // The worker's own status is stale while it is blocked on the volume.
+		if w.gpu.CordonedBy(stalledKey) != "" && !w.gpu.Busy() {
+			row.State, row.Detail, row.Job, row.Percent, row.Stage = string(gpu.Cordoned), stalledReason, nil, -1, jobs.Stage{}
+		}
+	}()
 	if w.process == nil {
 		return
 	}
@@ -304,6 +309,7 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	if leave != nil {
 		out = append(out, reports.Wrong{Kind: reports.WrongLeaves, Text: leave.why})
 	}
+	out = append(out, f.stallProblems()...)
 	out = append(out, f.exposed()...)
 	out = append(out, f.dog.idleFor(f.meter)...)
 	for _, w := range f.everyone() {
@@ -313,11 +319,14 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 			} else if s.Unlisted != "" {
 				out = append(out, reports.Wrong{Kind: reports.WrongUnlisted, Worker: w.id, Text: s.Unlisted})
 			}
+			if n := w.process.MemoryKills(time.Now().Add(-10 * time.Minute)); n > 0 {
+				out = append(out, reports.Wrong{Kind: reports.WrongOutOfRAM, Worker: w.id, Times: n})
+			}
 		}
 		if n := w.gpu.Missed(); n > 1 {
 			out = append(out, reports.Wrong{Kind: reports.WrongDeaf, Worker: w.id, Times: n})
 		}
-		if why := w.gpu.CordonedFor(); why != "" && why != switching && why != releasing && leave == nil {
+		if why := w.gpu.CordonedFor(); why != "" && why != switching && why != releasing && why != stalledReason && leave == nil {
 			out = append(out, reports.Wrong{Kind: reports.WrongAside, Worker: w.id, Text: why})
 		}
 	}

@@ -11,7 +11,7 @@ import (
 // foreign code.
 func (f *Fleet) exposed() (out []reports.Wrong) {
 	f.mu.Lock()
-	users, n := f.users, len(f.all)
+	users, n, writable := f.users, len(f.all), f.writable
 	f.mu.Unlock()
 	landlock := f.usesLandlock()
 	switch {
@@ -22,8 +22,19 @@ func (f *Fleet) exposed() (out []reports.Wrong) {
 	case !users.Each && n > 1:
 		out = append(out, reports.Wrong{Kind: reports.WrongOneUser, Text: users.Name(), Landlock: landlock})
 	}
-	if landlock { // It makes these folders read-only, whatever their permissions.
-		return out
+	if len(writable) > 0 {
+		out = append(out, reports.Wrong{Kind: reports.WrongWritable, Text: strings.Join(writable, ", ")})
+	}
+	return out
+}
+
+// findWritableFolders notes the shared folders that workflows can change. It blocks on a stalled volume.
+func (f *Fleet) findWritableFolders() {
+	f.mu.Lock()
+	users := f.users
+	f.mu.Unlock()
+	if users == nil || f.usesLandlock() { // Landlock makes these folders read-only, whatever their permissions.
+		return
 	}
 	var open []string
 	for _, dir := range append([]string{f.cfg.ComfyUIDir, filepath.Join(f.cfg.ComfyUIDir, "custom_nodes")}, f.cfg.ModelDirs...) {
@@ -31,8 +42,7 @@ func (f *Fleet) exposed() (out []reports.Wrong) {
 			open = append(open, dir)
 		}
 	}
-	if len(open) > 0 {
-		out = append(out, reports.Wrong{Kind: reports.WrongWritable, Text: strings.Join(open, ", ")})
-	}
-	return out
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.writable = open
 }

@@ -29,6 +29,7 @@ func TestWhatWorkflowsReachIsSaid(t *testing.T) {
 			t.Skip(err)
 		}
 		f := &Fleet{cfg: &cfg, users: &users, all: make([]*worker, workers)}
+		f.findWritableFolders()
 		var out strings.Builder
 		for _, w := range f.exposed() {
 			p, _ := w.Problem("g", nil, time.Now())

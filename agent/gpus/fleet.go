@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/gpus/internal/volume"
 	"github.com/ahelme/comfyume/agent/gpus/software"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
@@ -51,7 +52,13 @@ type Fleet struct {
 	library *library.Library // nil without folders of models
 	own     []string         // the folder of people's own models, if it is one by itself
 	dog     *watchdog
-	keeper  *software.Keeper // nil unless ComfyUI is started here
+	keeper  *software.Keeper    // nil unless ComfyUI is started here
+	memory  *comfyui.MemoryPool // nil if ComfyUI's memory is not limited here
+
+	volumes       *volume.Monitor
+	awaitingMount atomic.Bool // the default models folder does not exist yet
+	stopOnce      sync.Once   // sets stopBegan
+	stopBegan     time.Time
 
 	mu      sync.Mutex
 	all     []*worker
@@ -63,6 +70,8 @@ type Fleet struct {
 	blind   string // why the cards cannot be read
 	leave   *leaving
 	users   *sandbox.Users // as which its ComfyUIs run; nil before any is started
+
+	writable []string // shared folders that workflows can change
 }
 
 // worker is one ComfyUI of this node and its driver.
@@ -132,6 +141,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	}
 	if f.library != nil {
 		cfg.Queue = wary{work, f.library}
+		cfg.ModelDenied = func(model string) bool { return !f.stalled() && f.library.Denied(model) }
 	}
 	if f.cfg.Installs() {
 		cfg.Version = "" // the workshop may have moved on
@@ -140,6 +150,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	cfg.Footage.Cache = f.footage
 	if w.process != nil {
 		cfg.Process, cfg.Dial, cfg.Workspaces = w.process, w.process.Dial, w.process.Workspaces()
+		cfg.KilledForMemory = w.process.KilledForMemory
 	}
 	if n.Core != nil {
 		cfg.Await = f.await
@@ -150,6 +161,9 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	}
 	if w.gpu, err = gpu.New(cfg); err != nil {
 		return err
+	}
+	if f.stalled() {
+		w.gpu.Cordon(stalledKey, stalledReason)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -295,7 +309,7 @@ func (f *Fleet) launch(w *worker, from install.Base, packs, room string) (err er
 	f.port = freePort(max(f.port+1, f.cfg.ComfyUIPort))
 	w.process, err = comfyui.New(comfyui.Config{
 		Name: string(w.id), Dir: from.Dir, Python: from.Python, PackDir: packs, Args: strings.Fields(f.cfg.ComfyUIArgs), Port: f.port,
-		Work: filepath.Join(f.rooms(), room), ModelDirs: f.cfg.ModelDirs, Workspaces: f.workspaces(),
+		Work: filepath.Join(f.rooms(), room), ModelDirs: f.cfg.ModelDirs, Workspaces: f.workspaces(), Memory: f.memory,
 		Env: append(sandbox.Environment(os.Environ(), f.cfg.ComfyUIEnv), w.card.env...), Users: *f.users, Logger: f.cfg.Logger,
 		Busy: func() bool { return slices.Contains(f.everyone(), w) && w.gpu.Busy() },
 	})

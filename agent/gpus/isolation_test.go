@@ -27,6 +27,7 @@ func TestWarningsAllowForLandlock(t *testing.T) {
 	}
 	warnings := func(users sandbox.Users) (text string) {
 		f := &Fleet{cfg: &config.Config{ComfyUILandlock: true, ModelDirs: []string{models}}, users: &users}
+		f.findWritableFolders()
 		for _, w := range f.exposed() {
 			p, _ := w.Problem("gpu", nil, time.Now())
 			text += p.What

@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gpu"
 	"github.com/ahelme/comfyume/roles/gpu/names"
+	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/library"
 )
 
@@ -38,6 +39,11 @@ func (f *Fleet) openLibrary(open func(library.Config) *library.Library) error {
 	key, err := node.KeptKey(f.cfg.StateDir, roomsFile)
 	if err != nil {
 		return err
+	}
+	cfg.Unavailable = func() bool { return f.awaitingMount.Load() || f.stalled() }
+	// An attached ComfyUI's user is unknown. An error here is reported when ComfyUI is started.
+	if users, err := sandbox.FindUsers(f.cfg.ComfyUIUser); err == nil && f.cfg.Starts() && len(f.cfg.ComfyUIURLs) == 0 {
+		cfg.CheckRead = users.CheckRead
 	}
 	cfg.Rooms = names.NewRooms(key, "")
 	f.library = open(cfg)

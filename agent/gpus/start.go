@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/gpus/internal/volume"
 	"github.com/ahelme/comfyume/agent/gpus/software"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
@@ -42,11 +43,21 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 	if !proxies.Films() {
 		f.log.Info("ffmpeg is not installed, so ProRes and EXR results will have no previews; install it with apt-get install ffmpeg")
 	}
+	if cfg.Starts() && cfg.ComfyUIMemory != config.Unlimited {
+		if f.memory = comfyui.NewMemoryPool(cfg.ComfyUIMemory, f.log); f.memory != nil {
+			stack.Run("memory limit", f.memory.Run)
+		}
+	}
+	f.volumes = volume.New(f.volumeFolders(), volume.Probe)
+	f.awaitingMount.Store(slices.Contains(cfg.ModelDirs, cfg.UsualModels()))
+	stack.Run("volume monitor", f.volumes.Run)
+	stack.Run("stalled volumes", f.pauseWhileStalled)
+	stack.Run("folder checks", f.abandonIfStalled(f.inspectFolders))
 	if err := f.openLibrary(open); err != nil {
 		return nil, err
 	}
 	if f.library != nil {
-		stack.Run("model files", f.library.Run)
+		stack.Run("model files", f.abandonIfStalled(f.library.Run))
 	}
 	urls := slices.Clone(cfg.ComfyUIURLs)
 	if len(urls) == 0 && !cfg.Starts() {
@@ -67,13 +78,14 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		if err != nil {
 			return nil, err
 		}
-		stack.Run("worker "+string(w.id), w.gpu.Run)
+		stack.Run("worker "+string(w.id), f.abandonIfStalled(w.gpu.Run))
 	}
-	stack.Run("GPU sensors", f.sense)
+	// Starting a program closes its copy of every open download, which also blocks on a stalled volume.
+	stack.Run("GPU sensors", f.abandonIfStalled(f.sense))
 	if cfg.Starts() {
 		f.keeper = software.New(cfg, leader.Report)
 		stack.Run("software", f.keeper.Run)
-		stack.Run("ComfyUI", f.supervise)
+		stack.Run("ComfyUI", f.abandonIfStalled(f.supervise))
 	}
 	var err error
 	if f.meter, err = newMeter(cfg.StateDir, cfg.Price, time.Now); err != nil {
@@ -81,7 +93,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 	}
 	stack.Run("meter", f.meter.run)
 	f.dog = &watchdog{f: f, contact: n.Contact, now: time.Now, run: runHook, needed: leader.Needed}
-	stack.Run("watchdog", f.dog.watch)
+	stack.Run("watchdog", f.abandonIfStalled(f.dog.watch))
 	standing := f.standing
 	n.Standing.Store(&standing)
 	return f, nil

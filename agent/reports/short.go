@@ -19,6 +19,9 @@ func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []st
 	}
 	for _, w := range r.Wrong {
 		p, known := w.Problem(r.Member.Name, r.Bill, now)
+		if !known {
+			p, known = w.resourceProblem()
+		}
 		if !known || w.Kind == NameComfyUI && len(r.Workers) == 1 && r.Workers[0].State == WorkerSetUp { // the leader tells how far it is
 			continue
 		}
@@ -35,7 +38,7 @@ func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []st
 // cause is "" for what is not worth a message.
 func (r *Report) cause(kind string) string {
 	switch wrongKind(kind) {
-	case "backup", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops:
+	case "backup", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops, WrongStalledVolume:
 		return kind + "@" + r.Member.Name
 	case WrongIdle: // it is over when the machine has gone
 		return kind + " " + r.Member.Name
@@ -83,6 +86,9 @@ func (r *Report) short(kind, whose string) string {
 		string(WrongOurUser):  "Workflows can tamper with %s",
 		string(WrongOneUser):  "Workflows aren't isolated on %s",
 		string(WrongWritable): "Workflows can change models on %s",
+
+		string(WrongStalledVolume): "Shared volume not responding on %s",
+		string(WrongOutOfRAM):      "%s ran out of system memory",
 	}[kind]
 	if !known && kind != "" {
 		words = "%s: " + kind
