@@ -22,11 +22,12 @@ ENTRYPOINT ["/usr/local/bin/comfyume-agent"]
 FROM base AS gpu
 RUN apt-get update && apt-get install -y --no-install-recommends python3 python3-dev gcc libc6-dev libgomp1 libgl1 ffmpeg && rm -r /var/lib/apt/lists/*
 COPY --from=build /out/comfyume-agent /usr/local/bin/
-ARG COMFYUI=0.29.0
+# COMFYUI should be the workshop's version (see `comfyui ls`): a container reinstalls at each start if it is not.
+ARG COMFYUI=latest
 ARG SOURCE=
 ARG TORCH=
-ENV COMFYUME_ROLES=gpu COMFYUME_COMFYUI_VERSION=$COMFYUI NVIDIA_VISIBLE_DEVICES=all NVIDIA_DRIVER_CAPABILITIES=compute,utility,video
-RUN env COMFYUME_COMFYUI_SOURCE=$SOURCE ${TORCH:+UV_TORCH_BACKEND=$TORCH} comfyume-agent comfyui install && rm -r /var/lib/comfyume-comfyui/software/cache
+ENV COMFYUME_ROLES=gpu COMFYUME_COMFYUI_VERSION=latest NVIDIA_VISIBLE_DEVICES=all NVIDIA_DRIVER_CAPABILITIES=compute,utility,video
+RUN env COMFYUME_COMFYUI_VERSION=$COMFYUI COMFYUME_COMFYUI_SOURCE=$SOURCE ${TORCH:+UV_TORCH_BACKEND=$TORCH} comfyume-agent comfyui install && rm -r /var/lib/comfyume-comfyui/software/cache
 
 # The versions are the Makefile's; the agent checks their digests.
 FROM base AS wheels

@@ -166,10 +166,11 @@ func arrows() map[string][]string {
 		"agent/operator/rehearsal":  {"agent/life", "agent/operator/world", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow", "roles/gateway", "roles/gateway/jobview", "roles/picture", "cluster", "cluster/..."},
 		"agent/operator/setup":      {"agent/life", "agent/operator/rehearsal", "agent/operator/world", "cluster", "cluster/..."},
 		"agent/operator/verda":      {"cluster", "cluster/..."},
-		"agent/operator/world":      {"agent/reports", "cluster", "cluster/..."},
+		"agent/operator/world":      {"agent/reports", "roles/gpu/install", "cluster", "cluster/..."},
 		"roles/comfy/saved":         {"roles/comfy/rawjson", "roles/comfy/workflow"},
 		"roles/gateway/ownpacks":    {"cluster/operations", "cluster/status", "roles/gateway/quota", "roles/gateway/web"},
-		"roles/gpu/install":         {"cluster/folder", "cluster/operations", "cluster/written", "roles/gpu/sandbox"},
+		"deploy/test/verdamock":     {},
+		"roles/gpu/install":         {"cluster/cure", "cluster/folder", "cluster/operations", "cluster/written", "roles/gpu/sandbox"},
 		"roles/gpu/turns":           {"cluster/jobs", "roles/gpu"},
 		// Programs that drive or measure the product from outside.
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},

@@ -43,7 +43,7 @@ func TestCompletionLeavesCommandsAlone(t *testing.T) {
 	if status, out := invoke("version"); status != exitOK || !strings.Contains(out, version) {
 		t.Errorf("version with a stray COMP_LINE: exit code %d and %q", status, out)
 	}
-	if status, out := invoke("--roles=gpu"); status != exitUsage || !strings.Contains(out, "needs ComfyUI") {
+	if status, out := invoke("--roles=backup"); status != exitUsage || !strings.Contains(out, "needs a backup target") {
 		t.Errorf("the default command with a stray COMP_LINE: exit code %d and %q", status, out)
 	}
 }

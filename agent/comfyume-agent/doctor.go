@@ -45,7 +45,7 @@ func (*comfyInstall) Run(ctx context.Context, t *terminal, g *grammar) error {
 	dir, _ := stateDir(t, g)
 	cfg, err := doctor.Settings(dir, nil, t.env)
 	if err == nil {
-		_, err = software.Installer(&cfg).ComfyUI(ctx, cfg.ComfyUIVersion, func(p operations.Phase) { fmt.Fprintln(t.err, p) })
+		err = software.InstallForImage(ctx, &cfg, func(p operations.Phase) { fmt.Fprintln(t.err, p) })
 	}
 	return err
 }

@@ -22,7 +22,7 @@ func examples() []example {
 	return []example{
 		{"Try a complete workshop on this machine", "run --dev"},
 		{"Start a server", "run --roles=gateway,queue --domain=comfy.example.net"},
-		{"Start a GPU machine, installing ComfyUI first", "run --roles=gpu --comfyui-version=0.29.0"},
+		{"Start a GPU machine, installing ComfyUI first", "run --roles=gpu"},
 		{"Show a continuously updating overview", "status --watch"},
 		{"Run a workflow as user001 and wait for the result", "submit workflow.json --user=user001 --wait"},
 		{"Make your workshop ComfyUI available at http://127.0.0.1:8188", "connect https://comfy.example.net"},

@@ -101,7 +101,7 @@ type Config struct {
 	ComfyUIPort    int      // of the first process
 	ComfyUIUser    string   // OS user, "" = chosen
 	ComfyUIEnv     []string // keys of the environment that it gets besides the harmless ones
-	ComfyUIVersion string   // that is installed, or demanded of one that is there; "" = any
+	ComfyUIVersion string   // that is installed, or demanded of one that is there; "" or "latest" = any
 	ComfyUISource  string   // Git repository
 	Share          string   // mount point, "" = none
 	PackRegistry   string
@@ -229,6 +229,7 @@ func (v *Values) Config() (Config, error) {
 	if c.Participants, err = Participants(v.Credentials); err != nil {
 		return Config{}, err
 	}
+	c.defaultComfyUI()
 	if len(c.ModelDirs) == 0 && c.UsualModels() != "" {
 		c.ModelDirs = []string{c.UsualModels()}
 	}
@@ -270,7 +271,7 @@ func (c *Config) Validate() error {
 	case c.Form && !c.Has(cluster.Queue):
 		return bad("--form --roles=%s: only a server with the queue role can create a workshop", JoinRoles(c.Roles))
 	case c.Has(cluster.GPU) && !c.Dev && len(c.ComfyUIURLs) == 0 && !c.Starts():
-		return bad("the gpu role needs ComfyUI: use --comfyui-version=0.29.0 to install it, --comfyui-dir=FOLDER to start an existing installation, or --comfyui-url=http://127.0.0.1:8188 to connect to a running one (--comfyui-url=sketch uses the built-in simulator)")
+		return bad("the gpu role needs ComfyUI: use --comfyui-version=latest to install it, --comfyui-dir=FOLDER to start an existing installation, or --comfyui-url=http://127.0.0.1:8188 to connect to a running one (--comfyui-url=sketch uses the built-in simulator)")
 	case !c.Has(cluster.GPU) && len(c.ComfyUIURLs) > 0:
 		return bad("--comfyui-url requires the gpu role: add gpu to --roles=%s, or remove the flag", JoinRoles(c.Roles))
 	case !c.Has(cluster.GPU) && c.ProbeListen != "":
@@ -306,7 +307,7 @@ func (c *Config) Validate() error {
 	case !cluster.User(c.UserPrefix + "001").Valid():
 		return bad("--user-prefix=%s: use up to 61 letters, digits, '-', '_' or '.', starting with a letter or digit", c.UserPrefix)
 	}
-	if _, err := operations.ParseVersion(c.ComfyUIVersion); c.Installs() && err != nil {
+	if _, err := operations.ParseVersion(c.ComfyUIVersion); c.Installs() && c.ComfyUIVersion != operations.Latest && err != nil {
 		return bad("--comfyui-version: %v", err)
 	}
 	for _, arg := range strings.Fields(c.ComfyUIArgs) {

@@ -6,11 +6,27 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
 )
 
 // Installs reports whether the agent installs this machine's ComfyUI.
 func (c *Config) Installs() bool {
 	return c.Has(cluster.GPU) && c.ComfyUIVersion != "" && c.ComfyUIDir == "" && len(c.ComfyUIURLs) == 0
+}
+
+// FixedComfyUIVersion is the version that --comfyui-version names, or "" if it names none.
+func (c *Config) FixedComfyUIVersion() string {
+	if c.ComfyUIVersion == operations.Latest {
+		return ""
+	}
+	return strings.TrimPrefix(c.ComfyUIVersion, "v")
+}
+
+// defaultComfyUI makes a GPU machine that was given no ComfyUI install one. With --dev it uses sketch instead.
+func (c *Config) defaultComfyUI() {
+	if c.Has(cluster.GPU) && !c.Dev && c.ComfyUIVersion == "" && c.ComfyUIDir == "" && len(c.ComfyUIURLs) == 0 {
+		c.ComfyUIVersion = operations.Latest
+	}
 }
 
 // Starts reports whether it starts one.

@@ -137,7 +137,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	cfg := gpu.Config{
 		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Deliver: work.Deliver, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush,
 		Register: func(ctx context.Context, row models.Worker) error { return work.Register(ctx, row) }, Logger: f.cfg.Logger,
-		Proxies: f.proxies.Make, Key: key, Version: f.cfg.ComfyUIVersion, Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
+		Proxies: f.proxies.Make, Key: key, Version: f.cfg.FixedComfyUIVersion(), Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
 	}
 	if f.library != nil {
 		cfg.Queue = wary{work, f.library}
@@ -207,6 +207,7 @@ func (f *Fleet) supervise(ctx context.Context) error {
 	f.mu.Lock()
 	f.users, f.trouble = &users, ""
 	f.mu.Unlock()
+	f.keeper.Check = f.checkRelease(cards)
 	base, err := f.keeper.SetUp(ctx)
 	if err != nil {
 		return nil // it tries until ctx ends

@@ -26,6 +26,7 @@ import (
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet"
@@ -126,12 +127,15 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	if err := d.Node.AtGateway(ctx, verbOffer, struct{}{}, &s.offer); err != nil {
 		return out, err
 	}
-	table := d.Node.Core.Machine.Operations()
+	version := d.Node.Core.Machine.Operations().Software.Version // "" leaves the choice to the workshop
+	if version == "" && cluster.CodeOf(d.Node.Core.Machine.Permits(operations.KindPinRelease)) == cluster.Conflict {
+		version = install.Tested // an older gateway's binary needs one
+	}
 	reach := map[string]string{"control-url": cfg.ControlURL}
 	if cfg.Network == config.NetLoopback {
 		reach = map[string]string{"network": cfg.Network, "loopback-dir": cfg.LoopbackDir}
 	}
-	if err := s.set(reach, map[string]string{"comfyui-version": cmp.Or(table.Software.Version, install.Tested)}, w.Settings); err != nil {
+	if err := s.set(reach, map[string]string{"comfyui-version": version}, w.Settings); err != nil {
 		return out, err
 	}
 	if out, err = d.mint(ctx, ttl); err != nil {

@@ -13,6 +13,13 @@ type Orders struct {
 	Version, Trial string
 	Environments   []Environment
 	Previews       map[string][]string // requirements to resolve and not to install, by a key of the leader's
+
+	// Default is the version for a machine without a setting of its own, if Version is "".
+	Default string `cbor:",omitempty"`
+	// MayChoose lets such a machine try the newest release if there is no default yet. Leaders that
+	// cannot pin its choice do not set it.
+	MayChoose bool     `cbor:",omitempty"`
+	Pins      []Pinned `cbor:",omitempty"`
 }
 
 // Report is how far such a machine is. It is a claim: see Bounded.
@@ -21,6 +28,10 @@ type Report struct {
 	Installs bool
 	Share    string              // the mark of its volume
 	Tasks    map[string]Progress // by key: see below
+
+	Installed Installation `cbor:",omitzero"`  // what it runs, once that has passed the workspace self-check
+	Candidate string       `cbor:",omitempty"` // the newest release, if it is trying or has chosen that
+	Fallback  Fallback     `cbor:",omitzero"`  // why it chose the tested version instead
 }
 
 // SetUp is the key of a machine's first installation.
@@ -88,7 +99,9 @@ const MaxLines = 20
 func (r Report) Bounded() Report {
 	out := Report{Installs: r.Installs, Share: cluster.Plain(r.Share, 32), Tasks: map[string]Progress{}}
 	faults := 0
-	out.Version, _ = ParseVersion(r.Version) // else it has none
+	out.Version, _ = ParseVersion(r.Version)     // else it has none
+	out.Candidate, _ = ParseVersion(r.Candidate) // likewise
+	out.Installed, out.Fallback = r.Installed.Bounded(), r.Fallback.Bounded()
 	for key, p := range r.Tasks {
 		if len(key) > 200 || len(out.Tasks) >= 2*MaxPacks || !slices.Contains(Phases(), p.Phase) {
 			continue

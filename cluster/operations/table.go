@@ -6,7 +6,7 @@
 //	table.go     the table and its commands      software.go   ComfyUI's version, packs, environments
 //	ledger.go    rentals, jobs' costs, budget    rehearsal.go  each template on each machine
 //	timetable.go steps by the clock              orders.go     what the leader and a GPU machine tell each other
-//	renting.go   rented machines and settings
+//	renting.go   rented machines and settings    release.go    the pinned ComfyUI and its libraries
 package operations
 
 import (
@@ -23,6 +23,7 @@ type Table struct {
 	Timetable Timetable `cbor:"3,keyasint,omitzero"`
 	Ledger    Ledger    `cbor:"4,keyasint,omitzero"`
 	Renting   Renting   `cbor:"5,keyasint,omitzero"`
+	Releases  Releases  `cbor:"20,keyasint,omitzero"`
 }
 
 // The kinds of level 7.
@@ -84,6 +85,10 @@ func (t *Table) Plan(cmd cluster.Command) (func(), error) {
 		return func() { t.Ledger.Budget = c.Budget }, nil
 	case *Meter:
 		return func() { t.Ledger.Enter(c.Rentals...) }, nil
+	case *PinRelease:
+		return t.planPin(c)
+	case *UnpinRelease:
+		return t.planUnpin(c)
 	case *SetRenting:
 		return func() { t.Renting.Settings = c.RentingSettings }, nil
 	case *PutRented:

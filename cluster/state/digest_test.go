@@ -45,8 +45,9 @@ func everything() snapshot {
 		Operations: operations.Table{
 			Software:  operations.Software{Packs: []operations.Pack{{}}, Environments: []operations.Environment{{Packs: []operations.Pin{{}}}}},
 			Rehearsal: operations.Rehearsal{Runs: []operations.Run{{}}}, Timetable: operations.Timetable{Steps: []operations.Step{{}}},
-			Ledger:  operations.Ledger{Rentals: []operations.Rental{{}}, Charges: []operations.Charge{{}}},
-			Renting: operations.Renting{Machines: []operations.Rented{{}}},
+			Ledger:   operations.Ledger{Rentals: []operations.Rental{{}}, Charges: []operations.Charge{{}}},
+			Releases: operations.Releases{Fallback: operations.Fallback{Lines: []string{"l"}}, Pins: []operations.Pinned{{Locks: []operations.Lock{{Libraries: []string{"a==1"}}}}}},
+			Renting:  operations.Renting{Machines: []operations.Rented{{}}},
 		},
 		Catalogue: catalogue.Snapshot{Models: []catalogue.Model{{}}, Holdings: []catalogue.Holding{{Copies: []catalogue.Copy{{}}}}},
 		Dailies:   dailies.Snapshot{Rows: []dailies.Daily{{Wish: dailies.Wish{Changes: []dailies.Change{{}}}}}, Night: dailies.Night{Plan: dailies.Plan{Until: 1}, Shares: []dailies.Share{{}}}},

@@ -232,6 +232,13 @@ func history(level uint32) (all []cluster.Command) {
 	do(&operations.SetRenting{RentingSettings: operations.RentingSettings{On: true, MaxMachines: 2, Types: []string{"1H100"}}}, &operations.SetScaled{Deployment: "class"})
 	do(rented(0, operations.StageRequested), rented(0, operations.StageRequested), rented(1, operations.StageDraining), rented(2, operations.StageDeleted), &operations.PutRented{})
 	do(&operations.SetZeroBudget{Currency: "EUR", From: 5}, &operations.SetBudget{}, &operations.SetDisplayRate{DisplayRate: operations.DisplayRate{From: "EUR", Currency: "AUD", Rate: 1_650_000}})
+
+	// The first installation of ComfyUI is pinned, and a competing one is refused.
+	pin := func(version, library string) *operations.PinRelease {
+		lock := operations.Lock{Platform: "linux/amd64", Libraries: []string{library}}
+		return &operations.PinRelease{Installation: operations.Installation{Version: version, Commit: "c", Lock: lock}, Fallback: operations.Fallback{Step: operations.ListStep}, At: 5}
+	}
+	do(pin("0.29.0", "a==1"), pin("0.29.0", "a==2"), pin("0.30.0", "a==1"), pin("", ""), &operations.UnpinRelease{Version: "0.29.0"}, pin("0.29.0", "a==2"))
 	return all
 }
 

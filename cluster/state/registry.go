@@ -28,7 +28,7 @@ import (
 //	6  the classroom: handouts, messages, hands, looks; people have full names, GPUs numbers; takes, dailies, the catalogue
 //	7  operations: software, the rehearsal, the timetable, the ledger
 //	8  results from a job's workspace: exact names, fingerprints, companions, new inputs
-//	9  renting: settings, rented machines, a budget of zero, the display rate
+//	9  renting: settings, rented machines, a budget of zero, the display rate; pinned ComfyUI releases
 const baseLevel = 9
 
 // rows is every command there is, one row each: its type, the level at which it may
@@ -147,6 +147,11 @@ func rows() []command {
 		row[operations.SetScaled](9, planOperations, Core, harmless),
 		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
 		row[operations.SetDisplayRate](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetDisplayRate) note { return note{}.or(c.Rate == 0) }, "set the exchange rate", "removed the exchange rate")),
+
+		row[operations.PinRelease](9, planOperations, Core, audited(func(_ *Machine, c *operations.PinRelease) note {
+			return names(c.Installation.Version).or(c.Fallback.Step != "")
+		}, "pinned ComfyUI %s", "pinned ComfyUI %s because the newest release could not be used")),
+		row[operations.UnpinRelease](9, planOperations, Core, audited(func(_ *Machine, c *operations.UnpinRelease) note { return names(c.Version) }, "cleared the pinned commit and libraries of ComfyUI %s")),
 	}, nextRows()...)
 }
 

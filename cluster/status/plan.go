@@ -14,6 +14,7 @@ import (
 type Plan struct {
 	Words        string              `json:"words,omitempty"` // what became of an Order
 	Software     operations.Software `json:"software"`
+	Release      Release             `json:"release"`
 	Machines     []SetUp             `json:"machines"` // that start ComfyUI themselves
 	Rehearsal    Rehearsal           `json:"rehearsal"`
 	Packs        []AskedPack         `json:"packs"`

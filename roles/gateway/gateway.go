@@ -34,6 +34,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/minversion"
 	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/internal/vhs"
@@ -171,6 +172,7 @@ type Gateway struct {
 	hub       *live.Hub
 	caps      *capabilities.Known
 	templates *templates.Live
+	versions  *minversion.Checker
 	prompts   *prompts.Queue
 	problems  *problems.Book
 	reader    *jobview.Reader
@@ -253,11 +255,12 @@ func New(cfg Config) *Gateway {
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: func(u cluster.User, p files.Place) bool { return g.takes.Starred(u, p) }, Logger: g.log, Now: cfg.Now,
 	})
 	g.shots = shots.New(shots.Config{Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources})
+	g.versions = &minversion.Checker{ReadOfficial: cfg.OfficialTemplates.Read, Workshop: g.templates.Now, ComfyUI: g.caps.Doc, Replaced: g.caps.Replaced}
 	g.prompts = prompts.New(prompts.Config{
 		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
 		Waits:        func(client string, id jobs.ID, nodes []string) { g.hub.Waits(client, id, nodes) },
 		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held,
-		Logger: g.log, Now: cfg.Now,
+		Explain: g.versions.Explain, Logger: g.log, Now: cfg.Now,
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
 	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas}

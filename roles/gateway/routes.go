@@ -147,6 +147,7 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/workshop/takes/home.zip", reads, 0, g.carry.Home},
 		{"GET", "/workshop/ui/{file...}", reads, 0, desk.File},
 		{"GET", "/workshop/templates", reads, 0, g.templateNeeds},
+		{"GET", "/workshop/templates/versions", reads, 0, func(c *web.Call) { c.Answer(g.versions.Report()) }},
 		{"GET", "/workshop/waiting", reads, 0, g.prompts.WaitingPage},
 		{"GET", "/workshop/files", reads, 0, g.media.FilesPage},
 		{"POST", "/workshop/files", writes, media.MaxPicked, g.media.RemoveFiles},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -54,7 +55,7 @@ type (
 	versions struct{}
 	rollback struct{}
 	update   struct {
-		Version string `arg:"" help:"ComfyUI version, e.g. 0.29.0."`
+		Version string `arg:"" help:"ComfyUI version, e.g. 0.29.0, or latest."`
 		Force   bool   `help:"Switch to this version without a rehearsal."`
 	}
 )
@@ -73,7 +74,7 @@ func failure(w io.Writer, t status.Task) {
 }
 
 func machines(a Agent, p status.Plan) error {
-	return a.Show(map[string]any{"software": p.Software, "machines": p.Machines}, func(w io.Writer) {
+	return a.Show(map[string]any{"software": p.Software, "release": p.Release, "machines": p.Machines}, func(w io.Writer) {
 		fmt.Fprintln(w, "MACHINE\tCOMFYUI\tSTATE")
 		for _, m := range p.Machines {
 			fmt.Fprintf(w, "%s\t%s\t%s\n", m.Node, cmp.Or(m.Version, "-"), doing(m.Task))
@@ -81,7 +82,22 @@ func machines(a Agent, p status.Plan) error {
 		for _, m := range p.Machines {
 			failure(w, m.Task)
 		}
+		printRelease(w, p.Release)
 	})
+}
+
+func printRelease(w io.Writer, r status.Release) {
+	if r.Commit != "" {
+		fmt.Fprintf(w, "\nPinned: ComfyUI %s at commit %.12s\n", r.Version, r.Commit)
+	} else if r.Version != "" {
+		fmt.Fprintf(w, "\nPinned: ComfyUI %s\n", r.Version)
+	}
+	for _, lock := range r.Locks {
+		fmt.Fprintf(w, "  Python libraries for %s: %d\n", lock.Platform, len(lock.Libraries))
+	}
+	if r.Fallback != "" {
+		fmt.Fprintf(w, "\n%s\n  | %s\n-> %s\n", r.Fallback, strings.Join(r.Lines, "\n  | "), r.Cure)
+	}
 }
 
 // Run lists them.
@@ -103,8 +119,12 @@ func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
 	if u.Force {
 		return tell(ctx, a, status.Order{Verb: "comfyui/switch", Name: u.Version})
 	}
+	version := strings.TrimPrefix(u.Version, "v")
 	p, err := follow(ctx, a, t, status.Order{Verb: "comfyui/update", Name: u.Version}, func(p status.Plan) string {
-		line := "testing " + u.Version
+		if version == operations.Latest {
+			version = p.Software.Trial
+		}
+		line := "testing " + version
 		for _, m := range p.Machines {
 			if line += "; " + m.Node + ": " + string(m.Phase); m.Failed && strings.HasPrefix(m.Words, p.Software.Trial) {
 				return ""
@@ -122,8 +142,8 @@ func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
 		return err
 	case p.Software.Trial != "":
 		return errors.Join(machines(a, p), errors.New("the installation failed, so the current version is still in use; machines will keep retrying. "+cure.EndTrial.Say()))
-	case p.Software.Version != strings.TrimPrefix(u.Version, "v"):
-		return errors.Join(a.Show(p, func(w io.Writer) { report(w, p.Rehearsal) }), errors.New(u.Version+" did not pass the rehearsal, so the current version is still in use"))
+	case p.Software.Version != version:
+		return errors.Join(a.Show(p, func(w io.Writer) { report(w, p.Rehearsal) }), errors.New(version+" did not pass the rehearsal, so the current version is still in use"))
 	}
 	return a.Show(p, func(w io.Writer) {
 		report(w, p.Rehearsal)

@@ -4,6 +4,7 @@
 //
 //	keeper.go  reports and orders      setup.go  from a blank machine to a ComfyUI that can be started
 //	tasks.go   orders, carried out     extra.go  a further ComfyUI, and whether it started
+//	choose.go  the first version: the workshop's, the newest or the tested one
 //	environment.go  running an environment     diagnose.go  which packs keep it from starting
 package software
 
@@ -25,18 +26,23 @@ import (
 
 // Keeper is that of one machine.
 type Keeper struct {
-	cfg    *config.Config
-	log    *slog.Logger
-	in     *install.Installer
-	leader func(context.Context, operations.Report) (operations.Orders, error)
+	// Check tests the newest release before a new workshop adopts it. Set it before calling SetUp.
+	Check Check
 
-	mu      sync.Mutex
-	orders  *operations.Orders // nil until the leader has answered
-	report  operations.Report
-	since   map[string]time.Time // of each task's phase
-	base    install.Base
-	folders map[string]string                   // that tasks use
-	working map[install.Base][][]operations.Pin // lists of packs that have started
+	releases releases
+	cfg      *config.Config
+	log      *slog.Logger
+	in       *install.Installer
+	leader   func(context.Context, operations.Report) (operations.Orders, error)
+
+	mu        sync.Mutex
+	orders    *operations.Orders // nil until the leader has answered
+	report    operations.Report
+	since     map[string]time.Time // of each task's phase
+	base      install.Base
+	installed install.Installed                   // what base is, if the agent installed it
+	folders   map[string]string                   // that tasks use
+	working   map[install.Base][][]operations.Pin // lists of packs that have started
 }
 
 // Installer is that of a machine with these settings.
@@ -46,8 +52,9 @@ func Installer(cfg *config.Config) *install.Installer {
 
 // New does nothing yet. Run must run while SetUp and then Keep are called.
 func New(cfg *config.Config, leader func(context.Context, operations.Report) (operations.Orders, error)) *Keeper {
+	in := Installer(cfg)
 	return &Keeper{
-		cfg: cfg, log: cfg.Logger.With("component", "software"), in: Installer(cfg), leader: leader, since: map[string]time.Time{}, folders: map[string]string{},
+		cfg: cfg, log: cfg.Logger.With("component", "software"), in: in, releases: in, leader: leader, since: map[string]time.Time{}, folders: map[string]string{},
 		working: map[install.Base][][]operations.Pin{},
 		report:  operations.Report{Installs: cfg.Installs(), Tasks: map[string]operations.Progress{}},
 	}

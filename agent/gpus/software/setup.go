@@ -51,25 +51,14 @@ func (k *Keeper) SetUp(ctx context.Context) (install.Base, error) {
 				return errors.New("cannot choose a PyTorch build because the GPU driver is not responding")
 			}
 		}
-		version := k.wanted(ctx)
-		if base.Dir, err = k.in.ComfyUI(ctx, version, tell); err == nil {
-			base.Python = install.PythonOf(base.Dir)
-			k.locked(func() { k.report.Version = version })
+		installed, err := k.installFirst(ctx, tell)
+		if err == nil {
+			base = baseOf(installed)
+			k.locked(func() { k.report.Version, k.installed = installed.Version, installed })
 		}
 		return err
 	})
 	return base, ctx.Err()
-}
-
-// wanted is the workshop's version, else this machine's own. A leader of an older build never says.
-func (k *Keeper) wanted(ctx context.Context) string {
-	var o *operations.Orders
-	for range 100 {
-		if k.locked(func() { o = k.orders }); o != nil || !Rest(ctx, 200*time.Millisecond) {
-			break
-		}
-	}
-	return cmp.Or(cmp.Or(o, &operations.Orders{}).Version, strings.TrimPrefix(k.cfg.ComfyUIVersion, "v"))
 }
 
 // Journal is the file of the state folder in which an invitation's script says how far it is with what the

@@ -43,6 +43,11 @@ func (k *Keeper) Keep(ctx context.Context, base install.Base, m Machine) {
 		if now, err := m.Up(); now {
 			up = true
 			k.tell(operations.SetUp)(operations.Ready)
+			k.locked(func() {
+				if base == k.base {
+					k.report.Installed = k.installed.Installation
+				}
+			})
 		} else if err != nil && !up {
 			k.failed(operations.SetUp, err)
 		}
@@ -89,18 +94,18 @@ func (k *Keeper) tasks(m Machine, up bool) map[string]task {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	o, base, out := cmp.Or(k.orders, &operations.Orders{}), k.base, map[string]task{}
-	if v := o.Version; k.cfg.Installs() && v != "" && v != k.report.Version {
-		key := operations.VersionKey(v)
-		out[key] = task{key: key, do: func(ctx context.Context, tell install.Tell) error { return k.move(ctx, m, v, tell) }}
+	if pin := k.target(); k.cfg.Installs() && pin.Version != "" && !k.installed.Satisfies(pin) {
+		key := operations.VersionKey(pin.Version)
+		out[key+k.installed.PinID(pin)] = task{key: key, do: func(ctx context.Context, tell install.Tell) error { return k.move(ctx, m, pin, tell) }}
 	}
 	if v := o.Trial; k.cfg.Installs() && v != "" {
 		key := operations.TrialKey(v)
 		out[key] = task{key: key, do: func(ctx context.Context, tell install.Tell) error {
-			dir, err := k.in.ComfyUI(ctx, v, tell)
+			installed, err := k.releases.Release(ctx, operations.FindPin(o.Pins, v), tell)
 			if err != nil {
 				return err
 			}
-			return k.beside(ctx, m, key, dir, Extra{Base: install.Base{Dir: dir, Python: install.PythonOf(dir)}, Trial: v})
+			return k.beside(ctx, m, key, installed.Dir, Extra{Base: baseOf(installed), Trial: v})
 		}}
 	}
 	if !up {
@@ -123,14 +128,17 @@ func (k *Keeper) tasks(m Machine, up bool) map[string]task {
 	return out
 }
 
-func (k *Keeper) move(ctx context.Context, m Machine, version string, tell install.Tell) error {
-	dir, err := k.in.ComfyUI(ctx, version, tell)
+func (k *Keeper) move(ctx context.Context, m Machine, pin operations.Pinned, tell install.Tell) error {
+	installed, err := k.releases.Release(ctx, pin, tell)
 	if err != nil {
 		return err
 	}
 	tell(operations.Starting)
-	if err = m.Move(ctx, dir); err == nil {
-		k.locked(func() { k.report.Version, k.base = version, install.Base{Dir: dir, Python: install.PythonOf(dir)} })
+	if err = m.Move(ctx, installed.Dir); err == nil {
+		k.locked(func() {
+			k.installed, k.base = installed, baseOf(installed)
+			k.report.Version, k.report.Installed = installed.Version, operations.Installation{}
+		})
 	}
 	return err
 }

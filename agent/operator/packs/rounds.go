@@ -49,7 +49,7 @@ func (d *Desk) Orders() operations.Orders {
 			o.Previews[previewKey(own)], o.Previews[previewKey(together)] = own, together
 		}
 	}
-	return o
+	return d.AddPins(o)
 }
 
 // builders are the machines that can have environments now.

@@ -3,11 +3,13 @@
 // an update which fails its rehearsal changes nothing.
 //
 //	setup.go  a machine's phases      version.go  trial, switch, rollback
+//	pin.go    a new workshop's version; pinning commits and libraries
 package setup
 
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -29,6 +31,8 @@ type Desk struct {
 	*world.World
 	Rehearsals *rehearsal.Desk
 	Models     func(context.Context, status.ModelAction) (status.Models, error)
+	// Newest looks up the newest ComfyUI release. If it is nil, orders must name a version.
+	Newest func(context.Context) (string, error)
 
 	mu    sync.Mutex
 	after map[string]status.Task // how far machines are whose ComfyUI runs, by the id of their first job
@@ -58,7 +62,7 @@ func (d *Desk) Round(ctx context.Context) error {
 	d.mu.Lock()
 	d.after = after
 	d.mu.Unlock()
-	return d.try(ctx)
+	return errors.Join(d.pin(ctx), d.try(ctx))
 }
 
 func (d *Desk) beyond(m world.Machine) status.Task {
@@ -130,8 +134,9 @@ func (d *Desk) prove(ctx context.Context, m world.Machine) status.Task {
 
 // Show adds the versions, and what each machine is at.
 func (d *Desk) Show(p *status.Plan, _ status.Order) {
-	s := d.Operations().Software
-	p.Software = s
+	table := d.Operations()
+	s, version := table.Software, table.Version()
+	p.Software, p.Release = s, describeRelease(table)
 	for _, m := range d.Machines() {
 		first, starts := m.Report.Tasks[operations.SetUp]
 		if !starts {
@@ -140,8 +145,10 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 		t := world.Task(m.Name, first)
 		if first.Phase == operations.Ready && m.Report.Installs {
 			t = d.beyond(m)
+		} else if m.Report.Candidate != "" && m.Report.Version == "" && first.Phase == operations.Starting && !first.Failed {
+			t.Words = "checking the newest release, " + m.Report.Candidate
 		}
-		for _, other := range [][2]string{{operations.TrialKey(s.Trial), s.Trial + " (trial)"}, {operations.VersionKey(s.Version), "switching to " + s.Version}} {
+		for _, other := range [][2]string{{operations.TrialKey(s.Trial), s.Trial + " (trial)"}, {operations.VersionKey(version), "switching to " + version}} {
 			if its, ok := m.Report.Tasks[other[0]]; ok {
 				t = world.Task(m.Name, its)
 				t.Words = other[1] + ": " + t.Words
@@ -170,5 +177,5 @@ func (d *Desk) Concerns() (out []status.Problem) {
 			out = append(out, status.Problem{Level: status.Fail, Cause: "set-up@" + m.Node, Short: m.Node + " setup failed", What: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)})
 		}
 	}
-	return out
+	return append(out, d.releaseConcerns()...)
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -19,7 +20,6 @@ func (d *Desk) installers() []world.Machine {
 // Do begins a trial, switches without one, or takes back the last of either.
 func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
 	s := d.Operations().Software
-	version, err := operations.ParseVersion(o.Name)
 	switch {
 	case o.Verb == "comfyui/rollback" && s.Trial != "":
 		return "The trial of ComfyUI " + s.Trial + " was cancelled. Nothing was changed.", d.endTrial(ctx, s.Trial)
@@ -27,19 +27,34 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
 		return "", cluster.Errorf(cluster.Conflict, "ComfyUI has not been updated, so there is nothing to roll back to.")
 	case o.Verb == "comfyui/rollback":
 		return "GPU machines will roll back to ComfyUI " + s.Previous + " once their current jobs finish.", d.switchTo(ctx, s.Previous)
+	case o.Verb == "comfyui/update" && o.Name == operations.Latest && len(d.installers()) == 0:
+		return "", errNoInstaller("the newest release")
+	}
+	version, err := d.resolveVersion(ctx, o.Name)
+	switch {
 	case err != nil:
 		return "", err
+	case o.Verb == "comfyui/switch" && version == d.Operations().Version():
+		words := "GPU machines will use ComfyUI " + version + ". Its commit and libraries will be pinned again from the next machine that runs it."
+		if err := d.unpin(ctx, version); err != nil {
+			return "", err
+		}
+		return words, d.switchTo(ctx, version)
 	case o.Verb == "comfyui/switch":
 		return "GPU machines will install ComfyUI " + version + " and switch to it once their current jobs finish.", d.switchTo(ctx, version)
 	case o.Verb != "comfyui/update":
 		return "", world.Unknown(o)
 	case len(d.installers()) == 0:
-		return "", cluster.Errorf(cluster.Conflict, "Can't test %s because no machine with an agent-installed ComfyUI is online and accepting jobs. %s", version, cure.AddGPU.Say())
+		return "", errNoInstaller(version)
 	}
 	return "Installing ComfyUI " + version + " alongside the current version. GPU machines will switch to it if it passes a rehearsal.", d.EditSoftware(ctx, operations.DidTry, version, func(s *operations.Software) error {
 		s.Trial, s.Tried = version, world.Now()
 		return nil
 	})
+}
+
+func errNoInstaller(version string) error {
+	return cluster.Errorf(cluster.Conflict, "Can't test %s because no machine with an agent-installed ComfyUI is online and accepting jobs. %s", version, cure.AddGPU.Say())
 }
 
 func (d *Desk) switchTo(ctx context.Context, version string) error {
@@ -48,7 +63,7 @@ func (d *Desk) switchTo(ctx context.Context, version string) error {
 		if all := d.installers(); len(all) > 0 && (runs == "" || !slices.ContainsFunc(all, func(m world.Machine) bool { return m.Report.Version != all[0].Report.Version })) {
 			runs = all[0].Report.Version // none was set, or one that could not be installed
 		}
-		if runs != version {
+		if runs = cmp.Or(runs, d.Operations().Releases.Default); runs != version {
 			s.Previous = runs
 		}
 		s.Version, s.Trial = version, ""

@@ -110,6 +110,10 @@ func releases(t *testing.T) string {
 // starter is a machine that starts ComfyUI itself: with real git, uv and Python where it installs it. A real one
 // in its own folder runs as users of its own.
 func (s modelShop) starter(t *testing.T, name string, args ...string) *e2e.Agent {
+	return s.starterWithEnv(t, name, nil, args...)
+}
+
+func (s modelShop) starterWithEnv(t *testing.T, name string, env []string, args ...string) *e2e.Agent {
 	dir := t.TempDir()
 	_, port, _ := net.SplitHostPort(e2e.FreeAddr(t))
 	for range 40 {
@@ -122,7 +126,7 @@ func (s modelShop) starter(t *testing.T, name string, args ...string) *e2e.Agent
 	}
 	me, _ := os.Executable() // The stand-in is this binary. Landlock hides temporary folders unless PATH names them.
 	path := []string{"PATH=" + os.Getenv("PATH") + ":" + filepath.Dir(me)}
-	a := e2e.Start(t, e2e.Options{Roles: "gpu", Hall: s.hall, Name: name, StateDir: dir + "/state", Env: path, Args: append(args, "--comfyui-args=--cpu", "--comfyui-port", port)})
+	a := e2e.Start(t, e2e.Options{Roles: "gpu", Hall: s.hall, Name: name, StateDir: dir + "/state", Env: append(path, env...), Args: append(args, "--comfyui-args=--cpu", "--comfyui-port", port)})
 	t.Cleanup(func() { a.Stop(t) })
 	return a
 }

@@ -1,6 +1,7 @@
 package problems
 
 import (
+	"encoding/json"
 	"errors"
 
 	"github.com/valyala/fasthttp"
@@ -63,6 +64,12 @@ func cureOf(u cluster.User, status int, err error) string {
 // promptCure takes the first error of a node that something is known about: the
 // whole workflow's type only says that some node is wrong.
 func promptCure(u cluster.User, p *comfy.PromptError) string {
+	var info struct {
+		NeedsNewer bool `json:"needs_newer_comfyui"`
+	}
+	if json.Unmarshal(p.Detail.ExtraInfo, &info) == nil && info.NeedsNewer {
+		return cure.UpdateComfyUI.Say()
+	}
 	known := promptCures(u)
 	for _, n := range p.Nodes {
 		for _, e := range n.Errors {

@@ -51,6 +51,7 @@ type Config struct {
 	GPUs         func() int                                      // counts the workers that are there now; nil: each that was ever seen
 	Turns        func(cluster.User) map[jobs.ID]jobs.Turn        // what is expected of a user's waiting jobs
 	Held         func(cluster.User) string                       // why people let nothing of a user's begin now, a clause for them
+	Explain      func(*comfy.PromptError, *comfy.PromptRequest)  // may add to a refusal
 	Logger       *slog.Logger
 	Now          func() time.Time
 }
@@ -179,6 +180,9 @@ func (p *Queue) check(user cluster.User, req *comfy.PromptRequest) (checked, err
 		refusal = validation.Trespasses(req, graph, info, owns)
 	}
 	if refusal != nil {
+		if p.cfg.Explain != nil {
+			p.cfg.Explain(refusal, req)
+		}
 		return checked{}, refusal
 	}
 	if err := p.cfg.Room(user, 0); err != nil {

@@ -18,10 +18,7 @@ import (
 // argparse takes the last word.
 func (p *Process) command(l layout) sandbox.Config {
 	c := p.cfg
-	args := []string{c.Python, "-u", filepath.Join(l.code, "main.py")}
-	if p.takes("--database-url") { // by default it is in its own folder, where it may not write, and one for all
-		args = append(args, "--database-url", "sqlite:///"+filepath.Join(l.user, "comfyui.db"))
-	}
+	args := append([]string{c.Python, "-u", filepath.Join(l.code, "main.py")}, p.databaseArguments(l.user)...)
 	user, admin := p.user.Load(), c.Args
 	for _, node := range l.nodes {
 		admin = withNode(admin, node)

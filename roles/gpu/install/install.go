@@ -8,6 +8,7 @@
 //	flush_linux.go, flush_other.go  onto the disk before the mark
 //	requirements.go  what a pack declares                      opencv.go  one OpenCV build for all packs
 //	startup.go, startup.py  logging each pack's import, and reading that log
+//	release.go  finding the newest release; installing a pinned one
 //	previous.go  keeping library versions when a pack is added
 package install
 
@@ -23,6 +24,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
@@ -64,36 +66,8 @@ func (in *Installer) Folder(version string) string { return filepath.Join(in.Dir
 
 // ComfyUI installs a release unless it is there, and returns its folder. An error may be a *Failure.
 func (in *Installer) ComfyUI(ctx context.Context, version string, tell Tell) (string, error) {
-	version, err := operations.ParseVersion(version)
-	if err != nil {
-		return "", err
-	}
-	dir := in.Folder(version)
-	return dir, in.make(ctx, dir, tell, func() ([]string, error) {
-		tell(operations.Download)
-		if err := in.checkOut(ctx, dir, in.Source, "refs/tags/v"+version); err != nil {
-			return nil, err
-		}
-		tell(operations.Python)
-		if err := in.venv(ctx, dir); err != nil {
-			return nil, err
-		}
-		tell(operations.Libraries)
-		args := []string{"pip", "install", "--python", PythonOf(dir), "-r", "requirements.txt"}
-		if os.Getenv("UV_COMPILE_BYTECODE") != "0" { // ComfyUI's user may not write there, and would compile at every start
-			args = append(args, "--compile-bytecode")
-		}
-		if in.Torch != "" && os.Getenv("UV_TORCH_BACKEND") == "" {
-			args = append(args, "--torch-backend=auto")
-		}
-		if _, err := in.uv(ctx, dir, args...); err != nil {
-			return nil, err
-		}
-		if err := os.MkdirAll(filepath.Join(dir, "custom_nodes"), 0o755); err != nil { // it does not start without
-			return nil, err
-		}
-		return in.libraries(ctx, PythonOf(dir))
-	})
+	installed, err := in.Release(ctx, operations.Pinned{Version: version}, tell)
+	return installed.Dir, err
 }
 
 // venv prefers the Python that ComfyUI's makers advise, which comes from GitHub.
@@ -101,6 +75,13 @@ func (in *Installer) venv(ctx context.Context, dir string) error {
 	_, err := in.uv(ctx, dir, "venv", "--no-project", "--python", cmp.Or(in.Python, "3.13"), ".venv")
 	if err != nil && in.Python == "" {
 		_, err = in.uv(ctx, dir, "venv", "--no-project", "--clear", "--no-python-downloads", "--python", ">=3.10", ".venv")
+	}
+	if failure, ok := errors.AsType[*Failure](err); ok && ctx.Err() == nil {
+		missing := "Python 3.13 couldn't be downloaded, and this machine has no Python 3.10 or later. " + cure.InstallTool.Say("python3")
+		if in.Python != "" {
+			missing = "The Python in --comfyui-python (" + in.Python + ") is missing or can't be used."
+		}
+		failure.Lines = Last(failure.Error() + "\n" + missing)
 	}
 	return err
 }

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
@@ -70,7 +71,7 @@ func (in *Installer) run(ctx context.Context, dir string, args ...string) (strin
 		}
 	}
 	if _, err := exec.LookPath(args[0]); err != nil {
-		return "", fmt.Errorf("%s is not installed on this machine", args[0])
+		return "", fmt.Errorf("%s is not installed on this machine. %s", args[0], cure.InstallTool.Say(filepath.Base(args[0])))
 	}
 	var out tail
 	p, err := sandbox.Start(sandbox.Config{

@@ -22,10 +22,11 @@ import { nameJobs, nameLastWork } from "./names.js";
 import { openAsked } from "./open.js";
 import { followPacks, packs } from "./packs.js";
 import { queue, said } from "./said.js";
+import { followVersions, versions } from "./versions.js";
 import { follow, waiting } from "./waiting.js";
 import { pages } from "./ways.js";
 
-const parts = [said, queue, look, handouts, models, packs, waiting, pages, hand];
+const parts = [said, queue, look, handouts, models, versions, packs, waiting, pages, hand];
 
 let now = null;
 
@@ -53,6 +54,7 @@ function close(card) {
 follow(show);
 followModels(show);
 followPacks(show);
+followVersions(show);
 nameJobs();
 nameLastWork();
 openAsked();

@@ -2,6 +2,7 @@
 // here: beside it stands the way to ask the instructor for their pack.
 import { app } from "../../scripts/app.js";
 import { nodes } from "./models.js";
+import { needsNewerComfyUI } from "./versions.js";
 
 const answers = new Map(); // by a pack's key; "" when its card was closed
 let missed = [];
@@ -11,7 +12,7 @@ function missing() {
   const known = window.LiteGraph?.registered_node_types ?? {}, found = new Map();
   for (const n of nodes()) {
     const { cnr_id: id, aux_id: repository } = n.properties ?? {};
-    if (!n.type || n.mode || n.subgraph || known[n.type] || id === "comfy-core") continue;
+    if (!n.type || n.mode || n.subgraph || known[n.type] || id === "comfy-core" || (!id && !repository && needsNewerComfyUI(n.type))) continue;
     const name = String(id ?? (repository ? `https://github.com/${repository}` : "")), key = name || n.type;
     found.set(key, { key, name, classes: [...new Set([...(found.get(key)?.classes ?? []), n.type])].slice(0, 20) });
   }

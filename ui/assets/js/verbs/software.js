@@ -14,7 +14,7 @@ const named = (title, yes, label, verb, hint) => can(() => {
   });
 });
 
-export const update = named("Update ComfyUI", "Install and test", "Version (for example, 0.29.0)", "comfyui/update",
+export const update = named("Update ComfyUI", "Install and test", "Version (for example, 0.29.0, or latest)", "comfyui/update",
   "The new version is installed alongside the current one and tested with a rehearsal. Machines switch to it only if the rehearsal passes.");
 export const addPack = named("Add a node pack", "Check node pack", "Node pack name, repository link, or the name of one of its nodes", "pack/ask",
   "The node pack won't be installed until you review and approve it.");

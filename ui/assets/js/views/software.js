@@ -10,8 +10,9 @@ import * as verbs from "../verbs/software.js";
 import { list, upper } from "../words.js";
 
 const machines = el("ul.list"), packs = el("ul.list"), environments = el("ul.list"), acts = el("div.line");
+const release = el("ul.list");
 
-export const softwareCard = section("ComfyUI installations", machines, acts);
+export const softwareCard = section("ComfyUI installations", [release, machines], acts);
 export const packsCard = section("Node packs", [packs, environments],
   button("Add a node pack", { icon: "plus", acts: true, press: verbs.addPack }));
 
@@ -30,6 +31,17 @@ function machine(m) {
   const far = (100 * phases.indexOf(m.phase)) / phases.length;
   return el("li", el("div.grow", el("b", m.node), el("span.sub", words.filter(Boolean).join(" · ") || "Uses an existing ComfyUI installation"),
     !m.failed && far >= 0 && progress(far, `Setting up ${m.node}`, "hold"), printed(m)), state(m));
+}
+
+/**
+ * Shows the workshop's version, and why it isn't the newest.
+ * @param {{version: string, commit: string, locks: object[], fallback?: string, lines?: string[], cure?: string}} r
+ */
+function pinned(r) {
+  const facts = [r.commit && `Commit ${r.commit.slice(0, 12)}`, r.locks.length && "Python libraries pinned"];
+  const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), el("span.sub.wrap", r.cure)];
+  return el("li", el("div.grow", el("b", `Workshop version: ComfyUI ${r.version}`), el("span.sub", facts.filter(Boolean).join(" · ")), why),
+    r.fallback && pill("Not the newest", "hold"));
 }
 
 const states = {
@@ -71,7 +83,10 @@ const calm = (t) => ({ ...t, left: Math.ceil(t.left / 60) });
 export function drawSoftware() {
   const { trial, previous } = plan?.software ?? {}, all = plan?.machines ?? [];
   const back = trial ? `Stop testing ${trial}` : previous && `Roll back to ${previous}`;
-  softwareCard.hidden = !all.length && !back;
+  const chosen = plan?.release?.version ? [plan.release] : [];
+  softwareCard.hidden = !all.length && !back && !chosen.length;
+  release.hidden = !chosen.length;
+  fill(release, chosen, "version", pinned);
   parts(acts, [
     ["back", back || null, () => button(back, { look: "plain", acts: true, press: verbs.rollBack })],
     ["update", all.some((m) => m.version) || null, () => button("Update", { acts: true, press: verbs.update })],

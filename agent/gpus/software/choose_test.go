@@ -1,0 +1,115 @@
+package software
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/roles/gpu/install"
+)
+
+// fakeReleases records its steps, and fails each one as often as failures says.
+type fakeReleases struct {
+	failures  map[string]int
+	steps     []string
+	installed bool
+}
+
+func (f *fakeReleases) step(name string) error {
+	f.steps = append(f.steps, name)
+	if f.failures[name] == 0 {
+		return nil
+	}
+	f.failures[name]--
+	return errors.New(name + " failed")
+}
+
+func (f *fakeReleases) Newest(context.Context) (string, error) {
+	if err := f.step("list"); err != nil {
+		return "", err
+	}
+	return "9.0.0", nil
+}
+
+func (f *fakeReleases) Release(_ context.Context, pin operations.Pinned, _ install.Tell) (install.Installed, error) {
+	name := strings.Replace(pin.Version, install.Tested, "tested", 1) + pin.Commit
+	return install.Installed{Installation: operations.Installation{Version: pin.Version}, Dir: name}, f.step(name)
+}
+
+func (f *fakeReleases) HasRelease() bool { return f.installed }
+
+func newKeeper(t *testing.T, setting string, fake *fakeReleases, orders *operations.Orders) *Keeper {
+	k := New(&config.Config{
+		Roles: []cluster.Role{cluster.GPU}, StateDir: t.TempDir() + "/state", ComfyUIVersion: setting, ComfyUIArgs: "--cpu", Logger: slog.New(slog.DiscardHandler),
+	}, nil)
+	k.releases, k.orders = fake, orders
+	k.Check = func(context.Context, install.Base) error { return fake.step("check") }
+	return k
+}
+
+func TestWhichVersionAMachineInstalls(t *testing.T) {
+	fresh := &operations.Orders{MayChoose: true}
+	pinned := &operations.Orders{MayChoose: true, Default: "2.0.0", Pins: []operations.Pinned{{Version: "2.0.0", Commit: "@c"}}}
+	for _, c := range []struct {
+		name, setting string
+		orders        *operations.Orders
+		failures      map[string]int
+		steps, runs   string
+		fallback      operations.FallbackStep
+	}{
+		{"a new workshop", "latest", fresh, nil, "list 9.0.0 check", "9.0.0", ""},
+		{"no leader yet", "latest", nil, nil, "list 9.0.0 check", "9.0.0", ""},
+		{"the check fails", "latest", fresh, map[string]int{"check": 9}, "list 9.0.0 check tested", "tested", operations.CheckStep},
+		{"installing fails", "latest", fresh, map[string]int{"9.0.0": 9}, "list 9.0.0 tested list 9.0.0", "tested", operations.InstallStep},
+		{"listing fails", "latest", fresh, map[string]int{"list": 9}, "list tested list", "tested", operations.ListStep},
+		{"listing fails once", "latest", fresh, map[string]int{"list": 1}, "list tested list 9.0.0 check", "9.0.0", ""},
+		{"the network is down at first", "latest", fresh, map[string]int{"list": 1, "tested": 1}, "list tested list 9.0.0 check", "9.0.0", ""},
+		{"a pinned workshop", "latest", pinned, nil, "2.0.0@c", "2.0.0@c", ""},
+		{"an explicit version", "v1.0.0", pinned, nil, "1.0.0", "1.0.0", ""},
+		{"the pinned version, explicitly", "2.0.0", pinned, nil, "2.0.0@c", "2.0.0@c", ""},
+		{"an updated workshop", "1.0.0", &operations.Orders{Version: "3.0.0", Default: "2.0.0"}, nil, "3.0.0", "3.0.0", ""},
+		{"a leader that cannot pin", "latest", &operations.Orders{}, nil, "tested", "tested", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fake := &fakeReleases{failures: c.failures}
+				k := newKeeper(t, c.setting, fake, c.orders)
+				base, err := k.SetUp(t.Context())
+				if steps := strings.Join(fake.steps, " "); err != nil || steps != c.steps || base.Dir != c.runs {
+					t.Errorf("ran %s after %q (%v), want %s after %q", base.Dir, steps, err, c.runs, c.steps)
+				}
+				if got := k.report.Fallback; got.Step != c.fallback || (c.fallback != "") != strings.HasSuffix(strings.Join(got.Lines, ""), " failed") {
+					t.Errorf("reported the fallback %+v, want %q", got, c.fallback)
+				}
+			})
+		})
+	}
+}
+
+func TestAVersionPinnedDuringTheCheckIsUsed(t *testing.T) {
+	k := newKeeper(t, "latest", &fakeReleases{}, &operations.Orders{MayChoose: true})
+	k.Check = func(context.Context, install.Base) error {
+		k.locked(func() { k.orders = &operations.Orders{MayChoose: true, Default: "2.0.0"} })
+		return nil
+	}
+	if base, err := k.SetUp(t.Context()); base.Dir != "2.0.0" || err != nil {
+		t.Errorf("got %+v, %v", base, err)
+	}
+}
+
+func TestARestartedMachineWaitsForTheLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := &fakeReleases{installed: true}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*leaderPatience)
+		defer cancel()
+		if _, err := newKeeper(t, "latest", fake, nil).SetUp(ctx); err == nil || len(fake.steps) > 0 {
+			t.Errorf("it went on with %q (%v)", fake.steps, err)
+		}
+	})
+}

@@ -1,0 +1,125 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// canPin reports whether all servers know the commands for pinning.
+func (d *Desk) canPin() bool { return d.Level() >= state.Since(operations.KindPinRelease) }
+
+// pin records the first installation that works, and then the first of each further platform.
+func (d *Desk) pin(ctx context.Context) error {
+	if !d.canPin() {
+		return nil
+	}
+	return d.Edit(ctx, func(t operations.Table) (cluster.Command, error) {
+		machines, version := d.Machines(), t.Version()
+		if version == "" {
+			if inherited := d.InheritedVersion(); inherited != "" {
+				return &operations.PinRelease{Installation: operations.Installation{Version: inherited}, At: world.Now()}, nil
+			}
+			return firstChoice(machines), nil
+		}
+		for _, m := range machines {
+			if _, added := operations.FindPin(t.Releases.Pins, version).With(m.Report.Installed); added {
+				return &operations.PinRelease{Installation: m.Report.Installed}, nil
+			}
+		}
+		return nil, nil
+	})
+}
+
+// candidatePatience is how long one step of installing a newer version can delay a fallback.
+const candidatePatience = 20 * time.Minute
+
+// firstChoice returns the command that gives a new workshop its version, or nil if it must wait.
+func firstChoice(machines []world.Machine) cluster.Command {
+	var best operations.Report
+	for _, m := range machines {
+		if operations.CompareVersions(m.Report.Installed.Version, best.Installed.Version) > 0 {
+			best = m.Report
+		}
+	}
+	mayDoBetter := func(m world.Machine) bool {
+		p := m.Report.Tasks[operations.SetUp]
+		return operations.CompareVersions(m.Report.Candidate, best.Installed.Version) > 0 && !p.Failed && p.Seconds < int64(candidatePatience.Seconds())
+	}
+	if best.Installed.Version == "" || best.Fallback.Step != "" && slices.ContainsFunc(machines, mayDoBetter) {
+		return nil
+	}
+	return &operations.PinRelease{Installation: best.Installed, Fallback: best.Fallback, At: world.Now()}
+}
+
+// unpin forgets the commit and libraries of the workshop's version, so that they are pinned again.
+func (d *Desk) unpin(ctx context.Context, version string) error {
+	if !d.canPin() {
+		return nil
+	}
+	return d.Commit(ctx, &operations.UnpinRelease{Version: version})
+}
+
+// resolveVersion reads the version of an order, which may be "latest".
+func (d *Desk) resolveVersion(ctx context.Context, name string) (string, error) {
+	if name != operations.Latest || d.Newest == nil {
+		return operations.ParseVersion(name)
+	}
+	version, err := d.Newest(ctx)
+	if err != nil {
+		return "", cluster.Errorf(cluster.Conflict, "Couldn't find the newest ComfyUI release (%s). Enter a release number instead.", cluster.Plain(err.Error(), 200))
+	}
+	return version, nil
+}
+
+// describeRelease returns the workshop's version and what is pinned for it.
+func describeRelease(t operations.Table) status.Release {
+	pin := operations.FindPin(t.Releases.Pins, t.Version())
+	r := status.Release{Pinned: pin}
+	if r.Locks == nil {
+		r.Locks = []operations.Lock{}
+	}
+	fallback := t.Releases.Fallback
+	if fallback.Step == "" || t.Software.Version != "" {
+		return r
+	}
+	newest := "the newest release, " + fallback.Version + ","
+	reason := map[operations.FallbackStep]string{
+		operations.ListStep:    "the list of releases couldn't be downloaded",
+		operations.InstallStep: newest + " couldn't be installed",
+		operations.CheckStep:   newest + " failed its self-check",
+	}[fallback.Step]
+	r.Fallback = fmt.Sprintf("This workshop uses ComfyUI %s, the tested version, because %s.", pin.Version, reason)
+	r.Lines, r.Cure = fallback.Lines, cure.TryNewest.Say()
+	return r
+}
+
+// fallbackWarning is how long a fallback needs attention. The Machines page explains it until the next update.
+const fallbackWarning = 24 * time.Hour
+
+// releaseConcerns warn of a recent fallback, and of machines that do not run what is pinned.
+func (d *Desk) releaseConcerns() (out []status.Problem) {
+	t := d.Operations()
+	r := describeRelease(t)
+	if r.Fallback != "" && world.Now()-t.Releases.Chosen < fallbackWarning.Milliseconds() {
+		out = append(out, status.Problem{Level: status.Warn, Cause: "comfyui-fallback", Short: "ComfyUI isn't the newest version", What: r.Fallback, Cure: cure.LastLines.Say(r.Cure)})
+	}
+	for _, m := range d.Machines() {
+		_, switching := m.Report.Tasks[operations.VersionKey(r.Version)]
+		if i := m.Report.Installed; i.Version != "" && i.Version == r.Version && !switching && !r.Matches(i) {
+			out = append(out, status.Problem{
+				Level: status.Warn, Short: m.Name + " has different libraries", Cure: cure.RehearseAgain.Say(),
+				What: "machine " + m.Name + " doesn't have exactly the Python libraries that are pinned for ComfyUI " + r.Version,
+			})
+		}
+	}
+	return out
+}

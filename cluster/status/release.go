@@ -1,0 +1,12 @@
+package status
+
+import "github.com/ahelme/comfyume/cluster/operations"
+
+// Release is the workshop's ComfyUI. Its version is "" until the first machine has installed one.
+type Release struct {
+	operations.Pinned
+	// Fallback explains why the workshop did not get the newest release, if it did not.
+	Fallback string   `json:"fallback,omitempty"`
+	Lines    []string `json:"lines,omitempty"` // the output of the machine that tried it
+	Cure     string   `json:"cure,omitempty"`
+}

@@ -1,0 +1,238 @@
+// Package minversion finds the templates and nodes that need a newer ComfyUI than the workshop runs.
+//
+// The index of the official templates gives each one's minComfyUIVersion. Many of their nodes do not
+// say whether they are built in, so a missing node is taken to need the lowest version among the
+// templates that use it. A node that is marked as built in needs some newer version if it is missing.
+package minversion
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/inventory"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+)
+
+// Checker compares templates with the workshop's ComfyUI. It is safe for concurrent use.
+type Checker struct {
+	// ReadOfficial returns a file of the official templates. They may arrive later, and then never change.
+	ReadOfficial func(name string) (content []byte, ok bool, err error)
+	Workshop     func() *templates.Set
+	ComfyUI      func() *inventory.Description
+	// Replaced reports whether ComfyUI still accepts a node class under its old name.
+	Replaced func(class string) bool
+
+	mu       sync.Mutex
+	official *catalogue // nil until the index has been read
+}
+
+// catalogue holds the minimum versions of the official templates and of the classes that they use.
+type catalogue struct{ templates, classes map[string]string }
+
+// Report lists what needs a newer ComfyUI. Each value is the version needed, or "" if that is unknown.
+type Report struct {
+	// Version is the workshop's. It is "" if no GPU has reported a release number, and nothing is listed then.
+	Version   string            `json:"comfyui_version"`
+	Templates map[string]string `json:"templates"`
+	Nodes     map[string]string `json:"nodes"`
+}
+
+// savedWorkflow is the part of a saved workflow or subgraph that says where its nodes come from.
+type savedWorkflow struct {
+	ID         any    `json:"id"`
+	MinVersion string `json:"minComfyUIVersion"`
+	Extra      struct {
+		MinVersion string `json:"minComfyUIVersion"`
+	} `json:"extra"`
+	Nodes []struct {
+		Type       string `json:"type"`
+		Mode       int    `json:"mode"` // 0 unless it is muted or bypassed
+		Properties struct {
+			Pack       string `json:"cnr_id"`
+			Repository string `json:"aux_id"`
+		} `json:"properties"`
+	} `json:"nodes"`
+	Definitions struct {
+		Subgraphs []savedWorkflow `json:"subgraphs"`
+	} `json:"definitions"`
+}
+
+func parseWorkflow(raw []byte) (w savedWorkflow) {
+	_ = json.Unmarshal(raw, &w) // Fields of an unexpected type are skipped, and the rest is still read.
+	return w
+}
+
+// classes returns the classes of the enabled nodes that do not belong to a node pack, each with
+// whether it is marked as built in.
+func (w savedWorkflow) classes() map[string]bool {
+	out := map[string]bool{}
+	for _, graph := range append([]savedWorkflow{w}, w.Definitions.Subgraphs...) {
+		for _, n := range graph.Nodes {
+			builtIn := n.Properties.Pack == "comfy-core"
+			if n.Mode == 0 && !saved.PageOnly(n.Type) && (builtIn || n.Properties.Pack+n.Properties.Repository == "") {
+				out[n.Type] = out[n.Type] || builtIn
+			}
+		}
+	}
+	for _, subgraph := range w.Definitions.Subgraphs {
+		delete(out, fmt.Sprint(subgraph.ID))
+	}
+	return out
+}
+
+// release returns a valid release number, or "".
+func release(text string) string {
+	version, err := operations.ParseVersion(text)
+	if err != nil {
+		return ""
+	}
+	return version
+}
+
+func (c *Checker) catalogue() *catalogue {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.official != nil {
+		return c.official
+	}
+	found := &catalogue{templates: map[string]string{}, classes: map[string]string{}}
+	var index []struct {
+		Templates []struct {
+			Name       string `json:"name"`
+			MinVersion string `json:"minComfyUIVersion"`
+		} `json:"templates"`
+	}
+	if raw, ok, err := c.ReadOfficial("index.json"); !ok || err != nil || json.Unmarshal(raw, &index) != nil {
+		return found
+	}
+	for _, group := range index {
+		for _, t := range group.Templates {
+			version := release(t.MinVersion)
+			raw, _, err := c.ReadOfficial(t.Name + ".json")
+			if found.templates[t.Name] = version; version == "" || err != nil {
+				continue
+			}
+			for class := range parseWorkflow(raw).classes() {
+				if lowest, ok := found.classes[class]; !ok || operations.CompareVersions(version, lowest) < 0 {
+					found.classes[class] = version
+				}
+			}
+		}
+	}
+	c.official = found
+	return found
+}
+
+// comparison is the catalogue and the workshop's ComfyUI at one moment.
+type comparison struct {
+	*catalogue
+	version string
+	has     func(class string) bool
+}
+
+func (c *Checker) compare() (_ comparison, known bool) {
+	doc := c.ComfyUI()
+	var stats comfy.SystemStats
+	if doc.Info == nil || json.Unmarshal(doc.SystemStats, &stats) != nil || release(stats.System.ComfyUIVersion) == "" {
+		return comparison{}, false
+	}
+	return comparison{catalogue: c.catalogue(), version: release(stats.System.ComfyUIVersion), has: func(class string) bool {
+		_, ok := doc.Info.Class(class)
+		return ok || c.Replaced(class)
+	}}, true
+}
+
+func (c comparison) newer(version string) bool {
+	return operations.CompareVersions(version, c.version) > 0
+}
+
+// classNeeds reports whether a class needs a newer ComfyUI, and which if that is known.
+func (c comparison) classNeeds(class string, builtIn bool) (version string, needs bool) {
+	if c.has(class) {
+		return "", false
+	}
+	if version := c.classes[class]; c.newer(version) {
+		return version, true
+	}
+	return "", builtIn
+}
+
+// workflowNeeds is classNeeds for a workshop template, which may be a copy of an official one.
+func (c comparison) workflowNeeds(name string, w savedWorkflow) (version string, needs bool) {
+	if declared := release(cmp.Or(w.MinVersion, w.Extra.MinVersion, c.templates[name])); c.newer(declared) {
+		version, needs = declared, true
+	}
+	for class, builtIn := range w.classes() {
+		if its, missing := c.classNeeds(class, builtIn); missing {
+			if needs = true; operations.CompareVersions(its, version) > 0 {
+				version = its
+			}
+		}
+	}
+	return version, needs
+}
+
+// Report returns the templates and nodes that need a newer ComfyUI.
+func (c *Checker) Report() Report {
+	r := Report{Templates: map[string]string{}, Nodes: map[string]string{}}
+	now, known := c.compare()
+	if !known {
+		return r
+	}
+	r.Version = now.version
+	for name, version := range now.templates {
+		if now.newer(version) {
+			r.Templates[name] = version
+		}
+	}
+	for class := range now.classes {
+		if version, needs := now.classNeeds(class, false); needs {
+			r.Nodes[class] = version
+		}
+	}
+	for file, t := range c.Workshop().ByName {
+		name := strings.TrimSuffix(file, ".json")
+		if version, needs := now.workflowNeeds(name, parseWorkflow(t.Data)); needs {
+			r.Templates[name] = version
+		}
+	}
+	return r
+}
+
+// Explain rewrites the refusal of a workflow whose missing node is part of a newer ComfyUI, and
+// adds needs_newer_comfyui to its extra_info. It leaves any other refusal unchanged.
+func (c *Checker) Explain(refusal *comfy.PromptError, request *comfy.PromptRequest) {
+	var info map[string]any
+	if refusal.Detail.Type != "missing_node_type" || json.Unmarshal(refusal.Detail.ExtraInfo, &info) != nil {
+		return
+	}
+	class, _ := info["class_type"].(string)
+	now, known := c.compare()
+	if !known || class == "" {
+		return
+	}
+	var extra struct {
+		PNGInfo struct {
+			Workflow json.RawMessage `json:"workflow"`
+		} `json:"extra_pnginfo"`
+	}
+	_ = json.Unmarshal(request.ExtraData, &extra) // Programs usually send no saved workflow.
+	version, needs := now.classNeeds(class, parseWorkflow(extra.PNGInfo.Workflow).classes()[class])
+	if !needs {
+		return
+	}
+	needed := "a newer version of ComfyUI"
+	if version != "" {
+		needed = "ComfyUI " + version + " or later"
+	}
+	refusal.Detail.Message = fmt.Sprintf("Node '%v' not found. It needs %s, and this workshop runs %s. Ask your instructor to update ComfyUI.", info["node_title"], needed, now.version)
+	info["needs_newer_comfyui"] = true
+	refusal.Detail.ExtraInfo = rawjson.Encode(info)
+}
