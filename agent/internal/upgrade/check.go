@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"syscall"
 
 	"github.com/dustin/go-humanize"
@@ -37,7 +38,7 @@ func (u *upgrader) check(ctx context.Context) (current bool, err error) {
 	current = installed == next && (!interrupted || last.To != next)
 
 	u.Progress("Checking the disk space, settings, frontend and data format")
-	if err := u.checkSpace(); err != nil {
+	if err := cmp.Or(u.removePartialCopies(), u.checkSpace()); err != nil {
 		return false, err
 	}
 	if _, err := systemd.CopyFile(u.Binary, u.staged, 0o755); err != nil {
@@ -63,7 +64,23 @@ func (u *upgrader) check(ctx context.Context) (current bool, err error) {
 		u.journal.ComfyUI = data.GPU && u.comfyUIError(ctx) == nil
 	}
 	u.journal.To = next
+	if err := systemd.Health(ctx, u.stateDir); err != nil && !errors.Is(err, systemd.ErrStarting) && !current {
+		u.Progress(fmt.Sprintf("The service is not healthy now (%v). If the new version isn't healthy either, it will be rolled back", err))
+	}
 	return current, u.planUnit(ctx, generator)
+}
+
+// removePartialCopies deletes the temporary binaries of a run that was killed while copying.
+func (u *upgrader) removePartialCopies() error {
+	dir, name := filepath.Split(u.unit.Binary)
+	partial := regexp.MustCompile(`^\.` + regexp.QuoteMeta(name) + `(\.upgrade)?\.[0-9]+$`)
+	files, err := os.ReadDir(dir)
+	for _, file := range files {
+		if partial.MatchString(file.Name()) {
+			err = errors.Join(err, os.Remove(filepath.Join(dir, file.Name())))
+		}
+	}
+	return err
 }
 
 // checkSpace counts the copies that an upgrade and a rollback make, for each disk.

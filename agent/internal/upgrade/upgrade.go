@@ -136,7 +136,7 @@ func (u *upgrader) findService() (err error) {
 
 // install starts the new build on trial, and returns nil once it has stayed healthy.
 func (u *upgrader) install(ctx context.Context) error {
-	u.Progress("Stopping " + u.journal.FromVersion)
+	u.Progress("Stopping the service")
 	if err := u.Manager.Stop(ctx); err != nil {
 		return err
 	}

@@ -173,6 +173,9 @@ func (s *server) finishUpgrade() {
 	s.expectEverything()
 	s.until("the data format has risen", func() bool { return s.dataFormat() == strconv.Itoa(state.Level) })
 	s.finishWaitingJobs(s.rounds...)
+	if files, err := os.ReadDir(filepath.Dir(s.binary)); err != nil || slices.ContainsFunc(files, func(f os.DirEntry) bool { return strings.Contains(f.Name(), "comfyume-agent.") }) {
+		s.t.Errorf("copies of the binary were left behind: %v, %v", files, err)
+	}
 	unit, err := os.ReadFile(s.service.unit)
 	if err != nil || string(unit) == s.oldUnit || !strings.Contains(string(unit), "\nMemoryMax=1234M\n") || !strings.Contains(string(unit), "--backup-to=dir:") {
 		s.t.Errorf("the unit was not regenerated with its settings (%v):\n%s", err, unit)
@@ -200,7 +203,7 @@ func killMoment(r *release, seed int) (after string, delay time.Duration) {
 	}{
 		{converting, 20 * ms},
 		{"Checking the disk space", 500 * ms},
-		{"Stopping " + r.name, 200 * ms},
+		{"Stopping the service", 200 * ms},
 		{"Saving a snapshot", 500 * ms},
 		{"systemctl daemon-reload", 5 * ms},
 		{"systemctl reset-failed", 300 * ms},
