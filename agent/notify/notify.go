@@ -3,7 +3,7 @@
 // nothing but its own messages. It reads the dashboard's view and touches nothing else, so it works without
 // a leader, and no job can notice it.
 //
-//	notify.go  what to say, and when      targets.go  webhook, ntfy, e-mail
+//	notify.go  what to say, and when      targets.go  webhook, ntfy      mail.go  email
 package notify
 
 import (
@@ -52,7 +52,7 @@ type Notifier struct {
 func New(cfg *config.Config, view func() status.View) (*Notifier, error) {
 	n := &Notifier{cfg: cfg, view: view, open: map[string]Message{}, changed: map[string]time.Time{}}
 	for i, to := range cfg.NotifyTo {
-		t, err := newTarget(string(to), string(cfg.NotifySecret))
+		t, err := newTarget(string(to), string(cfg.NotifySecret), cfg.Domain)
 		if err != nil {
 			return nil, cluster.Errorf(cluster.Invalid, "--notify, address %d: %v", i+1, err)
 		}

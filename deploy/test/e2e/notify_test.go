@@ -63,7 +63,7 @@ func newInbox(t *testing.T) *inbox {
 				if line == "DATA" {
 					_ = c.PrintfLine("354 go on")
 					raw, _ := c.ReadDotBytes()
-					if m, err := mail.ReadMessage(bytes.NewReader(raw)); err == nil && m.Header.Get("To") == "me+class@example.net" {
+					if m, err := mail.ReadMessage(bytes.NewReader(raw)); err == nil && m.Header.Get("To") == "<me+class@example.net>" {
 						in.got(t, "smtp", strings.TrimPrefix(m.Header.Get("Subject"), "ComfyuME: "), raw)
 					}
 				}
