@@ -37,8 +37,9 @@ type Config struct {
 
 // Carrier packs for everybody.
 type Carrier struct {
-	cfg  Config
-	sums parcel.Sums
+	cfg     Config
+	sums    parcel.Sums
+	limiter *limiter
 
 	jobs   *cache.Cache[cluster.Ref, job] // by their history
 	videos *cache.Cache[cluster.Ref, clipinfo.Info]
@@ -49,12 +50,25 @@ const maxCacheBytes = 32 << 20
 
 // New makes a Carrier.
 func New(cfg Config) *Carrier {
-	return &Carrier{cfg: cfg, jobs: cache.New[cluster.Ref, job](maxCacheBytes), videos: cache.New[cluster.Ref, clipinfo.Info](maxCacheBytes)}
+	return &Carrier{cfg: cfg, limiter: newLimiter(), jobs: cache.New[cluster.Ref, job](maxCacheBytes), videos: cache.New[cluster.Ref, clipinfo.Info](maxCacheBytes)}
 }
 
 // Home is GET /workshop/takes/home.zip: everything, the takes of only=ID,ID, all but=ID,ID, or those with a mark=star.
 // With until=MILLISECONDS later takes are left out, so that a download can go on while jobs end.
+// With check=1 it only answers whether the download would be accepted now.
 func (k *Carrier) Home(c *web.Call) {
+	release, err := k.limiter.acquire(c.User)
+	if err != nil {
+		c.Response.Header.Set("Retry-After", "60")
+		c.Fail(err)
+		return
+	}
+	streaming := false
+	defer func() {
+		if !streaming {
+			release()
+		}
+	}()
 	existing := k.cfg.Takes.All(c)
 	if until := int64(c.QueryArgs().GetUintOrZero("until")); until > 0 {
 		existing = slices.DeleteFunc(existing, func(t takes.Take) bool { return t.Finished() > until })
@@ -64,12 +78,12 @@ func (k *Carrier) Home(c *web.Call) {
 		c.Fail(cluster.Errorf(cluster.NotFound, "No takes match this selection. Reload the page and select again."))
 		return
 	}
-	content, err := k.pack(c, chosen, layOut(existing), all)
-	if err != nil {
-		c.Fail(err)
+	if c.QueryArgs().GetBool("check") {
+		c.Response.Header.Set("Cache-Control", "no-store")
+		c.JSON([]byte("{}"))
 		return
 	}
-	p, err := parcel.New(content, &k.sums)
+	p, err := k.prepare(c, chosen, existing, all)
 	if err != nil {
 		c.Fail(err)
 		return
@@ -78,8 +92,28 @@ func (k *Carrier) Home(c *web.Call) {
 	c.Response.Header.Set("Content-Disposition", `attachment; filename="`+string(c.User)+` takes.zip"`)
 	c.Response.Header.Set("Cache-Control", "private, no-cache")
 	if start, end, ok := c.Part(p.Mark(), p.Size()); ok {
-		c.SetBodyStream(p.Read(c.Life, start, end), int(end-start+1))
+		c.SetBodyStream(slotBody{p.Read(c.Life, start, end), release}, int(end-start+1))
+		streaming = true
 	}
+}
+
+// prepare waits for its turn and lays out the ZIP. It gives up if the client disconnects.
+func (k *Carrier) prepare(c *web.Call, chosen, existing []takes.Take, all bool) (*parcel.Parcel, error) {
+	ctx, stop := c.WhileConnected()
+	defer stop()
+	done, err := k.limiter.awaitTurn(ctx)
+	var content []parcel.File
+	if err == nil {
+		defer done()
+		content, err = k.pack(ctx, c, chosen, layOut(existing), all)
+	}
+	switch {
+	case ctx.Err() != nil:
+		return nil, cluster.Errorf(cluster.Invalid, "The export was cancelled before the download started.")
+	case err != nil:
+		return nil, err
+	}
+	return parcel.New(content, &k.sums)
 }
 
 // choose reads what was asked for. all is everything that they have.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"io"
 	"slices"
 	"time"
 
@@ -31,7 +32,8 @@ type packed struct {
 
 // pack lists the files: takes, their workflows and what these load; with all of it the workflows
 // and uploads that made nothing yet, too. Every name is final before anything refers to it.
-func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]location, all bool) ([]parcel.File, error) {
+// The listing stops when ctx ends.
+func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, layout map[string]location, all bool) ([]parcel.File, error) {
 	life := c.Life // the ZIP is made after the call
 	uploads := k.cfg.Uploads(c.User)
 	in := newInputs(uploads, func(value string) (files.File, bool) { return k.cfg.InputFile(c.User, value) })
@@ -40,7 +42,7 @@ func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]locat
 			in.packed[f.Place] = f
 		}
 	}
-	documents, err := k.savedWorkflows(c, chosen, all, in)
+	documents, err := k.savedWorkflows(ctx, c, chosen, all, in)
 	if err != nil {
 		return nil, err
 	}
@@ -48,6 +50,9 @@ func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]locat
 	var media []parcel.File
 	newest := int64(0)
 	for i, t := range chosen {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		p := &list[i]
 		*p = packed{Take: t, location: layout[t.ID], Facts: k.cfg.Takes.Facts(life, t)}
 		newest = max(newest, t.Finished())
@@ -69,7 +74,7 @@ func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]locat
 	}
 	in.assignPaths()
 
-	// Workflows come first: they are read when their turn comes, and saving one before that
+	// Workflows come first: they are read when their turn comes, and saving a small one before that
 	// would interrupt a long download.
 	names := make([]string, len(documents))
 	for i, d := range documents {
@@ -77,7 +82,7 @@ func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]locat
 	}
 	var out []parcel.File
 	for i, name := range parcel.PortablePaths(names) {
-		f, err := documents[i].file(name, in.renamed)
+		f, err := documents[i].file(ctx, name, in.renamed)
 		if err != nil {
 			return nil, err
 		}
@@ -98,23 +103,41 @@ func (k *Carrier) pack(c *web.Call, chosen []takes.Take, layout map[string]locat
 }
 
 // savedWorkflows describes the saved workflows to export, and adds what they load to in.
-func (k *Carrier) savedWorkflows(c *web.Call, chosen []takes.Take, all bool, in *inputs) ([]document, error) {
-	life, user := c.Life, c.User
+func (k *Carrier) savedWorkflows(ctx context.Context, c *web.Call, chosen []takes.Take, all bool, in *inputs) ([]document, error) {
 	var out []document
-	for _, w := range slices.Backward(k.cfg.Documents.Workflows(user)) { // the oldest keeps a contested name
+	for _, w := range slices.Backward(k.cfg.Documents.Workflows(c.User)) { // the oldest keeps a contested name
 		if !all && !usedBy(chosen, w.Name) {
 			continue
 		}
-		read := func() ([]byte, error) { return k.cfg.Documents.Workflow(life, user, w.Path) }
-		raw, err := read()
+		d, body, err := k.openSaved(c.Life, c.User, w.Path)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, document{
-			name: w.Name + ".json", modified: w.Modified, size: int64(len(raw)), sum: sha256.Sum256(raw), inputs: distinctStrings(raw, in.add), read: read,
-		})
+		d.name, d.modified = w.Name+".json", w.Modified
+		d.inputs, err = distinctStrings(cancellable{ctx, body}, in.add)
+		if err = errors.Join(err, body.Close()); err != nil {
+			return nil, err
+		}
+		out = append(out, d)
 	}
 	return out, nil
+}
+
+// openSaved opens a saved workflow, and describes how to open the same contents again. A large
+// one is never held in memory.
+func (k *Carrier) openSaved(ctx context.Context, user cluster.User, path string) (document, io.ReadCloser, error) {
+	if ref := k.cfg.Documents.WorkflowBlob(user, path); ref != "" {
+		f, err := k.cfg.Blobs.Open(ctx, ref)
+		if err != nil {
+			return document{}, nil, cluster.Errorf(cluster.Unavailable, "The workflow %q can't be read at the moment. Try again in a minute.", path)
+		}
+		open := func() (parcel.Contents, error) { return k.cfg.Blobs.Open(ctx, ref) }
+		return document{size: f.Size(), sum: string(ref), open: open}, f, nil
+	}
+	read := func() ([]byte, error) { return k.cfg.Documents.Workflow(ctx, user, path) }
+	raw, err := read()
+	sum := checksum(raw)
+	return document{size: int64(len(raw)), sum: sum, open: reread(sum, read)}, contents{bytes.NewReader(raw)}, err
 }
 
 func usedBy(chosen []takes.Take, shot string) bool {
@@ -139,10 +162,10 @@ func (k *Carrier) takeWorkflow(ctx context.Context, p *packed, in *inputs) (docu
 	}
 	p.Models = j.models
 	d := document{name: p.workflow, modified: p.File.Created, size: j.size, sum: j.sum}
-	d.read = func() ([]byte, error) {
+	d.open = reread(j.sum, func() ([]byte, error) {
 		entry, err := k.cfg.Entry(ctx, history)
 		return workflowOf(entry), err
-	}
+	})
 	for _, value := range j.candidates {
 		if in.add(value) {
 			d.inputs = append(d.inputs, value)

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"regexp"
 	"slices"
@@ -14,105 +15,114 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
 
 // document is a workflow to export. A user can have a gigabyte of them, so only a description is
-// kept, and each is read again when its turn comes.
+// kept, and each is streamed when its turn comes.
 type document struct {
 	name     string // proposed, below workflowsDir
 	modified int64
 	size     int64
-	sum      [sha256.Size]byte
+	sum      string   // SHA-256, in hex
 	inputs   []string // its strings that name the user's files or folders
-	read     func() ([]byte, error)
+	open     func() (parcel.Contents, error)
 }
 
 var errWorkflowChanged = errors.New("a workflow changed during the download")
 
+func checksum(raw []byte) string { return fmt.Sprintf("%x", sha256.Sum256(raw)) }
+
+// reread opens a small workflow by reading it again, provided that it still has the given checksum.
+func reread(sum string, read func() ([]byte, error)) func() (parcel.Contents, error) {
+	return func() (parcel.Contents, error) {
+		raw, err := read()
+		if err != nil {
+			return nil, err
+		}
+		if checksum(raw) != sum {
+			return nil, errWorkflowChanged
+		}
+		return contents{bytes.NewReader(raw)}, nil
+	}
+}
+
 // file returns the workflow with renamed inputs replaced, wherever they appear: in nodes,
 // subgraphs or an API prompt. Every other byte is kept.
-func (d document) file(name string, renamed map[string]string) (parcel.File, error) {
+func (d document) file(ctx context.Context, name string, renamed map[string]string) (parcel.File, error) {
 	changes := map[string]string{}
 	for _, value := range d.inputs {
 		if now, ok := renamed[value]; ok {
 			changes[value] = now
 		}
 	}
-	load := func() ([]byte, error) {
-		raw, err := d.read()
-		if err != nil {
-			return nil, err
-		}
-		if sha256.Sum256(raw) != d.sum {
-			return nil, errWorkflowChanged
-		}
-		if len(changes) == 0 {
-			return raw, nil
-		}
-		return rewriteStrings(raw, func(s string) string {
-			if now, ok := changes[s]; ok {
-				return now
-			}
-			return s
-		}), nil
+	f := parcel.File{Name: name, Modified: time.UnixMilli(d.modified), Size: d.size, Mark: fmt.Sprintf("%s %q", d.sum, changes), Open: d.open}
+	if len(changes) == 0 {
+		return f, nil
 	}
-	if len(changes) > 0 {
-		raw, err := load()
-		if err != nil {
-			return parcel.File{}, err
-		}
-		d.size = int64(len(raw))
+	rewrite := func() *io.PipeReader {
+		r, w := io.Pipe()
+		go func() { w.CloseWithError(d.rewrite(w, changes)) }() // ends when r is closed
+		return r
 	}
-	return parcel.File{
-		Name: name, Modified: time.UnixMilli(d.modified), Size: d.size, Mark: fmt.Sprintf("%x %q", d.sum, changes),
-		Open: func() (parcel.Contents, error) {
-			raw, err := load()
-			return contents{bytes.NewReader(raw)}, err
-		},
-	}, nil
+	r := rewrite()
+	size, err := io.Copy(io.Discard, cancellable{ctx, r})
+	if errors.Is(err, errNotJSON) { // a take's workflow, whose inputs its API prompt named
+		return f, r.Close()
+	}
+	f.Size = size
+	f.Open = func() (parcel.Contents, error) { return &sequential{ReadCloser: rewrite()}, nil }
+	return f, errors.Join(err, r.Close())
 }
 
-// rewriteStrings replaces each string value by what replace returns. It leaves a document that
-// is not JSON as it is.
-func rewriteStrings(raw []byte, replace func(string) string) []byte {
-	body := bytes.TrimPrefix(raw, []byte("\ufeff"))
-	if rawjson.Check(body) != nil {
-		return raw
+func (d document) rewrite(to io.Writer, changes map[string]string) error {
+	from, err := d.open()
+	if err != nil {
+		return err
 	}
-	changed, err := rawjson.RewriteStrings(body, func(s string) (string, error) { return replace(s), nil })
-	if err != nil || changed == nil {
-		return raw
-	}
-	return changed
+	err = copyStrings(to, io.NewSectionReader(from, 0, d.size), func(value []byte) string { return changes[string(value)] })
+	return errors.Join(err, from.Close())
 }
 
-// maxValue is the length of the longest string that can name a file.
-const maxValue = 1500
+// sequential offers a stream as an io.ReaderAt to a caller that only reads forwards, as a parcel does.
+type sequential struct {
+	io.ReadCloser
+	offset int64
+}
 
-// distinctStrings returns the string values of a document that keep accepts.
-func distinctStrings(raw []byte, keep func(string) bool) []string {
-	var out []string
-	seen := map[string]bool{}
-	rewriteStrings(raw, func(s string) string {
-		if len(s) <= maxValue && !seen[s] {
-			seen[s] = true
-			if keep(s) {
-				out = append(out, strings.Clone(s))
-			}
-		}
-		return s
-	})
-	return out
+func (s *sequential) ReadAt(p []byte, offset int64) (int, error) {
+	if offset < s.offset {
+		return 0, errors.New("a rewritten workflow cannot be read backwards")
+	}
+	skipped, err := io.CopyN(io.Discard, s.ReadCloser, offset-s.offset)
+	s.offset += skipped
+	if err != nil {
+		return 0, err
+	}
+	n, err := io.ReadFull(s.ReadCloser, p)
+	s.offset += int64(n)
+	return n, err
+}
+
+// cancellable stops reading when ctx ends.
+type cancellable struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (c cancellable) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.r.Read(p)
 }
 
 // job caches the details of a job that produced takes.
 type job struct {
 	size       int64 // of its workflow, in bytes
-	sum        [sha256.Size]byte
+	sum        string
 	models     []string // that it loads
 	used       []string // the user's files that it loaded
 	candidates []string // strings in its workflow that may name a file or folder of the user's
@@ -132,7 +142,7 @@ func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
 			return job{}, 0, err
 		}
 		raw := workflowOf(entry)
-		j := job{size: int64(len(raw)), sum: sha256.Sum256(raw), used: slices.Sorted(maps.Keys(entry.Used.Inputs))}
+		j := job{size: int64(len(raw)), sum: checksum(raw), used: slices.Sorted(maps.Keys(entry.Used.Inputs))}
 		if graph, err := workflow.ParseGraph(entry.Prompt.Prompt); err == nil {
 			j.models = graph.Models()
 		}
@@ -148,7 +158,12 @@ func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
 			unused++
 			return true
 		}
-		j.candidates = append(distinctStrings(entry.Prompt.Prompt, candidate), distinctStrings(raw, candidate)...)
+		inPrompt, promptErr := distinctStrings(bytes.NewReader(entry.Prompt.Prompt), candidate)
+		inWorkflow, err := distinctStrings(bytes.NewReader(raw), candidate)
+		if err = errors.Join(promptErr, err); err != nil {
+			return job{}, 0, err
+		}
+		j.candidates = append(inPrompt, inWorkflow...)
 		slices.Sort(j.candidates)
 		j.candidates = slices.Compact(j.candidates)
 		size := 0
