@@ -62,6 +62,8 @@ type backupPlace struct {
 	err     error        // of the last try
 	damaged int          // files found damaged by the last reading
 	drill   *backup.Drill
+
+	verifyErr error // why background verification cannot read the target
 }
 
 // lockFile is where this machine remembers the lock of its backups: one that
@@ -127,6 +129,9 @@ func (b *Backups) Run(ctx context.Context) error {
 	for _, p := range b.places {
 		p.look(ctx)
 	}
+	for _, p := range b.places {
+		aside.Go(func() { b.verifyInBackground(ctx, p) })
+	}
 	next := time.NewTimer(min(b.cfg.BackupEvery, time.Minute))
 	defer next.Stop()
 	for {
@@ -135,13 +140,17 @@ func (b *Backups) Run(ctx context.Context) error {
 			return nil
 		case <-next.C:
 		}
-		b.turn(ctx)
-		next.Reset(b.cfg.BackupEvery)
+		next.Reset(b.turn(ctx))
 	}
 }
 
-// turn makes a backup in each place if one is due, and reads some of it again.
-func (b *Backups) turn(ctx context.Context) {
+// unreachableRetry is how soon a backup is repeated if its target was unreachable, so that a short
+// outage is over before anyone is notified.
+const unreachableRetry = time.Minute
+
+// turn makes a backup in each place if one is due, and returns the time until the next turn.
+func (b *Backups) turn(ctx context.Context) time.Duration {
+	next := b.cfg.BackupEvery
 	b.goOn(ctx)
 	for _, p := range b.places {
 		p.mu.Lock()
@@ -150,10 +159,13 @@ func (b *Backups) turn(ctx context.Context) {
 		if due {
 			if _, err := b.make(ctx, p); err != nil && ctx.Err() == nil {
 				b.log.Error("backup did not complete", "place", p.vault.Place(), "err", err)
+				if backup.Unreachable(err) {
+					next = min(next, unreachableRetry)
+				}
 			}
 		}
-		p.reread(ctx, b.log)
 	}
+	return next
 }
 
 // look reads what the place has, so that the last backup and the last drill are
@@ -204,6 +216,9 @@ func (b *Backups) covered(p *backupPlace, at time.Time) {
 // failure, and its backup counts, for what it has.
 func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, error) {
 	begin := time.Now()
+	p.mu.Lock()
+	repaired := p.damaged // damage that is found during this backup needs another one
+	p.mu.Unlock()
 	m, err := p.vault.Run(ctx, b)
 	if cluster.CodeOf(err) == cluster.Conflict {
 		if all, lerr := p.vault.List(ctx); lerr == nil && len(all) > 0 && time.Since(all[0].Made) < 2*b.cfg.BackupEvery {
@@ -221,7 +236,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 		p.last = &h
 	}
 	if err == nil {
-		p.damaged = 0
+		p.damaged = max(0, p.damaged-repaired)
 	}
 	p.mu.Unlock()
 	if err != nil {
@@ -235,22 +250,25 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	return m, nil
 }
 
-// rereadBytes is how much of a place is read again with each turn: all of a small
-// workshop's, some of a large one's.
-const rereadBytes = 512 << 20
+// verifyInBackground checks the latest backup in p once in every period of --verify-every.
+func (b *Backups) verifyInBackground(ctx context.Context, p *backupPlace) {
+	p.vault.Scrub(ctx, backup.ScrubConfig{
+		Period:   b.cfg.VerifyEvery,
+		Workshop: func() string { return string(b.core.Log.Lineage().Cluster) },
+		Skip:     func() bool { return !p.hasBackup() || b.coveredByDrills(p) },
+		Report: func(damaged int, err error) {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.damaged += damaged
+			p.verifyErr = err
+		},
+	})
+}
 
-func (p *backupPlace) reread(ctx context.Context, log *slog.Logger) {
-	m, err := p.vault.Find(ctx, "")
-	if err != nil {
-		return // the run has said why
-	}
-	bad, err := p.vault.Reread(ctx, m, rereadBytes)
-	if err != nil && ctx.Err() == nil {
-		log.Warn("could not verify a backup", "place", p.vault.Place(), "err", err)
-	}
+func (p *backupPlace) hasBackup() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.damaged += len(bad)
+	return p.last != nil
 }
 
 // Write writes the table down. What it names is what it named before or after
@@ -336,6 +354,8 @@ func (p *backupPlace) problem(every time.Duration) error {
 		return p.err
 	case p.damaged > 0:
 		return cluster.Errorf(cluster.Internal, "found %s in the backups in %s; the next backup will save fresh copies", english.Plural(p.damaged, "corrupt file", ""), p.vault.Place())
+	case p.verifyErr != nil:
+		return p.verifyErr
 	case p.last != nil && p.last.Missing > 0:
 		return cluster.Errorf(cluster.Internal, "%s missing from the last backup in %s", english.Plural(p.last.Missing, "file is", "files are"), p.vault.Place())
 	case !p.behind.IsZero() && late > 3*every+time.Minute:

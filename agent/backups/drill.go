@@ -26,6 +26,23 @@ import (
 // drillRetry is how long a drill that could not be begun waits.
 const drillRetry = 15 * time.Minute
 
+// failedDrillRetry is how soon a drill that could not restore everything is repeated.
+const failedDrillRetry = 24 * time.Hour
+
+// drillCheck is how often drills looks for one that is due. Looking reads nothing.
+const drillCheck = time.Hour
+
+// coveredByDrills reports whether automatic drills already read all of p as often as background
+// verification would.
+func (b *Backups) coveredByDrills(p *backupPlace) bool {
+	if b.cfg.RecoveryKey == "" || b.cfg.DrillEvery == 0 || b.cfg.DrillEvery > b.cfg.VerifyEvery {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.drill != nil && p.drill.Proven() && time.Since(p.drill.Made) < b.cfg.DrillEvery+failedDrillRetry
+}
+
 // drills proves a restore of each place now and then, if this machine was given the
 // key.
 func (b *Backups) drills(ctx context.Context) {
@@ -41,11 +58,12 @@ func (b *Backups) drills(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		next := b.cfg.DrillEvery
+		next := min(b.cfg.DrillEvery, drillCheck)
 		for _, p := range b.places {
 			p.mu.Lock()
 			some := p.last != nil
-			due := some && (p.drill == nil || time.Since(p.drill.Made) >= b.cfg.DrillEvery)
+			due := some && (p.drill == nil || time.Since(p.drill.Made) >= b.cfg.DrillEvery ||
+				!p.drill.Proven() && time.Since(p.drill.Made) >= failedDrillRetry)
 			p.mu.Unlock()
 			if !some {
 				next = min(next, time.Minute)
@@ -53,7 +71,11 @@ func (b *Backups) drills(ctx context.Context) {
 			if !due {
 				continue
 			}
-			if _, err := b.drill(ctx, p, key); err != nil && ctx.Err() == nil {
+			d, err := b.drill(ctx, p, key)
+			if err == nil && d.Restored < d.Files { // verifying marks the damaged files, so that the next backup replaces them
+				_, err = b.verify(ctx, p, "")
+			}
+			if err != nil && ctx.Err() == nil {
 				b.log.Error("could not run the restore drill", "place", p.vault.Place(), "err", err)
 				next = min(next, drillRetry)
 			}
@@ -128,6 +150,9 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 		Mismatched: len(tally.Mismatched) + len(m.Missing), Identity: backup.SameIdentity,
 	}}
 	table, err := v.OpenTable(ctx, m, key)
+	if backup.Unreachable(err) { // says nothing about the backup, so no result is recorded
+		return nil, err
+	}
 	if err == nil {
 		err = d.table(m, table)
 	}
@@ -135,7 +160,13 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 		d.Mismatched++
 		d.Identity = "workshop data: " + life.Sentence(err)
 	}
-	if d.own, err = v.OpenSecrets(ctx, m, key); err != nil {
+	d.own, err = v.OpenSecrets(ctx, m, key)
+	switch {
+	case ctx.Err() != nil:
+		return nil, context.Cause(ctx)
+	case backup.Unreachable(err):
+		return nil, err
+	case err != nil:
 		d.Identity = life.Sentence(err)
 	}
 	d.Seconds = time.Since(begin).Seconds()

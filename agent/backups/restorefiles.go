@@ -53,6 +53,8 @@ func (b *Backups) Bring(ctx context.Context, im *importv1.Import, in Asked) (Bac
 		switch {
 		case ctx.Err() != nil:
 			return out, context.Cause(ctx)
+		case backup.Unreachable(err): // the remaining files would fail too; running the command again skips what is done
+			return out, err
 		case err != nil:
 			out.Failed = append(out.Failed, rest+": "+life.Sentence(err))
 		case place.Already:

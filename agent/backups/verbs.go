@@ -189,6 +189,7 @@ func recoveryKit(cfg *config.Config, key backup.Key, node string) string {
 	fmt.Fprintf(&s, "# ComfyuME recovery kit, created on %s at %s.\n", node, time.Now().UTC().Format(time.RFC3339))
 	s.WriteString("# Do not store this file on a workshop machine. Anyone who has it can read all the backups.\n")
 	s.WriteString("# To restore on a new machine: comfyume-agent backup restore --env-file=THIS-FILE\n")
+	s.WriteString("RECOVERY_KIT_FORMAT=1\n") // without the COMFYUME_ prefix, so that earlier releases ignore it
 	var specs []string
 	for _, t := range cfg.BackupTo {
 		specs = append(specs, t.Spec)
@@ -230,7 +231,11 @@ func Verify(ctx context.Context, b *Backups, in Asked) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := p.vault.Find(ctx, in.Name)
+	return b.verify(ctx, p, in.Name)
+}
+
+func (b *Backups) verify(ctx context.Context, p *backupPlace, name string) (any, error) {
+	m, err := p.vault.Find(ctx, name)
 	if err != nil {
 		return nil, err
 	}
@@ -239,7 +244,7 @@ func Verify(ctx context.Context, b *Backups, in Asked) (any, error) {
 		return nil, err
 	}
 	p.mu.Lock()
-	p.damaged = len(bad)
+	p.damaged, p.verifyErr = len(bad), nil
 	p.mu.Unlock()
 	return BackupCheck{Backup: rowOf(m.Head(), p.vault.Place()), Damaged: append([]cluster.Ref{}, bad...)}, nil
 }

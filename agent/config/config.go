@@ -123,6 +123,7 @@ type Config struct {
 	BackupEvery time.Duration
 	KeepKeys    backup.Keys // of buckets
 	DrillEvery  time.Duration
+	VerifyEvery time.Duration  // 0 turns background verification off
 	RecoveryKey Secret         // of backups; "" = it is given when it is needed
 	Given       Secret         // what was set, as KEY=value lines; goes into backups, encrypted
 	Shown       []ShownSetting // all settings with their origins, for people; nil: they came otherwise
@@ -189,6 +190,7 @@ func (v *Values) Config() (Config, error) {
 		IdleAfter: must(parseDuration(v.Text("idle-after"))), IdleHook: v.Text("idle-hook"), DeadManAfter: must(parseDuration(v.Text("dead-man-after"))),
 		DeadManHook: v.Text("dead-man-hook"), SpotNotice: v.Text("spot-notice"),
 		BackupEvery: must(parseDuration(v.Text("backup-every"))), DrillEvery: must(parseDuration(v.Text("drill-every"))), Given: Secret(v.Lines()), Shown: v.Shown(),
+		VerifyEvery:   must(parseDuration(v.Text("verify-every"))),
 		RetainOutputs: must(optionalDuration(v.Text("retain-outputs"))), RetainTemp: must(parseDuration(v.Text("retain-temp"))),
 		RetainTrash: must(parseDuration(v.Text("retain-trash"))), RetainDamaged: must(parseDuration(v.Text("retain-damaged"))),
 		ProbeListen: v.Text("probe-listen"), Wake: v.Text("wake"), WakeReplicas: int(must(parseNumber(v.Text("wake-replicas")))), WakeToken: Secret(v.Text("wake-token")),
@@ -284,6 +286,8 @@ func (c *Config) Validate() error {
 		return bad("the backup role needs a backup target: --backup-to=dir:/mnt/backup or --backup-to=s3:https://HOST/BUCKET")
 	case len(c.BackupTo) > 0 && c.BackupEvery < time.Second:
 		return bad("--backup-every=%s: must be at least one second, e.g. 5m", c.BackupEvery)
+	case c.VerifyEvery != 0 && c.VerifyEvery < time.Second:
+		return bad("--verify-every=%s: must be at least one second, e.g. 168h, or 0 to turn it off", c.VerifyEvery)
 	case c.Wake != "" && !c.Has(cluster.Queue):
 		return bad("--wake requires the queue role, which is not in --roles=%s: set it on a queue server instead", JoinRoles(c.Roles))
 	case !c.Has(cluster.GPU) && c.ComfyUIDir != "":

@@ -11,6 +11,7 @@
 //	secrets/DIGEST.age      a machine's own files, encrypted
 //	manifests/TIME-N.json   what belongs together; written last
 //	drills/last.json        the last proven restore
+//	verification.json       progress of background verification
 //	running.json            who makes a backup just now
 //
 //	backup.go  what a backup is; a place, prepared   run.go     makes one
@@ -18,7 +19,8 @@
 //	thin.go    forgets those that are not kept       seal.go    what is secret, encrypted
 //	target.go  where, as --backup-to names it             shelf.go   what every place can do
 //	folder.go  a place in a folder                   bucket.go  a place in S3
-//	parts.go   large files in S3
+//	parts.go   large files in S3                     retry.go   retries, and resumed reads
+//	scrub.go   background verification
 package backup
 
 import (
@@ -162,6 +164,7 @@ type Vault struct {
 		at      map[string]time.Time // objects, when they were last read and found whole
 		damaged map[string]bool
 		heads   map[string]Head
+		newest  *Manifest // the last one written, or read for background verification
 	}
 	sealed struct { // the secrets that were stored last, and as what
 		sum    string
@@ -264,6 +267,9 @@ func (v *Vault) putSmall(ctx context.Context, name string, value any) error {
 		return err
 	}
 	again, err := small(ctx, v.shelf, name)
+	if Unreachable(err) {
+		return err
+	}
 	if err == nil && !bytes.Equal(again, raw) {
 		err = errors.New("the contents differ")
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/md5" //nolint:gosec // S3 checks parts by it; sha256 goes with it
 	"crypto/sha256"
+	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
@@ -14,6 +15,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,9 +39,6 @@ var _ shelf = (*bucket)(nil)
 // partSize of a large object, in bytes.
 const partSize = 64 << 20
 
-// bucketTries is how often a request is made.
-const bucketTries = 4
-
 func newBucket(t Target, log *slog.Logger) (*bucket, error) {
 	if t.keys.ID == "" || t.keys.Secret == "" {
 		return nil, cluster.Errorf(cluster.Invalid, "%s requires access keys: set R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY (or their _FILE variants) and restart the agent", t)
@@ -50,7 +49,8 @@ func newBucket(t Target, log *slog.Logger) (*bucket, error) {
 	}
 	core, err := minio.NewCore(t.host, &minio.Options{
 		Creds: credentials.NewStaticV4(t.keys.ID, t.keys.Secret, ""), Secure: !t.plain, Region: t.region,
-		BucketLookup: minio.BucketLookupPath, MaxRetries: bucketTries, Transport: carrier,
+		BucketLookup: minio.BucketLookupPath, Transport: carrier,
+		MaxRetries: 1, // request retries instead: the library does not after a stall or a broken response
 	})
 	if err != nil {
 		return nil, fmt.Errorf("could not open %s: %w", t, err)
@@ -59,7 +59,10 @@ func newBucket(t Target, log *slog.Logger) (*bucket, error) {
 }
 
 // carrier makes the connections.
-func (t Target) carrier() (*http.Transport, error) {
+func (t Target) carrier() (http.RoundTripper, error) {
+	if t.transport != nil {
+		return t.transport, nil
+	}
 	c, err := minio.DefaultTransport(!t.plain)
 	if err != nil || t.keys.CA == "" || t.plain {
 		return c, err
@@ -86,19 +89,41 @@ func (b *bucket) failed(do, name string, err error) error {
 		return err
 	}
 	r := minio.ToErrorResponse(err)
-	switch r.Code {
-	case "NoSuchKey":
+	switch {
+	case r.Code == "NoSuchKey":
 		return cluster.Errorf(cluster.NotFound, "%s was not found in %s", name, b.t)
-	case "NoSuchBucket":
+	case r.Code == "NoSuchBucket":
 		return cluster.Errorf(cluster.Unavailable, "bucket %s does not exist at %s: create it, or correct --backup-to", b.t.bucket, b.t.host)
-	case "AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch":
-		return cluster.Errorf(cluster.Forbidden, "%s rejected the access keys (%s: %s): check R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY, and that they have read and write access to this bucket", b.t, r.Code, r.Message)
-	case "PreconditionFailed":
+	case r.StatusCode == http.StatusUnauthorized, slices.Contains([]string{"AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, r.Code):
+		return &accessError{err: cluster.Errorf(cluster.Forbidden, "%s rejected the access keys (%s: %s): check R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY, that they have not expired, and that they have read and write access to this bucket", b.t, r.Code, r.Message)}
+	case r.Code == "PreconditionFailed":
 		return cluster.Errorf(cluster.Conflict, "%s already exists", name)
-	case "":
-		return cluster.Errorf(cluster.Unavailable, "%s is not responding (%s %s: %v)", b.t, do, name, err)
+	case r.Code == "":
+		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+		return &accessError{err: cluster.Errorf(cluster.Unavailable, "%s is not responding (%s %s: %v)", b.t, do, name, err), temporary: !untrusted}
 	}
-	return cluster.Errorf(cluster.Unavailable, "%s returned %s when asked to %s %s: %s", b.t, r.Code, do, name, r.Message)
+	// The codes describe an upload that broke off or was altered on its way, or a failure that S3 reports with status 200.
+	temporary := r.StatusCode >= http.StatusInternalServerError || r.StatusCode == http.StatusTooManyRequests || r.StatusCode == http.StatusRequestTimeout ||
+		slices.Contains([]string{"IncompleteBody", "ClientDisconnect", "RequestTimeout", "BadDigest", "InternalError", "SlowDown"}, r.Code)
+	return &accessError{err: cluster.Errorf(cluster.Unavailable, "%s returned %s when asked to %s %s: %s", b.t, r.Code, do, name, r.Message), temporary: temporary}
+}
+
+// request calls send until it succeeds, fails permanently or has used up its retries. An attempt
+// is abandoned when it stalls.
+func (b *bucket) request(ctx context.Context, do, name string, send func(context.Context, *watch) error) error {
+	retry := backoff{delay: b.t.retryDelay}
+	for {
+		attempt, w := whileItMoves(ctx, b.t.still)
+		err := send(attempt, w)
+		if err != nil {
+			err = b.failed(do, name, w.why(err))
+		}
+		w.stop()
+		if !retry.wait(ctx, err) {
+			return err
+		}
+		b.log.Debug("retrying a request to the backup target", "err", err)
+	}
 }
 
 // sums are the digests of a piece, as S3 wants them.
@@ -126,14 +151,18 @@ func (b *bucket) Put(ctx context.Context, name string, from io.ReaderAt, size in
 	if err != nil {
 		return err
 	}
-	info, err := b.core.StatObject(ctx, b.t.bucket, b.at(name), minio.StatObjectOptions{})
-	switch {
-	case err != nil:
-		return b.failed("check", name, err)
-	case info.Size != size:
-		return cluster.Errorf(cluster.Internal, "%s stored %d bytes of %s, but %d were sent", b.t, info.Size, name, size)
-	}
-	return nil
+	return b.checkSize(ctx, name, size)
+}
+
+// checkSize confirms that an upload is stored.
+func (b *bucket) checkSize(ctx context.Context, name string, size int64) error {
+	return b.request(ctx, "check", name, func(ctx context.Context, _ *watch) error {
+		info, err := b.core.StatObject(ctx, b.t.bucket, b.at(name), minio.StatObjectOptions{})
+		if err == nil && info.Size != size {
+			return cluster.Errorf(cluster.Internal, "%s stored %d bytes of %s, but %d were sent", b.t, info.Size, name, size)
+		}
+		return err
+	})
 }
 
 func (b *bucket) putWhole(ctx context.Context, name string, from io.ReaderAt, size int64, sum string, o minio.PutObjectOptions) error {
@@ -144,44 +173,58 @@ func (b *bucket) putWhole(ctx context.Context, name string, from io.ReaderAt, si
 	if n != size || s != sum {
 		return cluster.Errorf(cluster.Internal, "%s did not match its checksum and was not stored", name)
 	}
-	ctx, w := whileItMoves(ctx, b.t.still)
-	defer w.stop()
-	_, err = b.core.PutObject(ctx, b.t.bucket, b.at(name), w.reader(io.NewSectionReader(from, 0, size)), size, base64Of(m), s, o)
-	if err != nil {
-		return b.failed("upload", name, w.why(err))
-	}
-	return nil
+	return b.request(ctx, "upload", name, func(ctx context.Context, w *watch) error {
+		_, err := b.core.PutObject(ctx, b.t.bucket, b.at(name), w.reader(io.NewSectionReader(from, 0, size)), size, base64Of(m), s, o)
+		return err
+	})
 }
 
 func (b *bucket) Create(ctx context.Context, name string, data []byte) error {
 	sum := sha256.Sum256(data)
 	var o minio.PutObjectOptions
 	o.SetMatchETagExcept("*")
-	return b.putWhole(ctx, name, bytes.NewReader(data), int64(len(data)), hex.EncodeToString(sum[:]), o)
+	err := b.putWhole(ctx, name, bytes.NewReader(data), int64(len(data)), hex.EncodeToString(sum[:]), o)
+	if cluster.CodeOf(err) == cluster.Conflict { // possibly with an earlier attempt, whose response was lost
+		if stored, readErr := small(ctx, b, name); readErr == nil && bytes.Equal(stored, data) {
+			return nil
+		}
+	}
+	return err
 }
 
 func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	ctx, w := whileItMoves(ctx, b.t.still)
-	body, info, _, err := b.core.GetObject(ctx, b.t.bucket, b.at(name), minio.GetObjectOptions{})
-	if err != nil {
-		err = b.failed("download", name, w.why(err))
-		w.stop()
-		return nil, 0, err
-	}
-	return &watched{Reader: w.reader(body), w: w, body: body}, info.Size, nil
+	return openResuming(ctx, name, b.t.retryDelay, func(offset int64) (download, error) {
+		var o minio.GetObjectOptions
+		if offset > 0 {
+			o.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+		}
+		ctx, w := whileItMoves(ctx, b.t.still)
+		failed := func(err error) error { return b.failed("download", name, w.why(err)) }
+		body, info, header, err := b.core.GetObject(ctx, b.t.bucket, b.at(name), o)
+		if err != nil {
+			defer w.stop()
+			return download{}, failed(err)
+		}
+		d := download{body: &watched{Reader: w.reader(body), w: w, body: body, failed: failed}, size: info.Size, version: info.ETag}
+		if header.Get("Content-Range") != "" { // a server may ignore the range
+			d.offset = offset
+		}
+		return d, nil
+	})
 }
 
 // watched is an object that is being read.
 type watched struct {
 	io.Reader
-	w    *watch
-	body io.Closer
+	w      *watch
+	body   io.Closer
+	failed func(error) error
 }
 
 func (w *watched) Read(p []byte) (int, error) {
 	n, err := w.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = w.w.why(err)
+		err = w.failed(err)
 	}
 	return n, err
 }
@@ -193,36 +236,49 @@ func (w *watched) Close() error {
 
 func (b *bucket) List(ctx context.Context, prefix string) (map[string]int64, error) {
 	out := map[string]int64{}
-	for o := range b.core.Client.ListObjects(ctx, b.t.bucket, minio.ListObjectsOptions{Prefix: b.at(prefix), Recursive: true}) {
-		if o.Err != nil {
-			return nil, b.failed("list", prefix, o.Err)
+	err := b.request(ctx, "list", prefix, func(ctx context.Context, w *watch) error {
+		for o := range b.core.Client.ListObjects(ctx, b.t.bucket, minio.ListObjectsOptions{Prefix: b.at(prefix), Recursive: true}) {
+			if o.Err != nil {
+				return o.Err
+			}
+			w.timer.Reset(w.still)
+			if !strings.HasSuffix(o.Key, "/") { // some servers keep folders as objects
+				out[strings.TrimPrefix(o.Key, b.t.prefix)] = o.Size
+			}
 		}
-		if !strings.HasSuffix(o.Key, "/") { // some servers keep folders as objects
-			out[strings.TrimPrefix(o.Key, b.t.prefix)] = o.Size
-		}
+		return context.Cause(ctx)
+	})
+	if err != nil {
+		return nil, err
 	}
-	return out, context.Cause(ctx)
+	return out, nil
 }
 
 func (b *bucket) Move(ctx context.Context, from, to string) error {
-	_, err := b.core.Client.CopyObject(ctx, minio.CopyDestOptions{Bucket: b.t.bucket, Object: b.at(to)}, minio.CopySrcOptions{Bucket: b.t.bucket, Object: b.at(from)})
+	err := b.request(ctx, "move", from, func(ctx context.Context, w *watch) error {
+		w.timer.Reset(serverWorkTimeout) // copying a large object takes the server a while
+		_, err := b.core.Client.CopyObject(ctx, minio.CopyDestOptions{Bucket: b.t.bucket, Object: b.at(to)}, minio.CopySrcOptions{Bucket: b.t.bucket, Object: b.at(from)})
+		return err
+	})
 	if err != nil {
-		return b.failed("move", from, err)
+		return err
 	}
 	return b.Remove(ctx, from)
 }
 
 func (b *bucket) Remove(ctx context.Context, name string) error {
-	if err := b.core.Client.RemoveObject(ctx, b.t.bucket, b.at(name), minio.RemoveObjectOptions{}); err != nil {
-		return b.failed("remove", name, err)
-	}
-	return nil
+	return b.request(ctx, "remove", name, func(ctx context.Context, _ *watch) error {
+		return b.core.Client.RemoveObject(ctx, b.t.bucket, b.at(name), minio.RemoveObjectOptions{})
+	})
 }
 
 // stillFor is how long a transfer with a bucket may stand still.
 const stillFor = 30 * time.Second
 
-var errStill = cluster.Errorf(cluster.Unavailable, "the transfer stalled because the backup target is not responding")
+// serverWorkTimeout replaces stillFor for a request that transfers nothing while the server works.
+const serverWorkTimeout = 5 * time.Minute
+
+var errStill = errors.New("the transfer stalled")
 
 // watch ends a transfer that stands still.
 type watch struct {

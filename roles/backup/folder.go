@@ -10,15 +10,20 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 )
 
 // folder is a shelf in a directory: one file an object.
-type folder struct{ path string }
+type folder struct {
+	path       string
+	retryDelay time.Duration
+}
 
 var _ shelf = folder{}
 
@@ -61,8 +66,17 @@ func (f folder) Create(_ context.Context, name string, data []byte) error {
 	return nil
 }
 
-// Put hashes while it writes, flushes, and gives the file its name then.
-func (f folder) Put(ctx context.Context, name string, from io.ReaderAt, size int64, sum string) (err error) {
+func (f folder) Put(ctx context.Context, name string, from io.ReaderAt, size int64, sum string) error {
+	retry := backoff{delay: f.retryDelay}
+	for {
+		if err := f.put(ctx, name, from, size, sum); !retry.wait(ctx, err) {
+			return err
+		}
+	}
+}
+
+// put hashes while it writes, flushes, and gives the file its name then.
+func (f folder) put(ctx context.Context, name string, from io.ReaderAt, size int64, sum string) (err error) {
 	if err := f.there(); err != nil {
 		return err
 	}
@@ -72,8 +86,10 @@ func (f folder) Put(ctx context.Context, name string, from io.ReaderAt, size int
 		return cluster.Errorf(cluster.NoSpace, "%s does not have room for another %d MB: free up space, or choose another location", f.path, (size+spare)>>20)
 	}
 	path := f.at(name)
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return f.failed(name, err)
+	if dir := filepath.Dir(path); dir != f.path { // never recreate a folder that has just gone
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return f.failed(name, err)
+		}
 	}
 	tmp, err := os.CreateTemp(filepath.Dir(path), unfinished+"*")
 	if err != nil {
@@ -108,8 +124,20 @@ func (f folder) failed(name string, err error) error {
 		return err
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return cluster.Errorf(cluster.NoSpace, "%s is full: free up space, or choose another location", f.path)
+	case f.disconnected(err):
+		return &accessError{err: cluster.Errorf(cluster.Unavailable, "the folder %s is not responding (%v)", f.path, err), temporary: true}
 	}
 	return fmt.Errorf("could not write %s in %s: %w", name, f.path, err)
+}
+
+// disconnected reports whether err is how a network share fails on a path in this folder.
+func (f folder) disconnected(err error) bool {
+	failure, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !strings.HasPrefix(failure.Path, f.path+string(filepath.Separator)) {
+		return false
+	}
+	errno, _ := errors.AsType[syscall.Errno](failure.Err)
+	return slices.Contains([]syscall.Errno{syscall.EIO, syscall.ESTALE, syscall.ETIMEDOUT, syscall.EHOSTDOWN, syscall.ENOTCONN, syscall.ECONNRESET}, errno)
 }
 
 // flush keeps names over a power cut, up to the folder itself.
@@ -129,22 +157,43 @@ func (f folder) flush(dir string) error {
 	}
 }
 
-func (f folder) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
-	if err := f.there(); err != nil {
-		return nil, 0, err
+func (f folder) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	return openResuming(ctx, name, f.retryDelay, func(offset int64) (download, error) {
+		if err := f.there(); err != nil {
+			return download{}, err
+		}
+		file, err := os.Open(f.at(name))
+		if errors.Is(err, fs.ErrNotExist) {
+			return download{}, cluster.Errorf(cluster.NotFound, "%s was not found in %s", name, f.path)
+		}
+		if err != nil {
+			return download{}, unreadable(err)
+		}
+		info, err := file.Stat()
+		if err == nil {
+			_, err = file.Seek(offset, io.SeekStart)
+		}
+		if err != nil {
+			return download{}, unreadable(errors.Join(err, file.Close()))
+		}
+		return download{body: folderFile{file}, offset: offset, size: info.Size(), version: info.ModTime().String()}, nil
+	})
+}
+
+// unreadable describes a failed read, which a network share may recover from.
+func unreadable(err error) error {
+	temporary := !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EISDIR) && !errors.Is(err, syscall.ENOTDIR)
+	return &accessError{err: cluster.Errorf(cluster.Unavailable, "could not read from the backup folder (%v)", err), temporary: temporary, oneFile: true}
+}
+
+type folderFile struct{ io.ReadCloser }
+
+func (f folderFile) Read(p []byte) (int, error) {
+	n, err := f.ReadCloser.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = unreadable(err)
 	}
-	file, err := os.Open(f.at(name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, 0, cluster.Errorf(cluster.NotFound, "%s was not found in %s", name, f.path)
-	}
-	if err != nil {
-		return nil, 0, fmt.Errorf("could not read %s: %w", name, err)
-	}
-	info, err := file.Stat()
-	if err != nil {
-		return nil, 0, errors.Join(fmt.Errorf("could not read %s: %w", name, err), file.Close())
-	}
-	return file, info.Size(), nil
+	return n, err
 }
 
 func (f folder) List(_ context.Context, prefix string) (map[string]int64, error) {

@@ -34,32 +34,48 @@ func (b *bucket) putParts(ctx context.Context, name string, from io.ReaderAt, si
 			done = append(done, minio.CompletePart{PartNumber: i, ETag: p.ETag})
 			continue
 		}
-		ctx, w := whileItMoves(ctx, b.t.still)
-		p, err := b.core.PutObjectPart(ctx, b.t.bucket, b.at(name), id, i, w.reader(io.NewSectionReader(from, off, n)), n, minio.PutObjectPartOptions{Md5Base64: base64Of(m), Sha256Hex: s})
-		why := w.why(err)
-		w.stop()
+		var p minio.ObjectPart
+		err = b.request(ctx, "upload part of", name, func(ctx context.Context, w *watch) (err error) {
+			p, err = b.core.PutObjectPart(ctx, b.t.bucket, b.at(name), id, i, w.reader(io.NewSectionReader(from, off, n)), n, minio.PutObjectPartOptions{Md5Base64: base64Of(m), Sha256Hex: s})
+			return err
+		})
 		if err != nil {
-			return b.failed("upload part of", name, why)
+			return err
 		}
 		done = append(done, minio.CompletePart{PartNumber: i, ETag: p.ETag})
 	}
 	if whole.hex() != sum { // before it gets its name
 		return errors.Join(cluster.Errorf(cluster.Internal, "%s did not match its checksum and was not stored", name), b.core.AbortMultipartUpload(ctx, b.t.bucket, b.at(name), id))
 	}
-	if _, err := b.core.CompleteMultipartUpload(ctx, b.t.bucket, b.at(name), id, done, minio.PutObjectOptions{}); err != nil {
-		return b.failed("finish uploading", name, err)
-	}
-	return nil
+	return b.request(ctx, "finish uploading", name, func(ctx context.Context, w *watch) error {
+		w.timer.Reset(serverWorkTimeout) // joining the parts takes the server a while
+		_, err := b.core.CompleteMultipartUpload(ctx, b.t.bucket, b.at(name), id, done, minio.PutObjectOptions{})
+		if minio.ToErrorResponse(err).Code == "NoSuchUpload" && b.checkSize(ctx, name, size) == nil {
+			return nil // an earlier attempt succeeded, and its response was lost
+		}
+		return err
+	})
 }
 
 // upload finds the upload that an earlier try began, with its parts, or begins one.
 // Old ones are given up.
 func (b *bucket) upload(ctx context.Context, name string) (id string, parts map[int]minio.ObjectPart, err error) {
-	var newest time.Time
-	for u := range b.core.Client.ListIncompleteUploads(ctx, b.t.bucket, b.at(name), true) {
-		if u.Err != nil {
-			return "", nil, b.failed("list the uploads of", name, u.Err)
+	var begun []minio.ObjectMultipartInfo
+	err = b.request(ctx, "list the uploads of", name, func(ctx context.Context, _ *watch) error {
+		begun = nil
+		for u := range b.core.Client.ListIncompleteUploads(ctx, b.t.bucket, b.at(name), true) {
+			if u.Err != nil {
+				return u.Err
+			}
+			begun = append(begun, u)
 		}
+		return context.Cause(ctx)
+	})
+	if err != nil {
+		return "", nil, err
+	}
+	var newest time.Time
+	for _, u := range begun {
 		switch {
 		case u.Key != b.at(name):
 		case time.Since(u.Initiated) > staleUpload:
@@ -72,16 +88,20 @@ func (b *bucket) upload(ctx context.Context, name string) (id string, parts map[
 	}
 	parts = map[int]minio.ObjectPart{}
 	if id == "" {
-		id, err = b.core.NewMultipartUpload(ctx, b.t.bucket, b.at(name), minio.PutObjectOptions{})
-		if err != nil {
-			return "", nil, b.failed("start uploading", name, err)
-		}
-		return id, parts, nil
+		err = b.request(ctx, "start uploading", name, func(ctx context.Context, _ *watch) (err error) {
+			id, err = b.core.NewMultipartUpload(ctx, b.t.bucket, b.at(name), minio.PutObjectOptions{})
+			return err
+		})
+		return id, parts, err
 	}
 	for marker := 0; ; {
-		page, err := b.core.ListObjectParts(ctx, b.t.bucket, b.at(name), id, marker, 1000)
+		var page minio.ListObjectPartsResult
+		err := b.request(ctx, "list the parts of", name, func(ctx context.Context, _ *watch) (err error) {
+			page, err = b.core.ListObjectParts(ctx, b.t.bucket, b.at(name), id, marker, 1000)
+			return err
+		})
 		if err != nil {
-			return "", nil, b.failed("list the parts of", name, err)
+			return "", nil, err
 		}
 		for _, p := range page.ObjectParts {
 			parts[p.PartNumber] = p

@@ -61,13 +61,13 @@ func (v *Vault) Plain(ctx context.Context, m *Manifest, list []File, to string) 
 	if free, _, err := blob.Space(to); err == nil && free-t.Bytes < spare {
 		return t, cluster.Errorf(cluster.NoSpace, "%s has %d MB free, but the restore needs %d MB: choose another folder. Nothing was written", to, free>>20, (t.Bytes+spare)>>20)
 	}
-	shelf := folder{to}
+	shelf := folder{path: to}
 	for _, f := range list {
-		err := v.plainFile(ctx, shelf, f, size[f.Ref])
+		err := v.diagnose(ctx, v.plainFile(ctx, shelf, f, size[f.Ref]))
 		switch {
 		case ctx.Err() != nil:
 			return t, context.Cause(ctx)
-		case cluster.CodeOf(err) == cluster.NoSpace, cluster.CodeOf(err) == cluster.Unavailable:
+		case cluster.CodeOf(err) == cluster.NoSpace, Unreachable(err):
 			return t, err
 		case err != nil:
 			v.log.Warn("could not restore a file", "path", f.Path, "err", err)

@@ -57,6 +57,7 @@ func (v *Vault) List(ctx context.Context) ([]Head, error) {
 			continue
 		}
 		h, err := v.headOf(ctx, base)
+		err = v.diagnose(ctx, err)
 		switch code := cluster.CodeOf(err); {
 		case err == nil:
 			out = append(out, h)
@@ -64,6 +65,8 @@ func (v *Vault) List(ctx context.Context) ([]Head, error) {
 			return nil, context.Cause(ctx)
 		case code == cluster.Unavailable, code == cluster.Forbidden:
 			return nil, err
+		case code == cluster.Conflict:
+			bad = append(bad, base+" (written by a newer version of ComfyuME: install that version or a newer one)")
 		case code != cluster.NotFound: // else it was thinned out meanwhile
 			bad = append(bad, base)
 		}
@@ -105,6 +108,9 @@ func (v *Vault) manifest(ctx context.Context, name string) (*Manifest, error) {
 	err = json.Unmarshal(raw, &m)
 	if m.Schema == 1 && m.Table.File == path.Base(m.Table.File) { // made before tables were encrypted
 		m.Schema, m.Table.File = schema, tables+m.Table.File
+	}
+	if m.Schema > schema {
+		return nil, cluster.Errorf(cluster.Conflict, "the backup manifest %s was written by a newer version of ComfyuME (format %d): install that version or a newer one", name, m.Schema)
 	}
 	if err != nil || !m.sound() || m.Name != name {
 		return nil, cluster.Errorf(cluster.Invalid, "the backup manifest %s cannot be read", name)
@@ -172,7 +178,7 @@ func ParseTime(text string, zone cluster.TimeZone) (time.Time, bool) {
 func (v *Vault) open(ctx context.Context, what string, o *Object, k Key) ([]byte, error) {
 	raw, err := small(ctx, v.shelf, o.File)
 	if err != nil {
-		return nil, err
+		return nil, v.diagnose(ctx, err)
 	}
 	if sum := sha256.Sum256(raw); hex.EncodeToString(sum[:]) != o.SHA256 {
 		return nil, cluster.Errorf(cluster.Internal, "%s is corrupt: choose a different backup; %s", what, cure.BackupList.Say())
@@ -273,6 +279,10 @@ func (v *Vault) look(ctx context.Context, name, digest string) (n int64, err err
 			v.log.Error("quarantined a corrupt backup file; the next backup will copy it again", "name", name)
 		}
 	}
+	if ctx.Err() != nil {
+		return n, context.Cause(ctx)
+	}
+	err = v.diagnose(ctx, err)
 	if code := cluster.CodeOf(err); err == nil || code == cluster.Internal || code == cluster.NotFound {
 		v.found(name, err == nil)
 	}
@@ -319,6 +329,8 @@ func (v *Vault) Reread(ctx context.Context, m *Manifest, budget int64) (bad []cl
 		budget -= b.Bytes + 4096 // many small ones take their time as well
 		_, err := v.look(ctx, blobName(b.Ref), string(b.Ref))
 		switch code := cluster.CodeOf(err); {
+		case ctx.Err() != nil:
+			return bad, context.Cause(ctx)
 		case code == cluster.Internal, code == cluster.NotFound:
 			bad = append(bad, b.Ref)
 		case err != nil:

@@ -55,6 +55,9 @@ func (v *Vault) Run(ctx context.Context, from Source) (*Manifest, error) {
 	if err := v.putSmall(ctx, manifests+m.Name+".json", m); err != nil {
 		return nil, err
 	}
+	v.read.Lock()
+	v.read.heads[m.Name], v.read.newest = m.Head(), m
+	v.read.Unlock()
 	if n := len(m.Missing); n > 0 {
 		return m, cluster.Errorf(cluster.Internal, "%d of %d files could not be read, so backup %s is incomplete", n, len(im.Refs), m.Name)
 	}
@@ -106,7 +109,10 @@ func (v *Vault) secrets(ctx context.Context, from Source, lock string) (*Object,
 	}
 	sum := sha256.Sum256(plain)
 	digest := hex.EncodeToString(sum[:])
-	if digest == v.sealed.sum {
+	v.read.Lock()
+	reusable := digest == v.sealed.sum && !v.read.damaged[v.sealed.object.File]
+	v.read.Unlock()
+	if reusable {
 		return v.sealed.object, nil
 	}
 	var raw bytes.Buffer
@@ -218,6 +224,9 @@ const (
 	runningBeat = 30 * time.Second
 )
 
+// leaveTimeout keeps retries from delaying a shutdown. A lock that is left behind expires.
+const leaveTimeout = 10 * time.Second
+
 type running struct {
 	Owner string    `json:"owner"` // the machine
 	Mark  string    `json:"mark"`
@@ -236,6 +245,9 @@ func (v *Vault) alone(ctx context.Context) (context.Context, func(), error) {
 	if cluster.CodeOf(err) == cluster.Conflict {
 		var other running
 		old, rerr := small(ctx, v.shelf, runningFile)
+		if Unreachable(rerr) && !isFileError(rerr) {
+			return nil, nil, rerr
+		}
 		if rerr == nil && json.Unmarshal(old, &other) == nil && time.Since(other.At) < runningFor && (other.Owner == "" || other.Owner != me.Owner) {
 			return nil, nil, cluster.Errorf(cluster.Conflict, "another machine is backing up to %s: wait for it to finish", v.Place())
 		}
@@ -265,7 +277,10 @@ func (v *Vault) alone(ctx context.Context) (context.Context, func(), error) {
 	return held, func() {
 		end(nil)
 		beat.Wait()
-		v.leave(context.WithoutCancel(ctx), me.Mark)
+		leaving, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		defer cancel()
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(leaveTimeout, cancel) })()
+		v.leave(leaving, me.Mark)
 	}, nil
 }
 

@@ -3,6 +3,7 @@ package backup
 import (
 	"log/slog"
 	"net"
+	"net/http"
 	"net/url"
 	"path/filepath"
 	"slices"
@@ -22,8 +23,10 @@ type Target struct {
 	plain        bool   // without TLS: loopback only
 	region       string
 	keys         Keys
-	still        time.Duration // how long a transfer may stand still
-	part         int64         // size of the parts of a large object, in bytes
+	still        time.Duration     // how long a transfer may stand still
+	part         int64             // size of the parts of a large object, in bytes
+	retryDelay   time.Duration     // before the first retry
+	transport    http.RoundTripper // nil except in tests
 }
 
 // Keys sign requests to a bucket.
@@ -46,7 +49,7 @@ func ParseTarget(spec string, legacy []string) (Target, error) {
 	kind, rest, _ := strings.Cut(spec, ":")
 	switch {
 	case kind == "dir" && filepath.IsAbs(rest):
-		return Target{Spec: spec, path: filepath.Clean(rest)}, nil
+		return Target{Spec: spec, path: filepath.Clean(rest), retryDelay: firstRetryDelay}, nil
 	case kind == "dir":
 		return bad("use an absolute path, such as --backup-to=dir:/mnt/backup")
 	case kind != "s3":
@@ -56,7 +59,7 @@ func ParseTarget(spec string, legacy []string) (Target, error) {
 	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
 		return bad("use the form s3:https://HOST/BUCKET or s3:https://HOST/BUCKET/FOLDER, and put the keys in R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY")
 	}
-	t := Target{still: stillFor, part: partSize, Spec: spec, host: strings.ToLower(u.Host), plain: u.Scheme == "http", region: "us-east-1"}
+	t := Target{still: stillFor, part: partSize, retryDelay: firstRetryDelay, Spec: spec, host: strings.ToLower(u.Host), plain: u.Scheme == "http", region: "us-east-1"}
 	if u.Scheme != "https" && !(t.plain && isLoopback(u.Hostname())) {
 		return bad("bucket URLs must use https")
 	}
@@ -139,7 +142,7 @@ func r2Host(host string) (right string, wrong bool) {
 // shelf opens the target.
 func (t Target) shelf(log *slog.Logger) (shelf, error) {
 	if t.path != "" {
-		return folder{t.path}, nil
+		return folder{path: t.path, retryDelay: t.retryDelay}, nil
 	}
 	return newBucket(t, log)
 }

@@ -60,7 +60,7 @@ func TestBucketSaysWhatIsWrong(t *testing.T) {
 		_, err = place{target: target(t, p.server.Spec).With(backup.Keys{ID: p.server.ID, Secret: p.server.Secret})}.vault(t).List(t.Context())
 		code(t, err, cluster.Unavailable, "is not responding")
 		p.server.Kill()
-		_, err = place{target: target(t, p.server.Spec).With(keys)}.vault(t).List(t.Context())
+		_, err = place{target: target(t, p.server.Spec).With(keys).QuickRetries()}.vault(t).List(t.Context())
 		code(t, err, cluster.Unavailable, "is not responding")
 	})
 	_, err := backup.New(backup.Config{Target: target(t, "s3:https://x.example/films"), Logger: slog.New(slog.DiscardHandler)})

@@ -410,7 +410,7 @@ func TestHourlyBackupWasNeverMade(t *testing.T) {
 		t.Fatal(err)
 	}
 	k := keeping{spec: "dir:" + path, path: path}
-	a := e2e.Start(t, e2e.Options{Args: []string{"--backup-to=" + k.spec, "--backup-every=1s"}})
+	a := e2e.Start(t, e2e.Options{Args: []string{"--backup-to=" + k.spec, "--backup-every=1s", "--verify-every=2s"}})
 	kit := k.kit(t, a)
 	made := func() int {
 		all, _ := filepath.Glob(filepath.Join(path, "manifests", "*.json"))
@@ -437,7 +437,7 @@ func TestHourlyBackupWasNeverMade(t *testing.T) {
 		_, err := cli(t, a, "backup", "status")
 		return err == nil
 	})
-	// A flipped byte turns it red within a turn, and is mended with the next.
+	// A flipped byte turns it red within --verify-every, and is mended with the next.
 	blobs, err := filepath.Glob(filepath.Join(path, "blobs", "*", "*"))
 	if err != nil || len(blobs) == 0 {
 		t.Fatal(blobs, err)
