@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -173,6 +175,9 @@ const (
 	WrongOurUser  wrongKind = "our-user"
 	WrongOneUser  wrongKind = "one-user"
 	WrongWritable wrongKind = "writable"
+
+	WrongStalledVolume wrongKind = "stalled-volume"
+	WrongOutOfRAM      wrongKind = "out-of-ram"
 )
 
 // Problem is w for people; false for a kind that this build does not know. b is what
@@ -209,6 +214,11 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		}
 	case WrongWritable:
 		p.What, p.Cure = "a workflow can change shared files because ComfyUI's system user can write to these folders", cure.NotWritable.Say()
+	case WrongStalledVolume:
+		p.Level, p.What, p.Cure = status.Fail, "the shared volume is not responding, so this machine is not accepting new jobs", cure.StalledVolume.Say()
+	case WrongOutOfRAM:
+		p.What = fmt.Sprintf("ComfyUI on GPU %s ran out of system memory and was restarted (%s in 10 minutes)", w.Worker, english.Plural(w.Times, "time", ""))
+		p.Cure = cure.MoreRAM.Say()
 	case WrongIdle:
 		if b == nil {
 			return p, false

@@ -19,9 +19,6 @@ func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []st
 	}
 	for _, w := range r.Wrong {
 		p, known := w.Problem(r.Member.Name, r.Bill, now)
-		if !known {
-			p, known = w.resourceProblem()
-		}
 		if !known || w.Kind == NameComfyUI && len(r.Workers) == 1 && r.Workers[0].State == WorkerSetUp { // the leader tells how far it is
 			continue
 		}
