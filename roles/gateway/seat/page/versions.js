@@ -56,9 +56,9 @@ function describeOpenWorkflow() {
   const missing = nodes().filter((n) => n.type && !n.mode && !n.subgraph && !registered(n.type))
     .filter((n) => needsNewerComfyUI(n.type) || n.properties?.cnr_id === "comfy-core");
   if (!missing.length || !report.comfyui_version) return "";
-  const versions = missing.map((n) => (needsNewerComfyUI(n.type) ? report.nodes[n.type] : ""));
-  const highest = versions.sort((a, b) => b.localeCompare(a, "en", { numeric: true }))[0];
-  return `This workflow needs ${needed(highest)}. The workshop runs ${report.comfyui_version}, which doesn't have the ${missing[0].type} node. `
+  const needs = missing.map((n) => ({ type: n.type, version: needsNewerComfyUI(n.type) ? report.nodes[n.type] : "" }));
+  const [highest] = needs.sort((a, b) => b.version.localeCompare(a.version, "en", { numeric: true }));
+  return `This workflow needs ${needed(highest.version)}. The workshop runs ${report.comfyui_version}, which doesn't have the ${highest.type} node. `
     + "Choose another template, or ask your instructor to update ComfyUI.";
 }
 
