@@ -32,7 +32,7 @@ stage() { # NAME COMMAND...
 		passed=$((passed + 1))
 		count_cpu
 		tests=$(grep -c '^--- PASS' "$CACHE/stage.log" | sed '/^0$/d; s/^/ tests=/')
-		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$tests$(grep -hE '^(kill9|compat|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|idle|notify|cost|class|facts|footage|export|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
+		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$tests$(grep -hE '^(kill9|compat|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|idle|notify|cost|class|facts|footage|export|systemd|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
 		# What did not run is not counted as having passed: it is named.
 		skip_reasons "$CACHE/stage.log" | sort | uniq -c | sed 's/^ *\([0-9]*\) /     not run (\1): /'
 		sed -n 's/^  note: \(.*left out: .*\)/     not run: \1/p' "$CACHE/stage.log"

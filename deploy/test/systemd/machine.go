@@ -193,16 +193,6 @@ func (m *Machine) awaitOff(t testing.TB) {
 	m.process = nil
 }
 
-// SetConnected plugs or unplugs the machine's network cable. Commands hang while it is unplugged.
-func (m *Machine) SetConnected(t testing.TB, connected bool) {
-	t.Helper()
-	bridge := "nomaster"
-	if connected {
-		bridge = "master br0"
-	}
-	m.network.ip(t, "link set "+m.id+" "+bridge)
-}
-
 func (m *Machine) remove(t testing.TB) {
 	t.Helper()
 	if t.Failed() {

@@ -42,7 +42,6 @@ type Network struct {
 	work, cache string
 	authority   *authority
 	sshKey      ssh.Signer // every machine's host key, and root's key on all of them
-	outside     *outside
 
 	mu       sync.Mutex
 	machines []*Machine

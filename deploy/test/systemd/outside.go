@@ -3,7 +3,6 @@
 package systemd
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
@@ -18,7 +17,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
 
@@ -40,15 +38,7 @@ func outsideHosts() []string {
 	return []string{controlHost, controlAPIHost, gitHost, indexHost, wheelHost, letsEncryptHost, fileHost}
 }
 
-// outside is the web server behind all of outsideHosts.
-type outside struct {
-	mux *http.ServeMux
-
-	mu         sync.Mutex
-	control    context.Context // cancelled while the control server is away
-	endControl context.CancelFunc
-}
-
+// startOutside starts the web server behind all of outsideHosts.
 func (n *Network) startOutside(t *testing.T) {
 	t.Helper()
 	var err error
@@ -62,22 +52,20 @@ func (n *Network) startOutside(t *testing.T) {
 	wheels := packageIndex{uvWheelDir(t), os.Getenv("COMFYUME_WHEEL_DIR")}
 	quiet := log.New(io.Discard, "", 0)
 
-	o := &outside{mux: http.NewServeMux()}
-	n.outside = o
-	n.SetControlAway(false)
+	mux := http.NewServeMux()
 	toControl := httputil.NewSingleHostReverseProxy(control)
 	toControl.ErrorLog = quiet
-	o.mux.Handle(controlHost+"/", o.unlessAway(toControl))
-	o.mux.Handle(controlAPIHost+"/", o.unlessAway(toControl))
-	o.mux.Handle(gitHost+"/", &cgi.Handler{
+	mux.Handle(controlHost+"/", toControl)
+	mux.Handle(controlAPIHost+"/", toControl)
+	mux.Handle(gitHost+"/", &cgi.Handler{
 		Path: git, Args: []string{"http-backend"}, Env: []string{"GIT_PROJECT_ROOT=" + n.path("git"), "GIT_HTTP_EXPORT_ALL=1"}, Stderr: io.Discard,
 	})
-	o.mux.HandleFunc(indexHost+"/simple/{project}/", wheels.serveProject)
-	o.mux.HandleFunc(wheelHost+"/", wheels.serveWheel)
-	o.mux.Handle(fileHost+"/", http.FileServer(http.Dir(n.path("files"))))
+	mux.HandleFunc(indexHost+"/simple/{project}/", wheels.serveProject)
+	mux.HandleFunc(wheelHost+"/", wheels.serveWheel)
+	mux.Handle(fileHost+"/", http.FileServer(http.Dir(n.path("files"))))
 	n.publishComfyUI(t)
 	if n.options.LetsEncrypt {
-		n.startPebble(t, certificate, key)
+		mux.Handle(letsEncryptHost+"/", n.startPebble(t, certificate, key))
 	}
 
 	pair, err := tls.X509KeyPair([]byte(certificate), []byte(key))
@@ -87,40 +75,14 @@ func (n *Network) startOutside(t *testing.T) {
 	secure, err := tls.Listen("tcp", hubIP+":443", &tls.Config{Certificates: []tls.Certificate{pair}})
 	must(t, err)
 	for _, listener := range []net.Listener{plain, secure} {
-		server := &http.Server{Handler: o.mux, ErrorLog: quiet}
+		server := &http.Server{Handler: mux, ErrorLog: quiet}
 		go func() { _ = server.Serve(listener) }() // until the isolated process exits
 	}
 }
 
 // SetControlAway makes Tailscale's control server and API drop their connections and answer 503,
 // or work again. The relay stays up.
-func (n *Network) SetControlAway(away bool) {
-	o := n.outside
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	switch {
-	case away:
-		o.endControl()
-	case o.control == nil || o.control.Err() != nil:
-		o.control, o.endControl = context.WithCancel(context.Background())
-	}
-}
-
-func (o *outside) unlessAway(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		o.mu.Lock()
-		control := o.control
-		o.mu.Unlock()
-		if control.Err() != nil {
-			http.Error(w, "Service Unavailable", http.StatusServiceUnavailable)
-			return
-		}
-		ctx, cancel := context.WithCancel(r.Context())
-		defer cancel()
-		defer context.AfterFunc(control, cancel)()
-		next.ServeHTTP(w, r.WithContext(ctx))
-	})
-}
+func (n *Network) SetControlAway(away bool) { n.Control.SetUnavailable(away) }
 
 // Publish makes a file available for download, and returns its link.
 func (n *Network) Publish(t testing.TB, name string, content []byte) string {
@@ -152,8 +114,8 @@ func (n *Network) publishComfyUI(t testing.TB) {
 	git("tag", "--force", "v"+install.Tested)
 }
 
-// startPebble serves Let's Encrypt's API with Pebble, and adds its root to the trusted certificates.
-func (n *Network) startPebble(t *testing.T, certificate, key string) {
+// startPebble returns Let's Encrypt's API as served by Pebble, whose root becomes trusted.
+func (n *Network) startPebble(t *testing.T, certificate, key string) http.Handler {
 	t.Helper()
 	const api, management = "127.0.0.1:14000", "127.0.0.1:15000"
 	writeFile(t, n.path("pebble.pem"), certificate+key, 0o600)
@@ -179,10 +141,10 @@ func (n *Network) startPebble(t *testing.T, certificate, key string) {
 		return err
 	})
 	writeFile(t, n.path("trusted.pem"), n.authority.certificatePEM+string(root), 0o644)
-	n.outside.mux.Handle(letsEncryptHost+"/", &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
+	return &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host = "https", api
 		if r.Out.URL.Path == "/directory" {
 			r.Out.URL.Path = "/dir"
 		}
-	}})
+	}}
 }

@@ -39,8 +39,10 @@ func (m *Machine) BootVM(t testing.TB, memoryMiB int) {
 	writeFile(t, m.root+"/etc/systemd/system/test-network.service", fmt.Sprintf(vmNetworkUnit, m.IP, hubIP), 0o644)
 	must(t, os.MkdirAll(m.root+"/etc/systemd/system/sysinit.target.wants", 0o755))
 	must(t, os.Symlink("../test-network.service", m.root+"/etc/systemd/system/sysinit.target.wants/test-network.service"))
-	// Without udev, the serial console's device never appears.
-	must(t, os.Symlink("/dev/null", m.root+"/etc/systemd/system/serial-getty@ttyS0.service"))
+	// Without udev, the serial console's device never appears. The others only slow the boot down.
+	for _, masked := range []string{"serial-getty@ttyS0.service", "getty.target", "e2scrub_reap.service", "timers.target"} {
+		must(t, os.Symlink("/dev/null", m.root+"/etc/systemd/system/"+masked))
+	}
 	for _, unused := range []string{"/usr/share/doc", "/usr/share/locale", "/usr/share/man", "/usr/share/qemu"} {
 		must(t, os.RemoveAll(m.root+unused))
 	}
@@ -65,7 +67,7 @@ func (m *Machine) qemu() *exec.Cmd {
 	// cache does. Debian's cloud kernel has the NVMe driver built in, so it needs no initramfs.
 	cmd := exec.Command("/usr/bin/qemu-system-x86_64",
 		"-accel", "tcg", "-cpu", "max", "-m", strconv.Itoa(m.vmMiB), "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
-		"-kernel", "/boot/vmlinuz", "-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off",
+		"-kernel", "/boot/vmlinuz", "-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off no_timer_check panic=-1",
 		"-drive", "file="+m.root+".img,format=raw,if=none,id=disk,cache=unsafe", "-device", "nvme,drive=disk,serial=1",
 		"-netdev", "tap,id=net,script=no,downscript=no,ifname="+m.id, "-device", "virtio-net-pci,netdev=net,romfile=,mac="+m.mac())
 	cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Chroot: m.network.path("tools")}

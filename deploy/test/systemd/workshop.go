@@ -117,6 +117,9 @@ func (n *Network) NewGPU(t testing.TB, name string, o MachineOptions) *Machine {
 	m := n.NewMachine(t, name, o)
 	m.Run(t, `mkdir -p /srv/export /export
 		dpkg-divert --quiet --rename --divert /sbin/mount.nfs.real /sbin/mount.nfs`)
+	if o.Blank {
+		m.Run(t, "touch /srv/export/.comfyume-share") // a bind mount is not another file system
+	}
 	m.WriteFile(t, "/sbin/mount.nfs", mountNFS, 0o755)
 	m.WriteFile(t, "/etc/systemd/system/test-share.service", shareUnit, 0o644)
 	settings := "[Service]\nEnvironment=UV_OFFLINE=1 OMP_NUM_THREADS=1\n"

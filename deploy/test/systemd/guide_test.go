@@ -1,0 +1,165 @@
+//go:build linux && real
+
+package systemd_test
+
+import (
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/weights/weightstest"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/systemd"
+)
+
+// guideCommand is a command of a manual page.
+type guideCommand struct{ section, text string }
+
+// readGuide returns the lines of a page's indented and fenced code blocks, with continuations joined.
+func readGuide(t *testing.T, page string) (commands []guideCommand) {
+	t.Helper()
+	raw, err := os.ReadFile("../../guide/" + page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	section, fenced := "", false
+	for line := range strings.Lines(strings.ReplaceAll(string(raw), "\\\n", "")) {
+		switch {
+		case strings.HasPrefix(line, "```"):
+			fenced = !fenced
+		case fenced || strings.HasPrefix(line, "    "):
+			commands = append(commands, guideCommand{section, strings.TrimSpace(line)})
+		case strings.HasPrefix(line, "## "):
+			section = strings.TrimSpace(line[3:])
+		}
+	}
+	return commands
+}
+
+// videoTemplate enlarges eight frames with a model from the link, and saves them as a video.
+func videoTemplate(link string) string {
+	return `{"nodes": [
+		{"id": 1, "type": "EmptyImage", "widgets_values": [64, 64, 8, 2113632]},
+		{"id": 2, "type": "UpscaleModelLoader", "widgets_values": ["tint.safetensors"],
+			"properties": {"models": [{"name": "tint.safetensors", "directory": "upscale_models", "url": "` + link + `"}]}},
+		{"id": 3, "type": "ImageUpscaleWithModel", "inputs": [{"name": "upscale_model", "link": 2}, {"name": "image", "link": 1}]},
+		{"id": 4, "type": "CreateVideo", "inputs": [{"name": "images", "link": 3}], "widgets_values": [8]},
+		{"id": 5, "type": "SaveVideo", "inputs": [{"name": "video", "link": 4}], "widgets_values": ["first", "auto", "auto"]}
+	], "links": [[1, 1, 0, 3, 1, "IMAGE"], [2, 2, 0, 3, 0, "UPSCALE_MODEL"], [3, 3, 0, 4, 0, "IMAGE"], [4, 4, 0, 5, 0, "VIDEO"]]}`
+}
+
+// Every command of first-deployment.md runs on blank machines, in the page's order. Two differ:
+// the agent under test takes the place of `make dist`, and the invitation adds ComfyUI's --cpu.
+func TestSystemdFirstDeployment(t *testing.T) {
+	systemd.Run(t, systemd.Options{RealComfyUI: true, LetsEncrypt: true}, func(n *systemd.Network) {
+		computer := n.NewMachine(t, "computer", systemd.MachineOptions{Blank: true})
+		server := n.NewMachine(t, "server", systemd.MachineOptions{Blank: true, Public: true})
+		gpu := n.NewGPU(t, gpuName, systemd.MachineOptions{Blank: true})
+		// There is no terminal, so the answers to install's questions come from the environment.
+		answers := "export COMFYUME_TS_CLIENT_SECRET=" + n.Control.ClientSecret() + " ADMIN_PASSWORD=" + systemd.AdminPassword + "\n"
+
+		commands, serverSection, install, rehearsed := readGuide(t, "first-deployment.md"), 0, "", false
+		for _, c := range commands {
+			t.Log("$ ", c.text)
+			if strings.HasSuffix(c.section, "Install the server") {
+				serverSection++
+			}
+			switch {
+			case c.text == "make dist":
+				computer.CopyIn(t, e2e.Binary(t), "dist/comfyume-agent-linux-amd64")
+			case strings.HasPrefix(c.text, "scp "):
+				computer.Run(t, c.text)
+			case strings.Contains(c.text, " install --roles"):
+				install = c.text
+				t.Log(server.Run(t, answers+c.text))
+				checkNewServer(t, server)
+				server.WriteFile(t, "/srv/templates/first.json", videoTemplate(n.Publish(t, "tint.safetensors", weightstest.Upscaler(0x10))), 0o644)
+				systemd.Until(t, patience, "the template's model is listed", func() error { return server.Try("comfyume-agent model ls | grep 'tint.* kB'").Err() })
+			case strings.Contains(c.text, " node invite "):
+				gpu.RunSetupScript(t, server.Run(t, c.text+" "+onCPU))
+				server.AwaitSetup(t, gpu)
+			default:
+				out := server.Run(t, c.text)
+				rehearsed = rehearsed || strings.Contains(out, "1 of 1 run passed")
+			}
+		}
+		if serverSection == 0 || serverSection > 5 || install == "" || !rehearsed {
+			t.Fatalf("the server section has %d commands, want 1 to 5; its install command is %q; rehearsed: %v", serverSection, install, rehearsed)
+		}
+		participant := server.Participant(t, "user001")
+		renderVideo(t, participant, gpu)
+		if c := runDoctor(t, server); c.Level == failure {
+			t.Errorf("after the guide, doctor said:\n%s", c)
+		}
+
+		// The page also promises these.
+		server.Run(t, install)
+		checkRenewal(t, server)
+		server.PowerCut(t)
+		gpu.PowerCut(t)
+		since := time.Now()
+		server.Boot(t)
+		gpu.Boot(t)
+		renderVideo(t, participant, gpu)
+		systemd.Report("first_deployment commands=%d server_commands=%d video_after_power_cut_seconds=%.0f", len(commands), serverSection, time.Since(since).Seconds())
+	})
+}
+
+// checkNewServer checks what the page says about a server without a GPU machine.
+func checkNewServer(t *testing.T, server *systemd.Machine) {
+	t.Helper()
+	if err := systemd.Ready(); err != nil {
+		t.Fatal(err)
+	}
+	admin := &e2e.Client{Base: systemd.URL, User: "admin", Pass: systemd.AdminPassword}
+	if _, err := request(admin, http.MethodGet, "/admin/", nil, nil); err != nil {
+		t.Error(err)
+	}
+	expected := []string{"GPUs", "backups", "rehearsal", "templates"}
+	for _, f := range runDoctor(t, server).Findings {
+		if (f.Level == failure || f.Level == warning) && !slices.Contains(expected, f.Check) && f.Check != "disk" { // the disk is the host's
+			t.Errorf("the page says that doctor reports only %v, but it said %s", expected, describe(f))
+		}
+	}
+}
+
+// renderVideo runs a video job, and has ffprobe count the frames of the download.
+func renderVideo(t *testing.T, c *e2e.Client, prober *systemd.Machine) {
+	t.Helper()
+	entry := awaitJob(t, c, submit(t, c, e2e.Video(0x204060, 128, 12, 24, "video")))
+	prober.WriteFile(t, "/root/video.mp4", string(c.Fetch(t, entry, "9")), 0o600)
+	got := prober.Run(t, "ffprobe -v error -select_streams v -count_frames -show_entries stream=codec_name,width,nb_read_frames -of csv=p=0 /root/video.mp4")
+	if want := "h264,128,12"; got != want {
+		t.Errorf("the video's codec, width and frames are %s, want %s", got, want)
+	}
+}
+
+// checkRenewal renews the certificate while the service runs, and waits until the new one is served.
+func checkRenewal(t *testing.T, server *systemd.Machine) {
+	t.Helper()
+	serial := func() (string, error) {
+		conn, err := tls.Dial("tcp", systemd.Domain+":443", nil)
+		if err != nil {
+			return "", err
+		}
+		return conn.ConnectionState().PeerCertificates[0].SerialNumber.String(), conn.Close()
+	}
+	var old string
+	systemd.Until(t, patience, "a certificate is served", func() (err error) {
+		old, err = serial()
+		return err
+	})
+	server.Run(t, "certbot renew --force-renewal --no-random-sleep-on-renew")
+	systemd.Until(t, patience, "the renewed certificate is served", func() error {
+		now, err := serial()
+		if now == old {
+			return errors.New("it is still the old one")
+		}
+		return err
+	})
+}
