@@ -56,6 +56,7 @@ var bounds = map[string][]string{
 	"Workflow name in a job":                                 {"roles/gateway/internal/shots.maxName"},
 	"Values in a workflow":                                   {"roles/gateway/internal/widgets.maxValues"},
 	"Memory for distinguishing workflows with the same ID":   {"roles/gateway/internal/shots.maxOutlineBytes"},
+	"Saved workflow compared with jobs":                      {"roles/gateway/internal/shots.maxParsedBytes"},
 	"Wait for job histories after a restart":                 {"roles/gateway/internal/sequence.readTimeout"},
 	"Video structure read to find its duration":              {"roles/gateway/internal/clipinfo.maxBoxes", "roles/gateway/internal/clipinfo.maxElements"},
 	"Files in one folder or frame pattern":                   {"roles/gateway/internal/staging.MaxFiles"},

@@ -2,6 +2,7 @@ package userdata
 
 import (
 	"context"
+	"io"
 	"path"
 	"strings"
 
@@ -31,6 +32,8 @@ type Source struct {
 	// FileID returns the id with which earlier releases served a template. It is nil for other workflows.
 	FileID func() string
 	Read   func(context.Context) ([]byte, error)
+	// Open streams a workflow that the user saved. It is nil for the others.
+	Open func(context.Context) (io.ReadCloser, error)
 }
 
 // Sources lists a user's saved workflows, the templates and the user's handouts, in no order. It includes the
@@ -62,6 +65,10 @@ func (ud *Store) Sources(u cluster.User) []Source {
 		out = append(out, Source{
 			Name: workflowName(d.Path), Origin: origins[d.Path], Created: d.Created, Modified: d.Modified, Size: d.Size,
 			Read: func(ctx context.Context) ([]byte, error) { return ud.Workflow(ctx, u, d.Path) },
+			Open: func(ctx context.Context) (io.ReadCloser, error) {
+				r, _, err := ud.document(ctx, u, d.Path)
+				return r, err
+			},
 		})
 	}
 	return out

@@ -74,11 +74,10 @@ func (x *Index) workflows(ctx context.Context, u cluster.User) []*workflow {
 		rev := revision{s.Name, s.Created, s.Modified, s.Size}
 		o, ok := cached[rev]
 		if !ok {
-			raw, err := s.Read(ctx)
-			if err != nil {
+			var err error
+			if o, err = readOutline(ctx, x.seed, s); err != nil {
 				continue
 			}
-			o = outlineOf(x.seed, raw)
 			if s.FileID != nil {
 				o.formerID = s.FileID()
 			}
