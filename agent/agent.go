@@ -171,7 +171,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	a.admin.Shown = a.options.Shown
 	board := ui.Handler(source, a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
-		a.operator.Room(), a.invites.Room(), doctor.Room(&a.cfg, a.node, source.View), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
+		a.operator.Room(), a.invites.Room(), doctor.RoomWithGateway(&a.cfg, a.node, source.View, a.gatewayForDoctor()), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeView(a.node.Server, source)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)

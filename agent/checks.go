@@ -181,7 +181,7 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 		Do: func(context.Context) (string, error) {
 			all := workers()
 			if len(all) == 0 {
-				return "", cluster.Errorf(cluster.Unavailable, "no GPUs are connected; jobs will stay queued until one joins")
+				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "no GPUs are connected; jobs will stay queued until one joins"), adviceWithoutGPU(all))
 			}
 			up, down := 0, make([]string, 0, len(all))
 			var coming cluster.WorkerID
@@ -203,7 +203,7 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 			case coming != "":
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI is starting: %s", strings.Join(down, "; ")), cure.WaitComfyUI.Say(coming))
 			}
-			return "", cluster.Errorf(cluster.Unavailable, "ComfyUI is not responding: %s", strings.Join(down, "; "))
+			return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI is not responding: %s", strings.Join(down, "; ")), adviceWithoutGPU(all))
 		},
 	}
 }

@@ -2,8 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -71,24 +69,25 @@ func (a *Agent) openRedirect() error {
 	if !given {
 		addr = config.DefaultRedirect
 	}
-	ln, err := listener.Open(a.cfg.Logger, "redirect-listen", addr, listener.Usual())
-	if err != nil {
-		if given {
-			return err
-		}
+	r := &redirect{
+		listen: func() (*listener.Listener, error) {
+			return listener.Open(a.cfg.Logger, "redirect-listen", addr, listener.Usual())
+		},
+		renewing: func() bool { return strings.HasSuffix(addr, ":80") && certificate.Renewing(certificate.RenewalMarker) },
+		handler:  http.HandlerFunc(a.sendOn), poll: redirectPoll, log: a.log,
+	}
+	ln, err := r.listen()
+	switch {
+	case err == nil:
+		a.plain = ln
+	case r.renewing():
+	case given:
+		return err
+	default:
 		a.log.Warn("the HTTP to HTTPS redirect is unavailable; visitors may need to type https:// before the workshop's address", "err", err)
 		return nil
 	}
-	a.plain = ln
-	srv := &http.Server{Handler: http.HandlerFunc(a.sendOn), ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10}
-	a.stack.Run("redirect", func(ctx context.Context) error {
-		stop := context.AfterFunc(ctx, func() { _ = srv.Close() })
-		defer stop()
-		if err := ln.Serve(srv); !errors.Is(err, http.ErrServerClosed) {
-			return fmt.Errorf("the HTTP to HTTPS redirect failed: %w", err)
-		}
-		return nil
-	})
+	a.stack.Run("redirect", func(ctx context.Context) error { return r.run(ctx, ln) })
 	return nil
 }
 

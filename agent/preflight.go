@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/certificate"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
+	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
 // Preflight reports why this build could not start with these settings. Another agent may be
@@ -140,7 +141,7 @@ func loadFrontend(ctx context.Context, cfg *config.Config) (*frontend.Files, err
 	}
 	return frontend.Load(ctx, frontend.Config{
 		Version: cfg.FrontendVersion, Wheel: cfg.FrontendWheel, SHA256: cfg.FrontendSHA256, Dir: filepath.Join(cfg.StateDir, "frontend"),
-		Search: search, Index: cfg.PackageIndex, Logger: cfg.Logger,
+		Search: search, Index: cfg.PackageIndex, WithoutPip: wheels.PublicIndex(), Logger: cfg.Logger,
 	})
 }
 

@@ -92,7 +92,7 @@ func (a *Agent) startGateway() error {
 		return err
 	}
 	r, core := a.roles, a.node.Core
-	from := wheels.Source{Dir: filepath.Join(a.cfg.StateDir, "frontend", "wheels"), Search: search, Index: a.cfg.PackageIndex, Logger: a.cfg.Logger.With("component", "wheels")}
+	from := wheels.Source{Dir: filepath.Join(a.cfg.StateDir, "frontend", "wheels"), Search: search, Index: a.cfg.PackageIndex, WithoutPip: wheels.PublicIndex(), Logger: a.cfg.Logger.With("component", "wheels")}
 	var docs, official *wheels.Shelf
 	if a.cfg.NodeDocs {
 		docs = a.shelve(from, "node docs", "node-docs", wheels.Docs())

@@ -131,6 +131,7 @@ func situations() []situation {
 		{line: `rehearse( first_picture)?$`, first: undrain + " && comfyume-agent queue resume && comfyume-agent queue class free && " + idle, says: "first_picture +verda-1/0 +passed", reason: "the doctor has the last word, also on this machine's disk"},
 		{line: `rehearse --last`, says: "(?s)TEMPLATE +GPU.*(Ready|Not ready) for class", reason: "it exits with 1 unless the last rehearsal passed and the doctor finds no fault"},
 		{line: `comfyui (update|rollback)`, says: "no machine with an agent-installed ComfyUI is online|nothing to roll back", reason: "TestComfyUIIsInstalledUpdatedAndRolledBack has such a machine"},
+		{line: `agent install`, says: "requires root", reason: "a service is only installed inside the test machines of deploy/test/systemd"},
 		{line: `unit --launchd`, first: "touch mac.env"},
 		{line: `pack allow`, says: "no machine has a node pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "must be restored on the leader", reason: "the other one leads here, and the guide says where it is done"},

@@ -45,7 +45,7 @@ func stateDir(t *terminal, g *grammar) (dir string, named bool) {
 }
 
 // whose is the state folder of the agent to talk to. When nobody names one it is that of
-// the usual folder, else of any agent that this user runs here.
+// the usual folder, else of any agent that this user runs here, else of the installed service.
 func whose(t *terminal, g *grammar) string {
 	dir, named := stateDir(t, g)
 	if named || g.Addr != "" {
@@ -55,6 +55,9 @@ func whose(t *terminal, g *grammar) string {
 	if len(running) > 0 && !site.Listens(dir) {
 		dir = running[0]
 	}
+	if unit := t.installedService(); unit != nil && len(running) == 0 && !site.Listens(dir) {
+		dir = unit.StateDir()
+	}
 	if others := slices.DeleteFunc(running, func(d string) bool { return d == dir }); len(others) > 0 {
 		fmt.Fprintf(t.err, "%d agents are running on this machine; using the one in %s. To use another: --state-dir=%s\n", len(others)+1, dir, others[0])
 	}
@@ -63,13 +66,19 @@ func whose(t *terminal, g *grammar) string {
 
 // connect finds the agent through its state folder.
 func connect(t *terminal, g *grammar) (*client, error) {
-	dir := whose(t, g)
+	return connectTo(t, g, whose(t, g))
+}
+
+// connectTo finds the agent that uses a state folder.
+func connectTo(t *terminal, g *grammar, dir string) (*client, error) {
 	addr := g.Addr
 	if addr == "" {
 		b, err := os.ReadFile(filepath.Join(dir, site.AddressFile))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, &exit{exitUnreachable, fmt.Sprintf("no agent is running with the state folder %s: start one, or choose another folder with --state-dir", dir)}
+		case errors.Is(err, fs.ErrPermission):
+			return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the state folder as this user: run this command with sudo (the folder is %s)", dir)}
 		case err != nil:
 			return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the state folder as this user: %v", err)}
 		}

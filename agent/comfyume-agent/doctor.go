@@ -19,17 +19,9 @@ type doctorCommand struct {
 
 // Run asks the agent. If there is none, or it is still opening, it looks at this machine by itself.
 func (d *doctorCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
-	var found status.Checkup
-	c, silent := connect(t, g)
-	if silent == nil {
-		silent = c.get(ctx, "/api/doctor", nil, &found)
-	}
-	if dir, _ := stateDir(t, g); silent != nil {
-		cfg, err := doctor.Settings(dir, d.given(g), t.env)
-		if err != nil {
-			return &exit{exitUsage, err.Error()}
-		}
-		found = doctor.Alone(ctx, &cfg, silent.Error(), !away(silent))
+	found, err := checkup(ctx, t, g, d.given(g))
+	if err != nil {
+		return err
 	}
 	return cmp.Or(t.show(found, func(w io.Writer) { plan.Checkup(w, found, true) }), map[status.Level]error{status.Fail: plan.Exit(exitFailed), status.Warn: plan.Exit(exitDegraded)}[found.Level])
 }

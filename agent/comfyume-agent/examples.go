@@ -74,6 +74,8 @@ func examples() []example {
 		{"Set the workshop's time zone", "config set time-zone Australia/Sydney"},
 		{"Upgrade the installed service to the binary that you are running", "upgrade"},
 		{"Check a new binary without stopping the service", "upgrade ./comfyume-agent-linux-amd64 --check"},
+		{"Set up a server", "install --roles=gateway,queue --domain=comfy.example.net"},
+		{"Change one setting of the installed service", "install --backup-to=dir:/mnt/backup"},
 		{"Generate the systemd unit for a server", "unit --roles=gateway,queue"},
 		{"Show how to enable completion in bash", "completion bash"},
 		{"Print the version as JSON", "version --json"},

@@ -50,6 +50,7 @@ type grammar struct {
 	Raft      raftCommands   `cmd:"" aliases:"replication" help:"Inspect and recover the replicated log that stores the workshop's data."`
 	User      userCommands   `cmd:"" help:"Manage accounts, sign-in cards and API tokens."`
 	Config    configCommands `cmd:"" help:"Show and change settings."`
+	Install   installCommand `cmd:"" help:"Install the agent as a service (systemd or launchd), start it and check it. Run it again to change settings; those you don't pass are kept. Secrets are read from the environment, a file or a hidden prompt."`
 	Unit      unitCommand    `cmd:"" help:"Generate a systemd unit that runs the agent with the given settings."`
 	Upgrade   upgradeCommand `cmd:"" help:"Upgrade this machine's systemd service. Checks the new version first, and goes back to the old one if it doesn't become healthy. Run as root. If it is interrupted, run it again."`
 	Version   versionCommand `cmd:"" help:"Print the version."`
@@ -128,6 +129,7 @@ type left int
 func newGrammar() *grammar {
 	return &grammar{
 		Run: runCommand{settingFlags: newSettingFlags()}, Config: configCommands{Show: configShow{settingFlags: newSettingFlags()}},
+		Install: installCommand{settingFlags: newSettingFlags()},
 		Doctor: doctorCommand{newSettingFlags()}, Unit: unitCommand{settingFlags: newSettingFlags()}, Worker: newWorkerCommands(),
 		Job: jobCommands{Cancel: jobAct{verb: "cancel"}, Retry: jobAct{verb: "retry"}}, Raft: raftCommands{Promote: raftTake{verb: "promote"}, Recover: raftTake{verb: "recover"}},
 		UpgradeStep: upgradeStep{settingFlags: newSettingFlags()},

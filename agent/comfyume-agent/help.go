@@ -56,6 +56,7 @@ func tasks() []task {
 			{"version", "Print the version"},
 		}},
 		{"Manage machines", []summary{
+			{"install", "Set up the service"},
 			{"run", "Start the agent (default)"},
 			{"config", "Show and change settings"},
 			{"node", "Add or remove machines"},
@@ -83,7 +84,7 @@ func overview() string {
 	}
 	return "ComfyuME runs a multi-user ComfyUI workshop. Try it: " + program + " --dev\n" +
 		"Usage: " + program + " <command> [--json] [--state-dir=DIR] [flags]\n\n" +
-		strings.Join(lines, "\n") + "\n\n" +
+		strings.Join(lines, "\n") + "\n" +
 		"Add --help to any command for examples. 'run --help' lists all settings.\n" +
 		"Exit codes: " + exitCodes + ".\n"
 }

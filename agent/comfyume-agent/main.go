@@ -28,18 +28,23 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"strings"
 
 	"github.com/ahelme/comfyume/agent"
 	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
+	"github.com/ahelme/comfyume/agent/internal/systemd"
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// version is set by the build: -ldflags "-X main.version=1.2.3".
-var version = "0.1.0-dev"
+// version is set by the build: -ldflags "-X main.version=1.2.3". Otherwise, main derives it from the commit.
+var version = unversioned
 
 func main() {
 	agent.Main()
+	if build, ok := debug.ReadBuildInfo(); ok && version == unversioned {
+		version = versionOf(build)
+	}
 	os.Exit(command(&terminal{args: os.Args[1:], env: os.Environ(), in: os.Stdin, out: os.Stdout, err: os.Stderr}))
 }
 
@@ -51,6 +56,8 @@ type terminal struct {
 	out  io.Writer // data
 	err  io.Writer // talk
 	json bool      // data as JSON
+
+	systemd systemd.Manager // the zero value is this machine's
 }
 
 // getenv is a key of the environment, "" if it is not there.

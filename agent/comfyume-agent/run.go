@@ -22,6 +22,7 @@ type runCommand struct {
 }
 
 func (c *runCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
+	rotateLaunchdLog(ctx, t)
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	context.AfterFunc(ctx, stop)

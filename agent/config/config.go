@@ -283,7 +283,7 @@ func (c *Config) Validate() error {
 	case len(c.BackupTo) > 0 && !c.Keeps():
 		return bad("--backup-to=%s: only a machine with the gateway or backup role stores all the files needed for a backup", c.BackupTo[0].Spec)
 	case c.Has(cluster.Backup) && len(c.BackupTo) == 0:
-		return bad("the backup role needs a backup target: --backup-to=dir:/mnt/backup or --backup-to=s3:https://HOST/BUCKET")
+		return bad("the backup role needs a backup target: add --backup-to=dir:/mnt/backup (a folder on another disk), or add --backup-to=s3:https://HOST/BUCKET and set R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY")
 	case len(c.BackupTo) > 0 && c.BackupEvery < time.Second:
 		return bad("--backup-every=%s: must be at least one second, e.g. 5m", c.BackupEvery)
 	case c.VerifyEvery != 0 && c.VerifyEvery < time.Second:

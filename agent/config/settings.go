@@ -118,7 +118,7 @@ func Settings() []Setting {
 		{Name: "wheel-dir", Shape: Path, Group: groupFrontend, Help: "Folder to search for wheels before downloading them. The binary's folder and its wheels/ subfolder are also searched."},
 		{Name: "frontend-sha256", Shape: Text, Group: groupFrontend, Help: "Expected SHA-256 checksum of the frontend wheel. Default: the built-in checksum for the default version; for other versions, the checksum of the first download."},
 		{Name: "frontend-online", Shape: Switch, Default: "false", Group: groupFrontend, Help: "Allow the frontend to contact external websites. Required to sign in to Comfy.org for API nodes; also enables the frontend's news and usage reporting."},
-		{Name: "package-index", Shape: Text, Group: groupFrontend, Help: "URL of a Python package index (simple API) to download wheels from. Default: download them with this machine's pip."},
+		{Name: "package-index", Shape: Text, Group: groupFrontend, Help: "URL of a Python package index (simple API) to download wheels from. Default: download them with this machine's pip, or from pypi.org if it has none."},
 		{Name: "templates", Shape: Path, Group: groupFrontend, Help: "Folder of template workflows (*.json) shown to every participant on every gateway. Changes appear within seconds."},
 		{Name: "node-docs", Shape: Switch, Default: "true", Group: groupFrontend, Help: "Serve ComfyUI's node documentation (27 MB, downloaded in the background)."},
 		{Name: "official-templates", Shape: Switch, Default: "false", Group: groupFrontend, Help: "Also serve ComfyUI's official templates and their thumbnails (530 MB, downloaded in the background). The workshop's templates are listed first."},

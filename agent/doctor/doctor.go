@@ -2,9 +2,8 @@
 // how it is, and the cure. It promises to change nothing, to come back although a disk or a driver hangs, and
 // that no advice comes from a rented machine. It works without an agent too, for the machine alone.
 //
-//	doctor.go    the list, and each fault's cure     machine.go   disk, clock, network, certificate, leftovers
-//	gpu.go       driver, share, models, ComfyUI      workshop.go  what only all machines together show
-//	settings.go  those of the last start            isolation.go how each machine keeps jobs apart
+// A check does what it reports, as the user who has to do it. If it can't, its finding is marked as
+// unchecked and is never OK.
 package doctor
 
 import (
@@ -39,6 +38,11 @@ func ill(f fault, format string, args ...any) []sign {
 	return []sign{{Fault: f, What: fmt.Sprintf(format, args...)}}
 }
 
+// faultUnchecked marks a check that could not be carried out.
+const faultUnchecked fault = "unchecked"
+
+func unchecked(format string, args ...any) []sign { return ill(faultUnchecked, format, args...) }
+
 type remedy struct {
 	level status.Level
 	cure  cure.Cure
@@ -51,7 +55,7 @@ func remedies() map[fault]remedy {
 		"filling":   {status.Warn, cure.MakeRoom},
 		"full":      {status.Fail, cure.MakeRoom},
 		"clock":     {status.Fail, cure.SetClock},
-		"control":   {status.Warn, cure.OpenOutgoing},
+		"control":   {status.Fail, cure.ControlServer},
 		"port":      {status.Fail, cure.FreePort},
 		"dns":       {status.Fail, cure.SetDNS},
 		"invalid":   {status.Fail, cure.Certificate},
@@ -67,6 +71,16 @@ func remedies() map[fault]remedy {
 		"pointer":   {status.Fail, cure.FetchLFS},
 		"comfyui":   {status.Fail, cure.StartComfyUI},
 		"no-main":   {status.Fail, cure.RightComfyUI},
+
+		faultUnchecked: {status.Warn, ""},
+		faultUnreached: {status.Warn, cure.OpenAddress},
+		"closed":       {status.Fail, ""}, // The finding about the agent has the fix.
+		"not-serving":  {status.Fail, cure.RestartAgent},
+		"no-redirect":  {status.Warn, cure.FreeRedirectPort},
+		"key-access":   {status.Fail, cure.ReadableKey},
+		"untrusted":    {status.Warn, cure.TrustedIssuer},
+		"state-access": {status.Fail, cure.OwnStateFolder},
+		"model-access": {status.Fail, cure.ModelPermissions},
 	}
 }
 
@@ -81,7 +95,9 @@ type chart struct {
 // patient is this machine.
 type patient struct {
 	*config.Config
-	running bool
+	agent   AgentState
+	user    string       // the agent's OS user; "" if it is this process's
+	gateway Gateway      // only known inside the agent
 	share   atomic.Value // string
 }
 
@@ -110,10 +126,10 @@ func checks() []check {
 // within is how long all checks may take. One that hangs in the kernel is left behind.
 const within = 8 * time.Second
 
-func examine(ctx context.Context, cfg *config.Config, running bool) chart {
+func examine(ctx context.Context, p *patient) chart {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	p, all := &patient{Config: cfg, running: running}, slices.DeleteFunc(checks(), func(c check) bool { return c.look == nil })
+	all := slices.DeleteFunc(checks(), func(c check) bool { return c.look == nil })
 	found := make([]chan []sign, len(all)) // one send each
 	for i, c := range all {
 		found[i] = make(chan []sign, 1)
@@ -143,37 +159,56 @@ func examine(ctx context.Context, cfg *config.Config, running bool) chart {
 func (c chart) findings(node string, believed bool) (out []status.Finding) {
 	for _, s := range c.Signs[:min(len(c.Signs), 60)] {
 		r, known := remedies()[s.Fault]
-		if !known || !slices.ContainsFunc(checks(), func(c check) bool { return c.name == s.Check }) {
+		if !slices.ContainsFunc(checks(), func(c check) bool { return c.name == s.Check }) {
 			continue
+		}
+		if !known { // A newer agent found it.
+			r = remedy{status.Warn, cure.DoctorThere}
 		}
 		if s.What = cluster.Plain(s.What, 400); !believed {
 			s.What = strconv.Quote(s.What)
 		}
-		out = append(out, status.Finding{Check: s.Check, Node: node, Level: r.level, What: s.What, Cure: r.cure.Say()})
+		skipped := s.Fault == faultUnchecked || s.Fault == faultUnreached
+		out = append(out, status.Finding{Check: s.Check, Node: node, Level: r.level, What: s.What, Cure: r.cure.Say(), Unchecked: skipped})
 	}
 	return out
-}
-
-// Alone examines a machine whose agent does not answer, and says why it does not.
-func Alone(ctx context.Context, cfg *config.Config, why string, running bool) status.Checkup {
-	agent := status.Finding{Check: "agent", Node: "this machine", Level: status.Warn, What: why, Cure: cure.StartAgent.Say()}
-	found := append(examine(ctx, cfg, running).findings(agent.Node, true), plannedIsolation(cfg, agent.Node)...)
-	return sum(append(found, agent), "This machine is ready.", "This machine is not ready yet")
 }
 
 func sum(all []status.Finding, good, bad string) status.Checkup {
 	order := []status.Level{status.Fail, status.Warn, status.OK}
 	slices.SortStableFunc(all, func(a, b status.Finding) int { return slices.Index(order, a.Level) - slices.Index(order, b.Level) })
-	count := map[status.Level]int{}
+	count, skipped := map[status.Level]int{}, 0
 	for _, f := range all {
-		count[f.Level]++
+		if f.Unchecked {
+			skipped++
+		} else {
+			count[f.Level]++
+		}
 	}
-	out := status.Checkup{Level: all[0].Level, Words: good, Findings: all}
+	out := status.Checkup{Level: status.OK, Words: good, Findings: all}
+	if len(all) > 0 {
+		out.Level = all[0].Level
+	}
 	if n := count[status.Fail]; n > 0 {
 		out.Words = fmt.Sprintf("%s: %s to fix.", bad, english.Plural(n, "problem", ""))
+	} else if skipped > 0 {
+		out.Words = incomplete
 	}
 	if n := count[status.Warn]; n > 0 {
 		out.Words += fmt.Sprintf(" %s.", english.Plural(n, "warning", ""))
 	}
+	if skipped > 0 {
+		out.Words += fmt.Sprintf(" %s could not be checked.", english.Plural(skipped, "item", ""))
+	}
 	return out
 }
+
+// The verdicts.
+const (
+	machineReady       = "This machine is ready."
+	machineNotReady    = "This machine is not ready yet"
+	gpuMachineNotReady = "This machine or its workshop is not ready yet"
+	workshopReady      = "Ready for class."
+	workshopNotReady   = "Not ready for class"
+	incomplete         = "No problems found so far."
+)

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"math"
@@ -24,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 	"github.com/ahelme/comfyume/roles/gpu/install"
+	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
 	"github.com/dustin/go-humanize/english"
 )
@@ -48,12 +50,14 @@ func (p *patient) driver(ctx context.Context) []sign {
 		if m := torchCUDA.FindSubmatch(raw); m != nil {
 			if needs, _ := strconv.Atoi(string(m[1])); needs > can {
 				out = ill("driver", "the driver supports up to %s, but the installed PyTorch needs CUDA %d", driver, needs)
+			} else if can == math.MaxInt {
+				out = unchecked("could not check that the driver supports CUDA %d, which the installed PyTorch needs", needs)
 			}
 		}
 	}
 	for _, c := range cards {
 		s := sign{Check: "VRAM", What: fmt.Sprintf("%s: %d of %d GB free", c.Name, c.Free/1e9, c.Total/1e9)}
-		if !p.running && c.Used > max(2e9, c.Total/10) {
+		if p.agent != Running && c.Used > max(2e9, c.Total/10) {
 			s.Fault = "vram"
 		}
 		out = append(out, s)
@@ -73,34 +77,72 @@ func (p *patient) mounted(context.Context) []sign {
 	return well("%s is mounted", p.Share)
 }
 
-// files are the models that ComfyUI would list in a folder, by their paths.
-func files(dir string) (out []string, err error) {
+// files returns the models that ComfyUI would list in a folder, and the subfolders that it would search.
+func files(dir string) (models, folders []string, err error) {
 	kinds, err := comfyui.ModelFolders(dir)
 	for _, kind := range workflow.ModelKinds() {
 		for _, sub := range kinds[kind] {
 			_ = filepath.WalkDir(filepath.Join(dir, sub)+"/", func(name string, d fs.DirEntry, err error) error { // the slash enters a link
-				if err == nil && !d.IsDir() && workflow.IsModel(name) && !private.Named(name) {
-					out = append(out, name)
+				switch {
+				case err != nil || private.Named(name): // A folder that can't be listed is already in folders.
+				case d.IsDir() && strings.HasPrefix(d.Name(), "."):
+					return fs.SkipDir
+				case d.IsDir():
+					folders = append(folders, filepath.Clean(name))
+				case workflow.IsModel(name):
+					models = append(models, name)
 				}
 				return nil
 			})
 		}
 	}
-	return out, err
+	return models, folders, err
 }
 
-// models reads the beginning of each file. If there are none, it looks where they may be instead.
-func (p *patient) models(context.Context) (out []sign) {
+// models reads the beginning of each file, and opens it as ComfyUI's user. If there are none, it
+// looks where they may be instead.
+func (p *patient) models(ctx context.Context) (out []sign) {
 	dirs, n := slices.Clone(p.ModelDirs), 0
 	if p.ComfyUIDir != "" {
 		dirs = append(dirs, filepath.Join(p.ComfyUIDir, "models"))
 	}
+	reader, who := sandbox.Users{}, "the agent" // The user of an attached ComfyUI is not known.
+	if p.Starts() {
+		var err error
+		if reader, err = p.comfyUIUsers(); err != nil {
+			return unchecked("could not read the models as ComfyUI's user: %v", err)
+		}
+		who = "ComfyUI's user"
+	}
+	// readable reports whether reader can read a file or folder, and adds a finding if not.
+	readable := func(name string) bool {
+		err := reader.CheckRead(name)
+		switch {
+		case errors.Is(err, fs.ErrPermission):
+			out = append(out, ill("model-access", "%s can't read %s", who, name)...)
+		case err != nil:
+			out = append(out, unchecked("could not read %s as %s: %v", name, who, err)...)
+		}
+		return err == nil
+	}
 	for i, dir := range dirs {
-		all, err := files(dir)
-		if n += len(all); err != nil && i < len(p.ModelDirs) && dir != p.UsualModels() {
+		all, folders, err := files(dir)
+		n += len(all)
+		if err != nil && i < len(p.ModelDirs) && (dir != p.UsualModels() || !errors.Is(err, fs.ErrNotExist)) {
 			out = append(out, ill("no-folder", "the models folder %s is missing or unreadable", dir)...)
 		}
+		for _, name := range folders {
+			if !readable(name) {
+				break // The same fix covers the rest.
+			}
+		}
 		for _, name := range all {
+			if ctx.Err() != nil {
+				return append(out, unchecked("there was not enough time to read every model")...)
+			}
+			if _, err := os.Stat(name); err == nil && !readable(name) {
+				continue
+			}
 			if t := trouble(name); t == catalogue.Pointer {
 				out = append(out, ill("pointer", "%s: %v", name, t)...)
 			} else if t != "" {
@@ -111,10 +153,17 @@ func (p *patient) models(context.Context) (out []sign) {
 	if n == 0 && len(p.ModelDirs) > 0 {
 		out = append(out, elsewhere(dirs[0])...)
 	}
-	if out == nil && len(dirs) > 0 {
-		return well("%s, none truncated", english.Plural(n, "file", ""))
+	switch {
+	case out != nil || len(dirs) == 0:
+		return out[:min(len(out), 10)]
+	case n > 0:
+		return well("%s can read %s, with no damaged headers", who, english.Plural(n, "file", ""))
+	case p.Share != "":
+		if _, err := install.Mounted(p.Share); err != nil {
+			return unchecked("could not check the models: %v", err)
+		}
 	}
-	return out[:min(len(out), 10)]
+	return well("no models have been downloaded yet")
 }
 
 func trouble(name string) catalogue.Trouble {
@@ -136,7 +185,7 @@ func elsewhere(dir string) []sign {
 	for _, pattern := range []string{dir + "/*", up, up + "/*", up + "/*/models", "/mnt/*", "/mnt/*/models", "/workspace/models", "/workspace/*/models", "/runpod-volume/models"} {
 		all, _ := filepath.Glob(pattern)
 		for _, other := range all {
-			if found, _ := files(other); len(found) > 0 {
+			if found, _, _ := files(other); len(found) > 0 {
 				return ill("elsewhere", "%s has no models, but %s has %d", dir, other, len(found))
 			}
 		}
@@ -146,25 +195,27 @@ func elsewhere(dir string) []sign {
 
 // comfyUI is what can be seen without an agent; with one, its workers say more.
 func (p *patient) comfyUI(ctx context.Context) (out []sign) {
-	if p.running {
+	if p.agent == Running {
 		return nil
 	}
 	for _, address := range slices.DeleteFunc(slices.Clone(p.ComfyUIURLs), func(u string) bool { return u == config.SketchURL }) {
 		if resp, err := get(ctx, strings.TrimSuffix(address, "/")+"/system_stats"); err != nil || resp.StatusCode > http.StatusUnauthorized {
 			out = append(out, ill("comfyui", "ComfyUI is not responding at %s", config.WithoutPasswords(address))...)
+		} else if resp.StatusCode != http.StatusOK {
+			out = append(out, unchecked("could not check ComfyUI: %s returned %s", config.WithoutPasswords(address), resp.Status)...)
 		} else {
 			out = append(out, well("%s is responding", config.WithoutPasswords(address))...)
 		}
 	}
 	switch _, err := os.Stat(filepath.Join(p.ComfyUIDir, "main.py")); {
 	case p.Installs():
-		return well("the agent will install ComfyUI if needed")
+		return unchecked("ComfyUI can't be tested until the agent has installed and started it")
 	case p.ComfyUIDir == "":
 		return out
 	case err != nil:
 		return append(out, ill("no-main", "%s has no main.py, so it is not a ComfyUI folder", p.ComfyUIDir)...)
 	}
-	return append(out, well("installed in %s", p.ComfyUIDir)...)
+	return append(out, unchecked("the ComfyUI in %s can't be tested until the agent has started it", p.ComfyUIDir)...)
 }
 
 // comfies name the ComfyUIs that others started so that two agents have the same name for the same one.

@@ -85,6 +85,9 @@ func plannedIsolation(cfg *config.Config, node string) (found []status.Finding) 
 	for _, kind := range kinds {
 		if f, ok := describeIsolation(node, kind, ""); ok {
 			f.What = "once the agent starts: " + f.What
+			if f.Level == status.OK {
+				f.Level, f.Unchecked, f.What = status.Warn, true, f.What+", if its self-check passes"
+			}
 			found = append(found, f)
 		}
 	}

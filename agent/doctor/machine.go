@@ -6,10 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
-	"net"
 	"net/http"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,10 +15,8 @@ import (
 	"github.com/shirou/gopsutil/v4/disk"
 
 	"github.com/ahelme/comfyume/agent/config"
-	"github.com/ahelme/comfyume/agent/life"
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
-	"github.com/ahelme/comfyume/roles/gateway/certificate"
+	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
 )
@@ -31,10 +26,18 @@ func (p *patient) disks(ctx context.Context) (out []sign) {
 	seen := map[uint64]bool{}
 	for i, dir := range append([]string{p.StateDir}, p.ModelDirs...) {
 		u, err := disk.UsageWithContext(ctx, dir)
-		for at := dir; err != nil && at != "/"; u, err = disk.UsageWithContext(ctx, at) {
+		// A folder that doesn't exist yet will be on its parent's disk, unless a volume is still to be mounted there.
+		for at := dir; errors.Is(err, fs.ErrNotExist) && at != "/" && (p.Share == "" || at != p.Share); u, err = disk.UsageWithContext(ctx, at) {
 			at = filepath.Dir(at)
 		}
-		if err != nil || seen[u.Total] {
+		if err == nil && p.Share != "" && strings.HasPrefix(dir+"/", p.Share+"/") {
+			_, err = install.Mounted(p.Share)
+		}
+		if err != nil {
+			out = append(out, unchecked("could not check the disk holding %s: %v", dir, err)...)
+			continue
+		}
+		if seen[u.Total] {
 			continue
 		}
 		seen[u.Total] = true
@@ -45,6 +48,9 @@ func (p *patient) disks(ctx context.Context) (out []sign) {
 			f = "filling"
 		}
 		out = append(out, ill(f, "the disk holding %s is %.0f%% full (%s free)", dir, u.UsedPercent, humanize.Bytes(u.Free))...)
+	}
+	if p.agent != Running && errors.Is(p.checkRead(p.StateDir), fs.ErrPermission) {
+		out = append(out, ill("state-access", "%s can't open the state folder %s", p.userName(), p.StateDir)...)
 	}
 	return out
 }
@@ -72,8 +78,12 @@ func (p *patient) control(ctx context.Context) []sign {
 	}
 	server, began := cmp.Or(p.ControlURL, "https://controlplane.tailscale.com"), time.Now()
 	resp, err := get(ctx, server+"/key?v=100")
+	noClock := sign{Check: "clock", Fault: faultUnchecked, What: "could not check the clock, because the tailnet's coordination server did not give its time"}
 	if err != nil {
-		return ill("control", "cannot reach %s: %v", server, err)
+		return append(ill("control", "cannot reach %s: %v", server, err), noClock)
+	}
+	if resp.StatusCode != http.StatusOK {
+		return append(ill("control", "%s is not working: it returned %s", server, resp.Status), noClock)
 	}
 	out := well("%s responded in %d ms", server, time.Since(began).Milliseconds())
 	if there, err := http.ParseTime(resp.Header.Get("Date")); err == nil {
@@ -81,73 +91,23 @@ func (p *patient) control(ctx context.Context) []sign {
 		if out = append(out, sign{Check: "clock", What: fmt.Sprintf("the clock differs from the tailnet's coordination server by %s", off)}); off > tolerable {
 			out[1].Fault = "clock"
 		}
+		return out
 	}
-	return out
-}
-
-// ports are those that must be free for a start.
-func (p *patient) ports(context.Context) (out []sign) {
-	all := []string{p.ProbeListen}
-	if p.Has(cluster.Gateway) {
-		all = append(all, p.GatewayListen)
-	}
-	for _, addr := range slices.DeleteFunc(all, func(a string) bool { return a == "" }) {
-		if p.running {
-			out = append(out, well("the agent is listening on %s", addr)...)
-		} else if c, err := net.DialTimeout("tcp", addr, time.Second); err == nil {
-			_ = c.Close()
-			out = append(out, ill("port", "another program is listening on %s", addr)...)
-		} else {
-			out = append(out, well("%s is available", addr)...)
-		}
-	}
-	return out
-}
-
-func (p *patient) certificate(context.Context) []sign {
-	switch {
-	case !p.Has(cluster.Gateway) || p.TLSCert == "" && strings.HasPrefix(p.GatewayListen, "127."):
-		return nil
-	case p.TLSCert == "":
-		return ill("plain", "no TLS certificate is set, so passwords are sent unencrypted unless a proxy provides HTTPS")
-	}
-	f, err := certificate.Load(certificate.Config{Cert: p.TLSCert, Key: p.TLSKey, Host: func() string { return p.Domain }, Logger: slog.New(slog.DiscardHandler)})
-	if err == nil {
-		err = f.Valid()
-	}
-	if err != nil {
-		return ill("invalid", "%s", life.Sentence(err))
-	}
-	if err := f.Fresh(14 * 24 * time.Hour); err != nil {
-		return ill("renew", "%s", life.Sentence(err))
-	}
-	return well("valid for %s until %s", f.Host(), f.Day(f.Leaf().NotAfter))
-}
-
-func (p *patient) dns(ctx context.Context) []sign {
-	if p.Domain == "" || !p.Has(cluster.Gateway) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	found, err := net.DefaultResolver.LookupHost(ctx, p.Domain)
-	if err != nil {
-		return ill("dns", "%s does not resolve to an IP address", p.Domain)
-	}
-	own, _ := net.InterfaceAddrs() // else none is its own
-	where := "not an address of this machine, which is normal behind a router or proxy"
-	if slices.ContainsFunc(own, func(a net.Addr) bool { return slices.Contains(found, path.Dir(a.String())) }) {
-		where = "this machine"
-	}
-	return well("%s resolves to %s (%s)", p.Domain, strings.Join(found, ", "), where)
+	return append(out, noClock)
 }
 
 // leftovers are downloads that nobody has gone on with for a day.
 func (p *patient) leftovers(ctx context.Context) []sign {
 	var names []string
 	var size int64
+	var unread error
+	searched := false
 	for _, dir := range p.ModelDirs {
-		_ = filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error { // what cannot be read is the models' line
+		_ = filepath.WalkDir(dir+"/", func(name string, d fs.DirEntry, err error) error { // The slash follows a link.
+			searched = searched || err == nil
+			if err != nil && !errors.Is(err, fs.ErrNotExist) && filepath.Base(name) != "lost+found" {
+				unread = err
+			}
 			if err == nil && slices.Contains([]string{".part", ".incomplete", ".downloading", ".aria2", ".crdownload"}, filepath.Ext(name)) {
 				if info, err := d.Info(); err == nil && time.Since(info.ModTime()) > 24*time.Hour {
 					names, size = append(names, name), size+info.Size()
@@ -159,7 +119,9 @@ func (p *patient) leftovers(ctx context.Context) []sign {
 	switch {
 	case names != nil:
 		return ill("leftovers", "%s (%s), including %s", english.Plural(len(names), "unfinished download", ""), humanize.Bytes(uint64(size)), names[0])
-	case len(p.ModelDirs) > 0:
+	case unread != nil || ctx.Err() != nil:
+		return unchecked("could not search every folder for abandoned downloads: %v", cmp.Or(unread, ctx.Err()))
+	case searched:
 		return well("no abandoned downloads")
 	}
 	return nil

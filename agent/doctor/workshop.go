@@ -30,24 +30,48 @@ const verbExamine peer.Verb = "doctor"
 
 // Room lets other nodes examine this one, and is what the page and the command line ask. It needs no leader.
 func Room(cfg *config.Config, n *node.Node, view func() status.View) ui.Room {
+	return RoomWithGateway(cfg, n, view, Gateway{})
+}
+
+// RoomWithGateway is Room for an agent that knows more about its gateway than the settings say.
+func RoomWithGateway(cfg *config.Config, n *node.Node, view func() status.View, gateway Gateway) ui.Room {
+	local := func(ctx context.Context) chart {
+		return examine(ctx, &patient{Config: cfg, agent: Running, gateway: gateway})
+	}
 	peer.Handle(n.Server, verbExamine, peer.CoreOnly, func(ctx context.Context, _ peer.Who, _ struct{}) (chart, error) {
-		return examine(ctx, cfg, true), nil
+		return local(ctx), nil
 	})
 	return ui.Room{"GET /api/doctor": site.Asked(func(ctx context.Context, _ struct{}) (status.Checkup, error) {
 		w := &ward{View: view(), node: n}
 		if n.Core == nil {
-			w.found = examine(ctx, cfg, true).findings(n.Self.Name, true)
+			server := make(chan status.Finding, 1)
+			go func() { server <- serverFinding(ctx, n) }()
+			w.found = append(local(ctx).findings(n.Self.Name, true), <-server)
+			if w.found[len(w.found)-1].Level != status.OK { // What the server last said about the GPUs is out of date.
+				w.attention()
+				return sum(w.found, machineReady, gpuMachineNotReady), nil
+			}
 			w.workers()
 			w.isolation()
 			w.attention()
-			return sum(w.found, "This machine is ready.", "This machine or its workshop is not ready yet"), nil
+			return sum(w.found, machineReady, gpuMachineNotReady), nil
 		}
 		w.machines(ctx)
 		for _, look := range []func(){w.workers, w.isolation, w.templates, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
 			look()
 		}
-		return sum(w.found, "Ready for class.", "Not ready for class"), nil
+		return sum(w.found, workshopReady, workshopNotReady), nil
 	})}
+}
+
+// serverFinding asks a server now. The last heartbeat can be from before it failed.
+func serverFinding(ctx context.Context, n *node.Node) status.Finding {
+	ctx, cancel := context.WithTimeout(ctx, within)
+	defer cancel()
+	if err := n.PingServer(ctx); err != nil {
+		return status.Finding{Check: "server", Node: n.Self.Name, Level: status.Fail, What: "cannot reach a server: " + life.Sentence(err), Cure: cure.StartQueue.Say()}
+	}
+	return status.Finding{Check: "server", Node: n.Self.Name, Level: status.OK, What: "a server responded"}
 }
 
 // ward is one look at the whole workshop.
@@ -80,7 +104,10 @@ func (w *ward) machines(ctx context.Context) {
 	for i, n := range nodes {
 		c := charts[i]
 		if errs[i] != nil {
-			w.note(status.Warn, "agent", n.Name, "could not check this machine: "+life.Sentence(errs[i]), cure.DoctorThere.Say())
+			what := "could not check this machine: " + life.Sentence(errs[i])
+			w.found = append(w.found, status.Finding{Check: "agent", Node: n.Name, Level: status.Warn, Unchecked: true, What: what, Cure: cure.DoctorThere.Say()})
+			// Its last report may be from before it failed.
+			w.Workers = slices.DeleteFunc(slices.Clone(w.Workers), func(k status.Worker) bool { return k.Node == n.Name })
 			continue
 		}
 		w.note(status.OK, "version", n.Name, "agent "+n.Version, "")
@@ -152,8 +179,12 @@ func (w *ward) templates() {
 			w.note(level, "templates", "", fmt.Sprintf("%s can run on %s; missing: %s", t.Name, english.Plural(len(t.Runs), "GPU", ""), t.Lacks), advice.Say())
 		}
 	}
-	if runs > 0 {
+	switch {
+	case runs > 0:
 		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d templates have all the nodes and models they need", runs, len(w.Templates)), "")
+	case len(w.Templates) > 0 && !slices.ContainsFunc(w.Workers, reports.Answers):
+		const what = "the templates' nodes and models can't be checked until a GPU is online"
+		w.found = append(w.found, status.Finding{Check: "templates", Level: status.Warn, Unchecked: true, What: what})
 	}
 }
 

@@ -152,7 +152,9 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	if w.NoModels {
 		return out, nil
 	}
-	if _, err := d.Models(ctx, status.ModelAction{Verb: "prefetch"}); err != nil {
+	wanted, err := d.Models(ctx, status.ModelAction{Verb: "prefetch"})
+	out.Notes = append(out.Notes, missingLinkNotes(wanted.Models)...)
+	if err != nil {
 		out.Notes = append(out.Notes, "Some template models could not be queued for download: "+life.Sentence(err))
 	}
 	return out, nil

@@ -167,4 +167,6 @@ type Finding struct {
 	Level Level  `json:"level"`
 	What  string `json:"what"`
 	Cure  string `json:"cure,omitempty"`
+	// Unchecked means that the check could not be carried out. Level is then Warn.
+	Unchecked bool `json:"unchecked,omitempty"`
 }

@@ -80,8 +80,12 @@ func span(millis int64) string {
 // Checkup writes the doctor's list, with or without what is well.
 func Checkup(w io.Writer, c status.Checkup, all bool) {
 	for _, f := range c.Findings {
+		label := strings.ToUpper(string(f.Level))
+		if f.Unchecked {
+			label = "UNKNOWN"
+		}
 		if all || f.Level != status.OK {
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", strings.ToUpper(string(f.Level)), f.Check, cmp.Or(f.Node, "workshop"), f.What)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", label, f.Check, cmp.Or(f.Node, "workshop"), f.What)
 		}
 		if f.Cure != "" {
 			fmt.Fprintf(w, "\t\t\t-> %s\n", f.Cure)

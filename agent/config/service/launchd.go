@@ -11,6 +11,13 @@ import (
 // Label is the job's name at launchd.
 const Label = "net.comfyume.agent"
 
+// launchdThrottleSeconds is the least time between two starts, so that a job which cannot start
+// retries once a minute.
+const launchdThrottleSeconds = 60
+
+// LaunchdLog returns the file that the job logs to. The agent rotates it, because launchd doesn't.
+func LaunchdLog(home string) string { return filepath.Join(home, "Library", "Logs", "comfyume.log") }
+
 // Launchd writes the property list of a job that runs while its user is signed in, and logs into the
 // folder Library/Logs of their home. launchd reads no file of secrets: the agent does, with --env-file.
 func Launchd(v *config.Values, binary, home string) (Written, error) {
@@ -24,9 +31,10 @@ func Launchd(v *config.Values, binary, home string) (Written, error) {
 		w.line("  <string>%s</string>", html.EscapeString(word))
 	}
 	w.line("</array>\n<key>RunAtLoad</key><true/>\n<key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>")
+	w.line("<key>ThrottleInterval</key><integer>%d</integer>", launchdThrottleSeconds)
 	w.line("<key>ExitTimeOut</key><integer>%.0f</integer>", (c.Grace + stopSlack).Seconds())
 	for _, key := range []string{"StandardOutPath", "StandardErrorPath"} {
-		w.line("<key>%s</key><string>%s</string>", key, html.EscapeString(filepath.Join(home, "Library", "Logs", "comfyume.log")))
+		w.line("<key>%s</key><string>%s</string>", key, html.EscapeString(LaunchdLog(home)))
 	}
 	w.line("</dict></plist>")
 	w.secrets()

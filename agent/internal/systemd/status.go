@@ -31,6 +31,9 @@ type Status struct {
 	Pending  bool   // systemd is about to start or stop it
 }
 
+// couldNotStart begins the status of an agent that has failed, and is pausing before it exits.
+const couldNotStart = "could not start"
+
 // Restarting reports whether the agent has exited and systemd is about to start it again.
 func (s Status) Restarting() bool { return strings.Contains(s.Sub, "auto-restart") }
 
@@ -167,7 +170,7 @@ func Health(ctx context.Context, stateDir string) error {
 	for _, check := range report.Checks {
 		switch {
 		case check.OK || slices.Contains(report.Degraded, check.Name):
-		case check.Detail == ErrStarting.Error() || check.Detail == "not checked yet":
+		case strings.HasPrefix(check.Detail, ErrStarting.Error()) || check.Detail == "not checked yet":
 			return ErrStarting
 		case check.Name == "tailnet" && check.Cure != "": // It can hold a sign-in link.
 			return fmt.Errorf("%s (%s)", check.Detail, check.Cure)
@@ -201,6 +204,9 @@ func (m Manager) WaitHealthy(ctx context.Context, stateDir string, progress func
 		}
 		if s.Down() || s.Restarts > restarts {
 			return fmt.Errorf("the service failed: %s", cmp.Or(m.LastError(ctx), "systemd reported the result "+s.Result))
+		}
+		if s.Sub == "start" && strings.HasPrefix(s.Text, couldNotStart) {
+			return errors.New("the service " + s.Text)
 		}
 		reason := Health(ctx, stateDir)
 		if reason == nil && s.Active == "active" {

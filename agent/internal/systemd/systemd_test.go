@@ -153,6 +153,11 @@ func TestWaitHealthy(t *testing.T) {
 		t.Errorf("a waiting service: got %v", err)
 	}
 
+	pausing := fake("ActiveState=activating\nSubState=start\nStatusText=could not start: bad key\n", "")
+	if err := pausing.WaitHealthy(t.Context(), t.TempDir(), nil); err == nil || !strings.HasSuffix(err.Error(), "bad key") {
+		t.Errorf("a service that pauses after a failed start: got %v", err)
+	}
+
 	crashing := fake("ActiveState=activating\nSubState=auto-restart\nResult=exit-code\n", start+"comfyume-agent: bad key\n"+failure("exit-code"))
 	if err := crashing.WaitHealthy(t.Context(), agent(`{"ready":true}`), nil); err == nil || !strings.HasSuffix(err.Error(), "bad key") {
 		t.Errorf("a restarting service: got %v", err)

@@ -48,7 +48,9 @@ type Config struct {
 	Dir     string   // folder of ours, where wheels are kept and unpacked
 	Search  []string // more folders that may hold the wheel
 	Index   string   // package index (simple API); "" = only the machine's pip knows one
-	Logger  *slog.Logger
+	// WithoutPip is the index to use if Index is "" and the machine has no pip.
+	WithoutPip string
+	Logger     *slog.Logger
 }
 
 // Files are the frontend's static files.
@@ -142,7 +144,7 @@ func (cfg Config) find(ctx context.Context, pin string) (string, error) {
 	if cfg.Wheel != "" {
 		return cfg.Wheel, wheels.Check(cfg.Wheel, pin)
 	}
-	from := wheels.Source{Dir: filepath.Join(cfg.Dir, "wheels"), Search: cfg.Search, Index: cfg.Index, Logger: cfg.Logger}
+	from := wheels.Source{Dir: filepath.Join(cfg.Dir, "wheels"), Search: cfg.Search, Index: cfg.Index, WithoutPip: cfg.WithoutPip, Logger: cfg.Logger}
 	return from.Find(ctx, wheels.Wheel{Title: "ComfyUI frontend", Distribution: "comfyui-frontend-package", Version: cfg.Version, SHA256: pin})
 }
 

@@ -9,6 +9,7 @@
 package wheels
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -47,7 +48,19 @@ type Source struct {
 	Dir    string   // folder of ours, where fetched wheels are kept
 	Search []string // more folders that may hold one
 	Index  string   // package index (simple API); "" = only the machine's pip knows one
-	Logger *slog.Logger
+	// WithoutPip is the index to use if Index is "" and the machine has no pip; see PublicIndex.
+	WithoutPip string
+	Logger     *slog.Logger
+}
+
+// PublicIndex returns the index that pip would use on a machine without configuration files.
+func PublicIndex() string { return cmp.Or(os.Getenv("PIP_INDEX_URL"), "https://pypi.org/simple") }
+
+// hasPip reports whether pip can be run. Debian and Ubuntu install Python without it.
+func hasPip(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return exec.CommandContext(ctx, "python3", "-c", "import pip").Run() == nil
 }
 
 // Find returns a file with the right digest: one from the folders, or one
@@ -68,8 +81,14 @@ func (s Source) Find(ctx context.Context, w Wheel) (string, error) {
 	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return "", fmt.Errorf("could not save the wheel: %w", err)
 	}
+	fetchers := []func(context.Context, Wheel, string) error{s.fetchIndex, s.fetchPip}
+	if s.Index == "" && s.WithoutPip != "" && !hasPip(ctx) {
+		s.Index = s.WithoutPip
+		s.Logger.Info("downloading a wheel", "package", w.Distribution, "version", w.Version)
+		fetchers = []func(context.Context, Wheel, string) error{s.fetchIndex}
+	}
 	var why []error
-	for _, fetch := range []func(context.Context, Wheel, string) error{s.fetchIndex, s.fetchPip} {
+	for _, fetch := range fetchers {
 		err := fetch(ctx, w, kept)
 		if err == nil {
 			if err = Check(kept, w.SHA256); err == nil {

@@ -59,7 +59,7 @@ const levels = { fail: ["Problem", "bad"], warn: ["Warning", "hold"], ok: ["OK",
 const checkLabels = { dashboard: "Workshop", quotas: "Limits", share: "Shared volume" };
 
 const finding = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node && ` on ${f.node}`}`,
-  [withGpuNames(view, f.what), f.cure && el("span.sub", upper(f.cure))], el("span.line.wrap.fixes", fixButtons(f), pill(...levels[f.level])));
+  [withGpuNames(view, f.what), f.cure && el("span.sub", upper(f.cure))], el("span.line.wrap.fixes", fixButtons(f), f.unchecked ? pill("Not checked", "hold") : pill(...levels[f.level])));
 
 async function examine() {
   const began = (examined = now());

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"runtime"
+
+	"golang.org/x/term"
+
+	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/installer"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+type installCommand struct {
+	settingFlags `embed:""`
+	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user to run the agent as. It is created if needed. Default: root if the agent starts ComfyUI or runs a hook command, otherwise comfyume."`
+	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the service, e.g. 2GiB, or none. Default: a share of this machine's memory."`
+	Reset        bool   `help:"Discard the installed service's flags instead of keeping those you don't pass again. Secrets and the state folder are kept."`
+}
+
+// Run succeeds once the service is healthy, whatever else doctor finds: a new workshop has no GPU yet.
+func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error {
+	binary, err := os.Executable()
+	if err == nil {
+		binary, err = filepath.EvalSymlinks(binary)
+	}
+	if err != nil {
+		return fmt.Errorf("could not locate the agent binary: %w", err)
+	}
+	in := &installer.Installer{
+		System: t.systemd, Binary: binary, Flags: c.given(g), Environ: t.env, User: c.OSUser, Memory: c.Memory, Reset: c.Reset,
+		AskSecret: t.secretPrompt(), Progress: t.err,
+	}
+	var result installer.Result
+	fix := cure.FixService
+	switch isRoot := os.Geteuid() == 0; {
+	case runtime.GOOS == "darwin" && isRoot:
+		return &exit{exitUsage, "on macOS, run this command without sudo: the agent runs as your own user"}
+	case runtime.GOOS == "darwin" && c.OSUser+c.Memory != "":
+		return &exit{exitUsage, "--os-user and --memory-max are only available on Linux"}
+	case runtime.GOOS == "darwin":
+		fix = cure.FixLaunchd
+		result, err = in.Launchd(ctx, t.getenv("HOME"), os.Getuid())
+	case !isRoot:
+		return &exit{exitUsage, "installing the service requires root: run this command again with sudo"}
+	case !t.systemd.Available():
+		return &exit{exitUsage, "this machine doesn't run systemd, so no service can be installed. In a container, start the agent directly, with the same flags"}
+	default:
+		result, err = in.Systemd(ctx)
+	}
+	if cluster.CodeOf(err) == cluster.Invalid {
+		return &exit{exitUsage, cluster.MessageOf(err)}
+	}
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, fix.Say())
+	}
+
+	g.StateDir, g.Addr = &result.Config.StateDir, ""
+	found, err := checkup(ctx, t, g, nil)
+	if err != nil {
+		return err
+	}
+	steps := nextSteps(&result.Config, found)
+	reply := map[string]any{"changed": result.Changed, "binary": result.Binary, "state_dir": result.Config.StateDir, "doctor": found, "next_steps": steps}
+	return t.show(reply, func(w io.Writer) {
+		fmt.Fprintln(w)
+		plan.Checkup(w, found, true)
+		fmt.Fprintf(w, "\nComfyuME %s is installed as %s, and its service is running.\n", version, result.Binary)
+		if len(steps) > 0 {
+			fmt.Fprintln(w, "Next steps:")
+		}
+		for i, step := range steps {
+			fmt.Fprintf(w, "  %d. %s\n", i+1, step)
+		}
+	})
+}
+
+// nextSteps says how to continue after an installation.
+func nextSteps(cfg *config.Config, found status.Checkup) []string {
+	lacks := map[string]bool{}
+	for _, f := range found.Findings {
+		lacks[f.Check] = lacks[f.Check] || f.Level != status.OK
+	}
+	steps := []string{}
+	if cfg.Has(cluster.Gateway) {
+		if cfg.AdminPassword != "" && cfg.Domain != "" {
+			steps = append(steps, fmt.Sprintf("Open https://%s/admin/ and sign in as %s.", publicAddress(cfg), cfg.AdminUsername))
+		} else {
+			steps = append(steps, "Get a sign-in link for the dashboard: "+cure.SignInLink.Say(cfg.AdminUsername))
+		}
+		if entries, err := os.ReadDir(cfg.Templates); err == nil && len(entries) == 0 {
+			steps = append(steps, fmt.Sprintf("Copy the workflows that every participant should get into %s.", cfg.Templates))
+		}
+	}
+	if lacks["GPUs"] && cfg.Core() && !cfg.Has(cluster.GPU) {
+		steps = append(steps, "Before you rent a GPU, add any missing model links under Machines > Models. Then add a GPU machine: "+cure.InviteGPU.Say())
+	}
+	switch {
+	case !lacks["backups"] || !cfg.Keeps():
+	case len(cfg.BackupTo) == 0:
+		steps = append(steps, "Turn on backups, to another disk or an S3 bucket: "+cure.AddBackups.Say())
+	default:
+		steps = append(steps, "If you haven't yet, initialise backups and save the recovery kit: "+cure.InitBackups.Say())
+	}
+	return steps
+}
+
+// publicAddress is the domain, with the gateway's port if browsers need it.
+func publicAddress(cfg *config.Config) string {
+	if _, port, err := net.SplitHostPort(cfg.GatewayListen); err == nil && port != "443" && cfg.TLSCert != "" {
+		return net.JoinHostPort(cfg.Domain, port)
+	}
+	return cfg.Domain
+}
+
+// secretPrompt returns a function that reads a line without showing it, or nil if there is no terminal.
+func (t *terminal) secretPrompt() func(prompt string) (string, error) {
+	f, ok := t.in.(*os.File)
+	if !ok || !term.IsTerminal(int(f.Fd())) {
+		return nil
+	}
+	return func(prompt string) (string, error) {
+		fd := int(f.Fd())
+		state, err := term.GetState(fd)
+		if err != nil {
+			return "", err
+		}
+		interrupted := make(chan os.Signal, 1) // Ctrl+C must not leave the terminal without echo.
+		signal.Notify(interrupted, os.Interrupt)
+		defer signal.Stop(interrupted)
+		var secret []byte
+		read := make(chan error, 1)
+		fmt.Fprint(t.err, prompt)
+		defer fmt.Fprintln(t.err)
+		go func() {
+			var err error
+			secret, err = term.ReadPassword(fd)
+			read <- err
+		}()
+		select {
+		case err := <-read:
+			return string(secret), err
+		case <-interrupted:
+			return "", errors.Join(errors.New("cancelled"), term.Restore(fd, state))
+		}
+	}
+}

@@ -1,0 +1,64 @@
+package installer
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/ahelme/comfyume/agent/internal/systemd"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/roles/gateway/wheels"
+)
+
+func hasWorkshopData(stateDir string) bool { return exists(filepath.Join(stateDir, "raft")) }
+
+// checkBinary refuses to swap the build under existing workshop data, which needs a snapshot and a way back.
+func (in *Installer) checkBinary(target, stateDir string) error {
+	installed, err := wheels.Sum(in.System.Path(target))
+	if err != nil || !hasWorkshopData(stateDir) {
+		return nil
+	}
+	own, err := wheels.Sum(in.Binary)
+	if err != nil || own == installed {
+		return err
+	}
+	return refuse("a different build is installed as %s, and this machine has workshop data. %s", target, cure.UpgradeInstead.Say(in.Binary, in.Binary))
+}
+
+// copyBinary installs the agent, and the files that it looks for beside itself: the binaries for
+// GPU machines of other architectures, and Python wheels.
+func (in *Installer) copyBinary(target string) (changed bool, err error) {
+	from, to := filepath.Dir(in.Binary), filepath.Dir(in.System.Path(target))
+	if err := makeFolder(to); err != nil {
+		return false, err
+	}
+	if changed, err = systemd.CopyFile(in.Binary, in.System.Path(target), 0o755); err != nil {
+		return false, err
+	}
+	if changed {
+		in.say("Installed %s", target)
+	}
+	names := []string{"comfyume-agent-linux-amd64", "comfyume-agent-linux-arm64"}
+	entries, _ := os.ReadDir(filepath.Join(from, "wheels")) // The folder is optional.
+	for _, entry := range entries {
+		if filepath.Ext(entry.Name()) == ".whl" {
+			names = append(names, filepath.Join("wheels", entry.Name()))
+		}
+	}
+	for _, name := range names {
+		source := filepath.Join(from, name)
+		if from == to || source == in.Binary || !exists(source) {
+			continue
+		}
+		mode := os.FileMode(0o755)
+		if filepath.Ext(name) == ".whl" {
+			mode = 0o644
+		}
+		if err := makeFolder(filepath.Dir(filepath.Join(to, name))); err != nil {
+			return changed, err
+		}
+		if _, err := systemd.CopyFile(source, filepath.Join(to, name), mode); err != nil {
+			return changed, err
+		}
+	}
+	return changed, nil
+}

@@ -1,0 +1,18 @@
+package invite
+
+import (
+	"fmt"
+
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// missingLinkNotes names the models that a new machine could not download, before it is paid for.
+func missingLinkNotes(models []status.Model) (notes []string) {
+	for _, m := range models {
+		if m.NeedsLink {
+			notes = append(notes, fmt.Sprintf("Before you rent the machine: %s has no download link, so templates that need it won't run unless it is already on the shared volume. %s", m.Name, cure.GiveLink.Say(m.Key)))
+		}
+	}
+	return notes
+}
