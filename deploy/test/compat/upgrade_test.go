@@ -250,21 +250,15 @@ func TestUpgradeKilled(t *testing.T) {
 				s.service.current().end(syscall.SIGKILL)
 				must(t, errors.Join(os.RemoveAll(s.agent.StateDir), os.Rename(filepath.Join(s.dir, "as-killed"), s.agent.StateDir)))
 
-				must(t, os.Remove(s.binary))
-				s.shell("cp", need(t, r.binary), s.binary)
-				s.write("etc/systemd/system/comfyume.service", s.oldUnit)
-				refusal := s.boot()
-				t.Logf("killed %s after %q; the old binary started: %v", delay, after, refusal == "")
-				switch {
-				case refusal == "":
+				opened := s.putOldBinaryBack()
+				t.Logf("killed %s after %q; the old binary started: %v", delay, after, opened)
+				if opened {
 					started.Add(1)
 					s.expectEverything()
 					s.addWork("third")
 					s.rounds, s.stored = append(s.rounds, "third"), s.observe()
-				case strings.Contains(refusal, "install the version that ran here before, or a newer one; nothing was changed"):
+				} else {
 					refused.Add(1)
-				default:
-					t.Fatalf("the old binary neither started nor refused clearly:\n%s", refusal)
 				}
 
 				s.finishUpgrade()
@@ -272,9 +266,26 @@ func TestUpgradeKilled(t *testing.T) {
 				if script != "" {
 					s.expectDownload(script)
 				}
+				if s.putOldBinaryBack() {
+					t.Error("the old binary started after the data format had risen")
+				}
 			})
 		}
 	})
+}
+
+// putOldBinaryBack reinstalls the release by hand. It must either start or refuse the folder clearly.
+func (s *server) putOldBinaryBack() (started bool) {
+	s.t.Helper()
+	s.service.current().end(syscall.SIGKILL)
+	must(s.t, os.Remove(s.binary))
+	s.shell("cp", need(s.t, s.release.binary), s.binary)
+	s.write("etc/systemd/system/comfyume.service", s.oldUnit)
+	refusal := s.boot()
+	if refusal != "" && !strings.Contains(refusal, "install the version that ran here before, or a newer one; nothing was changed") {
+		s.t.Fatalf("the old binary neither started nor refused clearly:\n%s", refusal)
+	}
+	return refusal == ""
 }
 
 // expectDownload checks that the gateway still serves the binary that a setup script pins.
