@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet"
+	"github.com/ahelme/comfyume/roles/gpu"
 	"github.com/dustin/go-humanize/english"
 )
 
@@ -202,6 +204,8 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "GPU %s is still being set up", all[0].ID), "For setup progress, "+cure.SeeSoftware.Say())
 			case coming != "":
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI is starting: %s", strings.Join(down, "; ")), cure.WaitComfyUI.Say(coming))
+			case !slices.ContainsFunc(all, func(w status.Worker) bool { return w.State != string(gpu.Cordoned) }):
+				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "no GPU is accepting jobs: %s", strings.Join(down, "; ")), cure.OutOfService.Say())
 			}
 			return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI is not responding: %s", strings.Join(down, "; ")), adviceWithoutGPU(all))
 		},

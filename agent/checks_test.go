@@ -88,6 +88,7 @@ func TestComfyUIThatStarts(t *testing.T) {
 		{status.Worker{ID: "verda/0", State: "booting"}, "ComfyUI is starting: GPU verda/0: booting", "comfyume-agent worker log verda/0"},
 		{status.Worker{ID: "verda/0", State: "crash loop", Since: since, Detail: "No module named torch"}, "ComfyUI is not responding: GPU verda/0: crashing repeatedly for 40 s (No module named torch)", "Start ComfyUI"},
 		{status.Worker{ID: "verda/0", State: "waiting for ComfyUI", Since: since}, "ComfyUI is not responding: GPU verda/0: waiting for ComfyUI for 40 s", "Start ComfyUI"},
+		{status.Worker{ID: "verda/0", State: "takes no jobs", Since: since}, "no GPU is accepting jobs: GPU verda/0: out of service for 40 s", "Needs attention"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h := life.NewHealth("test", time.Now, agent.CheckComfyUI(func() []status.Worker { return []status.Worker{c.worker} }, func() time.Time { return now }))

@@ -13,13 +13,21 @@ import (
 // Say is what a node says is not well, for people. Its checks of health send their names as
 // Short. gpu is how people call a worker.
 func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []status.Problem) {
+	// A stalled volume also fails the ComfyUI check, whose advice would mislead.
+	stalled := slices.ContainsFunc(r.Wrong, func(w Wrong) bool { return w.Kind == WrongStalledVolume })
 	for _, p := range r.Problems {
+		if stalled && p.Short == NameComfyUI {
+			continue
+		}
 		p.Cause, p.Short = r.cause(p.Short), r.short(p.Short, r.Member.Name)
 		out = append(out, p)
 	}
 	for _, w := range r.Wrong {
 		p, known := w.Problem(r.Member.Name, r.Bill, now)
 		if !known || w.Kind == NameComfyUI && len(r.Workers) == 1 && r.Workers[0].State == WorkerSetUp { // the leader tells how far it is
+			continue
+		}
+		if stalled && w.Kind == NameComfyUI {
 			continue
 		}
 		whose := r.Member.Name
