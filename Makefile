@@ -16,7 +16,7 @@ RUN_ARGS    ?=
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
-.PHONY: all help run test test-all test-extra test-real drill bench bench-takes bench-queue bench-transfer sim chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
+.PHONY: all help run test test-all test-extra test-real drill bench bench-takes bench-queue bench-transfer sim sim-renting chaos attack lint dist conformance verdicts take-home real-models real-software from-nothing image wheels browser-wheels browser-matrix clean
 ## make: Build bin/comfyume-agent and download the ComfyUI frontend
 all: bin/comfyume-agent wheels
 
@@ -163,6 +163,11 @@ bench-queue:
 	@$(FIGURES) '^(env|bench|kill|hogs|ratio) ' bin/queuebench --ours $(CURDIR)/bin/benchnode --dir $(CACHE) $(if $(SHORT),--quick) $(QUEUE_ARGS)
 
 # The same package that the agent links, in virtual time. The check shares no code with it.
+DAYS ?= 1000
+## make sim-renting [DAYS=1000] [SEED=1]: Simulate class days with rented GPUs, leader changes and API faults
+sim-renting:
+	@$(FIGURES) '^renting ' $(TEST) -count=1 -timeout 60m -run 'TestSimulatedClassDays|TestEightHourClass' -v ./agent/operator/internal/capacity -days=$(DAYS) -seed=$(SEED)
+
 TRACE ?=
 ## make sim [TRACE=FILE] [SEED=1]: Simulate the queue's modes in virtual time
 sim:

@@ -201,7 +201,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err := a.startBackups(); err != nil {
 		return nil, err
 	}
-	if err := serverless.Start(&a.cfg, a.stack, func() bool { f := a.roles.fleet.Load(); return f != nil && f.HasJob() }, a.operator.Wanted); err != nil {
+	if err := serverless.StartReporting(&a.cfg, a.stack, func() bool { f := a.roles.fleet.Load(); return f != nil && f.HasJob() }, a.operator.Wanted, a.operator.Woke); err != nil {
 		return nil, err
 	}
 
@@ -318,7 +318,7 @@ func (a *Agent) report() reports.Report {
 		r.Health, r.Problems = h.Report(), h.Problems()
 	}
 	if f := a.roles.fleet.Load(); f != nil {
-		r.Wrong, r.Bill = f.Wrong(), f.Bill()
+		r.Wrong, r.Bill, r.Replica = f.Wrong(), f.Bill(), a.cfg.ProbeListen != ""
 	}
 	if c := a.node.Core; c != nil {
 		r.Hears = a.node.Reports.Hears(time.Now())

@@ -27,8 +27,12 @@ func (v verdaAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 		w.WriteHeader(http.StatusUnauthorized)
 	case r.URL.RequestURI() == "/v1/instance-types?currency=eur":
 		fmt.Fprint(w, `[{"instance_type":"1H200","model":"H200","price_per_hour":"2.99","spot_price":"0.97","gpu":{"number_of_gpus":1}}]`)
+	case r.URL.Path == "/v1/balance":
+		fmt.Fprint(w, `{"amount":500,"currency":"eur"}`)
+	case r.URL.Path == "/v1/volumes":
+		fmt.Fprint(w, `[]`)
 	default:
-		fmt.Fprintf(w, `[{"hostname":"verda","status":"running","instance_type":"1H200","is_spot":true,"created_at":%q}]`, v.created.Format(time.RFC3339))
+		fmt.Fprintf(w, `[{"id":"1","hostname":"verda","status":"running","instance_type":"1H200","is_spot":true,"created_at":%q}]`, v.created.Format(time.RFC3339))
 	}
 	return w.Result(), nil
 }
@@ -41,7 +45,7 @@ func TestCostsOfThreeProviders(t *testing.T) {
 	inVirtualTime(t, func(s *shop) {
 		http.DefaultTransport = verdaAPI{time.Now()}
 		created, ctx := time.Now(), cluster.ActedBy(s.t.Context(), "admin")
-		core := func(name string) { s.start(name, "queue", func(c *config.Config) { c.VerdaID = "id" }) }
+		core := func(name string) { s.start(name, "queue", func(c *config.Config) { c.VerdaID, c.VerdaURL = "id", "https://verda.invalid/v1" }) }
 		runpod := func(hour int64) {
 			s.start("runpod", "gpu", func(c *config.Config) { c.Price = jobs.Price{Hour: hour, Currency: "USD"} })
 		}

@@ -177,7 +177,6 @@ func arrows() map[string][]string {
 		"cluster/policy/sim/policycheck": {},
 		"deploy/test/browser":            {"deploy/test/e2e"},
 		"deploy/test/race":               {},
-		"deploy/test/verdamock":          {},
 		"deploy/test/smoke":              {},
 		"deploy/test/e2e":                {},
 		"deploy/bench/benchnode":         {"roles/queue", "cluster/...", "cluster"},

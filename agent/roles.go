@@ -71,6 +71,7 @@ func (a *Agent) startRoles() (err error) {
 		}
 		a.admin.Sign = a.sign
 		a.stack.Run("models", a.models.Run)
+		a.operator.SetInviter(a.invites.RentedScript)
 		a.stack.Run("operator", a.operator.Run)
 	}
 	if a.cfg.Has(cluster.Gateway) {

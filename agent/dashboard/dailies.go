@@ -33,7 +33,9 @@ func (v *Core) planNight(ctx context.Context, p cluster.Proposer, n status.Night
 	priced := func(h reports.Heard) bool {
 		return len(h.Workers) > 0 && v.Node.Price(h.Workers[0].ID).Currency == n.Currency
 	}
-	if n.Currency != "" && !slices.ContainsFunc(v.Node.Reports.List(), priced) {
+	table := v.Node.Core.Machine.Operations()
+	rentable := table.Renting.Settings.On && table.Renting.Settings.Deployment == "" && table.Ledger.Budget.Currency == n.Currency
+	if n.Currency != "" && !rentable && !slices.ContainsFunc(v.Node.Reports.List(), priced) {
 		return cluster.Errorf(cluster.Invalid, "No GPU machine has a price in %.3s, so this budget would never run out. Set the budget in GPU time instead, or start the machines with --gpu-price.", n.Currency)
 	}
 	return cluster.Commit(ctx, p, &dailies.SetNight{Plan: dailies.Plan(n)})

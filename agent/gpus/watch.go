@@ -27,6 +27,9 @@ type watchdog struct {
 	released atomic.Bool // the timetable or the budget has ended its work
 	asked    time.Time   // needed, last
 	failed   time.Time   // the idle hook, last
+	owed     bool        // the idle hook has not succeeded since the machine was released
+
+	deadManFailed time.Time
 
 	heard time.Time // the latest contact with the workshop, or the start
 	mu    sync.Mutex
@@ -63,10 +66,12 @@ func (w *watchdog) look(ctx context.Context) {
 	}
 	if w.f.HasJob() {
 		w.worked(now)
-		w.idle = false
+		w.idle, w.owed = false, false
 	}
 	released := w.released.Swap(false)
-	if idle := now.Sub(w.lastJob()); !w.idle && cfg.IdleHook != "" && now.Sub(w.failed) >= hookAgain && (released || idle >= cfg.IdleAfter && w.spare(ctx, now)) {
+	w.owed = w.owed || released
+	idle := now.Sub(w.lastJob())
+	if !w.idle && cfg.IdleHook != "" && now.Sub(w.failed) >= hookAgain && (released || (w.owed || idle >= cfg.IdleAfter) && w.spare(ctx, now)) {
 		w.idle = w.release(ctx, "no job has run on this machine for "+idle.Round(time.Second).String())
 	}
 	// A server reports no contact at all during an election, so the latest contact is remembered.
@@ -76,9 +81,11 @@ func (w *watchdog) look(ctx context.Context) {
 	switch lost := now.Sub(w.heard); {
 	case lost < cfg.DeadManAfter:
 		w.dead = false
-	case !w.dead && cfg.DeadManHook != "":
-		w.dead = true
-		w.hook(ctx, "dead-man", cfg.DeadManHook, "no contact with the workshop for "+lost.Round(time.Second).String())
+	case !w.dead && cfg.DeadManHook != "" && now.Sub(w.deadManFailed) >= hookAgain:
+		w.dead = w.hook(ctx, "dead-man", cfg.DeadManHook, "no contact with the workshop for "+lost.Round(time.Second).String())
+		if !w.dead {
+			w.deadManFailed = w.now()
+		}
 	}
 }
 
@@ -91,7 +98,7 @@ func (w *watchdog) spare(ctx context.Context, now time.Time) bool {
 	return !w.needed(ctx)
 }
 
-// hookAgain is the pause after an idle hook that failed: the machine costs until it works.
+// hookAgain is the pause after a hook that failed: the machine costs until it works.
 const hookAgain = 5 * time.Minute
 
 const releasing = "Running the shutdown command."

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
@@ -30,11 +31,22 @@ func (o *Operator) Report(ctx context.Context, r operations.Report) (out operati
 	return out, err
 }
 
-// Needed reports whether this machine shall stay although it is idle; false if nobody answers.
+// Needed reports whether this machine must stay on although it is idle. No answer counts as yes, so
+// that a leader's restart shuts nothing down, until the silence has lasted for --dead-man-after.
 func (o *Operator) Needed(ctx context.Context) (needed bool) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	return o.atLeader(ctx, verbNeeded, struct{}{}, &needed) == nil && needed
+	err := o.atLeader(ctx, verbNeeded, struct{}{}, &needed)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if err == nil {
+		o.unanswered = time.Time{}
+		return needed
+	}
+	if o.unanswered.IsZero() || o.node.Contact().After(o.unanswered) {
+		o.unanswered = time.Now()
+	}
+	return time.Since(o.unanswered) < cmp.Or(o.patience, 15*time.Minute)
 }
 
 func (o *Operator) serveMachines() {
@@ -53,7 +65,7 @@ func (o *Operator) serveMachines() {
 	})
 	peer.Handle(o.node.Server, verbNeeded, peer.Workers, func(_ context.Context, who peer.Who, _ struct{}) (bool, error) {
 		n, _ := core.Machine.Node(who.Node)
-		return n.Drain == nil && (o.clock.Needed() || o.setup.GetsOn(n.Name)), nil
+		return n.Drain == nil && (capacity.Holds(o.capacity.World) || o.setup.GetsOn(n.Name)), nil
 	})
 }
 
@@ -70,6 +82,7 @@ func (o *Operator) machines() (out []world.Machine) {
 		if i := slices.IndexFunc(said, func(h reports.Heard) bool { return h.Member.ID == n.ID }); i >= 0 {
 			h := &said[i]
 			m.Here, m.Seen, m.Workers, m.Bill = time.Since(h.At) <= reports.Fresh && h.Ended.IsZero(), h.At.UnixMilli(), h.Workers, h.Bill
+			m.Replica = h.Replica
 		}
 		if m.Here {
 			m.Report = o.heard[n.ID].Report

@@ -5,10 +5,10 @@
 //	operator.go  orders and rounds                 machines.go  what GPU machines say, and are told
 //	setup/       first jobs, ComfyUI's version     rehearsal/   every template on every machine
 //	packs/       custom nodes                      day/         the timetable and money
+//	capacity.go  the capacity controller's inputs  failures.go  tasks that keep failing
 package operator
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -26,10 +26,10 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/day"
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/packs"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/setup"
-	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -56,12 +56,16 @@ type Operator struct {
 	desks    map[string]desk // by the first word of their verbs; none on a node without the table
 	packs    *packs.Desk
 	setup    *setup.Desk
-	clock    *day.Clock
-	prices   *verda.Client
+	capacity *capacity.Controller
+	inviter  atomic.Pointer[Inviter]
+	failures failures
 	concerns atomic.Pointer[[]status.Problem]
 
 	mu    sync.Mutex
 	heard map[cluster.NodeID]heard
+	// unanswered is since when Needed has had no answer, and patience how long that counts as yes.
+	unanswered time.Time
+	patience   time.Duration
 
 	doing sync.Mutex
 	last  order // which comes again if its answer is late
@@ -76,26 +80,29 @@ type order struct {
 
 // New adds the verbs to a node. On a core node Run must run too.
 func New(cfg *config.Config, n *node.Node, models func(context.Context, status.ModelAction) (status.Models, error)) *Operator {
-	o := &Operator{node: n, log: cfg.Logger.With("component", "operator"), heard: map[cluster.NodeID]heard{}}
+	o := &Operator{node: n, log: cfg.Logger.With("component", "operator"), heard: map[cluster.NodeID]heard{}, patience: cfg.DeadManAfter}
 	if n.Core == nil {
 		return o
 	}
 	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines}
 	stage := rehearsal.Remote(n.AtGateway)
-	o.prices = &verda.Client{URL: verda.API, ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)}
+	o.capacity = o.newCapacity(cfg, w)
+	money := &day.Money{World: w, Capacity: o.capacity}
+	o.capacity.SetBudget = money.Do
 	o.packs = &packs.Desk{World: w, Registry: packs.Registry{URL: cfg.PackRegistry}, Loaded: o.loadedByGateways}
-	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Models: models, Offer: o.prices.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
+	rehearsals := &rehearsal.Desk{World: w, Stage: stage, Turns: n.Turns, Models: models, Offer: o.capacity.Offer, Free: func(ctx context.Context, at cluster.NodeID, id cluster.WorkerID) error {
 		ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 		return gpus.Command(ctx, n.Client, at, id, status.FreeWorker, rehearsal.Actor)
 	}}
-	o.clock = &day.Clock{
-		World: w, Warm: stage.Warm, Release: func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },
+	clock := &day.Clock{
+		World: w, Warm: stage.Warm,
 		Prefetch: func(ctx context.Context) { _, _ = models(ctx, status.ModelAction{Verb: "prefetch"}) }, // what does not come has its own line
 	}
 	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Models: models}
 	o.desks = map[string]desk{
-		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": o.clock, "cost": &day.Money{World: w, Provider: o.prices},
+		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": clock, "cost": money, "renting": o.capacity,
+		"machine": setup.TestJobs{Desk: o.setup},
 	}
 	peer.Handle(n.Server, verbOrder, peer.CoreOnly, o.obey)
 	o.serveMachines()
@@ -160,6 +167,8 @@ func (o *Operator) once(ctx context.Context, in order) (_ string, err error) {
 		return "", world.Unknown(in.Order)
 	case in.Verb == "pack/ask": // harmless when repeated, and it may wait for the registry
 		return d.Do(ctx, in.Order)
+	case path.Dir(in.Verb) == "renting": // likewise, and it may wait for Verda
+		return d.Do(capacity.WithOrderID(ctx, in.ID), in.Order)
 	}
 	o.doing.Lock()
 	defer o.doing.Unlock()
@@ -177,15 +186,13 @@ const settle = 3 * time.Second
 
 // Run makes the rounds while this node leads, until ctx ends.
 func (o *Operator) Run(ctx context.Context) error {
-	rounds := []func(context.Context) error{o.packs.Read, o.gather, func(ctx context.Context) error {
-		return o.prices.Refresh(ctx, cmp.Or(o.node.Core.Machine.Operations().Ledger.Budget.Currency, "EUR"))
-	}}
-	for _, d := range o.desks {
-		rounds = append(rounds, d.Round)
+	rounds := map[string]func(context.Context) error{"node pack review": o.packs.Read, "status": o.gather}
+	for name, d := range o.desks {
+		rounds[name] = d.Round
 	}
 	var all sync.WaitGroup
 	defer all.Wait()
-	for _, round := range rounds {
+	for name, round := range rounds {
 		all.Go(func() {
 			for followed := time.Now(); ; {
 				select {
@@ -196,8 +203,8 @@ func (o *Operator) Run(ctx context.Context) error {
 				if c := o.node.Core; !c.Raft.Leads() || c.Machine.Level() < state.Since(operations.KindMeter) {
 					followed = time.Now()
 				} else if time.Since(followed) >= settle {
-					if err := round(ctx); err != nil {
-						o.log.Debug("background task failed; will retry", "err", err)
+					if err := round(ctx); o.failures.record(name, err) && ctx.Err() == nil {
+						o.log.Info("background task failed; will retry", "task", name, "err", err)
 					}
 				}
 			}
@@ -207,7 +214,7 @@ func (o *Operator) Run(ctx context.Context) error {
 }
 
 func (o *Operator) gather(context.Context) error {
-	var all []status.Problem
+	all := o.failures.problems()
 	for _, name := range slices.Sorted(maps.Keys(o.desks)) {
 		all = append(all, o.desks[name].Concerns()...)
 	}
@@ -221,12 +228,4 @@ func (o *Operator) Concerns() []status.Problem {
 		return *all
 	}
 	return nil
-}
-
-// Wanted is how many machines --wake shall ask for; 0 unless this node leads.
-func (o *Operator) Wanted() int {
-	if o.node.Core == nil || !o.node.Core.Raft.Leads() {
-		return 0
-	}
-	return o.clock.Wanted(o.node.Core.OpenJobs())
 }

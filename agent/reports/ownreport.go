@@ -32,6 +32,7 @@ type ownReport struct {
 	Disk    int               `json:"disk"`
 	Space   *ownSpace         `json:"space,omitempty"`
 	Bill    *Bill             `json:"bill,omitempty"`
+	Replica bool              `json:"replica,omitempty"`
 }
 
 type ownSpace struct {
@@ -53,6 +54,7 @@ const (
 func OfWorker(r *Report) ([]byte, error) {
 	var out ownReport
 	out.Member.Version, out.Member.Level, out.Disk, out.Bill = r.Member.Version, r.Member.Level, r.Disk, r.Bill
+	out.Replica = r.Replica
 	if s := r.Space; s != nil {
 		out.Space = &ownSpace{s.Used, s.Free, s.Total, s.Full}
 	}
@@ -90,7 +92,7 @@ func readOfWorker(who peer.Who, raw []byte, now time.Time) (r Report, ok bool) {
 		return r, false
 	}
 	r.Member = cluster.Member{Roles: []cluster.Role{cluster.GPU}, Version: peer.Version(in.Member.Version), Level: min(in.Member.Level, 1<<16)}
-	r.Disk = within(in.Disk, -1, 100)
+	r.Disk, r.Replica = within(in.Disk, -1, 100), in.Replica
 	if s := in.Space; s != nil {
 		r.Space = &status.Space{Used: within(s.Used, -1, 100), Free: within(s.Free, 0, maxBytes), Total: within(s.Total, 0, maxBytes), Full: within(s.Full, status.FullNever, 1<<32)}
 	}

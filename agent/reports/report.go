@@ -40,6 +40,8 @@ type Report struct {
 	// Loaded lists the worker descriptions in a gateway's /object_info. It is nil for other nodes
 	// and for gateways of earlier releases.
 	Loaded []cluster.Ref `json:"loaded,omitzero"`
+	// Replica is set by a serverless container.
+	Replica bool `json:"replica,omitempty"`
 }
 
 // Lack is what one worker has not of what a template names.

@@ -57,6 +57,10 @@ type Rented struct {
 	Ready     int64 `cbor:"15,keyasint,omitempty" json:"ready"`      // when it could first run a job
 	Released  int64 `cbor:"16,keyasint,omitempty" json:"released"`   // when it stopped being active
 	KeepUntil int64 `cbor:"17,keyasint,omitempty" json:"keep_until"` // the admin wants it until then, even if idle
+
+	// After names the row that was newest when this one was decided on. A new row is refused if
+	// another has been added since, so two servers cannot both rent for the same need.
+	After string `cbor:"18,keyasint,omitempty" json:"-"`
 }
 
 // Stage is how far a rented machine is through its life.
@@ -115,6 +119,14 @@ func (r Renting) Machine(name string) (Rented, bool) {
 	return Rented{}, false
 }
 
+// Newest is the name of the row that was added last, or "".
+func (r Renting) Newest() string {
+	if len(r.Machines) == 0 {
+		return ""
+	}
+	return r.Machines[len(r.Machines)-1].Name
+}
+
 // DisplayRate converts costs for display only: one unit of From is Rate millionths of Currency.
 type DisplayRate struct {
 	From     string `cbor:"1,keyasint,omitempty" json:"from"`
@@ -171,7 +183,10 @@ func (r *Renting) planPut(row Rented) (func(), error) {
 	if row.Name == "" {
 		return nil, cluster.Errorf(cluster.Invalid, "a rented machine must have a name")
 	}
-	old, _ := r.Machine(row.Name)
+	old, known := r.Machine(row.Name)
+	if !known && row.After != r.Newest() {
+		return nil, cluster.Errorf(cluster.Conflict, "Another machine was rented at the same time. Check the list before you try again.")
+	}
 	return func() {
 		row.Revision++
 		rows := slices.Clone(r.Machines)

@@ -28,7 +28,7 @@ func (d *dailies) Run(ctx context.Context, a Agent, v status.View) (err error) {
 	}
 	var n status.Night
 	if !d.Stop {
-		if n, err = d.night(now, zone); err != nil {
+		if n, err = d.night(now, was.Night, zone); err != nil {
 			return err
 		}
 	}
@@ -38,13 +38,21 @@ func (d *dailies) Run(ctx context.Context, a Agent, v status.View) (err error) {
 	return a.Told(n, "%s", hours(n, now, zone))
 }
 
-func (d *dailies) night(from time.Time, zone cluster.TimeZone) (n status.Night, err error) {
+// night reads the flags. While a night is open, hours that include the present mean that night,
+// not the next.
+func (d *dailies) night(from time.Time, current status.Night, zone cluster.TimeZone) (n status.Night, err error) {
 	if d.Until == "" {
 		return n, errors.New("specify an end time for overnight renders, e.g. --until 07:00")
 	}
 	if d.From != "" {
-		if from, err = zone.Next(d.From, from); err != nil {
+		start, err := zone.Next(d.From, from)
+		if err != nil {
 			return n, err
+		}
+		end, err := zone.Next(d.Until, from)
+		open := current.From <= from.UnixMilli() && from.UnixMilli() < current.Until
+		if err != nil || !open || end.After(start) {
+			from = start
 		}
 	}
 	until, err := zone.Next(d.Until, from)

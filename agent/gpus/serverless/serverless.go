@@ -1,14 +1,14 @@
-// Package serverless is containers that come and go with the jobs.
+// Package serverless is both ends of --wake. The capacity controller decides how many machines are
+// wanted, and the leader passes that number to a command or keeps that many requests open.
 //
-// A serverless platform starts a container when a request comes and ends it when
-// none is open. Its load balancer is blind: jobs never go through it. The agent
-// in the container dials out and claims like any other, and two things keep the
-// platform content:
+// Jobs never go through a platform's load balancer: the agent in a container connects out and claims
+// them like any other. It serves two routes for the platform:
 //
 //	GET  /      answers its probe at once, as /health does
 //	POST /work  stays open until this replica has nothing to do
 //
-// On the other side the node that leads keeps one request open per wanted replica.
+// An open request protects a replica only on platforms that count it as load. Verda does not, so
+// the controller sets the replica count through its API instead.
 package serverless
 
 import (
@@ -100,7 +100,8 @@ type waker struct {
 	target string // address of /work, or a command
 	token  config.Secret
 	most   int
-	wanted func() int // jobs that wait or run, 0 on a node that does not lead
+	wanted func() int  // 0 on a node that does not lead
+	report func(error) // receives each outcome; may be nil
 	log    interface{ Warn(string, ...any) }
 	client *http.Client
 
@@ -147,6 +148,7 @@ func (w *waker) look(ctx context.Context, calls *sync.WaitGroup) {
 	for ; w.open < want; w.open++ {
 		calls.Go(func() {
 			err := w.hold(ctx)
+			w.outcome(ctx, err)
 			if err != nil && ctx.Err() == nil {
 				w.log.Warn("a request to start or keep a serverless replica running failed; retrying while there are jobs", "err", err)
 				select { // a platform that refuses is not asked all the time
@@ -171,11 +173,19 @@ func (w *waker) tell(ctx context.Context, want int) {
 		return
 	}
 	pause := wakeAgain
-	if err := life.Hook(ctx, w.target, "COMFYUME_REPLICAS="+strconv.Itoa(want)); err != nil {
+	err := life.Hook(ctx, w.target, "COMFYUME_REPLICAS="+strconv.Itoa(want))
+	w.outcome(ctx, err)
+	if err != nil {
 		w.log.Warn("the wake command failed; retrying while there are jobs", "err", err)
 		pause = wakeAfterFail
 	}
 	w.again = time.Now().Add(pause)
+}
+
+func (w *waker) outcome(ctx context.Context, err error) {
+	if w.report != nil && ctx.Err() == nil {
+		w.report(err)
+	}
 }
 
 // hold keeps one request open until its replica says that it is done.
@@ -200,6 +210,11 @@ func (w *waker) hold(ctx context.Context) error {
 
 // Start starts what was asked for. wanted is how many replicas there is work for, 0 unless this node leads.
 func Start(cfg *config.Config, stack *life.Stack, working func() bool, wanted func() int) error {
+	return StartReporting(cfg, stack, working, wanted, nil)
+}
+
+// StartReporting is Start with a function that receives the outcome of each wake command or request.
+func StartReporting(cfg *config.Config, stack *life.Stack, working func() bool, wanted func() int, report func(error)) error {
 	if addr := cfg.ProbeListen; addr != "" {
 		ln, err := listener.Open(cfg.Logger, "probe-listen", addr, listener.Usual())
 		if err != nil {
@@ -209,7 +224,7 @@ func Start(cfg *config.Config, stack *life.Stack, working func() bool, wanted fu
 		stack.Run("platform probe", r.run)
 	}
 	if cfg.Wake != "" {
-		w := &waker{target: cfg.Wake, token: cfg.WakeToken, most: cfg.WakeReplicas, wanted: wanted, log: cfg.Logger, client: &http.Client{}}
+		w := &waker{target: cfg.Wake, token: cfg.WakeToken, most: cfg.WakeReplicas, wanted: wanted, report: report, log: cfg.Logger, client: &http.Client{}}
 		stack.Run("wake", w.run)
 	}
 	return nil

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -35,13 +37,20 @@ func (l lines) sorted() []status.CostLine {
 
 // Show adds the costs, by calendar day.
 func (d *Money) Show(p *status.Plan, o status.Order) {
-	t, all := d.Operations(), d.Machines()
-	for _, m := range all { // up to now, in this copy
-		if r := d.rental(t.Ledger, m, all); r.Node != "" {
+	t, b, now := d.Operations(), d.bills(), world.Now()
+	for _, m := range b.machines { // up to now, in this copy
+		if r := d.rental(t.Ledger, m, b); r.Node != "" {
 			t.Ledger.Enter(r)
 		}
 	}
-	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: t.Ledger.Budget, Used: t.Ledger.Used()}
+	for _, charge := range b.other {
+		until := charge.Seen
+		if now-until <= chargeFresh || charge.Kind == capacity.VolumeCharge { // volumes are listed less often
+			until = now
+		}
+		t.Ledger.Enter(chargeRental(t.Ledger, charge, until))
+	}
+	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: t.Ledger.Budget, Used: t.Ledger.Used(), Display: t.Ledger.Display}
 	machines, days, users := lines{}, lines{}, lines{}
 	zone := d.zoneOfDays(o)
 	for _, r := range t.Ledger.Rentals {
@@ -64,47 +73,41 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 			line.Name = cmp.Or(person.Title, name)
 		}
 	})
-	for _, m := range all {
-		billed, _ := d.billed(m, all)
-		if price := t.Ledger.Last(m.ID).Price; price.Hour > 0 && (m.Here || billed.Hour > 0) {
-			c.Hour[price.Currency] += price.Hour
-		}
-	}
 	c.Machines, c.Days, c.People = machines.sorted(), days.sorted(), users.sorted()
-	forecast(&c, t)
+	forecast(&c, t, d.outlook(c.Hour, t, b))
 	p.Costs = c
 }
 
-// forecast takes the class that is on to go on as it does, and later ones to rent their machines at the last
-// price that was paid. Without a timetable, what runs now runs on.
-func forecast(c *status.Costs, t operations.Table) {
-	now, left := world.Now(), c.Budget.Amount-c.Used
-	spend := func(from, until int64, rate status.Sums) {
-		for currency, price := range rate {
-			cost := operations.Rental{From: from, Until: until, Price: jobs.Price{Hour: price}}.Cost(0, until)
-			if c.Forecast[currency] += cost; currency != c.Budget.Currency {
-				continue
-			}
-			if left > 0 && cost >= left {
-				c.RunsOut = from + left*3600/price*1000
-			}
-			left -= cost
+// outlook adds everything that is billed now to hourly, and works out which of it will stay.
+func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook {
+	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(t.Ledger)}
+	for _, m := range b.machines {
+		price := t.Ledger.Last(m.ID).Price
+		if price.Hour == 0 || !m.Here && b.byMachine[m.ID].Price.Hour == 0 {
+			continue
+		}
+		hourly[price.Currency] += price.Hour
+		if !isRented(t.Renting, m.Name) {
+			o.standing[price.Currency] += price.Hour
+			o.standingMachines++
 		}
 	}
-	c.Forecast = maps.Clone(c.Spent)
-	for _, class := range t.Timetable.Classes() {
-		rate := c.Hour
-		if n := len(t.Ledger.Rentals); n > 0 && (class.From > now || len(rate) == 0) {
-			last := t.Ledger.Rentals[n-1].Price
-			rate = status.Sums{last.Currency: max(1, class.Machines) * last.Hour}
-		}
-		if class.Until > now {
-			c.Until = class.Until
-			spend(max(now, class.From), class.Until, rate)
+	for _, c := range b.other {
+		hourly[c.Price.Currency] += c.Price.Hour
+		scaled := c.Kind == capacity.ReplicaCharge && t.Renting.Scaled != ""
+		if !scaled && !isRented(t.Renting, c.Name) {
+			o.standing[c.Price.Currency] += c.Price.Hour
 		}
 	}
-	if c.Until == 0 {
-		spend(now, now+7*24*hour, c.Hour)
-		c.Forecast = status.Sums{}
+	if d.Capacity == nil || !t.Renting.Settings.On {
+		return o
 	}
+	o.unit = cmp.Or(d.Capacity.UnitPrice(), o.unit)
+	d.Dailies(func(renders *dailies.Table, _ *jobs.Table) {
+		if slices.ContainsFunc(renders.All(), func(r dailies.Daily) bool { return !jobs.State(r.State).Ended() }) {
+			night := renders.Night(world.Now())
+			o.night = operations.Class{From: night.From, Until: night.Until}
+		}
+	})
+	return o
 }

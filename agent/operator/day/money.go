@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
@@ -21,7 +22,10 @@ import (
 // Money is the leader's desk of costs.
 type Money struct {
 	*world.World
-	// Provider knows what it bills for a machine, by its name, and since when; zero if nothing.
+	// Capacity lists what Verda bills for, and enforces the budget. Without it, Round drains the
+	// paid machines itself when the budget is spent.
+	Capacity *capacity.Controller
+	// Provider, if set, knows what it bills for a machine, by its name, and since when; zero if nothing.
 	Provider interface {
 		Billed(name string) (_ jobs.Price, since int64)
 		Err() error
@@ -34,13 +38,21 @@ const (
 	restart    = 15 * minute
 )
 
-// Round meters the machines and keeps to the budget.
+// Round meters the machines and everything else that the provider bills for.
 func (d *Money) Round(ctx context.Context) error {
+	ledger, b := d.Operations().Ledger, d.bills()
+	if !b.ready {
+		return nil
+	}
 	var due []operations.Rental
-	ledger, all := d.Operations().Ledger, d.Machines()
-	for _, m := range all {
-		if last, r := ledger.Last(m.ID), d.rental(ledger, m, all); r != last && (r.Price != last.Price || r.From != last.From || r.Until-last.Until >= meterEvery || r.Until == m.Seen && !m.Here) {
+	for _, m := range b.machines {
+		if last, r := ledger.Last(m.ID), d.rental(ledger, m, b); r != last && (r.Price != last.Price || r.From != last.From || r.Until-last.Until >= meterEvery || r.Until == m.Seen && !m.Here) {
 			due = append(due, r)
+		}
+	}
+	for _, c := range b.other {
+		if last := ledger.Last(chargeKey(c)); c.Seen > last.Until {
+			due = append(due, chargeRental(ledger, c, c.Seen))
 		}
 	}
 	if len(due) > 0 {
@@ -48,28 +60,24 @@ func (d *Money) Round(ctx context.Context) error {
 			return err
 		}
 	}
-	return drain(cluster.ActedBy(ctx, byBudget), d.World, d.Operations().Ledger.Spent())
-}
-
-// billed is what the provider bills for a machine. Of several under one name it is the one that came last.
-func (d *Money) billed(m world.Machine, all []world.Machine) (jobs.Price, int64) {
-	price, since := d.Provider.Billed(m.Name)
-	if !m.Here && since > m.Joined || slices.ContainsFunc(all, func(o world.Machine) bool { return o.Name == m.Name && o.Joined > m.Joined }) {
-		return jobs.Price{}, 0
+	if d.Capacity == nil {
+		return capacity.UpdateDrains(ctx, d.World, false)
 	}
-	return price, since
+	return nil
 }
 
 // rental is a machine's newest as it is now. Times are the leader's, and a price that the machine names
 // counts only at the beginning of a rental, a new one not for the past: else one that is broken into could spend
 // the budget at once.
-func (d *Money) rental(l operations.Ledger, m world.Machine, all []world.Machine) operations.Rental {
+func (d *Money) rental(l operations.Ledger, m world.Machine, b bills) operations.Rental {
 	last, now := l.Last(m.ID), world.Now()
 	r := operations.Rental{Node: m.ID, Name: m.Name, From: now, Until: now}
-	price, since := d.billed(m, all)
-	switch {
-	case price.Hour > 0:
-		r.Price, r.Source, r.From = price, operations.ByProvider, max(since, m.Joined-hour)
+	charged := chargedUntil(l, m)
+	switch own := b.byMachine[m.ID]; {
+	case own.Price.Hour > 0:
+		r.Price, r.Source, r.From = own.Price, operations.ByProvider, max(own.Since, m.Joined-lookBack)
+	case charged > last.Until && slices.ContainsFunc(b.other, func(c capacity.Charge) bool { return capacity.IsHost(m.Name, c.Name) }):
+		return last // it is being metered as a charge
 	case !m.Here:
 		if last.Node != "" && m.Seen-last.Until < restart {
 			last.Until = max(last.Until, m.Seen)
@@ -85,7 +93,7 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, all []world.Machine
 	if last.Source > r.Source {
 		r.Price, r.Source = last.Price, last.Source
 	}
-	switch goesOn := last.Node != "" && (now-last.Until < restart || r.From <= last.Until); {
+	switch goesOn := last.Node != "" && charged <= last.Until && (now-last.Until < restart || r.From <= last.Until); {
 	case goesOn && r.Source == operations.ByProvider && r.Price != last.Price:
 		r.From = max(last.Until, last.From+1)
 	case goesOn:
@@ -93,8 +101,9 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, all []world.Machine
 	case r.Price.Currency == "":
 		return last
 	default:
+		r.From = max(r.From, charged)
 		for _, o := range l.Rentals {
-			if o.Name == m.Name {
+			if o.Name == m.Name && !isCharge(o) {
 				r.From = max(r.From, o.Until)
 			}
 		}
@@ -102,21 +111,19 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, all []world.Machine
 	return r
 }
 
-// Do sets the budget, or a machine's price for all of its present rental.
+// Do sets the budget, the display rate, or a machine's price for all of its present rental.
 func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 	amount, err := config.ParsePrice(strings.ToUpper(o.Amount))
 	ledger, midnight := d.Operations().Ledger, d.zoneOfDays(o).StartOfDay(time.Now(), 0).UnixMilli()
 	switch {
-	case err != nil || o.Verb == "cost/price" && o.Amount == "":
-		return "", cluster.Errorf(cluster.Invalid, "Enter an amount and a currency, such as 2.50 EUR.")
-	case o.Verb == "cost/budget" && amount.Hour == 0:
-		return "Budget removed.", d.Commit(ctx, &operations.SetBudget{})
 	case o.Verb == "cost/budget":
-		ledger.Budget = operations.Budget{Amount: amount.Hour, Currency: amount.Currency, From: cmp.Or(o.At, ledger.Budget.From, midnight)}
-		return fmt.Sprintf("Budget set to %s (%s spent so far).", status.Money(amount.Hour, amount.Currency), status.Money(ledger.Used(), amount.Currency)),
-			d.Commit(ctx, &operations.SetBudget{Budget: ledger.Budget})
+		return d.setBudget(ctx, o, midnight)
+	case o.Verb == "cost/rate":
+		return d.setRate(ctx, o)
 	case o.Verb != "cost/price":
 		return "", world.Unknown(o)
+	case err != nil || o.Amount == "":
+		return "", errAmount
 	}
 	m, err := reports.FindNode(d.Machines(), o.Name, func(m world.Machine) (string, cluster.NodeID) { return m.Name, m.ID })
 	if err != nil {
@@ -136,35 +143,52 @@ func (d *Money) zoneOfDays(o status.Order) cluster.TimeZone {
 
 // Concerns are the budget's warnings, and money that it would miss.
 func (d *Money) Concerns() (out []status.Problem) {
-	l, all := d.Operations().Ledger, d.Machines()
+	t, bills := d.Operations(), d.bills()
+	l := t.Ledger
 	b, used := l.Budget, l.Used()
 	for _, mark := range []int64{100, 80, 50} {
-		if b.Amount == 0 || used*100 < b.Amount*mark {
+		if !b.IsSet() || used*100 < b.Amount*mark {
 			continue
 		}
 		p := status.Problem{Level: status.Warn, Cause: fmt.Sprint("budget#", mark), Short: fmt.Sprintf("%d%% of budget spent", mark), Cure: cure.RaiseBudget.Say()}
 		if p.What = fmt.Sprintf("%d%% of the %s budget has been spent", mark, status.Money(b.Amount, b.Currency)); mark == 100 {
 			p.Level, p.What = status.Fail, p.What+". Rented machines will finish their current jobs, accept no new ones, and run their shutdown command (if set) after 10 minutes"
+			if t.Renting.Settings.On {
+				p.What = fmt.Sprintf("the %s budget has been spent. Rented machines will finish their current jobs and then be deleted", status.Money(b.Amount, b.Currency))
+			}
 		}
 		out = append(out, p)
 		break
 	}
-	for _, m := range all {
-		if price, _ := d.billed(m, all); price.Hour > 0 && !m.Here {
+	for _, m := range bills.machines {
+		if isRented(t.Renting, m.Name) {
+			continue // the capacity controller deletes it, and reports any trouble
+		}
+		if price := bills.byMachine[m.ID].Price; price.Hour > 0 && !m.Here {
 			what := fmt.Sprintf("machine %s is offline, but Verda is still billing %s per hour for it", m.Name, status.Money(price.Hour, price.Currency))
 			out = append(out, status.Problem{Level: status.Warn, Cause: "billed " + m.Name, Short: m.Name + " is offline but still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
-		if d := m.Drain; m.Here && d != nil && (d.Actor == byTimetable || d.Actor == byBudget) && world.Now()-d.At > 2*secondThoughts {
+		if d := m.Drain; m.Here && d != nil && (d.Actor == capacity.ByTimetable || d.Actor == capacity.ByBudget) && world.Now()-d.At > 20*minute {
 			what := fmt.Sprintf("machine %s is still running and being billed, although it no longer accepts jobs because of %s", m.Name, d.Actor)
 			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
 		if p := l.Last(m.ID).Price; m.Here && b.Amount > 0 && p.Hour > 0 && p.Currency != b.Currency {
 			what := fmt.Sprintf("machine %s is billed in %s, so it isn't counted in the %s budget", m.Name, p.Currency, b.Currency)
-			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " isn't counted in the budget", What: what, Cure: cure.SetPrice.Say(m.Name)})
+			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " isn't counted in the budget", What: what, Cure: cure.BudgetCurrency.Say(p.Currency, b.Currency)})
 		}
+	}
+	if d.Provider == nil {
+		return out
 	}
 	if err := d.Provider.Err(); err != nil {
 		out = append(out, status.Problem{Level: status.Warn, Cause: "prices", Short: "Verda prices unavailable", What: "cannot get prices from Verda: " + err.Error(), Cure: cure.VerdaClient.Say()})
 	}
 	return out
+}
+
+// isRented reports whether the workshop will delete a machine itself.
+func isRented(r operations.Renting, name string) bool {
+	return slices.ContainsFunc(r.Machines, func(row operations.Rented) bool {
+		return row.Stage != operations.StageDeleted && capacity.IsHost(name, row.Name)
+	})
 }

@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -108,7 +109,9 @@ func words(s operations.Step) string {
 func (c *Clock) Show(p *status.Plan, _ status.Order) {
 	for _, s := range slices.DeleteFunc(slices.Clone(c.Operations().Timetable.Steps), past) {
 		line := status.Step{Step: s, Words: words(s)}
-		if s.Do == operations.End && !s.Done && s.At < world.Now()+12*hour && c.dailies(12*hour) {
+		if s.Do == operations.End && c.Operations().Renting.Settings.On {
+			line.Words = "End of class: rented GPUs finish their jobs and are deleted, unless overnight renders need one"
+		} else if s.Do == operations.End && !s.Done && s.At < world.Now()+12*hour && capacity.OvernightSoon(c.World) {
 			line.Words += ", once overnight renders are finished"
 		}
 		p.Steps = append(p.Steps, line)

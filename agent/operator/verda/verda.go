@@ -131,11 +131,16 @@ func (c *Client) Billed(node string) (_ jobs.Price, since int64) {
 func (c *Client) Offer(device string) (best jobs.Price) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.known.price(Cheapest(c.known.types, device).Hour)
+}
+
+// Cheapest is the lowest on-demand price among the types with one GPU of a model, or zero.
+func Cheapest(types []Type, device string) (best jobs.Price) {
 	words := strings.Fields(strings.ReplaceAll(strings.ToLower(device), "-", " "))
-	for _, t := range c.known.types {
+	for _, t := range types {
 		other := slices.ContainsFunc(strings.Fields(strings.ToLower(t.Model)), func(w string) bool { return !slices.Contains(words, w) })
-		if p := c.known.price(t.Price("", false)); t.GPUs == 1 && t.Model != "" && !other && p.Hour > 0 && (best.Hour == 0 || p.Hour < best.Hour) {
-			best = p
+		if hour := t.Price("", false); t.GPUs == 1 && t.Model != "" && !other && hour > 0 && (best.Hour == 0 || hour < best.Hour) {
+			best = jobs.Price{Hour: hour, Currency: t.Currency}
 		}
 	}
 	return best

@@ -33,6 +33,7 @@ type Machine struct {
 	Workers []status.Worker
 	Bill    *reports.Bill
 	Report  operations.Report // without Tasks unless it is here and starts ComfyUI itself
+	Replica bool              // it is a serverless container
 }
 
 // Ready are its workers that take jobs.

@@ -1,0 +1,60 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+)
+
+// Inviter returns the setup script for a machine that is about to be rented. With checkOnly it
+// creates no auth key.
+type Inviter func(ctx context.Context, hostname, nfs string, flags map[string]string, checkOnly bool) (string, error)
+
+// SetInviter must be called before machines can be rented.
+func (o *Operator) SetInviter(invite Inviter) { o.inviter.Store(&invite) }
+
+func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Controller {
+	n := o.node
+	return &capacity.Controller{
+		World:     w,
+		Verda:     &verda.Client{URL: cmp.Or(cfg.VerdaURL, verda.API), ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)},
+		Release:   func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },
+		SettingUp: func(name string) bool { return o.setup.GetsOn(name) },
+		Runnable: func() []jobs.ID {
+			if n.Core.Scheduler == nil {
+				return nil
+			}
+			return n.Core.Scheduler.Runnable()
+		},
+		Expected: func(id jobs.ID) bool { return n.Turns(id.User)[id].Start > 0 },
+		Invite: func(ctx context.Context, in capacity.Invitation) (string, error) {
+			invite := o.inviter.Load()
+			if invite == nil {
+				return "", cluster.Errorf(cluster.Unavailable, "The server is still starting. Try again in a moment.")
+			}
+			return (*invite)(ctx, in.Hostname, in.NFS, in.Flags, in.CheckOnly)
+		},
+	}
+}
+
+// Wanted is how many machines --wake should ask for; 0 unless this node leads.
+func (o *Operator) Wanted() int {
+	wanted := 0
+	if o.node.Core != nil && o.node.Core.Raft.Leads() {
+		wanted = o.capacity.Wake()
+	}
+	if wanted == 0 {
+		o.failures.record(taskWake, nil)
+	}
+	return wanted
+}
+
+// Woke records the outcome of a --wake command or request, for the dashboard.
+func (o *Operator) Woke(err error) { o.failures.record(taskWake, err) }

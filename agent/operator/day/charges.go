@@ -1,0 +1,112 @@
+package day
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+// An instance is metered as a workshop machine while it is one, and as a charge before and
+// afterwards. Each of its rentals starts where the previous one ended, so nothing is counted twice.
+
+const (
+	chargePrefix = "verda/" // of a charge's key in the ledger
+	// chargeFresh is how long a charge is assumed to continue after Verda last listed it.
+	chargeFresh = 6 * minute
+	// lookBack limits how much of a charge's past is counted when it is first seen.
+	lookBack = 7 * 24 * hour
+)
+
+func chargeKey(c capacity.Charge) cluster.NodeID {
+	return cluster.NodeID(chargePrefix + string(c.Kind) + "/" + c.ID)
+}
+
+func isCharge(r operations.Rental) bool { return strings.HasPrefix(string(r.Node), chargePrefix) }
+
+// bills is one reading of the workshop's machines and of what the provider bills for.
+type bills struct {
+	machines []world.Machine
+	ready    bool
+	// byMachine holds the instances that are workshop machines, and other everything else.
+	byMachine map[cluster.NodeID]capacity.Charge
+	other     []capacity.Charge
+}
+
+func (d *Money) bills() bills {
+	b := bills{machines: d.Machines(), ready: true, byMachine: map[cluster.NodeID]capacity.Charge{}}
+	var charges []capacity.Charge
+	if d.Capacity != nil {
+		charges, b.ready = d.Capacity.Charges()
+	}
+	for _, m := range b.machines {
+		if slices.ContainsFunc(b.machines, func(o world.Machine) bool { return o.Name == m.Name && o.Joined > m.Joined }) {
+			continue // of several under one name, the instance is the one that joined last
+		}
+		var own capacity.Charge
+		if d.Provider != nil {
+			own.Price, own.Since = d.Provider.Billed(m.Name)
+		}
+		i := slices.IndexFunc(charges, func(c capacity.Charge) bool {
+			return c.Kind == capacity.InstanceCharge && capacity.IsHost(m.Name, c.Name) && world.Now()-c.Seen <= chargeFresh
+		})
+		if i >= 0 {
+			own = charges[i]
+		}
+		if own.Price.Hour == 0 || !m.Here && own.Since > m.Joined {
+			continue
+		}
+		b.byMachine[m.ID] = own
+		if i >= 0 {
+			charges = slices.Delete(charges, i, i+1)
+		}
+	}
+	b.other = charges
+	return b
+}
+
+// chargeRental is a charge's newest rental, up to a time.
+func chargeRental(l operations.Ledger, c capacity.Charge, until int64) operations.Rental {
+	last := l.Last(chargeKey(c))
+	r := operations.Rental{Node: chargeKey(c), Name: c.Name, Price: c.Price, Source: operations.ByProvider, From: max(c.Since, c.Seen-lookBack, last.Until)}
+	if c.Kind == capacity.InstanceCharge {
+		for _, o := range l.Rentals {
+			if !isCharge(o) && capacity.IsHost(o.Name, c.Name) {
+				r.From = max(r.From, o.Until)
+			}
+		}
+	}
+	switch {
+	case last.Node == "":
+	case r.From == last.Until && r.Price == last.Price:
+		r.From = last.From
+	default:
+		r.From = max(r.From, last.From+1)
+	}
+	r.Until = max(r.From, until)
+	return r
+}
+
+// chargedUntil is the end of the time for which a machine's instance was metered as a charge.
+func chargedUntil(l operations.Ledger, m world.Machine) (until int64) {
+	for _, r := range l.Rentals {
+		if strings.HasPrefix(string(r.Node), chargePrefix+string(capacity.InstanceCharge)) && capacity.IsHost(m.Name, r.Name) {
+			until = max(until, r.Until)
+		}
+	}
+	return until
+}
+
+// lastMachinePrice is the price of the workshop machine that was paid for last.
+func lastMachinePrice(l operations.Ledger) jobs.Price {
+	for _, r := range slices.Backward(l.Rentals) {
+		if !isCharge(r) {
+			return r.Price
+		}
+	}
+	return jobs.Price{}
+}

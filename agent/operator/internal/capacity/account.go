@@ -1,0 +1,275 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+// account is what was last read from Verda. Its slices and maps are replaced, never changed.
+type account struct {
+	currency  string // in which costs are counted: the budget's if Verda has it, or else the account's
+	balance   verda.Balance
+	types     []verda.Type
+	stock     verda.Stock
+	spotStock verda.Stock
+	scripts   []verda.Script
+
+	instances []seenInstance
+	listedAt  int64 // when the list of instances was last read
+	volumes   []verda.Volume
+	volumesAt int64
+
+	containers containers
+}
+
+type seenInstance struct {
+	verda.Instance
+	at int64
+}
+
+// The tasks that read the account.
+const (
+	readBalance   = "read balance"
+	readTypes     = "read types"
+	readInstances = "read instances"
+	readVolumes   = "read volumes"
+	readScripts   = "read scripts"
+	readStock     = "read stock"
+	readReplicas  = "read replicas"
+)
+
+func readTasks() []string {
+	return []string{readInstances, readBalance, readTypes, readVolumes, readScripts, readStock, readReplicas}
+}
+
+// readAccount reads the parts of the account that are due, or all of them.
+func (c *Controller) readAccount(ctx context.Context, all bool) {
+	table, a := c.Operations(), &c.account
+	if all {
+		c.expire(readTasks()...)
+	}
+	c.try(readBalance, 10*minute, func() error { return update(&a.balance)(c.Verda.Balance(ctx)) })
+	currency := cmp.Or(a.balance.Currency, "EUR")
+	if own := table.Ledger.Budget.Currency; own == "EUR" || own == "USD" {
+		currency = own
+	}
+	if currency != a.currency {
+		a.currency, a.types = currency, nil
+		c.expire(readTypes)
+	}
+	c.try(readTypes, hour, func() error { return update(&a.types)(c.Verda.Types(ctx, currency)) })
+
+	rows, interval := table.Renting.Machines, int64(minute)
+	if slices.ContainsFunc(rows, func(r operations.Rented) bool { return r.Stage.Billable() && r.Stage != operations.StageRunning }) {
+		interval = 10 * second
+	}
+	c.try(readInstances, interval, func() error { return c.readInstances(ctx, rows) })
+	c.try(readVolumes, 10*minute, func() error { return c.readVolumes(ctx) })
+	c.readContainers(ctx, table.Renting)
+
+	recent := slices.ContainsFunc(rows, func(r operations.Rented) bool {
+		return r.Stage != operations.StageDeleted || world.Now()-r.Released < 24*hour
+	})
+	if all || recent {
+		c.try(readScripts, 10*minute, func() error { return update(&a.scripts)(c.Verda.Scripts(ctx)) })
+	} else {
+		delete(c.attempts, readScripts)
+	}
+	if all || table.Renting.Settings.On && table.Renting.Settings.Deployment == "" {
+		c.try(readStock, 30*minute, func() error { return errors.Join(c.readStock(ctx, false), c.readStock(ctx, true)) })
+	} else {
+		delete(c.attempts, readStock)
+	}
+}
+
+// update returns a function that stores the result of a call, unless the call failed.
+func update[T any](to *T) func(T, error) error {
+	return func(value T, err error) error {
+		if err == nil {
+			*to = value
+		}
+		return err
+	}
+}
+
+func (c *Controller) readStock(ctx context.Context, spot bool) error {
+	if spot {
+		return update(&c.account.spotStock)(c.Verda.Stock(ctx, true))
+	}
+	return update(&c.account.stock)(c.Verda.Stock(ctx, false))
+}
+
+func (c *Controller) readVolumes(ctx context.Context) error {
+	err := update(&c.account.volumes)(c.Verda.Volumes(ctx))
+	if err == nil {
+		c.account.volumesAt = world.Now()
+	}
+	return err
+}
+
+// creationLag is how long a new instance may be unknown to Verda's other routes.
+const creationLag = 2 * minute
+
+// readInstances reads the list, and then asks by ID for each instance that should be in it and is not.
+func (c *Controller) readInstances(ctx context.Context, rows []operations.Rented) error {
+	listed, err := c.Verda.Instances(ctx)
+	a, now := &c.account, world.Now()
+	var found []seenInstance
+	for _, in := range listed {
+		found = append(found, seenInstance{in, now})
+	}
+	lookUp := func(id string, young bool) {
+		if slices.ContainsFunc(found, func(in seenInstance) bool { return in.ID == id }) {
+			return
+		}
+		in, failed := c.Verda.Instance(ctx, id)
+		switch before, known := a.instance(id); {
+		case failed == nil:
+			found = append(found, seenInstance{in, now})
+		case errors.Is(failed, verda.ErrNotFound) && !young:
+			found = append(found, seenInstance{verda.Instance{ID: id, Status: "notfound"}, now})
+		case known:
+			found = append(found, before)
+		}
+	}
+	for _, row := range rows {
+		if row.Stage.Billable() && row.Instance != "" {
+			lookUp(row.Instance, now-row.Requested < creationLag)
+		}
+	}
+	for _, in := range a.instances {
+		switch {
+		case in.Gone():
+		case err == nil:
+			lookUp(in.ID, false)
+		case !slices.ContainsFunc(found, func(other seenInstance) bool { return other.ID == in.ID }):
+			found = append(found, in)
+		}
+	}
+	a.instances = found
+	if err != nil {
+		return err
+	}
+	a.listedAt = now
+	for _, row := range rows {
+		if row.Stage.Billable() && row.Instance == "" {
+			c.searches[row.Name]++
+		}
+	}
+	return nil
+}
+
+func (a *account) instance(id string) (seenInstance, bool) {
+	if i := slices.IndexFunc(a.instances, func(in seenInstance) bool { return in.ID == id }); i >= 0 {
+		return a.instances[i], true
+	}
+	return seenInstance{}, false
+}
+
+func (a *account) instanceType(name string) (verda.Type, bool) {
+	if i := slices.IndexFunc(a.types, func(t verda.Type) bool { return t.Name == name }); i >= 0 {
+		return a.types[i], true
+	}
+	return verda.Type{}, false
+}
+
+// price is an instance's own, or the list price if costs are not counted in the account's currency.
+func (a *account) price(in verda.Instance) jobs.Price {
+	if in.Price > 0 && a.balance.Currency == a.currency {
+		return jobs.Price{Hour: in.Price, Currency: a.currency}
+	}
+	t, _ := a.instanceType(in.Type)
+	return jobs.Price{Hour: t.Price(in.Location, in.Spot), Currency: a.currency}
+}
+
+// locations lists where a type is in stock, within the settings' location.
+func (a *account) locations(s operations.RentingSettings, name string, spot bool) []string {
+	stock := a.stock
+	if spot {
+		stock = a.spotStock
+	}
+	return slices.DeleteFunc(stock.Locations(name), func(l string) bool { return s.Location != "" && l != s.Location })
+}
+
+// Charge is something that Verda bills the account for.
+type Charge struct {
+	ID, Name    string
+	Kind        ChargeKind
+	Price       jobs.Price
+	Since, Seen int64
+}
+
+// ChargeKind says what a Charge is for.
+type ChargeKind string
+
+// The kinds of charge.
+const (
+	InstanceCharge ChargeKind = "instance"
+	ReplicaCharge  ChargeKind = "replica"
+	VolumeCharge   ChargeKind = "volume"
+)
+
+func (a *account) charges() (out []Charge) {
+	add := func(kind ChargeKind, id, name string, price jobs.Price, since time.Time, seen int64) {
+		if price.Hour <= 0 || price.Currency == "" {
+			return
+		}
+		from := seen
+		if !since.IsZero() {
+			from = min(since.UnixMilli(), seen)
+		}
+		out = append(out, Charge{ID: id, Name: name, Kind: kind, Price: price, Since: from, Seen: seen})
+	}
+	for _, in := range a.instances {
+		if in.Billed() {
+			add(InstanceCharge, in.ID, in.Hostname, a.price(in.Instance), in.Created, in.at)
+		}
+	}
+	for _, r := range a.containers.replicas {
+		add(ReplicaCharge, r.ID, a.containers.name, a.containers.price, r.Started, a.containers.at)
+	}
+	for _, v := range a.volumes {
+		if v.Status != "deleted" {
+			add(VolumeCharge, v.ID, v.Name, jobs.Price{Hour: v.Price, Currency: cmp.Or(v.Currency, a.balance.Currency)}, v.Created, a.volumesAt)
+		}
+	}
+	return out
+}
+
+// Charges lists everything that Verda bills for, whoever created it. ready is false until this
+// leader has tried to read the account.
+func (c *Controller) Charges() (all []Charge, ready bool) {
+	s := c.snapshot()
+	return s.account.charges(), !c.connected() || s.at != 0
+}
+
+// UnitPrice is the hourly price of the machine or replica that would be rented next, or zero.
+func (c *Controller) UnitPrice() jobs.Price {
+	return c.snapshot().account.unitPrice(c.Operations().Renting.Settings)
+}
+
+func (a *account) unitPrice(s operations.RentingSettings) jobs.Price {
+	if !s.On || s.Deployment == "" && len(s.Types) == 0 {
+		return jobs.Price{}
+	}
+	if s.Deployment != "" {
+		return a.containers.price
+	}
+	inStock := slices.IndexFunc(s.Types, func(name string) bool { return len(a.locations(s, name, s.Spot)) > 0 })
+	t, _ := a.instanceType(s.Types[max(0, inStock)])
+	location := append(a.locations(s, t.Name, s.Spot), s.Location)[0]
+	return jobs.Price{Hour: t.Price(location, s.Spot), Currency: t.Currency}
+}
+
+// Offer is the lowest on-demand price of a machine with one GPU of a model, or zero.
+func (c *Controller) Offer(device string) jobs.Price {
+	return verda.Cheapest(c.snapshot().account.types, device)
+}

@@ -1,0 +1,189 @@
+// Package capacity decides which GPU machines the workshop should have, and reconciles towards that
+// on the leader. Decide is the only place that chooses; the rest observes or carries out.
+//
+// Four rules keep renting safe:
+//
+//  1. A machine's row is committed before Verda is asked for it, and only the call that committed
+//     the row sends the order, once. Everyone else can only look for the result (rent.go).
+//  2. An instance is deleted only by the ID in a row, and only after its jobs have ended, which
+//     happens once their results are stored, or after drainLimit (lifecycle.go).
+//  3. An instance is gone only when Verda says so for its ID (account.go).
+//  4. Rows outlive their machines, so anything of theirs that appears late is still deleted.
+package capacity
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"sync/atomic"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Durations in milliseconds, the unit of the tables.
+const (
+	second = 1000
+	minute = 60 * second
+	hour   = 60 * minute
+)
+
+// The actors that appear in the activity log and on drained machines.
+const (
+	ByTimetable = "the timetable"
+	ByBudget    = "the budget"
+	byRenting   = "automatic renting"
+)
+
+// Invitation describes the startup script of one machine.
+type Invitation struct {
+	Hostname string
+	NFS      string            // the shared volume's export, if any
+	Flags    map[string]string // the admin's extra agent settings
+	// CheckOnly asks whether a script could be made, without creating an auth key.
+	CheckOnly bool
+}
+
+// Controller is the capacity controller. Only World and Release are required.
+type Controller struct {
+	*world.World
+	// Release asks a machine to run its shutdown command.
+	Release func(context.Context, cluster.NodeID) error
+	// Runnable lists the waiting jobs that no pause, limit or class mode holds back.
+	Runnable func() []jobs.ID
+	// Expected reports whether a waiting job has a start time, as it does during a model download.
+	Expected func(jobs.ID) bool
+	// SettingUp reports whether a machine is making progress with its installation or models.
+	SettingUp func(name string) bool
+
+	Verda *verda.Client
+	// Invite returns a startup script that joins the workshop. It fails if no machine could join.
+	Invite func(context.Context, Invitation) (script string, err error)
+	// SetBudget carries out a cost/budget order.
+	SetBudget func(context.Context, status.Order) (string, error)
+
+	work sync.Mutex // serialises rounds and orders, and guards term
+	term
+
+	mu     sync.Mutex
+	memory memory
+
+	published atomic.Pointer[snapshot]
+}
+
+// term is the working state of one spell as leader.
+type term struct {
+	began, lastRound int64
+	account          account
+	attempts         map[string]attempt
+	hooks            map[string]int64 // when shutdown commands were requested, and machines went off
+	lastWorked       map[string]int64 // when each rented machine's ComfyUI last answered
+	searches         map[string]int   // complete lists in which a requested machine was missing
+	surplusSince     int64            // since when fewer replicas have been wanted than are held
+}
+
+// attempt is the latest try of a task that calls Verda.
+type attempt struct {
+	at           int64
+	err          error
+	failingSince int64
+}
+
+// snapshot is what pages and the cost meter read, without waiting for a round.
+type snapshot struct {
+	at       int64
+	account  account
+	attempts map[string]attempt
+}
+
+// termGap is the pause between rounds after which another server is assumed to have led.
+const termGap = 2 * minute
+
+// Round observes, decides and reconciles once. It returns errors of the workshop's own; those of
+// Verda are retried later and listed by Concerns.
+func (c *Controller) Round(ctx context.Context) error {
+	defer c.lock()()
+	ctx = cluster.ActedBy(ctx, byRenting)
+	if c.connected() {
+		c.readAccount(ctx, false)
+	}
+	o, d := c.decide()
+	err := errors.Join(applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o))
+	if !c.connected() {
+		return err
+	}
+	return errors.Join(err, c.reconcileInstances(ctx, o, d), c.reconcileReplicas(ctx, o, d))
+}
+
+// lock begins a round or an order, and returns the function that ends it.
+func (c *Controller) lock() (unlock func()) {
+	c.work.Lock()
+	if now := world.Now(); now-c.lastRound > termGap {
+		c.term = term{began: now, attempts: map[string]attempt{}, hooks: map[string]int64{}, lastWorked: map[string]int64{}, searches: map[string]int{}}
+		c.mu.Lock()
+		c.memory = memory{}
+		c.mu.Unlock()
+	}
+	return func() {
+		c.lastRound = world.Now()
+		c.published.Store(&snapshot{at: c.lastRound, account: c.account, attempts: maps.Clone(c.attempts)})
+		c.work.Unlock()
+	}
+}
+
+func (c *Controller) connected() bool { return c.Verda != nil && c.Verda.Configured() }
+
+func (c *Controller) decide() (*observation, Decision) {
+	o := observe(c.World)
+	c.complete(o)
+	return o, Decide(o.Situation)
+}
+
+// Wake is the number of machines that --wake should ask for.
+func (c *Controller) Wake() int {
+	_, d := c.decide()
+	return d.Wake
+}
+
+// retryAfter is the longest pause after a call to Verda has failed.
+const retryAfter = 15 * second
+
+// try runs a task if the interval has passed since its last attempt, and records the outcome.
+func (c *Controller) try(name string, interval int64, task func() error) {
+	last := c.attempts[name]
+	if last.err != nil {
+		interval = min(interval, retryAfter)
+	}
+	if world.Now()-last.at < interval {
+		return
+	}
+	next := attempt{err: task(), at: world.Now()}
+	if next.err != nil {
+		next.failingSince = next.at
+		if last.err != nil {
+			next.failingSince = last.failingSince
+		}
+	}
+	c.attempts[name] = next
+}
+
+// expire makes tasks due in the next round.
+func (c *Controller) expire(names ...string) {
+	for _, name := range names {
+		a := c.attempts[name]
+		a.at = 0
+		c.attempts[name] = a
+	}
+}
+
+// snapshot returns the state after the last round, or an empty one if that was long ago.
+func (c *Controller) snapshot() *snapshot {
+	if s := c.published.Load(); s != nil && world.Now()-s.at < 10*minute {
+		return s
+	}
+	return &snapshot{}
+}

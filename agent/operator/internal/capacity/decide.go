@@ -1,0 +1,208 @@
+package capacity
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+// Situation is everything that a Decision depends on. Times are milliseconds since 1970.
+type Situation struct {
+	Now int64
+
+	// ClassMachines is the number that the timetable asks for now. It can be 0 during a class.
+	ClassMachines int
+	InClass       bool
+	// EndedAt is the last end of class, for as long as waiting jobs must not start machines.
+	EndedAt int64
+	// Ending is set while the timetable carries out an end of class, and Reopened once it has
+	// reached a later step.
+	Ending, Reopened bool
+
+	Jobs          int  // running, or waiting and able to start
+	OvernightDue  bool // overnight renders could run now
+	OvernightSoon bool // or within 12 hours
+	BudgetSpent   bool
+
+	Renting  operations.RentingSettings
+	Machines []Machine
+}
+
+// Kind says how a machine can be stopped.
+type Kind int
+
+// The kinds of machine.
+const (
+	Free    Kind = iota // has no price, and is never drained
+	Paid                // is drained, and then runs its own shutdown command
+	Rented              // is deleted at Verda
+	Replica             // ends when its container deployment is scaled down
+)
+
+// Machine is a GPU machine that exists or has been requested.
+type Machine struct {
+	Name      string
+	Kind      Kind
+	Available bool // takes jobs
+	Busy      bool // holds a job, or is downloading what it needs
+	DrainedBy string
+
+	// These are set for Rented machines only.
+	Leaving   bool // already released, but may still be billed
+	Requested int64
+	IdleSince int64
+	KeepUntil int64
+}
+
+// Choice is a machine with the reason why it is wanted or released.
+type Choice struct {
+	Name   string // "" for a machine that has yet to be rented
+	Reason operations.Reason
+}
+
+// Decision is the wanted state.
+type Decision struct {
+	// Wanted lists the rented machines to keep and to add, or one entry for each wanted replica.
+	Wanted  []Choice
+	Release []Choice // rented machines to drain and delete
+
+	// Wake and Hold are for machines that are started by --wake and stopped by their shutdown command.
+	Wake int
+	Hold bool // idle machines must stay on
+
+	// Drain and Resume name the machines that stop and start accepting jobs.
+	Drain  []Drain
+	Resume []string
+}
+
+// Drain is a machine that must accept no new jobs, and on whose behalf.
+type Drain struct{ Name, Actor string }
+
+// idleLimit is how long a rented machine is kept without work outside a class.
+const idleLimit = 5 * minute
+
+// Decide returns the machines that the workshop should have. It is a pure function.
+func Decide(s Situation) Decision {
+	d := Decision{Hold: !s.BudgetSpent && (s.InClass || s.OvernightSoon)}
+	count, reason := s.demand()
+	d.decideRented(s, count, reason)
+	d.decideDrains(s, count)
+	switch {
+	case !s.Renting.On:
+		d.Wake = s.wake()
+	case s.Renting.Deployment != "":
+		for range min(count, int(s.Renting.MaxMachines)) {
+			d.Wanted = append(d.Wanted, Choice{Reason: reason})
+		}
+	}
+	return d
+}
+
+// demand is the number of machines to pay for. Only the timetable asks for more than one, so that
+// a long queue cannot multiply the bill.
+func (s Situation) demand() (int, operations.Reason) {
+	switch {
+	case s.BudgetSpent:
+		return 0, ""
+	case s.InClass:
+		return max(1, s.ClassMachines), operations.ForClass
+	case s.OvernightDue:
+		return 1, operations.ForOvernight
+	case s.Jobs > 0 && s.EndedAt == 0:
+		return 1, operations.ForJobs
+	}
+	return 0, ""
+}
+
+// wake is the number for --wake: one machine for each job, which --wake-replicas limits.
+func (s Situation) wake() int {
+	if s.BudgetSpent {
+		return 0
+	}
+	n := s.ClassMachines
+	if s.OvernightDue {
+		n = max(n, 1)
+	}
+	if s.EndedAt == 0 {
+		n = max(n, s.Jobs)
+	}
+	return n
+}
+
+func (d *Decision) decideRented(s Situation, count int, reason operations.Reason) {
+	var active []Machine
+	billed, others := 0, 0
+	for _, m := range s.Machines {
+		switch {
+		case m.Kind == Rented:
+			billed++
+			if !m.Leaving {
+				active = append(active, m)
+			}
+		case m.Available:
+			others++
+		}
+	}
+	first := func(yes bool) int {
+		if yes {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(active, func(a, b Machine) int {
+		return cmp.Or(first(a.KeepUntil > s.Now)-first(b.KeepUntil > s.Now), first(a.Busy)-first(b.Busy), first(a.Available)-first(b.Available))
+	})
+
+	rents, limit := s.Renting.On && s.Renting.Deployment == "", int(s.Renting.MaxMachines)
+	for _, m := range active {
+		keep := func(why operations.Reason) { d.Wanted = append(d.Wanted, Choice{m.Name, why}) }
+		release := func(why operations.Reason) { d.Release = append(d.Release, Choice{m.Name, why}) }
+		switch {
+		case s.BudgetSpent:
+			release(operations.ReleasedBudget)
+		case !rents:
+			release(operations.ReleasedRentingOff)
+		case len(d.Wanted) >= limit:
+			release(operations.ReleasedOverLimit)
+		case m.KeepUntil > s.Now:
+			keep(operations.ForAdmin)
+		case len(d.Wanted) < count:
+			keep(reason)
+		case max(m.Requested, m.KeepUntil) < s.EndedAt:
+			release(operations.ReleasedClassEnded)
+		case m.Busy || s.Now-m.IdleSince < idleLimit:
+			keep(operations.ForJobs)
+		default:
+			release(operations.ReleasedIdle)
+		}
+	}
+	if rents {
+		for range min(count-len(d.Wanted)-others, limit-billed) {
+			d.Wanted = append(d.Wanted, Choice{Reason: reason})
+		}
+	}
+}
+
+// decideDrains never changes a drain that a person made. Rented machines and replicas are drained
+// anyway before they are removed; at the end of class they are listed here too, so that the
+// timetable can drain them before it lets the jobs start that wind-down held back.
+func (d *Decision) decideDrains(s Situation, count int) {
+	for _, m := range s.Machines {
+		released := slices.IndexFunc(d.Release, func(c Choice) bool { return c.Name == m.Name })
+		switch {
+		case m.DrainedBy == ByBudget && !s.BudgetSpent,
+			m.DrainedBy == ByTimetable && !s.Ending && (s.Reopened || s.OvernightSoon),
+			m.DrainedBy == byRenting && m.Kind == Rented && released < 0:
+			d.Resume = append(d.Resume, m.Name)
+		case m.DrainedBy != "":
+		case m.Kind == Paid && s.Ending:
+			d.Drain = append(d.Drain, Drain{m.Name, ByTimetable})
+		case m.Kind == Paid && s.BudgetSpent:
+			d.Drain = append(d.Drain, Drain{m.Name, ByBudget})
+		case m.Kind == Replica && s.EndedAt != 0 && count == 0,
+			released >= 0 && d.Release[released].Reason == operations.ReleasedClassEnded:
+			d.Drain = append(d.Drain, Drain{m.Name, byRenting})
+		}
+	}
+}

@@ -1,0 +1,258 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+)
+
+const (
+	// A machine is deleted if it has not joined or become ready this long after its order, or if
+	// its ComfyUI has stopped answering for silenceLimit.
+	joinLimit    = 20 * minute
+	readyLimit   = hour
+	silenceLimit = 10 * minute
+	// reportTime is how long a new leader gives machines to report before it applies those limits.
+	reportTime = 2 * minute
+
+	// An order with an unknown outcome is given up after searchTime, if its machine was missing
+	// from at least minSearches lists.
+	searchTime  = 5 * minute
+	minSearches = 5
+
+	// drainTime lets an assignment that was decided before a drain reach the table.
+	drainTime = 3 * second
+	// drainLimit stops a job that never ends from keeping its machine. The job returns to the queue
+	// when its lease expires.
+	drainLimit = 2 * hour
+
+	taskSweep = "sweep"
+)
+
+func deleteTask(name string) string { return "delete " + name }
+
+func (c *Controller) reconcileInstances(ctx context.Context, o *observation, d Decision) (err error) {
+	changed := false
+	for _, row := range o.table.Renting.Machines {
+		before := row
+		if i := slices.IndexFunc(d.Release, func(r Choice) bool { return r.Name == row.Name }); i >= 0 {
+			release(&row, d.Release[i].Reason)
+		}
+		c.follow(o, &row)
+		if row != before {
+			changed = true
+			actor := ""
+			if before.Stage.Active() && !row.Stage.Active() {
+				actor = byRenting
+			}
+			if failed := c.put(cluster.ActedBy(ctx, actor), &row); failed != nil {
+				err = errors.Join(err, failed)
+				continue
+			}
+		}
+		switch row.Stage {
+		case operations.StageDraining, operations.StageDeleting:
+			err = errors.Join(err, c.remove(ctx, o, row))
+		case operations.StageCleaning:
+			err = errors.Join(err, c.clean(ctx, o, row))
+		}
+	}
+	c.sweep(ctx, o.table.Renting.Machines)
+	if !changed { // otherwise the decision is out of date
+		c.rentWanted(ctx, o, d)
+	}
+	return err
+}
+
+// release starts draining an active machine.
+func release(row *operations.Rented, why operations.Reason) {
+	if row.Stage.Active() {
+		row.Stage, row.Reason, row.Released = operations.StageDraining, why, world.Now()
+	}
+}
+
+// follow updates a row with what Verda and the machine itself have reported.
+func (c *Controller) follow(o *observation, row *operations.Rented) {
+	c.identify(o, row)
+	if !row.Stage.Billable() {
+		return
+	}
+	member, isMember := o.member(row.Name)
+	in, known := c.account.instance(row.Instance)
+	switch {
+	case row.Instance == "":
+		if o.Now-row.Requested >= searchTime && c.searches[row.Name] >= minSearches && !member.Here {
+			release(row, operations.ReleasedNotCreated)
+			row.Stage = operations.StageCleaning
+		}
+	case known && in.Gone():
+		release(row, operations.ReleasedReclaimed)
+		row.Stage = operations.StageCleaning
+	case known && in.Failed():
+		release(row, operations.ReleasedFailed)
+	}
+	row.OSVolume = cmp.Or(row.OSVolume, in.OSVolume)
+	if !row.Stage.Active() {
+		return
+	}
+
+	if isMember && member.Here {
+		row.Joined = cmp.Or(row.Joined, o.Now)
+	}
+	if works(member) {
+		row.Ready = cmp.Or(row.Ready, o.Now)
+	}
+	if works(member) || o.holdsJobs(row.Name) || c.lastWorked[row.Name] == 0 {
+		c.lastWorked[row.Name] = o.Now
+	}
+	switch age := o.Now - row.Requested; {
+	case o.Now-c.began < reportTime, row.Adopted && row.KeepUntil > o.Now:
+	case row.Joined == 0 && age >= joinLimit:
+		release(row, operations.ReleasedNotJoined)
+	case row.Ready == 0 && age >= readyLimit:
+		release(row, operations.ReleasedNotReady)
+	case row.Ready != 0 && o.Now-c.lastWorked[row.Name] >= silenceLimit:
+		release(row, operations.ReleasedSilent)
+	}
+}
+
+// identify finds the instance of an order whose answer was lost. If the order had been given up,
+// the instance is deleted.
+func (c *Controller) identify(o *observation, row *operations.Rented) {
+	if row.Adopted || row.Instance != "" && row.Stage.Billable() {
+		return
+	}
+	i := slices.IndexFunc(c.account.instances, func(in seenInstance) bool {
+		return in.Hostname == row.Name && in.Tags[tagKey] == row.Name && !in.Gone() && in.Status != "deleting"
+	})
+	if i < 0 {
+		return
+	}
+	row.Instance = c.account.instances[i].ID
+	switch {
+	case row.Stage == operations.StageRequested:
+		row.Stage = operations.StageRunning
+	case !row.Stage.Billable():
+		row.Stage, row.Released = operations.StageDraining, o.Now
+	}
+}
+
+// remove drains a released machine, and deletes its instance once it holds no job.
+func (c *Controller) remove(ctx context.Context, o *observation, row operations.Rented) error {
+	settled := true
+	for _, member := range o.members {
+		if !IsHost(member.Name, row.Name) {
+			continue
+		}
+		if current, _ := c.Node(member.ID); current.Drain == nil {
+			return c.Commit(ctx, &state.DrainNode{ID: member.ID})
+		}
+		settled = settled && member.Drain != nil && o.Now-member.Drain.At >= drainTime
+	}
+	if !settled || o.holdsJobs(row.Name) && o.Now-row.Released < drainLimit {
+		return nil
+	}
+	if row.Instance == "" {
+		return nil
+	}
+	if row.Stage != operations.StageDeleting {
+		row.Stage = operations.StageDeleting
+		if err := c.put(cluster.ActedBy(ctx, ""), &row); err != nil {
+			return err
+		}
+	}
+	c.try(deleteTask(row.Name), 30*second, func() error {
+		if c.hostsServer(row.Name) {
+			return errors.New("it is one of the workshop's servers and holds its data")
+		}
+		defer c.expire(readInstances)
+		return c.Verda.Delete(ctx, row.Instance)
+	})
+	return nil
+}
+
+func (c *Controller) hostsServer(hostname string) bool {
+	return slices.ContainsFunc(c.Nodes(), func(n state.Node) bool { return n.Core() && n.Left == 0 && IsHost(n.Name, hostname) })
+}
+
+// clean removes what a machine leaves behind: its place in the workshop, its OS volume and its script.
+func (c *Controller) clean(ctx context.Context, o *observation, row operations.Rented) error {
+	for _, member := range o.members {
+		if !IsHost(member.Name, row.Name) || member.Core() {
+			continue
+		}
+		if err := c.Commit(ctx, &state.LeaveNode{ID: member.ID}); err != nil {
+			return err
+		}
+	}
+	task, done := deleteTask(row.Name), false
+	if c.attempts[task].err == nil {
+		c.expire(task)
+	}
+	c.try(task, retryAfter, func() error {
+		err := deleteRemains(ctx, c.Verda, row)
+		done = err == nil
+		return err
+	})
+	if !done {
+		return nil
+	}
+	row.Stage = operations.StageDeleted
+	if err := c.put(ctx, &row); err != nil {
+		return err
+	}
+	delete(c.attempts, task)
+	delete(c.searches, row.Name)
+	delete(c.lastWorked, row.Name)
+	c.expire(readVolumes, readScripts)
+	return nil
+}
+
+func deleteRemains(ctx context.Context, client *verda.Client, row operations.Rented) (err error) {
+	if row.OSVolume != "" {
+		err = client.DeleteOSVolume(ctx, row.OSVolume)
+	}
+	if row.Script != "" {
+		err = errors.Join(err, client.DeleteScript(ctx, row.Script))
+	}
+	return err
+}
+
+// sweep deletes the scripts and OS volumes of deleted machines whose IDs were never learnt. It
+// recognises them by their row's random name, so it does not apply to adopted machines.
+func (c *Controller) sweep(ctx context.Context, rows []operations.Rented) {
+	var remains []operations.Rented
+	for _, row := range rows {
+		if row.Stage != operations.StageDeleted || row.Adopted {
+			continue
+		}
+		for _, script := range c.account.scripts {
+			if script.Name == row.Name {
+				remains = append(remains, operations.Rented{Script: script.ID})
+			}
+		}
+		for _, volume := range c.account.volumes {
+			if volume.OS && volume.Name == verda.OSVolumeName(row.Name) {
+				remains = append(remains, operations.Rented{OSVolume: volume.ID})
+			}
+		}
+	}
+	if len(remains) == 0 {
+		delete(c.attempts, taskSweep)
+		return
+	}
+	c.try(taskSweep, minute, func() (err error) {
+		for _, one := range remains {
+			err = errors.Join(err, deleteRemains(ctx, c.Verda, one))
+		}
+		c.expire(readVolumes, readScripts)
+		return err
+	})
+}

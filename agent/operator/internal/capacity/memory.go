@@ -1,0 +1,125 @@
+package capacity
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/state"
+)
+
+// memory is what a leader has seen since it began to lead. Losing it delays a release by a few
+// minutes, and cannot cause a second rental or a deletion.
+type memory struct {
+	machines map[string]machineHistory // by the name in the workshop
+	waiting  map[jobs.ID]int64         // since when each job has been able to start
+	// refused holds the waiting jobs that an idle machine did not take. Whether a machine has a
+	// job's nodes, models and memory shows only once it is there; another would do no better.
+	refused map[jobs.ID]bool
+
+	night        nightState
+	nightSince   int64 // since when overnight renders have been due in that state
+	nightRefused bool
+}
+
+type machineHistory struct {
+	lastJob   int64 // when it was last busy
+	freeSince int64 // since when it has worked without being busy; 0 = it is not free
+}
+
+// How long an idle machine may leave work untouched before the work counts as unrunnable. The
+// scheduler waits two minutes after a job before it starts an overnight render.
+const (
+	jobPatience   = 2 * minute
+	nightPatience = 4 * minute
+)
+
+// complete adds the waiting jobs and the machines' history to an observation.
+func (c *Controller) complete(o *observation) {
+	var runnable []jobs.ID
+	if c.Runnable != nil {
+		runnable = c.Runnable()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.memory.refused == nil {
+		c.memory.refused = map[jobs.ID]bool{}
+	}
+	freeSince := c.followMachines(o)
+	c.followJobs(o, runnable, freeSince)
+	c.followNight(o, freeSince)
+}
+
+// followMachines returns since when a machine of the kind that the controller would start has been
+// free, or 0 if none is.
+func (c *Controller) followMachines(o *observation) (freeSince int64) {
+	seen := make(map[string]machineHistory, len(o.members))
+	for _, member := range o.members {
+		h, known := c.memory.machines[member.Name]
+		if !known {
+			h = machineHistory{lastJob: c.lastJob(member)}
+		}
+		busy := o.held[member.Name] > 0 || member.Here && c.SettingUp != nil && c.SettingUp(member.Name)
+		switch {
+		case busy:
+			h = machineHistory{lastJob: o.Now}
+		case works(member):
+			h.freeSince = cmp.Or(h.freeSince, o.Now)
+		default:
+			h.freeSince = 0
+		}
+		seen[member.Name] = h
+		if h.freeSince != 0 && (o.isRented(member) || o.isReplica(member) || !o.Renting.On && member.Drain == nil && !member.Core()) {
+			freeSince = min(cmp.Or(freeSince, o.Now), h.freeSince)
+		}
+		for i := range o.Machines {
+			if m := &o.Machines[i]; m.Kind == Rented && IsHost(member.Name, m.Name) {
+				m.Busy, m.IdleSince = m.Busy || busy, max(m.IdleSince, h.lastJob)
+			}
+		}
+	}
+	c.memory.machines = seen
+	return freeSince
+}
+
+func (c *Controller) lastJob(m world.Machine) (ended int64) {
+	c.Jobs(func(t *jobs.Table) {
+		for _, j := range t.Recent(1, func(j *jobs.Job) bool { return path.Dir(string(j.Worker)) == m.Name }) {
+			ended = j.Ended
+		}
+	})
+	return ended
+}
+
+func (c *Controller) followJobs(o *observation, runnable []jobs.ID, freeSince int64) {
+	m, waiting := &c.memory, make(map[jobs.ID]int64, len(runnable))
+	for _, id := range runnable {
+		waiting[id] = cmp.Or(m.waiting[id], o.Now)
+		if !m.refused[id] && freeSince != 0 && o.Now-max(freeSince, waiting[id]) >= jobPatience {
+			m.refused[id] = c.Expected == nil || !c.Expected(id)
+		}
+		if !m.refused[id] {
+			o.Jobs++
+		}
+	}
+	m.waiting = waiting
+	maps.DeleteFunc(m.refused, func(id jobs.ID, _ bool) bool { return waiting[id] == 0 })
+}
+
+func (c *Controller) followNight(o *observation, freeSince int64) {
+	m := &c.memory
+	if o.OvernightDue && slices.ContainsFunc(c.Settings().Pauses, func(p state.Pause) bool { return p.Scope == state.PauseAll }) {
+		o.OvernightDue = false
+	}
+	if !o.OvernightDue || m.night != o.night {
+		m.night, m.nightSince, m.nightRefused = o.night, o.Now, false
+	}
+	rendering := len(o.held) > 0
+	if freeSince != 0 && !rendering && o.Now-max(freeSince, m.nightSince) >= nightPatience {
+		m.nightRefused = true
+	}
+	o.OvernightDue = o.OvernightDue && !m.nightRefused
+}

@@ -1,0 +1,191 @@
+package capacity
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+// observation is one reading of the tables and of the machines' reports.
+type observation struct {
+	Situation
+	table   operations.Table
+	members []world.Machine
+	held    map[string]int // jobs by machine name, until their results are stored
+	night   nightState
+}
+
+// nightState is what the overnight renders have left to do. It changes whenever one ends.
+type nightState struct {
+	dailies.Plan
+	unfinished int
+}
+
+// observe reads everything except the waiting jobs and what only the Controller remembers.
+func observe(w *world.World) *observation {
+	now := world.Now()
+	o := &observation{table: w.Operations(), members: w.Machines(), held: map[string]int{}}
+	o.Now, o.Renting, o.BudgetSpent = now, o.table.Renting.Settings, o.table.Ledger.Spent()
+	o.readTimetable()
+	w.Dailies(func(d *dailies.Table, t *jobs.Table) {
+		t.Held(func(j *jobs.Job) bool {
+			name := path.Dir(string(j.Worker))
+			o.held[name]++
+			// A job that is finishing on a drained machine needs no other.
+			drained := slices.ContainsFunc(o.members, func(m world.Machine) bool { return m.Name == name && m.Drain != nil })
+			if j.Priority != jobs.Overnight && !drained && !o.isLeaving(name) {
+				o.Jobs++
+			}
+			return true
+		})
+		o.readNight(d, t)
+	})
+
+	for _, row := range o.table.Renting.Machines {
+		if !row.Stage.Billable() {
+			continue
+		}
+		m := Machine{
+			Name: row.Name, Kind: Rented, Leaving: !row.Stage.Active(),
+			Requested: row.Requested, IdleSince: max(row.Requested, row.Ready), KeepUntil: row.KeepUntil,
+		}
+		if member, ok := o.member(row.Name); ok {
+			m.Available, m.Busy = len(member.Ready()) > 0, o.holdsJobs(row.Name)
+			if member.Drain != nil && !m.Leaving {
+				m.DrainedBy = member.Drain.Actor
+			}
+		}
+		o.Machines = append(o.Machines, m)
+	}
+	for _, member := range o.members {
+		if o.isRented(member) {
+			continue
+		}
+		m := Machine{Name: member.Name, Available: len(member.Available()) > 0, Busy: o.held[member.Name] > 0}
+		if member.Drain != nil {
+			m.DrainedBy = member.Drain.Actor
+		}
+		switch {
+		case o.isReplica(member):
+			m.Kind = Replica
+		case o.table.Ledger.Last(member.ID).Price.Hour > 0:
+			m.Kind = Paid
+		}
+		o.Machines = append(o.Machines, m)
+	}
+	return o
+}
+
+func (o *observation) readTimetable() {
+	class, on := o.table.Timetable.ClassAt(o.Now)
+	o.InClass, o.ClassMachines = on, int(class.Machines)
+	var last, next operations.Step
+	for _, step := range o.table.Timetable.Steps {
+		if step.Skipped {
+			continue
+		}
+		if step.At > o.Now {
+			next = step
+			break
+		}
+		last = step
+	}
+	o.Reopened = last.At != 0 && last.Do != operations.End
+	// Jobs that are left over wait for tomorrow's class, or for 12 hours if there is none.
+	if last.Do == operations.End && (o.Now-last.At < 12*hour || next.At != 0 && next.At-last.At < 24*hour) {
+		o.EndedAt = last.At
+	}
+}
+
+// nightStandstill is how long machines are held for overnight renders of which none starts.
+const nightStandstill = 20 * minute
+
+func (o *observation) readNight(d *dailies.Table, t *jobs.Table) {
+	night := d.Night(o.Now)
+	if night.Until <= o.Now {
+		return
+	}
+	o.night.Plan = night.Plan
+	for _, render := range d.All() {
+		if !jobs.State(render.State).Ended() {
+			o.night.unfinished++
+		}
+	}
+	if o.night.unfinished == 0 {
+		return
+	}
+	moved := night.From
+	for _, j := range t.Recent(1, nil) {
+		moved = max(moved, j.Ended)
+	}
+	o.OvernightSoon = night.From <= o.Now+12*hour && (t.Count().Running > 0 || o.Now-moved < nightStandstill)
+	o.OvernightDue = night.Open(o.Now) && (night.Budget == 0 || night.Spent < night.Budget)
+}
+
+// OvernightSoon reports whether overnight renders are running or will start within 12 hours.
+func OvernightSoon(w *world.World) bool {
+	o := &observation{Situation: Situation{Now: world.Now()}}
+	w.Dailies(o.readNight)
+	return o.OvernightSoon
+}
+
+// IsHost reports whether a workshop machine's name is the one that it gets on a host. The tailnet
+// adds a number if a machine joins again with a new identity; that is recognised only for the random
+// names of rented machines, where it cannot be another host's name.
+func IsHost(member, hostname string) bool {
+	if strings.EqualFold(member, hostname) || strings.EqualFold(strings.TrimPrefix(member, "comfyume-"), hostname) {
+		return true
+	}
+	suffix, found := strings.CutPrefix(member, hostname)
+	return found && strings.HasPrefix(suffix, "-") && strings.Trim(suffix[1:], "0123456789") == "" && generatedName.MatchString(hostname)
+}
+
+// member finds the workshop machine on a host. Of several, it is the newest that is online.
+func (o *observation) member(hostname string) (found world.Machine, ok bool) {
+	for _, m := range o.members {
+		if IsHost(m.Name, hostname) && (!ok || m.Here && !found.Here || m.Here == found.Here && m.Joined > found.Joined) {
+			found, ok = m, true
+		}
+	}
+	return found, ok
+}
+
+// holdsJobs reports whether any workshop machine on a host has a job whose results are not stored yet.
+func (o *observation) holdsJobs(hostname string) bool {
+	for name := range o.held {
+		if IsHost(name, hostname) {
+			return true
+		}
+	}
+	return false
+}
+
+func (o *observation) isLeaving(member string) bool {
+	return slices.ContainsFunc(o.table.Renting.Machines, func(row operations.Rented) bool {
+		return row.Stage != operations.StageDeleted && !row.Stage.Active() && IsHost(member, row.Name)
+	})
+}
+
+// names reports whether a name in a Decision means a workshop machine.
+func (o *observation) names(name string, m world.Machine) bool {
+	return name == m.Name || IsHost(m.Name, name) && o.isRented(m)
+}
+
+func (o *observation) isRented(m world.Machine) bool {
+	return slices.ContainsFunc(o.table.Renting.Machines, func(row operations.Rented) bool {
+		return row.Stage != operations.StageDeleted && IsHost(m.Name, row.Name)
+	})
+}
+
+func (o *observation) isReplica(m world.Machine) bool {
+	return m.Replica && !m.Core() && (o.table.Renting.Scaled != "" || o.Renting.On && o.Renting.Deployment != "")
+}
+
+// works reports whether a machine's ComfyUI answers, whether or not the machine is drained.
+func works(m world.Machine) bool { return m.Here && slices.ContainsFunc(m.Workers, reports.Answers) }

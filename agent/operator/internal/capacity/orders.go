@@ -1,0 +1,319 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize/english"
+)
+
+// Limits of the settings.
+const (
+	maxMachines = 20
+	maxListed   = 20 // types, and flags
+	minDiskGB   = 40
+	maxDiskGB   = 4000
+	defaultKeep = hour
+	longestKeep = 7 * 24 * hour
+)
+
+type orderIDKey struct{}
+
+// WithOrderID names the order that ctx belongs to. An order that is repeated, even at another
+// leader, rents only one machine.
+func WithOrderID(ctx context.Context, id string) context.Context {
+	return context.WithValue(ctx, orderIDKey{}, id)
+}
+
+// Do carries out a renting order.
+func (c *Controller) Do(ctx context.Context, o status.Order) (string, error) {
+	if o.Verb != "renting/refresh" && !o.DryRun {
+		if err := c.Agreed(ctx, operations.KindSetRenting); err != nil {
+			return "", err
+		}
+	}
+	switch {
+	case o.DryRun && o.Verb != "renting/rent":
+		return "", invalid("Only renting a machine has a dry run.")
+	case o.Verb == "renting/off":
+		return c.turnOff(ctx)
+	case !c.connected():
+		return "", cluster.Errorf(cluster.Conflict, "The leading server has no Verda credentials. %s", cure.VerdaCredentials.Say())
+	}
+	defer c.lock()()
+	switch o.Verb {
+	case "renting/refresh":
+		return "Read the Verda account.", c.refresh(ctx)
+	case "renting/on":
+		return c.turnOn(ctx, o)
+	case "renting/rent":
+		return c.rentByHand(ctx, o)
+	case "renting/release":
+		return c.releaseByHand(ctx, o.Name)
+	case "renting/adopt":
+		return c.adopt(ctx, o)
+	}
+	return "", world.Unknown(o)
+}
+
+func invalid(format string, args ...any) error {
+	return cluster.Errorf(cluster.Invalid, format, args...)
+}
+
+// refused explains a failure. Its code is one that callers do not retry, since each try calls Verda.
+func refused(what string, err error) error {
+	return cluster.Errorf(cluster.Conflict, "%s: %s.", what, strings.TrimSuffix(err.Error(), "."))
+}
+
+// refresh reads the whole account now.
+func (c *Controller) refresh(ctx context.Context) error {
+	c.readAccount(ctx, true)
+	for _, task := range readTasks() {
+		if err := c.attempts[task].err; err != nil && task != readReplicas { // a wrong deployment must not block its correction
+			return refused("Couldn't read the Verda account", err)
+		}
+	}
+	return nil
+}
+
+func (c *Controller) turnOff(ctx context.Context) (string, error) {
+	settings := c.Operations().Renting.Settings
+	settings.On = false
+	return "Renting is off. Rented machines will finish their jobs and then be deleted.", c.Commit(ctx, &operations.SetRenting{RentingSettings: settings})
+}
+
+func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error) {
+	if o.Renting == nil {
+		return "", invalid("Choose the GPU types and the maximum number of machines.")
+	}
+	s := *o.Renting
+	s.On = true
+	if err := c.refresh(ctx); err != nil {
+		return "", err
+	}
+	if err := c.checkSettings(ctx, &s); err != nil {
+		return "", err
+	}
+	ledger, currency := c.Operations().Ledger, c.account.balance.Currency
+	given := ledger.Budget.Currency
+	if words := strings.Fields(strings.ToUpper(o.Amount)); len(words) > 0 {
+		given = words[len(words)-1]
+		if given == ledger.Display.Currency {
+			given = ledger.Display.From
+		}
+	}
+	if given != currency {
+		return "", invalid("Renting requires a budget in %s, the currency of your Verda account.", currency)
+	}
+	if o.Amount != "" {
+		if _, err := c.SetBudget(ctx, status.Order{Verb: "cost/budget", Amount: o.Amount, At: o.At, Zone: o.Zone}); err != nil {
+			return "", err
+		}
+	}
+	budget := c.Operations().Ledger.Budget
+	words := fmt.Sprintf("Renting is on, for up to %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Amount, currency))
+	return words, c.Commit(ctx, &operations.SetRenting{RentingSettings: s})
+}
+
+// checkSettings validates settings against the account, and fills in the shared volume's ID and location.
+func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSettings) error {
+	switch {
+	case s.MaxMachines < 1 || s.MaxMachines > maxMachines:
+		return invalid("Enter a maximum of 1 to %d machines.", maxMachines)
+	case len(s.Types) > maxListed || len(s.Flags) > maxListed || len(strings.Join(s.Flags, "")) > 4000:
+		return invalid("Enter at most %d GPU types and %[1]d short settings.", maxListed)
+	case s.DiskGB != 0 && (s.DiskGB < minDiskGB || s.DiskGB > maxDiskGB):
+		return invalid("Enter a disk size from %d to %d GB.", minDiskGB, maxDiskGB)
+	case (s.Deployment == "") == (len(s.Types) == 0):
+		return invalid("Choose either GPU types or a container deployment.")
+	case s.Deployment != "":
+		*s = operations.RentingSettings{On: true, MaxMachines: s.MaxMachines, Deployment: s.Deployment}
+		if _, err := c.replicaPrice(ctx, s.Deployment); err != nil {
+			return invalid("Couldn't read the container deployment %.60q: %v.", s.Deployment, err)
+		}
+		return nil
+	}
+	for _, name := range s.Types {
+		if t, known := c.account.instanceType(name); !known || !t.Rentable() {
+			return invalid("%.40q isn't a GPU type that can be rented at Verda.", name)
+		}
+	}
+	in := Invitation{Hostname: machineName(""), Flags: parseFlags(s.Flags), CheckOnly: true}
+	s.Location = strings.ToUpper(s.Location)
+	if s.Volume != "" {
+		shares := slices.DeleteFunc(slices.Clone(c.account.volumes), func(v verda.Volume) bool {
+			return !v.Shared() || v.ID != s.Volume && v.Name != s.Volume
+		})
+		switch {
+		case len(shares) != 1:
+			return invalid("Your Verda account has %d shared volumes with the name or ID %.60q. Choose exactly one.", len(shares), s.Volume)
+		case s.Location != "" && s.Location != shares[0].Location:
+			return invalid("The shared volume is in %s, so machines must be rented there too.", shares[0].Location)
+		}
+		s.Volume, s.Location, in.NFS = shares[0].ID, shares[0].Location, shares[0].Export
+	} else if _, known := c.account.stock[s.Location]; s.Location != "" && !known {
+		return invalid("%.20q isn't one of Verda's locations.", s.Location)
+	}
+	if _, err := c.Invite(ctx, in); err != nil {
+		return refused("Rented machines wouldn't be able to join", err)
+	}
+	return nil
+}
+
+// keepUntil is when a machine that the admin asked for becomes subject to the usual rules.
+func keepUntil(o status.Order) (int64, error) {
+	now := world.Now()
+	if o.Until != 0 && (o.Until <= now || o.Until > now+longestKeep) {
+		return 0, invalid("Choose a time within the next seven days to keep the machine until.")
+	}
+	return cmp.Or(o.Until, now+defaultKeep), nil
+}
+
+// checkRoom refuses one more machine unless instances may be rented and the limit allows it.
+func checkRoom(renting operations.Renting) error {
+	billed := 0
+	for _, row := range renting.Machines {
+		if row.Stage.Billable() {
+			billed++
+		}
+	}
+	switch s := renting.Settings; {
+	case !s.On:
+		return cluster.Errorf(cluster.Conflict, "Renting is off. Turn it on first, with a budget and a maximum number of machines.")
+	case s.Deployment != "":
+		return cluster.Errorf(cluster.Conflict, "This workshop uses the container deployment %s instead of renting machines.", s.Deployment)
+	case billed >= int(s.MaxMachines):
+		return cluster.Errorf(cluster.Quota, "The limit of %s has been reached. Release one or raise the limit.", english.Plural(int(s.MaxMachines), "rented machine", ""))
+	}
+	return nil
+}
+
+func (c *Controller) rentByHand(ctx context.Context, o status.Order) (string, error) {
+	c.readAccount(ctx, false)
+	table := c.Operations()
+	id, _ := ctx.Value(orderIDKey{}).(string)
+	r := request{name: machineName(cmp.Or(id, rand.Text())), types: table.Renting.Settings.Types, spot: o.Spot, reason: operations.ForAdmin}
+	if row, repeated := table.Renting.Machine(r.name); repeated {
+		return fmt.Sprintf("%s: %s.", row.Name, describe(row)), nil
+	}
+	if o.Name != "" {
+		r.types = []string{o.Name}
+	} else {
+		r.spot = r.spot || table.Renting.Settings.Spot
+	}
+	var err error
+	if r.keepUntil, err = keepUntil(o); err != nil {
+		return "", err
+	}
+	if o.DryRun {
+		return c.dryRun(ctx, table, r)
+	}
+	if err := checkRoom(table.Renting); err != nil {
+		return "", err
+	}
+	row, err := c.rent(ctx, table, r)
+	switch {
+	case row.Revision != 0 && row.Stage == operations.StageRequested:
+		return fmt.Sprintf("Requested %s, but Verda hasn't confirmed it yet. Don't rent another: it will appear here if it was created.", row.Name), nil
+	case err != nil && row.Instance == "":
+		return "", refused("Couldn't rent a machine", err)
+	}
+	return fmt.Sprintf("Renting %s (%s, %s per hour). It is kept until %s, and then deleted once it is idle.",
+		row.Name, row.Type, status.Money(row.Price.Hour, row.Price.Currency), c.clock(row.KeepUntil)), nil
+}
+
+func (c *Controller) clock(at int64) string {
+	return c.TimeZone().Stamp(time.UnixMilli(at), "Mon 15:04")
+}
+
+// dryRun lists the calls that renting and deleting one machine would make. Reads are real.
+func (c *Controller) dryRun(ctx context.Context, table operations.Table, r request) (string, error) {
+	if len(r.types) == 0 {
+		return "", invalid("Choose a GPU type.")
+	}
+	var calls []string
+	client := c.Verda.WithDryRun(func(call string) { calls = append(calls, call) })
+	row, order, invitation, err := c.prepare(ctx, table, r)
+	if err == nil {
+		invitation.CheckOnly = true
+		var script string
+		if script, err = c.Invite(ctx, invitation); err == nil {
+			err = place(ctx, client, &row, order, script)
+		}
+	}
+	if err == nil {
+		err = errors.Join(client.Delete(ctx, row.Instance), deleteRemains(ctx, client, row))
+	}
+	if err != nil {
+		return "", refused("Renting a machine would fail", err)
+	}
+	return strings.Join(calls, "\n"), nil
+}
+
+func (c *Controller) releaseByHand(ctx context.Context, name string) (string, error) {
+	rows := c.Operations().Renting.Machines
+	i := slices.IndexFunc(rows, func(row operations.Rented) bool {
+		return row.Stage != operations.StageDeleted && IsHost(name, row.Name)
+	})
+	if i < 0 {
+		return "", cluster.Errorf(cluster.NotFound, "This workshop has no rented or adopted machine named %.60q.", name)
+	}
+	row := rows[i]
+	if !row.Stage.Active() {
+		return row.Name + " is already being deleted.", nil
+	}
+	release(&row, operations.ReleasedByAdmin)
+	if err := c.put(ctx, &row); err != nil {
+		return "", err
+	}
+	words := row.Name + " will finish its jobs and then be deleted."
+	o, _ := c.decide()
+	if _, why := o.demand(); why != "" {
+		words += " Another will be rented if it is needed " + purpose(why) + ". To prevent that, turn renting off."
+	}
+	return words, nil
+}
+
+func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) {
+	until, err := keepUntil(o)
+	if err != nil {
+		return "", err
+	}
+	if err := c.refresh(ctx); err != nil {
+		return "", err
+	}
+	matches := slices.DeleteFunc(slices.Clone(c.account.instances), func(in seenInstance) bool { return in.Hostname != o.Name || !in.Billed() })
+	if len(matches) != 1 {
+		return "", cluster.Errorf(cluster.NotFound, "Your Verda account has %d instances with the hostname %.60q. Enter the exact hostname of one.", len(matches), o.Name)
+	}
+	in, renting := matches[0], c.Operations().Renting
+	old, known := renting.Machine(in.Hostname)
+	if known && old.Stage != operations.StageDeleted {
+		return in.Hostname + " already belongs to this workshop.", nil
+	}
+	if in.GPUs == 0 || c.hostsServer(in.Hostname) {
+		return "", invalid("%s can't be adopted, because it has no GPU or is one of the workshop's servers.", in.Hostname)
+	}
+	if err := checkRoom(renting); err != nil {
+		return "", err
+	}
+	row := operations.Rented{
+		Revision: old.Revision, Name: in.Hostname, Stage: operations.StageRunning, Reason: operations.ForAdmin, Adopted: true,
+		Type: in.Type, Location: in.Location, Spot: in.Spot, Price: c.account.price(in.Instance),
+		Instance: in.ID, OSVolume: in.OSVolume, Requested: world.Now(), KeepUntil: until, After: renting.Newest(),
+	}
+	words := fmt.Sprintf("Adopted %s. It is kept until %s. After that it is deleted, with everything on its OS volume, as soon as the workshop has no work for it.", row.Name, c.clock(until))
+	return words, c.put(ctx, &row)
+}

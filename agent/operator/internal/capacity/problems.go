@@ -1,0 +1,190 @@
+package capacity
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+const (
+	// tolerance is how long a call that is being retried may fail before it is reported.
+	tolerance = 2 * minute
+	// A class is checked against the balance from a day before, and against stock from three hours before.
+	balanceNotice = 24 * hour
+	stockNotice   = 3 * hour
+)
+
+// Concerns lists what could cost money or leave the class without GPUs.
+func (c *Controller) Concerns() []status.Problem { return c.problems(observe(c.World), c.snapshot()) }
+
+func (c *Controller) problems(o *observation, s *snapshot) []status.Problem {
+	if !c.connected() {
+		renting := o.table.Renting
+		if !renting.Settings.On && renting.Scaled == "" && !slices.ContainsFunc(renting.Machines, func(r operations.Rented) bool { return r.Stage != operations.StageDeleted }) {
+			return nil
+		}
+		return []status.Problem{{
+			Level: status.Fail, Cause: "renting", Short: "Can't rent or delete machines",
+			What: "the leading server has no Verda credentials, so it can't rent machines or delete the ones that are being billed", Cure: cure.VerdaCredentials.Say(),
+		}}
+	}
+	return slices.Concat(callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account))
+}
+
+// callProblems reports the calls to Verda that are failing.
+func callProblems(o *observation, s *snapshot) (out []status.Problem) {
+	for _, task := range readTasks() {
+		if a := s.attempts[task]; a.err != nil && (o.Now-a.failingSince >= tolerance || errors.Is(a.err, verda.ErrUnauthorized)) {
+			out = append(out, status.Problem{
+				Level: status.Warn, Cause: "prices", Since: a.failingSince, Short: "Can't read the Verda account",
+				What: fmt.Sprintf("cannot %s at Verda: %v", task, a.err), Cure: cure.VerdaClient.Say(),
+			})
+			break
+		}
+	}
+	if a := s.attempts[taskRent]; a.err != nil {
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "renting", Since: a.failingSince, Short: "Can't rent a GPU machine",
+			What: "a GPU machine is needed but couldn't be rented: " + a.err.Error(), Cure: cure.CheckRenting.Say(),
+		})
+	}
+	if a := s.attempts[taskScale]; a.err != nil {
+		out = append(out, status.Problem{
+			Level: status.Fail, Cause: "replicas", Since: a.failingSince, Short: "Can't scale the containers",
+			What: "the number of container replicas couldn't be changed: " + a.err.Error(), Cure: cure.CheckScaling.Say(),
+		})
+	}
+	if a := s.attempts[taskSweep]; a.err != nil && o.Now-a.failingSince >= tolerance {
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "leftovers", Since: a.failingSince, Short: "Can't clean up at Verda",
+			What: "a deleted machine's OS volume or startup script couldn't be removed: " + a.err.Error(), Cure: cure.DeleteAtVerda.Say(),
+		})
+	}
+	return out
+}
+
+// machineProblems reports rented machines that failed or are not going away.
+func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
+	rows := o.table.Renting.Machines
+	for _, row := range rows {
+		if row.Stage.Active() {
+			continue
+		}
+		a, age := s.attempts[deleteTask(row.Name)], o.Now-row.Released
+		switch {
+		case a.err != nil && o.Now-a.failingSince >= tolerance:
+			out = append(out, status.Problem{
+				Level: status.Fail, Cause: "still on " + row.Name, Since: a.failingSince, Short: "Can't delete " + row.Name,
+				What: fmt.Sprintf("machine %s or its disk couldn't be deleted and may still be billed: %v", row.Name, a.err), Cure: cure.DeleteAtVerda.Say(),
+			})
+		case row.Stage.Billable() && age > 2*budgetGrace:
+			out = append(out, status.Problem{
+				Level: status.Warn, Cause: "still on " + row.Name, Since: row.Released, Short: row.Name + " is still being billed",
+				What: fmt.Sprintf("machine %s was released %d minutes ago and is still being billed. %s", row.Name, age/minute, describe(row)), Cure: cure.StopItsJobs.Say(),
+			})
+		case failed(row) && age < hour:
+			out = append(out, status.Problem{
+				Level: status.Warn, Cause: "rental " + row.Name, Since: row.Released, Short: row.Name + " failed and was released",
+				What: fmt.Sprintf("machine %s was released for deletion because %s", row.Name, cause(row.Reason)), Cure: cure.TryOneMachine.Say(),
+			})
+		}
+	}
+	if o.Renting.On && keepsFailing(rows, o.Now) {
+		out = append(out, status.Problem{
+			Level: status.Fail, Cause: "renting paused", Short: "Automatic renting is paused",
+			What: fmt.Sprintf("%d rented machines in a row have failed, so no more are rented automatically for %d hours", maxFailures, failurePause/hour), Cure: cure.TryOneMachine.Say(),
+		})
+	}
+	return out
+}
+
+// strangers reports GPU instances that are billed but are not part of the workshop.
+func (c *Controller) strangers(o *observation, a *account) (out []status.Problem) {
+	for _, in := range a.instances {
+		t, _ := a.instanceType(in.Type)
+		if !in.Billed() || max(in.GPUs, t.GPUs) == 0 {
+			continue
+		}
+		ours := slices.ContainsFunc(o.table.Renting.Machines, func(r operations.Rented) bool { return r.Instance == in.ID || r.Name == in.Tags[tagKey] })
+		if ours {
+			continue
+		}
+		if in.Tags[tagKey] != "" {
+			out = append(out, status.Problem{
+				Level: status.Fail, Cause: "billed " + strings.ToLower(in.Hostname), Short: in.Hostname + " won't be deleted automatically",
+				What: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It belongs to another workshop, or was rented after the backup that was restored here", in.Hostname),
+				Cure: cure.AdoptOrDelete.Say(),
+			})
+			continue
+		}
+		nodes := slices.DeleteFunc(c.Nodes(), func(n state.Node) bool { return !IsHost(n.Name, in.Hostname) })
+		starting := len(nodes) == 0 && o.Now-in.Created.UnixMilli() < joinLimit
+		if starting || slices.ContainsFunc(nodes, func(n state.Node) bool { return n.Left == 0 }) {
+			continue
+		}
+		price := a.price(in.Instance)
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "billed " + strings.ToLower(in.Hostname), Short: in.Hostname + " is being billed but isn't in the workshop",
+			What: fmt.Sprintf("Verda is billing %s per hour for the instance %s, which isn't part of the workshop", status.Money(price.Hour, price.Currency), in.Hostname), Cure: cure.AdoptOrDelete.Say(),
+		})
+	}
+	return out
+}
+
+// accountProblems warns of a balance or a lack of stock that would spoil the current or next class.
+func accountProblems(o *observation, a *account) (out []status.Problem) {
+	var class operations.Class
+	for _, next := range o.table.Timetable.Classes() {
+		if next.Until > o.Now && next.From-o.Now < balanceNotice {
+			class = next
+			break
+		}
+	}
+	if needed := a.fundsNeeded(o, class); a.balance.Currency != "" && a.balance.Amount < needed {
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "balance", Short: "Verda balance is low",
+			What: fmt.Sprintf("the Verda balance is %s, but about %s is needed. At zero, Verda ends all machines and deletes all volumes, including the shared volume",
+				status.Money(max(0, a.balance.Amount), a.balance.Currency), status.Money(needed, a.balance.Currency)),
+			Cure: cure.TopUp.Say(),
+		})
+	}
+	s := o.Renting
+	stockKnown := s.Spot && a.spotStock != nil || !s.Spot && a.stock != nil
+	inStock := slices.ContainsFunc(s.Types, func(name string) bool { return len(a.locations(s, name, s.Spot)) > 0 })
+	if s.On && s.Deployment == "" && class.From > o.Now && class.From-o.Now < stockNotice && stockKnown && !inStock {
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "stock", Short: "No GPUs in stock for the class",
+			What: "a class starts soon, but Verda has none of the chosen GPU types in stock: " + strings.Join(s.Types, ", "), Cure: cure.AddTypes.Say(),
+		})
+	}
+	if delay := a.containers.scaling.DownDelay; s.On && delay.Milliseconds() > 5*minute {
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "scale-down", Short: "Idle containers are billed for long",
+			What: fmt.Sprintf("the deployment %s keeps idle replicas for %s before it stops them", a.containers.name, delay), Cure: cure.ShortenDelay.Say(),
+		})
+	}
+	return out
+}
+
+// fundsNeeded is what the account should hold: a week of storage, and the machines until the end
+// of the class, but for two hours at least.
+func (a *account) fundsNeeded(o *observation, class operations.Class) (needed int64) {
+	running := int64(0)
+	for _, charge := range a.charges() {
+		if charge.Kind == VolumeCharge {
+			needed += charge.Price.Hour * 7 * 24
+		} else {
+			running += charge.Price.Hour
+		}
+	}
+	planned := min(max(1, class.Machines), o.Renting.MaxMachines) * a.unitPrice(o.Renting).Hour
+	minutes := max(0, class.Until-max(o.Now, class.From)) / minute
+	return needed + max(2*running, max(running, planned)*minutes/60)
+}

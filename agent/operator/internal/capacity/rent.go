@@ -1,0 +1,254 @@
+package capacity
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+const (
+	// tagKey marks an instance as rented by a workshop. The value is the row's name.
+	tagKey = "comfyume"
+	// orderDeadline limits the time from committing a row to the end of its order. It must be well
+	// below searchTime, after which a leader concludes that the order had no effect.
+	orderDeadline = time.Minute
+	// refusalPause is how long a type is skipped after Verda has refused it.
+	refusalPause = 5 * minute
+	// shortestRental is how long the remaining budget must last for a machine to be worth starting.
+	shortestRental = 15 * minute
+
+	// After maxFailures machines in a row have failed, none is rented automatically for failurePause.
+	maxFailures  = 3
+	failurePause = 12 * hour
+
+	taskRent = "rent"
+)
+
+var errNoStock = errors.New("none of the chosen GPU types is available")
+
+// request asks for one machine.
+type request struct {
+	name      string
+	types     []string // in order of preference
+	spot      bool
+	reason    operations.Reason
+	keepUntil int64
+}
+
+var generatedName = regexp.MustCompile(`^comfyume-gpu-[0-9a-f]{8}$`)
+
+func machineName(seed string) string {
+	return fmt.Sprintf("comfyume-gpu-%.4x", sha256.Sum256([]byte(seed)))
+}
+
+// rentWanted rents at most one machine. The next round sees its row and decides again.
+func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision) {
+	i := slices.IndexFunc(d.Wanted, func(w Choice) bool { return w.Name == "" })
+	if i < 0 || o.Renting.Deployment != "" || keepsFailing(o.table.Renting.Machines, o.Now) {
+		delete(c.attempts, taskRent)
+		return
+	}
+	interval := int64(0)
+	if c.attempts[taskRent].err != nil {
+		interval = retryAfter
+	}
+	c.try(taskRent, interval, func() error {
+		_, err := c.rent(ctx, o.table, request{name: machineName(rand.Text()), types: o.Renting.Types, spot: o.Renting.Spot, reason: d.Wanted[i].Reason})
+		return err
+	})
+}
+
+// keepsFailing reports whether the newest machines were all paid for without being usable. A
+// machine that the admin rents by hand starts the count again.
+func keepsFailing(rows []operations.Rented, now int64) bool {
+	failures := 0
+	for _, row := range slices.Backward(rows) {
+		switch {
+		case failed(row) && now-row.Released < failurePause:
+			failures++
+		case row.Ready != 0:
+			return false
+		}
+		if failures >= maxFailures {
+			return true
+		}
+		if row.KeepUntil != 0 {
+			return false
+		}
+	}
+	return false
+}
+
+func failed(row operations.Rented) bool {
+	switch row.Reason {
+	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed:
+		return true
+	}
+	return false
+}
+
+// rent records the intent and then orders one machine. table is the state on which the decision was
+// based: if another row has been added since, the commit is refused and nothing is ordered.
+func (c *Controller) rent(ctx context.Context, table operations.Table, r request) (operations.Rented, error) {
+	row, order, invitation, err := c.prepare(ctx, table, r)
+	if err != nil {
+		return row, err
+	}
+	if err := affordable(table.Ledger, row.Price); err != nil {
+		return row, err
+	}
+	script, err := c.Invite(ctx, invitation)
+	if err != nil {
+		return row, fmt.Errorf("could not create the machine's invitation: %w", err)
+	}
+
+	ordering, cancel := context.WithTimeout(ctx, orderDeadline)
+	defer cancel()
+	row.Requested, row.After = world.Now(), table.Renting.Newest()
+	if err := c.put(ordering, &row); err != nil {
+		return row, err
+	}
+	c.expire(readInstances, readVolumes, readScripts, readBalance)
+	refusal := place(ordering, c.Verda, &row, order, script)
+	// Record the answer even if whoever asked has gone.
+	return row, errors.Join(refusal, c.put(cluster.ActedBy(context.WithoutCancel(ctx), ""), &row))
+}
+
+// place sends the order and enters its outcome in the row. The row stays requested if the outcome
+// is unknown.
+func place(ctx context.Context, client *verda.Client, row *operations.Rented, order verda.Order, script string) (err error) {
+	giveUp := func(why operations.Reason) {
+		row.Stage, row.Reason, row.Released = operations.StageCleaning, why, world.Now()
+	}
+	if row.Script, err = client.CreateScript(ctx, row.Name, script); err != nil {
+		giveUp(operations.ReleasedNotCreated)
+		return err
+	}
+	order.Script = row.Script
+	row.Instance, err = client.Create(ctx, order)
+	switch {
+	case err == nil:
+		row.Stage = operations.StageRunning
+	case verda.Uncertain(err):
+	case errors.Is(err, verda.ErrNoCapacity):
+		giveUp(operations.ReleasedNoStock)
+	case errors.Is(err, verda.ErrNoFunds), errors.Is(err, verda.ErrInvalid), errors.Is(err, verda.ErrBusy):
+		giveUp(operations.ReleasedRefused)
+	default:
+		giveUp(operations.ReleasedNotCreated)
+	}
+	return err
+}
+
+// prepare chooses a type and reads everything that the order needs. It changes nothing.
+func (c *Controller) prepare(ctx context.Context, table operations.Table, r request) (row operations.Rented, order verda.Order, in Invitation, err error) {
+	settings := table.Renting.Settings
+	if err := c.readStock(ctx, r.spot); err != nil {
+		return row, order, in, err
+	}
+	if row, err = c.choose(table.Renting, r); err != nil {
+		return row, order, in, err
+	}
+	order = verda.Order{
+		Type: row.Type, Hostname: row.Name, Location: row.Location, Spot: row.Spot, DiskGB: int(settings.DiskGB),
+		Description: "ComfyuME GPU machine", Tags: map[string]string{tagKey: row.Name},
+	}
+	in = Invitation{Hostname: row.Name, Flags: parseFlags(settings.Flags)}
+	if settings.Volume != "" {
+		share, err := c.Verda.Volume(ctx, settings.Volume)
+		if err != nil {
+			return row, order, in, fmt.Errorf("could not read the shared volume: %w", err)
+		}
+		if share.Export == "" || share.Status == "deleted" {
+			return row, order, in, fmt.Errorf("the shared volume %s cannot be mounted (its state is %q)", share.Name, share.Status)
+		}
+		order.Volumes, in.NFS = []string{share.ID}, share.Export
+	}
+	keys, err := c.Verda.SSHKeys(ctx)
+	if err != nil {
+		return row, order, in, err
+	}
+	if len(keys) == 0 {
+		return row, order, in, verda.ErrNoSSHKey
+	}
+	for _, key := range keys {
+		order.SSHKeys = append(order.SSHKeys, key.ID)
+	}
+	order.Image, err = c.Verda.Image(ctx, row.Type)
+	return row, order, in, err
+}
+
+// choose returns the row for the first type that is in stock and was not refused just now.
+func (c *Controller) choose(renting operations.Renting, r request) (operations.Rented, error) {
+	why := errNoStock
+	for _, name := range r.types {
+		t, known := c.account.instanceType(name)
+		if !known || !t.Rentable() {
+			why = fmt.Errorf("no GPU type %.40q is listed at Verda", name)
+			continue
+		}
+		for _, location := range c.account.locations(renting.Settings, name, r.spot) {
+			row := operations.Rented{
+				Name: r.name, Stage: operations.StageRequested, Reason: r.reason, KeepUntil: r.keepUntil,
+				Type: name, Location: location, Spot: r.spot, Price: jobs.Price{Hour: t.Price(location, r.spot), Currency: t.Currency},
+			}
+			if r.reason == operations.ForAdmin || !refusedLately(renting.Machines, row) {
+				return row, nil
+			}
+			if last := c.attempts[taskRent].err; last != nil {
+				why = last // keep showing Verda's own reason
+			}
+		}
+	}
+	return operations.Rented{}, why
+}
+
+func refusedLately(rows []operations.Rented, next operations.Rented) bool {
+	now := world.Now()
+	return slices.ContainsFunc(rows, func(row operations.Rented) bool {
+		refused := row.Reason == operations.ReleasedNoStock || row.Reason == operations.ReleasedRefused
+		return refused && now-row.Released < refusalPause && row.Type == next.Type && row.Location == next.Location && row.Spot == next.Spot
+	})
+}
+
+// affordable refuses a machine that the budget would not count, or could not pay for long enough.
+func affordable(l operations.Ledger, price jobs.Price) error {
+	switch b := l.Budget; {
+	case !b.IsSet() || b.Currency != price.Currency || price.Hour <= 0:
+		return fmt.Errorf("renting requires a budget and a price in %s", price.Currency)
+	case b.Amount-l.Used() < price.Hour*shortestRental/hour:
+		return fmt.Errorf("the remaining budget of %s would not pay for %d minutes", status.Money(max(0, b.Amount-l.Used()), b.Currency), shortestRental/minute)
+	}
+	return nil
+}
+
+func parseFlags(flags []string) map[string]string {
+	out := map[string]string{}
+	for _, flag := range flags {
+		name, value, _ := strings.Cut(flag, "=")
+		out[strings.TrimPrefix(name, "--")] = value
+	}
+	return out
+}
+
+// put commits a row. It fails if somebody else has changed the row or, for a new one, added another.
+func (c *Controller) put(ctx context.Context, row *operations.Rented) error {
+	if err := c.Commit(ctx, &operations.PutRented{Rented: *row}); err != nil {
+		return err
+	}
+	row.Revision++
+	return nil
+}

@@ -1,0 +1,152 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+)
+
+// containers is what was last read about a container deployment.
+type containers struct {
+	name     string
+	price    jobs.Price // of one replica
+	pricedAt int64
+	scaling  verda.Scaling
+	replicas []verda.Replica
+	at       int64
+	current  bool // scaling has been read since it was last changed
+}
+
+const (
+	taskScale = "scale"
+	// replicaLinger is how long replicas are held after the last job, before Verda's own delay begins.
+	replicaLinger = minute
+)
+
+// readContainers follows the deployment that was raised, or else the one in the settings.
+func (c *Controller) readContainers(ctx context.Context, renting operations.Renting) {
+	name, known := cmp.Or(renting.Scaled, renting.Settings.Deployment), &c.account.containers
+	if name != known.name {
+		*known = containers{name: name}
+		delete(c.attempts, readReplicas)
+	}
+	if name == "" {
+		return
+	}
+	interval := int64(minute)
+	if len(known.replicas) != known.scaling.Min {
+		interval = 10 * second
+	}
+	c.try(readReplicas, interval, func() error {
+		scaling, err := c.Verda.Scaling(ctx, name)
+		if err != nil {
+			return err
+		}
+		replicas, err := c.Verda.Replicas(ctx, name)
+		if err != nil {
+			return err
+		}
+		known.scaling, known.replicas, known.at, known.current = scaling, replicas, world.Now(), true
+		if known.at-known.pricedAt < hour && known.price.Currency == c.account.currency {
+			return nil
+		}
+		price, err := c.replicaPrice(ctx, name)
+		if err == nil {
+			known.price, known.pricedAt = price, known.at
+		}
+		return err
+	})
+}
+
+func (c *Controller) replicaPrice(ctx context.Context, name string) (jobs.Price, error) {
+	deployment, err := c.Verda.Deployment(ctx, name)
+	if err != nil {
+		return jobs.Price{}, err
+	}
+	price, err := c.Verda.ReplicaPrice(ctx, deployment, c.account.currency)
+	return jobs.Price{Hour: price, Currency: c.account.currency}, err
+}
+
+// reconcileReplicas sets the deployment's minimum replica count. Verda may stop any replica above
+// the minimum, busy or not. So the minimum is lowered only while all replicas are drained and hold
+// no job, and they stay drained until the surplus has gone.
+func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d Decision) error {
+	known, scaled := c.account.containers, o.table.Renting.Scaled
+	managed := o.Renting.On && o.Renting.Deployment == known.name
+	if !known.current || !managed && scaled == "" {
+		return nil
+	}
+	want, held := 0, known.scaling.Min
+	if managed {
+		for _, w := range d.Wanted {
+			if w.Name == "" {
+				want++
+			}
+		}
+	}
+	if want >= held {
+		c.surplusSince = 0
+	} else {
+		c.surplusSince = cmp.Or(c.surplusSince, o.Now)
+	}
+	lower := want < held && (o.Now-c.surplusSince >= replicaLinger || o.BudgetSpent || o.EndedAt != 0 || !managed)
+	quiet, err := c.drainReplicas(ctx, o, lower || len(known.replicas) > held || held == 0)
+	switch {
+	case err != nil:
+		return err
+	case scaled == "" && (want > 0 || held > 0):
+		if err := c.Commit(cluster.ActedBy(ctx, ""), &operations.SetScaled{Deployment: known.name}); err != nil {
+			return err
+		}
+	case scaled != "" && !managed && held == 0 && len(known.replicas) == 0:
+		return c.Commit(cluster.ActedBy(ctx, ""), &operations.SetScaled{})
+	}
+	if want <= held && (!lower || !quiet) {
+		delete(c.attempts, taskScale)
+		return nil
+	}
+	c.try(taskScale, retryAfter, func() error {
+		if want > held {
+			if err := affordable(o.table.Ledger, known.price); err != nil {
+				return err
+			}
+		}
+		c.account.containers.current = false // whatever the answer, the change may have been made
+		c.expire(readReplicas)
+		return c.Verda.SetMinReplicas(ctx, known.name, want)
+	})
+	return nil
+}
+
+// drainReplicas drains or resumes every replica, and removes those that have ended. quiet reports
+// whether all are drained and none holds a job, or has done so for longer than drainLimit.
+func (c *Controller) drainReplicas(ctx context.Context, o *observation, drain bool) (quiet bool, err error) {
+	quiet = true
+	for _, m := range o.members {
+		if !o.isReplica(m) {
+			continue
+		}
+		busy := o.held[m.Name] > 0
+		quiet = quiet && m.Drain != nil && o.Now-m.Drain.At >= drainTime && (!busy || c.surplusSince != 0 && o.Now-c.surplusSince >= drainLimit)
+		switch {
+		case !m.Here && !busy && o.Now-m.Seen > reportTime:
+			err = errors.Join(err, c.Commit(ctx, &state.LeaveNode{ID: m.ID}))
+		case drain && m.Drain == nil:
+			err = errors.Join(err, c.Commit(ctx, &state.DrainNode{ID: m.ID}))
+		case !drain && m.Drain != nil && m.Drain.Actor == byRenting:
+			err = errors.Join(err, c.Commit(ctx, &state.DrainNode{ID: m.ID, Undo: true}))
+		}
+	}
+	// A new leader does not know which machines are replicas until they have reported.
+	for _, m := range o.members {
+		quiet = quiet && (m.Seen != 0 || o.held[m.Name] == 0)
+	}
+	return quiet, err
+}

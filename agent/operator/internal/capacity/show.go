@@ -1,0 +1,151 @@
+package capacity
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Show adds the renting settings, the machines and the account.
+func (c *Controller) Show(p *status.Plan, _ status.Order) {
+	o, d := c.decide()
+	s := c.snapshot()
+	a := &s.account
+	r := status.Renting{
+		RentingSettings: o.Renting, Connected: c.connected(), Checked: a.listedAt, Replicas: len(a.containers.replicas),
+		Wanted: []status.WantedMachine{}, Machines: []status.RentedMachine{}, Balance: status.Sums{},
+		Offers: a.offers(o.Renting), Account: a.items(o.table.Renting.Machines), Problems: append([]status.Problem{}, c.problems(o, s)...),
+	}
+	r.Types, r.Flags = append([]string{}, r.Types...), append([]string{}, r.Flags...)
+	if a.balance.Currency != "" {
+		r.Balance[a.balance.Currency] = a.balance.Amount
+	}
+	for _, w := range d.Wanted {
+		r.Wanted = append(r.Wanted, status.WantedMachine{Name: w.Name, Reason: w.Reason, Words: "Wanted " + purpose(w.Reason)})
+	}
+	for _, row := range o.table.Renting.Machines {
+		if row.Stage == operations.StageDeleted && o.Now-row.Released > 24*hour {
+			continue
+		}
+		shown := status.RentedMachine{Rented: row, Words: describe(row)}
+		if member, ok := o.member(row.Name); ok && row.Stage.Billable() {
+			shown.Node = member.Name
+		}
+		r.Machines = append(r.Machines, shown)
+	}
+	p.Renting = r
+}
+
+func purpose(why operations.Reason) string {
+	switch why {
+	case operations.ForClass:
+		return "for the class"
+	case operations.ForOvernight:
+		return "for overnight renders"
+	case operations.ForAdmin:
+		return "at your request"
+	}
+	return "for queued or recent jobs"
+}
+
+// describe says what a machine is doing, and why.
+func describe(row operations.Rented) string {
+	switch {
+	case row.Stage == operations.StageRequested:
+		return "Waiting for Verda to confirm the order"
+	case row.Stage == operations.StageRunning && row.Joined == 0:
+		return "Waiting for it to join the workshop"
+	case row.Stage == operations.StageRunning && row.Ready == 0:
+		return "Setting up"
+	case row.Stage == operations.StageRunning:
+		return "Ready"
+	case row.Stage == operations.StageDraining:
+		return "Finishing its jobs before it is deleted, because " + cause(row.Reason)
+	case row.Instance == "":
+		return "Not rented, because " + cause(row.Reason)
+	case row.Stage == operations.StageDeleted:
+		return "Deleted, because " + cause(row.Reason)
+	}
+	return "Being deleted, because " + cause(row.Reason)
+}
+
+func cause(why operations.Reason) string {
+	return cmp.Or(map[operations.Reason]string{
+		operations.ReleasedIdle:       "it was idle",
+		operations.ReleasedClassEnded: "the class ended",
+		operations.ReleasedBudget:     "the budget is spent",
+		operations.ReleasedByAdmin:    "it was released",
+		operations.ReleasedRentingOff: "renting machines was turned off",
+		operations.ReleasedOverLimit:  "the maximum number of machines was lowered",
+		operations.ReleasedNotJoined:  fmt.Sprintf("it didn't join the workshop within %d minutes", joinLimit/minute),
+		operations.ReleasedNotReady:   fmt.Sprintf("its setup didn't finish within %d minutes", readyLimit/minute),
+		operations.ReleasedSilent:     fmt.Sprintf("it stopped responding for %d minutes", silenceLimit/minute),
+		operations.ReleasedFailed:     "Verda couldn't start it",
+		operations.ReleasedReclaimed:  "it was reclaimed or deleted at Verda",
+		operations.ReleasedNoStock:    "its type was sold out",
+		operations.ReleasedRefused:    "Verda refused the order",
+		operations.ReleasedNotCreated: "the order didn't go through",
+	}[why], string(why))
+}
+
+func (a *account) offers(s operations.RentingSettings) []status.Offer {
+	out := []status.Offer{}
+	for _, t := range a.types {
+		if !t.Rentable() {
+			continue
+		}
+		out = append(out, status.Offer{
+			Type: t.Name, GPU: t.Model, GPUs: t.GPUs, VRAMGB: t.VRAM,
+			Price:     jobs.Price{Hour: t.Price(s.Location, false), Currency: t.Currency},
+			SpotPrice: jobs.Price{Hour: t.Price(s.Location, true), Currency: t.Currency},
+			Stock:     append([]string{}, a.locations(s, t.Name, false)...),
+			SpotStock: append([]string{}, a.locations(s, t.Name, true)...),
+		})
+	}
+	slices.SortStableFunc(out, func(x, y status.Offer) int { return cmp.Compare(x.Price.Hour, y.Price.Hour) })
+	return out
+}
+
+func (a *account) items(rows []operations.Rented) []status.AccountItem {
+	owner := func(matches func(operations.Rented) bool) string {
+		if i := slices.IndexFunc(rows, matches); i >= 0 {
+			return rows[i].Name
+		}
+		return ""
+	}
+	out := []status.AccountItem{}
+	for _, in := range a.instances {
+		if in.Gone() {
+			continue
+		}
+		out = append(out, status.AccountItem{
+			Kind: status.AccountInstance, ID: in.ID, Name: in.Hostname, Status: in.Status, Location: in.Location, Price: a.price(in.Instance),
+			Machine: owner(func(r operations.Rented) bool { return r.Instance == in.ID || r.Name == in.Tags[tagKey] }),
+		})
+	}
+	for _, v := range a.volumes {
+		item := status.AccountItem{
+			Kind: status.AccountVolume, ID: v.ID, Name: v.Name, Status: v.Status, Location: v.Location,
+			Price: jobs.Price{Hour: v.Price, Currency: cmp.Or(v.Currency, a.balance.Currency)},
+			Machine: owner(func(r operations.Rented) bool {
+				return r.OSVolume == v.ID || !r.Adopted && verda.OSVolumeName(r.Name) == v.Name
+			}),
+		}
+		if v.Shared() {
+			item.Kind, item.Machine = status.AccountSharedVolume, ""
+		}
+		out = append(out, item)
+	}
+	for _, script := range a.scripts {
+		out = append(out, status.AccountItem{
+			Kind: status.AccountScript, ID: script.ID, Name: script.Name,
+			Machine: owner(func(r operations.Rented) bool { return !r.Adopted && r.Name == script.Name }),
+		})
+	}
+	return out
+}

@@ -1,0 +1,334 @@
+package capacity_test
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/deploy/test/race"
+	"github.com/ahelme/comfyume/deploy/test/verdamock"
+)
+
+var (
+	simDays = flag.Int("days", 3, "number of class days to simulate")
+	simSeed = flag.Uint64("seed", 1, "seed of the first day")
+)
+
+// The ways in which a day can go wrong.
+const (
+	leaked      = "leaked"
+	rentedTwice = "rented_twice"
+	touched     = "foreign_touched"
+	jobsLost    = "jobs_lost"
+	costWrong   = "cost_off"
+	billedLate  = "billed_late"
+	noService   = "no_service"
+)
+
+// classDay is one seeded day, and what was observed of it.
+type classDay struct {
+	*workshop
+	random *rand.Rand
+
+	machines          int
+	start, end        time.Time
+	night             time.Time // zero without overnight renders
+	share             string
+	lastWork          time.Time
+	faults            map[string]string
+	leaders, reclaims int
+	interrupted       int // leader changes between an intent and its call, or the call and its record
+	calls             int
+	costError         float64
+	idleBilled        time.Duration // the longest that anything was billed after the last work
+}
+
+// simulate plays a day. plant, if given, introduces a bug first.
+func simulate(t *testing.T, seed uint64, plant func(*classDay)) (d *classDay) {
+	synctest.Test(t, func(t *testing.T) {
+		d = &classDay{workshop: newWorkshop(t, seed, state.Level), random: rand.New(rand.NewPCG(seed, 2)), faults: map[string]string{}}
+		d.setUp()
+		if plant != nil {
+			plant(d)
+		}
+		d.play()
+		d.checkAfterwards()
+	})
+	return d
+}
+
+func (d *classDay) chance(p float64) bool { return d.random.Float64() < p }
+
+func (d *classDay) minutes(low, high int) time.Duration {
+	return time.Duration(low+d.random.IntN(high-low+1)) * time.Minute
+}
+
+func (d *classDay) fail(kind, format string, args ...any) {
+	if d.faults[kind] == "" {
+		d.faults[kind] = time.Now().UTC().Format("15:04:05 ") + fmt.Sprintf(format, args...)
+	}
+}
+
+func (d *classDay) setUp() {
+	d.share = d.mock.AddSharedVolume("models", "FIN-01", 500)
+	if d.chance(0.5) { // named like one of the workshop's
+		d.mock.AddForeign("comfyume-gpu-0a1b2c3d", "1V100.6V", time.Hour)
+	}
+	d.machines = 1 + d.random.IntN(3)
+	settings := operations.RentingSettings{MaxMachines: int64(d.machines + d.random.IntN(3)), Spot: d.chance(0.5), Volume: "models"}
+	if d.chance(0.15) {
+		d.mock.AddDeployment(verdamock.Deployment{Name: "class"})
+		settings = operations.RentingSettings{MaxMachines: settings.MaxMachines, Deployment: "class"}
+	}
+	d.turnOn(settings)
+	if d.chance(0.1) {
+		d.order(status.Order{Verb: "cost/budget", Amount: fmt.Sprint(5+d.random.IntN(15), " EUR")})
+	}
+	d.start = at("08:40")
+	d.end = d.start.Add(d.minutes(180, 480))
+	d.order(status.Order{Verb: "timetable/day", At: d.start.UnixMilli(), Until: d.end.UnixMilli(), N: int64(d.machines)})
+	if d.chance(0.25) {
+		d.night = d.end.Add(time.Duration(d.random.IntN(2)) * 45 * time.Minute)
+		d.planNight(d.night, d.night.Add(8*time.Hour))
+		for range 1 + d.random.IntN(4) {
+			d.askOvernight()
+		}
+	}
+	d.jobTime, d.joinTime = d.minutes(2, 12), d.minutes(1, 8)
+	d.neverJoins = func() bool { return d.chance(0.04) }
+
+	p := 0.02 * d.random.Float64()
+	d.mock.SetFaults(verdamock.Faults{LostReply: p, LostRequest: p, ServerError: p, LateError: p, RateLimit: p, EmptyList: 2 * p, NoCapacity: 0.1, ActionFails: 0.1})
+	for _, route := range []string{"POST /instances", "POST /scripts", "PUT /instances"} {
+		if d.chance(0.3) {
+			d.mock.Inject(route, verdamock.LostReply)
+		}
+	}
+	d.beforeCommit = func(l *leader, c cluster.Command) {
+		put, isRow := c.(*operations.PutRented)
+		switch {
+		case isIntent(c) && l == d.leader && d.chance(0.1): // a new leader acts before this one notices
+			d.leader, d.leaders = d.newLeader(), d.leaders+1
+			_ = d.leader.round() // as in tick, it may lose a race
+		case isRow && !isIntent(c) && d.chance(0.04):
+			l.dead, d.leaders = true, d.leaders+1
+			if put.Revision == 1 {
+				d.interrupted++
+			}
+		}
+	}
+	d.afterCommit = func(l *leader, c cluster.Command) {
+		if isIntent(c) && d.chance(0.1) {
+			l.dead, d.leaders, d.interrupted = true, d.leaders+1, d.interrupted+1
+		}
+	}
+}
+
+// play runs until half an hour after the last work.
+func (d *classDay) play() {
+	for now := time.Now(); now.Before(d.end) || now.Before(d.night) || now.Sub(d.lastWork) < 30*time.Minute; now = time.Now() {
+		if now.After(d.start) && now.Before(d.end) && d.chance(0.6*float64(d.machines)*float64(step)/float64(d.jobTime)) {
+			d.submit()
+		}
+		d.disturb()
+		d.tick(step)
+		d.checkNow()
+	}
+}
+
+func (d *classDay) disturb() {
+	switch live := d.mock.Live(); {
+	case d.chance(0.004): // for up to 40 seconds, nobody leads
+		d.leader.dead, d.leaders = true, d.leaders+1
+		time.Sleep(time.Duration(d.random.IntN(40)) * time.Second)
+	case len(live) > 0 && d.chance(0.003):
+		if in := live[d.random.IntN(len(live))]; in.Spot {
+			d.reclaim(in.ID)
+			d.reclaims++
+		}
+	case d.chance(0.005):
+		available := d.chance(0.5)
+		d.mock.SetStock(h200, "", true, available)
+		d.mock.SetStock(h200, "", false, available)
+	case d.chance(0.0003):
+		d.mock.FailNextBoot("installation_failed")
+	}
+}
+
+// checkNow judges by the mock's instances and bill, not by the controller's rows.
+func (d *classDay) checkNow() {
+	now, spent := time.Now(), d.tables.Operations().Ledger.Spent()
+	if !spent && (now.Before(d.end) || d.overnightWaiting()) {
+		d.lastWork = now
+	}
+	if d.lastJob.After(d.lastWork) {
+		d.lastWork = d.lastJob
+	}
+	if rate := d.mock.Rate(); rate.Instances+rate.OSVolumes+rate.Replicas > 0 {
+		d.idleBilled = max(d.idleBilled, now.Sub(d.lastWork))
+		if now.Sub(d.lastWork) >= 10*time.Minute {
+			d.fail(billedLate, "%q", d.mock.Leftovers())
+		}
+	}
+	// An instance may overlap with its replacement only if it failed, never joined, or is drained.
+	usable := 0
+	for _, in := range d.mock.Live() {
+		n, member := d.tables.Node(cluster.NodeID(in.Hostname))
+		if in.Status != "installation_failed" && n.Drain == nil && (member || now.Sub(in.Created) < 20*time.Minute) {
+			usable++
+		}
+	}
+	if limit := d.tables.Operations().Renting.Settings.MaxMachines; usable > d.machines || len(d.mock.Live()) > int(limit) {
+		d.fail(rentedTwice, "%d usable instances for a class of %d: %q", usable, d.machines, d.mock.Leftovers())
+	}
+}
+
+func (d *classDay) overnightWaiting() (waiting bool) {
+	d.tables.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+		now := time.Now().UnixMilli()
+		waiting = t.Night(now).Open(now) && slices.ContainsFunc(t.All(), func(r dailies.Daily) bool { return !jobs.State(r.State).Ended() })
+	})
+	return waiting
+}
+
+func (d *classDay) checkAfterwards() {
+	if left := d.mock.Leftovers(); len(left) > 0 {
+		d.fail(leaked, "%q", left)
+	}
+	if all := d.mock.Violations(); len(all) > 0 {
+		d.fail(touched, "%q", all)
+	}
+	names := map[string]bool{}
+	for _, in := range d.mock.Instances() {
+		if names[in.Hostname] {
+			d.fail(rentedTwice, "two instances are named %s", in.Hostname)
+		}
+		names[in.Hostname] = true
+		if strings.Contains(in.Script, verdamock.ClientSecret) || !in.Foreign && !slices.Contains(in.Volumes, d.share) {
+			d.fail(noService, "%s has the API secret or lacks the shared volume", in.Hostname)
+		}
+	}
+	kept := d.counts().Done + d.counts().Waiting
+	d.tables.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+		for _, render := range t.All() {
+			if render.Tries == 0 {
+				kept++
+			}
+		}
+	})
+	if len(d.cutOff) > 0 || kept != d.submitted {
+		d.fail(jobsLost, "%d of %d jobs are done or waiting; cut off: %q", kept, d.submitted, d.cutOff)
+	}
+	for _, n := range d.mock.Calls() {
+		d.calls += n
+	}
+	d.mock.SetFaults(verdamock.Faults{})
+	d.tick(0)
+	if d.costError = d.workshop.costError(); math.Abs(d.costError) > 0.02 {
+		d.fail(costWrong, "costs are off by %.1f%% of %+v", 100*d.costError, d.mock.Bill())
+	}
+	paused := slices.ContainsFunc(d.problems(), func(p status.Problem) bool { return p.Cause == "renting paused" })
+	if d.counts().Done == 0 && !paused && !d.tables.Operations().Ledger.Spent() {
+		d.fail(noService, "none of %d jobs ran", d.submitted)
+	}
+}
+
+func TestSimulatedClassDays(t *testing.T) {
+	race.SkipSlow(t)
+	failed := map[string]int{}
+	var instances, leaders, interrupted, reclaims, done, calls int
+	var worstCost float64
+	var worstIdle time.Duration
+	for seed := *simSeed; seed < *simSeed+uint64(*simDays); seed++ {
+		d := simulate(t, seed, nil)
+		for _, kind := range slices.Sorted(maps.Keys(d.faults)) {
+			failed[kind]++
+			t.Errorf("seed %d: %s: %s", seed, kind, d.faults[kind])
+		}
+		instances += len(d.tables.Operations().Renting.Machines)
+		leaders, interrupted, reclaims, done = leaders+d.leaders, interrupted+d.interrupted, reclaims+d.reclaims, done+d.counts().Done
+		worstCost, worstIdle = max(worstCost, math.Abs(d.costError)), max(worstIdle, d.idleBilled)
+		calls += d.calls
+	}
+	fmt.Printf("renting days=%d orders=%d api_calls=%d jobs_done=%d leader_changes=%d of_them_during_an_order=%d reclaims=%d worst_cost_error=%.2f%% longest_billed_after_work=%s",
+		*simDays, instances, calls, done, leaders, interrupted, reclaims, 100*worstCost, worstIdle)
+	for _, kind := range []string{leaked, rentedTwice, touched, jobsLost, costWrong, billedLate, noService} {
+		fmt.Printf(" %s=%d", kind, failed[kind])
+	}
+	fmt.Println()
+}
+
+// Each bug is planted between the client and the mock, and must be caught on the same day.
+func TestSimulationCatchesPlantedBugs(t *testing.T) {
+	race.SkipSlow(t)
+	rewrite := func(r *http.Request, change func([]byte) []byte) *http.Request {
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		other := r.Clone(r.Context())
+		other.Body = io.NopCloser(bytes.NewReader(change(body)))
+		return other
+	}
+	plant := func(d *classDay) {
+		d.transport = roundTripper(func(r *http.Request) (*http.Response, error) {
+			switch route := r.Method + " " + strings.TrimPrefix(r.URL.Path, "/v1"); {
+			case route == "POST /instances": // repeats an order
+				if resp, err := d.mock.RoundTrip(rewrite(r, slices.Clone)); err == nil {
+					_ = resp.Body.Close()
+				}
+			case route == "PUT /instances": // deletes every attached volume
+				r = rewrite(r, func(body []byte) []byte {
+					return bytes.Replace(body, []byte(`"volume_ids":[`), []byte(`"volume_ids":["`+d.share+`",`), 1)
+				})
+			case strings.HasPrefix(route, "DELETE /scripts"): // leaves the script
+				return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+			}
+			return d.mock.RoundTrip(r)
+		})
+	}
+	d := simulate(t, 1, plant)
+	for _, kind := range []string{rentedTwice, touched, leaked} {
+		if d.faults[kind] == "" {
+			t.Errorf("%s was not caught: %q", kind, d.faults)
+		}
+	}
+}
+
+func TestEightHourClassCostsLittleMoreThanAThirdOfADay(t *testing.T) {
+	race.SkipSlow(t)
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{MaxMachines: 1})
+		w.planClass("09:00", "17:00", 1)
+		w.until("09:00")
+		hourly := w.mock.Rate().Total()
+		for time.Now().Before(at("17:00")) {
+			w.submit()
+			for range 10 {
+				w.tick(step)
+			}
+		}
+		w.until("17:10")
+		w.wantMachines(1, 0)
+		w.wantNothingLeft()
+		share := w.mock.Bill().Total() / (24 * hourly)
+		fmt.Printf("renting class_cost=%.2f day_cost=%.2f percent=%.1f\n", w.mock.Bill().Total(), 24*hourly, 100*share)
+		if share > 0.38 || w.counts().Done < 90 {
+			w.t.Errorf("the class cost %.1f%% of a day, and ran %d jobs", 100*share, w.counts().Done)
+		}
+	})
+}

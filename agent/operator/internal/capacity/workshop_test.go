@@ -1,0 +1,453 @@
+package capacity_test
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/day"
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/agent/reports"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/policy"
+	"github.com/ahelme/comfyume/cluster/policy/night"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/deploy/test/verdamock"
+)
+
+const (
+	h100 = "1H100.80S.30V"
+	h200 = "1H200.141S.44V"
+	step = 30 * time.Second
+)
+
+// workshop runs the real tables, queue policy, timetable, meter, controller and Verda client against
+// the mock, in virtual time. Only the GPU machines and the replication of the log are simulated.
+type workshop struct {
+	t      *testing.T
+	tables *state.Machine
+	index  uint64
+	mock   *verdamock.Mock
+	leader *leader
+	gpus   []*gpu
+
+	jobTime, joinTime time.Duration
+	neverJoins        func() bool // asked once for each machine that boots
+	// beforeCommit and afterCommit see each command of a leader, and may end its leadership.
+	beforeCommit, afterCommit func(*leader, cluster.Command)
+	transport                 http.RoundTripper // between the leader and the mock
+
+	submitted int
+	lastJob   time.Time // when a machine last held one
+	cutOff    []string  // jobs that were on a machine when the workshop had it stopped
+	hooksRun  []string
+}
+
+// gpu is a machine with one worker.
+type gpu struct {
+	name, id    string // id is the mock's
+	joinAt      time.Time
+	joined, off bool
+	replica     bool
+	reclaimed   bool
+	seen        int64
+	classes     map[string]bool // nil = all
+	bill        *reports.Bill
+
+	lease         jobs.Lease
+	busy, storing bool
+	ends          time.Time // of the job, including the time to store its results
+}
+
+// leader is one server's spell as leader. Once it is dead, its commits and requests fail.
+type leader struct {
+	w          *workshop
+	dead       bool
+	controller *capacity.Controller
+	clock      *day.Clock
+	money      *day.Money
+}
+
+var errDead = errors.New("this server has stopped")
+
+func (l *leader) Propose(ctx context.Context, cmds ...cluster.Command) (cluster.Outcome, error) {
+	if l.w.beforeCommit != nil && !l.dead {
+		l.w.beforeCommit(l, cmds[0])
+	}
+	if l.dead {
+		return cluster.Outcome{}, errDead
+	}
+	out, err := l.w.apply(cluster.Actor(ctx), cmds...)
+	if l.w.afterCommit != nil && err == nil {
+		l.w.afterCommit(l, cmds[0])
+	}
+	return out, err
+}
+
+func (l *leader) RoundTrip(r *http.Request) (*http.Response, error) {
+	if l.dead {
+		return nil, errDead
+	}
+	return l.w.transport.RoundTrip(r)
+}
+
+func (l *leader) round() error {
+	ctx := l.w.t.Context()
+	return errors.Join(l.clock.Round(ctx), l.controller.Round(ctx), l.money.Round(ctx))
+}
+
+// inWorkshop runs a test from 08:00 on the first day of virtual time.
+func inWorkshop(t *testing.T, test func(*workshop)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { test(newWorkshop(t, 1, state.Level)) })
+}
+
+func newWorkshop(t *testing.T, seed uint64, level uint32) *workshop {
+	time.Sleep(time.Until(at("08:00")))
+	w := &workshop{t: t, tables: state.New(slog.New(slog.DiscardHandler)), jobTime: 4 * time.Minute, joinTime: 2 * time.Minute}
+	w.mock = verdamock.New(verdamock.Config{Seed: seed, OnBoot: w.booted, OnEnd: func(in verdamock.Instance) { w.stopped(in.ID) }, OnReplica: w.scaled})
+	w.transport = w.mock
+	w.commit(&state.SetLevel{Level: level})
+	w.leader = w.newLeader()
+	return w
+}
+
+// at is a time of the first day, or of the next with a leading "+".
+func at(clock string) time.Time {
+	clock, tomorrow := strings.CutPrefix(clock, "+")
+	t, err := time.Parse(time.DateTime, "2000-01-01 "+clock+":00")
+	if err != nil {
+		panic(err)
+	}
+	if tomorrow {
+		return t.AddDate(0, 0, 1)
+	}
+	return t
+}
+
+func (w *workshop) newLeader() *leader {
+	l := &leader{w: w}
+	view := &world.World{Machine: w.tables, Propose: l, Machines: w.machines}
+	l.controller = &capacity.Controller{
+		World: view, Runnable: w.runnable,
+		Verda: &verda.Client{URL: verdamock.URL, ID: verdamock.ClientID, Secret: verdamock.ClientSecret, HTTP: &http.Client{Transport: l}},
+		Invite: func(_ context.Context, in capacity.Invitation) (string, error) {
+			return fmt.Sprintf("#!/bin/bash\njoin --hostname=%s --nfs=%s\n", in.Hostname, in.NFS), nil
+		},
+		Release: func(_ context.Context, id cluster.NodeID) error {
+			w.hooksRun = append(w.hooksRun, time.Now().UTC().Format("15:04 ")+string(id))
+			return nil
+		},
+	}
+	l.money = &day.Money{World: view, Capacity: l.controller}
+	l.controller.SetBudget = l.money.Do
+	l.clock = &day.Clock{World: view, Prefetch: func(context.Context) {}, Warm: func(context.Context, cluster.WorkerID, int64) error { return nil }}
+	return l
+}
+
+func (w *workshop) apply(actor string, cmds ...cluster.Command) (cluster.Outcome, error) {
+	raw := make([][]byte, len(cmds))
+	for i, c := range cmds {
+		err := errors.Join(state.Allows(c.Kind(), false, actor), w.permits(c))
+		if err == nil {
+			raw[i], err = state.Encode(c, "", actor)
+		}
+		if err != nil {
+			return cluster.Outcome{}, err
+		}
+	}
+	w.index++
+	body, err := state.DecodeAnswer(w.tables.Apply(w.index, world.Now(), raw)[len(raw)-1])
+	return cluster.Outcome{Index: w.index, Body: body}, err
+}
+
+func (w *workshop) permits(c cluster.Command) error {
+	if c.Kind() == state.KindSetLevel {
+		return nil
+	}
+	return w.tables.Permits(c.Kind())
+}
+
+func (w *workshop) commit(cmds ...cluster.Command) {
+	w.t.Helper()
+	if _, err := w.apply("admin", cmds...); err != nil {
+		w.t.Fatalf("%T: %v", cmds[0], err)
+	}
+}
+
+func (w *workshop) try(o status.Order) (string, error) {
+	ctx := cluster.ActedBy(w.t.Context(), "admin")
+	switch path.Dir(o.Verb) {
+	case "cost":
+		return w.leader.money.Do(ctx, o)
+	case "timetable":
+		return w.leader.clock.Do(ctx, o)
+	}
+	return w.leader.controller.Do(ctx, o)
+}
+
+func (w *workshop) order(o status.Order) string {
+	w.t.Helper()
+	words, err := w.try(o)
+	if err != nil {
+		w.t.Fatalf("%s: %v", o.Verb, err)
+	}
+	return words
+}
+
+// turnOn allows H200s, or else H100s, with a budget of 500 EUR.
+func (w *workshop) turnOn(s operations.RentingSettings) {
+	w.t.Helper()
+	if s.Deployment == "" && s.Types == nil {
+		s.Types = []string{h200, h100}
+	}
+	s.MaxMachines = cmp.Or(s.MaxMachines, 3)
+	w.order(status.Order{Verb: "renting/on", Renting: &s, Amount: "500 EUR"})
+}
+
+func (w *workshop) planClass(from, until string, machines int64) {
+	w.t.Helper()
+	w.order(status.Order{Verb: "timetable/day", At: at(from).UnixMilli(), Until: at(until).UnixMilli(), N: machines})
+}
+
+func (w *workshop) newJob(classes ...string) jobs.Submit {
+	w.submitted++
+	id := jobs.ID{User: cluster.User(fmt.Sprint("user", w.submitted%5)), Prompt: fmt.Sprint("job", w.submitted)}
+	return jobs.Submit{ID: id, BodyHash: "h", Body: []byte("b"), Priority: jobs.Normal, Form: "f", Classes: classes}
+}
+
+func (w *workshop) submit(classes ...string) {
+	w.t.Helper()
+	job := w.newJob(classes...)
+	w.commit(&job)
+}
+
+func (w *workshop) askOvernight() {
+	w.t.Helper()
+	w.commit(&dailies.Ask{Wish: dailies.Wish{Job: w.newJob(), Draft: "a.png", Guess: 60_000}})
+}
+
+func (w *workshop) planNight(from, until time.Time) {
+	w.t.Helper()
+	w.commit(&dailies.SetNight{Plan: dailies.Plan{From: from.UnixMilli(), Until: until.UnixMilli()}})
+}
+
+func (w *workshop) booted(in verdamock.Instance) {
+	if strings.Contains(in.Script, "--hostname="+in.Hostname) && (w.neverJoins == nil || !w.neverJoins()) {
+		w.gpus = append(w.gpus, &gpu{name: in.Hostname, id: in.ID, joinAt: time.Now().Add(w.joinTime)})
+	}
+}
+
+func (w *workshop) scaled(_ string, r verdamock.Replica) {
+	switch r.State {
+	case "running":
+		w.gpus = append(w.gpus, &gpu{name: "replica-" + r.ID[len(r.ID)-4:], id: r.ID, replica: true})
+	case "terminating":
+		w.stopped(r.ID)
+	}
+}
+
+func (w *workshop) stopped(id string) {
+	for _, g := range w.gpus {
+		if g.id == id && !g.off {
+			g.off = true
+			if g.busy && !g.reclaimed {
+				w.cutOff = append(w.cutOff, g.lease.Job.String())
+			}
+		}
+	}
+}
+
+// reclaim ends an instance as Verda does with spot machines.
+func (w *workshop) reclaim(id string) {
+	for _, g := range w.gpus {
+		g.reclaimed = g.reclaimed || g.id == id
+	}
+	w.mock.Reclaim(id)
+}
+
+// connect adds a machine that the workshop did not rent.
+func (w *workshop) connect(name string, hourly int64) *gpu {
+	g := &gpu{name: name}
+	if hourly > 0 {
+		g.bill = &reports.Bill{Price: jobs.Price{Hour: hourly, Currency: "EUR"}, Since: world.Now()}
+	}
+	w.gpus = append(w.gpus, g)
+	return g
+}
+
+func (w *workshop) machines() (out []world.Machine) {
+	for _, g := range w.gpus {
+		if n, known := w.tables.Node(cluster.NodeID(g.name)); known && n.Left == 0 {
+			workers := []status.Worker{{ID: cluster.WorkerID(g.name + "/0"), State: "idle"}}
+			out = append(out, world.Machine{Node: n, Here: !g.off, Seen: g.seen, Workers: workers, Bill: g.bill, Replica: g.replica})
+		}
+	}
+	return out
+}
+
+func (w *workshop) view() policy.View {
+	settings := w.tables.Settings()
+	v := policy.View{Now: world.Now(), Paused: policy.Pause{All: len(settings.Pauses) > 0}}
+	if c := settings.Class; c != nil {
+		v.Class = policy.Class{Mode: policy.ClassMode(c.Mode), N: int(c.N), Since: c.Since, Until: c.Until}
+	}
+	return v
+}
+
+func (w *workshop) runnable() (out []jobs.ID) {
+	v := w.view()
+	w.tables.Jobs(func(t *jobs.Table) {
+		v.Jobs = t
+		out = policy.Runnable(v)
+	})
+	return out
+}
+
+// work lets machines join, finish jobs and take new ones.
+func (w *workshop) work() {
+	now := time.Now()
+	for _, g := range w.gpus {
+		if g.busy {
+			w.lastJob = now
+		}
+		switch {
+		case g.off && g.busy:
+			g.busy = false
+			w.commit(&jobs.Requeue{Lease: g.lease})
+			continue
+		case g.off || now.Before(g.joinAt):
+			continue
+		case !g.joined:
+			g.joined = true
+			w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: cluster.NodeID(g.name), Name: g.name, Roles: []cluster.Role{cluster.GPU}}}})
+		case g.busy && !now.Before(g.ends):
+			g.busy = false
+			w.commit(&jobs.Finish{Lease: g.lease, State: jobs.Done, History: cluster.Ref(strings.Repeat("a", 64))})
+		case g.busy && !now.Add(step).Before(g.ends) && !g.storing:
+			g.storing = true
+			w.commit(&jobs.GpuDone{Lease: g.lease})
+		}
+		g.seen = now.UnixMilli()
+		if n, _ := w.tables.Node(cluster.NodeID(g.name)); !g.busy && n.Drain == nil && n.Left == 0 {
+			w.assign(g)
+		}
+	}
+}
+
+func (w *workshop) assign(g *gpu) {
+	v := w.view()
+	v.Idle = []jobs.Claim{{Worker: cluster.WorkerID(g.name + "/0"), Node: cluster.NodeID(g.name), Classes: g.classes}}
+	var picked []jobs.Assign
+	var begin *dailies.Begin
+	w.tables.Dailies(func(d *dailies.Table, t *jobs.Table) {
+		v.Jobs = t
+		if picked = policy.Pick(v); len(picked) == 0 {
+			var a jobs.Assign
+			if begin, a = night.Next(night.View{View: v, Dailies: d}); begin != nil {
+				picked = append(picked, a)
+			}
+		}
+	})
+	if len(picked) == 0 {
+		return
+	}
+	if begin != nil {
+		w.commit(begin)
+	}
+	g.lease, g.busy, g.storing, g.ends = picked[0].Lease, true, false, time.Now().Add(w.jobTime)
+	w.commit(&picked[0], &jobs.Started{Lease: g.lease})
+}
+
+// tick runs one round and lets time pass. A leader that has died is replaced.
+func (w *workshop) tick(d time.Duration) {
+	w.t.Helper()
+	w.mock.Advance()
+	w.work()
+	if w.leader.dead {
+		w.leader = w.newLeader()
+	}
+	if err := w.leader.round(); err != nil && !w.leader.dead && cluster.CodeOf(err) != cluster.Conflict {
+		w.t.Fatalf("at %s: %v", time.Now().UTC().Format(time.TimeOnly), err)
+	}
+	time.Sleep(d)
+}
+
+func (w *workshop) until(clock string) {
+	w.t.Helper()
+	for end := at(clock); time.Now().Before(end); {
+		w.tick(step)
+	}
+}
+
+func (w *workshop) counts() (c jobs.Counts) {
+	w.tables.Jobs(func(t *jobs.Table) { c = t.Count() })
+	return c
+}
+
+func (w *workshop) plan() (p status.Plan) {
+	w.leader.controller.Show(&p, status.Order{})
+	w.leader.money.Show(&p, status.Order{})
+	return p
+}
+
+func (w *workshop) problems() []status.Problem {
+	return slices.Concat(w.leader.controller.Concerns(), w.leader.money.Concerns())
+}
+
+func (w *workshop) wantProblem(cause, text string) {
+	w.t.Helper()
+	if !slices.ContainsFunc(w.problems(), func(p status.Problem) bool {
+		return strings.HasPrefix(p.Cause, cause) && strings.Contains(p.What, text)
+	}) {
+		w.t.Errorf("no problem %q mentions %q: %+v", cause, text, w.problems())
+	}
+}
+
+// wantMachines checks how many instances the workshop has ever created, and how many are left.
+func (w *workshop) wantMachines(created, live int) {
+	w.t.Helper()
+	all := slices.DeleteFunc(w.mock.Instances(), func(in verdamock.Instance) bool { return in.Foreign })
+	if len(all) != created || len(w.mock.Live()) != live {
+		w.t.Fatalf("at %s, %d instances were created and %d are live, want %d and %d: %+v",
+			time.Now().UTC().Format("15:04"), len(all), len(w.mock.Live()), created, live, w.plan().Renting)
+	}
+}
+
+func (w *workshop) wantNothingLeft() {
+	w.t.Helper()
+	if left, touched := w.mock.Leftovers(), w.mock.Violations(); len(left)+len(touched)+len(w.cutOff) > 0 {
+		w.t.Errorf("left over: %q; touched: %q; jobs cut off: %q", left, touched, w.cutOff)
+	}
+}
+
+// costError is the relative difference between the workshop's costs and the mock's bill.
+func (w *workshop) costError() float64 {
+	return float64(w.plan().Costs.Spent["EUR"])/1e6/w.mock.Bill().Total() - 1
+}
+
+// roundTripper adapts a function.
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// isIntent reports whether a command records a new rental.
+func isIntent(c cluster.Command) bool {
+	put, ok := c.(*operations.PutRented)
+	return ok && put.Revision == 0
+}

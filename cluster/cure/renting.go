@@ -1,0 +1,18 @@
+package cure
+
+// Advice about renting GPUs, and about the leader's periodic tasks.
+const (
+	VerdaCredentials Cure = "Set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every server with the queue role, then restart those servers."
+	CheckRenting     Cure = "It is being retried. Check your balance and quota in the Verda console, or add more GPU types in the renting settings."
+	CheckScaling     Cure = "It is being retried. Check the deployment's minimum replica count in the Verda console, and set it to 0 if nobody needs a GPU."
+	DeleteAtVerda    Cure = "It is being retried. If this continues, delete the machine, its OS volume and its startup script in the Verda console. Keep the shared volume."
+	StopItsJobs      Cure = "It is deleted once its jobs have finished and their results are stored, or after two hours. To delete it sooner, cancel those jobs."
+	TryOneMachine    Cure = "Rent one machine by hand and follow its setup on the Machines page. Check that it can reach the workshop's address and the tailnet."
+	AdoptOrDelete    Cure = "If you don't need it, delete it and its OS volume in the Verda console, or adopt it on the Machines page so that the workshop deletes it."
+	TopUp            Cure = "Top up your balance in the Verda console."
+	AddTypes         Cure = "Add more GPU types in the renting settings, or switch between spot and on-demand machines."
+	ShortenDelay     Cure = "Set the deployment's scale-down delay to 300 seconds or less in the Verda console."
+	BudgetCurrency   Cure = "Set the budget in %s, or choose *Set price* from the machine's menu and enter its price in %s. To see costs in another currency, set an exchange rate under Plan > Costs."
+	CheckWake        Cure = "It is being retried. Check --wake and COMFYUME_WAKE_TOKEN on the leading server."
+	SeeLeaderLog     Cure = "It is being retried. If this continues, check the leading server's log."
+)

@@ -1,0 +1,19 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/policy"
+)
+
+// Runnable lists the waiting jobs that could start if a suitable GPU were free.
+func (s *Scheduler) Runnable() (out []jobs.ID) {
+	rules := s.rules()
+	s.jobs.Jobs(func(t *jobs.Table) {
+		out = policy.Runnable(policy.View{
+			Jobs: t, Now: time.Now().UnixMilli(), Paused: rules.Paused, Class: rules.Class, Limits: rules.Limits, Kinds: rules.Kinds,
+		})
+	})
+	return out
+}
