@@ -105,9 +105,7 @@ func (w *unitWriter) write() {
 	if w.starts() {
 		w.line("# Keep the agent running if the kernel kills ComfyUI for using too much memory.\nOOMPolicy=continue")
 		w.line("# Each ComfyUI runs in its own cgroup, so its child processes stop with it. The agent limits the number of processes.\nDelegate=yes\nTasksMax=infinity")
-		w.line("# The agent gives ComfyUI a lower memory limit. If a stuck process outlives a crash, that would block the restart.")
-		// The + skips the sandbox, whose setup would block on a stalled shared volume.
-		w.line(`ExecStopPost=-+/bin/sh -c "echo -memory >/sys/fs/cgroup/system.slice/%%n/cgroup.subtree_control"`)
+		// No ExecStopPost: systemd would block on a stalled shared volume while setting up its mounts.
 	} else if c.Has(cluster.Gateway) {
 		w.line("# Keep the agent running if the kernel kills ffmpeg for using too much memory.\nOOMPolicy=continue")
 	}
