@@ -38,6 +38,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/ahelme/comfyume/ui"
 )
 
@@ -99,7 +100,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 		World: w, Warm: stage.Warm,
 		Prefetch: func(ctx context.Context) { _, _ = models(ctx, status.ModelAction{Verb: "prefetch"}) }, // what does not come has its own line
 	}
-	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Models: models}
+	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Newest: (&install.Installer{Source: cfg.ComfyUISource}).Newest, Models: models}
 	o.desks = map[string]desk{
 		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": clock, "cost": money, "renting": o.capacity,
 		"machine": setup.TestJobs{Desk: o.setup},
