@@ -85,6 +85,18 @@ func (u *upgrader) installOtherPlatform() {
 	}
 }
 
+// replaceInstaller updates the copy of the old build that the first installation was run from.
+// Otherwise, repeating that command would run the old build.
+func (u *upgrader) replaceInstaller() {
+	path := filepath.Join(filepath.Dir(u.unit.Binary), binaryName+"-linux-"+runtime.GOARCH)
+	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() || path == u.unit.Binary {
+		return
+	}
+	if err := linkInto(u.unit.Binary, path); err != nil {
+		u.notes = append(u.notes, fmt.Sprintf("%s is still the older version (%v)", path, err))
+	}
+}
+
 // linkInto atomically makes path another name of a file in the same folder.
 func linkInto(file, path string) error {
 	temp := file + ".link"

@@ -9,7 +9,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -94,9 +93,13 @@ func (u *upgrader) comfyUIError(ctx context.Context) error {
 
 // healthReport reads the running agent's health checks, which every release serves on loopback.
 func healthReport(ctx context.Context, stateDir string) (report life.Report, err error) {
-	address, errAddress := os.ReadFile(filepath.Join(stateDir, site.AddressFile))
-	token, errToken := os.ReadFile(filepath.Join(stateDir, site.TokenFile))
-	if err := errors.Join(errAddress, errToken); err != nil {
+	root, err := os.OpenRoot(stateDir) // The service's user could link these files to root's secrets.
+	if err != nil {
+		return report, err
+	}
+	address, errAddress := root.ReadFile(site.AddressFile)
+	token, errToken := root.ReadFile(site.TokenFile)
+	if err := errors.Join(errAddress, errToken, root.Close()); err != nil {
 		return report, err
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+strings.TrimSpace(string(address))+"/healthz", http.NoBody)

@@ -177,6 +177,7 @@ func (u *upgrader) commit(ctx context.Context) error {
 	if u.gateway {
 		u.installOtherPlatform()
 	}
+	u.replaceInstaller()
 	// The journal goes first, so that no later run tries to roll back once the format has risen.
 	u.journal.Finished, u.journal.Committed = true, true
 	err := u.saveJournal()
@@ -198,6 +199,9 @@ func (u *upgrader) commit(ctx context.Context) error {
 
 // ensureRunning handles a build that is already installed.
 func (u *upgrader) ensureRunning(ctx context.Context) error {
+	if u.gateway && filepath.Dir(u.Binary) != filepath.Dir(u.unit.Binary) { // The first run may have lacked that file.
+		u.installOtherPlatform()
+	}
 	if _, err := u.step(ctx, StepEnd); err != nil {
 		return err
 	}
