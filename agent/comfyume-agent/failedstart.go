@@ -21,7 +21,8 @@ import (
 func startAgent(ctx context.Context, t *terminal, cfg config.Config) (*agent.Agent, error) {
 	attempt := beginAttempt(cfg.StateDir, cfg.Logger)
 	stopDeadMan := func() {}
-	if cfg.Has(cluster.GPU) && cfg.DeadManHook != "" {
+	hasDeadMan := cfg.Has(cluster.GPU) && cfg.DeadManHook != ""
+	if hasDeadMan {
 		stopDeadMan = attempt.WatchDeadMan(ctx, cfg.DeadManAfter, func(ctx context.Context) error {
 			return life.Hook(ctx, cfg.DeadManHook, "COMFYUME_EVENT=dead-man")
 		})
@@ -34,7 +35,11 @@ func startAgent(ctx context.Context, t *terminal, cfg config.Config) (*agent.Age
 	if err != nil {
 		return nil, pauseBeforeRestart(ctx, t, cfg.Notify, attempt, err, cfg.Logger)
 	}
-	attempt.Reset()
+	if hasDeadMan && cfg.Notify != nil {
+		attempt.Started(ctx, cfg.DeadManAfter)
+	} else {
+		attempt.Reset()
+	}
 	return a, nil
 }
 

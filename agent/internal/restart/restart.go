@@ -35,7 +35,7 @@ type series struct {
 	Count   int       `json:"count"`
 	Error   string    `json:"error"`
 	First   time.Time `json:"first"` // when the first attempt began
-	Last    time.Time `json:"last"`  // when the latest attempt failed
+	Last    time.Time `json:"last"`  // when the latest attempt began or failed
 	HookRan bool      `json:"dead_man_ran,omitempty"`
 }
 
@@ -58,7 +58,7 @@ func Begin(stateDir string, booted time.Time, log *slog.Logger) *Attempt {
 	a.path = filepath.Join(stateDir, File)
 	var earlier series
 	if raw, err := os.ReadFile(a.path); err == nil && json.Unmarshal(raw, &earlier) == nil {
-		if gap := time.Since(earlier.Last); gap >= 0 && gap <= maxGap && earlier.First.After(booted) && earlier.Count > 0 {
+		if gap := time.Since(earlier.Last); gap >= 0 && gap <= maxGap && earlier.First.After(booted) && earlier.Count >= 0 {
 			a.series = earlier
 		}
 	}
@@ -77,6 +77,32 @@ func (a *Attempt) Failed(cause error) (pause time.Duration) {
 		return pauseWithoutRecord
 	}
 	return min(time.Second<<min(a.series.Count-1, 10)-time.Second, maxPause)
+}
+
+// Started ends the pauses at once, but the series only when the agent has stayed up or ctx ends.
+// The dead-man timer therefore keeps running while the agent crashes soon after every start.
+func (a *Attempt) Started(ctx context.Context, deadManAfter time.Duration) {
+	a.mu.Lock()
+	a.series.Count, a.series.Error = 0, ""
+	a.mu.Unlock()
+	a.checkpoint()
+	go func() {
+		select {
+		case <-time.After(min(deadManAfter/3, maxGap)):
+		case <-ctx.Done():
+		}
+		a.Reset()
+	}()
+}
+
+// checkpoint stores the series, so that it survives a crash.
+func (a *Attempt) checkpoint() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.series.Last = time.Now()
+	if err := a.save(); err != nil { // On the first start, the state folder does not exist yet.
+		a.log.Debug("could not record this start", "err", err)
+	}
 }
 
 // Reset ends the series: the agent is running, or an operator has stopped it.
@@ -104,6 +130,7 @@ func (a *Attempt) save() error {
 // succeeds. The returned function ends the watch. It lets a hook that is due or running finish
 // first, because a failing start can be over in milliseconds. Only ctx interrupts a hook.
 func (a *Attempt) WatchDeadMan(ctx context.Context, after time.Duration, hook func(context.Context) error) (stop func()) {
+	a.checkpoint()
 	a.mu.Lock()
 	due, ran := a.series.First.Add(after), a.series.HookRan
 	a.mu.Unlock()
@@ -131,13 +158,14 @@ func (a *Attempt) WatchDeadMan(ctx context.Context, after time.Duration, hook fu
 }
 
 func (a *Attempt) runHook(ctx context.Context, hook func(context.Context) error) (succeeded bool) {
-	a.log.Warn("running a hook command", "event", "dead-man", "why", "this machine has not been able to join the workshop")
+	a.log.Warn("running a hook command", "event", "dead-man", "why", "this machine cannot join the workshop, or keeps crashing")
 	if err := hook(ctx); err != nil {
 		a.log.Error("a hook command failed", "event", "dead-man", "err", err)
 		return false
 	}
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.series.HookRan = true // Failed stores it.
+	a.series.HookRan = true
+	a.mu.Unlock()
+	a.checkpoint()
 	return true
 }

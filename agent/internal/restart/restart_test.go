@@ -131,3 +131,31 @@ func TestDeadManDoesNotRunAfterTheAgentStarted(t *testing.T) {
 		time.Sleep(time.Hour)
 	})
 }
+
+func TestDeadManCountsCrashesSoonAfterAStart(t *testing.T) {
+	for name, tc := range map[string]struct {
+		uptime time.Duration
+		want   int
+	}{"crash loop": {90 * time.Second, 1}, "occasional crashes": {6 * time.Minute, 0}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				dir, runs := t.TempDir(), 0
+				for first := time.Now(); time.Since(first) < 30*time.Minute; {
+					attempt := begin(dir)
+					attempt.WatchDeadMan(t.Context(), 15*time.Minute, func(context.Context) error { runs++; return nil })()
+					attempt.Started(t.Context(), 15*time.Minute)
+					time.Sleep(tc.uptime)
+					// A crash ends the process's timers, so the next process gets a copy of the folder.
+					crashed := dir
+					dir = t.TempDir()
+					if err := os.CopyFS(dir, os.DirFS(crashed)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if runs != tc.want {
+					t.Errorf("the hook ran %d times, want %d", runs, tc.want)
+				}
+			})
+		})
+	}
+}
