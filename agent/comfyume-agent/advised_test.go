@@ -52,7 +52,7 @@ func ofGuides(t *testing.T) (out []advised) {
 	if err != nil || len(reference) == 0 {
 		t.Fatalf("%d reference pages: %v", len(reference), err)
 	}
-	short := regexp.MustCompile(`^(status|submit|connect|queue|job|class|errors|node|worker|disk|backup|import|raft|user|config|unit|model|pack|rehearse|timetable|cost|comfyui|notify) [a-zA-Z-]`)
+	short := regexp.MustCompile(`^(status|submit|connect|queue|job|class|errors|node|worker|disk|backup|import|raft|user|config|unit|model|pack|rehearse|timetable|cost|rent|comfyui|notify) [a-zA-Z-]`)
 	within := regexp.MustCompile("`([^`]+)`")
 	for _, path := range slices.Concat(paths, reference, []string{"../../README.md"}) {
 		raw, err := os.ReadFile(path)
@@ -132,6 +132,7 @@ func situations() []situation {
 		{line: `rehearse --last`, says: "(?s)TEMPLATE +GPU.*(Ready|Not ready) for class", reason: "it exits with 1 unless the last rehearsal passed and the doctor finds no fault"},
 		{line: `comfyui (update|rollback)`, says: "no machine with an agent-installed ComfyUI is online|nothing to roll back", reason: "TestComfyUIIsInstalledUpdatedAndRolledBack has such a machine"},
 		{line: `agent install`, says: "requires root", reason: "a service is only installed inside the test machines of deploy/test/systemd"},
+		{line: `rent (types|on|machine|release|adopt|check)`, says: "no Verda credentials", reason: "TestRentCheckRunsAJobAndLeavesNothing has a mock account"},
 		{line: `unit --launchd`, first: "touch mac.env"},
 		{line: `pack allow`, says: "no machine has a node pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "must be restored on the leader", reason: "the other one leads here, and the guide says where it is done"},

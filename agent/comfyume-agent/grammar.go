@@ -43,6 +43,7 @@ type grammar struct {
 	Rehearse  plan.Rehearse  `cmd:"" help:"Run every template on every GPU machine, and report whether the workshop is ready for class."`
 	Timetable plan.Timetable `cmd:"" help:"Schedule warm-up, class modes and the end of class. Times are in the workshop's time zone."`
 	Cost      plan.Cost      `cmd:"" help:"Show costs, and set the budget and machine prices."`
+	Rent      plan.Rent      `cmd:"" help:"Rent and delete GPU machines at Verda."`
 	Notify    plan.Notify    `cmd:"" help:"Test notifications."`
 	Disk      diskCommand    `cmd:"" help:"Show each machine's disk usage and when its disk is expected to fill up."`
 	Backup    backupCommands `cmd:"" help:"Back up and restore the workshop. Run these commands on the server that was started with --backup-to."`

@@ -41,6 +41,7 @@ func tasks() []task {
 			{"timetable", "Schedule the day"},
 			{"rehearse", "Test every template"},
 			{"cost", "Costs and budget"},
+			{"rent", "Rent GPUs at Verda"},
 			{"model", "Download and verify models"},
 			{"pack", "Install node packs"},
 			{"comfyui", "Update or roll back ComfyUI"},

@@ -7,6 +7,7 @@ const load = (name) => import(pathToFileURL(`${process.env.ASSETS}/js/${name}`))
 const words = await load("words.js");
 const { gpuState, needs, sentence, statusOf } = await load("status.js");
 const { classModes, classState } = await load("class-state.js");
+const { machineCost, showSums } = await load("costs.js");
 const { facts } = await load("facts.js");
 const { qr } = await load("qr.js");
 
@@ -133,4 +134,21 @@ test("a tile does not report an earlier success after a job has failed", () => {
   const view = workshop({ recent: [job({ state: "done", ended: now - 2000 })] });
   assert.equal(statusOf(view, person(), now).line, "Finished just now");
   assert.equal(statusOf(view, person({ error: "x", failures: 1, failed_at: now - 1000 }), now).line, "Job failed just now");
+});
+
+test("costs are also shown in the admin's currency", () => {
+  const display = { from: "EUR", currency: "AUD", rate: 1_650_000 };
+  assert.equal(showSums({ EUR: 2_000_000 }, display), "€2.00 (AUD 3.30)");
+  assert.equal(showSums({ EUR: 2_000_000, USD: 1_000_000 }, display), "€2.00 and $1.00 (€2.00 is AUD 3.30)");
+  assert.equal(showSums({ USD: 1_000_000 }, display), "$1.00");
+  assert.equal(showSums({ EUR: 2_000_000 }, { from: "", currency: "", rate: 0 }), "€2.00");
+});
+
+test("a restarted machine's cost agrees with the total", () => {
+  const node = { name: "mello", state: "alive", price: 700_000, spent: 240_000, currency: "EUR" };
+  const costs = { spent: { EUR: 180_000 }, hour: { EUR: 700_000 }, machines: [{ name: "mello", cost: { EUR: 180_000 } }] };
+  const [total] = facts(workshop({ nodes: [node] }), now, costs);
+  assert.deepEqual([total.words, machineCost(node, costs), total.line], ["€0.18", "€0.18", "Currently €0.70 per hour"]);
+  costs.machines.push({ name: "its old name", cost: { EUR: 0 } });
+  assert.match(facts(workshop({ nodes: [node] }), now, costs)[0].line, /Cost breakdown/);
 });

@@ -146,12 +146,13 @@ type Cost struct {
 	Ls     costList `cmd:"" default:"1" help:"Show costs by machine, day and participant, with a forecast."`
 	Budget budget   `cmd:"" help:"Set the budget. When it runs out, rented machines finish their current jobs and accept no more."`
 	Price  price    `cmd:"" help:"Override a machine's hourly price."`
+	Rate   rate     `cmd:"" help:"Also show costs in your own currency, at an exchange rate that you enter."`
 }
 
 type (
 	costList struct{}
 	budget   struct {
-		Amount []string `arg:"" help:"Amount and currency, e.g. 200 EUR, or none to remove the budget."`
+		Amount []string `arg:"" help:"Amount and currency, e.g. 200 EUR. Use 0 EUR to spend nothing, or none to remove the budget."`
 		Since  string   `placeholder:"DAY" help:"Count spending from this day. Default: the current budget's start, or today."`
 	}
 	price struct {
@@ -167,14 +168,14 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 	if err != nil {
 		return err
 	}
-	c := p.Costs
+	c, show := p.Costs, amounts(p.Costs.Display)
 	return a.Show(c, func(w io.Writer) {
-		fmt.Fprintf(w, "spent\t%s\nspent while idle\t%s\ncurrent hourly cost\t%s\n", c.Spent, c.Idle, c.Hour)
+		fmt.Fprintf(w, "spent\t%s\nspent while idle\t%s\ncurrent hourly cost\t%s\n", show.sums(c.Spent), show.sums(c.Idle), show.sums(c.Hour))
 		if c.Until > 0 {
-			fmt.Fprintf(w, "forecast\t%s by %s\n", c.Forecast, clock(zone, c.Until))
+			fmt.Fprintf(w, "forecast\t%s by %s\n", show.sums(c.Forecast), clock(zone, c.Until))
 		}
-		if b := c.Budget; b.Amount > 0 {
-			fmt.Fprintf(w, "budget\t%s of %s spent since %s\n", status.Money(c.Used, b.Currency), status.Money(b.Amount, b.Currency), clock(zone, b.From))
+		if b := c.Budget; b.IsSet() {
+			fmt.Fprintf(w, "budget\t%s of %s spent since %s\n", show.money(c.Used, b.Currency), show.money(b.Amount, b.Currency), clock(zone, b.From))
 		}
 		if c.RunsOut > 0 {
 			fmt.Fprintf(w, "budget runs out\t%s\n", clock(zone, c.RunsOut))
@@ -184,7 +185,7 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 				fmt.Fprintf(w, "\n%s\tTIME\tCOST\n", []string{"MACHINE", "DAY", "PARTICIPANT"}[i])
 			}
 			for _, l := range lines {
-				fmt.Fprintf(w, "%s\t%s\t%s\n", l.Name, span(l.Millis), l.Cost)
+				fmt.Fprintf(w, "%s\t%s\t%s\n", l.Name, span(l.Millis), show.sums(l.Cost))
 			}
 		}
 		if len(c.Days) > 0 {

@@ -3,6 +3,7 @@
 //
 //	plan.go   doctor's list, rehearse, notify     machines.go  node invite, comfyui
 //	packs.go  pack                                day.go       timetable, cost
+//	rent.go   rent                                rentcheck.go rent check
 package plan
 
 import (

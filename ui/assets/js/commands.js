@@ -9,6 +9,7 @@ import { planDailies } from "./verbs/dailies.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
 import { addMachine } from "./verbs/machines.js";
 import { planDay, rehearse } from "./verbs/plan.js";
+import { rentMachine } from "./verbs/renting.js";
 import { addPack } from "./verbs/software.js";
 import { addPeople, toldOfLooks } from "./verbs/people.js";
 import { settings } from "./verbs/settings.js";
@@ -34,6 +35,7 @@ export const commands = () => [
   ...group("Class mode", Object.entries(classModes).map(([mode, m]) => [m.icon, m.words, () => setClass(mode), m.hint, m.also])),
   ...group("Workshop", [
     ["plus", "Add a GPU machine", addMachine],
+    ["plus", "Rent a GPU", rentMachine, "", "Verda renting"],
     ["plus", "Add a node pack", addPack, "", "of custom nodes"],
     ["play", "Rehearse", rehearse],
     ["clock", "Plan a day", planDay],

@@ -1,5 +1,6 @@
 // Is it paid for, is it safe: the four facts at the top of Machines. A tone says that something must be done.
-import { count, day, list, money, since, span, sums, upper } from "./words.js";
+import { showSums } from "./costs.js";
+import { count, day, list, money, since, span, upper } from "./words.js";
 
 export const facts = (view, now, costs) => [cost(view, costs), backup(view, now), copies(view), address(view, now)];
 
@@ -12,10 +13,13 @@ function byCurrency(nodes, field) {
 
 function cost({ nodes }, costs) {
   const name = "Cost so far";
-  const spent = sums(costs?.spent) || byCurrency(nodes, "spent"); // the leader knows of machines that have left
-  const hour = byCurrency(nodes.filter((n) => n.state === "alive" || n.state === "slow"), "price");
+  // The leader also knows of volumes, and of machines that have left or never joined.
+  const spent = costs ? showSums(costs.spent, costs.display) : byCurrency(nodes, "spent");
+  const hour = showSums(costs?.hour, costs?.display) || byCurrency(nodes.filter((n) => n.state === "alive" || n.state === "slow"), "price");
+  const unlisted = costs?.machines?.some((line) => !nodes.some((n) => n.name === line.name));
   if (!spent && !hour) return { name, words: "None", line: "No machine has a price set" };
-  return { name, words: spent || "None", line: hour ? `Currently ${hour} per hour` : "No machine with a price set is online" };
+  const current = hour ? `Currently ${hour} per hour` : "No machine with a price set is online";
+  return { name, words: spent || "None", line: unlisted ? `${current}. Plan > Cost breakdown lists everything included` : current };
 }
 
 function backup({ backups }, now) {

@@ -24,7 +24,8 @@ export const planDay = can(() => {
   const n = field("number", 1, { min: 1 });
   form("Plan a day", "Add to timetable", { Date: day, "Start time": from, "End time": until, "GPU machines": n },
     () => order("timetable/day", { at: at(day, from), until: at(day, until), n: Number(n.value) }),
-    "Warm-up begins 30 minutes before class. Start the GPU machines yourself by then, unless the server is set up to start them (--wake).");
+    `Warm-up begins 30 minutes before class. ${plan?.renting?.on ? "The machines are rented automatically and deleted after class."
+      : "Start the GPU machines yourself by then, or turn on renting on the Machines page."}`);
 });
 
 const kinds = {
@@ -52,11 +53,20 @@ const currency = (known) => field("text", known || view.nodes.find((n) => n.curr
 
 export const setBudget = can(() => {
   const was = plan?.costs.budget ?? {}, unit = currency(was.currency), since = date(was.from || now());
-  const amount = field("number", was.amount / 1e6 || null, { required: false, min: 0.01, step: 0.01, autofocus: true });
+  const amount = field("number", was.zero ? 0 : was.amount / 1e6 || null, { required: false, min: 0, step: 0.01, autofocus: true });
   form("Set budget", "Save", { "Amount (leave blank for no budget)": amount, Currency: unit, "Start date": since },
     () => order("cost/budget", { amount: amount.value && `${amount.value} ${unit.value}`, at: at(since) }),
     "You'll be warned at 50% and 80%. At 100%, rented machines finish their running jobs and stop accepting new ones. "
-      + "You keep paying for them until you stop them or their shutdown command runs.");
+      + "Machines that the workshop rented are then deleted; you keep paying for others until you delete them. A budget of 0 spends nothing.");
+});
+
+export const setRate = can(() => {
+  const was = plan?.costs.display ?? {};
+  const from = currency(was.from || plan?.costs.budget.currency || Object.keys(plan?.costs.spent ?? {})[0]), unit = currency(was.currency || "AUD");
+  const rate = field("number", was.rate / 1e6 || null, { required: false, min: 0.000001, step: "any", autofocus: true });
+  form("Show costs in your currency", "Save", { "Billing currency": from, "Your currency": unit, "Exchange rate (leave blank to turn off)": rate },
+    () => order("cost/rate", { name: from.value.toUpperCase(), amount: rate.value && `${rate.value} ${unit.value}` }),
+    "For example, enter 1.65 if 1 EUR costs you 1.65 AUD. The rate isn't updated automatically, and doesn't change what you are billed.");
 });
 
 export const setPrice = can((n) => {

@@ -1,4 +1,5 @@
 // Machines, for the same person on another day: is everything there, is it safe, what does it cost.
+import { machineCost, showMoney } from "../costs.js";
 import { el } from "../dom.js";
 import { facts } from "../facts.js";
 import { icon } from "../icons.js";
@@ -16,6 +17,7 @@ import { prefetch } from "../verbs/models.js";
 import { setPrice } from "../verbs/plan.js";
 import { bytes, clock, count, money, since, span, upper } from "../words.js";
 import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
+import { drawRenting, rentingCard } from "./renting.js";
 import { drawSoftware, packsCard, softwareCard } from "./software.js";
 
 export const title = "Machines";
@@ -50,8 +52,11 @@ function diskOf(n) {
   return meter(n.disk, `Disk usage on ${n.name}`, n.disk >= 90 ? "bad" : n.disk >= 70 && "hold", free === undefined ? `${n.disk}% full` : `${bytes(free)} free${soon}`);
 }
 
+const withCost = (n) => (n.price || n.spent
+  ? { ...n, cost: machineCost(n, plan?.costs), hourly: n.price > 0 && showMoney(n.price, n.currency, plan?.costs?.display) } : n);
+
 function costOf(n) {
-  return n.price || n.spent ? [money(n.spent ?? 0, n.currency), n.price > 0 && el("span.sub", `${money(n.price, n.currency)} per hour`)] : dash();
+  return n.cost ? [n.cost, n.hourly && el("span.sub", `${n.hourly} per hour`)] : dash();
 }
 
 const nodeActs = (n) => [
@@ -86,6 +91,7 @@ export function mount(main) {
   main.replaceChildren(el("div.page",
     lists.facts, problems,
     section("GPUs", lists.gpus, add),
+    rentingCard,
     softwareCard,
     section("All machines", [nodes, el("div.pad", survives)]),
     el("div.halves", section("Templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
@@ -106,6 +112,7 @@ export function draw() {
   const gpus = view.workers.map((w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) }));
   const wrong = view.attention.filter((a) => !a.user).map((a) => ({ ...a, text: sentence(view, a.what) }));
   drawSoftware();
+  drawRenting();
   fill("facts", facts(view, at, plan?.costs), "name", fact);
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
@@ -116,7 +123,7 @@ export function draw() {
   fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "No backups yet. To back up everyone's work, start a server with --backup-to.");
   fill("audit", view.audit.map((a, i) => ({ ...a, what: withGpuNames(view, a.what), key: `${a.at} ${i}` })), "key", deed, "No activity yet.");
   fill("log", view.log.servers, "node", server, "This machine has no copy of the workshop data.");
-  nodes.fill(view.nodes.map((n) => ({ ...n, ago: ago(n.seen) })));
+  nodes.fill(view.nodes.map((n) => ({ ...withCost(n), ago: ago(n.seen) })));
   survives.textContent = view.head.survives;
   const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "no replication to a second machine confirmed";
   expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;

@@ -1,4 +1,5 @@
 // Plan, for the evening before: can the class begin, what happens when, what will it cost.
+import { showMoney, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";
@@ -10,7 +11,7 @@ import { followPlan, plan, unknown } from "../plan.js";
 import { withGpuNames } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
-import { bytes, clock, count, day, money, span, sums, upper } from "../words.js";
+import { bytes, clock, count, day, span, sums, upper } from "../words.js";
 import { parseTime } from "../zone.js";
 import { fixButtons } from "./fixes.js";
 
@@ -33,7 +34,7 @@ const sizing = section("How many GPUs do you need?", [replayed, sizes]);
 const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person" }).map(([key, head]) => [key, table(`Costs by ${head.toLowerCase()}`, [
   { head, cell: (l) => (key === "days" ? day(parseTime(l.name, "12:00")) : l.name) },
   { head: key === "people" ? "GPU time" : "Time rented", class: "tight", cell: (l) => span(l.millis) },
-  { head: "Cost", class: "tight", cell: (l) => sums(l.cost) },
+  { head: "Cost", class: "tight", cell: (l) => l.shown },
 ], { key: "key" })]);
 
 const page = el("div.page",
@@ -42,7 +43,7 @@ const page = el("div.page",
   section("Rehearsal", [rehearsed, runs], begin), sizing,
   el("div.halves",
     section("Timetable", steps, act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
-    section("Costs", totals, act("Set budget", verbs.setBudget))),
+    section("Costs", totals, act("Currency", verbs.setRate, { look: "plain" }), act("Set budget", verbs.setBudget))),
   folded("Cost breakdown", "By machine, day and person", el("div", costs.map(([, rows]) => rows))));
 
 let examined = 0; // when the last check began
@@ -93,13 +94,14 @@ const step = (s) => row(when(s.at), s.words, (s.skipped || s.done) && pill(s.ski
 
 function totalsOf(c) {
   const b = c.budget, lasts = c.runs_out ? `. Expected to run out around ${when(Math.round(c.runs_out / 3e5) * 3e5)}` : "";
+  const show = (cost) => showSums(cost, c.display), money = (micro, currency) => showMoney(micro, currency, c.display);
   return [
-    sums(c.spent) && { name: `${sums(c.spent)} spent`, line: `Including ${sums(c.idle)} while machines were idle` },
-    sums(c.hour) && { name: `Currently ${sums(c.hour)} per hour` },
-    sums(c.forecast) && { name: `About ${sums(c.forecast)} in total`, line: `Forecast to the end of the timetable (${when(c.until)})` },
-    b.amount && {
+    sums(c.spent) && { name: `${show(c.spent)} spent`, line: `Including ${show(c.idle)} while machines were idle` },
+    sums(c.hour) && { name: `Currently ${show(c.hour)} per hour` },
+    sums(c.forecast) && { name: `About ${show(c.forecast)} in total`, line: `Forecast to the end of the timetable (${when(c.until)})` },
+    (b.amount || b.zero) && {
       name: `Budget of ${money(b.amount, b.currency)}`, line: `${money(c.used, b.currency)} spent since ${day(b.from)}${lasts}`,
-      percent: Math.min(100, Math.floor((100 * c.used) / b.amount)),
+      percent: b.zero ? 100 : Math.min(100, Math.floor((100 * c.used) / b.amount)),
     },
   ].filter(Boolean);
 }
@@ -122,5 +124,5 @@ export function draw() {
   sizes.fill(keyed(r?.sizes));
   fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing scheduled.");
   fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No costs yet. Set a machine's price on the Machines page to track spending.");
-  for (const [key, rows] of costs) rows.fill(keyed(plan?.costs[key]));
+  for (const [key, rows] of costs) rows.fill(keyed(plan?.costs[key]).map((l) => ({ ...l, shown: showSums(l.cost, plan.costs.display) })));
 }

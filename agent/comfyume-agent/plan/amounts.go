@@ -1,0 +1,51 @@
+package plan
+
+import (
+	"context"
+	"math"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// amounts formats money, adding the admin's display currency in brackets.
+type amounts operations.DisplayRate
+
+func (d amounts) sums(s status.Sums) string {
+	micro, ok := s[d.From]
+	if !ok || d.Rate == 0 {
+		return s.String()
+	}
+	converted := status.Money(int64(math.Round(float64(micro)*float64(d.Rate)/1e6)), d.Currency)
+	if len(s) > 1 {
+		converted = status.Money(micro, d.From) + " is " + converted
+	}
+	return s.String() + " (" + converted + ")"
+}
+
+func (d amounts) money(micro int64, currency string) string {
+	return d.sums(status.Sums{currency: micro})
+}
+
+func (d amounts) price(p jobs.Price) string {
+	if p.Hour == 0 {
+		return "-"
+	}
+	return d.money(p.Hour, p.Currency)
+}
+
+type rate struct {
+	Amount []string `arg:"" help:"What one unit of the billing currency is worth, e.g. 1.65 AUD, or none to remove the rate."`
+	From   string   `placeholder:"CURRENCY" help:"The billing currency. Default: the budget's currency, or EUR."`
+}
+
+// Run sets it.
+func (c *rate) Run(ctx context.Context, a Agent) error {
+	amount := strings.Join(c.Amount, " ")
+	if amount == "none" {
+		amount = ""
+	}
+	return tell(ctx, a, status.Order{Verb: "cost/rate", Amount: amount, Name: strings.ToUpper(c.From)})
+}

@@ -1,0 +1,230 @@
+package plan
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Rent is the group of commands that rent GPU machines at Verda.
+type Rent struct {
+	Ls      rentList    `cmd:"" default:"1" help:"Show the renting settings, the machines that are wanted and rented, and everything else in the Verda account."`
+	Types   rentTypes   `cmd:"" help:"List Verda's GPU types with their hourly price and stock."`
+	On      rentOn      `cmd:"" help:"Let the workshop rent and delete machines, or change the settings. Settings that you leave out keep their values."`
+	Off     rentOff     `cmd:"" help:"Stop renting. Rented and adopted machines finish their jobs and are then deleted."`
+	Machine rentMachine `cmd:"" help:"Rent one machine now."`
+	Release rentRelease `cmd:"" help:"Let a rented machine finish its jobs, then delete it and its OS volume."`
+	Adopt   rentAdopt   `cmd:"" help:"Let the workshop manage an instance that you rented yourself. The instance and its OS volume are permanently deleted when no longer needed."`
+	Check   rentCheck   `cmd:"" help:"Rent the cheapest GPU machine, run a job on it, delete it and confirm that nothing is left. This spends money."`
+}
+
+type (
+	rentList  struct{}
+	rentTypes struct{}
+	rentOff   struct{}
+	rentOn    struct {
+		Budget     string   `placeholder:"AMOUNT" help:"Budget, e.g. \"200 EUR\". Required unless one is already set."`
+		Max        *int64   `placeholder:"N" help:"Maximum number of machines at one time. Required the first time."`
+		Types      []string `placeholder:"TYPE" help:"Types from 'rent types', in order of preference. The next is used when one is sold out."`
+		Spot       *bool    `help:"Rent spot machines, which cost less but can be reclaimed without notice. Use --spot=false to stop."`
+		Volume     *string  `placeholder:"NAME" help:"Shared volume to mount on each machine. Machines are then rented in its location."`
+		Disk       *int64   `placeholder:"GB" help:"Size of each machine's OS volume."`
+		Deployment string   `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances."`
+		Set        []string `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Repeat it for more; use --set= to remove all."`
+	}
+	rentMachine struct {
+		Type   string        `arg:"" optional:"" help:"Type from 'rent types'. Default: the first of your preferred types that is in stock."`
+		Spot   bool          `help:"Rent a spot machine."`
+		For    time.Duration `default:"1h" placeholder:"DURATION" help:"Keep the machine this long even if it is idle. Default: 1h."`
+		DryRun bool          `help:"Print the API calls that would rent and delete the machine, without sending them."`
+	}
+	rentRelease struct {
+		Name string `arg:"" name:"machine" help:"Machine name from 'rent ls'."`
+	}
+	rentAdopt struct {
+		Name string        `arg:"" name:"hostname" help:"The instance's hostname at Verda, from 'rent ls'."`
+		For  time.Duration `default:"1h" placeholder:"DURATION" help:"Keep the machine this long even if it is idle. Default: 1h."`
+	}
+)
+
+const verbRefresh = "renting/refresh"
+
+// keepUntil uses the agent's clock, which may differ from this computer's.
+func keepUntil(v status.View, d time.Duration) (int64, error) {
+	if d <= 0 {
+		return 0, errors.New("--for takes a duration such as 2h")
+	}
+	return v.Now + d.Milliseconds(), nil
+}
+
+// Run changes only the settings that were given.
+func (c *rentOn) Run(ctx context.Context, a Agent) error {
+	p, err := order(ctx, a, status.Order{})
+	if err != nil {
+		return err
+	}
+	s := p.Renting.RentingSettings
+	s.On = true
+	override(&s.MaxMachines, c.Max)
+	override(&s.Spot, c.Spot)
+	override(&s.DiskGB, c.Disk)
+	if c.Volume != nil {
+		s.Volume, s.Location = *c.Volume, ""
+	}
+	if c.Types != nil || c.Deployment != "" { // each replaces the other
+		s.Types, s.Deployment = c.Types, c.Deployment
+	}
+	if c.Set != nil {
+		s.Flags = slices.DeleteFunc(c.Set, func(flag string) bool { return flag == "" })
+	}
+	return tell(ctx, a, status.Order{Verb: "renting/on", Renting: &s, Amount: c.Budget})
+}
+
+func override[T any](setting, given *T) {
+	if given != nil {
+		*setting = *given
+	}
+}
+
+// Run turns renting off.
+func (*rentOff) Run(ctx context.Context, a Agent) error {
+	return tell(ctx, a, status.Order{Verb: "renting/off"})
+}
+
+// Run rents it.
+func (c *rentMachine) Run(ctx context.Context, a Agent, t Talk, v status.View) error {
+	until, err := keepUntil(v, c.For)
+	if err != nil {
+		return err
+	}
+	o := status.Order{Verb: "renting/rent", Name: c.Type, Spot: c.Spot, Until: until}
+	if c.DryRun {
+		return dryRun(ctx, a, t, o)
+	}
+	return tell(ctx, a, o)
+}
+
+func dryRun(ctx context.Context, a Agent, t Talk, o status.Order) error {
+	o.DryRun = true
+	p, err := order(ctx, a, o)
+	if err != nil {
+		return err
+	}
+	printf(t, "Dry run: nothing was rented. Renting and deleting one machine would make these calls:\n")
+	return a.Told(map[string]any{"calls": strings.Split(p.Words, "\n")}, "%s", p.Words)
+}
+
+// Run releases it.
+func (c *rentRelease) Run(ctx context.Context, a Agent) error {
+	return tell(ctx, a, status.Order{Verb: "renting/release", Name: c.Name})
+}
+
+// Run adopts it.
+func (c *rentAdopt) Run(ctx context.Context, a Agent, v status.View) error {
+	until, err := keepUntil(v, c.For)
+	if err != nil {
+		return err
+	}
+	return tell(ctx, a, status.Order{Verb: "renting/adopt", Name: c.Name, Until: until})
+}
+
+// Run reads them from Verda.
+func (*rentTypes) Run(ctx context.Context, a Agent) error {
+	p, err := order(ctx, a, status.Order{Verb: verbRefresh})
+	if err != nil {
+		return err
+	}
+	show := amounts(p.Costs.Display)
+	stock := func(locations []string) string { return cmp.Or(strings.Join(locations, ", "), "sold out") }
+	return a.Show(map[string]any{"offers": p.Renting.Offers}, func(w io.Writer) {
+		printf(w, "TYPE\tGPU\tMEMORY\tPER HOUR\tIN STOCK\tSPOT PER HOUR\tSPOT IN STOCK\n")
+		for _, o := range p.Renting.Offers {
+			printf(w, "%s\t%d x %s\t%d GB\t%s\t%s\t%s\t%s\n", o.Type, o.GPUs, o.GPU, o.VRAMGB, show.price(o.Price), stock(o.Stock), show.price(o.SpotPrice), stock(o.SpotStock))
+		}
+		if location := p.Renting.Location; location != "" {
+			printf(w, "\nstock is shown for %s only, where the shared volume is\n", location)
+		}
+	})
+}
+
+// Run prints what the leader last read, so it also works while Verda is unreachable.
+func (*rentList) Run(ctx context.Context, a Agent, v status.View) error {
+	p, err := order(ctx, a, status.Order{})
+	if err != nil {
+		return err
+	}
+	r, show := p.Renting, amounts(p.Costs.Display)
+	return a.Show(r, func(w io.Writer) {
+		printf(w, "renting\t%s\n", describeRenting(r))
+		if b := p.Costs.Budget; b.IsSet() {
+			printf(w, "budget\t%s of %s spent\n", show.money(p.Costs.Used, b.Currency), show.money(b.Amount, b.Currency))
+		}
+		if r.Checked > 0 {
+			printf(w, "prepaid balance\t%s\naccount last read\t%s\n", show.sums(r.Balance), clock(v.TimeZone(), r.Checked))
+		}
+		if r.Deployment != "" {
+			printf(w, "replicas\t%d\n", r.Replicas)
+		}
+		section(w, "WANTED\tREASON", r.Wanted, func(m status.WantedMachine) string { return cmp.Or(m.Name, "(not rented yet)") + "\t" + m.Words })
+		section(w, "MACHINE\tTYPE\tPER HOUR\tRENTED\tSTATE", r.Machines, func(m status.RentedMachine) string {
+			return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", m.Name, m.Type, show.price(m.Price), clock(v.TimeZone(), m.Requested), m.Words)
+		})
+		others := slices.DeleteFunc(slices.Clone(r.Account), func(item status.AccountItem) bool { return item.Machine != "" })
+		section(w, "NOT MANAGED BY THE WORKSHOP\tKIND\tSTATE\tPER HOUR", others, func(item status.AccountItem) string {
+			return fmt.Sprintf("%s\t%s\t%s\t%s", item.Name, item.Kind, cmp.Or(item.Status, "-"), show.price(item.Price))
+		})
+		section(w, "PROBLEMS", r.Problems, func(problem status.Problem) string {
+			return strings.TrimSuffix(problem.What+"\n  -> "+problem.Cure, "\n  -> ")
+		})
+	})
+}
+
+// printf ignores write errors: a closed terminal must not stop a machine from being deleted.
+func printf(w io.Writer, format string, args ...any) { _, _ = fmt.Fprintf(w, format, args...) }
+
+// section prints a table, unless it has no rows.
+func section[T any](w io.Writer, head string, rows []T, line func(T) string) {
+	if len(rows) > 0 {
+		printf(w, "\n%s\n", head)
+	}
+	for _, row := range rows {
+		printf(w, "%s\n", line(row))
+	}
+}
+
+func describeRenting(r status.Renting) string {
+	switch {
+	case !r.Connected:
+		return "unavailable: set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server"
+	case !r.On:
+		return "off"
+	case r.Deployment != "":
+		return fmt.Sprintf("on: up to %d x %s (serverless)", r.MaxMachines, r.Deployment)
+	}
+	words := fmt.Sprintf("on: up to %d x %s", r.MaxMachines, strings.Join(r.Types, " or "))
+	if r.Spot {
+		words += " (spot)"
+	}
+	if i := slices.IndexFunc(r.Account, func(item status.AccountItem) bool { return item.ID == r.Volume }); i >= 0 {
+		words += ", with the shared volume " + r.Account[i].Name
+	}
+	return words
+}
+
+// findRental returns the newest row that matches.
+func findRental(p status.Plan, match func(operations.Rented) bool) (status.RentedMachine, bool) {
+	for _, m := range slices.Backward(p.Renting.Machines) {
+		if match(m.Rented) {
+			return m, true
+		}
+	}
+	return status.RentedMachine{}, false
+}

@@ -1,0 +1,137 @@
+// Package rented connects agents under test to a mock Verda account whose instances are agent processes.
+package rented
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/verdamock"
+)
+
+// Account is a mock account on a loopback port.
+type Account struct {
+	*verdamock.Mock
+	// Env holds the settings that connect a server to the account.
+	Env []string
+
+	t           testing.TB
+	binary, dir string
+	comfyUI     []string
+
+	mu       sync.Mutex
+	machines map[string]*machine // by instance id; nil once the test has ended
+}
+
+type machine struct {
+	cmd    *exec.Cmd
+	output bytes.Buffer
+}
+
+// NewAccount returns an account with a balance of 100 EUR. Its instances boot in a moment and run an
+// agent with the flags of their startup script, except that comfyUI replaces those that install ComfyUI
+// and mount the shared volume. Without comfyUI they start no agent. The rest of the script needs a
+// whole machine, and is not run.
+func NewAccount(t testing.TB, comfyUI ...string) *Account {
+	t.Helper()
+	a := &Account{t: t, binary: e2e.Binary(t), dir: readableTempDir(t), comfyUI: comfyUI, machines: map[string]*machine{}}
+	t.Cleanup(a.close)
+	a.Mock = verdamock.New(verdamock.Config{Balance: 100, BootTime: 200 * time.Millisecond, OnBoot: a.boot, OnEnd: a.end})
+	a.Env = []string{
+		"COMFYUME_VERDA_URL=" + a.Serve(t),
+		"COMFYUME_VERDA_CLIENT_ID=" + verdamock.ClientID,
+		"COMFYUME_VERDA_CLIENT_SECRET=" + verdamock.ClientSecret,
+	}
+	return a
+}
+
+// readableTempDir is open to every user, because an agent that runs as root starts ComfyUI as another one.
+func readableTempDir(t testing.TB) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Chmod(dir, 0o755)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+var flagsLine = regexp.MustCompile(`(?m)^flags=\(.*\)$`)
+
+// scriptFlags lets bash read the agent's flags from a startup script.
+func scriptFlags(script, stateDir string) ([]string, error) {
+	line := flagsLine.FindString(script)
+	if line == "" {
+		return nil, errors.New("the startup script sets no flags")
+	}
+	out, err := exec.Command("bash", "-c", "state=$1\n"+line+"\n"+`printf '%s\n' "${flags[@]}"`, "bash", stateDir).Output()
+	if err != nil {
+		return nil, fmt.Errorf("read the startup script's flags: %w", err)
+	}
+	return slices.DeleteFunc(strings.Split(strings.TrimSpace(string(out)), "\n"), func(flag string) bool {
+		return strings.HasPrefix(flag, "--comfyui-version=") || strings.HasPrefix(flag, "--share=")
+	}), nil
+}
+
+func (a *Account) boot(in verdamock.Instance) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if strings.Contains(in.Script, verdamock.ClientSecret) {
+		a.t.Error("the startup script contains the Verda secret")
+	}
+	if a.machines == nil || len(a.comfyUI) == 0 {
+		return
+	}
+	flags, err := scriptFlags(in.Script, filepath.Join(a.dir, in.Hostname))
+	if err != nil {
+		a.t.Error(err)
+		return
+	}
+	m := &machine{cmd: exec.Command(a.binary, slices.Concat(flags, a.comfyUI, []string{"--site-listen", e2e.FreeAddr(a.t)})...)}
+	m.cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool { return strings.HasPrefix(pair, "COMFYUME_") })
+	m.cmd.Stdout, m.cmd.Stderr, m.cmd.WaitDelay = &m.output, &m.output, time.Second
+	if err := m.cmd.Start(); err != nil {
+		a.t.Error(err)
+		return
+	}
+	a.machines[in.ID] = m
+}
+
+// end kills the agent without warning, as deleting an instance does.
+func (a *Account) end(in verdamock.Instance) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if m := a.machines[in.ID]; m != nil {
+		_ = m.cmd.Process.Kill() // it may have exited already
+	}
+}
+
+func (a *Account) close() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, m := range a.machines {
+		_ = m.cmd.Process.Kill() // it may have exited already
+		_ = m.cmd.Wait()         // which reports the kill
+		if a.t.Failed() {
+			a.t.Logf("a rented machine said:\n%s", &m.output)
+		}
+	}
+	a.machines = nil
+}
+
+// RequireClean fails the test if anything that the workshop created is left, or anything else was touched.
+func (a *Account) RequireClean(t testing.TB) {
+	t.Helper()
+	if left, violations := a.Leftovers(), a.Violations(); len(left)+len(violations) > 0 {
+		t.Fatalf("left at Verda: %q; violations: %q", left, violations)
+	}
+}

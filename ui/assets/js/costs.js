@@ -1,0 +1,34 @@
+// Amounts of money, with the admin's display currency in brackets.
+import { money, sums } from "./words.js";
+
+/** @typedef {{ from: string, currency: string, rate: number }} DisplayRate One unit of from is rate millionths of currency. */
+/** @typedef {Record<string, number>} Sums Millionths, by currency. */
+
+/**
+ * @param {Sums | null | undefined} cost
+ * @param {DisplayRate | undefined} display
+ * @returns {string} Such as "€2.00 (AUD 3.30)"; "" if there is no amount.
+ */
+export function showSums(cost, display) {
+  const micro = display?.rate ? cost?.[display.from] : undefined;
+  if (micro === undefined) return sums(cost);
+  const converted = money((micro * display.rate) / 1e6, display.currency);
+  return `${sums(cost)} (${Object.keys(cost).length > 1 ? `${money(micro, display.from)} is ` : ""}${converted})`;
+}
+
+/** @type {(micro: number, currency: string, display: DisplayRate | undefined) => string} */
+export const showMoney = (micro, currency, display) => showSums({ [currency]: micro }, display);
+
+/** @type {(price: { hour: number, currency?: string }, display: DisplayRate | undefined) => string} "" without a price. */
+export const showHourly = (price, display) => (price.hour ? `${showMoney(price.hour, price.currency, display)} per hour` : "");
+
+/**
+ * What a machine has cost. The leader's figure is the one in the total, so it is preferred to the machine's own.
+ * @param {{ name: string, spent?: number, currency?: string }} node
+ * @param {{ machines?: { name: string, cost: Sums }[], display?: DisplayRate } | undefined} costs
+ * @returns {string}
+ */
+export function machineCost(node, costs) {
+  if (!costs?.machines) return money(node.spent ?? 0, node.currency);
+  return showSums(costs.machines.find((line) => line.name === node.name)?.cost ?? { [node.currency]: 0 }, costs.display);
+}

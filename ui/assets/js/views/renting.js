@@ -1,0 +1,101 @@
+// The Rented GPUs card on the Machines page: what is rented and why, and what else Verda bills for.
+import { showHourly, showMoney, showSums } from "../costs.js";
+import { el, parts } from "../dom.js";
+import { button } from "../parts/button.js";
+import { fill, more, row, section } from "../parts/card.js";
+import { pill } from "../parts/pill.js";
+import { plan, unknown } from "../plan.js";
+import { now, view } from "../store.js";
+import * as verbs from "../verbs/renting.js";
+import { clock, count, upper } from "../words.js";
+
+/** @typedef {{ key: string, name: string, line: string, state?: [string, string], act?: "release" | "adopt" }} Row */
+
+const summary = el("p.verdict"), machines = el("ul.list"), others = el("ul.list"), actions = el("div.line.wrap");
+const othersHead = el("p.pad.quiet.small", "Also in your Verda account. The workshop never deletes these.");
+
+export const rentingCard = section("Rented GPUs", [summary, machines, othersHead, others], actions);
+
+/** How long a deleted machine stays in the list, in milliseconds. */
+const deletedShownFor = 3_600_000;
+
+/** @type {Record<string, [string, string]>} */
+const stages = {
+  requested: ["Ordering", "hold"], running: ["Starting", "hold"], draining: ["Finishing", "hold"],
+  deleting: ["Deleting", "hold"], cleaning: ["Deleting", "hold"], deleted: ["Deleted", "none"],
+};
+
+/** @type {Record<string, string>} */
+const kinds = { instance: "Instance", volume: "Volume", "shared-volume": "Shared volume" };
+
+/** @type {(pieces: unknown[]) => string} */
+const joined = (pieces) => pieces.filter(Boolean).join(" · ");
+
+/** @type {(renting: any, costs: any) => string} */
+function summarise(renting, { budget, used, display }) {
+  if (!renting.connected) return "To rent GPUs at Verda from this page, set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server.";
+  const balance = showSums(renting.balance, display);
+  const prepaid = balance && ` Prepaid balance: ${balance}.`;
+  if (!renting.on) return `Renting is off.${prepaid}`;
+  const limit = renting.deployment ? `${renting.replicas} of up to ${count(renting.max_machines, "serverless replica")} running` : `up to ${count(renting.max_machines, "machine")}`;
+  const spent = budget.currency ? ` ${showMoney(used, budget.currency, display)} of ${showMoney(budget.amount, budget.currency, display)} spent.` : "";
+  return `Renting is on: ${limit}.${spent}${prepaid}`;
+}
+
+/** @type {(renting: any, costs: any) => Row[]} */
+function machineRows(renting, { display }) {
+  /** @type {any[]} */
+  const wanted = renting.wanted ?? [];
+  const recent = (renting.machines ?? []).filter((/** @type {any} */ m) => m.stage !== "deleted" || now() - m.released < deletedShownFor);
+  const rented = recent.reverse().map((/** @type {any} */ m) => {
+    const active = m.stage === "requested" || m.stage === "running";
+    const reason = wanted.find((w) => w.name && [m.name, m.node].includes(w.name))?.words;
+    const offer = renting.offers?.find((/** @type {any} */ o) => o.type === m.type);
+    const line = joined([
+      offer ? `${offer.gpus} × ${offer.gpu}` : m.type, m.spot && "Spot", m.stage !== "deleted" && showHourly(m.price, display),
+      m.words !== "Ready" && m.words, active && reason,
+      active && m.keep_until > now() && `Kept until at least ${clock(m.keep_until)}`,
+    ]);
+    return { key: m.name, name: m.name, line, state: m.stage === "running" && m.ready ? ["Ready", "go"] : stages[m.stage], act: active ? "release" : undefined };
+  });
+  const missing = wanted.filter((w) => !w.name).map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "hold"] }));
+  // Most problems are already under Needs attention, above this card.
+  const problems = (renting.problems ?? []).filter((/** @type {any} */ p) => !view.attention.some((a) => a.what === p.what))
+    .map((/** @type {any} */ p) => ({ key: p.what, name: upper(p.what), line: upper(p.cure), state: ["Problem", p.level === "fail" ? "bad" : "hold"] }));
+  return [...problems, ...missing, ...rented];
+}
+
+/** @type {(renting: any, costs: any) => Row[]} */
+const otherRows = (renting, { display }) => (renting.account ?? []).filter((/** @type {any} */ item) => !item.machine && item.kind in kinds)
+  .map((/** @type {any} */ item) => ({
+    key: item.id, name: item.name, act: renting.on && item.kind === "instance" ? "adopt" : undefined,
+    line: joined([kinds[item.kind], item.location, item.kind !== "shared-volume" && upper(item.status), showHourly(item.price, display)]),
+  }));
+
+/** @type {(item: Row) => HTMLElement} */
+const drawRow = (item) => row(item.name, item.line, item.state && pill(...item.state),
+  item.act === "release" && button("Release", { label: `Release ${item.name}`, acts: true, press: () => verbs.releaseMachine(item) }),
+  item.act === "adopt" && button("Adopt", { label: `Adopt ${item.name}`, acts: true, press: () => verbs.adoptMachine(item) }));
+
+/** @type {(words: string, press: () => unknown, icon?: string) => HTMLElement} */
+const action = (words, press, icon) => button(words, { acts: true, icon, press: () => press() });
+
+/** Draws the card from the latest plan. */
+export function drawRenting() {
+  const renting = plan?.renting, costs = plan?.costs;
+  const off = renting?.connected && !renting.on, on = renting?.connected && renting.on;
+  summary.textContent = renting ? summarise(renting, costs) : unknown;
+  parts(actions, [
+    ["types", renting?.connected || null, () => action("GPU types", verbs.showTypes)],
+    ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
+    ["rent", (on && !renting.deployment) || null, () => action("Rent a GPU", verbs.rentMachine, "plus")],
+    ["more", on || null, () => more("renting", [
+      { words: "Renting settings", run: () => verbs.rentingSettings() },
+      "-", { words: "Turn off renting", danger: true, run: () => verbs.turnOffRenting() },
+    ])],
+  ]);
+  fill(machines, renting ? machineRows(renting, costs) : [], "key", drawRow, "");
+  const unmanaged = renting ? otherRows(renting, costs) : [];
+  fill(others, unmanaged, "key", drawRow, "");
+  othersHead.hidden = !unmanaged.length;
+}
