@@ -85,8 +85,8 @@ func (in *Installer) buildRelease(ctx context.Context, dir string, pin operation
 	}
 	tell(operations.Libraries)
 	for _, constraints := range constraintsFor(pin, in.platform(dir)) {
-		// A pinned library may have been withdrawn, or may not exist for this platform.
-		if err = in.installRequirements(ctx, dir, constraints); err == nil || !hopeless.MatchString(err.Error()) {
+		// A pinned library may have been withdrawn, may not exist for this platform, or may not build here.
+		if err = in.installRequirements(ctx, dir, constraints); err == nil || !hopeless.MatchString(err.Error()) && !buildFailed.MatchString(err.Error()) {
 			break
 		}
 	}
@@ -108,6 +108,9 @@ func (in *Installer) buildRelease(ctx context.Context, dir string, pin operation
 	}
 	return libraries, os.WriteFile(filepath.Join(dir, recordFile), raw, 0o644)
 }
+
+// buildFailed is how uv says that a source package does not compile, as opposed to a network error.
+var buildFailed = regexp.MustCompile(`Failed to build|build backend returned an error`)
 
 // installRequirements uses pins only as constraints. They come from another GPU machine, which
 // must not be able to add a package that ComfyUI does not require.

@@ -29,6 +29,7 @@ venv*)
 "pip list") cat "$5";;
 "pip install")
 	constraints=/dev/null; [ "$7" != --constraints ] || constraints=$8
+	! grep -qxF "${UV_STUB_UNBUILDABLE:-none}" "$constraints" || { echo "Failed to build" >&2; exit 1; }
 	for name in $(cat requirements.txt); do
 		want=$(grep "^$name==" "$constraints" || echo "$name==")
 		printf '%s\n' $UV_STUB_INDEX | grep -F "$want" | tail -1 | grep . || { echo "No solution found" >&2; exit 1; }
@@ -131,6 +132,14 @@ func TestLaterMachinesInstallWhatWasPinned(t *testing.T) {
 	if got := release(t, s.machine("CUDA 12.8"), pin, "numpy==1.0", "torch==3.0+cu130"); pin.Matches(got.Installation) {
 		t.Error("different libraries count as a match")
 	}
+}
+
+func TestAPinnedLibraryThatDoesNotBuildIsReplaced(t *testing.T) {
+	s := newSource(t)
+	s.tag("v1.0.0", "a")
+	t.Setenv("UV_STUB_UNBUILDABLE", "numpy==0.5")
+	pin := operations.Pinned{Version: "1.0.0", Locks: []operations.Lock{{Platform: "other", Libraries: []string{"numpy==0.5"}}}}
+	release(t, s.machine(""), pin, "numpy==1.0", "torch==2.0+cu128")
 }
 
 func TestACommitOutsideTheTagsHistoryIsRefused(t *testing.T) {
