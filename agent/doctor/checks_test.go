@@ -176,6 +176,20 @@ func TestModelsAreReadAsComfyUIsUser(t *testing.T) {
 	expect(t, p.models(t.Context()), "", "ComfyUI's user can read 1 file")
 }
 
+func TestModelsOfAnAttachedComfyUIAreReadAsTheServicesUser(t *testing.T) {
+	dir := publicDir(t)
+	model := filepath.Join(dir, "loras", "a.safetensors")
+	if err := errors.Join(os.Mkdir(filepath.Dir(model), 0o755), os.WriteFile(model, weightstest.Noise(1, 999), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	p := &patient{Config: &config.Config{ModelDirs: []string{dir}}, agent: Down, user: "nobody"}
+	if users, err := p.agentUsers(); err != nil {
+		expect(t, p.models(t.Context()), faultUnchecked, "as the agent")
+	} else if !users.Ours() {
+		expect(t, p.models(t.Context()), "model-access", "the agent can't read "+model)
+	}
+}
+
 func TestUncheckedIsNeverOK(t *testing.T) {
 	share := filepath.Join(t.TempDir(), "unmounted")
 	cfg, err := Settings(t.TempDir(), map[string]string{"roles": "gpu", "network": "loopback", "comfyui-version": "0.29.0", "comfyui-args": "--cpu", "share": share}, nil)

@@ -25,7 +25,6 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 	"github.com/ahelme/comfyume/roles/gpu/install"
-	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
 	"github.com/dustin/go-humanize/english"
 )
@@ -106,13 +105,16 @@ func (p *patient) models(ctx context.Context) (out []sign) {
 	if p.ComfyUIDir != "" {
 		dirs = append(dirs, filepath.Join(p.ComfyUIDir, "models"))
 	}
-	reader, who := sandbox.Users{}, "the agent" // The user of an attached ComfyUI is not known.
+	if len(dirs) == 0 {
+		return nil
+	}
+	findReader, who := p.agentUsers, "the agent" // The user of an attached ComfyUI is not known.
 	if p.Starts() {
-		var err error
-		if reader, err = p.comfyUIUsers(); err != nil {
-			return unchecked("could not read the models as ComfyUI's user: %v", err)
-		}
-		who = "ComfyUI's user"
+		findReader, who = p.comfyUIUsers, "ComfyUI's user"
+	}
+	reader, err := findReader()
+	if err != nil {
+		return unchecked("could not read the models as %s: %v", who, err)
 	}
 	// readable reports whether reader can read a file or folder, and adds a finding if not.
 	readable := func(name string) bool {
@@ -154,7 +156,7 @@ func (p *patient) models(ctx context.Context) (out []sign) {
 		out = append(out, elsewhere(dirs[0])...)
 	}
 	switch {
-	case out != nil || len(dirs) == 0:
+	case out != nil:
 		return out[:min(len(out), 10)]
 	case n > 0:
 		return well("%s can read %s, with no damaged headers", who, english.Plural(n, "file", ""))

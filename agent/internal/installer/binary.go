@@ -5,23 +5,19 @@ import (
 	"path/filepath"
 
 	"github.com/ahelme/comfyume/agent/internal/systemd"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 )
 
 func hasWorkshopData(stateDir string) bool { return exists(filepath.Join(stateDir, "raft")) }
 
-// checkBinary refuses to swap the build under existing workshop data, which needs a snapshot and a way back.
-func (in *Installer) checkBinary(target, stateDir string) error {
+// replacesBuild reports whether a different build is installed at target.
+func (in *Installer) replacesBuild(target string) bool {
 	installed, err := wheels.Sum(in.System.Path(target))
-	if err != nil || !hasWorkshopData(stateDir) {
-		return nil
+	if err != nil {
+		return false
 	}
 	own, err := wheels.Sum(in.Binary)
-	if err != nil || own == installed {
-		return err
-	}
-	return refuse("a different build is installed as %s, and this machine has workshop data. %s", target, cure.UpgradeInstead.Say(in.Binary, in.Binary))
+	return err != nil || own != installed
 }
 
 // copyBinary installs the agent, and the files that it looks for beside itself: the binaries for

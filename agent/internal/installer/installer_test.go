@@ -100,6 +100,13 @@ func (m *machine) installer(flags string, environ ...string) *Installer {
 	return &Installer{System: m.system, Binary: m.binary, Flags: given, Environ: environ, Progress: &m.output}
 }
 
+func (m *machine) stop() {
+	m.t.Helper()
+	if err := m.system.Stop(m.t.Context()); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
 func (m *machine) mustRun(in *Installer) Result {
 	m.t.Helper()
 	result, err := in.Systemd(m.t.Context())
@@ -158,13 +165,13 @@ func TestSecretsGoOnlyIntoTheSecretsFile(t *testing.T) {
 	write(t, m.system.Path(service.SecretsFile), "# mine\nHF_TOKEN=kept\nADMIN_PASSWORD_FILE=/nowhere\nCOMFYUME_NUM_USERS=7")
 	secretFile, envFile := filepath.Join(t.TempDir(), "secret"), filepath.Join(t.TempDir(), "env")
 	write(t, secretFile, "tskey-client-ecret\n")
-	write(t, envFile, "R2_ACCESS_KEY_ID=ecret\nPROVIDER_TOKEN=ecret\nDOMAIN=comfy.example.net\n")
+	write(t, envFile, "COMFYUME_WAKE=start --token ecret\nR2_ACCESS_KEY_ID=ecret\nPROVIDER_TOKEN=ecret\nDOMAIN=comfy.example.net\n")
 	m.mustRun(m.installer(server+"--notify="+hook+" --env-file="+envFile, "ADMIN_PASSWORD="+password, "COMFYUME_TS_CLIENT_SECRET_FILE="+secretFile, "UNRELATED=1"))
 
 	values := m.settings()
 	for name, want := range map[string]string{
 		"admin-password": password, "notify": hook, "ts-client-secret": "tskey-client-ecret", "hf-token": "kept", "num-users": "7",
-		"backup-key-id": "ecret", "domain": "comfy.example.net",
+		"backup-key-id": "ecret", "wake": "start --token ecret", "domain": "comfy.example.net",
 	} {
 		if got := values.Text(name); got != want {
 			t.Errorf("%s: got %q, want %q", name, got, want)
@@ -311,15 +318,20 @@ func TestProblemsAreFoundBeforeAnythingChanges(t *testing.T) {
 	}
 }
 
-func TestAnotherBuildIsNotSwappedUnderWorkshopData(t *testing.T) {
+func TestAnotherBuildReplacesNeitherAWorkingOneNorOneWithData(t *testing.T) {
 	m := newMachine(t)
 	m.mustRun(m.installer(server))
 	write(t, m.binary, "build 2")
+	if _, err := m.installer("").Systemd(t.Context()); err == nil || !strings.Contains(err.Error(), "upgrade") || m.read(linuxBinary) != "build 1" {
+		t.Errorf("a healthy service: got %v", err)
+	}
+	m.stop()
 	if m.mustRun(m.installer("")); m.read(linuxBinary) != "build 2" || m.starts != 2 {
 		t.Error("without data, the new build was not started")
 	}
 	write(t, filepath.Join(m.state, "raft", "log"), "")
 	write(t, m.binary, "build 3")
+	m.stop()
 	if _, err := m.installer("").Systemd(t.Context()); err == nil || !strings.Contains(err.Error(), "upgrade") || m.read(linuxBinary) != "build 2" {
 		t.Errorf("got %v", err)
 	}

@@ -62,8 +62,8 @@ func (in *Installer) Launchd(ctx context.Context, home string, uid int) (Result,
 		delete(flags, "env-file")
 	}
 	s, cfg, healthy, err := in.planLaunchd(ctx, flags, secretsPath, installed)
-	if err == nil {
-		err = in.checkBinary(binary, cfg.StateDir)
+	if err == nil && hasWorkshopData(cfg.StateDir) && in.replacesBuild(binary) { // upgrade needs systemd.
+		err = refuse("a different build is in use as %s, and this machine has workshop data. Back up %s, delete that binary, and run this command again", binary, cfg.StateDir)
 	}
 	if err != nil {
 		return Result{}, refuse("%v\nNothing was changed.", err)

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/systemd"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 )
 
 const (
@@ -174,7 +175,9 @@ func (in *Installer) check(ctx context.Context, p *plan, installed map[string]st
 		return refuse("cannot test file access as the user %s: check that runuser (from util-linux) is installed and on the PATH", p.tester)
 	}
 	problems := slices.Concat(checkPorts(cfg, running), in.checkInputs(ctx, p), in.checkFolders(ctx, p))
-	problems = append(problems, in.checkBinary(p.binary, cfg.StateDir))
+	if (p.wasHealthy || hasWorkshopData(cfg.StateDir)) && in.replacesBuild(p.binary) { // That needs a way back.
+		problems = append(problems, refuse("a different build is in use as %s. %s", p.binary, cure.UpgradeInstead.Say(in.Binary, in.Binary)))
+	}
 	if running == nil && site.Listens(cfg.StateDir) {
 		problems = append(problems, refuse("an agent that was started manually is using %s: stop it first", cfg.StateDir))
 	}

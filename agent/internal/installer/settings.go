@@ -50,6 +50,12 @@ func (in *Installer) mergeSettings(installed map[string]string, secrets *secrets
 	return s, s.add(given, in.Environ)
 }
 
+// mayHoldToken reports whether a setting is a command or address in which people put credentials.
+// Everyone can read the unit, so it only goes there if it was given as a flag.
+func mayHoldToken(name string) bool {
+	return slices.Contains([]string{"idle-hook", "dead-man-hook", "wake", "spot-notice"}, name)
+}
+
 // add sorts settings into flags and secrets. The content of an --env-file is imported.
 func (s *settings) add(flags map[string]string, environ []string) error {
 	values, err := config.Load(flags, environ)
@@ -61,7 +67,7 @@ func (s *settings) add(flags map[string]string, environ []string) error {
 		ours[v.Env], ours[v.Env+config.FileSuffix] = true, true
 		switch {
 		case v.Origin == config.FromDefault || v.Name == "env-file":
-		case v.Shown() != v.Text:
+		case v.Shown() != v.Text || v.Origin != config.FromFlag && mayHoldToken(v.Name):
 			delete(s.flags, v.Name)
 			if err := s.secrets.set(v.Env, v.Text); err != nil {
 				return err

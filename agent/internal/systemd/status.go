@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/life"
@@ -139,20 +142,27 @@ var ErrStarting = errors.New("this machine is still starting")
 // Health asks the agent that uses a state folder whether it can take work. It returns nil if so,
 // and otherwise the agent's reason. It works with every released version.
 func Health(ctx context.Context, stateDir string) error {
-	address, err := os.ReadFile(filepath.Join(stateDir, site.AddressFile))
+	address, err := readStateFile(stateDir, site.AddressFile)
 	if err != nil {
 		return ErrStarting
 	}
+	if !isOwnAddress(address) {
+		return fmt.Errorf("%s does not name an address of this machine", filepath.Join(stateDir, site.AddressFile))
+	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+strings.TrimSpace(string(address))+"/healthz", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/healthz", http.NoBody)
 	if err != nil {
 		return err
 	}
-	if token, err := os.ReadFile(filepath.Join(stateDir, site.TokenFile)); err == nil {
-		req.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	if token, err := readStateFile(stateDir, site.TokenFile); err == nil {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
+	client := http.Client{
+		Transport:     &http.Transport{DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	resp, err := client.Do(req)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return errors.New("the agent is not responding")
 	}
@@ -179,6 +189,38 @@ func Health(ctx context.Context, stateDir string) error {
 		}
 	}
 	return ErrStarting
+}
+
+// readStateFile reads a short file for root from a folder that the service's user controls, so it
+// follows no link out of the folder and doesn't wait for a pipe.
+func readStateFile(stateDir, name string) (string, error) {
+	root, err := os.OpenRoot(stateDir)
+	if err != nil {
+		return "", err
+	}
+	defer root.Close()
+	f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return "", fmt.Errorf("%s is not a regular file", name)
+	}
+	raw, err := io.ReadAll(io.LimitReader(f, 1024))
+	return strings.TrimSpace(string(raw)), err
+}
+
+// isOwnAddress reports whether text is an IP address of this machine with a port.
+func isOwnAddress(text string) bool {
+	address, err := netip.ParseAddrPort(text)
+	if err != nil {
+		return false
+	}
+	ip := address.Addr().Unmap().WithZone("")
+	own, _ := net.InterfaceAddrs() // Without them, only the loopback counts.
+	return ip.IsLoopback() || ip.IsUnspecified() ||
+		slices.ContainsFunc(own, func(a net.Addr) bool { return strings.HasPrefix(a.String(), ip.String()+"/") })
 }
 
 const pollInterval = 250 * time.Millisecond

@@ -164,6 +164,26 @@ func TestWaitHealthy(t *testing.T) {
 	}
 }
 
+func TestHealthDoesNotTrustTheStateFolder(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"ready":%t}`, r.Header.Get("Authorization") == "")
+	}))
+	defer server.Close()
+	stateDir, secret := t.TempDir(), filepath.Join(t.TempDir(), "secret")
+	write(t, secret, "root's secret")
+	write(t, filepath.Join(stateDir, "site"), server.Listener.Addr().String())
+	if err := os.Symlink(secret, filepath.Join(stateDir, "token")); err != nil {
+		t.Fatal(err)
+	}
+	if err := systemd.Health(t.Context(), stateDir); err != nil {
+		t.Errorf("a file outside the folder was sent as the token: %v", err)
+	}
+	write(t, filepath.Join(stateDir, "site"), server.Listener.Addr().String()+"/other?")
+	if err := systemd.Health(t.Context(), stateDir); err == nil || !strings.Contains(err.Error(), "address of this machine") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestCopyFileNeverWritesIntoTheOldFile(t *testing.T) {
 	dir := t.TempDir()
 	from, to, running := filepath.Join(dir, "new"), filepath.Join(dir, "agent"), filepath.Join(dir, "running")
