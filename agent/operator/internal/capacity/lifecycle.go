@@ -163,6 +163,7 @@ func (c *Controller) remove(ctx context.Context, o *observation, row operations.
 		return nil
 	}
 	if row.Stage != operations.StageDeleting {
+		c.try(readVolumes, 0, func() error { return c.readVolumes(ctx) }) // so that its OS volume is metered up to now
 		row.Stage = operations.StageDeleting
 		if err := c.put(cluster.ActedBy(ctx, ""), &row); err != nil {
 			return err

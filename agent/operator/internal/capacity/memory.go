@@ -66,7 +66,8 @@ func (c *Controller) followMachines(o *observation) (freeSince int64) {
 		switch {
 		case busy:
 			h = machineHistory{lastJob: o.Now}
-		case works(member):
+		// A machine on its way out takes no jobs, which says nothing about whether they can run.
+		case works(member) && (member.Drain == nil || member.Drain.Actor != byRenting):
 			h.freeSince = cmp.Or(h.freeSince, o.Now)
 		default:
 			h.freeSince = 0

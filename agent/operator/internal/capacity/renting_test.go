@@ -375,6 +375,23 @@ func TestJobsThatCannotRunRentNoMoreMachines(t *testing.T) {
 	})
 }
 
+func TestJobIsNotGivenUpBecauseALeavingMachineIgnoresIt(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.joinTime = 10 * time.Minute
+		w.turnOn(operations.RentingSettings{})
+		w.order(status.Order{Verb: "renting/rent"})
+		w.until("08:15")
+		w.mock.SetFaults(verdamock.Faults{ActionFails: 1})
+		w.order(status.Order{Verb: "renting/release", Name: w.gpus[0].name})
+		w.tick(step)
+		w.submit()
+		w.until("08:35")
+		if w.counts().Done != 1 {
+			w.t.Errorf("the job did not run: %+v", w.plan().Renting.Machines)
+		}
+	})
+}
+
 func TestPausedQueueStartsNothing(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		for range 5 {
