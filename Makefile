@@ -200,7 +200,7 @@ from-nothing: all $(DEBIAN)
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make from-nothing COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
 	@COMFYUME_TEST_DEBIAN=$(DEBIAN) $(REAL) '^from_nothing ' $(TEST) -count=1 -timeout 60m -run '^TestFromNothing$$' -v ./deploy/test/e2e
 $(DEBIAN):
-	@mkdir -p $(CACHE) && debootstrap --variant=minbase --include=ca-certificates bookworm $@.new >/dev/null && mv $@.new $@
+	@sh deploy/test/debian.sh $@
 
 ## make image: Build the two container images and run a job in each
 image: wheels

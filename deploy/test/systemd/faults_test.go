@@ -149,7 +149,7 @@ func awaitDoctor(t *testing.T, m *systemd.Machine, cause string) {
 func TestSystemdServerFaults(t *testing.T) {
 	systemd.Run(t, systemd.Options{}, func(n *systemd.Network) {
 		w := newWorkshop(t, n)
-		// On SIGQUIT, Go prints its goroutines and exits with code 2, as it does after a panic.
+		// On SIGQUIT, Go prints its goroutines and ends the process as it does after a panic.
 		w.fault(t, "server-panic", crash(w.server, "QUIT"))
 		w.fault(t, "server-kill", crash(w.server, "KILL"))
 		w.fault(t, "server-hang", hang(w.server))
@@ -240,16 +240,18 @@ func (w *workshop) stallShare(t *testing.T) outcome {
 	t.Cleanup(func() { w.gpu.Run(t, resume) })
 	w.gpu.Run(t, "systemctl kill --signal=STOP test-share")
 	w.participant.submit(t, 0)
-	said := persist(t, func() string {
+	var said string
+	persist(t, func() string {
 		c := runDoctor(t, w.server)
+		said = c.find(failure, "shared volume is not responding")
 		if wrong := c.find(warning, gpuName+".*(dead|offline|forget)"); wrong != "" {
 			t.Errorf("the machine is running, but doctor said %s", wrong)
 		}
 		runDoctor(t, w.gpu).require(t, failure, "share", "share", "models")
 		return c.require(t, failure, "share", "share ("+w.gpu.NodeName(), "models ("+w.gpu.NodeName())
 	})
-	if !strings.Contains(said, "not responding") {
-		t.Errorf("doctor said %q, want that the shared volume is not responding", said)
+	if said == "" {
+		t.Errorf("doctor did not say that the shared volume is not responding:\n%s", runDoctor(t, w.server))
 	}
 	if mainPID(t, w.gpu) != pid {
 		t.Error("the stalled share restarted the agent")

@@ -72,9 +72,14 @@ func (w *workshop) firstBootWithRootSquash(t *testing.T) {
 	w.gpu.WriteFile(t, "/etc/exports", "/export 127.0.0.1(rw,root_squash,no_subtree_check)\n", 0o644)
 	w.gpu.WriteFile(t, "/etc/nfs.conf.d/test.conf", "[nfsd]\ngrace-time=10\nlease-time=10\n", 0o644)
 	w.gpu.Run(t, "systemctl enable nfs-server")
-	w.gpu.BootVM(t, 2048)
-	script, since := w.server.Invite(t, "--nfs 127.0.0.1:/export", onCPU), time.Now()
-	w.gpu.RunSetupScript(t, script)
+	// The script downloads the agent in the container, which is much faster, and its services first
+	// start in the VM. MemoryMax is what the script would choose there: 15/16 of the VM's memory.
+	const onlyInVM = "[Unit]\nConditionVirtualization=vm\n"
+	w.gpu.WriteFile(t, "/etc/systemd/system/comfyume-prepare.service.d/vm.conf", onlyInVM+"After=nfs-server.service\n", 0o644)
+	w.gpu.WriteFile(t, "/etc/systemd/system/comfyume.service.d/vm.conf", onlyInVM+"[Service]\nMemoryMax=93.75%\n", 0o644)
+	w.gpu.RunSetupScript(t, w.server.Invite(t, "--nfs 127.0.0.1:/export", onCPU))
+	w.gpu.BootVM(t, 1536)
+	since := time.Now()
 	said := runDoctor(t, w.server).require(t, failure, "no GPUs")
 	awaitFirstJob(t, w.server, w.participant, "vm-nfs-root-squash", w.gpu, outcome{since, said})
 	if w.gpu.Try("touch $(findmnt --noheadings --output TARGET --types nfs4)/file 2>&1 | grep 'Permission denied'").Code != 0 {

@@ -63,7 +63,7 @@ func TestSystemdFirstDeployment(t *testing.T) {
 		// There is no terminal, so the answers to install's questions come from the environment.
 		answers := "export COMFYUME_TS_CLIENT_SECRET=" + n.Control.ClientSecret() + " ADMIN_PASSWORD=" + systemd.AdminPassword + "\n"
 
-		commands, serverSection, install, rehearsed := readGuide(t, "first-deployment.md"), 0, "", false
+		commands, serverSection, install := readGuide(t, "first-deployment.md"), 0, ""
 		for _, c := range commands {
 			t.Log("$ ", c.text)
 			if strings.HasSuffix(c.section, "Install the server") {
@@ -78,28 +78,27 @@ func TestSystemdFirstDeployment(t *testing.T) {
 				install = c.text
 				t.Log(server.Run(t, answers+c.text))
 				checkNewServer(t, server)
+				checkRenewal(t, server)
 				server.WriteFile(t, "/srv/templates/first.json", videoTemplate(n.Publish(t, "tint.safetensors", weightstest.Upscaler(0x10))), 0o644)
 				systemd.Until(t, patience, "the template's model is listed", func() error { return server.Try("comfyume-agent model ls | grep 'tint.* kB'").Err() })
 			case strings.Contains(c.text, " node invite "):
 				gpu.RunSetupScript(t, server.Run(t, c.text+" "+onCPU))
 				server.AwaitSetup(t, gpu)
 			default:
-				out := server.Run(t, c.text)
-				rehearsed = rehearsed || strings.Contains(out, "1 of 1 run passed")
+				server.Run(t, c.text)
 			}
 		}
-		if serverSection == 0 || serverSection > 5 || install == "" || !rehearsed {
-			t.Fatalf("the server section has %d commands, want 1 to 5; its install command is %q; rehearsed: %v", serverSection, install, rehearsed)
+		if serverSection == 0 || serverSection > 5 || install == "" {
+			t.Fatalf("the server section has %d commands, want 1 to 5; its install command is %q", serverSection, install)
 		}
 		participant := server.Participant(t, "user001")
 		renderVideo(t, participant, gpu)
-		if c := runDoctor(t, server); c.Level == failure {
+		if c := runDoctor(t, server); c.Level == failure || !strings.Contains(c.String(), "\nOK rehearsal") {
 			t.Errorf("after the guide, doctor said:\n%s", c)
 		}
 
-		// The page also promises these.
+		// Running install again is harmless, and both machines come back by themselves.
 		server.Run(t, install)
-		checkRenewal(t, server)
 		server.PowerCut(t)
 		gpu.PowerCut(t)
 		since := time.Now()

@@ -66,7 +66,7 @@ func (m *Machine) qemu() *exec.Cmd {
 	// cache=unsafe keeps every write that the guest's kernel has issued, as a disk with a protected
 	// cache does. Debian's cloud kernel has the NVMe driver built in, so it needs no initramfs.
 	cmd := exec.Command("/usr/bin/qemu-system-x86_64",
-		"-accel", "tcg", "-cpu", "max", "-m", strconv.Itoa(m.vmMiB), "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
+		"-accel", "tcg", "-cpu", "qemu64", "-m", strconv.Itoa(m.vmMiB), "-nodefaults", "-display", "none", "-serial", "stdio", "-no-reboot",
 		"-kernel", "/boot/vmlinuz", "-append", "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off no_timer_check panic=-1",
 		"-drive", "file="+m.root+".img,format=raw,if=none,id=disk,cache=unsafe", "-device", "nvme,drive=disk,serial=1",
 		"-netdev", "tap,id=net,script=no,downscript=no,ifname="+m.id, "-device", "virtio-net-pci,netdev=net,romfile=,mac="+m.mac())
