@@ -30,7 +30,7 @@ func newBlank(t *testing.T, s modelShop, name string) *blank {
 	dir := t.TempDir()
 	b := &blank{t: t, tree: dir + "/root", script: dir + "/script"}
 	text, err := command(t, "node", "invite", "--gpu", "--state-dir", s.StateDir, "--set=hostname="+name, "--set=share=/share",
-		"--set=comfyui-args=--cpu", "--set=comfyui-source=file://"+os.Getenv("COMFYUME_TEST_COMFYUI")).Output()
+		"--set=comfyui-args=--cpu", "--set=comfyui-python=python3", "--set=comfyui-source=file://"+os.Getenv("COMFYUME_TEST_COMFYUI")).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
