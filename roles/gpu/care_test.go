@@ -130,7 +130,7 @@ func TestCancelledJobLaterShowsCompletedAndTheGPUContinues(t *testing.T) { // pr
 	if row := b.ends(b.submit("p-2", redPicture, nil)); row.State != jobs.Done {
 		t.Errorf("the next job is %s", row.State)
 	}
-	if !strings.Contains(n.said(), "failed to stop a job for user007") {
+	if !strings.Contains(n.said(), "failed to stop a job owned by user007") {
 		t.Errorf("restarted for %q", n.said())
 	}
 	row := b.row(id, "the end", func(jobs.Job) bool { return true })

@@ -102,7 +102,7 @@ func (a *attempt) vacate(ctx context.Context) {
 		if err == nil {
 			if p := a.w.cfg.Process; p != nil && (a.deaf || time.Since(began) > a.w.cfg.Patience.Stop) {
 				// The next step of the ladder: SIGTERM, then SIGKILL.
-				a.w.endProcess("restarting ComfyUI: it failed to stop a job for " + string(a.Row.ID.User))
+				a.w.endProcess("restarting ComfyUI: it failed to stop a job owned by " + string(a.Row.ID.User))
 				break
 			}
 			a.note(func(s *Status) {

@@ -48,7 +48,7 @@ func (s *Scheduler) Deliver(ctx context.Context, l jobs.Lease, batch []files.Ser
 	cmd.Worker, cmd.Epoch = l.Worker, l.Epoch
 	out, err := s.report(ctx, l, cmd)
 	if cluster.CodeOf(err) == cluster.Conflict {
-		return nil, 0, cluster.Errorf(cluster.Unavailable, "an upload took a result's file name; try again")
+		return nil, 0, cluster.Errorf(cluster.Unavailable, "a result's file name is already used by an upload; try again")
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("the queue did not save the job's files: %w", err)

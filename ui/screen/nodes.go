@@ -101,7 +101,7 @@ func Disks(w io.Writer, v status.View) {
 	switch len(keepers) {
 	case 0:
 	case 1:
-		fmt.Fprintf(w, "at risk: %s; only %s stores files\n", files, keepers[0])
+		fmt.Fprintf(w, "at risk: %s; %s is the only machine storing files\n", files, keepers[0])
 	default:
 		fmt.Fprintf(w, "at risk: %s stored on only one online machine\n", files)
 	}

@@ -61,7 +61,7 @@ test("the bar shows the scheduler's estimate, not the end of the queue", () => {
     counts: { waiting: 40 * jobs.length }, queue: jobs, people: [{}], workers: [{ state: "running" }],
   }, now, 0).line;
   const soon = at("2026-12-25T22:39:00+11:00");
-  assert.match(line({ next_start: soon }), /A new job would start at about 22:39 if its owner has no other jobs queued\.$/);
+  assert.match(line({ next_start: soon }), /A new job would start at about 22:39 for someone with no other jobs queued\.$/);
   assert.match(line({ next_start: soon, mode: "fifo" }), /A new job would start at about 22:39\.$/);
   assert.match(line({ next_start: soon - minute }), /would start within a minute/);
   assert.doesNotMatch(line({}), /A new job/);

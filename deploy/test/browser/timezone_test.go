@@ -112,7 +112,7 @@ func TestBarShowsWhenANewJobWouldStart(t *testing.T) {
 	for colour := range 8 {
 		queue(t, a, "user001", colour)
 	}
-	p.WaitText("if its owner has no other jobs queued.")
+	p.WaitText("for someone with no other jobs queued.")
 	p.Text(`location.hash = "queue"`) // the link is redrawn whenever its count changes
 	p.WaitText("Next on GPU ")
 	p.WaitText("jobs ahead. Starts in about")

@@ -81,7 +81,7 @@ func (u *upload) add(part []byte) error {
 
 func unwritten(err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
-		return cluster.Errorf(cluster.NoSpace, "The workshop's disk is full. Tell your instructor. The part of this file uploaded so far has been saved.")
+		return cluster.Errorf(cluster.NoSpace, "The workshop's disk is full. Tell your instructor. Your upload progress has been saved.")
 	}
 	return err
 }

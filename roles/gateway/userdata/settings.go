@@ -81,7 +81,7 @@ func (ud *Store) keepSettings(c *web.Call, cmd *files.PutSettings) {
 	var err error
 	ud.cfg.Files(func(t *files.Table) { err = t.Fits(cmd) })
 	if err == nil && !own.Log(len(c.Body)) {
-		err = cluster.Errorf(cluster.Quota, "Couldn't save this setting because you've made too many changes. Wait a minute and try again.")
+		err = cluster.Errorf(cluster.Quota, "Couldn't save this setting because you've made too many changes in a short time. Wait a minute and try again.")
 	}
 	if err != nil {
 		c.Fail(err)

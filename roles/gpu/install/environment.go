@@ -47,7 +47,7 @@ func (in *Installer) Environment(ctx context.Context, base Base, packs []operati
 		if unsatisfiable(err) {
 			conflicts, err = in.findConflicts(ctx, base, have, dir, fetched)
 			if err == nil && len(conflicts) == 0 {
-				err = errors.New("the package index gave inconsistent answers")
+				err = errors.New("the package index returned inconsistent results")
 			}
 		}
 		if faults := slices.Concat(missing, conflicts); len(faults) > 0 {

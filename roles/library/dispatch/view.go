@@ -81,7 +81,7 @@ func backup(row catalogue.Model) string {
 	case row.Kept:
 		return "the full file, along with the workshop's other files"
 	case row.Keep:
-		return "pending (a GPU machine must have the model, and the server needs free space of twice the model's size)"
+		return "pending (a GPU machine must have the model, and the server needs twice the model's size in free space)"
 	case row.Link != "":
 		return "link and checksum only"
 	}

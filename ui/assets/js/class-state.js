@@ -69,6 +69,6 @@ export function classState(view, now, quiet) {
 function nextStart(head, now) {
   if (!head.next_start) return "";
   const when = head.next_start > now ? `at about ${clock(head.next_start)}` : "within a minute";
-  const whose = ["fair", "round-robin"].includes(head.mode) ? " if its owner has no other jobs queued" : "";
+  const whose = ["fair", "round-robin"].includes(head.mode) ? " for someone with no other jobs queued" : "";
   return ` A new job would start ${when}${whose}.`;
 }

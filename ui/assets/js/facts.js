@@ -18,8 +18,8 @@ function cost({ nodes }, costs) {
   const hour = showSums(costs?.hour, costs?.display) || byCurrency(nodes.filter((n) => n.state === "alive" || n.state === "slow"), "price");
   const unlisted = costs?.machines?.some((line) => !nodes.some((n) => n.name === line.name));
   if (!spent && !hour) return { name, words: "None", line: "No machine has a price set" };
-  const current = hour ? `Currently ${hour} per hour` : "No machine with a price set is online";
-  return { name, words: spent || "None", line: unlisted ? `${current}. Plan > Cost breakdown lists everything included` : current };
+  const current = hour ? `Currently ${hour} per hour` : "None of the online machines has a price set";
+  return { name, words: spent || "None", line: unlisted ? `${current}. See Plan > Cost breakdown for details` : current };
 }
 
 function backup({ backups }, now) {
@@ -38,7 +38,7 @@ function copies({ log, head, counts }) {
   const holders = log.servers.map((s) => s.node).filter((n) => !head.lost?.includes(n));
   const risk = counts.at_risk ? `. ${count(counts.at_risk, "file")} on one machine only` : "";
   if (holders.length > 1 && !head.lost?.length) return { name, words: `${holders.length} copies`, line: `Stored on ${list(holders)}${risk}`, tone: risk ? "hold" : undefined };
-  return { name, words: holders.length > 1 ? `${holders.length} copies` : "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "Work on only one server could be lost if its disk fails" };
+  return { name, words: holders.length > 1 ? `${holders.length} copies` : "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "Work stored on only one server could be lost if its disk fails" };
 }
 
 function address({ head }, now) {

@@ -20,7 +20,7 @@ import (
 
 // ErrPostponed means that a node's files must wait for the end of the job, because a later node
 // is given their names and may still delete some of them.
-var ErrPostponed = errors.New("the node's files are delivered when the job has ended")
+var ErrPostponed = errors.New("the node's files will be delivered when the job ends")
 
 // Output delivers the files that a node's output lists, with the frames of its patterns and the
 // files that share their numbers. It skips those that it has seen before or that do not exist.

@@ -121,7 +121,7 @@ func (d *Deliverer) exchange(ctx context.Context, parts []part) error {
 		return fmt.Errorf("could not record the job's files: %w", err)
 	}
 	if len(answers) != len(parts) {
-		return fmt.Errorf("received %d answers about %d groups of files", len(answers), len(parts))
+		return fmt.Errorf("received %d responses for %d file groups", len(answers), len(parts))
 	}
 	for i, p := range parts {
 		answer := answers[i]
@@ -144,7 +144,7 @@ func (d *Deliverer) exchange(ctx context.Context, parts []part) error {
 			}
 		case files.Deferred, files.OverQuota, files.TooManyFiles:
 		default:
-			return fmt.Errorf("unknown verdict %d about the job's files", answer.Verdict)
+			return fmt.Errorf("unknown delivery status %d for the job's files", answer.Verdict)
 		}
 	}
 	return nil

@@ -21,7 +21,7 @@ type Sum struct {
 	Complete bool
 }
 
-var errMalformed = errors.New("not a complete file of its format")
+var errMalformed = errors.New("the file is incomplete or malformed")
 
 // Of reads a file of the given size.
 func Of(ctx context.Context, file io.ReaderAt, size int64) (Sum, error) {

@@ -123,7 +123,7 @@ func (j *Job) mount(home *home) (beginRequest, error) {
 	}
 	j.home, j.scratch, h.mounted = home, newScratch(j.run.UID, scratchFolders(j.run.Launch, true)), j
 	if err := h.swap(h.idleJob(), h.idleHome(), j.dir, home.dir); err != nil {
-		return beginRequest{}, fmt.Errorf("could not put the job's workspace in place: %w", err)
+		return beginRequest{}, fmt.Errorf("could not activate the job's workspace: %w", err)
 	}
 	keys, other := j.keys.forUser(home.cacheKey)
 	return beginRequest{ID: j.id, Dir: h.JobDir(), Keys: keys, Other: other, SelfCheck: j.selfCheck}, nil
@@ -165,7 +165,7 @@ func (j *Job) unmount() error {
 	}
 	j.cleanScratch()
 	if err := h.swap(j.dir, j.home.dir, h.idleJob(), h.idleHome()); err != nil {
-		return fmt.Errorf("could not move the job's workspace away: %w", err)
+		return fmt.Errorf("could not deactivate the job's workspace: %w", err)
 	}
 	h.mounted, j.home.used = nil, time.Now()
 	if j.report.Prompts > 1 { // Its nodes keep state between prompts, so a repeat must not find them in the cache.

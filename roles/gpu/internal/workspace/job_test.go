@@ -155,10 +155,10 @@ func TestResultsAreNewAndChangedRegularFiles(t *testing.T) {
 func TestSelfCheckCatchesEachFault(t *testing.T) {
 	first, runs := "", 0
 	for want, fault := range map[string]func(*machine){
-		"custom node":    func(m *machine) { m.noHook = true },
-		"did not arrive": func(m *machine) { m.checkJob = func(string) (string, bool) { return "", false } },
-		"outside":        func(m *machine) { m.checkJob = func(string) (string, bool) { return "outside", true } },
-		"repeated job":   func(m *machine) { m.checkJob = func(in string) (string, bool) { runs++; return in, runs != 2 } },
+		"custom node":   func(m *machine) { m.noHook = true },
+		"was not saved": func(m *machine) { m.checkJob = func(string) (string, bool) { return "", false } },
+		"outside":       func(m *machine) { m.checkJob = func(string) (string, bool) { return "outside", true } },
+		"repeated job":  func(m *machine) { m.checkJob = func(in string) (string, bool) { runs++; return in, runs != 2 } },
 		"cached data": func(m *machine) {
 			m.checkJob = func(in string) (string, bool) {
 				if first == "" {

@@ -44,7 +44,7 @@ func (h *Host) migrateSaved() error {
 			to += time.Now().UTC().Format("-20060102-150405")
 		}
 		if err := errors.Join(makeDir(h.savedDir(), 0o700), os.Rename(from, to)); err != nil {
-			return fmt.Errorf("could not move the saved models of an earlier release: %w", err)
+			return fmt.Errorf("could not move the models saved by an earlier release: %w", err)
 		}
 	}
 	var err error

@@ -69,7 +69,7 @@ func (h *Host) runImageJob(ctx context.Context, socket *client.Socket, clientID 
 	}
 	file, _, err := j.Open(path.Join("output", image.Subfolder, image.Filename))
 	if err != nil {
-		return fmt.Errorf("the test job's image did not arrive in its workspace: %w", err)
+		return fmt.Errorf("the test job's image was not saved in its workspace: %w", err)
 	}
 	return errors.Join(checkImage(file), file.Close())
 }
@@ -107,7 +107,7 @@ func awaitImage(ctx context.Context, socket *client.Socket, id string) (comfy.Fi
 		case len(missing) > 0:
 			return comfy.FileItem{}, fmt.Errorf("ComfyUI did not send the test job's %s event", missing[0])
 		case len(executed.Output.Images) != 1:
-			return comfy.FileItem{}, errors.New("the test job's events did not name its image")
+			return comfy.FileItem{}, errors.New("the test job's events did not include the image's file name")
 		default:
 			return executed.Output.Images[0], nil
 		}

@@ -30,7 +30,7 @@ func (j *Job) QueuedPrompts() bool {
 
 // ErrNoResult means that the job did not write a file of that name: it is missing, is not a regular
 // file, or is an input that the job left unchanged.
-var ErrNoResult = errors.New("the job wrote no such file")
+var ErrNoResult = errors.New("the job did not create this file")
 
 // Open opens a file that the job wrote, during the job or after it. From then on, Results lists the
 // file only if it has changed again.

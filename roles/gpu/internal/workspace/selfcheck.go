@@ -56,7 +56,7 @@ func (h *Host) selfCheck(ctx context.Context, r *run) error {
 		user          cluster.User
 		text, failure string
 	}{
-		{"self-check-1", first, "a job's result did not arrive in its workspace"},
+		{"self-check-1", first, "a job's result was not saved in its workspace"},
 		{"self-check-1", first, "a repeated job did not save its result again"},
 		{"self-check-2", second, "one user's job received another's cached data"},
 	} {
@@ -84,7 +84,7 @@ func (h *Host) selfCheck(ctx context.Context, r *run) error {
 // are reported. An incompatible ComfyUI raises exceptions in the hook, or in the thread that runs jobs.
 func asCheckError(ctx context.Context, err error) error {
 	if status, ok := errors.AsType[*client.StatusError](err); ok && status.Status >= http.StatusInternalServerError {
-		return &CheckError{"ComfyUI answered the test job with an internal error"}
+		return &CheckError{"ComfyUI returned an internal error for the test job"}
 	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return &CheckError{"the test job did not finish"}

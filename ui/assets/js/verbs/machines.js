@@ -56,10 +56,10 @@ export async function recover() {
   const { lost = [], node, readonly } = view.head;
   const [why, plan] = await get("api/takeover");
   const problem = view.attention.find((a) => a.what === readonly);
-  const wait = `Check the power and network connection of ${list(lost) || "the leader"}. This page will reconnect automatically.`;
+  const wait = `Check the power and network connection of ${list(lost) || "the coordinating server"}. This page will reconnect automatically.`;
   const steps = [wait, plan.allowed ? `If you can't bring it back online, let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
   dialog({
-    title: lost.length ? `No response from ${list(lost)}` : "The workshop has no leader", no: "Not now",
+    title: lost.length ? `No response from ${list(lost)}` : "No server is coordinating the workshop", no: "Not now",
     yes: plan.allowed ? `Let ${node} take over` : null, danger: true,
     body: [
       el("p", el("b", "Your data: "), "all files and queued jobs that were replicated to this machine are safe."),

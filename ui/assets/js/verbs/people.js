@@ -67,7 +67,7 @@ export const workspace = can(async (name) => {
 export const toldOfLooks = can(() => {
   const [told, ask_] = ["told", "ask"].map((mode) => ({ verb: "looks", mode }));
   if (view.classroom.told) return act(ask_, "You now need a participant's permission to view their workspace.", told);
-  return act(told, "You can now view any workspace without asking. Participants can see that this is on, and when you viewed their workspace.", ask_);
+  return act(told, "You can now view any workspace without asking. Participants can see that this setting is on and when you viewed their workspace.", ask_);
 });
 
 export const rename = can((name) =>

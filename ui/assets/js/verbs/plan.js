@@ -57,7 +57,7 @@ export const setBudget = can(() => {
   form("Set budget", "Save", { "Amount (leave blank for no budget)": amount, Currency: unit, "Start date": since },
     () => order("cost/budget", { amount: amount.value && `${amount.value} ${unit.value}`, at: at(since) }),
     "You'll be warned at 50% and 80%. At 100%, rented machines finish their running jobs and stop accepting new ones. "
-      + "Machines that the workshop rented are then deleted; you keep paying for others until you delete them. A budget of 0 spends nothing.");
+      + "Machines that the workshop rented are then deleted; you keep paying for any others until you delete them. A budget of 0 counts as already spent.");
 });
 
 export const setRate = can(() => {

@@ -157,7 +157,7 @@ export const rentMachine = can(async () => {
     title: "Rent a GPU", yes: "Rent", also: button("Dry run", { press: dryRun }),
     body: [
       el("label", "GPU type", type), el("label.inline", spot, spotLabel), el("label", "Hours to keep it, even if idle", hours),
-      el("p.quiet", "Billing starts now. After that time, the machine is deleted as soon as it isn't needed."),
+      el("p.quiet", "Billing starts now. Once those hours are up, the machine is deleted as soon as it isn't needed."),
     ],
     do: () => valid(box) && order("renting/rent", request()),
   });
@@ -167,7 +167,7 @@ export const rentMachine = can(async () => {
 export const releaseMachine = can((/** @type {{ name: string }} */ machine) => openDialog({
   title: `Release ${machine.name}?`, yes: "Release", danger: true, do: () => order("renting/release", { name: machine.name }),
   body: [
-    el("p", "The machine will finish its current jobs and store their results. It will then be permanently deleted, with its OS volume. The shared volume is kept."),
+    el("p", "The machine will finish its current jobs and store their results. It will then be permanently deleted, along with its OS volume. The shared volume is kept."),
     el("p.quiet", "If a class or waiting jobs still need a GPU, another machine will be rented. To prevent that, turn off renting."),
   ],
 }));

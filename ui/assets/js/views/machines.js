@@ -125,7 +125,7 @@ export function draw() {
   fill("log", view.log.servers, "node", server, "This machine has no copy of the workshop data.");
   nodes.fill(view.nodes.map((n) => ({ ...withCost(n), ago: ago(n.seen) })));
   survives.textContent = view.head.survives;
-  const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "no replication to a second machine confirmed";
+  const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "replication to a second machine not confirmed";
   expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;
 }
 

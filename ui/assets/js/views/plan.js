@@ -114,7 +114,7 @@ const keyed = (all = []) => all.map((one, key) => ({ ...one, key }));
 export function draw() {
   const r = plan?.rehearsal, on = Boolean(r?.began && !r.ended);
   if (r?.ended > examined && r.ended <= now()) examine();
-  const hint = `A rehearsal runs each template (${view.templates.length} in total) on every available GPU machine as a test, using your account.`;
+  const hint = `A rehearsal tests each template (${view.templates.length} in total) on every available GPU machine, using your account.`;
   rehearsed.textContent = r ? `${r.words} ${r.ended ? `Finished on ${when(r.ended)}.` : on ? "" : hint}` : unknown;
   parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", verbs.rehearse, { icon: "play" }))]]);
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;

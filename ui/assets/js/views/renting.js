@@ -12,7 +12,7 @@ import { clock, count, upper } from "../words.js";
 /** @typedef {{ key: string, name: string, line: string, state?: [string, string], act?: "release" | "adopt" }} Row */
 
 const summary = el("p.verdict"), machines = el("ul.list"), others = el("ul.list"), actions = el("div.line.wrap");
-const othersHead = el("p.pad.quiet.small", "Also in your Verda account. The workshop never deletes these.");
+const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. The workshop never deletes these.");
 
 export const rentingCard = section("Rented GPUs", [summary, machines, othersHead, others], actions);
 
@@ -33,7 +33,7 @@ const joined = (pieces) => pieces.filter(Boolean).join(" · ");
 
 /** @type {(renting: any, costs: any) => string} */
 function summarise(renting, { budget, used, display }) {
-  if (!renting.connected) return "To rent GPUs at Verda from this page, set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server.";
+  if (!renting.connected) return "To rent Verda GPUs on this page, set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server.";
   const balance = showSums(renting.balance, display);
   const prepaid = balance && ` Prepaid balance: ${balance}.`;
   if (!renting.on) return `Renting is off.${prepaid}`;

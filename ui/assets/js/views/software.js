@@ -41,7 +41,7 @@ function pinned(r) {
   const facts = [r.commit && `Commit ${r.commit.slice(0, 12)}`, r.locks.length && "Python libraries pinned"];
   const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), el("span.sub.wrap", r.cure)];
   return el("li", el("div.grow", el("b", `Workshop version: ComfyUI ${r.version}`), el("span.sub", facts.filter(Boolean).join(" · ")), why),
-    r.fallback && pill("Not the newest", "hold"));
+    r.fallback && pill("Not the latest version", "hold"));
 }
 
 const states = {
