@@ -163,7 +163,7 @@ func (a *Agent) upgradeChecks() (out []life.Check) {
 	}
 	warnWhile("upgrade", cure.FinishUpgrade.Say(), "an upgrade of this machine has not finished yet", func() bool { return trial.Active(a.cfg.StateDir) })
 	if core := a.node.Core; core != nil {
-		warnWhile(upgrade.CheckHistory, cure.ReviewHistory.Say(), "an older release ran on this server without some of the saved work, which has now been archived", core.Raft.Unreviewed)
+		warnWhile(upgrade.CheckHistory, cure.ReviewHistory.Say(), "an older release ran on this server and couldn't load some saved work; that work has been archived", core.Raft.Unreviewed)
 	}
 	return out
 }

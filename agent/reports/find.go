@@ -37,5 +37,5 @@ func FindNode[N any](nodes []N, word string, named func(N) (string, cluster.Node
 		name, id := named(n)
 		names[i] = fmt.Sprintf("%s (%s)", name, id)
 	}
-	return none, cluster.Errorf(cluster.Conflict, "%q could be %s: enter more of the name, or the ID", word, strings.Join(names, " or "))
+	return none, cluster.Errorf(cluster.Conflict, "%q could refer to %s: enter more of the name, or the ID", word, strings.Join(names, " or "))
 }

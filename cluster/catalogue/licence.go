@@ -50,7 +50,7 @@ func (t *Table) Warning(m Model) string {
 func (t Terms) against(l Licence) string {
 	switch {
 	case l.NotInEU && slices.Contains(strings.Fields(eu), t.Country):
-		return "is marked by its publisher as not for use in the EU, and this workshop is in " + t.Country
+		return "is not licensed for use in the EU, according to its publisher, and this workshop is in " + t.Country
 	case t.Commercial && nonCommercial.MatchString(l.Name):
 		return fmt.Sprintf("has the licence %q, but this workshop is set to commercial use", l.Name)
 	}

@@ -52,7 +52,7 @@ var sentences = map[Trouble]string{
 	WrongDigest: "the file's SHA-256 checksum does not match",
 	Rotten:      "the file has become corrupt on disk",
 
-	NoPermission: "ComfyUI doesn't have permission to read the file, which needs chmod a+r",
+	NoPermission: "ComfyUI doesn't have permission to read the file (fix this with chmod a+r)",
 
 	Gated:      "the download source requires an account or licence acceptance",
 	NoFile:     "the file was not found at the download source",

@@ -5,7 +5,7 @@ const (
 	Upgrade       Cure = "Install the same version as on the other machines."
 	UpgradeOthers Cure = "Upgrade the other machines. New features become available once they all run the new version."
 	UpgradeOlder  Cure = "Upgrade the older machines one at a time."
-	FinishUpgrade Cure = "If no upgrade is running now, finish it as root on that machine: `comfyume-agent upgrade`"
+	FinishUpgrade Cure = "Unless the upgrade is still running, finish it as root on that machine: `comfyume-agent upgrade`"
 	ReviewHistory Cure = "To list and restore it, run this on that server: `comfyume-agent raft salvage`"
 	StartNode     Cure = "Start the machine. If it is permanently gone, remove it: `comfyume-agent node remove %s`"
 	StartVoters   Cure = "start %s"
@@ -99,7 +99,7 @@ const (
 	UseLinux             Cure = "If participants' files must stay private, run their jobs on Linux."
 	FixSelfCheck         Cure = "Check the log with `comfyume-agent worker log %s`, go back to the previous ComfyUI version or remove the newest node pack, then run `comfyume-agent worker restart %s`"
 	ManageComfyUI        Cure = "If you use node packs, let the agent start ComfyUI: replace --comfyui-url with --comfyui-dir."
-	UpgradeForWorkspaces Cure = "Upgrade that machine's agent. Jobs then get private workspaces if the agent starts ComfyUI."
+	UpgradeForWorkspaces Cure = "Upgrade that machine's agent. Jobs will then get private workspaces, as long as ComfyUI is started by the agent."
 )
 
 // ComfyUI.
@@ -201,7 +201,7 @@ const (
 	InstallAgain  Cure = "Setup will retry automatically. The machine needs 15 GB of disk space and access to pypi.org and download.pytorch.org."
 	RightSource   Cure = "Check that this version exists and that the machine can reach its repository. Setup will retry automatically."
 	NotStarting   Cure = "If the GPU driver is too old, rent a machine with a newer system image. If this started after an update, choose *Roll back*."
-	EndTrial      Cure = "To stop trying the new version: `comfyume-agent comfyui rollback`"
+	EndTrial      Cure = "To cancel the update: `comfyume-agent comfyui rollback`"
 	RestartWorker Cure = "Check the log with `comfyume-agent worker log %s`, then restart ComfyUI with `comfyume-agent worker restart %s`"
 	StartAgent    Cure = "Only this machine was checked. If its agent won't start, check the log: journalctl -u comfyume"
 	Hangs         Cure = "A shared volume may be disconnected, or a driver may be unresponsive. Remount the volume or reboot the machine."

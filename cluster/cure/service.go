@@ -16,7 +16,7 @@ const (
 	OwnStateFolder   Cure = "Make the agent's user the owner of the state folder and its contents (chown -R)."
 	TrustedIssuer    Cure = "Use a certificate from a public authority such as Let's Encrypt, with its full chain, unless participants' computers already trust this issuer."
 	ControlServer    Cure = "Check the firewall (outgoing TCP on port 443), --control-url if you set it, and status.tailscale.com. New machines can't join until the server responds."
-	FreeRedirectPort Cure = "Find the program that uses the port with ss -ltnp, stop it and restart the agent. To do without the redirect, set --redirect-listen=off."
+	FreeRedirectPort Cure = "Use ss -ltnp to find the program using the port, stop it and restart the agent. To turn off the redirect, set --redirect-listen=off."
 	OpenAddress      Cure = "Open the workshop's address in a browser on another computer. If it doesn't load, check the domain's DNS record and the firewall."
 	SignInLink       Cure = "`comfyume-agent user link %s`"
 	InviteGPU        Cure = "`comfyume-agent node invite --gpu`"

@@ -117,7 +117,7 @@ func (d *Desk) releaseConcerns() (out []status.Problem) {
 		if i := m.Report.Installed; i.Version != "" && i.Version == r.Version && !switching && !r.Matches(i) {
 			out = append(out, status.Problem{
 				Level: status.Warn, Short: m.Name + " has different libraries", Cure: cure.RehearseAgain.Say(),
-				What: "machine " + m.Name + " doesn't have exactly the Python libraries that are pinned for ComfyUI " + r.Version,
+				What: "machine " + m.Name + " has Python libraries that differ from those pinned for ComfyUI " + r.Version,
 			})
 		}
 	}

@@ -35,7 +35,7 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
 	case err != nil:
 		return "", err
 	case o.Verb == "comfyui/switch" && version == d.Operations().Version():
-		words := "GPU machines will use ComfyUI " + version + ". Its commit and libraries will be pinned again from the next machine that runs it."
+		words := "GPU machines will use ComfyUI " + version + ". The next machine to run it will determine the pinned commit and library versions."
 		if err := d.unpin(ctx, version); err != nil {
 			return "", err
 		}

@@ -54,7 +54,7 @@ func (c *Client) call(ctx context.Context, route string, in any) ([]byte, error)
 	if in != nil {
 		var err error
 		if body, err = json.Marshal(in); err != nil {
-			return nil, fmt.Errorf("encode %s: %w", route, err)
+			return nil, fmt.Errorf("could not encode %s: %w", route, err)
 		}
 	}
 	if c.DryRun != nil && !strings.HasPrefix(route, "GET ") {
@@ -87,7 +87,7 @@ func (c *Client) accessToken(ctx context.Context, rejected string) (token string
 	}
 	body, err := json.Marshal(map[string]string{"grant_type": "client_credentials", "client_id": c.ID, "client_secret": c.Secret})
 	if err != nil {
-		return "", false, fmt.Errorf("encode credentials: %w", err)
+		return "", false, fmt.Errorf("could not encode the credentials: %w", err)
 	}
 	var grant struct {
 		Token   string  `json:"access_token"`
@@ -121,7 +121,7 @@ func (c *Client) send(ctx context.Context, route, token string, body []byte) ([]
 	wait := time.Until(c.session.notBefore)
 	c.session.mu.Unlock()
 	if wait > 0 {
-		return nil, &Error{Route: route, Message: "waiting as requested", RetryAfter: wait, kind: ErrRateLimited}
+		return nil, &Error{Route: route, Message: "waiting for the rate limit to reset", RetryAfter: wait, kind: ErrRateLimited}
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
@@ -276,7 +276,7 @@ func (a *amount) UnmarshalJSON(data []byte) error {
 	}
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || math.IsNaN(f) || math.Abs(f) > 1e12 {
-		return fmt.Errorf("%s is not an amount", data)
+		return fmt.Errorf("%s is not a valid amount", data)
 	}
 	*a = amount(math.Round(f * 1e6))
 	return nil

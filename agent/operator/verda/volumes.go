@@ -104,7 +104,7 @@ func (c *Client) DeleteOSVolume(ctx context.Context, id string) error {
 	case err != nil:
 		return ignoreNotFound(err)
 	case !v.OS || v.Shared():
-		return fmt.Errorf("delete volume %s: %w", v.Name, ErrNotOSVolume)
+		return fmt.Errorf("could not delete volume %s: %w", v.Name, ErrNotOSVolume)
 	case v.Status == "attached":
 		return fmt.Errorf("%w: the volume %s is still attached", ErrBusy, v.Name)
 	}

@@ -75,7 +75,7 @@ func (k *Carrier) Home(c *web.Call) {
 	}
 	chosen, all := choose(c, existing)
 	if len(chosen) == 0 && !all {
-		c.Fail(cluster.Errorf(cluster.NotFound, "No takes match this selection. Reload the page and select again."))
+		c.Fail(cluster.Errorf(cluster.NotFound, "The selected takes could not be found. Reload the page and try again."))
 		return
 	}
 	if c.QueryArgs().GetBool("check") {

@@ -207,7 +207,7 @@ func (m *Store) preview(c *web.Call, f files.File, spec string) {
 	out := c.Hold()
 	if err := m.pictures.Preview(c, string(c.User), quality, out, m.source(c, f)); err != nil {
 		_ = out.Close()
-		m.cfg.Logger.Debug("could not make a smaller image; serving the original", "user", c.User, "err", err)
+		m.cfg.Logger.Debug("could not resize the image; serving the original", "user", c.User, "err", err)
 		m.Whole(c, f)
 		return
 	}
@@ -223,7 +223,7 @@ const widest = 1024
 func (m *Store) small(c *web.Call, f files.File, most int) {
 	raw, err := m.shelf.Small(c, string(c.User), string(f.Ref), min(max(most, 1), widest), m.source(c, f))
 	if err != nil {
-		m.cfg.Logger.Debug("could not make a smaller image; serving the original", "user", c.User, "err", err)
+		m.cfg.Logger.Debug("could not resize the image; serving the original", "user", c.User, "err", err)
 		m.Whole(c, f)
 		return
 	}

@@ -197,7 +197,7 @@ func (c *Controller) choose(renting operations.Renting, r request) (operations.R
 	for _, name := range r.types {
 		t, known := c.account.instanceType(name)
 		if !known || !t.Rentable() {
-			why = fmt.Errorf("no GPU type %.40q is listed at Verda", name)
+			why = fmt.Errorf("the GPU type %.40q is not listed at Verda", name)
 			continue
 		}
 		for _, location := range c.account.locations(renting.Settings, name, r.spot) {
@@ -230,7 +230,7 @@ func affordable(l operations.Ledger, price jobs.Price) error {
 	case !b.IsSet() || b.Currency != price.Currency || price.Hour <= 0:
 		return fmt.Errorf("renting requires a budget and a price in %s", price.Currency)
 	case b.Amount-l.Used() < price.Hour*shortestRental/hour:
-		return fmt.Errorf("the remaining budget of %s would not pay for %d minutes", status.Money(max(0, b.Amount-l.Used()), b.Currency), shortestRental/minute)
+		return fmt.Errorf("the remaining budget of %s would not cover %d minutes of rental", status.Money(max(0, b.Amount-l.Used()), b.Currency), shortestRental/minute)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ const (
 )
 
 // ErrBusy reports that a run did not get its turn.
-var ErrBusy = errors.New("too many previews are being made")
+var ErrBusy = errors.New("too many previews are being generated")
 
 // limiter admits a fixed number of runs at once. Each user competes with one run at a time, so
 // that a workflow with many loaders does not hold up everyone else's previews.

@@ -128,7 +128,7 @@ func (h *Handler) serveEncoded(ctx context.Context, c *web.Call, contentType str
 	})
 	if err != nil {
 		if ctx.Err() == nil && !errors.Is(err, ffmpeg.ErrUnavailable) {
-			h.cfg.Logger.Debug("could not make a VideoHelperSuite preview", "user", c.User, "err", err)
+			h.cfg.Logger.Debug("could not generate a VideoHelperSuite preview", "user", c.User, "err", err)
 		}
 		return false
 	}

@@ -30,7 +30,7 @@ export function followModels(changed) {
     for (const m of found) wanted.set(m.url, { name: m.name, folder: m.directory, link: m.url });
     changed();
     if (document.querySelector(".p-dialog-mask")) { // older frontends list missing models in a dialog, which covers our cards
-      const detail = "Close this dialog, then request the model in the lower left corner.";
+      const detail = "Close this dialog, then request the model using the notice in the lower left corner.";
       app.extensionManager.toast.add({ severity: "info", summary: "Models must be downloaded to the workshop's GPU machines", detail, life: 8000 });
     }
   };
