@@ -52,7 +52,7 @@ func (a *API) core() (*node.Core, error) {
 	if c := a.node.Core; c != nil {
 		return c, nil
 	}
-	return nil, cluster.Errorf(cluster.Forbidden, "a GPU-only machine cannot change the workshop; run this on a server (%s)", cure.SeeNodes.Say())
+	return nil, cluster.Errorf(cluster.Forbidden, "changes cannot be made from a GPU-only machine; run this on a server (%s)", cure.SeeNodes.Say())
 }
 
 func (a *API) submit(w http.ResponseWriter, r *http.Request) {

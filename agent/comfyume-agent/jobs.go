@@ -22,7 +22,7 @@ type jobCommands struct {
 	Show   jobShow `cmd:"" help:"Show a job's details."`
 	Cancel jobAct  `cmd:"" help:"Cancel a job."`
 	Retry  jobAct  `cmd:"" help:"Queue a completed, failed or cancelled job again for the same user, and print the new job ID."`
-	Now    jobNow  `cmd:"" help:"Start waiting jobs now. If no GPU is idle, the running job with the least work to lose may be stopped and requeued."`
+	Now    jobNow  `cmd:"" help:"Start waiting jobs now. If no GPU is idle, the running job that would lose the least work may be stopped and requeued."`
 	Move   jobMove `cmd:"" help:"Move waiting jobs to the front of the queue, in the order given."`
 }
 

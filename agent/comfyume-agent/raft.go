@@ -19,7 +19,7 @@ type raftCommands struct {
 	Promote  raftTake         `cmd:"" help:"Make this standby server the leader after all voting servers are permanently lost. Shows what data could be lost before asking you to confirm."`
 	Recover  raftTake         `cmd:"" help:"Make this voting server the leader after the other voters are permanently lost. Shows what data could be lost before asking you to confirm."`
 	Remove   nodeForget       `cmd:"" help:"Same as 'node remove'."`
-	Salvage  raftSalvage      `cmd:"" help:"List or restore changes left out of the workshop when this server rejoined with conflicting data."`
+	Salvage  raftSalvage      `cmd:"" help:"List or restore changes that were set aside when this server rejoined the workshop with conflicting data."`
 	Snapshot snapshotCommands `cmd:"" help:"Save or restore the workshop's data, excluding media files and models."`
 }
 

@@ -86,7 +86,7 @@ func Settings() []Setting {
 		{Name: "retain-trash", Shape: Duration, Default: "24h", Group: groupNode, Help: "How long gateways keep files in the trash before deleting them permanently."},
 		{Name: "retain-damaged", Shape: Duration, Default: "720h", Group: groupNode, Help: "How long gateways keep a corrupt file after replacing it with a valid copy."},
 		{Name: "grace", Shape: Duration, Default: "30s", Group: groupNode, Help: "Maximum time allowed for a graceful shutdown."},
-		{Name: "env-file", Shape: Path, Group: groupNode, Help: "File of KEY=value settings. Environment variables take precedence. Other variables are added to the environment, from which ComfyUI, hooks and uv receive theirs."},
+		{Name: "env-file", Shape: Path, Group: groupNode, Help: "File of KEY=value settings. Environment variables take precedence. Any other variables in the file are added to the agent's environment, where they can be passed on to ComfyUI, hooks and uv."},
 
 		{Name: "network", Shape: Text, Default: netTailnet, Words: []string{netTailnet, NetLoopback}, Group: groupSwarm, Help: "How machines connect to each other: tailnet, or loopback for several agents on one machine. Not used with --dev."},
 		{Name: "loopback-dir", Shape: Path, Default: DefaultLoopbackDir(), Group: groupSwarm, Help: "With --network=loopback, the folder that a workshop's agents use to discover each other."},
@@ -132,7 +132,7 @@ func Settings() []Setting {
 		{Name: "comfyui-python", Shape: Text, Group: GroupGPU, Help: "Python interpreter for ComfyUI. Default: .venv or venv in the ComfyUI folder, otherwise python3."},
 		{Name: "comfyui-args", Shape: Text, Group: GroupGPU, Help: "Extra ComfyUI arguments, separated by spaces, e.g. --comfyui-args=\"--cpu --lowvram\"."},
 		{Name: "comfyui-user", Shape: Text, Group: GroupGPU, Help: "OS user for all ComfyUI processes on this machine. Default: a separate user per process if the agent runs as root, otherwise the agent's user."},
-		{Name: "comfyui-memory", Shape: Text, Default: "auto", Group: GroupGPU, Help: "System memory for all of this machine's ComfyUI processes together (Linux): a size such as 48GiB, none, or auto for all but a reserve for the agent. Above it, the largest process is restarted."},
+		{Name: "comfyui-memory", Shape: Text, Default: "auto", Group: GroupGPU, Help: "Combined RAM limit for this machine's ComfyUI processes (Linux): a size such as 48GiB, none, or auto (all RAM except a reserve for the agent). If it is exceeded, the largest process is restarted."},
 		{Name: "comfyui-landlock", Shape: Switch, Default: "true", Group: GroupGPU, Help: "Use Landlock, where Linux provides it, to stop jobs from opening other participants' files. Turn it off only if it blocks a GPU driver or node pack; absolute paths can then leak files."},
 		{Name: "comfyui-env", Shape: List, Group: GroupGPU, Help: "Extra environment variables to pass to ComfyUI, e.g. HF_TOKEN. Any workflow can read them. Safe variables such as PATH and CUDA_... are always passed."},
 		{Name: "comfyui-version", Shape: Text, Group: GroupGPU, Help: "ComfyUI version to install and start, e.g. 0.29.0. The default, latest, is the workshop's pinned version, or the newest release in a new workshop. With --comfyui-dir or --comfyui-url, ComfyUI only receives jobs if it is running this version."},

@@ -115,7 +115,7 @@ func (p *patient) ports(ctx context.Context) (out []sign) {
 		case p.agent == NotStarted:
 			out = append(out, portIsFree(address)...)
 		case port(address) == "0":
-			out = append(out, unchecked("could not connect to %s, because the system chooses its port", address)...)
+			out = append(out, unchecked("could not connect to %s, because its port is assigned automatically", address)...)
 		default:
 			out = append(out, serving(ctx, address)...)
 		}
@@ -241,7 +241,7 @@ func (p *patient) certificate(ctx context.Context) []sign {
 		return ill("untrusted", "this machine doesn't trust the certificate, so browsers may show a warning (%v)", err)
 	}
 	if p.agent == Down {
-		return unchecked("%s for %s, but what the gateway serves can't be checked until the agent is ready", subject, f.Host())
+		return unchecked("%s for %s, but the certificate that the gateway serves can't be checked until the agent is ready", subject, f.Host())
 	}
 	return well("%s for %s, valid until %s", subject, f.Host(), f.Day(f.Leaf().NotAfter))
 }

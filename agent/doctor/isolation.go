@@ -33,7 +33,7 @@ func describeIsolation(node string, kind status.Isolation, worker cluster.Worker
 	case status.IsolationAttached:
 		f.What, f.Cure = "an attached ComfyUI can't isolate node packs, so they can expose one participant's files to another", cure.ManageComfyUI.Say()
 	default:
-		f.What, f.Cure = "this machine's agent doesn't report its protection, so assume that node packs can expose one participant's files to another", cure.UpgradeForWorkspaces.Say()
+		f.What, f.Cure = "this machine's agent doesn't report whether workspaces are isolated, so assume that node packs can expose one participant's files to another", cure.UpgradeForWorkspaces.Say()
 	}
 	return f, true
 }

@@ -78,7 +78,7 @@ func (p *patient) control(ctx context.Context) []sign {
 	}
 	server, began := cmp.Or(p.ControlURL, "https://controlplane.tailscale.com"), time.Now()
 	resp, err := get(ctx, server+"/key?v=100")
-	noClock := sign{Check: "clock", Fault: faultUnchecked, What: "could not check the clock, because the tailnet's coordination server did not give its time"}
+	noClock := sign{Check: "clock", Fault: faultUnchecked, What: "could not check the clock, because the tailnet's coordination server did not report the time"}
 	if err != nil {
 		return append(ill("control", "cannot reach %s: %v", server, err), noClock)
 	}

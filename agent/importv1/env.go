@@ -235,7 +235,7 @@ func v1Dropped() []v1Reason {
 		{[]string{"SERVER_MODE", "INFERENCE_MODE", "INFERENCE_PROVIDER", "COMFYUI_MODE"}, "use --roles to set what a machine does"},
 		{[]string{"USE_HOST_NGINX"}, "nginx is no longer used; browsers connect directly to the gateway"},
 		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "uploads of up to 10 GB are allowed without this setting"},
-		{[]string{"ADMIN_PORT"}, "the dashboard no longer has its own port; it is at /admin/ on the workshop's web address"},
+		{[]string{"ADMIN_PORT"}, "the dashboard no longer has its own port; add /admin/ to the workshop's web address to open it"},
 		{[]string{"DEBUG", "VERBOSE_LOGS", "QM_LOG_LEVEL"}, "use COMFYUME_LOG_LEVEL to control logging"},
 		{[]string{"SERVERLESS_*"}, "serverless containers now run the agent directly; see deploy/guide/gpu.md"},
 		{[]string{"R2_*"}, "backups must be set up again; see deploy/guide/backup.md"},

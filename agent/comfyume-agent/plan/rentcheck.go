@@ -87,7 +87,7 @@ func (c *rentCheck) Run(ctx context.Context, a Agent, t Talk, v status.View) err
 		return fmt.Errorf("could not confirm that %s is gone: %w. It may still be billed; check 'rent ls' and the Verda console", run.name, err)
 	}
 	if jobErr != nil {
-		return fmt.Errorf("the check failed, and nothing of %s is left at Verda: %w", run.name, jobErr)
+		return fmt.Errorf("the check failed (nothing from %s is left at Verda): %w", run.name, jobErr)
 	}
 	result := checkResult{Machine: run.name, Type: offer.Type, Millis: time.Since(began).Milliseconds()}
 	result.Cost = status.Sums{offer.Price.Currency: offer.Price.Of(time.Since(began))}

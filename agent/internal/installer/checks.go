@@ -78,7 +78,7 @@ func (in *Installer) checkInputs(ctx context.Context, p *plan) (problems []error
 	if cfg.Templates != "" && exists(cfg.Templates) {
 		inputs["templates"] = cfg.Templates
 	} else if cfg.Templates != "" && !in.mayAccess(ctx, p.tester, "-x", existingParent(cfg.Templates)) {
-		problems = append(problems, refuse("--templates: the user %s can't enter %s. Choose another folder, such as /srv/templates", p.user, existingParent(cfg.Templates)))
+		problems = append(problems, refuse("--templates: the user %s can't access %s. Choose another folder, such as /srv/templates", p.user, existingParent(cfg.Templates)))
 	}
 	for flag, path := range inputs {
 		switch {
@@ -86,7 +86,7 @@ func (in *Installer) checkInputs(ctx context.Context, p *plan) (problems []error
 		case !exists(path):
 			problems = append(problems, refuse("--%s: %s does not exist", flag, path))
 		case !in.mayAccess(ctx, p.tester, "-r", path):
-			problems = append(problems, refuse("--%s: the user %s can't read %s. Allow that with chmod, also for the folders above it, or move it to a folder such as /srv", flag, p.user, path))
+			problems = append(problems, refuse("--%s: the user %s can't read %s. Use chmod to grant access to it and its parent folders, or move it to a folder such as /srv", flag, p.user, path))
 		}
 	}
 	if _, err := exec.LookPath("git"); err != nil && cfg.Installs() {
@@ -120,7 +120,7 @@ func (in *Installer) checkFolders(ctx context.Context, p *plan) (problems []erro
 			case err != nil && !errors.Is(err, os.ErrNotExist):
 				problems = append(problems, refuse("cannot use the folder %s: %v", dir, err))
 			case !in.mayAccess(ctx, p.tester, "-x", existingParent(filepath.Dir(dir))):
-				problems = append(problems, refuse("the user %s can't enter %s, so it can't use %s. Choose another folder", p.user, existingParent(filepath.Dir(dir)), dir))
+				problems = append(problems, refuse("the user %s can't access %s, so it can't use %s. Choose another folder", p.user, existingParent(filepath.Dir(dir)), dir))
 			case err == nil && in.mayAccess(ctx, p.tester, "-w", dir):
 			case len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "lost+found":
 				p.ownFolders = append(p.ownFolders, dir)

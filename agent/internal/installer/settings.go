@@ -103,7 +103,7 @@ func (s *settings) load(environ []string) (*config.Values, config.Config, error)
 		cfg, err = values.Config()
 	}
 	if err != nil && len(s.kept) > 0 {
-		err = refuse("%s. The installed service's %s still apply; remove one by giving it an empty value, or all with --reset", cluster.MessageOf(err), strings.Join(s.kept, ", "))
+		err = refuse("%s. The installed service's settings (%s) still apply; clear one by giving it an empty value, or clear them all with --reset", cluster.MessageOf(err), strings.Join(s.kept, ", "))
 	}
 	return values, cfg, err
 }

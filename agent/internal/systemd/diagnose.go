@@ -44,7 +44,7 @@ func (m Manager) Diagnose(ctx context.Context, u *Unit, silent error) status.Fin
 	}
 	switch {
 	case err != nil:
-		f.Level, f.Unchecked, f.What, f.Cure = status.Warn, true, fmt.Sprintf("could not ask systemd about the service: %v", err), ""
+		f.Level, f.Unchecked, f.What, f.Cure = status.Warn, true, fmt.Sprintf("could not get the service's status from systemd: %v", err), ""
 	case s.Restarting():
 		f.What = withLastError("the service has failed and is being restarted")
 	case s.Down() && s.Result == "success":

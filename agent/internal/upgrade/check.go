@@ -23,7 +23,7 @@ const spareSpace = 400 << 20
 // files that the old build ignores. current reports that the new build is already installed.
 func (u *upgrader) check(ctx context.Context) (current bool, err error) {
 	if err := CheckPlatform(u.unit.Binary); err != nil {
-		return false, fmt.Errorf("the service's program can't be replaced: %w", err)
+		return false, fmt.Errorf("the service's binary can't be replaced: %w", err)
 	}
 	if _, err := os.Stat(u.stateDir); err != nil {
 		return false, fmt.Errorf("the service has no state folder; start it once before upgrading (%w)", err)

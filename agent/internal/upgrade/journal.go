@@ -49,7 +49,7 @@ func (u *upgrader) loadJournal() (j journal, err error) {
 	}
 	// A rollback installs the binary in this folder, so nobody else may have written it.
 	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || !info.IsDir() || int(owner.Uid) != os.Geteuid() {
-		return j, fmt.Errorf("%s is not a folder that belongs to this user: move it elsewhere", u.workDir())
+		return j, fmt.Errorf("%s is not a folder owned by this user: move it elsewhere", u.workDir())
 	}
 	raw, err := os.ReadFile(u.journalPath())
 	if errors.Is(err, fs.ErrNotExist) {

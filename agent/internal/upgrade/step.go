@@ -71,7 +71,7 @@ func RunStep(name string, cfg *config.Config, installed string) (report StepRepo
 	}
 	if report.Gateway {
 		if err := invite.ArchiveInstalled(cfg.StateDir, installed); err != nil {
-			return report, fmt.Errorf("could not keep the installed binary for saved setup scripts: %w", err)
+			return report, fmt.Errorf("could not archive the installed binary, which existing setup scripts need: %w", err)
 		}
 	}
 	return report, trial.Begin(cfg.StateDir, formats.Level)
@@ -120,7 +120,7 @@ func serviceAccount(name string) (account, error) {
 	for _, text := range append([]string{found.Uid, found.Gid}, groups...) {
 		id, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
-			return account{}, fmt.Errorf("could not read the IDs of %s: %w", name, err)
+			return account{}, fmt.Errorf("could not read the user and group IDs for %s: %w", name, err)
 		}
 		ids = append(ids, uint32(id))
 	}

@@ -50,7 +50,7 @@ func regenerate(current, original *systemd.Unit, environ []string, discardEdits 
 		}
 	}
 	if edited := differences(current, original); !discardEdits && len(edited) > 0 && len(differences(current, next)) > 0 {
-		return "", fmt.Sprintf("it differs from the unit that the previous version generates (%s). Move any changes of yours to a drop-in with systemctl edit comfyume, then run this command again with --replace-unit", strings.Join(edited, ", "))
+		return "", fmt.Sprintf("it differs from the unit that the previous version generates (%s). Move your changes to a drop-in with systemctl edit comfyume, then run this command again with --replace-unit", strings.Join(edited, ", "))
 	}
 	return written.Text, ""
 }

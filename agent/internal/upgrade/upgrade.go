@@ -208,7 +208,7 @@ func (u *upgrader) ensureRunning(ctx context.Context) error {
 	if u.ReplaceUnit && u.newUnit != u.unit.Text {
 		u.Progress("Restarting with a new unit")
 		if err := u.restartWith(ctx, u.newUnit); err != nil {
-			return errors.Join(fmt.Errorf("the new unit does not work, so the old one was put back: %w", err), u.restartWith(context.WithoutCancel(ctx), u.unit.Text))
+			return errors.Join(fmt.Errorf("the new unit does not work, so the old one was restored: %w", err), u.restartWith(context.WithoutCancel(ctx), u.unit.Text))
 		}
 		return nil
 	}
@@ -249,7 +249,7 @@ func (u *upgrader) rollBack(ctx context.Context, cause error) error {
 	if err := u.start(ctx); err != nil {
 		return fmt.Errorf("the upgrade failed: %w\n%s is installed again, but it is not healthy either: %w", cause, from, err)
 	}
-	return fmt.Errorf("the upgrade failed: %w\n%s is running again, with all saved work", cause, from)
+	return fmt.Errorf("the upgrade failed: %w\n%s is running again, and no saved work was lost", cause, from)
 }
 
 // restore undoes install in reverse order. It does nothing that install did not get to.
@@ -263,7 +263,7 @@ func (u *upgrader) restore(ctx context.Context) error {
 			return err
 		}
 		if data.Level > u.journal.Level && u.journal.Level > 0 {
-			return fmt.Errorf("the data format has risen from %d to %d", u.journal.Level, data.Level)
+			return fmt.Errorf("the data format has been upgraded from %d to %d", u.journal.Level, data.Level)
 		}
 		if err := u.restorePrevious(ctx); err != nil {
 			return err

@@ -46,7 +46,7 @@ func (c *Controller) Do(ctx context.Context, o status.Order) (string, error) {
 	}
 	switch {
 	case o.DryRun && o.Verb != "renting/rent":
-		return "", invalid("Only renting a machine has a dry run.")
+		return "", invalid("A dry run is only available when renting a machine.")
 	case o.Verb == "renting/off":
 		return c.turnOff(ctx)
 	case !c.connected():
@@ -55,7 +55,7 @@ func (c *Controller) Do(ctx context.Context, o status.Order) (string, error) {
 	defer c.lock()()
 	switch o.Verb {
 	case "renting/refresh":
-		return "Read the Verda account.", c.refresh(ctx)
+		return "Verda account details refreshed.", c.refresh(ctx)
 	case "renting/on":
 		return c.turnOn(ctx, o)
 	case "renting/rent":
@@ -131,9 +131,9 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSettings) error {
 	switch {
 	case s.MaxMachines < 1 || s.MaxMachines > maxMachines:
-		return invalid("Enter a maximum of 1 to %d machines.", maxMachines)
+		return invalid("The maximum number of machines must be between 1 and %d.", maxMachines)
 	case len(s.Types) > maxListed || len(s.Flags) > maxListed || len(strings.Join(s.Flags, "")) > 4000:
-		return invalid("Enter at most %d GPU types and %[1]d short settings.", maxListed)
+		return invalid("Enter at most %d GPU types and %[1]d settings, and keep the settings short.", maxListed)
 	case s.DiskGB != 0 && (s.DiskGB < minDiskGB || s.DiskGB > maxDiskGB):
 		return invalid("Enter a disk size from %d to %d GB.", minDiskGB, maxDiskGB)
 	case (s.Deployment == "") == (len(s.Types) == 0):
@@ -158,7 +158,7 @@ func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSet
 		})
 		switch {
 		case len(shares) != 1:
-			return invalid("Your Verda account has %d shared volumes with the name or ID %.60q. Choose exactly one.", len(shares), s.Volume)
+			return invalid("Your Verda account has %d shared volumes with the name or ID %.60q. Enter a name or ID that matches exactly one.", len(shares), s.Volume)
 		case s.Location != "" && s.Location != shares[0].Location:
 			return invalid("The shared volume is in %s, so machines must be rented there too.", shares[0].Location)
 		}
@@ -176,7 +176,7 @@ func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSet
 func keepUntil(o status.Order) (int64, error) {
 	now := world.Now()
 	if o.Until != 0 && (o.Until <= now || o.Until > now+longestKeep) {
-		return 0, invalid("Choose a time within the next seven days to keep the machine until.")
+		return 0, invalid("Choose an end time within the next seven days.")
 	}
 	return cmp.Or(o.Until, now+defaultKeep), nil
 }
@@ -230,7 +230,7 @@ func (c *Controller) rentByHand(ctx context.Context, o status.Order) (string, er
 	case err != nil && row.Instance == "":
 		return "", refused("Couldn't rent a machine", err)
 	}
-	return fmt.Sprintf("Renting %s (%s, %s per hour). It is kept until %s, and then deleted once it is idle.",
+	return fmt.Sprintf("Renting %s (%s, %s per hour). It will be kept until %s, then deleted once it is idle.",
 		row.Name, row.Type, status.Money(row.Price.Hour, row.Price.Currency), c.clock(row.KeepUntil)), nil
 }
 
@@ -314,6 +314,6 @@ func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) 
 		Type: in.Type, Location: in.Location, Spot: in.Spot, Price: c.account.price(in.Instance),
 		Instance: in.ID, OSVolume: in.OSVolume, Requested: world.Now(), KeepUntil: until, After: renting.Newest(),
 	}
-	words := fmt.Sprintf("Adopted %s. It is kept until %s. After that it is deleted, with everything on its OS volume, as soon as the workshop has no work for it.", row.Name, c.clock(until))
+	words := fmt.Sprintf("Adopted %s. It will be kept until %s, then deleted, along with everything on its OS volume, as soon as the workshop has no work for it.", row.Name, c.clock(until))
 	return words, c.put(ctx, &row)
 }

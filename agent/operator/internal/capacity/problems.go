@@ -99,7 +99,7 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 	if o.Renting.On && keepsFailing(rows, o.Now) {
 		out = append(out, status.Problem{
 			Level: status.Fail, Cause: "renting paused", Short: "Automatic renting is paused",
-			What: fmt.Sprintf("%d rented machines in a row have failed, so no more are rented automatically for %d hours", maxFailures, failurePause/hour), Cure: cure.TryOneMachine.Say(),
+			What: fmt.Sprintf("%d rented machines in a row have failed, so no more will be rented automatically for %d hours", maxFailures, failurePause/hour), Cure: cure.TryOneMachine.Say(),
 		})
 	}
 	return out
@@ -119,7 +119,7 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 		if in.Tags[tagKey] != "" {
 			out = append(out, status.Problem{
 				Level: status.Fail, Cause: "billed " + strings.ToLower(in.Hostname), Short: in.Hostname + " won't be deleted automatically",
-				What: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It belongs to another workshop, or was rented after the backup that was restored here", in.Hostname),
+				What: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It belongs to another workshop, or was rented after the restored backup was made", in.Hostname),
 				Cure: cure.AdoptOrDelete.Say(),
 			})
 			continue
@@ -150,7 +150,7 @@ func accountProblems(o *observation, a *account) (out []status.Problem) {
 	if needed := a.fundsNeeded(o, class); a.balance.Currency != "" && a.balance.Amount < needed {
 		out = append(out, status.Problem{
 			Level: status.Warn, Cause: "balance", Short: "Verda balance is low",
-			What: fmt.Sprintf("the Verda balance is %s, but about %s is needed. At zero, Verda ends all machines and deletes all volumes, including the shared volume",
+			What: fmt.Sprintf("the Verda balance is %s, but about %s is needed. If it reaches zero, Verda terminates all machines and deletes all volumes, including the shared volume",
 				status.Money(max(0, a.balance.Amount), a.balance.Currency), status.Money(needed, a.balance.Currency)),
 			Cure: cure.TopUp.Say(),
 		})
@@ -166,7 +166,7 @@ func accountProblems(o *observation, a *account) (out []status.Problem) {
 	}
 	if delay := a.containers.scaling.DownDelay; s.On && delay.Milliseconds() > 5*minute {
 		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "scale-down", Short: "Idle containers are billed for long",
+			Level: status.Warn, Cause: "scale-down", Short: "Idle containers are billed for too long",
 			What: fmt.Sprintf("the deployment %s keeps idle replicas for %s before it stops them", a.containers.name, delay), Cure: cure.ShortenDelay.Say(),
 		})
 	}
