@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -73,7 +74,7 @@ func connect(t *terminal, g *grammar) (*client, error) {
 func connectTo(t *terminal, g *grammar, dir string) (*client, error) {
 	addr := g.Addr
 	if addr == "" {
-		b, err := os.ReadFile(filepath.Join(dir, site.AddressFile))
+		b, err := readStateFile(dir, site.AddressFile)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, &exit{exitUnreachable, fmt.Sprintf("no agent is running with the state folder %s: start one, or choose another folder with --state-dir", dir)}
@@ -84,7 +85,7 @@ func connectTo(t *terminal, g *grammar, dir string) (*client, error) {
 		}
 		addr = strings.TrimSpace(string(b))
 	}
-	token, err := os.ReadFile(filepath.Join(dir, site.TokenFile))
+	token, err := readStateFile(dir, site.TokenFile)
 	if err != nil {
 		return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the agent's token: %v; run this command as the agent's user and set --state-dir to its state folder", err)}
 	}
@@ -93,6 +94,17 @@ func connectTo(t *terminal, g *grammar, dir string) (*client, error) {
 		actor = u.Username
 	}
 	return &client{terminal: t, base: "http://" + addr, token: strings.TrimSpace(string(token)), actor: actor, http: &http.Client{Timeout: g.Timeout}}, nil
+}
+
+// readStateFile refuses a symbolic link. The folder belongs to the service's user, who could
+// otherwise make root send one of its own files as the token.
+func readStateFile(dir, name string) ([]byte, error) {
+	f, err := os.OpenFile(filepath.Join(dir, name), os.O_RDONLY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(f)
+	return content, errors.Join(err, f.Close())
 }
 
 // patience is how long the acts may take that move the whole table.
