@@ -59,7 +59,7 @@ func (a *Agent) checks() []life.Check {
 	case a.cfg.Has(cluster.GPU):
 		out = append(out, withDefinitions(checkComfyUI(func() []status.Worker { return a.roles.fleet.Load().Rows() }, time.Now), loading))
 	case a.cfg.Has(cluster.Gateway):
-		out = append(out, withDefinitions(checkComfyUI(s.Workers, time.Now), loading))
+		out = append(out, withDefinitions(whileRenting(checkComfyUI(s.Workers, time.Now), s.Workers, a.isRenting), loading))
 	}
 	return out
 }

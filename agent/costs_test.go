@@ -45,7 +45,9 @@ func TestCostsOfThreeProviders(t *testing.T) {
 	inVirtualTime(t, func(s *shop) {
 		http.DefaultTransport = verdaAPI{time.Now()}
 		created, ctx := time.Now(), cluster.ActedBy(s.t.Context(), "admin")
-		core := func(name string) { s.start(name, "queue", func(c *config.Config) { c.VerdaID, c.VerdaURL = "id", "https://verda.invalid/v1" }) }
+		core := func(name string) {
+			s.start(name, "queue", func(c *config.Config) { c.VerdaID, c.VerdaURL = "id", "https://verda.invalid/v1" })
+		}
 		runpod := func(hour int64) {
 			s.start("runpod", "gpu", func(c *config.Config) { c.Price = jobs.Price{Hour: hour, Currency: "USD"} })
 		}

@@ -1,6 +1,10 @@
 package agent
 
 import (
+	"context"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -20,3 +24,19 @@ func adviceWithoutGPU(workers []status.Worker) string {
 	}
 	return cure.AddGPU.Say()
 }
+
+// whileRenting replaces the advice to add a machine if the workshop rents its own and has none online.
+func whileRenting(check life.Check, workers func() []status.Worker, renting func() bool) life.Check {
+	online := func(w status.Worker) bool { return w.State != reports.WorkerGone && w.State != reports.WorkerSilent }
+	run := check.Do
+	check.Do = func(ctx context.Context) (string, error) {
+		detail, err := run(ctx)
+		if err != nil && renting() && !slices.ContainsFunc(workers(), online) {
+			err = life.Advise(err, cure.RentsItself.Say())
+		}
+		return detail, err
+	}
+	return check
+}
+
+func (a *Agent) isRenting() bool { return a.node.Core.Machine.Operations().Renting.Settings.On }

@@ -31,6 +31,7 @@ func (v *Core) head(s consensus.Status, all []reports.Heard) status.Head {
 	h.Address, h.Certificate = address(all, v.Now())
 	zone := v.Node.TimeZone()
 	h.TimeZone = zone.Name()
+	h.Renting = v.Node.Core.Machine.Operations().Renting.Settings.On
 	h.Class, h.Doing = classWords(set.Class, zone), string(policy.FreeRun)
 	if c := set.Class; c != nil {
 		h.Doing, h.Until = cmp.Or(c.Mode, h.Doing), c.Until

@@ -157,7 +157,11 @@ func (w *ward) workers() {
 			w.note(status.Fail, "ComfyUI", k.Node, reports.Doing(k, time.Now()), cure.StartComfyUI.Say())
 		}
 	}
-	if up == 0 {
+	switch {
+	case up > 0:
+	case w.Head.Renting:
+		w.note(status.Warn, "GPUs", "", "no GPUs are accepting jobs, so none could be checked", cure.RentsItself.Say())
+	default:
 		w.note(status.Fail, "GPUs", "", "no GPUs are accepting jobs", cure.AddGPU.Say())
 	}
 }

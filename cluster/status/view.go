@@ -136,6 +136,8 @@ type Head struct {
 	Address     string  `json:"address,omitempty"`
 	Certificate int64   `json:"certificate,omitempty"`
 	Pauses      []Pause `json:"pauses"`
+	// Renting is set while the workshop rents GPUs by itself, so having none can be normal.
+	Renting bool `json:"renting,omitempty"`
 	// TimeZone is the IANA name of the workshop's time zone, "" = not set.
 	TimeZone string `json:"time_zone,omitempty"`
 	// NextStart is when a job queued now by a participant with no other jobs is expected to start,

@@ -77,6 +77,7 @@ test("the bar says the worst thing", () => {
     [kind(workshop()), "running"],
   ];
   for (const [got, want] of cases) assert.equal(got, want);
+  assert.match(classState(workshop({ workers: [] }, { renting: true }), now, 0).line, /Renting is on/);
   for (const doing of Object.keys(classModes)) assert.ok(classState(workshop({}, { doing }), now, 0).line.length > 10, doing);
 });
 

@@ -49,7 +49,10 @@ export function classState(view, now, quiet) {
     return is("paused", "Paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
   }
   if (!participants(view).length) return is("empty", "Almost ready", "Add participants to get started.");
-  if (!view.workers.some(isThere)) return is("no-gpu", "No GPU", `Participants can edit workflows. ${waiting ? kept : "New jobs will wait"} for a GPU machine.`);
+  if (!view.workers.some(isThere)) {
+    const renting = h.renting ? " Renting is on, so one is rented when it's needed." : "";
+    return is("no-gpu", "No GPU", `Participants can edit workflows. ${waiting ? kept : "New jobs will wait"} for a GPU machine.${renting}`);
+  }
   if (h.doing && h.doing !== "free") {
     const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };
     const until = h.until ? ` until ${clock(h.until)}` : "";

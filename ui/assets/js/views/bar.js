@@ -39,7 +39,7 @@ const wayOut = {
   running: () => ["Pause", "pause", pause],
   paused: () => ["Resume", "play", resume],
   class: () => ["Back to Normal", "close", () => setClass("free")],
-  "no-gpu": () => ["Add a GPU machine", "plus", addMachine],
+  "no-gpu": () => (view.head.renting ? [] : ["Add a GPU machine", "plus", addMachine]),
   empty: () => ["Add people", "plus", addPeople],
   lost: () => ["Recovery steps", "next", recover],
   "read-only": () => ["Recovery steps", "next", recover],
