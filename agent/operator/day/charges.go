@@ -32,13 +32,14 @@ func isCharge(r operations.Rental) bool { return strings.HasPrefix(string(r.Node
 type bills struct {
 	machines []world.Machine
 	ready    bool
+	past     int64 // see countedPast
 	// byMachine holds the instances that are workshop machines, and other everything else.
 	byMachine map[cluster.NodeID]capacity.Charge
 	other     []capacity.Charge
 }
 
 func (d *Money) bills() bills {
-	b := bills{machines: d.Machines(), ready: true, byMachine: map[cluster.NodeID]capacity.Charge{}}
+	b := bills{machines: d.Machines(), ready: true, past: countedPast(d.Operations()), byMachine: map[cluster.NodeID]capacity.Charge{}}
 	var charges []capacity.Charge
 	if d.Capacity != nil {
 		charges, b.ready = d.Capacity.Charges()
@@ -69,10 +70,24 @@ func (d *Money) bills() bills {
 	return b
 }
 
+// countedPast is how much of its past is counted when something is first seen. A budget that was set
+// before the account was read, as after an upgrade, must not be spent at once by old costs: that
+// would drain machines and run their shutdown commands. Renting cannot be on before it is read.
+func countedPast(t operations.Table) int64 {
+	if t.Ledger.Budget.IsSet() && !t.Renting.Settings.On {
+		return chargeFresh
+	}
+	return lookBack
+}
+
 // chargeRental is a charge's newest rental, up to a time.
-func chargeRental(l operations.Ledger, c capacity.Charge, until int64) operations.Rental {
+func chargeRental(t operations.Table, c capacity.Charge, until int64) operations.Rental {
+	l := t.Ledger
 	last := l.Last(chargeKey(c))
-	r := operations.Rental{Node: chargeKey(c), Name: c.Name, Price: c.Price, Source: operations.ByProvider, From: max(c.Since, c.Seen-lookBack, last.Until)}
+	r := operations.Rental{Node: chargeKey(c), Name: c.Name, Price: c.Price, Source: operations.ByProvider, From: max(c.Since, last.Until)}
+	if last.Node == "" {
+		r.From = max(r.From, c.Seen-countedPast(t))
+	}
 	if c.Kind == capacity.InstanceCharge {
 		for _, o := range l.Rentals {
 			if !isCharge(o) && capacity.IsHost(o.Name, c.Name) {

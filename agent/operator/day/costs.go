@@ -48,7 +48,7 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 		if now-until <= chargeFresh || charge.Kind == capacity.VolumeCharge { // volumes are listed less often
 			until = now
 		}
-		t.Ledger.Enter(chargeRental(t.Ledger, charge, until))
+		t.Ledger.Enter(chargeRental(t, charge, until))
 	}
 	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: t.Ledger.Budget, Used: t.Ledger.Used(), Display: t.Ledger.Display}
 	machines, days, users := lines{}, lines{}, lines{}

@@ -40,7 +40,8 @@ const (
 
 // Round meters the machines and everything else that the provider bills for.
 func (d *Money) Round(ctx context.Context) error {
-	ledger, b := d.Operations().Ledger, d.bills()
+	table, b := d.Operations(), d.bills()
+	ledger := table.Ledger
 	if !b.ready {
 		return nil
 	}
@@ -52,7 +53,7 @@ func (d *Money) Round(ctx context.Context) error {
 	}
 	for _, c := range b.other {
 		if last := ledger.Last(chargeKey(c)); c.Seen > last.Until {
-			due = append(due, chargeRental(ledger, c, c.Seen))
+			due = append(due, chargeRental(table, c, c.Seen))
 		}
 	}
 	if len(due) > 0 {
@@ -75,7 +76,7 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, b bills) operations
 	charged := chargedUntil(l, m)
 	switch own := b.byMachine[m.ID]; {
 	case own.Price.Hour > 0:
-		r.Price, r.Source, r.From = own.Price, operations.ByProvider, max(own.Since, m.Joined-lookBack)
+		r.Price, r.Source, r.From = own.Price, operations.ByProvider, max(own.Since, m.Joined-max(hour, b.past))
 	case charged > last.Until && slices.ContainsFunc(b.other, func(c capacity.Charge) bool { return capacity.IsHost(m.Name, c.Name) }):
 		return last // it is being metered as a charge
 	case !m.Here:

@@ -84,6 +84,8 @@ type term struct {
 	lastWorked       map[string]int64 // when each rented machine's ComfyUI last answered
 	searches         map[string]int   // complete lists in which a requested machine was missing
 	surplusSince     int64            // since when fewer replicas have been wanted than are held
+	replicasWorked   int64            // when a replica last answered, or none was held
+	replicasFailed   int64            // when scaling up was paused because no replica joined
 }
 
 // attempt is the latest try of a task that calls Verda.
@@ -98,6 +100,8 @@ type snapshot struct {
 	at       int64
 	account  account
 	attempts map[string]attempt
+
+	replicasFailed int64
 }
 
 // termGap is the pause between rounds after which another server is assumed to have led.
@@ -130,7 +134,7 @@ func (c *Controller) lock() (unlock func()) {
 	}
 	return func() {
 		c.lastRound = world.Now()
-		c.published.Store(&snapshot{at: c.lastRound, account: c.account, attempts: maps.Clone(c.attempts)})
+		c.published.Store(&snapshot{at: c.lastRound, account: c.account, attempts: maps.Clone(c.attempts), replicasFailed: c.replicasFailed})
 		c.work.Unlock()
 	}
 }

@@ -44,7 +44,7 @@ const (
 type Machine struct {
 	Name      string
 	Kind      Kind
-	Available bool // takes jobs
+	Available bool // takes jobs, or is assumed to while its report is late
 	Busy      bool // holds a job, or is downloading what it needs
 	DrainedBy string
 
@@ -155,7 +155,10 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 	})
 
 	rents, limit := s.Renting.On && s.Renting.Deployment == "", int(s.Renting.MaxMachines)
+	// A machine that the admin asked for makes a new rental unnecessary, but displaces no other.
+	serving := others
 	for _, m := range active {
+		paused := m.DrainedBy != "" && m.DrainedBy != byRenting
 		keep := func(why operations.Reason) { d.Wanted = append(d.Wanted, Choice{m.Name, why}) }
 		release := func(why operations.Reason) { d.Release = append(d.Release, Choice{m.Name, why}) }
 		switch {
@@ -167,7 +170,8 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 			release(operations.ReleasedOverLimit)
 		case m.KeepUntil > s.Now:
 			keep(operations.ForAdmin)
-		case len(d.Wanted) < count:
+		case serving < count && (s.InClass || !paused):
+			serving++
 			keep(reason)
 		case max(m.Requested, m.KeepUntil) < s.EndedAt:
 			release(operations.ReleasedClassEnded)

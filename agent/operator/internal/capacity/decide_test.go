@@ -18,6 +18,9 @@ func TestDecide(t *testing.T) {
 		Situation
 		want string
 	}{
+		"the owner's GPU is back":      {Situation{InClass: true, ClassMachines: 1, Machines: []Machine{{Name: "own", Available: true}, rented("a", hour)}}, "[] [{a idle}]"},
+		"the admin's displaces none":   {Situation{InClass: true, ClassMachines: 1, Machines: []Machine{rented("a", hour), {Name: "b", Kind: Rented, KeepUntil: now + 1}}}, "[{b admin} {a class}] []"},
+		"paused by the admin":          {Situation{Jobs: 1, Machines: []Machine{{Name: "a", Kind: Rented, DrainedBy: "admin"}}}, "[{ jobs}] [{a idle}]"},
 		"nothing to do":                {Situation{}, "[] []"},
 		"a long queue":                 {Situation{Jobs: 40}, "[{ jobs}] []"},
 		"jobs and the owner's GPU":     {Situation{Jobs: 2, Machines: []Machine{{Name: "own", Available: true}}}, "[] []"},

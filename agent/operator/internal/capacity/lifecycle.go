@@ -19,7 +19,7 @@ const (
 	joinLimit    = 20 * minute
 	readyLimit   = hour
 	silenceLimit = 10 * minute
-	// reportTime is how long a new leader gives machines to report before it applies those limits.
+	// reportTime is how long a new leader gives machines to report before it draws conclusions.
 	reportTime = 2 * minute
 
 	// An order with an unknown outcome is given up after searchTime, if its machine was missing
@@ -95,6 +95,8 @@ func (c *Controller) follow(o *observation, row *operations.Rented) {
 	case known && in.Gone():
 		release(row, operations.ReleasedReclaimed)
 		row.Stage = operations.StageCleaning
+	case known && in.Status == "no_capacity":
+		release(row, operations.ReleasedNoStock)
 	case known && in.Failed():
 		release(row, operations.ReleasedFailed)
 	}

@@ -14,6 +14,7 @@ import (
 // memory is what a leader has seen since it began to lead. Losing it delays a release by a few
 // minutes, and cannot cause a second rental or a deletion.
 type memory struct {
+	since    int64
 	machines map[string]machineHistory // by the name in the workshop
 	waiting  map[jobs.ID]int64         // since when each job has been able to start
 	// refused holds the waiting jobs that an idle machine did not take. Whether a machine has a
@@ -46,7 +47,7 @@ func (c *Controller) complete(o *observation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.memory.refused == nil {
-		c.memory.refused = map[jobs.ID]bool{}
+		c.memory.since, c.memory.refused = o.Now, map[jobs.ID]bool{}
 	}
 	freeSince := c.followMachines(o)
 	c.followJobs(o, runnable, freeSince)
@@ -66,19 +67,21 @@ func (c *Controller) followMachines(o *observation) (freeSince int64) {
 		switch {
 		case busy:
 			h = machineHistory{lastJob: o.Now}
-		// A machine on its way out takes no jobs, which says nothing about whether they can run.
-		case works(member) && (member.Drain == nil || member.Drain.Actor != byRenting):
+		case works(member) && member.Drain == nil: // a drained machine says nothing about what can run
 			h.freeSince = cmp.Or(h.freeSince, o.Now)
 		default:
 			h.freeSince = 0
 		}
 		seen[member.Name] = h
-		if h.freeSince != 0 && (o.isRented(member) || o.isReplica(member) || !o.Renting.On && member.Drain == nil && !member.Core()) {
+		if h.freeSince != 0 && (o.isRented(member) || o.isReplica(member) || !o.Renting.On && !member.Core()) {
 			freeSince = min(cmp.Or(freeSince, o.Now), h.freeSince)
 		}
 		for i := range o.Machines {
-			if m := &o.Machines[i]; m.Kind == Rented && IsHost(member.Name, m.Name) {
+			switch m := &o.Machines[i]; {
+			case m.Kind == Rented && IsHost(member.Name, m.Name):
 				m.Busy, m.IdleSince = m.Busy || busy, max(m.IdleSince, h.lastJob)
+			case m.Name == member.Name && !member.Here && member.Drain == nil && o.Now-cmp.Or(member.Seen, c.memory.since) < reportTime:
+				m.Available = true
 			}
 		}
 	}

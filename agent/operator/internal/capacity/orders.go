@@ -123,6 +123,7 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 		}
 	}
 	budget := c.Operations().Ledger.Budget
+	c.replicasFailed, c.replicasWorked = 0, 0
 	words := fmt.Sprintf("Renting is on, for up to %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Amount, currency))
 	return words, c.Commit(ctx, &operations.SetRenting{RentingSettings: s})
 }

@@ -96,6 +96,12 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 			})
 		}
 	}
+	if o.Renting.On && o.Now-s.replicasFailed < failurePause {
+		out = append(out, status.Problem{
+			Level: status.Fail, Cause: "renting paused", Since: s.replicasFailed, Short: "Containers are paused",
+			What: fmt.Sprintf("no container replica was ready for %d minutes, so none is started for %d hours or until the renting settings are saved again", joinLimit/minute, failurePause/hour), Cure: cure.CheckScaling.Say(),
+		})
+	}
 	if o.Renting.On && keepsFailing(rows, o.Now) {
 		out = append(out, status.Problem{
 			Level: status.Fail, Cause: "renting paused", Short: "Automatic renting is paused",

@@ -27,6 +27,7 @@ const (
 	orderDeadline = time.Minute
 	// refusalPause is how long a type is skipped after Verda has refused it.
 	refusalPause = 5 * minute
+	longestPause = 15 * minute
 	// shortestRental is how long the remaining budget must last for a machine to be worth starting.
 	shortestRental = 15 * minute
 
@@ -59,6 +60,9 @@ func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision)
 	i := slices.IndexFunc(d.Wanted, func(w Choice) bool { return w.Name == "" })
 	if i < 0 || o.Renting.Deployment != "" || keepsFailing(o.table.Renting.Machines, o.Now) {
 		delete(c.attempts, taskRent)
+		return
+	}
+	if o.Now < nextOrder(o.table.Renting.Machines) {
 		return
 	}
 	interval := int64(0)
@@ -97,7 +101,20 @@ func failed(row operations.Rented) bool {
 	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed:
 		return true
 	}
-	return false
+	return row.Reason == operations.ReleasedReclaimed && row.Joined == 0
+}
+
+// nextOrder is the earliest time for another order. The pause doubles with each order in a row that
+// did not go through, since every one creates an auth key and a row.
+func nextOrder(rows []operations.Rented) int64 {
+	var last, pause int64
+	for _, row := range slices.Backward(rows) {
+		if row.Reason != operations.ReleasedNotCreated {
+			break
+		}
+		last, pause = max(last, row.Released), min(max(retryAfter, 2*pause), longestPause)
+	}
+	return last + pause
 }
 
 // rent records the intent and then orders one machine. table is the state on which the decision was

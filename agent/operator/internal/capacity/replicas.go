@@ -53,13 +53,16 @@ func (c *Controller) readContainers(ctx context.Context, renting operations.Rent
 		if err != nil {
 			return err
 		}
-		known.scaling, known.replicas, known.at, known.current = scaling, replicas, world.Now(), true
-		if known.at-known.pricedAt < hour && known.price.Currency == c.account.currency {
+		known.scaling, known.current = scaling, true
+		if len(replicas) > 0 || scaling.Min == 0 { // with a minimum, an empty list proves nothing
+			known.replicas, known.at = replicas, world.Now()
+		}
+		if world.Now()-known.pricedAt < hour && known.price.Currency == c.account.currency {
 			return nil
 		}
 		price, err := c.replicaPrice(ctx, name)
 		if err == nil {
-			known.price, known.pricedAt = price, known.at
+			known.price, known.pricedAt = price, world.Now()
 		}
 		return err
 	})
@@ -84,7 +87,22 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 		return nil
 	}
 	want, held := 0, known.scaling.Min
-	if managed {
+	online := 0
+	for _, m := range o.members {
+		if o.isReplica(m) && m.Here {
+			online++
+		}
+		if o.isReplica(m) && (works(m) || o.held[m.Name] > 0) {
+			c.replicasWorked = o.Now
+		}
+	}
+	if held == 0 || c.replicasWorked == 0 {
+		c.replicasWorked = o.Now
+	}
+	if o.Now-c.replicasWorked >= joinLimit {
+		c.replicasFailed = o.Now
+	}
+	if managed && o.Now-c.replicasFailed >= failurePause {
 		for _, w := range d.Wanted {
 			if w.Name == "" {
 				want++
@@ -97,7 +115,7 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 		c.surplusSince = cmp.Or(c.surplusSince, o.Now)
 	}
 	lower := want < held && (o.Now-c.surplusSince >= replicaLinger || o.BudgetSpent || o.EndedAt != 0 || !managed)
-	quiet, err := c.drainReplicas(ctx, o, lower || len(known.replicas) > held || held == 0)
+	quiet, err := c.drainReplicas(ctx, o, lower || max(online, len(known.replicas)) > held || held == 0)
 	switch {
 	case err != nil:
 		return err
@@ -146,7 +164,7 @@ func (c *Controller) drainReplicas(ctx context.Context, o *observation, drain bo
 	}
 	// A new leader does not know which machines are replicas until they have reported.
 	for _, m := range o.members {
-		quiet = quiet && (m.Seen != 0 || o.held[m.Name] == 0)
+		quiet = quiet && (m.Seen != 0 || o.held[m.Name] == 0 && o.Now-c.began >= reportTime)
 	}
 	return quiet, err
 }

@@ -38,6 +38,7 @@ const (
 	jobsLost    = "jobs_lost"
 	costWrong   = "cost_off"
 	billedLate  = "billed_late"
+	nightMissed = "night_missed"
 	noService   = "no_service"
 )
 
@@ -47,6 +48,7 @@ type classDay struct {
 	random *rand.Rand
 
 	machines          int
+	own               *gpu // a machine that the owner added, if any
 	start, end        time.Time
 	night             time.Time // zero without overnight renders
 	share             string
@@ -97,6 +99,10 @@ func (d *classDay) setUp() {
 		settings = operations.RentingSettings{MaxMachines: settings.MaxMachines, Deployment: "class"}
 	}
 	d.turnOn(settings)
+	if settings.Deployment == "" && d.chance(0.2) {
+		d.own = d.connect("studio", 0)
+	}
+	d.reportDelay = time.Duration(d.random.IntN(45)) * time.Second
 	if d.chance(0.1) {
 		d.order(status.Order{Verb: "cost/budget", Amount: fmt.Sprint(5+d.random.IntN(15), " EUR")})
 	}
@@ -162,6 +168,8 @@ func (d *classDay) disturb() {
 			d.reclaim(in.ID)
 			d.reclaims++
 		}
+	case d.own != nil && d.chance(0.01):
+		d.own.lateUntil = time.Now().Add(time.Second)
 	case d.chance(0.005):
 		available := d.chance(0.5)
 		d.mock.SetStock(h200, "", true, available)
@@ -188,6 +196,9 @@ func (d *classDay) checkNow() {
 	}
 	// An instance may overlap with its replacement only if it failed, never joined, or is drained.
 	usable := 0
+	if d.own != nil {
+		usable++
+	}
 	for _, in := range d.mock.Live() {
 		n, member := d.tables.Node(cluster.NodeID(in.Hostname))
 		if in.Status != "installation_failed" && n.Drain == nil && (member || now.Sub(in.Created) < 20*time.Minute) {
@@ -224,11 +235,15 @@ func (d *classDay) checkAfterwards() {
 			d.fail(noService, "%s has the API secret or lacks the shared volume", in.Hostname)
 		}
 	}
-	kept := d.counts().Done + d.counts().Waiting
+	kept, unrendered := d.counts().Done+d.counts().Waiting, 0
+	if d.own != nil && d.own.busy {
+		kept++
+	}
 	d.tables.Dailies(func(t *dailies.Table, _ *jobs.Table) {
 		for _, render := range t.All() {
 			if render.Tries == 0 {
 				kept++
+				unrendered++
 			}
 		}
 	})
@@ -244,7 +259,14 @@ func (d *classDay) checkAfterwards() {
 		d.fail(costWrong, "costs are off by %.1f%% of %+v", 100*d.costError, d.mock.Bill())
 	}
 	paused := slices.ContainsFunc(d.problems(), func(p status.Problem) bool { return p.Cause == "renting paused" })
-	if d.counts().Done == 0 && !paused && !d.tables.Operations().Ledger.Spent() {
+	ledger := d.tables.Operations().Ledger
+	if paused || ledger.Budget.Amount-ledger.Used() < 1e6 { // renting has rightly stopped
+		return
+	}
+	if unrendered > 0 {
+		d.fail(nightMissed, "%d overnight renders never started", unrendered)
+	}
+	if d.counts().Done == 0 {
 		d.fail(noService, "none of %d jobs ran", d.submitted)
 	}
 }
@@ -268,7 +290,7 @@ func TestSimulatedClassDays(t *testing.T) {
 	}
 	fmt.Printf("renting days=%d orders=%d api_calls=%d jobs_done=%d leader_changes=%d of_them_during_an_order=%d reclaims=%d worst_cost_error=%.2f%% longest_billed_after_work=%s",
 		*simDays, instances, calls, done, leaders, interrupted, reclaims, 100*worstCost, worstIdle)
-	for _, kind := range []string{leaked, rentedTwice, touched, jobsLost, costWrong, billedLate, noService} {
+	for _, kind := range []string{leaked, rentedTwice, touched, jobsLost, costWrong, billedLate, nightMissed, noService} {
 		fmt.Printf(" %s=%d", kind, failed[kind])
 	}
 	fmt.Println()
@@ -285,6 +307,7 @@ func TestSimulationCatchesPlantedBugs(t *testing.T) {
 		return other
 	}
 	plant := func(d *classDay) {
+		d.gpus, d.own = nil, nil // so that a machine is rented
 		d.transport = roundTripper(func(r *http.Request) (*http.Response, error) {
 			switch route := r.Method + " " + strings.TrimPrefix(r.URL.Path, "/v1"); {
 			case route == "POST /instances": // repeats an order

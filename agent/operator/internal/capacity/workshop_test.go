@@ -52,8 +52,11 @@ type workshop struct {
 	beforeCommit, afterCommit func(*leader, cluster.Command)
 	transport                 http.RoundTripper // between the leader and the mock
 
+	reportDelay     time.Duration // until machines report to a new leader
+	unreportedUntil time.Time
+
 	submitted int
-	lastJob   time.Time // when a machine last held one
+	lastJob   time.Time // when a machine at Verda last held one
 	cutOff    []string  // jobs that were on a machine when the workshop had it stopped
 	hooksRun  []string
 }
@@ -62,6 +65,7 @@ type workshop struct {
 type gpu struct {
 	name, id    string // id is the mock's
 	joinAt      time.Time
+	lateUntil   time.Time // its reports do not arrive
 	joined, off bool
 	replica     bool
 	reclaimed   bool
@@ -256,6 +260,9 @@ func (w *workshop) booted(in verdamock.Instance) {
 func (w *workshop) scaled(_ string, r verdamock.Replica) {
 	switch r.State {
 	case "running":
+		if w.neverJoins != nil && w.neverJoins() {
+			return
+		}
 		w.gpus = append(w.gpus, &gpu{name: "replica-" + r.ID[len(r.ID)-4:], id: r.ID, replica: true})
 	case "terminating":
 		w.stopped(r.ID)
@@ -295,7 +302,11 @@ func (w *workshop) machines() (out []world.Machine) {
 	for _, g := range w.gpus {
 		if n, known := w.tables.Node(cluster.NodeID(g.name)); known && n.Left == 0 {
 			workers := []status.Worker{{ID: cluster.WorkerID(g.name + "/0"), State: "idle"}}
-			out = append(out, world.Machine{Node: n, Here: !g.off, Seen: g.seen, Workers: workers, Bill: g.bill, Replica: g.replica})
+			m := world.Machine{Node: n, Here: !g.off && !time.Now().Before(g.lateUntil), Seen: g.seen, Workers: workers, Bill: g.bill, Replica: g.replica}
+			if time.Now().Before(w.unreportedUntil) {
+				m = world.Machine{Node: n}
+			}
+			out = append(out, m)
 		}
 	}
 	return out
@@ -323,7 +334,7 @@ func (w *workshop) runnable() (out []jobs.ID) {
 func (w *workshop) work() {
 	now := time.Now()
 	for _, g := range w.gpus {
-		if g.busy {
+		if g.busy && g.id != "" {
 			w.lastJob = now
 		}
 		switch {
@@ -380,9 +391,10 @@ func (w *workshop) tick(d time.Duration) {
 	w.mock.Advance()
 	w.work()
 	if w.leader.dead {
-		w.leader = w.newLeader()
+		w.leader, w.unreportedUntil = w.newLeader(), time.Now().Add(w.reportDelay)
 	}
-	if err := w.leader.round(); err != nil && !w.leader.dead && cluster.CodeOf(err) != cluster.Conflict {
+	l := w.leader
+	if err := l.round(); err != nil && !l.dead && cluster.CodeOf(err) != cluster.Conflict {
 		w.t.Fatalf("at %s: %v", time.Now().UTC().Format(time.TimeOnly), err)
 	}
 	time.Sleep(d)
