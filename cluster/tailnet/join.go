@@ -91,6 +91,11 @@ func Tailnet(ctx context.Context, cfg Config) (Network, error) {
 			return nil, fmt.Errorf("could not clear %s: %w", name, err)
 		}
 	}
+	// The library sometimes caches a network map without its peers. A node that started from that
+	// would appear connected, and alone, before the control server had answered.
+	if err := os.Setenv("TS_USE_CACHED_NETMAP", "false"); err != nil {
+		return nil, fmt.Errorf("could not turn off the network map cache: %w", err)
+	}
 	envknob.SetNoLogsNoSupport()
 	state, err := openState(cfg)
 	if err != nil {
