@@ -152,7 +152,7 @@ func arrows() map[string][]string {
 		"cluster/weights/weightstest": {},
 		"roles/queue/arrivals":        {"cluster/jobs", "cluster/policy"},
 		// What it takes to run a workshop between classes.
-		"agent/comfyume-agent/plan": {"agent/invite", "cluster", "cluster/cure", "cluster/operations", "cluster/status", "ui/screen"},
+		"agent/comfyume-agent/plan": {"agent/invite", "cluster", "cluster/cure", "cluster/jobs", "cluster/operations", "cluster/status", "ui/screen"},
 		"agent/config/service":      {"agent/config", "cluster"},
 		"agent/doctor":              {"agent/config", "agent/gpus", "agent/life", "agent/node", "agent/operator/rehearsal", "agent/reports", "agent/site", "roles/comfy/private", "roles/comfy/workflow", "roles/gateway/certificate", "roles/gpu/comfyui", "roles/gpu/install", "roles/gpu/sandbox", "roles/gpu/sensors", "ui", "cluster", "cluster/..."},
 		"agent/gpus/serverless":     {"agent/config", "agent/life", "cluster", "cluster/..."},
