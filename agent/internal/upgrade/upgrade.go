@@ -244,7 +244,7 @@ func (u *upgrader) rollBack(ctx context.Context, cause error) error {
 	from := u.journal.FromVersion
 	u.Progress("The upgrade failed. Going back to " + from)
 	if err := u.restore(ctx); err != nil {
-		return errors.Join(fmt.Errorf("the upgrade failed: %w\nCould not go back to %s: %w\nThe previous binary, unit and snapshot are in %s", cause, from, err, u.previous()), u.Manager.Start(ctx))
+		return errors.Join(fmt.Errorf("the upgrade failed: %w\nCould not roll back to %s: %w\nThe previous binary, unit file and snapshot are in %s", cause, from, err, u.previous()), u.Manager.Start(ctx))
 	}
 	if err := u.start(ctx); err != nil {
 		return fmt.Errorf("the upgrade failed: %w\n%s is installed again, but it is not healthy either: %w", cause, from, err)

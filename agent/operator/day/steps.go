@@ -110,7 +110,7 @@ func (c *Clock) Show(p *status.Plan, _ status.Order) {
 	for _, s := range slices.DeleteFunc(slices.Clone(c.Operations().Timetable.Steps), past) {
 		line := status.Step{Step: s, Words: words(s)}
 		if s.Do == operations.End && c.Operations().Renting.Settings.On {
-			line.Words = "End of class: rented GPUs finish their jobs and are deleted, unless overnight renders need one"
+			line.Words = "End of class: rented GPUs finish their jobs and are then deleted, except any needed for overnight renders"
 		} else if s.Do == operations.End && !s.Done && s.At < world.Now()+12*hour && capacity.OvernightSoon(c.World) {
 			line.Words += ", once overnight renders are finished"
 		}

@@ -173,7 +173,7 @@ func (c *Controller) remove(ctx context.Context, o *observation, row operations.
 	}
 	c.try(deleteTask(row.Name), 30*second, func() error {
 		if c.hostsServer(row.Name) {
-			return errors.New("it is one of the workshop's servers and holds its data")
+			return errors.New("this machine is a server that stores workshop data")
 		}
 		defer c.expire(readInstances)
 		return c.Verda.Delete(ctx, row.Instance)
