@@ -60,6 +60,8 @@ func (r *redirect) serve(ctx context.Context, ln *listener.Listener) error {
 		r.log.Info("pausing the HTTP to HTTPS redirect while the certificate is renewed")
 	}
 	err := srv.Close()
-	<-served
+	if ended := <-served; !errors.Is(ended, http.ErrServerClosed) {
+		err = errors.Join(closed(err), closed(ended))
+	}
 	return errors.Join(closed(err), closed(ln.Close()))
 }

@@ -62,7 +62,7 @@ func TestDoctorFailsWhileTheServiceIsDown(t *testing.T) {
 
 func TestDoctorAddsTheServiceToTheAgentsFindings(t *testing.T) {
 	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"level":"ok","words":"Ready for class.","findings":[{"check":"rehearsal","level":"ok"}]}`)
+		_, _ = fmt.Fprint(w, `{"level":"ok","words":"Ready for class.","findings":[{"check":"rehearsal","level":"ok"}]}`)
 	}))
 	defer agent.Close()
 	dir := t.TempDir()
@@ -99,7 +99,7 @@ func TestRotatedLogStaysOpenForLaunchd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer log.Close()
+	defer func() { _ = log.Close() }()
 	for _, line := range []string{"a long line", "new"} {
 		if _, err := log.WriteString(line); errors.Join(err, rotateLog(path, 5)) != nil {
 			t.Fatal("could not write and rotate the log")

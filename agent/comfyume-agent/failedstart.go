@@ -65,7 +65,7 @@ func pauseBeforeRestart(ctx context.Context, t *terminal, notify func(string) er
 	if notify == nil || ctx.Err() != nil {
 		return cause
 	}
-	fmt.Fprintf(t.err, "comfyume-agent: %s\n", strings.TrimSpace(cause.Error()))
+	_, _ = fmt.Fprintf(t.err, "comfyume-agent: %s\n", strings.TrimSpace(cause.Error()))
 	extendStartTimeout(notify, cause, log)
 	select {
 	case <-time.After(attempt.Failed(cause)):

@@ -73,14 +73,14 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	steps := nextSteps(&result.Config, found)
 	reply := map[string]any{"changed": result.Changed, "binary": result.Binary, "state_dir": result.Config.StateDir, "doctor": found, "next_steps": steps}
 	return t.show(reply, func(w io.Writer) {
-		fmt.Fprintln(w)
+		_, _ = fmt.Fprintln(w)
 		plan.Checkup(w, found, true)
-		fmt.Fprintf(w, "\nComfyuME %s is installed as %s, and its service is running.\n", version, result.Binary)
+		_, _ = fmt.Fprintf(w, "\nComfyuME %s is installed as %s, and its service is running.\n", version, result.Binary)
 		if len(steps) > 0 {
-			fmt.Fprintln(w, "Next steps:")
+			_, _ = fmt.Fprintln(w, "Next steps:")
 		}
 		for i, step := range steps {
-			fmt.Fprintf(w, "  %d. %s\n", i+1, step)
+			_, _ = fmt.Fprintf(w, "  %d. %s\n", i+1, step)
 		}
 	})
 }
@@ -140,8 +140,8 @@ func (t *terminal) secretPrompt() func(prompt string) (string, error) {
 		defer signal.Stop(interrupted)
 		var secret []byte
 		read := make(chan error, 1)
-		fmt.Fprint(t.err, prompt)
-		defer fmt.Fprintln(t.err)
+		_, _ = fmt.Fprint(t.err, prompt)
+		defer func() { _, _ = fmt.Fprintln(t.err) }()
 		go func() {
 			var err error
 			secret, err = term.ReadPassword(fd)

@@ -23,7 +23,7 @@ func rotateLaunchdLog(ctx context.Context, t *terminal) {
 	}
 	rotate := func() {
 		if err := rotateLog(service.LaunchdLog(t.getenv("HOME")), maxLaunchdLog); err != nil {
-			fmt.Fprintf(t.err, "could not rotate the log: %v\n", err)
+			_, _ = fmt.Fprintf(t.err, "could not rotate the log: %v\n", err)
 		}
 	}
 	rotate()

@@ -41,7 +41,7 @@ func expect(t *testing.T, signs []sign, want fault, text string) {
 func answering(code int, body string) *httptest.Server {
 	return httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(code)
-		fmt.Fprint(w, body)
+		_, _ = fmt.Fprint(w, body)
 	}))
 }
 

@@ -98,7 +98,7 @@ func (p *patient) request(ctx context.Context, address string, useTLS bool) (pro
 	if err != nil {
 		return probe{}, err
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	var health struct{ Ready *bool }
 	_ = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&health) // Any other answer leaves Ready nil.
 	out := probe{status: resp.StatusCode, ready: health.Ready}

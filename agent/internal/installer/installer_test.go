@@ -46,7 +46,7 @@ func newMachine(t *testing.T) *machine {
 	m := &machine{t: t, binary: filepath.Join(t.TempDir(), "agent"), state: filepath.Join(t.TempDir(), "state")}
 	m.system = systemd.Manager{Root: t.TempDir(), Run: m.run}
 	write(t, m.binary, "build 1")
-	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"ready":true}`) }))
+	agent := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `{"ready":true}`) }))
 	t.Cleanup(agent.Close)
 	m.agentAddress = agent.Listener.Addr().String()
 	return m
@@ -293,7 +293,7 @@ func TestProblemsAreFoundBeforeAnythingChanges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer busy.Close()
+	defer func() { _ = busy.Close() }()
 	private, certificate := t.TempDir(), writeCertificate(t, t.TempDir())
 	write(t, private+"/old-backup", "")
 	for flags, want := range map[string]string{

@@ -17,7 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/folder"
 )
 
-// File, in the state folder, describes the current series of failed starts.
+// File is in the state folder, and describes the current series of failed starts.
 const File = "start-failures.json"
 
 const (

@@ -24,7 +24,7 @@ func CopyFile(from, to string, mode fs.FileMode) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer source.Close()
+	defer func() { _ = source.Close() }()
 	return replace(to, source, mode)
 }
 
@@ -58,7 +58,7 @@ func hasContent(path string, content io.Reader) bool {
 	if err != nil {
 		return false
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	have, want := sha256.New(), sha256.New()
 	_, errHave := io.Copy(have, file)
 	_, errWant := io.Copy(want, content)

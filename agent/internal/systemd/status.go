@@ -169,7 +169,7 @@ func Health(ctx context.Context, stateDir string) error {
 	if err != nil {
 		return ErrStarting
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	var report life.Report
 	if err := json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&report); err != nil {
 		return fmt.Errorf("the agent's health check returned %s", resp.Status)
@@ -198,12 +198,12 @@ func readStateFile(stateDir, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer root.Close()
+	defer func() { _ = root.Close() }()
 	f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return "", fmt.Errorf("%s is not a regular file", name)
 	}

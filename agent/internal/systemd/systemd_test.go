@@ -135,7 +135,7 @@ func TestLastErrorIsThatOfTheLatestFailedRun(t *testing.T) {
 
 func TestWaitHealthy(t *testing.T) {
 	agent := func(health string) (stateDir string) {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, health) }))
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, health) }))
 		t.Cleanup(server.Close)
 		stateDir = t.TempDir()
 		write(t, filepath.Join(stateDir, "site"), server.Listener.Addr().String()+"\n")
@@ -166,7 +166,7 @@ func TestWaitHealthy(t *testing.T) {
 
 func TestHealthDoesNotTrustTheStateFolder(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprintf(w, `{"ready":%t}`, r.Header.Get("Authorization") == "")
+		_, _ = fmt.Fprintf(w, `{"ready":%t}`, r.Header.Get("Authorization") == "")
 	}))
 	defer server.Close()
 	stateDir, secret := t.TempDir(), filepath.Join(t.TempDir(), "secret")

@@ -28,7 +28,11 @@ func sketchOfVersion(t *testing.T, version string) string {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- s.Run(t.Context()) }()
-	t.Cleanup(func() { <-ended })
+	t.Cleanup(func() {
+		if err := <-ended; err != nil {
+			t.Logf("sketch stopped: %v", err)
+		}
+	})
 	target, err := url.Parse(s.URL())
 	if err != nil {
 		t.Fatal(err)

@@ -35,7 +35,7 @@ func TestBinaryAloneRunsItsFirstJob(t *testing.T) {
 	const name = "comfyui_frontend_package-9.9.9-py3-none-any.whl"
 	routes := http.NewServeMux()
 	routes.HandleFunc("GET /simple/comfyui-frontend-package/", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `<a href="/files/%s#sha256=%x">%[1]s</a>`, name, sha256.Sum256(wheel.Bytes()))
+		_, _ = fmt.Fprintf(w, `<a href="/files/%s#sha256=%x">%[1]s</a>`, name, sha256.Sum256(wheel.Bytes()))
 	})
 	routes.HandleFunc("GET /files/"+name, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(wheel.Bytes()) })
 	index := httptest.NewServer(routes)
