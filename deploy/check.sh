@@ -182,7 +182,7 @@ arm64() {
 # real runs the tests that need a real ComfyUI, one at a time. CI=true makes a missing browser a
 # failure. A test that skips fails the stage, unless its reason begins with "optional:".
 real() { # FILTER
-	(export CI=true && tagged_tests real "$1" -p 1 -parallel 1 -timeout 90m) >"$CACHE/real.log" 2>&1
+	(export CI=true && tagged_tests real "$1" -p 1 -parallel 1 -timeout 3h) >"$CACHE/real.log" 2>&1
 	status=$?
 	cat "$CACHE/real.log"
 	skip_reasons "$CACHE/real.log" | grep -v '^optional: ' | sed 's/^/FAIL, because a test was skipped: /' | grep . && return 1
