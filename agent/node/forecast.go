@@ -102,6 +102,11 @@ func (c *Core) OpenJobs() (n int) {
 // Workers are those of all nodes, as they said last.
 func (s *Node) Workers() (out []status.Worker) {
 	for _, h := range s.Reports.List() {
+		if s.Core != nil {
+			if n, known := s.Core.Machine.Node(h.Member.ID); known && n.Left > 0 {
+				continue // Its last report outlives it.
+			}
+		}
 		for _, w := range h.Workers {
 			if time.Since(h.At) > reports.Fresh {
 				w.State, w.Since, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), "machine "+h.Member.Name+" is not responding"

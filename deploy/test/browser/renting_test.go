@@ -130,6 +130,7 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	board.WaitText("Deleted, because it was released")
 	account.RequireClean(t)
 	board.WaitText("No GPU machines yet")
+	board.WaitText("GPUs are connected") // and not that the deleted machine isn't responding
 	look(t, board, "renting-deleted")
 	if n := len(account.Instances()); n != 2 {
 		t.Errorf("the account has had %d instances, want the foreign one and one more", n)
