@@ -367,6 +367,7 @@ func TestKritaSendsAndFetchesPictures(t *testing.T) {
 	can.ObjectInfo = json.RawMessage(strings.Replace(nodes, "{", `{"ETN_LoadImageCache": {"input": {"required": {"id": ["STRING", {}]}}, "output": ["IMAGE", "MASK"], "output_node": false},`, 1))
 	can.Metadata = map[string]json.RawMessage{"etn/checkpoints/a.safetensors": json.RawMessage(`{"base_model":"sdxl"}`), "etn/checkpoints/b.safetensors": json.RawMessage(`{"base_model":"flux"}`)}
 	w.worker("gpu/1", can)
+	w.gw.LoadDefinitions(t.Context()) // A second GPU's nodes are otherwise loaded in the background.
 	put := func(u cluster.User) answer {
 		return w.ask(ask{user: u, method: "PUT", target: "/" + string(u) + "/api/etn/image/c0ffee", body: "canvas"})
 	}
