@@ -58,9 +58,13 @@ func TestSecondDevice(t *testing.T) {
 	second, late := w.stock(ann, "second"), w.page(ann, "latecomer")
 	second.waitFor("frame preview with metadata half")
 	want := []string{
-		"status 2", "feature_flags", "execution_start p1", "execution_cached p1", "executed p1 5", "progress_state p1", "executing p1 2", "frame preview with metadata half",
+		"feature_flags", "execution_start p1", "execution_cached p1", "executed p1 5", "progress_state p1", "executing p1 2", "frame preview with metadata half",
 	}
-	if d := cmp.Diff(want, texts(second.all())); d != "" {
+	if greeting := texts(second.all())[0]; greeting != "status 2" {
+		t.Errorf("the first message is %q, want the status", greeting)
+	}
+	// The status broadcast for the two submissions can still arrive at any point.
+	if d := cmp.Diff(want, without(second.all(), "status")); d != "" {
 		t.Error(d)
 	}
 	s.say(events.Executing("9", "9", "p1"))
@@ -68,7 +72,7 @@ func TestSecondDevice(t *testing.T) {
 	second.waitFor("executing p1 null")
 	w.assign(ann, "p2").begin().done("y_00001_.png") // it waited when the device came
 	second.waitFor("executing p2 null")
-	got := without(second.all()[len(want):], "status")
+	got := without(second.all(), "status")[len(want):]
 	want = []string{
 		"executing p1 9", "executed p1 9", "execution_success p1", "executing p1 null",
 		"execution_start p2", "execution_cached p2", "executed p2 9", "execution_success p2", "executing p2 null",

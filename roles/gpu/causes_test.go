@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -119,7 +120,8 @@ func TestRunningJobIsRequeuedInAStallOnlyIfSilentAndIdle(t *testing.T) {
 		return !b.worker.Busy()
 	})
 	row := b.row(id, "the job to wait", func(j jobs.Job) bool { return j.State == jobs.Pending })
-	if row.Strikes != 0 || row.Reason != reason {
-		t.Errorf("%d strikes, reason %q", row.Strikes, row.Reason)
+	// A claim that was open during the cordon can take the job and return it with another reason.
+	if log := b.queue.log(); row.Strikes != 0 || !slices.Contains(log, "requeue strike=false "+reason.Say()) {
+		t.Errorf("%d strikes; the queue was told %q", row.Strikes, log)
 	}
 }
