@@ -106,7 +106,7 @@ func (s *Scrub) round(ctx context.Context) error {
 	})
 	all, err := s.cfg.Local.List()
 	if err != nil {
-		return fmt.Errorf("listing the stored files failed: %w", err)
+		return fmt.Errorf("could not list stored files: %w", err)
 	}
 	saved := time.Now()
 	for _, k := range all {

@@ -83,7 +83,7 @@ func (s *Sweep) Look(ctx context.Context) error {
 	}
 	all, err := s.cfg.Local.List()
 	if err != nil {
-		return fmt.Errorf("listing the stored files failed: %w", err)
+		return fmt.Errorf("could not list stored files: %w", err)
 	}
 	named, err := s.cfg.Named(ctx)
 	if err != nil {
@@ -118,7 +118,7 @@ func (s *Sweep) Look(ctx context.Context) error {
 		return cerr
 	}
 	if berr := s.bringBack(again); berr != nil || err != nil {
-		return fmt.Errorf("moving files to the trash failed: %w", errors.Join(err, berr))
+		return fmt.Errorf("could not move files to the trash: %w", errors.Join(err, berr))
 	}
 	return s.purge(ctx, now, again, len(gone))
 }
@@ -137,11 +137,11 @@ func (s *Sweep) bringBack(named map[cluster.Ref]bool) error {
 func (s *Sweep) purge(ctx context.Context, now time.Time, named map[cluster.Ref]bool, discarded int) error {
 	purged, err := s.cfg.Local.Purge(now.Add(-s.cfg.Trash), func(ref cluster.Ref) bool { return named[ref] })
 	if err != nil {
-		return fmt.Errorf("emptying the trash failed: %w", err)
+		return fmt.Errorf("could not empty the trash: %w", err)
 	}
 	old, err := s.cfg.Local.PurgeDamaged(ctx, now.Add(-s.cfg.Damaged))
 	if err != nil {
-		return fmt.Errorf("deleting corrupt files failed: %w", err)
+		return fmt.Errorf("could not delete corrupt files: %w", err)
 	}
 	if discarded+purged+old > 0 {
 		s.log.Info("file cleanup finished", "into_trash", discarded, "out_of_trash", purged, "damaged_removed", old)

@@ -234,7 +234,7 @@ func (v *Vault) Prepare(ctx context.Context, workshop, lock string) (string, err
 // locked compares the lock of a place with the one that this machine knows.
 func (v *Vault) locked(m marker) error {
 	if v.cfg.Lock != "" && m.Lock != v.cfg.Lock {
-		return cluster.Errorf(cluster.Conflict, "%s is encrypted with a different key from the one this machine uses, so nothing was written. If you changed the key on purpose: %s", v.Place(), cure.BackupNewKit.Say())
+		return cluster.Errorf(cluster.Conflict, "%s is encrypted with a different key from the one this machine uses, so nothing was written. If you meant to change the key, %s", v.Place(), cure.BackupNewKit.Say())
 	}
 	return nil
 }

@@ -95,17 +95,17 @@ func (b *bucket) failed(do, name string, err error) error {
 	case r.Code == "NoSuchBucket":
 		return cluster.Errorf(cluster.Unavailable, "bucket %s does not exist at %s: create it, or correct --backup-to", b.t.bucket, b.t.host)
 	case r.StatusCode == http.StatusUnauthorized, slices.Contains([]string{"AccessDenied", "InvalidAccessKeyId", "SignatureDoesNotMatch"}, r.Code):
-		return &accessError{err: cluster.Errorf(cluster.Forbidden, "%s rejected the access keys (%s: %s): check R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY, that they have not expired, and that they have read and write access to this bucket", b.t, r.Code, r.Message)}
+		return &accessError{err: cluster.Errorf(cluster.Forbidden, "%s rejected the access keys (%s: %s): check that R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY are correct, have not expired, and have read and write access to this bucket", b.t, r.Code, r.Message)}
 	case r.Code == "PreconditionFailed":
 		return cluster.Errorf(cluster.Conflict, "%s already exists", name)
 	case r.Code == "":
 		_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-		return &accessError{err: cluster.Errorf(cluster.Unavailable, "%s is not responding (%s %s: %v)", b.t, do, name, err), temporary: !untrusted}
+		return &accessError{err: cluster.Errorf(cluster.Unavailable, "%s is not responding (could not %s %s: %v)", b.t, do, name, err), temporary: !untrusted}
 	}
 	// The codes describe an upload that broke off or was altered on its way, or a failure that S3 reports with status 200.
 	temporary := r.StatusCode >= http.StatusInternalServerError || r.StatusCode == http.StatusTooManyRequests || r.StatusCode == http.StatusRequestTimeout ||
 		slices.Contains([]string{"IncompleteBody", "ClientDisconnect", "RequestTimeout", "BadDigest", "InternalError", "SlowDown"}, r.Code)
-	return &accessError{err: cluster.Errorf(cluster.Unavailable, "%s returned %s when asked to %s %s: %s", b.t, r.Code, do, name, r.Message), temporary: temporary}
+	return &accessError{err: cluster.Errorf(cluster.Unavailable, "could not %s %s: %s returned %s (%s)", do, name, b.t, r.Code, r.Message), temporary: temporary}
 }
 
 // request calls send until it succeeds, fails permanently or has used up its retries. An attempt

@@ -28,7 +28,7 @@ func (b *bucket) putParts(ctx context.Context, name string, from io.ReaderAt, si
 		n := min(b.t.part, size-off)
 		m, s, got, err := sums(ctx, io.TeeReader(io.NewSectionReader(from, off, n), whole))
 		if err != nil || got != n {
-			return errors.Join(cluster.Errorf(cluster.Internal, "%s could not be read completely (%d of %d bytes at offset %d)", name, got, n, off), err)
+			return errors.Join(cluster.Errorf(cluster.Internal, "could not read all of %s (got %d of %d bytes at offset %d)", name, got, n, off), err)
 		}
 		if p, ok := there[i]; ok && p.Size == n && strings.Trim(p.ETag, `"`) == m {
 			done = append(done, minio.CompletePart{PartNumber: i, ETag: p.ETag})
@@ -61,7 +61,7 @@ func (b *bucket) putParts(ctx context.Context, name string, from io.ReaderAt, si
 // Old ones are given up.
 func (b *bucket) upload(ctx context.Context, name string) (id string, parts map[int]minio.ObjectPart, err error) {
 	var begun []minio.ObjectMultipartInfo
-	err = b.request(ctx, "list the uploads of", name, func(ctx context.Context, _ *watch) error {
+	err = b.request(ctx, "list unfinished uploads of", name, func(ctx context.Context, _ *watch) error {
 		begun = nil
 		for u := range b.core.Client.ListIncompleteUploads(ctx, b.t.bucket, b.at(name), true) {
 			if u.Err != nil {
@@ -96,7 +96,7 @@ func (b *bucket) upload(ctx context.Context, name string) (id string, parts map[
 	}
 	for marker := 0; ; {
 		var page minio.ListObjectPartsResult
-		err := b.request(ctx, "list the parts of", name, func(ctx context.Context, _ *watch) (err error) {
+		err := b.request(ctx, "list the uploaded parts of", name, func(ctx context.Context, _ *watch) (err error) {
 			page, err = b.core.ListObjectParts(ctx, b.t.bucket, b.at(name), id, marker, 1000)
 			return err
 		})

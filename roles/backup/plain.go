@@ -30,7 +30,7 @@ func (m *Manifest) Pick(user cluster.User, path string) ([]File, error) {
 		out = append(out, f)
 	}
 	if len(out) == 0 && (user != "" || path != "") {
-		return nil, cluster.Errorf(cluster.NotFound, "backup %s has no matching files (user %q, path %q): paths look like USER/output/..., USER/input/... or USER/documents/...", m.Name, user, path)
+		return nil, cluster.Errorf(cluster.NotFound, "backup %s has no matching files (user %q, path %q). Backed-up files are under USER/output, USER/input and USER/documents", m.Name, user, path)
 	}
 	return out, nil
 }
@@ -112,7 +112,7 @@ func (v *Vault) plainFile(ctx context.Context, to folder, f File, size int64) er
 		return to.failed(f.Path, err)
 	}
 	if n != size && size > 0 {
-		return cluster.Errorf(cluster.Internal, "the file is %d bytes, but should be %d", n, size)
+		return cluster.Errorf(cluster.Internal, "the restored file has the wrong size (%d bytes, expected %d)", n, size)
 	}
 	if err := os.MkdirAll(filepath.Dir(to.at(f.Path)), 0o700); err != nil {
 		return to.failed(f.Path, err)
@@ -121,7 +121,7 @@ func (v *Vault) plainFile(ctx context.Context, to folder, f File, size int64) er
 		return to.failed(f.Path, err)
 	}
 	if is, err := same(); err != nil {
-		return cluster.Errorf(cluster.Internal, "the restored file could not be verified against its checksum (read error: %v)", err)
+		return cluster.Errorf(cluster.Internal, "could not read the restored file to verify its checksum: %v", err)
 	} else if !is {
 		return cluster.Errorf(cluster.Internal, "the restored file does not match its checksum")
 	}
@@ -172,7 +172,7 @@ func (v *Vault) LastDrill(ctx context.Context) (*Drill, error) {
 	}
 	var d Drill
 	if err := json.Unmarshal(raw, &d); err != nil {
-		return nil, cluster.Errorf(cluster.Internal, "the result of the last restore drill cannot be read: %s", cure.BackupDrill.Say())
+		return nil, cluster.Errorf(cluster.Internal, "could not read the result of the last restore drill: %s", cure.BackupDrill.Say())
 	}
 	return &d, nil
 }

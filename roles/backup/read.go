@@ -181,7 +181,7 @@ func (v *Vault) open(ctx context.Context, what string, o *Object, k Key) ([]byte
 		return nil, v.diagnose(ctx, err)
 	}
 	if sum := sha256.Sum256(raw); hex.EncodeToString(sum[:]) != o.SHA256 {
-		return nil, cluster.Errorf(cluster.Internal, "%s is corrupt: choose a different backup; %s", what, cure.BackupList.Say())
+		return nil, cluster.Errorf(cluster.Internal, "%s is corrupt: choose a different backup (%s)", what, cure.BackupList.Say())
 	}
 	if !strings.HasSuffix(o.File, sealedEnd) {
 		return raw, nil
@@ -192,7 +192,7 @@ func (v *Vault) open(ctx context.Context, what string, o *Object, k Key) ([]byte
 	}
 	plain, err := io.ReadAll(r)
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Internal, "%s cannot be decrypted: choose a different backup (%v)", what, err)
+		return nil, cluster.Errorf(cluster.Internal, "%s cannot be decrypted (%v): choose a different backup", what, err)
 	}
 	return plain, nil
 }
@@ -244,7 +244,7 @@ func (c *checked) Read(p []byte) (int, error) {
 	_, _ = c.sum.Write(p[:n]) // a hash never fails
 	if errors.Is(err, io.EOF) && c.sum.hex() != string(c.ref) {
 		c.v.found(blobName(c.ref), false)
-		return n, cluster.Errorf(cluster.Internal, "file %s is corrupt in %s", c.ref.Short(), c.v.Place())
+		return n, cluster.Errorf(cluster.Internal, "file %s in %s is corrupt", c.ref.Short(), c.v.Place())
 	}
 	return n, err
 }
@@ -272,7 +272,7 @@ func (v *Vault) look(ctx context.Context, name, digest string) (n int64, err err
 		s := newSum()
 		n, err = io.Copy(s, &stoppable{ctx, r})
 		if err = errors.Join(err, r.Close()); err == nil && s.hex() != digest {
-			err = cluster.Errorf(cluster.Internal, "%s is corrupt in %s", name, v.Place())
+			err = cluster.Errorf(cluster.Internal, "%s in %s is corrupt", name, v.Place())
 			if merr := v.shelf.Move(ctx, name, aside+path.Base(name)); merr != nil {
 				v.log.Warn("could not quarantine a corrupt file", "name", name, "err", merr)
 			}

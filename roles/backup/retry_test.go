@@ -128,7 +128,7 @@ func TestUnreachableTargetIsNotCorruption(t *testing.T) {
 		{s3test.DropResponse, cluster.Unavailable, "is not responding"},
 		{s3test.Stall, cluster.Unavailable, "is not responding"},
 		{s3test.Unavailable, cluster.Unavailable, "ServiceUnavailable"},
-		{s3test.Unauthorized, cluster.Forbidden, "check R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY"},
+		{s3test.Unauthorized, cluster.Forbidden, "check that R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY"},
 	} {
 		inVirtualTime(t, func(t *testing.T, p place, r2 *s3test.R2) {
 			v, key := prepared(t, p)

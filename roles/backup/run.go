@@ -73,7 +73,7 @@ func (v *Vault) table(ctx context.Context, from Source, known marker) (*Manifest
 	}
 	im, err := from.Write(ctx, w)
 	if err = errors.Join(err, w.Close()); err != nil {
-		return nil, nil, fmt.Errorf("backup of the workshop data failed: %w", err)
+		return nil, nil, fmt.Errorf("could not back up the workshop data: %w", err)
 	}
 	if !slices.Contains(known.Workshops, im.Workshop) {
 		return nil, nil, cluster.Errorf(cluster.Conflict, "%s contains backups from a different workshop (%s), so nothing was written. %s", v.Place(), strings.Join(known.Workshops, ", "), cure.BackupForeign.Say())
@@ -180,7 +180,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 				v.log.Warn("could not back up a file; continuing without it", "ref", ref.Short(), "err", err)
 				m.Missing = append(m.Missing, ref)
 			default:
-				return fmt.Errorf("backup of file %s failed: %w", ref.Short(), err)
+				return fmt.Errorf("could not back up file %s: %w", ref.Short(), err)
 			}
 			return nil
 		})

@@ -61,7 +61,7 @@ func (v *Vault) Thin(ctx context.Context, now time.Time) error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("removal of old backups failed: %w", err)
+		return fmt.Errorf("could not remove old backups: %w", err)
 	}
 	return nil
 }

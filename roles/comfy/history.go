@@ -38,7 +38,7 @@ func (q *QueueItem) UnmarshalJSON(raw []byte) error {
 		return fmt.Errorf("invalid queue item: %w", err)
 	}
 	if len(parts) < 4 {
-		return fmt.Errorf("invalid queue item of %d elements: %w", len(parts), rawjson.ErrMalformed)
+		return fmt.Errorf("invalid queue item (%d elements): %w", len(parts), rawjson.ErrMalformed)
 	}
 	var out QueueItem
 	if err := json.Unmarshal(parts[0], &out.Number); err != nil {
@@ -157,7 +157,7 @@ func (m *HistoryMessage) UnmarshalJSON(raw []byte) error {
 		return fmt.Errorf("invalid history message: %w", err)
 	}
 	if len(parts) != 2 {
-		return fmt.Errorf("invalid history message of %d elements: %w", len(parts), rawjson.ErrMalformed)
+		return fmt.Errorf("invalid history message (%d elements): %w", len(parts), rawjson.ErrMalformed)
 	}
 	m.Type = rawjson.Scalar(parts[0])
 	m.Data = append(json.RawMessage(nil), parts[1]...)

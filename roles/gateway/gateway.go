@@ -325,7 +325,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 	case err = <-served:
-		err = fmt.Errorf("the gateway stopped: %w", errors.Join(err, errors.New("its listener closed")))
+		err = fmt.Errorf("the gateway stopped: %w", errors.Join(err, errors.New("listener closed")))
 	case err = <-hubDone:
 		hubDone <- nil
 	}

@@ -69,7 +69,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 			web.Redirect(ctx, "/admin/", fasthttp.StatusFound)
 			return
 		}
-		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "You're signed in as the instructor, and this workspace belongs to a participant. To open your own, choose My ComfyUI on the dashboard at /admin/."))
+		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "You're signed in as the instructor, and this workspace belongs to a participant. To open your own workspace, go to the dashboard at /admin/ and choose My ComfyUI."))
 		return
 	case prefix != "" && prefix != "/"+string(id.User):
 		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "This workspace belongs to someone else. Yours is at /%s/.", id.User))

@@ -51,7 +51,7 @@ type PreviewMeta struct {
 // custom nodes send their own and those travel verbatim.
 func ParseFrame(raw []byte) (Frame, error) {
 	if len(raw) < 4 {
-		return Frame{}, fmt.Errorf("invalid WebSocket frame of %d bytes: %w", len(raw), rawjson.ErrMalformed)
+		return Frame{}, fmt.Errorf("invalid WebSocket frame (%d bytes): %w", len(raw), rawjson.ErrMalformed)
 	}
 	f := Frame{Event: binary.BigEndian.Uint32(raw), Payload: raw[4:], Raw: raw}
 	switch f.Event {
@@ -69,7 +69,7 @@ func ParseFrame(raw []byte) (Frame, error) {
 	case EventPreviewMetadata:
 		meta, rest, ok := cutCounted(f.Payload)
 		if !ok {
-			return Frame{}, fmt.Errorf("invalid preview frame: %w: its metadata is longer than the frame", rawjson.ErrMalformed)
+			return Frame{}, fmt.Errorf("invalid preview frame: %w: metadata length exceeds frame size", rawjson.ErrMalformed)
 		}
 		if err := rawjson.Check(meta); err != nil {
 			return Frame{}, fmt.Errorf("invalid preview frame: %w", err)

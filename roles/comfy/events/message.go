@@ -42,7 +42,7 @@ func ParseMessage(raw []byte) (Message, error) {
 	typ, _ := fields.Lookup("type")
 	name, ok := rawjson.Text(typ)
 	if !ok {
-		return Message{}, fmt.Errorf("invalid ComfyUI message: %w: it has no type", rawjson.ErrMalformed)
+		return Message{}, fmt.Errorf("invalid ComfyUI message: %w: missing type field", rawjson.ErrMalformed)
 	}
 	data, _ := fields.Lookup("data")
 	return Message{Type: name, Data: data}, nil

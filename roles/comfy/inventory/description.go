@@ -159,7 +159,7 @@ func bounded(raw []byte) error {
 	}
 	levels, members, values := rawjson.Size(raw)
 	if levels > maxNested || members > maxMembers || values > maxValues {
-		return fmt.Errorf("%w: %d levels, %d members, %d values", rawjson.ErrTooLarge, levels, members, values)
+		return fmt.Errorf("%w (nesting depth %d, %d object keys, %d values)", rawjson.ErrTooLarge, levels, members, values)
 	}
 	return nil
 }

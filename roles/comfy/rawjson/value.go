@@ -123,7 +123,7 @@ func ParseObject(raw json.RawMessage) (Object, error) {
 	}
 	spans, ok := ObjectSpans(raw, 0)
 	if !ok {
-		return nil, fmt.Errorf("expected a JSON object: %w: it begins with %.10q", ErrMalformed, raw)
+		return nil, fmt.Errorf("%w: expected a JSON object, got %.10q", ErrMalformed, raw)
 	}
 	out := make(Object, len(spans))
 	for i, s := range spans {
@@ -139,7 +139,7 @@ func ParseArray(raw json.RawMessage) ([]json.RawMessage, error) {
 	}
 	spans, ok := ArraySpans(raw, 0)
 	if !ok {
-		return nil, fmt.Errorf("expected a JSON array: %w: it begins with %.10q", ErrMalformed, raw)
+		return nil, fmt.Errorf("%w: expected a JSON array, got %.10q", ErrMalformed, raw)
 	}
 	out := make([]json.RawMessage, len(spans))
 	for i, s := range spans {
@@ -155,7 +155,7 @@ func Check(raw []byte) error {
 		return fmt.Errorf("JSON of %d bytes: %w", len(raw), ErrTooLarge)
 	}
 	if levels, _, _ := Size(raw); levels > MaxDepth {
-		return fmt.Errorf("JSON with more than %d levels of nesting: %w", MaxDepth, ErrTooLarge)
+		return fmt.Errorf("JSON nesting exceeds %d levels: %w", MaxDepth, ErrTooLarge)
 	}
 	if !json.Valid(raw) {
 		var v any

@@ -32,7 +32,7 @@ func Repair(raw []byte) (repaired []byte, problems []string) {
 		}
 		g := doc.subgraphs[n.Type]
 		if budget -= len(g.fields()); budget < 0 {
-			return raw, []string{"it has too many subgraph fields to check"}
+			return raw, []string{"there are too many subgraph fields to check"}
 		}
 		fixed, problem := repairNode(raw[at.Start:at.End], &n, g)
 		switch {

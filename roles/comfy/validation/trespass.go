@@ -74,7 +74,7 @@ func (d *verdict) foreign(spec workflow.InputSpec, takes workflow.Takes, value s
 		d.add("value_not_in_list", "Value not in list", fmt.Sprintf("%s: '%s' is empty or isn't one of your folders", spec.Name, value), spec, nil)
 	default:
 		d.add("not_your_file", "This input refers to files that aren't yours",
-			fmt.Sprintf("%s: %.200q points to a location on the GPU machine that holds everyone's files. Upload the file and select it, or use one of your own folders", spec.Name, value), spec, nil)
+			fmt.Sprintf("%s: %.200q points to a folder on the GPU machine that contains other users' files. Upload the file and select it, or use one of your own folders", spec.Name, value), spec, nil)
 	}
 }
 

@@ -61,7 +61,7 @@ func ParseGraph(raw json.RawMessage) (*Graph, error) {
 		return nil, fmt.Errorf("invalid workflow: %w: expected an object of nodes", rawjson.ErrMalformed)
 	}
 	if len(spans) > MaxNodes {
-		return nil, fmt.Errorf("workflow with %d nodes: %w", len(spans), rawjson.ErrTooLarge)
+		return nil, fmt.Errorf("workflow has too many nodes (%d): %w", len(spans), rawjson.ErrTooLarge)
 	}
 	g := &Graph{raw: raw, byID: make(map[string]*Node, len(spans))}
 	for _, s := range spans {

@@ -209,7 +209,7 @@ func (k *Known) allow(ctx context.Context, name string, form PackForm, ifAbsent 
 	}
 	p := doc.Packs()[name]
 	if p == nil {
-		return cluster.Errorf(cluster.NotFound, "the node pack %s has just changed on the machine where it is installed: try again", name)
+		return cluster.Errorf(cluster.NotFound, "the node pack %s was modified during this request: try again", name)
 	}
 	if !ifAbsent {
 		if err := checkStaticFolders(name, p, k.given()); err != nil {
@@ -250,7 +250,7 @@ func (k *Known) AllowPack(ctx context.Context, name, form string) error {
 	case len(forms) == 1:
 		return k.allow(ctx, name, forms[0], false)
 	case len(forms) > 1:
-		return cluster.Errorf(cluster.Conflict, "the machines have different versions of the node pack %s, so specify a version: %s", name, cure.SeePacks.Say())
+		return cluster.Errorf(cluster.Conflict, "the machines have different versions of the node pack %s: specify a version (%s)", name, cure.SeePacks.Say())
 	case all[i].Allowed != "" && strings.HasPrefix(string(all[i].Allowed), form):
 		return nil // pages have it
 	}

@@ -40,7 +40,7 @@ func checkStaticFolders(name string, p *inventory.NodePack, allowed map[string]*
 		}
 		for folder, theirs := range allowed[other].StaticFiles() {
 			if own[folder] != nil && !maps.EqualFunc(own[folder], theirs, bytes.Equal) {
-				return cluster.Errorf(cluster.Conflict, "the node packs %s and %s have different files under /%s/: to allow %s, %s", name, other, folder, name, cure.BlockPackFirst.Say(other))
+				return cluster.Errorf(cluster.Conflict, "the node packs %s and %s have different files under /%s/. To allow %s, %s", name, other, folder, name, cure.BlockPackFirst.Say(other))
 			}
 		}
 	}

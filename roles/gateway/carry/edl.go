@@ -50,7 +50,7 @@ func newEdit(list []packed) edit {
 		}
 		frames, reason := lengthAt(t, rate)
 		if start+frames >= end {
-			reason = "too long for an EDL"
+			reason = "exceeds the maximum EDL duration"
 		}
 		if reason != "" {
 			e.Omitted = append(e.Omitted, omitted{t.Path, reason})
@@ -105,7 +105,7 @@ func lengthAt(t *packed, rate float64) (frames int64, reason string) {
 		// Half a frame rounds down, so that the event does not end past the media.
 		return max(1, int64(math.Round(t.video.Seconds*rate-1e-6))), ""
 	case t.Kind == "film":
-		return 0, "its length could not be read"
+		return 0, "unknown duration"
 	}
 	return 0, "not a video or an image sequence"
 }

@@ -50,7 +50,7 @@ FCM: NON-DROP FRAME
 * FROM CLIP NAME: plate_[25-54].exr
 * SOURCE FILE: Takes/Rain/plate_[25-54].exr
 
-* NOT LISTED: Takes/Rain/broken.mp4 (its length could not be read)
+* NOT LISTED: Takes/Rain/broken.mp4 (unknown duration)
 * NOT LISTED: Takes/Rain/still.png (not a video or an image sequence)
 `
 	if got := newEdit(list).Lists; len(got) != 1 || string(got[0]) != want {

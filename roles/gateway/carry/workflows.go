@@ -94,7 +94,7 @@ type sequential struct {
 
 func (s *sequential) ReadAt(p []byte, offset int64) (int, error) {
 	if offset < s.offset {
-		return 0, errors.New("a rewritten workflow cannot be read backwards")
+		return 0, errors.New("cannot seek backwards in a rewritten workflow")
 	}
 	skipped, err := io.CopyN(io.Discard, s.ReadCloser, offset-s.offset)
 	s.offset += skipped

@@ -151,7 +151,7 @@ func (f *File) sentence(err error) error {
 	case errors.Is(err, errLocked):
 		return cluster.Errorf(cluster.Invalid, "the key in %s is protected by a passphrase, which is not supported: save a copy without one (openssl pkey -in %s -out NEWFILE), make it readable only by this user, and pass it to --tls-key", f.cfg.Key, f.cfg.Key)
 	case strings.Contains(err.Error(), "private key does not match"):
-		return cluster.Errorf(cluster.Invalid, "the key in %s does not match the certificate in %s: copy both from the same renewal", f.cfg.Key, f.cfg.Cert)
+		return cluster.Errorf(cluster.Invalid, "the key in %s does not match the certificate in %s: use the key that belongs to this certificate", f.cfg.Key, f.cfg.Cert)
 	}
 	return cluster.Errorf(cluster.Invalid, "cannot use the certificate in %s with the key in %s: %v", f.cfg.Cert, f.cfg.Key, err)
 }
@@ -196,7 +196,7 @@ func (f *File) Covers(host string) bool { return host != "" && f.Leaf().VerifyHo
 // Fits refuses a name for which the certificate is not. Without one every name does.
 func (f *File) Fits(host string) error {
 	if f != nil && !f.Covers(host) {
-		return cluster.Errorf(cluster.Invalid, "The certificate is for %s, not %s, so browsers would reject it. First install a certificate for that name at the --tls-cert and --tls-key paths.", strings.Join(names(f.Leaf()), ", "), host)
+		return cluster.Errorf(cluster.Invalid, "The certificate is for %s, not %s, so browsers would reject it. Install a certificate for that domain first, replacing the files set by --tls-cert and --tls-key.", strings.Join(names(f.Leaf()), ", "), host)
 	}
 	return nil
 }
@@ -212,11 +212,11 @@ func (f *File) valid() error {
 	leaf, now, host := f.served.Leaf, f.cfg.Now(), f.cfg.Host()
 	switch {
 	case now.After(leaf.NotAfter):
-		return cluster.Errorf(cluster.Unavailable, "the certificate expired on %s, so browsers will reject it. Renew it; the new files are loaded automatically", f.Day(leaf.NotAfter))
+		return cluster.Errorf(cluster.Unavailable, "the certificate expired on %s, so browsers will reject it. Renew the certificate, and the new files will be loaded automatically", f.Day(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
 		return cluster.Errorf(cluster.Unavailable, "the certificate is not valid until %s: check this machine's clock", f.Day(leaf.NotBefore))
 	case host != "" && leaf.VerifyHostname(host) != nil:
-		return cluster.Errorf(cluster.Unavailable, "the certificate is for %s, not %s, so browsers will reject it. Set the correct files with --tls-cert and --tls-key, or the correct name with --domain", strings.Join(names(leaf), ", "), host)
+		return cluster.Errorf(cluster.Unavailable, "the certificate is for %s, not %s, so browsers will reject it. Point --tls-cert and --tls-key at a matching certificate and key, or correct --domain", strings.Join(names(leaf), ", "), host)
 	}
 	return nil
 }
@@ -233,7 +233,7 @@ func (f *File) Fresh(margin time.Duration) error {
 	case f.wrong != nil && f.cfg.Now().Sub(f.since) >= settle:
 		return cluster.Errorf(cluster.Unavailable, "%s. The previous certificate is still in use and expires on %s", cluster.MessageOf(f.wrong), f.Day(f.served.Leaf.NotAfter))
 	case left < margin:
-		return cluster.Errorf(cluster.Unavailable, "the certificate expires on %s, in %s", f.Day(f.served.Leaf.NotAfter), english.Plural(max(0, int(left/(24*time.Hour))), "day", ""))
+		return cluster.Errorf(cluster.Unavailable, "the certificate expires on %s (in %s)", f.Day(f.served.Leaf.NotAfter), english.Plural(max(0, int(left/(24*time.Hour))), "day", ""))
 	}
 	return nil
 }

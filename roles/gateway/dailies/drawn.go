@@ -59,7 +59,7 @@ func (d drawing) apply(edits []edit, g *workflow.Graph, extra json.RawMessage) (
 	for _, e := range edits {
 		for _, id := range d.linkedInputs(e.id()) {
 			if earlier, ok := applied[id]; ok && !widgets.Equal(earlier, e.to) {
-				return nil, cluster.Errorf(cluster.Invalid, "Two of these changes set %s to different values, but they share one setting in this workflow. Use the same value for both.", e.Name)
+				return nil, cluster.Errorf(cluster.Invalid, "%s is linked to another setting in this workflow, but you entered different values for them. Use the same value for both.", e.Name)
 			}
 			applied[id] = e.to
 			if err := g.SetInput(id.Node, id.Input, e.to); err != nil {

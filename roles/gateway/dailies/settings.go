@@ -145,7 +145,7 @@ func editsOf(have, wanted []setting) (out []edit, err error) {
 	for _, w := range wanted {
 		i := slices.IndexFunc(have, func(s setting) bool { return s.Node == w.Node && s.Input == w.Input })
 		if i < 0 {
-			return nil, cluster.Errorf(cluster.Invalid, "This take's workflow has no %.60q setting in node %.20s. Set up this take's overnight render separately.", w.Input, w.Node)
+			return nil, cluster.Errorf(cluster.Invalid, "This take's workflow has no %.60q setting in node %.20s. Schedule its overnight render separately.", w.Input, w.Node)
 		}
 		s := have[i]
 		have = slices.Delete(have, i, i+1) // it is named once

@@ -82,7 +82,7 @@ func unpack(wheel, tree, pin string) error {
 			continue
 		}
 		if !filepath.IsLocal(filepath.FromSlash(name)) || strings.Contains(name, `\`) || path.Clean(name) != name || f.UncompressedSize64 > maxFile || len(z.File) > maxFiles {
-			return cluster.Errorf(cluster.Invalid, "the wheel has too many files, or this file has an unsafe path or is too large: %.100q", f.Name)
+			return cluster.Errorf(cluster.Invalid, "cannot unpack %.100q: unsafe path, file too large, or too many files in the wheel", f.Name)
 		}
 		group.Go(func() error {
 			it, err := unpackFile(f, filepath.Join(tmp, "static", filepath.FromSlash(name)))

@@ -54,7 +54,7 @@ type tables interface {
 }
 
 // errOver answers who looks for longer than they may.
-var errOver = cluster.Errorf(cluster.Forbidden, "Your access has ended. It expires after an hour at most, or when the participant revokes it. Use the dashboard to view the workspace again.")
+var errOver = cluster.Errorf(cluster.Forbidden, "Your access has ended. Access lasts up to an hour, and the participant can revoke it at any time. To view this workspace again, open it from the dashboard.")
 
 // errOnly answers who would change something.
 var errOnly = cluster.Errorf(cluster.Forbidden, "You're viewing this workspace in read-only mode, so you can't make changes.")

@@ -94,11 +94,11 @@ func (d *Desk) Fits(id catalogue.ID, size int64) error {
 	case t.Model(id).Version > 0:
 		return cluster.Errorf(cluster.Conflict, "You already have a model called %s. Remove it first, or rename the new one.", id.Name)
 	case d.Known.Shares(id.Name) || t.Model(catalogue.ID{Folder: id.Folder, Name: id.Name}).Wanted != 0:
-		return cluster.Errorf(cluster.Conflict, "The workshop already has a model called %s. If yours is different, rename it.", id.Name)
+		return cluster.Errorf(cluster.Conflict, "The workshop already has a model called %s. If yours is a different model, rename the file and try again.", id.Name)
 	case size > d.Most:
-		return cluster.Errorf(cluster.TooLarge, "Personal models can be up to %s each. Ask your instructor to download this one for everyone.", web.InBytes(d.Most))
+		return cluster.Errorf(cluster.TooLarge, "Personal models can be up to %s each. Ask your instructor to download this model for everyone.", web.InBytes(d.Most))
 	case t.Owned(id.Owner)+size > MaxOwned:
-		return cluster.Errorf(cluster.Quota, "Your models can use up to %s in total. Remove one, or ask your instructor to download this one for everyone.", web.InBytes(MaxOwned))
+		return cluster.Errorf(cluster.Quota, "Your models can use up to %s in total. Remove a model to free up space, or ask your instructor to download this model for everyone.", web.InBytes(MaxOwned))
 	}
 	return d.Quotas.Of(id.Owner).Room(size)
 }
@@ -108,7 +108,7 @@ func plain(id catalogue.ID) error {
 		return cluster.Errorf(cluster.Invalid, "Models must be .safetensors files, because other formats can run code on the GPU machines. Ask your instructor if you need this model.")
 	}
 	if !slices.Contains(workflow.ModelKinds(), id.Folder) {
-		return cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder called %.60q. Choose one such as loras or checkpoints.", id.Folder)
+		return cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder called %.60q. Choose a standard folder, such as loras or checkpoints.", id.Folder)
 	}
 	if private.Named(id.Name) || strings.Contains(id.Name, "/") {
 		return cluster.Errorf(cluster.Invalid, "%.60q isn't a valid model name because it contains a slash or a reserved name (such as gw-files). Rename the file.", id.Name)
@@ -195,7 +195,7 @@ func (d *Desk) Ask(c *web.Call) {
 		default:
 			_, err = web.Commit(c, d.Propose, &catalogue.Put{Model: m})
 		}
-		return "Sent your instructor a request for " + m.Name + ".", err
+		return "Your request for " + m.Name + " was sent to your instructor.", err
 	})
 }
 

@@ -38,7 +38,7 @@ func (p *Queue) inputsOf(user cluster.User, w checked) ([]jobs.Input, error) {
 		list.addFile(f, f.Place.Name)
 	}
 	if list.tooLong() {
-		return nil, cluster.Errorf(cluster.TooLarge, "This workflow uses %d files, which is too many for one job. Use fewer or smaller folders.", len(list.inputs))
+		return nil, cluster.Errorf(cluster.TooLarge, "This workflow uses %d files, which is too many for one job. Use fewer folders, or folders with fewer files.", len(list.inputs))
 	}
 	named := len(list.inputs)
 	for _, f := range selected.Inferred {

@@ -19,7 +19,7 @@ const (
 // TooManyQueued refuses who has as many jobs in the queue as they may.
 func TooManyQueued(n int64) error {
 	return comfy.NewPromptError(TypeTooManyQueued, "You have reached your limit of queued jobs",
-		fmt.Sprintf("You can have up to %d in the queue at a time. Try again when one has finished.", n)).WithStatus(fasthttp.StatusTooManyRequests)
+		fmt.Sprintf("You can have up to %d in the queue at a time. Try again when one of your jobs finishes.", n)).WithStatus(fasthttp.StatusTooManyRequests)
 }
 
 // TooMuchGPU refuses who has had their GPU time of a day.

@@ -98,7 +98,7 @@ func (j waitingJob) words() string {
 	}
 	when := "no estimated start time"
 	if j.Wait > 0 {
-		when = fmt.Sprintf("starts in about %s, takes about %s", formatSeconds(j.Wait), formatSeconds(j.Load+j.Run))
+		when = fmt.Sprintf("starts in about %s and takes about %s", formatSeconds(j.Wait), formatSeconds(j.Load+j.Run))
 	}
 	return fmt.Sprintf("%s: position %d, %s · %s", j.Title, j.Position, when, j.Reason)
 }

@@ -110,7 +110,7 @@ func (s *Person) NotReplaced(n int64) error {
 	have := s.all.cfg.Catalogue().Owned(s.user)
 	s.all.cfg.Files(func(t *files.Table) { have += t.Used(s.user).Total() })
 	if s.Lately(0)+n > have+s.all.cfg.MaxReplaced {
-		return cluster.Errorf(cluster.Quota, "This file and the files you recently replaced or deleted add up to more than %s. That space takes a day or two to free up. Small changes will still be saved. For large files, try again in a day or two, or ask your instructor.", web.InBytes(s.all.cfg.MaxReplaced))
+		return cluster.Errorf(cluster.Quota, "This file and the files you recently replaced or deleted add up to more than %s. Space from old files isn't freed immediately. You can still save small changes. For large files, try again in a day or two, or ask your instructor.", web.InBytes(s.all.cfg.MaxReplaced))
 	}
 	return nil
 }

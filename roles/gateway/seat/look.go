@@ -44,7 +44,7 @@ func (s *Seats) look(t *classroom.Table, u cluster.User) look {
 // no, and ends looks that go on.
 func (s *Seats) allow(c *web.Call, minutes int64) error {
 	if minutes < 0 || minutes > longest {
-		return cluster.Errorf(cluster.Invalid, "Enter a number of minutes up to %d, or 0 to decline.", longest)
+		return cluster.Errorf(cluster.Invalid, "Enter a duration of up to %d minutes, or 0 to decline access.", longest)
 	}
 	if !s.cfg.Quotas.Of(c.User).Log(entry) {
 		return cluster.Errorf(cluster.Quota, "Too many changes in a short time. Wait a minute and try again.")

@@ -30,7 +30,7 @@ func explain(f *jobs.Failure, classes []string) explanation {
 	case fromComfyUI && strings.Contains(f.Type, "OutOfMemory"):
 		return explanation{"The GPU ran out of memory. Use a lower resolution, fewer frames or a smaller model.", message}
 	case f.Type == "worker_lost":
-		return explanation{"The GPU machine stopped before the job finished. Retry it, or ask your instructor if it happens again.", message}
+		return explanation{"The GPU machine stopped before the job finished. Retry the job. If this happens again, ask your instructor.", message}
 	case !fromComfyUI: // the workshop's own messages are written for participants
 		return explanation{Reason: message}
 	case slices.Contains(classes, f.NodeType):

@@ -223,7 +223,7 @@ func (s *selector) nameGroups(ref reference) error {
 		case len(group) > MaxFiles:
 			return FolderTooLarge(ref.value, len(group))
 		case isRoot && !group.fits():
-			return cluster.Errorf(cluster.TooLarge, "The folder %q holds more than %d GB of your files. Specify a single file or a subfolder instead.", ref.value, MaxInferredBytes>>30)
+			return cluster.Errorf(cluster.TooLarge, "The folder %q contains more than %d GB of files. Specify a single file or a subfolder instead.", ref.value, MaxInferredBytes>>30)
 		}
 		s.name(group)
 	}

@@ -55,6 +55,6 @@ async function openShot(all, name) {
  */
 async function openLatestTake(name) {
   const take = (await read("/workshop/takes")).takes.find((t) => t.shot === name);
-  if (!take) throw new Error(`The workflow ${name} no longer exists, and it has no takes to open instead.`);
+  if (!take) throw new Error(`The workflow ${name} no longer exists, and there are no takes to restore it from.`);
   await openTake(take.id);
 }
