@@ -50,7 +50,7 @@ export function classState(view, now, quiet) {
   }
   if (!participants(view).length) return is("empty", "Almost ready", "Add participants to get started.");
   if (!view.workers.some(isThere)) {
-    const renting = h.renting ? " Renting is on, so one is rented when it's needed." : "";
+    const renting = h.renting ? " Renting is on, so a machine will be rented when needed." : "";
     return is("no-gpu", "No GPU", `Participants can edit workflows. ${waiting ? kept : "New jobs will wait"} for a GPU machine.${renting}`);
   }
   if (h.doing && h.doing !== "free") {

@@ -22,7 +22,7 @@ const group = (name, list) => list.map(([icon, words, run, hint, also]) => ({ gr
 export const commands = () => [
   ...group("Needs attention", needs(view, now()).filter((n) => n.user).map((n) => [n.icon, `${n.who} ${n.short}`, () => openPerson(n.user)])),
   ...group("Class", [
-    ["bolt", "Demo now", demoNow, "Your jobs go first and can interrupt others"],
+    ["bolt", "Demo now", demoNow, "Your jobs start first and can interrupt running jobs"],
     ["wall", "My ComfyUI", myComfyUI],
     ["say", "Send an announcement", () => say(), "", "announce message say something to everybody"],
     ["send", "Send a workflow to everyone", () => push(), "", "handout everybody"],

@@ -17,8 +17,8 @@ function cost({ nodes }, costs) {
   const spent = costs ? showSums(costs.spent, costs.display) : byCurrency(nodes, "spent");
   const hour = showSums(costs?.hour, costs?.display) || byCurrency(nodes.filter((n) => n.state === "alive" || n.state === "slow"), "price");
   const unlisted = costs?.machines?.some((line) => !nodes.some((n) => n.name === line.name));
-  if (!spent && !hour) return { name, words: "None", line: "No machine has a price set" };
-  const current = hour ? `Currently ${hour} per hour` : "None of the online machines has a price set";
+  if (!spent && !hour) return { name, words: "None", line: "No machine prices set" };
+  const current = hour ? `Currently ${hour} per hour` : "No prices set for the machines that are online";
   return { name, words: spent || "None", line: unlisted ? `${current}. See Plan > Cost breakdown for details` : current };
 }
 
@@ -29,14 +29,14 @@ function backup({ backups }, now) {
   if (bad) return { name, words: "Problem", tone: "bad", line: upper(bad.problem) };
   const made = Math.max(...backups.map((b) => b.made));
   const proven = Math.max(...backups.map((b) => b.proven));
-  const line = `${count(backups.length, "destination")}. ${proven ? `Test restore passed ${since(now - proven)}` : "No test restore yet"}`;
+  const line = `${count(backups.length, "destination")}. ${proven ? `Test restore passed ${since(now - proven)}` : "Restore not tested yet"}`;
   return { name, words: made ? since(now - made) : "None yet", tone: made && proven ? undefined : "hold", line };
 }
 
 function copies({ log, head, counts }) {
   const name = "Redundancy";
   const holders = log.servers.map((s) => s.node).filter((n) => !head.lost?.includes(n));
-  const risk = counts.at_risk ? `. ${count(counts.at_risk, "file")} on one machine only` : "";
+  const risk = counts.at_risk ? `. ${count(counts.at_risk, "file")} stored on only one machine` : "";
   if (holders.length > 1 && !head.lost?.length) return { name, words: `${holders.length} copies`, line: `Stored on ${list(holders)}${risk}`, tone: risk ? "hold" : undefined };
   return { name, words: holders.length > 1 ? `${holders.length} copies` : "1 copy only", tone: head.lost?.length ? "bad" : "hold", line: "Work stored on only one server could be lost if its disk fails" };
 }
@@ -45,7 +45,7 @@ function address({ head }, now) {
   const name = "Web address";
   const host = head.address?.replace(/^https?:\/\//, "") ?? "";
   if (!host) return { name, words: "None", tone: "hold", line: "No one can sign in until a gateway server is online" };
-  if (!head.certificate) return head.address.startsWith("https:") ? { name, words: host, line: "The certificate is managed externally" } : { name, words: host, tone: "hold", line: "Not encrypted. Use on a local network only" };
+  if (!head.certificate) return head.address.startsWith("https:") ? { name, words: host, line: "The certificate is managed externally" } : { name, words: host, tone: "hold", line: "Not encrypted. Only use this address on a local network" };
   const soon = head.certificate - now < 14 * 86_400_000;
   return { name, words: `Valid for ${span(head.certificate - now)}`, line: `The certificate for ${host} expires on ${day(head.certificate)}`, tone: soon ? "hold" : undefined };
 }

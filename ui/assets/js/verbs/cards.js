@@ -24,14 +24,14 @@ const text = (cards) => cards.map((c) => [c.title, site(c.url), c.user, c.passwo
 export function showCards(all) {
   const cards = all.filter((c) => !c.error);
   const wrong = all.filter((c) => c.error);
-  const copy = button("Copy as text", { icon: "copy", press: () => navigator.clipboard?.writeText(text(cards)).then(() => toast("Copied, one person per line."), () => {}) });
+  const copy = button("Copy as text", { icon: "copy", press: () => navigator.clipboard?.writeText(text(cards)).then(() => toast("Sign-in details copied to the clipboard."), () => {}) });
   const sheet = () => el("ul.cards", cards.map(card));
   dialog({
     title: cards.length === 1 ? `Sign-in card for ${cards[0].title}` : count(cards.length, "sign-in card"), wide: cards.length > 1,
     yes: cards.length ? "Print" : null, no: "Close", also: cards.length ? [copy] : [],
     body: [
-      wrong.length > 0 && el("div.trouble", { "data-tone": "bad" }, el("b", `Couldn't create ${wrong.length === 1 ? "a card" : "cards"} for ${count(wrong.length, "person", "people")}`), el("ul", wrong.map(refused))),
-      cards.length > 0 && el("p.quiet", "Print or copy the cards now. They are only shown once, but you can create new ones at any time."), sheet(),
+      wrong.length > 0 && el("div.trouble", { "data-tone": "bad" }, el("b", `Couldn't create ${count(wrong.length, "sign-in card")}`), el("ul", wrong.map(refused))),
+      cards.length > 0 && el("p.quiet", "Print or copy the cards now. They won't be shown again, but you can create new ones at any time."), sheet(),
     ],
     do: () => {
       document.getElementById("paper").replaceChildren(sheet());
@@ -46,10 +46,10 @@ export const cards = can((names) => {
   const users = names ?? view.people.filter((p) => !p.disabled).map((p) => p.name);
   const whose = users.length === 1 ? call(users[0]) : count(users.length, "person", "people");
   dialog({
-    title: users.length === 1 ? `New sign-in card for ${whose}?` : `New sign-in cards for ${whose}?`, yes: users.length === 1 ? "Reset password" : "Reset passwords",
+    title: users.length === 1 ? `Create a new sign-in card for ${whose}?` : `Create new sign-in cards for ${whose}?`, yes: users.length === 1 ? "Reset password" : "Reset passwords",
     body: el("p", users.length === 1
-      ? `If you choose to reset, ${whose}'s current password and card will stop working, and they will be signed out.`
-      : "If you choose to reset, their current passwords and cards will stop working, and they will be signed out."),
+      ? `If you reset the password, ${whose} will be signed out, and their current password and card will stop working.`
+      : "If you reset the passwords, these people will be signed out, and their current passwords and cards will stop working."),
     also: [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
     do: () => void make(users, false),
   });

@@ -39,7 +39,7 @@ const choose = {
       title: "Wind down", yes: "Start",
       body: [
         el("label", labelWithZone("Class ends at"), el("input", { type: "time", value: clock(now() + 30 * 60_000), autofocus: true })),
-        el("p", "Only jobs that can finish by then will start. The others keep their position in the queue. In the last 10 minutes, running jobs that won't finish in time are stopped and requeued."),
+        el("p", "Only jobs that can finish before class ends will start. Other jobs keep their position in the queue. In the last 10 minutes, running jobs that won't finish in time are stopped and requeued."),
       ],
       do: (box) => {
         const { value } = box.querySelector("input");
@@ -65,7 +65,7 @@ export const myComfyUI = can(async () => {
 /** demoNow lets the instructor's next job start at once, and goes where that is queued. */
 export const demoNow = can(async () => {
   const back = { verb: "class", mode: view.head.doing === "hands-off" ? "hands-off" : "free" };
-  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your jobs start first, interrupting a running job if necessary. Its owner will see why.", back))) myComfyUI();
+  if (view.head.doing === "demo" || (await act({ verb: "class", mode: "demo" }, "Demo mode is on. Your jobs start first. If they interrupt someone's job, that person will see why.", back))) myComfyUI();
 });
 
 const to = (names) => (names ? "" : el("p", el("b", "To: "), `everyone (${view.people.length})`));
@@ -92,7 +92,7 @@ export const say = can((names, text = "") =>
 export const said = () => {
   const row = (s) => {
     const back = el("button.button", { type: "button", "data-acts": true, onclick: () => act({ verb: "unsay", until: s.at }, "Message retracted.").then((ok) => ok && line.remove()) }, "Retract");
-    const line = el("li", el("div.grow", el("b", s.text), el("span.sub", `${clock(s.at)} to ${everybody(s.to)}, by ${s.actor}`)), back);
+    const line = el("li", el("div.grow", el("b", s.text), el("span.sub", `Sent to ${everybody(s.to)} by ${s.actor} at ${clock(s.at)}`)), back);
     return line;
   };
   const list = view.classroom.said;

@@ -39,7 +39,7 @@ export const planDailies = can(() => {
       el("label", `${labelWithZone("Start time")}, or leave blank to start now`, from), el("label", labelWithZone("End time"), until),
       el("label", "Budget (leave blank for no limit)", budget), el("label", "Budget unit", of),
       el("p.quiet", "Everyone gets an equal share of GPU time, and regular jobs take priority. ",
-        "A GPU machine must stay online. The budget only covers rendering time; you pay for a rented machine until you stop it."),
+        "At least one GPU machine must stay online. The budget only covers rendering time, so idle time on rented machines costs extra."),
     ],
     do: () => {
       if (![from, until, budget].every((field) => field.reportValidity())) return false;

@@ -46,7 +46,7 @@ export const push = can(async (names) => {
   dialog({
     title: `Send a workflow to ${everybody(names)}`, yes: "Send",
     body: [flow, el("label", "Or choose a file", file), el("label", "Note (optional)", note),
-      el("p.quiet.small", "The workflow and its input files appear in each recipient's ComfyUI immediately. Their own work isn't overwritten.")],
+      el("p.quiet.small", "The workflow and its input files appear in each recipient's ComfyUI immediately. Their existing work won't be overwritten.")],
     do: async () => {
       const chosen = flow.querySelector(":checked");
       const handout = { note: note.value.trim(), users: names ?? [] };
@@ -55,7 +55,7 @@ export const push = can(async (names) => {
       if (!handout.workflow && !handout.from) return;
       const answer = await ask(handout, "api/handout");
       if (!answer) return;
-      const lacks = answer.missing?.length ? ` These input files weren't found, so they weren't included: ${answer.missing.join(", ")}.` : "";
+      const lacks = answer.missing?.length ? ` These input files couldn't be found and weren't sent: ${answer.missing.join(", ")}.` : "";
       const misplaced = answer.problems?.length ? ` The workflow will open with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and send it again.` : "";
       toast(`“${handout.name}” sent to ${everybody(names)}.${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
     },
@@ -73,7 +73,7 @@ export const handouts = () => {
     const who = not.length && opened.size ? `Not opened by ${not.slice(0, 8).map(call).join(", ")}${not.length > 8 ? ` and ${not.length - 8} more` : ""}` : "";
     const back = button("Retract", { label: `Retract ${h.name}`, acts: true, press: () => recall(h.number, h.name).then((ok) => ok && line.remove()) });
     const line = el("li", el("div.grow", el("b", h.step ? `${h.lesson}, step ${h.step}` : h.name),
-      el("span.sub", `${clock(h.at)} to ${everybody(h.to)}. Opened by ${opened.size} of ${to.length}. ${who}`), h.note && el("span.sub", `“${h.note}”`)), back);
+      el("span.sub", `Sent to ${everybody(h.to)} at ${clock(h.at)}. Opened by ${opened.size} of ${to.length}. ${who}`), h.note && el("span.sub", `“${h.note}”`)), back);
     return line;
   };
   const list = view.classroom.handouts;
@@ -94,7 +94,7 @@ export const lesson = can(() => {
     title: "Start a lesson", yes: "Start",
     body: [
       el("label", "Lesson name", el("input", { autofocus: true, maxlength: 60, placeholder: "For example: Light and shadow" })),
-      el("p", "Until you end the lesson, each workflow you run in your ComfyUI is shared with everyone as a numbered step, unless only the seed changed. Latecomers can catch up by opening the steps one by one."),
+      el("p", "Until you end the lesson, each workflow you run in your ComfyUI is shared with everyone as a numbered step. Changing only the seed doesn't add a step. Latecomers can catch up by opening the steps in order."),
     ],
     do: (box) => {
       const name = box.querySelector("input").value.trim();

@@ -12,7 +12,7 @@ const step = (...children) => el("li", el("div.stack", ...children));
 const invitations = {
   script: ["Ubuntu virtual machine (Verda, Lambda)", "Paste this as the machine's startup script or user data"],
   container: ["Container (RunPod, Vast.ai)", "Paste this as the container's start command"],
-  command: ["Machine with the agent installed and ComfyUI running", "Run this command on the machine"],
+  command: ["Existing machine (agent installed, ComfyUI running)", "Run this command on the machine"],
 };
 
 /** addMachine ends in one text: no address, no port, no order of commands to keep in mind. */
@@ -45,7 +45,7 @@ function showInvitation(made, kind) {
       step(el("b", "Rent a machine with a GPU"),
         el("span.quiet", "It needs the NVIDIA driver and 50 GB of disk space, plus room for the models. No open ports are required.")),
       step(el("b", invitations[kind][1]), copyable(made[kind], "Setup script", toast),
-        made.key && el("span.quiet.small", `Valid for one machine. Expires on ${day(until)} at ${clock(until)}.`)),
+        made.key && el("span.quiet.small", `This script works for one machine and expires on ${day(until)} at ${clock(until)}.`)),
       step(el("b", "Follow its progress on the Machines page"),
         el("span.quiet", "If the machine hasn't appeared two minutes after booting, check its log in your provider's console.")))],
   });
@@ -56,8 +56,8 @@ export async function recover() {
   const { lost = [], node, readonly } = view.head;
   const [why, plan] = await get("api/takeover");
   const problem = view.attention.find((a) => a.what === readonly);
-  const wait = `Check the power and network connection of ${list(lost) || "the coordinating server"}. This page will reconnect automatically.`;
-  const steps = [wait, plan.allowed ? `If you can't bring it back online, let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
+  const wait = `Check that ${list(lost) || "the coordinating server"} ${lost.length > 1 ? "are" : "is"} powered on and connected to the network. This page will reconnect automatically.`;
+  const steps = [wait, plan.allowed ? `If the connection can't be restored, let ${node} take over. ${plan.text}` : why || plan.text || problem?.cure];
   dialog({
     title: lost.length ? `No response from ${list(lost)}` : "No server is coordinating the workshop", no: "Not now",
     yes: plan.allowed ? `Let ${node} take over` : null, danger: true,
@@ -97,7 +97,7 @@ const ofWorker = (verb, w) => ({ verb, worker: w.id });
 const sure = (verb, words, w, what) => {
   const go = () => act(ofWorker(verb, w), what);
   if (!w.job) return go();
-  return dialog({ title: `${words} ComfyUI on ${w.name}?`, yes: words, danger: true, do: go, body: el("p", "A job is running on this GPU. The job will return to its position in the queue and start over.") });
+  return dialog({ title: `${words} ComfyUI on ${w.name}?`, yes: words, danger: true, do: go, body: el("p", "The job running on this GPU will be requeued at its original position and will start over.") });
 };
 
 export const restart = can((w) => sure("restart-worker", "Restart", w, `Restarting ComfyUI on ${w.name}…`));
@@ -121,7 +121,7 @@ export const forget = can((n) =>
 
 export const allowPack = can((p, f) =>
   dialog({
-    title: `Allow scripts from ${p.name} in everyone's browser?`, yes: "Allow",
+    title: `Allow scripts from ${p.name} to run in everyone's browser?`, yes: "Allow",
     body: el("p", "The scripts can do anything a participant can do. Only this version is allowed; if the scripts change, you will be asked again."),
     do: () => act({ verb: "allow-pack", pack: p.name, form: f.form }, `Allowed scripts from ${p.name}. They take effect when participants reload ComfyUI.`, { verb: "forbid-pack", pack: p.name }),
   }));

@@ -47,7 +47,7 @@ async function download(action, subject) {
   if (!models) return undefined;
   const linked = models.filter((m) => !m.needs_link), unlinked = models.filter((m) => m.needs_link);
   if (!unlinked.length) toast(outcome(linked, subject));
-  else if (linked.some((m) => ["coming", "waiting"].includes(m.state))) toast("Downloading the models that have a download link…");
+  else if (linked.some((m) => ["coming", "waiting"].includes(m.state))) toast("Downloading the models that have links…");
   return unlinked;
 }
 
@@ -87,8 +87,8 @@ export const byLink = can((m) => {
   dialog({
     title: m?.needs_link ? `Add a link for ${m.name}` : m ? `Download ${m.name}` : "Download a model", yes: "Download",
     body: [
-      m?.needs_link && el("p", "This model has no download link. Paste the link to the file itself, not to the page that describes it."),
-      el("label", "Link to the file", link),
+      m?.needs_link && el("p", "This model has no download link. Paste a direct link to the file, not to the model's web page."),
+      el("label", "Download link", link),
       !m && [el("label", "Folder", folder), el("label", "File name", name)],
       el("label", "SHA-256 checksum (optional)", sum),
       el("datalist#model-folders", kinds.map((value) => el("option", { value }))),
@@ -102,7 +102,7 @@ export const byLink = can((m) => {
 });
 
 const checksumSources = {
-  hub: "from the download site", instructor: "entered by the instructor", upload: "calculated on upload", machine: "calculated by the first machine that had the file",
+  hub: "from the download site", instructor: "entered by the instructor", upload: "calculated on upload", machine: "calculated from the first copy of the file",
 };
 
 export function details(m) {
@@ -111,7 +111,7 @@ export function details(m) {
     ["Size", m.size > 0 && bytes(m.size)],
     ["SHA-256", m.sha256 && `${m.sha256} (${checksumSources[m.sha256_from] ?? "source unknown"})`],
     ["Link", m.link],
-    ["Licence", m.licence.link && [out(m.licence.link, m.licence.name || "View model page"), m.licence.gated && ", access must be requested"]],
+    ["Licence", m.licence.link && [out(m.licence.link, m.licence.name || "View model page"), m.licence.gated && " (you must request access)"]],
     ["In backups", upper(m.backup)],
     ...m.copies.map((c) => [`On ${c.name}`, [upper(c.words), c.sha256 && c.sha256 !== m.sha256 && `. This copy's checksum is ${c.sha256}`]]),
   ];
@@ -127,8 +127,8 @@ export const terms = can((was) => {
     title: "Download settings", yes: "Save",
     body: [
       el("label", "Workshop country (two-letter code)", country),
-      el("label.inline", commercial, "Work made in this workshop is used commercially"),
-      el("p.quiet", "Models whose licence is known to restrict commercial use or use in your country are flagged. An unflagged model may still be restricted, so always read its licence."),
+      el("label.inline", commercial, "Work from this workshop will be used commercially"),
+      el("p.quiet", "Models are flagged if their licence is known to restrict commercial use or exclude your country. Other models may also have restrictions, so always read the licence."),
       el("label", "Speed limit per machine in MB/s (leave blank for no limit)", limit),
     ],
     do: () => send("terms", {

@@ -25,7 +25,7 @@ export const limits = can((name) => {
   const disk = name ? personOf(view, name).disk_bound : 0;
   const field = (words, value) => el("label", words, el("input", { type: "number", min: 0, value, placeholder: "No limit" }));
   const [queued, running, minutes, files] = [
-    field("Queued jobs"), field("Jobs running at the same time"), field("GPU minutes per 24 hours"), field("Storage quota (GB)", disk ? Math.round(disk / 1e9) : null),
+    field("Queued jobs"), field("Concurrent jobs"), field("GPU minutes per 24 hours"), field("Storage quota (GB)", disk ? Math.round(disk / 1e9) : null),
   ];
   const value = (label) => Number(label.querySelector("input").value);
   dialog({
@@ -59,15 +59,15 @@ export const lowerHand = can((name) => act({ verb: "hand", user: name }, `Lowere
 export const workspace = can(async (name) => {
   const answer = await ask({ user: name }, "api/look");
   if (!answer) return;
-  if (answer.asked) toast(`Request sent to ${call(name)}. When they agree, the button will change to “View workspace”.`);
-  else if (!open(answer.url, "_blank", "noopener")) toast(`Opening ${call(name)}'s workspace in a new tab (view only). They can see that you viewed it.`);
+  if (answer.asked) toast(`Request sent to ${call(name)}. If they accept, the button will change to “View workspace”.`);
+  else if (!open(answer.url, "_blank", "noopener")) toast(`Opening ${call(name)}'s workspace in a new tab (view only). They'll be able to see that you viewed it.`);
 });
 
 /** toldOfLooks notes that the class was told that it may be looked at, or takes that back. */
 export const toldOfLooks = can(() => {
   const [told, ask_] = ["told", "ask"].map((mode) => ({ verb: "looks", mode }));
   if (view.classroom.told) return act(ask_, "You now need a participant's permission to view their workspace.", told);
-  return act(told, "You can now view any workspace without asking. Participants can see that this setting is on and when you viewed their workspace.", ask_);
+  return act(told, "You can now view any workspace without asking. Participants can see that this setting is on, and can check when you viewed their workspace.", ask_);
 });
 
 export const rename = can((name) =>
@@ -97,7 +97,7 @@ export const remove = can((name) => {
 
 /** addPeople takes a pasted list of names and ends with their sign-in cards. */
 export const addPeople = can(() => {
-  const found = el("p.quiet.small", { role: "status" }, "No names yet.");
+  const found = el("p.quiet.small", { role: "status" }, "No names entered yet.");
   const area = el("textarea", { rows: 8, autofocus: true, placeholder: "Mara Lindqvist\nJonas Weber" });
   area.addEventListener("input", () => (found.textContent = `${count(names(area.value).length, "person", "people")} to add.`.replace(/^no/, "No")));
   dialog({

@@ -25,7 +25,7 @@ export const planDay = can(() => {
   form("Plan a day", "Add to timetable", { Date: day, "Start time": from, "End time": until, "GPU machines": n },
     () => order("timetable/day", { at: at(day, from), until: at(day, until), n: Number(n.value) }),
     `Warm-up begins 30 minutes before class. ${plan?.renting?.on ? "The machines are rented automatically and deleted after class."
-      : "Start the GPU machines yourself by then, or turn on renting on the Machines page."}`);
+      : "Start the GPU machines before then, or go to Machines and turn on renting."}`);
 });
 
 const kinds = {
@@ -36,7 +36,7 @@ export const addStep = can(() => {
   const next = plan?.steps.find((s) => !s.done)?.at ?? now();
   const day = date(next), time = field("time", ""), n = field("number", 1, { min: 1 });
   const kind = el("select", Object.entries(kinds).map(([value, words]) => el("option", { value }, words)));
-  form("Add a step", "Add", { Step: kind, Date: day, Time: time, "Jobs per person (for Job limit) or number of machines (for Warm up). Other steps ignore this.": n },
+  form("Add a step", "Add", { Step: kind, Date: day, Time: time, "Jobs per person (Job limit only) or number of machines (Warm up only)": n },
     () => order("timetable/add", { name: kind.value, at: at(day, time), n: Number(n.value) }));
 });
 
@@ -57,14 +57,14 @@ export const setBudget = can(() => {
   form("Set budget", "Save", { "Amount (leave blank for no budget)": amount, Currency: unit, "Start date": since },
     () => order("cost/budget", { amount: amount.value && `${amount.value} ${unit.value}`, at: at(since) }),
     "You'll be warned at 50% and 80%. At 100%, rented machines finish their running jobs and stop accepting new ones. "
-      + "Machines that the workshop rented are then deleted; you keep paying for any others until you delete them. A budget of 0 counts as already spent.");
+      + "Machines rented through ComfyuME are then deleted. You'll keep paying for any others until you delete them. A budget of 0 is treated as fully spent.");
 });
 
 export const setRate = can(() => {
   const was = plan?.costs.display ?? {};
   const from = currency(was.from || plan?.costs.budget.currency || Object.keys(plan?.costs.spent ?? {})[0]), unit = currency(was.currency || "AUD");
   const rate = field("number", was.rate / 1e6 || null, { required: false, min: 0.000001, step: "any", autofocus: true });
-  form("Show costs in your currency", "Save", { "Billing currency": from, "Your currency": unit, "Exchange rate (leave blank to turn off)": rate },
+  form("Show costs in your currency", "Save", { "Billing currency": from, "Your currency": unit, "Exchange rate (leave blank for no conversion)": rate },
     () => order("cost/rate", { name: from.value.toUpperCase(), amount: rate.value && `${rate.value} ${unit.value}` }),
     "For example, enter 1.65 if 1 EUR costs you 1.65 AUD. The rate isn't updated automatically, and doesn't change what you are billed.");
 });

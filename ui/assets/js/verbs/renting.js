@@ -79,11 +79,11 @@ export const showTypes = can(async () => {
   const types = table("GPU types", [
     { head: "GPU", cell: (/** @type {Offer} */ o) => [el("b", gpuName(o)), el("span.sub", `${o.vram_gb} GB · ${o.type}`)] },
     { head: "Per hour", cell: (/** @type {Offer} */ o) => cell(o.price, o.stock) },
-    { head: "Spot per hour", cell: (/** @type {Offer} */ o) => cell(o.spot_price, o.spot_stock) },
+    { head: "Per hour (spot)", cell: (/** @type {Offer} */ o) => cell(o.spot_price, o.spot_stock) },
   ], { key: "type" });
   types.fill(account.renting.offers ?? []);
   const { location } = account.renting;
-  openDialog({ title: "GPU types at Verda", wide: true, body: [location && el("p.quiet", `Stock is shown for ${location} only, where your shared volume is.`), types] });
+  openDialog({ title: "GPU types at Verda", wide: true, body: [location && el("p.quiet", `Showing availability in ${location} only, because your shared volume is there.`), types] });
 });
 
 /** Turns renting on, or changes its settings. */
@@ -99,7 +99,7 @@ export const rentingSettings = can(async () => {
   const choices = Array.from({ length: Math.max(3, was.types?.length ?? 0) }, (_, i) => typeSelect(account, spot, was.types?.[i], i ? "None" : "Choose a type"));
   choices[0].required = !was.deployment;
   const shares = (was.account ?? []).filter((/** @type {any} */ item) => item.kind === "shared-volume");
-  const volume = el("select", { name: "volume" }, el("option", { value: "" }, "None (each machine downloads the models again)"),
+  const volume = el("select", { name: "volume" }, el("option", { value: "" }, "None (each machine downloads its own models)"),
     shares.map((/** @type {any} */ share) => el("option", { value: share.id }, `${share.name} (${share.location})`)));
   if (was.volume && !shares.some((/** @type {any} */ share) => share.id === was.volume)) volume.append(el("option", { value: was.volume }, `${was.volume} (not found)`));
   volume.value = was.max_machines || shares.length !== 1 ? was.volume : shares[0].id;
@@ -109,12 +109,12 @@ export const rentingSettings = can(async () => {
   openDialog({
     title: was.on ? "Renting settings" : "Turn on renting", yes: was.on ? "Save" : "Turn on",
     body: [
-      el("p", "The workshop rents machines for scheduled classes, waiting jobs and overnight renders, and deletes them afterwards."),
-      was.deployment && el("p", `It currently scales the container deployment ${was.deployment}. Choose a GPU type to rent machines instead.`),
+      el("p", "Machines are rented automatically for scheduled classes, queued jobs and overnight renders, and deleted afterwards."),
+      was.deployment && el("p", `Renting is currently set to scale the container deployment ${was.deployment}. Choose a GPU type to rent machines instead.`),
       el("label", `Budget (${currency})`, amount, converted), el("label", "Maximum number of machines", most),
-      choices.map((select, i) => el("label", ["GPU type", "If that is sold out (optional)"][i] ?? "If that is also sold out (optional)", select)),
+      choices.map((select, i) => el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select)),
       el("label.inline", spot, spotLabel), el("label", "Shared volume", volume),
-      el("p.quiet", "Renting has only been tested against a mock of Verda. Check the Verda console after your first class."),
+      el("p.quiet", "Renting has only been tested with a simulated Verda service. After your first class, check in the Verda console that the machines were deleted."),
     ],
     do: (/** @type {HTMLElement} */ box) => valid(box) && order("renting/on", {
       amount: `${amount.value} ${currency}`,
@@ -149,15 +149,15 @@ export const rentMachine = can(async () => {
     const answer = valid(box) && (await enquire("renting/rent", { dry_run: true, ...request() }));
     if (!answer) return;
     box.addEventListener("close", () => openDialog({ title: "Dry run", wide: true, body: [
-      el("p", "Nothing was rented. Renting and deleting one machine would make these calls to Verda."), copyable(answer.words, "API calls", toast),
+      el("p", "Nothing was rented. Renting and deleting one machine would make the following Verda API calls."), copyable(answer.words, "API calls", toast),
     ] }));
     box.close();
   };
   const box = openDialog({
     title: "Rent a GPU", yes: "Rent", also: button("Dry run", { press: dryRun }),
     body: [
-      el("label", "GPU type", type), el("label.inline", spot, spotLabel), el("label", "Hours to keep it, even if idle", hours),
-      el("p.quiet", "Billing starts now. Once those hours are up, the machine is deleted as soon as it isn't needed."),
+      el("label", "GPU type", type), el("label.inline", spot, spotLabel), el("label", "Minimum rental time (hours)", hours),
+      el("p.quiet", "Billing starts now. The machine is kept for the minimum time, even if idle, and then deleted when it's no longer needed."),
     ],
     do: () => valid(box) && order("renting/rent", request()),
   });
@@ -168,7 +168,7 @@ export const releaseMachine = can((/** @type {{ name: string }} */ machine) => o
   title: `Release ${machine.name}?`, yes: "Release", danger: true, do: () => order("renting/release", { name: machine.name }),
   body: [
     el("p", "The machine will finish its current jobs and store their results. It will then be permanently deleted, along with its OS volume. The shared volume is kept."),
-    el("p.quiet", "If a class or waiting jobs still need a GPU, another machine will be rented. To prevent that, turn off renting."),
+    el("p.quiet", "If a GPU is still needed for a class or queued jobs, another machine will be rented. To prevent that, turn off renting."),
   ],
 }));
 
@@ -178,8 +178,8 @@ export const adoptMachine = can((/** @type {{ name: string }} */ instance) => {
   openDialog({
     title: `Adopt ${instance.name}?`, yes: "Adopt", danger: true,
     body: [
-      el("p", "The workshop will permanently delete this instance and everything on its OS volume once it isn't needed, or if it doesn't join the workshop. Other volumes are kept."),
-      el("label", "Hours to keep it, even if idle", hours),
+      el("p", "This instance and everything on its OS volume will be permanently deleted when it's no longer needed, or if it fails to join the workshop. Other volumes are kept."),
+      el("label", "Minimum rental time (hours)", hours),
     ],
     do: (/** @type {HTMLElement} */ box) => valid(box) && order("renting/adopt", { name: instance.name, until: keepUntil(hours) }),
   });

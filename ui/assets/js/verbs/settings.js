@@ -28,7 +28,7 @@ function emptyChoice(setting) {
 }
 
 const origins = {
-  page: "Changed on this page. Clear it to use the value the server was started with.",
+  page: "This value was set on the dashboard. Clear it to restore the server's startup value.",
   "command line": "This value comes from the server's command line.",
   environment: "This value comes from an environment variable on the server.",
   default: "Using the default.",

@@ -14,9 +14,9 @@ const named = (title, yes, label, verb, hint) => can(() => {
   });
 });
 
-export const update = named("Update ComfyUI", "Install and test", "Version (for example, 0.29.0, or latest)", "comfyui/update",
+export const update = named("Update ComfyUI", "Install and test", "Version (a number such as 0.29.0, or “latest”)", "comfyui/update",
   "The new version is installed alongside the current one and tested with a rehearsal. Machines switch to it only if the rehearsal passes.");
-export const addPack = named("Add a node pack", "Check node pack", "Node pack name, repository link, or the name of one of its nodes", "pack/ask",
+export const addPack = named("Add a node pack", "Check node pack", "Node pack name, repository link or node name", "pack/ask",
   "The node pack won't be installed until you review and approve it.");
 
 export const rollBack = can(() => order("comfyui/rollback"));
@@ -33,14 +33,14 @@ export function review(p) {
     ["Requires", p.requirements?.join(", ") || "No Python libraries"],
     p.state === "asked" && ["Library changes", p.changes?.map((line) => el("div", line)) ?? "None"],
     ["Code scan", p.does?.map((line) => el("div", upper(line))) ?? "No risky code found. This scan is not a guarantee."],
-    p.unsupported_routes && ["Web routes that won't work", p.unsupported_routes.map((route) => el("div", route))],
-    ["Internet addresses in the code", p.hosts?.join(", ") || "None"],
+    p.unsupported_routes && ["Unsupported web routes", p.unsupported_routes.map((route) => el("div", route))],
+    ["Hosts referenced in the code", p.hosts?.join(", ") || "None"],
   ].filter(Boolean);
   dialog({
     title: p.name, wide: true, yes: open && "Approve this commit", no: "Not now",
     body: [
       el("dl.stack.model", rows.map(([name, words]) => el("div", el("dt", el("b", name)), el("dd", words)))),
-      open && [el("label", "Environment (node packs used in one workflow must be in the same environment)", into),
+      open && [el("label", "Environment (node packs used together in a workflow must share an environment)", into),
         el("p.quiet", "A node pack has the same access to the GPU machines as ComfyUI, and can see every job in its environment.")],
     ],
     do: () => order("pack/approve", { name: p.name, commit: p.commit, into: into.value }),

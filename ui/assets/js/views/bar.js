@@ -27,7 +27,7 @@ const more = (e) =>
     { icon: "wall", words: "My ComfyUI", run: myComfyUI },
     "-",
     { icon: "list", words: view.classroom.lesson ? "End the lesson" : "Start a lesson", hint: "Each workflow you run is shared with everyone as a numbered step.", run: lesson },
-    { icon: "send", words: "Sent workflows", hint: "See who has opened them.", acts: false, run: handouts },
+    { icon: "send", words: "Sent workflows", hint: "See who has opened each workflow.", acts: false, run: handouts },
     { icon: "say", words: "Sent messages", acts: false, run: said },
     "-",
     "Class mode",

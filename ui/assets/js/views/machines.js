@@ -42,7 +42,7 @@ const nodeStates = { alive: ["Online", "go"], slow: ["Slow", "hold"], left: ["Le
 
 function stateOf(n) {
   const [words, tone] = nodeStates[n.state] ?? [upper(n.state), "none"];
-  return el("div.when", el("span", pill(words, tone)), n.drained ? el("span.small", "No new jobs") : n.ago && el("span.small", n.ago));
+  return el("div.when", el("span", pill(words, tone)), n.drained ? el("span.small", "New jobs paused") : n.ago && el("span.small", n.ago));
 }
 
 function diskOf(n) {
@@ -178,7 +178,7 @@ function pack(p) {
 }
 
 function backup(b) {
-  const line = b.made ? `${count(b.files, "file")}, ${bytes(b.bytes)}, backed up ${b.last}. ${b.tested ? `Test restore passed ${b.tested}` : "No test restore yet"}` : "No backups yet";
+  const line = b.made ? `${count(b.files, "file")}, ${bytes(b.bytes)}, backed up ${b.last}. ${b.tested ? `Test restore passed ${b.tested}` : "Restore not tested yet"}` : "No backups yet";
   const state = b.problem ? pill("Problem", "bad", { icon: "alert" }) : pill(b.made ? "Complete" : "Pending", b.made ? "go" : "hold");
   return row(b.place, b.problem || line, state);
 }

@@ -96,7 +96,7 @@ export const modelsCard = el("section.card",
 const total = (list) => bytes(list.reduce((n, m) => n + m.size, 0));
 
 function inAll(all) {
-  if (!all.length) return "No models yet. This list shows the models that templates use and those in each machine's models folder (--models-dir).";
+  if (!all.length) return "No models yet. Template models and files in each machine's models folder (--models-dir) will appear here.";
   const spare = all.filter(unused);
   return `${upper(count(all.length, "model"))}, ${total(all)}.${spare.length ? ` Unused: ${total(spare)}.` : ""}`;
 }

@@ -51,7 +51,7 @@ function more(p) {
   const press = (e) => menu(e.currentTarget, [
     { icon: "say", words: "Message", run: () => say([p.name]) },
     { icon: "qr", words: "Sign-in card", hint: "Create a new card, with the option to reset the password.", run: () => cards([p.name]) },
-    { icon: "link", words: "Sign-in link", hint: "Single use. The password doesn't change.", run: () => link(p.name) },
+    { icon: "link", words: "Sign-in link", hint: "Create a one-time link without changing the password.", run: () => link(p.name) },
     { icon: "link", words: "API token", run: () => token(p.name) },
     { icon: "gauge", words: "Limits", run: () => limits(p.name) },
     { icon: "people", words: "Rename", run: () => rename(p.name) },

@@ -24,7 +24,7 @@ const when = (at) => `${day(at)}, ${clock(at)}`;
 const act = (words, press, how) => button(words, { acts: true, press, ...how });
 
 const sizes = table("Estimated wait and cost by number of GPUs", [
-  { head: "GPUs", cell: (s) => [`${s.gpus} × ${s.device}`, !s.measured && el("span.sub", "Assumes the same speed as the GPUs used in the last class")] },
+  { head: "GPUs", cell: (s) => [`${s.gpus} × ${s.device}`, !s.measured && el("span.sub", "Assumes these GPUs are as fast as those in the last class")] },
   { head: "Typical wait", class: "tight", cell: (s) => span(s.median_wait) },
   { head: "Long wait", class: "tight large", cell: (s) => span(s.long_wait) },
   { head: "Cost", class: "tight", cell: (s) => sums(s.cost) || "No price set" },
@@ -96,9 +96,9 @@ function totalsOf(c) {
   const b = c.budget, lasts = c.runs_out ? `. Expected to run out around ${when(Math.round(c.runs_out / 3e5) * 3e5)}` : "";
   const show = (cost) => showSums(cost, c.display), money = (micro, currency) => showMoney(micro, currency, c.display);
   return [
-    sums(c.spent) && { name: `${show(c.spent)} spent`, line: `Including ${show(c.idle)} while machines were idle` },
+    sums(c.spent) && { name: `${show(c.spent)} spent`, line: `Includes ${show(c.idle)} for idle time` },
     sums(c.hour) && { name: `Currently ${show(c.hour)} per hour` },
-    sums(c.forecast) && { name: `About ${show(c.forecast)} in total`, line: `Forecast to the end of the timetable (${when(c.until)})` },
+    sums(c.forecast) && { name: `About ${show(c.forecast)} in total`, line: `Projected cost by the end of the timetable (${when(c.until)})` },
     (b.amount || b.zero) && {
       name: `Budget of ${money(b.amount, b.currency)}`, line: `${money(c.used, b.currency)} spent since ${day(b.from)}${lasts}`,
       percent: b.zero ? 100 : Math.min(100, Math.floor((100 * c.used) / b.amount)),
@@ -114,13 +114,13 @@ const keyed = (all = []) => all.map((one, key) => ({ ...one, key }));
 export function draw() {
   const r = plan?.rehearsal, on = Boolean(r?.began && !r.ended);
   if (r?.ended > examined && r.ended <= now()) examine();
-  const hint = `A rehearsal tests each template (${view.templates.length} in total) on every available GPU machine, using your account.`;
+  const hint = `A rehearsal tests each template (${view.templates.length} in total) on every available GPU machine. The jobs run under your account.`;
   rehearsed.textContent = r ? `${r.words} ${r.ended ? `Finished on ${when(r.ended)}.` : on ? "" : hint}` : unknown;
   parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", verbs.rehearse, { icon: "play" }))]]);
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
   fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker) })), "key", run);
   sizing.hidden = !r?.sizes.length;
-  replayed.textContent = `Based on a simulation of ${r?.class}. About 1 job in 20 would wait at least as long as the “Long wait” time.`;
+  replayed.textContent = `Based on a simulation of ${r?.class}. About 95% of jobs would start within the “Long wait” time.`;
   sizes.fill(keyed(r?.sizes));
   fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing scheduled.");
   fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No costs yet. Set a machine's price on the Machines page to track spending.");

@@ -33,7 +33,7 @@ const orders = {
   fair: ["Fair share", "The person who has used the least GPU time usually goes next."],
   fifo: ["First come, first served", "Jobs run in the order they were queued. A large batch can hold up everyone else."],
   "round-robin": ["Round robin", "The person who has run the fewest jobs in the last hour goes next."],
-  priority: ["Priority", "Your jobs go first, followed by high-, normal- and low-priority jobs."],
+  priority: ["Priority", "Your jobs go first. Other jobs run in order of priority: high, normal, then low."],
 };
 
 const rows = table("Jobs", [

@@ -22,7 +22,7 @@ export async function showError(id) {
   const whose = t.requests[0]?.user;
   const silent = t.silent.length ? ` ${t.silent.join(", ")} didn't respond, so some errors may be missing.` : "";
   return dialog({
-    title: whose ? `What went wrong for ${personOf(view, whose).title}` : "Error ID not found",
-    body: t.requests.length ? [refusedList(t.requests), silent && el("p", silent)] : el("p", `No rejected request has error ID ${id}. Servers keep only recent errors and clear them when they restart.${silent}`),
+    title: whose ? `Error details for ${personOf(view, whose).title}` : "Error ID not found",
+    body: t.requests.length ? [refusedList(t.requests), silent && el("p", silent)] : el("p", `No errors match the ID ${id}. Servers keep only recent errors and clear them when they restart.${silent}`),
   });
 }

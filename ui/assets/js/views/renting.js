@@ -12,7 +12,7 @@ import { clock, count, upper } from "../words.js";
 /** @typedef {{ key: string, name: string, line: string, state?: [string, string], act?: "release" | "adopt" }} Row */
 
 const summary = el("p.verdict"), machines = el("ul.list"), others = el("ul.list"), actions = el("div.line.wrap");
-const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. The workshop never deletes these.");
+const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. These are never deleted automatically.");
 
 export const rentingCard = section("Rented GPUs", [summary, machines, othersHead, others], actions);
 
@@ -21,7 +21,7 @@ const deletedShownFor = 3_600_000;
 
 /** @type {Record<string, [string, string]>} */
 const stages = {
-  requested: ["Ordering", "hold"], running: ["Starting", "hold"], draining: ["Finishing", "hold"],
+  requested: ["Requested", "hold"], running: ["Starting", "hold"], draining: ["Finishing", "hold"],
   deleting: ["Deleting", "hold"], cleaning: ["Deleting", "hold"], deleted: ["Deleted", "none"],
 };
 
@@ -33,11 +33,11 @@ const joined = (pieces) => pieces.filter(Boolean).join(" · ");
 
 /** @type {(renting: any, costs: any) => string} */
 function summarise(renting, { budget, used, display }) {
-  if (!renting.connected) return "To rent Verda GPUs on this page, set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server.";
+  if (!renting.connected) return "To rent Verda GPUs from the dashboard, set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server.";
   const balance = showSums(renting.balance, display);
   const prepaid = balance && ` Prepaid balance: ${balance}.`;
   if (!renting.on) return `Renting is off.${prepaid}`;
-  const limit = renting.deployment ? `${renting.replicas} of up to ${count(renting.max_machines, "serverless replica")} running` : `up to ${count(renting.max_machines, "machine")}`;
+  const limit = renting.deployment ? `${count(renting.replicas, "serverless replica")} running (maximum ${renting.max_machines})` : `up to ${count(renting.max_machines, "machine")}`;
   const spent = budget.currency ? ` ${showMoney(used, budget.currency, display)} of ${showMoney(budget.amount, budget.currency, display)} spent.` : "";
   return `Renting is on: ${limit}.${spent}${prepaid}`;
 }

@@ -14,8 +14,8 @@ const pathOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).joi
 function hours({ from, until, open, spent_percent: spent }) {
   if (!until) return "No overnight session is scheduled yet. Any renders you add will stay queued until your instructor schedules one.";
   if (!open) return `Scheduled from ${clock(from)} until ${clock(until)}. Everyone gets an equal share of GPU time.`;
-  const budget = spent ? ` ${spent}% of tonight's budget has been used. If it runs out, the remaining renders will wait for the next night.` : "";
-  return `Rendering until ${clock(until)}, whenever a GPU is idle.${budget}`;
+  const budget = spent ? ` ${spent}% of tonight's budget has been used. If it runs out, the remaining renders will wait for the next overnight session.` : "";
+  return `Renders will run on idle GPUs until ${clock(until)}.${budget}`;
 }
 
 const head = ({ words, ids }) => el("header.head", el("div", el("h1.far", "Overnight renders"), el("p.quiet", words)),
@@ -76,7 +76,7 @@ function daily({ id, draft, name, made, changes, state, why, sibling }) {
 const sheet = (words) => (list) => el("section.stack", el("h2", words), el("ul.dailies", list.map(daily)));
 
 const nothing = () => el("div.shot", el("h2", "Draft by day, render by night"),
-  el("p", "Star your best takes, then come back here to choose more steps, a larger size or a better model. ",
+  el("p", "Star your best takes, then come back here to re-render them with more steps, a higher resolution or a better model. ",
     "The final versions will render after class."),
   el("div.line", link("Go to Takes", "takes", { icon: "star", look: "main" })));
 

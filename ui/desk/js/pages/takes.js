@@ -225,7 +225,7 @@ function remove(list) {
 async function again(t, anyway = false) {
   try {
     await post(`takes/${encodeURIComponent(t.id)}/again`, { anyway });
-    toast("Queued again with the same settings.");
+    toast("Job queued with the same settings.");
   } catch (e) {
     const { changed } = e.said ?? {};
     if (!changed) return toast(e.message, null, "bad");

@@ -31,7 +31,7 @@ async function carry(file, one) {
   try {
     const { name } = await send(file, one.folder, (news) => draw(Object.assign(one, news)), one.stop.signal);
     chosen.delete(one);
-    toast(`Uploaded ${name}. To use it, press R in ComfyUI to refresh the loader nodes.`);
+    toast(`Uploaded ${name}. To use it, press R in ComfyUI to refresh the file lists.`);
   } catch (e) {
     one.trouble = e.message;
   }

@@ -34,7 +34,7 @@ export function facts(take, more = {}, seen = {}) {
     ["Prompt", known.prompt],
     ...(known.other_prompts ?? []).map((text, i) => [`Prompt ${i + 2}`, text]),
     ["Negative prompt", known.negative],
-    ["Enhancement", known.enhanced && "A language model rewrote the prompt"],
+    ["Enhancement", known.enhanced && "Prompt rewritten by a language model"],
     ["Seed", seed],
     [otherSeeds.length > 1 ? "Other seeds" : "Other seed", otherSeeds.join(", ")],
     ["Steps", known.steps],

@@ -9,7 +9,7 @@ export const post = (path, body) => ask(path, { method: "POST", headers: { "Cont
 /** ask is either. What it throws has the status, 0 if nothing was answered. */
 export async function ask(path, options) {
   const answer = await fetch(path, options).catch(() => {
-    const words = "Can't connect. Check your internet connection, or try again shortly. Any jobs you've already queued are still there.";
+    const words = "Can't connect. Check your internet connection, or try again shortly. Jobs you've already queued aren't affected.";
     throw Object.assign(new Error(words), { status: 0 });
   });
   if (answer.status === 401) location.reload(); // it asks who this is

@@ -10,7 +10,7 @@ const draw = (said) => keep(list, said.packs, "name", (p) =>
 function askForOne() {
   const name = el("input", { required: true, autofocus: true });
   dialog({
-    title: "Request a node pack", yes: "Send request", body: el("label", "Node pack name, link, or the name of one of its nodes", name),
+    title: "Request a node pack", yes: "Send request", body: el("label", "Node pack name, link or node name", name),
     do: async () => {
       const said = name.reportValidity() && await post("packs", { name: name.value }).catch((e) => void toast(e.message, null, "bad"));
       if (said) draw(said);

@@ -32,7 +32,7 @@ export async function tonight(takes, asked) {
       el("p", "Choose the settings to change for the final render. The seed, prompt and other settings stay the same. ",
         "With most models, changing the size also changes the composition."),
       labels(true),
-      fixedSteps && el("p.quiet", `This workflow has no Steps setting: it always uses ${takes[0].steps} steps.`),
+      fixedSteps && el("p.quiet", `This workflow always uses ${takes[0].steps} steps, so it has no Steps setting.`),
       labels(false).length > 0 && el("details", el("summary", "Other settings"), el("div.stack", labels(false))),
     ],
     do: async () => {

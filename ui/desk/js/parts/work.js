@@ -39,7 +39,7 @@ export function develop(picture) {
 export const sheet = ({ waits, everybody }) => el("section.sheet", { "aria-labelledby": "next" },
   el("h2#next", "Up next"),
   el("ol", waits.length ? waits.map(row) : el("li.none", "No jobs waiting. Press Run in ComfyUI and your job will appear here with an estimated start time.")),
-  el("p", `Times are estimates. Across the workshop: ${count(everybody.running, "job")} running, ${everybody.waiting || "none"} waiting. Your jobs keep running if you close your laptop.`));
+  el("p", `Start times are estimates. The workshop has ${count(everybody.running, "job")} running and ${everybody.waiting || "none"} waiting. Your jobs keep running if you close your laptop.`));
 
 /**
  * A job with a reason but no start time needs more than its turn, such as a missing model, and others may pass it.
