@@ -26,7 +26,7 @@ func (w *Worker) RequeueBlocked(ctx context.Context, silence time.Duration, reas
 		err := w.insist(call, func(ctx context.Context) error { return w.cfg.Queue.Requeue(ctx, a.Lease, false, reason) })
 		cancel()
 		if err != nil && !errors.Is(err, outcome.ErrLost) {
-			a.Log.Debug("could not requeue a blocked job yet", "err", err)
+			a.Log.Debug("could not requeue a blocked job; will retry", "err", err)
 			continue
 		}
 		a.abandoned.Store(true)

@@ -106,7 +106,7 @@ func (a *attempt) vacate(ctx context.Context) {
 				break
 			}
 			a.note(func(s *Status) {
-				s.Phase, s.Problem = Waiting, "ComfyUI is still running a job that it was told to stop. If this continues, restart ComfyUI."
+				s.Phase, s.Problem = Waiting, "ComfyUI is still running a job after a request to stop it. If this continues, restart ComfyUI."
 			})
 			a.interrupt()
 		}

@@ -40,7 +40,7 @@ func (workspaceBackend) describe(c *inventory.Capabilities) { c.Workspaces = tru
 func (b workspaceBackend) beforeListing(ctx context.Context) error {
 	err := b.host.Ready(ctx)
 	if failed, ok := errors.AsType[*workspace.CheckError](err); ok {
-		b.w.Cordon(FailedSelfCheck, fmt.Sprintf("This ComfyUI can't isolate participants' jobs from each other: %s. Check its log, and go back to the previous ComfyUI version or node packs.", failed.Reason))
+		b.w.Cordon(FailedSelfCheck, fmt.Sprintf("ComfyUI can't isolate participants' jobs on this GPU: %s. Check the ComfyUI log and roll back to the previous ComfyUI version or node packs.", failed.Reason))
 		return nil
 	}
 	if err == nil {
@@ -161,7 +161,7 @@ func (j *workspaceJob) end(pass func()) {
 		ctx, cancel := context.WithTimeout(context.Background(), swapWithin)
 		defer cancel()
 		if err := job.End(ctx); err != nil {
-			j.a.Log.Debug("could not close the job's workspace yet", "err", err)
+			j.a.Log.Debug("could not close the job's workspace; will retry", "err", err)
 			w.probed = false // The next probe tries again, and restarts ComfyUI if that fails.
 			defer w.recheck()
 		}

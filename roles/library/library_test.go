@@ -29,7 +29,7 @@ func TestOneFetchFromOutsideServesAllWhileItComes(t *testing.T) {
 		sydney := s.world()
 		sydney.TimeZone = cluster.TimeZoneNamed("Australia/Sydney")
 		words, at := s.dispatcher.Arrival(sydney, lora.Name)
-		if !strings.HasSuffix(words, "% of grain.safetensors, ready at about "+at.UTC().Add(11*time.Hour).Format("15:04")) || s.dispatcher.View(s.world())[0].Copies[2].Have == 0 {
+		if !strings.HasSuffix(words, "% of grain.safetensors and should be ready at about "+at.UTC().Add(11*time.Hour).Format("15:04")) || s.dispatcher.View(s.world())[0].Copies[2].Have == 0 {
 			s.t.Errorf("who waits reads %q, of %+v", words, s.dispatcher.View(s.world()))
 		}
 		if _, err := os.Stat(a.path()); err == nil {

@@ -45,7 +45,7 @@ const (
 // The ways in which a picture is not read. What a page shows then is its matter.
 var (
 	ErrUnreadable = errors.New("this image is corrupt or in an unsupported format")
-	ErrTooMuch    = errors.New("this image needs too much time or memory to process")
+	ErrTooMuch    = errors.New("processing this image would exceed the time or memory limit")
 	ErrSizes      = errors.New("the image and its mask are different sizes")
 	ErrBusy       = errors.New("too many images are being processed; try again")
 )

@@ -52,7 +52,7 @@ func (c *claim) grant(l jobs.Lease) grant {
 // job, so a job that the table says it holds is taken back first.
 func (s *Scheduler) Claim(ctx context.Context, want jobs.Claim) (jobs.Assignment, error) {
 	if want.Worker == "" {
-		return jobs.Assignment{}, cluster.Errorf(cluster.Invalid, "a worker needs a name to claim work")
+		return jobs.Assignment{}, cluster.Errorf(cluster.Invalid, "a worker name is required to claim a job")
 	}
 	c := &claim{Claim: want, since: time.Now(), answer: make(chan answer, 1)}
 	s.mu.Lock()
@@ -64,7 +64,7 @@ func (s *Scheduler) Claim(ctx context.Context, want jobs.Claim) (jobs.Assignment
 		if old.Worker != c.Worker {
 			return false
 		}
-		old.refuse(cluster.Errorf(cluster.Stale, "worker %s sent a newer request", c.Worker))
+		old.refuse(cluster.Errorf(cluster.Stale, "superseded by a newer request from worker %s", c.Worker))
 		return true
 	})
 	s.claims = append(s.claims, c)

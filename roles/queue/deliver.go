@@ -23,7 +23,7 @@ type Storage interface {
 // a server is too old for this, as it is from an older leader; the worker then uses Outputs.
 func (s *Scheduler) Deliver(ctx context.Context, l jobs.Lease, batch []files.Series) ([]files.Delivery, uint64, error) {
 	if s.storage == nil || s.storage.Permits(files.KindPutResults) != nil {
-		return nil, 0, cluster.Errorf(cluster.NotFound, "the workshop's data format does not support workspace deliveries")
+		return nil, 0, cluster.Errorf(cluster.NotFound, "the workshop's data format is too old to accept results from job workspaces")
 	}
 	if err := files.CheckBatch(batch); err != nil {
 		return nil, 0, err
@@ -48,7 +48,7 @@ func (s *Scheduler) Deliver(ctx context.Context, l jobs.Lease, batch []files.Ser
 	cmd.Worker, cmd.Epoch = l.Worker, l.Epoch
 	out, err := s.report(ctx, l, cmd)
 	if cluster.CodeOf(err) == cluster.Conflict {
-		return nil, 0, cluster.Errorf(cluster.Unavailable, "a result's file name is already used by an upload; try again")
+		return nil, 0, cluster.Errorf(cluster.Unavailable, "a result has the same file name as an upload; try again")
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("the queue did not save the job's files: %w", err)

@@ -23,7 +23,7 @@ func (s *Scheduler) Started(ctx context.Context, l jobs.Lease) (uint64, error) {
 // GpuDone commits that the GPU is free and outputs are being stored.
 func (s *Scheduler) GpuDone(ctx context.Context, l jobs.Lease) error {
 	if _, err := s.report(ctx, l, &jobs.GpuDone{Lease: l}); err != nil {
-		return fmt.Errorf("could not mark the GPU as free: %w", err)
+		return fmt.Errorf("could not mark the GPU as idle: %w", err)
 	}
 	return nil
 }

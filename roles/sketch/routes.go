@@ -85,7 +85,7 @@ func noPages(next http.Handler) http.Handler {
 			host = name
 		}
 		if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err != nil && host != "localhost" {
-			http.Error(w, "this ComfyUI only accepts requests addressed to an IP address or localhost", http.StatusForbidden)
+			http.Error(w, "this server only accepts requests addressed to an IP address or localhost", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -69,7 +69,7 @@ func (l *limits) pay(ctx context.Context, g *guess) (done func(result), err erro
 		}
 	}
 	l.pairs.giveBack(g.payer)
-	return nil, cluster.Errorf(cluster.Quota, "Too many incorrect passwords for this username from several locations. Try again in %s. You can also use a browser you've signed in with before, a different network, or a sign-in link from your instructor.", english.Plural(int(wait.Seconds())+1, "second", ""))
+	return nil, cluster.Errorf(cluster.Quota, "Too many incorrect passwords have been entered for this username from multiple networks. Try again in %s. To sign in now, use a browser you've signed in with before, a different network, or a sign-in link from your instructor.", english.Plural(int(wait.Seconds())+1, "second", ""))
 }
 
 // result is what came of a guess.

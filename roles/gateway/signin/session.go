@@ -95,7 +95,7 @@ func (s *SignIn) LinkFor(text, remote string) (cluster.User, error) {
 	return id.User, err
 }
 
-var errLink = cluster.Errorf(cluster.Unauthorized, "This sign-in link no longer works. It has already been used, has been replaced or has expired. Sign in with your password, or ask your instructor for a new link.")
+var errLink = cluster.Errorf(cluster.Unauthorized, "This sign-in link no longer works. It has expired, has already been used or was replaced by a newer link. Sign in with your password, or ask your instructor for a new link.")
 
 // Called is how people call somebody who signs in.
 func (s *SignIn) Called(u cluster.User) string {

@@ -89,7 +89,7 @@ func (q *turns) take(ctx context.Context, t *turn) error {
 	return nil
 }
 
-var errBusy = cluster.Errorf(cluster.Unavailable, "Sign-in timed out because many people are signing in at the same time. Try again.")
+var errBusy = cluster.Errorf(cluster.Unavailable, "Sign-in timed out because too many people are signing in at the same time. Try again.")
 
 // give ends a turn and lets the next one go.
 func (q *turns) give(t *turn) {

@@ -140,7 +140,7 @@ func (d *Desk) Note(c *web.Call) {
 		}
 	})
 	if len(cmds) > 1 && len(asked.Note) > takes.MaxNote { // shortening it would delete the notes of some frames
-		c.Fail(cluster.Errorf(cluster.Invalid, "This note combines the notes from every frame in the sequence, and is too long to save. Shorten it to about %d characters.", takes.MaxNote))
+		c.Fail(cluster.Errorf(cluster.Invalid, "This note is too long to save because it combines the notes from every frame in the sequence. Shorten it to about %d characters.", takes.MaxNote))
 		return
 	}
 	d.commit(c, len(cmd.Path)+len(cmd.Note), cmds...)

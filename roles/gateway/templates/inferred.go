@@ -149,7 +149,7 @@ func (d *inferred) describe(name string) (json.RawMessage, bool) {
 		{Key: "output_name", Value: rawjson.Encode(names)},
 		{Key: "name", Value: rawjson.Encode(name)},
 		{Key: "display_name", Value: rawjson.Encode(name)},
-		{Key: "description", Value: rawjson.Encode("This node's options come from the workshop's templates for now. The full list of options will appear once a GPU is online.")},
+		{Key: "description", Value: rawjson.Encode("Only the options used in the workshop's templates are shown for this node. The full list will appear once a GPU is online.")},
 		{Key: "python_module", Value: rawjson.Encode("nodes")},
 		{Key: "category", Value: rawjson.Encode("workshop")},
 		{Key: "output_node", Value: rawjson.Encode(len(types) == 0)},

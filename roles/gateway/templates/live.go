@@ -132,7 +132,7 @@ func (l *Live) Problem() (what string, file bool) {
 	wrong := l.folder.wrong(now)
 	switch first := strings.TrimSuffix(l.first, ".json"); {
 	case now.Sub(l.looked) > silentAfter:
-		return fmt.Sprintf("the disk with the templates folder %s is not responding", l.folder.dir), false
+		return fmt.Sprintf("the disk containing the templates folder %s is not responding", l.folder.dir), false
 	case len(wrong) > mostNamed:
 		return fmt.Sprintf("%s; and %d more", strings.Join(wrong[:mostNamed], "; "), len(wrong)-mostNamed), true
 	case len(wrong) > 0:

@@ -67,7 +67,7 @@ func (s *shared) give(ctx context.Context) {
 // refused tries again later: nobody leads, the disk is full, or an older node is here still.
 func (s *shared) refused(err error) {
 	s.rest = time.Now().Add(afterNo)
-	s.live.cfg.Logger.Debug("could not share templates with the other servers yet", "err", err)
+	s.live.cfg.Logger.Debug("could not share templates with the other servers; will retry", "err", err)
 }
 
 func (s *shared) folders() (out []classroom.Folder) {

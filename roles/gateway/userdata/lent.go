@@ -190,7 +190,7 @@ func (ud *Store) noteOpened(c *web.Call, h *classroom.Handout) {
 	ctx, cancel := context.WithTimeout(c, noteWithin)
 	defer cancel()
 	if _, err := ud.cfg.Propose.Propose(ctx, cmds...); err != nil {
-		ud.cfg.Logger.Warn("could not add a handout's input files or record that it was opened", "user", c.User, "handout", h.Number, "files", len(lack), "err", err)
+		ud.cfg.Logger.Warn("could not add a handout's input files or mark the handout as opened", "user", c.User, "handout", h.Number, "files", len(lack), "err", err)
 	}
 }
 

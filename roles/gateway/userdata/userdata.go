@@ -189,7 +189,7 @@ func (ud *Store) notLent(c *web.Call, path string) error {
 		ctx, cancel := context.WithTimeout(c, newestWithin)
 		defer cancel()
 		if ud.cfg.Newest(ctx) != nil {
-			return cluster.Errorf(cluster.Unavailable, "The server can't check right now whether this workflow name is already in use. Nothing was changed. Try again in a moment.")
+			return cluster.Errorf(cluster.Unavailable, "Couldn't check whether this workflow name is already in use. Nothing was changed. Try again in a moment.")
 		}
 	}
 	if l, ok := ud.lentAt(c.User, path); !ok || l.theirs {

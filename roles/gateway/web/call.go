@@ -165,7 +165,7 @@ func SanePath(raw string) bool {
 	return true
 }
 
-var errBehind = cluster.Errorf(cluster.Unavailable, "This server is still syncing your recent changes. Nothing was changed. Try again in a moment.")
+var errBehind = cluster.Errorf(cluster.Unavailable, "Nothing was changed because the server is still syncing your recent edits. Try again in a moment.")
 
 // Fair takes back a refusal of a change by a gateway that is behind: that a file
 // does not exist, say, may be because it has not heard of it.

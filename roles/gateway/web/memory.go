@@ -47,7 +47,7 @@ func (m *Memory) take(u cluster.User, n int64) error {
 	case with > m.one:
 		return cluster.Errorf(cluster.Quota, "You have too many large requests in progress. Wait for one to finish and try again.")
 	case with > smallHeld && m.all+n > maxHeldAll:
-		return cluster.Errorf(cluster.Unavailable, "The server is busy with many large requests. Try again in a minute.")
+		return cluster.Errorf(cluster.Unavailable, "The server is handling too many large requests. Try again in a minute.")
 	}
 	m.of[u] = with
 	m.all += n

@@ -41,7 +41,7 @@ var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncM
 {{with .Looks}}<h2>Access history</h2>{{range .}}<p>{{.Ago}}: {{.Actor}} viewed {{.Text}}</p>{{end}}{{end}}
 {{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "files"}}{{template "head" "My files"}}{{template "places" .Home}}<main><h1>My files</h1>
-<p>You're using {{.Total}}{{with .Bound}} of your {{.}}{{end}}: results {{.Results}}, uploads {{.Uploads}}, workflows and other documents {{.Documents}}. Deleting files here is permanent, but doesn't affect your workflows.</p>
+<p>You're using {{.Total}}{{with .Bound}} of your {{.}}{{end}}: {{.Results}} for results, {{.Uploads}} for uploads and {{.Documents}} for workflows and other documents. Deleting files here is permanent but doesn't affect your workflows.</p>
 <form method="post" action="{{.Action}}"><table>{{range .Rows}}<tr><td><input type="checkbox" name="file" value="{{.Value}}" aria-label="{{.Name}}"></td><td><a href="{{.Link}}">{{.Name}}</a></td><td>{{.Kind}}</td><td>{{.Size}}</td><td>{{.Day}}</td></tr>{{else}}<tr><td>You have no results or uploads.</td></tr>{{end}}</table>
 {{if .More}}<p>Showing your largest files ({{.More}} more not shown).</p>{{end}}{{if .Rows}}<p><button class="button">Delete selected files</button></p>{{end}}</form>{{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "misnamed"}}{{template "head" "Wrong address"}}<main><h1>This workshop uses a different address</h1><p>{{.}}</p>

@@ -75,7 +75,7 @@ func TestShelfWithoutItsWheelSaysWhy(t *testing.T) {
 	w.SHA256 = strings.Repeat("0", 64)
 	var s wheels.Shelf
 	err := s.Fill(t.Context(), from, []wheels.Wheel{w})
-	if cluster.CodeOf(err) != cluster.Unavailable || !strings.Contains(err.Error(), "the test pages 1.2 is missing") || !strings.Contains(err.Error(), "pip download --no-deps test-pages==1.2") {
+	if cluster.CodeOf(err) != cluster.Unavailable || !strings.Contains(err.Error(), "the test pages 1.2 package is missing") || !strings.Contains(err.Error(), "pip download --no-deps test-pages==1.2") {
 		t.Errorf("got %v", err)
 	}
 	if s.Err() == nil || s.Len() != 0 {

@@ -97,7 +97,7 @@ func (s Source) Find(ctx context.Context, w Wheel) (string, error) {
 		}
 		why = append(why, err)
 	}
-	return "", cluster.Errorf(cluster.Unavailable, "the %s %s is missing and could not be downloaded (%v). Fix: on a machine with internet access, run `pip download --no-deps %s==%s`, copy %s into %s on this machine, and restart the agent",
+	return "", cluster.Errorf(cluster.Unavailable, "the %s %s package is missing and could not be downloaded (%v). Fix: on a machine with internet access, run `pip download --no-deps %s==%s`, copy %s into %s on this machine, and restart the agent",
 		w.Title, w.Version, oneLine(errors.Join(why...)), w.Distribution, w.Version, w.Name(), s.Dir)
 }
 

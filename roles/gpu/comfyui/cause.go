@@ -23,11 +23,11 @@ var known = []struct {
 		return "PyTorch cannot find a GPU: check that nvidia-smi works and that PyTorch was built with CUDA, or use --comfyui-args=--cpu to run without a GPU"
 	}},
 	{regexp.MustCompile(`address already in use`), func([]string, string) string {
-		return "its port is in use by another program"
+		return "the port is in use by another program"
 	}},
 	{regexp.MustCompile(`(?i)no space left on device`), func([]string, string) string { return "the disk is full" }},
 	{regexp.MustCompile(`PermissionError: \[Errno 13\] Permission denied: (\S+)`), func(f []string, _ string) string {
-		return fmt.Sprintf("the ComfyUI user cannot access %s: make it readable by all users, or choose another user with --comfyui-user; if ComfyUI must write there, Landlock also has to be off (--comfyui-landlock=false)", f[1])
+		return fmt.Sprintf("the ComfyUI user cannot access %s: make it readable by all users, or choose another user with --comfyui-user (to allow writes, also set --comfyui-landlock=false)", f[1])
 	}},
 	{regexp.MustCompile(`can't open file '?([^':]+)'?: \[Errno`), func(f []string, _ string) string {
 		return fmt.Sprintf("%s cannot be read: check --comfyui-dir and the folder's permissions", f[1])

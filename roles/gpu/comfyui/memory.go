@@ -73,7 +73,7 @@ func (p *Process) joinMemoryPool(ctx context.Context, program *sandbox.Program) 
 				ctx, cancel := context.WithTimeout(ctx, answerWithin)
 				defer cancel()
 				if err := p.client.Free(ctx); err != nil {
-					p.log.Debug("could not free an idle ComfyUI's memory", "err", err)
+					p.log.Debug("could not free the memory of an idle ComfyUI process", "err", err)
 				}
 			}()
 		},

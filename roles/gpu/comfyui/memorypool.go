@@ -87,7 +87,7 @@ func newMemoryPool(root fs.FS, limit int64, log *slog.Logger) *MemoryPool {
 func (p *MemoryPool) String() string {
 	how := "the agent and the kernel"
 	if p.group == nil {
-		how = "the agent alone, because no cgroup memory controller is delegated to it"
+		how = "the agent alone (no delegated cgroup memory controller is available)"
 	}
 	return fmt.Sprintf("%s for all ComfyUI processes on this machine, enforced by %s", humanize.IBytes(uint64(p.limit)), how)
 }
@@ -148,7 +148,7 @@ func (p *MemoryPool) enforce() {
 	if exhausted && !releasing {
 		largest.killed = time.Now()
 		largest.kill()
-		p.log.Warn("killed a ComfyUI that ran out of memory", "pid", largest.pid, "size", humanize.IBytes(uint64(largest.size)), "limit", humanize.IBytes(uint64(p.limit)))
+		p.log.Warn("killed a ComfyUI process that ran out of memory", "pid", largest.pid, "size", humanize.IBytes(uint64(largest.size)), "limit", humanize.IBytes(uint64(p.limit)))
 	}
 
 	headroom := min(p.limit-used, available-p.floor)

@@ -81,7 +81,7 @@ func (p *Process) free() error {
 	}
 	err := try()
 	if err != nil && p.user.Load().Evict(p.cfg.Port, filepath.Dir(p.cfg.Work)) {
-		p.log.Warn("stopped a process that was using this ComfyUI's port; it was started by a workflow on another GPU", "port", p.cfg.Port)
+		p.log.Warn("ComfyUI's port was held by a process that another GPU's workflow started; stopped the process", "port", p.cfg.Port)
 		err = try()
 	}
 	if err != nil {

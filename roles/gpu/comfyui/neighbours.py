@@ -43,7 +43,7 @@ async def welcome(request, handler):
         with contextlib.suppress(AttributeError):  # Some event loops' transports take no attributes.
             request.transport.comfyume_welcome = True
         return await handler(request)
-    return web.Response(status=403, text="This ComfyUI only accepts requests from the agent that started it and from root.")
+    return web.Response(status=403, text="This ComfyUI instance only accepts requests from root or the agent that started it.")
 
 
 PromptServer.instance.app.middlewares.insert(0, welcome)

@@ -98,7 +98,7 @@ func (p *Process) notStarted(err error) error {
 		if u := p.user.Load(); u != nil {
 			who = "the ComfyUI user " + u.Name
 		}
-		return fmt.Errorf("%s does not have permission to run %s: move Python, and anything it links to, out of other users' home folders, or choose a user with access using --comfyui-user", strings.TrimSpace(who), p.cfg.Python)
+		return fmt.Errorf("%s does not have permission to run %s: move Python and its symlink targets out of other users' home folders, or set --comfyui-user to a user who has access", strings.TrimSpace(who), p.cfg.Python)
 	}
 	return fmt.Errorf("ComfyUI did not start: %w", err)
 }
@@ -195,7 +195,7 @@ func (p *Process) watch(ctx context.Context, end context.CancelCauseFunc) (ready
 		case p.cfg.Busy():
 			good = now // Python can be deaf while it works: the job's own watch decides
 		case now.Sub(good) > p.cfg.Pace.Deaf:
-			end(fmt.Errorf("ComfyUI has not responded for %s while idle", now.Sub(good).Round(time.Second)))
+			end(fmt.Errorf("ComfyUI has not responded for %s, although no job is running", now.Sub(good).Round(time.Second)))
 			return ready
 		}
 	}
@@ -245,7 +245,7 @@ func (p *Process) check(ctx context.Context) {
 		p.say(fmt.Sprintf("ComfyUI found all model files (%d in total)", len(files)))
 		return
 	}
-	what := fmt.Sprintf("ComfyUI cannot see %d of %d model files, including %s/%s: check that the ComfyUI user can read them", len(lost), len(files), lost[0].Folder, lost[0].Name)
-	p.log.Warn("ComfyUI cannot see some model files", "missing", len(lost), "first", lost[0].Folder+"/"+lost[0].Name)
+	what := fmt.Sprintf("ComfyUI cannot find %d of %d model files, including %s/%s: check that the ComfyUI user can read them", len(lost), len(files), lost[0].Folder, lost[0].Name)
+	p.log.Warn("ComfyUI cannot find some model files", "missing", len(lost), "first", lost[0].Folder+"/"+lost[0].Name)
 	p.note(func(s *State) { s.Unlisted = what })
 }

@@ -93,7 +93,7 @@ func (d *Draft) sign() {
 			continue
 		}
 		if err := d.Graph.AddText(n.ID, "gw", own); err != nil {
-			d.log.Warn("could not give a workflow node a separate cache for this user", "attempt", d.ID, "node", n.ID, "err", err)
+			d.log.Warn("could not set up a per-user cache for a workflow node", "attempt", d.ID, "node", n.ID, "err", err)
 		}
 	}
 	d.Names = d.Undo.embedded()

@@ -23,12 +23,12 @@ func CheckLandlock() error {
 	version, err := landlock.LandlockGetABIVersion()
 	switch {
 	case errors.Is(err, unix.EOPNOTSUPP):
-		return errors.New("it is disabled in this kernel (add landlock to the lsm= boot parameter)")
+		return errors.New("this kernel has Landlock disabled (add landlock to the lsm= boot parameter)")
 	case err != nil:
-		return errors.New("this kernel or container doesn't provide it")
+		return errors.New("this kernel or container does not support Landlock")
 	case version < 2:
 		// The first version forbids moving files between folders, which Triton's cache relies on.
-		return errors.New("it needs Linux 5.19 or later")
+		return errors.New("this kernel's Landlock version is too old (Linux 5.19 or later is required)")
 	}
 	return nil
 }

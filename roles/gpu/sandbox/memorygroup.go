@@ -51,7 +51,7 @@ func newMemoryGroup(root string, limit, reserved int64) (*MemoryGroup, error) {
 	agent, programs := filepath.Join(root, agentGroup), filepath.Join(root, programsGroup)
 	for _, dir := range []string{agent, programs} {
 		if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-			return nil, fmt.Errorf("the agent's cgroup is not delegated to it: %w", err)
+			return nil, fmt.Errorf("cgroup delegation is not enabled for the agent: %w", err)
 		}
 	}
 	if err := writeControl(agent, "cgroup.procs", os.Getpid()); err != nil {

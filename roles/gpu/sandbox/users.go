@@ -216,11 +216,11 @@ func (u *User) Own(dir string) error {
 	}
 	if before != u.uid {
 		if err := u.inherit(dir, before); err != nil {
-			return fmt.Errorf("could not make the ComfyUI user the owner of the files in %s: %w", dir, err)
+			return fmt.Errorf("could not change the owner of the files in %s to the ComfyUI user: %w", dir, err)
 		}
 	}
 	if err := os.Lchown(dir, int(u.uid), int(u.gid)); err != nil {
-		return fmt.Errorf("could not make the ComfyUI user the owner of %s: %w", dir, err)
+		return fmt.Errorf("could not change the owner of %s to the ComfyUI user: %w", dir, err)
 	}
 	return nil
 }

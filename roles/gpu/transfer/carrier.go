@@ -269,7 +269,7 @@ func (c *Carrier) fetchOnce(ctx context.Context, names *embedded.Names, item com
 	ref, kept, err := c.Blobs.Put(ctx, names.Reader(raw), hint)
 	switch {
 	case err != nil:
-		return "", 0, fmt.Errorf("saving to storage failed: %w", err)
+		return "", 0, fmt.Errorf("could not store the file: %w", err)
 	case size >= 0 && raw.n != size:
 		return "", 0, fmt.Errorf("received %d of %d bytes: %w", raw.n, size, io.ErrUnexpectedEOF)
 	}

@@ -62,7 +62,7 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 		}
 	}
 	if m.State == status.ModelMissing && m.NeedsLink {
-		m.Words, m.Cure = "not on any machine, and has no download link", cure.GiveLink.Say(m.Key)
+		m.Words, m.Cure = "not on any machine (no download link)", cure.GiveLink.Say(m.Key)
 	} else if m.State == status.ModelMissing && row.Wanted != 0 {
 		m.Words = "will be downloaded when a GPU machine with --models-dir connects"
 		for _, o := range d.here() {
@@ -100,7 +100,7 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 	case m == nil:
 		out.State, out.Words = status.ModelMissing, "machine is offline"
 	case slices.Contains(row.Remove, h.Node):
-		out.State, out.Words = status.ModelRemoving, "removing; if this doesn't finish, check that the agent can write to the models folder"
+		out.State, out.Words = status.ModelRemoving, "being removed; if this takes too long, check that the agent can write to the models folder"
 	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable || wrong == catalogue.NoPermission):
 		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), cureOf(row, wrong)
 	case unread(row, c):
@@ -189,7 +189,7 @@ func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time
 		words = fmt.Sprintf("waiting for the model %s (%s)", name, m.Words)
 		for _, c := range m.Copies {
 			if ready := time.Now().Add(time.Duration(c.Left) * time.Second); c.Left > 0 && (at.IsZero() || ready.Before(at)) {
-				words, at = fmt.Sprintf("%s has downloaded %d%% of %s, ready at about %s", c.Name, 100*c.Have/c.Size, name, w.TimeZone.Clock(ready)), ready
+				words, at = fmt.Sprintf("%s has downloaded %d%% of %s and should be ready at about %s", c.Name, 100*c.Have/c.Size, name, w.TimeZone.Clock(ready)), ready
 			}
 		}
 		return words, at

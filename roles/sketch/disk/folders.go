@@ -36,7 +36,7 @@ func (f Folders) Path(folder string) string { return filepath.Join(f.Root, folde
 // Resolve makes the path of a file, which need not be there.
 func (f Folders) Resolve(folder, subfolder, name string) (string, error) {
 	if !slices.Contains(Names(), folder) {
-		return "", fmt.Errorf("there is no folder %q", folder)
+		return "", fmt.Errorf("unknown folder %q", folder)
 	}
 	rel := filepath.Join(filepath.FromSlash(subfolder), filepath.FromSlash(name))
 	if filepath.IsAbs(subfolder) || strings.HasPrefix(subfolder, "/") || !filepath.IsLocal(rel) || strings.ContainsRune(rel, 0) {
@@ -191,7 +191,7 @@ func WriteFrom(path string, content io.Reader) error {
 func NextNumber(dir, prefix string) (int, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("could not choose the next file number: %w", err)
+		return 0, fmt.Errorf("could not determine the next file number: %w", err)
 	}
 	highest := 0
 	for _, e := range entries {

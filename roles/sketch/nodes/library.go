@@ -171,7 +171,7 @@ func sketchClasses() []Class {
 		},
 		{
 			Name: "SketchFail", display: "Sketch: fail", category: "sketch", module: "custom_nodes.sketch", outputs: []string{"IMAGE"}, Run: sketchFail,
-			description: "Fails in the way you choose: raises an exception, runs out of memory, ignores interrupts or exits the process.",
+			description: "Simulates a failure: an exception, an out-of-memory error, an ignored interrupt or a process exit.",
 			inputs:      []input{image1("image"), combo("mode", "raise", "oom", "hang", "exit")},
 		},
 	}

@@ -92,7 +92,7 @@ func (s *downloadStore) linkInto(home tree, downloads []download, linked map[str
 			err = home.symlink(d.path, target)
 		}
 		if err != nil && !errors.Is(err, fs.ErrExist) {
-			s.log.Warn("could not reuse a node pack's download", "err", err)
+			s.log.Warn("could not reuse a file downloaded by a node pack", "err", err)
 		}
 	}
 }
@@ -113,7 +113,7 @@ func (s *downloadStore) keep(homeDir string, o owner, periods []period, installe
 		for _, name := range downloadedDuring(home, homeDir, p, installed) {
 			d, err := s.take(home, homeDir, name)
 			if err != nil {
-				s.log.Warn("could not keep a node pack's download for other users", "err", err)
+				s.log.Warn("could not cache a node pack's downloaded file for other users", "err", err)
 			} else if d.path != "" {
 				kept = append(kept, d)
 			}
@@ -231,7 +231,7 @@ func (s *downloadStore) copyToShare(downloads []download) {
 	s.copying.Go(func() {
 		for _, d := range downloads {
 			if err := s.publish(ctx, d); err != nil {
-				s.log.Warn("could not copy a node pack's download to the shared volume; the next machine will download it again", "err", err)
+				s.log.Warn("could not copy a node pack's downloaded file to the shared volume; the next machine will download it again", "err", err)
 				return
 			}
 		}

@@ -133,7 +133,7 @@ func (h *Host) Reset(l Launch) error {
 			j.cleanScratch()
 			h.mounted = nil
 			if err := os.Rename(h.JobDir(), j.dir); err != nil {
-				h.cfg.Logger.Warn("could not keep the files of the job that was running", "err", err)
+				h.cfg.Logger.Warn("could not preserve the interrupted job's files", "err", err)
 			}
 			if j.closed {
 				h.discard(j.dir)

@@ -43,7 +43,7 @@ func (h *Host) CheckRelease(ctx context.Context) error {
 
 func (h *Host) runImageJob(ctx context.Context, socket *client.Socket, clientID string) error {
 	if _, err := socket.Read(ctx); err != nil { // ComfyUI sends its status once it has registered the socket.
-		return fmt.Errorf("ComfyUI sent nothing on its WebSocket: %w", err)
+		return fmt.Errorf("no WebSocket message was received from ComfyUI: %w", err)
 	}
 	j, err := h.NewJob(uuid.NewString(), "self-check-1")
 	if err != nil {

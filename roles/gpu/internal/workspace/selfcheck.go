@@ -58,7 +58,7 @@ func (h *Host) selfCheck(ctx context.Context, r *run) error {
 	}{
 		{"self-check-1", first, "a job's result was not saved in its workspace"},
 		{"self-check-1", first, "a repeated job did not save its result again"},
-		{"self-check-2", second, "one user's job received another's cached data"},
+		{"self-check-2", second, "one user's job received another user's cached data"},
 	} {
 		saved, err := h.runCheckJob(ctx, step.user, step.text, outside)
 		var rejected *comfy.PromptError
