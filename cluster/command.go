@@ -131,7 +131,7 @@ func CheckText(encoded []byte) error {
 			return Errorf(Invalid, "invalid CBOR encoding")
 		}
 		if major == cborText && !utf8.Valid(encoded[:n]) {
-			return Errorf(Invalid, "a name or text in this request is not valid UTF-8")
+			return Errorf(Invalid, "this request contains text that is not valid UTF-8")
 		}
 		encoded = encoded[n:]
 	}

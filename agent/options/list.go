@@ -56,7 +56,7 @@ func (o *Options) rows() []row {
 	}
 	limit := func(n int64) string { return strconv.FormatInt(n, 10) }
 	return []row{
-		{Setting{Key: keyTimeZone, Title: "Time zone", Kind: "text", Value: o.text(keyTimeZone, ""), Help: "A region and city, such as Australia/Sydney. Every page and command shows and accepts times in this zone."}, option(keyTimeZone, parseTimeZone), false},
+		{Setting{Key: keyTimeZone, Title: "Time zone", Kind: "text", Value: o.text(keyTimeZone, ""), Help: "A region and city, such as Australia/Sydney. All pages and commands use this time zone."}, option(keyTimeZone, parseTimeZone), false},
 		{Setting{Key: keyTemplates, Title: "Templates folder", Kind: "text", Value: o.TemplateDir(), Help: "A folder on a gateway server, such as /srv/templates. Its workflows are available to everyone."}, func(ctx context.Context, text string) (cluster.Command, error) {
 			path, err := o.folder(ctx, text)
 			return &state.SetOption{Key: keyTemplates, Value: path}, err
@@ -75,7 +75,7 @@ func (o *Options) rows() []row {
 			return limit(n), err
 		}), false},
 
-		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "0 keeps results forever. Otherwise, results older than this are permanently deleted, starting one hour after you change this."}, option(keyOutputs, keepOutputs), false},
+		{Setting{Key: keyOutputs, Title: "Keep results (days)", Kind: "days", Value: inDays(o.span(keyOutputs, o.cfg.RetainOutputs)), Help: "Older results are permanently deleted, starting one hour after you change this setting. 0 keeps results forever."}, option(keyOutputs, keepOutputs), false},
 		{Setting{Key: keyTemp, Title: "Keep previews (days)", Kind: "days", Value: inDays(o.KeepTemp()), Help: "How long to keep temporary images from preview nodes."}, option(keyTemp, keepTemp), false},
 		{Setting{Key: keyDomain, Title: "Web address", Kind: "text", Value: o.Domain(), Help: "The workshop's domain name, such as comfy.example.net. Used in sign-in links and on cards."}, option(keyDomain, o.webName), false},
 

@@ -196,7 +196,7 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 	case WrongLoops:
 		p.Level, p.What, p.Cure = status.Fail, fmt.Sprintf("ComfyUI on GPU %s keeps crashing", w.Worker), cure.WorkerLog.Say(w.Worker)
 	case WrongUnlisted:
-		p.What = fmt.Sprintf("GPU %s has model files that its ComfyUI does not list", w.Worker)
+		p.What = fmt.Sprintf("GPU %s has model files that do not appear in ComfyUI", w.Worker)
 	case WrongPointers:
 		p.What, p.Cure = fmt.Sprintf("GPU %s has placeholders instead of model files, so jobs that load them will fail", w.Worker), cure.FetchLFS.Say()
 	case WrongAside:
@@ -207,12 +207,12 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 	case WrongOurUser:
 		p.What, p.Cure = "a workflow can read the state folder, change models and custom nodes, and stop the agent, because ComfyUI runs as the agent's own user", cure.OwnUser.Say()
 		if w.Landlock {
-			p.What = "despite Landlock, a node pack can control or stop the agent and read its user's other files, because ComfyUI runs as the agent's own user"
+			p.What = "ComfyUI runs as the agent's own user, so even with Landlock, a node pack can control or stop the agent and read that user's other files"
 		}
 	case WrongOneUser:
 		p.What, p.Cure = "one person's workflow can read or stop another's, because this machine's ComfyUI processes all run as one user", cure.EachUser.Say()
 		if w.Landlock {
-			p.What = "despite Landlock, one person's workflow can watch or stop another's, because this machine's ComfyUI processes all run as one user"
+			p.What = "even with Landlock, one person's workflow can monitor or stop another's, because this machine's ComfyUI processes all run as one user"
 		}
 	case WrongWritable:
 		p.What, p.Cure = "a workflow can change shared files because ComfyUI's system user can write to these folders", cure.NotWritable.Say()

@@ -65,7 +65,7 @@ func (r *Report) short(kind, whose string) string {
 	}
 	words, known := map[string]string{
 		"commit":             "%s can't save changes",
-		"frontend":           "ComfyUI frontend corrupt on %s",
+		"frontend":           "Corrupt ComfyUI frontend on %s",
 		"accounts":           "Sign-in unavailable on %s",
 		"certificate":        "Invalid certificate on %s",
 		"renewal":            "Certificate on %s expires soon",
@@ -84,7 +84,7 @@ func (r *Report) short(kind, whose string) string {
 		string(WrongLeaves):   "%s isn't accepting new jobs",
 		string(WrongIdle):     "%s is idle and costing money",
 		string(WrongLoops):    "%s keeps crashing",
-		string(WrongUnlisted): "%s can't see some models",
+		string(WrongUnlisted): "Some models aren't detected on %s",
 		string(WrongPointers): "%s has placeholder model files",
 		string(WrongAside):    "%s is out of service",
 		string(WrongDeaf):     "%s keeps disconnecting",

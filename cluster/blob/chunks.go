@@ -64,7 +64,7 @@ func (d *Dir) Chunks(ctx context.Context, ref Ref, each func(sums []byte) error)
 	}
 	defer f.Close()
 	if SumBytes(info.Size()) == 0 {
-		return Chunks{}, cluster.Errorf(cluster.Invalid, "a file of %d bytes has no chunk list", info.Size())
+		return Chunks{}, cluster.Errorf(cluster.Invalid, "a %d-byte file has no chunk list", info.Size())
 	}
 	if each == nil {
 		each = func([]byte) error { return nil }

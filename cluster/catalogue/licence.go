@@ -42,7 +42,7 @@ func (t *Table) Warning(m Model) string {
 	slices.Sort(all)
 	words := fmt.Sprintf("%s %s. Read the licence at %s", m.Name, why, m.Licence.Link)
 	if free := slices.DeleteFunc(slices.Compact(all), func(name string) bool { return slices.Contains(marked, name) }); len(free) > 0 {
-		words += " or use one of these templates, whose models list no such restriction: " + strings.Join(free[:min(3, len(free))], ", ")
+		words += " or use a template whose models have no such restriction listed: " + strings.Join(free[:min(3, len(free))], ", ")
 	}
 	return words
 }

@@ -50,11 +50,11 @@ var sentences = map[Trouble]string{
 	Malformed:   "the file's header does not match its contents",
 	Unreadable:  "the file cannot be read",
 	WrongDigest: "the file's SHA-256 checksum does not match",
-	Rotten:      "the file has become corrupt on disk",
+	Rotten:      "the file has been corrupted on disk",
 
 	NoPermission: "ComfyUI doesn't have permission to read the file (fix this with chmod a+r)",
 
-	Gated:      "the download source requires an account or licence acceptance",
+	Gated:      "the download source requires you to sign in or accept a licence",
 	NoFile:     "the file was not found at the download source",
 	WrongSize:  "the file at the download source is not the expected size",
 	NoSize:     "the download source did not report the file's size",

@@ -312,7 +312,7 @@ func (l *Log) look(full bool) {
 		l.halt(cluster.Errorf(cluster.Unavailable, "%v", halted))
 	case running && (full || free < l.cfg.Reserve):
 		l.log.Error("the disk is full: transferring leadership and stopping replication; workshop data is still readable on this server", "free_bytes", free)
-		l.halt(cluster.Errorf(cluster.NoSpace, "the disk that holds this server's state folder is full, so the server cannot accept changes. No saved changes were lost. Free up space and the server will resume automatically."))
+		l.halt(cluster.Errorf(cluster.NoSpace, "The disk that holds this server's state folder is full, so the server cannot accept changes. No saved changes were lost. Free up space and the server will resume automatically."))
 	case !running && why != nil && why.Code == cluster.NoSpace && free >= 2*l.cfg.Reserve+l.cfg.Ballast:
 		l.log.Info("disk space is available again; resuming replication", "free_bytes", free)
 		if err := l.start(); err != nil {

@@ -46,7 +46,7 @@ func Inspect(dir string, level uint32) (Formats, error) {
 		return Formats{}, err
 	}
 	if level > 0 && stored.RequiredLevel > level {
-		return Formats{}, cluster.Errorf(cluster.Invalid, "this workshop uses data format %d, but this version only supports up to format %d: install the version that ran here before, or a newer one; nothing was changed", stored.RequiredLevel, level)
+		return Formats{}, cluster.Errorf(cluster.Invalid, "this workshop uses data format %d, but this version only supports up to format %d, so nothing was changed. Install the version that ran here before, or a newer one.", stored.RequiredLevel, level)
 	}
 	return Formats{Level: stored.Level, Legacy: hasLegacyLog(filepath.Join(dir, logFolder))}, nil
 }

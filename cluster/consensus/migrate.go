@@ -292,7 +292,7 @@ func (m migration) archive(name string, c contents, snapshots []*raft.SnapshotMe
 	if err := renameDurably(scratch, to); err != nil {
 		return err
 	}
-	m.log.Warn("an older release used this state folder without loading all of its data; the data it missed has been archived; "+cure.SeeSalvage.Say(), "aside", name)
+	m.log.Warn("archived data that an older release could not load from this state folder; "+cure.SeeSalvage.Say(), "aside", name)
 	return emptyFolder(scratch)
 }
 

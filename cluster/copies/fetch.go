@@ -81,7 +81,7 @@ func (f *fetching) judge(node cluster.NodeID, err error) error {
 	case errors.Is(err, blob.ErrChunk): // who of the two is right is known when the whole is
 		f.wrong[node] = true
 		err = cluster.Errorf(cluster.Internal, "machine %s or machine %s has a corrupt copy of file %s: a chunk from one does not match the other's chunk list", node, f.giver, f.ref.Short())
-		log.Warn("a chunk from one machine does not match another's chunk list; trying other machines", "lists", f.giver)
+		log.Warn("a downloaded chunk does not match the chunk list from a different machine; trying other machines", "lists", f.giver)
 	case errors.Is(err, blob.ErrList):
 		f.false[f.giver] = true
 		clear(f.wrong) // that they do not agree with it says nothing against them

@@ -67,7 +67,7 @@ type atMost struct {
 func (r *atMost) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p[:min(int64(len(p)), r.left+1)])
 	if r.left -= int64(n); r.left < 0 {
-		return 0, cluster.Errorf(cluster.TooLarge, "this upload would exceed the GPU machine's storage limit for files not yet linked to a job")
+		return 0, cluster.Errorf(cluster.TooLarge, "this upload would exceed the GPU machine's quota for files not yet linked to a job")
 	}
 	return n, err
 }

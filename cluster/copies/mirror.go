@@ -242,7 +242,7 @@ func (m *Mirror) atOnce() int {
 func (m *Mirror) copyOne(ctx context.Context, ref cluster.Ref) {
 	if _, here := m.cfg.Local.Has(ctx, ref); !here {
 		if err := m.fetch(ctx, ref); err != nil {
-			m.log.Debug("could not replicate a file to this machine yet", "ref", ref.Short(), "err", err)
+			m.log.Debug("could not replicate a file to this machine; will retry", "ref", ref.Short(), "err", err)
 			return
 		}
 	}

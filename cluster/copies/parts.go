@@ -123,7 +123,7 @@ func (h *holder) putRest(w http.ResponseWriter, r *http.Request, body io.Reader,
 		return err
 	}
 	if size > maxLarge {
-		return cluster.Errorf(cluster.TooLarge, "a file of %d bytes is over the limit of %d", size, int64(maxLarge))
+		return cluster.Errorf(cluster.TooLarge, "the file is too large (%d bytes; the limit is %d)", size, int64(maxLarge))
 	}
 	list := blob.Chunks{Size: size, Sums: make([]byte, blob.SumBytes(size)), From: who.Node}
 	if _, err := io.ReadFull(body, list.Sums); err != nil {
@@ -141,7 +141,7 @@ func (h *holder) putRest(w http.ResponseWriter, r *http.Request, body io.Reader,
 		return err
 	}
 	if p.Size() != from {
-		return cluster.Errorf(cluster.Unavailable, "this machine has %d bytes of the file, not %d: resume from that offset", p.Size(), from)
+		return cluster.Errorf(cluster.Unavailable, "the upload must resume from byte %d, not %d", p.Size(), from)
 	}
 	if err := p.Take(r.Context(), body); err != nil {
 		return err
@@ -172,4 +172,4 @@ func (a arriving) Read(p []byte) (int, error) {
 	return n, errors.Join(errBroke, err)
 }
 
-var errBroke = cluster.Errorf(cluster.Unavailable, "the connection dropped during a transfer, which will resume after reconnecting")
+var errBroke = cluster.Errorf(cluster.Unavailable, "the connection dropped; the transfer will resume after reconnecting")

@@ -3,7 +3,7 @@ package cure
 // Installing and checking the service. These commands need root or a service manager, so the tests
 // that run as an ordinary user don't run them.
 const (
-	SudoDoctor       Cure = "To check everything, run: `sudo comfyume-agent doctor`"
+	SudoDoctor       Cure = "To run all checks: `sudo comfyume-agent doctor`"
 	StartService     Cure = "Start it with `sudo systemctl start comfyume`"
 	EnableService    Cure = "To start it at boot: `sudo systemctl enable comfyume`"
 	FixService       Cure = "Fix that problem, then run `sudo comfyume-agent install` with any flags or secrets that need to change. For the full log: `sudo journalctl -u comfyume`"
@@ -15,8 +15,8 @@ const (
 	ReadableKey      Cure = "To give the service its own copy of the certificate, updated at every renewal, run: `sudo comfyume-agent install`"
 	OwnStateFolder   Cure = "Make the agent's user the owner of the state folder and its contents (chown -R)."
 	TrustedIssuer    Cure = "Use a certificate from a public authority such as Let's Encrypt, with its full chain, unless participants' computers already trust this issuer."
-	ControlServer    Cure = "Check the firewall (outgoing TCP on port 443), --control-url if you set it, and status.tailscale.com. New machines can't join until the server responds."
-	FreeRedirectPort Cure = "Use ss -ltnp to find the program using the port, stop it and restart the agent. To turn off the redirect, set --redirect-listen=off."
+	ControlServer    Cure = "Make sure the firewall allows outgoing TCP on port 443. Also check status.tailscale.com and --control-url, if set. New machines can't join until the control server responds."
+	FreeRedirectPort Cure = "Stop the program that is using the port (find it with ss -ltnp), then restart the agent. To turn off the redirect, set --redirect-listen=off."
 	OpenAddress      Cure = "Open the workshop's address in a browser on another computer. If it doesn't load, check the domain's DNS record and the firewall."
 	SignInLink       Cure = "`comfyume-agent user link %s`"
 	InviteGPU        Cure = "`comfyume-agent node invite --gpu`"

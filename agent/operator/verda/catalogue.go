@@ -164,7 +164,7 @@ func (c *Client) Image(ctx context.Context, typeName string) (string, error) {
 		}
 	}
 	if best == "" {
-		return "", fmt.Errorf("no Ubuntu image with CUDA is available at Verda for %s", typeName)
+		return "", fmt.Errorf("no Ubuntu image with CUDA is available for Verda machine type %s", typeName)
 	}
 	return best, nil
 }

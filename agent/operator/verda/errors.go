@@ -13,11 +13,11 @@ var (
 	ErrNoCapacity    = errors.New("this machine type is sold out at Verda")
 	ErrNoFunds       = errors.New("the Verda balance is too low")
 	ErrUnauthorized  = errors.New("the client ID or secret was rejected by Verda")
-	ErrNotFound      = errors.New("not found at Verda")
-	ErrBusy          = errors.New("not allowed by Verda at the moment")
+	ErrNotFound      = errors.New("the Verda resource was not found")
+	ErrBusy          = errors.New("this action is not currently allowed by Verda")
 	ErrRateLimited   = errors.New("too many requests to Verda")
 	ErrInvalid       = errors.New("the request was rejected by Verda")
-	ErrNoSSHKey      = errors.New("the Verda account has no SSH key, and one is required to rent a machine; add one in the Verda console")
+	ErrNoSSHKey      = errors.New("the Verda account has no SSH key; add one in the Verda console before renting a machine")
 	ErrNotOSVolume   = errors.New("only a machine's OS volume may be deleted")
 )
 
@@ -45,7 +45,7 @@ func (e *Error) Error() string {
 	case e.Status == 0 && !errors.Is(e.kind, ErrRateLimited):
 		return "no reply from Verda (" + detail + ")"
 	case e.kind == nil:
-		return "an error occurred at Verda (" + detail + ")"
+		return "Verda API error (" + detail + ")"
 	}
 	return e.kind.Error() + " (" + detail + ")"
 }
