@@ -186,7 +186,7 @@ func (b *Bringer) bring(ctx context.Context, all []found, room int64) error {
 		}
 	}
 	if need > room {
-		return fmt.Errorf("no files were imported: they need %s, but the agent's disk has only %s available (10%% is kept free); free up space, or import one folder at a time", humanize.Bytes(uint64(need)), humanize.Bytes(uint64(room)))
+		return fmt.Errorf("no files were imported: they need %s, but the agent's disk has only %s available (10%% is reserved). Free up space, or import one folder at a time", humanize.Bytes(uint64(need)), humanize.Bytes(uint64(room)))
 	}
 	return b.take(ctx, fresh)
 }

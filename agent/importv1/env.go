@@ -157,7 +157,7 @@ func (m *mapper) account(key, text string) Key {
 		m.out.Accounts = append(m.out.Accounts, status.NewUser{Name: name, Password: string(password)})
 		return Key{Account: string(name)}
 	}
-	return Key{Ignored: "no username is given"}
+	return Key{Ignored: "the username is missing"}
 }
 
 // v1Rename is a key that has another name today.
@@ -214,7 +214,7 @@ func (m *mapper) why(key string) string {
 			}
 		}
 	}
-	return "not a known setting in either the old or the new system"
+	return "not a known setting in the old or new version"
 }
 
 type v1Reason struct {
@@ -234,7 +234,7 @@ func v1Dropped() []v1Reason {
 		{[]string{"ENABLE_PRIORITY"}, "no longer needed; priorities are available in every queue mode"},
 		{[]string{"SERVER_MODE", "INFERENCE_MODE", "INFERENCE_PROVIDER", "COMFYUI_MODE"}, "use --roles to set what a machine does"},
 		{[]string{"USE_HOST_NGINX"}, "nginx is no longer used; browsers connect directly to the gateway"},
-		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "uploads of up to 10 GB are allowed without this setting"},
+		{[]string{"NGINX_CLIENT_MAX_BODY_SIZE"}, "no longer needed; uploads can be up to 10 GB"},
 		{[]string{"ADMIN_PORT"}, "the dashboard no longer has its own port; add /admin/ to the workshop's web address to open it"},
 		{[]string{"DEBUG", "VERBOSE_LOGS", "QM_LOG_LEVEL"}, "use COMFYUME_LOG_LEVEL to control logging"},
 		{[]string{"SERVERLESS_*"}, "serverless containers now run the agent directly; see deploy/guide/gpu.md"},

@@ -120,7 +120,7 @@ func (im *Import) Look(f File) (Place, error) {
 		}
 	}
 	if free == "" {
-		return Place{}, cluster.Errorf(cluster.Conflict, "this name and its numbered variants are already used by %d other files belonging to %s; rename the file", maxNames, f.User)
+		return Place{}, cluster.Errorf(cluster.Conflict, "%s already has %d files with this name or a numbered version of it; rename the file", f.User, maxNames)
 	}
 	_, err := files.CleanPath(free)
 	return Place{Path: free}, err

@@ -206,7 +206,7 @@ func (s *script) set(layers ...map[string]string) error {
 		for name, value := range layer {
 			known := slices.ContainsFunc(config.Settings(), func(s config.Setting) bool { return s.Name == name && !s.Secret })
 			if !known || slices.Contains([]string{"roles", "dev", "state-dir", "env-file"}, name) || !oneLine.MatchString(value) || config.WithoutPasswords(value) != value {
-				return cluster.Errorf(cluster.Invalid, "The setup script can't set %.40q to that value. It accepts the agent's flags except roles, dev, state-dir and env-file, in plain ASCII and without passwords or other secrets.", name)
+				return cluster.Errorf(cluster.Invalid, "The setting %.40q can't be included in a setup script. You can use any agent flag except roles, dev, state-dir and env-file. Values must be plain ASCII and can't contain passwords or other secrets.", name)
 			}
 			if value != "" {
 				flags[name] = value

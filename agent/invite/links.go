@@ -11,7 +11,7 @@ import (
 func missingLinkNotes(models []status.Model) (notes []string) {
 	for _, m := range models {
 		if m.NeedsLink {
-			notes = append(notes, fmt.Sprintf("Before you rent the machine: %s has no download link, so templates that need it won't run unless it is already on the shared volume. %s", m.Name, cure.GiveLink.Say(m.Key)))
+			notes = append(notes, fmt.Sprintf("Before you rent the machine, note that %s has no download link. Templates that need this model won't run unless it is already on the shared volume. %s", m.Name, cure.GiveLink.Say(m.Key)))
 		}
 	}
 	return notes

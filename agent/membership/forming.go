@@ -179,7 +179,7 @@ func (f *Forming) look(ctx context.Context) error {
 		names = append(names, fmt.Sprintf("%s is in workshop %s", gs[0].Name, id))
 	}
 	slices.Sort(names)
-	f.wait("there are two workshops on this network (" + strings.Join(names, ", ") + "): stop the machines in the one you do not want to join")
+	f.wait("there are two workshops on this network (" + strings.Join(names, ", ") + "); stop the machines in the workshop you do not want to join")
 	return nil
 }
 

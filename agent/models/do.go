@@ -98,7 +98,7 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 	}
 	switch {
 	case len(a.Names) > 1 && a.Link+a.SHA256 != "":
-		return nil, cluster.Errorf(cluster.Invalid, "A link or checksum applies to a single model. Specify only one model.")
+		return nil, cluster.Errorf(cluster.Invalid, "Specify only one model when you provide a link or checksum.")
 	case len(a.Names) > 0:
 	case a.Verb == "show":
 		return all, nil
@@ -147,7 +147,7 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 // placeable refuses a name under which machines would not find the file again.
 func placeable(id catalogue.ID) error {
 	if private.Named(id.Name) {
-		return cluster.Errorf(cluster.Invalid, "%.60q contains a reserved name (such as gw-files) or too much URL encoding. Choose a different file name.", id.Name)
+		return cluster.Errorf(cluster.Invalid, "%.60q contains a reserved name (such as gw-files) or too many levels of URL encoding. Choose a different file name.", id.Name)
 	}
 	return id.Check()
 }
@@ -204,7 +204,7 @@ func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Mo
 }
 
 func errPickle(id catalogue.ID) error {
-	return cluster.Errorf(cluster.Invalid, "Files like %s can run code, so copying them requires a checksum you trust. Provide one with --sha256, or first accept the checksum of a copy that is already on a machine.", id.Name)
+	return cluster.Errorf(cluster.Invalid, "Files like %s can run code, so they can't be copied without a trusted checksum. Provide one with --sha256, or use 'model accept' to trust a copy that is already on a machine.", id.Name)
 }
 
 // agreed is what all machines that have read their copy have.
@@ -231,7 +231,7 @@ func (m *Models) share(ctx context.Context, one status.Model) error {
 	case one.Owner == "":
 		return cluster.Errorf(cluster.Conflict, "%s is already shared with everyone.", one.Name)
 	case !one.Kept:
-		return cluster.Errorf(cluster.Conflict, "%s hasn't been copied to the gateway yet. Try sharing it again once it has.", one.Name)
+		return cluster.Errorf(cluster.Conflict, "%s hasn't been copied to the gateway yet. Wait for the copy to finish, then try again.", one.Name)
 	case slices.ContainsFunc(m.view().Models, func(o status.Model) bool { return o.ID == all.ID }):
 		return cluster.Errorf(cluster.Conflict, "The workshop already has a shared model named %s. Remove that one first.", all.String())
 	}

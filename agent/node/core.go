@@ -222,7 +222,7 @@ func (c *Core) Waits() string {
 	c.Membership.Mu.Lock()
 	defer c.Membership.Mu.Unlock()
 	if left, ok := c.Raft.Left(); ok && c.Membership.Trouble != "" {
-		return fmt.Sprintf("this server stopped using its workshop data at %s to switch to a newer copy, but cannot reach that copy (%s); %s", zone.Stamp(left.Left, time.DateTime), c.Membership.Trouble, cure.TakeBack.Say())
+		return fmt.Sprintf("this server archived its workshop data at %s to switch to a newer copy, but cannot reach a server that has the newer copy (%s); %s", zone.Stamp(left.Left, time.DateTime), c.Membership.Trouble, cure.TakeBack.Say())
 	}
 	return c.Membership.Trouble
 }

@@ -51,7 +51,7 @@ func (s *Node) Leave(ctx context.Context, actor string) error {
 	for slices.ContainsFunc(s.Core.Raft.Status().Servers, func(v consensus.Server) bool { return v.Node == s.Self.ID }) && s.stillIn() {
 		if time.Now().After(limit) {
 			s.Core.Membership.Leave(false) // it enters itself again
-			return cluster.Errorf(cluster.Conflict, "this server cannot leave yet because no other server is both up to date and allowed to vote; %s", cure.SeeLog.Say())
+			return cluster.Errorf(cluster.Conflict, "this server cannot leave yet because there is no other up-to-date server that can vote; %s", cure.SeeLog.Say())
 		}
 		select {
 		case <-time.After(membership.LookAround / 2):

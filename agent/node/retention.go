@@ -92,7 +92,7 @@ func (c *Core) AgainstSweeping(dir string) (string, error) {
 		return "", err
 	}
 	if len(asides) > 0 {
-		return "this server has an earlier copy of the workshop data whose files can still be restored with " + cure.Salvage.Say(), nil
+		return "this server is keeping files from an earlier copy of the workshop data, which you can restore with " + cure.Salvage.Say(), nil
 	}
 	id, path := string(c.Raft.Lineage().Cluster), filepath.Join(dir, "workshop")
 	if id == "" {

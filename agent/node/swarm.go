@@ -189,7 +189,7 @@ func (s *Node) Gateways() []cluster.NodeID {
 // AtGateway asks this node's gateway, or another one's.
 func (s *Node) AtGateway(ctx context.Context, v peer.Verb, in, out any) error {
 	if s.Core == nil {
-		return cluster.Errorf(cluster.Forbidden, "this is not available on a GPU-only machine; use a server instead (%s)", cure.SeeNodes.Say())
+		return cluster.Errorf(cluster.Forbidden, "this action is not available on a GPU-only machine; use a server instead (%s)", cure.SeeNodes.Say())
 	}
 	all := s.Gateways()
 	if s.cfg.Has(cluster.Gateway) {
@@ -309,7 +309,7 @@ func (s *Node) serve(ctx context.Context, ln *listener.Listener, people http.Han
 	go func() { served <- ln.Serve(srv) }()
 	select {
 	case err := <-served:
-		return fmt.Errorf("the web server for other machines failed: %w", err)
+		return fmt.Errorf("the internal HTTP server failed: %w", err)
 	case <-ctx.Done():
 	}
 	cut()

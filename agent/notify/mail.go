@@ -42,7 +42,7 @@ func (s *mailer) send(ctx context.Context, m Message) error {
 		err = s.deliver(ctx, conn, m)
 	}
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return errors.New("the mail server did not respond in time: check the host and port, and use smtps:// if the port expects TLS from the start")
+		return errors.New("the mail server did not respond in time: check the host and port, and use smtps:// if the port requires implicit TLS")
 	}
 	return err
 }
@@ -68,7 +68,7 @@ func (s *mailer) connect(ctx context.Context) (net.Conn, error) {
 		return nil, err
 	}
 	if required {
-		return nil, fmt.Errorf("port %s does not start with TLS: use smtp:// instead of smtps://", port)
+		return nil, fmt.Errorf("port %s does not support implicit TLS: use smtp:// instead of smtps://", port)
 	}
 	return s.dial(ctx, "tcp", address) // a server that uses STARTTLS on port 465
 }
@@ -143,7 +143,7 @@ type offeredAuth struct {
 
 func (a *offeredAuth) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	if !server.TLS && !slices.Contains([]string{"localhost", "127.0.0.1", "::1"}, server.Name) {
-		return "", nil, errors.New("the server does not offer TLS, so the password was not sent: use the provider's port 587 or 465")
+		return "", nil, errors.New("the mail server does not support TLS on this port, so the password was not sent: use port 587 or 465")
 	}
 	offers := func(mechanism string) bool {
 		return slices.ContainsFunc(server.Auth, func(name string) bool { return strings.EqualFold(name, mechanism) })
@@ -156,7 +156,7 @@ func (a *offeredAuth) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	case offers("CRAM-MD5"):
 		a.Auth = smtp.CRAMMD5Auth(a.username, a.password)
 	default:
-		return "", nil, fmt.Errorf("the server offers only %s, but PLAIN, LOGIN or CRAM-MD5 is required", strings.Join(server.Auth, ", "))
+		return "", nil, fmt.Errorf("the mail server offers only %s authentication, but PLAIN, LOGIN or CRAM-MD5 is required", strings.Join(server.Auth, ", "))
 	}
 	return a.Auth.Start(server)
 }

@@ -86,11 +86,11 @@ func (in *Installer) checkInputs(ctx context.Context, p *plan) (problems []error
 		case !exists(path):
 			problems = append(problems, refuse("--%s: %s does not exist", flag, path))
 		case !in.mayAccess(ctx, p.tester, "-r", path):
-			problems = append(problems, refuse("--%s: the user %s can't read %s. Use chmod to grant access to it and its parent folders, or move it to a folder such as /srv", flag, p.user, path))
+			problems = append(problems, refuse("--%s: the user %s can't read %s. Use chmod to make that path and its parent folders readable, or move it to a folder such as /srv", flag, p.user, path))
 		}
 	}
 	if _, err := exec.LookPath("git"); err != nil && cfg.Installs() {
-		problems = append(problems, refuse("git is needed to install ComfyUI: run apt-get install git"))
+		problems = append(problems, refuse("git is required to install ComfyUI. Run: apt-get install git"))
 	} else if err != nil && cfg.Has(cluster.Queue) {
 		p.notes = append(p.notes, "git is not installed, so node packs can't be added. Run: apt-get install git")
 	}
@@ -125,7 +125,7 @@ func (in *Installer) checkFolders(ctx context.Context, p *plan) (problems []erro
 			case len(entries) == 0 || len(entries) == 1 && entries[0].Name() == "lost+found":
 				p.ownFolders = append(p.ownFolders, dir)
 			default:
-				problems = append(problems, refuse("the user %s can't write to %s, which is not empty. Choose a new subfolder, or change its owner with chown -R", p.user, dir))
+				problems = append(problems, refuse("the user %s can't write to %s, which is not empty. Use a new subfolder, or change the folder's owner with chown -R", p.user, dir))
 			}
 		}
 	}

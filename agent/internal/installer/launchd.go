@@ -63,7 +63,7 @@ func (in *Installer) Launchd(ctx context.Context, home string, uid int) (Result,
 	}
 	s, cfg, healthy, err := in.planLaunchd(ctx, flags, secretsPath, installed)
 	if err == nil && hasWorkshopData(cfg.StateDir) && in.replacesBuild(binary) { // upgrade needs systemd.
-		err = refuse("a different build is in use as %s, and this machine has workshop data. Back up %s, delete that binary, and run this command again", binary, cfg.StateDir)
+		err = refuse("a different build is already installed at %s, and this machine has workshop data. Back up %s, delete that binary, and run this command again", binary, cfg.StateDir)
 	}
 	if err != nil {
 		return Result{}, refuse("%v\nNothing was changed.", err)
@@ -98,7 +98,7 @@ func (in *Installer) Launchd(ctx context.Context, home string, uid int) (Result,
 		return result, err
 	}
 	if healthy && !modifiedSince(systemd.StartedAt(cfg.StateDir), binary, secretsPath, plistPath(home)) {
-		in.say("The job is already running with these settings.")
+		in.say("The launchd job is already running with these settings.")
 		return result, nil
 	}
 	result.Changed = true
@@ -164,10 +164,10 @@ func (in *Installer) restartJob(ctx context.Context, home string, uid int, state
 			return reason == nil || exit != ""
 		})
 		if exit != "" {
-			return fmt.Errorf("the job failed: %s", exit)
+			return fmt.Errorf("the launchd job failed: %s", exit)
 		}
 		if err != nil {
-			return fmt.Errorf("the job is not ready: %w", waiting)
+			return fmt.Errorf("the launchd job is not ready: %w", waiting)
 		}
 		return nil
 	})

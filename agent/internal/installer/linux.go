@@ -46,7 +46,7 @@ func (in *Installer) Systemd(ctx context.Context) (Result, error) {
 		return Result{}, refuse("%v\nNothing was changed.", err)
 	}
 	if len(p.settings.kept) > 0 {
-		in.say("Keeping the installed settings for %s", strings.Join(p.settings.kept, ", "))
+		in.say("Keeping the existing settings for %s", strings.Join(p.settings.kept, ", "))
 	}
 	changed, err := in.apply(ctx, p)
 	for _, note := range p.notes {
@@ -176,7 +176,7 @@ func (in *Installer) check(ctx context.Context, p *plan, installed map[string]st
 	}
 	problems := slices.Concat(checkPorts(cfg, running), in.checkInputs(ctx, p), in.checkFolders(ctx, p))
 	if (p.wasHealthy || hasWorkshopData(cfg.StateDir)) && in.replacesBuild(p.binary) { // That needs a way back.
-		problems = append(problems, refuse("a different build is in use as %s. %s", p.binary, cure.UpgradeInstead.Say(in.Binary, in.Binary)))
+		problems = append(problems, refuse("a different build is already installed at %s. %s", p.binary, cure.UpgradeInstead.Say(in.Binary, in.Binary)))
 	}
 	if running == nil && site.Listens(cfg.StateDir) {
 		problems = append(problems, refuse("an agent that was started manually is using %s: stop it first", cfg.StateDir))

@@ -103,7 +103,7 @@ func (s *settings) load(environ []string) (*config.Values, config.Config, error)
 		cfg, err = values.Config()
 	}
 	if err != nil && len(s.kept) > 0 {
-		err = refuse("%s. The installed service's settings (%s) still apply; clear one by giving it an empty value, or clear them all with --reset", cluster.MessageOf(err), strings.Join(s.kept, ", "))
+		err = refuse("%s. These settings were kept from the installed service: %s. To clear one, give it an empty value. To clear them all, add --reset", cluster.MessageOf(err), strings.Join(s.kept, ", "))
 	}
 	return values, cfg, err
 }
@@ -149,11 +149,11 @@ func (in *Installer) askForSecrets(s *settings, cfg *config.Config, healthy bool
 	if !cfg.Has(cluster.Gateway) || s.secrets.has(passwordKey) || hasWorkshopData(cfg.StateDir) {
 		return nil
 	}
-	password, err := ask("Password for the instructor", "generate one", false)
+	password, err := ask("Instructor password", "generate one", false)
 	if err != nil || password == "" {
 		return err
 	}
-	again, err := in.AskSecret("Repeat the password: ")
+	again, err := in.AskSecret("Confirm password: ")
 	if err != nil {
 		return err
 	}

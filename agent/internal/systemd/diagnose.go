@@ -56,7 +56,7 @@ func (m Manager) Diagnose(ctx context.Context, u *Unit, silent error) status.Fin
 	case strings.HasPrefix(s.Text, couldNotStart):
 		f.What = "the service " + s.Text
 	case s.Active != "active" || strings.HasPrefix(s.Text, "not ready"):
-		f.What = "the service is not ready: " + cmp.Or(strings.TrimPrefix(s.Text, "not ready: "), "it is starting")
+		f.What = "the service is not ready: " + cmp.Or(strings.TrimPrefix(s.Text, "not ready: "), "still starting")
 		if s.Restarts > 0 {
 			f.What = withLastError(f.What)
 		}
@@ -70,7 +70,7 @@ func (m Manager) Diagnose(ctx context.Context, u *Unit, silent error) status.Fin
 	case !s.Enabled:
 		f.Level, f.What, f.Cure = status.Warn, "the service is running, but won't start after a reboot", cure.EnableService.Say()
 	default:
-		f.Level, f.What, f.Cure = status.OK, "the service is running, and starts at boot", ""
+		f.Level, f.What, f.Cure = status.OK, "the service is running and set to start at boot", ""
 	}
 	return f
 }

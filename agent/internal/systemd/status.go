@@ -147,7 +147,7 @@ func Health(ctx context.Context, stateDir string) error {
 		return ErrStarting
 	}
 	if !isOwnAddress(address) {
-		return fmt.Errorf("%s does not name an address of this machine", filepath.Join(stateDir, site.AddressFile))
+		return fmt.Errorf("%s does not contain an address of this machine", filepath.Join(stateDir, site.AddressFile))
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

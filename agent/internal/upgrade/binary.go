@@ -46,13 +46,13 @@ func CheckSuccessor(ctx context.Context, path string) error {
 	}
 	err := exec.CommandContext(ctx, path, StepCommand, StepProbe).Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == 2 {
-		return fmt.Errorf("%s is an older release, and this command can't downgrade", path)
+		return fmt.Errorf("%s is an older release, and downgrades are not supported", path)
 	}
 	if errors.Is(err, fs.ErrPermission) {
 		return fmt.Errorf("%s is not executable: run chmod +x on it", path)
 	}
 	if err != nil {
-		return fmt.Errorf("%s does not run, so it may be incomplete: %w", path, err)
+		return fmt.Errorf("could not run %s (the file may be incomplete): %w", path, err)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (u *upgrader) replaceInstaller() {
 		return
 	}
 	if err := linkInto(u.unit.Binary, path); err != nil {
-		u.notes = append(u.notes, fmt.Sprintf("%s is still the older version (%v)", path, err))
+		u.notes = append(u.notes, fmt.Sprintf("%s could not be updated to the new version (%v)", path, err))
 	}
 }
 

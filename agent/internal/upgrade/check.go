@@ -65,7 +65,7 @@ func (u *upgrader) check(ctx context.Context) (current bool, err error) {
 	}
 	u.journal.To = next
 	if err := systemd.Health(ctx, u.stateDir); err != nil && !errors.Is(err, systemd.ErrStarting) && !current {
-		u.Progress(fmt.Sprintf("The service is not healthy now (%v). If the new version isn't healthy either, it will be rolled back", err))
+		u.Progress(fmt.Sprintf("The service is already unhealthy (%v). If the new version is also unhealthy, the upgrade will be rolled back", err))
 	}
 	return current, u.planUnit(ctx, generator)
 }

@@ -30,14 +30,14 @@ func (u *upgrader) awaitStable(parent context.Context) (err error) {
 	defer cancel()
 	defer func() {
 		if err != nil && parent.Err() != nil {
-			err = errors.New("it was interrupted")
+			err = errors.New("the health check was interrupted")
 		}
 	}()
 	if err := u.Manager.WaitHealthy(ctx, u.stateDir, u.waiting); err != nil {
 		return err
 	}
 	u.Progress(fmt.Sprintf("Checking that it stays healthy for %s", u.Settle))
-	pid, since, problem := 0, time.Time{}, errors.New("it did not stay healthy for long enough")
+	pid, since, problem := 0, time.Time{}, errors.New("the new version did not stay healthy long enough")
 	for {
 		status, err := u.Manager.Status(ctx)
 		if ctx.Err() != nil {

@@ -23,7 +23,7 @@ func (u *upgrader) planUnit(ctx context.Context, generator string) error {
 	text, reason := regenerate(current, systemd.ParseUnit(string(original)), u.environ, u.ReplaceUnit)
 	if u.newUnit = text; reason != "" {
 		u.newUnit = current.Text
-		u.notes = append(u.notes, fmt.Sprintf("%s was not regenerated, because %s", systemd.UnitPath, reason))
+		u.notes = append(u.notes, fmt.Sprintf("%s was not regenerated because %s", systemd.UnitPath, reason))
 	}
 	return ctx.Err()
 }
@@ -46,11 +46,11 @@ func regenerate(current, original *systemd.Unit, environ []string, discardEdits 
 	next := systemd.ParseUnit(written.Text)
 	for _, name := range slices.Sorted(maps.Keys(current.Flags)) {
 		if _, kept := next.Flags[name]; !kept {
-			return "", fmt.Sprintf("a new unit would leave out --%s. If that is a secret, move it to %s", name, service.SecretsFile)
+			return "", fmt.Sprintf("the new unit file would leave out --%s. If that flag contains a secret, move it to %s", name, service.SecretsFile)
 		}
 	}
 	if edited := differences(current, original); !discardEdits && len(edited) > 0 && len(differences(current, next)) > 0 {
-		return "", fmt.Sprintf("it differs from the unit that the previous version generates (%s). Move your changes to a drop-in with systemctl edit comfyume, then run this command again with --replace-unit", strings.Join(edited, ", "))
+		return "", fmt.Sprintf("it differs from the previous version's default unit file (%s). Move your changes to a drop-in with systemctl edit comfyume, then run this command again with --replace-unit", strings.Join(edited, ", "))
 	}
 	return written.Text, ""
 }

@@ -206,14 +206,14 @@ func (u *upgrader) ensureRunning(ctx context.Context) error {
 		return err
 	}
 	if u.ReplaceUnit && u.newUnit != u.unit.Text {
-		u.Progress("Restarting with a new unit")
+		u.Progress("Restarting with the new unit file")
 		if err := u.restartWith(ctx, u.newUnit); err != nil {
-			return errors.Join(fmt.Errorf("the new unit does not work, so the old one was restored: %w", err), u.restartWith(context.WithoutCancel(ctx), u.unit.Text))
+			return errors.Join(fmt.Errorf("the service failed to start with the new unit file, so the old one was restored: %w", err), u.restartWith(context.WithoutCancel(ctx), u.unit.Text))
 		}
 		return nil
 	}
 	if report, err := healthReport(ctx, u.stateDir); err == nil && report.Version != "" && report.Version != u.Version {
-		u.Progress("Restarting, because " + report.Version + " is still running")
+		u.Progress("Restarting the service because " + report.Version + " is still running")
 		return u.restartWith(ctx, u.unit.Text)
 	}
 	return u.start(ctx)
@@ -242,12 +242,12 @@ func (u *upgrader) start(ctx context.Context) error {
 // rollBack returns to the previous version. Its error explains the cause and what is running now.
 func (u *upgrader) rollBack(ctx context.Context, cause error) error {
 	from := u.journal.FromVersion
-	u.Progress("The upgrade failed. Going back to " + from)
+	u.Progress("The upgrade failed. Rolling back to " + from)
 	if err := u.restore(ctx); err != nil {
 		return errors.Join(fmt.Errorf("the upgrade failed: %w\nCould not roll back to %s: %w\nThe previous binary, unit file and snapshot are in %s", cause, from, err, u.previous()), u.Manager.Start(ctx))
 	}
 	if err := u.start(ctx); err != nil {
-		return fmt.Errorf("the upgrade failed: %w\n%s is installed again, but it is not healthy either: %w", cause, from, err)
+		return fmt.Errorf("the upgrade failed: %w\nRolled back to %s, but that version is also unhealthy: %w", cause, from, err)
 	}
 	return fmt.Errorf("the upgrade failed: %w\n%s is running again, and no saved work was lost", cause, from)
 }

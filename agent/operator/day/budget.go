@@ -39,7 +39,7 @@ func (d *Money) setBudget(ctx context.Context, o status.Order, midnight int64) (
 		if err := d.Agreed(ctx, operations.KindSetZeroBudget); err != nil {
 			return "", err
 		}
-		words := "Budget set to zero. Paid machines will finish their current jobs and accept no more, and none will be rented."
+		words := "Budget set to zero. Paid machines will stop accepting jobs and finish their current ones. No new machines will be rented."
 		return words, d.Commit(ctx, &operations.SetZeroBudget{Currency: amount.Currency, From: from})
 	}
 	ledger.Budget = operations.Budget{Amount: amount.Hour, Currency: amount.Currency, From: from}
@@ -62,8 +62,8 @@ func (d *Money) setRate(ctx context.Context, o status.Order) (string, error) {
 		from = "EUR"
 	}
 	if _, bad := config.ParsePrice("1 " + from); err != nil || bad != nil || rate.Hour == 0 || rate.Currency == from {
-		return "", cluster.Errorf(cluster.Invalid, "Enter what one %.3s is worth in another currency, such as 1.65 AUD.", from)
+		return "", cluster.Errorf(cluster.Invalid, "Enter the value of 1 %.3s in another currency, such as 1.65 AUD.", from)
 	}
-	words := fmt.Sprintf("Costs are also shown in %s, at 1 %s = %g %s.", rate.Currency, from, float64(rate.Hour)/1e6, rate.Currency)
+	words := fmt.Sprintf("Costs will also be shown in %s, at 1 %s = %g %s.", rate.Currency, from, float64(rate.Hour)/1e6, rate.Currency)
 	return words, d.Commit(ctx, &operations.SetDisplayRate{DisplayRate: operations.DisplayRate{From: from, Currency: rate.Currency, Rate: rate.Hour}})
 }

@@ -180,7 +180,7 @@ func (c *Clock) Concerns() []status.Problem {
 		want = min(want, renting.MaxMachines)
 	}
 	if on && up < want && world.Now()-class.From > 15*minute && !t.Ledger.Spent() {
-		what := fmt.Sprintf("the timetable calls for %s, with %d ready so far", english.Plural(int(want), "GPU machine", ""), up)
+		what := fmt.Sprintf("the timetable calls for %s, but the workshop has %d ready", english.Plural(int(want), "GPU machine", ""), up)
 		return []status.Problem{{Level: status.Warn, Cause: "warm-up", Short: "Fewer GPUs than planned", What: what, Cure: cure.AddGPU.Say()}}
 	}
 	return nil

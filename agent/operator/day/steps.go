@@ -72,7 +72,7 @@ func addDay(steps []operations.Step, o status.Order) ([]operations.Step, error) 
 	case o.Until <= world.Now():
 		return nil, errOver
 	case slices.ContainsFunc(operations.Timetable{Steps: steps}.Classes(), overlaps):
-		return nil, cluster.Errorf(cluster.Conflict, "A class is already scheduled at that time or during the 30-minute warm-up before it. Choose another time, or move or remove that class's steps first.")
+		return nil, cluster.Errorf(cluster.Conflict, "This class or its 30-minute warm-up overlaps another class. Choose a different time, or move or remove the other class's steps first.")
 	}
 	soon := func(at int64) int64 { return max(at, world.Now()) }
 	return add(steps, operations.Step{At: soon(o.At - 30*minute), Do: operations.WarmUp, N: max(1, o.N)}, operations.Step{At: soon(o.At), Do: string(policy.FreeRun)},

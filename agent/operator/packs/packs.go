@@ -122,7 +122,7 @@ func makeRoom(s *operations.Software, u cluster.User) error {
 		return cluster.Errorf(cluster.Quota, "You already have %d node pack requests open. Wait for your instructor to review them.", open)
 	case len(s.Packs) < operations.MaxPacks:
 	case over < 0:
-		return cluster.Errorf(cluster.Quota, "The node pack list is full. The instructor needs to remove some first.")
+		return cluster.Errorf(cluster.Quota, "The node pack list is full. The instructor needs to remove a node pack first.")
 	default:
 		s.Packs = slices.Delete(s.Packs, over, over+1)
 	}

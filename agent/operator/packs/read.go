@@ -36,13 +36,13 @@ var signs = sync.OnceValue(func() []sign {
 		{"pickle", "loads files that can run code (pickle)", nil, re(`pickle\.load|torch\.load|marshal\.load`)},
 		{"pip", "tries to install its own libraries, which will fail in ComfyuME", nil, re(`['"]pip['"], *['"]install`)},
 		{"routes", "adds web routes that the scan couldn't identify; they probably won't work", nil, nil},
-		{"scripts", "includes browser scripts, which you approve separately", re(`\.js$`), nil},
+		{"scripts", "includes browser scripts, which need separate approval", re(`\.js$`), nil},
 		{"binaries", "includes compiled code, which can't be reviewed", re(`\.(so|pyc|pyd|dll|exe|whl)$`), nil},
 		{"install", "includes an install.py, which won't be run", re(`^install\.py$`), nil},
 		{"modules", "uses Git submodules, which won't be downloaded", re(`^\.gitmodules$`), nil},
 		{"links", "has URLs or pip options in its requirements; those lines will be skipped", nil, nil},
-		{"pyproject", "lists its requirements in pyproject.toml; these will be installed", nil, nil},
-		{"installer-requirements", "lists its requirements in a file that install.py uses; these will be installed", nil, nil},
+		{"pyproject", "lists requirements in pyproject.toml, which will be installed", nil, nil},
+		{"installer-requirements", "has a requirements file for install.py; those requirements will be installed", nil, nil},
 		{"cupy", "imports CuPy, which isn't in its requirements, so nodes that need it will fail", nil, nil},
 	}
 })

@@ -209,9 +209,9 @@ func (d *Desk) libraryChanges(s operations.Software, p operations.Pack) (lines [
 		switch {
 		case !ok:
 		case alone.Blames != "":
-			return append([]string{m.Name + " reports that its requirements can't be installed:"}, alone.Lines...), true
+			return append([]string{m.Name + " reports that this node pack's requirements can't be installed:"}, alone.Lines...), true
 		case shared.Blames != "":
-			return append([]string{m.Name + " reports that its requirements conflict with other node packs:"}, shared.Lines...), true
+			return append([]string{m.Name + " reports that this node pack's requirements conflict with other node packs:"}, shared.Lines...), true
 		case len(alone.Lines) == 0:
 			lines = nil
 		default:

@@ -82,7 +82,7 @@ func (d *Desk) Begin(ctx context.Context, on []world.Machine, only []string, tri
 		case len(runs) == 0:
 			return nil, cluster.Errorf(cluster.Conflict, "Can't start a rehearsal because no GPUs are accepting jobs, or there are no templates. %s", cure.Doctor.Say())
 		case len(runs) > operations.MaxRuns:
-			return nil, cluster.Errorf(cluster.TooLarge, "This rehearsal would need %d jobs, which is too many. Specify only the templates you need.", len(runs))
+			return nil, cluster.Errorf(cluster.TooLarge, "This rehearsal needs %d jobs, but the limit is %d. Specify only the templates you need.", len(runs), operations.MaxRuns)
 		}
 		r.Began, r.Ended, r.Trial, r.Runs = world.Now(), 0, trial, runs
 		return &operations.SetRehearsal{Rehearsal: r}, nil

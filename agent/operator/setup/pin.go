@@ -110,7 +110,7 @@ func (d *Desk) releaseConcerns() (out []status.Problem) {
 	t := d.Operations()
 	r := describeRelease(t)
 	if r.Fallback != "" && world.Now()-t.Releases.Chosen < fallbackWarning.Milliseconds() {
-		out = append(out, status.Problem{Level: status.Warn, Cause: "comfyui-fallback", Short: "ComfyUI isn't the newest version", What: r.Fallback, Cure: cure.LastLines.Say(r.Cure)})
+		out = append(out, status.Problem{Level: status.Warn, Cause: "comfyui-fallback", Short: "Using an older ComfyUI version", What: r.Fallback, Cure: cure.LastLines.Say(r.Cure)})
 	}
 	for _, m := range d.Machines() {
 		_, switching := m.Report.Tasks[operations.VersionKey(r.Version)]

@@ -35,7 +35,7 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (string, error) {
 	case err != nil:
 		return "", err
 	case o.Verb == "comfyui/switch" && version == d.Operations().Version():
-		words := "GPU machines will use ComfyUI " + version + ". The next machine to run it will determine the pinned commit and library versions."
+		words := "GPU machines will use ComfyUI " + version + ". Its commit and library versions will be pinned from the next machine that runs it."
 		if err := d.unpin(ctx, version); err != nil {
 			return "", err
 		}

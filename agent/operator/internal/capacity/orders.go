@@ -50,7 +50,7 @@ func (c *Controller) Do(ctx context.Context, o status.Order) (string, error) {
 	case o.Verb == "renting/off":
 		return c.turnOff(ctx)
 	case !c.connected():
-		return "", cluster.Errorf(cluster.Conflict, "The leading server has no Verda credentials. %s", cure.VerdaCredentials.Say())
+		return "", cluster.Errorf(cluster.Conflict, "The leader (the server that rents machines) has no Verda credentials. %s", cure.VerdaCredentials.Say())
 	}
 	defer c.lock()()
 	switch o.Verb {
@@ -124,7 +124,7 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	}
 	budget := c.Operations().Ledger.Budget
 	c.replicasFailed, c.replicasWorked = 0, 0
-	words := fmt.Sprintf("Renting is on, for up to %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Amount, currency))
+	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Amount, currency))
 	return words, c.Commit(ctx, &operations.SetRenting{RentingSettings: s})
 }
 
@@ -134,7 +134,7 @@ func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSet
 	case s.MaxMachines < 1 || s.MaxMachines > maxMachines:
 		return invalid("The maximum number of machines must be between 1 and %d.", maxMachines)
 	case len(s.Types) > maxListed || len(s.Flags) > maxListed || len(strings.Join(s.Flags, "")) > 4000:
-		return invalid("Enter at most %d GPU types and %[1]d settings, and keep the settings short.", maxListed)
+		return invalid("Enter at most %d GPU types and %[1]d settings. The settings can total up to 4,000 characters.", maxListed)
 	case s.DiskGB != 0 && (s.DiskGB < minDiskGB || s.DiskGB > maxDiskGB):
 		return invalid("Enter a disk size from %d to %d GB.", minDiskGB, maxDiskGB)
 	case (s.Deployment == "") == (len(s.Types) == 0):
@@ -148,7 +148,7 @@ func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSet
 	}
 	for _, name := range s.Types {
 		if t, known := c.account.instanceType(name); !known || !t.Rentable() {
-			return invalid("%.40q isn't a GPU type that can be rented at Verda.", name)
+			return invalid("%.40q isn't a GPU type that Verda offers for rent.", name)
 		}
 	}
 	in := Invitation{Hostname: machineName(""), Flags: parseFlags(s.Flags), CheckOnly: true}
@@ -196,7 +196,7 @@ func checkRoom(renting operations.Renting) error {
 	case s.Deployment != "":
 		return cluster.Errorf(cluster.Conflict, "This workshop uses the container deployment %s instead of renting machines.", s.Deployment)
 	case billed >= int(s.MaxMachines):
-		return cluster.Errorf(cluster.Quota, "The limit of %s has been reached. Release one or raise the limit.", english.Plural(int(s.MaxMachines), "rented machine", ""))
+		return cluster.Errorf(cluster.Quota, "The limit of %s has been reached. Release a machine or raise the limit.", english.Plural(int(s.MaxMachines), "rented machine", ""))
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func (c *Controller) rentByHand(ctx context.Context, o status.Order) (string, er
 	row, err := c.rent(ctx, table, r)
 	switch {
 	case row.Revision != 0 && row.Stage == operations.StageRequested:
-		return fmt.Sprintf("Requested %s, but Verda hasn't confirmed it yet. Don't rent another: it will appear here if it was created.", row.Name), nil
+		return fmt.Sprintf("Requested %s, but Verda hasn't confirmed the order yet. Don't order again. If the order went through, the machine will appear here.", row.Name), nil
 	case err != nil && row.Instance == "":
 		return "", refused("Couldn't rent a machine", err)
 	}
@@ -258,7 +258,7 @@ func (c *Controller) dryRun(ctx context.Context, table operations.Table, r reque
 		err = errors.Join(client.Delete(ctx, row.Instance), deleteRemains(ctx, client, row))
 	}
 	if err != nil {
-		return "", refused("Renting a machine would fail", err)
+		return "", refused("Dry run failed", err)
 	}
 	return strings.Join(calls, "\n"), nil
 }
@@ -282,7 +282,7 @@ func (c *Controller) releaseByHand(ctx context.Context, name string) (string, er
 	words := row.Name + " will finish its jobs and then be deleted."
 	o, _ := c.decide()
 	if _, why := o.demand(); why != "" {
-		words += " Another will be rented if it is needed " + purpose(why) + ". To prevent that, turn renting off."
+		words += " Another machine will be rented if needed " + purpose(why) + ". To prevent that, turn renting off."
 	}
 	return words, nil
 }
@@ -297,7 +297,7 @@ func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) 
 	}
 	matches := slices.DeleteFunc(slices.Clone(c.account.instances), func(in seenInstance) bool { return in.Hostname != o.Name || !in.Billed() })
 	if len(matches) != 1 {
-		return "", cluster.Errorf(cluster.NotFound, "Your Verda account has %d instances with the hostname %.60q. Enter the exact hostname of one.", len(matches), o.Name)
+		return "", cluster.Errorf(cluster.NotFound, "Your Verda account has %d instances with the hostname %.60q. Enter a hostname that matches exactly one.", len(matches), o.Name)
 	}
 	in, renting := matches[0], c.Operations().Renting
 	old, known := renting.Machine(in.Hostname)
@@ -305,7 +305,7 @@ func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) 
 		return in.Hostname + " already belongs to this workshop.", nil
 	}
 	if in.GPUs == 0 || c.hostsServer(in.Hostname) {
-		return "", invalid("%s can't be adopted, because it has no GPU or is one of the workshop's servers.", in.Hostname)
+		return "", invalid("%s can't be adopted because it has no GPU or is one of the workshop's servers.", in.Hostname)
 	}
 	if err := checkRoom(renting); err != nil {
 		return "", err
@@ -315,6 +315,6 @@ func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) 
 		Type: in.Type, Location: in.Location, Spot: in.Spot, Price: c.account.price(in.Instance),
 		Instance: in.ID, OSVolume: in.OSVolume, Requested: world.Now(), KeepUntil: until, After: renting.Newest(),
 	}
-	words := fmt.Sprintf("Adopted %s. It will be kept until %s, then deleted, along with everything on its OS volume, as soon as the workshop has no work for it.", row.Name, c.clock(until))
+	words := fmt.Sprintf("Adopted %s. It will be kept until %s. After that, the machine and everything on its OS volume will be deleted once it is no longer needed.", row.Name, c.clock(until))
 	return words, c.put(ctx, &row)
 }

@@ -32,7 +32,7 @@ func (c *Controller) problems(o *observation, s *snapshot) []status.Problem {
 		}
 		return []status.Problem{{
 			Level: status.Fail, Cause: "renting", Short: "Can't rent or delete machines",
-			What: "the leading server has no Verda credentials, so it can't rent machines or delete the ones that are being billed", Cure: cure.VerdaCredentials.Say(),
+			What: "the leader has no Verda credentials, so the workshop can't rent machines or delete the ones you're paying for", Cure: cure.VerdaCredentials.Say(),
 		}}
 	}
 	return slices.Concat(callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account))
@@ -44,7 +44,7 @@ func callProblems(o *observation, s *snapshot) (out []status.Problem) {
 		if a := s.attempts[task]; a.err != nil && (o.Now-a.failingSince >= tolerance || errors.Is(a.err, verda.ErrUnauthorized)) {
 			out = append(out, status.Problem{
 				Level: status.Warn, Cause: "prices", Since: a.failingSince, Short: "Can't read the Verda account",
-				What: fmt.Sprintf("cannot %s at Verda: %v", task, a.err), Cure: cure.VerdaClient.Say(),
+				What: fmt.Sprintf("cannot %s from Verda: %v", task, a.err), Cure: cure.VerdaClient.Say(),
 			})
 			break
 		}
@@ -63,7 +63,7 @@ func callProblems(o *observation, s *snapshot) (out []status.Problem) {
 	}
 	if a := s.attempts[taskSweep]; a.err != nil && o.Now-a.failingSince >= tolerance {
 		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "leftovers", Since: a.failingSince, Short: "Can't clean up at Verda",
+			Level: status.Warn, Cause: "leftovers", Since: a.failingSince, Short: "Can't delete leftover Verda resources",
 			What: "a deleted machine's OS volume or startup script couldn't be removed: " + a.err.Error(), Cure: cure.DeleteAtVerda.Say(),
 		})
 	}
@@ -92,14 +92,14 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 		case failed(row) && age < hour:
 			out = append(out, status.Problem{
 				Level: status.Warn, Cause: "rental " + row.Name, Since: row.Released, Short: row.Name + " failed and was released",
-				What: fmt.Sprintf("machine %s was released for deletion because %s", row.Name, cause(row.Reason)), Cure: cure.TryOneMachine.Say(),
+				What: fmt.Sprintf("machine %s was released because %s", row.Name, cause(row.Reason)), Cure: cure.TryOneMachine.Say(),
 			})
 		}
 	}
 	if o.Renting.On && o.Now-s.replicasFailed < failurePause {
 		out = append(out, status.Problem{
 			Level: status.Fail, Cause: "renting paused", Since: s.replicasFailed, Short: "Containers are paused",
-			What: fmt.Sprintf("no container replica was ready for %d minutes, so none is started for %d hours or until the renting settings are saved again", joinLimit/minute, failurePause/hour), Cure: cure.CheckScaling.Say(),
+			What: fmt.Sprintf("no container replica was ready after %d minutes, so containers are paused for %d hours or until you save the renting settings again", joinLimit/minute, failurePause/hour), Cure: cure.CheckScaling.Say(),
 		})
 	}
 	if o.Renting.On && keepsFailing(rows, o.Now) {
@@ -125,7 +125,7 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 		if in.Tags[tagKey] != "" {
 			out = append(out, status.Problem{
 				Level: status.Fail, Cause: "billed " + strings.ToLower(in.Hostname), Short: in.Hostname + " won't be deleted automatically",
-				What: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It belongs to another workshop, or was rented after the restored backup was made", in.Hostname),
+				What: fmt.Sprintf("the instance %s was rented by ComfyuME and is being billed, but this workshop has no record of it and won't delete it. It either belongs to another workshop or is newer than the backup you restored", in.Hostname),
 				Cure: cure.AdoptOrDelete.Say(),
 			})
 			continue
@@ -156,7 +156,7 @@ func accountProblems(o *observation, a *account) (out []status.Problem) {
 	if needed := a.fundsNeeded(o, class); a.balance.Currency != "" && a.balance.Amount < needed {
 		out = append(out, status.Problem{
 			Level: status.Warn, Cause: "balance", Short: "Verda balance is low",
-			What: fmt.Sprintf("the Verda balance is %s, but about %s is needed. If it reaches zero, Verda terminates all machines and deletes all volumes, including the shared volume",
+			What: fmt.Sprintf("the Verda balance is %s, but about %s is needed. If it reaches zero, Verda will terminate all machines and delete all volumes, including the shared volume",
 				status.Money(max(0, a.balance.Amount), a.balance.Currency), status.Money(needed, a.balance.Currency)),
 			Cure: cure.TopUp.Say(),
 		})
@@ -172,8 +172,8 @@ func accountProblems(o *observation, a *account) (out []status.Problem) {
 	}
 	if delay := a.containers.scaling.DownDelay; s.On && delay.Milliseconds() > 5*minute {
 		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "scale-down", Short: "Idle containers are billed for too long",
-			What: fmt.Sprintf("the deployment %s keeps idle replicas for %s before it stops them", a.containers.name, delay), Cure: cure.ShortenDelay.Say(),
+			Level: status.Warn, Cause: "scale-down", Short: "Idle containers stay running too long",
+			What: fmt.Sprintf("the deployment %s keeps idle replicas running for %s, and you're billed for that time", a.containers.name, delay), Cure: cure.ShortenDelay.Say(),
 		})
 	}
 	return out

@@ -129,7 +129,7 @@ func (c *Controller) rent(ctx context.Context, table operations.Table, r request
 	}
 	script, err := c.Invite(ctx, invitation)
 	if err != nil {
-		return row, fmt.Errorf("could not create the machine's invitation: %w", err)
+		return row, fmt.Errorf("could not generate the machine's setup script: %w", err)
 	}
 
 	ordering, cancel := context.WithTimeout(ctx, orderDeadline)
@@ -214,7 +214,7 @@ func (c *Controller) choose(renting operations.Renting, r request) (operations.R
 	for _, name := range r.types {
 		t, known := c.account.instanceType(name)
 		if !known || !t.Rentable() {
-			why = fmt.Errorf("the GPU type %.40q is not listed at Verda", name)
+			why = fmt.Errorf("the GPU type %.40q is not offered by Verda", name)
 			continue
 		}
 		for _, location := range c.account.locations(renting.Settings, name, r.spot) {
@@ -245,7 +245,7 @@ func refusedLately(rows []operations.Rented, next operations.Rented) bool {
 func affordable(l operations.Ledger, price jobs.Price) error {
 	switch b := l.Budget; {
 	case !b.IsSet() || b.Currency != price.Currency || price.Hour <= 0:
-		return fmt.Errorf("renting requires a budget and a price in %s", price.Currency)
+		return fmt.Errorf("renting requires a budget in %s and a known hourly price", price.Currency)
 	case b.Amount-l.Used() < price.Hour*shortestRental/hour:
 		return fmt.Errorf("the remaining budget of %s would not cover %d minutes of rental", status.Money(max(0, b.Amount-l.Used()), b.Currency), shortestRental/minute)
 	}

@@ -59,35 +59,35 @@ func describe(row operations.Rented) string {
 	case row.Stage == operations.StageRequested:
 		return "Waiting for Verda to confirm the order"
 	case row.Stage == operations.StageRunning && row.Joined == 0:
-		return "Waiting for it to join the workshop"
+		return "Waiting for the machine to join the workshop"
 	case row.Stage == operations.StageRunning && row.Ready == 0:
 		return "Setting up"
 	case row.Stage == operations.StageRunning:
 		return "Ready"
 	case row.Stage == operations.StageDraining:
-		return "Finishing its jobs before it is deleted, because " + cause(row.Reason)
+		return "Finishing its jobs. It will then be deleted because " + cause(row.Reason)
 	case row.Instance == "":
-		return "Not rented, because " + cause(row.Reason)
+		return "Not rented because " + cause(row.Reason)
 	case row.Stage == operations.StageDeleted:
-		return "Deleted, because " + cause(row.Reason)
+		return "Deleted because " + cause(row.Reason)
 	}
-	return "Being deleted, because " + cause(row.Reason)
+	return "Being deleted because " + cause(row.Reason)
 }
 
 func cause(why operations.Reason) string {
 	return cmp.Or(map[operations.Reason]string{
 		operations.ReleasedIdle:       "it was idle",
 		operations.ReleasedClassEnded: "the class ended",
-		operations.ReleasedBudget:     "the budget is spent",
+		operations.ReleasedBudget:     "the budget ran out",
 		operations.ReleasedByAdmin:    "it was released",
-		operations.ReleasedRentingOff: "renting machines was turned off",
+		operations.ReleasedRentingOff: "renting was turned off",
 		operations.ReleasedOverLimit:  "the maximum number of machines was lowered",
 		operations.ReleasedNotJoined:  fmt.Sprintf("it didn't join the workshop within %d minutes", joinLimit/minute),
 		operations.ReleasedNotReady:   fmt.Sprintf("its setup didn't finish within %d minutes", readyLimit/minute),
 		operations.ReleasedSilent:     fmt.Sprintf("it stopped responding for %d minutes", silenceLimit/minute),
 		operations.ReleasedFailed:     "Verda couldn't start it",
-		operations.ReleasedReclaimed:  "it was reclaimed or deleted at Verda",
-		operations.ReleasedNoStock:    "its type was sold out",
+		operations.ReleasedReclaimed:  "Verda reclaimed it or it was removed from your Verda account",
+		operations.ReleasedNoStock:    "its GPU type was out of stock",
 		operations.ReleasedRefused:    "Verda refused the order",
 		operations.ReleasedNotCreated: "the order didn't go through",
 	}[why], string(why))
