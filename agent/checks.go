@@ -167,9 +167,9 @@ func checkAccounts(table func(func(*people.Table)), prepared func() error) life.
 				}
 			})
 			if all == out {
-				return "", cluster.Errorf(cluster.Unavailable, "no one can sign in: %s, %d blocked", english.Plural(all, "account", ""), out)
+				return "", cluster.Errorf(cluster.Unavailable, "no one can sign in (%s, %d blocked)", english.Plural(all, "account", ""), out)
 			}
-			return fmt.Sprintf("%d can sign in, %d blocked", all-out, out), nil
+			return fmt.Sprintf("%s can sign in, %d blocked", english.Plural(all-out, "user", ""), out), nil
 		},
 	}
 }

@@ -122,11 +122,14 @@ func checkDisk(look func() (status.Space, error)) life.Check {
 			if err != nil {
 				return "", err
 			}
-			forecast := "unknown"
-			if s.Full != status.FullUnknown {
-				forecast = status.FullWords(s.Full)
+			forecast := fmt.Sprintf("expected to reach %d%% %s", DiskFull, status.FullWords(s.Full))
+			switch s.Full {
+			case status.FullUnknown:
+				forecast = fmt.Sprintf("time to reach %d%% is unknown", DiskFull)
+			case status.FullNever:
+				forecast = fmt.Sprintf("not expected to reach %d%%", DiskFull)
 			}
-			detail := fmt.Sprintf("%d%% used, %s free (expected to reach %d%%: %s)", s.Used, humanize.Bytes(uint64(s.Free)), DiskFull, forecast)
+			detail := fmt.Sprintf("%d%% used, %s free (%s)", s.Used, humanize.Bytes(uint64(s.Free)), forecast)
 			switch {
 			case s.Used >= DiskFull:
 				return detail + "; new jobs, uploads and results are being rejected", cluster.Errorf(cluster.NoSpace, "the disk is full")

@@ -161,9 +161,9 @@ func (a *Agent) upgradeChecks() (out []life.Check) {
 			},
 		})
 	}
-	warnWhile("upgrade", cure.FinishUpgrade.Say(), "an upgrade of this machine has not finished yet", func() bool { return trial.Active(a.cfg.StateDir) })
+	warnWhile("upgrade", cure.FinishUpgrade.Say(), "this machine's upgrade has not finished yet", func() bool { return trial.Active(a.cfg.StateDir) })
 	if core := a.node.Core; core != nil {
-		warnWhile(upgrade.CheckHistory, cure.ReviewHistory.Say(), "an older release ran on this server and couldn't load some saved work; that work has been archived", core.Raft.Unreviewed)
+		warnWhile(upgrade.CheckHistory, cure.ReviewHistory.Say(), "some saved work was archived because an older release running on this server couldn't load it", core.Raft.Unreviewed)
 	}
 	return out
 }

@@ -443,7 +443,7 @@ func (a *Accounts) put(ctx context.Context, due map[cluster.User]Account, ifAbse
 func (a *Accounts) writeSeen(seen map[cluster.User]string) error {
 	raw, err := json.Marshal(seen)
 	if err != nil {
-		return fmt.Errorf("could not record which accounts have been set up: %w", err)
+		return fmt.Errorf("could not save the account setup record: %w", err)
 	}
 	return folder.Write(filepath.Join(a.dir, AppliedFile), raw)
 }
@@ -455,11 +455,11 @@ func (a *Accounts) readSeen() (map[cluster.User]string, error) {
 		return seen, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("could not read the record of which accounts have been set up: %w", err)
+		return nil, fmt.Errorf("could not read the account setup record: %w", err)
 	}
 	if err := json.Unmarshal(b, &seen); err != nil {
 		// Forgetting costs one more entry of the given passwords, no more.
-		a.log.Warn("the record of which accounts have been set up is corrupt; ignoring it and reapplying the configured passwords where needed", "file", AppliedFile)
+		a.log.Warn("the account setup record is corrupt; ignoring it and reapplying the configured passwords where needed", "file", AppliedFile)
 		return map[cluster.User]string{}, nil
 	}
 	return seen, nil

@@ -173,7 +173,7 @@ func seen(v status.View, id string) (status.Job, error) {
 			return j, nil
 		}
 	}
-	return status.Job{}, cluster.Errorf(cluster.NotFound, "job %q was not found among the queued and recent jobs", id)
+	return status.Job{}, cluster.Errorf(cluster.NotFound, "no queued or recent job matches %q", id)
 }
 
 // retry queues an ended job again and answers the new one's id.

@@ -65,7 +65,7 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	case lead == "":
 		return "", cluster.Errorf(cluster.NoLeader, "snapshots must be restored on the leader, and there is currently no leader")
 	default:
-		return "", cluster.Errorf(cluster.Conflict, "snapshots must be restored on the leader; run this on %s", a.nameOf(lead))
+		return "", cluster.Errorf(cluster.Conflict, "snapshots must be restored on the leader; run this command on %s", a.nameOf(lead))
 	}
 	im, err := consensus.ReadImage(from)
 	switch {

@@ -39,7 +39,7 @@ func UsualLife(kind status.PassKind) time.Duration {
 // instructor's own ComfyUI.
 func (a *API) Pass(ctx context.Context, u cluster.User, kind status.PassKind, life time.Duration) (Pass, error) {
 	if a.Sign == nil {
-		return Pass{}, cluster.Errorf(cluster.Forbidden, "a GPU-only machine cannot sign users in; create the %s on a server (%s)", kind, cure.SeeNodes.Say())
+		return Pass{}, cluster.Errorf(cluster.Forbidden, "cannot create a %s on a GPU-only machine; run this command on a server (%s)", kind, cure.SeeNodes.Say())
 	}
 	own := config.OwnName(cluster.User(a.cfg.AdminUsername))
 	if u = cmp.Or(u, own); u == own {

@@ -82,7 +82,7 @@ func (a *API) salvage(w http.ResponseWriter, r *http.Request) {
 	name := r.URL.Query().Get("name")
 	i := slices.IndexFunc(asides, func(x consensus.Aside) bool { return x.Name == name })
 	if i < 0 {
-		site.Refuse(w, cluster.Errorf(cluster.NotFound, "there is no earlier history %q on this server: %s", name, cure.SeeSalvage.Say()))
+		site.Refuse(w, cluster.Errorf(cluster.NotFound, "there is no archive %q on this server; %s", name, cure.SeeSalvage.Say()))
 		return
 	}
 	s, err := NewSalvage(r.Context(), c, asides[i])
@@ -120,7 +120,7 @@ func NewSalvage(ctx context.Context, c *node.Core, aside consensus.Aside) (*Salv
 	}
 	old, ok := m.(*state.Machine)
 	if !ok {
-		return nil, fmt.Errorf("the earlier history has an unexpected type: %T", m)
+		return nil, fmt.Errorf("the archive has an unexpected type: %T", m)
 	}
 	s := &Salvage{aside: aside, docs: map[cluster.User][]files.Doc{}, files: map[cluster.User][]files.File{}, said: map[cluster.User][]takes.Take{}}
 	var known []people.Person

@@ -74,7 +74,7 @@ func (a *API) transfer(w http.ResponseWriter, r *http.Request) {
 func (a *API) handOver(ctx context.Context, to string) error {
 	c := a.node.Core
 	if c == nil {
-		return cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine; run this on a server")
+		return cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine; run this command on a server")
 	}
 	return a.node.Lead.Do(ctx, func(ctx context.Context, leader cluster.NodeID, _ bool) error {
 		return a.node.Client.Call(ctx, leader, node.VerbTransfer, to, nil)
@@ -125,7 +125,7 @@ func (a *API) Foresee(ctx context.Context, c *node.Core, verb string) Forecast {
 	case me < 0 && verb == "recover" && a.cfg.Has(cluster.Queue) && c.LeftAlone(ctx):
 		left, _ := c.Raft.Left()
 		f.Allowed = true
-		f.Text = fmt.Sprintf("This server will become the leader again, using the workshop data it had at %s. Changes that other servers accepted after that are not included. All other machines will rejoin automatically.", c.Machine.TimeZone().Stamp(left.Left, time.DateTime))
+		f.Text = fmt.Sprintf("This server will become the leader again, using its copy of the workshop data from %s. Later changes accepted by other servers will not be included. All other machines will rejoin automatically.", c.Machine.TimeZone().Stamp(left.Left, time.DateTime))
 		return f
 	case me < 0:
 		f.Text = "This machine has no copy of the workshop data: " + a.node.Core.Waits()
@@ -215,7 +215,7 @@ func (a *API) take(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(20 * time.Millisecond)
 	}
 	if !c.Raft.Leads() {
-		site.Refuse(w, cluster.Errorf(cluster.Unavailable, "this server has taken over but is not the leader yet; %s", cure.SeeLogSoon.Say()))
+		site.Refuse(w, cluster.Errorf(cluster.Unavailable, "recovery has started, but this server is not the leader yet; %s", cure.SeeLogSoon.Say()))
 		return
 	}
 	f.Text = fmt.Sprintf("%s is now the leader (generation %s).", a.node.Self.Name, c.Raft.Lineage().Generation)

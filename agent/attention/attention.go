@@ -93,7 +93,7 @@ func failed(people []status.Person) (out []status.Problem) {
 		}
 	}
 	if more := len(out) - maxFailed; more > 0 {
-		out = append(out[:maxFailed], status.Problem{Level: status.Warn, What: "the most recent job also failed for " + english.Plural(more, "other person", "other people"), Short: english.Plural(more, "more failed job", ""), Cure: cure.SeePeople.Say()})
+		out = append(out[:maxFailed], status.Problem{Level: status.Warn, What: english.Plural(more, "other user's last job", "other users' last jobs") + " also failed", Short: english.Plural(more, "more failed job", ""), Cure: cure.SeePeople.Say()})
 	}
 	return out
 }

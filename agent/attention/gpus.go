@@ -66,7 +66,7 @@ func described(d reports.Described, workers []status.Worker) (out []status.Probl
 		for _, form := range p.Forms {
 			if p.Given && !form.Given {
 				out = append(out, status.Problem{
-					Level: status.Warn, What: fmt.Sprintf("node pack %q on GPU %s has different scripts from the ones you allowed; participants still get the allowed version", p.Name, form.Workers[0]),
+					Level: status.Warn, What: fmt.Sprintf("the scripts in node pack %q on GPU %s differ from those you approved; participants still get the approved version", p.Name, form.Workers[0]),
 					Short: "Changed scripts on " + gpu(workers, form.Workers[0]), Cure: cure.AllowPack.Say(p.Name),
 				})
 				break
@@ -75,7 +75,7 @@ func described(d reports.Described, workers []status.Worker) (out []status.Probl
 	}
 	if n := len(waiting); n > 0 {
 		out = append(out, status.Problem{
-			Level: status.Warn, What: fmt.Sprintf("node pack scripts need your approval to run in participants' browsers: %s. Until you approve them, the nodes work but their custom controls are missing", quotedNames(waiting)),
+			Level: status.Warn, What: fmt.Sprintf("node pack scripts from %s need your approval to run in participants' browsers. Until you approve them, the nodes work but their custom controls are missing", quotedNames(waiting)),
 			Short: english.Plural(n, "node pack", "") + " to review", Cure: cure.AllowPack.Say(waiting[0]),
 		})
 	}

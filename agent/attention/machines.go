@@ -55,7 +55,7 @@ func (f Facts) machines(seen status.View) (out []status.Problem) {
 		}
 		if n.Level > seen.Head.Level {
 			out = append(out, status.Problem{
-				Level: status.Warn, What: fmt.Sprintf("machine %s is running a newer version (%s): the workshop uses data format %d, but that machine supports up to %d", n.Name, n.Version, seen.Head.Level, n.Level),
+				Level: status.Warn, What: fmt.Sprintf("machine %s is running a newer version (%s) that supports data format %d, but the workshop still uses format %d", n.Name, n.Version, n.Level, seen.Head.Level),
 				Short: n.Name + " has a newer version", Cure: cure.UpgradeOthers.Say(),
 			})
 		}

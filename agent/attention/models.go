@@ -23,7 +23,7 @@ func withoutLink(all []status.Template) (out []status.Problem) {
 	for _, model := range slices.Sorted(maps.Keys(users)) {
 		out = append(out, status.Problem{
 			Level: status.Warn, Short: status.NoModelLink, Cure: cure.GiveLink.Say(model),
-			What: fmt.Sprintf("no download link for %s, which %s %s", path.Base(model), quotedNames(users[model]), english.PluralWord(len(users[model]), "needs", "need")),
+			What: fmt.Sprintf("no download link for %s, required by %s %s", path.Base(model), english.PluralWord(len(users[model]), "template", ""), quotedNames(users[model])),
 		})
 	}
 	return out

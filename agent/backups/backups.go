@@ -353,13 +353,13 @@ func (p *backupPlace) problem(every time.Duration) error {
 	case p.err != nil:
 		return p.err
 	case p.damaged > 0:
-		return cluster.Errorf(cluster.Internal, "found %s in the backups in %s; the next backup will save fresh copies", english.Plural(p.damaged, "corrupt file", ""), p.vault.Place())
+		return cluster.Errorf(cluster.Internal, "found %s in backup target %s; the next backup will save fresh copies", english.Plural(p.damaged, "corrupt file", ""), p.vault.Place())
 	case p.verifyErr != nil:
 		return p.verifyErr
 	case p.last != nil && p.last.Missing > 0:
 		return cluster.Errorf(cluster.Internal, "%s missing from the last backup in %s", english.Plural(p.last.Missing, "file is", "files are"), p.vault.Place())
 	case !p.behind.IsZero() && late > 3*every+time.Minute:
-		return cluster.Errorf(cluster.Unavailable, "the workshop has changed, but there has been no backup to %s for %s", p.vault.Place(), late.Round(time.Second))
+		return cluster.Errorf(cluster.Unavailable, "changes have not been backed up to %s for %s", p.vault.Place(), late.Round(time.Second))
 	case p.drill != nil && !p.drill.Proven():
 		return cluster.Errorf(cluster.Internal, "the last restore drill could not recover everything from %s: %s", p.vault.Place(), p.drill)
 	}
@@ -412,7 +412,7 @@ func (b *Backups) words() (out string) {
 		if s.Proven == 0 {
 			out += ", restore not tested yet"
 		} else {
-			out += ", last successful restore test " + b.core.Machine.TimeZone().Stamp(time.UnixMilli(s.Proven), time.DateTime)
+			out += ", last successful restore drill " + b.core.Machine.TimeZone().Stamp(time.UnixMilli(s.Proven), time.DateTime)
 		}
 	}
 	return out

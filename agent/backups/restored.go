@@ -132,7 +132,7 @@ func emptyFolder(dir string) error {
 // A place that is away does not stand in the way of the others.
 func findBackup(ctx context.Context, cfg *config.Config, name string) (v *backup.Vault, m *backup.Manifest, err error) {
 	if len(cfg.BackupTo) == 0 {
-		return nil, nil, cluster.Errorf(cluster.Invalid, "specify where the backups are with --backup-to=dir:FOLDER or --backup-to=s3:ADDRESS, or pass the recovery kit with --env-file=KIT")
+		return nil, nil, cluster.Errorf(cluster.Invalid, "specify the backup target with --backup-to=dir:FOLDER or --backup-to=s3:ADDRESS, or pass the recovery kit with --env-file=KIT")
 	}
 	var failed []error
 	for _, t := range cfg.BackupTo {
@@ -152,7 +152,7 @@ func findBackup(ctx context.Context, cfg *config.Config, name string) (v *backup
 	switch {
 	case m != nil:
 		for _, err := range failed {
-			logger(cfg).Warn("could not check a backup target, which may have a newer backup", "err", err)
+			logger(cfg).Warn("could not check one of the backup targets; it may contain a newer backup", "err", err)
 		}
 		return v, m, nil
 	case len(failed) == 1:

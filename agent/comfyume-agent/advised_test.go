@@ -113,7 +113,7 @@ func situations() []situation {
 		{line: `agent upgrade`, says: "service is not installed|no such file", reason: "these agents are not services; the compat stage upgrades one"},
 		{line: `raft transfer$`, says: "the only voting server", reason: "two machines have one vote"},
 		{line: `raft (promote|recover)`, says: "no recovery is needed", reason: "nobody is lost here; tests of the swarm lose them"},
-		{line: `raft salvage .`, says: "there is no earlier history", reason: "likewise"},
+		{line: `raft salvage .`, says: "there is no archive", reason: "likewise"},
 		{line: `backup init --kit=kit.env`, says: "file exists", reason: "this test began with it"},
 		{line: `backup drill`, first: newKit},
 		{line: `class lower`, says: "has not raised their hand", reason: "nobody here raises one; the browser tests do"},

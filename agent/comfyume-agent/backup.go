@@ -24,7 +24,7 @@ type backupCommands struct {
 	Status  backupStatus  `cmd:"" help:"Show the status of each backup target and its last restore drill."`
 	Verify  backupVerify  `cmd:"" help:"Verify every file in a backup against its checksum."`
 	Drill   backupDrill   `cmd:"" help:"Test a backup by restoring it to an empty folder, using only the recovery kit, and verifying the result."`
-	Restore backupRestore `cmd:"" help:"Restore the workshop from a backup, rebuild a lost server on an empty machine, or extract files to a folder."`
+	Restore backupRestore `cmd:"" help:"Restore the workshop from a backup, rebuild a lost server on a new machine, or extract files to a folder."`
 }
 
 // backupAsked is the body of the requests.
@@ -60,7 +60,7 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 		return err
 	}
 	if out.Problem != "" {
-		fmt.Fprintf(c.err, "Backup setup was only partly completed: %s. %s\n", out.Problem, cure.BackupInitAgain.Say())
+		fmt.Fprintf(c.err, "Backup setup is incomplete: %s. %s\n", out.Problem, cure.BackupInitAgain.Say())
 	}
 	switch {
 	case out.Kit == "" && file != nil:

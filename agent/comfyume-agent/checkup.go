@@ -74,7 +74,7 @@ func checkup(ctx context.Context, t *terminal, g *grammar, given map[string]stri
 func needsSudo(stateDir string) status.Finding {
 	return status.Finding{
 		Check: "agent", Node: doctor.ThisMachine, Level: status.Warn, Unchecked: true, Cure: cure.SudoDoctor.Say(),
-		What: "checking the agent and the workshop requires sudo, because this user can't read " + stateDir,
+		What: "checking the agent and the workshop requires sudo because you don't have permission to read " + stateDir,
 	}
 }
 
@@ -113,7 +113,7 @@ func checkSilentService(ctx context.Context, t *terminal, unit *systemd.Unit, gi
 	problem.What = "the service's settings are invalid: " + err.Error()
 	if errors.Is(err, fs.ErrPermission) {
 		problem.Level, problem.Unchecked, problem.Cure = status.Warn, true, cure.SudoDoctor.Say()
-		problem.What = "this machine could not be checked, because reading the service's settings requires sudo"
+		problem.What = "this machine could not be checked because reading the service's settings requires sudo"
 	}
 	local.Findings = append(local.Findings, problem)
 	return local.Check(ctx)

@@ -76,7 +76,7 @@ type queueQuota struct {
 	Queued  int64  `placeholder:"N" help:"Maximum jobs waiting or running; further jobs are rejected. 0 means no limit."`
 	Running int64  `placeholder:"N" help:"Maximum jobs running at the same time. 0 means no limit."`
 	Minutes int64  `name:"gpu-minutes" placeholder:"N" help:"Maximum GPU minutes per 24 hours. 0 means no limit."`
-	Disk    string `placeholder:"SIZE" help:"Storage quota, e.g. 20GB; 0 removes it. If this is the only flag, the other limits are unchanged; otherwise, any you omit are set to 0."`
+	Disk    string `placeholder:"SIZE" help:"Storage quota, e.g. 20GB, or 0 to remove it. Used alone, this flag leaves the other limits unchanged. Otherwise, omitted limits are reset to 0."`
 }
 
 func (q *queueQuota) Run(ctx context.Context, c *client) error {

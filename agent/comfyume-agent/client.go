@@ -79,9 +79,9 @@ func connectTo(t *terminal, g *grammar, dir string) (*client, error) {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, &exit{exitUnreachable, fmt.Sprintf("no agent is running with the state folder %s: start one, or choose another folder with --state-dir", dir)}
 		case errors.Is(err, fs.ErrPermission):
-			return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the state folder as this user: run this command with sudo (the folder is %s)", dir)}
+			return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the state folder %s: permission denied; run this command with sudo", dir)}
 		case err != nil:
-			return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the state folder as this user: %v", err)}
+			return nil, &exit{exitUnreachable, fmt.Sprintf("cannot read the state folder: %v", err)}
 		}
 		addr = strings.TrimSpace(string(b))
 	}

@@ -14,7 +14,7 @@ type completionCommand struct{ kongcompletion.Completion }
 
 // Help replaces the library's description.
 func (*completionCommand) Help() string {
-	return "Prints a line to add to your shell's startup file. Defaults to your login shell."
+	return "Prints a line to add to your shell's startup file. If you don't name a shell, your login shell is used."
 }
 
 // completing reports whether a shell is asking for tab completions. Shells put the line in

@@ -13,7 +13,7 @@ import (
 )
 
 type diskCommand struct {
-	Block bool   `help:"Check this machine's disk and exit with code 1 if it is at least 90% full. For scripts; works without a running agent."`
+	Block bool   `help:"Check this machine's disk and exit with code 1 if it is at least 90% full. Intended for scripts, and works without a running agent."`
 	Path  string `arg:"" optional:"" type:"path" help:"Check the disk that contains this folder (requires --block). Default: the state folder."`
 }
 

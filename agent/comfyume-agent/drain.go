@@ -18,7 +18,7 @@ import (
 
 type nodeDrain struct {
 	Name     string        `arg:"" help:"Machine name or ID, or a unique prefix."`
-	Undo     bool          `help:"End the drain, so the machine accepts jobs again."`
+	Undo     bool          `help:"Stop draining the machine so it accepts jobs again."`
 	Deadline time.Duration `placeholder:"10m" help:"Stop waiting after this long and exit with code 1. The machine stays drained."`
 	HandBack bool          `name:"hand-back" help:"At the deadline (immediately if there is none), requeue any jobs still running so they restart on another machine. This happens even if you press Ctrl-C."`
 }
@@ -78,7 +78,7 @@ func (d *nodeDrain) wait(ctx context.Context, c *client, n status.Node) error {
 		newer, err := c.view(ctx)
 		switch {
 		case ctx.Err() != nil:
-			return fmt.Errorf("%s: stopped waiting with %s; the machine stays drained", n.Name, remaining(jobsOn(v, n)))
+			return fmt.Errorf("stopped waiting for %s, which has %s; the machine stays drained", n.Name, remaining(jobsOn(v, n)))
 		case err != nil && !passes(err):
 			return err
 		case err == nil:
@@ -136,7 +136,7 @@ func (d *nodeDrain) late(c *client, v status.View, n status.Node, took time.Dura
 			return err
 		}
 	}
-	return fmt.Errorf("%s: %s after %s; the machine stays drained. Run the command again to keep waiting, cancel the jobs, or end the drain with --undo", n.Name, remaining(at), d.Deadline)
+	return fmt.Errorf("%s: %s after %s; the machine stays drained. You can run the command again to keep waiting, cancel the jobs, or stop draining with --undo", n.Name, remaining(at), d.Deadline)
 }
 
 // jobsOn are the jobs that a node's workers hold.

@@ -39,11 +39,11 @@ type grammar struct {
 	Model     model.Commands `cmd:"" help:"List, download, verify and delete models."`
 	Pack      plan.Pack      `cmd:"" help:"Review, install and remove node packs (custom nodes), and control their browser scripts."`
 	ComfyUI   comfyCommands  `cmd:"" name:"comfyui" help:"Update or roll back ComfyUI on the GPU machines."`
-	Doctor    doctorCommand  `cmd:"" help:"Check this machine and the workshop for problems, and suggest fixes. Exits with code 1 on a failure, or 3 on a warning."`
+	Doctor    doctorCommand  `cmd:"" help:"Check this machine and the workshop for problems, and suggest fixes. Exits with code 1 if a check fails, or 3 if there are warnings."`
 	Rehearse  plan.Rehearse  `cmd:"" help:"Run every template on every GPU machine, and report whether the workshop is ready for class."`
 	Timetable plan.Timetable `cmd:"" help:"Schedule warm-up, class modes and the end of class. Times are in the workshop's time zone."`
 	Cost      plan.Cost      `cmd:"" help:"Show costs, and set the budget and machine prices."`
-	Rent      plan.Rent      `cmd:"" help:"Rent and delete GPU machines at Verda."`
+	Rent      plan.Rent      `cmd:"" help:"Rent GPU machines from Verda and delete them."`
 	Notify    plan.Notify    `cmd:"" help:"Test notifications."`
 	Disk      diskCommand    `cmd:"" help:"Show each machine's disk usage and when its disk is expected to fill up."`
 	Backup    backupCommands `cmd:"" help:"Back up and restore the workshop. Run these commands on the server that was started with --backup-to."`
@@ -51,9 +51,9 @@ type grammar struct {
 	Raft      raftCommands   `cmd:"" aliases:"replication" help:"Inspect and recover the replicated log that stores the workshop's data."`
 	User      userCommands   `cmd:"" help:"Manage accounts, sign-in cards and API tokens."`
 	Config    configCommands `cmd:"" help:"Show and change settings."`
-	Install   installCommand `cmd:"" help:"Install the agent as a service (systemd or launchd), start it and check it. Run it again to change settings; those you don't pass are kept. Secrets are read from the environment, a file or a hidden prompt."`
+	Install   installCommand `cmd:"" help:"Install the agent as a service (systemd or launchd), start it and check it. Run it again to change settings; any you omit keep their current values. Secrets are read from the environment, a file or a hidden prompt."`
 	Unit      unitCommand    `cmd:"" help:"Generate a systemd unit that runs the agent with the given settings."`
-	Upgrade   upgradeCommand `cmd:"" help:"Upgrade this machine's systemd service. Checks the new version first, and goes back to the old one if it doesn't become healthy. Run as root. If it is interrupted, run it again."`
+	Upgrade   upgradeCommand `cmd:"" help:"Upgrade this machine's systemd service. Checks the new version first, and rolls back if the service doesn't become healthy. Requires root. If the upgrade is interrupted, run the command again."`
 	Version   versionCommand `cmd:"" help:"Print the version."`
 
 	Completion completionCommand `cmd:"" help:"Set up tab completion for bash, zsh or fish."`

@@ -32,7 +32,7 @@ func tasks() []task {
 		{"Run a class", []summary{
 			{"class", "Announcements and handouts"},
 			{"queue", "View, pause or limit jobs"},
-			{"job", "Cancel, retry or reorder"},
+			{"job", "Cancel, retry or move jobs"},
 			{"submit", "Queue a workflow file"},
 			{"user", "Accounts and sign-in cards"},
 			{"connect", "Use ComfyUI from local apps"},
@@ -41,7 +41,7 @@ func tasks() []task {
 			{"timetable", "Schedule the day"},
 			{"rehearse", "Test every template"},
 			{"cost", "Costs and budget"},
-			{"rent", "Rent GPUs at Verda"},
+			{"rent", "Rent GPUs from Verda"},
 			{"model", "Download and verify models"},
 			{"pack", "Install node packs"},
 			{"comfyui", "Update or roll back ComfyUI"},
@@ -50,7 +50,7 @@ func tasks() []task {
 		}},
 		{"Monitor and troubleshoot", []summary{
 			{"status", "Workshop overview"},
-			{"doctor", "Find problems and fixes"},
+			{"doctor", "Diagnose problems"},
 			{"errors", "Look up a user's errors"},
 			{"disk", "Disk usage"},
 			{"notify", "Test notifications"},

@@ -9,7 +9,7 @@ import (
 )
 
 type importCommands struct {
-	V1 importV1 `cmd:"" name:"v1" help:"Import files, accounts and settings from a ComfyuME v1 installation. The result is reported for each file and setting, and it is safe to import again."`
+	V1 importV1 `cmd:"" name:"v1" help:"Import files, accounts and settings from a ComfyuME v1 installation. Reports the result for each file and setting. Safe to run more than once."`
 }
 
 // importV1 are the fields of importv1.Sources as flags.

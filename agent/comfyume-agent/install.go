@@ -24,8 +24,8 @@ import (
 type installCommand struct {
 	settingFlags `embed:""`
 	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user to run the agent as. It is created if needed. Default: root if the agent starts ComfyUI or runs a hook command, otherwise comfyume."`
-	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the service, e.g. 2GiB, or none. Default: a share of this machine's memory."`
-	Reset        bool   `help:"Discard the installed service's flags instead of keeping those you don't pass again. Secrets and the state folder are kept."`
+	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the service, e.g. 2GiB, or none. Default: based on this machine's total memory."`
+	Reset        bool   `help:"Discard the installed service's flags and use only the ones you pass now. Secrets and the state folder are kept."`
 }
 
 // Run succeeds once the service is healthy, whatever else doctor finds: a new workshop has no GPU yet.
@@ -54,7 +54,7 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	case !isRoot:
 		return &exit{exitUsage, "installing the service requires root: run this command again with sudo"}
 	case !t.systemd.Available():
-		return &exit{exitUsage, "this machine doesn't run systemd, so no service can be installed. In a container, start the agent directly, with the same flags"}
+		return &exit{exitUsage, "cannot install the service because this machine doesn't run systemd. In a container, start the agent directly with the same flags"}
 	default:
 		result, err = in.Systemd(ctx)
 	}
@@ -75,7 +75,7 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 	return t.show(reply, func(w io.Writer) {
 		_, _ = fmt.Fprintln(w)
 		plan.Checkup(w, found, true)
-		_, _ = fmt.Fprintf(w, "\nComfyuME %s is installed as %s, and its service is running.\n", version, result.Binary)
+		_, _ = fmt.Fprintf(w, "\nComfyuME %s is installed at %s, and its service is running.\n", version, result.Binary)
 		if len(steps) > 0 {
 			_, _ = fmt.Fprintln(w, "Next steps:")
 		}
@@ -99,7 +99,7 @@ func nextSteps(cfg *config.Config, found status.Checkup) []string {
 			steps = append(steps, "Get a sign-in link for the dashboard: "+cure.SignInLink.Say(cfg.AdminUsername))
 		}
 		if entries, err := os.ReadDir(cfg.Templates); err == nil && len(entries) == 0 {
-			steps = append(steps, fmt.Sprintf("Copy the workflows that every participant should get into %s.", cfg.Templates))
+			steps = append(steps, fmt.Sprintf("Copy your templates (workflows for all participants) into %s.", cfg.Templates))
 		}
 	}
 	if lacks["GPUs"] && cfg.Core() && !cfg.Has(cluster.GPU) {
@@ -108,9 +108,9 @@ func nextSteps(cfg *config.Config, found status.Checkup) []string {
 	switch {
 	case !lacks["backups"] || !cfg.Keeps():
 	case len(cfg.BackupTo) == 0:
-		steps = append(steps, "Turn on backups, to another disk or an S3 bucket: "+cure.AddBackups.Say())
+		steps = append(steps, "Set up backups to another disk or an S3 bucket: "+cure.AddBackups.Say())
 	default:
-		steps = append(steps, "If you haven't yet, initialise backups and save the recovery kit: "+cure.InitBackups.Say())
+		steps = append(steps, "If you haven't already, initialise backups and save the recovery kit: "+cure.InitBackups.Say())
 	}
 	return steps
 }

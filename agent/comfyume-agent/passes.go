@@ -102,7 +102,7 @@ func (u *userSignout) Run(ctx context.Context, c *client) error {
 	if err := c.post(ctx, person(u.Name, "signout"), nil, nil, nil); err != nil {
 		return err
 	}
-	return c.told(map[string]any{"name": u.Name, "signed_out": true}, "%s is signed out everywhere and their links and API tokens are revoked; their password still works", u.Name)
+	return c.told(map[string]any{"name": u.Name, "signed_out": true}, "signed %s out of all browsers and revoked their sign-in links and API tokens; their password still works", u.Name)
 }
 
 func person(name, what string) string { return "/api/users/" + url.PathEscape(name) + "/" + what }

@@ -14,12 +14,12 @@ import (
 )
 
 type raftCommands struct {
-	Ls       raftList         `cmd:"" help:"Show the servers that store workshop data, their replication status and the fault tolerance."`
+	Ls       raftList         `cmd:"" help:"Show the servers that store workshop data, their replication status and the workshop's fault tolerance."`
 	Transfer raftTransfer     `cmd:"" help:"Transfer leadership to another voting server. No data is lost."`
 	Promote  raftTake         `cmd:"" help:"Make this standby server the leader after all voting servers are permanently lost. Shows what data could be lost before asking you to confirm."`
 	Recover  raftTake         `cmd:"" help:"Make this voting server the leader after the other voters are permanently lost. Shows what data could be lost before asking you to confirm."`
 	Remove   nodeForget       `cmd:"" help:"Same as 'node remove'."`
-	Salvage  raftSalvage      `cmd:"" help:"List or restore changes that were set aside when this server rejoined the workshop with conflicting data."`
+	Salvage  raftSalvage      `cmd:"" help:"List or restore changes that were archived when this server rejoined the workshop with conflicting data."`
 	Snapshot snapshotCommands `cmd:"" help:"Save or restore the workshop's data, excluding media files and models."`
 }
 

@@ -61,7 +61,7 @@ func (r *backupRestore) Run(ctx context.Context, t *terminal, g *grammar) error 
 	if err := c.post(ctx, "/api/backup/restore", nil, ask, &said); err != nil {
 		return err
 	}
-	return t.told(said, "%s Files are being copied to this machine in the background, and are read from the backup until the copy finishes.", said.Text)
+	return t.told(said, "%s Files are being copied to this machine in the background. Until that finishes, they are served from the backup.", said.Text)
 }
 
 // resolveTime fixes the zone of a time that was given in place of a backup's name, and says which
@@ -85,7 +85,7 @@ func (r *backupRestore) person(ctx context.Context, c *client) error {
 		return err
 	}
 	for _, one := range out.Renamed {
-		fmt.Fprintln(c.err, "restored under another name:", one)
+		fmt.Fprintln(c.err, "restored under a different name:", one)
 	}
 	for _, one := range out.Failed {
 		fmt.Fprintln(c.err, "not restored:", one)

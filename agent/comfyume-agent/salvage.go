@@ -23,7 +23,7 @@ import (
 
 type raftSalvage struct {
 	asking
-	Name string `arg:"" optional:"" help:"Name of the earlier history (changes left out when this server rejoined) to restore. Omit it to list the histories."`
+	Name string `arg:"" optional:"" help:"Archive to restore. An archive holds changes that were left out when this server rejoined the workshop. Omit the name to list the archives."`
 }
 
 func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
@@ -37,15 +37,15 @@ func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone)
 	}
 	i := slices.IndexFunc(list.Left, func(l admin.Left) bool { return l.Name == s.Name })
 	if i < 0 {
-		return &exit{exitNotFound, fmt.Sprintf("there is no earlier history %q on this server; %s", s.Name, cure.SeeSalvage.Say())}
+		return &exit{exitNotFound, fmt.Sprintf("there is no archive %q on this server; %s", s.Name, cure.SeeSalvage.Say())}
 	}
 	found := list.Left[i]
 	describeLeft(c.err, found, zone)
 	if len(found.Jobs)+len(found.Docs)+found.Files == 0 {
 		return c.told(found, "%s has nothing to restore", s.Name)
 	}
-	fmt.Fprintln(c.err, "Unfinished jobs will run again. Existing data is not overwritten: workflows and other documents whose names are taken are restored as \"NAME (salvaged)\", and files go under salvaged/. Passwords are not changed.")
-	if err := s.confirm(c.terminal, "Restore this history?"); err != nil {
+	fmt.Fprintln(c.err, "Unfinished jobs will run again. Existing data and passwords will not be overwritten. If a workflow or other document with the same name exists, the restored copy is named \"NAME (salvaged)\". Files are restored to salvaged/.")
+	if err := s.confirm(c.terminal, "Restore this archive?"); err != nil {
 		return err
 	}
 	var rest admin.Left
@@ -58,10 +58,10 @@ func (s *raftSalvage) Run(ctx context.Context, c *client, zone cluster.TimeZone)
 func (s *raftSalvage) list(c *client, all []admin.Left, zone cluster.TimeZone) error {
 	return c.show(admin.LeftBehind{Schema: 1, Left: all}, func(w io.Writer) {
 		if len(all) == 0 {
-			fmt.Fprintln(c.err, "there is no earlier history on this server; check the other servers too")
+			fmt.Fprintln(c.err, "there is no archive on this server; check the other servers too")
 			return
 		}
-		fmt.Fprintln(w, "NAME\tGENERATION\tSET ASIDE\tJOBS\tDOCUMENTS\tFILES\tPASSWORDS")
+		fmt.Fprintln(w, "NAME\tGENERATION\tARCHIVED\tJOBS\tDOCUMENTS\tFILES\tPASSWORDS")
 		for _, l := range all {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%d\t%d\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime), len(l.Jobs), len(l.Docs), l.Files, len(l.Accounts))
 		}
@@ -73,7 +73,7 @@ func (s *raftSalvage) list(c *client, all []admin.Left, zone cluster.TimeZone) e
 const maxListed = 20
 
 func describeLeft(out io.Writer, l admin.Left, zone cluster.TimeZone) {
-	fmt.Fprintf(out, "%s (generation %s, set aside %s) contains data missing from the workshop: %s, %s, %s\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime),
+	fmt.Fprintf(out, "%s (generation %s, archived %s) contains data missing from the workshop: %s, %s, %s\n", l.Name, l.Lineage.Generation, zone.Stamp(l.Left, time.DateTime),
 		english.Plural(len(l.Jobs), "job", "jobs"), english.Plural(len(l.Docs), "document", "documents"), english.Plural(l.Files, "file", "files"))
 	for _, part := range []struct {
 		noun string

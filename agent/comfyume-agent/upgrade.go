@@ -15,11 +15,11 @@ import (
 )
 
 type upgradeCommand struct {
-	File        string        `arg:"" optional:"" type:"path" completion-predictor:"file" help:"The new binary. Default: the binary that you are running."`
+	File        string        `arg:"" optional:"" type:"path" completion-predictor:"file" help:"Path to the new binary. Default: this binary."`
 	Check       bool          `help:"Only check that the upgrade is possible. The service keeps running."`
 	ReplaceUnit bool          `help:"Regenerate the systemd unit even if it was edited by hand. Drop-ins are always kept."`
-	Wait        time.Duration `default:"10m" placeholder:"DURATION" help:"How long the new version may take to become healthy. Default: 10m."`
-	Settle      time.Duration `default:"15s" placeholder:"DURATION" help:"How long it must then stay healthy. Default: 15s."`
+	Wait        time.Duration `default:"10m" placeholder:"DURATION" help:"How long to wait for the new version to become healthy. Default: 10m."`
+	Settle      time.Duration `default:"15s" placeholder:"DURATION" help:"How long the new version must stay healthy for the upgrade to succeed. Default: 15s."`
 	Root        string        `hidden:"" help:"Folder that contains /etc/systemd, for tests."`
 }
 

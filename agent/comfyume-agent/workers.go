@@ -21,7 +21,7 @@ type workerCommands struct {
 	Restart workerAct  `cmd:"" help:"Restart ComfyUI on a GPU. Its running job is requeued."`
 	Stop    workerAct  `cmd:"" help:"Stop ComfyUI on a GPU until you start it again."`
 	Start   workerAct  `cmd:"" help:"Start ComfyUI on a stopped GPU."`
-	Free    workerAct  `cmd:"" help:"Free the memory of an idle GPU."`
+	Free    workerAct  `cmd:"" help:"Free memory on an idle GPU."`
 	Release workerAct  `cmd:"" help:"Return a quarantined GPU to service so it accepts jobs again."`
 }
 
@@ -83,9 +83,9 @@ func (w *workerAct) Run(ctx context.Context, c *client) error {
 func newWorkerCommands() workerCommands {
 	return workerCommands{
 		Restart: workerAct{verb: status.RestartWorker, done: "restarting ComfyUI on GPU %s; " + cure.SeeWorkers.Say()},
-		Stop:    workerAct{verb: status.StopWorker, done: "ComfyUI on GPU %s is stopped until you start it again"},
+		Stop:    workerAct{verb: status.StopWorker, done: "ComfyUI on GPU %s will stay stopped until you start it again"},
 		Start:   workerAct{verb: status.StartWorker, done: "starting ComfyUI on GPU %s; " + cure.SeeWorkers.Say()},
-		Free:    workerAct{verb: status.FreeWorker, done: "freed the memory on GPU %s; the next job will reload its models"},
-		Release: workerAct{verb: status.ReleaseWorker, done: "GPU %s is out of quarantine"},
+		Free:    workerAct{verb: status.FreeWorker, done: "freed memory on GPU %s; the next job will reload its models"},
+		Release: workerAct{verb: status.ReleaseWorker, done: "GPU %s is back in service"},
 	}
 }
