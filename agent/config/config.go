@@ -281,7 +281,7 @@ func (c *Config) Validate() error {
 	case c.RetainTrash > 0 && c.RetainTrash < time.Hour:
 		return bad("--retain-trash=%s: must be at least one hour, e.g. 24h", c.RetainTrash)
 	case len(c.BackupTo) > 0 && !c.Keeps():
-		return bad("--backup-to=%s: only a machine with the gateway or backup role stores all the files needed for a backup", c.BackupTo[0].Spec)
+		return bad("--backup-to=%s: requires the gateway or backup role; other roles do not store all the files needed for a backup", c.BackupTo[0].Spec)
 	case c.Has(cluster.Backup) && len(c.BackupTo) == 0:
 		return bad("the backup role needs a backup target: add --backup-to=dir:/mnt/backup (a folder on another disk), or add --backup-to=s3:https://HOST/BUCKET and set R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY")
 	case len(c.BackupTo) > 0 && c.BackupEvery < time.Second:

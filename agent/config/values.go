@@ -167,7 +167,7 @@ func (l *loader) unquote() {
 		}
 	}
 	if len(changed) > 0 {
-		l.out.Notes = append(l.out.Notes, "removed the quotes around "+strings.Join(changed, ", ")+" (docker run --env-file keeps them). If a password really includes quotes, put it in a file and set that file's path in the same variable with the suffix "+FileSuffix)
+		l.out.Notes = append(l.out.Notes, "removed the quotes around "+strings.Join(changed, ", ")+" (docker run --env-file does not strip them). If a password really includes quotes, save the password in a file and set NAME"+FileSuffix+" to that file's path, where NAME is the original variable")
 	}
 }
 
@@ -326,7 +326,7 @@ func (v *Values) Text(name string) string {
 			return r.Text
 		}
 	}
-	panic("agent: no setting is called " + name) // a defect, found by every test
+	panic("agent: unknown setting " + name) // a defect, found by every test
 }
 
 // Given reports whether somebody set it.

@@ -60,9 +60,9 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 		case err != nil:
 			return err
 		case mode == policy.Sprint && a.N <= 0:
-			return cluster.Errorf(cluster.Invalid, "Job limit mode needs a number of jobs per person, such as 3.")
+			return cluster.Errorf(cluster.Invalid, "Specify the number of jobs per person for Job limit mode, such as 3.")
 		case mode == policy.WindDown && a.Until <= v.Now().UnixMilli():
-			return cluster.Errorf(cluster.Invalid, "Wind down mode needs a class end time in the future, such as 17:30.")
+			return cluster.Errorf(cluster.Invalid, "Specify a future end time for Wind down mode, such as 17:30.")
 		}
 		return cluster.Commit(ctx, p, &state.SetClass{Mode: string(mode), N: a.N, Until: a.Until})
 	case status.SetQuota:
@@ -199,7 +199,7 @@ func moved(out cluster.Outcome, err error) error {
 		return fmt.Errorf("could not read the list of moved jobs: %w", err)
 	}
 	if len(moved.IDs) == 0 {
-		return cluster.Errorf(cluster.Conflict, "none of these jobs is still waiting, so there is nothing to move")
+		return cluster.Errorf(cluster.Conflict, "these jobs are no longer waiting, so they cannot be moved")
 	}
 	return nil
 }

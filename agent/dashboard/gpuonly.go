@@ -113,7 +113,7 @@ func (g *GPUOnly) readOnly(v status.View) string {
 	if len(cores) == 0 {
 		return "This is a GPU-only machine, and no server is responding."
 	}
-	return "This is a GPU-only machine, so it can show the workshop but cannot change it. To make changes, use the dashboard or command line on " + strings.Join(cores, " or ") + "."
+	return "This is a GPU-only machine, so you can view the workshop here but cannot change it. To make changes, use the dashboard or command line on " + strings.Join(cores, " or ") + "."
 }
 
 // Pass refuses: a machine that runs participants' code must not see one.

@@ -92,9 +92,9 @@ func (v *Core) survives(s consensus.Status) string {
 	case n == 1 && len(silent) == 1:
 		return fmt.Sprintf("Only %s can accept changes, and it is not responding; %s.", silent[0], cure.Promote.Say())
 	case n == 1 && len(standby) > 0:
-		return fmt.Sprintf("%s is the leader and %s is on standby. The workshop data survives a crash or power cut, and everything already replicated survives the loss of %s (%s).", voters[0], standby[0], voters[0], cure.Promote.Say())
+		return fmt.Sprintf("%s is the leader and %s is on standby. The workshop data would survive a crash or power cut. Replicated data would also survive the loss of %s (%s).", voters[0], standby[0], voters[0], cure.Promote.Say())
 	case n == 1:
-		return fmt.Sprintf("The workshop data is stored on one machine (%s). It survives a crash or power cut, but not the loss of that machine or its disk.", voters[0])
+		return fmt.Sprintf("The workshop data is stored on one machine (%s). It would survive a crash or power cut, but not the loss of that machine or its disk.", voters[0])
 	case n == 2:
 		return "There are 2 voting servers, so losing either would block all changes. This is temporary: the workshop automatically adjusts to 1 or 3 voting servers."
 	case len(silent) >= (n+1)/2:
@@ -102,5 +102,5 @@ func (v *Core) survives(s consensus.Status) string {
 	case len(silent) > 0:
 		return fmt.Sprintf("There are %d voting servers, and %s is not responding. The workshop data is safe, but losing another server would block all changes.", n, silent[0])
 	}
-	return fmt.Sprintf("There are %d voting servers, so the workshop data survives the loss of any one machine.", len(voters))
+	return fmt.Sprintf("There are %d voting servers, so the workshop data would survive the loss of any one machine.", len(voters))
 }

@@ -68,7 +68,7 @@ func TestPortsAreTestedByConnecting(t *testing.T) {
 		want  fault
 		text  string
 	}{
-		{Running, `{"ready":true}`, "", "responds"},
+		{Running, `{"ready":true}`, "", "is responding"},
 		{Running, `{"ready":false}`, "closed", "not ready"},
 		{Running, "nginx", "not-serving", "HTTP 200"},
 		{Down, "nginx", "port", "another program"},
@@ -124,7 +124,7 @@ func TestCertificateIsTheOneThatIsServed(t *testing.T) {
 	defer server.Close()
 	p := gatewayAt(server.Listener.Addr().String(), Running)
 	p.TLSCert, p.TLSKey = cert, key
-	expect(t, p.ports(t.Context()), "", "responds")
+	expect(t, p.ports(t.Context()), "", "is responding")
 	expect(t, p.certificate(t.Context()), "untrusted", "doesn't trust")
 
 	p.gateway.Domain = func() string { return "changed.example.net" }

@@ -148,7 +148,7 @@ func portIsFree(address string) []sign {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return ill("port", "another program is listening on %s", address)
 	case errors.Is(err, fs.ErrPermission):
-		return unchecked("could not check that %s is available, because that requires sudo", address)
+		return unchecked("checking whether %s is available requires sudo", address)
 	}
 	return ill("closed", "cannot listen on %s: %v", address, err)
 }
@@ -186,11 +186,11 @@ func (p *patient) servesPages(ctx context.Context, address string) []sign {
 	case answer.ready == nil:
 		return p.notServing(address, fmt.Errorf("its health check returned HTTP %d", answer.status))
 	case !*answer.ready:
-		return ill("closed", "the gateway responds on %s, but is not ready for participants", address)
+		return ill("closed", "the gateway is responding on %s, but is not ready for participants", address)
 	case p.agent != Running:
-		return ill("port", "a gateway responds on %s, but it may belong to another agent", address)
+		return ill("port", "a gateway is responding on %s, but it may belong to another agent", address)
 	}
-	return well("the gateway responds on %s", address)
+	return well("the gateway is responding on %s", address)
 }
 
 func (p *patient) redirects(ctx context.Context, address string) []sign {
@@ -241,7 +241,7 @@ func (p *patient) certificate(ctx context.Context) []sign {
 		return ill("untrusted", "this machine doesn't trust the certificate, so browsers may show a warning (%v)", err)
 	}
 	if p.agent == Down {
-		return unchecked("%s for %s, but the certificate that the gateway serves can't be checked until the agent is ready", subject, f.Host())
+		return unchecked("%s for %s, but the gateway's live certificate can't be checked until the agent is ready", subject, f.Host())
 	}
 	return well("%s for %s, valid until %s", subject, f.Host(), f.Day(f.Leaf().NotAfter))
 }
@@ -288,7 +288,7 @@ func (p *patient) dns(ctx context.Context) []sign {
 		public = port(p.gatewayAddress())
 	}
 	if answer, err := p.request(ctx, net.JoinHostPort(domain, public), true); err == nil && answer.ready != nil {
-		return well("%s, where a gateway responds", resolves)
+		return well("%s, and a gateway is responding there", resolves)
 	}
 	return ill(faultUnreached, "%s, which is not this machine, and no gateway could be reached there", resolves)
 }

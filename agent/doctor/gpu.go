@@ -50,7 +50,7 @@ func (p *patient) driver(ctx context.Context) []sign {
 			if needs, _ := strconv.Atoi(string(m[1])); needs > can {
 				out = ill("driver", "the driver supports up to %s, but the installed PyTorch needs CUDA %d", driver, needs)
 			} else if can == math.MaxInt {
-				out = unchecked("could not check that the driver supports CUDA %d, which the installed PyTorch needs", needs)
+				out = unchecked("could not check whether the driver supports CUDA %d, which the installed PyTorch needs", needs)
 			}
 		}
 	}
@@ -140,7 +140,7 @@ func (p *patient) models(ctx context.Context) (out []sign) {
 		}
 		for _, name := range all {
 			if ctx.Err() != nil {
-				return append(out, unchecked("there was not enough time to read every model")...)
+				return append(out, unchecked("timed out before all models could be checked")...)
 			}
 			if _, err := os.Stat(name); err == nil && !readable(name) {
 				continue
@@ -159,7 +159,7 @@ func (p *patient) models(ctx context.Context) (out []sign) {
 	case out != nil:
 		return out[:min(len(out), 10)]
 	case n > 0:
-		return well("%s can read %s, with no damaged headers", who, english.Plural(n, "file", ""))
+		return well("%s can read %s; no corrupt headers were found", who, english.Plural(n, "file", ""))
 	case p.Share != "":
 		if _, err := install.Mounted(p.Share); err != nil {
 			return unchecked("could not check the models: %v", err)

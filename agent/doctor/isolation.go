@@ -15,21 +15,21 @@ import (
 // describeIsolation explains one kind of protection. It reports false if there is nothing to say.
 // The fix for a failed self-check names the worker.
 func describeIsolation(node string, kind status.Isolation, worker cluster.WorkerID) (status.Finding, bool) {
-	const noLandlock, leaks = "private workspaces without Landlock, ", ", so absolute paths can leak files between participants"
+	const noLandlock, leaks = "jobs run in private workspaces, but Landlock ", ", so workflows can use absolute paths to read other participants' files"
 	f := status.Finding{Check: "isolation", Node: node, Level: status.Warn}
 	switch kind {
 	case status.IsolationPending, status.IsolationSimulator:
 		return f, false
 	case status.IsolationLandlock:
-		f.Level, f.What = status.OK, "private workspaces with Landlock"
+		f.Level, f.What = status.OK, "jobs run in private workspaces protected by Landlock"
 	case status.IsolationTurnedOff:
-		f.What, f.Cure = noLandlock+"which is turned off"+leaks, cure.TurnOnLandlock.Say()
+		f.What, f.Cure = noLandlock+"is turned off"+leaks, cure.TurnOnLandlock.Say()
 	case status.IsolationNoLandlock:
-		f.What, f.Cure = noLandlock+"which this kernel or container doesn't provide"+leaks, cure.GetLandlock.Say()
+		f.What, f.Cure = noLandlock+"isn't available in this kernel or container"+leaks, cure.GetLandlock.Say()
 	case status.IsolationNotLinux:
-		f.What, f.Cure = noLandlock+"which macOS doesn't have"+leaks, cure.UseLinux.Say()
+		f.What, f.Cure = noLandlock+"isn't available on macOS"+leaks, cure.UseLinux.Say()
 	case status.IsolationFailed:
-		f.Level, f.What, f.Cure = status.Fail, "the workspace self-check failed, so no jobs are accepted", cure.FixSelfCheck.Say(worker, worker)
+		f.Level, f.What, f.Cure = status.Fail, "the workspace self-check failed, so no jobs can run", cure.FixSelfCheck.Say(worker, worker)
 	case status.IsolationAttached:
 		f.What, f.Cure = "an attached ComfyUI can't isolate node packs, so they can expose one participant's files to another", cure.ManageComfyUI.Say()
 	default:
@@ -84,9 +84,9 @@ func plannedIsolation(cfg *config.Config, node string) (found []status.Finding) 
 	}
 	for _, kind := range kinds {
 		if f, ok := describeIsolation(node, kind, ""); ok {
-			f.What = "once the agent starts: " + f.What
+			f.What = "expected once the agent starts: " + f.What
 			if f.Level == status.OK {
-				f.Level, f.Unchecked, f.What = status.Warn, true, f.What+", if its self-check passes"
+				f.Level, f.Unchecked, f.What = status.Warn, true, f.What+" (if the self-check passes)"
 			}
 			found = append(found, f)
 		}

@@ -25,7 +25,7 @@ func TestEachKindOfIsolationIsExplained(t *testing.T) {
 		level  status.Level // "" for no finding
 		says   []string
 	}{
-		{"Landlock", status.Worker{State: "idle", Isolation: status.IsolationLandlock}, status.OK, []string{"GPU a/0: private workspaces with Landlock"}},
+		{"Landlock", status.Worker{State: "idle", Isolation: status.IsolationLandlock}, status.OK, []string{"GPU a/0: jobs run in private workspaces protected by Landlock"}},
 		{"turned off", status.Worker{State: "idle", Isolation: status.IsolationTurnedOff}, status.Warn, []string{"turned off", "absolute paths", "remove --comfyui-landlock=false"}},
 		{"old kernel", status.Worker{State: "idle", Isolation: status.IsolationNoLandlock}, status.Warn, []string{"kernel", "absolute paths", "Linux 5.19"}},
 		{"Mac", status.Worker{State: "idle", Isolation: status.IsolationNotLinux}, status.Warn, []string{"macOS", "absolute paths"}},
@@ -60,7 +60,7 @@ func TestIsolationIsReportedOncePerMachine(t *testing.T) {
 		Nodes:   []status.Node{{Name: "drained", Drained: "admin"}},
 	}}
 	w.isolation()
-	const want = "ok|isolation|a|GPU a/0, a/1: private workspaces with Landlock|\nok|isolation|b|GPU b/0: private workspaces with Landlock|"
+	const want = "ok|isolation|a|GPU a/0, a/1: jobs run in private workspaces protected by Landlock|\nok|isolation|b|GPU b/0: jobs run in private workspaces protected by Landlock|"
 	if got := lines(w.found); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}

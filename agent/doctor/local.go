@@ -64,7 +64,7 @@ func With(c status.Checkup, more ...status.Finding) status.Checkup {
 	return sum(all, machineReady, gpuMachineNotReady)
 }
 
-var errNeedsRoot = errors.New("that requires sudo")
+var errNeedsRoot = errors.New("sudo is required")
 
 // agentUsers returns the user that the agent runs as.
 func (p *patient) agentUsers() (sandbox.Users, error) {

@@ -118,7 +118,7 @@ func (w *ward) machines(ctx context.Context) {
 		if c.Share != "" && shares == nil {
 			shares = []string{c.Share}
 		} else if c.Share != "" && !slices.Contains(shares, c.Share) {
-			w.note(status.Warn, "share", n.Name, "the machine's shared volume differs from the one used by the other machines or in the last rehearsal", cure.RightVolume.Say())
+			w.note(status.Warn, "share", n.Name, "this machine's shared volume differs from the one that the other machines or the last rehearsal used", cure.RightVolume.Say())
 		}
 		for _, place := range c.Comfies[:min(len(c.Comfies), peer.MaxWorkers)] {
 			if other := drivers[place]; other != "" {
@@ -187,7 +187,7 @@ func (w *ward) templates() {
 	case runs > 0:
 		w.note(status.OK, "templates", "", fmt.Sprintf("%d of %d templates have all the nodes and models they need", runs, len(w.Templates)), "")
 	case len(w.Templates) > 0 && !slices.ContainsFunc(w.Workers, reports.Answers):
-		const what = "the templates' nodes and models can't be checked until a GPU is online"
+		const what = "templates can't be checked for missing nodes and models until a GPU is online"
 		w.found = append(w.found, status.Finding{Check: "templates", Level: status.Warn, Unchecked: true, What: what})
 	}
 }

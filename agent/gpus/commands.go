@@ -134,7 +134,7 @@ func (w *worker) obey(ctx context.Context, in command) error {
 		return nil
 	}
 	if w.process == nil {
-		return cluster.Errorf(cluster.Conflict, "ComfyUI on GPU %s is not managed by the agent; start or stop it on the GPU's own machine, or let the agent manage it with --comfyui-dir", w.id)
+		return cluster.Errorf(cluster.Conflict, "ComfyUI on GPU %s is not managed by the agent; start or stop it on the machine where it runs, or let the agent manage it with --comfyui-dir", w.id)
 	}
 	by := "by " + in.Actor
 	switch in.Do {
@@ -166,7 +166,7 @@ func (f *Fleet) printed(in LogAsk) (status.Printed, error) {
 		return status.Printed{}, err
 	}
 	if w.process == nil {
-		return status.Printed{}, cluster.Errorf(cluster.Conflict, "ComfyUI on GPU %s is not managed by the agent, so its log is only available on the GPU's own machine", w.id)
+		return status.Printed{}, cluster.Errorf(cluster.Conflict, "ComfyUI on GPU %s is not managed by the agent, so its log is only available on the machine where it runs", w.id)
 	}
 	out := status.Printed{Worker: w.id, Lines: []status.Line{}}
 	if in.Lines <= 0 || in.Lines > maxPrinted {

@@ -275,7 +275,7 @@ func (f *Fleet) survey(ctx context.Context) ([]card, sandbox.Users, error) {
 	}
 	all, tool, err := sensors.Reader{}.Read(ctx)
 	if err == nil && len(all) == 0 {
-		err = fmt.Errorf("no GPU was found: %s lists none", tool)
+		err = fmt.Errorf("%s found no GPUs", tool)
 	}
 	if err != nil {
 		return nil, users, fmt.Errorf("%w (to run without a GPU, use --comfyui-args=--cpu)", err)

@@ -39,8 +39,8 @@ type Commands struct {
 	Handouts list    `cmd:"" help:"List handouts and how many participants have opened each one."`
 	Recall   recall  `cmd:"" help:"Retract handouts. Participants keep any copies they have saved."`
 	Lesson   lesson  `cmd:"" help:"Start or end a lesson. During a lesson, each workflow you run is handed out as the next step."`
-	Look     look    `cmd:"" name:"view" aliases:"look" help:"Print a link to a read-only view of a participant's workspace, asking their permission first if required."`
-	Looks    looks   `cmd:"" name:"view-consent" aliases:"looks" help:"Show or set whether viewing a workspace needs the participant's permission."`
+	Look     look    `cmd:"" name:"view" aliases:"look" help:"Print a link to a read-only view of a participant's workspace. If permission is required, the participant is asked first."`
+	Looks    looks   `cmd:"" name:"view-consent" aliases:"looks" help:"Show or set whether you need a participant's permission to view their workspace."`
 	Dailies  dailies `cmd:"" name:"overnight" aliases:"dailies" help:"Show, schedule or stop overnight renders."`
 }
 

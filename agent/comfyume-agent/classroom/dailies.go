@@ -16,8 +16,8 @@ import (
 type dailies struct {
 	From   string `placeholder:"HH:MM" help:"Start time, in the workshop's time zone. Default: now."`
 	Until  string `placeholder:"HH:MM" xor:"end" help:"End time, e.g. 07:00."`
-	Budget string `placeholder:"AMOUNT" help:"Spending limit, as money (\"20 EUR\") or GPU time (90m, 4h). Default: no limit."`
-	Stop   bool   `xor:"end" help:"Stop rendering now. Unfinished renders stay queued until overnight renders are next scheduled."`
+	Budget string `placeholder:"AMOUNT" help:"Spending limit: an amount (\"20 EUR\") or GPU time (90m, 4h). Default: no limit."`
+	Stop   bool   `xor:"end" help:"Stop rendering now. Unfinished renders stay queued for the next overnight session."`
 }
 
 // Run plans the night, ends it, or says how it stands.

@@ -46,10 +46,10 @@ func (h *handout) Run(ctx context.Context, a Agent) error {
 	}
 	lacks := ""
 	if len(given.Missing) > 0 {
-		lacks = "\nThe workflow uses files that are missing from your workspace: " + strings.Join(given.Missing, ", ") + ". Upload them in ComfyUI and hand the workflow out again"
+		lacks = "\nThe workflow uses files that are missing from your workspace: " + strings.Join(given.Missing, ", ") + ". Upload them in ComfyUI, then resend the handout"
 	}
 	if len(given.Problems) > 0 {
-		lacks += "\nThe workflow opens with values in the wrong fields: " + given.Problems[0] + ". Correct that node's fields in ComfyUI and hand the workflow out again"
+		lacks += "\nThe workflow will open with values in the wrong fields: " + given.Problems[0] + ". Correct that node's fields in ComfyUI, then resend the handout"
 	}
 	return a.Told(given, "sent handout %d: %s%s", given.Number, ask.Name, lacks)
 }

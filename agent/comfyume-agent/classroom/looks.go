@@ -25,7 +25,7 @@ func (l *look) Run(ctx context.Context, a Agent) error {
 }
 
 type looks struct {
-	Mode string `arg:"" optional:"" help:"Use 'ask' (each participant must give permission) or 'told' (no permission is needed, because you have told the class that you can view their workspaces)."`
+	Mode string `arg:"" optional:"" help:"Use 'ask' to require each participant's permission, or 'told' if you have already told the class that you can view their workspaces."`
 }
 
 // Run chooses, or says what holds.
@@ -38,7 +38,7 @@ func (l *looks) Run(ctx context.Context, a Agent, v status.View) error {
 	}
 	words := "ask: each participant must give permission before you can view their workspace"
 	if mode == "told" {
-		words = "told: the class has been told that you can view their workspaces without asking"
+		words = "told: you can view workspaces without asking, because the class has already been informed"
 	}
 	return a.Told(map[string]string{"looks": mode}, "%s", words)
 }

@@ -81,7 +81,7 @@ func workshop(given string) (*url.URL, error) {
 func listen(ctx context.Context, at string) (net.Listener, error) {
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", at)
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s: %w. If another program (such as a local ComfyUI) is using that port, close it, or add --listen=127.0.0.1:8189 and use that port in your app", at, cause(err))
+		return nil, fmt.Errorf("cannot listen on %s: %w. Close any program that is using the port (such as a local ComfyUI), or add --listen=127.0.0.1:8189 and point your app at that address", at, cause(err))
 	}
 	return ln, nil
 }

@@ -206,7 +206,7 @@ func TestWhatIsWrongIsSaid(t *testing.T) {
 	defer taken.Close()
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	for _, c := range []struct{ address, listen, token, want string }{
-		{w.URL, "127.0.0.1:0", "old", "rejected the API token in COMFYUME_TOKEN: it is mistyped, has expired"},
+		{w.URL, "127.0.0.1:0", "old", "rejected the API token in COMFYUME_TOKEN: it may be mistyped, expired"},
 		{w.URL, "127.0.0.1:0", "", "no API token found: set COMFYUME_TOKEN"},
 		{w.URL, taken.Addr().String(), token, "cannot listen on " + taken.Addr().String() + ": address already in use"},
 		{"http://127.0.0.1:1", "127.0.0.1:0", token, "cannot reach http://127.0.0.1:1: connection refused"},

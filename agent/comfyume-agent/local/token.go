@@ -56,7 +56,7 @@ func (d *door) signIn(ctx context.Context, t Terminal) error {
 func keptAt(host string) (string, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
-		return "", fmt.Errorf("no folder is available to save the API token (%w): set COMFYUME_TOKEN instead", err)
+		return "", fmt.Errorf("could not find a folder to save the API token in (%w): set COMFYUME_TOKEN instead", err)
 	}
 	return filepath.Join(dir, "comfyume", "token-"+strings.ReplaceAll(strings.ToLower(host), ":", "_")), nil
 }
@@ -67,7 +67,7 @@ func typed(t Terminal, host string) (string, error) {
 	if !ok || !term.IsTerminal(int(in.Fd())) {
 		return "", errors.New("no API token found: set COMFYUME_TOKEN, or run this command once in a terminal to enter and save one")
 	}
-	fmt.Fprintf(t.Out, "Enter your API token for %s (from your instructor; input is hidden): ", host)
+	fmt.Fprintf(t.Out, "Enter the API token your instructor gave you for %s (input is hidden): ", host)
 	raw, err := term.ReadPassword(int(in.Fd()))
 	fmt.Fprintln(t.Out)
 	if err != nil {
@@ -89,7 +89,7 @@ func (d *door) try(ctx context.Context, which string) error {
 	case err != nil:
 		return cluster.Errorf(cluster.Unavailable, "cannot reach %s: %v. Check the address and that the workshop is running", d.to, cause(err))
 	case code == http.StatusUnauthorized:
-		return cluster.Errorf(cluster.Unauthorized, "%s rejected %s: it is mistyped, has expired, was revoked or is for another workshop. Ask your instructor for a new one", d.to.Host, which)
+		return cluster.Errorf(cluster.Unauthorized, "%s rejected %s: it may be mistyped, expired, revoked or for another workshop. Ask your instructor for a new one", d.to.Host, which)
 	case code/100 == 3:
 		return cluster.Errorf(cluster.Invalid, "%s redirects to another address: use that address instead (it probably starts with https://)", d.to)
 	case code != http.StatusOK:

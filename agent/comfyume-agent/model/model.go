@@ -31,10 +31,10 @@ type Commands struct {
 	Ls       list     `cmd:"" help:"List models with their size, status and usage."`
 	Show     show     `cmd:"" help:"Show a model's details: checksum, download link, licence and machines."`
 	Fetch    fetch    `cmd:"" name:"download" aliases:"fetch" help:"Download models to every GPU machine, including machines that join later."`
-	Prefetch prefetch `cmd:"" help:"Download the models that templates use, in the order given. Default: all templates."`
+	Prefetch prefetch `cmd:"" help:"Download the models for the specified templates, in the order listed. Default: all templates."`
 	Cancel   cancel   `cmd:"" help:"Cancel model downloads. Machines that have finished downloading keep their copy."`
 	Verify   verify   `cmd:"" help:"Verify the model files on every machine. Default: all models."`
-	Accept   accept   `cmd:"" help:"Accept the file currently on the machines as the correct version of a model."`
+	Accept   accept   `cmd:"" help:"Accept a model's current file as correct, even if its checksum does not match."`
 	Keep     keep     `cmd:"" name:"backup" aliases:"keep" help:"Include models in backups."`
 	Share    share    `cmd:"" help:"Share a participant's model with everyone."`
 	Rm       remove   `cmd:"" help:"Delete models from all machines."`
@@ -47,7 +47,7 @@ func do(ctx context.Context, a Agent, action status.ModelAction) (out status.Mod
 }
 
 type list struct {
-	Unused bool `help:"Show only models not used by any template or by any job in the last week."`
+	Unused bool `help:"Show only models that are not in any template and have not been used in the last week."`
 }
 
 // Run lists them.
@@ -171,7 +171,7 @@ func (c *share) Run(ctx context.Context, a Agent) error {
 
 type remove struct {
 	Named
-	Force bool `help:"Delete even if templates or jobs use the model, or it cannot be downloaded again."`
+	Force bool `help:"Delete the model even if templates or jobs use it, or if it cannot be downloaded again."`
 }
 
 // Run has them deleted.
@@ -216,7 +216,7 @@ func (v *verify) Run(ctx context.Context, a Agent, p Progress) error {
 
 type settings struct {
 	Country *string `placeholder:"CODE" help:"Two-letter code of the workshop's country, e.g. AU."`
-	Purpose *string `enum:"commercial,non-commercial" placeholder:"WORD" help:"How the workshop's results are used: commercial or non-commercial."`
+	Purpose *string `enum:"commercial,non-commercial" placeholder:"WORD" help:"Intended use of the workshop's results: commercial or non-commercial."`
 	Limit   *uint16 `placeholder:"MB" help:"Download speed limit per machine, in MB/s. 0 means no limit."`
 }
 

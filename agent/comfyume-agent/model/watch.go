@@ -21,7 +21,7 @@ type Progress struct{ Out io.Writer }
 
 // Waiting is the flag of commands that take their time.
 type Waiting struct {
-	NoWait bool `help:"Return immediately instead of showing progress. The task continues in the background, as it does if you press Ctrl-C."`
+	NoWait bool `help:"Return immediately instead of showing progress. The task continues in the background. Pressing Ctrl-C has the same effect."`
 }
 
 // watch does something and shows what machines make of it, until none is at work.

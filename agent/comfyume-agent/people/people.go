@@ -41,7 +41,7 @@ type Commands struct {
 
 type add struct {
 	Name   cluster.User `arg:"" optional:"" name:"username" help:"Username for a single new user."`
-	Count  int          `placeholder:"N" help:"Add this many users, with the next available numbered usernames."`
+	Count  int          `placeholder:"N" help:"Number of users to add. Each gets the next available numbered username."`
 	File   []byte       `type:"filecontent" placeholder:"FILE" completion-predictor:"file" help:"Add everyone listed in this file, one display name per line. Use - for standard input."`
 	Prefix string       `help:"Prefix for numbered usernames. Default: the workshop's user-prefix setting."`
 }
@@ -120,7 +120,7 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 
 type rename struct {
 	Name  cluster.User `arg:"" name:"username" help:"Username."`
-	Title string       `arg:"" optional:"" name:"display-name" help:"New display name. Omit it to clear the display name, so that the username is used."`
+	Title string       `arg:"" optional:"" name:"display-name" help:"New display name. Omit it to show the username instead."`
 }
 
 // Run renames them.

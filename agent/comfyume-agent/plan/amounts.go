@@ -37,7 +37,7 @@ func (d amounts) price(p jobs.Price) string {
 }
 
 type rate struct {
-	Amount []string `arg:"" help:"What one unit of the billing currency is worth, e.g. 1.65 AUD, or none to remove the rate."`
+	Amount []string `arg:"" help:"Value of one unit of the billing currency, e.g. 1.65 AUD. Use none to remove the exchange rate."`
 	From   string   `placeholder:"CURRENCY" help:"The billing currency. Default: the budget's currency, or EUR."`
 }
 

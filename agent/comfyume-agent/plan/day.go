@@ -153,7 +153,7 @@ type (
 	costList struct{}
 	budget   struct {
 		Amount []string `arg:"" help:"Amount and currency, e.g. 200 EUR. Use 0 EUR to spend nothing, or none to remove the budget."`
-		Since  string   `placeholder:"DAY" help:"Count spending from this day. Default: the current budget's start, or today."`
+		Since  string   `placeholder:"DAY" help:"Start date for the budget. Default: the current budget's start date, or today."`
 	}
 	price struct {
 		Node   string   `arg:"" name:"machine" help:"Machine name."`
@@ -189,7 +189,7 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 			}
 		}
 		if len(c.Days) > 0 {
-			fmt.Fprintf(w, "\ndaily totals are counted from %s\n", zone.Stamp(zone.StartOfDay(time.UnixMilli(v.Now), 0), "15:04"))
+			fmt.Fprintf(w, "\neach day's total starts at %s\n", zone.Stamp(zone.StartOfDay(time.UnixMilli(v.Now), 0), "15:04"))
 		}
 	})
 }

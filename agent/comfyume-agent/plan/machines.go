@@ -17,7 +17,7 @@ import (
 
 // Invite is node invite.
 type Invite struct {
-	GPU      bool              `name:"gpu" required:"" help:"Invite a GPU machine. Servers cannot be invited; they join with your own Tailscale key."`
+	GPU      bool              `name:"gpu" required:"" help:"Invite a GPU machine. To add a server, use your own Tailscale auth key instead."`
 	TTL      time.Duration     `name:"ttl" default:"24h" help:"How long the join key is valid."`
 	NFS      string            `name:"nfs" placeholder:"HOST:/PATH" help:"Shared volume to mount for models and the ComfyUI installation."`
 	Set      map[string]string `mapsep:"none" placeholder:"FLAG=VALUE" help:"Agent setting for the new machine, e.g. --set gpu-price='0.70 EUR'. Can be repeated."`
@@ -141,7 +141,7 @@ func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
 	case err != nil:
 		return err
 	case p.Software.Trial != "":
-		return errors.Join(machines(a, p), errors.New("the installation failed, so the current version is still in use; machines will keep retrying. "+cure.EndTrial.Say()))
+		return errors.Join(machines(a, p), errors.New("the installation failed, so the current version is still in use. The machines will keep retrying. "+cure.EndTrial.Say()))
 	case p.Software.Version != version:
 		return errors.Join(a.Show(p, func(w io.Writer) { report(w, p.Rehearsal) }), errors.New(version+" did not pass the rehearsal, so the current version is still in use"))
 	}

@@ -19,9 +19,9 @@ import (
 // Pack is that noun.
 type Pack struct {
 	Ls       packList     `cmd:"" help:"List node pack requests, environments, and installed packs that have browser scripts."`
-	Add      packAdd      `cmd:"" help:"Scan a node pack, or a newer commit of one, and show the report. Nothing is installed yet."`
+	Add      packAdd      `cmd:"" help:"Scan a new or updated node pack and show the report, without installing it."`
 	Show     packShow     `cmd:"" help:"Show the scan report for a node pack."`
-	Approve  packApprove  `cmd:"" help:"Approve a node pack's scanned commit and install it on every GPU machine."`
+	Approve  packApprove  `cmd:"" help:"Approve the scanned commit of a node pack and install it on every GPU machine."`
 	Rm       packRemove   `cmd:"" help:"Decline a request or uninstall a node pack."`
 	Rollback packRollback `cmd:"" help:"Undo the last change to a node pack environment."`
 	Allow    packAllow    `cmd:"" help:"Allow the current version of a node pack's scripts to run in participants' browsers. If the scripts change, you must allow them again."`
@@ -127,7 +127,7 @@ func (c *packShow) Run(ctx context.Context, a Agent) error {
 		row("requires", strings.Join(p.Requirements, ", "))
 		row("library changes", p.Changes...)
 		row("scan findings", p.Does...)
-		row("routes that won't work", p.UnsupportedRoutes...)
+		row("unsupported routes", p.UnsupportedRoutes...)
 		row("hosts mentioned", strings.Join(p.Hosts, ", "))
 		row("environment", p.Into)
 		if p.State == operations.Asked {

@@ -98,7 +98,7 @@ func Checkup(w io.Writer, c status.Checkup, all bool) {
 // Rehearse is that command.
 type Rehearse struct {
 	Templates []string `arg:"" optional:"" name:"template" help:"Templates to rehearse. Default: all."`
-	Last      bool     `xor:"what" help:"Show the last report without starting a rehearsal. The exit code reflects that report."`
+	Last      bool     `xor:"what" help:"Show the last report without starting a rehearsal. Exits with an error if that rehearsal did not pass or the readiness check fails."`
 	Stop      bool     `xor:"what" help:"Stop the current rehearsal."`
 }
 

@@ -16,14 +16,14 @@ import (
 
 // Rent is the group of commands that rent GPU machines at Verda.
 type Rent struct {
-	Ls      rentList    `cmd:"" default:"1" help:"Show the renting settings, the machines that are wanted and rented, and everything else in the Verda account."`
+	Ls      rentList    `cmd:"" default:"1" help:"Show the rental settings, needed and rented machines, and other resources in the Verda account."`
 	Types   rentTypes   `cmd:"" help:"List Verda's GPU types with their hourly price and stock."`
-	On      rentOn      `cmd:"" help:"Let the workshop rent and delete machines, or change the settings. Settings that you leave out keep their values."`
+	On      rentOn      `cmd:"" help:"Turn on automatic renting and deletion of machines, or change the rental settings. Omitted settings are unchanged."`
 	Off     rentOff     `cmd:"" help:"Stop renting. Rented and adopted machines finish their jobs and are then deleted."`
 	Machine rentMachine `cmd:"" help:"Rent one machine now."`
 	Release rentRelease `cmd:"" help:"Let a rented machine finish its jobs, then delete it and its OS volume."`
 	Adopt   rentAdopt   `cmd:"" help:"Let the workshop manage an instance that you rented yourself. The instance and its OS volume are permanently deleted when no longer needed."`
-	Check   rentCheck   `cmd:"" help:"Rent the cheapest GPU machine, run a job on it, delete it and confirm that nothing is left. This spends money."`
+	Check   rentCheck   `cmd:"" help:"Rent the cheapest GPU machine, run a test job, then delete the machine and confirm that no resources remain. This incurs charges."`
 }
 
 type (
@@ -32,18 +32,18 @@ type (
 	rentOff   struct{}
 	rentOn    struct {
 		Budget     string   `placeholder:"AMOUNT" help:"Budget, e.g. \"200 EUR\". Required unless one is already set."`
-		Max        *int64   `placeholder:"N" help:"Maximum number of machines at one time. Required the first time."`
-		Types      []string `placeholder:"TYPE" help:"Types from 'rent types', in order of preference. The next is used when one is sold out."`
-		Spot       *bool    `help:"Rent spot machines, which cost less but can be reclaimed without notice. Use --spot=false to stop."`
-		Volume     *string  `placeholder:"NAME" help:"Shared volume to mount on each machine. Machines are then rented in its location."`
+		Max        *int64   `placeholder:"N" help:"Maximum number of machines to rent at once. Required the first time you turn on renting."`
+		Types      []string `placeholder:"TYPE" help:"Machine types from 'rent types', in order of preference. If one is sold out, the next is used."`
+		Spot       *bool    `help:"Rent spot machines, which cost less but can be reclaimed without notice. Use --spot=false to turn this off."`
+		Volume     *string  `placeholder:"NAME" help:"Shared volume to mount on each machine. Machines are rented in the same location as the volume."`
 		Disk       *int64   `placeholder:"GB" help:"Size of each machine's OS volume."`
 		Deployment string   `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances."`
-		Set        []string `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Repeat it for more; use --set= to remove all."`
+		Set        []string `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Can be repeated. Use --set= to clear these settings."`
 	}
 	rentMachine struct {
-		Type   string        `arg:"" optional:"" help:"Type from 'rent types'. Default: the first of your preferred types that is in stock."`
+		Type   string        `arg:"" optional:"" help:"Machine type from 'rent types'. Default: the first of your preferred types that is in stock."`
 		Spot   bool          `help:"Rent a spot machine."`
-		For    time.Duration `default:"1h" placeholder:"DURATION" help:"Keep the machine this long even if it is idle. Default: 1h."`
+		For    time.Duration `default:"1h" placeholder:"DURATION" help:"How long to keep the machine, even if it is idle. Default: 1h."`
 		DryRun bool          `help:"Print the API calls that would rent and delete the machine, without sending them."`
 	}
 	rentRelease struct {
@@ -51,7 +51,7 @@ type (
 	}
 	rentAdopt struct {
 		Name string        `arg:"" name:"hostname" help:"The instance's hostname at Verda, from 'rent ls'."`
-		For  time.Duration `default:"1h" placeholder:"DURATION" help:"Keep the machine this long even if it is idle. Default: 1h."`
+		For  time.Duration `default:"1h" placeholder:"DURATION" help:"How long to keep the machine, even if it is idle. Default: 1h."`
 	}
 )
 
@@ -150,7 +150,7 @@ func (*rentTypes) Run(ctx context.Context, a Agent) error {
 			printf(w, "%s\t%d x %s\t%d GB\t%s\t%s\t%s\t%s\n", o.Type, o.GPUs, o.GPU, o.VRAMGB, show.price(o.Price), stock(o.Stock), show.price(o.SpotPrice), stock(o.SpotStock))
 		}
 		if location := p.Renting.Location; location != "" {
-			printf(w, "\nstock is shown for %s only, where the shared volume is\n", location)
+			printf(w, "\nshowing stock only for %s, the shared volume's location\n", location)
 		}
 	})
 }
@@ -168,12 +168,12 @@ func (*rentList) Run(ctx context.Context, a Agent, v status.View) error {
 			printf(w, "budget\t%s of %s spent\n", show.money(p.Costs.Used, b.Currency), show.money(b.Amount, b.Currency))
 		}
 		if r.Checked > 0 {
-			printf(w, "prepaid balance\t%s\naccount last read\t%s\n", show.sums(r.Balance), clock(v.TimeZone(), r.Checked))
+			printf(w, "prepaid balance\t%s\naccount last checked\t%s\n", show.sums(r.Balance), clock(v.TimeZone(), r.Checked))
 		}
 		if r.Deployment != "" {
 			printf(w, "replicas\t%d\n", r.Replicas)
 		}
-		section(w, "WANTED\tREASON", r.Wanted, func(m status.WantedMachine) string { return cmp.Or(m.Name, "(not rented yet)") + "\t" + m.Words })
+		section(w, "NEEDED\tREASON", r.Wanted, func(m status.WantedMachine) string { return cmp.Or(m.Name, "(not rented yet)") + "\t" + m.Words })
 		section(w, "MACHINE\tTYPE\tPER HOUR\tRENTED\tSTATE", r.Machines, func(m status.RentedMachine) string {
 			return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", m.Name, m.Type, show.price(m.Price), clock(v.TimeZone(), m.Requested), m.Words)
 		})

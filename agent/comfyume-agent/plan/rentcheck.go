@@ -17,8 +17,8 @@ import (
 )
 
 type rentCheck struct {
-	Type   string        `placeholder:"TYPE" help:"Type to rent instead of the cheapest."`
-	For    time.Duration `default:"40m" placeholder:"DURATION" help:"Give up and delete the machine if no job has finished after this long. Default: 40m."`
+	Type   string        `placeholder:"TYPE" help:"Machine type to rent. Default: the cheapest in stock."`
+	For    time.Duration `default:"40m" placeholder:"DURATION" help:"How long to wait for the test job to finish before deleting the machine. Default: 40m."`
 	DryRun bool          `help:"Print the API calls that would rent and delete the machine, without sending them."`
 }
 
@@ -62,7 +62,7 @@ func (c *rentCheck) Run(ctx context.Context, a Agent, t Talk, v status.View) err
 	}
 	show := amounts(p.Costs.Display)
 	run := &checkRun{agent: a, talk: t, until: until}
-	run.say(fmt.Sprintf("Renting %s at %s per hour. Press Ctrl-C to stop and delete it.", offer.Type, show.price(offer.Price)))
+	run.say(fmt.Sprintf("Renting %s at %s per hour. Press Ctrl-C to cancel and delete the machine.", offer.Type, show.price(offer.Price)))
 
 	// From here on, a signal ends only the wait for the job. The order itself is never cancelled,
 	// because its answer names the machine.
@@ -84,14 +84,14 @@ func (c *rentCheck) Run(ctx context.Context, a Agent, t Talk, v status.View) err
 	}
 	stop() // a second Ctrl-C exits, and the leader finishes deleting
 	if err := run.cleanUp(ctx); err != nil {
-		return fmt.Errorf("could not confirm that %s is gone: %w. It may still be billed; check 'rent ls' and the Verda console", run.name, err)
+		return fmt.Errorf("could not confirm that %s was deleted: %w. You may still be charged for it; check 'rent ls' and the Verda console", run.name, err)
 	}
 	if jobErr != nil {
-		return fmt.Errorf("the check failed (nothing from %s is left at Verda): %w", run.name, jobErr)
+		return fmt.Errorf("the check failed (%s and its resources have been deleted): %w", run.name, jobErr)
 	}
 	result := checkResult{Machine: run.name, Type: offer.Type, Millis: time.Since(began).Milliseconds()}
 	result.Cost = status.Sums{offer.Price.Currency: offer.Price.Of(time.Since(began))}
-	return a.Told(result, "The check passed in %s and cost about %s. %s ran a job, and its instance, OS volume and startup script are gone.",
+	return a.Told(result, "The check passed in %s and cost about %s. %s ran a job, and its instance, OS volume and startup script have been deleted.",
 		span(result.Millis), show.sums(result.Cost), run.name)
 }
 

@@ -150,7 +150,7 @@ func (w *waker) look(ctx context.Context, calls *sync.WaitGroup) {
 			err := w.hold(ctx)
 			w.outcome(ctx, err)
 			if err != nil && ctx.Err() == nil {
-				w.log.Warn("a request to start or keep a serverless replica running failed; retrying while there are jobs", "err", err)
+				w.log.Warn("the serverless wake request failed; retrying as long as there are jobs", "err", err)
 				select { // a platform that refuses is not asked all the time
 				case <-ctx.Done():
 				case <-time.After(wakeAfterFail):
@@ -176,7 +176,7 @@ func (w *waker) tell(ctx context.Context, want int) {
 	err := life.Hook(ctx, w.target, "COMFYUME_REPLICAS="+strconv.Itoa(want))
 	w.outcome(ctx, err)
 	if err != nil {
-		w.log.Warn("the wake command failed; retrying while there are jobs", "err", err)
+		w.log.Warn("the wake command failed; retrying as long as there are jobs", "err", err)
 		pause = wakeAfterFail
 	}
 	w.again = time.Now().Add(pause)

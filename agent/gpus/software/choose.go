@@ -90,7 +90,7 @@ func (k *Keeper) choose(ctx context.Context, tell install.Tell) (install.Install
 			return newest, fallback, nil
 		}
 	}
-	k.log.Warn("could not use the newest ComfyUI; using the tested version", "newest", fallback.Version, "step", fallback.Step, "tested", install.Tested, "output", fallback.Lines)
+	k.log.Warn("could not use the newest ComfyUI release; falling back to the tested version", "newest", fallback.Version, "step", fallback.Step, "tested", install.Tested, "output", fallback.Lines)
 	return tested, fallback, ctx.Err()
 }
 

@@ -51,7 +51,7 @@ func (k *Keeper) runEnvironment(ctx context.Context, m Machine, base install.Bas
 
 // testStart builds an environment and stops it as soon as it has started.
 func (k *Keeper) testStart(ctx context.Context, m Machine, base install.Base, e operations.Environment) error {
-	k.log.Info("starting ComfyUI with fewer node packs to find the one that fails", "environment", e.Name, "packs", len(e.Packs))
+	k.log.Info("starting ComfyUI with fewer node packs to isolate the failure", "environment", e.Name, "packs", len(e.Packs))
 	dir, err := k.in.Environment(ctx, base, e.Packs, func(operations.Phase) {})
 	if err != nil {
 		return err
