@@ -88,7 +88,7 @@ func (c *Ask) plan(t *Table, _ int64) (func(), cluster.Command, error) {
 		}
 	}
 	if open > MaxOpen || size > MaxBytes {
-		return nil, nil, cluster.Errorf(cluster.Quota, "Your overnight queue is full (%d waiting). Remove some renders to add more.", open-1)
+		return nil, nil, cluster.Errorf(cluster.Quota, "Your overnight queue is full (%d waiting). Remove some renders before adding more.", open-1)
 	}
 	return func() {
 		if same >= 0 {
@@ -143,7 +143,7 @@ func (c *SetNight) plan(t *Table, now int64) (func(), cluster.Command, error) {
 	}
 	p := c.Plan
 	if p.From = max(p.From, now); p.Until <= p.From || p.Until > now+longest.Milliseconds() || p.Budget < 0 || len(p.Currency) > 3 {
-		return nil, nil, cluster.Errorf(cluster.Invalid, "Overnight renders must end after they start, and within the next three days.")
+		return nil, nil, cluster.Errorf(cluster.Invalid, "The end time for overnight renders must be after the start time and within the next three days.")
 	}
 	return func() {
 		if !t.night.Open(now) || p.Currency != t.night.Currency {

@@ -53,7 +53,7 @@ func (t *Table) settingsFit(c *PutSettings) error {
 		after += n
 	}
 	if len(with) > MaxSettings && len(with) > len(have) || after > MaxSettingsBytes && after > before {
-		return cluster.Errorf(cluster.Quota, "Couldn't save this setting. You would have %d settings (%s), and the limit is %d settings (%s).", len(with), gigabytes(int64(after)), MaxSettings, gigabytes(MaxSettingsBytes))
+		return cluster.Errorf(cluster.Quota, "Couldn't save this setting. It would bring your total to %d settings (%s), and the limit is %d settings (%s).", len(with), gigabytes(int64(after)), MaxSettings, gigabytes(MaxSettingsBytes))
 	}
 	return nil
 }

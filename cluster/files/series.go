@@ -134,7 +134,7 @@ func runFolder(sub string, run int64) string {
 	return path.Join(sub, fmt.Sprint("run", run))
 }
 
-var errInvalidSeries = cluster.Errorf(cluster.Invalid, "invalid description of a job's files")
+var errInvalidSeries = cluster.Errorf(cluster.Invalid, "invalid metadata for a job's output files")
 
 // CheckBatch validates a request from a worker, which is not trusted.
 func CheckBatch(batch []Series) error {

@@ -17,7 +17,7 @@ import (
 // written to: better one sentence now than a failed upload in class.
 func Open(dir string) error {
 	cure := func(err error) error {
-		reason := "cannot be used: fix the error shown"
+		reason := "cannot be used: fix the underlying error"
 		switch {
 		case errors.Is(err, fs.ErrPermission):
 			reason = "is not writable: give this user write access (chown)"
@@ -26,7 +26,7 @@ func Open(dir string) error {
 		case errors.Is(err, syscall.ENOSPC):
 			reason = "is on a full disk: free up space"
 		case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
-			reason = "is not a folder: move the file that is in the way"
+			reason = "cannot be created because a file is in the way: move that file"
 		}
 		return cluster.Errorf(cluster.Unavailable, "the state folder %s %s, or choose another folder with --state-dir (error: %v)", dir, reason, err)
 	}
@@ -53,18 +53,18 @@ func Write(path string, data []byte) error {
 	tmp := path + ".tmp"
 	f, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
-		return fmt.Errorf("writing %s failed: %w", filepath.Base(path), err)
+		return fmt.Errorf("could not write %s: %w", filepath.Base(path), err)
 	}
 	_, err = f.Write(data)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("writing %s failed: %w", filepath.Base(path), err)
+		return fmt.Errorf("could not write %s: %w", filepath.Base(path), err)
 	}
 	if err := os.Rename(tmp, path); err != nil {
-		return fmt.Errorf("writing %s failed: %w", filepath.Base(path), err)
+		return fmt.Errorf("could not write %s: %w", filepath.Base(path), err)
 	}
 	d, err := os.Open(filepath.Dir(path))
 	if err != nil {
-		return fmt.Errorf("syncing the folder that contains %s failed: %w", filepath.Base(path), err)
+		return fmt.Errorf("could not sync the parent folder of %s: %w", filepath.Base(path), err)
 	}
 	return errors.Join(d.Sync(), d.Close())
 }

@@ -21,7 +21,7 @@ const formatFile = "format"
 
 // NewerFormat is the error for stored data that a newer build wrote.
 func NewerFormat(what string, found, supported uint64) error {
-	return cluster.Errorf(cluster.Invalid, "%s was written by a newer version of ComfyuME (format %d; this version supports up to format %d): install that version or a newer one; nothing was changed", what, found, supported)
+	return cluster.Errorf(cluster.Invalid, "%s was written by a newer version of ComfyuME (format %d; this version supports up to format %d), so nothing was changed. Install that version or a newer one", what, found, supported)
 }
 
 // CheckFormat refuses a state folder with a newer format. It changes nothing.
@@ -36,7 +36,7 @@ func CheckFormat(dir string) error {
 	}
 	found, err := strconv.ParseUint(strings.TrimSpace(string(raw)), 10, 64)
 	if err != nil {
-		return cluster.Errorf(cluster.Invalid, "%s is corrupt: it should contain the state folder's format number. Delete it if no newer version has run here", path)
+		return cluster.Errorf(cluster.Invalid, "%s is corrupt: it should contain the state folder's format number. Delete the file unless a newer version of ComfyuME has used this folder", path)
 	}
 	if found > Format {
 		return NewerFormat("the state folder "+dir, found, Format)

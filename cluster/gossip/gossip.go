@@ -89,13 +89,13 @@ type Gossip struct {
 func New(cfg Config) (*Gossip, error) {
 	switch {
 	case cfg.Network == nil || cfg.Who == nil:
-		return nil, cluster.Errorf(cluster.Invalid, "gossip needs a network and an identity lookup")
+		return nil, cluster.Errorf(cluster.Invalid, "gossip requires a network and an identity resolver")
 	case !cfg.Addr.IsValid() || cfg.Addr.IsUnspecified():
-		return nil, cluster.Errorf(cluster.Invalid, "gossip needs this machine's own address, not %q", cfg.Addr)
+		return nil, cluster.Errorf(cluster.Invalid, "invalid gossip address %q: must be this machine's own address", cfg.Addr)
 	case cfg.Self.ID == "" || len(cfg.Self.ID) > maxID:
-		return nil, cluster.Errorf(cluster.Invalid, "gossip needs a machine ID of 1 to %d bytes, not %q", maxID, cfg.Self.ID)
+		return nil, cluster.Errorf(cluster.Invalid, "invalid machine ID %q: must be 1 to %d bytes long", cfg.Self.ID, maxID)
 	case len(cfg.Label) > maxLabel:
-		return nil, cluster.Errorf(cluster.Invalid, "a cluster ID of %d bytes is too long for gossip; the limit is %d", len(cfg.Label), maxLabel)
+		return nil, cluster.Errorf(cluster.Invalid, "the workshop ID is too long for a gossip label (%d bytes; the limit is %d)", len(cfg.Label), maxLabel)
 	}
 	if _, err := cfg.Profile.timing(); err != nil {
 		return nil, err

@@ -48,11 +48,11 @@ func (t *transport) look(ctx context.Context) ([]entry, error) {
 		hello = string([]byte{labelKind, byte(len(t.label))}) + t.label + request
 	}
 	if _, err := ours.Write([]byte(hello)); err != nil {
-		return nil, fmt.Errorf("member list query: %w", err)
+		return nil, fmt.Errorf("could not request the member list: %w", err)
 	}
 	nodes, err := newReader(ours).message()
 	if err != nil {
-		return nil, fmt.Errorf("member list response: %w", err)
+		return nil, fmt.Errorf("could not read the member list response: %w", err)
 	}
 	seen := make([]entry, 0, len(nodes))
 	for _, n := range nodes {

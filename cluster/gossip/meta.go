@@ -91,7 +91,7 @@ func encode(m Meta) ([]byte, error) {
 	}
 	b, err := cluster.Marshal(r)
 	if err == nil && len(b) > maxMeta {
-		err = fmt.Errorf("%d bytes is over the limit of %d", len(b), maxMeta)
+		err = fmt.Errorf("the size (%d bytes) exceeds the limit of %d", len(b), maxMeta)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("could not encode this machine's metadata: %w", err)
@@ -102,7 +102,7 @@ func encode(m Meta) ([]byte, error) {
 // decode reads what a node called id says of itself.
 func decode(id cluster.NodeID, b []byte) (Meta, error) {
 	if len(b) > maxMeta {
-		return Meta{}, fmt.Errorf("metadata of %d bytes is over the limit of %d", len(b), maxMeta)
+		return Meta{}, fmt.Errorf("metadata size (%d bytes) exceeds the limit of %d", len(b), maxMeta)
 	}
 	var r record
 	if err := cluster.Unmarshal(b, &r); err != nil {

@@ -43,7 +43,7 @@ var (
 	errKindUnknown = errors.New("unknown message type")
 	errTooLong     = errors.New("the message is too long")
 	errForeign     = errors.New("the message has a different cluster label")
-	errOneMessage  = fmt.Errorf("this stream's only message has already been read: %w", io.EOF)
+	errOneMessage  = fmt.Errorf("no more messages on this stream: %w", io.EOF)
 )
 
 // checkPacket refuses a datagram of another label or with anything in it that

@@ -56,7 +56,7 @@ func Clean(link string) (string, error) {
 		secret = secret || !slices.Contains([]string{"type", "format", "size", "fp", "fileId", "dl"}, key)
 	}
 	if secret {
-		return "", cluster.Errorf(cluster.Invalid, "This link may contain a password or signature, which the workshop won't store. Use a link without a username, password or anything after the question mark.")
+		return "", cluster.Errorf(cluster.Invalid, "This link may contain a password or signature, which the workshop won't store. Use a link with no username, password or query string (the part after the question mark).")
 	}
 	if u.RawQuery, u.Fragment = q.Encode(), ""; u.Host == "huggingface.co" {
 		u.Path = strings.Replace(u.Path, "/blob/", "/resolve/", 1)

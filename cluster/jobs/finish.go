@@ -56,7 +56,7 @@ func (c *Finish) check() error {
 	case c.State == Failed && c.Failure == nil:
 		return cluster.Errorf(cluster.Invalid, "a failed job must have a failure reason")
 	case len(c.Preview) > MaxPreview:
-		return cluster.Errorf(cluster.TooLarge, "the preview item is over %d bytes", MaxPreview)
+		return cluster.Errorf(cluster.TooLarge, "the preview exceeds %d bytes", MaxPreview)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func (c *Finish) plan(t *Table, now int64) (func() any, []ID, error) {
 		return t.finishInTime(j, c, now)
 	}
 	if c.State == Cancelled {
-		return nil, nil, cluster.Errorf(cluster.Stale, "job %s is %s; an abandoned attempt cannot cancel it", j.ID, j.State)
+		return nil, nil, cluster.Errorf(cluster.Stale, "job %s is %s; a superseded attempt cannot cancel it", j.ID, j.State)
 	}
 	if late && j.State.Waiting() {
 		return t.finishLate(j, attempt, c, now)

@@ -55,7 +55,7 @@ func (c *Preempt) plan(t *Table, _ int64) (func() any, []ID, error) {
 		return nil, nil, err
 	}
 	if !j.Preemptible(c.Again) {
-		return nil, nil, cluster.Errorf(cluster.Conflict, "job %s cannot be interrupted for another job: it is %s, has already been interrupted once, is urgent, or uses paid API nodes", j.ID, j.State)
+		return nil, nil, cluster.Errorf(cluster.Conflict, "cannot preempt job %s (state: %s): it is not running, was already preempted once, is urgent, or uses paid API nodes", j.ID, j.State)
 	}
 	return func() any {
 		t.move(j, func(j *Job) {

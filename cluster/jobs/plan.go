@@ -46,7 +46,7 @@ func (c *Submit) plan(t *Table, now int64) (func() any, []ID, error) {
 	}
 	if old, ok := t.rows[c.ID]; ok {
 		if old.BodyHash != c.BodyHash {
-			return nil, nil, cluster.Errorf(cluster.Conflict, "prompt_id %s was used before for a different workflow", c.ID.Prompt)
+			return nil, nil, cluster.Errorf(cluster.Conflict, "prompt_id %s has already been used for a different workflow", c.ID.Prompt)
 		}
 		answer := Accepted{Number: old.Number, Seq: old.Seq, Replay: true, Epoch: old.Epoch}
 		return func() any { return answer }, nil, nil
@@ -95,7 +95,7 @@ func (c *Assign) plan(t *Table, now int64) (func() any, []ID, error) {
 		return nil, nil, cluster.Errorf(cluster.Stale, "job %s is %s", j.ID, j.State)
 	}
 	if c.Lease.Epoch != j.Epoch+1 || c.Lease.Worker == "" {
-		return nil, nil, cluster.Errorf(cluster.Stale, "job %s is at epoch %d", j.ID, j.Epoch)
+		return nil, nil, cluster.Errorf(cluster.Stale, "cannot assign job %s (current epoch: %d)", j.ID, j.Epoch)
 	}
 	return func() any {
 		t.move(j, func(j *Job) {

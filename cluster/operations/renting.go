@@ -185,7 +185,7 @@ func (r *Renting) planPut(row Rented) (func(), error) {
 	}
 	old, known := r.Machine(row.Name)
 	if !known && row.After != r.Newest() {
-		return nil, cluster.Errorf(cluster.Conflict, "Another machine was rented at the same time. Check the list before you try again.")
+		return nil, cluster.Errorf(cluster.Conflict, "Another machine was rented at the same time. Check the list of machines before trying again.")
 	}
 	return func() {
 		row.Revision++

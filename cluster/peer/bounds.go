@@ -99,7 +99,7 @@ func (w Who) outputs(out []files.NewOutput, kept func(cluster.Ref) (size int64, 
 	}
 	for _, o := range out {
 		if size, known := kept(o.Ref); known && size != o.Size || !known && within(o.Size, maxUnseen) != o.Size {
-			return cluster.Errorf(cluster.Invalid, "no machine has a %d-byte copy of the file %.100q", o.Size, cluster.Plain(o.Name, 100))
+			return cluster.Errorf(cluster.Invalid, "no machine has the file %.100q with the reported size (%d bytes)", cluster.Plain(o.Name, 100), o.Size)
 		}
 		for _, ref := range o.Proxies.Refs() {
 			if size, known := kept(ref); !known || size <= 0 || size > files.MaxProxy {

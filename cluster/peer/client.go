@@ -108,7 +108,7 @@ func (c *Client) Call(ctx context.Context, node cluster.NodeID, v Verb, in, out 
 		return nil
 	}
 	if err := who.read(answer, out); err != nil {
-		return fmt.Errorf("could not read the response from %s to the %s request: %w", node, v, err)
+		return fmt.Errorf("could not read the response from %s (%s request): %w", node, v, err)
 	}
 	return nil
 }

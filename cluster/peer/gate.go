@@ -253,7 +253,7 @@ func (g *Gate) receive(c net.Conn, p Purpose, target string) (Who, error) {
 	case err != nil, h.Version != helloVersion, h.Purpose != p, who.Node != h.Node, !p.admits(who):
 		w.Err, w.Lineage = cluster.Errorf(cluster.Forbidden, "the connecting machine is not authorised to open this stream"), cluster.Lineage{}
 	case h.Target != target:
-		w.Err = cluster.Errorf(cluster.Stale, "the requested replicated log has been replaced by a new one")
+		w.Err = cluster.Errorf(cluster.Stale, "the requested copy of the replicated log has been replaced")
 	default:
 		w.Err = g.compare(who, h.Lineage)
 	}
@@ -341,7 +341,7 @@ func readFrame(r io.Reader, limit int, v any) error {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if uint64(n) > uint64(limit) {
-		return cluster.Errorf(cluster.TooLarge, "a message of %d bytes is over the limit of %d", n, limit)
+		return cluster.Errorf(cluster.TooLarge, "message size (%d bytes) exceeds the limit of %d", n, limit)
 	}
 	// A length is only a word: memory is taken as the bytes come.
 	var raw bytes.Buffer

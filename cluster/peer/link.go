@@ -257,7 +257,7 @@ func (k *link) kick() {
 func (k *link) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if err := k.once(ctx); err != nil && ctx.Err() == nil {
-			k.l.log.Debug("no connection to another machine; retrying", "node", k.node, "err", err)
+			k.l.log.Debug("peer connection failed; retrying", "node", k.node, "err", err)
 		}
 		select {
 		case <-ctx.Done():

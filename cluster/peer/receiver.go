@@ -69,7 +69,7 @@ func (r *Receiver) Serve(ctx context.Context, ln net.Listener) error {
 		wg.Go(func() {
 			defer r.keep(c, false)
 			why := r.take(ctx, c)
-			r.Logger.Debug("a connection from another machine closed", "node", WhoOf(c).Name, "err", why)
+			r.Logger.Debug("peer connection closed", "node", WhoOf(c).Name, "err", why)
 			_ = c.Close()
 		})
 	}

@@ -120,7 +120,7 @@ func question[In, Out any](access Access, do func(ctx context.Context, who Who, 
 		err := allowanceOf(r.Context()).read(r.Context(), func() error {
 			raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
 			if err != nil {
-				return cluster.Errorf(cluster.TooLarge, "the request was interrupted or is over the limit of %d kB", maxRequest>>10)
+				return cluster.Errorf(cluster.TooLarge, "the request was interrupted or exceeds the %d kB limit", maxRequest>>10)
 			}
 			if who.read(raw, &in) != nil {
 				return errUnreadable
@@ -141,7 +141,7 @@ func question[In, Out any](access Access, do func(ctx context.Context, who Who, 
 	return v
 }
 
-var errUnreadable = cluster.Errorf(cluster.Invalid, "the request cannot be read")
+var errUnreadable = cluster.Errorf(cluster.Invalid, "malformed request")
 
 // self answers this node's own question, as if it had come over the network.
 func (s *Server) self(ctx context.Context, who Who, name Verb, in []byte, out any) error {
@@ -204,7 +204,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, name Verb) (err e
 	case !ok:
 		return cluster.Errorf(cluster.NotFound, "the receiving machine does not support the %.40q request", name)
 	case v.access == CoreOnly && !who.Believed(OfOthers):
-		return cluster.Errorf(cluster.Forbidden, "machine %s has only the gpu role and is not allowed to make this request", who.Name)
+		return cluster.Errorf(cluster.Forbidden, "%s is a GPU-only machine and is not allowed to make this request", who.Name)
 	}
 	if !v.anyLine {
 		if err := s.gate.compare(who, readLineage(r.Header)); err != nil {

@@ -315,7 +315,7 @@ func ServeWork(s *Server, c WorkConfig) {
 		waits := false // a job without tokens waits for none
 		c.Table.Jobs(func(t *jobs.Table) { j, ok := t.Job(in.Lease.Job); waits = ok && j.Secrets != "" })
 		if !waits {
-			return nothing{}, cluster.Errorf(cluster.Invalid, "job %s does not use a Comfy.org sign-in, so it cannot be put on hold for one", in.Lease.Job.Prompt)
+			return nothing{}, cluster.Errorf(cluster.Invalid, "cannot put job %s on hold: it does not use Comfy.org credentials", in.Lease.Job.Prompt)
 		}
 		return nothing{}, c.Scheduler.Hold(ctx, in.Lease, jobs.Because(jobs.WhySignIn)) // there is no other reason, whatever its worker says
 	})
@@ -347,7 +347,7 @@ func (c WorkConfig) serveEntries(s *Server) {
 	})
 	Handle(s, verbEnter, Workers, func(ctx context.Context, who Who, in state.Node) (nothing, error) {
 		if in.ID != who.Node || in.Name != who.Name || in.Core() && !who.Believed(OfOthers) {
-			return nothing{}, cluster.Errorf(cluster.Forbidden, "a machine can only register itself, with the roles it is authorised for")
+			return nothing{}, cluster.Errorf(cluster.Forbidden, "a machine can only register itself, and only with its authorised roles")
 		}
 		return nothing{}, c.enter(ctx, who, &state.PutNode{Node: who.row(in)})
 	})

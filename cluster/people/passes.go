@@ -141,7 +141,7 @@ func (c *Redeem) plan(t *Table, now int64) (func() any, error) {
 		at = slices.IndexFunc(r.Given, func(p Pass) bool { return p.ID == c.ID && p.Kind != Token && p.Until > now })
 	}
 	if at < 0 {
-		return nil, cluster.Errorf(cluster.Conflict, "This sign-in link has already been used, has been replaced or has expired. Ask your instructor for a new one.")
+		return nil, cluster.Errorf(cluster.Conflict, "This sign-in link has expired, been replaced or already been used. Ask your instructor for a new one.")
 	}
 	return func() any {
 		if r.Given[at].Left--; r.Given[at].Left <= 0 { // a link has none left from the beginning

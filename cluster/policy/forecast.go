@@ -257,7 +257,7 @@ func (r *round) why(t jobs.Turn, j *jobs.Job, c jobs.Claim, wait int64) string {
 		text = fmt.Sprintf("%d jobs ahead. Starts in about %s.", ahead, roughly(wait))
 	}
 	if t.Load > 0 {
-		text += fmt.Sprintf(" %s then needs to load %s (about %s).", gpu, names(j.Models), roughly(t.Load))
+		text += fmt.Sprintf(" %s will then need to load %s (about %s).", gpu, names(j.Models), roughly(t.Load))
 	}
 	return text
 }

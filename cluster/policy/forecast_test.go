@@ -40,7 +40,7 @@ func TestForecastSaysWhenWhereAndWhy(t *testing.T) {
 	}
 	want := []string{
 		"p6 #1 in 6 load 0 run 10: Next on GPU 1. Starts in about 6 s.",
-		"p7 #2 in 16 load 25 run 40: 1 job ahead. Starts in about 16 s. GPU 1 then needs to load ltx (about 25 s).",
+		"p7 #2 in 16 load 25 run 40: 1 job ahead. Starts in about 16 s. GPU 1 will then need to load ltx (about 25 s).",
 		fmt.Sprintf("p8 #3 in %d load 0 run 10: waiting for a GPU that has the node Missing", -now/1000),
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {

@@ -15,7 +15,7 @@ type Acted struct {
 	Numbers []int64  `cbor:"4,keyasint,omitempty"`
 }
 
-var actedWords = []string{"%s", "sent the %[2]s command to GPU %[1]s", "imported the old workshop (files: %d, bytes: %d)"}
+var actedWords = []string{"%s", "sent the %[2]s command to GPU %[1]s", "imported data from the previous workshop (files: %d, bytes: %d)"}
 
 // Asked says that a worker was asked for something: "restart".
 func Asked(w cluster.WorkerID, what string) *Acted {

@@ -123,7 +123,7 @@ func (s *Settings) planClass(cmd cluster.Command, now int64, actor string) (func
 func (s *Settings) planQuota(q Quota) (func() any, error) {
 	others := slices.DeleteFunc(slices.Clone(s.Quotas), func(o Quota) bool { return o.User == q.User })
 	if len(others) >= maxQuotas {
-		return nil, cluster.Errorf(cluster.Quota, "the maximum of %d quotas has been reached", maxQuotas)
+		return nil, cluster.Errorf(cluster.Quota, "the limit of %d quotas has been reached", maxQuotas)
 	}
 	return func() any {
 		if s.Quotas = others; q != (Quota{User: q.User}) {

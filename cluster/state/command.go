@@ -34,7 +34,7 @@ func (r registry) decode(e Envelope) (cluster.Command, error) {
 	}
 	v := reflect.New(row.typ)
 	if err := cluster.Unmarshal(e.Body, v.Interface()); err != nil {
-		return nil, fmt.Errorf("decode command kind %d: %w", e.Kind, err)
+		return nil, fmt.Errorf("could not decode command kind %d: %w", e.Kind, err)
 	}
 	return v.Interface().(cluster.Command), nil
 }
@@ -44,7 +44,7 @@ func (r registry) decode(e Envelope) (cluster.Command, error) {
 func Encode(cmd cluster.Command, id, actor string) ([]byte, error) {
 	body, err := cluster.Marshal(cmd)
 	if err != nil {
-		return nil, fmt.Errorf("encode command kind %d: %w", cmd.Kind(), err)
+		return nil, fmt.Errorf("could not encode command kind %d: %w", cmd.Kind(), err)
 	}
 	if err := cluster.CheckText(body); err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ type answer struct {
 func Decode(raw []byte) (Envelope, cluster.Command, error) {
 	var env Envelope
 	if err := cluster.Unmarshal(raw, &env); err != nil {
-		return env, nil, cluster.Errorf(cluster.Invalid, "the command cannot be read")
+		return env, nil, cluster.Errorf(cluster.Invalid, "malformed command")
 	}
 	cmd, err := known().decode(env)
 	if err != nil {
@@ -78,10 +78,10 @@ func EncodeAnswer(body []byte) []byte { return mustMarshal(answer{Body: body}) }
 func DecodeAnswer(b []byte) (body []byte, err error) {
 	var a answer
 	if err := cluster.Unmarshal(b, &a); err != nil {
-		return nil, fmt.Errorf("decode the response: %w", err)
+		return nil, fmt.Errorf("could not decode the response: %w", err)
 	}
 	if a.Err != nil && a.Err.Message == "" { // of a command that was refused before, see remembered
-		a.Err = cluster.Errorf(a.Err.Code, "this request was rejected a moment ago and nothing was changed; check the current status and try again")
+		a.Err = cluster.Errorf(a.Err.Code, "this request was already rejected, so nothing was changed; check the current status and try again")
 	}
 	if a.Err != nil {
 		return nil, a.Err

@@ -56,7 +56,7 @@ func (m *Machine) Permits(k cluster.Kind) error {
 	}
 	for _, n := range m.Nodes() {
 		if n.Core() && n.Left == 0 && n.Level < since {
-			return cluster.Errorf(cluster.Conflict, "This requires a newer version of ComfyuME. Upgrade %s, which is running %s. For every machine's version, %s", n.Name, n.Version, cure.SeeNodes.Say())
+			return cluster.Errorf(cluster.Conflict, "This requires a newer version of ComfyuME. Upgrade %s, which is running %s. To check each machine's version, %s", n.Name, n.Version, cure.SeeNodes.Say())
 		}
 	}
 	return errAgreeing
@@ -71,7 +71,7 @@ func (m *Machine) Beginning() string {
 	return "the workshop is still being created"
 }
 
-var errAgreeing = cluster.Errorf(cluster.Unavailable, "The servers are still agreeing on a data format. Try again in a moment.")
+var errAgreeing = cluster.Errorf(cluster.Unavailable, "The servers are still negotiating the data format. Try again in a moment.")
 
 // Agreed waits until a command may be proposed, which takes a moment in a workshop that has just
 // begun or was just updated. It does not wait for a node that must be updated first, and 10 s at most.

@@ -99,7 +99,7 @@ func rows() []command {
 
 		row[models.PutWorker](1, planModels, Worker),
 		row[models.ForgetWorker](1, planModels, Core),
-		row[models.SetPack](4, planModels, Core, audited(notePack, "allowed the scripts from node pack %s (checksum %s)", "blocked the scripts from node pack %s")),
+		row[models.SetPack](4, planModels, Core, audited(notePack, "allowed scripts from node pack %s (checksum %s)", "blocked scripts from node pack %s")),
 		row[models.SetNumbers](6, planModels, Core, harmless),
 
 		row[classroom.HandOut](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.HandOut) note { return toWhom(c.Handout.To, c.Handout.Name) }, "sent the workflow %s to everyone", "sent the workflow %s to %s", "sent the workflow %s to %d people")),
@@ -113,7 +113,7 @@ func rows() []command {
 		}, "started the lesson %s", "ended the lesson")),
 		row[classroom.Say](6, planClassroom, Instructor, audited(noteSay, "announced to everyone: %s", "sent a message to %[2]s: %[1]s", "sent a message to %[2]d people: %[1]s", "retracted a message")),
 		row[classroom.RaiseHand](6, planClassroom, Core, harmless),
-		row[classroom.SetLooks](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetLooks) note { return note{}.or(c.Undo) }, "turned on viewing workspaces without asking", "turned off viewing workspaces without asking")),
+		row[classroom.SetLooks](6, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetLooks) note { return note{}.or(c.Undo) }, "turned on the \"View workspaces without asking\" setting", "turned off the \"View workspaces without asking\" setting")),
 		row[classroom.AllowLook](6, planClassroom, Core),
 		row[classroom.LookAt](6, planClassroom, Instructor, audited(func(m *Machine, c *classroom.LookAt) note {
 			if c.Results {
@@ -142,7 +142,7 @@ func rows() []command {
 		row[operations.SetBudget](7, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
 		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set a machine's price")),
 
-		row[operations.SetRenting](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "turned on renting or changed its settings", "turned off renting")),
+		row[operations.SetRenting](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
 		row[operations.PutRented](9, planOperations, Core, audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
 		row[operations.SetScaled](9, planOperations, Core, harmless),
 		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
@@ -261,9 +261,9 @@ func Allows(k cluster.Kind, worker bool, actor string) error {
 	case r == nil:
 		return cluster.Errorf(cluster.Internal, "command kind %d is not registered", k)
 	case worker && r.by != Worker:
-		return cluster.Errorf(cluster.Forbidden, "a machine that only runs jobs cannot make this request")
+		return cluster.Errorf(cluster.Forbidden, "a GPU-only machine cannot make this request")
 	case r.by == Instructor && actor == "":
-		return cluster.Errorf(cluster.Internal, "%s must be sent on behalf of a user, but none was given", r.typ)
+		return cluster.Errorf(cluster.Internal, "%s must be sent on behalf of a user, but no user was specified", r.typ)
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() an
 		return func() any { s.Mode = c.Mode; return nil }, nil
 	case *SetInstructor:
 		if c.Hash == "" || len(c.Hash) > maxNodeText {
-			return nil, cluster.Errorf(cluster.Invalid, "not a password hash")
+			return nil, cluster.Errorf(cluster.Invalid, "invalid password hash")
 		}
 		return func() any {
 			if !c.IfAbsent || s.Instructor == "" {
@@ -117,7 +117,7 @@ func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() an
 		case c.Undo && !paused:
 			return func() any { return nil }, nil
 		case !c.Undo && !paused && len(s.Pauses) >= maxPauses:
-			return nil, cluster.Errorf(cluster.Quota, "the limit of %d pauses has been reached: resume something first", maxPauses)
+			return nil, cluster.Errorf(cluster.Quota, "at most %d users and GPUs can be paused at a time: resume one first", maxPauses)
 		}
 		return func() any {
 			if c.Undo {

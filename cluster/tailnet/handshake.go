@@ -61,7 +61,7 @@ func (h *registry) introduce(c net.Conn, me, to cluster.NodeID, port uint16) err
 	p := parties{dialer: me, listener: to, dialerNonce: random(nonceSize), port: port}
 	hello := binary.BigEndian.AppendUint16(append([]byte(magic), p.dialerNonce...), port)
 	if _, err := c.Write(append(hello, me...)); err != nil {
-		return fmt.Errorf("sending the handshake failed: %w", err)
+		return fmt.Errorf("could not send the handshake: %w", err)
 	}
 	answer := make([]byte, nonceSize+idSize+macSize)
 	if _, err := io.ReadFull(c, answer); err != nil {
@@ -73,7 +73,7 @@ func (h *registry) introduce(c net.Conn, me, to cluster.NodeID, port uint16) err
 		return cluster.Errorf(cluster.Forbidden, "Machine %s could not be reached because another program is using its port.", to)
 	}
 	if _, err := c.Write(h.sign("dial", p)); err != nil {
-		return fmt.Errorf("sending authentication failed: %w", err)
+		return fmt.Errorf("could not send the authentication response: %w", err)
 	}
 	ok := make([]byte, 1)
 	if _, err := io.ReadFull(c, ok); err != nil || ok[0] != welcome {

@@ -86,7 +86,7 @@ func (c *MintConfig) check() error {
 	case !strings.HasPrefix(c.ClientSecret, clientSecretPrefix):
 		return cluster.Errorf(cluster.Invalid, "Creating auth keys requires an OAuth client secret, which starts with %q. %s", clientSecretPrefix, cure.OAuthClient.Say())
 	case len(c.Tags) == 0:
-		return cluster.Errorf(cluster.Invalid, "An auth key needs a tag for the machines that will use it.")
+		return cluster.Errorf(cluster.Invalid, "Creating an auth key requires at least one machine tag.")
 	case c.TTL < time.Second || c.TTL > maxTTL:
 		return cluster.Errorf(cluster.Invalid, "An auth key's lifetime must be between 1 second and 90 days, not %s.", c.TTL)
 	}
@@ -193,5 +193,5 @@ func (c *MintConfig) refused(status int, body []byte) error {
 	case status == http.StatusTooManyRequests || status >= http.StatusInternalServerError:
 		return cluster.Errorf(cluster.Unavailable, "The tailnet API cannot create a key right now (%s). Try again in a minute.", why)
 	}
-	return cluster.Errorf(cluster.Invalid, "The tailnet API refused to create a key for %s (%s). %s Its tag must own %s in the tailnet's access controls, as in deploy/tailnet-policy.json.", tags, why, cure.OAuthClient.Say(), tags)
+	return cluster.Errorf(cluster.Invalid, "The tailnet API refused to create a key for %s (%s). %s The client's tag must be listed as an owner of %s in the tailnet policy file (see deploy/tailnet-policy.json).", tags, why, cure.OAuthClient.Say(), tags)
 }

@@ -47,7 +47,7 @@ func saveSelf(cfg Config, self Peer) {
 		err = write(filepath.Join(cfg.Dir, selfFile), append(raw, '\n'), durable)
 	}
 	if err != nil {
-		cfg.Logger.Warn("could not save this machine's tailnet address; its next start will need the control server", "err", err)
+		cfg.Logger.Warn("could not save this machine's tailnet address; the control server must be reachable at the next startup", "err", err)
 	}
 }
 

@@ -77,7 +77,7 @@ func (n *node) watchState(ctx context.Context, expired, running chan<- struct{})
 		case ipn.NeedsMachineAuth:
 			requestApproval(machinesURL)
 		case ipn.NeedsLogin:
-			n.problem.CompareAndSwap(nil, new("this machine's tailnet key has expired, and it has not signed in again yet"))
+			n.problem.CompareAndSwap(nil, new("this machine's tailnet key has expired and has not been renewed yet"))
 			signal(expired)
 		default:
 		}

@@ -77,7 +77,7 @@ func openRegistry(dir string) (*registry, error) {
 		return nil, fmt.Errorf("could not check the loopback registry: %w", err)
 	}
 	if info.Mode().Perm()&0o077 != 0 {
-		return nil, cluster.Errorf(cluster.Invalid, "Other users of this machine could join the workshop through %s; run `chmod 700 %s`.", dir, dir)
+		return nil, cluster.Errorf(cluster.Invalid, "The folder %s is accessible to other users of this machine, who could use it to join the workshop. Run `chmod 700 %s`.", dir, dir)
 	}
 	h := &registry{dir: dir}
 	return h, h.guard(h.readSecret)
@@ -216,7 +216,7 @@ func (h *registry) own(id cluster.NodeID) (*os.File, error) {
 		}
 		ok, err := lock(f, syscall.LOCK_EX, time.Second)
 		if err == nil && !ok {
-			err = cluster.Errorf(cluster.Conflict, "Another agent on this machine is already running as %s. Stop it, or give this one its own --state-dir.", id)
+			err = cluster.Errorf(cluster.Conflict, "Another agent on this machine is already running as %s. Stop that agent, or use a different --state-dir.", id)
 		}
 		if err != nil {
 			return nil, errors.Join(err, f.Close())
