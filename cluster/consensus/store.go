@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -72,9 +71,8 @@ func refuseStore(dir string, err error) error {
 	return damaged(dir, err)
 }
 
-// verify reads all of a store's file, if there is one, and changes nothing: where its
-// pages lead astray, bolt would end the process in the middle of a class. Its own
-// check does that, too, at pages that a cursor stumbles over: so that goes first.
+// verify reads all of a store's file, if there is one, without changing it. A corrupt file that is
+// opened unchecked would crash the process later, possibly during a class.
 func verify(path string) (err error) {
 	if !exists(path) {
 		return nil
@@ -85,50 +83,39 @@ func verify(path string) (err error) {
 			err = &DamagedError{File: path, Why: fmt.Errorf("%v", p)}
 		}
 	}()
-	look := &bbolt.Options{ReadOnly: true, PreLoadFreelist: true, Timeout: time.Second}
-	db, err := bbolt.Open(path, 0o600, look)
+	readOnly := &bbolt.Options{ReadOnly: true, Timeout: time.Second}
+	db, err := bbolt.Open(path, 0o600, readOnly)
 	if err != nil {
 		return &DamagedError{File: path, Why: err}
 	}
-	err = db.View(func(tx *bbolt.Tx) error {
-		err := errors.Join(numbered(path, db.Info().PageSize), tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
-			return b.ForEach(func(_, _ []byte) error { return nil })
-		}))
-		if err != nil {
-			return err
-		}
-		for why := range tx.Check() {
-			err = errors.Join(err, why)
-		}
-		return err
-	})
-	if err = errors.Join(err, db.Close()); err != nil {
+	if err = errors.Join(db.View(checkStructure), db.Close()); err != nil {
 		return &DamagedError{File: path, Why: err}
 	}
 	s := &store{path: path}
-	if s.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: look}); err != nil {
+	if s.BoltStore, err = raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: readOnly}); err != nil {
 		return &DamagedError{File: path, Why: err}
 	}
 	return errors.Join(s.check(), s.BoltStore.Close())
 }
 
-// numbered looks at the two pages that no cursor comes to: each begins with its number.
-func numbered(path string, size int) error {
-	f, err := os.Open(path)
+// checkStructure runs bolt's consistency check, once it is known not to read outside the file.
+func checkStructure(tx *bbolt.Tx) error {
+	f, err := os.Open(tx.DB().Path())
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	for page := range uint64(2) {
-		var head [8]byte
-		if _, err := f.ReadAt(head[:], int64(page)*int64(size)); err != nil { //nolint:gosec // 0 or 1
-			return err
-		}
-		if got := binary.NativeEndian.Uint64(head[:]); got != page {
-			return fmt.Errorf("page %d is labelled as page %d", page, got)
-		}
+	info, err := f.Stat()
+	if err != nil {
+		return err
 	}
-	return nil
+	if err := checkPages(f, uint64(info.Size()), uint64(tx.DB().Info().PageSize), uint64(tx.ID())); err != nil { //nolint:gosec // none is negative
+		return err
+	}
+	for problem := range tx.Check() {
+		err = errors.Join(err, problem)
+	}
+	return err
 }
 
 // check reads the format version and every entry.
