@@ -30,6 +30,7 @@ type watchdog struct {
 	owed     bool        // the idle hook has not succeeded since the machine was released
 
 	deadManFailed time.Time
+	pendingNotice chan string // the result of a spot notice check that has not returned yet
 
 	heard time.Time // the latest contact with the workshop, or the start
 	mu    sync.Mutex
@@ -60,7 +61,7 @@ func (w *watchdog) look(ctx context.Context) {
 	cfg := w.f.cfg
 	now := w.now()
 	if cfg.SpotNotice != "" && !w.f.isReclaimed() {
-		if notice := noticed(ctx, cfg.SpotNotice); notice != "" {
+		if notice := w.pollNotice(func() string { return noticed(ctx, cfg.SpotNotice) }); notice != "" {
 			w.f.reclaimed(notice)
 		}
 	}
@@ -86,6 +87,23 @@ func (w *watchdog) look(ctx context.Context) {
 		if !w.dead {
 			w.deadManFailed = w.now()
 		}
+	}
+}
+
+// pollNotice runs at most one check at a time and waits only briefly for it, so that a notice file
+// on a stalled volume cannot block the idle and dead-man hooks.
+func (w *watchdog) pollNotice(check func() string) string {
+	if w.pendingNotice == nil {
+		result := make(chan string, 1)
+		w.pendingNotice = result
+		go func() { result <- check() }()
+	}
+	select {
+	case notice := <-w.pendingNotice:
+		w.pendingNotice = nil
+		return notice
+	case <-time.After(noticeWithin):
+		return ""
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -132,6 +133,23 @@ func TestNoticesOfProviders(t *testing.T) {
 	if !w.f.isReclaimed() {
 		t.Error("the notice is not heard")
 	}
+}
+
+func TestStalledNoticeCheckDoesNotBlockTheWatchdog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w watchdog
+		stalled, checks := make(chan string), 0
+		check := func() string { checks++; return <-stalled }
+		for range 3 {
+			if notice := w.pollNotice(check); notice != "" {
+				t.Fatalf("got %q during the stall", notice)
+			}
+		}
+		stalled <- "reclaimed"
+		if notice := w.pollNotice(check); notice != "reclaimed" || checks != 1 {
+			t.Errorf("got %q after %d checks, want the result of the first", notice, checks)
+		}
+	})
 }
 
 func TestHookGetsNoneOfOurKeys(t *testing.T) {
