@@ -26,6 +26,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/internal/startup"
+	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/looks"
@@ -313,7 +314,7 @@ func (a *Agent) isAdmin(login string) bool {
 // report is what this node says of itself to the others.
 func (a *Agent) report() reports.Report {
 	r := reports.Report{Member: a.self, Space: a.space(), Workers: a.roles.fleet.Load().Rows()}
-	r.Disk = r.Space.Used
+	r.Disk, r.Member.Level = r.Space.Used, trial.Limit(a.cfg.StateDir, r.Member.Level)
 	if h := a.roles.health.Load(); h != nil {
 		r.Health, r.Problems = h.Report(), h.Problems()
 	}

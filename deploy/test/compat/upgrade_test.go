@@ -333,6 +333,9 @@ func TestUpgradeRolledBack(t *testing.T) {
 			if got := s.dataFormat(); got != format {
 				t.Errorf("the data format rose from %s to %s during the trial", format, got)
 			}
+			if got := fmt.Sprint(s.call("site", "GET /api/status", "")); strings.Contains(got, "has a newer version") {
+				t.Error("status asks for other machines to be upgraded during the trial")
+			}
 			s.service.current().end(syscall.SIGKILL)
 			s.expectExit(command, 1, r.name+" is running again")
 			stopSaving()
