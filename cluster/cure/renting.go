@@ -9,11 +9,12 @@ const (
 	StopItsJobs      Cure = "The machine will be deleted once its jobs have finished and their results are stored, or after two hours. To delete it sooner, cancel those jobs."
 	TryOneMachine    Cure = "Rent one machine manually and watch its setup on the Machines page. Check that it can reach the workshop's address and the tailnet."
 	AdoptOrDelete    Cure = "If you don't need it, delete it and its OS volume in the Verda console, or adopt it on the Machines page so that the workshop can delete it for you."
-	RentsItself      Cure = "Renting is on, so the workshop rents GPUs when it needs them. See Rented GPUs on the Machines page."
+	RentsItself      Cure = "Renting is on, so GPUs are rented automatically when needed. See Rented GPUs on the Machines page."
 	TopUp            Cure = "Top up your balance in the Verda console."
 	AddTypes         Cure = "Add more GPU types in the renting settings, or switch between spot and on-demand machines."
 	ShortenDelay     Cure = "Set the deployment's scale-down delay to 300 seconds or less in the Verda console."
 	BudgetCurrency   Cure = "Set the budget in %s, or choose *Set price* from the machine's menu and enter its price in %s. To see costs in another currency, set an exchange rate under Plan > Costs."
+	PriceReplicas    Cure = "Set COMFYUME_GPU_PRICE in the containers' environment, for example to 2.50 EUR."
 	CheckWake        Cure = "The workshop will keep trying. Check --wake and COMFYUME_WAKE_TOKEN on the leader."
 	SeeLeaderLog     Cure = "The workshop will keep trying. If this continues, check the leader's log."
 )

@@ -39,7 +39,13 @@ type bills struct {
 }
 
 func (d *Money) bills() bills {
-	b := bills{machines: d.Machines(), ready: true, past: countedPast(d.Operations()), byMachine: map[cluster.NodeID]capacity.Charge{}}
+	t := d.Operations()
+	b := bills{machines: d.Machines(), ready: true, past: countedPast(t), byMachine: map[cluster.NodeID]capacity.Charge{}}
+	for i, m := range b.machines {
+		if capacity.IsListedReplica(d.World, t.Renting, m) {
+			b.machines[i].Bill = nil // its --gpu-price would count it a second time
+		}
+	}
 	var charges []capacity.Charge
 	if d.Capacity != nil {
 		charges, b.ready = d.Capacity.Charges()

@@ -170,13 +170,21 @@ func (d *Money) Concerns() (out []status.Problem) {
 			out = append(out, status.Problem{Level: status.Warn, Cause: "billed " + m.Name, Short: m.Name + " is offline but still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
 		if d := m.Drain; m.Here && d != nil && (d.Actor == capacity.ByTimetable || d.Actor == capacity.ByBudget) && world.Now()-d.At > 20*minute {
-			what := fmt.Sprintf("machine %s is still running and being billed, although it no longer accepts jobs because of %s", m.Name, d.Actor)
+			what := fmt.Sprintf("machine %s is still running and being billed, even though %s has stopped it from accepting jobs", m.Name, d.Actor)
 			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
 		if p := l.Last(m.ID).Price; m.Here && b.Amount > 0 && p.Hour > 0 && p.Currency != b.Currency {
 			what := fmt.Sprintf("machine %s is billed in %s, so it isn't counted in the %s budget", m.Name, p.Currency, b.Currency)
 			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " isn't counted in the budget", What: what, Cure: cure.BudgetCurrency.Say(p.Currency, b.Currency)})
 		}
+	}
+	if b.IsSet() && slices.ContainsFunc(bills.machines, func(m world.Machine) bool {
+		return m.Here && m.Replica && m.Bill == nil && l.Last(m.ID).Node == "" && !capacity.IsListedReplica(d.World, t.Renting, m)
+	}) {
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "unpriced replicas", Short: "Containers aren't counted in the budget",
+			What: "serverless containers are running without a price, so they aren't counted in the budget", Cure: cure.PriceReplicas.Say(),
+		})
 	}
 	if d.Provider == nil {
 		return out

@@ -3,6 +3,8 @@ package verda
 import (
 	"context"
 	"fmt"
+	"net/url"
+	"slices"
 	"strings"
 	"time"
 )
@@ -16,6 +18,17 @@ type Deployment struct {
 	GPUs     int    // per replica
 	Spot     bool
 	Endpoint string
+}
+
+// DeploymentAt returns the name of the deployment that serves an address, or "" if the address is
+// not one of Verda's container endpoints.
+func DeploymentAt(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || !slices.Contains([]string{"containers.datacrunch.io", "containers.verda.com"}, strings.ToLower(u.Hostname())) {
+		return ""
+	}
+	name, _, _ := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
+	return name
 }
 
 // Deployment reads a deployment.
@@ -51,7 +64,7 @@ func (c *Client) ReplicaPrice(ctx context.Context, d Deployment, currency string
 			return price, nil
 		}
 	}
-	return 0, fmt.Errorf("no container price is listed at Verda for %d x %s", d.GPUs, d.Compute)
+	return 0, fmt.Errorf("no price for %d x %s in Verda's container price list", d.GPUs, d.Compute)
 }
 
 // Replica is one container of a deployment.

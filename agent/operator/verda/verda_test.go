@@ -304,3 +304,18 @@ func TestLostReplyOverARealConnection(t *testing.T) {
 		t.Errorf("got %v and %d machines, want an uncertain outcome and 1", err, len(m.Live()))
 	}
 }
+
+func TestDeploymentAt(t *testing.T) {
+	for address, want := range map[string]string{
+		"https://containers.datacrunch.io/comfy/work":     "comfy",
+		"https://Containers.Verda.com:443/comfy":          "comfy",
+		"https://containers.verda.com/":                   "",
+		"https://containers.verda.com.example/comfy/work": "",
+		"/etc/comfyume/wake containers.verda.com/comfy":   "",
+		"": "",
+	} {
+		if got := verda.DeploymentAt(address); got != want {
+			t.Errorf("%q: got %q, want %q", address, got, want)
+		}
+	}
+}

@@ -74,7 +74,7 @@ func observe(w *world.World) *observation {
 		switch {
 		case o.isReplica(member):
 			m.Kind = Replica
-		case o.table.Ledger.Last(member.ID).Price.Hour > 0:
+		case o.table.Ledger.Last(member.ID).Price.Hour > 0, IsListedReplica(w, o.table.Renting, member):
 			m.Kind = Paid
 		}
 		o.Machines = append(o.Machines, m)

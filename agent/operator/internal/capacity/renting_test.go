@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -437,6 +439,48 @@ func TestReplicasFinishTheirJobsAndCountTowardsTheBudget(t *testing.T) {
 		if c := w.counts(); c.Done < 2 || c.Waiting == 0 || math.Abs(w.costError()) > 0.02 || len(w.machines()) != 0 {
 			w.t.Errorf("jobs %+v; costs off by %.3f; %d machines still listed", c, w.costError(), len(w.machines()))
 		}
+	})
+}
+
+func TestReplicasStartedByWakeCountTowardsTheBudgetOnce(t *testing.T) {
+	for _, ownPrice := range []int64{0, 9e6} {
+		inWorkshop(t, func(w *workshop) {
+			w.leader.controller.WakeDeployment = "woken"
+			w.order(status.Order{Verb: "cost/budget", Amount: "2 EUR"})
+			w.mock.AddDeployment(verdamock.Deployment{Name: "woken", Min: 2})
+			for range 120 {
+				for _, g := range w.gpus {
+					if ownPrice > 0 {
+						g.bill = &reports.Bill{Price: jobs.Price{Hour: ownPrice, Currency: "EUR"}}
+					}
+				}
+				w.tick(step)
+			}
+			w.wantProblem("budget#100", "has been spent")
+			if off := w.costError(); math.Abs(off) > 0.02 {
+				w.t.Errorf("with a price of %d, costs are off by %.3f", ownPrice, off)
+			}
+			if n := len(w.mock.Replicas("woken")); n != 2 {
+				w.t.Errorf("the deployment was scaled to %d replicas", n)
+			}
+			if all := w.machines(); len(all) != 2 || all[0].Drain == nil || all[1].Drain == nil {
+				w.t.Errorf("both replicas should be drained: %+v", all)
+			}
+		})
+	}
+}
+
+func TestReplicasWithoutAPriceAreReported(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.order(status.Order{Verb: "cost/budget", Amount: "2 EUR"})
+		w.connect("priced", 1e6).replica = true
+		w.until("08:02")
+		if all := w.problems(); len(all) != 0 {
+			w.t.Errorf("with a price: %+v", all)
+		}
+		w.connect("unpriced", 0).replica = true
+		w.until("08:04")
+		w.wantProblem("unpriced replicas", "aren't counted in the budget")
 	})
 }
 

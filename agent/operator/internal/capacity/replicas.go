@@ -30,9 +30,22 @@ const (
 	replicaLinger = minute
 )
 
-// readContainers follows the deployment that was raised, or else the one in the settings.
+// followedDeployment is the one deployment whose replicas are listed and metered.
+func followedDeployment(w *world.World, renting operations.Renting) string {
+	if renting.Settings.On {
+		return cmp.Or(renting.Scaled, renting.Settings.Deployment, w.WakeDeployment)
+	}
+	return cmp.Or(renting.Scaled, w.WakeDeployment, renting.Settings.Deployment)
+}
+
+// IsListedReplica reports whether a machine's cost comes from Verda's list of replicas.
+func IsListedReplica(w *world.World, renting operations.Renting, m world.Machine) bool {
+	inUse := renting.Scaled != "" || renting.Settings.On && renting.Settings.Deployment != "" || w.WakeDeployment != ""
+	return inUse && m.Replica && !m.Core()
+}
+
 func (c *Controller) readContainers(ctx context.Context, renting operations.Renting) {
-	name, known := cmp.Or(renting.Scaled, renting.Settings.Deployment), &c.account.containers
+	name, known := followedDeployment(c.World, renting), &c.account.containers
 	if name != known.name {
 		*known = containers{name: name}
 		delete(c.attempts, readReplicas)
