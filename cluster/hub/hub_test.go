@@ -73,7 +73,7 @@ func TestBadSourcesAreToldInASentence(t *testing.T) {
 	})
 	const private = "the link points to a private or local address, which is not allowed"
 	for query, want := range map[string]string{
-		"code=403":     "the download source requires an account or licence acceptance",
+		"code=403":     "the download source requires you to sign in or accept a licence",
 		"code=404":     "the file was not found at the download source",
 		"code=416":     "the file at the download source is not the expected size",
 		"code=429":     "the download source is temporarily limiting downloads",

@@ -179,7 +179,7 @@ func TestOAuthClientTags(t *testing.T) {
 				if allowed := slices.Contains(tc.canAssign, tag); allowed != (err == nil) {
 					t.Errorf("key for %s: error %v, want allowed = %t", tag, err, allowed)
 				}
-				if err != nil && !strings.Contains(err.Error(), "only the tag tag:comfyume.") {
+				if err != nil && !strings.Contains(err.Error(), "with tag:comfyume as its only tag.") {
 					t.Errorf("the refusal does not give the instruction: %v", err)
 				}
 			}

@@ -345,7 +345,7 @@ func TestMissingTokensHoldTheJob(t *testing.T) {
 	b := newBench(t, startSketch(t).url, nil)
 	id := b.submit("p-1", redPicture, func(c *jobs.Submit) { c.Secrets = "gateway" })
 	row := b.row(id, "the job to be held", func(j jobs.Job) bool { return j.State == jobs.Held })
-	if row.Reason.Say() != "sign in to Comfy.org again, then run a workflow to resume this job" {
+	if row.Reason.Say() != "to resume this job, sign in to Comfy.org again and run any workflow" {
 		t.Errorf("reason %q", row.Reason)
 	}
 }

@@ -122,7 +122,7 @@ func TestServerWithoutRanges(t *testing.T) {
 func TestWhatCannotBeHadLeavesNothingAndIsNotTriedForEver(t *testing.T) {
 	for words, spoil := range map[string]func(*shop){
 		"SHA-256 checksum does not match. Add a download link": func(s *shop) { s.file[500] ^= 1 },
-		"licence acceptance. Accept the model's terms at https://example.net/grain": func(s *shop) {
+		"accept a licence. Accept the model's terms at https://example.net/grain": func(s *shop) {
 			s.answer = func(int64) (bool, error) { return false, catalogue.Gated }
 		},
 	} {

@@ -170,7 +170,7 @@ func TestDashboardSaysWhatWentWrong(t *testing.T) {
 	p.Click("^Search or run a command")
 	p.Text(`document.querySelector(".palette input").value = "` + id + `", document.querySelector(".palette input").dispatchEvent(new Event("input")), ""`)
 	p.Text(`document.querySelector(".palette [role=option]").click(), ""`)
-	p.WaitText("What went wrong for user001")
+	p.WaitText("Error details for user001")
 	keep(p, "dashboard-7-error-id")
 	quiet(t, p)
 }

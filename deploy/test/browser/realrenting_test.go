@@ -50,7 +50,7 @@ func TestRealRenting(t *testing.T) {
 
 	press(c.board, "Release "+name)
 	confirm(t, c.board)
-	c.board.WaitText("Deleted, because it was released")
+	c.board.WaitText("Deleted because it was released")
 	account.RequireClean(t)
 	keep(c.board, "real-renting-deleted")
 	if video := requireStored(t, c.agent, c.drafts[0].take.File); !bytes.Contains(video[:min(len(video), 16)], []byte("ftyp")) {

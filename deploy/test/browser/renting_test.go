@@ -62,7 +62,7 @@ func turnOnRenting(t *testing.T, board *browser.Page) {
 	press(board, "Turn on renting")
 	setField(board, "Budget (EUR)", "50")
 	setField(board, "GPU type", rentedType)
-	setField(board, "If that is sold out", "1A100.22V")
+	setField(board, "Fallback GPU type", "1A100.22V")
 	look(t, board, "renting-settings")
 	confirm(t, board)
 	board.WaitText("Renting is on: up to 1 machine")
@@ -72,7 +72,7 @@ func turnOnRenting(t *testing.T, board *browser.Page) {
 func rentOnDashboard(t *testing.T, board *browser.Page, account *rented.Account) string {
 	t.Helper()
 	press(board, "Rent a GPU")
-	board.WaitText("Hours to keep it")
+	board.WaitText("Minimum rental time")
 	look(t, board, "renting-rent")
 	confirm(t, board)
 	live := account.Live()
@@ -127,7 +127,7 @@ func TestRentingFromTheDashboard(t *testing.T) {
 
 	press(board, "Release "+name)
 	confirm(t, board)
-	board.WaitText("Deleted, because it was released")
+	board.WaitText("Deleted because it was released")
 	account.RequireClean(t)
 	board.WaitText("No GPU machines yet")
 	board.WaitText("GPUs are connected") // and not that the deleted machine isn't responding

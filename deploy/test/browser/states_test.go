@@ -165,7 +165,7 @@ func states() map[string]func(*status.View) {
 			}
 		},
 		"gpu-machine": func(v *status.View) {
-			v.Head.Node, v.Head.Via, v.Head.ReadOnly = "verda-1", "mello", "This is a GPU-only machine, so it can show the workshop but cannot change it. To make changes, use mello."
+			v.Head.Node, v.Head.Via, v.Head.ReadOnly = "verda-1", "mello", "This is a GPU-only machine, so you can view the workshop here but cannot change it. To make changes, use mello."
 		},
 		"empty": func(v *status.View) {
 			*v = status.View{Now: v.Now, Head: status.Head{Node: "mello", Leader: "mello", Voters: 1, Mode: "fair", Ready: true}, Nodes: v.Nodes[:1]}

@@ -282,7 +282,7 @@ func (s *server) putOldBinaryBack() (started bool) {
 	s.shell("cp", need(s.t, s.release.binary), s.binary)
 	s.write("etc/systemd/system/comfyume.service", s.oldUnit)
 	refusal := s.boot()
-	if refusal != "" && !strings.Contains(refusal, "install the version that ran here before, or a newer one; nothing was changed") {
+	if refusal != "" && !strings.Contains(refusal, "the version that ran here before, or a newer one") {
 		s.t.Fatalf("the old binary neither started nor refused clearly:\n%s", refusal)
 	}
 	return refusal == ""

@@ -12,9 +12,9 @@ func TestDoctorReportsThatLandlockIsTurnedOff(t *testing.T) {
 	t.Parallel()
 	s := shopWith(t, map[string]string{"invert.json": chain(`"ImageInvert"`)})
 	gpu := s.starter(t, "verda", "--comfyui-version=1.0.0", "--comfyui-source=file://"+releases(t), "--comfyui-landlock=false")
-	value, words := "landlock-off", "GPU verda/0: private workspaces without Landlock, which is turned off"
+	value, words := "landlock-off", "GPU verda/0: jobs run in private workspaces, but Landlock is turned off"
 	if runtime.GOOS != "linux" {
-		value, words = "not-linux", "GPU verda/0: private workspaces without Landlock"
+		value, words = "not-linux", "GPU verda/0: jobs run in private workspaces, but Landlock isn't available"
 	}
 	s.says(t, value, "worker", "ls", "--json")
 	s.says(t, words, "doctor")

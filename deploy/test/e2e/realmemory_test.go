@@ -43,7 +43,7 @@ func TestRealComfyUIStaysWithinItsMemoryLimit(t *testing.T) {
 		})
 		return history[accepted.ID]
 	}
-	const killed = "killed a ComfyUI that ran out of memory"
+	const killed = "killed a ComfyUI process that ran out of memory"
 
 	// A ComfyUI that only saw the machine's memory would keep all of these in its cache.
 	for rgb := range 7 {

@@ -98,7 +98,7 @@ func TestRentCheckLeavesNothingWhenItFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = check.Wait() // its exit code is checked next
-	s.check(check, out.String(), 1, "interrupted", "is left at Verda")
+	s.check(check, out.String(), 1, "interrupted", "and its resources have been deleted")
 	s.RequireClean(t)
 }
 
