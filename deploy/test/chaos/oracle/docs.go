@@ -181,7 +181,7 @@ func (q *Quarrel) Take(ctx context.Context, b *Book, s *Session, every time.Dura
 			op.outcome = done
 		case a.Code == 409 && op.making, a.Code == 404 && !op.making:
 			op.outcome = refused
-		case a.Code == 503 && strings.Contains(string(a.Body), "nothing was changed"):
+		case a.Code == 503 && strings.Contains(strings.ToLower(string(a.Body)), "nothing was changed"):
 			op.outcome = undone // its word counts
 		default:
 			op.outcome = unknown
