@@ -156,8 +156,15 @@ func (v *backupVerify) Run(ctx context.Context, c *client, zone cluster.TimeZone
 	if err := c.patient().post(ctx, "/api/backup/verify", nil, backupAsked{Name: v.Name, Place: v.At}, &out); err != nil {
 		return err
 	}
-	if bad := len(out.Damaged) + out.Backup.Missing; bad > 0 {
-		return fmt.Errorf("backup %s is incomplete: %s corrupt or missing, and %d could not be copied at backup time. %s", out.Backup.Name, english.Plural(len(out.Damaged), "file is", "files are"), out.Backup.Missing, cure.BackupCopies.Say())
+	var faults []string
+	if n := len(out.Damaged); n > 0 {
+		faults = append(faults, english.Plural(n, "file is", "files are")+" corrupt or missing")
+	}
+	if n := out.Backup.Missing; n > 0 {
+		faults = append(faults, english.Plural(n, "file", "")+" could not be copied at backup time")
+	}
+	if len(faults) > 0 {
+		return fmt.Errorf("backup %s is incomplete: %s. %s", out.Backup.Name, strings.Join(faults, ", and "), cure.BackupCopies.Say())
 	}
 	return c.told(out, "%s is complete: %s, %s, all checksums verified", out.Backup.Name, english.Plural(out.Backup.Files, "file", "files"), screen.Size(out.Backup.Bytes))
 }

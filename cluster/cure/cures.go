@@ -30,7 +30,7 @@ const (
 	FormOrForget  Cure = "start that machine. If it is permanently gone, restart this agent with --form, or run this here: `comfyume-agent node remove %s`"
 	Salvage       Cure = "`comfyume-agent raft salvage`"
 	SeeSalvage    Cure = "see `comfyume-agent raft salvage`"
-	SalvageOne    Cure = "Each row counts the items in an earlier history that are missing from the workshop. To restore them: `comfyume-agent raft salvage %s`"
+	SalvageOne    Cure = "Each row counts the items in an archive that are missing from the workshop. To restore them: `comfyume-agent raft salvage %s`"
 	StartQueue    Cure = "Start a server with the queue role. Check that it is on the same tailnet as this machine, and that this machine's auth key is tagged with tag:comfyume-gpu."
 	Undrain       Cure = "`comfyume-agent node drain --undo %s`"
 	JoinGPU       Cure = "`comfyume-agent --roles=gpu --comfyui-url=%s`"
