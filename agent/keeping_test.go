@@ -36,6 +36,9 @@ func TestBackupOfAnEmptyDiskDeletesEverything(t *testing.T) { // predecessor 48
 			}
 		}
 		dir := filepath.Join(lead.cfg.StateDir, "blobs")
+		if err := os.WriteFile(filepath.Join(dir, "workshop"), nil, 0o600); err != nil { // as after a power cut
+			t.Fatal(err)
+		}
 		for range 2 {
 			if why, err := lead.Core.AgainstSweeping(dir); why != "" || err != nil {
 				t.Errorf("a folder of our own: %q, %v", why, err)

@@ -71,16 +71,21 @@ prepare() {
   until steps >"$1" 2>&1; do echo "== failed" >>"$1"; sleep 15; done
   echo "== done" >>"$1"
 }
+# A failure or a power cut must not leave an empty file: systemd treats an empty unit as masked.
+replace() { sync "$1.new"; mv "$1.new" "$1"; }
 printf '%s\n' "export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1" "$(declare -f packages steps prepare)" \
-  "prepare $state/prepare.log" >/etc/comfyume/prepare
+  "prepare $state/prepare.log" >/etc/comfyume/prepare.new
+replace /etc/comfyume/prepare
 touch "$state/prepare.log"
 
 if [ -d /run/systemd/system ]; then
   printf '%s\n' '[Unit]' 'Wants=network-online.target' 'After=network-online.target' '[Service]' \
     'ExecStart=/bin/bash /etc/comfyume/prepare' '[Install]' 'WantedBy=multi-user.target' \
-    >/etc/systemd/system/comfyume-prepare.service
+    >/etc/systemd/system/comfyume-prepare.service.new
+  replace /etc/systemd/system/comfyume-prepare.service
   # The unit loads $secrets as its EnvironmentFile, as on a server.
-  "$agent" unit "${flags[@]}" >/etc/systemd/system/comfyume.service
+  "$agent" unit "${flags[@]}" >/etc/systemd/system/comfyume.service.new
+  replace /etc/systemd/system/comfyume.service
   systemctl daemon-reload
   systemctl enable comfyume-prepare comfyume
   systemctl reset-failed comfyume 2>/dev/null || true

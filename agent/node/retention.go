@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/upkeep"
 	"github.com/dustin/go-humanize"
@@ -100,8 +101,8 @@ func (c *Core) AgainstSweeping(dir string) (string, error) {
 	}
 	raw, err := os.ReadFile(path)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return "", os.WriteFile(path, []byte(id+"\n"), 0o600)
+	case errors.Is(err, fs.ErrNotExist), err == nil && len(raw) == 0: // a power cut could leave an earlier release's file empty
+		return "", folder.Write(path, []byte(id+"\n"))
 	case err != nil:
 		return "", err
 	case strings.TrimSpace(string(raw)) != id:

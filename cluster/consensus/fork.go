@@ -16,6 +16,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/folder"
 )
 
 // Recover makes this node the only voter of a new generation, with everything
@@ -70,7 +71,7 @@ func (l *Log) Rejoin(to cluster.Lineage) error {
 	if err != nil {
 		return fmt.Errorf("could not record the archived log's identity: %w", err)
 	}
-	if err := os.WriteFile(filepath.Join(l.logDir(), identityFile), left, 0o600); err != nil {
+	if err := folder.Write(filepath.Join(l.logDir(), identityFile), left); err != nil {
 		return fmt.Errorf("could not record the archived log's identity: %w", err)
 	}
 	who.Generation, who.Incarnation = to.Generation, randomName(8)
