@@ -16,15 +16,25 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/systemd"
 )
 
-const (
+// The emulated VM's test raises these. Each test runs in a process of its own.
+var (
 	// patience is only reached by a workshop that does not recover.
 	patience = 6 * time.Minute
 	// jobSeconds is the length of the job that is running when a fault begins.
-	jobSeconds = 5
+	jobSeconds = 5.0
+	// saveInterval keeps a participant below the limit on saved files for the length of a test.
+	saveInterval = 500 * time.Millisecond
+)
+
+const (
 	// persistence is how long a mistake stays uncorrected: longer than systemd's start limit took to give up.
 	persistence = 75 * time.Second
 
 	gpuName = "gpu1"
+
+	// What doctor says on one machine while the other is off.
+	noServer   = "cannot reach a server|no server is online"
+	gpuOffline = gpuName + ".*(could not check this machine|is not responding)"
 )
 
 // workshop is a server, a GPU machine with the stub ComfyUI, and one participant.
@@ -52,6 +62,13 @@ type outcome struct {
 // running job and a waiting job, and is saving workflows. Nothing may help the workshop after inject returns.
 func (w *workshop) fault(t *testing.T, name string, inject func(*testing.T) outcome) {
 	t.Run(name, func(t *testing.T) {
+		t.Cleanup(func() {
+			if t.Failed() {
+				for _, m := range []*systemd.Machine{w.server, w.gpu} {
+					t.Log(m.Try("systemctl --failed; journalctl -b --no-pager -n 200 -u 'comfyume*'").Output)
+				}
+			}
+		})
 		p := w.participant
 		awaitJob(t, p.client, p.submit(t, 0))
 		p.submit(t, jobSeconds)
@@ -153,7 +170,7 @@ func TestSystemdServerFaults(t *testing.T) {
 		w.fault(t, "server-panic", crash(w.server, "QUIT"))
 		w.fault(t, "server-kill", crash(w.server, "KILL"))
 		w.fault(t, "server-hang", hang(w.server))
-		w.fault(t, "server-power-cut", powerCut(w.server, w.gpu, "leader|server|workshop"))
+		w.fault(t, "server-power-cut", powerCut(w.server, w.gpu, noServer))
 		w.fault(t, "control-server-away", w.restartWithoutControlServer)
 		w.fault(t, "tls-key-unreadable", w.unreadableTLSKey)
 		w.fault(t, "doctor-as-ordinary-user", w.doctorAsOrdinaryUser)
@@ -228,7 +245,7 @@ func TestSystemdGPUFaults(t *testing.T) {
 		w.fault(t, "gpu-panic", crash(w.gpu, "QUIT"))
 		w.fault(t, "gpu-kill", crash(w.gpu, "KILL"))
 		w.fault(t, "gpu-hang", hang(w.gpu))
-		w.fault(t, "gpu-power-cut", powerCut(w.gpu, w.server, gpuName))
+		w.fault(t, "gpu-power-cut", powerCut(w.gpu, w.server, gpuOffline))
 		w.fault(t, "share-stalled", w.stallShare)
 		w.fault(t, "model-unreadable", w.unreadableModel)
 	})
@@ -244,7 +261,7 @@ func (w *workshop) stallShare(t *testing.T) outcome {
 	persist(t, func() string {
 		c := runDoctor(t, w.server)
 		said = c.find(failure, "shared volume is not responding")
-		if wrong := c.find(warning, gpuName+".*(dead|offline|forget)"); wrong != "" {
+		if wrong := c.find(warning, "machine "+w.gpu.NodeName()+` \(.*\) is not responding`); wrong != "" {
 			t.Errorf("the machine is running, but doctor said %s", wrong)
 		}
 		runDoctor(t, w.gpu).require(t, failure, "share", "share", "models")
@@ -279,15 +296,18 @@ func (w *workshop) unreadableModel(t *testing.T) outcome {
 // These faults need a kernel of the machine's own. The VM is emulated, so its times are long.
 func TestSystemdVMFaults(t *testing.T) {
 	systemd.Run(t, systemd.Options{VMs: true}, func(n *systemd.Network) {
+		patience, jobSeconds, saveInterval = 20*time.Minute, 30, 2*time.Second
 		w := &workshop{network: n, server: n.StartServer(t), gpu: n.NewGPU(t, gpuName, systemd.MachineOptions{})}
 		w.participant = newParticipant(w.server.Participant(t, "user001"))
 		w.firstBootWithRootSquash(t)
 		w.fault(t, "vm-comfyui-out-of-memory", w.exhaustMemory)
 		// A killed agent leaves its memory cgroups behind, which must not stop systemd from starting the next one.
 		w.fault(t, "vm-gpu-kill", crash(w.gpu, "KILL"))
-		w.fault(t, "vm-gpu-power-cut", powerCut(w.gpu, w.server, gpuName))
+		w.fault(t, "vm-gpu-power-cut", powerCut(w.gpu, w.server, gpuOffline))
 		w.server.BootVM(t, 2048)
-		w.fault(t, "vm-server-power-cut", powerCut(w.server, w.gpu, "leader|server|workshop"))
+		systemd.Until(t, patience, "the server is ready", systemd.Ready)
+		w.server.AwaitSetup(t, w.gpu)
+		w.fault(t, "vm-server-power-cut", powerCut(w.server, w.gpu, noServer))
 	})
 }
 

@@ -62,7 +62,7 @@ func newNetwork(t *testing.T, work string, o Options) *Network {
 	must(t, syscall.Mount("", "/run", "", syscall.MS_SHARED, ""))
 	mountOverlay(t, n.path("tools"), n.layers(false)...)
 
-	n.ip(t, "link set lo up", "link add br0 type bridge", "address add "+hubIP+"/24 dev br0", "link set br0 up")
+	n.ip(t, "link set lo up", "link add br0 address 02:00:00:00:00:01 type bridge", "address add "+hubIP+"/24 dev br0", "link set br0 up")
 	n.startOutside(t)
 	n.writeCommonFiles(t)
 	if o.VMs {

@@ -59,14 +59,14 @@ func (p *participant) next() int {
 	return p.serial
 }
 
-// keepSaving saves a new workflow twice a second until stop is called.
+// keepSaving saves a new workflow every saveInterval until stop is called.
 func (p *participant) keepSaving(t *testing.T) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var saving sync.WaitGroup
 	saving.Go(func() {
 		for ctx.Err() == nil {
 			p.save()
-			<-time.After(500 * time.Millisecond)
+			<-time.After(saveInterval)
 		}
 	})
 	return func() {

@@ -174,7 +174,7 @@ func (m *Machine) Setup(gpu *Machine) (status.SetUp, error) {
 // AwaitSetup waits until the server says that a GPU machine is ready.
 func (m *Machine) AwaitSetup(t testing.TB, gpu *Machine) {
 	t.Helper()
-	Until(t, 15*time.Minute, gpu.Name+" is set up", func() error {
+	Until(t, 30*time.Minute, gpu.Name+" is set up", func() error {
 		setup, err := m.Setup(gpu)
 		if err == nil && setup.Phase != operations.Ready {
 			err = fmt.Errorf("%+v", setup)
