@@ -102,13 +102,27 @@ tagged_files() { # TAG
 	find agent cluster deploy roles ui -name '*_test.go' -exec grep -lE "^//go:build (.* )?$1( |\$)" {} + | sort
 }
 
-# tagged_tests runs the tests of the files that have a build tag. They share packages and helpers
-# with other tests, which are compiled but not run.
+# tagged_names lists the tests in those files that have FILTER in their name.
 # shellcheck disable=SC2046
+tagged_names() { # TAG FILTER
+	sed -n 's/^func \(Test[A-Za-z0-9_]*\)(t .*/\1/p' $(tagged_files "$1") | grep -e "$2" | sort -u | grep . ||
+		{ echo "no test with the tag $1 has $2 in its name" >&2; return 1; }
+}
+
 tagged_tests() { # TAG FILTER ARGUMENTS of go test...
 	tag=$1
-	names=$(sed -n 's/^func \(Test[A-Za-z0-9_]*\)(t .*/\1/p' $(tagged_files "$tag") | grep -e "$2" | sort -u | paste -sd '|' -)
-	[ -n "$names" ] || { echo "no test with the tag $tag has $2 in its name"; return 1; }
+	selected=$(tagged_names "$1" "$2") || return 1
+	shift 2
+	named_tests "$tag" "$selected" "$@"
+}
+
+# named_tests runs tests that have a build tag. They share packages and helpers with other tests,
+# which are compiled but not run.
+# shellcheck disable=SC2046
+named_tests() { # TAG NAMES ARGUMENTS of go test...
+	[ -n "$2" ] || return 0
+	tag=$1
+	names=$(echo "$2" | paste -sd '|' -)
 	shift 2
 	go_test -tags "nodynamic,e2e,browser,$tag" -count=1 -run "^($names)\$" "$@" \
 		$(grep -lE "^func ($names)\(" $(tagged_files "$tag") | sed 's|^|./|; s|/[^/]*$||' | sort -u)
@@ -179,11 +193,19 @@ arm64() {
 	(export COMFYUME_EMULATOR="$qemu" COMFYUME_EMULATED_BIN="$binary" && tagged_tests emulated Test -timeout 10m)
 }
 
-# real runs the tests that need a real ComfyUI, one at a time. CI=true makes a missing browser a
-# failure. A test that skips fails the stage, unless its reason begins with "optional:".
+# real runs the tests that need a real ComfyUI, one at a time, and beside them the systemd tests,
+# which mostly wait. CI=true makes a missing browser a failure. A test that skips fails the stage,
+# unless its reason begins with "optional:".
 real() { # FILTER
-	(export CI=true && tagged_tests real "$1" -p 1 -parallel 1 -timeout 3h) >"$CACHE/real.log" 2>&1
+	selected=$(tagged_names real "$1") || return 1
+	(export CI=true && named_tests real "$(echo "$selected" | grep ^TestSystemd)" -parallel 1 -timeout 3h) >"$CACHE/systemd.log" 2>&1 &
+	systemd_tests=$!
+	trap 'kill 0' INT # The shell makes its background commands ignore Ctrl-C.
+	(export CI=true && named_tests real "$(echo "$selected" | grep -v ^TestSystemd)" -p 1 -parallel 1 -timeout 3h) >"$CACHE/real.log" 2>&1
 	status=$?
+	wait "$systemd_tests" || status=1
+	trap - INT
+	cat "$CACHE/systemd.log" >>"$CACHE/real.log"
 	cat "$CACHE/real.log"
 	skip_reasons "$CACHE/real.log" | grep -v '^optional: ' | sed 's/^/FAIL, because a test was skipped: /' | grep . && return 1
 	[ "$status" -eq 0 ] && grep -q '^--- PASS' "$CACHE/real.log"
