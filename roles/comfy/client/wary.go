@@ -46,7 +46,7 @@ func parseAddress(text string) (base *url.URL, sign string, err error) {
 	base, err = url.Parse(strings.TrimRight(text, "/"))
 	if err != nil || base.Scheme != "http" && base.Scheme != "https" || base.Host == "" {
 		if strings.Contains(text, "@") {
-			return nil, "", errors.New("invalid ComfyUI address: use the form http://NAME:PASSWORD@127.0.0.1:8188 and percent-encode any special characters in the password (for example, %40 for @ and %2C for a comma)")
+			return nil, "", errors.New("invalid ComfyUI address: use the form http://NAME:PASSWORD@127.0.0.1:8188 and percent-encode any special characters in the password (for example, %40 for @, %23 for # and %2C for a comma)")
 		}
 		return nil, "", fmt.Errorf("invalid ComfyUI address %q: use the form http://127.0.0.1:8188", text)
 	}
