@@ -58,7 +58,8 @@ reasons() { # LOG
 	grep -vE '^ *\{"time":|level=(DEBUG|INFO|WARN|ERROR)' "$1" | awk '
 		/^=== (RUN|CONT|NAME|PAUSE) / { at = $3; next }
 		/^ *--- FAIL: / { print; printf "%s", said[$3]; next }
-		/^(panic: |signal: |fatal error: |WARNING: DATA RACE|FAIL|.*found: )/ { print }
+		/^(panic: |fatal error: |WARNING: DATA RACE)/ { stack = 25 }
+		stack-- > 0 || /^(signal: |FAIL|.*found: )/ { print }
 		{ if (length(said[at]) < 4000) said[at] = said[at] $0 "\n" }' | head -n 100
 	grep -vE '^ *\{"time":|^=== |^ *--- (PASS|SKIP)' "$1" | tail -n 40
 	echo "     all of it: $1"
