@@ -26,7 +26,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/certificate"
 )
 
-// Gateway is what only a running agent knows about its gateway. Nil fields leave it to the settings.
+// Gateway holds gateway details that only a running agent has. Nil fields leave it to the settings.
 type Gateway struct {
 	Address func() string // where it listens, "" until it does
 	Domain  func() string // the workshop's domain, which can change while the agent runs

@@ -30,7 +30,7 @@ type mailServer struct {
 	refuse, reason        string // a command, and the reply after which the server hangs up
 }
 
-// mailSession is what a mailServer saw.
+// mailSession records one connection to a mailServer.
 type mailSession struct {
 	address, greeting, login string
 	encrypted                bool

@@ -16,7 +16,7 @@ const (
 	passwordKey     = "ADMIN_PASSWORD"
 )
 
-// settings are what the service will be started with.
+// settings holds the service's flags and environment.
 type settings struct {
 	flags   map[string]string // never secret
 	secrets *secrets

@@ -22,7 +22,7 @@ import (
 	"github.com/ahelme/comfyume/agent/site"
 )
 
-// Status is what systemd reports about the service.
+// Status is the service's state according to systemd.
 type Status struct {
 	Active   string // active, activating, deactivating, inactive or failed
 	Sub      string // such as running, start or auto-restart

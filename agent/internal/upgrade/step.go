@@ -39,7 +39,7 @@ const (
 	StepEnd     = "end"     // ends the trial
 )
 
-// StepReport is what StepCommand prints.
+// StepReport is the output of StepCommand.
 type StepReport struct {
 	Level   uint32 `json:"level"`  // the workshop's data format; 0 on a GPU-only machine
 	Legacy  bool   `json:"legacy"` // the log is in the legacy format

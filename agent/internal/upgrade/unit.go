@@ -29,7 +29,7 @@ func (u *upgrader) planUnit(ctx context.Context, generator string) error {
 }
 
 // regenerate returns this build's unit with the current one's flags, user and memory limit, or the
-// reason why that would lose something. original is what the previous build generates for them.
+// reason why that would lose something. original is the unit that the previous build generates for them.
 func regenerate(current, original *systemd.Unit, environ []string, discardEdits bool) (text, reason string) {
 	options := service.Unit{Binary: current.Binary, User: current.User}
 	if current.MemoryMax != original.MemoryMax {

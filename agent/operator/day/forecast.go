@@ -11,7 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// outlook is what a forecast assumes.
+// outlook holds the assumptions of a forecast.
 type outlook struct {
 	// standing is the hourly cost of everything that the workshop cannot delete. It continues day
 	// and night, and includes the price of standingMachines of the workshop's machines.

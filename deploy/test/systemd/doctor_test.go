@@ -20,7 +20,7 @@ const (
 	failure       = status.Fail
 )
 
-// checkup is what doctor said.
+// checkup is the parsed output of doctor.
 type checkup status.Checkup
 
 func runDoctor(t *testing.T, m *systemd.Machine) checkup {

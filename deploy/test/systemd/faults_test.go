@@ -52,7 +52,7 @@ func newWorkshop(t *testing.T, n *systemd.Network) *workshop {
 	return w
 }
 
-// outcome is what injecting a fault reports.
+// outcome is the result of injecting a fault.
 type outcome struct {
 	since  time.Time // when the fault began or, if it had to be corrected, when that was done
 	doctor string    // the line in which doctor reported it

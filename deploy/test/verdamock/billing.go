@@ -31,13 +31,13 @@ func (b *Bill) add(rate Bill, hours float64) {
 	b.Replicas += rate.Replicas * hours
 }
 
-// Bill is what has been used so far, which is what the account pays after refunds.
+// Bill returns the usage so far, which equals the account's payments less refunds.
 func (m *Mock) Bill() (b Bill) {
 	m.do(func() { b = m.bill })
 	return b
 }
 
-// Rate is what the account currently pays per hour.
+// Rate returns the account's current hourly cost.
 func (m *Mock) Rate() (b Bill) {
 	m.do(func() { b = m.rate() })
 	return b

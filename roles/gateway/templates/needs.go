@@ -14,7 +14,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// needs are what a workflow wants of a worker.
+// needs lists a workflow's requirements for a worker.
 type needs struct {
 	classes  []string
 	required map[string]bool // the classes without which it cannot run; the others may exist only in the page

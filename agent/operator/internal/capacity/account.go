@@ -13,7 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
-// account is what was last read from Verda. Its slices and maps are replaced, never changed.
+// account caches the latest data from Verda. Its slices and maps are replaced, never changed.
 type account struct {
 	currency  string // in which costs are counted: the budget's if Verda has it, or else the account's
 	balance   verda.Balance

@@ -95,7 +95,7 @@ type attempt struct {
 	failingSince int64
 }
 
-// snapshot is what pages and the cost meter read, without waiting for a round.
+// snapshot lets pages and the cost meter read the state without waiting for a round.
 type snapshot struct {
 	at       int64
 	account  account

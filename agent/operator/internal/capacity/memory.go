@@ -11,7 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
-// memory is what a leader has seen since it began to lead. Losing it delays a release by a few
+// memory holds a leader's observations since its election. Losing it delays a release by a few
 // minutes, and cannot cause a second rental or a deletion.
 type memory struct {
 	since    int64

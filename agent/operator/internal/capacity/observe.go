@@ -21,7 +21,7 @@ type observation struct {
 	night   nightState
 }
 
-// nightState is what the overnight renders have left to do. It changes whenever one ends.
+// nightState describes the remaining overnight renders. It changes whenever one ends.
 type nightState struct {
 	dailies.Plan
 	unfinished int

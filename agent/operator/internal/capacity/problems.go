@@ -179,7 +179,7 @@ func accountProblems(o *observation, a *account) (out []status.Problem) {
 	return out
 }
 
-// fundsNeeded is what the account should hold: a week of storage, and the machines until the end
+// fundsNeeded returns the balance required for a week of storage, and the machines until the end
 // of the class, but for two hours at least.
 func (a *account) fundsNeeded(o *observation, class operations.Class) (needed int64) {
 	running := int64(0)

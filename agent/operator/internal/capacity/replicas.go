@@ -13,7 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
-// containers is what was last read about a container deployment.
+// containers caches the latest data about a container deployment.
 type containers struct {
 	name     string
 	price    jobs.Price // of one replica

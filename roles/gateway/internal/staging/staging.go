@@ -27,7 +27,7 @@ const (
 	maxHints    = 200    // name fragments that rank the uploads
 )
 
-// Job is what Select examines.
+// Job is the input of Select.
 type Job struct {
 	Graph   *workflow.Graph
 	Info    *workflow.ObjectInfo // nil while no GPU is known
