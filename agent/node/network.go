@@ -43,17 +43,24 @@ func Join(ctx context.Context, cfg *config.Config, login func(url string)) (tail
 		}
 		name = "comfyume-" + host
 	}
-	// An invitation's key opens once, so its machine keeps its identity for the next start.
-	forgets := !cfg.Core() && (cfg.AuthKey == "" || cfg.ProbeListen != "")
 	var offlineAfter time.Duration
 	if cfg.Core() {
 		offlineAfter = serverOfflineAfter
 	}
 	return tailnet.Tailnet(ctx, tailnet.Config{
 		Dir: filepath.Join(cfg.StateDir, "tailnet"), Hostname: name, AuthKey: string(cfg.AuthKey), ClientSecret: string(cfg.ClientSecret),
-		Tags: []string{cfg.Tag()}, Ephemeral: forgets, ControlURL: cfg.ControlURL, APIURL: cfg.TailnetAPI, Logger: cfg.Logger, Approve: login,
+		Tags: []string{cfg.Tag()}, Ephemeral: ephemeral(cfg), ControlURL: cfg.ControlURL, APIURL: cfg.TailnetAPI, Logger: cfg.Logger, Approve: login,
 		OfflineAfter: offlineAfter,
 	})
+}
+
+// ephemeral reports whether the machine keeps its tailnet identity only in memory and logs out at
+// shutdown. That suits a serverless container, and a GPU-only machine that creates a key at every
+// start. Others need a saved identity to restart unattended: an auth key may be single-use, and a
+// sign-in link needs a person.
+func ephemeral(cfg *config.Config) bool {
+	createsKeys := cfg.AuthKey == "" && cfg.ClientSecret != ""
+	return !cfg.Core() && (cfg.ProbeListen != "" || createsKeys)
 }
 
 // Reach is the network as the packages of the swarm may use it: by node, with
