@@ -145,6 +145,17 @@ func TestAnExistingWorkshopKeepsItsVersion(t *testing.T) {
 	}
 }
 
+func TestAnExistingWorkshopKeepsItsVersionAfterItsGPUsHaveLeft(t *testing.T) {
+	for level, want := range map[uint32]string{7: install.Tested, 9: ""} {
+		w := newWorkshop(t, state.Level)
+		w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "n1", Name: "gpu", Roles: []cluster.Role{cluster.GPU}, Level: level}}})
+		w.commit(&state.LeaveNode{ID: "n1"})
+		if got := w.AddPins(operations.Orders{}).Default; got != want {
+			t.Errorf("after a machine with data format %d left: got %q, want %q", level, got, want)
+		}
+	}
+}
+
 func TestNothingIsChosenWhileAServerIsOld(t *testing.T) {
 	w := newWorkshop(t, 8)
 	if !w.AddPins(operations.Orders{}).MayChoose {

@@ -31,6 +31,12 @@ func (w *World) AddPins(o operations.Orders) operations.Orders {
 func (w *World) InheritedVersion() (version string) {
 	var workers []models.Worker
 	w.Models(func(t *models.Table) { workers = t.Workers() })
+	for _, node := range w.Nodes() { // a machine's row outlives the descriptions of its workers
+		described := slices.ContainsFunc(workers, func(worker models.Worker) bool { return worker.Node == node.ID })
+		if node.Left > 0 && !described && node.HasRole(cluster.GPU) && node.Level < state.Since(operations.KindPinRelease) {
+			version = install.Tested
+		}
+	}
 	for _, worker := range workers {
 		ran, err := operations.ParseVersion(worker.Version)
 		if node, _ := w.Node(worker.Node); err == nil && node.Level < state.Since(operations.KindPinRelease) {
