@@ -67,9 +67,13 @@ func (s *Node) Turns(u cluster.User) map[jobs.ID]jobs.Turn {
 func (s *Node) Price(id cluster.WorkerID) jobs.Price {
 	for _, h := range s.Reports.List() {
 		if slices.ContainsFunc(h.Workers, func(w status.Worker) bool { return w.ID == id }) {
-			p := s.Core.Machine.Operations().Ledger.Last(h.Member.ID).Price
+			ledger := s.Core.Machine.Operations().Ledger
+			p := ledger.Last(h.Member.ID).Price
 			if p.Currency == "" && h.Bill != nil { // it has just come
 				p = h.Bill.Price
+			}
+			if p.Currency == "" && h.Replica {
+				p = ledger.ReplicaPrice()
 			}
 			return jobs.Price{Hour: p.Hour / int64(len(h.Workers)), Currency: p.Currency}
 		}

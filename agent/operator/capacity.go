@@ -22,13 +22,9 @@ func (o *Operator) SetInviter(invite Inviter) { o.inviter.Store(&invite) }
 
 func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Controller {
 	n := o.node
-	client := &verda.Client{URL: cmp.Or(cfg.VerdaURL, verda.API), ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)}
-	if client.Configured() {
-		w.WakeDeployment = verda.DeploymentAt(cfg.Wake)
-	}
 	return &capacity.Controller{
 		World:     w,
-		Verda:     client,
+		Verda:     &verda.Client{URL: cmp.Or(cfg.VerdaURL, verda.API), ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)},
 		Release:   func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },
 		SettingUp: func(name string) bool { return o.setup.GetsOn(name) },
 		Runnable: func() []jobs.ID {

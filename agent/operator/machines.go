@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
@@ -63,7 +64,14 @@ func (o *Operator) serveMachines() {
 		o.mu.Unlock()
 		return o.packs.Orders(), nil
 	})
-	peer.Handle(o.node.Server, verbNeeded, peer.Workers, func(_ context.Context, who peer.Who, _ struct{}) (bool, error) {
+	var replayed atomic.Bool
+	peer.Handle(o.node.Server, verbNeeded, peer.Workers, func(ctx context.Context, who peer.Who, _ struct{}) (bool, error) {
+		if !replayed.Load() { // a server that has just restarted may not have the timetable yet
+			if err := core.CaughtUp(ctx); err != nil {
+				return false, err
+			}
+			replayed.Store(true)
+		}
 		n, _ := core.Machine.Node(who.Node)
 		return n.Drain == nil && (capacity.Holds(o.capacity.World) || o.setup.GetsOn(n.Name)), nil
 	})

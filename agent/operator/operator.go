@@ -30,6 +30,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/packs"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/setup"
+	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -85,7 +86,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	if n.Core == nil {
 		return o
 	}
-	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines}
+	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines, WakeDeployment: verda.DeploymentAt(cfg.Wake)}
 	stage := rehearsal.Remote(n.AtGateway)
 	o.capacity = o.newCapacity(cfg, w)
 	money := &day.Money{World: w, Capacity: o.capacity}

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -91,6 +92,19 @@ func (l Ledger) Last(n cluster.NodeID) Rental {
 		}
 	}
 	return Rental{}
+}
+
+// ChargePrefix starts the key of a rental that is metered from Verda's lists and not as a machine.
+const ChargePrefix = "verda/"
+
+// ReplicaPrice returns the price of the newest container replica that Verda listed, or zero.
+func (l Ledger) ReplicaPrice() jobs.Price {
+	for _, r := range slices.Backward(l.Rentals) {
+		if strings.HasPrefix(string(r.Node), ChargePrefix+"replica/") {
+			return r.Price
+		}
+	}
+	return jobs.Price{}
 }
 
 // Enter is what a Meter does.

@@ -15,7 +15,7 @@ import (
 // afterwards. Each of its rentals starts where the previous one ended, so nothing is counted twice.
 
 const (
-	chargePrefix = "verda/" // of a charge's key in the ledger
+	chargePrefix = operations.ChargePrefix
 	// chargeFresh is how long a charge is assumed to continue after Verda last listed it.
 	chargeFresh = 6 * minute
 	// lookBack limits how much of a charge's past is counted when it is first seen.
@@ -36,19 +36,25 @@ type bills struct {
 	// byMachine holds the instances that are workshop machines, and other everything else.
 	byMachine map[cluster.NodeID]capacity.Charge
 	other     []capacity.Charge
+	// replicaPrice is set while Verda's list of replicas is current and counts towards the budget.
+	replicaPrice jobs.Price
+}
+
+// listsReplica reports whether a machine is metered as a charge, and so must not be metered by its own price.
+func (b bills) listsReplica(m world.Machine) bool {
+	return m.Replica && !m.Core() && b.replicaPrice.Hour > 0
 }
 
 func (d *Money) bills() bills {
 	t := d.Operations()
 	b := bills{machines: d.Machines(), ready: true, past: countedPast(t), byMachine: map[cluster.NodeID]capacity.Charge{}}
-	for i, m := range b.machines {
-		if capacity.IsListedReplica(d.World, t.Renting, m) {
-			b.machines[i].Bill = nil // its --gpu-price would count it a second time
-		}
-	}
 	var charges []capacity.Charge
 	if d.Capacity != nil {
 		charges, b.ready = d.Capacity.Charges()
+		price, at := d.Capacity.ReplicaPrice()
+		if budget := t.Ledger.Budget; world.Now()-at <= chargeFresh && (!budget.IsSet() || budget.Currency == price.Currency) {
+			b.replicaPrice = price
+		}
 	}
 	for _, m := range b.machines {
 		if slices.ContainsFunc(b.machines, func(o world.Machine) bool { return o.Name == m.Name && o.Joined > m.Joined }) {

@@ -83,7 +83,7 @@ func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook
 	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(t.Ledger)}
 	for _, m := range b.machines {
 		price := t.Ledger.Last(m.ID).Price
-		if price.Hour == 0 || !m.Here && b.byMachine[m.ID].Price.Hour == 0 {
+		if price.Hour == 0 || b.listsReplica(m) || !m.Here && b.byMachine[m.ID].Price.Hour == 0 {
 			continue
 		}
 		hourly[price.Currency] += price.Hour

@@ -77,7 +77,7 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, b bills) operations
 	switch own := b.byMachine[m.ID]; {
 	case own.Price.Hour > 0:
 		r.Price, r.Source, r.From = own.Price, operations.ByProvider, max(own.Since, m.Joined-max(hour, b.past))
-	case charged > last.Until && slices.ContainsFunc(b.other, func(c capacity.Charge) bool { return capacity.IsHost(m.Name, c.Name) }):
+	case b.listsReplica(m), charged > last.Until && slices.ContainsFunc(b.other, func(c capacity.Charge) bool { return capacity.IsHost(m.Name, c.Name) }):
 		return last // it is being metered as a charge
 	case !m.Here:
 		if last.Node != "" && m.Seen-last.Until < restart {
@@ -178,8 +178,9 @@ func (d *Money) Concerns() (out []status.Problem) {
 			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " isn't counted in the budget", What: what, Cure: cure.BudgetCurrency.Say(p.Currency, b.Currency)})
 		}
 	}
+	out = append(out, d.idleMachines(t, bills)...)
 	if b.IsSet() && slices.ContainsFunc(bills.machines, func(m world.Machine) bool {
-		return m.Here && m.Replica && m.Bill == nil && l.Last(m.ID).Node == "" && !capacity.IsListedReplica(d.World, t.Renting, m)
+		return m.Here && m.Replica && m.Bill == nil && l.Last(m.ID).Node == "" && !bills.listsReplica(m)
 	}) {
 		out = append(out, status.Problem{
 			Level: status.Warn, Cause: "unpriced replicas", Short: "Containers aren't counted in the budget",

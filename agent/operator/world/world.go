@@ -23,8 +23,8 @@ type World struct {
 	*state.Machine
 	Propose  cluster.Proposer
 	Machines func() []Machine // with the role gpu, that have not left
-	// WakeDeployment is the Verda deployment that --wake starts, if the account can be read. Its
-	// replicas are metered from Verda's list, but never scaled.
+	// WakeDeployment is the Verda deployment that --wake starts, if any. Its replicas are metered
+	// from Verda's list, but never scaled.
 	WakeDeployment string
 }
 

@@ -26,6 +26,7 @@ type Situation struct {
 	BudgetSpent   bool
 
 	Renting  operations.RentingSettings
+	Scaled   bool // a deployment was raised and has not been scaled down yet
 	Machines []Machine
 }
 
@@ -47,6 +48,8 @@ type Machine struct {
 	Available bool // takes jobs, or is assumed to while its report is late
 	Busy      bool // holds a job, or is downloading what it needs
 	DrainedBy string
+	// Unreported is set until the machine has reported to this leader. It may then be a Replica.
+	Unreported bool
 
 	// These are set for Rented machines only.
 	Leaving   bool // already released, but may still be billed
@@ -89,9 +92,14 @@ func Decide(s Situation) Decision {
 	d.decideRented(s, count, reason)
 	d.decideDrains(s, count)
 	switch {
-	case !s.Renting.On:
+	case !s.Renting.On && !s.Scaled: // while a deployment is scaled down, a woken replica would be drained too
 		d.Wake = s.wake()
-	case s.Renting.Deployment != "":
+	case s.Renting.On && s.Renting.Deployment != "":
+		for _, m := range s.Machines {
+			if m.Available && !m.Unreported && (m.Kind == Free || m.Kind == Paid) {
+				count--
+			}
+		}
 		for range min(count, int(s.Renting.MaxMachines)) {
 			d.Wanted = append(d.Wanted, Choice{Reason: reason})
 		}

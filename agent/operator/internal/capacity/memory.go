@@ -19,7 +19,8 @@ type memory struct {
 	waiting  map[jobs.ID]int64         // since when each job has been able to start
 	// refused holds the waiting jobs that an idle machine did not take. Whether a machine has a
 	// job's nodes, models and memory shows only once it is there; another would do no better.
-	refused map[jobs.ID]bool
+	refused  map[jobs.ID]bool
+	software int64 // the revision of ComfyUI and the node packs with which they were refused
 
 	night        nightState
 	nightSince   int64 // since when overnight renders have been due in that state
@@ -48,6 +49,10 @@ func (c *Controller) complete(o *observation) {
 	defer c.mu.Unlock()
 	if c.memory.refused == nil {
 		c.memory.since, c.memory.refused = o.Now, map[jobs.ID]bool{}
+	}
+	if revision := o.table.Software.Revision; revision != c.memory.software {
+		c.memory.software, c.memory.nightRefused = revision, false
+		clear(c.memory.refused)
 	}
 	freeSince := c.followMachines(o)
 	c.followJobs(o, runnable, freeSince)

@@ -32,6 +32,7 @@ func observe(w *world.World) *observation {
 	now := world.Now()
 	o := &observation{table: w.Operations(), members: w.Machines(), held: map[string]int{}}
 	o.Now, o.Renting, o.BudgetSpent = now, o.table.Renting.Settings, o.table.Ledger.Spent()
+	o.Scaled = o.table.Renting.Scaled != ""
 	o.readTimetable()
 	w.Dailies(func(d *dailies.Table, t *jobs.Table) {
 		t.Held(func(j *jobs.Job) bool {
@@ -67,14 +68,14 @@ func observe(w *world.World) *observation {
 		if o.isRented(member) {
 			continue
 		}
-		m := Machine{Name: member.Name, Available: len(member.Available()) > 0, Busy: o.held[member.Name] > 0}
+		m := Machine{Name: member.Name, Available: len(member.Available()) > 0, Busy: o.held[member.Name] > 0, Unreported: member.Seen == 0}
 		if member.Drain != nil {
 			m.DrainedBy = member.Drain.Actor
 		}
 		switch {
 		case o.isReplica(member):
 			m.Kind = Replica
-		case o.table.Ledger.Last(member.ID).Price.Hour > 0, IsListedReplica(w, o.table.Renting, member):
+		case o.table.Ledger.Last(member.ID).Price.Hour > 0, member.Replica && !member.Core() && w.WakeDeployment != "":
 			m.Kind = Paid
 		}
 		o.Machines = append(o.Machines, m)

@@ -310,11 +310,14 @@ func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) 
 	if err := checkRoom(renting); err != nil {
 		return "", err
 	}
+	if ledger := c.Operations().Ledger; ledger.Budget.IsSet() && ledger.Budget.Amount-ledger.Used() <= c.account.price(in.Instance).Hour*shortestRental/hour {
+		return "", cluster.Errorf(cluster.Conflict, "%s wasn't adopted: the budget is spent or nearly spent, so the machine and its OS volume would be deleted almost immediately. Raise the budget first, or delete it in the Verda console.", in.Hostname)
+	}
 	row := operations.Rented{
 		Revision: old.Revision, Name: in.Hostname, Stage: operations.StageRunning, Reason: operations.ForAdmin, Adopted: true,
 		Type: in.Type, Location: in.Location, Spot: in.Spot, Price: c.account.price(in.Instance),
 		Instance: in.ID, OSVolume: in.OSVolume, Requested: world.Now(), KeepUntil: until, After: renting.Newest(),
 	}
-	words := fmt.Sprintf("Adopted %s. It will be kept until %s. After that, the machine and everything on its OS volume will be deleted once it is no longer needed.", row.Name, c.clock(until))
+	words := fmt.Sprintf("Adopted %s. It will be kept until %s, unless the budget runs out. After that, the machine and everything on its OS volume will be deleted once it is no longer needed.", row.Name, c.clock(until))
 	return words, c.put(ctx, &row)
 }

@@ -374,6 +374,15 @@ func TestJobsThatCannotRunRentNoMoreMachines(t *testing.T) {
 		w.wantMachines(1, 0)
 		w.until("09:00")
 		w.wantMachines(1, 0)
+
+		// The missing node may have been added with new software.
+		software := w.tables.Operations().Software.Clone()
+		software.Version = "v0.30.0"
+		w.commit(&operations.SetSoftware{Software: software})
+		w.until("09:20")
+		if c := w.counts(); c.Done != 1 {
+			w.t.Errorf("after a software change: %+v", c)
+		}
 	})
 }
 
@@ -468,6 +477,100 @@ func TestReplicasStartedByWakeCountTowardsTheBudgetOnce(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A replica that was metered by its own price must not stay so once Verda's list is read.
+func TestReplicaIsNotCountedTwiceAfterAnUpgrade(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.mock.AddDeployment(verdamock.Deployment{Name: "woken", Min: 1})
+		w.until("08:02")
+		w.gpus[0].bill = &reports.Bill{Price: jobs.Price{Hour: 3e6, Currency: "EUR"}, Since: time.Now().UnixMilli()}
+		w.until("08:03")
+		w.leader.controller.WakeDeployment = "woken"
+		w.until("10:00")
+		if off := w.costError(); math.Abs(off) > 0.02 {
+			w.t.Errorf("costs are off by %.3f", off)
+		}
+		if w.tables.Operations().Ledger.ReplicaPrice().Hour == 0 {
+			w.t.Error("jobs on replicas would have no price")
+		}
+		w.wantProblem("wake at Verda", "in the middle of a job")
+	})
+}
+
+func TestReplicasKeepTheirOwnPriceIfVerdasIsNotCounted(t *testing.T) {
+	for deployment, budget := range map[string]string{"woken": "2 AUD", "in-another-project": "2 EUR"} {
+		inWorkshop(t, func(w *workshop) {
+			w.mock.AddDeployment(verdamock.Deployment{Name: "woken"})
+			w.leader.controller.WakeDeployment = deployment
+			w.order(status.Order{Verb: "cost/budget", Amount: budget})
+			g := w.connect("replica", 4e6)
+			g.replica, g.bill.Price.Currency = true, budget[2:]
+			w.until("08:35")
+			w.wantProblem("budget#100", "has been spent")
+		})
+	}
+}
+
+func TestDeletedDeploymentDoesNotBlockTheNextOne(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.commit(&operations.SetScaled{Deployment: "deleted"})
+		w.mock.AddDeployment(verdamock.Deployment{Name: "class"})
+		w.turnOn(operations.RentingSettings{Deployment: "class"})
+		w.submit()
+		w.until("08:15")
+		if c := w.counts(); c.Done != 1 {
+			w.t.Errorf("the job did not run: %+v", w.problems())
+		}
+	})
+}
+
+func TestOwnGPUTakesThePlaceOfAReplica(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.mock.AddDeployment(verdamock.Deployment{Name: "class"})
+		w.connect("studio", 0)
+		w.turnOn(operations.RentingSettings{Deployment: "class"})
+		w.planClass("09:00", "12:00", 2)
+		w.submit()
+		w.until("08:10")
+		if c, bill := w.counts(), w.mock.Bill().Total(); c.Done != 1 || bill != 0 {
+			w.t.Errorf("before class: jobs %+v, billed %.2f", c, bill)
+		}
+		w.until("09:00")
+		if n := len(w.mock.Replicas("class")); n != 1 {
+			w.t.Errorf("%d replicas are running beside the studio's GPU, want 1", n)
+		}
+	})
+}
+
+func TestAdoptingIsRefusedWhenTheBudgetWouldDeleteTheMachine(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.mock.AddForeign("verda-1", h100, 4*time.Hour)
+		w.turnOn(operations.RentingSettings{})
+		w.order(status.Order{Verb: "cost/budget", Amount: "1 EUR"})
+		w.until("08:02")
+		if _, err := w.try(status.Order{Verb: "renting/adopt", Name: "verda-1"}); cluster.CodeOf(err) != cluster.Conflict {
+			w.t.Errorf("got %v, want a refusal", err)
+		}
+		w.until("08:10")
+		w.wantNothingLeft()
+	})
+}
+
+func TestIdleMachineWithVerdasPriceIsReported(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.mock.AddForeign("verda-1", h200, time.Minute)
+		w.connect("verda-1", 0)
+		w.submit()
+		w.until("08:33")
+		if all := w.problems(); len(all) != 0 {
+			w.t.Errorf("less than 30 minutes after its job: %+v", all)
+		}
+		w.until("08:36")
+		w.wantProblem("idle verda-1", "3.00 EUR per hour")
+		w.order(status.Order{Verb: "cost/budget", Amount: "100 GBP"})
+		w.wantProblem("", "is billed in EUR, so it isn't counted in the GBP budget")
+	})
 }
 
 func TestReplicasWithoutAPriceAreReported(t *testing.T) {

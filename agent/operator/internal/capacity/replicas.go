@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -38,10 +39,10 @@ func followedDeployment(w *world.World, renting operations.Renting) string {
 	return cmp.Or(renting.Scaled, w.WakeDeployment, renting.Settings.Deployment)
 }
 
-// IsListedReplica reports whether a machine's cost comes from Verda's list of replicas.
-func IsListedReplica(w *world.World, renting operations.Renting, m world.Machine) bool {
-	inUse := renting.Scaled != "" || renting.Settings.On && renting.Settings.Deployment != "" || w.WakeDeployment != ""
-	return inUse && m.Replica && !m.Core()
+// ReplicaPrice returns the price at which Charges lists replicas, and when their list was last read.
+func (c *Controller) ReplicaPrice() (price jobs.Price, listedAt int64) {
+	known := c.snapshot().account.containers
+	return known.price, known.at
 }
 
 func (c *Controller) readContainers(ctx context.Context, renting operations.Renting) {
@@ -59,6 +60,9 @@ func (c *Controller) readContainers(ctx context.Context, renting operations.Rent
 	}
 	c.try(readReplicas, interval, func() error {
 		scaling, err := c.Verda.Scaling(ctx, name)
+		if since := c.attempts[readReplicas].failingSince; errors.Is(err, verda.ErrNotFound) && since != 0 && world.Now()-since >= tolerance {
+			*known = containers{name: name, current: true} // it was deleted, so there is nothing left to scale down
+		}
 		if err != nil {
 			return err
 		}
@@ -121,6 +125,9 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 				want++
 			}
 		}
+	}
+	if o.Now-c.began < reportTime && slices.ContainsFunc(o.members, func(m world.Machine) bool { return m.Seen == 0 }) {
+		want = min(want, held) // a machine that has yet to report to this leader may be one of the admin's own
 	}
 	if want >= held {
 		c.surplusSince = 0

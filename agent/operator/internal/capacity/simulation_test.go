@@ -99,7 +99,7 @@ func (d *classDay) setUp() {
 		settings = operations.RentingSettings{MaxMachines: settings.MaxMachines, Deployment: "class"}
 	}
 	d.turnOn(settings)
-	if settings.Deployment == "" && d.chance(0.2) {
+	if d.chance(0.2) {
 		d.own = d.connect("studio", 0)
 	}
 	d.reportDelay = time.Duration(d.random.IntN(45)) * time.Second

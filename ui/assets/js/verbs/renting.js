@@ -178,7 +178,7 @@ export const adoptMachine = can((/** @type {{ name: string }} */ instance) => {
   openDialog({
     title: `Adopt ${instance.name}?`, yes: "Adopt", danger: true,
     body: [
-      el("p", "This instance and everything on its OS volume will be permanently deleted when it's no longer needed, or if it fails to join the workshop. Other volumes are kept."),
+      el("p", "This instance and everything on its OS volume will be permanently deleted when it's no longer needed, when the budget runs out, or if it fails to join the workshop. Other volumes are kept."),
       el("label", "Minimum rental time (hours)", hours),
     ],
     do: (/** @type {HTMLElement} */ box) => valid(box) && order("renting/adopt", { name: instance.name, until: keepUntil(hours) }),
