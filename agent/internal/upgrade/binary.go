@@ -86,13 +86,14 @@ func (u *upgrader) installOtherPlatform() {
 }
 
 // replaceInstaller updates the copy of the old build that the first installation was run from.
-// Otherwise, repeating that command would run the old build.
+// Otherwise, repeating that command would run the old build. It must not be a hard link, or
+// copying a later release to that name would write to the service's binary.
 func (u *upgrader) replaceInstaller() {
 	path := filepath.Join(filepath.Dir(u.unit.Binary), binaryName+"-linux-"+runtime.GOARCH)
 	if info, err := os.Lstat(path); err != nil || !info.Mode().IsRegular() || path == u.unit.Binary {
 		return
 	}
-	if err := linkInto(u.unit.Binary, path); err != nil {
+	if _, err := systemd.CopyFile(u.unit.Binary, path, 0o755); err != nil {
 		u.notes = append(u.notes, fmt.Sprintf("%s could not be updated to the new version (%v)", path, err))
 	}
 }

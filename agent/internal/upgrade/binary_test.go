@@ -24,6 +24,12 @@ func TestUpgradeReplacesTheInstallersCopy(t *testing.T) {
 	if got, err := os.ReadFile(installer); err != nil || string(got) != "new" || len(u.notes) > 0 {
 		t.Errorf("the installer is %q, %v; notes %q", got, err, u.notes)
 	}
+	if err := os.WriteFile(installer, []byte("next"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile(installed); err != nil || string(got) != "new" {
+		t.Errorf("after overwriting the installer, the service's binary is %q, %v", got, err)
+	}
 }
 
 func TestHealthReportIgnoresALinkedToken(t *testing.T) {

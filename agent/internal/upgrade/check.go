@@ -61,7 +61,7 @@ func (u *upgrader) check(ctx context.Context) (current bool, err error) {
 		u.journal, generator = last, u.previous(binaryName)
 	} else {
 		u.journal = journal{From: installed, FromVersion: u.versionOf(ctx, u.unit.Binary), Legacy: installed == last.From && last.Legacy, Finished: true}
-		u.journal.ComfyUI = data.GPU && u.comfyUIError(ctx) == nil
+		u.recordWorking(ctx, data.GPU)
 	}
 	u.journal.To = next
 	if err := systemd.Health(ctx, u.stateDir); err != nil && !errors.Is(err, systemd.ErrStarting) && !current {
@@ -73,7 +73,7 @@ func (u *upgrader) check(ctx context.Context) (current bool, err error) {
 // removePartialCopies deletes the temporary binaries of a run that was killed while copying.
 func (u *upgrader) removePartialCopies() error {
 	dir, name := filepath.Split(u.unit.Binary)
-	partial := regexp.MustCompile(`^\.` + regexp.QuoteMeta(name) + `(\.upgrade)?\.[0-9]+$`)
+	partial := regexp.MustCompile(`^\.` + regexp.QuoteMeta(name) + `(\.upgrade|-linux-(amd64|arm64))?\.[0-9]+$`)
 	files, err := os.ReadDir(dir)
 	for _, file := range files {
 		if partial.MatchString(file.Name()) {

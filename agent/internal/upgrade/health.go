@@ -23,8 +23,7 @@ const CheckHistory = "history"
 
 const pollInterval = 250 * time.Millisecond
 
-// awaitStable returns nil once the service has been healthy for Settle without restarting. ComfyUI
-// counts too if it was responding before, although the agent is ready without it.
+// awaitStable returns nil once the service has been healthy for Settle without restarting.
 func (u *upgrader) awaitStable(parent context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(parent, u.Wait+u.Settle)
 	defer cancel()
@@ -49,10 +48,7 @@ func (u *upgrader) awaitStable(parent context.Context) (err error) {
 		if pid = cmp.Or(pid, status.PID); status.PID != pid || status.Down() {
 			return fmt.Errorf("the service stopped soon after starting: %s", cmp.Or(u.Manager.LastError(ctx), "see journalctl -u comfyume"))
 		}
-		err = systemd.Health(ctx, u.stateDir)
-		if err == nil && u.journal.ComfyUI {
-			err = u.comfyUIError(ctx)
-		}
+		err = u.trialError(ctx)
 		switch {
 		case err != nil && ctx.Err() == nil:
 			if !since.IsZero() {
@@ -73,6 +69,46 @@ func (u *upgrader) awaitStable(parent context.Context) (err error) {
 }
 
 func (u *upgrader) waiting(reason error) { u.Progress("Waiting: " + reason.Error()) }
+
+// recordWorking notes which optional parts work before the upgrade, so that the trial requires them.
+func (u *upgrader) recordWorking(ctx context.Context, gpu bool) {
+	u.journal.Tailnet = u.tailnetError(ctx) == nil
+	u.journal.ComfyUI = gpu && u.comfyUIError(ctx) == nil
+}
+
+// trialError is nil if the agent is ready and the parts that recordWorking noted still work.
+func (u *upgrader) trialError(ctx context.Context) error {
+	err := systemd.Health(ctx, u.stateDir)
+	if err == nil && u.journal.Tailnet {
+		err = u.tailnetError(ctx)
+	}
+	if err == nil && u.journal.ComfyUI {
+		err = u.comfyUIError(ctx)
+	}
+	return err
+}
+
+// tailnetError is nil if the agent is connected to its network. A ready agent without a tailnet
+// check counts as connected: it either uses the loopback network, or is an older release that
+// could not start without joining the tailnet.
+func (u *upgrader) tailnetError(ctx context.Context) error {
+	report, err := healthReport(ctx, u.stateDir)
+	if err != nil {
+		return err
+	}
+	for _, c := range report.Checks {
+		if c.Name == life.TailnetCheck {
+			if c.OK {
+				return nil
+			}
+			return errors.New(c.Detail)
+		}
+	}
+	if !report.Ready {
+		return systemd.ErrStarting
+	}
+	return nil
+}
 
 // comfyUIError is nil if at least one of this machine's ComfyUI processes responds.
 func (u *upgrader) comfyUIError(ctx context.Context) error {

@@ -24,6 +24,7 @@ type journal struct {
 	Level       uint32 `json:"level"`     // the data format before the upgrade
 	Legacy      bool   `json:"legacy"`    // the previous binary only reads the legacy log format
 	ComfyUI     bool   `json:"comfyui"`   // this machine's ComfyUI was responding before the upgrade
+	Tailnet     bool   `json:"tailnet"`   // this machine was connected to its network before the upgrade
 	Finished    bool   `json:"finished"`  // committed or rolled back: there is nothing to undo
 	Committed   bool   `json:"committed"` // the new binary became healthy
 }

@@ -1,0 +1,61 @@
+package upgrade
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/ahelme/comfyume/agent/site"
+)
+
+// serveHealth stands in for an agent that uses stateDir and returns a fixed health report.
+func serveHealth(t *testing.T, stateDir, report string) {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if _, err := io.WriteString(w, report); err != nil {
+			t.Error(err)
+		}
+	}))
+	t.Cleanup(server.Close)
+	if err := errors.Join(
+		os.WriteFile(filepath.Join(stateDir, site.TokenFile), []byte("token"), 0o600),
+		os.WriteFile(filepath.Join(stateDir, site.AddressFile), []byte(server.Listener.Addr().String()), 0o600),
+	); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestTrialRequiresTheTailnetIfItWorkedBefore(t *testing.T) {
+	const (
+		online  = `{"ready":true,"checks":[{"name":"tailnet","ok":true}]}`
+		offline = `{"ready":true,"degraded":["tailnet"],"checks":[{"name":"tailnet","ok":false,"detail":"no control server"}]}`
+		noCheck = `{"ready":true,"checks":[{"name":"commit","ok":true}]}`
+		opening = `{"ready":false,"checks":[{"name":"opening","ok":false}]}`
+	)
+	for name, tc := range map[string]struct {
+		before, after string
+		passes        bool
+	}{
+		"stays connected":                {online, online, true},
+		"loses the tailnet":              {online, offline, false},
+		"already offline":                {offline, offline, true},
+		"older release, stays connected": {noCheck, online, true},
+		"older release, loses it":        {noCheck, offline, false},
+		"older release, never joined":    {opening, offline, true},
+		"loopback network":               {noCheck, noCheck, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			u := &upgrader{stateDir: t.TempDir()}
+			serveHealth(t, u.stateDir, tc.before)
+			u.recordWorking(t.Context(), false)
+			serveHealth(t, u.stateDir, tc.after)
+			if err := u.trialError(t.Context()); (err == nil) != tc.passes {
+				t.Errorf("trialError = %v, want passing = %t", err, tc.passes)
+			}
+		})
+	}
+}
