@@ -64,6 +64,9 @@ type backupPlace struct {
 	drill   *backup.Drill
 
 	verifyErr error // why background verification cannot read the target
+
+	identity         map[string][]byte // identity files in this machine's last backup; nil if unknown
+	drillInterrupted bool              // the target became unreachable during the last automatic drill
 }
 
 // lockFile is where this machine remembers the lock of its backups: one that
@@ -156,7 +159,7 @@ func (b *Backups) turn(ctx context.Context) time.Duration {
 		p.mu.Lock()
 		due := !p.behind.IsZero() || p.err != nil || p.damaged > 0
 		p.mu.Unlock()
-		if due {
+		if due || b.identityChanged(p) {
 			if _, err := b.make(ctx, p); err != nil && ctx.Err() == nil {
 				b.log.Error("backup did not complete", "place", p.vault.Place(), "err", err)
 				if backup.Unreachable(err) {
@@ -219,6 +222,8 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	p.mu.Lock()
 	repaired := p.damaged // damage that is found during this backup needs another one
 	p.mu.Unlock()
+	// Read first, so that a change during the backup triggers another one. Run reports read errors.
+	identity, _ := identityFiles(b.cfg)
 	m, err := p.vault.Run(ctx, b)
 	if cluster.CodeOf(err) == cluster.Conflict {
 		if all, lerr := p.vault.List(ctx); lerr == nil && len(all) > 0 && time.Since(all[0].Made) < 2*b.cfg.BackupEvery {
@@ -233,7 +238,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	p.err = err
 	if m != nil {
 		h := m.Head()
-		p.last = &h
+		p.last, p.identity = &h, identity
 	}
 	if err == nil {
 		p.damaged = max(0, p.damaged-repaired)

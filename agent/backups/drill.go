@@ -26,7 +26,7 @@ import (
 // drillRetry is how long a drill that could not be begun waits.
 const drillRetry = 15 * time.Minute
 
-// failedDrillRetry is how soon a drill that could not restore everything is repeated.
+// failedDrillRetry is how soon a failed drill is repeated if the result could be different.
 const failedDrillRetry = 24 * time.Hour
 
 // drillCheck is how often drills looks for one that is due. Looking reads nothing.
@@ -60,22 +60,10 @@ func (b *Backups) drills(ctx context.Context) {
 		}
 		next := min(b.cfg.DrillEvery, drillCheck)
 		for _, p := range b.places {
-			p.mu.Lock()
-			some := p.last != nil
-			due := some && (p.drill == nil || time.Since(p.drill.Made) >= b.cfg.DrillEvery ||
-				!p.drill.Proven() && time.Since(p.drill.Made) >= failedDrillRetry)
-			p.mu.Unlock()
-			if !some {
+			if !p.hasBackup() {
 				next = min(next, time.Minute)
 			}
-			if !due {
-				continue
-			}
-			d, err := b.drill(ctx, p, key)
-			if err == nil && d.Restored < d.Files { // verifying marks the damaged files, so that the next backup replaces them
-				_, err = b.verify(ctx, p, "")
-			}
-			if err != nil && ctx.Err() == nil {
+			if err := b.drillIfDue(ctx, p, key); err != nil && ctx.Err() == nil {
 				b.log.Error("could not run the restore drill", "place", p.vault.Place(), "err", err)
 				next = min(next, drillRetry)
 			}
@@ -84,17 +72,56 @@ func (b *Backups) drills(ctx context.Context) {
 	}
 }
 
+// drillDue reports whether p needs an automatic drill. A drill downloads the whole backup, so a
+// failed one is repeated early only if it could now pass. A newer backup that is incomplete does
+// not count: it is retried at every turn, and its drill would always fail.
+func (p *backupPlace) drillDue(every time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.last == nil:
+		return false
+	case p.drill == nil || time.Since(p.drill.Made) >= every:
+		return true
+	case p.drill.Proven() || time.Since(p.drill.Made) < failedDrillRetry:
+		return false
+	}
+	newer := p.last.Name > p.drill.Backup // names start with the UTC time
+	return p.last.Missing == 0 && (newer || p.drillInterrupted)
+}
+
+// drillIfDue runs the automatic drill of p if it is due, on a backup that has this machine's
+// current identity files.
+func (b *Backups) drillIfDue(ctx context.Context, p *backupPlace, key backup.Key) error {
+	if !p.drillDue(b.cfg.DrillEvery) {
+		return nil
+	}
+	if b.identityChanged(p) {
+		if m, err := b.make(ctx, p); m == nil { // an incomplete backup can still be tested
+			return err
+		}
+	}
+	d, err := b.drill(ctx, p, key)
+	if err == nil && d.Restored < d.Files { // verifying marks the damaged files, so that the next backup replaces them
+		_, err = b.verify(ctx, p, "")
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.drillInterrupted = backup.Unreachable(err)
+	return err
+}
+
 // drill restores the newest backup of a place into a folder that is empty before and
 // removed afterwards, with the key alone, and keeps how that went.
 func (b *Backups) drill(ctx context.Context, p *backupPlace, key backup.Key) (*backup.Drill, error) {
 	b.drilling.Lock()
 	defer b.drilling.Unlock()
-	scratch := filepath.Join(b.cfg.StateDir, "drill")
-	d, err := drillPlace(ctx, p.vault.Target(), logger(b.cfg), key, scratch)
+	own, err := identityFiles(b.cfg) // read first, because a certificate may be renewed during the download
 	if err != nil {
 		return nil, err
 	}
-	own, err := ownFiles(b.cfg)
+	scratch := filepath.Join(b.cfg.StateDir, "drill")
+	d, err := drillPlace(ctx, p.vault.Target(), logger(b.cfg), key, scratch)
 	if err != nil {
 		return nil, err
 	}
@@ -235,9 +262,6 @@ func (d *drilled) compare(now map[string][]byte) {
 	}
 	var differ []string
 	for name, raw := range now {
-		if name == "meter.json" || name == "settings.env" || strings.HasPrefix(name, tailnetFolder+"/") && !strings.HasSuffix(name, ".state") {
-			continue // these move while the machine runs
-		}
 		if !bytes.Equal(raw, d.own[name]) {
 			differ = append(differ, name)
 		}

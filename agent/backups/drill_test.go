@@ -1,10 +1,16 @@
 package backups
 
 import (
+	"context"
+	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster/consensus"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -31,5 +37,90 @@ func TestOnlyPassingAutomaticDrillsReplaceVerification(t *testing.T) {
 		if got := b.coveredByDrills(&backupPlace{drill: c.last}); got != c.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+}
+
+func TestFailedDrillIsRepeatedEarlyOnlyIfItCouldPass(t *testing.T) {
+	const (
+		day                   = 24 * time.Hour
+		older, drilled, newer = "20260101T000000Z-9", "20260102T000000Z-10", "20260103T000000Z-10"
+	)
+	for name, c := range map[string]struct {
+		age         time.Duration
+		last        backup.Head
+		interrupted bool
+		want        bool
+	}{
+		"same backup":             {2 * day, backup.Head{Name: drilled}, false, false},
+		"older backup":            {2 * day, backup.Head{Name: older}, false, false},
+		"newer backup":            {2 * day, backup.Head{Name: newer}, false, true},
+		"newer backup, too soon":  {time.Hour, backup.Head{Name: newer}, false, false},
+		"newer incomplete backup": {2 * day, backup.Head{Name: newer, Missing: 1}, false, false},
+		"connection problem":      {2 * day, backup.Head{Name: drilled}, true, true},
+		"scheduled drill":         {7 * day, backup.Head{Name: drilled, Missing: 1}, false, true},
+	} {
+		failed := &backup.Drill{Made: time.Now().Add(-c.age), Backup: drilled, Mismatched: 1}
+		p := &backupPlace{last: &c.last, drill: failed, drillInterrupted: c.interrupted}
+		if got := p.drillDue(6 * day); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestRenewedCertificateIsBackedUpOnAnIdleServer(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir, quiet := t.TempDir(), slog.New(slog.DiscardHandler)
+	write := func(name, text string) { check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)) }
+	machine := state.New(quiet)
+	log, err := consensus.Open(consensus.Config{Dir: t.TempDir(), Node: "n1", Machine: machine, Logger: quiet})
+	check(err)
+	check(log.Form())
+	ctx, done := t.Context(), make(chan error, 1)
+	go func() { done <- log.Run(ctx) }()
+	t.Cleanup(func() { check(<-done) })
+	for !log.Leads() {
+		<-log.Leading()
+	}
+	check(log.Barrier(ctx))
+
+	target, err := backup.ParseTarget("dir:"+t.TempDir(), nil)
+	check(err)
+	key, err := backup.NewKey()
+	check(err)
+	b, err := New(&config.Config{
+		StateDir: dir, Logger: quiet, BackupTo: []backup.Target{target}, DrillEvery: time.Hour,
+		TLSCert: filepath.Join(dir, "cert.pem"), TLSKey: filepath.Join(dir, "key.pem"),
+	}, "n1", "n1", Workshop{Machine: machine, Log: log, Newest: func(context.Context) error { return nil }})
+	check(err)
+	p := b.places[0]
+	check(b.prepare(ctx, p, key.Lock(), false))
+	backsUp := func() bool {
+		before := p.last
+		b.turn(ctx)
+		check(p.err)
+		return p.last != before
+	}
+
+	write("cert.pem", "first")
+	if !backsUp() {
+		t.Fatal("no initial backup")
+	}
+	write("meter.json", "{}")
+	if backsUp() {
+		t.Error("a meter update triggered a backup")
+	}
+	write("cert.pem", "second")
+	if !backsUp() {
+		t.Error("a renewed certificate did not trigger a backup")
+	}
+	write("cert.pem", "third")
+	check(b.drillIfDue(ctx, p, key))
+	if p.drill == nil || !p.drill.Proven() {
+		t.Errorf("drill right after a renewal: %v", p.drill)
 	}
 }

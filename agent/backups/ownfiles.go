@@ -1,9 +1,11 @@
 package backups
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -78,6 +80,25 @@ func ownFiles(cfg *config.Config) (map[string][]byte, error) {
 		out[ownSettings] = []byte(cfg.Given)
 	}
 	return out, nil
+}
+
+// identityFiles reads the machine's own files that a backup must match. It omits the settings and
+// the files that change during normal operation.
+func identityFiles(cfg *config.Config) (map[string][]byte, error) {
+	files, err := ownFiles(cfg)
+	maps.DeleteFunc(files, func(name string, _ []byte) bool {
+		return name == "meter.json" || name == ownSettings || strings.HasPrefix(name, tailnetFolder+"/") && !strings.HasSuffix(name, ".state")
+	})
+	return files, err
+}
+
+// identityChanged reports whether the identity files may differ from those that this machine last
+// backed up to p. An unreadable file counts as changed, so that the backup reports the error.
+func (b *Backups) identityChanged(p *backupPlace) bool {
+	files, err := identityFiles(b.cfg)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return err != nil || p.identity == nil || !maps.EqualFunc(files, p.identity, bytes.Equal)
 }
 
 // tailnetFolder is where a node's place in the tailnet is kept.
