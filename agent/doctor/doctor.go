@@ -41,6 +41,9 @@ func ill(f fault, format string, args ...any) []sign {
 // faultUnchecked marks a check that could not be carried out.
 const faultUnchecked fault = "unchecked"
 
+// faultSlowDriver marks a driver check that timed out. It counts as unchecked.
+const faultSlowDriver fault = "slow-driver"
+
 func unchecked(format string, args ...any) []sign { return ill(faultUnchecked, format, args...) }
 
 type remedy struct {
@@ -56,6 +59,7 @@ func remedies() map[fault]remedy {
 		"full":      {status.Fail, cure.MakeRoom},
 		"clock":     {status.Fail, cure.SetClock},
 		"control":   {status.Fail, cure.ControlServer},
+		"oauth":     {status.Fail, cure.ReplaceClientSecret},
 		"port":      {status.Fail, cure.FreePort},
 		"dns":       {status.Fail, cure.SetDNS},
 		"invalid":   {status.Fail, cure.Certificate},
@@ -72,15 +76,16 @@ func remedies() map[fault]remedy {
 		"comfyui":   {status.Fail, cure.StartComfyUI},
 		"no-main":   {status.Fail, cure.RightComfyUI},
 
-		faultUnchecked: {status.Warn, ""},
-		faultUnreached: {status.Warn, cure.OpenAddress},
-		"closed":       {status.Fail, ""}, // The finding about the agent has the fix.
-		"not-serving":  {status.Fail, cure.RestartAgent},
-		"no-redirect":  {status.Warn, cure.FreeRedirectPort},
-		"key-access":   {status.Fail, cure.ReadableKey},
-		"untrusted":    {status.Warn, cure.TrustedIssuer},
-		"state-access": {status.Fail, cure.OwnStateFolder},
-		"model-access": {status.Fail, cure.ModelPermissions},
+		faultUnchecked:  {status.Warn, ""},
+		faultUnreached:  {status.Warn, cure.OpenAddress},
+		faultSlowDriver: {status.Warn, cure.PersistenceMode},
+		"closed":        {status.Fail, ""}, // The finding about the agent has the fix.
+		"not-serving":   {status.Fail, cure.RestartAgent},
+		"no-redirect":   {status.Warn, cure.FreeRedirectPort},
+		"key-access":    {status.Fail, cure.ReadableKey},
+		"untrusted":     {status.Warn, cure.TrustedIssuer},
+		"state-access":  {status.Fail, cure.OwnStateFolder},
+		"model-access":  {status.Fail, cure.ModelPermissions},
 	}
 }
 
@@ -95,10 +100,11 @@ type chart struct {
 // patient is this machine.
 type patient struct {
 	*config.Config
-	agent   AgentState
-	user    string       // the agent's OS user; "" if it is this process's
-	gateway Gateway      // only known inside the agent
-	share   atomic.Value // string
+	agent    AgentState
+	user     string       // the agent's OS user; "" if it is this process's
+	gateway  Gateway      // only known inside the agent
+	share    atomic.Value // string
+	gpuTools *gpuTools    // nil = the installed ones
 }
 
 type check struct {
@@ -110,6 +116,7 @@ func checks() []check {
 	return []check{
 		{"disk", (*patient).disks},
 		{"tailnet", (*patient).control},
+		{"tailnet", (*patient).clientSecret},
 		{"clock", nil}, // control compares it
 		{"ports", (*patient).ports},
 		{"certificate", (*patient).certificate},
@@ -168,7 +175,7 @@ func (c chart) findings(node string, believed bool) (out []status.Finding) {
 		if s.What = cluster.Plain(s.What, 400); !believed {
 			s.What = strconv.Quote(s.What)
 		}
-		skipped := s.Fault == faultUnchecked || s.Fault == faultUnreached
+		skipped := s.Fault == faultUnchecked || s.Fault == faultUnreached || s.Fault == faultSlowDriver
 		out = append(out, status.Finding{Check: s.Check, Node: node, Level: r.level, What: s.What, Cure: r.cure.Say(), Unchecked: skipped})
 	}
 	return out

@@ -36,11 +36,22 @@ func (p *patient) driver(ctx context.Context) []sign {
 	if !p.Starts() || p.OnCPU() || runtime.GOOS == "darwin" {
 		return nil
 	}
-	cards, tool, err := sensors.Reader{}.Read(ctx)
-	if err != nil || len(cards) == 0 {
-		return ill("driver", "%v", cmp.Or(err, fmt.Errorf("%s found no GPUs", tool)))
+	tools := installedGPUTools()
+	if p.gpuTools != nil {
+		tools = *p.gpuTools
 	}
-	driver, can := sensors.Driver(ctx), math.MaxInt
+	cards, driver, err := tools.query(ctx)
+	if errors.Is(err, errSlowGPUTool) {
+		f := faultUnchecked
+		if driver == string(sensors.NVIDIA) {
+			f = faultSlowDriver
+		}
+		return ill(f, "could not check the driver or GPU memory: %s did not respond within %s", driver, gpuTimeout)
+	}
+	if err != nil || len(cards) == 0 {
+		return ill("driver", "%v", cmp.Or(err, fmt.Errorf("%s found no GPUs", driver)))
+	}
+	can := math.MaxInt
 	_, _ = fmt.Sscanf(driver, "CUDA %d", &can) // else it is not known
 	out := well("%s, %s", driver, english.Plural(len(cards), "GPU", ""))
 	all, _ := filepath.Glob(filepath.Join(cmp.Or(p.ComfyUIDir, filepath.Join(p.Rooms(), "software", "comfyui-*")), "*venv/lib/*/site-packages/torch/version.py"))

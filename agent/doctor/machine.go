@@ -15,7 +15,9 @@ import (
 	"github.com/shirou/gopsutil/v4/disk"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/tailnet"
 	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
@@ -94,6 +96,26 @@ func (p *patient) control(ctx context.Context) []sign {
 		return out
 	}
 	return append(out, noClock)
+}
+
+// clientSecret tries the OAuth client secret. An enrolled server starts without using it, but
+// needs it for every invitation and rental.
+func (p *patient) clientSecret(ctx context.Context) []sign {
+	if p.ClientSecret == "" || p.Dev || p.Network == config.NetLoopback || p.Joined != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // A silent API must not be reported as a hang.
+	defer cancel()
+	err := tailnet.CheckClientSecret(ctx, string(p.ClientSecret), p.TailnetAPI)
+	switch {
+	case err == nil:
+		return well("the tailnet API accepted the OAuth client secret")
+	case cluster.CodeOf(err) == cluster.Unavailable:
+		return unchecked("could not check the OAuth client secret: the tailnet API is unreachable or unavailable")
+	case cluster.CodeOf(err) == cluster.Invalid:
+		return ill("oauth", "the OAuth client secret is not valid, so this machine can't create keys for invitations or rentals")
+	}
+	return ill("oauth", "the tailnet API rejected the OAuth client secret, so this machine can't create keys for invitations or rentals")
 }
 
 // leftovers are downloads that nobody has gone on with for a day.

@@ -8,3 +8,9 @@ const (
 	OutOfService     Cure = "See Machines > Needs attention for the cause and how to fix it."
 	MoreRAM          Cure = "Use fewer frames, a lower resolution or a smaller model. To give the job more memory, run fewer ComfyUI processes on that machine, raise --comfyui-memory or rent a machine with more RAM."
 )
+
+// Slow GPU drivers, and the secret that lets GPU machines join.
+const (
+	PersistenceMode     Cure = "Turn on persistence mode on that machine with `sudo nvidia-smi -pm 1`, then check again. If nvidia-smi never responds, reboot the machine."
+	ReplaceClientSecret Cure = "In the Tailscale admin console, create an OAuth client with the auth_keys scope and tag:comfyume as its only tag. Set COMFYUME_TS_CLIENT_SECRET to its secret on that machine, then restart the agent."
+)
