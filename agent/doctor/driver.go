@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"os/exec"
-	"regexp"
 	"time"
 
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
@@ -13,10 +12,7 @@ import (
 // gpuTimeout ends before the limit for all checks, so that a slow tool is not reported as a hang.
 const gpuTimeout = within - time.Second
 
-var (
-	errSlowGPUTool = errors.New("the GPU tool timed out")
-	driverCUDA     = regexp.MustCompile(`CUDA (?:UMD )?Version *: *([0-9]+\.[0-9]+)`)
-)
+var errSlowGPUTool = errors.New("the GPU tool timed out")
 
 // gpuTools are the two queries that the driver check makes.
 type gpuTools struct {
@@ -45,9 +41,7 @@ func (g gpuTools) query(ctx context.Context) ([]sensors.GPU, string, error) {
 	if err == nil && len(cards) > 0 && tool == sensors.NVIDIA {
 		select {
 		case out := <-banner:
-			if m := driverCUDA.FindSubmatch(out); m != nil {
-				driver = "CUDA " + string(m[1])
-			}
+			driver = sensors.DriverName(tool, out)
 		case <-ctx.Done(): // A process that is stuck in the driver can't be killed.
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"golang.org/x/oauth2"
-	"golang.org/x/oauth2/clientcredentials"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -52,17 +51,11 @@ func MintKey(ctx context.Context, cfg MintConfig) (key string, expires time.Time
 	base := strings.TrimSuffix(cmp.Or(cfg.BaseURL, apiURL), "/")
 	ctx, cancel := context.WithTimeout(ctx, mintTimeout)
 	defer cancel()
-	// An own transport: its idle connections end with this call.
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true}
-	defer transport.CloseIdleConnections()
-	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Transport: transport})
-	grant := clientcredentials.Config{
-		ClientID: clientID(cfg.ClientSecret), ClientSecret: cfg.ClientSecret,
-		TokenURL: base + "/api/v2/oauth/token", AuthStyle: oauth2.AuthStyleInParams,
-	}
-	token, err := grant.Token(ctx)
+	ctx, closeIdle := withOwnTransport(ctx)
+	defer closeIdle()
+	token, err := cfg.requestToken(ctx)
 	if err != nil {
-		return "", time.Time{}, cfg.tokenError(err)
+		return "", time.Time{}, err
 	}
 	path := base + "/api/v2/tailnet/" + url.PathEscape(cmp.Or(cfg.Tailnet, "-")) + "/keys"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, path, bytes.NewReader(cfg.body()))

@@ -239,7 +239,12 @@ func Driver(ctx context.Context) string {
 		return ""
 	}
 	out, _ := Reader{}.run(ctx, string(tool), nil) // it has just answered
-	if m := cudaVersion.FindSubmatch(out); m != nil {
+	return DriverName(tool, out)
+}
+
+// DriverName returns the CUDA version in a tool's plain output ("CUDA 12.8"), or else the tool's name.
+func DriverName(tool Tool, output []byte) string {
+	if m := cudaVersion.FindSubmatch(output); m != nil {
 		return "CUDA " + string(m[1])
 	}
 	return string(tool)
