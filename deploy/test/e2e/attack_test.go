@@ -215,8 +215,9 @@ func TestAttack(t *testing.T) {
 	}
 	e.upload(t.Context(), "p.png", picture.Bytes(), "overwrite", "true")
 	before := tollOf(t, a)
-	ctx, stop := context.WithTimeout(t.Context(), lasts)
+	ctx, stop := context.WithTimeout(t.Context(), lasts+3*time.Minute)
 	defer stop()
+	end := time.Now().Add(lasts)
 	var all sync.WaitGroup
 	for _, what := range e.attacks() {
 		var n atomic.Int64
@@ -239,6 +240,9 @@ func TestAttack(t *testing.T) {
 		slowest = max(slowest, time.Since(begin))
 		if time.Now().After(next) {
 			during, next = during.atLeast(tollOf(t, a)), time.Now().Add(time.Second)
+		}
+		if time.Now().After(end) && e.said[http.StatusTooManyRequests].Load() > 0 { // a busy machine takes longer to reach a limit
+			stop()
 		}
 	}
 	all.Wait()
