@@ -97,7 +97,7 @@ func (b *Backups) drillIfDue(ctx context.Context, p *backupPlace, key backup.Key
 		return nil
 	}
 	if b.identityChanged(p) {
-		if m, err := b.make(ctx, p); m == nil { // an incomplete backup can still be tested
+		if m, err := b.make(ctx, p); m == nil && backup.Unreachable(err) { // otherwise, test the latest backup that there is
 			return err
 		}
 	}
