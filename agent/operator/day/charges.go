@@ -52,7 +52,8 @@ func (d *Money) bills() bills {
 	if d.Capacity != nil {
 		charges, b.ready = d.Capacity.Charges()
 		price, at := d.Capacity.ReplicaPrice()
-		if budget := t.Ledger.Budget; world.Now()-at <= chargeFresh && (!budget.IsSet() || budget.Currency == price.Currency) {
+		inUse := t.Renting.Scaled != "" || t.Renting.Settings.On && t.Renting.Settings.Deployment != "" || d.WakeDeployment != ""
+		if budget := t.Ledger.Budget; inUse && world.Now()-at <= chargeFresh && (!budget.IsSet() || budget.Currency == price.Currency) {
 			b.replicaPrice = price
 		}
 	}

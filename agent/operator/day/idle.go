@@ -13,8 +13,10 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// idleWarning matches the default of --idle-after.
-const idleWarning = 30 * minute
+const (
+	idleWarning = 30 * minute // the default of --idle-after
+	recentJobs  = 100         // of each user, searched for a machine's last job
+)
 
 // idleMachines reports idle machines whose price only the leader knows. A machine with --gpu-price
 // reports this itself, and the capacity controller stops the machines that it started.
@@ -25,10 +27,10 @@ func (d *Money) idleMachines(t operations.Table, b bills) (out []status.Problem)
 			price = cmp.Or(price, b.replicaPrice)
 		}
 		managed := isRented(t.Renting, m.Name) || m.Replica && t.Renting.Scaled != ""
-		if !m.Here || m.Bill != nil || m.Drain != nil || price.Hour == 0 || managed {
+		if !m.Here || m.Core() || m.Bill != nil || m.Drain != nil || price.Hour == 0 || managed {
 			continue
 		}
-		if idle := world.Now() - d.lastBusy(m); idle >= idleWarning {
+		if idle := world.Now() - max(d.lastBusy(m), t.Ledger.Last(m.ID).From); idle >= idleWarning {
 			out = append(out, status.Problem{
 				Level: status.Warn, Cause: string(reports.WrongIdle) + " " + m.Name, Short: m.Name + " is idle", Cure: cure.DrainGiveBack.Say(m.Name),
 				What: fmt.Sprintf("machine %s has been idle for %d minutes and costs %s per hour", m.Name, idle/minute, status.Money(price.Hour, price.Currency)),
@@ -43,7 +45,7 @@ func (d *Money) lastBusy(m world.Machine) int64 {
 	at := m.Joined
 	ranHere := func(j *jobs.Job) bool { return path.Dir(string(j.Worker)) == m.Name }
 	d.Jobs(func(t *jobs.Table) {
-		for _, j := range t.Recent(1, ranHere) {
+		for _, j := range t.Recent(recentJobs, ranHere) {
 			at = max(at, j.Ended)
 		}
 		t.Held(func(j *jobs.Job) bool {

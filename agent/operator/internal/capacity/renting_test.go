@@ -512,6 +512,18 @@ func TestReplicasKeepTheirOwnPriceIfVerdasIsNotCounted(t *testing.T) {
 	}
 }
 
+func TestUnusedDeploymentDoesNotHideOtherContainers(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.mock.AddDeployment(verdamock.Deployment{Name: "class"})
+		w.turnOn(operations.RentingSettings{Deployment: "class"})
+		w.order(status.Order{Verb: "renting/off"})
+		w.order(status.Order{Verb: "cost/budget", Amount: "2 EUR"})
+		w.connect("elsewhere", 4e6).replica = true
+		w.until("08:35")
+		w.wantProblem("budget#100", "has been spent")
+	})
+}
+
 func TestDeletedDeploymentDoesNotBlockTheNextOne(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		w.commit(&operations.SetScaled{Deployment: "deleted"})

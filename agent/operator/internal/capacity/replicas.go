@@ -23,6 +23,8 @@ type containers struct {
 	replicas []verda.Replica
 	at       int64
 	current  bool // scaling has been read since it was last changed
+
+	missingSince int64 // start of an unbroken series of 404 replies
 }
 
 const (
@@ -60,8 +62,13 @@ func (c *Controller) readContainers(ctx context.Context, renting operations.Rent
 	}
 	c.try(readReplicas, interval, func() error {
 		scaling, err := c.Verda.Scaling(ctx, name)
-		if since := c.attempts[readReplicas].failingSince; errors.Is(err, verda.ErrNotFound) && since != 0 && world.Now()-since >= tolerance {
-			*known = containers{name: name, current: true} // it was deleted, so there is nothing left to scale down
+		if errors.Is(err, verda.ErrNotFound) {
+			known.missingSince = cmp.Or(known.missingSince, world.Now())
+		} else {
+			known.missingSince = 0
+		}
+		if known.missingSince != 0 && world.Now()-known.missingSince >= tolerance { // deleted, so there is nothing left to scale down
+			*known = containers{name: name, current: true, missingSince: known.missingSince}
 		}
 		if err != nil {
 			return err
