@@ -123,16 +123,20 @@ func (p *Page) FillStorage(entries string) {
 	evaluate[bool](p, "fill the storage", fmt.Sprintf(`(() => { for (const [k, v] of Object.entries(%s)) localStorage.setItem(k, v); return true })()`, entries))
 }
 
-// ClickOn clicks the last visible element of a selector, n times in a row.
+// ClickOn clicks the last visible element of a selector, n times in a row, once the page has loaded
+// and the element has stopped moving.
 func (p *Page) ClickOn(selector string, n int) {
 	p.t.Helper()
 	var at []float64
+	last := ""
 	p.until("something to click at "+selector, func() bool {
 		text := look[string](p, "find "+selector, fmt.Sprintf(`(() => {
 			const r = [...document.querySelectorAll(%q)].map(e => e.getBoundingClientRect()).filter(r => r.width > 0).pop();
-			return r ? JSON.stringify([r.x + r.width / 2, r.y + r.height / 2]) : '';
+			return r && document.readyState === 'complete' ? JSON.stringify([r.x + r.width / 2, r.y + r.height / 2]) : '';
 		})()`, selector))
-		return text != "" && json.Unmarshal([]byte(text), &at) == nil
+		still := text == last
+		last = text
+		return still && text != "" && json.Unmarshal([]byte(text), &at) == nil
 	})
 	p.do("click "+selector, chromedp.MouseClickXY(at[0], at[1], chromedp.ClickCount(n)))
 }
