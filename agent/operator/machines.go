@@ -67,7 +67,7 @@ func (o *Operator) serveMachines() {
 	var replayed atomic.Bool
 	peer.Handle(o.node.Server, verbNeeded, peer.Workers, func(ctx context.Context, who peer.Who, _ struct{}) (bool, error) {
 		if !replayed.Load() { // a server that has just restarted may not have the timetable yet
-			if err := core.CaughtUp(ctx); err != nil {
+			if err := core.Raft.Barrier(ctx); err != nil {
 				return false, err
 			}
 			replayed.Store(true)
