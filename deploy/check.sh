@@ -18,31 +18,45 @@ export COMFYUME_AGENT_BIN="$PWD/bin/comfyume-agent"
 # count_cpu sets cpu to the seconds of processors that all stages have taken. One that takes far
 # less than twice its time waits more than it works.
 count_cpu() {
-	times >"$CACHE/cpu"
-	cpu=$(sed -n '2s/[ms]/ /gp' "$CACHE/cpu" | awk '{ printf "%d", 60 * $1 + $2 + 60 * $3 + $4 }')
+	times >"$CACHE/cpu-$name"
+	cpu=$(sed -n '2s/[ms]/ /gp' "$CACHE/cpu-$name" | awk '{ printf "%d", 60 * $1 + $2 + 60 * $3 + $4 }')
 }
 
 stage() { # NAME COMMAND...
 	name=$1
 	shift
+	log=$CACHE/stage-$name.log
 	begin=$(date +%s)
 	count_cpu
 	before=$cpu
-	if "$@" >"$CACHE/stage.log" 2>&1; then
+	if "$@" >"$log" 2>&1; then
 		passed=$((passed + 1))
 		count_cpu
-		tests=$(grep -c '^--- PASS' "$CACHE/stage.log" | sed '/^0$/d; s/^/ tests=/')
-		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$tests$(grep -hE '^(kill9|compat|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|idle|notify|cost|class|facts|footage|export|systemd|attack[a-z_]*) ' "$CACHE/stage.log" | sed 's/^/ | /' | tr '\n' ' ')"
+		tests=$(grep -c '^--- PASS' "$log" | sed '/^0$/d; s/^/ tests=/')
+		echo "ok   $name $(($(date +%s) - begin))s cpu=$((cpu - before))s$tests$(grep -hE '^(kill9|compat|browser|dist|conformance|chaos|bite|isolation|trust|clients|doctor|rehearsal|packs|idle|notify|cost|class|facts|footage|export|systemd|attack[a-z_]*) ' "$log" | sed 's/^/ | /' | tr '\n' ' ')"
 		# What did not run is not counted as having passed: it is named.
-		skip_reasons "$CACHE/stage.log" | sort | uniq -c | sed 's/^ *\([0-9]*\) /     not run (\1): /'
-		sed -n 's/^  note: \(.*left out: .*\)/     not run: \1/p' "$CACHE/stage.log"
+		skip_reasons "$log" | sort | uniq -c | sed 's/^ *\([0-9]*\) /     not run (\1): /'
+		sed -n 's/^  note: \(.*left out: .*\)/     not run: \1/p' "$log"
 	else
 		failed=$((failed + 1))
 		echo "FAIL $name $(($(date +%s) - begin))s"
-		cp "$CACHE/stage.log" "$CACHE/failed-$name.log"
+		cp "$log" "$CACHE/failed-$name.log"
 		reasons "$CACHE/failed-$name.log"
 	fi
-	grep -hE '^--- (PASS|FAIL): ' "$CACHE/stage.log" >>"$CACHE/times"
+	grep -hE '^--- (PASS|FAIL): ' "$log" >>"$CACHE/times" || true
+}
+
+# in_background runs a stage that mostly waits beside the stages that follow it.
+in_background() { # NAME
+	(failed=0 && stage "$1" "$1" && [ "$failed" -eq 0 ]) >"$CACHE/background.log" 2>&1 &
+	background=$!
+	trap 'kill 0' INT
+}
+
+finish_background() {
+	[ -n "${background:-}" ] || return 0
+	if wait "$background"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+	cat "$CACHE/background.log"
 }
 
 # skip_reasons prints the last message of each skipped test and subtest.
@@ -229,7 +243,8 @@ dist() {
 
 run_stage() { # NAME
 	case $1 in
-	unit | lint | race | fuzz | chaos | dist) stage "$1" "$1" ;;
+	unit | lint | race | fuzz | dist) stage "$1" "$1" ;;
+	chaos) in_background chaos ;;
 	smoke) stage smoke go_test -count=1 ./deploy/test/smoke ;;
 	lint-scripts) stage lint-scripts sh deploy/lint/scripts.sh ;;
 	e2e) stage e2e whole_processes ;;
@@ -261,6 +276,7 @@ if [ "${1:-}" = figures ]; then
 fi
 [ $# -gt 0 ] || { echo "usage: $0 STAGE... | figures PATTERN COMMAND..." >&2; exit 2; }
 for wanted; do run_stage "$wanted"; done
+finish_background
 slowest
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
