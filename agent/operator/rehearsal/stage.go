@@ -186,8 +186,16 @@ func refusal(err error) string {
 // look judges a job that is done by the files that have arrived here.
 func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (operations.Run, error) {
 	var j jobs.Job
-	if s.Tables.Jobs(func(t *jobs.Table) { j, _ = t.Job(run.Job) }); j.State != jobs.Done {
+	var waiting bool
+	s.Tables.Jobs(func(t *jobs.Table) {
+		j, _ = t.Job(run.Job)
+		waiting = isStoringElsewhere(t, &j)
+	})
+	if j.State != jobs.Done {
 		return run, cluster.Errorf(cluster.Unavailable, "the gateway has not received the job's result yet")
+	}
+	if waiting {
+		return run, nil // without a result, the leader asks again
 	}
 	entry, err := jobview.NewReader(s.Blobs).Entry(ctx, &j)
 	if err == nil && len(entry.Outputs) == 0 {
@@ -208,6 +216,16 @@ func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (opera
 		run.Result, run.Said = operations.Failed, err.Error()
 	}
 	return run, ctx.Err()
+}
+
+// isStoringElsewhere reports whether another GPU is still storing the same template's results.
+// Identical results share one file, whose poster is made by the GPU that delivered it first.
+func isStoringElsewhere(t *jobs.Table, done *jobs.Job) (storing bool) {
+	t.Held(func(j *jobs.Job) bool {
+		storing = j.State == jobs.Storing && j.ID.User == done.ID.User && j.Title == done.Title
+		return !storing
+	})
+	return storing
 }
 
 // play reads a picture. A film was read by ffmpeg where it was made, if it has a poster.
