@@ -12,7 +12,7 @@ import (
 	"github.com/ahelme/comfyume/agent/site"
 )
 
-// serveHealth stands in for an agent that uses stateDir and returns a fixed health report.
+// serveHealth starts a mock agent for stateDir that returns a fixed health report.
 func serveHealth(t *testing.T, stateDir, report string) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
