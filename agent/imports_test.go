@@ -95,8 +95,8 @@ func arrows() map[string][]string {
 		"roles/sketch/nodes":          {"roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/picture", "roles/sketch/disk"},
 		"roles/sketch/disk":           {"roles/comfy", "roles/comfy/workflow"},
 		"roles/gateway":               all(role, []string{"roles/comfy/workflow", "cluster/hub", "cluster/status", "cluster/listener", "roles/comfy", "roles/gateway/..."}),
-		"roles/gateway/web":           {"cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin", "ui"}, // how pages look
-		"roles/gateway/desk":          {"roles/gateway/web", "ui"},
+		"roles/gateway/web":           {"cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin", "ui", "ui/static"}, // how pages look
+		"roles/gateway/desk":          {"roles/gateway/web", "ui", "ui/static"},
 		"roles/gateway/jobview":       {"cluster", "cluster/blob", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson"},
 		"roles/gateway/live":          {"cluster", "cluster/jobs", "cluster/people", "roles/comfy/events", "roles/gateway/web", "roles/gateway/jobview", "roles/gateway/signin"},
 		"roles/gateway/login":         {"cluster", "roles/gateway/web", "roles/gateway/signin"},
@@ -135,7 +135,8 @@ func arrows() map[string][]string {
 		"roles/gpu/comfyui":           {"roles/comfy/client", "roles/comfy/workflow", "roles/gpu/sandbox"},
 		"roles/gpu/sandbox":           {},
 		"roles/gpu/sensors":           {},
-		"ui":                          {"cluster", "cluster/status"},
+		"ui":                          {"cluster", "cluster/status", "ui/static"},
+		"ui/static":                   {},
 		"ui/screen":                   {"cluster", "cluster/cure", "cluster/status"},
 		"cluster/policy/night":        {"cluster", "cluster/dailies", "cluster/jobs", "cluster/policy"},
 		"roles/gateway/dailies":       {"cluster", "cluster/dailies", "cluster/jobs", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/prompts", "roles/gateway/quota", "roles/gateway/takes", "roles/gateway/web"},
