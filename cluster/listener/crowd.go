@@ -27,6 +27,8 @@ type crowd struct {
 	all       [ranks][]*Conn
 	strangers map[netip.Addr][]*Conn // by address, in the order in which they came
 	turn      uint64                 // rises with everybody who comes
+
+	borrowed, borrowedByStrangers int // see Conn.Borrow
 }
 
 func newCrowd(l Limits) crowd { return crowd{limits: l, strangers: map[netip.Addr][]*Conn{}} }
@@ -107,9 +109,13 @@ func (c *crowd) thin() (out []*Conn) {
 	return out
 }
 
-func (c *crowd) open() (n int) {
+func (c *crowd) open() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.count()
+}
+
+func (c *crowd) count() (n int) {
 	for _, all := range c.all {
 		n += len(all)
 	}

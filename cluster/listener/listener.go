@@ -10,6 +10,7 @@
 //	patience.go   waiting out what passes
 //	crowd.go      who is connected, and who goes first
 //	conn.go       one connection
+//	borrow.go     several requests at once on one connection
 //	http.go       net/http's servers
 package listener
 

@@ -41,12 +41,15 @@ const (
 	mostElsewhere   = 1024 // of any other listener
 )
 
+// StallTimeout is how long a client of the gateway may take to accept each piece of a response.
+const StallTimeout = time.Minute
+
 // ForGateway is how connections come in at the gateway. A page that is loading a file takes
 // two descriptors.
 func ForGateway() Config {
 	all := min((descriptors()-keptDescriptors)*3/4, mostConnections)
 	strangers := min(all/2, mostStrangers)
-	return Config{Limits: Limits{All: all, Strangers: strangers, PerAddress: strangers / 2}, Within: time.Minute}
+	return Config{Limits: Limits{All: all, Strangers: strangers, PerAddress: strangers / 2}, Within: StallTimeout}
 }
 
 // Usual is how they come in at any other listener.

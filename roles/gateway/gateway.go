@@ -20,6 +20,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/listener"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -34,6 +35,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
 	"github.com/ahelme/comfyume/roles/gateway/internal/minversion"
 	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
@@ -168,6 +170,7 @@ type Gateway struct {
 	cfg       Config
 	log       *slog.Logger
 	server    *fasthttp.Server
+	http2     *h2.Server
 	routes    *router
 	hub       *live.Hub
 	caps      *capabilities.Known
@@ -290,14 +293,19 @@ func New(cfg Config) *Gateway {
 	g.server = &fasthttp.Server{
 		Handler: g.serve, Name: "comfyume", NoDefaultServerHeader: true, NoDefaultContentType: true,
 		StreamRequestBody: true, DisablePreParseMultipartForm: true, MaxRequestBodySize: int(cfg.MaxUpload),
-		ReadBufferSize: 16 << 10, WriteBufferSize: 16 << 10, ReduceMemoryUsage: true,
+		ReadBufferSize: maxHeader, WriteBufferSize: 16 << 10, ReduceMemoryUsage: true,
 		// Else Close of a socket does nothing, and a page that does not read is
 		// never cut off. Whoever upgrades closes.
 		KeepHijackedConns: true,
 		ConnState:         rested,
-		ReadTimeout:       headerWithin, IdleTimeout: 2 * time.Minute, CloseOnShutdown: true, Logger: fasthttpLog{g.log},
+		ReadTimeout:       headerWithin, IdleTimeout: idleTimeout, CloseOnShutdown: true, Logger: fasthttpLog{g.log},
 		ErrorHandler: g.badRequest,
 	}
+	g.http2 = h2.New(h2.Config{
+		Handler: g.serve, ErrorHandler: g.badRequest, MaxHeaderBytes: maxHeader,
+		ReadTimeout: headerWithin, StallTimeout: listener.StallTimeout, IdleTimeout: idleTimeout, Logger: g.log,
+	})
+	g.server.NextProto(h2.Protocol, g.http2.ServeConn)
 	return g
 }
 
@@ -335,6 +343,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	g.admin.Close(shut)
 	g.apiv2.Close()
 	g.hub.CloseAll() // sockets are hijacked: the server does not know them
+	aside.Go(func() { g.http2.Shutdown(shut) })
 	if e := g.server.ShutdownWithContext(shut); e != nil && !errors.Is(e, context.DeadlineExceeded) {
 		err = errors.Join(err, e)
 	}
@@ -350,6 +359,12 @@ func (g *Gateway) Run(ctx context.Context) error {
 const (
 	headerWithin = 20 * time.Second
 	bodyWithin   = 6 * time.Hour
+)
+
+// Limits of both protocols.
+const (
+	maxHeader   = 16 << 10 // bytes
+	idleTimeout = 2 * time.Minute
 )
 
 // shutWithin bounds how long answers that are on their way may take at the end.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -56,6 +57,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	prefix, rest := g.splitPrefix(raw)
 	ctx.SetUserValue(web.UserKey, id.User)
 	asked(ctx, true)
+	h2.SignedIn(ctx, id.User)
 	if !login.Brought(ctx, id) && !web.SameOrigin(ctx) {
 		web.Fail(ctx, web.ErrOtherSite)
 		return
@@ -180,7 +182,7 @@ func (g *Gateway) badRequest(ctx *fasthttp.RequestCtx, err error) {
 	switch {
 	case errors.Is(err, fasthttp.ErrBodyTooLarge):
 		web.Fail(ctx, cluster.Errorf(cluster.TooLarge, "This request is too large."))
-	case errors.As(err, &header):
+	case errors.As(err, &header), errors.Is(err, h2.ErrHeaderTooLarge):
 		web.Plain(ctx, fasthttp.StatusRequestHeaderFieldsTooLarge, "431: Request Header Fields Too Large")
 	case errors.As(err, &late) && late.Timeout():
 		web.Plain(ctx, fasthttp.StatusRequestTimeout, "408: Request Timeout")

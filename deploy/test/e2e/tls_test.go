@@ -57,7 +57,7 @@ func newAuthority(t *testing.T) *authority {
 	trusting := before.(*http.Transport).Clone()
 	trusting.TLSClientConfig = &tls.Config{RootCAs: roots}
 	http.DefaultTransport = trusting
-	websocket.DefaultDialer.TLSClientConfig = trusting.TLSClientConfig
+	websocket.DefaultDialer.TLSClientConfig = &tls.Config{RootCAs: roots} // the transport adds h2 to its own
 	t.Cleanup(func() {
 		trusting.CloseIdleConnections()
 		http.DefaultTransport, websocket.DefaultDialer.TLSClientConfig = before, nil

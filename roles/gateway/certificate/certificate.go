@@ -156,11 +156,11 @@ func (f *File) sentence(err error) error {
 	return cluster.Errorf(cluster.Invalid, "cannot use the certificate in %s with the key in %s: %v", f.cfg.Cert, f.cfg.Key, err)
 }
 
-// TLS is how the gateway speaks: TLS 1.2 or 1.3, HTTP/1.1, whatever certificate is
+// TLS is how the gateway speaks: TLS 1.2 or 1.3, HTTP/2 or HTTP/1.1, whatever certificate is
 // served at that moment.
 func (f *File) TLS() *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
+		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			f.mu.RLock()
 			defer f.mu.RUnlock()

@@ -230,7 +230,7 @@ func TestHandshake(t *testing.T) {
 		if (err == nil) != ok {
 			t.Errorf("version %x: %v", version, err)
 		}
-		if state := client.ConnectionState(); err == nil && (state.Version != version || state.NegotiatedProtocol != "http/1.1") {
+		if state := client.ConnectionState(); err == nil && (state.Version != version || state.NegotiatedProtocol != "h2") {
 			t.Errorf("spoke %x, %q", state.Version, state.NegotiatedProtocol)
 		}
 		_ = here.Close()

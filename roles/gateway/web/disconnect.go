@@ -13,6 +13,10 @@ import (
 func (c *Call) WhileConnected() (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(c.Life)
 	conn := c.Conn()
+	if stream, ok := conn.(interface{ Context() context.Context }); ok { // HTTP/2 reports it for each request
+		unregister := context.AfterFunc(stream.Context(), cancel)
+		return ctx, func() { unregister(); cancel() }
+	}
 	if c.Request.Header.ContentLength() > 0 || c.Request.Header.ContentLength() == -1 || conn.SetReadDeadline(time.Time{}) != nil {
 		return ctx, cancel
 	}
