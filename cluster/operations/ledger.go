@@ -2,6 +2,7 @@ package operations
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -71,10 +72,17 @@ func (r Rental) Cost(from, until int64) int64 {
 	return span/hour*r.Price.Hour + span%hour*r.Price.Hour/hour
 }
 
+// ExemptPrefix starts the key of a rental that is shown in the costs but not counted in this budget.
+// A budget with another start date counts it.
+func (b Budget) ExemptPrefix() string {
+	return ChargePrefix + "exempt/" + strconv.FormatInt(b.From, 10) + "/"
+}
+
 // Used is how much of the budget is spent.
 func (l Ledger) Used() (sum int64) {
+	exempt := l.Budget.ExemptPrefix()
 	for _, r := range l.Rentals {
-		if r.Price.Currency == l.Budget.Currency {
+		if r.Price.Currency == l.Budget.Currency && !strings.HasPrefix(string(r.Node), exempt) {
 			sum += r.Cost(l.Budget.From, r.Until)
 		}
 	}

@@ -22,8 +22,13 @@ const (
 	lookBack = 7 * 24 * hour
 )
 
-func chargeKey(c capacity.Charge) cluster.NodeID {
-	return cluster.NodeID(chargePrefix + string(c.Kind) + "/" + c.ID)
+func chargeName(c capacity.Charge) string { return string(c.Kind) + "/" + c.ID }
+
+func chargeKey(c capacity.Charge) cluster.NodeID { return cluster.NodeID(chargePrefix + chargeName(c)) }
+
+// isChargeFor reports whether a rental belongs to a charge or to its history.
+func isChargeFor(r operations.Rental, c capacity.Charge) bool {
+	return isCharge(r) && strings.HasSuffix(string(r.Node), "/"+chargeName(c))
 }
 
 func isCharge(r operations.Rental) bool { return strings.HasPrefix(string(r.Node), chargePrefix) }
@@ -83,11 +88,16 @@ func (d *Money) bills() bills {
 	return b
 }
 
-// countedPast is how much of its past is counted when something is first seen. A budget that was set
-// before the account was read, as after an upgrade, must not be spent at once by old costs: that
-// would drain machines and run their shutdown commands. Renting cannot be on before it is read.
+// protectsBudget reports whether newly found costs from the past are exempt from the budget. One that
+// was set before the account was read, as after an upgrade, must not be spent at once by old costs:
+// that would drain machines and run their shutdown commands. Renting cannot be on before it is read.
+func protectsBudget(t operations.Table) bool {
+	return t.Ledger.Budget.IsSet() && !t.Renting.Settings.On
+}
+
+// countedPast is how much of its past is metered when something is first seen. history adds the rest.
 func countedPast(t operations.Table) int64 {
-	if t.Ledger.Budget.IsSet() && !t.Renting.Settings.On {
+	if protectsBudget(t) {
 		return chargeFresh
 	}
 	return lookBack

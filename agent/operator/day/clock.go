@@ -5,7 +5,7 @@
 //	clock.go    steps, when they are due       steps.go     the timetable, edited and shown
 //	money.go    the meter and its warnings     charges.go   what Verda bills beside workshop machines
 //	budget.go   the budget and display rate    costs.go     sums
-//	forecast.go the expected cost
+//	forecast.go the expected cost              history.go   what Verda billed before it was metered
 package day
 
 import (

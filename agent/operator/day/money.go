@@ -57,7 +57,7 @@ func (d *Money) Round(ctx context.Context) error {
 		}
 	}
 	if len(due) > 0 {
-		if err := d.Commit(ctx, &operations.Meter{Rentals: due}); err != nil {
+		if err := d.Commit(ctx, &operations.Meter{Rentals: append(d.history(table, b, due), due...)}); err != nil {
 			return err
 		}
 	}
