@@ -31,6 +31,6 @@
 //	usage.go     GPU time that a person had           served.go    jobs that ended in the last hour
 //	past.go      run times, and models loaded         turn.go      when a job is expected to begin
 //	say.go       why something happened, in words     before5.go   rows as level 4 writes them
-//	clear.go    jobs of somebody who leaves
+//	clear.go     jobs of somebody who leaves          vram.go      a GPU that several workers share
 //	snapshot.go  the table as a value                 digest.go    the table as a number
 package jobs

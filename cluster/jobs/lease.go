@@ -14,6 +14,8 @@ type Claim struct {
 	// Holds are jobs that the worker has and goes on with: it asks ahead. What else
 	// the table says it holds is taken back.
 	Holds []Lease `cbor:"21,keyasint,omitempty" json:"holds,omitempty"`
+	// Shared is the worker's GPU if other workers use it too, and its memory can be measured.
+	Shared *SharedGPU `cbor:"23,keyasint,omitempty" json:"shared,omitempty"`
 }
 
 // Can reports whether the claiming worker has every class the job needs, and a

@@ -14,6 +14,8 @@ type past struct {
 	cold   map[ID]bool                 // running jobs that had to load
 	runs   map[string][]Run            // by form, oldest first
 	swaps  map[cluster.WorkerID][]swap // oldest first
+
+	lastWorker map[cluster.User]cluster.WorkerID
 }
 
 // swap is a start for which models had to be loaded.
@@ -39,12 +41,18 @@ const (
 )
 
 func newPast() past {
-	return past{loaded: map[cluster.WorkerID]string{}, cold: map[ID]bool{}, runs: map[string][]Run{}, swaps: map[cluster.WorkerID][]swap{}}
+	return past{
+		loaded: map[cluster.WorkerID]string{}, cold: map[ID]bool{}, runs: map[string][]Run{}, swaps: map[cluster.WorkerID][]swap{},
+		lastWorker: map[cluster.User]cluster.WorkerID{},
+	}
 }
 
 // Loaded is the models that a worker has in memory, as far as the jobs tell
 // that it ran: the LoadKey of the last one that had any.
 func (t *Table) Loaded(w cluster.WorkerID) string { return t.past.loaded[w] }
+
+// LastWorker is the worker on which a user's most recent job started, "" if there is none.
+func (t *Table) LastWorker(u cluster.User) cluster.WorkerID { return t.past.lastWorker[u] }
 
 // Runs are the newest runs of a form, oldest first. They must not be changed.
 func (t *Table) Runs(form string) []Run { return t.past.runs[form] }
@@ -56,6 +64,7 @@ func (t *Table) Cold(id ID) bool { return t.past.cold[id] }
 func (t *Table) began(j *Job) {
 	a := t.account(j.ID.User)
 	a.began = max(a.began, j.Started)
+	t.past.lastWorker[j.ID.User] = j.Worker
 	delete(t.past.cold, j.ID)
 	if load := j.LoadKey(); load != "" && t.past.loaded[j.Worker] != load {
 		t.past.loaded[j.Worker] = load

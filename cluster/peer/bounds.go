@@ -37,7 +37,18 @@ func (w Who) claim(in jobs.Claim) jobs.Claim {
 		return in
 	}
 	holds := slices.DeleteFunc(in.Holds, func(l jobs.Lease) bool { return l.Worker != in.Worker })
-	return jobs.Claim{Worker: in.Worker, Node: in.Node, Classes: in.Classes, Models: in.Models, Memory: w.memory(in.Memory), Holds: holds}
+	return jobs.Claim{Worker: in.Worker, Node: in.Node, Classes: in.Classes, Models: in.Models, Memory: w.memory(in.Memory), Holds: holds, Shared: w.sharedGPU(in.Shared)}
+}
+
+// sharedGPU drops a description that is too large, or that could hold up another machine's workers.
+func (w Who) sharedGPU(g *jobs.SharedGPU) *jobs.SharedGPU {
+	if g == nil || g.Capacity <= 0 || g.Capacity > maxMemory || len(g.Workers) > MaxWorkers || len(g.Peaks) > jobs.MaxPeaks {
+		return nil
+	}
+	if slices.ContainsFunc(g.Workers, func(id cluster.WorkerID) bool { return !w.Holds(id) }) {
+		return nil
+	}
+	return g
 }
 
 // reason is why something happened to a job, as the node says: one of ours, or from an

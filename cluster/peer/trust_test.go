@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
 // Who is believed about what, whole: a change of this table is a decision.
@@ -74,5 +75,22 @@ func TestRefusals(t *testing.T) {
 	}
 	if long := gpu.Says(strings.Repeat("é", 10_000)); len(long) > maxSaid+20 {
 		t.Errorf("%d bytes are quoted", len(long))
+	}
+}
+
+func TestGPUMachineDescribesOnlyItsOwnSharedGPU(t *testing.T) {
+	who := Who{Name: "g", GPU: true}
+	for name, c := range map[string]struct {
+		gpu  jobs.SharedGPU
+		kept bool
+	}{
+		"its own workers":          {jobs.SharedGPU{Workers: []cluster.WorkerID{"g/0", "g/1"}, Capacity: 1 << 34}, true},
+		"another machine's worker": {jobs.SharedGPU{Workers: []cluster.WorkerID{"g/0", "h/0"}, Capacity: 1 << 34}, false},
+		"no memory":                {jobs.SharedGPU{Workers: []cluster.WorkerID{"g/0"}}, false},
+		"impossibly much memory":   {jobs.SharedGPU{Workers: []cluster.WorkerID{"g/0"}, Capacity: 1 << 62}, false},
+	} {
+		if kept := who.claim(jobs.Claim{Worker: "g/0", Shared: &c.gpu}).Shared != nil; kept != c.kept {
+			t.Errorf("%s: kept = %v", name, kept)
+		}
 	}
 }

@@ -319,6 +319,7 @@ func ServeWork(s *Server, c WorkConfig) {
 		}
 		return nothing{}, c.Scheduler.Hold(ctx, in.Lease, jobs.Because(jobs.WhySignIn)) // there is no other reason, whatever its worker says
 	})
+	lease(s, verbNext, own, func(ctx context.Context, l jobs.Lease) ([]string, error) { return nextModels(ctx, c.Scheduler, l) })
 	lease(s, verbSecrets, own, c.secrets)
 	c.serveDeliveries(s, own)
 	c.serveEntries(s)

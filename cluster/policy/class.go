@@ -200,10 +200,11 @@ func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job
 			r.idle = []jobs.Claim{c}
 			return r.feasible(&head{person: r.person(u.ID.User), job: &u})
 		}
+		fits := func(c jobs.Claim) bool { return could(c) && r.vram.fits(c, &u) }
 		if slices.ContainsFunc(v.Coming, func(a jobs.Assign) bool { return a.Lease.Job == u.ID }) {
 			continue // its worker is found
 		}
-		if free := slices.IndexFunc(idle, could); free >= 0 {
+		if free := slices.IndexFunc(idle, fits); free >= 0 {
 			idle = slices.Delete(idle, free, free+1)
 			continue
 		}
@@ -211,12 +212,18 @@ func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job
 			coming--
 			continue
 		}
-		i := slices.IndexFunc(active, func(j jobs.Job) bool {
-			if !j.Preemptible(false) || skip[j.Worker] || j.Priority == jobs.Instructor {
-				return false
-			}
-			return slices.ContainsFunc(v.Busy, func(c jobs.Claim) bool { return c.Worker == j.Worker && v.takes(c) && could(c) })
-		})
+		victim := func(suits func(jobs.Claim) bool) int {
+			return slices.IndexFunc(active, func(j jobs.Job) bool {
+				if !j.Preemptible(false) || skip[j.Worker] || j.Priority == jobs.Instructor {
+					return false
+				}
+				return slices.ContainsFunc(v.Busy, func(c jobs.Claim) bool { return c.Worker == j.Worker && v.takes(c) && suits(c) })
+			})
+		}
+		i := victim(fits)
+		if i < 0 {
+			i = victim(could) // A shared GPU is emptied one job at a time.
+		}
 		if i < 0 {
 			continue // another may find a worker
 		}

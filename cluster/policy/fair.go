@@ -85,7 +85,7 @@ func (r *round) warmer(h *head, at int) (*head, int) {
 		if k.used > limit || r.rank(k) != usual {
 			return false
 		}
-		i := slices.IndexFunc(r.idle, func(c jobs.Claim) bool { return r.may(c, h.job) && r.may(c, k.job) && !r.cold(c, k.load) })
+		i := r.chooseAmong(k, func(c jobs.Claim) bool { return !r.cold(c, k.load) && r.may(c, h.job) })
 		if i >= 0 {
 			where = i
 		}

@@ -132,6 +132,9 @@ func play(v View) *Forecast {
 			pool = slices.Delete(pool, at, at+1)
 			continue
 		}
+		if r.postpone(c, h.job) {
+			continue
+		}
 		if r.view.Mode == Fair {
 			h = r.instead(h, passed)
 		}
@@ -246,7 +249,9 @@ func (r *round) why(t jobs.Turn, j *jobs.Job, c jobs.Claim, wait int64) string {
 	}
 	gpu := r.view.WorkerName(c.Worker)
 	var text string
-	switch ahead := t.Position - 1; {
+	switch ahead, memory := t.Position-1, r.vram.reason(j, wait); {
+	case memory != "":
+		text = memory
 	case wait <= 0:
 		text = fmt.Sprintf("Starting now on %s.", gpu)
 	case ahead == 0:

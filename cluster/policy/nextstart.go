@@ -52,6 +52,9 @@ func NextStart(v View) int64 {
 			pool = slices.Delete(pool, at, at+1)
 			continue
 		}
+		if r.postpone(r.idle[0], h.job) {
+			continue
+		}
 		if v.Mode == Fair {
 			h = r.instead(h, passed)
 		}

@@ -2,9 +2,9 @@
 // people when theirs will. It is pure: the same view gives the same decisions,
 // on any machine, at any time. It promises that no job and no worker is given
 // out twice, that nothing paused or draining is given anything, and that no
-// other idle worker is kept from a job that it could run. It refuses to know the
-// log, leases and the clock: replicas agree on results, never on policy, so it
-// may change freely.
+// other idle worker is kept from a job that it could run, except for lack of GPU
+// memory. It refuses to know the log, leases and the clock: replicas agree on
+// results, never on policy, so it may change freely.
 //
 //	policy.go    what a decision depends on; Decide
 //	round.go     one decision, in every mode: whose turn, on which worker
@@ -12,6 +12,7 @@
 //	fair.go      whose turn it is in the order fair
 //	class.go     what the class does, limits of a user, running jobs to stop
 //	stage.go     the next job, given while the worker still runs one
+//	vram.go      which jobs fit together on a GPU that several workers share
 //	memory.go    since when jobs have been passed over
 //	forecast.go  when each job will begin, or why it will not
 //	nextstart.go when a job queued now would start
@@ -130,7 +131,11 @@ func Admit(v View, j jobs.Job) (jobs.Assign, bool) {
 	if len(r.idle) == 0 || !r.feasible(h) {
 		return jobs.Assign{}, false
 	}
-	r.give(h, r.choose(h))
+	at := r.choose(h)
+	if at < 0 {
+		return jobs.Assign{}, false
+	}
+	r.give(h, at)
 	return r.out[len(r.out)-1], true
 }
 

@@ -24,6 +24,7 @@ type round struct {
 	expected func(*head, jobs.Claim) // hears of what is given, for a forecast
 	// charged: the people's use has what runs in it
 	charged bool
+	vram    vram
 }
 
 // person is what counts of a user when turns are compared.
@@ -49,6 +50,7 @@ type head struct {
 
 func newRound(v *View) *round {
 	r := &round{view: v, bounds: v.Bounds.filled(), people: map[cluster.User]*person{}, loaded: map[cluster.WorkerID]string{}, freeAt: map[cluster.WorkerID]int64{}, given: map[jobs.ID]bool{}}
+	r.vram = newVRAM(v)
 	r.ask(v.Idle)
 	for _, list := range [][]jobs.Claim{v.Busy, v.Soon} {
 		for _, c := range list {
@@ -129,7 +131,7 @@ func (r *round) enter() {
 			r.heads = append(r.heads, h)
 		}
 	})
-	if r.view.Mode == Fair && !r.charged {
+	if (r.view.Mode == Fair || r.vram.gpus != nil) && !r.charged {
 		r.charged = true
 		r.chargeRunning()
 	}
@@ -162,11 +164,15 @@ func (r *round) run() {
 			h.advance(r) // the worker that it could have had is taken
 			continue
 		}
-		at := r.choose(h)
-		if r.view.Mode == Fair {
-			h, at = r.warmer(h, at)
+		if at := r.choose(h); at < 0 {
+			r.reserveGPU(h.job)
+			r.dropReserved()
+		} else {
+			if r.view.Mode == Fair {
+				h, at = r.warmer(h, at)
+			}
+			r.give(h, at)
 		}
-		r.give(h, at)
 		if len(r.idle) > 0 { // else there is nobody whom a next job could suit, however long the lane
 			h.advance(r)
 		}
@@ -204,6 +210,7 @@ func (r *round) count(p *person, j *jobs.Job, w cluster.WorkerID, load string) {
 	p.had++
 	p.running++
 	p.sprinted++
+	r.vram.add(j, w)
 	run, loading := r.view.expect(j, w, r.coldOn(w, load))
 	p.used, p.began = p.used+(run+loading)*1000, r.view.Now
 	r.freeAt[w] = max(r.view.Now, r.freeAt[w]) + run + loading
@@ -251,18 +258,23 @@ func (r *round) may(c jobs.Claim, j *jobs.Job) bool {
 
 // choose is the index of the idle worker that shall have h's job: one whose
 // models are loaded, else one with none, else one whose models are wanted least,
-// else the one that has waited longest.
+// else the one that ran the user's last job and may have its results cached, else
+// the one that has waited longest. It is -1 if no GPU has the memory for the job.
 func (r *round) choose(h *head) int {
-	best, cost := -1, 0
+	return r.chooseAmong(h, func(jobs.Claim) bool { return true })
+}
+
+func (r *round) chooseAmong(h *head, pass func(jobs.Claim) bool) int {
+	best, cost, last := -1, 0, r.view.Jobs.LastWorker(h.name)
 	for i, c := range r.idle {
-		if !r.may(c, h.job) {
+		if !pass(c) || !r.may(c, h.job) || !r.vram.fits(c, h.job) {
 			continue
 		}
 		n := 0
 		if r.cold(c, h.load) {
 			n = 1 + r.wanted(c)
 		}
-		if best < 0 || n < cost {
+		if best < 0 || n < cost || n == cost && c.Worker == last {
 			best, cost = i, n
 		}
 	}

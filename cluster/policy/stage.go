@@ -61,7 +61,7 @@ func Unstage(v View, staged []Staged, front bool) (out []jobs.Requeue) {
 		i := slices.IndexFunc(kept, func(s Staged) bool {
 			j, _ := v.Jobs.Job(s.Job)
 			r.idle = []jobs.Claim{c}
-			return r.may(c, &j)
+			return r.may(c, &j) && r.vram.fits(c, &j)
 		})
 		if i >= 0 {
 			back(i, jobs.WhyFreeElsewhere)

@@ -10,6 +10,7 @@
 //	ahead.go     jobs given early, taken back     urgent.go    jobs stopped for urgent ones
 //	forecast.go  when waiting jobs will begin     workers.go   what is known of each worker
 //	night.go     dailies, when a GPU has nothing else to do
+//	next.go      the models that a worker will probably need next
 package queue
 
 import (

@@ -46,7 +46,7 @@ func Next(v View) (*dailies.Begin, jobs.Assign) {
 				continue
 			}
 			try := v.nextTry(d)
-			job := jobs.Job{ID: d.Try(try), Classes: d.Job.Classes, Models: d.Job.Models, Priority: jobs.Overnight}
+			job := jobs.Job{ID: d.Try(try), Classes: d.Job.Classes, Models: d.Job.Models, Form: d.Job.Form, Priority: jobs.Overnight}
 			if a, ok := policy.Admit(v.only(c), job); ok {
 				return &dailies.Begin{ID: d.Job.ID, Try: try}, a
 			}

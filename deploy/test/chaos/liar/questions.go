@@ -91,7 +91,7 @@ func rows() map[string]row {
 		"gpu/leave": func(*Liar) map[string]any { return map[string]any{"go": map[int]any{1: 0, 3: "admin"}} },
 
 		"work/claim": func(l *Liar) map[string]any { return l.claims() }, "work/ahead": func(l *Liar) map[string]any { return l.claims() },
-		"work/started": plain, "work/renew": plain, "work/gpudone": plain, "work/secrets": plain,
+		"work/started": plain, "work/renew": plain, "work/gpudone": plain, "work/secrets": plain, "work/next": plain,
 		"work/outputs": func(l *Liar) map[string]any { return l.outputs() },
 		"work/deliver": leases(map[int]any{2: []files.Series{{ID: "a", Area: files.Input, Naming: files.InPlace, Count: 1, Files: []files.SeriesFile{{Item: "1", Name: "../../x", Size: -1}}}}}),
 		"work/finish":  func(l *Liar) map[string]any { return l.ends() },
