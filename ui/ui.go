@@ -4,16 +4,17 @@
 // shows is old. It refuses to decide who may look or act: whoever serves the
 // Handler has checked that and says who it is with As.
 //
-//	ui.go  the page and its requests       feed.go  what keeps it live
+//	ui.go  its requests    files.go  the page and its files    feed.go  what keeps it live
 //
 // The pages of participants stand in desk and are made of the same parts; who serves them
-// takes them from File. The dashboard in turn uses their player, which it serves below ./desk/.
+// takes them from DeskFiles. The dashboard in turn uses their player, which it serves below ./desk/.
 //
 // In assets/js: app.js draws the page that the address names; store.js has the facts;
 // status.js, class-state.js and facts.js alone decide what they mean; views shows them,
 // verbs is all that can be done, parts what both are made of.
 //
 //	GET  ./            the page      GET ./js/…, ./css/…    its modules and styles
+//	GET  ./v/DIGEST/js/…, ./v/DIGEST/css/…        the same, cached permanently
 //	GET  ./api/status  a View        GET ./api/events  View, then what changes
 //	GET  ./api/troubles?of=NAME_OR_ERROR_ID        Troubles
 //	POST ./api/do      an Action     POST ./api/link, ./api/token     a Pass
@@ -22,30 +23,13 @@
 package ui
 
 import (
-	"bytes"
 	"context"
-	"crypto/sha256"
-	"embed"
-	"encoding/hex"
 	"encoding/json"
-	"fmt"
-	"io/fs"
-	"maps"
-	"mime"
 	"net/http"
-	"path"
-	"slices"
-	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 )
-
-//go:embed assets desk
-var assets embed.FS
-
-// policy lets the page load its own files and nothing else.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' blob:; media-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // maxAction bounds the body of a button, in bytes.
 const maxAction = 64 << 10
@@ -72,7 +56,7 @@ type Room map[string]http.HandlerFunc
 // Who asks is in the request's context, see cluster.ActedBy; their name stands
 // in the audit.
 func Handler(src Source, rooms ...Room) http.Handler {
-	h := &page{src: src, feed: newFeed(src), files: load()}
+	h := &page{src: src, feed: newFeed(src)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /api/status", h.status)
 	mux.HandleFunc("GET /api/events", h.feed.serve)
@@ -83,138 +67,13 @@ func Handler(src Source, rooms ...Room) http.Handler {
 			mux.Handle(pattern, http.NewCrossOriginProtection().Handler(f))
 		}
 	}
-	mux.HandleFunc("GET /", h.file)
+	mux.HandleFunc("GET /", serveFile)
 	return mux
 }
 
-// Style is what pages of participants share with this one: tokens, text and buttons.
-func Style() string {
-	files, out := load(), ""
-	for _, name := range []string{"tokens", "base", "button"} {
-		out += string(files["css/"+name+".css"].body)
-	}
-	return out
-}
-
-// File is a file of participants' pages, by its path in this folder, and what kind it is;
-// nil if there is none.
-func File(name string) (body []byte, kind string) {
-	body, err := assets.ReadFile(name)
-	if err != nil {
-		return nil, ""
-	}
-	return body, kindOf(name)
-}
-
 type page struct {
-	src   Source
-	feed  *feed
-	files map[string]file // by name, "" is the page itself
-}
-
-type file struct {
-	body []byte
-	kind string // Content-Type
-	etag string
-}
-
-// load reads the embedded files once. They are few and small.
-func load() map[string]file {
-	out := map[string]file{}
-	err := fs.WalkDir(assets, "assets", func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		b, err := assets.ReadFile(p)
-		if err != nil {
-			return err
-		}
-		f := served(p, b)
-		name := strings.TrimPrefix(p, "assets/")
-		if name == "index.html" {
-			name = ""
-		}
-		out[name] = f
-		return nil
-	})
-	if err != nil {
-		panic(fmt.Sprintf("ui: could not read the embedded files: %v", err)) // they are part of the program
-	}
-	out[""] = withPreloads(out)
-	if err := loadDesk(out); err != nil {
-		panic(fmt.Sprintf("ui: could not read the embedded files: %v", err))
-	}
-	return out
-}
-
-// loadDesk adds the desk's styles and modules, which the dashboard imports when it first shows results.
-func loadDesk(out map[string]file) error {
-	return fs.WalkDir(assets, "desk", func(p string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() || !isDeskFile(p) {
-			return err
-		}
-		b, err := assets.ReadFile(p)
-		out[p] = served(p, b)
-		return err
-	})
-}
-
-func isDeskFile(name string) bool {
-	return strings.HasPrefix(name, "desk/js/parts/") || strings.HasPrefix(name, "desk/css/")
-}
-
-// served returns a file as the dashboard serves it. On disk, assets and desk are siblings, but the
-// dashboard serves the contents of assets at its root, so imports between the two are adjusted.
-func served(name string, body []byte) file {
-	if path.Ext(name) == ".js" {
-		body = []byte(strings.NewReplacer("../assets/js/", "../js/", "../desk/js/", "desk/js/").Replace(string(body)))
-	}
-	return file{body: body, kind: kindOf(name), etag: etag(body)}
-}
-
-// withPreloads is the page with the names of all modules: a browser asks for them at once,
-// and not for each when it has read who imports it.
-func withPreloads(all map[string]file) file {
-	var links strings.Builder
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if path.Ext(name) == ".js" {
-			fmt.Fprintf(&links, "<link rel=\"modulepreload\" href=\"%s\">\n", name)
-		}
-	}
-	page := all[""]
-	page.body = bytes.Replace(page.body, []byte("<script type"), []byte(links.String()+"<script type"), 1)
-	page.etag = etag(page.body)
-	return page
-}
-
-func etag(body []byte) string {
-	sum := sha256.Sum256(body)
-	return `"` + hex.EncodeToString(sum[:8]) + `"`
-}
-
-func kindOf(name string) string {
-	switch ext := path.Ext(name); ext {
-	case ".js":
-		return "text/javascript; charset=utf-8"
-	case ".svg":
-		return "image/svg+xml"
-	default:
-		return mime.TypeByExtension(ext)
-	}
-}
-
-// IsFile reports whether Handler has a file of that name, "" for the page itself.
-// Files show nothing of the workshop.
-func IsFile(name string) bool {
-	if name == "" {
-		return true
-	}
-	stored := path.Join("assets", name)
-	if isDeskFile(name) {
-		stored = name
-	}
-	info, err := fs.Stat(assets, stored)
-	return err == nil && !info.IsDir() && fs.ValidPath(name) && name != "index.html"
+	src  Source
+	feed *feed
 }
 
 // PlaybackPath is where the player streams results from. A <video> element cannot send the tab's
@@ -223,31 +82,6 @@ const PlaybackPath = "playback"
 
 // IsPublic reports whether a GET request for name may reach Handler without a sign-in.
 func IsPublic(name string) bool { return IsFile(name) || name == PlaybackPath }
-
-func (h *page) file(w http.ResponseWriter, r *http.Request) {
-	f, ok := h.files[strings.TrimPrefix(r.URL.Path, "/")]
-	if !ok {
-		answerError(w, cluster.Errorf(cluster.NotFound, "page not found"))
-		return
-	}
-	head := w.Header()
-	head.Set("Content-Type", f.kind)
-	head.Set("Content-Security-Policy", policy)
-	head.Set("X-Content-Type-Options", "nosniff")
-	head.Set("Referrer-Policy", "no-referrer")
-	// No page of this address that another one opened, or that opened it, gets hold
-	// of this one: theirs run scripts of custom nodes.
-	head.Set("Cross-Origin-Opener-Policy", "same-origin")
-	head.Set("Cross-Origin-Resource-Policy", "same-origin")
-	head.Set("X-Frame-Options", "DENY")
-	head.Set("Cache-Control", "no-cache") // kept, but asked for again: a new build is seen at once
-	head.Set("ETag", f.etag)
-	if strings.Contains(r.Header.Get("If-None-Match"), f.etag) {
-		w.WriteHeader(http.StatusNotModified)
-		return
-	}
-	_, _ = w.Write(f.body) // a reader that went away is not our failure
-}
 
 func (h *page) status(w http.ResponseWriter, _ *http.Request) {
 	answer(w, http.StatusOK, h.src.View().Filled())

@@ -18,6 +18,7 @@
 //	GET api/results?of=USER       [{"prompt_id","title","ended","files":[File]}]
 //	GET api/result?id=ID[&w=640]  the file, or a picture of it at most so many pixels wide and high
 //	GET api/result?id=ID&proxy=1  its proxy, for formats that browsers cannot show
+//	GET api/result?id=ID&play=1   a video with its index at the front
 //	POST api/playback             {"user"[,"ticket"]} issues or renews a {"ticket"}
 //	POST api/playback/end         {"ticket"} revokes it
 //	GET playback?ticket=T&id=ID   like api/result, with the ticket in place of a sign-in

@@ -107,7 +107,7 @@ func (p *Pictures) revokeTicket(_ context.Context, in ticketMessage) (struct{}, 
 }
 
 // playback serves a result to the holder of a ticket. Nothing else has authenticated the request. It
-// takes poster, proxy and small as the gateway's /view does, because the same player uses both.
+// takes poster, proxy, play and small as the gateway's /view does, because the same player uses both.
 func (p *Pictures) playback(w http.ResponseWriter, r *http.Request) error {
 	in := r.URL.Query()
 	g, ok := p.tickets.lookup(in.Get("ticket"))
@@ -122,6 +122,8 @@ func (p *Pictures) playback(w http.ResponseWriter, r *http.Request) error {
 		query.Set("w", in.Get("small"))
 	case in.Has("proxy"):
 		query.Set("proxy", "1")
+	case in.Has("play"):
+		query.Set("play", "1")
 	}
 	r = r.Clone(cluster.ActedBy(r.Context(), g.actor))
 	r.URL.RawQuery = query.Encode()

@@ -176,7 +176,7 @@ func (p *Pictures) noted(ctx context.Context, u cluster.User) error {
 	return cluster.Commit(ctx, p.node.Core.Propose.As(actor), &classroom.LookAt{User: u, Results: true})
 }
 
-// file serves a file, its proxy or a thumbnail.
+// file serves a file, its playback copy, its proxy or a thumbnail.
 func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	u, f, err := p.find(q.Get("id"))
@@ -217,7 +217,11 @@ func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 		how = "inline"
 	}
 	h.Set("Content-Disposition", mime.FormatMediaType(how, map[string]string{"filename": name}))
-	http.ServeContent(w, r, "", time.Time{}, blob)
+	var content io.ReaderAt = blob
+	if q.Has("play") {
+		content, _ = web.ForPlayback(name, blob, blob.Size())
+	}
+	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(content, 0, blob.Size()))
 	return nil
 }
 

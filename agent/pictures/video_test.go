@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -141,6 +142,30 @@ func TestTicketStreamsVideoAndIsLogged(t *testing.T) {
 		s.nodes["a"].Core.Machine.Classroom(func(t *classroom.Table) { looks = t.Looks("ann").Last })
 		if len(looks) != 1 || looks[0].Actor != "admin" || !looks[0].Results {
 			t.Errorf("ann is told of %+v, want one look by admin", looks)
+		}
+	})
+}
+
+func TestPlayerGetsTheIndexFirstAndDownloadsTheOriginal(t *testing.T) {
+	original, err := os.ReadFile("../../roles/gateway/internal/faststart/testdata/index-last.mp4")
+	if err != nil {
+		t.Fatal(err)
+	}
+	inVirtualTime(t, func(s *shop) {
+		out := []files.NewOutput{{Item: "9/0", Area: files.Output, Name: "shot.mp4", Ref: s.store(original), Size: int64(len(original))}}
+		if _, _, err := s.nodes["g"].Work().Outputs(s.Context(), s.run("ann", "video").Lease, out); err != nil {
+			s.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		for _, at := range []string{"a", "q"} { // q has no gateway and relays
+			file := "id=ann/output//shot.mp4&ticket=" + s.ticket(at, "")
+			played := s.play(at, file+"&play=1", "0-99").Body.String() + s.play(at, file+"&play=1", "100-").Body.String()
+			if len(played) != len(original) || strings.Index(played, "moov") > strings.Index(played, "mdat") {
+				s.Errorf("%s: the player got %d of %d bytes, with the index at %d", at, len(played), len(original), strings.Index(played, "moov"))
+			}
+			if !bytes.Equal(s.play(at, file, "").Body.Bytes(), original) {
+				s.Errorf("%s: the download is not the original", at)
+			}
 		}
 	})
 }

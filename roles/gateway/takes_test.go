@@ -21,8 +21,8 @@ type take struct {
 	File struct {
 		Filename, Subfolder, Type string
 	}
-	Kind, Shot, Seed, Model, GPU, Mark, Note, Job string
-	N, Steps, Size, At                            int64
+	Kind, Shot, Seed, Model, GPU, Mark, Note, Job, V string
+	N, Steps, Size, At                               int64
 }
 
 func (w *world) takes(u cluster.User) (out []take) {

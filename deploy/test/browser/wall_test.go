@@ -93,7 +93,7 @@ func TestStageIsShownForAJobWithoutPreviews(t *testing.T) {
 	e2e.Until(t, time.Minute, "the tile names the stage", func() bool {
 		return p.Text(`document.querySelector("#tile-user001 .tile-stage")?.textContent ?? ""`) == "Processing"
 	})
-	p.Text(`import("./js/feed.js").then((feed) => feed.post({ user: "" }, "api/link")).then(([error]) => error)`) // as My ComfyUI does, without opening it
+	p.Text(`import(new URL("feed.js", document.querySelector("script[src$='/app.js']").src)).then((feed) => feed.post({ user: "" }, "api/link")).then(([error]) => error)`) // as My ComfyUI does, without opening it
 	p.Click("^People")
 	p.WaitText("instructor")
 	p.Click("^Class")

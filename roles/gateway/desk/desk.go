@@ -12,7 +12,6 @@ import (
 	"path"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -26,15 +25,18 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
-	"desk":    {title: "Desk", styles: []string{"still"}},
-	"dailies": {title: "Overnight renders", styles: []string{"still"}},
-	"uploads": {title: "Uploads"},
-	"takes":   {title: "Takes", styles: []string{"still", "player"}},
+	"desk":    {title: "Desk", styles: []string{"still"}, data: []string{"queue", "failures", "desk", "takes?newest=6", "../workflow_templates"}},
+	"dailies": {title: "Overnight renders", styles: []string{"still"}, data: []string{"dailies", "takes"}},
+	"uploads": {title: "Uploads", data: []string{"uploads"}},
+	"takes":   {title: "Takes", styles: []string{"still", "player"}, data: []string{"takes"}},
 }
 
 type page struct {
 	title  string
 	styles []string // of ui/desk/css, beside its own
+	// data lists what the script fetches as soon as it starts, which the page preloads. Anything that
+	// is fetched only later must not be here, because it would get the old, preloaded response.
+	data []string
 }
 
 // shared are the styles that every page has.
@@ -67,9 +69,13 @@ func withTimeZone(body []byte, name string) []byte {
 // write makes a page of ui/desk/page.html, which names files by their path in ui.
 func write(name string) []byte {
 	view := struct {
-		Page, Title     string
-		Styles, Modules []string
-	}{name, pages[name].title, slices.Clone(shared), modules("desk/js/pages/" + name + ".js")}
+		Page, Title, Dir      string
+		Data, Styles, Modules []string
+	}{
+		Page: name, Title: pages[name].title, Dir: ui.DeskFiles().Dir(),
+		Data:   slices.Concat(pages[name].data, []string{"class"}), // every page's header needs it
+		Styles: slices.Clone(shared), Modules: modules("desk/js/pages/" + name + ".js"),
+	}
 	for _, style := range append([]string{name}, pages[name].styles...) {
 		view.Styles = append(view.Styles, "desk/css/"+style+".css")
 	}
@@ -88,14 +94,7 @@ func Help(c *web.Call) {
 }
 
 // File is GET /workshop/ui/…: what the pages are made of. Who asks may have it in any case.
-func File(c *web.Call) {
-	body, kind := ui.File(c.Params["file"])
-	if body == nil || strings.HasSuffix(c.Params["file"], ".html") {
-		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
-		return
-	}
-	c.PageFile(body, kind, false)
-}
+func File(c *web.Call) { c.Static(ui.DeskFiles(), c.Params["file"], false) }
 
 var imported = regexp.MustCompile(`(?m)^(?:import|export) .*from "(\..+?)";`)
 

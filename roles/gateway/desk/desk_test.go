@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/ui"
+	"github.com/ahelme/comfyume/ui/static"
 )
 
 // What a page names is there, and what it imports is what the other module exports: a
@@ -16,8 +17,8 @@ func TestPagesAreWhole(t *testing.T) {
 	exports := regexp.MustCompile(`(?m)^export (?:async )?(?:const|let|function|class)\*? ([\w$]+)|^export \{([^}]*)\}`)
 	for name, p := range pages {
 		for _, m := range regexp.MustCompile(`(?:href|src)="ui/([^"]+)"`).FindAllStringSubmatch(string(write(name)), -1) {
-			if body, _ := ui.File(m[1]); body == nil {
-				t.Errorf("%s names %s, which is not there", name, m[1])
+			if _, cache := ui.DeskFiles().Find(m[1]); cache != static.Immutable {
+				t.Errorf("%s names %s, which is missing or lacks the digest", name, m[1])
 			}
 		}
 		if p.title == "" {

@@ -39,6 +39,15 @@ func (p *Pages) Identify(ctx *fasthttp.RequestCtx) (signin.Identity, error) {
 	if len(said) > 7 && strings.EqualFold(said[:7], "Bearer ") {
 		return p.signIn.Bearer(said)
 	}
+	id, err := p.bySessionOrPassword(ctx, said)
+	if err == nil {
+		web.ClearOthersCache(ctx, id.User)
+	}
+	return id, err
+}
+
+// bySessionOrPassword identifies a request by what browsers send automatically. said is its Authorization header.
+func (p *Pages) bySessionOrPassword(ctx *fasthttp.RequestCtx, said string) (signin.Identity, error) {
 	text := web.Cookie(ctx, sessionCookie)
 	if text != "" {
 		id, renewed, err := p.signIn.Session(text)

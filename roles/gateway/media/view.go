@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/http"
 	"path"
 	"strconv"
 	"strings"
@@ -95,6 +94,7 @@ func (m *Store) View(c *web.Call) {
 		m.channel(c, f, ch)
 	case len(a.Peek("poster")) > 0:
 		m.standIn(c, f.Proxies.Poster, "poster.jpg")
+		cacheIfVersioned(c, f)
 	case len(a.Peek("proxy")) > 0 && f.Proxies.Millis > 0:
 		m.standIn(c, f.Proxies.Proxy, "proxy.mp4")
 	case len(a.Peek("proxy")) > 0:
@@ -120,7 +120,7 @@ func (m *Store) standIn(c *web.Call, ref cluster.Ref, name string) {
 // smallPreview is under how many bytes the original is its own preview.
 const smallPreview = 256 << 10
 
-// Whole serves a file as it is.
+// Whole serves a file as it is. Only a video player gets the playback copy instead.
 func (m *Store) Whole(c *web.Call, f files.File) {
 	b, err := m.cfg.Blobs.Open(c, f.Ref)
 	if err != nil {
@@ -143,7 +143,8 @@ func serveFile(c *web.Call, b blob.File, f files.File) {
 	}
 	h.Set(fasthttp.HeaderContentDisposition, kind+`; filename="`+strings.NewReplacer(`"`, "'", "\\", "_", "\r", "", "\n", "").Replace(f.Place.Name)+`"`)
 	h.Set(fasthttp.HeaderCacheControl, "private, no-cache") // kept by the page, asked about each time
-	start, end, ok := c.Part(f.Ref.Short(), b.Size())
+	content, etag := contentFor(c, b, f)
+	start, end, ok := c.Part(etag, b.Size())
 	if !ok {
 		_ = b.Close()
 		return
@@ -151,7 +152,23 @@ func serveFile(c *web.Call, b blob.File, f files.File) {
 	c.SetBodyStream(struct {
 		io.Reader
 		io.Closer
-	}{io.NewSectionReader(b, start, end-start+1), b}, int(end-start+1))
+	}{io.NewSectionReader(content, start, end-start+1), b}, int(end-start+1))
+}
+
+// contentFor chooses between a file and its playback copy. Each has its own ETag, so that a browser
+// never joins ranges of both. Our players ask with play=1, which also works over plain HTTP; ComfyUI's
+// are recognised by the header that browsers send for a <video> element.
+func contentFor(c *web.Call, b blob.File, f files.File) (content io.ReaderAt, etag string) {
+	if !web.MayFaststart(f.Place.Name) {
+		return b, f.Ref.Short()
+	}
+	c.Response.Header.Set(fasthttp.HeaderVary, "Sec-Fetch-Dest")
+	if len(c.QueryArgs().Peek("play")) > 0 || string(c.Request.Header.Peek("Sec-Fetch-Dest")) == "video" {
+		if view, moved := web.ForPlayback(f.Place.Name, b, b.Size()); moved {
+			return view, f.Ref.Short() + "-faststart"
+		}
+	}
+	return b, f.Ref.Short()
 }
 
 // source is a file as a picture to be read.
@@ -213,24 +230,6 @@ func (m *Store) preview(c *web.Call, f files.File, spec string) {
 	}
 	c.SetContentType("image/jpeg")
 	c.SetBodyStream(out.Reader(), out.Size())
-}
-
-// widest is how many pixels a small picture may have in a row.
-const widest = 1024
-
-// small serves a picture at most so many pixels wide and high; what cannot be converted is
-// served as it is. Pages that show thousands ask for these: the browser keeps them for a week.
-func (m *Store) small(c *web.Call, f files.File, most int) {
-	raw, err := m.shelf.Small(c, string(c.User), string(f.Ref), min(max(most, 1), widest), m.source(c, f))
-	if err != nil {
-		m.cfg.Logger.Debug("could not resize the image; serving the original", "user", c.User, "err", err)
-		m.Whole(c, f)
-		return
-	}
-	c.SetContentType(http.DetectContentType(raw))
-	c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, max-age=604800, immutable")
-	c.Response.Header.Set(fasthttp.HeaderVary, "Cookie") // another person in this browser has other files
-	c.Response.SetBodyRaw(raw)
 }
 
 // Uploads are all that a user brought.

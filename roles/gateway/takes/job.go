@@ -90,7 +90,7 @@ func (d *Desk) Take(c *web.Call) {
 		Again    bool              `json:"again"`    // it can be run again
 		Facts    workflow.Facts    `json:"facts"`
 		Nodes    []node            `json:"nodes,omitempty"`
-	}{take: shown(&m.file, &m.row, names, d.gpus()), Prompts: []string{}, Models: []string{}, Settings: map[string]string{}}
+	}{take: shown(c.User, &m.file, &m.row, names, d.gpus()), Prompts: []string{}, Models: []string{}, Settings: map[string]string{}}
 	d.describeByID(c, names, c.Params["take"], &out.take)
 	out.Facts = recordedFacts(&m.row)
 	if g := m.graph; g != nil {

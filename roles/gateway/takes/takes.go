@@ -92,6 +92,7 @@ type take struct {
 	Currency string      `json:"currency,omitempty"`
 	Poster   bool        `json:"poster,omitempty"` // /view has one, with poster=1
 	Proxy    bool        `json:"proxy,omitempty"`  // likewise
+	Version  string      `json:"v,omitempty"`      // as v in /view, makes the poster and thumbnails cacheable
 	Millis   int64       `json:"length_ms,omitempty"`
 	Job      string      `json:"job,omitempty"`
 
@@ -125,7 +126,7 @@ func (d *Desk) List(c *web.Call) {
 	gpus := d.gpus()
 	all, groupsPending := d.forPage(c, names)
 	for _, t := range all {
-		view := shown(&t.File, &t.Take, names, gpus)
+		view := shown(c.User, &t.File, &t.Take, names, gpus)
 		t.describe(&view)
 		out.Takes = append(out.Takes, view)
 	}
@@ -149,7 +150,7 @@ func (d *Desk) List(c *web.Call) {
 }
 
 // shown is a file with its facts.
-func shown(f *files.File, row *takes.Take, names *shots.List, gpus map[cluster.WorkerID]string) take {
+func shown(owner cluster.User, f *files.File, row *takes.Take, names *shots.List, gpus map[cluster.WorkerID]string) take {
 	shot := names.Lookup(row.Shot, row.Model)
 	t := take{
 		ID: idOf(f), File: f.Place, Kind: kindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
@@ -157,6 +158,7 @@ func shown(f *files.File, row *takes.Take, names *shots.List, gpus map[cluster.W
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
 		Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,
+		Version: media.ThumbnailVersion(owner, f),
 	}
 	t.setFacts(recordedFacts(row))
 	return t

@@ -26,7 +26,8 @@ func read(name string) string {
 }
 
 var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncMap{
-	"look": func() htmltemplate.CSS { return htmltemplate.CSS(look) },
+	"look":    func() htmltemplate.CSS { return htmltemplate.CSS(look) },
+	"deskDir": func() string { return ui.DeskFiles().Dir() },
 }).Parse(read("door.html") + read("help.html") + `{{define "head"}}{{template "top" .}}<body class="page">{{end}}
 {{define "zone"}}{{with .}}<p><small>Time zone: {{.}}</small></p>{{end}}{{end}}
 {{define "counts"}}{{.Waiting}} {{if eq .Waiting 1}}job{{else}}jobs{{end}} waiting, {{.Running}} running.{{end}}

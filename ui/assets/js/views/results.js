@@ -78,7 +78,7 @@ async function importDesk() {
  * @returns {object}
  */
 const asTake = (job, { id, name, kind, bytes, poster, proxy, length_ms, images }, ticket) => ({
-  id: `${id}@${job.ended}`, route: at("playback").href, file: { filename: name, id, ticket },
+  id: `${id}@${job.ended}`, route: at("playback").href, file: { filename: name, id, ticket }, v: String(job.ended),
   kind: takeKinds[kind] ?? "other", size: bytes, at: job.ended, shot: job.title, poster, proxy, length_ms, images,
 });
 

@@ -1,7 +1,7 @@
 // The desk: where you were, what runs, what comes, what was made.
 import { $, el, link, parts } from "../parts/dom.js";
 import { failures } from "../parts/failures.js";
-import { address, shown, way } from "../parts/file.js";
+import { posterOf, shown, thumbnailOf, way } from "../parts/file.js";
 import { frame, stands } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
 import { act, notices, shot } from "../parts/notices.js";
@@ -107,10 +107,10 @@ const latest = (takes) => el("section.latest", { "aria-labelledby": "latest" },
 
 /** large is a take that gets all the room there is. */
 function large(take) {
-  const src = take.proxy ? shown(take) : address(take, { small: 1280, v: take.at });
+  const src = take.proxy ? shown(take) : thumbnailOf(take, 1280);
   if (way(take) === "img") return el("img", { src, alt: about(take) });
   if (take.kind !== "film" || !way(take)) return still(take);
-  const film = el("video", { src: `${shown(take)}#t=0.001`, preload: "metadata", "aria-label": about(take) });
+  const film = el("video", { src: `${shown(take)}#t=0.001`, poster: take.poster && posterOf(take), preload: "metadata", "aria-label": about(take) });
   film.muted = true;
   return film;
 }

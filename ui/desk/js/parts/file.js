@@ -12,8 +12,30 @@ export const downloadLink = (take) => (take.sequence
   ? { href: `takes/home.zip?only=${take.id}`, download: true }
   : { href: address(take), download: take.file.filename });
 
+/**
+ * Returns the address of a take's poster. With the take's version in it, the browser can cache it.
+ * @param {{file: object, v?: string}} take
+ * @returns {string}
+ */
+export const posterOf = (take) => address(take, { poster: 1, v: take.v ?? "" });
+
+/**
+ * Returns the address of a scaled-down copy of an image, cached like a poster.
+ * @param {{file: object, v?: string}} take
+ * @param {number} side The largest width and height, in pixels.
+ * @returns {string}
+ */
+export const thumbnailOf = (take, side) => address(take, { small: side, v: take.v ?? "" });
+
+/**
+ * Returns the address of a take's playback copy: the original, except that a video's index comes first.
+ * @param {{file: object, kind: string}} take
+ * @returns {string}
+ */
+export const playbackOf = (take) => address(take, take.kind === "film" ? { play: 1 } : {});
+
 /** shown is where a page gets it from: its proxy, if it has one. */
-export const shown = (take) => address(take, take.proxy ? { proxy: 1 } : {});
+export const shown = (take) => (take.proxy ? address(take, { proxy: 1 }) : playbackOf(take));
 
 const ending = (take) => take.file.filename.toLowerCase().match(/\.([^.]+)$/)?.[1] ?? "";
 

@@ -1,6 +1,6 @@
 // What a file says about itself in its first bytes: how many frames a film has and how many a second, its codec, how
 // many bits a picture has. Browsers do not tell. Only these bytes are fetched; what is not understood is left out.
-import { address } from "./file.js";
+import { playbackOf } from "./file.js";
 
 const FIRST = 64 << 10, MOST = 4 << 20; // bytes
 const known = new Map();
@@ -12,7 +12,7 @@ export function head(take) {
 }
 
 async function read(take) {
-  const url = address(take), first = await part(url, 0, FIRST);
+  const url = playbackOf(take), first = await part(url, 0, FIRST);
   if (first.byteLength < 32) return {};
   const magic = first.getUint32(0);
   if (magic === 0x89504e47) return { bits: first.getUint8(24) };
@@ -21,7 +21,8 @@ async function read(take) {
 }
 
 async function part(url, from, size) {
-  const answer = await fetch(url, { headers: { Range: `bytes=${from}-${from + size - 1}` } });
+  // Bypasses the cache, whose entry for this address is in use by the <video> element.
+  const answer = await fetch(url, { cache: "no-store", headers: { Range: `bytes=${from}-${from + size - 1}` } });
   if (answer.status !== 206) throw new Error("no ranges"); // never all of a film
   return new DataView(await answer.arrayBuffer());
 }
@@ -36,7 +37,9 @@ async function index(url, first) {
     let size = view.getUint32(at - base);
     if (size === 1) size = Number(view.getBigUint64(at - base + 8));
     if (size < 8) break;
-    if (word(view, at - base + 4) === "moov") return part(url, at, Math.min(size, MOST));
+    if (word(view, at - base + 4) === "moov") {
+      return at - base + size <= view.byteLength ? new DataView(view.buffer, at - base, size) : part(url, at, Math.min(size, MOST));
+    }
     at += size;
   }
   throw new Error("no index");

@@ -1,11 +1,21 @@
 // A take as large as there is room, or words in its place.
 import { el, icon } from "./dom.js";
-import { codecOf, format, shown, way } from "./file.js";
+import { codecOf, format, posterOf, shown, way } from "./file.js";
 import { head } from "./head.js";
 import { release } from "./still.js";
 
 const untouched = "You can download the original file.";
 const kindLabels = { film: "Video", picture: "Image", sound: "Audio" };
+
+/**
+ * Resolves once a video has its first frame or has stopped loading. Until then, other requests would delay that frame.
+ * @param {HTMLVideoElement} [video]
+ * @returns {Promise<unknown>}
+ */
+const started = (video) => new Promise((done) => {
+  if (!video) done(undefined);
+  for (const type of ["loadeddata", "suspend", "error"]) video?.addEventListener(type, done, { once: true });
+});
 
 /**
  * Medium is what stands on the stage for a take: node in the page, video if it plays. seen is what the file says of
@@ -17,11 +27,11 @@ export class Medium {
     this.told = told;
     this.seen = {};
     this.node = el("div.medium", { role: "group", "aria-label": `${kindLabels[take.kind] ?? "File"} ${take.file.filename}` });
-    this.head = head(take).then((said) => this.learn(said));
     const kind = way(take);
     if (kind === "img") this.picture();
     else if (kind === "video") this.film();
     else this.say(format(take), `This file type can't be previewed in a browser. ${untouched}`);
+    this.head = started(this.video).then(() => head(take)).then((said) => this.learn(said));
     if (take.sequence) {
       const first = take.proxy ? "an 8-bit proxy of the first frame" : "the first frame";
       this.node.append(el("p.proxy", `Image sequence of ${take.sequence.frames} frames. Showing ${first}. The download includes every original frame.`));
@@ -43,7 +53,7 @@ export class Medium {
 
   film() {
     const sound = this.take.kind === "sound";
-    this.video = el("video", { src: shown(this.take), preload: "auto", playsinline: true });
+    this.video = el("video", { src: shown(this.take), poster: this.take.poster && posterOf(this.take), preload: "auto", playsinline: true });
     this.video.addEventListener("loadedmetadata", () => {
       const { duration: seconds, videoWidth: width, videoHeight: height } = this.video;
       if (!sound && !width) this.unplayed();

@@ -2,7 +2,7 @@
 // gateway, and of a film the browser shows the first frame. What
 // is in the window comes first, and what has left the page not at all: who scrolls fast does not wait for the way.
 import { el, icon } from "./dom.js";
-import { address, codecOf, format, shown, way } from "./file.js";
+import { codecOf, format, posterOf, shown, thumbnailOf, way } from "./file.js";
 import { head } from "./head.js";
 
 const SMALL = 400; // pixels
@@ -12,31 +12,41 @@ const REST = 60; // milliseconds
 /** Line does a few things at a time, and begins nothing while the page scrolls. */
 class Line {
   constructor(atOnce) {
-    this.free = atOnce;
+    this.atOnce = atOnce;
+    this.running = 0;
     this.wanted = [];
-    addEventListener("scroll", () => this.later(), { passive: true, capture: true });
+    addEventListener("scroll", () => this.later(REST), { passive: true, capture: true });
   }
 
-  want(host, work) {
-    this.wanted.push([host, work]);
-    this.later();
+  /**
+   * @param {HTMLElement} host
+   * @param {() => Promise<unknown>} work
+   * @param {number} [visibleAtOnce] A higher limit that applies while host is in the window.
+   */
+  want(host, work, visibleAtOnce = this.atOnce) {
+    this.wanted.push([host, work, visibleAtOnce]);
+    if (!this.soon) this.later(0);
   }
 
-  later() {
+  /** @param {number} delay In milliseconds. */
+  later(delay) {
     clearTimeout(this.soon);
     this.soon = setTimeout(() => {
       this.soon = null;
       this.go();
-    }, REST);
+    }, delay);
   }
 
   go() {
     this.wanted = this.wanted.filter(([host]) => host.isConnected);
-    while (this.free && this.wanted.length && !this.soon) {
-      const i = this.wanted.findIndex(([host]) => seenNow(host)), [[, work]] = this.wanted.splice(i, 1); // -1 is the last one
-      this.free--;
+    while (this.wanted.length && !this.soon) {
+      const i = this.wanted.findIndex(([host]) => seenNow(host));
+      const [, work, visibleAtOnce] = this.wanted.at(i); // -1 is the last one
+      if (this.running >= (i < 0 ? this.atOnce : visibleAtOnce)) return;
+      this.wanted.splice(i, 1);
+      this.running++;
       work().then(() => {
-        this.free++;
+        this.running--;
         this.go();
       });
     }
@@ -48,7 +58,11 @@ function seenNow(host) {
   return bottom > 0 && top < innerHeight;
 }
 
-const pictures = new Line(4), films = new Line(2); // browsers have six lines to a server
+// Over HTTP/1.1 a browser has six connections to a server. HTTP/2 and HTTP/3 can load a whole screen of images together.
+const multiplexed = performance.getEntriesByType("navigation").some((entry) => "nextHopProtocol" in entry && /^h[23]/.test(String(entry.nextHopProtocol)));
+const postersAtOnce = multiplexed ? 64 : 4;
+const thumbnailsAtOnce = multiplexed ? 12 : 4; // the gateway has to scale these, and gives up on those that wait too long
+const pictures = new Line(4), films = new Line(2);
 const seen = new Set(); // pictures that the browser has
 const frames = new Map(); // first frames by take, the newest last: { url, seconds }
 
@@ -68,7 +82,7 @@ export function still(take, told = () => {}) {
 
 function picture(host, take) {
   const img = el("img", { alt: "", decoding: "async", draggable: "false" });
-  const url = address(take, take.poster ? { poster: take.id } : { small: SMALL, v: take.at });
+  const url = take.poster ? posterOf(take) : thumbnailOf(take, SMALL);
   if (seen.has(url)) {
     img.src = url;
     host.append(img);
@@ -83,7 +97,7 @@ function picture(host, take) {
     } catch {
       host.prepend(plain("alert", "Corrupt"));
     }
-  });
+  }, take.poster ? postersAtOnce : thumbnailsAtOnce);
 }
 
 function film(host, take, told) {
@@ -109,7 +123,7 @@ async function firstFrame(take) {
     video.onerror = fail;
     setTimeout(fail, 20_000);
   });
-  video.src = address(take);
+  video.src = shown(take);
   try {
     await come;
     const scale = Math.min(1, SMALL / Math.max(video.videoWidth, video.videoHeight));

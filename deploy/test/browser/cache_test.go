@@ -1,0 +1,125 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// fetchSource reports how the browser answers a request: "cache", "network" or an error status.
+func fetchSource(p *browser.Page, address string) string {
+	return p.Text(fmt.Sprintf(`(async () => {
+		const url = new URL(%q, location).href;
+		const timing = new Promise((done) => new PerformanceObserver((list) => list.getEntriesByName(url).forEach(done)).observe({ type: "resource" }));
+		const answer = await fetch(url);
+		await answer.blob();
+		if (!answer.ok) return String(answer.status);
+		return (await timing).transferSize ? "network" : "cache";
+	})()`, address))
+}
+
+// Posters are cached, but whoever uses the browser next cannot get them even with their exact address.
+func TestCachedPostersStayPrivate(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Video(0xff0000, 64, 48, 24, "shot")}, nil)
+	allEnded(t, ann)
+
+	p := browser.Open(t, browser.Options{URL: a.URL + "/login", FrontendLabel: "cache"})
+	signIn := func(user string) {
+		t.Helper()
+		p.Goto(a.URL + "/login?next=" + url.QueryEscape("/"+user+"/workshop/takes"))
+		p.Text(fmt.Sprintf(`((fields) => (fields.name.value = %q, fields.password.value = %q, ""))(document.querySelector("form").elements)`, user, a.Client(user).Pass))
+		p.Submit()
+	}
+	expect := func(when, want string, addresses ...string) {
+		t.Helper()
+		for _, address := range addresses {
+			if got := fetchSource(p, address); got != want {
+				t.Errorf("%s: %s gives %s, want %s", when, address, got, want)
+			}
+		}
+	}
+	var prefixed, root string
+	cacheAnnsPoster := func() {
+		t.Helper()
+		signIn("user001")
+		e2e.Until(t, time.Minute, "the poster", func() bool {
+			prefixed = p.Text(`document.querySelector('.cell img[src*="poster="]')?.src ?? ""`)
+			return prefixed != ""
+		})
+		root = strings.Replace(prefixed, "/user001/", "/", 1)
+		expect("first use", "network", root)
+		expect("second use", "cache", prefixed, root)
+	}
+
+	cacheAnnsPoster()
+	p.Reload()
+	p.WaitText("1 take")
+	if got := p.Text(`performance.getEntriesByType("resource").filter((r) => r.transferSize && !r.name.endsWith(".svg")).map((r) => r.name.split("/").pop()).sort().join()`); got != "class,takes" {
+		t.Errorf("a reload requests %s, want each list once and no files", got)
+	}
+	signIn("user002") // without signing out, and without opening ComfyUI
+	p.WaitText("No takes yet")
+	expect("another user", "403", prefixed)
+	expect("another user", "404", root)
+
+	var look struct{ URL string }
+	ann.JSON(t, "POST", "/workshop/look", map[string]int{"minutes": 60}, nil)
+	instructor := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	instructor.JSON(t, "POST", "/api/look", map[string]string{"user": "user001"}, &look)
+	viewed := strings.TrimSuffix(look.URL, "/") + strings.TrimPrefix(root, a.URL)
+	status := fmt.Sprintf(`new Promise((done) => Object.assign(new Image(), { onload: () => done("shown"), onerror: () => done("refused"), src: %q }))`, viewed)
+	p.Goto(look.URL + "workshop/takes")
+	if got := p.Text(status); got != "shown" {
+		t.Errorf("in the read-only view, the poster is %s", got)
+	}
+	ann.JSON(t, "POST", "/workshop/look", map[string]int{"minutes": 0}, nil)
+	p.Goto(viewed)
+	p.WaitText("Your access has ended")
+
+	cacheAnnsPoster()
+	p.Goto(a.URL + "/logout")
+	p.Submit()
+	p.WaitText("You're signed out")
+	for _, address := range []string{prefixed, root} {
+		p.Goto(address)
+		p.WaitText("Password")
+	}
+}
+
+// A <video> element and a download use one address, and one entry of the browser's cache, for different bytes.
+func TestDownloadAfterPlaybackIsTheOriginal(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	original, err := os.ReadFile("../../../roles/gateway/internal/faststart/testdata/index-last.mp4")
+	if err != nil {
+		t.Fatal(err)
+	}
+	keepResult(t, ann, "", "clip.mp4", original)
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes", User: "user001", Password: ann.Pass, FrontendLabel: "playback"})
+	p.WaitText("1 take")
+	for range 2 {
+		got := p.Text(`(async () => {
+			const src = "../view?filename=clip.mp4", video = Object.assign(document.createElement("video"), { src, muted: true, preload: "auto" });
+			await new Promise((done, fail) => Object.assign(video, { onloadeddata: done, onerror: () => fail(video.error.message) }));
+			const digest = await crypto.subtle.digest("SHA-256", await (await fetch(src)).arrayBuffer());
+			return [...new Uint8Array(digest)].map((b) => b.toString(16).padStart(2, "0")).join("");
+		})()`)
+		if want := fmt.Sprintf("%x", sha256.Sum256(original)); got != want {
+			t.Errorf("the download has digest %s, want %s", got, want)
+		}
+		p.Reload()
+	}
+}
