@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // typed is a command in a text for people.
@@ -34,6 +36,7 @@ func elsewhere() map[string]string {
 
 // Advice stands in cluster/cure, where a test types what it says.
 func TestAdviceStandsInTheRegistry(t *testing.T) {
+	race.SkipSlow(t)
 	used := map[string]bool{}
 	for path, f := range sources(t) {
 		if strings.HasPrefix(path, "cluster/cure/") {

@@ -5,9 +5,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 func TestCompletion(t *testing.T) {
+	race.SkipSlow(t)
 	for line, want := range map[string][]string{
 		"st":                {"status"},
 		"queue p":           {"pause"},

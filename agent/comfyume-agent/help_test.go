@@ -144,6 +144,7 @@ func TestUsageErrorsPointToTheRelevantHelp(t *testing.T) {
 }
 
 func TestOldAndNewNamesSelectTheSameCommand(t *testing.T) {
+	race.SkipSlow(t)
 	for old, current := range map[string]string{
 		"node ls": "machine ls", "worker ls": "gpu ls", "raft ls": "replication ls", "node forget x": "node remove x",
 		"class say x": "class announce x", "class unsay": "class retract", "class dailies": "class overnight",

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // storeWithEveryPageType returns a file with branch, leaf, overflow, inline and free list pages.
@@ -51,6 +53,7 @@ func TestCorruptOffsetsAreReported(t *testing.T) {
 }
 
 func TestPageCheckSurvivesRandomCorruption(t *testing.T) {
+	race.SkipSlow(t)
 	t.Parallel()
 	whole := storeWithEveryPageType(t)
 	pageSize := os.Getpagesize()
