@@ -46,16 +46,22 @@ stage() { # NAME COMMAND...
 	grep -hE '^--- (PASS|FAIL): ' "$log" >>"$CACHE/times" || true
 }
 
-# in_background runs a stage that mostly waits beside the stages that follow it.
-in_background() { # NAME
-	(failed=0 && stage "$1" "$1" && [ "$failed" -eq 0 ]) >"$CACHE/background.log" 2>&1 &
+# start_background runs stages one after another, beside the others. None of the stages keeps two
+# cores busy by itself.
+start_background() { # NAME...
+	(
+		for wanted; do run_stage "$wanted"; done
+		echo "$passed $failed" >"$CACHE/background.counts"
+	) >"$CACHE/background.log" 2>&1 &
 	background=$!
-	trap 'kill 0' INT
+	trap 'kill 0' INT # The shell makes its background commands ignore Ctrl-C.
 }
 
 finish_background() {
 	[ -n "${background:-}" ] || return 0
-	if wait "$background"; then passed=$((passed + 1)); else failed=$((failed + 1)); fi
+	wait "$background" && read -r also_passed also_failed <"$CACHE/background.counts" || { also_passed=0 also_failed=1; }
+	passed=$((passed + also_passed))
+	failed=$((failed + also_failed))
 	cat "$CACHE/background.log"
 }
 
@@ -109,8 +115,9 @@ lint() {
 	go vet -tags nodynamic,e2e,browser,compat,emulated,real -vettool="$CACHE/lint/lint" ./...
 }
 
-# go_test leaves vet to the lint stage and strips the test binaries, which then link faster.
-go_test() { go test -vet=off -ldflags=-s -v "$@"; }
+# Linking test binaries is a large part of every stage. go_test leaves vet to the lint stage, strips
+# the binaries, and lets the Go tools, but not the tests, collect garbage less often.
+go_test() { GOGC=400 GOMEMLIMIT=1GiB go test -exec 'env -u GOGC -u GOMEMLIMIT' -vet=off -ldflags=-s -v "$@"; }
 
 # tagged_files lists the test files whose build constraint names a tag.
 tagged_files() { # TAG
@@ -156,11 +163,12 @@ unit() {
 }
 
 # The race detector skips bcrypt's arithmetic, which shares nothing and would double the time, the
-# single-threaded simulator, and the package that compresses the frontend.
+# single-threaded simulator, and the package that compresses the frontend. By default it also makes
+# every process sleep for a second before it exits.
 # shellcheck disable=SC2046
 race() {
 	command -v cc >/dev/null 2>&1 || { echo "the race detector needs a C compiler"; return 1; }
-	(export CGO_ENABLED=1 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -p 3 -timeout 15m \
+	(export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -p 3 -timeout 15m \
 		$(unit_packages | grep -v -e /policy/sim$ -e /gateway/frontend$))
 }
 
@@ -243,8 +251,7 @@ dist() {
 
 run_stage() { # NAME
 	case $1 in
-	unit | lint | race | fuzz | dist) stage "$1" "$1" ;;
-	chaos) in_background chaos ;;
+	unit | lint | race | fuzz | chaos | dist) stage "$1" "$1" ;;
 	smoke) stage smoke go_test -count=1 ./deploy/test/smoke ;;
 	lint-scripts) stage lint-scripts sh deploy/lint/scripts.sh ;;
 	e2e) stage e2e whole_processes ;;
@@ -275,6 +282,19 @@ if [ "${1:-}" = figures ]; then
 	exit
 fi
 [ $# -gt 0 ] || { echo "usage: $0 STAGE... | figures PATTERN COMMAND..." >&2; exit 2; }
+long=
+short=
+for wanted; do
+	case $wanted in
+	lint | lint-scripts | fuzz | compat | arm64 | chaos) short="$short $wanted" ;;
+	*) long="$long $wanted" ;;
+	esac
+done
+# shellcheck disable=SC2086
+if [ -n "$long" ] && [ -n "$short" ]; then
+	start_background $short
+	set -- $long
+fi
 for wanted; do run_stage "$wanted"; done
 finish_background
 slowest
