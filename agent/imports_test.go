@@ -98,7 +98,7 @@ func arrows() map[string][]string {
 		"roles/gateway/web":           {"cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin", "ui", "ui/static"}, // how pages look
 		"roles/gateway/desk":          {"roles/gateway/web", "ui", "ui/static"},
 		"roles/gateway/jobview":       {"cluster", "cluster/blob", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson"},
-		"roles/gateway/live":          {"cluster", "cluster/jobs", "cluster/people", "roles/comfy/events", "roles/gateway/web", "roles/gateway/jobview", "roles/gateway/signin"},
+		"roles/gateway/live":          {"cluster", "cluster/jobs", "cluster/people", "roles/comfy", "roles/comfy/events", "roles/gateway/web", "roles/gateway/jobview", "roles/gateway/signin"},
 		"roles/gateway/login":         {"cluster", "roles/gateway/web", "roles/gateway/signin"},
 		"roles/gateway/lastwork":      {"cluster", "cluster/files", "cluster/jobs", "roles/comfy", "roles/gateway/web", "roles/gateway/jobview"},
 		"roles/gateway/looks":         {"cluster", "cluster/classroom", "cluster/people", "roles/gateway/frontend", "roles/gateway/lastwork", "roles/gateway/signin", "roles/gateway/web"},

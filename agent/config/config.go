@@ -110,6 +110,7 @@ type Config struct {
 	HFToken        Secret
 	CivitaiToken   Secret
 	NoProgress     time.Duration // 0 = the worker's own
+	BlobAck        int           // how many servers must store a result before it is announced
 
 	Price        jobs.Price
 	IdleAfter    time.Duration
@@ -186,7 +187,7 @@ func (v *Values) Config() (Config, error) {
 		NodeDocs: must(parseSwitch(v.Text("node-docs"))), OfficialTemplates: must(parseSwitch(v.Text("official-templates"))), LogFormat: v.Text("log-format"),
 		ComfyUIDir: Absolute(v.Text("comfyui-dir")), ComfyUIPython: v.Text("comfyui-python"), ComfyUIArgs: v.Text("comfyui-args"), ComfyUIPort: int(must(parseNumber(v.Text("comfyui-port")))),
 		ComfyUIUser: v.Text("comfyui-user"), ComfyUIEnv: parseList(v.Text("comfyui-env")), ComfyUIVersion: v.Text("comfyui-version"), WorkersPerGPU: int(must(parseNumber(v.Text("workers-per-gpu")))),
-		NoProgress: must(parseDuration(v.Text("no-progress"))), ComfyUILandlock: must(parseSwitch(v.Text("comfyui-landlock"))),
+		BlobAck: int(must(parseNumber(v.Text("blob-ack")))), NoProgress: must(parseDuration(v.Text("no-progress"))), ComfyUILandlock: must(parseSwitch(v.Text("comfyui-landlock"))),
 		IdleAfter: must(parseDuration(v.Text("idle-after"))), IdleHook: v.Text("idle-hook"), DeadManAfter: must(parseDuration(v.Text("dead-man-after"))),
 		DeadManHook: v.Text("dead-man-hook"), SpotNotice: v.Text("spot-notice"),
 		BackupEvery: must(parseDuration(v.Text("backup-every"))), DrillEvery: must(parseDuration(v.Text("drill-every"))), Given: Secret(v.Lines()), Shown: v.Shown(),

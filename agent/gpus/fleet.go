@@ -155,9 +155,12 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	if n.Core != nil {
 		cfg.Await = f.await
 	}
-	if !f.cfg.Has(cluster.Gateway) {
-		depot := &copies.Depot{Client: n.Client, Local: n.Blobs, Holders: n.Holders, Logger: f.cfg.Logger}
+	depot := &copies.Depot{Client: n.Client, Local: n.Blobs, Holders: n.Holders, Acks: f.cfg.BlobAck, Logger: f.cfg.Logger}
+	switch {
+	case !f.cfg.Has(cluster.Gateway):
 		cfg.Depot = transfer.LimitedDepot{Depot: depot, Slots: f.uploads}
+	case f.cfg.BlobAck > 1:
+		cfg.Depot = transfer.LimitedDepot{Depot: transfer.Replicated{Here: transfer.Here{Blobs: blobs}, Replicate: depot.Replicate}, Slots: f.uploads}
 	}
 	if w.gpu, err = gpu.New(cfg); err != nil {
 		return err

@@ -105,7 +105,7 @@ func New(cfg *config.Config, network tailnet.Network, self cluster.Member) (*Nod
 		s.GPUOnly = &GPUOnly{s: s}
 	}
 	s.Links = peer.NewLinks(peer.LinksConfig{
-		Gate: s.gate, Targets: s.targets, Report: s.Said, Local: s.showOwn, Standing: s.stand, Logger: cfg.Logger,
+		Gate: s.gate, Targets: s.targets, Report: s.Said, Local: s.showOwn, Standing: s.stand, Gateway: cfg.Has(cluster.Gateway), Logger: cfg.Logger,
 	})
 	return s, nil
 }
@@ -204,12 +204,12 @@ func (s *Node) AtGateway(ctx context.Context, v peer.Verb, in, out any) error {
 	return err
 }
 
-// Holders are the other nodes that keep blobs: the gateways, then those that are
-// there for backups.
+// Holders are the other nodes that keep blobs, nearest first. Among equally near ones, gateways
+// come before those that are there for backups.
 func (s *Node) Holders() []cluster.NodeID {
-	return append(s.Gateways(), slices.DeleteFunc(s.otherCores(), func(id cluster.NodeID) bool {
+	return s.Links.Nearest(append(s.Gateways(), slices.DeleteFunc(s.otherCores(), func(id cluster.NodeID) bool {
 		return s.hasRole(id, cluster.Gateway) || !s.hasRole(id, cluster.Backup)
-	})...)
+	})...))
 }
 
 // Said is this node's report, for the others and for its own page.

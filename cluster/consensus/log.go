@@ -268,7 +268,7 @@ func (l *Log) Run(ctx context.Context) error {
 }
 
 // Propose commits commands in one entry and returns their answers and the
-// entry's index, once this node has applied it. With one voter and a live
+// entry's index, once this node has applied it. With one voter and a live, near
 // second holder it waits a moment for that one, see Status.Copied. Code
 // NoLeader means that nothing was committed;
 // Unavailable that it is not known whether it was: the same command id may be

@@ -118,7 +118,7 @@ const aliveWithin = time.Second
 
 // awaitCopy waits until a second machine holds an entry that one voter alone
 // has committed, but no longer than CopyWait, and not at all for a machine
-// that does not answer.
+// that is distant or does not answer.
 func (l *Log) awaitCopy(e *engine, index uint64) {
 	var holders []raft.ServerID
 	for _, s := range e.raft.GetConfiguration().Configuration().Servers {
@@ -144,7 +144,7 @@ func (l *Log) awaitCopy(e *engine, index uint64) {
 			if c.index >= index {
 				return
 			}
-			alive = alive || time.Since(c.at) < aliveWithin
+			alive = alive || time.Since(c.at) < aliveWithin && !c.distant()
 		}
 		if !alive {
 			return

@@ -35,9 +35,11 @@ type transport struct {
 
 // AppendEntries sends entries, or a heartbeat, and notes what was confirmed.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	began := time.Now()
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if err == nil {
 		t.heard.note(id, args, resp)
+		t.heard.noteRoundTrip(id, time.Since(began))
 	}
 	return err
 }
@@ -149,6 +151,26 @@ type heard struct {
 type confirmed struct {
 	index uint64 // it holds everything up to here
 	at    time.Time
+	slow  int // how many calls in a row took longer than nearRoundTrip
+}
+
+// A server is distant once distantAfter calls in a row, most of them heartbeats, have taken longer
+// than nearRoundTrip. One quick answer makes it near again, so that a busy server stays near.
+const (
+	nearRoundTrip = 50 * time.Millisecond
+	distantAfter  = 10
+)
+
+func (c confirmed) distant() bool { return c.slow >= distantAfter }
+
+func (h *heard) noteRoundTrip(id raft.ServerID, took time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := h.servers[id]
+	if c.slow = min(c.slow+1, distantAfter); took <= nearRoundTrip {
+		c.slow = 0
+	}
+	h.servers[id] = c
 }
 
 func newHeard() *heard {

@@ -2,7 +2,10 @@ package copies
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"sync"
+	"sync/atomic"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -23,6 +26,11 @@ type Depot struct {
 	Local   *blob.Dir
 	Holders Holders
 	Logger  *slog.Logger // nil: what other machines do wrong is not logged
+	// Acks is how many holders Keep waits for, if that many are online; 0 means one.
+	Acks int
+
+	taken     sync.Map // see progress
+	confirmed sync.Map // the blobCopy of each blob that waits for a second one, so that it is not sent again
 }
 
 func (d *Depot) carrier() carrier {
@@ -34,9 +42,10 @@ func (d *Depot) carrier() carrier {
 
 var errNoHolder = cluster.Errorf(cluster.Unavailable, "no storage server is responding; the result is being held on the GPU machine")
 
-// Keep copies a blob to the first holder that takes it, then to a second one
-// if it answers, and drops it here. It returns without error only when a
-// holder has named it by its digest.
+var errOneCopy = cluster.Errorf(cluster.Unavailable, "the result is waiting for a second storage server because --blob-ack=2 is set")
+
+// Keep copies a blob to the first holder that takes it and drops it here. It returns without error
+// only when a holder has named it by its digest. The other holders mirror it once a row names it.
 func (d *Depot) Keep(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
 	f, err := d.Local.Open(ctx, ref)
 	if err != nil {
@@ -46,37 +55,89 @@ func (d *Depot) Keep(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
 		return err
 	}
 	defer f.Close()
+	if err := d.send(ctx, l, ref, f, d.Holders(), max(1, d.Acks)); err != nil {
+		return err
+	}
+	return d.Local.Remove(ref)
+}
+
+// Replicate copies a blob to one other holder, if any is online, and leaves it here. It is for a
+// node that is a holder itself.
+func (d *Depot) Replicate(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
+	holders := d.Holders()
+	if len(holders) == 0 {
+		return nil
+	}
+	f, err := d.Local.Open(ctx, ref)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return d.send(ctx, l, ref, f, holders, 1)
+}
+
+// send returns when want of the holders have a blob, or all of them if there are fewer.
+func (d *Depot) send(ctx context.Context, l jobs.Lease, ref cluster.Ref, f blob.File, holders []cluster.NodeID, want int) (err error) {
 	var list blob.Chunks
 	if blob.SumBytes(f.Size()) > 0 {
 		if list, err = d.Local.Chunks(ctx, ref, nil); err != nil {
 			return err
 		}
 	}
-	err = errNoHolder
-	copies, full := 0, error(nil)
-	for _, node := range d.Holders() {
-		if copies == 2 || ctx.Err() != nil {
-			break
+	want = max(1, min(want, len(holders)))
+	copies, failures := d.hedge(ctx, holders, want, func(ctx context.Context, node cluster.NodeID) error {
+		if _, confirmed := d.confirmed.Load(blobCopy{ref, node}); confirmed {
+			return nil
 		}
-		got, serr := d.carrier().send(ctx, node, ref, f, list, l)
-		switch code := cluster.CodeOf(serr); {
-		case serr == nil && got == ref:
-			copies++
-		case serr == nil:
-			err = cluster.Errorf(cluster.Unavailable, "the data stored by machine %s does not match what was sent", node)
-		case code == cluster.Stale && copies == 0, code == cluster.NotFound && copies == 0, code == cluster.Forbidden && copies == 0:
-			err = serr // the job may not be ours any more; another holder may know better
-		case code == cluster.NoSpace:
-			full = serr
+		got, err := d.carrier().send(ctx, node, ref, countedFile{f, d.progress(node)}, list, l)
+		if err != nil {
+			return err
+		}
+		if got != ref {
+			return mismatchError{cluster.Errorf(cluster.Unavailable, "the data stored by machine %s does not match what was sent", node)}
+		}
+		d.progress(node).Add(minProgress)
+		d.confirmed.Store(blobCopy{ref, node}, true)
+		return nil
+	})
+	switch {
+	case copies == want:
+	case ctx.Err() != nil:
+		err = context.Cause(ctx)
+	default:
+		err = explain(copies, failures)
+	}
+	if !errors.Is(err, errOneCopy) {
+		for _, node := range holders {
+			d.confirmed.Delete(blobCopy{ref, node})
 		}
 	}
-	switch {
-	case copies > 0:
-		return d.Local.Remove(ref)
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case full != nil:
-		return full
+	return err
+}
+
+type blobCopy struct {
+	ref  cluster.Ref
+	node cluster.NodeID
+}
+
+// mismatchError says that a holder stored other bytes than were sent.
+type mismatchError struct{ error }
+
+func (e mismatchError) Unwrap() error { return e.error }
+
+// explain chooses the error to report when too few holders took a blob.
+func explain(copies int, failures []error) error {
+	err := error(errNoHolder)
+	for _, failure := range failures {
+		switch code := cluster.CodeOf(failure); {
+		case code == cluster.NoSpace:
+			return failure
+		case code == cluster.Stale, code == cluster.NotFound, code == cluster.Forbidden, errors.As(failure, new(mismatchError)):
+			err = failure
+		}
+	}
+	if copies > 0 { // The lease is valid, whatever a holder that lags behind says.
+		return errOneCopy
 	}
 	return err
 }
@@ -95,10 +156,13 @@ func (d *Depot) Fetch(ctx context.Context, l jobs.Lease, ref cluster.Ref) error 
 
 // Kept reports whether a holder has a blob.
 func (d *Depot) Kept(ctx context.Context, l jobs.Lease, ref cluster.Ref) (int64, bool) {
-	for _, node := range d.Holders() {
-		if size, err := d.carrier().size(ctx, node, ref, l); err == nil {
-			return size, true
+	var size atomic.Int64
+	found, _ := d.hedge(ctx, d.Holders(), 1, func(ctx context.Context, node cluster.NodeID) error {
+		n, err := d.carrier().size(ctx, node, ref, l)
+		if err == nil {
+			size.Store(n)
 		}
-	}
-	return 0, false
+		return err
+	})
+	return size.Load(), found > 0
 }

@@ -149,6 +149,7 @@ func TestHolderThatIsFullIsNotSentAnything(t *testing.T) {
 	}), nil, nil}}, func(t *testing.T, m *market) {
 		keep(t, m.local, raw)
 		keep(t, m.sources[1].store, raw)
+		m.depot.Acks = 2
 		if err := m.depot.Keep(t.Context(), jobs.Lease{}, ref); err != nil {
 			t.Fatal(err)
 		}

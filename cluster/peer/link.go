@@ -48,6 +48,7 @@ type LinksConfig struct {
 	Targets func() []Target    // the core nodes that are there; asked every second
 	Report  func() []byte      // what this node says of itself; asked every second
 	Local   func(e jobs.Event) // this node's own pages; nil without any
+	Gateway bool               // this node has a gateway of its own
 	// Standing is what the jobs that run here have said so far, for a gateway that
 	// comes in the middle of them. It must not block. Nil: no job runs here.
 	Standing func() []jobs.Event
@@ -92,15 +93,13 @@ func (l *Links) Tell(e jobs.Event) {
 	}
 }
 
-// Flush waits until every gateway that is there has handled what was published
-// before, or ctx ends: what comes after it may rely on that.
+// Flush waits until the nearest gateways have handled what was published before, or ctx ends.
+// It does not wait for a distant or silent gateway while there is a nearer one.
 func (l *Links) Flush(ctx context.Context) {
 	l.mu.Lock()
 	var acks []<-chan struct{}
-	for _, k := range l.links {
-		if k.gateway {
-			acks = append(acks, k.sync())
-		}
+	for _, k := range l.nearGateways() {
+		acks = append(acks, k.sync())
 	}
 	l.mu.Unlock()
 	for _, ack := range acks {
@@ -180,6 +179,8 @@ type link struct {
 	syncs  uint64
 	acks   map[uint64]chan struct{} // closed when the other side has handled so far, or the link broke
 	wake   chan struct{}            // one token
+
+	distance distance
 }
 
 func newLink(l *Links, node cluster.NodeID) *link {
@@ -226,6 +227,7 @@ func (k *link) tell(report []byte) {
 	defer k.mu.Unlock()
 	if k.up {
 		k.report = report
+		k.ping()
 		k.kick()
 	}
 }
@@ -291,7 +293,7 @@ func (k *link) once(ctx context.Context) error {
 func (k *link) down() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.up, k.queue, k.report = false, nil, nil
+	k.up, k.queue, k.report, k.distance.ping = false, nil, nil, 0
 	for n, ack := range k.acks {
 		close(ack)
 		delete(k.acks, n)
@@ -339,6 +341,7 @@ func (k *link) read(c net.Conn) error {
 			return err
 		}
 		k.mu.Lock()
+		k.distance.noteAnswer(p.Sync)
 		if ack, ok := k.acks[p.Sync]; ok {
 			close(ack)
 			delete(k.acks, p.Sync)

@@ -22,6 +22,7 @@
 // Pictures, progress and reports:
 //
 //	link.go      out, to the other nodes
+//	distance.go  which of them are near
 //	receiver.go  in, from their links
 //	events.go    on, to this node's pages
 package peer

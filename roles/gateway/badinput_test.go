@@ -197,6 +197,10 @@ func TestPromptsThatCannotBeTakenNow(t *testing.T) {
 		if strings.Contains(a.body, "/secret/path") {
 			t.Error("an inner error is shown")
 		}
+		unsure, unchanged := strings.Contains(p.Error.Details, "may still take effect"), strings.Contains(p.Error.Details, "Nothing was changed")
+		if code := cluster.CodeOf(err); a.status == 503 && (unsure != (code == cluster.Unavailable) || unchanged == unsure) {
+			t.Errorf("%v is explained as %q", err, p.Error.Details)
+		}
 		if a.status == 500 && (len(p.Error.Details) < 8 || !strings.Contains(w.logged.String(), strings.TrimPrefix(p.Error.Details, "Error id "))) {
 			t.Errorf("the error's id %q does not lead to its log line", p.Error.Details)
 		}

@@ -16,6 +16,9 @@ type audience struct {
 	heard recent              // ends of which the job's own page has heard, here or at another gateway
 	late  map[string][]parcel // by client id: how jobs ended while nobody listened
 	waits map[string]note     // by prompt id: jobs that wait, and what their nodes show
+
+	ending []string            // jobs whose end is about to be told
+	held   map[string]*heldJob // by prompt id
 }
 
 // standing is what a page's queue shows of a job.
@@ -30,7 +33,8 @@ type live struct {
 	job   jobs.Job
 	early *events.Said // a preview that older clients get after its progress
 
-	progress *jobProgress // nil until the worker reports it
+	progress *jobProgress    // nil until the worker reports it
+	results  map[string]bool // nodes whose output was relayed
 }
 
 type parcel struct {

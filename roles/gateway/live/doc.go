@@ -7,6 +7,7 @@
 //	audience.go  one user's pages and what they know
 //	relay.go     what a worker says of a running job
 //	ending.go    how a job ends, also for a page that was away
+//	order.go     events and ends that overtake each other
 //	waits.go     what holds a waiting job up, written on its nodes; what the instructor says
 //	sockets.go   one page's socket
 package live

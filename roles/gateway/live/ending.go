@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 )
@@ -30,9 +31,9 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 	ends, moved := h.settle(u, rows)
 
 	// Reading history blobs must not hold up the other pages' events.
-	terminals, answered := make([]events.Message, len(ends)), make([]bool, len(ends))
+	histories, answered := make([]*comfy.HistoryEntry, len(ends)), make([]bool, len(ends))
 	for i, j := range ends {
-		terminals[i] = h.terminal(ctx, j)
+		histories[i] = h.history(ctx, j)
 		answered[i] = h.cfg.Ended(j)
 	}
 
@@ -42,13 +43,14 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 	status := events.Status(h.remaining(u), "")
 	told := map[*sock]bool{} // who has heard the new count
 	for i, j := range ends {
+		h.release(a, j.ID.Prompt)
 		l := a.live[j.ID.Prompt]
 		delete(a.live, j.ID.Prompt)
 		if answered[i] || j.State == jobs.Cancelled && j.Started == 0 && l == nil {
 			continue // never ran: as in ComfyUI, only the queue's length tells
 		}
 		if j.ClientID != "" {
-			h.finish(a, j, l, terminals[i], status, told)
+			h.finish(a, j, l, histories[i], status, told)
 		}
 	}
 	for s := range a.socks {
@@ -56,6 +58,8 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 			s.send(status)
 		}
 	}
+	a.ending = nil
+	h.releaseReady(a)
 }
 
 // settle notes how jobs stand and returns those whose end is news. moved says
@@ -81,6 +85,7 @@ func (h *Hub) settle(u cluster.User, rows []jobs.Job) (ends []*jobs.Job, moved b
 		// change of its own.
 		if (known || !j.Hidden) && a.told.add(j.ID.Prompt) {
 			ends, moved = append(ends, j), true
+			a.ending = append(a.ending, j.ID.Prompt)
 		}
 	}
 	return ends, moved
@@ -94,7 +99,8 @@ func standingOf(j *jobs.Job) standing {
 // between the terminal event and the very last. Pages ignore the end of what
 // never began. That a node was blocked they have heard when it was; then a ComfyUI
 // ends with execution_success, and a second error would be taken for the next job's.
-func (h *Hub) finish(a *audience, j *jobs.Job, l *live, terminal, status events.Message, told map[*sock]bool) {
+func (h *Hub) finish(a *audience, j *jobs.Job, l *live, history *comfy.HistoryEntry, status events.Message, told map[*sock]bool) {
+	terminal, missed := jobview.Terminal(j, history), missedResults(j, l, history)
 	first, last := events.ExecutionStart(j.ID.Prompt, cmp.Or(j.Started, j.Created)), events.ExecutingDone(j.ID.Prompt)
 	started, end := l != nil && l.Started(), terminal
 	if l != nil && l.Blocked() && terminal.Blocked() {
@@ -107,6 +113,9 @@ func (h *Hub) finish(a *audience, j *jobs.Job, l *live, terminal, status events.
 		told[s] = true
 		if !started {
 			s.send(first)
+		}
+		for _, m := range missed {
+			s.send(m)
 		}
 		s.send(end)
 		s.send(status)
@@ -193,14 +202,15 @@ func (a *audience) keep(client string, p parcel) {
 	a.late[client] = all[max(0, len(all)-latePerOne):]
 }
 
-func (h *Hub) terminal(ctx context.Context, j *jobs.Job) events.Message {
+// history returns nil for a job without a readable history.
+func (h *Hub) history(ctx context.Context, j *jobs.Job) *comfy.HistoryEntry {
 	if j.History == "" {
-		return jobview.Terminal(j, nil)
+		return nil
 	}
 	e, err := h.cfg.Jobs.Entry(ctx, j)
 	if err != nil {
 		h.log.Error("cannot read a job's history; reporting its result without details", "job", j.ID, "err", err)
-		return jobview.Terminal(j, nil)
+		return nil
 	}
-	return jobview.Terminal(j, &e)
+	return &e
 }

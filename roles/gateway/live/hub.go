@@ -352,7 +352,7 @@ func (h *Hub) remaining(u cluster.User) (n int) {
 func (h *Hub) audience(u cluster.User) *audience {
 	a := h.users[u]
 	if a == nil {
-		a = &audience{socks: map[*sock]bool{}, live: map[string]*live{}, open: map[string]standing{}, late: map[string][]parcel{}, waits: map[string]note{}}
+		a = &audience{socks: map[*sock]bool{}, live: map[string]*live{}, open: map[string]standing{}, late: map[string][]parcel{}, waits: map[string]note{}, held: map[string]*heldJob{}}
 		h.users[u] = a
 	}
 	return a

@@ -29,19 +29,27 @@ func (h *Hub) event(ev jobs.Event) {
 		h.log.Debug("skipping an invalid job event from a GPU", "job", ev.Job, "type", ev.Type)
 		return
 	}
+	if !ok || !h.hold(a, &j, ev) {
+		h.relay(a, &j, ok, ev)
+	}
+}
+
+// relay sends a valid event on. open reports whether j is a row of the table that has not ended.
+func (h *Hub) relay(a *audience, j *jobs.Job, open bool, ev jobs.Event) {
 	l := a.live[ev.Job.Prompt]
 	if l == nil {
 		l = &live{}
 		a.live[ev.Job.Prompt] = l
 	}
-	l.job = j
+	l.job = *j
 	defer a.updateProgress(l, ev) // after the event itself, also if that is a repeat
 	said := saidBy(ev)
 	if !l.Add(said) {
 		return
 	}
-	if ok && ev.Type == events.TypeExecutionStart {
-		h.dequeued(a, &j)
+	l.noteResult(ev)
+	if open && ev.Type == events.TypeExecutionStart {
+		h.dequeued(a, j)
 	}
 	if ev.Type == events.TypeExecutionStart {
 		a.started(ev.Job.Prompt)

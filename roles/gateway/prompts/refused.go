@@ -37,8 +37,12 @@ func submitError(err error) error {
 	switch known.Code {
 	case cluster.Quota:
 		return comfy.NewPromptError("queue_full", "The queue is full", known.Message).WithStatus(fasthttp.StatusTooManyRequests)
-	case cluster.NoLeader, cluster.Unavailable:
-		return comfy.NewPromptError("unavailable", "The queue can't accept jobs right now", known.Message+" Your workflow is safe. Try again in a moment.").WithStatus(fasthttp.StatusServiceUnavailable)
+	case cluster.NoLeader:
+		return comfy.NewPromptError("unavailable", "The queue can't accept jobs right now",
+			"Nothing was changed, and your workflow is safe. Try again in a moment.").WithStatus(fasthttp.StatusServiceUnavailable)
+	case cluster.Unavailable: // the outcome is unknown
+		return comfy.NewPromptError("unavailable", "The queue didn't confirm your request",
+			"Your workflow is safe. The request may still take effect, so check the queue before you try again.").WithStatus(fasthttp.StatusServiceUnavailable)
 	case cluster.Conflict:
 		return comfy.NewPromptError("prompt_id_used", "This prompt_id is already in use", known.Message).WithStatus(fasthttp.StatusConflict)
 	}

@@ -48,6 +48,17 @@ func (h Here) Kept(ctx context.Context, _ jobs.Lease, ref cluster.Ref) (int64, b
 	return h.Blobs.Has(ctx, ref)
 }
 
+// Replicated is Here for a machine whose results must also reach a second one before they count.
+type Replicated struct {
+	Here
+	Replicate func(ctx context.Context, l jobs.Lease, ref cluster.Ref) error
+}
+
+// Keep returns when a second machine has the blob.
+func (r Replicated) Keep(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
+	return r.Replicate(ctx, l, ref)
+}
+
 // Carrier brings the files of one job to ComfyUI, and what it made to where that is kept.
 type Carrier struct {
 	Client   *client.Client
