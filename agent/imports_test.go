@@ -176,7 +176,8 @@ func arrows() map[string][]string {
 		// Programs that drive or measure the product from outside.
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},
 		"cluster/policy/sim/policycheck": {},
-		"deploy/test/browser":            {"deploy/test/e2e"},
+		"deploy/test/browser":            {"deploy/test/e2e", "deploy/test/slowlink"},
+		"deploy/test/slowlink":           {},
 		"deploy/test/race":               {},
 		"deploy/test/smoke":              {},
 		"deploy/test/e2e":                {},

@@ -1,6 +1,6 @@
 // Package browser drives the stock ComfyUI frontend in a real headless Chromium, the way a participant does.
 //
-// It promises that what it clicks is the frontend's own button, that no script is added to the page, and that every failed
+// It promises that what it clicks is the frontend's own button, that no test adds a script to the page, and that every failed
 // request and every console error of the visit is kept for the test to judge. It refuses to look outside 127.0.0.1: every
 // other host name fails to resolve, so a test can never depend on the internet.
 //
@@ -8,7 +8,8 @@
 //	comfy.go        the frontend: open, queue, look           acts.go         drag, paste, interrupt; workflows
 //	cells.go        what a page says, and to whom             collect.go       requests and errors of a visit
 //	baseline.go     what a real ComfyUI's page complains of
-//	axe.go          axe-core, from its package
+//	axe.go          axe-core, from its package                measure.go      a browser for benchmarks
+//	waterfall.go    the timing of a page's requests
 package browser
 
 import (
@@ -36,12 +37,13 @@ const patience = 150 * time.Second
 
 // Options say which page to open and as whom.
 type Options struct {
-	URL           string   // where to go first, for example http://127.0.0.1:8080/user001/
-	User          string   // sign-in name; empty opens the page without credentials
-	Password      string   // sign-in password
-	FrontendLabel string   // the frontend's version, used in messages and to name files
-	Browser       *Browser // nil: a fresh one that ends with the test
-	TimeZone      string   // the tab's IANA time zone; empty uses the machine's
+	URL           string    // where to go first, for example http://127.0.0.1:8080/user001/
+	User          string    // sign-in name; empty opens the page without credentials
+	Password      string    // sign-in password
+	FrontendLabel string    // the frontend's version, used in messages and to name files
+	Browser       *Browser  // nil: a fresh one that ends with the test
+	TimeZone      string    // the tab's IANA time zone; empty uses the machine's
+	Recorder      *Recorder // optional: records the timing of the tab's requests
 }
 
 // Page is one browser tab on one frontend. It is for one goroutine, except that Failures and the other readings may be
@@ -138,7 +140,12 @@ func Open(t testing.TB, o Options) *Page {
 	}
 	p := &Page{t: t, opts: o, seen: newCollector(home.Host)}
 	var free context.CancelFunc
-	p.ctx, free = chromedp.NewContext(o.Browser.ctx, chromedp.WithListener(p.seen.see))
+	p.ctx, free = chromedp.NewContext(o.Browser.ctx, chromedp.WithListener(func(event any) {
+		p.seen.see(event)
+		if o.Recorder != nil {
+			o.Recorder.see(event)
+		}
+	}))
 	t.Cleanup(free)
 	// As above: no deadline for the first run. The size is small because the canvas is painted without a GPU here.
 	if err := chromedp.Do(p.ctx, chromedp.EmulateViewport(1280, 800)); err != nil {

@@ -164,7 +164,7 @@ func (f *classFixture) startPlainComfyUI(t *testing.T, baseDir string) *e2e.Clie
 }
 
 // runTool runs a program that must succeed, and returns its standard output.
-func runTool(t *testing.T, name string, args ...string) string {
+func runTool(t testing.TB, name string, args ...string) string {
 	t.Helper()
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), name, args...)

@@ -47,7 +47,7 @@ func render(t *testing.T, c *e2e.Client, name string, content []byte) {
 	allEnded(t, c)
 }
 
-func allEnded(t *testing.T, c *e2e.Client) {
+func allEnded(t testing.TB, c *e2e.Client) {
 	t.Helper()
 	e2e.Until(t, 2*time.Minute, "all jobs have ended", func() bool {
 		_, _, said, err := c.Do("GET", "/prompt", nil)
@@ -55,7 +55,7 @@ func allEnded(t *testing.T, c *e2e.Client) {
 	})
 }
 
-func upload(t *testing.T, c *e2e.Client, fields map[string]string, name string, content []byte) {
+func upload(t testing.TB, c *e2e.Client, fields map[string]string, name string, content []byte) {
 	t.Helper()
 	var body bytes.Buffer
 	w := multipart.NewWriter(&body)
@@ -283,7 +283,7 @@ func TestBenchTakes(t *testing.T) {
 }
 
 // peakMB is the most memory that the agent has had since it was last counted anew.
-func peakMB(t *testing.T, a *e2e.Agent, anew bool) int {
+func peakMB(t testing.TB, a *e2e.Agent, anew bool) int {
 	t.Helper()
 	dir, kb := fmt.Sprintf("/proc/%d/", a.PID()), 0
 	if anew {
