@@ -36,9 +36,12 @@ func (a *approval) waited() error {
 	return cluster.Errorf(cluster.Unavailable, "The tailnet control server %s did not respond. Check this machine's internet connection and try again.", a.cfg.ControlURL)
 }
 
+// refusesTags recognises the error that both Tailscale and Headscale give for advertised tags.
+func refusesTags(said string) bool { return strings.Contains(said, "requested tags") }
+
 // refused puts what the control server says into a sentence with the cure.
 func refused(cfg Config, said string) error {
-	if strings.Contains(said, "requested tags") {
+	if refusesTags(said) {
 		return cluster.Errorf(cluster.Forbidden, "The tailnet rejected this machine's tag (%s). Give the tag an owner in the tailnet policy file, or use a key created for that tag.", said)
 	}
 	if cfg.AuthKey != "" && strings.Contains(said, "key") {

@@ -72,6 +72,9 @@ const (
 // errNoKey says that the control server wants a person, or a key we can make.
 var errNoKey = errors.New("an auth key is required")
 
+// errTagsRefused says that the control server may accept the auth key without advertised tags.
+var errTagsRefused = errors.New("the control server refused the advertised tags")
+
 // errStartOffline ends the wait for the control server after Config.OfflineAfter.
 var errStartOffline = errors.New("starting offline")
 
@@ -108,12 +111,16 @@ func Tailnet(ctx context.Context, cfg Config) (Network, error) {
 			return nil, err
 		}
 	}
-	n, err := join(ctx, cfg, state)
+	n, err := join(ctx, cfg, state, cfg.Tags)
+	if errors.Is(err, errTagsRefused) { // checkTags still requires the key to assign them
+		cfg.Logger.Info("the control server refused the advertised tags; joining with the auth key's own tags")
+		n, err = join(ctx, cfg, state, nil)
+	}
 	if errors.Is(err, errNoKey) { // the identity is no longer good
 		if cfg.AuthKey, err = cfg.mint(ctx); err != nil {
 			return nil, err
 		}
-		n, err = join(ctx, cfg, state)
+		n, err = join(ctx, cfg, state, cfg.Tags)
 	}
 	if err != nil {
 		return nil, err
@@ -141,6 +148,13 @@ func (c Config) complete() (Config, error) {
 		return c, cluster.Errorf(cluster.Invalid, "An OAuth client secret only works for tagged machines. Specify this machine's tag.")
 	}
 	return c, nil
+}
+
+// hasForeignKey reports whether the auth key is from a control server other than Tailscale's.
+// Headscale takes a node's tags from its key and refuses advertised ones. From Tailscale, the same
+// refusal means that the key is for other tags, so retrying would only use the key up.
+func (c Config) hasForeignKey() bool {
+	return c.AuthKey != "" && !strings.HasPrefix(c.AuthKey, "tskey-")
 }
 
 // mint makes the key for this node, or gives "" when there is no client secret.
@@ -194,8 +208,9 @@ func memberID(state ipn.StateStore) (id cluster.NodeID, member bool) {
 	return cluster.NodeID(p.Persist.NodeID), true
 }
 
-// join starts a server and waits until it is a member.
-func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err error) {
+// join starts a server and waits until it is a member. It asks for the tags in advertise, and
+// fails unless it is given those of cfg.
+func join(ctx context.Context, cfg Config, state ipn.StateStore, advertise []string) (_ *node, err error) {
 	n := &node{cfg: cfg, opened: newOpened(), member: enrolled(state), confirmed: make(chan struct{})}
 	cached, canStartOffline := loadSelf(cfg, state)
 	dir := cfg.Dir
@@ -211,7 +226,7 @@ func join(ctx context.Context, cfg Config, state ipn.StateStore) (_ *node, err e
 		}
 	}
 	n.server = &tsnet.Server{
-		Dir: dir, Store: state, Port: cfg.Port, Hostname: cfg.Hostname, AuthKey: cfg.AuthKey, AdvertiseTags: cfg.Tags,
+		Dir: dir, Store: state, Port: cfg.Port, Hostname: cfg.Hostname, AuthKey: cfg.AuthKey, AdvertiseTags: advertise,
 		Ephemeral: cfg.Ephemeral, ControlURL: cfg.ControlURL, Logf: talk(cfg.Logger), UserLogf: talk(cfg.Logger),
 	}
 	if err := n.server.Start(); err != nil { // a server that did not start is not closed
@@ -299,6 +314,9 @@ func (n *node) admitted(ctx context.Context, w *local.IPNBusWatcher) error {
 			return fmt.Errorf("%w (%w)", door.waited(), context.Cause(ctx))
 		}
 		if m := note.ErrMessage; m != nil {
+			if refusesTags(*m) && len(n.server.AdvertiseTags) > 0 && n.cfg.hasForeignKey() {
+				return fmt.Errorf("%w (%w)", refused(n.cfg, *m), errTagsRefused)
+			}
 			if !strings.Contains(*m, "rate limited") {
 				return refused(n.cfg, *m)
 			}

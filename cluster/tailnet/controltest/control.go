@@ -44,6 +44,9 @@ type Config struct {
 	Domain string
 	// Open lets every node in, without a key or an approval.
 	Open bool
+	// Headscale applies that server's rule for auth keys: a node gets the key's tags, and is
+	// refused if it advertises any.
+	Headscale bool
 	// Tags that nodes may have; nil = those of the workshop.
 	Tags []string
 	// ClientTags are the OAuth client's tags; nil = only the servers' tag, as the manual instructs.

@@ -26,7 +26,8 @@ const maxRequest = 1 << 20
 // member is a node that was let in.
 type member struct {
 	ephemeral bool
-	untagged  bool
+	fixedTags bool // it has tags, whatever it advertises
+	tags      []string
 	out       bool // logged out, expired or removed
 	streams   int  // open map polls: online while there is one
 }
@@ -56,6 +57,9 @@ type KeyOptions struct {
 // NewKey makes a key.
 func (c *Control) NewKey(o KeyOptions) string {
 	k := "tskey-auth-" + random()
+	if c.cfg.Headscale {
+		k = "hskey-auth-" + random()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.keys[k] = &authKey{KeyOptions: o}

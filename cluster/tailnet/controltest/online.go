@@ -23,8 +23,8 @@ func (c *Control) serveMap(w http.ResponseWriter, r *http.Request, body []byte) 
 		c.mu.Lock()
 		m := c.members[req.NodeKey]
 		c.mu.Unlock()
-		if m != nil && m.untagged && req.Hostinfo != nil {
-			req.Hostinfo.RequestTags = nil
+		if m != nil && m.fixedTags && req.Hostinfo != nil {
+			req.Hostinfo.RequestTags = m.tags
 			body, _ = json.Marshal(req) // it has just been read
 			r.Body = io.NopCloser(bytes.NewReader(body))
 		}

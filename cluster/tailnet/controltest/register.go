@@ -89,17 +89,22 @@ func (c *Control) useKey(req *tailcfg.RegisterRequest) *tailcfg.RegisterResponse
 		return no("API key has expired")
 	case k.used && !k.Reusable:
 		return no("API key has been used")
+	case c.cfg.Headscale && len(req.Hostinfo.RequestTags) > 0:
+		return &tailcfg.RegisterResponse{Error: fmt.Sprintf("requested tags %v are invalid or not permitted", req.Hostinfo.RequestTags)}
 	}
 	for _, t := range req.Hostinfo.RequestTags {
 		if k.Tags != nil && !slices.Contains(k.Tags, t) {
 			return no("tag %s is not one of the key's", t)
 		}
 	}
-	if k.Untagged {
-		req.Hostinfo.RequestTags = nil
+	m := &member{ephemeral: req.Ephemeral || k.Ephemeral, fixedTags: k.Untagged || c.cfg.Headscale}
+	if !k.Untagged {
+		m.tags = k.Tags
 	}
-	k.used = true
-	c.members[req.NodeKey] = &member{ephemeral: req.Ephemeral || k.Ephemeral, untagged: k.Untagged}
+	if m.fixedTags {
+		req.Hostinfo.RequestTags = m.tags
+	}
+	k.used, c.members[req.NodeKey] = true, m
 	return nil
 }
 
