@@ -90,10 +90,21 @@ func (p *backupPlace) drillDue(every time.Duration) bool {
 	return p.last.Missing == 0 && (newer || p.drillInterrupted)
 }
 
+// retryIsHopeless reports whether the next drill is not scheduled yet and key is
+// not the one that this machine encrypts its backups for. No newer backup would pass either.
+func (b *Backups) retryIsHopeless(p *backupPlace, key backup.Key) bool {
+	if lock, err := readOwn(b.cfg.StateDir, lockFile); err != nil || lock == "" || lock == key.Lock() {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.drill != nil && time.Since(p.drill.Made) < b.cfg.DrillEvery
+}
+
 // drillIfDue runs the automatic drill of p if it is due, on a backup that has this machine's
 // current identity files.
 func (b *Backups) drillIfDue(ctx context.Context, p *backupPlace, key backup.Key) error {
-	if !p.drillDue(b.cfg.DrillEvery) {
+	if !p.drillDue(b.cfg.DrillEvery) || b.retryIsHopeless(p, key) {
 		return nil
 	}
 	if b.identityChanged(p) {

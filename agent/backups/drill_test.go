@@ -67,15 +67,18 @@ func TestFailedDrillIsRepeatedEarlyOnlyIfItCouldPass(t *testing.T) {
 	}
 }
 
-func TestRenewedCertificateIsBackedUpOnAnIdleServer(t *testing.T) {
-	check := func(err error) {
+func checker(t *testing.T) func(error) {
+	return func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	dir, quiet := t.TempDir(), slog.New(slog.DiscardHandler)
-	write := func(name, text string) { check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600)) }
+}
+
+// newBackups returns the backups of an empty workshop, with one initialised target, and their key.
+func newBackups(t *testing.T) (*Backups, backup.Key) {
+	check, dir, quiet := checker(t), t.TempDir(), slog.New(slog.DiscardHandler)
 	machine := state.New(quiet)
 	log, err := consensus.Open(consensus.Config{Dir: t.TempDir(), Node: "n1", Machine: machine, Logger: quiet})
 	check(err)
@@ -97,8 +100,45 @@ func TestRenewedCertificateIsBackedUpOnAnIdleServer(t *testing.T) {
 		TLSCert: filepath.Join(dir, "cert.pem"), TLSKey: filepath.Join(dir, "key.pem"),
 	}, "n1", "n1", Workshop{Machine: machine, Log: log, Newest: func(context.Context) error { return nil }})
 	check(err)
-	p := b.places[0]
-	check(b.prepare(ctx, p, key.Lock(), false))
+	check(os.WriteFile(filepath.Join(dir, lockFile), []byte(key.Lock()+"\n"), 0o600))
+	_, err = Prepare(ctx, b, Asked{})
+	check(err)
+	return b, key
+}
+
+func TestDrillWithTheWrongKeyIsNotRepeatedEarly(t *testing.T) {
+	const day = 24 * time.Hour
+	b, right := newBackups(t)
+	check, p := checker(t), b.places[0]
+	b.cfg.DrillEvery = 6 * day
+	wrong, err := backup.NewKey()
+	check(err)
+	b.turn(t.Context())
+	check(b.drillIfDue(t.Context(), p, wrong))
+	if p.drill == nil || p.drill.Proven() {
+		t.Fatalf("the first drill with the wrong key: %v", p.drill)
+	}
+	repeats := func(key backup.Key, after time.Duration) bool {
+		failed := &backup.Drill{Made: time.Now().Add(-after), Backup: "0 an older backup", Mismatched: 1}
+		p.drill = failed
+		check(b.drillIfDue(t.Context(), p, key))
+		return p.drill != failed
+	}
+	if repeats(wrong, 2*day) {
+		t.Error("a newer backup was downloaded with the same wrong key")
+	}
+	if !repeats(wrong, 7*day) {
+		t.Error("the scheduled drill was skipped")
+	}
+	if !repeats(right, 2*day) || !p.drill.Proven() {
+		t.Errorf("with the corrected key: %v", p.drill)
+	}
+}
+
+func TestRenewedCertificateIsBackedUpOnAnIdleServer(t *testing.T) {
+	b, key := newBackups(t)
+	check, ctx, p := checker(t), t.Context(), b.places[0]
+	write := func(name, text string) { check(os.WriteFile(filepath.Join(b.cfg.StateDir, name), []byte(text), 0o600)) }
 	backsUp := func() bool {
 		before := p.last
 		b.turn(ctx)
