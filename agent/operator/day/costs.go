@@ -78,12 +78,17 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	p.Costs = c
 }
 
+// lateReport is how long a silent machine stays in the hourly cost. One that is busy installing
+// may report late, and its rental continues meanwhile.
+const lateReport = minute
+
 // outlook adds everything that is billed now to hourly, and works out which of it will stay.
 func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook {
 	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(t.Ledger)}
 	for _, m := range b.machines {
 		price := t.Ledger.Last(m.ID).Price
-		if price.Hour == 0 || b.listsReplica(m) || !m.Here && b.byMachine[m.ID].Price.Hour == 0 {
+		running := m.Here || world.Now()-m.Seen < lateReport
+		if price.Hour == 0 || b.listsReplica(m) || !running && b.byMachine[m.ID].Price.Hour == 0 {
 			continue
 		}
 		hourly[price.Currency] += price.Hour
