@@ -57,7 +57,7 @@ func RoomWithGateway(cfg *config.Config, n *node.Node, view func() status.View, 
 			return sum(w.found, machineReady, gpuMachineNotReady), nil
 		}
 		w.machines(ctx)
-		for _, look := range []func(){w.workers, w.isolation, w.templates, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
+		for _, look := range []func(){w.workers, w.isolation, w.templates, w.gatedModels, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
 			look()
 		}
 		return sum(w.found, workshopReady, workshopNotReady), nil
@@ -189,6 +189,18 @@ func (w *ward) templates() {
 	case len(w.Templates) > 0 && !slices.ContainsFunc(w.Workers, reports.Answers):
 		const what = "templates can't be checked for missing nodes and models until a GPU is online"
 		w.found = append(w.found, status.Finding{Check: "templates", Level: status.Warn, Unchecked: true, What: what})
+	}
+}
+
+// gatedModels names the template models that a GPU machine can only download with a token.
+func (w *ward) gatedModels() {
+	table := w.node.Core.Machine.Catalogue()
+	for _, m := range table.Models() {
+		required := m.RequiredBy()
+		cannotRun := func(t status.Template) bool { return len(t.Runs) == 0 && slices.Contains(required, t.Name) }
+		if m.NeedsToken(table.Holdings()) && slices.ContainsFunc(w.Templates, cannotRun) {
+			w.note(status.Warn, "templates", "", fmt.Sprintf("%s is gated and has not been downloaded yet", m.Name), cure.OpenGate.Say(m.Licence.Link, m.String()))
+		}
 	}
 }
 

@@ -17,12 +17,12 @@ import (
 func (m *Models) AtGateway(now func() *templates.Set) func(context.Context) error {
 	return func(ctx context.Context) error {
 		var entered *templates.Set
-		tried := map[cluster.Ref]time.Time{}
+		tried, asked := map[cluster.Ref]time.Time{}, map[notedLink]time.Time{}
 		m.rounds(ctx, func() {
 			if set := now(); set != entered && m.enter(ctx, set) == nil {
 				entered = set
 			}
-		}, func() { m.keepAll(ctx, tried) })
+		}, func() { m.keepAll(ctx, tried) }, func() { m.linkFromNotes(ctx, now(), asked) })
 		return nil
 	}
 }

@@ -6,6 +6,7 @@
 //	models.go  the verbs between nodes         do.go       what the instructor may ask
 //	leader.go  the leader's rounds             gateway.go  templates into the catalogue, models into backups
 //	fetch.go   asking for a model, without losing the one that is there
+//	notes.go   download links from the templates' notes
 package models
 
 import (

@@ -51,3 +51,10 @@ func (t *Table) WithoutLink(template string) (ids []string) {
 	slices.Sort(ids)
 	return ids
 }
+
+// NeedsToken reports whether a model's only source is a gated repository.
+func (m *Model) NeedsToken(holdings []Holding) bool {
+	unlinked := *m
+	unlinked.Link = ""
+	return m.Licence.Gated && m.Link != "" && unlinked.NeedsLink(holdings)
+}

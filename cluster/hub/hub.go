@@ -4,6 +4,7 @@
 // catalogue.Trouble.
 //
 //	hub.go   links, and bytes from them      look.go  size, digest and licence
+//	find.go  from a repository's page to a file in it
 package hub
 
 import (

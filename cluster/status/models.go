@@ -24,8 +24,9 @@ type Model struct {
 	Breaks  string      `json:"breaks,omitempty"`  // what removing it would cost, as sentences
 	Copies  []ModelCopy `json:"copies"`
 	// Optional are the templates that load it only in bypassed or muted nodes. Templates has those that require it.
-	Optional  []string `json:"optional_for,omitempty"`
-	NeedsLink bool     `json:"needs_link,omitempty"` // it has no link, and no machine has a copy
+	Optional   []string `json:"optional_for,omitempty"`
+	NeedsLink  bool     `json:"needs_link,omitempty"`  // it has no link, and no machine has a copy
+	NeedsToken bool     `json:"needs_token,omitempty"` // its link is gated, and no machine has a copy
 }
 
 // NoModelLink is the Short of a Problem about a template's model that has no download link.

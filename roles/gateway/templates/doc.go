@@ -6,6 +6,7 @@
 //
 //	templates.go  the workflows, and what workers lack for them
 //	needs.go      the node classes and models that a workflow uses
+//	notes.go      links to models in a workflow's notes
 //	served.go     the copy of a template that is served
 //	live.go       the workflows as they are now
 //	folder.go     a folder, looked at again and again

@@ -22,6 +22,7 @@ type needs struct {
 	optional []Model // loaded only by bypassed or muted nodes
 	named    []Model // all that nodes declare, also those that they do not load: a page looks for all
 	links    map[Model]string
+	noted    map[string]string // links in its notes, by file name
 }
 
 // list adds the files that the workflow names to lists by folder.
@@ -57,7 +58,7 @@ func needsOf(raw []byte) (needs, error) {
 	if err != nil {
 		return needs{}, err
 	}
-	n := needs{required: map[string]bool{}, links: map[Model]string{}}
+	n := needs{required: map[string]bool{}, links: map[Model]string{}, noted: notedLinks(saved.Notes(raw))}
 	isRequired := map[Model]bool{}
 	for _, node := range nodes {
 		models := modelsOf(node)

@@ -52,7 +52,7 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 	slices.SortStableFunc(m.Copies, func(a, b status.ModelCopy) int {
 		return cmp.Or(slices.Index(byWeight, a.State)-slices.Index(byWeight, b.State), cmp.Compare(a.Name, b.Name))
 	})
-	m.Backup, m.NeedsLink = backup(row), row.NeedsLink(holdings)
+	m.Backup, m.NeedsLink, m.NeedsToken = backup(row), row.NeedsLink(holdings), row.NeedsToken(holdings)
 	m.Templates, m.Optional = row.RequiredBy(), row.OptionalFor()
 	var alike []string
 	for _, c := range m.Copies {
@@ -72,6 +72,9 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 		}
 	} else if m.State == status.ModelMissing && row.AskedBy != "" {
 		m.Words = fmt.Sprintf("requested by %s", row.AskedBy)
+	}
+	if m.State == status.ModelMissing && m.NeedsToken && m.Cure == "" {
+		m.Words, m.Cure = m.Words+"; "+catalogue.Gated.Error(), cureOf(row, catalogue.Gated)
 	}
 	return m
 }

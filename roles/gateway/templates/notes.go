@@ -1,0 +1,47 @@
+package templates
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+)
+
+var (
+	noteLink = regexp.MustCompile("https?://[^\\s<>()\\[\\]\"'`]+")
+	noteFile = regexp.MustCompile(`\w[\w.+-]*\.\w+`)
+)
+
+// notedLinks maps the model files that notes name to the link that follows each name on its line,
+// as in "[a.safetensors](LINK)" or "a.safetensors: LINK". The first link of a file counts.
+func notedLinks(notes []string) map[string]string {
+	links := map[string]string{}
+	for line := range strings.Lines(strings.Join(notes, "\n")) {
+		from := 0
+		for _, at := range noteLink.FindAllStringIndex(line, -1) {
+			for _, name := range noteFile.FindAllString(line[from:at[0]], -1) {
+				if workflow.IsModel(name) && links[name] == "" {
+					links[name] = strings.TrimRight(line[at[0]:at[1]], ".,;:*")
+				}
+			}
+			from = at[1]
+		}
+	}
+	return links
+}
+
+// NotedLinks calls f for each required or optional model that its template declares no link for,
+// but that one of the template's notes links to. The link may lead to any kind of web page.
+func (t *Set) NotedLinks(f func(m Model, link string)) {
+	for _, name := range t.Names {
+		n := t.ByName[name].needs
+		for _, m := range slices.Concat(n.models, n.optional) {
+			file := workflow.SlashedName(m.Name)
+			if link := n.noted[path.Base(file)]; link != "" && n.links[m] == "" {
+				f(Model{workflow.ModelKind(m.Folder), file}, link)
+			}
+		}
+	}
+}
