@@ -80,7 +80,8 @@ func (a *Agent) startRoles() (err error) {
 		}
 	}
 	if a.cfg.Has(cluster.GPU) {
-		f, err := gpus.Start(&a.cfg, a.node, a.stack, a.models.Library, a.operator)
+		cfg := a.cfg // a copy, because setup may change its models folders
+		f, err := gpus.Start(&cfg, a.node, a.stack, a.models.Library, a.operator)
 		a.roles.fleet.Store(f)
 		return err
 	}
@@ -154,6 +155,9 @@ func (p place) Newest(ctx context.Context) error { return p.CaughtUp(ctx) }
 // startBackups begins to keep backups if this node shall.
 func (a *Agent) startBackups() error {
 	if len(a.cfg.BackupTo) == 0 {
+		if a.cfg.Has(cluster.Backup) {
+			a.cfg.Logger.Warn("this machine stores copies of the workshop's files, but writes no backups until --backup-to is set")
+		}
 		return nil
 	}
 	b, err := backups.New(&a.cfg, a.self.Name, a.self.ID, *workshopOf(a.node.Core))

@@ -52,7 +52,7 @@ func TestDoctorFailsWhileTheServiceIsDown(t *testing.T) {
 		{"--roles=queue", "ActiveState=activating;StatusText=waiting for the control server", `FAIL +service .*waiting for the control server`},
 		{"--roles=queue", "ActiveState=inactive;Result=success", `FAIL +service .*is stopped\n.*systemctl start`},
 		{"--roles=queue", "ActiveState=active;StatusText=ready", `FAIL +service .*running, but`},
-		{"--roles=backup", "ActiveState=failed;Result=exit-code", `FAIL +settings .*needs a backup target`},
+		{"--roles=queue --backup-to=dir:/mnt/backup", "ActiveState=failed;Result=exit-code", `FAIL +settings .*requires the gateway or backup role`},
 	} {
 		if code, out := doctorWithService(t, t.TempDir(), c.flags, c.show); code != exitFailed || !regexp.MustCompile(c.want).MatchString(out) {
 			t.Errorf("%s: exit code %d, want 1 and %s:\n%s", c.show, code, c.want, out)

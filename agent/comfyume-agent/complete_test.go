@@ -46,7 +46,7 @@ func TestCompletionLeavesCommandsAlone(t *testing.T) {
 	if status, out := invoke("version"); status != exitOK || !strings.Contains(out, version) {
 		t.Errorf("version with a stray COMP_LINE: exit code %d and %q", status, out)
 	}
-	if status, out := invoke("--roles=backup"); status != exitUsage || !strings.Contains(out, "needs a backup target") {
+	if status, out := invoke("--roles=backup", "--form"); status != exitUsage || !strings.Contains(out, "only a server with the queue role") {
 		t.Errorf("the default command with a stray COMP_LINE: exit code %d and %q", status, out)
 	}
 }

@@ -107,6 +107,7 @@ type Config struct {
 	PackRegistry   string
 	WorkersPerGPU  int
 	ModelDirs      []string // folders with checkpoints/, loras/ and so on
+	LocalModels    string   // replaces the default models folder if that cannot be created on the share; "" = none does
 	HFToken        Secret
 	CivitaiToken   Secret
 	NoProgress     time.Duration // 0 = the worker's own
@@ -235,6 +236,9 @@ func (v *Values) Config() (Config, error) {
 	c.defaultComfyUI()
 	if len(c.ModelDirs) == 0 && c.UsualModels() != "" {
 		c.ModelDirs = []string{c.UsualModels()}
+		if c.Share != "" && c.Starts() && len(c.ComfyUIURLs) == 0 {
+			c.LocalModels = filepath.Join(c.Rooms(), "local-models")
+		}
 	}
 	return c, c.Validate()
 }
@@ -283,8 +287,6 @@ func (c *Config) Validate() error {
 		return bad("--retain-trash=%s: must be at least one hour, e.g. 24h", c.RetainTrash)
 	case len(c.BackupTo) > 0 && !c.Keeps():
 		return bad("--backup-to=%s: requires the gateway or backup role; other roles do not store all the files needed for a backup", c.BackupTo[0].Spec)
-	case c.Has(cluster.Backup) && len(c.BackupTo) == 0:
-		return bad("the backup role needs a backup target: add --backup-to=dir:/mnt/backup (a folder on another disk), or add --backup-to=s3:https://HOST/BUCKET and set R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY")
 	case len(c.BackupTo) > 0 && c.BackupEvery < time.Second:
 		return bad("--backup-every=%s: must be at least one second, e.g. 5m", c.BackupEvery)
 	case c.VerifyEvery != 0 && c.VerifyEvery < time.Second:

@@ -136,7 +136,6 @@ func TestRefusedSettings(t *testing.T) {
 		{"participant named like a page", map[string]string{"dev": "true"}, []string{"USER_CREDENTIALS_USER001=queue:topsecret"}, "reserved for a ComfyuME page"},
 		{"no roles", nil, nil, "specify this machine's roles"},
 		{"unknown role", map[string]string{"roles": "gatway"}, nil, "unknown role"},
-		{"backup without a place", map[string]string{"roles": "queue,backup"}, nil, "needs a backup target"},
 		{"a place on a node without files", map[string]string{"roles": "queue", "backup-to": "dir:/mnt/x"}, nil, "requires the gateway or backup role"},
 		{"R2 spelled wrong", map[string]string{"roles": "gateway,queue", "backup-to": "s3:https://a.r2.cloudflarestorage.com.eu/b"}, nil, "s3:https://a.eu.r2.cloudflarestorage.com/b"},
 		{"a ComfyUI version that is no release", map[string]string{"roles": "gpu", "comfyui-version": "master"}, nil, "Enter a release number"},

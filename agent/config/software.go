@@ -1,6 +1,7 @@
 package config
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,4 +48,19 @@ func (c *Config) UsualModels() string {
 		return filepath.Join(c.Rooms(), "library")
 	}
 	return ""
+}
+
+// PossibleModelDirs are all the folders that may hold models. LocalModels is last, and usually does not exist.
+func (c *Config) PossibleModelDirs() []string {
+	if c.LocalModels != "" {
+		return []string{c.UsualModels(), c.LocalModels}
+	}
+	return c.ModelDirs
+}
+
+// UsesLocalModels reports whether models are downloaded to the local disk instead of the share.
+// It does not touch the share.
+func (c *Config) UsesLocalModels() bool {
+	_, err := os.Stat(c.LocalModels)
+	return err == nil
 }

@@ -113,6 +113,9 @@ func files(dir string) (models, folders []string, err error) {
 // looks where they may be instead.
 func (p *patient) models(ctx context.Context) (out []sign) {
 	dirs, n := slices.Clone(p.ModelDirs), 0
+	if p.UsesLocalModels() {
+		dirs = append(dirs, p.LocalModels)
+	}
 	if p.ComfyUIDir != "" {
 		dirs = append(dirs, filepath.Join(p.ComfyUIDir, "models"))
 	}

@@ -37,7 +37,7 @@ func (f *Fleet) findWritableFolders() {
 		return
 	}
 	var open []string
-	for _, dir := range append([]string{f.cfg.ComfyUIDir, filepath.Join(f.cfg.ComfyUIDir, "custom_nodes")}, f.cfg.ModelDirs...) {
+	for _, dir := range append([]string{f.cfg.ComfyUIDir, filepath.Join(f.cfg.ComfyUIDir, "custom_nodes")}, f.cfg.PossibleModelDirs()...) {
 		if filepath.IsAbs(dir) && users.MayWrite(dir) {
 			open = append(open, dir)
 		}

@@ -18,7 +18,10 @@ import (
 
 // openLibrary leaves f.library nil if no folder of models is known.
 func (f *Fleet) openLibrary(open func(library.Config) *library.Library) error {
-	cfg := library.Config{Dirs: f.cfg.ModelDirs, Into: f.cfg.ModelDirs, Memory: filepath.Join(f.cfg.StateDir, "model-digests.json"), Rendering: f.HasJob, Changed: f.relist}
+	cfg := library.Config{Dirs: f.cfg.PossibleModelDirs(), Into: f.cfg.ModelDirs, Memory: filepath.Join(f.cfg.StateDir, "model-digests.json"), Rendering: f.HasJob, Changed: f.relist}
+	if f.cfg.LocalModels != "" { // It takes downloads only if it exists. ComfyUI may then not know the share's folder.
+		cfg.Into = []string{f.cfg.LocalModels, f.cfg.UsualModels()}
+	}
 	if f.cfg.ComfyUIDir != "" {
 		cfg.Dirs = slices.Concat([]string{filepath.Join(f.cfg.ComfyUIDir, "models")}, cfg.Dirs) // ComfyUI looks there first
 	}

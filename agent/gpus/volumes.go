@@ -111,15 +111,18 @@ func (f *Fleet) inspectFolders(ctx context.Context) error {
 // prepareModelsFolder creates the default models folder once its volume is mounted, and reports
 // whether downloads can begin. If the folder cannot be created, setup and the downloads say so.
 func (f *Fleet) prepareModelsFolder() bool {
-	dir := f.cfg.UsualModels()
-	if _, err := os.Stat(dir); err == nil {
-		return true
-	}
-	if f.cfg.Share != "" {
+	if _, err := os.Stat(f.cfg.UsualModels()); err != nil && f.cfg.Share != "" {
 		if _, err := install.Mounted(f.cfg.Share); err != nil {
 			return false
 		}
 	}
-	_ = os.MkdirAll(dir, 0o755)
+	_, _ = software.CreateModelsFolder(f.cfg)
 	return true
+}
+
+func (f *Fleet) localModelsProblems() []reports.Wrong {
+	if !f.cfg.UsesLocalModels() {
+		return nil
+	}
+	return []reports.Wrong{{Kind: reports.WrongLocalModels, Text: f.cfg.LocalModels}}
 }

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu"
 	"github.com/ahelme/comfyume/roles/gpu/install"
+	"github.com/ahelme/comfyume/roles/library"
 )
 
 // stalledFleet has one idle worker and a volume that blocks until resume is closed.
@@ -92,5 +94,28 @@ func TestModelsFolderIsCreatedOnlyOnAMountedShare(t *testing.T) {
 	ready := f.prepareModelsFolder()
 	if _, err := os.Stat(f.cfg.UsualModels()); !ready || err != nil {
 		t.Errorf("after the mount: ready %v, %v", ready, err)
+	}
+}
+
+func TestLocalModelsFolderTakesDownloadsAndIsReported(t *testing.T) {
+	dir := t.TempDir()
+	cfg := &config.Config{StateDir: dir, Share: filepath.Join(dir, "share"), LocalModels: filepath.Join(dir, "local")}
+	cfg.ModelDirs = []string{cfg.UsualModels()}
+	f := &Fleet{cfg: cfg}
+	err := f.openLibrary(func(c library.Config) *library.Library {
+		if len(c.Into) != 2 || c.Into[0] != cfg.LocalModels || !slices.Equal(c.Dirs, cfg.PossibleModelDirs()) {
+			t.Errorf("downloads go into %q, and models are read from %q", c.Into, c.Dirs)
+		}
+		return nil
+	})
+	if err != nil || f.localModelsProblems() != nil {
+		t.Fatalf("without a local folder: %v, %v", f.localModelsProblems(), err)
+	}
+	if err := os.Mkdir(cfg.LocalModels, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	p, _ := f.localModelsProblems()[0].Problem("gpu", nil, time.Now())
+	if p.Level != status.Warn || !strings.Contains(p.What, cfg.LocalModels) || !strings.Contains(p.Cure, "no_root_squash") {
+		t.Errorf("the warning is %+v", p)
 	}
 }

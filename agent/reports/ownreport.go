@@ -180,6 +180,7 @@ const (
 
 	WrongStalledVolume wrongKind = "stalled-volume"
 	WrongOutOfRAM      wrongKind = "out-of-ram"
+	WrongLocalModels   wrongKind = "local-models"
 )
 
 // Problem is w for people; false for a kind that this build does not know. b is what
@@ -218,6 +219,9 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		p.What, p.Cure = "a workflow can change shared files because ComfyUI's system user can write to these folders", cure.NotWritable.Say()
 	case WrongStalledVolume:
 		p.Level, p.What, p.Cure = status.Fail, "the shared volume is not responding, so this machine is not accepting new jobs", cure.StalledVolume.Say()
+	case WrongLocalModels:
+		p.What = "the models folder could not be created on the shared volume (read-only or root_squash), so models are downloaded to this machine's own disk and the next machine will have to download them again"
+		p.Cure = cure.LocalModels.Say()
 	case WrongOutOfRAM:
 		p.What = fmt.Sprintf("ComfyUI on GPU %s ran out of system memory and was restarted (%s in 10 minutes)", w.Worker, english.Plural(w.Times, "time", ""))
 		p.Cure = cure.MoreRAM.Say()

@@ -93,6 +93,7 @@ func (r *Report) short(kind, whose string) string {
 		string(WrongWritable): "Workflows can change models on %s",
 
 		string(WrongStalledVolume): "Shared volume not responding on %s",
+		string(WrongLocalModels):   "%s can't store models on the shared volume",
 		string(WrongOutOfRAM):      "%s ran out of system memory",
 	}[kind]
 	if !known && kind != "" {

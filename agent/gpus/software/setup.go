@@ -5,11 +5,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
@@ -19,15 +17,14 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu/sensors"
 )
 
-var errUnwritableShare = errors.New("the shared volume is mounted, but it is read-only or exported with root_squash")
-
 // NoGPU notes that the machine cannot begin.
 func (k *Keeper) NoGPU(err error) {
 	k.tell(operations.SetUp)(operations.Driver)
 	k.failed(operations.SetUp, err)
 }
 
-// SetUp returns ComfyUI when it can be started. Its only error is that of ctx.
+// SetUp returns ComfyUI when it can be started. Its only error is that of ctx. It may change the
+// configuration's ModelDirs, so whatever runs alongside it must read PossibleModelDirs instead.
 func (k *Keeper) SetUp(ctx context.Context) (install.Base, error) {
 	k.locked(func() { delete(k.report.Tasks, operations.SetUp) })
 	Sweep(k.cfg.Rooms(), Passing)
@@ -38,12 +35,7 @@ func (k *Keeper) SetUp(ctx context.Context) (install.Base, error) {
 	}
 	base := install.Base{Dir: k.cfg.ComfyUIDir, Python: cmp.Or(k.cfg.ComfyUIPython, comfyui.FindPython(k.cfg.ComfyUIDir))}
 	k.insist(ctx, operations.SetUp, func(tell install.Tell) (err error) {
-		if usual := k.cfg.UsualModels(); slices.Contains(k.cfg.ModelDirs, usual) {
-			if err = os.MkdirAll(usual, 0o755); k.cfg.Share != "" && install.Unwritable(err) {
-				err = fmt.Errorf("%w: %w", errUnwritableShare, err)
-			}
-		}
-		if err != nil || !k.cfg.Installs() {
+		if err = k.chooseModelDirs(); err != nil || !k.cfg.Installs() {
 			return err
 		}
 		if !k.cfg.OnCPU() {

@@ -297,8 +297,8 @@ func TestProblemsAreFoundBeforeAnythingChanges(t *testing.T) {
 	private, certificate := t.TempDir(), writeCertificate(t, t.TempDir())
 	write(t, private+"/old-backup", "")
 	for flags, want := range map[string]string{
-		"":                     "specify this machine's roles",
-		"--roles=queue,backup": "--backup-to=dir:/mnt/backup",
+		"": "specify this machine's roles",
+		"--roles=queue --backup-to=dir:/mnt/backup":                "requires the gateway or backup role",
 		"--roles=gateway --gateway-listen=" + busy.Addr().String(): "another program is listening",
 		server + "--tls-cert=/nowhere --tls-key=/nowhere":          "cannot read the certificate file",
 		server + certificate + "--domain=other.example.net":        "not other.example.net",

@@ -68,8 +68,8 @@ func TestSystemdFirstBoot(t *testing.T) {
 }
 
 // firstBootWithRootSquash sets the GPU machine up as a VM whose real NFS export squashes root, and
-// whose top folder only root can write to. doctor must name that cause, and setup must continue
-// once its advice has been followed.
+// whose top folder only root can write to. The first job must run without help, and doctor must
+// warn that the models are on the local disk. The later faults run in that state.
 func (w *workshop) firstBootWithRootSquash(t *testing.T) {
 	w.gpu.WriteFile(t, "/etc/exports", "/export 127.0.0.1(rw,root_squash,no_subtree_check)\n", 0o644)
 	w.gpu.WriteFile(t, "/etc/nfs.conf.d/test.conf", "[nfsd]\ngrace-time=10\nlease-time=10\n", 0o644)
@@ -81,16 +81,17 @@ func (w *workshop) firstBootWithRootSquash(t *testing.T) {
 	w.gpu.WriteFile(t, "/etc/systemd/system/comfyume.service.d/vm.conf", onlyInVM+"[Service]\nMemoryMax=93.75%\n", 0o644)
 	w.gpu.RunSetupScript(t, w.server.Invite(t, "--nfs 127.0.0.1:/export", onCPU))
 	w.gpu.BootVM(t, 1536)
+	since := time.Now()
 	var said string
 	systemd.Until(t, 2*patience, "doctor names the cause", func() error {
 		c := runDoctor(t, w.server)
-		if said = c.find(failure, "folder named models.*root_squash"); said == "" {
+		if said = c.find(warning, "own disk.*folder named models.*root_squash"); said == "" {
 			return errors.New(c.String())
 		}
 		return nil
 	})
-	w.gpu.Run(t, "install -d -m 777 /export/models")
-	awaitFirstJob(t, w.server, w.participant, "vm-nfs-root-squash", w.gpu, outcome{time.Now(), said})
+	awaitFirstJob(t, w.server, w.participant, "vm-nfs-root-squash", w.gpu, outcome{since, said})
+	w.gpu.Run(t, "test ! -e /export/models")
 	if w.gpu.Try("touch $(findmnt --noheadings --output TARGET --types nfs4)/file 2>&1 | grep 'Permission denied'").Code != 0 {
 		t.Error("the share is not an NFS mount that squashes root")
 	}
