@@ -137,7 +137,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	cfg := gpu.Config{
 		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Deliver: work.Deliver, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush,
 		Register: func(ctx context.Context, row models.Worker) error { return work.Register(ctx, row) }, Logger: f.cfg.Logger,
-		Proxies: f.proxies.Make, Key: key, Version: f.cfg.FixedComfyUIVersion(), Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
+		Proxies: f.proxies.Make, LateProxies: n.AcceptsLateProxies, Key: key, Version: f.cfg.FixedComfyUIVersion(), Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
 	}
 	if f.library != nil {
 		cfg.Queue = wary{work, f.library}

@@ -30,6 +30,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/listener"
 	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 )
 
@@ -245,6 +246,15 @@ func (s *Node) kept(ctx context.Context, ref cluster.Ref) (int64, bool) {
 		}
 	}
 	return (&copies.Depot{Client: s.Client, Local: s.Blobs, Holders: s.Holders}).Kept(ctx, jobs.Lease{}, ref)
+}
+
+// AcceptsLateProxies reports whether every server accepts posters and proxies after their job has ended.
+func (s *Node) AcceptsLateProxies() bool {
+	if s.Core != nil {
+		return s.Core.Machine.Level() >= state.LateProxiesLevel
+	}
+	view, _, _ := s.GPUOnly.Last()
+	return view.Head.Level >= state.LateProxiesLevel
 }
 
 // Work is a worker's way to the leader.

@@ -84,6 +84,7 @@ func (h *holder) mayRead(who peer.Who, l jobs.Lease, ref cluster.Ref, bytes bool
 	h.table.Jobs(func(t *jobs.Table) {
 		row, ok := t.Job(l.Job)
 		if !ok || t.CheckLease(l) != nil {
+			allowed = !bytes && t.JustFinished(l, time.Now().UnixMilli())
 			return
 		}
 		allowed = !bytes
@@ -162,7 +163,7 @@ func (h *holder) put(w http.ResponseWriter, r *http.Request, who peer.Who) error
 }
 
 // mayBring is how many bytes a machine that only runs jobs may bring: results of a job
-// that it holds, or without one its own description.
+// that it holds or has just finished, or without one its own description.
 func (h *holder) mayBring(who peer.Who, l jobs.Lease, rest bool) (most int64, err error) {
 	switch {
 	case l.Worker == "" && rest:
@@ -170,7 +171,11 @@ func (h *holder) mayBring(who peer.Who, l jobs.Lease, rest bool) (most int64, er
 	case l.Worker != "" && !who.Holds(l.Worker):
 		return 0, cluster.Errorf(cluster.Forbidden, "GPU %.100q does not belong to machine %s", string(l.Worker), who.Name)
 	case l.Worker != "":
-		h.table.Jobs(func(t *jobs.Table) { err = t.CheckLease(l) })
+		h.table.Jobs(func(t *jobs.Table) {
+			if !t.JustFinished(l, time.Now().UnixMilli()) { // its proxies may follow
+				err = t.CheckLease(l)
+			}
+		})
 	}
 	left, lerr := h.store.Left()
 	if err != nil || lerr != nil {

@@ -29,6 +29,11 @@ func (p Proxies) valid() bool {
 	return p == Proxies{} || p.Poster.Valid() && (p.Proxy == "" || p.Proxy.Valid()) && p.Millis >= 0
 }
 
+// OnlyProxies reports whether the command enters no new file.
+func (c *PutOutputs) OnlyProxies() bool {
+	return !slices.ContainsFunc(c.Outputs, func(o NewOutput) bool { return o.Proxies.Poster == "" })
+}
+
 // WithoutProxies is the command for levels below 6, where it enters the same files once more.
 func (c *PutOutputs) WithoutProxies() cluster.Command {
 	older := *c

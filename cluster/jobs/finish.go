@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 )
@@ -44,6 +45,15 @@ func (t *Table) CheckLease(l Lease) error {
 		return cluster.Errorf(cluster.Stale, "job %s is %s", j.ID, j.State)
 	}
 	return nil
+}
+
+// ProxyGrace is how long after a job's end its worker may still deliver posters and proxies.
+const ProxyGrace = time.Hour
+
+// JustFinished reports whether a lease finished its job within ProxyGrace of now, in Unix milliseconds.
+func (t *Table) JustFinished(l Lease, now int64) bool {
+	j, ok := t.rows[l.Job]
+	return ok && j.Finished != 0 && j.Finished == l.Epoch && j.Worker == l.Worker && now-j.Ended <= ProxyGrace.Milliseconds()
 }
 
 // check reports what is wrong with a report whatever the job's state.

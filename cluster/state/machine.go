@@ -260,7 +260,9 @@ func planJobs(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (fu
 func planFiles(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
 	switch c := cmd.(type) {
 	case *files.PutOutputs:
-		if err := m.jobs.CheckLease(jobs.Lease{Job: jobs.ID{User: c.User, Prompt: c.Prompt}, Worker: c.Worker, Epoch: c.Epoch}); err != nil {
+		lease := jobs.Lease{Job: jobs.ID{User: c.User, Prompt: c.Prompt}, Worker: c.Worker, Epoch: c.Epoch}
+		lateProxies := m.level >= LateProxiesLevel && c.OnlyProxies() && m.jobs.JustFinished(lease, m.now)
+		if err := m.jobs.CheckLease(lease); err != nil && !lateProxies {
 			return nil, err
 		}
 	case *files.PutResults:

@@ -29,6 +29,7 @@ type attempt struct {
 	tell             *wire.Teller
 	link             *wire.Link // on which it was prepared
 	in               *wire.Inbox
+	proxies          proxyTask
 
 	ctx     context.Context         // of work
 	giveUp  context.CancelCauseFunc // ends the work from outside
@@ -82,11 +83,12 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 		Client: w.client, Blobs: w.cfg.Blobs, Depot: w.cfg.Depot, Lease: as.Lease, Lost: w.cfg.Patience.Lost, Backoff: w.cfg.Patience.Backoff,
 		Footage: w.cfg.Footage, AwaitEarlierJobs: a.awaitEarlier,
 		SendSeries: a.sendSeries, JobInputs: as.Row.Inputs, ShotID: as.Row.WorkflowID,
-		Stopping: a.stopping, Enter: a.enter, Log: w.log.With("user", as.Row.ID.User, "job", as.Row.ID.Prompt),
+		Stopping: a.stopping, Enter: a.enter, Attach: a.attachProxies, Log: w.log.With("user", as.Row.ID.User, "job", as.Row.ID.Prompt),
 	}
 	a.files = w.backend.newJob(a)
 	a.in = wire.NewInbox(id, a.lastHeard)
 	a.tell = wire.NewTeller(jobs.Event{Job: as.Row.ID, ClientID: as.Row.ClientID, Epoch: as.Lease.Epoch}, w.cfg.Publish)
+	a.proxies.init()
 	a.freed = sync.OnceValue(a.free)
 	return a
 }
@@ -94,6 +96,10 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 // work does one job to its end, whatever that is.
 func (a *attempt) work(ctx context.Context) {
 	defer a.LetGo()
+	a.proxies.ctx, a.proxies.cancel = context.WithCancel(ctx)
+	defer a.proxies.cancel()
+	defer a.proxies.running.Wait()
+	defer a.ReleaseFootage()
 	defer a.files.close()
 	w, log := a.w, a.Log.With("attempt", a.ID)
 	log.Info("job taken", "epoch", a.Lease.Epoch)
@@ -103,6 +109,7 @@ func (a *attempt) work(ctx context.Context) {
 	w.enlist(a)
 	for _, b := range a.earlier(func(b *attempt) bool { return b.Row.ID.User == a.Row.ID.User }) {
 		a.tell.First = append(a.tell.First, b.left)
+		b.proxies.hurry()
 	}
 	defer a.leave()
 	var keeper sync.WaitGroup
@@ -125,6 +132,7 @@ func (a *attempt) work(ctx context.Context) {
 	keeper.Wait()
 	if err != nil {
 		log.Warn("a job attempt ended without a result", "err", err)
+		a.proxies.cancel()
 		a.letGo(ctx, err)
 	}
 	if a.restart != "" && w.cfg.Process != nil {

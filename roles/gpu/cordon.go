@@ -114,7 +114,7 @@ func (w *Worker) HandBack(reason jobs.Reason) {
 func (w *Worker) Busy() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.ContainsFunc(w.attempts, func(a *attempt) bool { return !a.abandoned.Load() })
+	return w.converting.Load() > 0 || slices.ContainsFunc(w.attempts, func(a *attempt) bool { return !a.abandoned.Load() })
 }
 
 // Free lets ComfyUI give its memory back. Models are loaded anew with the next job.

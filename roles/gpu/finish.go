@@ -52,7 +52,7 @@ func (a *attempt) report(ctx context.Context) error {
 		a.w.log.Error("a stored output is missing; returning the job to the queue", "user", a.Row.ID.User, "job", a.Row.ID.Prompt, "err", err)
 		return outcome.GiveUp(false, jobs.WhyResultGone)
 	}
-	a.AddProxies(a.ctx, a.w.cfg.Proxies) // not ctx: a node that stops needs its last seconds to finish
+	a.makeProxies()
 	switch {
 	case a.stopping():
 		end = a.Interrupted()

@@ -71,7 +71,7 @@ func (q *queue) applyLocked(c cluster.Command) (any, error) {
 	mutate, _, err := q.jobs.Plan(c, now)
 	if out, ok := c.(*files.PutOutputs); ok {
 		lease := jobs.Lease{Job: jobs.ID{User: out.User, Prompt: out.Prompt}, Worker: out.Worker, Epoch: out.Epoch}
-		if err := q.jobs.CheckLease(lease); err != nil {
+		if err := q.jobs.CheckLease(lease); err != nil && (!out.OnlyProxies() || !q.jobs.JustFinished(lease, now)) {
 			return nil, err
 		}
 		mutate, _, err = q.files.Plan(c, now)

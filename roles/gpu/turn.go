@@ -167,6 +167,7 @@ func (a *attempt) earlier(counts func(*attempt) bool) (out []*attempt) {
 // awaitEarlier waits until all earlier attempts are over.
 func (a *attempt) awaitEarlier(ctx context.Context) error {
 	for _, b := range a.earlier(func(*attempt) bool { return true }) {
+		b.proxies.hurry()
 		if err := until(ctx, b.left); err != nil {
 			return err
 		}

@@ -23,6 +23,7 @@
 //	finish.go      how a job ended                      memory.go    jobs that ran out of memory
 //	keep.go        leases renewed, cancels heard        cordon.go     why a worker takes no jobs
 //	backend.go     how users' files are kept apart      workspaces.go  at a ComfyUI that the agent started
+//	proxying.go    posters and proxies, which never hold up the next job
 //	status.go      what a worker does, for pages        probe.go     when it is looked at what ComfyUI can do
 //
 // What needs no worker is in packages beside: names (what files are called there), transfer
@@ -97,6 +98,8 @@ type Config struct {
 	Depot   transfer.Depot
 	Proxies transfer.MakeProxies // nil: results get none
 	Footage transfer.Footage     // the zero value uploads large inputs and leaves them there
+	// LateProxies reports whether the queue accepts proxies after their job has ended. Nil = never.
+	LateProxies func() bool
 	// Deliver offers and records the files of a job's workspace, like peer.Work.Deliver. With nil,
 	// Queue.Outputs records them one by one.
 	Deliver func(ctx context.Context, l jobs.Lease, batch []files.Series) (answers []files.Delivery, index uint64, err error)
@@ -169,6 +172,8 @@ type Worker struct {
 	rooms names.Rooms
 	turn  chan struct{} // room for one: whoever has put it in has ComfyUI
 	upset atomic.Bool   // what has the turn came to nothing, and is being ended
+
+	converting atomic.Int32 // how many jobs' proxies are being made
 
 	// Used by whoever has the turn.
 	probed bool        // what is known is of the ComfyUI at the other end

@@ -132,7 +132,7 @@ func (b *bench) run(ctx context.Context, program string, how ...string) ([]byte,
 		args = append(args, "-apply_trc", "iec61966_2_1") // its light is linear; screens want sRGB
 	}
 	var said beginning
-	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, []string{"-i", "in"}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: &said, Err: io.Discard})
+	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, []string{"-i", "in"}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: &said, Err: io.Discard, LowPriority: true})
 	if err != nil {
 		return nil, err
 	}

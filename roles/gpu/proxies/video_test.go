@@ -2,11 +2,13 @@ package proxies_test
 
 import (
 	"bytes"
+	"fmt"
 	"image/jpeg"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -116,5 +118,42 @@ func TestProxyOfVariableRateVideoKeepsItsFrames(t *testing.T) {
 	got, want := times(proxy), times("testdata/vfr.mov")
 	if len(got) != 105 || strings.Join(got, " ") != strings.Join(want, " ") {
 		t.Errorf("the proxy has %d frames at %v, want 105 at %v", len(got), got, want)
+	}
+}
+
+func TestFFmpegRunsAtLowPriority(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only GNU nice prints the current niceness")
+	}
+	dir := t.TempDir()
+	for name, script := range map[string]string{"ffprobe": "exit 1", "ffmpeg": "PATH=/usr/bin:/bin nice >out"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script+"\n"), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Chmod(filepath.Dir(dir), 0o755); err != nil { // ffmpeg may run as another user
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir)
+	store, err := blob.OpenDir(blob.DirConfig{Path: t.TempDir(), MinFree: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ref, size, err := store.Put(t.Context(), strings.NewReader("frame"), -1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	made, err := proxies.New("").Make(t.Context(), store, files.NewOutput{Name: "frame.exr", Ref: ref, Size: size})
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := store.Open(t.Context(), made.Poster)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }() // It is only read.
+	var niceness int
+	if _, err := fmt.Fscan(f, &niceness); err != nil || niceness < 10 {
+		t.Errorf("ffmpeg ran with niceness %d (error: %v), want at least 10", niceness, err)
 	}
 }

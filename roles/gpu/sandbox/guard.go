@@ -126,6 +126,10 @@ func raiseOpenFileLimit() {
 
 // startRestricted permanently restricts the calling thread, then starts the program from it.
 func (o *order) startRestricted(cmd *exec.Cmd) error {
+	if o.LowPriority {
+		const niceness = 10                                        // about a tenth of a contended CPU, so that the program still finishes
+		_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, niceness) // It fails if the priority is already lower.
+	}
 	if err := renounce(o.Other); err != nil {
 		return err
 	}

@@ -31,6 +31,8 @@ type Config struct {
 	Err io.Writer
 	// Group is the folder of the MemoryGroup that limits the program; "" for none.
 	Group string
+	// LowPriority makes the program yield the CPU to others.
+	LowPriority bool
 }
 
 // Program is one that runs, with all that it has started.
@@ -52,6 +54,8 @@ type order struct {
 	Groups []uint32
 	Access *Access
 	Group  string
+
+	LowPriority bool
 }
 
 // answer is what a guard says once: which process is the program, or why none is.
@@ -79,7 +83,7 @@ func Start(cfg Config) (*Program, error) {
 	if !prepared.Load() {
 		return nil, errUnprepared
 	}
-	o := order{Args: cfg.Args, Home: cfg.Home, Access: cfg.Access, Group: cfg.Group}
+	o := order{Args: cfg.Args, Home: cfg.Home, Access: cfg.Access, Group: cfg.Group, LowPriority: cfg.LowPriority}
 	cfg.User.enter(&o)
 	told, err := json.Marshal(o)
 	if err != nil {

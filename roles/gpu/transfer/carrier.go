@@ -76,6 +76,8 @@ type Carrier struct {
 	AwaitEarlierJobs func(context.Context) error
 	// Enter enters stored files and returns the user's names in the same order.
 	Enter func(ctx context.Context, out []files.NewOutput) ([]files.Place, error)
+	// Attach is Enter for posters and proxies, which may outlast the job. With nil, Enter is used.
+	Attach func(ctx context.Context, out []files.NewOutput) ([]files.Place, error)
 	// SendSeries offers and records a workspace's files. It fails with errors.ErrUnsupported if
 	// the workshop is too old for that, and Enter is then used instead.
 	SendSeries func(ctx context.Context, batch []files.Series) ([]files.Delivery, error)

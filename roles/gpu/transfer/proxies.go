@@ -13,7 +13,7 @@ import (
 // MakeProxies puts what pages show in place of a result into blobs; proxies.Maker has one.
 type MakeProxies func(ctx context.Context, blobs blob.Store, of files.NewOutput) (files.Proxies, error)
 
-// These bound how long the end of a job waits for posters and proxies.
+// These bound how long a job's posters and proxies may take.
 const (
 	proxiesWithin = time.Minute      // shared by all results
 	posterWithin  = 20 * time.Second // for each video and first image, even after the shared time is spent
@@ -64,7 +64,11 @@ func (c *Carrier) AddProxies(ctx context.Context, maker MakeProxies) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, keepWithin)
 	defer cancel()
-	if _, err := c.Enter(ctx, with); err != nil {
+	attach := c.Attach
+	if attach == nil {
+		attach = c.Enter
+	}
+	if _, err := attach(ctx, with); err != nil {
 		c.Log.Info("could not attach posters and proxies to the job's results", "err", err)
 	}
 }
@@ -114,10 +118,16 @@ func (c *Carrier) LetGo() {
 	for _, f := range c.held {
 		_ = f.Close() // only read
 	}
+	c.held = nil
+	c.ReleaseFootage()
+}
+
+// ReleaseFootage releases the job's footage. It may be called while AddProxies runs.
+func (c *Carrier) ReleaseFootage() {
 	for _, release := range c.releaseFootage {
 		release()
 	}
-	c.held, c.releaseFootage = nil, nil
+	c.releaseFootage = nil
 }
 
 // heldStore also opens what is held.
