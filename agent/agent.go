@@ -326,7 +326,7 @@ func (a *Agent) report() reports.Report {
 		status := c.Raft.Status()
 		r.Log, r.Waits, r.Concerns = &status, c.Waits(), a.operator.Concerns()
 		if c.Scheduler != nil {
-			r.Forecast = c.Scheduler.Forecast()
+			r.Forecast = a.operator.Explain(c.Scheduler.Forecast())
 		}
 		r.Missing = r.Space.Missing
 		if c.Mirror != nil {

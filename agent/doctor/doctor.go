@@ -76,16 +76,17 @@ func remedies() map[fault]remedy {
 		"comfyui":   {status.Fail, cure.StartComfyUI},
 		"no-main":   {status.Fail, cure.RightComfyUI},
 
-		faultUnchecked:  {status.Warn, ""},
-		faultUnreached:  {status.Warn, cure.OpenAddress},
-		faultSlowDriver: {status.Warn, cure.PersistenceMode},
-		"closed":        {status.Fail, ""}, // The finding about the agent has the fix.
-		"not-serving":   {status.Fail, cure.RestartAgent},
-		"no-redirect":   {status.Warn, cure.FreeRedirectPort},
-		"key-access":    {status.Fail, cure.ReadableKey},
-		"untrusted":     {status.Warn, cure.TrustedIssuer},
-		"state-access":  {status.Fail, cure.OwnStateFolder},
-		"model-access":  {status.Fail, cure.ModelPermissions},
+		faultUnchecked:   {status.Warn, ""},
+		faultUnreached:   {status.Warn, cure.OpenAddress},
+		faultSlowDriver:  {status.Warn, cure.PersistenceMode},
+		faultUnprotected: {status.Warn, cure.VerdaCredentials},
+		"closed":         {status.Fail, ""}, // The finding about the agent has the fix.
+		"not-serving":    {status.Fail, cure.RestartAgent},
+		"no-redirect":    {status.Warn, cure.FreeRedirectPort},
+		"key-access":     {status.Fail, cure.ReadableKey},
+		"untrusted":      {status.Warn, cure.TrustedIssuer},
+		"state-access":   {status.Fail, cure.OwnStateFolder},
+		"model-access":   {status.Fail, cure.ModelPermissions},
 	}
 }
 
@@ -127,6 +128,7 @@ func checks() []check {
 		{"models", (*patient).models},
 		{"ComfyUI", (*patient).comfyUI},
 		{"leftovers", (*patient).leftovers},
+		{checkWake, (*patient).wake},
 	}
 }
 

@@ -296,6 +296,7 @@ func (w *ward) attention() {
 		said := slices.Contains([]string{"backup", "certificate", "renewal", reports.NameDisk, status.NoGPU}, kind) ||
 			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink ||
 			strings.HasSuffix(p.Short, "a damaged model") || strings.HasSuffix(p.Short, "a corrupt model")
+		said = said || p.Level == status.Warn && slices.ContainsFunc(w.found, func(f status.Finding) bool { return f.Check == checkWake && f.Cure == p.Cure })
 		if p.User == "" && !said {
 			w.note(p.Level, "dashboard", "", p.What, p.Cure)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/policy"
 )
 
 // Inviter returns the setup script for a machine that is about to be rented. With checkOnly it
@@ -21,9 +22,13 @@ type Inviter func(ctx context.Context, hostname, nfs string, flags map[string]st
 func (o *Operator) SetInviter(invite Inviter) { o.inviter.Store(&invite) }
 
 func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Controller {
-	n := o.node
+	n, wakeLimit := o.node, 0
+	if cfg.Wake != "" {
+		wakeLimit = cfg.WakeReplicas
+	}
 	return &capacity.Controller{
 		World:     w,
+		WakeLimit: wakeLimit,
 		Verda:     &verda.Client{URL: cmp.Or(cfg.VerdaURL, verda.API), ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)},
 		Release:   func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },
 		SettingUp: func(name string) bool { return o.setup.GetsOn(name) },
@@ -58,3 +63,6 @@ func (o *Operator) Wanted() int {
 
 // Woke records the outcome of a --wake command or request, for the dashboard.
 func (o *Operator) Woke(err error) { o.failures.record(taskWake, err) }
+
+// Explain adds to a core node's forecast why leftover jobs start no machine.
+func (o *Operator) Explain(f *policy.Forecast) *policy.Forecast { return o.capacity.Explain(f) }

@@ -15,7 +15,7 @@ const (
 	ShortenDelay     Cure = "Set the deployment's scale-down delay to 300 seconds or less in the Verda console."
 	BudgetCurrency   Cure = "Set the budget in %s, or choose *Set price* from the machine's menu and enter its price in %s. To see costs in another currency, set an exchange rate under Plan > Costs."
 	PriceReplicas    Cure = "Set COMFYUME_GPU_PRICE in the containers' environment, for example to 2.50 EUR."
-	UseDeployment    Cure = "Remove --wake, and turn renting on with the deployment %s on the Machines page."
+	UseDeployment    Cure = "Check the --wake address, and use Verda credentials from the project that contains the deployment %s."
 	CheckWake        Cure = "The workshop will keep trying. Check --wake and COMFYUME_WAKE_TOKEN on the leader."
 	SeeLeaderLog     Cure = "The workshop will keep trying. If this continues, check the leader's log."
 )

@@ -2,6 +2,8 @@ package operations
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -13,7 +15,8 @@ type Renting struct {
 	Settings RentingSettings `cbor:"1,keyasint,omitzero"`
 	Machines []Rented        `cbor:"2,keyasint,omitempty"` // oldest first
 	// Scaled names the container deployment whose minimum replica count the workshop may have
-	// raised. It is set before the count is raised and cleared once no replica is left.
+	// raised. It is set before the count is raised and cleared once the added replicas are gone.
+	// Read it with ScaledDeployment.
 	Scaled string `cbor:"3,keyasint,omitempty"`
 }
 
@@ -111,6 +114,13 @@ const (
 	ReleasedNotCreated Reason = "not-created" // the request's outcome was unknown, and no machine appeared
 )
 
+// ScaledDeployment returns the deployment in Scaled, and the minimum replica count to restore.
+func (r Renting) ScaledDeployment() (name string, original int) {
+	name, count, _ := strings.Cut(r.Scaled, "/")
+	original, _ = strconv.Atoi(count) // 0 if there is none
+	return name, original
+}
+
 // Machine returns the row with a name.
 func (r Renting) Machine(name string) (Rented, bool) {
 	if i := slices.IndexFunc(r.Machines, func(m Rented) bool { return m.Name == name }); i >= 0 {
@@ -153,6 +163,15 @@ type PutRented struct{ Rented }
 // SetScaled replaces Renting.Scaled.
 type SetScaled struct {
 	Deployment string `cbor:"1,keyasint,omitempty"`
+}
+
+// NewSetScaled records a deployment with the minimum replica count to restore. A count above zero
+// follows the name after a slash, which no deployment's name contains.
+func NewSetScaled(name string, original int) *SetScaled {
+	if original > 0 {
+		name += "/" + strconv.Itoa(original)
+	}
+	return &SetScaled{Deployment: name}
 }
 
 // SetZeroBudget replaces the budget with one that allows no spending.

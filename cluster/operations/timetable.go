@@ -65,3 +65,13 @@ func (t Timetable) ClassAt(at int64) (Class, bool) {
 	}
 	return Class{}, false
 }
+
+// LastStep returns the newest step that is due by a time and was not skipped, or the zero value.
+func (t Timetable) LastStep(at int64) (last Step) {
+	for _, s := range t.Steps {
+		if !s.Skipped && s.At <= at {
+			last = s
+		}
+	}
+	return last
+}

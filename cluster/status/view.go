@@ -328,6 +328,9 @@ type Problem struct {
 // NoGPU is the Cause of a workshop in which no GPU works.
 const NoGPU = "no-gpu"
 
+// LeftOverReason is the Reason of a waiting job that was queued before the last class ended.
+const LeftOverReason = "Left over from the last class, so it won't start a paid GPU. It will run when a GPU is next available."
+
 // Person is one cell of the people grid.
 type Person struct {
 	Name     cluster.User `json:"name"`

@@ -20,7 +20,8 @@ import (
 func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
 	return "Timetable updated.", c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
 		t := table.Timetable
-		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), past)
+		last := t.LastStep(world.Now()) // an end of class is kept, since it tells which jobs are left over
+		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s operations.Step) bool { return past(s) && (s != last || s.Do != operations.End) })
 		if t.Steps, err = edit(t.Steps, o); err == nil && len(t.Steps) > operations.MaxSteps {
 			err = cluster.Errorf(cluster.Quota, "The timetable is limited to %d steps. Remove some first.", operations.MaxSteps)
 		}

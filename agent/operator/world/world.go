@@ -24,7 +24,7 @@ type World struct {
 	Propose  cluster.Proposer
 	Machines func() []Machine // with the role gpu, that have not left
 	// WakeDeployment is the Verda deployment that --wake starts, if any. Its replicas are metered
-	// from Verda's list, but never scaled.
+	// from Verda's list, and its minimum replica count is raised while they have jobs.
 	WakeDeployment string
 }
 

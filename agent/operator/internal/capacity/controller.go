@@ -59,6 +59,8 @@ type Controller struct {
 	Expected func(jobs.ID) bool
 	// SettingUp reports whether a machine is making progress with its installation or models.
 	SettingUp func(name string) bool
+	// WakeLimit is the most machines that --wake starts, or 0 without --wake.
+	WakeLimit int
 
 	Verda *verda.Client
 	// Invite returns a startup script that joins the workshop. It fails if no machine could join.

@@ -14,19 +14,21 @@ type Situation struct {
 	// ClassMachines is the number that the timetable asks for now. It can be 0 during a class.
 	ClassMachines int
 	InClass       bool
-	// EndedAt is the last end of class, for as long as waiting jobs must not start machines.
+	// EndedAt is the last end of class, until the timetable reaches another step. Jobs that were
+	// queued before it start no machines.
 	EndedAt int64
 	// Ending is set while the timetable carries out an end of class, and Reopened once it has
 	// reached a later step.
 	Ending, Reopened bool
 
 	Jobs          int  // running, or waiting and able to start
+	NewJobs       int  // those of Jobs that were queued after EndedAt
 	OvernightDue  bool // overnight renders could run now
 	OvernightSoon bool // or within 12 hours
 	BudgetSpent   bool
 
 	Renting  operations.RentingSettings
-	Scaled   bool // a deployment was raised and has not been scaled down yet
+	Scaled   bool // a deployment other than --wake's was raised and has not been scaled down yet
 	Machines []Machine
 }
 
@@ -117,7 +119,7 @@ func (s Situation) demand() (int, operations.Reason) {
 		return max(1, s.ClassMachines), operations.ForClass
 	case s.OvernightDue:
 		return 1, operations.ForOvernight
-	case s.Jobs > 0 && s.EndedAt == 0:
+	case s.startingJobs() > 0:
 		return 1, operations.ForJobs
 	}
 	return 0, ""
@@ -132,10 +134,15 @@ func (s Situation) wake() int {
 	if s.OvernightDue {
 		n = max(n, 1)
 	}
-	if s.EndedAt == 0 {
-		n = max(n, s.Jobs)
+	return max(n, s.startingJobs())
+}
+
+// startingJobs is the number of jobs for which a machine may be started.
+func (s Situation) startingJobs() int {
+	if s.EndedAt != 0 {
+		return s.NewJobs
 	}
-	return n
+	return s.Jobs
 }
 
 func (d *Decision) decideRented(s Situation, count int, reason operations.Reason) {

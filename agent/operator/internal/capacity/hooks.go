@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 )
@@ -29,9 +30,17 @@ func UpdateDrains(ctx context.Context, w *world.World, ending bool) error {
 func Holds(w *world.World) bool { return Decide(observe(w).Situation).Hold }
 
 // WakeFor is the number of machines that --wake should ask for, given a number of runnable jobs.
-func WakeFor(w *world.World, jobs int) int {
+func WakeFor(w *world.World, runnable int) int {
 	s := observe(w).Situation
-	s.Jobs, s.OvernightDue = jobs, s.OvernightDue && s.OvernightSoon
+	w.Jobs(func(t *jobs.Table) {
+		t.Waiting(func(j *jobs.Job) bool {
+			if j.Priority != jobs.Overnight && !s.isLeftOver(j) {
+				s.NewJobs++
+			}
+			return s.NewJobs < runnable
+		})
+	})
+	s.Jobs, s.NewJobs, s.OvernightDue = runnable, min(runnable, s.NewJobs), s.OvernightDue && s.OvernightSoon
 	return Decide(s).Wake
 }
 

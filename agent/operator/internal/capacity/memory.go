@@ -45,6 +45,7 @@ func (c *Controller) complete(o *observation) {
 	if c.Runnable != nil {
 		runnable = c.Runnable()
 	}
+	leftOver := o.leftOver(c.World, runnable)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.memory.refused == nil {
@@ -55,7 +56,7 @@ func (c *Controller) complete(o *observation) {
 		clear(c.memory.refused)
 	}
 	freeSince := c.followMachines(o)
-	c.followJobs(o, runnable, freeSince)
+	c.followJobs(o, runnable, leftOver, freeSince)
 	c.followNight(o, freeSince)
 }
 
@@ -103,7 +104,7 @@ func (c *Controller) lastJob(m world.Machine) (ended int64) {
 	return ended
 }
 
-func (c *Controller) followJobs(o *observation, runnable []jobs.ID, freeSince int64) {
+func (c *Controller) followJobs(o *observation, runnable []jobs.ID, leftOver map[jobs.ID]bool, freeSince int64) {
 	m, waiting := &c.memory, make(map[jobs.ID]int64, len(runnable))
 	for _, id := range runnable {
 		waiting[id] = cmp.Or(m.waiting[id], o.Now)
@@ -111,7 +112,7 @@ func (c *Controller) followJobs(o *observation, runnable []jobs.ID, freeSince in
 			m.refused[id] = c.Expected == nil || !c.Expected(id)
 		}
 		if !m.refused[id] {
-			o.Jobs++
+			o.countJob(leftOver[id])
 		}
 	}
 	m.waiting = waiting

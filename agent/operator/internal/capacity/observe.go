@@ -32,7 +32,8 @@ func observe(w *world.World) *observation {
 	now := world.Now()
 	o := &observation{table: w.Operations(), members: w.Machines(), held: map[string]int{}}
 	o.Now, o.Renting, o.BudgetSpent = now, o.table.Renting.Settings, o.table.Ledger.Spent()
-	o.Scaled = o.table.Renting.Scaled != ""
+	scaled, _ := o.table.Renting.ScaledDeployment()
+	o.Scaled = scaled != "" && scaled != w.WakeDeployment
 	o.readTimetable()
 	w.Dailies(func(d *dailies.Table, t *jobs.Table) {
 		t.Held(func(j *jobs.Job) bool {
@@ -41,7 +42,7 @@ func observe(w *world.World) *observation {
 			// A job that is finishing on a drained machine needs no other.
 			drained := slices.ContainsFunc(o.members, func(m world.Machine) bool { return m.Name == name && m.Drain != nil })
 			if j.Priority != jobs.Overnight && !drained && !o.isLeaving(name) {
-				o.Jobs++
+				o.countJob(o.isLeftOver(j))
 			}
 			return true
 		})
@@ -83,23 +84,19 @@ func observe(w *world.World) *observation {
 	return o
 }
 
+func (o *observation) countJob(leftOver bool) {
+	o.Jobs++
+	if !leftOver {
+		o.NewJobs++
+	}
+}
+
 func (o *observation) readTimetable() {
 	class, on := o.table.Timetable.ClassAt(o.Now)
 	o.InClass, o.ClassMachines = on, int(class.Machines)
-	var last, next operations.Step
-	for _, step := range o.table.Timetable.Steps {
-		if step.Skipped {
-			continue
-		}
-		if step.At > o.Now {
-			next = step
-			break
-		}
-		last = step
-	}
+	last := o.table.Timetable.LastStep(o.Now)
 	o.Reopened = last.At != 0 && last.Do != operations.End
-	// Jobs that are left over wait for tomorrow's class, or for 12 hours if there is none.
-	if last.Do == operations.End && (o.Now-last.At < 12*hour || next.At != 0 && next.At-last.At < 24*hour) {
+	if last.Do == operations.End {
 		o.EndedAt = last.At
 	}
 }
@@ -186,6 +183,11 @@ func (o *observation) isRented(m world.Machine) bool {
 
 func (o *observation) isReplica(m world.Machine) bool {
 	return m.Replica && !m.Core() && (o.table.Renting.Scaled != "" || o.Renting.On && o.Renting.Deployment != "")
+}
+
+// allReported reports whether every machine has reported to a leader, or has had time to.
+func (o *observation) allReported(leadsSince int64) bool {
+	return o.Now-leadsSince >= reportTime || !slices.ContainsFunc(o.members, func(m world.Machine) bool { return m.Seen == 0 })
 }
 
 // works reports whether a machine's ComfyUI answers, whether or not the machine is drained.

@@ -23,15 +23,8 @@ const (
 
 // Concerns lists what could cost money or leave the class without GPUs.
 func (c *Controller) Concerns() []status.Problem {
-	o := observe(c.World)
-	out := c.problems(o, c.snapshot())
-	if c.WakeDeployment != "" && !o.Renting.On {
-		out = append(out, status.Problem{
-			Level: status.Warn, Cause: "wake at Verda", Short: "Verda may interrupt jobs",
-			What: "--wake starts containers at Verda, which can stop them in the middle of a job", Cure: cure.UseDeployment.Say(c.WakeDeployment),
-		})
-	}
-	return out
+	o, s := observe(c.World), c.snapshot()
+	return append(c.problems(o, s), c.wakeProblems(o, s)...)
 }
 
 func (c *Controller) problems(o *observation, s *snapshot) []status.Problem {

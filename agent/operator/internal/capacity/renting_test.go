@@ -494,6 +494,7 @@ func TestReplicaIsNotCountedTwiceAfterAnUpgrade(t *testing.T) {
 		if w.tables.Operations().Ledger.ReplicaPrice().Hour == 0 {
 			w.t.Error("jobs on replicas would have no price")
 		}
+		w.leader.controller.Verda = nil
 		w.wantProblem("wake at Verda", "in the middle of a job")
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -35,10 +34,11 @@ const (
 
 // followedDeployment is the one deployment whose replicas are listed and metered.
 func followedDeployment(w *world.World, renting operations.Renting) string {
+	scaled, _ := renting.ScaledDeployment()
 	if renting.Settings.On {
-		return cmp.Or(renting.Scaled, renting.Settings.Deployment, w.WakeDeployment)
+		return cmp.Or(scaled, renting.Settings.Deployment, w.WakeDeployment)
 	}
-	return cmp.Or(renting.Scaled, w.WakeDeployment, renting.Settings.Deployment)
+	return cmp.Or(scaled, w.WakeDeployment, renting.Settings.Deployment)
 }
 
 // ReplicaPrice returns the price at which Charges lists replicas, and when their list was last read.
@@ -105,10 +105,13 @@ func (c *Controller) replicaPrice(ctx context.Context, name string) (jobs.Price,
 // the minimum, busy or not. So the minimum is lowered only while all replicas are drained and hold
 // no job, and they stay drained until the surplus has gone.
 func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d Decision) error {
-	known, scaled := c.account.containers, o.table.Renting.Scaled
-	managed := o.Renting.On && o.Renting.Deployment == known.name
-	if !known.current || !managed && scaled == "" {
+	known := c.account.containers
+	if !known.current {
 		return nil
+	}
+	if !o.Renting.On || o.Renting.Deployment != known.name {
+		c.replicasWorked = 0
+		return c.protectReplicas(ctx, o, d)
 	}
 	want, held := 0, known.scaling.Min
 	online := 0
@@ -126,32 +129,25 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 	if o.Now-c.replicasWorked >= joinLimit {
 		c.replicasFailed = o.Now
 	}
-	if managed && o.Now-c.replicasFailed >= failurePause {
+	if o.Now-c.replicasFailed >= failurePause {
 		for _, w := range d.Wanted {
 			if w.Name == "" {
 				want++
 			}
 		}
 	}
-	if o.Now-c.began < reportTime && slices.ContainsFunc(o.members, func(m world.Machine) bool { return m.Seen == 0 }) {
+	if !o.allReported(c.began) {
 		want = min(want, held) // a machine that has yet to report to this leader may be one of the admin's own
 	}
-	if want >= held {
-		c.surplusSince = 0
-	} else {
-		c.surplusSince = cmp.Or(c.surplusSince, o.Now)
-	}
-	lower := want < held && (o.Now-c.surplusSince >= replicaLinger || o.BudgetSpent || o.EndedAt != 0 || !managed)
+	lower := c.shouldLower(o, want < held, false)
 	quiet, err := c.drainReplicas(ctx, o, lower || max(online, len(known.replicas)) > held || held == 0)
 	switch {
 	case err != nil:
 		return err
-	case scaled == "" && (want > 0 || held > 0):
+	case o.table.Renting.Scaled == "" && (want > 0 || held > 0):
 		if err := c.Commit(cluster.ActedBy(ctx, ""), &operations.SetScaled{Deployment: known.name}); err != nil {
 			return err
 		}
-	case scaled != "" && !managed && held == 0 && len(known.replicas) == 0:
-		return c.Commit(cluster.ActedBy(ctx, ""), &operations.SetScaled{})
 	}
 	if want <= held && (!lower || !quiet) {
 		delete(c.attempts, taskScale)
@@ -163,11 +159,25 @@ func (c *Controller) reconcileReplicas(ctx context.Context, o *observation, d De
 				return err
 			}
 		}
-		c.account.containers.current = false // whatever the answer, the change may have been made
-		c.expire(readReplicas)
-		return c.Verda.SetMinReplicas(ctx, known.name, want)
+		return c.setMinimum(ctx, want)
 	})
 	return nil
+}
+
+// shouldLower reports whether a minimum that is too high has been so for long enough.
+func (c *Controller) shouldLower(o *observation, tooHigh, immediately bool) bool {
+	if !tooHigh {
+		c.surplusSince = 0
+		return false
+	}
+	c.surplusSince = cmp.Or(c.surplusSince, o.Now)
+	return immediately || o.BudgetSpent || o.EndedAt != 0 || o.Now-c.surplusSince >= replicaLinger
+}
+
+func (c *Controller) setMinimum(ctx context.Context, n int) error {
+	c.account.containers.current = false // whatever the answer, the change may have been made
+	c.expire(readReplicas)
+	return c.Verda.SetMinReplicas(ctx, c.account.containers.name, n)
 }
 
 // drainReplicas drains or resumes every replica, and removes those that have ended. quiet reports

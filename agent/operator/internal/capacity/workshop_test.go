@@ -52,6 +52,9 @@ type workshop struct {
 	beforeCommit, afterCommit func(*leader, cluster.Command)
 	transport                 http.RoundTripper // between the leader and the mock
 
+	wakeDeployment string
+	wakeLimit      int
+
 	reportDelay     time.Duration // until machines report to a new leader
 	unreportedUntil time.Time
 
@@ -146,9 +149,9 @@ func at(clock string) time.Time {
 
 func (w *workshop) newLeader() *leader {
 	l := &leader{w: w}
-	view := &world.World{Machine: w.tables, Propose: l, Machines: w.machines}
+	view := &world.World{Machine: w.tables, Propose: l, Machines: w.machines, WakeDeployment: w.wakeDeployment}
 	l.controller = &capacity.Controller{
-		World: view, Runnable: w.runnable,
+		World: view, Runnable: w.runnable, WakeLimit: w.wakeLimit,
 		Verda: &verda.Client{URL: verdamock.URL, ID: verdamock.ClientID, Secret: verdamock.ClientSecret, HTTP: &http.Client{Transport: l}},
 		Invite: func(_ context.Context, in capacity.Invitation) (string, error) {
 			return fmt.Sprintf("#!/bin/bash\njoin --hostname=%s --nfs=%s\n", in.Hostname, in.NFS), nil
