@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ahelme/comfyume/cluster/cure"
 )
 
 func TestOnlyLastingFailuresAreShown(t *testing.T) {
@@ -24,6 +26,19 @@ func TestOnlyLastingFailuresAreShown(t *testing.T) {
 		f.record("cost", nil)
 		if all := f.problems(); len(all) != 0 {
 			t.Errorf("after a success: %+v", all)
+		}
+	})
+}
+
+func TestRefusedWakeIsShownWithItsOwnAdvice(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var o Operator
+		refusal := errors.New("the serverless platform returned HTTP 404")
+		o.Woke(refusal)
+		time.Sleep(reportAfter)
+		o.Woke(refusal)
+		if all := o.failures.problems(); len(all) != 1 || !strings.Contains(all[0].What, "HTTP 404") || all[0].Cure != cure.CheckWake.Say() {
+			t.Errorf("got %+v", all)
 		}
 	})
 }

@@ -583,6 +583,9 @@ func TestIdleMachineWithVerdasPriceIsReported(t *testing.T) {
 		w.wantProblem("idle verda-1", "3.00 EUR per hour")
 		w.order(status.Order{Verb: "cost/budget", Amount: "100 GBP"})
 		w.wantProblem("", "is billed in EUR, so it isn't counted in the GBP budget")
+		if !slices.ContainsFunc(w.problems(), func(p status.Problem) bool { return strings.Contains(p.Cure, "enter its price in GBP") }) {
+			w.t.Errorf("no advice asks for a price in the budget's currency: %+v", w.problems())
+		}
 	})
 }
 
