@@ -12,6 +12,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/roles/gateway/assets"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
@@ -49,7 +50,21 @@ func (g *Gateway) home(c *web.Call) {
 		return
 	}
 	login.Meet(c)
-	g.assets.Serve(c.RequestCtx, "index.html")
+	scripts, version := g.caps.PackScripts()
+	g.assets.Page(c, assets.Extensions{Version: version, Scripts: append([]string{seat.Script}, scripts...), Read: g.extensionFile})
+	// The response can set a cookie that names the user.
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, no-cache")
+}
+
+// extensionFile returns a file of the workshop's panel or of an allowed pack.
+func (g *Gateway) extensionFile(at string) ([]byte, bool) {
+	if body, ok := seat.Source(at); ok {
+		return body, true
+	}
+	if body, ok := g.caps.PackFile(at); ok {
+		return body, true
+	}
+	return g.caps.StaticFile(at)
 }
 
 func (g *Gateway) neverVisited(c *web.Call) (never bool) {

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -95,6 +96,7 @@ type options struct {
 	keepOutputs    time.Duration
 	room           func(w *world, u cluster.User, n int64) error
 	bound          func(cluster.User) int64
+	frontend       map[string]string // files that replace or add to staticFiles
 }
 
 // space is the disk of a world.
@@ -252,7 +254,7 @@ func open(t testing.TB, o options) *world {
 	w.gw = gateway.New(gateway.Config{
 		UploadDir: cmp.Or(o.uploads, t.TempDir()),
 		Node:      "mello", Listener: l, Tables: w.machine, Propose: w.propose, Watch: watch,
-		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t), TemplateDir: func() string { return o.templates }, DefaultTemplate: func() string { return o.first },
+		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t, o.frontend), TemplateDir: func() string { return o.templates }, DefaultTemplate: func() string { return o.first },
 		Admin:  func(string) http.Handler { return admin },
 		Health: health, AdminFile: o.adminFile, Packs: o.packs,
 		Replica: o.replica,
@@ -396,11 +398,15 @@ func staticFiles() map[string]string {
 }
 
 // pageFiles unpacks that frontend as the real one is unpacked.
-func pageFiles(t testing.TB) *frontend.Files {
+func pageFiles(t testing.TB, more ...map[string]string) *frontend.Files {
 	t.Helper()
+	all := staticFiles()
+	for _, files := range more {
+		maps.Copy(all, files)
+	}
 	var buf bytes.Buffer
 	z := zip.NewWriter(&buf)
-	for name, text := range staticFiles() {
+	for name, text := range all {
 		f, err := z.Create("comfyui_frontend_package/static/" + name)
 		if err != nil {
 			t.Fatal(err)

@@ -263,9 +263,35 @@ func shortTour(t *testing.T, p *browser.Page, label string) {
 	}
 	p.LoadGraph(slowGraph(2, 12, len(label), "fixed"))
 	run(t, p, label+"-9")
+	before := len(p.Requests())
 	p.Reload()
 	p.WaitAppReady()
+	checkPreloading(t, p, before)
 	p.WaitAssetImage("door")
+}
+
+// checkPreloading checks that this version takes its first API responses from the page's prefetch
+// instead of requesting them again, and that its main chunks were found. before is the number of
+// requests that preceded the page load.
+func checkPreloading(t *testing.T, p *browser.Page, before int) {
+	t.Helper()
+	for _, route := range []string{"/api/users", "/api/settings", "/api/extensions", "/api/object_info"} {
+		n := 0
+		for _, r := range p.Requests()[before:] {
+			if r.Method == "GET" && strings.HasSuffix(r.Path, route) {
+				n++
+			}
+		}
+		if n != 1 {
+			t.Errorf("%s was requested %d times", route, n)
+		}
+	}
+	hints := p.Text(`[...document.querySelectorAll("link[rel=modulepreload]")].map((link) => link.getAttribute("href")).join(" ")`)
+	for _, name := range []string{"./assets/GraphView-", "/class.js", "./scripts/app.js"} {
+		if !strings.Contains(hints, name) {
+			t.Errorf("the page has no hint for %s", name)
+		}
+	}
 }
 
 // leftBy is what a version kept in its browser after the tour on a real ComfyUI.

@@ -99,7 +99,7 @@ func TestComfyUIWithAndWithoutOurScripts(t *testing.T) {
 				return p.Text(`String(app.graph.nodes.some((n) => n.type === "SketchSlow"))`) == "true"
 			})
 
-			p.Block("*://*:*/*/extensions/workshop/waiting.js")
+			p.Block("*://*:*/*/extensions/workshop*/waiting.js")
 			p.Reload()
 			p.WaitAppReady()
 			p.CloseDialogs()

@@ -20,6 +20,8 @@ type Server struct {
 	Templates, Docs *wheels.Shelf // nil = none
 	Online          bool          // pages may talk to other sites
 	Log             *slog.Logger
+
+	page pageCache
 }
 
 // Serve answers with a file of the frontend, precompressed when the page
@@ -41,7 +43,7 @@ func (f *Server) Serve(ctx *fasthttp.RequestCtx, path string) bool {
 	default:
 		h.Set(fasthttp.HeaderCacheControl, "no-cache")
 	}
-	if string(ctx.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)) == a.ETag {
+	if web.HasETag(ctx, a.ETag) {
 		ctx.SetStatusCode(fasthttp.StatusNotModified)
 		return true
 	}
@@ -110,8 +112,13 @@ func (f *Server) shelf(c *web.Call, s *wheels.Shelf, file string) bool {
 		c.Fail(err)
 		return true
 	}
+	switch {
+	case !strings.HasSuffix(file, ".json"):
+		c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, max-age=3600")
+		c.Response.SetBodyRaw(raw)
+	case !c.NotModified(raw): // an index or a workflow, which an upgrade changes under the same name
+		c.Compressed(raw)
+	}
 	c.SetContentType(wheels.ContentType(file))
-	c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, max-age=3600")
-	c.Response.SetBodyRaw(raw)
 	return true
 }

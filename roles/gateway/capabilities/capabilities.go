@@ -62,6 +62,8 @@ type Known struct {
 	told    map[cluster.Ref]bool
 	lacking bool // a document could not be had: it is tried again
 	lists   listCache
+
+	subgraphs subgraphLists
 }
 
 // Config of what is known. Machine may be nil: then all machines hold the workshop's data.

@@ -9,5 +9,6 @@
 //	modelfolders.go  /models
 //	prints.go        which file a model's name stands for
 //	packs.go         the files that custom nodes bring for pages, and who allows them
+//	subgraphs.go     /global_subgraphs
 //	system.go        what else a page asks of the server
 package capabilities

@@ -70,6 +70,9 @@ func (k *Known) ObjectInfo(c *web.Call) {
 		body = fasthttp.AppendGzipBytesLevel(nil, own.Marshal(), fasthttp.CompressBestSpeed)
 		k.lists.keep(key, body)
 	}
+	if c.MayCacheUserData() && c.NotModified(body) {
+		return
+	}
 	c.Gzipped(body)
 }
 

@@ -264,11 +264,28 @@ func (k *Known) Extensions(c *web.Call) {
 	if c.ID.LooksAt() == "" {
 		out = append(out, k.cfg.Scripts...)
 	}
+	scripts, _ := k.PackScripts()
+	c.Answer(append(out, scripts...))
+}
+
+// PackScripts lists the allowed packs' scripts. version changes whenever any of their files does.
+func (k *Known) PackScripts() (scripts []string, version string) {
 	given := k.given()
 	for _, name := range slices.Sorted(maps.Keys(given)) {
-		out = append(out, given[name].Scripts...)
+		scripts = append(scripts, given[name].Scripts...)
+		version += string(given[name].files)
 	}
-	c.Answer(out)
+	return scripts, version
+}
+
+// PackFile returns a file in an allowed pack's web folder.
+func (k *Known) PackFile(at string) ([]byte, bool) {
+	p := k.given()[inventory.PackOf(at)]
+	if p == nil {
+		return nil, false
+	}
+	body, ok := p.Files[at]
+	return body, ok
 }
 
 // given are the packs of which pages get the files.
@@ -280,16 +297,11 @@ func (k *Known) given() map[string]*given {
 
 // NodeWeb answers with a file of an allowed pack and says whether there is one.
 func (k *Known) NodeWeb(c *web.Call, at string) bool {
-	p := k.given()[inventory.PackOf(at)]
-	if p == nil {
-		return false
+	body, ok := k.PackFile(at)
+	if ok {
+		c.PageFile(body, webType(at), k.cfg.Online)
 	}
-	body, ok := p.Files[at]
-	if !ok {
-		return false
-	}
-	c.PageFile(body, webType(at), k.cfg.Online)
-	return true
+	return ok
 }
 
 // webType says what a page's file is by its name: what a worker calls it does

@@ -1,7 +1,6 @@
 package capabilities
 
 import (
-	"cmp"
 	"encoding/json"
 	"path"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy"
-	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/valyala/fasthttp"
@@ -68,47 +66,6 @@ func (k *Known) I18n(c *web.Call) { writeRaw(c, k.Doc().I18n) }
 // NodeReplacements is GET /node_replacements.
 func (k *Known) NodeReplacements(c *web.Call) { writeRaw(c, k.Doc().NodeReplacements) }
 
-// GlobalSubgraphs lists the blueprints that workers have, without where they are
-// there and without their data. One whose data is not known is not listed: newer
-// pages break on it.
-func (k *Known) GlobalSubgraphs(c *web.Call) {
-	all := rawjson.Object{}
-	for id, raw := range k.Doc().Subgraphs {
-		if one, ok := blueprint(raw); ok {
-			one.Delete("data")
-			all.Set(id, rawjson.Encode(one))
-		}
-	}
-	slices.SortFunc(all, func(a, b rawjson.Field) int { return cmp.Compare(a.Key, b.Key) })
-	writeRaw(c, rawjson.Encode(all))
-}
-
-// GlobalSubgraph is one with its data; an unknown one is null.
-func (k *Known) GlobalSubgraph(c *web.Call) {
-	one, ok := blueprint(k.Doc().Subgraphs[c.Params["id"]])
-	if !ok {
-		c.JSON([]byte("null"))
-		return
-	}
-	writeRaw(c, rawjson.Encode(one))
-}
-
-// blueprint is a worker's subgraph without the path of its file.
-func blueprint(raw json.RawMessage) (rawjson.Object, bool) {
-	one, err := rawjson.ParseObject(raw)
-	if data, ok := one.Lookup("data"); err != nil || !ok || len(data) < 3 {
-		return nil, false
-	}
-	one = slices.Clone(one)
-	if at, ok := one.Lookup("path"); ok {
-		var s string
-		if json.Unmarshal(at, &s) == nil {
-			one.Set("path", rawjson.Encode(path.Base(workflow.SlashedName(s))))
-		}
-	}
-	return one, true
-}
-
 // ViewMetadata is what a model says of itself.
 func (k *Known) ViewMetadata(c *web.Call) {
 	raw, ok := k.Doc().Metadata[c.Params["folder"]+"/"+workflow.SlashedName(string(c.QueryArgs().Peek("filename")))]
@@ -137,7 +94,9 @@ func writeRaw(c *web.Call, raw json.RawMessage) {
 	if len(raw) == 0 || raw[0] != '{' {
 		raw = json.RawMessage("{}")
 	}
-	c.Compressed(raw)
+	if !c.NotModified(raw) {
+		c.Compressed(raw)
+	}
 }
 
 // Accepted answers what is taken note of and has no effect.

@@ -204,6 +204,9 @@ func (f *Files) Lookup(path string) (*Asset, bool) {
 	return a, ok
 }
 
+// Names lists the paths of all files, sorted.
+func (f *Files) Names() []string { return slices.Sorted(maps.Keys(f.byPath)) }
+
 // Extensions lists the frontend's own extension scripts as a server does.
 func (f *Files) Extensions() []string { return append([]string(nil), f.js...) }
 

@@ -2,35 +2,68 @@ package seat
 
 import (
 	"embed"
+	"io/fs"
 	"path"
+	"regexp"
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/ui/static"
 )
 
 //go:embed page
 var page embed.FS
 
-// folder is where the files stand at the gateway. A pack of custom nodes of that name gets
-// none of them.
-const folder = "/extensions/workshop/"
+// pageFiles are the scripts and styles of the workshop's panel.
+var pageFiles = func() *static.Set {
+	entries, err := fs.ReadDir(page, "page")
+	if err != nil {
+		panic(err) // they are part of the program
+	}
+	all := map[string][]byte{}
+	for _, entry := range entries {
+		if all[entry.Name()], err = page.ReadFile("page/" + entry.Name()); err != nil {
+			panic(err)
+		}
+	}
+	return static.New(all)
+}()
 
-// Script is what the stock frontend is told to load.
-const Script = folder + "class.js"
+// Script is what the stock frontend is told to load. The digest of the files is part of the
+// folder's name rather than a subfolder, because they import the frontend by relative paths.
+var Script = "/extensions/workshop." + path.Base(pageFiles.Dir()) + "/class.js"
 
-// kinds of files that the page has.
-var kinds = map[string]string{".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8"}
+// folder matches the files' folder, with or without a digest. They take precedence over the files
+// of a node pack with that name.
+var folder = regexp.MustCompile(`^/extensions/workshop(?:\.([0-9a-f]{16}))?/([^/]+)$`)
+
+// nameOf returns the name in pageFiles for a path, or "" if the path is not in the folder.
+func nameOf(at string) string {
+	m := folder.FindStringSubmatch(at)
+	switch {
+	case m == nil:
+		return ""
+	case m[1] == "":
+		return m[2]
+	}
+	return path.Join("v", m[1], m[2])
+}
+
+// Source returns the file at a path and reports whether the panel has one there. For a file of
+// the workshop's other pages, which the panel imports, the body is nil.
+func Source(at string) ([]byte, bool) {
+	if f, _ := pageFiles.Find(nameOf(at)); f != nil {
+		return f.Body, true
+	}
+	return nil, strings.HasPrefix(at, "/workshop/ui/")
+}
 
 // File answers with a file of the page and says whether there is one.
 func File(c *web.Call, at string) bool {
-	name, ours := strings.CutPrefix(at, folder)
-	if !ours {
+	name := nameOf(at)
+	if f, _ := pageFiles.Find(name); f == nil {
 		return false
 	}
-	body, err := page.ReadFile("page/" + name)
-	if err != nil {
-		return false
-	}
-	c.PageFile(body, kinds[path.Ext(name)], false)
+	c.Static(pageFiles, name, false)
 	return true
 }

@@ -2,8 +2,6 @@ package web
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -57,12 +55,11 @@ func (c *Call) Gzipped(packed []byte) {
 // PageFile answers with a file that is part of the ComfyUI page and held in memory.
 // Browsers keep it and ask whether there is a newer one.
 func (c *Call) PageFile(body []byte, kind string, online bool) {
-	sum := sha256.Sum256(body)
-	etag := `"` + hex.EncodeToString(sum[:8]) + `"`
+	etag := etagOf(body)
 	AsPage(c.RequestCtx, online)
 	c.Response.Header.Set(fasthttp.HeaderETag, etag)
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, "no-cache")
-	if string(c.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)) == etag {
+	if HasETag(c.RequestCtx, etag) {
 		c.SetStatusCode(fasthttp.StatusNotModified)
 		return
 	}
