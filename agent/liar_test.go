@@ -147,7 +147,9 @@ func (c *class) hold() {
 		if _, err := c.liar.Ask(context.Background(), lead.Network.Self(), liar.Question{Verb: "enter", Body: mustCBOR(c.t, row)}); err != nil {
 			c.t.Fatal(err)
 		}
-		c.queue(lead, fmt.Sprint("held", c.queued()))
+		for range 2 { // If g1 is idle it gets the first, having run ann's last job.
+			c.queue(lead, fmt.Sprint("held", c.queued()))
+		}
 		a, err := c.liar.Ask(context.Background(), lead.Network.Self(), liar.Question{Verb: "work/claim", Body: mustCBOR(c.t, jobs.Claim{Worker: "evil/0"})})
 		var got jobs.Assignment
 		if err == nil && cluster.Unmarshal(a.Body, &got) == nil && got.Worker == "evil/0" {
