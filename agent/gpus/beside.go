@@ -145,6 +145,7 @@ func (m machine) run(ctx context.Context, w *worker, ready func()) error {
 	if err := m.enlist(w, w.process.URL(), m.cfg.WorkersPerGPU); err != nil {
 		return err
 	}
+	defer w.tenant.Leave()
 	defer func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()

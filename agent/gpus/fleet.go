@@ -19,6 +19,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus/internal/volume"
+	"github.com/ahelme/comfyume/agent/gpus/internal/vram"
 	"github.com/ahelme/comfyume/agent/gpus/software"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
@@ -82,6 +83,8 @@ type worker struct {
 	card    card
 	turns   *turns.Worker
 	member  *turns.Member
+	tenant  *vram.Tenant    // nil unless its card has a vram
+	remote  bool            // its ComfyUI is on another machine
 	extra   *software.Extra // nil for a worker's plain ComfyUI
 	spent   atomic.Int64    // processor time that was seen last, in milliseconds
 }
@@ -112,14 +115,14 @@ func (f *Fleet) find(id cluster.WorkerID) (*worker, error) {
 
 // attach builds a worker for a ComfyUI that is there already.
 func (f *Fleet) attach(url string) (*worker, error) {
-	w := &worker{id: f.nextID(), card: card{index: -1}}
+	w := &worker{id: f.nextID(), card: card{index: -1}, remote: !onThisMachine(url)}
 	return w, f.enlist(w, url, 1)
 }
 
 func (f *Fleet) nextID() cluster.WorkerID {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return cluster.WorkerID(fmt.Sprintf("%s/%d", f.node.Self.Name, len(f.all)))
+	return f.workerID(len(f.all))
 }
 
 // enlist gives a worker its driver and enters it.
@@ -146,6 +149,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	if f.cfg.Installs() {
 		cfg.Version = "" // the workshop may have moved on
 	}
+	w.shareVRAM(&cfg)
 	w.join(&cfg, n.Self.Name)
 	cfg.Footage.Cache = f.footage
 	if w.process != nil {
@@ -253,8 +257,9 @@ func (f *Fleet) unavailable(err error) {
 
 // card is one GPU on which ComfyUI is started.
 type card struct {
-	index int      // -1 = not known
-	env   []string // which of them ComfyUI sees
+	index int       // -1 = not known
+	env   []string  // which of them ComfyUI sees
+	vram  *vram.GPU // nil unless several workers share it and its memory can be measured
 }
 
 // rooms is the folder with the working folders of the ComfyUIs that are started
@@ -284,12 +289,12 @@ func (f *Fleet) survey(ctx context.Context) ([]card, sandbox.Users, error) {
 		return nil, users, fmt.Errorf("%w (to run without a GPU, use --comfyui-args=--cpu)", err)
 	}
 	var out []card
-	for _, g := range all {
+	for nth, g := range all {
 		env := []string{"CUDA_DEVICE_ORDER=PCI_BUS_ID", "CUDA_VISIBLE_DEVICES=" + strconv.Itoa(g.Index)}
 		if tool == sensors.ROCm {
 			env = []string{"HIP_VISIBLE_DEVICES=" + strconv.Itoa(g.Index)}
 		}
-		out = append(out, card{g.Index, env})
+		out = append(out, card{g.Index, env, f.shareGPU(nth, g)})
 	}
 	return out, users, nil
 }

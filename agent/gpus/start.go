@@ -58,6 +58,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 	}
 	if f.library != nil {
 		stack.Run("model files", f.abandonIfStalled(f.library.Run))
+		stack.Run("model read-ahead", f.readAhead().Run)
 	}
 	urls := slices.Clone(cfg.ComfyUIURLs)
 	if len(urls) == 0 && !cfg.Starts() {

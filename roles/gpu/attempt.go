@@ -41,7 +41,8 @@ type attempt struct {
 	handing sync.Mutex              // held during handOver
 	done    atomic.Bool             // ComfyUI has said its last word
 	closing atomic.Bool             // its end is being reported
-	restart string                  // why ComfyUI is restarted after this job
+	vram    vramHold
+	restart string // why ComfyUI is restarted after this job
 
 	stopped  chan struct{} // closed by stop
 	stopOnce sync.Once
@@ -185,6 +186,7 @@ func closed(c chan struct{}) bool {
 func (a *attempt) lastHeard(well bool) {
 	a.done.Store(true)
 	if well {
+		a.vram.release(true)
 		a.handOver()
 		go func() { _ = a.freed() }() // report hears of what it comes to
 	}
@@ -214,6 +216,9 @@ func (a *attempt) run(ctx context.Context) error {
 	}
 	a.holds.Store(true)
 	a.show(Staging)
+	if err := a.awaitVRAM(ctx); err != nil {
+		return err
+	}
 	l := a.w.connection()
 	if l.Worn && !l.Dead() && !l.Doomed.Load() && a.w.dial(ctx, "", true) == nil {
 		l = a.w.connection()

@@ -68,10 +68,29 @@ func (a *attempt) evidence(ctx context.Context) bool {
 	if a.busy.Load() || a.done.Load() || a.heard.Swap(false) {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	q, err := a.w.client.Queue(ctx)
-	return err == nil && (q.IsRunning(a.ID) || q.IsPending(a.ID))
+	q, err := a.w.client.Queue(call)
+	if err != nil {
+		return call.Err() != nil && a.unresponsiveButAlive(ctx)
+	}
+	return q.IsRunning(a.ID) || q.IsPending(a.ID)
+}
+
+// unresponsiveButAlive reports whether a ComfyUI that has not answered may still be working on the
+// job: a node that holds Python's lock stops its whole server.
+func (a *attempt) unresponsiveButAlive(ctx context.Context) bool {
+	w := a.w
+	if w.connection().Dead() || time.Since(time.Unix(0, a.lastEvent.Load())) > w.cfg.Patience.longestSilence() {
+		return false
+	}
+	if p := w.cfg.Process; p != nil {
+		return p.Generation() != 0
+	}
+	// A socket to a machine that has vanished also looks open. Only a live one accepts a new connection.
+	ctx, cancel := context.WithTimeout(ctx, callTimeout/2)
+	defer cancel()
+	return closed(a.started) && w.client.Listening(ctx)
 }
 
 // interrupt stops the job at ComfyUI, whether it runs or waits there. It also
@@ -99,12 +118,13 @@ func (a *attempt) vacate(ctx context.Context) {
 		if err == nil && where != wire.Waits && where != wire.Runs {
 			break
 		}
+		alive := err == nil || !a.w.connection().Dead() && ctx.Err() == nil
+		if a.w.cfg.Process != nil && alive && (a.deaf || time.Since(began) > a.w.cfg.Patience.Stop) {
+			// The next step of the ladder: SIGTERM, then SIGKILL.
+			a.w.endProcess("restarting ComfyUI: it failed to stop a job owned by " + string(a.Row.ID.User))
+			break
+		}
 		if err == nil {
-			if p := a.w.cfg.Process; p != nil && (a.deaf || time.Since(began) > a.w.cfg.Patience.Stop) {
-				// The next step of the ladder: SIGTERM, then SIGKILL.
-				a.w.endProcess("restarting ComfyUI: it failed to stop a job owned by " + string(a.Row.ID.User))
-				break
-			}
 			a.note(func(s *Status) {
 				s.Phase, s.Problem = Waiting, "ComfyUI is still running a job after a request to stop it. If this continues, restart ComfyUI."
 			})

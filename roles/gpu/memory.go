@@ -8,6 +8,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
 
 // What makes a worker suspect that it, and no job, is the cause: jobs of one
@@ -26,7 +28,7 @@ type oom struct {
 
 // elsewhere deals with a job that ran out of memory: the memory is freed, so
 // that the next job finds it, and the job goes to a GPU with more if there is
-// one. It reports whether it does.
+// one. It reports whether it does. A job that shared its GPU is first given up, to run alone.
 func (a *attempt) elsewhere(ctx context.Context) (bool, error) {
 	w := a.w
 	m := w.memory()
@@ -35,6 +37,9 @@ func (a *attempt) elsewhere(ctx context.Context) (bool, error) {
 		w.log.Warn("could not free GPU memory after an out-of-memory error", "err", err)
 	}
 	cancel()
+	if use := a.vram.use; use != nil && use.OutOfMemory() {
+		return false, &outcome.GivenUp{Reason: jobs.Said("the job ran out of memory on a shared GPU and will run alone")}
+	}
 	a.restart = w.suspect(a.Row.ID.User)
 	var moved bool
 	err := w.insist(ctx, func(ctx context.Context) (err error) {

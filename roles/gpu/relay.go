@@ -73,6 +73,7 @@ func (a *attempt) message(ctx context.Context, m events.Message) error {
 		a.executing(m)
 		a.publish(m)
 	case events.TypeExecutionCached:
+		a.vram.uncached.Store(!a.tracker.ReusedWork())
 		a.remember(m)
 		a.publish(m)
 	case events.TypeProgress:

@@ -45,6 +45,15 @@ type scripted struct {
 
 func newScripted(t *testing.T) *scripted {
 	t.Helper()
+	s, handler := scriptedHandler(t)
+	server := httptest.NewServer(handler)
+	s.url = server.URL
+	t.Cleanup(server.Close)
+	t.Cleanup(s.cut)
+	return s
+}
+
+func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 	s := &scripted{t: t, conns: map[net.Conn]bool{}, hears: map[string]net.Conn{}, history: map[string]string{}, queue: `{"queue_running":[],"queue_pending":[]}`}
 	mux := http.NewServeMux()
 	answer := func(path, body string) {
@@ -85,11 +94,7 @@ func newScripted(t *testing.T) *scripted {
 		io.WriteString(w, "{}")
 	})
 	s.posts(mux)
-	server := httptest.NewServer(mux)
-	s.url = server.URL
-	t.Cleanup(server.Close)
-	t.Cleanup(s.cut)
-	return s
+	return s, mux
 }
 
 func (s *scripted) posts(mux *http.ServeMux) {

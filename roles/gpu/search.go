@@ -75,11 +75,14 @@ func (v *vigil) look(ctx context.Context) {
 }
 
 // saw draws the conclusion. A ComfyUI that does not answer is not dead: the socket
-// tells.
+// tells. Its job is kept until it has gone too long without progress.
 func (v *vigil) saw(ctx context.Context, s sighting) error {
 	v.away = false
 	if s.err != nil {
 		v.w.log.Debug("ComfyUI is not responding", "err", s.err)
+		if v.stuck() {
+			return v.noProgress()
+		}
 		return nil
 	}
 	// What was sent before still counts; it is in the inbox by now.
@@ -97,8 +100,7 @@ func (v *vigil) saw(ctx context.Context, s sighting) error {
 	case v.spoke.After(v.asked):
 		return nil
 	case s.where == wire.Runs && v.stuck():
-		v.deaf = true
-		return outcome.GiveUp(true, jobs.WhyNoProgress, silent.Round(time.Second), v.w.cfg.ID)
+		return v.noProgress()
 	case s.where == wire.Waits, before != s.where && v.grace == nil && (s.where == wire.Past || !v.Begun):
 		return nil
 	case s.where == wire.Past:
@@ -149,7 +151,12 @@ func (v *vigil) stuck() bool {
 	if v.grace != nil || silent < v.w.cfg.Patience.Stuck {
 		return false
 	}
-	return silent > 4*v.w.cfg.Patience.Stuck || v.w.cfg.Working == nil || !v.w.cfg.Working()
+	return silent > v.w.cfg.Patience.longestSilence() || v.w.cfg.Working == nil || !v.w.cfg.Working()
+}
+
+func (v *vigil) noProgress() error {
+	v.deaf = true
+	return outcome.GiveUp(true, jobs.WhyNoProgress, time.Since(v.spoke).Round(time.Second), v.w.cfg.ID)
 }
 
 // found goes on with what ComfyUI has.

@@ -51,6 +51,7 @@ func (a *attempt) handOver() {
 	a.handing.Lock() // The attempt must not close its files while the reader is still in here.
 	defer a.handing.Unlock()
 	if a.holds.CompareAndSwap(true, false) {
+		a.vram.release(false)
 		a.files.end(a.w.pass)
 	}
 }

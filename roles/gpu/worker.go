@@ -25,6 +25,7 @@
 //	backend.go     how users' files are kept apart      workspaces.go  at a ComfyUI that the agent started
 //	proxying.go    posters and proxies, which never hold up the next job
 //	status.go      what a worker does, for pages        probe.go     when it is looked at what ComfyUI can do
+//	vram.go        a job's share of the GPU's memory    render.go    the running job, for reading ahead
 //
 // What needs no worker is in packages beside: names (what files are called there), transfer
 // (files up and down), wire (events), outcome (how a try ends) and survey (what a ComfyUI
@@ -140,6 +141,8 @@ type Config struct {
 	Version string
 	// Share is how many workers share the GPU's memory; 0 means one.
 	Share int
+	// AdmitToGPU waits until a job fits beside those of the other workers. Nil: it always does.
+	AdmitToGPU func(context.Context, *jobs.Job) (VRAMUse, error)
 	// Logger hears of jobs and troubles, never of prompts. Nil discards.
 	Logger *slog.Logger
 	// RenewEvery is how often a lease is renewed; 0 means 1 s: a cancel is heard
@@ -222,7 +225,11 @@ func New(cfg Config) (*Worker, error) {
 	}
 	cfg.Patience.fill()
 	log := cfg.Logger.With("component", "gpu", "worker", string(cfg.ID))
-	client, err := client.New(client.Config{BaseURL: cfg.URL, Dial: cfg.Dial, Logger: log})
+	connection := client.Config{BaseURL: cfg.URL, Dial: cfg.Dial, Logger: log}
+	if cfg.Process != nil { // Its exit closes the socket, so silence is left to the limit on progress.
+		connection.SocketIdle = max(5*time.Minute, 2*cfg.Patience.longestSilence())
+	}
+	client, err := client.New(connection)
 	if err != nil {
 		return nil, fmt.Errorf("could not start a GPU worker: %w", err)
 	}
@@ -266,6 +273,9 @@ func (p *Patience) fill() {
 		}
 	}
 }
+
+// longestSilence is how long a job may show no progress while ComfyUI is seen working.
+func (p *Patience) longestSilence() time.Duration { return 4 * p.Stuck }
 
 // Run works until ctx ends, whatever becomes of ComfyUI. What is held then is
 // given back.

@@ -222,6 +222,11 @@ func (c *Client) Free(ctx context.Context) error {
 	return c.post(ctx, "/free", map[string]any{"unload_models": true, "free_memory": true})
 }
 
+// UnloadModels asks the server to move its models out of the GPU. It keeps its cache.
+func (c *Client) UnloadModels(ctx context.Context) error {
+	return c.post(ctx, "/free", map[string]any{"unload_models": true})
+}
+
 func (c *Client) post(ctx context.Context, path string, body any) error {
 	_, err := c.call(ctx, http.MethodPost, path, rawjson.Encode(body))
 	return err

@@ -2,6 +2,7 @@ package comfyui
 
 import (
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -11,6 +12,10 @@ import (
 // memoryMeter reads Linux's memory figures from a root file system. It never counts the page cache,
 // which holds the model files and which the kernel can reclaim.
 type memoryMeter struct{ root fs.FS }
+
+// MachineMemory returns the memory that the agent and its children can have, and how much of it is
+// free or page cache. Both are 0 on systems other than Linux.
+func MachineMemory() (total, available int64) { return memoryMeter{os.DirFS("/")}.machine() }
 
 // sum adds up the named counters of a file that has one "name value [kB]" on each line.
 func (m memoryMeter) sum(file string, names ...string) (total int64, found bool) {

@@ -33,6 +33,7 @@ type Tracker struct {
 	pendingWeight int
 	pendingPasses int
 	pastPasses    int // samplers that started or were cached
+	reusedWork    bool
 
 	current     *node
 	running     string  // ID of the running node; not current's if ComfyUI expanded that into several
@@ -130,6 +131,9 @@ func (t *Tracker) Progress() jobs.Progress {
 	return jobs.Progress{Percent: int(100 * t.done), Stage: t.stage(), Step: t.step, Steps: t.steps}.Sanitized()
 }
 
+// ReusedWork reports whether the cache spares the job any sampling, decoding or upscaling.
+func (t *Tracker) ReusedWork() bool { return t.reusedWork }
+
 func (t *Tracker) stage() jobs.Stage {
 	if t.current == nil {
 		return jobs.Stage{Activity: jobs.ActivityPreparing}
@@ -163,6 +167,7 @@ func (t *Tracker) cached(ids []string) {
 			continue
 		}
 		t.removeFromPlan(n)
+		t.reusedWork = t.reusedWork || n.activity == jobs.ActivitySampling || n.activity == jobs.ActivityDecoding || n.activity == jobs.ActivityUpscaling
 		if n.activity == jobs.ActivitySampling {
 			t.pastPasses++ // so that a rerun of the second sampler is still "pass 2 of 2"
 		}

@@ -1,0 +1,198 @@
+// Package readahead reads the next jobs' model files into the page cache while the current jobs
+// render, so that ComfyUI does not have to wait for a slow volume.
+//
+// A call on a stalled volume cannot be cancelled, so all work happens in one goroutine that nothing
+// waits for. Files are never mapped: a mapping that stalls can block the whole process.
+package readahead
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gpu"
+	"github.com/ahelme/comfyume/roles/library"
+)
+
+const (
+	// planEvery is how often the leader is asked for the next jobs.
+	planEvery = time.Second
+	askWithin = 3 * time.Second
+	// chunkSize is how much is read before checking again that reading is allowed.
+	chunkSize = 4 << 20
+)
+
+// Config connects a Reader to its machine. Only Next may block.
+type Config struct {
+	Renders func() []gpu.Render
+	// Next returns the models of the job that will probably follow this one.
+	Next   func(context.Context, jobs.Lease) ([]string, error)
+	Locate func(model string) []library.Location
+	// Memory returns the bytes that the machine or its control group has, and those that are free or page cache.
+	Memory  func() (total, available int64)
+	Stalled func() bool
+	Logger  *slog.Logger
+}
+
+// file is an open model file.
+type file interface {
+	io.ReaderAt
+	io.Closer
+	// resident reports whether a range is known to be in the page cache.
+	resident(offset, length int64) bool
+}
+
+// Reader reads ahead for all of a machine's workers.
+type Reader struct {
+	cfg  Config
+	open func(library.Location) (file, error)
+
+	leases []jobs.Lease               // of the running jobs
+	inUse  int64                      // the size of their models
+	done   map[library.Location]int64 // how much of each planned file has been read during them
+	buffer []byte
+}
+
+// New returns a Reader that does nothing before Run.
+func New(cfg Config) *Reader {
+	return &Reader{cfg: cfg, open: openModel, done: map[library.Location]int64{}}
+}
+
+// Run reads ahead until ctx ends. A read that is blocked then is left behind.
+func (r *Reader) Run(ctx context.Context) error {
+	go func() {
+		tick := time.NewTicker(planEvery)
+		defer tick.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick.C:
+				r.read(ctx, r.plan(ctx))
+			}
+		}
+	}()
+	<-ctx.Done()
+	return nil
+}
+
+// running returns the running jobs and their leases, or nothing if reading would get in their way.
+func (r *Reader) running() (renders []gpu.Render, leases []jobs.Lease) {
+	renders = r.cfg.Renders()
+	if r.cfg.Stalled() || slices.ContainsFunc(renders, func(j gpu.Render) bool { return j.Loading }) {
+		return nil, nil
+	}
+	for _, j := range renders {
+		leases = append(leases, j.Lease)
+	}
+	return renders, leases
+}
+
+// plan returns the files that the next jobs need and the running ones do not.
+func (r *Reader) plan(ctx context.Context) (files []library.Location) {
+	renders, leases := r.running()
+	if len(renders) == 0 {
+		r.buffer = nil
+		return nil
+	}
+	if !slices.Equal(leases, r.leases) {
+		clear(r.done) // The new job's models may have displaced them.
+	}
+	r.leases, r.inUse = leases, 0
+	seen := map[string]bool{}
+	locate := func(models []string) (found []library.Location) {
+		for _, name := range models {
+			if !seen[name] {
+				seen[name], found = true, append(found, r.cfg.Locate(name)...)
+			}
+		}
+		return found
+	}
+	for _, j := range renders {
+		for _, f := range locate(j.Models) {
+			r.inUse += f.Size
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	for _, l := range leases {
+		models, _ := r.cfg.Next(ctx, l) // An older or absent leader gives no hint.
+		files = append(files, locate(models)...)
+	}
+	maps.DeleteFunc(r.done, func(f library.Location, _ int64) bool { return !slices.Contains(files, f) })
+	return files
+}
+
+// budget is how much of the planned files may be in the page cache. It leaves room for the running
+// jobs' models, which ComfyUI may read again at every step, and a reserve for everything else.
+func (r *Reader) budget() int64 {
+	total, available := r.cfg.Memory()
+	return available - r.inUse - max(total/10, 1<<30)
+}
+
+// read continues with the files until it is time for a new plan, or reading is no longer allowed.
+func (r *Reader) read(ctx context.Context, files []library.Location) {
+	deadline := time.Now().Add(planEvery)
+	var before int64 // the size of the files ahead of this one
+	allowed := func(upTo int64) bool {
+		_, leases := r.running()
+		return ctx.Err() == nil && time.Now().Before(deadline) && slices.Equal(leases, r.leases) && before+upTo <= r.budget()
+	}
+	for _, f := range files {
+		if err := r.readFile(f, allowed); err != nil {
+			r.cfg.Logger.Debug("could not read a model ahead", "err", err)
+			r.done[f] = f.Size // ComfyUI will report it.
+		}
+		if r.done[f] < f.Size {
+			return
+		}
+		before += f.Size
+	}
+}
+
+func (r *Reader) readFile(at library.Location, allowed func(upTo int64) bool) (err error) {
+	more := func() bool { return r.done[at] < at.Size && allowed(min(r.done[at]+chunkSize, at.Size)) }
+	if !more() {
+		return nil
+	}
+	f, err := r.open(at)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if r.buffer == nil {
+		r.buffer = make([]byte, chunkSize)
+	}
+	for again := true; again; again = more() {
+		offset := r.done[at]
+		length := min(chunkSize, at.Size-offset)
+		if !f.resident(offset, length) {
+			if _, err := f.ReadAt(r.buffer[:length], offset); err != nil {
+				return err
+			}
+		}
+		r.done[at] += length
+	}
+	return nil
+}
+
+type modelFile struct{ *os.File }
+
+// openModel refuses anything that has replaced the file since it was located, such as a pipe.
+func openModel(at library.Location) (file, error) {
+	f, err := os.OpenFile(at.Path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() || info.Size() != at.Size {
+		return nil, errors.Join(errors.New("the model file has changed"), err, f.Close())
+	}
+	return modelFile{f}, nil
+}

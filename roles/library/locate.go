@@ -1,0 +1,26 @@
+package library
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Location is where a model file is on this machine.
+type Location struct {
+	Path string
+	Size int64
+}
+
+// Locate returns the usable files of a model, named as in jobs; folders of different kinds can each
+// have one. It only looks the name up among the files of the last scan, so any name is safe.
+func (l *Library) Locate(name string) (found []Location) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for at, f := range l.files {
+		if f.Trouble == "" && !f.denied && f.InJobs() == name {
+			found = append(found, Location{at, f.Size})
+		}
+	}
+	slices.SortFunc(found, func(a, b Location) int { return cmp.Compare(a.Path, b.Path) })
+	return found
+}
