@@ -13,7 +13,7 @@ func Runnable(v View) (out []jobs.ID) {
 		if j.State == jobs.Pending && j.Priority != jobs.Overnight && r.keeps(r.person(j.ID.User), j) == "" && r.holds(j, "") == "" {
 			out = append(out, j.ID)
 		}
-		return len(out) < MaxForecast
+		return true
 	})
 	return out
 }

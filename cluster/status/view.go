@@ -328,8 +328,8 @@ type Problem struct {
 // NoGPU is the Cause of a workshop in which no GPU works.
 const NoGPU = "no-gpu"
 
-// LeftOverReason is the Reason of a waiting job that was queued before the last class ended.
-const LeftOverReason = "Left over from the last class, so it won't start a paid GPU. It will run when a GPU is next available."
+// LeftOverReason is the Reason of a waiting job that was queued during the last class or the night after it.
+const LeftOverReason = "Class has ended, so this job won't start a paid GPU. It will run when a GPU is next available."
 
 // Person is one cell of the people grid.
 type Person struct {

@@ -33,8 +33,6 @@ type shop struct {
 	money *day.Money
 	queue *queue.Scheduler
 
-	jobsUntil int64
-
 	mu    sync.Mutex
 	index uint64
 	on    map[cluster.NodeID]int64 // since when
@@ -67,7 +65,7 @@ func at(clock string) int64 {
 func (s *shop) note(words string) { s.story = append(s.story, time.Now().UTC().Format("15:04 ")+words) }
 
 func newShop(t *testing.T) *shop {
-	s := &shop{t: t, jobsUntil: at("17:00"), on: map[cluster.NodeID]int64{}}
+	s := &shop{t: t, on: map[cluster.NodeID]int64{}}
 	s.World = &world.World{Machine: state.New(slog.New(slog.DiscardHandler)), Propose: s, Machines: func() (out []world.Machine) {
 		for _, n := range s.Nodes() {
 			m := world.Machine{Node: n, Here: s.on[n.ID] > 0, Workers: []status.Worker{{ID: cluster.WorkerID(n.Name + "/0"), State: "idle"}}}
@@ -146,7 +144,7 @@ func (s *shop) until(clock string) {
 		return cmp.Or(s.Settings().Class, &state.Class{}).Mode, append(s.money.Concerns(), status.Problem{})[0].Cause
 	}
 	for ctx := s.t.Context(); world.Now() < at(clock); time.Sleep(10 * time.Second) {
-		if now := world.Now(); now >= at("09:00") && now < s.jobsUntil && now%180_000 == 0 {
+		if now := world.Now(); now >= at("09:00") && now < at("17:00") && now%180_000 == 0 {
 			s.must("", s.Commit(ctx, &jobs.Submit{ID: jobs.ID{User: "ann", Prompt: fmt.Sprint(now)}, BodyHash: "h", Body: []byte("b"), Priority: jobs.Normal, Form: "f"}))
 		}
 		for len(s.on) < s.clock.Wanted(min(1, s.count().Waiting)) {
@@ -226,18 +224,13 @@ func TestAClassThatGoesOnLonger(t *testing.T) {
 		s.order(status.Order{Verb: "cost/budget", Amount: "200 EUR"}) // in time: no hook runs
 		s.until("09:55")
 		s.order(status.Order{Verb: "timetable/move", Step: 4, At: at("10:30")})
-		s.jobsUntil = at("10:30")
 		if s.until("10:20"); s.count().Running == 0 || !s.clock.Needed() {
 			t.Error("it has ended at the old time")
 		}
 		s.until("11:00")
 		s.told(morning + "08:45 budget#50, 08:54 budget#80, 09:00 budget#100, 09:50 wind-down, 10:30 hook gpu1, 10:30 hook gpu2, 10:30 free")
-		if len(s.on) > 0 || s.clock.Needed() || s.count().Waiting == 0 {
-			t.Errorf("leftover jobs wake machines, or there are none: %+v", s.count())
-		}
-		s.jobsUntil = at("11:01")
-		if s.until("11:01"); len(s.on) != 1 {
-			t.Errorf("a new job woke %d machines, want 1", len(s.on))
+		if len(s.on) > 0 || s.clock.Needed() {
+			t.Error("jobs after the end wake machines")
 		}
 	})
 }

@@ -14,15 +14,15 @@ type Situation struct {
 	// ClassMachines is the number that the timetable asks for now. It can be 0 during a class.
 	ClassMachines int
 	InClass       bool
-	// EndedAt is the last end of class, until the timetable reaches another step. Jobs that were
-	// queued before it start no machines.
-	EndedAt int64
+	// EndedAt is the last end of class, until the timetable reaches another step. Jobs that are
+	// queued up to ClosedUntil start no machines, then or later.
+	EndedAt, ClosedUntil int64
 	// Ending is set while the timetable carries out an end of class, and Reopened once it has
 	// reached a later step.
 	Ending, Reopened bool
 
 	Jobs          int  // running, or waiting and able to start
-	NewJobs       int  // those of Jobs that were queued after EndedAt
+	NewJobs       int  // those of Jobs that were queued after ClosedUntil
 	OvernightDue  bool // overnight renders could run now
 	OvernightSoon bool // or within 12 hours
 	BudgetSpent   bool

@@ -9,10 +9,10 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// isLeftOver reports whether a job was queued before the last class ended.
-func (s Situation) isLeftOver(j *jobs.Job) bool { return s.EndedAt != 0 && j.Created <= s.EndedAt }
+// isLeftOver reports whether a job was queued during the last class or the night after it.
+func (s Situation) isLeftOver(j *jobs.Job) bool { return s.EndedAt != 0 && j.Created <= s.ClosedUntil }
 
-// leftOver returns those of some jobs that were queued before the last class ended.
+// leftOver returns those of some jobs that are left over.
 func (o *observation) leftOver(w *world.World, ids []jobs.ID) map[jobs.ID]bool {
 	if o.EndedAt == 0 {
 		return nil

@@ -81,7 +81,6 @@ func TestLeftoverJobsNeverStartAMachine(t *testing.T) {
 
 func TestLeftoverJobsRunOnAMachineStartedForAnotherReason(t *testing.T) {
 	for name, start := range map[string]func(*workshop){
-		"new job":   func(w *workshop) { w.submit() },
 		"new class": func(w *workshop) { w.planClass("08:50", "09:30", 1) },
 		"admin":     func(w *workshop) { w.order(status.Order{Verb: "renting/rent", Until: at("09:00").UnixMilli()}) },
 		"overnight": func(w *workshop) {
@@ -102,6 +101,24 @@ func TestLeftoverJobsRunOnAMachineStartedForAnotherReason(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOnlyAJobQueuedTwelveHoursAfterClassStartsAMachine(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		w.endClassWithJobs()
+		w.submit()
+		w.until("09:00")
+		w.wantMachines(1, 0)
+		w.skip(13 * time.Hour)
+		w.wantMachines(1, 0)
+		w.submit()
+		w.until("23:10")
+		w.wantMachines(2, 0)
+		if c := w.counts(); c.Done != w.submitted {
+			w.t.Errorf("of %d jobs: %+v", w.submitted, c)
+		}
+	})
 }
 
 func TestLeftoverJobsAreNotExplainedIfNothingStartsMachines(t *testing.T) {

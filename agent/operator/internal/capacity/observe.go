@@ -96,8 +96,15 @@ func (o *observation) readTimetable() {
 	o.InClass, o.ClassMachines = on, int(class.Machines)
 	last := o.table.Timetable.LastStep(o.Now)
 	o.Reopened = last.At != 0 && last.Do != operations.End
-	if last.Do == operations.End {
-		o.EndedAt = last.At
+	if last.Do != operations.End {
+		return
+	}
+	// Jobs wait for tomorrow's class. If there is none, new jobs can start a machine after 12 hours.
+	o.EndedAt, o.ClosedUntil = last.At, last.At+12*hour
+	for _, step := range o.table.Timetable.Steps {
+		if !step.Skipped && step.At > o.Now && step.At-last.At < 24*hour {
+			o.ClosedUntil = max(o.ClosedUntil, step.At)
+		}
 	}
 }
 
