@@ -133,12 +133,13 @@ bench-takes: all browser-wheels
 # deploy/guide/performance.md describes the method and the variables.
 RUNS ?= 3
 PEER ?= 1
-## make bench-classroom COMFYUI_DIR=DIR [ROWS=canvas,takes] [RUNS=3] [PEER=0] [WATERFALLS=DIR]: Measure pages over a 300 ms link, beside ComfyUI behind Caddy
+LOCKSTEP ?= 0
+## make bench-classroom COMFYUI_DIR=DIR [ROWS=canvas,takes] [RUNS=3] [PEER=0] [LOCKSTEP=1] [WATERFALLS=DIR]: Measure pages over a 300 ms link, beside ComfyUI behind Caddy
 .PHONY: bench-classroom
 bench-classroom: require-comfyui all
 	@OMP_NUM_THREADS=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' \
 	  $(FIGURES) '^classroom ' $(TEST) -vet=off -ldflags=-s -run '^$$' -bench '^BenchmarkClassroom$$' -benchtime 1x -v ./deploy/test/browser -args \
-	  -classroom.rows='$(ROWS)' -classroom.runs=$(RUNS) -classroom.peer=$(PEER) -classroom.waterfalls='$(abspath $(WATERFALLS))' -classroom.cache='$(CACHE)/classroom'
+	  -classroom.rows='$(ROWS)' -classroom.runs=$(RUNS) -classroom.peer=$(PEER) -classroom.lockstep=$(LOCKSTEP) -classroom.waterfalls='$(abspath $(WATERFALLS))' -classroom.cache='$(CACHE)/classroom'
 
 # Large files between nodes: 2 GB over a test tailnet beside scp (SSHD=path if it is not /usr/sbin/sshd), and processes killed 20 times in 2 GB each.
 bench: bench-transfer

@@ -42,7 +42,12 @@ func (s *site) across(b *testing.B, config slowlink.Config) (*slowlink.Link, str
 
 func (c *classroom) newLaptop(b *testing.B, s *site, user string) *laptop {
 	l := &laptop{b: b, site: s, user: user}
-	l.link, l.origin = s.across(b, slowlink.Classroom)
+	if *classroomLockstep {
+		l.link, l.origin = s.across(b, slowlink.Config{Lockstep: true})
+		stepWhenIdle(b, l.link)
+	} else {
+		l.link, l.origin = s.across(b, slowlink.Classroom)
+	}
 	l.Page = browser.Open(b, browser.Options{
 		URL: "about:blank", FrontendLabel: "classroom " + s.name, Recorder: &l.recorder,
 		Browser: browser.NewDiskBrowser(b, c.certificate.Certificate),

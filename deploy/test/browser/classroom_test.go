@@ -18,6 +18,7 @@ var (
 	classroomRows       = flag.String("classroom.rows", "", "comma-separated rows to measure (default: all)")
 	classroomRuns       = flag.Int("classroom.runs", 3, "runs of each measurement")
 	classroomPeer       = flag.Bool("classroom.peer", true, "also measure ComfyUI behind Caddy")
+	classroomLockstep   = flag.Bool("classroom.lockstep", false, "count round trips independently of the machine's load, instead of timing them")
 	classroomWaterfalls = flag.String("classroom.waterfalls", "", "folder for a list of each page's requests")
 	classroomCache      = flag.String("classroom.cache", "", "folder that keeps the unpacked frontend between runs")
 )
@@ -42,13 +43,16 @@ func BenchmarkClassroom(b *testing.B) {
 		"canvas": (*classroom).canvas, "laptops": (*classroom).laptops, "dashboard": (*classroom).dashboard,
 		"takes": (*classroom).takes, "video": (*classroom).video, "memory": (*classroom).memory,
 	}
+	if *classroomLockstep {
+		names = []string{"canvas", "dashboard", "takes"} // the other targets are not counts
+	}
 	selected := names
 	if *classroomRows != "" {
 		selected = strings.Split(*classroomRows, ",")
 	}
 	for _, name := range selected {
-		if rows[name] == nil {
-			b.Fatalf("unknown row %q: choose from %s", name, strings.Join(names, ","))
+		if !slices.Contains(names, name) {
+			b.Fatalf("cannot measure the row %q: choose from %s", name, strings.Join(names, ","))
 		}
 	}
 	if *classroomRuns < 1 {
@@ -89,12 +93,12 @@ func (c *classroom) canvas(b *testing.B) {
 	}{{"canvas_cold", cold, 20}, {"canvas_warm", warm, 10}} {
 		ours, peer := row.loads[c.ours], row.loads[c.peer]
 		met := ours.roundTrips() <= row.target
-		if c.peer == nil {
-			report(row.name, "%s target_round_trips=%.0f met=%s", ours.figures(""), row.target, yesNo(met))
-			continue
+		figures := ours.figures("")
+		if c.peer != nil {
+			figures += " " + peer.figures("peer_")
+			met = met && ours.roundTrips() <= peer.roundTrips() && (*classroomLockstep || ours.seconds() <= peer.seconds())
 		}
-		met = met && ours.roundTrips() <= peer.roundTrips() && ours.seconds() <= peer.seconds()
-		report(row.name, "%s %s target_round_trips=%.0f target_seconds=%.2f met=%s", ours.figures(""), peer.figures("peer_"), row.target, peer.seconds(), yesNo(met))
+		report(row.name, "%s target_round_trips=%.0f met=%s", figures, row.target, yesNo(met))
 	}
 }
 
@@ -155,6 +159,9 @@ func median[T any](runs []T, figure func(T) float64) float64 {
 func report(name, format string, args ...any) {
 	average, _ := os.ReadFile("/proc/loadavg")
 	lastMinute, _, _ := strings.Cut(string(average), " ")
+	if *classroomLockstep {
+		name += "_lockstep"
+	}
 	fmt.Printf("classroom %s %s load=%s\n", name, fmt.Sprintf(format, args...), lastMinute)
 }
 

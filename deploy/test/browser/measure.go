@@ -69,18 +69,21 @@ func (p *Page) StartLoading(address string) {
 // When waits until a JavaScript condition is true, and returns when the page first found it so.
 func (p *Page) When(condition string) time.Time {
 	p.t.Helper()
-	ms := look[float64](p, "wait for "+condition, fmt.Sprintf(`new Promise((resolve) => {
-		const giveUp = Date.now() + %d;
+	script := fmt.Sprintf(`new Promise((resolve) => {
+		const giveUp = Date.now() + 10000;
 		const timer = setInterval(() => {
 			const met = %s;
 			if (!met && Date.now() < giveUp) return;
 			clearInterval(timer);
 			resolve(met ? Date.now() : 0);
 		}, 20);
-	})`, (patience-10*time.Second).Milliseconds(), condition))
-	if ms == 0 {
-		p.Explain()
-		p.t.Fatalf("%s: timed out waiting for %s", p.opts.FrontendLabel, condition)
+	})`, condition)
+	for began := time.Now(); time.Since(began) < 2*patience; { // a slow link needs more than the usual patience
+		if ms := look[float64](p, "wait for "+condition, script); ms > 0 {
+			return time.UnixMilli(int64(ms))
+		}
 	}
-	return time.UnixMilli(int64(ms))
+	p.Explain()
+	p.t.Fatalf("%s: timed out waiting for %s", p.opts.FrontendLabel, condition)
+	return time.Time{}
 }

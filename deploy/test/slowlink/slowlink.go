@@ -20,6 +20,8 @@ import (
 type Config struct {
 	RoundTrip time.Duration
 	Down, Up  int64 // bits per second towards the clients, and away from them
+	// Lockstep holds back new connections, and whatever clients send, until Step is called.
+	Lockstep bool
 }
 
 // Classroom is a classroom in Australia whose servers are in Europe.
@@ -125,6 +127,9 @@ func (l *Link) Join(client, server net.Conn) {
 	l.open[c] = struct{}{}
 	l.count.Connections++
 	up, down := l.newStream(c, true), l.newStream(c, false)
+	if l.config.Lockstep {
+		return
+	}
 	time.AfterFunc(l.config.RoundTrip, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -132,6 +137,22 @@ func (l *Link) Join(client, server net.Conn) {
 		up.transmit()
 		down.transmit()
 	})
+}
+
+// Step begins the next round trip of a lockstep link: new connections complete their handshake, and the others send
+// what they have held back. If it is called only when both ends are idle, Stats.RoundTrips does not depend on their speed.
+func (l *Link) Step() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for s := range l.streams {
+		if s.conn.established {
+			s.held = 0
+		}
+	}
+	for s := range l.streams {
+		s.conn.established = true
+		s.transmit()
+	}
 }
 
 // Cut silences the link without closing any connection, or restores it. Nothing is lost.

@@ -143,6 +143,30 @@ func TestOnlySerialRoundTripsAreCounted(t *testing.T) {
 	})
 }
 
+func TestLockstepCountDoesNotDependOnTheClientsSpeed(t *testing.T) {
+	for _, think := range []time.Duration{0, time.Second, 10 * time.Second} {
+		simulate(t, slowlink.Config{Lockstep: true}, func(t *testing.T, link *slowlink.Link) {
+			for i := range time.Duration(3) {
+				conn := dial(link)
+				go func() {
+					for range 2 {
+						time.Sleep(i * think)
+						fetch(t, conn, 100_000)
+					}
+				}()
+			}
+			for range 3 {
+				time.Sleep(time.Minute)
+				link.Step()
+			}
+			time.Sleep(time.Minute)
+			if stats := link.Stats(); stats.RoundTrips != 3 || stats.Down != 600_000 {
+				t.Errorf("with pauses of %s: counted %+v, want a handshake and two requests on each connection", think, stats)
+			}
+		})
+	}
+}
+
 func TestCutDelaysButLosesNothing(t *testing.T) {
 	simulate(t, slowlink.Classroom, func(t *testing.T, link *slowlink.Link) {
 		client, server := connect(link)

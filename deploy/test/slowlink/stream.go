@@ -45,6 +45,7 @@ type stream struct {
 
 	unsent, inFlight                 []piece
 	buffered, unacknowledged, unread int // bytes
+	held                             int // how many pieces at the end of unsent are waiting for Step
 	window                           int
 	lastSent                         time.Time
 	stopped                          bool
@@ -91,6 +92,9 @@ func (s *stream) enqueue(data []byte) bool {
 	}
 	s.unsent = append(s.unsent, p)
 	s.buffered += len(data)
+	if s.upstream && s.link.config.Lockstep {
+		s.held++
+	}
 	s.transmit()
 	for s.buffered >= sendBuffer && !s.stopped {
 		s.changed.Wait()
@@ -105,7 +109,7 @@ func (s *stream) transmit() {
 		return
 	}
 	roundTrip := s.link.config.RoundTrip
-	for len(s.unsent) > 0 && s.unacknowledged < s.window && s.unread < receiveBuffer {
+	for len(s.unsent) > s.held && s.unacknowledged < s.window && s.unread < receiveBuffer {
 		if s.unacknowledged == 0 {
 			s.window = max(initialWindow, s.window>>(time.Since(s.lastSent)/(roundTrip+idleMargin)))
 		}
