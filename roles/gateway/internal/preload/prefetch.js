@@ -1,8 +1,7 @@
 // Starts the frontend's start-up API requests together, and answers its fetch calls with the responses.
 // A preload link can't do this: browsers needn't use one for a request with custom headers.
 (() => {
-  /** @typedef {{path: string, source?: string, uses: number}} Planned */
-  /** @type {Planned[]} */
+  /** @type {{path: string, source?: string}[]} */
   const planned = JSON.parse(document.currentScript?.dataset.requests ?? "[]");
   const network = window.fetch.bind(window);
   const absolute = (/** @type {string | URL} */ address) => new URL(address, document.baseURI).href;
@@ -10,18 +9,21 @@
   // The frontend reads these with XMLHttpRequest and no custom headers.
   const linked = ["api/i18n"];
   if (new URLSearchParams(location.search).has("template")) {
-    planned.push({ path: "api/workflow_templates", uses: 1 });
+    planned.push({ path: "api/workflow_templates" });
     linked.push("templates/index.json", "templates/index_logo.json");
   }
   for (const href of linked) {
     document.head.append(Object.assign(document.createElement("link"), { rel: "preload", as: "fetch", crossOrigin: "anonymous", href }));
   }
 
-  const ready = new Map(planned.map(({ path, source, uses }) => {
+  /** @type {Map<string, {response: Promise<Response | null>, uses: number}>} */
+  const ready = new Map();
+  for (const { path, source } of planned) {
+    const entry = ready.get(absolute(path));
+    if (entry) entry.uses++;
     // With no-cache, the gateway confirms every response, so none is older than this page load.
-    const response = network(source ?? path, { cache: "no-cache" }).catch(() => null);
-    return [absolute(path), { response, uses }];
-  }));
+    else ready.set(absolute(path), { response: network(source ?? path, { cache: "no-cache" }).catch(() => null), uses: 1 });
+  }
 
   // The hints for files are in a template, so that the browser sends the requests above first.
   const hints = document.currentScript?.previousElementSibling;

@@ -56,9 +56,9 @@ func TestPageHintsOnlyWhatStartUpLoads(t *testing.T) {
 	if got := hints(page); !slices.Equal(got, want) {
 		t.Errorf("hints = %q, want %q", got, want)
 	}
-	for route, want := range map[string]bool{"api/object_info": true, "api/node_replacements": true, "api/global_subgraphs": false} {
-		if strings.Contains(string(page), route) != want {
-			t.Errorf("%s is prefetched: %v", route, !want)
+	for route, want := range map[string]int{"api/object_info": 1, "api/node_replacements": 1, "api/global_subgraphs": 0, "dir=workflows": 1} {
+		if got := strings.Count(string(page), route); got != want {
+			t.Errorf("%s is planned %d times, want %d", route, got, want)
 		}
 	}
 	if rest := regexp.MustCompile(`(?s)<template>.*?</script>`).ReplaceAllString(string(page), ""); rest != f["index.html"] {

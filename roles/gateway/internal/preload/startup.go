@@ -30,27 +30,26 @@ type request struct {
 	Path string `json:"path"`
 	// Source is fetched in its place, if set.
 	Source string `json:"source,omitempty"`
-	// Uses is how often the frontend requests it while starting.
-	Uses int `json:"uses"`
 	// marker is text in the start-up chunks of the versions that make the request; "" = all do.
 	marker string
 }
 
 // requests omits the queue and history, which must be read after the socket has connected, and
-// workflows, because reading one can mark it as opened.
+// workflows, because reading one can mark it as opened. A request that is made twice is listed twice.
 var requests = []request{
-	{Path: "api/features", Uses: 1, marker: "startup/remote-config"},
-	{Path: "api/users", Uses: 1},
-	{Path: "api/system_stats", Uses: 1},
-	{Path: "api/settings", Uses: 1},
-	{Path: "api/userdata?dir=workflows&recurse=true&split=false&full_info=true", Uses: 2},
-	{Path: "api/extensions", Uses: 1},
-	{Path: "api/userdata/comfy.templates.json", Uses: 1, marker: "comfy.templates.json"},
-	{Path: "api/workshop/templates/versions", Uses: 1},
-	{Path: "api/userdata?dir=subgraphs&recurse=true&split=false&full_info=true", Uses: 1, marker: "/global_subgraphs"},
-	{Path: "api/object_info", Uses: 1},
-	{Path: "api/global_subgraphs", Source: "api/global_subgraphs?data=true", Uses: 1, marker: "/global_subgraphs"},
-	{Path: "api/node_replacements", Uses: 1, marker: "/node_replacements"},
+	{Path: "api/features", marker: "startup/remote-config"},
+	{Path: "api/users"},
+	{Path: "api/system_stats"},
+	{Path: "api/settings"},
+	{Path: "api/userdata?dir=workflows&recurse=true&split=false&full_info=true"},
+	{Path: "api/userdata?dir=workflows&recurse=true&split=false&full_info=true", marker: "bootstrap/workflows"},
+	{Path: "api/extensions"},
+	{Path: "api/userdata/comfy.templates.json", marker: "comfy.templates.json"},
+	{Path: "api/workshop/templates/versions"},
+	{Path: "api/userdata?dir=subgraphs&recurse=true&split=false&full_info=true", marker: "/global_subgraphs"},
+	{Path: "api/object_info"},
+	{Path: "api/global_subgraphs", Source: "api/global_subgraphs?data=true", marker: "/global_subgraphs"},
+	{Path: "api/node_replacements", marker: "/node_replacements"},
 }
 
 // Startup is what one version of the frontend loads before it shows the canvas.

@@ -6,7 +6,7 @@ import { runInNewContext } from "node:vm";
 const source = readFileSync(new URL("../prefetch.js", import.meta.url), "utf8");
 const base = "https://workshop.test/ann/";
 const planned = [
-  { path: "api/settings", uses: 1 }, { path: "api/list", uses: 2 }, { path: "api/all", source: "api/all?data=true", uses: 1 },
+  { path: "api/settings" }, { path: "api/list" }, { path: "api/list" }, { path: "api/all", source: "api/all?data=true" },
 ];
 
 /** Runs the script in a fake page whose server numbers its responses. */
