@@ -3,6 +3,7 @@ package dashboard
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -89,8 +90,22 @@ func (g *GPUOnly) View() status.View {
 	if trouble != "" {
 		v.Attention = append([]status.Problem{{Level: status.Fail, What: trouble, Short: "Can't reach the workshop", Cure: cure.StartQueue.Say()}}, v.Attention...)
 	}
-	v.Attention = append(own.Say(func(id cluster.WorkerID) string { return string(id) }, time.Now()), v.Attention...)
+	v.Attention = withOwnProblems(v.Attention, s.Self.Name, own.Say(func(id cluster.WorkerID) string { return string(id) }, time.Now()))
 	return v
+}
+
+// withOwnProblems puts a machine's own problems first, in place of the server's copies of them. A
+// copy starts with the machine's name, and its details after the colon may be quoted or out of date.
+func withOwnProblems(fromServer []status.Problem, machine string, own []status.Problem) []status.Problem {
+	isCopy := func(p status.Problem) bool {
+		text, named := strings.CutPrefix(p.What, machine+": ")
+		summary, _, _ := strings.Cut(text, ": ")
+		return slices.ContainsFunc(own, func(o status.Problem) bool {
+			ownSummary, _, _ := strings.Cut(o.What, ": ")
+			return named && summary == ownSummary || o.Cause != "" && o.Cause == p.Cause
+		})
+	}
+	return slices.Concat(own, slices.DeleteFunc(slices.Clone(fromServer), isCopy))
 }
 
 // Printed is what a ComfyUI of this machine printed; of others it is not told.
