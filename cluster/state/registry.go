@@ -29,11 +29,18 @@ import (
 //	7  operations: software, the rehearsal, the timetable, the ledger
 //	8  results from a job's workspace: exact names, fingerprints, companions, new inputs
 //	9  renting: settings, rented machines, a budget of zero, the display rate; pinned ComfyUI releases
-//	10 posters and proxies may follow the end of their job
+//	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
 const baseLevel = 10
 
 // LateProxiesLevel is the level from which a finished job still accepts posters and proxies.
 const LateProxiesLevel = 10
+
+// ExemptCostsLevel is the level from which every server leaves exempt rentals out of the budget.
+const ExemptCostsLevel = 10
+
+// RestoredReplicasLevel is the level from which every server can read the replica count that is
+// recorded with a scaled deployment, and restores it.
+const RestoredReplicasLevel = 10
 
 // rows is every command there is, one row each: its type, the level at which it may
 // first be proposed, the table that applies it, on whose word, and what the audit says.

@@ -19,7 +19,7 @@ const shortestGap = 1000
 func (d *Money) history(t operations.Table, b bills, due []operations.Rental) (out []operations.Rental) {
 	prefix := chargePrefix + "earlier/"
 	if protectsBudget(t) {
-		if d.Level() < state.Since(operations.KindSetRenting) {
+		if d.Level() < state.ExemptCostsLevel {
 			return nil // an older server could still lead, and would count them
 		}
 		prefix = t.Ledger.Budget.ExemptPrefix()

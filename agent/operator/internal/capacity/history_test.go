@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -72,7 +71,7 @@ func TestEarlierCostsCountOnlyInABudgetWithANewStartDate(t *testing.T) {
 
 func TestEarlierCostsWaitUntilNoOlderServerCanLead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorkshop(t, 1, state.Since(operations.KindSetRenting)-1)
+		w := newWorkshop(t, 1, 9) // the last data format whose servers count exempt costs
 		w.order(status.Order{Verb: "cost/budget", Amount: "10 EUR"})
 		w.mock.AddForeign("other", h200, 10*time.Hour)
 		w.until("08:02")

@@ -88,8 +88,10 @@ func (c *Controller) stopScaling(ctx context.Context, o *observation) (err error
 	return c.Commit(cluster.ActedBy(ctx, ""), &operations.SetScaled{})
 }
 
+// canRecordScaling reports whether any server that may lead next would restore the count. An older
+// one takes it for part of the deployment's name, and leaves the minimum raised.
 func (c *Controller) canRecordScaling() bool {
-	return c.Level() >= state.Since(operations.KindSetScaled)
+	return c.Level() >= state.RestoredReplicasLevel
 }
 
 // wakeProblems warns if --wake starts replicas at Verda that the leader can't protect.

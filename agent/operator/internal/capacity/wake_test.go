@@ -143,6 +143,23 @@ func TestWakeKeepsWorkingIfTheCountCannotBeRaised(t *testing.T) {
 	})
 }
 
+func TestCountIsNotRaisedWhileAnOlderServerCouldLead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorkshop(t, 1, 9)
+		w.jobTime = 15 * time.Minute
+		w.mock.AddDeployment(verdamock.Deployment{Name: "woken", Min: 1, Max: 3})
+		w.wakeAt("woken", 3)
+		for range 4 {
+			w.submit()
+		}
+		w.until("08:03")
+		w.wantScaling(1, 3)
+		w.commit(&state.SetLevel{Level: state.Level})
+		w.until("08:06")
+		w.wantScaling(3, 3)
+	})
+}
+
 func TestWakeAtVerdaWarnsOnlyIfReplicasCannotBeProtected(t *testing.T) {
 	for name, c := range map[string]struct {
 		deployment  string
@@ -154,6 +171,7 @@ func TestWakeAtVerdaWarnsOnlyIfReplicasCannotBeProtected(t *testing.T) {
 		"no credentials":  {"woken", false, state.Level, cure.VerdaCredentials.Say()},
 		"another project": {"other", true, state.Level, cure.UseDeployment.Say("other")},
 		"older servers":   {"woken", true, 8, cure.UpgradeOthers.Say()},
+		"data format 9":   {"woken", true, 9, cure.UpgradeOthers.Say()},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorkshop(t, 1, c.level)
