@@ -45,7 +45,8 @@ type device struct {
 	login string
 	live  *node // nil while it is off
 	// refuses says that the host of a crashed process answers for it.
-	refuses bool
+	refuses  bool
+	distance time.Duration // added to the delay of everything that it sends or receives
 }
 
 // pair is two ids in order.
@@ -187,6 +188,21 @@ func (f *Fabric) Delay(d time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.delay = d
+}
+
+// Distance adds to the delay, in each direction, between one machine that has joined and all others.
+func (f *Fabric) Distance(id string, d time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.devices[id].distance = d
+}
+
+// delayBetween is the one-way delay. to may be nil.
+func (f *Fabric) delayBetween(from, to *device) time.Duration {
+	if to == nil || to == from {
+		return f.delay
+	}
+	return f.delay + from.distance + to.distance
 }
 
 // Kill ends a machine as a power cut does: for the others it is silent, and

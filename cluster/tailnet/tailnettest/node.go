@@ -158,7 +158,8 @@ func (n *node) dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	for sent := false; ; {
 		n.f.mu.Lock()
-		to, delay, changed := n.f.byAddr[ap.Addr()], n.f.delay, n.f.changed
+		to, changed := n.f.byAddr[ap.Addr()], n.f.changed
+		delay := n.f.delayBetween(n.dev, to)
 		var c *end
 		arrives := to != nil && n.f.open(n.dev, to) && (to.live != nil || to.refuses)
 		if arrives && (sent || delay == 0) {

@@ -60,12 +60,13 @@ func (s *socket) WriteTo(b []byte, addr net.Addr) (int, error) {
 		return len(b), nil
 	}
 	p := datagram{slices.Clone(b), s.node.at(s.port)}
-	if f.delay == 0 {
+	delay := f.delayBetween(s.node.dev, d)
+	if delay == 0 {
 		d.deliver(p, to.Port())
 		return len(b), nil
 	}
 	from := s.node.dev
-	time.AfterFunc(f.delay, func() {
+	time.AfterFunc(delay, func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if f.open(from, d) {

@@ -158,7 +158,7 @@ func (e *end) send(b []byte) (int, error) {
 
 // under puts a segment under way to this end.
 func (e *end) under(s segment) {
-	s.due = time.Now().Add(e.node.f.delay)
+	s.due = time.Now().Add(e.node.f.delayBetween(e.far.node.dev, e.node.dev))
 	e.in = append(e.in, s)
 	e.size += len(s.data)
 	e.pump()
