@@ -17,11 +17,12 @@ type Conn struct {
 	own    atomic.Bool   // whoever serves it sets deadlines
 
 	// Under the crowd's lock.
-	rank    rank
-	at      int // in the list of its rank
-	turn    uint64
-	counted bool // among the strangers of its address
-	gone    bool
+	rank     rank
+	at       int // in the list of its rank
+	turn     uint64
+	counted  bool // among the strangers of its address
+	gone     bool
+	borrowed int // see Borrow
 }
 
 // pieceSize is how much a line must take within the time that it has, in bytes.

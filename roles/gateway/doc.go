@@ -14,6 +14,7 @@
 //
 // The rest has rooms of its own, from the request inwards:
 //
+//	h2            (internal) HTTP/2 connections, served by the same handler
 //	web           one request and the ways to answer it
 //	login         who asks, the pages to sign in and out; signin proves it
 //	adminproxy    the dashboard at this address

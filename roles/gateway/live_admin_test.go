@@ -55,6 +55,9 @@ func (d *dashboard) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic("a defect of the dashboard")
 	case "/aborts":
 		panic(http.ErrAbortHandler)
+	case "/aborts-halfway":
+		_, _ = io.WriteString(w, "the first half")
+		panic(http.ErrAbortHandler)
 	case "/says nothing":
 	case "/large":
 		_, _ = w.Write(make([]byte, 1<<20))
@@ -102,6 +105,9 @@ func TestDashboardPanics(t *testing.T) {
 	w := open(t, options{admin: newDashboard()})
 	w.get(boss, "/admin/panics").want(t, 500)
 	w.get(boss, "/admin/aborts").want(t, 500)
+	if a, err := w.tryAsk(ask{user: boss, target: "/admin/aborts-halfway"}); err == nil && a.status == 200 {
+		t.Errorf("an aborted response looks complete: %q", a.body)
+	}
 	w.get(boss, "/admin/form").want(t, 201)
 	if !strings.Contains(w.logged.String(), "the dashboard panicked") {
 		t.Error("no line in the log")

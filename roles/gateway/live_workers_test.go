@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -152,11 +151,7 @@ func (w *world) reopen(t *testing.T, with ...func(*gateway.Config)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.addr = l.Addr().String()
+	l := w.openPort(t)
 	cfg := gateway.Config{
 		Node: "mello", Listener: l, Tables: w.machine, Propose: w.propose, Watch: func() live.Watcher { return w.machine.Watch() },
 		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t),

@@ -5,14 +5,21 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/listener"
+	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
 )
 
 // asked tells the listener that a request is being answered, and whether somebody
 // who has signed in sent it: when there is no room, others go before them.
-func asked(ctx *fasthttp.RequestCtx, known bool) {
+// user is "" until the sender has been identified.
+func asked(ctx *fasthttp.RequestCtx, user cluster.User) {
+	known := user != ""
 	if c := listener.Of(ctx.Conn()); c != nil {
 		c.Asked(known)
+	}
+	if known {
+		h2.SignedIn(ctx, user)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	defer g.problems.Note(ctx)
 	defer g.recovered(ctx)
-	asked(ctx, false)
+	asked(ctx, "")
 	web.SetHeaders(ctx)
 	raw := web.RawPath(ctx)
 	if !web.SanePath(raw) {
@@ -42,10 +42,15 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	}
 	if raw == "/admin" || strings.HasPrefix(raw, login.AdminPrefix) {
 		g.admin.Serve(ctx, raw)
+		user, _ := ctx.UserValue(web.UserKey).(cluster.User)
+		asked(ctx, user) // before its feed is sent
 		return
 	}
 	if strings.HasPrefix(raw, looks.Prefix) {
-		g.looks.Serve(ctx, raw, g.route)
+		g.looks.Serve(ctx, raw, func(c *web.Call) {
+			asked(ctx, c.User)
+			g.route(c)
+		})
 		return
 	}
 	id, err := g.login.Identify(ctx)
@@ -56,8 +61,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	// Identify may wait for a restarted gateway's accounts, which the prefix is looked up in.
 	prefix, rest := g.splitPrefix(raw)
 	ctx.SetUserValue(web.UserKey, id.User)
-	asked(ctx, true)
-	h2.SignedIn(ctx, id.User)
+	asked(ctx, id.User)
 	if !login.Brought(ctx, id) && !web.SameOrigin(ctx) {
 		web.Fail(ctx, web.ErrOtherSite)
 		return

@@ -13,7 +13,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -58,6 +57,7 @@ type world struct {
 	gw      *gateway.Gateway
 	sign    *signin.SignIn
 	addr    string
+	tlsAddr string        // the gateway itself, if addr is a bridge to HTTP/2
 	logged  *safeBuffer   // what the gateway wrote to its log
 	later   *atomic.Int64 // by how much sign-in is ahead of the time, in ns
 	stop    func() error
@@ -234,11 +234,7 @@ func open(t testing.TB, o options) *world {
 	}
 	sign := w.signIn(logger)
 	w.sign = sign
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	w.addr = l.Addr().String()
+	l := w.openPort(t)
 	admin := o.admin
 	if admin == nil {
 		admin = http.NotFoundHandler()

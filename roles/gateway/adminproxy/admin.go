@@ -1,7 +1,6 @@
 package adminproxy
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -98,6 +97,7 @@ func (p *Proxy) relay(ctx *fasthttp.RequestCtx, raw string, id signin.Identity) 
 		web.Fail(ctx, cluster.Errorf(cluster.Unavailable, "The dashboard server is restarting."))
 		return
 	}
+	web.AfterStream(ctx, w.leave)
 	<-w.ready
 	for k, vs := range w.sent {
 		for i, v := range vs {
@@ -111,10 +111,10 @@ func (p *Proxy) relay(ctx *fasthttp.RequestCtx, raw string, id signin.Identity) 
 	ctx.SetStatusCode(w.status)
 	ctx.Response.ImmediateHeaderFlush = true // a feed may have nothing to say yet
 	if w.length > 0 && !ctx.IsHead() {
-		ctx.SetBodyStream(sizedBody{w}, w.length) // players and downloads need the length
+		ctx.SetBodyStream(relayedBody{w}, w.length) // players and downloads need the length
 		return
 	}
-	ctx.SetBodyStreamWriter(w.copyTo)
+	ctx.SetBodyStream(relayedBody{w}, -1)
 }
 
 // maxAdmin bounds what the dashboard may send, in bytes.
@@ -170,7 +170,10 @@ func (p *Proxy) start(h http.Handler, req *http.Request, id signin.Identity) *re
 			if what == nil {
 				return
 			}
-			w.WriteHeader(http.StatusInternalServerError) // too late if it had begun
+			if w.begun { // the browser must not take what it has for the whole response
+				_ = w.write.CloseWithError(errors.New("the dashboard's response was aborted"))
+			}
+			w.WriteHeader(http.StatusInternalServerError)
 			if err, ok := what.(error); !ok || !errors.Is(err, http.ErrAbortHandler) {
 				p.cfg.Logger.Error("the dashboard panicked", "path", req.URL.Path, "panic", what, "stack", string(debug.Stack()))
 			}
@@ -252,7 +255,7 @@ func (b *relayed) Write(p []byte) (int, error) {
 	return b.write.Write(p)
 }
 
-// Flush has nothing to hold back: copyTo flushes whatever it gets.
+// Flush has nothing to hold back: the server flushes a body of unknown length after every read.
 func (b *relayed) Flush() { b.WriteHeader(http.StatusOK) }
 
 func (b *relayed) finish() {
@@ -260,32 +263,13 @@ func (b *relayed) finish() {
 	_ = b.write.Close()
 }
 
-// copyTo ends when the handler does, or at the first write after the browser
-// has gone: then the request's context is over and the handler cannot write.
-func (b *relayed) copyTo(w *bufio.Writer) {
-	defer b.leave()
-	defer b.read.CloseWithError(errors.New("the browser disconnected"))
-	buf := make([]byte, 16<<10)
-	for {
-		n, err := b.read.Read(buf)
-		if n > 0 {
-			if _, werr := w.Write(buf[:n]); werr != nil || w.Flush() != nil {
-				return
-			}
-		}
-		if err != nil {
-			return
-		}
-	}
-}
+// relayedBody is what the handler writes. The server closes it when it has been sent, or at the
+// first write after the browser has gone.
+type relayedBody struct{ from *relayed }
 
-// sizedBody is a response body of known length. fasthttp closes it when it has been sent, or when the
-// browser has gone.
-type sizedBody struct{ from *relayed }
+func (s relayedBody) Read(p []byte) (int, error) { return s.from.read.Read(p) }
 
-func (s sizedBody) Read(p []byte) (int, error) { return s.from.read.Read(p) }
-
-func (s sizedBody) Close() error {
+func (s relayedBody) Close() error {
 	s.from.leave()
 	return s.from.read.Close()
 }

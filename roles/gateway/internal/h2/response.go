@@ -1,7 +1,6 @@
 package h2
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -47,7 +46,7 @@ func (s *sender) send(r *http.Request, resp *fasthttp.Response, t *ticket) error
 		}
 		return err
 	}
-	if bytes.HasPrefix(resp.Header.ContentType(), []byte("text/event-stream")) {
+	if length < 0 { // such as an event stream, which stays open as long as its page
 		t.yield()
 	}
 	if resp.ImmediateHeaderFlush {
