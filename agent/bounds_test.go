@@ -19,9 +19,13 @@ import (
 
 // bounds say which constants the rows of deploy/guide/limits.md are made of.
 var bounds = map[string][]string{
-	"Thumbnails":                                             {"roles/picture.maxShelf"},
-	"Connections":                                            {"cluster/listener.mostConnections", "cluster/listener.mostStrangers"},
-	"Time to send request headers":                           {"roles/gateway.headerWithin"},
+	"Thumbnails":                   {"roles/picture.maxShelf"},
+	"Connections":                  {"cluster/listener.mostConnections", "cluster/listener.mostStrangers"},
+	"Time to send request headers": {"roles/gateway.headerWithin"},
+	"Request header size":          {"roles/gateway.maxHeader"},
+	"Time to accept the next part of a response":             {"cluster/listener.StallTimeout"},
+	"HTTP/2 requests per connection":                         {"roles/gateway/internal/h2.maxStreams", "roles/gateway/internal/h2.maxRunning"},
+	"Memory for open HTTP/2 requests":                        {"roles/gateway/internal/h2.maxUserBytes"},
 	"Password attempts per username":                         {"roles/gateway/signin.pairBurst", "roles/gateway/signin.pairEvery", "roles/gateway/signin.nameBurst", "roles/gateway/signin.nameEvery"},
 	"Sign-ins waiting for a password check":                  {"roles/gateway/signin.maxWaiting"},
 	"Connected tabs and programs":                            {"roles/gateway/live.maxSockets"},

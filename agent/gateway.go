@@ -22,7 +22,7 @@ import (
 // openGateway listens where browsers come in: over TLS if there is a certificate.
 func (a *Agent) openGateway() (err error) {
 	if a.cfg.TLSCert != "" {
-		a.certificate, err = certificate.Load(certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, Host: a.options.Domain, TimeZone: a.options.TimeZone, Logger: a.cfg.Logger})
+		a.certificate, err = certificate.Load(certificate.Config{Cert: a.cfg.TLSCert, Key: a.cfg.TLSKey, DisableHTTP2: a.cfg.DisableHTTP2, Host: a.options.Domain, TimeZone: a.options.TimeZone, Logger: a.cfg.Logger})
 		if err != nil {
 			return err
 		}

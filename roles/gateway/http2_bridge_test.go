@@ -106,5 +106,7 @@ func newBridge(addr string, transport http.RoundTripper) http.Handler {
 		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/1.1 always supports it
 		w.Header()["Content-Type"] = nil
 		proxy.ServeHTTP(w, r)
+		_ = http.NewResponseController(w).Flush()
+		_ = r.Body.Close() // in full duplex, the body must be finished before the handler returns
 	})
 }

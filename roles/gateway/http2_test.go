@@ -10,11 +10,14 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 // TestOverHTTP2 repeats the limit and isolation tests, and those of streamed responses, over HTTP/2.
 // Add a test here if its result could depend on the protocol.
 func TestOverHTTP2(t *testing.T) {
+	race.SkipSlow(t)
 	for _, test := range []func(*testing.T){
 		// Isolation.
 		TestNobodyReachesAnothersThings, TestWhoIsRefused, TestPathsThatClimb, TestShutOut, TestHeaders,

@@ -515,7 +515,12 @@ func TestNobodyReachesAnothersThings(t *testing.T) {
 	}
 	c.alike(routes)
 	all := c.pairs(routes)
-	c.storm(all, max(storms(), c.requests.Load()))
+	if overHTTP2(t) { // every trial has been sent; a short storm mixes them with owners' requests on one connection
+		c.requests.Store(0)
+		c.storm(all, max(storms(), 500))
+	} else {
+		c.storm(all, max(storms(), c.requests.Load()))
+	}
 	for _, b := range c.owners[:3] {
 		for target, body := range c.belongs(b) {
 			if before[b.user][target] != body {

@@ -43,11 +43,20 @@ func newDoor(to *url.URL, _ net.Addr, s *screen) *door {
 	jar, _ := cookiejar.New(nil) // never fails
 	d := &door{to: to, guard: newGuard(), screen: s, jar: jar, queued: make(chan struct{}, 1)}
 	d.asks.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	carry := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // what the standard library says it is
+	d.asks.Transport = newTransport()
+	carry := newTransport()
 	carry.DialContext = d.patientDial
 	carry.MaxIdleConnsPerHost = 16
 	d.forward = &httputil.ReverseProxy{Rewrite: d.sign, Transport: carry, ModifyResponse: d.heard, ErrorHandler: d.failed, ErrorLog: quiet()}
 	return d
+}
+
+// newTransport returns a transport that notices a dead HTTP/2 connection, for example after a
+// laptop has changed networks. Otherwise every later request would wait on that connection too.
+func newTransport() *http.Transport {
+	t := http.DefaultTransport.(*http.Transport).Clone() //nolint:errcheck,forcetypeassert // what the standard library says it is
+	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: answerWithin, PingTimeout: silentFor / 2}
+	return t
 }
 
 // quiet is for what a program's broken connections make a server say.

@@ -5,6 +5,7 @@ package e2e_test
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"fmt"
 	"image"
@@ -12,7 +13,6 @@ import (
 	"io"
 	"io/fs"
 	"mime/multipart"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -80,9 +80,35 @@ func (a toll) String() string {
 // eve is a participant who means no good, and knows how.
 type eve struct {
 	*e2e.Client
-	addr string // of the gateway
-	http http.Client
+	addr string          // of the gateway
+	http [2]*http.Client // see bothProtocols
+	sent atomic.Int64
 	said [600]atomic.Int64 // answers, by status
+}
+
+// do alternates between HTTP/1.1 and HTTP/2.
+func (e *eve) do(req *http.Request) (*http.Response, error) { return e.http[e.sent.Add(1)%2].Do(req) }
+
+// stallStream sends a request over HTTP/2 and does not read the response. After a body's first
+// bytes, if there are any, it sends nothing more.
+func (e *eve) stallStream(ctx context.Context, method, path string, first []byte) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, e.Base+path, nil)
+	if err != nil {
+		return
+	}
+	if first != nil {
+		silence, end := io.Pipe()
+		context.AfterFunc(ctx, func() { _ = end.CloseWithError(ctx.Err()) })
+		req.Body, req.ContentLength = io.NopCloser(io.MultiReader(bytes.NewReader(first), silence)), 60_000_000
+	}
+	req.SetBasicAuth(e.User, e.Pass)
+	if resp, err := e.http[1].Do(req); err == nil {
+		e.said[resp.StatusCode].Add(1)
+		<-ctx.Done()
+		_ = resp.Body.Close()
+	}
 }
 
 func (e *eve) ask(ctx context.Context, method, path, kind string, body io.Reader) {
@@ -92,7 +118,7 @@ func (e *eve) ask(ctx context.Context, method, path, kind string, body io.Reader
 	}
 	req.SetBasicAuth(e.User, e.Pass)
 	req.Header.Set("Content-Type", kind)
-	resp, err := e.http.Do(req)
+	resp, err := e.do(req)
 	if err != nil {
 		e.said[0].Add(1)
 		return
@@ -116,7 +142,7 @@ func (e *eve) upload(ctx context.Context, name string, raw []byte, field, value 
 
 // stall opens a connection, says something and then nothing more.
 func (e *eve) stall(ctx context.Context, words string, more ...byte) {
-	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", e.addr)
+	c, err := (&tls.Dialer{Config: &tls.Config{RootCAs: trustedRoots}}).DialContext(ctx, "tcp", e.addr)
 	if err != nil {
 		return
 	}
@@ -149,15 +175,19 @@ func (e *eve) attacks() []attack {
 		{"answers that are not read", 40, func(ctx context.Context, _ int) {
 			e.stall(ctx, "GET /api/view?filename=p.png&type=input&channel=rgb HTTP/1.1\r\n"+auth+"\r\n")
 		}},
+		{"half a body, over HTTP/2", 10, func(ctx context.Context, _ int) { e.stallStream(ctx, http.MethodPost, "/api/userdata/half", large) }},
+		{"streams that are not read", 20, func(ctx context.Context, _ int) {
+			e.stallStream(ctx, http.MethodGet, "/api/view?filename=p.png&type=input&channel=rgb", nil)
+		}},
 		{"guesses", 20, func(ctx context.Context, n int) {
 			form := strings.NewReader(fmt.Sprintf("name=admin&password=%d", n))
-			req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+e.addr+"/login", form)
+			req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+e.addr+"/login", form)
 			if err != nil {
 				return
 			}
 			req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 			req.Header.Set("X-Forwarded-For", fmt.Sprintf("10.0.%d.%d", n/200%200, n%200))
-			if resp, err := e.http.Do(req); err == nil {
+			if resp, err := e.do(req); err == nil {
 				_ = resp.Body.Close()
 				e.said[resp.StatusCode].Add(1)
 			}
@@ -182,7 +212,7 @@ func (e *eve) attacks() []attack {
 		}},
 		{"sockets that do not read", 100, func(ctx context.Context, n int) {
 			h := http.Header{"Authorization": {"Basic " + base64.StdEncoding.EncodeToString([]byte(e.User+":"+e.Pass))}}
-			c, resp, err := websocket.DefaultDialer.DialContext(ctx, fmt.Sprintf("ws://%s/ws?clientId=eve%d", e.addr, n), h)
+			c, resp, err := websocket.DefaultDialer.DialContext(ctx, fmt.Sprintf("wss://%s/ws?clientId=eve%d", e.addr, n), h)
 			if err != nil {
 				if resp != nil {
 					e.said[resp.StatusCode].Add(1)
@@ -197,7 +227,7 @@ func (e *eve) attacks() []attack {
 	}
 }
 
-// TestAttack: a participant does all of that at once, and another works on. In its
+// TestAttack: a participant does all of that at once over both protocols, and another works on. In its
 // long form, `make attack`, it prints what the agent takes before, during and a minute
 // after ten minutes of it; they stand in deploy/guide/limits.md.
 func TestAttack(t *testing.T) {
@@ -205,9 +235,9 @@ func TestAttack(t *testing.T) {
 	if minutes, err := strconv.Atoi(os.Getenv("COMFYUME_ATTACK_MINUTES")); err == nil {
 		lasts, rest = time.Duration(minutes)*time.Minute, time.Minute
 	}
-	a := e2e.Start(t, e2e.Options{Wrap: fewDescriptors("2048")})
-	ann, door := a.Client("user001"), strings.TrimPrefix(a.URL, "http://")
-	e := &eve{Client: a.Client("user002"), addr: door, http: http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 50}}}
+	a := e2e.Start(t, e2e.Options{Wrap: fewDescriptors("2048"), Args: newAuthority(t).issue(2, 60), TLS: true})
+	ann, door := a.Client("user001"), strings.TrimPrefix(a.URL, "https://")
+	e := &eve{Client: a.Client("user002"), addr: door, http: bothProtocols(t, 50)}
 	ann.JSON(t, "GET", "/api/settings", nil, nil)
 	var picture bytes.Buffer // 64 MB of pixels in 80 kB
 	if err := png.Encode(&picture, image.NewNRGBA(image.Rect(0, 0, 4000, 4000))); err != nil {
@@ -246,8 +276,12 @@ func TestAttack(t *testing.T) {
 		}
 	}
 	all.Wait()
-	e.http.CloseIdleConnections()
-	e2e.Until(t, time.Minute, "the connections are gone", func() bool { return tollOf(t, a).descriptors < before.descriptors+30 })
+	e2e.Until(t, time.Minute, "the connections are gone", func() bool {
+		for _, client := range e.http { // dials that were under way add idle connections later
+			client.CloseIdleConnections()
+		}
+		return tollOf(t, a).descriptors < before.descriptors+30
+	})
 	<-time.After(rest)
 	after := tollOf(t, a)
 	var answers []string

@@ -29,11 +29,12 @@ func token(t *testing.T, a *e2e.Agent, user string) string {
 }
 
 // connected runs `comfyume-agent connect` until the test ends. said is what its terminal shows.
-func connected(t *testing.T, a *e2e.Agent, token string) (at string, pid int, said func() string) {
+func connected(t *testing.T, a *e2e.Agent, token string, env ...string) (at string, pid int, said func() string) {
 	t.Helper()
 	at = e2e.FreeAddr(t)
 	cmd := exec.Command(e2e.Binary(t), "connect", a.URL, "--listen", at)
 	cmd.Env = append(os.Environ(), "COMFYUME_TOKEN="+token)
+	cmd.Env = append(cmd.Env, env...)
 	screen, err := os.Create(filepath.Join(t.TempDir(), "screen"))
 	if err != nil {
 		t.Fatal(err)

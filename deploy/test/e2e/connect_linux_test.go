@@ -23,8 +23,9 @@ import (
 // script that waits for its job hears how it ends, though the gateway was started anew.
 func TestProgramsThatKnowOnlyHostAndPort(t *testing.T) {
 	t.Parallel()
-	a := e2e.Start(t, e2e.Options{Args: []string{"--comfyui-url", "sketch"}})
-	at, pid, said := connected(t, a, token(t, a, "user001"))
+	ca := newAuthority(t) // so requests use HTTP/2 and the WebSocket HTTP/1.1
+	a := e2e.Start(t, e2e.Options{Args: append(ca.issue(2, 60), "--comfyui-url", "sketch"), TLS: true})
+	at, pid, said := connected(t, a, token(t, a, "user001"), "SSL_CERT_FILE="+ca.dir+"/fullchain.pem")
 	program := &e2e.Client{Base: "http://" + at}
 	const film, most = 200 << 20, 30 << 20
 	before := peak(t, pid)

@@ -4,6 +4,7 @@ package e2e_test
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -26,8 +27,8 @@ func fewDescriptors(n string) []string {
 }
 
 // hold opens connections that say no more than word, and keeps them until the test
-// is over. It returns how many there were.
-func hold(t *testing.T, addr, word string, n int) (opened int) {
+// is over. It returns how many there were. Without a protocol, they do not start TLS.
+func hold(t *testing.T, addr, protocol, word string, n int) (opened int) {
 	t.Helper()
 	for range n {
 		c, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(t.Context(), "tcp", addr)
@@ -35,7 +36,11 @@ func hold(t *testing.T, addr, word string, n int) (opened int) {
 			return opened
 		}
 		t.Cleanup(func() { _ = c.Close() })
-		_, _ = io.WriteString(c, word)
+		var w io.Writer = c
+		if protocol != "" {
+			w = tls.Client(c, &tls.Config{RootCAs: trustedRoots, ServerName: "127.0.0.1", NextProtos: []string{protocol}, CurvePreferences: []tls.CurveID{tls.X25519}})
+		}
+		_, _ = io.WriteString(w, word)
 		opened++
 	}
 	return opened
@@ -46,29 +51,36 @@ func hold(t *testing.T, addr, word string, n int) (opened int) {
 // on, new ones come in, and the agent stays.
 func TestConnectionsThatSayNothing(t *testing.T) {
 	t.Parallel()
-	a := e2e.Start(t, e2e.Options{Wrap: fewDescriptors("600")})
-	door := strings.TrimPrefix(a.URL, "http://")
+	a := e2e.Start(t, e2e.Options{Wrap: fewDescriptors("600"), Args: newAuthority(t).issue(2, 60), TLS: true})
+	door := strings.TrimPrefix(a.URL, "https://")
 	ann := a.Client("user001")
 	ws := ann.Socket(t, "page")
 	if _, err := ws.Next(30 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	for _, word := range []string{"", "GET / HTTP/1.1\r\nHost: half", "POST /login HTTP/1.1\r\nHost: x\r\nContent-Length: 900\r\n\r\nname="} {
-		if n := hold(t, door, word, 700); n < 600 {
+	for _, silent := range []struct{ protocol, word string }{
+		{"", ""},
+		{"http/1.1", "GET / HTTP/1.1\r\nHost: half"},
+		{"http/1.1", "POST /login HTTP/1.1\r\nHost: x\r\nContent-Length: 900\r\n\r\nname="},
+		{"h2", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"}, // the preface and empty settings
+	} {
+		if n := hold(t, door, silent.protocol, silent.word, 700); n < 600 {
 			t.Fatalf("the door took %d connections", n)
 		}
 		ann.JSON(t, "GET", "/api/settings", nil, nil)
-		fresh := &http.Client{Transport: &http.Transport{}, Timeout: 10 * time.Second}
-		resp, err := fresh.Get(a.URL + "/healthz")
-		if got := statusOf(t, resp, err); got != http.StatusOK {
-			t.Errorf("/healthz: %d", got)
+		for _, fresh := range bothProtocols(t, 1) {
+			fresh.Timeout = 10 * time.Second
+			resp, err := fresh.Get(a.URL + "/healthz")
+			if got := statusOf(t, resp, err); got != http.StatusOK {
+				t.Errorf("/healthz: %d", got)
+			}
 		}
 	}
 	site, err := os.ReadFile(filepath.Join(a.StateDir, "site"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	hold(t, strings.TrimSpace(string(site)), "", 700)
+	hold(t, strings.TrimSpace(string(site)), "", "", 700)
 	if out, err := cli(t, a, "status"); err != nil {
 		t.Errorf("status beside 700 silent connections to the site: %v\n%s", err, out)
 	}
@@ -87,15 +99,12 @@ func TestConnectionsThatSayNothing(t *testing.T) {
 // TestSignInUnderAFlood: five hundred addresses guess the instructor's password as
 // fast as they can. The right password from a new address is accepted twenty times of twenty,
 // for a participant as well, without queueing behind the guesses: at most 50 of them, about three
-// seconds of hashing, are checked meanwhile.
+// seconds of hashing, are checked meanwhile. Guesses and sign-ins use both protocols.
 func TestSignInUnderAFlood(t *testing.T) {
 	const addresses, logins, guessesAhead = 500, 20, 50
-	a := e2e.Start(t, e2e.Options{})
-	client := &http.Client{
-		Transport:     &http.Transport{MaxIdleConnsPerHost: addresses + logins},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
-	login := func(ctx context.Context, name, password, from string) (int, error) {
+	a := e2e.Start(t, e2e.Options{Args: newAuthority(t).issue(2, 60), TLS: true})
+	clients := bothProtocols(t, addresses+logins)
+	login := func(ctx context.Context, client *http.Client, name, password, from string) (int, error) {
 		form := url.Values{"name": {name}, "password": {password}}
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, a.URL+"/login", strings.NewReader(form.Encode()))
 		if err != nil {
@@ -116,7 +125,7 @@ func TestSignInUnderAFlood(t *testing.T) {
 	for i := range addresses {
 		all.Go(func() {
 			for n := 0; flood.Err() == nil; n++ {
-				switch code, _ := login(flood, "admin", fmt.Sprint("guess ", i, n), fmt.Sprintf("10.%d.%d.7", i/200, i%200)); code {
+				switch code, _ := login(flood, clients[i%2], "admin", fmt.Sprint("guess ", i, n), fmt.Sprintf("10.%d.%d.7", i/200, i%200)); code {
 				case http.StatusUnauthorized:
 					looked.Add(1)
 				case http.StatusTooManyRequests:
@@ -135,7 +144,7 @@ func TestSignInUnderAFlood(t *testing.T) {
 			name, password = "user001", a.Client("user001").Pass
 		}
 		at, before := time.Now(), looked.Load()
-		code, err := login(t.Context(), name, password, fmt.Sprint("198.18.78.", i))
+		code, err := login(t.Context(), clients[i/4%2], name, password, fmt.Sprint("198.18.78.", i))
 		slowest = max(slowest, time.Since(at))
 		if ahead := looked.Load() - before; err == nil && code == http.StatusSeeOther && ahead <= guessesAhead {
 			in++

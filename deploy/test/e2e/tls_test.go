@@ -28,7 +28,7 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
 
-// authority issues certificates that http.DefaultClient trusts while the test runs.
+// authority issues certificates that http.DefaultClient and websocket.DefaultDialer trust.
 type authority struct {
 	t    *testing.T
 	dir  string
@@ -36,33 +36,47 @@ type authority struct {
 	key  *ecdsa.PrivateKey
 }
 
-func newAuthority(t *testing.T) *authority {
-	t.Helper()
-	a := &authority{t: t, dir: t.TempDir()}
+// testRoot is shared by all tests, because the default clients cannot be changed while tests run.
+var testRoot, trustedRoots = trustNewRoot()
+
+func trustNewRoot() (a authority, roots *x509.CertPool) {
 	var err error
 	if a.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
 	form := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority of a test"}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	der, err := x509.CreateCertificate(rand.Reader, form, form, &a.key.PublicKey, a.key)
 	if err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
 	if a.cert, err = x509.ParseCertificate(der); err != nil {
-		t.Fatal(err)
+		panic(err)
 	}
-	roots := x509.NewCertPool()
+	roots = x509.NewCertPool()
 	roots.AddCert(a.cert)
-	before := http.DefaultTransport
-	trusting := before.(*http.Transport).Clone()
-	trusting.TLSClientConfig = &tls.Config{RootCAs: roots}
-	http.DefaultTransport = trusting
-	websocket.DefaultDialer.TLSClientConfig = &tls.Config{RootCAs: roots} // the transport adds h2 to its own
-	t.Cleanup(func() {
-		trusting.CloseIdleConnections()
-		http.DefaultTransport, websocket.DefaultDialer.TLSClientConfig = before, nil
-	})
-	return a
+	// Separate configurations: the transport adds h2 to its own, and WebSockets need HTTP/1.1.
+	http.DefaultTransport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: roots}
+	websocket.DefaultDialer.TLSClientConfig = &tls.Config{RootCAs: roots}
+	return a, roots
+}
+
+func newAuthority(t *testing.T) *authority {
+	return &authority{t: t, dir: t.TempDir(), cert: testRoot.cert, key: testRoot.key}
+}
+
+// bothProtocols returns a client for HTTP/1.1 and one for HTTP/2. Neither follows redirects.
+func bothProtocols(t *testing.T, idleConns int) (clients [2]*http.Client) {
+	for i := range clients {
+		protocols := new(http.Protocols)
+		protocols.SetHTTP1(i == 0)
+		protocols.SetHTTP2(i == 1)
+		clients[i] = &http.Client{
+			Transport:     &http.Transport{Protocols: protocols, TLSClientConfig: &tls.Config{RootCAs: trustedRoots}, MaxIdleConnsPerHost: idleConns},
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		}
+		t.Cleanup(clients[i].CloseIdleConnections)
+	}
+	return clients
 }
 
 // issue writes the gateway's files anew: for 127.0.0.1 and the names.
@@ -154,7 +168,7 @@ func TestDoorOverTLS(t *testing.T) {
 	}
 	_ = resp.Body.Close()
 	got := resp.Header.Get("Set-Cookie")
-	if resp.StatusCode != 303 || !strings.HasPrefix(got, "__Host-comfyume=") || !strings.Contains(got, "secure") || resp.Header.Get("Strict-Transport-Security") == "" {
+	if resp.ProtoMajor != 2 || resp.StatusCode != 303 || !strings.HasPrefix(got, "__Host-comfyume=") || !strings.Contains(got, "secure") || resp.Header.Get("Strict-Transport-Security") == "" {
 		t.Errorf("sign-in: %d, %s, %s", resp.StatusCode, got, resp.Header)
 	}
 	if resp, err = browser.Get(a.URL + "/user001/api/settings"); err != nil || resp.StatusCode != 200 {

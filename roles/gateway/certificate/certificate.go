@@ -34,6 +34,8 @@ type Config struct {
 	TimeZone  func() cluster.TimeZone // of dates in messages. Nil or unset: UTC
 	Logger    *slog.Logger
 	Now       func() time.Time // nil: time.Now
+
+	DisableHTTP2 bool // offer only HTTP/1.1
 }
 
 // File is a certificate that is read from files. Safe for concurrent use.
@@ -159,8 +161,12 @@ func (f *File) sentence(err error) error {
 // TLS is how the gateway speaks: TLS 1.2 or 1.3, HTTP/2 or HTTP/1.1, whatever certificate is
 // served at that moment.
 func (f *File) TLS() *tls.Config {
+	protocols := []string{"h2", "http/1.1"}
+	if f.cfg.DisableHTTP2 {
+		protocols = []string{"http/1.1"}
+	}
 	return &tls.Config{
-		MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
+		MinVersion: tls.VersionTLS12, NextProtos: protocols,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			f.mu.RLock()
 			defer f.mu.RUnlock()

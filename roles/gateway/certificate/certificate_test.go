@@ -237,3 +237,16 @@ func TestHandshake(t *testing.T) {
 		shake.Wait()
 	}
 }
+
+func TestHTTP2CanBeDisabled(t *testing.T) {
+	now := time.Now()
+	at := newFiles(t)
+	at.put(issue(t, 1, now.Add(-time.Hour), now.AddDate(1, 0, 0), "door.test"))
+	f, err := certificate.Load(certificate.Config{Cert: at.cert, Key: at.key, DisableHTTP2: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if offered := f.TLS().NextProtos; len(offered) != 1 || offered[0] != "http/1.1" {
+		t.Errorf("the gateway offers %q", offered)
+	}
+}

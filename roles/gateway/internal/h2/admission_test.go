@@ -13,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/listener"
+	"github.com/ahelme/comfyume/deploy/test/race"
 )
 
 func (f *fixture) charged(user cluster.User) int64 { return f.server.budget.add(user, 0) }
@@ -41,6 +42,7 @@ func wantAll(t *testing.T, results <-chan result) {
 
 // All laptops share an address, none has been identified yet, and the open-file limit is 1024.
 func TestColdPageLoadsOfAClassAreNeverRefused(t *testing.T) {
+	race.SkipSlow(t)
 	const laptops, requests = 20, 430
 	limits := listener.Limits{All: 693, Strangers: 346, PerAddress: 173}
 	var running atomic.Int64
