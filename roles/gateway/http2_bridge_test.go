@@ -106,7 +106,9 @@ func newBridge(addr string, transport http.RoundTripper) http.Handler {
 		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/1.1 always supports it
 		w.Header()["Content-Type"] = nil
 		proxy.ServeHTTP(w, r)
-		_ = http.NewResponseController(w).Flush()
-		_ = r.Body.Close() // in full duplex, the body must be finished before the handler returns
+		if r.ContentLength != 0 { // in full duplex, the body must be finished before the handler returns
+			_ = http.NewResponseController(w).Flush()
+			_ = r.Body.Close()
+		}
 	})
 }

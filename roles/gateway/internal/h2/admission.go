@@ -15,13 +15,13 @@ import (
 const (
 	// maxRunning is how many requests of a connection hold a file and buffers at once. The others
 	// wait here, which costs no round trip. Uploads and responses of unknown length don't count.
-	maxRunning = 32
+	maxRunning = 24
 	// retryEvery is how often a connection asks again when the listener has no room.
 	retryEvery = 100 * time.Millisecond
 
 	// maxUserBytes bounds the memory that one user's open streams can occupy, in headers, goroutines
 	// and unread bodies. Everyone who is not signed in shares one such budget. It has room for
-	// 30 connections with maxStreams each.
+	// 50 connections with maxStreams each.
 	maxUserBytes = 128 << 20
 	// streamBytes is what an open stream is charged, in addition to its headers and body.
 	streamBytes = 16 << 10
