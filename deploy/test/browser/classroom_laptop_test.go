@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,13 +23,14 @@ const pause = 3 * time.Second
 // laptop is a signed-in browser with an empty cache, alone on the classroom's link.
 type laptop struct {
 	*browser.Page
-	b        *testing.B
-	site     *site
-	user     string
-	origin   string // the site's address across the link
-	home     string // where signing in leads
-	link     *slowlink.Link
-	recorder browser.Recorder
+	b         *testing.B
+	site      *site
+	user      string
+	origin    string // the site's address across the link
+	home      string // where signing in leads
+	link      *slowlink.Link
+	recorder  browser.Recorder
+	measuring atomic.Bool
 }
 
 // across returns a new link to the site, and the site's origin at the classroom's end.
@@ -44,7 +46,7 @@ func (c *classroom) newLaptop(b *testing.B, s *site, user string) *laptop {
 	l := &laptop{b: b, site: s, user: user}
 	if *classroomLockstep {
 		l.link, l.origin = s.across(b, slowlink.Config{Lockstep: true})
-		stepWhenIdle(b, l.link)
+		stepWhenIdle(b, l.link, &l.measuring)
 	} else {
 		l.link, l.origin = s.across(b, slowlink.Classroom)
 	}
@@ -92,6 +94,8 @@ func (l *laptop) visitTwice(name, path, ready string) (cold, warm load) {
 
 // measure times an action until a JavaScript condition is true.
 func (l *laptop) measure(name string, action func(), ready string) load {
+	l.measuring.Store(true)
+	defer l.measuring.Store(false)
 	l.link.Reset()
 	began := time.Now()
 	action()

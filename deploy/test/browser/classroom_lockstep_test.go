@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,10 +17,12 @@ import (
 
 // stepWhenIdle drives a lockstep link until the benchmark ends. A round trip ends when the browser and the servers have
 // been idle for long enough since the last byte was delivered. Time spent computing, or waiting for a CPU, does not count.
-func stepWhenIdle(b *testing.B, link *slowlink.Link) {
+// Between measurements it holds nothing back.
+func stepWhenIdle(b *testing.B, link *slowlink.Link, measuring *atomic.Bool) {
 	const (
 		interval    = 17 * time.Millisecond
-		idleSamples = 12 // long enough for a page's short timers to fire
+		idleSamples = 12              // long enough for a page's short timers to fire
+		longestHold = 8 * time.Second // any longer, and the WebSocket's handshake times out
 	)
 	if lists, _ := filepath.Glob("/proc/self/task/*/children"); len(lists) == 0 {
 		b.Fatal("LOCKSTEP=1 needs Linux's /proc/PID/task/TID/children")
@@ -27,15 +30,16 @@ func stepWhenIdle(b *testing.B, link *slowlink.Link) {
 	ctx := b.Context()
 	go func() {
 		var last slowlink.Stats
+		stepped := time.Now()
 		for idle := 0; ctx.Err() == nil; time.Sleep(interval) {
 			if stats := link.Stats(); stats != last {
 				last, idle = stats, 0
-			} else if !descendantBusy("self") {
+			} else if measuring.Load() && !descendantBusy("self") {
 				idle++
 			}
-			if idle == idleSamples {
+			if idle == idleSamples || !measuring.Load() || time.Since(stepped) > longestHold {
 				link.Step()
-				idle = 0
+				idle, stepped = 0, time.Now()
 			}
 		}
 	}()
