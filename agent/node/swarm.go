@@ -153,11 +153,17 @@ func (s *Node) leader() cluster.NodeID {
 
 // otherCores are the other nodes that may hold the table, those online first.
 func (s *Node) otherCores() []cluster.NodeID {
+	cores, _ := s.findCores() // Callers ask again later.
+	return cores
+}
+
+// findCores is otherCores with the reason why discovery failed.
+func (s *Node) findCores() ([]cluster.NodeID, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	all, err := s.Reach.Peers(ctx)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	all = slices.DeleteFunc(all, func(p tailnet.Peer) bool { return !slices.Contains(p.Tags, cluster.TagCore) || !p.Online })
 	slices.SortFunc(all, func(a, b tailnet.Peer) int {
@@ -167,7 +173,7 @@ func (s *Node) otherCores() []cluster.NodeID {
 	for i, p := range all {
 		out[i] = p.ID
 	}
-	return out
+	return out, nil
 }
 
 // targets are the core nodes, for links.
@@ -208,9 +214,33 @@ func (s *Node) AtGateway(ctx context.Context, v peer.Verb, in, out any) error {
 // Holders are the other nodes that keep blobs, nearest first. Among equally near ones, gateways
 // come before those that are there for backups.
 func (s *Node) Holders() []cluster.NodeID {
-	return s.Links.Nearest(append(s.Gateways(), slices.DeleteFunc(s.otherCores(), func(id cluster.NodeID) bool {
-		return s.hasRole(id, cluster.Gateway) || !s.hasRole(id, cluster.Backup)
-	})...))
+	holders, _ := s.FindHolders() // Callers treat none as unavailable.
+	return holders
+}
+
+// FindHolders is Holders with the reason why discovery failed. A workshop's only storage server
+// needs no discovery to know that there is no other.
+func (s *Node) FindHolders() ([]cluster.NodeID, error) {
+	cores, err := s.findCores()
+	if err != nil {
+		if s.Core != nil && !slices.ContainsFunc(s.Core.Machine.Nodes(), s.isOtherHolder) {
+			return nil, nil
+		}
+		return nil, err
+	}
+	var gateways, backups []cluster.NodeID
+	for _, id := range cores {
+		if s.hasRole(id, cluster.Gateway) {
+			gateways = append(gateways, id)
+		} else if s.hasRole(id, cluster.Backup) {
+			backups = append(backups, id)
+		}
+	}
+	return s.Links.Nearest(append(gateways, backups...)), nil
+}
+
+func (s *Node) isOtherHolder(n state.Node) bool {
+	return n.ID != s.Self.ID && n.Left == 0 && (n.HasRole(cluster.Gateway) || n.HasRole(cluster.Backup))
 }
 
 // Said is this node's report, for the others and for its own page.

@@ -28,6 +28,9 @@ type Depot struct {
 	Logger  *slog.Logger // nil: what other machines do wrong is not logged
 	// Acks is how many holders Keep waits for, if that many are online; 0 means one.
 	Acks int
+	// FindHolders is Holders for Replicate, which must not mistake a failed search for there
+	// being none. Nil means Holders.
+	FindHolders func() ([]cluster.NodeID, error)
 
 	taken     sync.Map // see progress
 	confirmed sync.Map // the blobCopy of each blob that waits for a second one, so that it is not sent again
@@ -64,7 +67,14 @@ func (d *Depot) Keep(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
 // Replicate copies a blob to one other holder, if any is online, and leaves it here. It is for a
 // node that is a holder itself.
 func (d *Depot) Replicate(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
-	holders := d.Holders()
+	find := d.FindHolders
+	if find == nil {
+		find = func() ([]cluster.NodeID, error) { return d.Holders(), nil }
+	}
+	holders, err := find()
+	if err != nil {
+		return cluster.Errorf(cluster.Unavailable, "%v: %v", errOneCopy, err)
+	}
 	if len(holders) == 0 {
 		return nil
 	}
@@ -85,8 +95,9 @@ func (d *Depot) send(ctx context.Context, l jobs.Lease, ref cluster.Ref, f blob.
 		}
 	}
 	want = max(1, min(want, len(holders)))
+	var sent atomic.Bool
 	copies, failures := d.hedge(ctx, holders, want, func(ctx context.Context, node cluster.NodeID) error {
-		if _, confirmed := d.confirmed.Load(blobCopy{ref, node}); confirmed {
+		if _, confirmed := d.confirmed.Load(blobCopy{l, ref, node}); confirmed {
 			return nil
 		}
 		got, err := d.carrier().send(ctx, node, ref, countedFile{f, d.progress(node)}, list, l)
@@ -97,7 +108,8 @@ func (d *Depot) send(ctx context.Context, l jobs.Lease, ref cluster.Ref, f blob.
 			return mismatchError{cluster.Errorf(cluster.Unavailable, "the data stored by machine %s does not match what was sent", node)}
 		}
 		d.progress(node).Add(minProgress)
-		d.confirmed.Store(blobCopy{ref, node}, true)
+		d.confirmed.Store(blobCopy{l, ref, node}, true)
+		sent.Store(true)
 		return nil
 	})
 	switch {
@@ -107,17 +119,26 @@ func (d *Depot) send(ctx context.Context, l jobs.Lease, ref cluster.Ref, f blob.
 	default:
 		err = explain(copies, failures)
 	}
-	if !errors.Is(err, errOneCopy) {
+	forget := func() {
 		for _, node := range holders {
-			d.confirmed.Delete(blobCopy{ref, node})
+			d.confirmed.Delete(blobCopy{l, ref, node})
 		}
+	}
+	switch {
+	case !errors.Is(err, errOneCopy):
+		forget()
+	case sent.Load():
+		context.AfterFunc(ctx, forget) // The attempt may end before it tries again.
 	}
 	return err
 }
 
+// blobCopy is a holder's confirmation. It counts only for its lease: a holder may delete the blobs
+// of an attempt that has ended.
 type blobCopy struct {
-	ref  cluster.Ref
-	node cluster.NodeID
+	lease jobs.Lease
+	ref   cluster.Ref
+	node  cluster.NodeID
 }
 
 // mismatchError says that a holder stored other bytes than were sent.

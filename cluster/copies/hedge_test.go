@@ -1,6 +1,7 @@
 package copies_test
 
 import (
+	"net"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob/blobtest"
+	"github.com/ahelme/comfyume/cluster/copies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
@@ -113,5 +115,46 @@ func TestHolderKeepsItsOwnCopyWhenItReplicates(t *testing.T) {
 		}
 		blobtest.Expect(t, m.local, ref, raw)
 		blobtest.Expect(t, m.sources[0].store, ref, raw)
+	})
+}
+
+func TestReplicateWaitsWhileDiscoveryFails(t *testing.T) {
+	depot := copies.Depot{
+		Holders:     func() []cluster.NodeID { return nil },
+		FindHolders: func() ([]cluster.NodeID, error) { return nil, net.ErrClosed },
+	}
+	if err := depot.Replicate(t.Context(), jobs.Lease{}, blobtest.Digest(nil)); cluster.CodeOf(err) != cluster.Unavailable {
+		t.Errorf("Replicate returned %v", err)
+	}
+}
+
+func TestCopyConfirmedToAnEarlierAttemptDoesNotCount(t *testing.T) {
+	raw := []byte("a result")
+	ref := blobtest.Digest(raw)
+	var back atomic.Bool
+	away := func(_ *source, next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if !back.Load() {
+				panic(http.ErrAbortHandler)
+			}
+			next.ServeHTTP(w, r)
+		})
+	}
+	at(t, fair{harms: []harm{nil, away}}, func(t *testing.T, m *market) {
+		keep(t, m.local, raw)
+		m.depot.Acks = 2
+		if err := m.depot.Keep(t.Context(), jobs.Lease{Epoch: 1}, ref); cluster.CodeOf(err) != cluster.Unavailable {
+			t.Errorf("with one copy, Keep returned %v", err)
+		}
+		if err := m.sources[0].store.Remove(ref); err != nil {
+			t.Error(err)
+		}
+		back.Store(true)
+		if err := m.depot.Keep(t.Context(), jobs.Lease{Epoch: 2}, ref); err != nil {
+			t.Error(err)
+		}
+		for _, s := range m.sources {
+			blobtest.Expect(t, s.store, ref, raw)
+		}
 	})
 }
