@@ -138,7 +138,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		return err
 	}
 	cfg := gpu.Config{
-		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Deliver: work.Deliver, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush,
+		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Deliver: work.Deliver, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush, FlushAll: n.Links.FlushAll,
 		Register: func(ctx context.Context, row models.Worker) error { return work.Register(ctx, row) }, Logger: f.cfg.Logger,
 		Proxies: f.proxies.Make, LateProxies: n.AcceptsLateProxies, Key: key, Version: f.cfg.FixedComfyUIVersion(), Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
 	}
@@ -159,7 +159,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	if n.Core != nil {
 		cfg.Await = f.await
 	}
-	depot := &copies.Depot{Client: n.Client, Local: n.Blobs, Holders: n.Holders, Acks: f.cfg.BlobAck, Logger: f.cfg.Logger}
+	depot := &copies.Depot{Client: n.Client, Local: n.Blobs, Holders: n.Holders, FindHolders: n.FindHolders, Acks: f.cfg.BlobAck, Logger: f.cfg.Logger}
 	switch {
 	case !f.cfg.Has(cluster.Gateway):
 		cfg.Depot = transfer.LimitedDepot{Depot: depot, Slots: f.uploads}

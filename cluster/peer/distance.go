@@ -73,9 +73,9 @@ func (l *Links) Nearest(nodes []cluster.NodeID) []cluster.NodeID {
 	return nodes
 }
 
-// nearGateways returns the links to the gateways that are about as near as the nearest, which
-// may be this node's own. The caller holds l.mu.
-func (l *Links) nearGateways() (near []*link) {
+// awaitedGateways returns the links to the gateways that are about as near as the nearest, which
+// may be this node's own. With distant, it adds all others that answer. The caller holds l.mu.
+func (l *Links) awaitedGateways(distant bool) (awaited []*link) {
 	trips, shortest := map[*link]time.Duration{}, unreachable
 	if l.cfg.Gateway {
 		shortest = 0
@@ -87,9 +87,9 @@ func (l *Links) nearGateways() (near []*link) {
 		}
 	}
 	for k, trip := range trips {
-		if trip-shortest <= nearWithin {
-			near = append(near, k)
+		if trip-shortest <= nearWithin || distant && trip != unreachable {
+			awaited = append(awaited, k)
 		}
 	}
-	return near
+	return awaited
 }

@@ -59,7 +59,17 @@ func TestDistantOrSilentGatewayIsNeitherPreferredNorAwaited(t *testing.T) {
 			}
 		}
 		time.Sleep(time.Second / 2)
+		checkAll := func(when string, want time.Duration) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			began := time.Now()
+			if links.FlushAll(ctx); time.Since(began) != want {
+				t.Errorf("%s: FlushAll took %s, want %s", when, time.Since(began), want)
+			}
+		}
 		check("all connected", near, "server", "annex", "mac")
+		checkAll("all connected", far)
 		asleep["server"].Store(true)
 		asleep["annex"].Store(true)
 		time.Sleep(5 * time.Second)
@@ -69,5 +79,7 @@ func TestDistantOrSilentGatewayIsNeitherPreferredNorAwaited(t *testing.T) {
 		check("the server is back", near, "server", "mac", "annex")
 		asleep["mac"].Store(true)
 		check("the Mac has just fallen asleep", near, "server", "mac", "annex")
+		time.Sleep(5 * time.Second)
+		checkAll("the Mac is silent", near)
 	})
 }

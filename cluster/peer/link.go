@@ -95,10 +95,15 @@ func (l *Links) Tell(e jobs.Event) {
 
 // Flush waits until the nearest gateways have handled what was published before, or ctx ends.
 // It does not wait for a distant or silent gateway while there is a nearer one.
-func (l *Links) Flush(ctx context.Context) {
+func (l *Links) Flush(ctx context.Context) { l.flush(ctx, false) }
+
+// FlushAll is Flush that also waits for distant gateways, unless they are silent.
+func (l *Links) FlushAll(ctx context.Context) { l.flush(ctx, true) }
+
+func (l *Links) flush(ctx context.Context, distant bool) {
 	l.mu.Lock()
 	var acks []<-chan struct{}
-	for _, k := range l.nearGateways() {
+	for _, k := range l.awaitedGateways(distant) {
 		acks = append(acks, k.sync())
 	}
 	l.mu.Unlock()

@@ -63,6 +63,8 @@ type attempt struct {
 
 	tracker *progress.Tracker // of the whole job; set by prepare
 
+	resultFrames bool // it has sent frames that must not be dropped
+
 	rejoined bool            // the connection was made anew, and no progress was heard since
 	shown    map[string]bool // nodes whose output was published
 }

@@ -164,7 +164,11 @@ func (a *attempt) finish(ctx context.Context, e outcome.Ending, past *comfy.Hist
 	a.tell.MayTell()
 	// A gateway tells the end when it sees the row: it must have all before it.
 	flush, cancel := context.WithTimeout(ctx, flushWithin)
-	a.w.cfg.Flush(flush)
+	if a.resultFrames {
+		a.w.cfg.FlushAll(flush)
+	} else {
+		a.w.cfg.Flush(flush)
+	}
 	cancel()
 	a.closing.Store(true)
 	if err := a.w.insist(ctx, func(ctx context.Context) error { return a.w.cfg.Queue.Finish(ctx, f) }); err != nil {

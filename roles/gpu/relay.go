@@ -202,7 +202,9 @@ func (a *attempt) frame(f events.Frame) {
 		own.Payload = []byte(a.Undo.Plain(string(own.Payload)))
 		own.Raw = own.Encode()
 	}
-	a.tell.Frame(own, own.Preview() && a.Class != saver)
+	droppable := own.Preview() && a.Class != saver
+	a.resultFrames = a.resultFrames || !droppable
+	a.tell.Frame(own, droppable)
 }
 
 // executed brings a node's files home, then tells of them.

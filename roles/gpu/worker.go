@@ -113,6 +113,9 @@ type Config struct {
 	// Flush waits until the pages' gateways have what was published. It gives up
 	// after a while on one that does not answer. Nil means that they have.
 	Flush func(ctx context.Context)
+	// FlushAll is Flush that includes distant gateways. It is for jobs that sent
+	// frames which history cannot restore. Nil means Flush.
+	FlushAll func(ctx context.Context)
 	// Register enters the worker or its new capabilities. Nil means that nobody
 	// wants to know.
 	Register func(ctx context.Context, w models.Worker) error
@@ -213,6 +216,9 @@ func New(cfg Config) (*Worker, error) {
 	}
 	if cfg.Flush == nil {
 		cfg.Flush = func(context.Context) {}
+	}
+	if cfg.FlushAll == nil {
+		cfg.FlushAll = cfg.Flush
 	}
 	if cfg.Publish == nil {
 		cfg.Publish = func(jobs.Event) {}
