@@ -184,7 +184,7 @@ func ahead(t *jobs.Table, j *jobs.Job) (yes bool) {
 // for each of those one whose worker can run it and that loses least, not on a
 // worker that skip names. A worker that is idle and can run it, or one that is being
 // emptied (coming), makes one fewer necessary. Nothing is stopped for a job that could
-// not begin then.
+// not begin then. On a shared GPU, all the jobs that keep it from fitting stop together.
 func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job) {
 	urgent := Urgent(v.Jobs, v.Class.Mode)
 	if len(urgent) == 0 || v.Paused.All {
@@ -212,23 +212,26 @@ func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job
 			coming--
 			continue
 		}
-		victim := func(suits func(jobs.Claim) bool) int {
-			return slices.IndexFunc(active, func(j jobs.Job) bool {
-				if !j.Preemptible(false) || skip[j.Worker] || j.Priority == jobs.Instructor {
-					return false
-				}
-				return slices.ContainsFunc(v.Busy, func(c jobs.Claim) bool { return c.Worker == j.Worker && v.takes(c) && suits(c) })
-			})
+		stoppable := slices.DeleteFunc(slices.Clone(active), func(j jobs.Job) bool {
+			return !j.Preemptible(false) || skip[j.Worker] || j.Priority == jobs.Instructor
+		})
+		var fewest []jobs.Job // if it stays empty, another urgent job may still find a worker
+		for _, j := range stoppable {
+			at := slices.IndexFunc(v.Busy, func(c jobs.Claim) bool { return c.Worker == j.Worker && v.takes(c) && could(c) })
+			if at < 0 {
+				continue
+			}
+			if others, ok := r.vram.blockers(v.Busy[at], &u, stoppable); ok && (fewest == nil || len(others)+1 < len(fewest)) {
+				fewest = append(others, j)
+			}
+			if len(fewest) == 1 {
+				break
+			}
 		}
-		i := victim(fits)
-		if i < 0 {
-			i = victim(could) // A shared GPU is emptied one job at a time.
-		}
-		if i < 0 {
-			continue // another may find a worker
-		}
-		out = append(out, active[i])
-		active = slices.Delete(active, i, i+1)
+		out = append(out, fewest...)
+		active = slices.DeleteFunc(active, func(j jobs.Job) bool {
+			return slices.ContainsFunc(fewest, func(stopped jobs.Job) bool { return stopped.ID == j.ID })
+		})
 	}
 	return out
 }

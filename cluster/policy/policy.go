@@ -41,6 +41,8 @@ type View struct {
 	// Busy are the other workers that are there. A job that already failed on an
 	// idle worker waits for one of these if it has not been tried there.
 	Busy []jobs.Claim
+	// Vacated are workers whose jobs are assumed to have stopped: these hold no GPU memory.
+	Vacated []cluster.WorkerID
 	// Coming are assignments that are decided and not in the table yet: they count
 	// as if they were. One that is there by now counts once.
 	Coming []jobs.Assign

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -38,7 +39,7 @@ func newVRAM(v *View) (m vram) {
 	}
 	if m.gpus != nil {
 		v.Jobs.Held(func(j *jobs.Job) bool {
-			if j.GpuDone == 0 {
+			if j.GpuDone == 0 && !slices.Contains(v.Vacated, j.Worker) {
 				m.add(j, j.Worker)
 			}
 			return true
@@ -67,6 +68,29 @@ func (m *vram) fits(c jobs.Claim, j *jobs.Job) bool {
 		}
 	}
 	return (!g.reserved || m.waiting[j.ID] == g) && g.Fits(j.Form, others)
+}
+
+// blockers returns the other workers' jobs that must stop for j to fit on a worker, sparing the
+// last of stoppable first. It reports false if stopping all of them would not be enough.
+func (m *vram) blockers(c jobs.Claim, j *jobs.Job, stoppable []jobs.Job) (out []jobs.Job, ok bool) {
+	if m.fits(c, j) {
+		return nil, true
+	}
+	trial := *m
+	trial.needs = maps.Clone(m.needs)
+	for _, other := range stoppable {
+		delete(trial.needs, other.Worker)
+	}
+	if !trial.fits(c, j) {
+		return nil, false
+	}
+	for _, other := range slices.Backward(stoppable) {
+		if trial.needs[other.Worker] = m.needs[other.Worker]; !trial.fits(c, j) {
+			delete(trial.needs, other.Worker)
+			out = append(out, other)
+		}
+	}
+	return out, true
 }
 
 // reserveGPU is for a job whose turn it is and that fits nowhere. It keeps later jobs off the GPU

@@ -3,6 +3,7 @@ package policy_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,7 +14,7 @@ import (
 
 const vramNow = 1_000_000
 
-var peaks = map[string]int64{"small": 6, "medium": 12, "large": 20, "huge": 30}
+var peaks = map[string]int64{"small": 6, "medium": 12, "wide": 16, "large": 20, "huge": 30}
 
 // sharing returns the claim of worker a1, a2 or a3 on GPU a, and likewise for other letters.
 func sharing(name string) jobs.Claim {
@@ -108,6 +109,37 @@ func TestUrgentJobStopsAnotherForItsMemory(t *testing.T) {
 		v := policy.View{Jobs: queue(runningOn(1, "medium", "a1"), urgent), Now: vramNow, Idle: allSharing("a2"), Busy: allSharing("a1")}
 		if got := policy.Victims(v, 0, nil); len(got) != want {
 			t.Errorf("%d jobs are stopped for a %s one, want %d", len(got), form, want)
+		}
+	}
+}
+
+func TestUrgentJobEmptiesOneGPUOrStopsNothing(t *testing.T) {
+	small := func(n int, w cluster.WorkerID) jobs.Job { // A higher n has less to lose.
+		return with(runningOn(n, "small", w), func(j *jobs.Job) { j.Started += int64(n) })
+	}
+	protected := with(small(1, "a1"), func(j *jobs.Job) { j.Preempted = true })
+	for _, c := range []struct {
+		name, form string
+		rows       []jobs.Job
+		want       string
+	}{
+		{"a job that cannot be stopped stays", "new", []jobs.Job{protected, small(2, "a2")}, ""},
+		{"another GPU can be emptied", "new", []jobs.Job{protected, small(2, "b1"), small(3, "b2"), small(4, "a2")}, "b1 b2"},
+		{"one GPU only", "new", []jobs.Job{small(1, "a1"), small(2, "b1"), small(3, "b2"), small(4, "a2")}, "a1 a2"},
+		{"the fewest jobs", "new", []jobs.Job{small(1, "b1"), small(2, "a1"), small(3, "a2")}, "b1"},
+		{"it fits beside the job that stays", "wide", []jobs.Job{protected, small(2, "a2"), small(3, "a3")}, "a2 a3"},
+	} {
+		urgent := with(shaped(9, c.form), func(j *jobs.Job) { j.Urgent, j.Order = true, -1 })
+		v := policy.View{Jobs: queue(append(c.rows, urgent)...), Now: vramNow}
+		for _, j := range c.rows {
+			v.Busy = append(v.Busy, sharing(string(j.Worker)))
+		}
+		var got []string
+		for _, j := range policy.Victims(v, 0, nil) {
+			got = append(got, string(j.Worker))
+		}
+		if slices.Sort(got); strings.Join(got, " ") != c.want {
+			t.Errorf("%s: stopped %v, want %q", c.name, got, c.want)
 		}
 	}
 }

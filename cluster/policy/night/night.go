@@ -119,15 +119,12 @@ func (v *View) only(idle ...jobs.Claim) policy.View {
 }
 
 // Stops are the dailies that must make room now: all when the night or its budget is over, else
-// one for each job that could begin in its place, those that lose least.
+// one for each job that could begin in its place, those that lose least. On a shared GPU, one job
+// may need several to stop.
 func Stops(v View) (out []*dailies.Yield) {
 	night := v.Dailies.Night(v.Now)
 	over := !night.Open(v.Now) || night.Budget > 0 && night.Spent > night.Budget+night.Budget/100
-	type render struct {
-		id  jobs.ID
-		job jobs.Job
-	}
-	var all []render
+	var all, spared []render
 	held := map[cluster.WorkerID]bool{}
 	for _, j := range v.Jobs.Active() {
 		held[j.Worker] = held[j.Worker] || j.GpuDone == 0 && (j.Priority != jobs.Overnight || j.State != jobs.Cancelling)
@@ -137,7 +134,7 @@ func Stops(v View) (out []*dailies.Yield) {
 			continue
 		}
 		if j, _ := v.Jobs.Job(d.Last()); j.State != jobs.Storing && j.State != jobs.Cancelling {
-			all = append(all, render{d.Job.ID, j})
+			all = append(all, render{id: d.Job.ID, job: j})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b render) int { return cmp.Compare(b.job.Assigned, a.job.Assigned) })
@@ -148,19 +145,72 @@ func Stops(v View) (out []*dailies.Yield) {
 	for _, r := range all {
 		at := slices.IndexFunc(v.Busy, func(c jobs.Claim) bool { return c.Worker == r.job.Worker })
 		if !over && (r.job.Started == 0 || night.Pays(r.job.Price)) { // one that lost its worker goes to any other
-			if at < 0 || v.served(append(slices.Clone(free), v.Busy[at])) <= v.served(free) {
+			if at < 0 {
 				continue
 			}
-			free = append(free, v.Busy[at])
+			if r.claim = v.Busy[at]; v.served(free, r) <= v.served(free) {
+				spared = append(spared, r)
+				continue
+			}
+			free = append(free, r.claim)
 		}
 		out = append(out, &dailies.Yield{ID: r.id})
+	}
+	for _, group := range bySharedGPU(spared) {
+		for _, r := range v.inTheWay(free, group) {
+			free, out = append(free, r.claim), append(out, &dailies.Yield{ID: r.id})
+		}
 	}
 	return out
 }
 
-// served counts the jobs that would begin if these workers were idle.
-func (v *View) served(idle []jobs.Claim) (n int) {
-	for _, a := range policy.Pick(v.only(idle...)) {
+// render is a daily that has a worker.
+type render struct {
+	id    jobs.ID
+	job   jobs.Job
+	claim jobs.Claim
+}
+
+// bySharedGPU groups the renders on shared GPUs, keeping their order.
+func bySharedGPU(all []render) (groups [][]render) {
+	for _, r := range all {
+		if r.claim.Shared == nil {
+			continue
+		}
+		i := slices.IndexFunc(groups, func(g []render) bool { return slices.Contains(r.claim.Shared.Workers, g[0].job.Worker) })
+		if i < 0 {
+			i, groups = len(groups), append(groups, nil)
+		}
+		groups[i] = append(groups[i], r)
+	}
+	return groups
+}
+
+// inTheWay returns those of one GPU's renders that must stop together for more jobs to begin.
+// It spares the last ones first.
+func (v *View) inTheWay(free []jobs.Claim, group []render) []render {
+	most := v.served(free, group...)
+	if most <= v.served(free) {
+		return nil
+	}
+	for i := len(group) - 1; i >= 0; i-- {
+		if fewer := slices.Delete(slices.Clone(group), i, i+1); v.served(free, fewer...) >= most {
+			group = fewer
+		}
+	}
+	return group
+}
+
+// served counts the jobs that would begin if these workers were idle and these renders had stopped.
+func (v *View) served(idle []jobs.Claim, stopped ...render) (n int) {
+	view := v.only(slices.Clone(idle)...)
+	for _, r := range stopped {
+		view.Idle = append(view.Idle, r.claim)
+	}
+	for _, c := range view.Idle {
+		view.Vacated = append(view.Vacated, c.Worker)
+	}
+	for _, a := range policy.Pick(view) {
 		if j, _ := v.Jobs.Job(a.Lease.Job); j.Priority != jobs.Overnight {
 			n++
 		}
