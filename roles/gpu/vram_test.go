@@ -49,8 +49,9 @@ func TestJobKeepsItsLeaseWhileWaitingForGPUMemoryAndCanBeCancelled(t *testing.T)
 }
 
 func TestOnlyAnUncachedRunCountsAsAMeasurement(t *testing.T) {
-	const graph = `{"1":{"class_type":"Thing","inputs":{"images":["2",0]}},"2":{"class_type":"VAEDecode","inputs":{}}}`
-	for cached, want := range map[string]bool{`[]`: true, `["2"]`: false} {
+	const graph = `{"1":{"class_type":"Thing","inputs":{"images":["2",0],"positive":["3",0],"negative":["4",0]}},"2":{"class_type":"VAEDecode","inputs":{}},
+		"3":{"class_type":"CLIPTextEncode","inputs":{}},"4":{"class_type":"CLIPTextEncode","inputs":{}}}`
+	for cached, want := range map[string]bool{`[]`: true, `["2"]`: false, `["4"]`: true, `["3","4"]`: false} {
 		var g sharedGPU
 		withVirtualComfyUI(t, g.configure, func(c *virtualComfyUI, b *bench) {
 			b.submit("p-1", graph, nil)

@@ -17,6 +17,7 @@ import (
 // node is one node of the prompt. The frontend flattens subgraphs, so their nodes are ordinary ones.
 type node struct {
 	id       string
+	class    string
 	activity jobs.Activity // "" if unknown
 	weight   int
 	inputs   []*node
@@ -50,7 +51,7 @@ func New(g *workflow.Graph, info *workflow.ObjectInfo, targets []string) *Tracke
 	for _, n := range g.Nodes {
 		class, described := info.Class(n.ClassType)
 		activity, weight := classify(n, class, video)
-		t.nodes[n.ID] = &node{id: n.ID, activity: activity, weight: weight}
+		t.nodes[n.ID] = &node{id: n.ID, class: n.ClassType, activity: activity, weight: weight}
 		if targets == nil && (!described || class.OutputNode) {
 			t.targets = append(t.targets, t.nodes[n.ID])
 		}
@@ -131,7 +132,8 @@ func (t *Tracker) Progress() jobs.Progress {
 	return jobs.Progress{Percent: int(100 * t.done), Stage: t.stage(), Step: t.step, Steps: t.steps}.Sanitized()
 }
 
-// ReusedWork reports whether the cache spares the job any sampling, decoding or upscaling.
+// ReusedWork reports whether the cache spares the job any sampling, decoding or upscaling, or
+// every use of an encoder. A cached negative prompt alone does not count, as the encoder still runs.
 func (t *Tracker) ReusedWork() bool { return t.reusedWork }
 
 func (t *Tracker) stage() jobs.Stage {
@@ -154,12 +156,12 @@ func (t *Tracker) cached(ids []string) {
 	for _, id := range ids {
 		isCached[t.nodes[id]] = true
 	}
-	needed := map[*node]bool{}
+	needed, classRuns := map[*node]bool{}, map[string]bool{}
 	walk(t.targets, func(n *node) bool {
 		if needed[n] || isCached[n] {
 			return false
 		}
-		needed[n] = true
+		needed[n], classRuns[n.class] = true, true
 		return true
 	})
 	for _, n := range t.nodes {
@@ -167,7 +169,8 @@ func (t *Tracker) cached(ids []string) {
 			continue
 		}
 		t.removeFromPlan(n)
-		t.reusedWork = t.reusedWork || n.activity == jobs.ActivitySampling || n.activity == jobs.ActivityDecoding || n.activity == jobs.ActivityUpscaling
+		t.reusedWork = t.reusedWork || n.activity == jobs.ActivitySampling || n.activity == jobs.ActivityDecoding || n.activity == jobs.ActivityUpscaling ||
+			n.activity == jobs.ActivityEncoding && !classRuns[n.class]
 		if n.activity == jobs.ActivitySampling {
 			t.pastPasses++ // so that a rerun of the second sampler is still "pass 2 of 2"
 		}
