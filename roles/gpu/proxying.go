@@ -34,6 +34,9 @@ func (a *attempt) makeProxies() {
 	var awaited <-chan struct{}
 	if late := a.w.cfg.LateProxies; late != nil && late() {
 		awaited = a.proxies.awaited
+		if a.holds.Load() { // A job that failed keeps the turn and its GPU memory until it ends.
+			a.proxies.hurry()
+		}
 	}
 	select {
 	case <-done:

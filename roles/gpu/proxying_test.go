@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -70,4 +71,32 @@ func TestJobWaitsForItsProxiesWhileAServerIsTooOld(t *testing.T) {
 	}
 	close(finish)
 	b.awaitPoster()
+}
+
+func TestFailedJobDoesNotHoldTheGPUForItsProxies(t *testing.T) {
+	var g sharedGPU
+	finish := make(chan struct{}, 1)
+	configure := func(c *virtualComfyUI, cfg *gpu.Config) {
+		g.configure(c, cfg)
+		cfg.LateProxies = func() bool { return true }
+		cfg.Proxies = func(_ context.Context, _ blob.Store, of files.NewOutput) (files.Proxies, error) {
+			for len(finish) == 0 {
+				time.Sleep(time.Second)
+			}
+			return files.Proxies{Poster: of.Ref}, nil
+		}
+	}
+	withVirtualComfyUI(t, configure, func(c *virtualComfyUI, b *bench) {
+		defer func() { finish <- struct{}{} }()
+		b.submit("p-1", thing, nil)
+		g.admit <- struct{}{}
+		prompt := <-c.prompts
+		const failure = `{"prompt_id":"ID","node_id":"1","node_type":"Thing","exception_type":"ValueError","exception_message":"bad","traceback":[],"executed":[],"timestamp":3}`
+		c.keep(prompt, `{"prompt":[0,"ID",{},{},["1"]],"outputs":{"1":`+picture+`},"status":{"status_str":"error","completed":false,"messages":[["execution_error",`+failure+`]]}}`)
+		c.say(prompt, sayPicture, `{"type":"execution_error","data":`+failure+`}`, sayOver)
+		time.Sleep(5 * time.Second)
+		if released, converting := len(g.released) > 0, b.worker.Busy(); !released || !converting {
+			b.t.Errorf("GPU released = %v, still making the poster = %v", released, converting)
+		}
+	})
 }
