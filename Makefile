@@ -140,6 +140,14 @@ bench-classroom: require-comfyui all
 	@OMP_NUM_THREADS=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' \
 	  $(FIGURES) '^classroom ' $(TEST) -vet=off -ldflags=-s -run '^$$' -bench '^BenchmarkClassroom$$' -benchtime 1x -v ./deploy/test/browser -args \
 	  -classroom.rows='$(ROWS)' -classroom.runs=$(RUNS) -classroom.peer=$(PEER) -classroom.lockstep=$(LOCKSTEP) -classroom.waterfalls='$(abspath $(WATERFALLS))' -classroom.cache='$(CACHE)/classroom'
+	@test -n '$(ROWS)' || $(MAKE) --no-print-directory bench-gpu-time
+
+## make bench-gpu-time COMFYUI_DIR=DIR: Measure a distant server's delay, cache reuse and model read-ahead (as root)
+.PHONY: bench-gpu-time
+bench-gpu-time: require-comfyui all
+	@OMP_NUM_THREADS=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' CGO_ENABLED=0 \
+	  $(FIGURES) '^(classroom |--- SKIP)' $(TEST) -vet=off -ldflags=-s -count=1 -parallel 1 -timeout 30m -v \
+	  -run '^(TestBenchMac|TestBenchReadAhead|TestRealCacheSurvivesAnotherUsersJob)$$' ./deploy/test/e2e
 
 # Large files between nodes: 2 GB over a test tailnet beside scp (SSHD=path if it is not /usr/sbin/sshd), and processes killed 20 times in 2 GB each.
 bench: bench-transfer
