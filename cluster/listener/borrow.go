@@ -8,17 +8,33 @@ const ownShare = 8
 // request may open a file. It returns the function that releases the room, or nil if there is none
 // and the request must wait.
 //
-// Borrowing never closes a connection or keeps a new one out: it only uses what open connections
-// leave of Limits.All, and beyond ownShare at most a quarter of that limit. Clients that have not
-// signed in share half of that quarter, and no more than Limits.PerAddress.
+// Borrowing never keeps a new connection out. Within ownShare it closes an idle connection if there
+// is no room, as a new connection would. Beyond that it only uses what open connections leave of
+// Limits.All, and at most a quarter of that limit. Clients that have not signed in share half of
+// that quarter, and no more than Limits.PerAddress.
 func (k *Conn) Borrow() (release func()) {
+	var idle *Conn
+	defer func() {
+		if idle != nil {
+			idle.end()
+		}
+	}()
 	c := k.crowd
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l, stranger := c.limits, k.rank.stranger()
 	shared := stranger || k.borrowed >= ownShare
-	if l.All > 0 && (shared && c.borrowed >= l.All/4 || c.count()+c.borrowed >= l.All) {
+	full := l.All > 0 && c.count()+c.borrowed >= l.All
+	if shared && (full || l.All > 0 && c.borrowed >= l.All/4) {
 		return nil
+	}
+	if full {
+		out := c.draw(silent, resting)
+		if out == nil || out == k {
+			return nil
+		}
+		c.remove(out)
+		idle = out
 	}
 	anonymous := 0
 	if stranger {

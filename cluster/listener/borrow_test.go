@@ -37,3 +37,22 @@ func TestBorrowingIsBoundedAndStarvesNobody(t *testing.T) {
 		borrowAll("after the release", true, 20)
 	})
 }
+
+func TestIdleConnectionsDoNotBlockASignedInUsersRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRoom(t, listener.Limits{All: 3})
+		dashboard, anonymous := r.come("dashboard", "192.0.2.1"), r.come("anonymous", "192.0.2.2")
+		dashboard.Asked(true)
+		anonymous.Asked(false)
+		r.come("idle", "192.0.2.3")
+		if anonymous.Borrow() != nil {
+			t.Error("an anonymous client borrowed from a full listener")
+		}
+		r.want("idle", true)
+		if dashboard.Borrow() == nil {
+			t.Error("an idle connection blocked the dashboard")
+		}
+		r.want("idle", false)
+		r.want("dashboard anonymous", true)
+	})
+}

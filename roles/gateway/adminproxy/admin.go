@@ -87,7 +87,7 @@ func (p *Proxy) Serve(ctx *fasthttp.RequestCtx, raw string) {
 // relay gives one request to the dashboard, which is a net/http handler as on
 // every node's own site, and streams what it writes, because its feed never ends.
 func (p *Proxy) relay(ctx *fasthttp.RequestCtx, raw string, id signin.Identity) {
-	req, err := adminRequest(ctx, raw)
+	req, err := adminRequest(ctx, raw, id)
 	if err != nil {
 		web.Plain(ctx, fasthttp.StatusBadRequest, "400: Bad Request")
 		return
@@ -120,14 +120,16 @@ func (p *Proxy) relay(ctx *fasthttp.RequestCtx, raw string, id signin.Identity) 
 // maxAdmin bounds what the dashboard may send, in bytes.
 const maxAdmin = 16 << 20
 
-func adminRequest(ctx *fasthttp.RequestCtx, raw string) (*http.Request, error) {
+func adminRequest(ctx *fasthttp.RequestCtx, raw string, id signin.Identity) (*http.Request, error) {
 	path, err := url.PathUnescape(strings.TrimPrefix(raw, "/admin"))
 	if err != nil {
 		return nil, err
 	}
 	var body web.Held
-	if err := web.ReadBody(ctx, &body, maxAdmin); err != nil {
-		return nil, err
+	if id.User != "" { // public pages take no body
+		if err := web.ReadBody(ctx, &body, maxAdmin); err != nil {
+			return nil, err
+		}
 	}
 	req, err := http.NewRequest(string(ctx.Method()), "http://site/", body.Reader())
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 // Limits on waiting for a turn.
 const (
 	maxWait       = 30 * time.Second
-	maxRunsOfUser = 16 // running and waiting
+	maxRunsOfUser = 32 // running and waiting; more than a browser gets served at once over HTTP/2
 )
 
 // ErrBusy reports that a run did not get its turn.

@@ -106,7 +106,9 @@ func (c *connection) admit(ctx context.Context, headerBytes int, bodyLength int6
 func (c *connection) enqueue(t *ticket) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if total := c.charge(t.stream, t.body); total > maxUserBytes && c.charged() > 0 {
+	// A connection's first request may belong to a user, whom anonymous clients must not lock out.
+	first := c.user == "" && c.open == 0
+	if total := c.charge(t.stream, t.body); total > maxUserBytes && c.charged() > 0 && !first {
 		c.charge(-t.stream, -t.body)
 		return false
 	}

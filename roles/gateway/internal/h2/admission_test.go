@@ -135,15 +135,21 @@ func TestUnreadBodiesAreChargedToTheirUser(t *testing.T) {
 			upload(f.connect())
 		}
 		late := f.connect()
+		first := upload(late)
 		if got := <-upload(late); got.err == nil {
 			t.Errorf("an upload over the budget got %+v", got)
 		}
-		late.ping()
+		f.connect().ping()
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if f.charged("") != 0 || f.charged("ann") < maxUserBytes-streamWindow {
 			t.Errorf("after sign-in, %d bytes are anonymous and %d are Ann's", f.charged(""), f.charged("ann"))
 		}
+		if got := <-upload(late); got.err == nil {
+			t.Errorf("an upload over Ann's budget got %+v", got)
+		}
+		wantAll(t, first)
+		synctest.Wait()
 		wantAll(t, upload(late))
 	})
 }
