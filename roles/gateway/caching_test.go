@@ -33,6 +33,10 @@ func TestCachedObjectInfoIsNeverStaleOrAnotherUsers(t *testing.T) {
 	if strings.Contains(w.revalidate(bob, target, first).want(t, 200).body, "anns.png") {
 		t.Error("the second user sees the first user's file")
 	}
+	cookie, _, _ := strings.Cut(first.header.Get("Set-Cookie"), ";")
+	if a := w.ask(ask{user: bob, target: "/user002/workshop/desk", header: []string{overHTTPS, "Cookie: " + cookie}}); a.header.Get("Clear-Site-Data") != `"cache"` {
+		t.Error("the second user's first page doesn't clear the cache")
+	}
 	w.revalidate(bob, "/user001"+target, first).want(t, 403)
 	w.revalidate("", target, first).want(t, 401)
 

@@ -70,10 +70,9 @@ func (k *Known) ObjectInfo(c *web.Call) {
 		body = fasthttp.AppendGzipBytesLevel(nil, own.Marshal(), fasthttp.CompressBestSpeed)
 		k.lists.keep(key, body)
 	}
-	if c.MayCacheUserData() && c.NotModified(body) {
-		return
+	if !c.UserDataNotModified(body) {
+		c.Gzipped(body)
 	}
-	c.Gzipped(body)
 }
 
 func (k *Known) current() (*workflow.ObjectInfo, int) {

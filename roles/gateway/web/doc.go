@@ -6,6 +6,7 @@
 //	call.go      a request of somebody who is signed in: whose it is, its path, its body
 //	answer.go    JSON, texts, failures in ComfyUI's own shape
 //	compress.go  answers that are worth compressing
+//	revalidate.go  answers that browsers keep and check by ETag
 //	headers.go   what browsers may do, cookies, where a request comes from
 //	memory.go    how many bytes requests and answers hold
 //	media.go     what a file is by its name

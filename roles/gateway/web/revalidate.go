@@ -41,7 +41,13 @@ func (c *Call) NotModified(body []byte) bool {
 	return true
 }
 
-// MayCacheUserData reports whether the browser may keep a response with the user's own data. Its
-// cache is cleared at sign-out and when the user changes, but browsers obey that only over HTTPS.
-// An instructor who views a workspace keeps nothing.
-func (c *Call) MayCacheUserData() bool { return Secure(c.RequestCtx) && c.ID.LooksAt() == "" }
+// UserDataNotModified is NotModified for a response with the user's own data. The browser's cache
+// is cleared at sign-out and when the user changes, but browsers obey that only over HTTPS, so
+// nothing is cached over plain HTTP. An instructor who views a workspace caches nothing either.
+func (c *Call) UserDataNotModified(body []byte) bool {
+	if !Secure(c.RequestCtx) || c.ID.LooksAt() != "" {
+		return false
+	}
+	SetCookie(c.RequestCtx, cacheOwnerCookie, string(c.User), cacheOwnerLife)
+	return c.NotModified(body)
+}
