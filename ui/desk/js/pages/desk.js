@@ -5,6 +5,7 @@ import { posterOf, shown, thumbnailOf, way } from "../parts/file.js";
 import { frame, stands } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
 import { act, notices, shot } from "../parts/notices.js";
+import { PosterWait } from "../parts/posters.js";
 import { showProgress, updateProgress } from "../parts/progress.js";
 import { still } from "../parts/still.js";
 import { clock, day, upper } from "../parts/words.js";
@@ -31,6 +32,7 @@ function soon(what, ms) {
 }
 
 const atOnce = 300, aMoment = 1500, awhile = 10_000;
+const posterWait = new PosterWait();
 
 async function load(what) {
   delete timers[what];
@@ -46,6 +48,8 @@ async function load(what) {
     arrange(now.queue);
     if (before.some((was) => !now.queue.jobs.some((j) => j.prompt_id === was.prompt_id))) soon("made", atOnce); // it has ended
   }
+  const check = what === "made" && posterWait.next(now.made.takes ?? []);
+  if (check) soon("made", check.delay);
   draw();
 }
 

@@ -5,6 +5,7 @@ import { frame } from "../parts/frame.js";
 import { get, listen, post } from "../parts/gate.js";
 import { Grid } from "../parts/grid.js";
 import { called, play, shotOf, title } from "../parts/player.js";
+import { PosterWait, adoptPosters } from "../parts/posters.js";
 import { skim, still } from "../parts/still.js";
 import { clock, count, day, size } from "../parts/words.js";
 
@@ -20,7 +21,7 @@ const orders = { shot: "By shot", day: "By day", none: "Newest first", size: "La
 const view = { kind: "all", shot: null, find: "", order: store.get("takes.order", "shot"), wide: store.get("takes.wide", 250) };
 const picked = new Set(), gone = new Set(); // by id: what is selected, and what was removed a moment ago
 const lengths = new Map(); // seconds of films, as far as they were looked at
-let takes = [], space = {}, last = null;
+let takes = [], space = {}, last = null, player = null;
 
 // What is shown.
 
@@ -258,10 +259,11 @@ addEventListener("pagehide", () => {
 
 function show(t, other) {
   history.replaceState(null, "", `#${[t, other].filter(Boolean).map((one) => encodeURIComponent(one.id)).join("+")}`);
-  play(t, other, {
+  player = play(t, other, {
     note, again, all: () => grid.items, more: (one) => get(`takes/${encodeURIComponent(one.id)}`),
     mark: (one, value) => mark([one], value), drop: (one) => remove([one]),
     closed: (one) => {
+      player = null;
       history.replaceState(null, "", location.pathname + location.search);
       grid.layout(); // notes and marks
       grid.go(Math.max(0, grid.items.indexOf(one)));
@@ -342,6 +344,25 @@ async function read() {
   $("#space").replaceChildren(el("span", el("b", size(space.used)), space.limit ? ` of ${size(space.limit)} used` : " used"),
     space.limit ? el("span.meter", { style: { "--done": Math.min(100, space.used / space.limit * 100) } }, el("i")) : "");
   update();
+  player?.refresh();
+  awaitPosters();
+}
+
+const posterWait = new PosterWait();
+let posterTimer = 0;
+
+/** Checks for late posters and proxies. It redraws only the takes that got one, so it interrupts nothing. */
+function awaitPosters() {
+  clearTimeout(posterTimer);
+  const check = posterWait.next(takes);
+  if (!check) return;
+  posterTimer = setTimeout(async () => {
+    const said = await get(`takes?newest=${check.newest}`).catch(() => ({}));
+    const changed = adoptPosters(takes, said.takes ?? []);
+    for (const t of changed) grid.redo(t);
+    if (changed.length) player?.refresh();
+    awaitPosters();
+  }, check.delay);
 }
 
 async function start() {

@@ -26,6 +26,7 @@ export class Medium {
     this.take = take;
     this.told = told;
     this.seen = {};
+    this.proxied = Boolean(take.proxy);
     this.node = el("div.medium", { role: "group", "aria-label": `${kindLabels[take.kind] ?? "File"} ${take.file.filename}` });
     const kind = way(take);
     if (kind === "img") this.picture();
@@ -38,6 +39,16 @@ export class Medium {
     } else if (take.proxy) this.node.append(el("p.proxy", `Showing an 8-bit proxy. ${untouched}`));
   }
 
+  /**
+   * Shows a poster that arrived late. An original that is already on screen is not interrupted for its proxy.
+   * @returns {boolean} False if this must be replaced, to show the take's new proxy.
+   */
+  refresh() {
+    const { take, video } = this;
+    if (video && take.poster && !video.poster) video.poster = posterOf(take);
+    return this.proxied || !take.proxy || Boolean(video?.videoWidth && video.readyState >= video.HAVE_CURRENT_DATA);
+  }
+
   learn(said) {
     Object.assign(this.seen, said);
     this.told();
@@ -46,7 +57,7 @@ export class Medium {
 
   picture() {
     const img = el("img", { alt: `Image ${this.take.file.filename}`, src: shown(this.take) });
-    img.onload = () => this.take.proxy || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
+    img.onload = () => this.proxied || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
     img.onerror = () => this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
     this.node.append(img);
   }
@@ -57,7 +68,7 @@ export class Medium {
     this.video.addEventListener("loadedmetadata", () => {
       const { duration: seconds, videoWidth: width, videoHeight: height } = this.video;
       if (!sound && !width) this.unplayed();
-      this.learn(width && !this.take.proxy ? { seconds, width, height } : { seconds });
+      this.learn(width && !this.proxied ? { seconds, width, height } : { seconds });
     });
     this.video.onerror = () => this.unplayed();
     this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");

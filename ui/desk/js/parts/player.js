@@ -21,10 +21,12 @@ const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 /**
  * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
  * mark(take, value), note(take, text), again(take), drop(take), closed(take). The dashboard uses this player too: without
- * more, mark, note or drop, the matching parts are left out.
+ * more, mark, note or drop, the matching parts are left out. It returns the player.
  */
 export function play(first, second, how) {
-  new Player(first, second, how).open();
+  const player = new Player(first, second, how);
+  player.open();
+  return player;
 }
 
 class Player {
@@ -92,6 +94,17 @@ class Player {
     this.strip();
     this.about();
     for (const take of shown) if (this.how.more && !this.more.has(take)) this.read(take);
+  }
+
+  /** Shows the posters and proxies that have arrived since the player was drawn. */
+  refresh() {
+    const outdated = [...this.media].filter(([, one]) => !one.refresh());
+    for (const [take, one] of outdated) {
+      one.drop();
+      this.media.delete(take);
+    }
+    if (outdated.length) this.show();
+    else if (this.posterless.some((take) => take.poster)) this.strip();
   }
 
   /** follow puts what plays on one clock. */
@@ -212,6 +225,7 @@ class Player {
       else if (take !== a) this.b = take;
       this.show();
     };
+    this.posterless = all.filter((take) => !take.poster);
     this.reel.setAttribute("aria-label", b ? "Choose take B" : "Takes in this shot");
     this.redraw(this.reel, all.slice(from, from + reel).map((take) => el("button",
       { type: "button", "aria-current": take === a || take === b ? "true" : null, onclick: choose(take) },

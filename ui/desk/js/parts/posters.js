@@ -1,0 +1,64 @@
+// A poster or proxy can arrive after its job has ended, and no event announces it, so pages check for a while.
+import { way } from "./file.js";
+
+const second = 1000, recent = 300 * second, patience = 120 * second;
+
+/**
+ * @typedef {object} Take
+ * @property {string} id
+ * @property {string} kind
+ * @property {number} at
+ * @property {{filename: string}} file
+ * @property {boolean} [poster]
+ * @property {boolean} [proxy]
+ * @property {string} [v]
+ * @property {number} [length_ms]
+ */
+
+/**
+ * A proxy arrives together with its poster. Images that a browser can show need neither.
+ * @param {Take} take
+ * @returns {boolean}
+ */
+const lacksPoster = (take) => !take.poster && (take.kind === "film" || take.kind === "picture" && !way(take));
+
+/** Decides when to check for posters again. Some never arrive, so it gives up on each take after two minutes. */
+export class PosterWait {
+  /** @type {Map<string, number>} When the wait for each take began. */
+  began = new Map();
+  firstList = true;
+
+  /**
+   * @param {Take[]} takes The current list, newest first.
+   * @param {number} [now]
+   * @returns {{delay: number, newest: number} | null} When to check, in milliseconds, and how many takes; null to stop.
+   */
+  next(takes, now = Date.now()) {
+    let shortest = patience, newest = 0;
+    takes.forEach((take, i) => {
+      if (!lacksPoster(take)) return;
+      // A take that appears later is new, whatever this computer's clock says.
+      if (!this.began.has(take.id)) this.began.set(take.id, this.firstList && now - take.at > recent ? -Infinity : now);
+      const waited = now - this.began.get(take.id);
+      if (waited >= patience) return;
+      shortest = Math.min(shortest, waited);
+      newest = i + 1;
+    });
+    this.firstList = false;
+    return newest ? { delay: Math.min(10 * second, second + shortest / 4), newest } : null;
+  }
+}
+
+/**
+ * Copies newly arrived posters and proxies into takes. Marks and notes, which may have unsaved changes, are left alone.
+ * @param {Take[]} takes
+ * @param {Take[]} fresh
+ * @returns {Take[]} The takes that changed.
+ */
+export function adoptPosters(takes, fresh) {
+  const ready = new Map(fresh.filter((take) => take.poster).map((take) => [take.id, take]));
+  return takes.filter((take) => !take.poster && ready.has(take.id)).map((take) => {
+    const { poster, proxy, v, length_ms } = ready.get(take.id);
+    return Object.assign(take, { poster, proxy, v, length_ms });
+  });
+}
