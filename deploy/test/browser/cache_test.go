@@ -69,6 +69,20 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 	if got := p.Text(`performance.getEntriesByType("resource").filter((r) => r.transferSize && !r.name.endsWith(".svg")).map((r) => r.name.split("/").pop()).sort().join()`); got != "class,takes" {
 		t.Errorf("a reload requests %s, want each list once and no files", got)
 	}
+	// The player's poster comes from the cache, so it appears while the video is still loading.
+	var poster string
+	e2e.Until(t, time.Minute, "the player", func() bool {
+		poster = p.Text(`(() => {
+			document.querySelector(".cell")?.click();
+			const video = document.querySelector(".stage video");
+			if (!video) return "";
+			return video.checkVisibility() && video.readyState === video.HAVE_NOTHING && video.poster || "none";
+		})()`)
+		return poster != ""
+	})
+	if poster != prefixed {
+		t.Errorf("while the video loads, the player's poster is %s, want %s", poster, prefixed)
+	}
 	signIn("user002") // without signing out, and without opening ComfyUI
 	p.WaitText("No takes yet")
 	expect("another user", "403", prefixed)
