@@ -93,7 +93,7 @@ func TestPageHintsFollowApprovedPacks(t *testing.T) {
 	}})
 	const hint = `href="./extensions/tools/a.js"`
 	first := w.get(ann, "/user001/").want(t, 200)
-	for text, want := range map[string]bool{`href=".` + seat.Script: true, `href="./scripts/app.js"`: true, "/zone.js": true, hint: false} {
+	for text, want := range map[string]bool{`href=".` + seat.VersionedScript: true, `href="./scripts/app.js"`: true, "/zone.js": true, hint: false} {
 		if strings.Contains(first.body, text) != want {
 			t.Errorf("the page contains %s: %v", text, !want)
 		}
@@ -120,13 +120,13 @@ func TestPageHintsFollowApprovedPacks(t *testing.T) {
 func TestPanelFilesAreImmutableOnlyUnderTheirDigest(t *testing.T) {
 	w := open(t, options{visited: true})
 	for target, want := range map[string]string{
-		seat.Script:                     "private, max-age=31536000, immutable",
-		"/extensions/workshop/class.js": "no-cache",
+		seat.VersionedScript: "private, max-age=31536000, immutable",
+		seat.Script:          "no-cache",
 		"/extensions/workshop.0123456789abcdef/class.js": "no-store",
 	} {
 		if got := w.get(ann, "/user001"+target).want(t, 200).header.Get("Cache-Control"); got != want {
 			t.Errorf("%s: Cache-Control = %q, want %q", target, got, want)
 		}
 	}
-	w.get("", seat.Script).want(t, 401)
+	w.get("", seat.VersionedScript).want(t, 401)
 }

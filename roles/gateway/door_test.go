@@ -120,7 +120,7 @@ func TestStaticFiles(t *testing.T) {
 	}
 	var ext []string
 	w.get(ann, "/user001/api/extensions").want(t, 200).json(t, &ext)
-	if !slices.Equal(ext, []string{"/extensions/core/a.js", seat.Script}) {
+	if !slices.Equal(ext, []string{"/extensions/core/a.js", seat.VersionedScript}) {
 		t.Errorf("extensions %v", ext)
 	}
 }

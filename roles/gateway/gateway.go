@@ -242,7 +242,7 @@ func New(cfg Config) *Gateway {
 	g.quotas = quota.New(quota.Config{Files: cfg.Tables.Files, Catalogue: cfg.Tables.Catalogue, Room: cfg.Room, MaxReplaced: cfg.MaxReplaced, Now: cfg.Now})
 	g.caps = capabilities.New(capabilities.Config{
 		Tables: cfg.Tables, Blobs: cfg.Blobs, Propose: cfg.Propose, Templates: g.templates.Now, Frontend: cfg.Frontend,
-		Machine: cfg.Machine, NodeWeb: cfg.NodeWeb, Scripts: []string{seat.Script}, Online: cfg.Online, MaxUpload: cfg.MaxUpload, Logger: g.log,
+		Machine: cfg.Machine, NodeWeb: cfg.NodeWeb, Scripts: []string{seat.VersionedScript}, Online: cfg.Online, MaxUpload: cfg.MaxUpload, Logger: g.log,
 	})
 	g.assets = &assets.Server{Files: cfg.Frontend, Templates: cfg.OfficialTemplates, Docs: cfg.NodeDocs, Online: cfg.Online, Log: g.log}
 	keeps := userdata.Config{

@@ -51,7 +51,7 @@ func (g *Gateway) home(c *web.Call) {
 	}
 	login.Meet(c)
 	scripts, version := g.caps.PackScripts()
-	g.assets.Page(c, assets.Extensions{Version: version, Scripts: append([]string{seat.Script}, scripts...), Read: g.extensionFile})
+	g.assets.Page(c, assets.Extensions{Version: version, Scripts: append([]string{seat.VersionedScript}, scripts...), Read: g.extensionFile})
 	// The response can set a cookie that names the user.
 	c.Response.Header.Set(fasthttp.HeaderCacheControl, "private, no-cache")
 }

@@ -54,7 +54,7 @@ func TestWhoLooksChangesNothing(t *testing.T) {
 					theirs := w.ask(ask{user: bob, method: method, target: "/" + string(bob) + prefix + path, body: payload(b)})
 					mine := w.ask(q)
 					plain := func(a answer) string {
-						a.body = strings.Replace(a.body, `,"`+seat.Script+`"`, "", 1) // what is said to bob
+						a.body = strings.Replace(a.body, `,"`+seat.VersionedScript+`"`, "", 1) // what is said to bob
 						return varying.ReplaceAllString(strings.ReplaceAll(fmt.Sprint(a.status, a.body), at, "/"+string(bob)), "")
 					}
 					if plain(mine) != plain(theirs) {

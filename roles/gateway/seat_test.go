@@ -133,7 +133,7 @@ func TestClassScript(t *testing.T) {
 	w := open(t, options{visited: true})
 	var all []string
 	w.get(ann, "/api/extensions").want(t, 200).json(t, &all)
-	if !slices.Contains(all, seat.Script) {
+	if !slices.Contains(all, seat.VersionedScript) {
 		t.Errorf("pages load %v", all)
 	}
 	for _, name := range []string{"class.js", "cards.js", "hand.js", "handouts.js", "open.js", "said.js", "waiting.js", "ways.js", "class.css"} {

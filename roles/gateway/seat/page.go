@@ -29,9 +29,12 @@ var pageFiles = func() *static.Set {
 	return static.New(all)
 }()
 
-// Script is what the stock frontend is told to load. The digest of the files is part of the
+// Script is the address of the panel's script without a digest, which browsers revalidate.
+const Script = "/extensions/workshop/class.js"
+
+// VersionedScript is what the stock frontend is told to load. The digest of the files is part of the
 // folder's name rather than a subfolder, because they import the frontend by relative paths.
-var Script = "/extensions/workshop." + path.Base(pageFiles.Dir()) + "/class.js"
+var VersionedScript = "/extensions/workshop." + path.Base(pageFiles.Dir()) + "/class.js"
 
 // folder matches the files' folder, with or without a digest. They take precedence over the files
 // of a node pack with that name.
