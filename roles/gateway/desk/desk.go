@@ -12,6 +12,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"sync"
 
 	"github.com/valyala/fasthttp"
 
@@ -98,14 +99,29 @@ func File(c *web.Call) { c.Static(ui.DeskFiles(), c.Params["file"], false) }
 
 var imported = regexp.MustCompile(`(?m)^(?:import|export) .*from "(\..+?)";`)
 
+// imports lists what each module imports. The modules are part of the program, so each is read once.
+var imports sync.Map
+
+func importsOf(module string) []string {
+	if found, ok := imports.Load(module); ok {
+		return found.([]string)
+	}
+	var found []string
+	body, _ := ui.File(module)
+	for _, m := range imported.FindAllSubmatch(body, -1) {
+		found = append(found, beside(module, string(m[1])))
+	}
+	imports.Store(module, found)
+	return found
+}
+
 // modules are those that one needs, itself the first: a browser asks for all at once, and not
 // for each when it has read who imports it.
 func modules(first string) []string {
 	out := []string{first}
 	for i := 0; i < len(out); i++ {
-		body, _ := ui.File(out[i])
-		for _, m := range imported.FindAllSubmatch(body, -1) {
-			if next := beside(out[i], string(m[1])); !slices.Contains(out, next) {
+		for _, next := range importsOf(out[i]) {
+			if !slices.Contains(out, next) {
 				out = append(out, next)
 			}
 		}
