@@ -75,7 +75,7 @@ func TestSources(t *testing.T) {
 		t.Run(c.what, func(t *testing.T) {
 			at(t, fair{stock: raw, harms: []harm{c.harm, nil}}, func(t *testing.T, m *market) {
 				begin := time.Now()
-				alone := *m.depot
+				alone := copies.Depot{Client: m.depot.Client, Local: m.depot.Local, Logger: m.depot.Logger}
 				alone.Holders = func() []cluster.NodeID { return []cluster.NodeID{"s0"} }
 				err := alone.Fetch(t.Context(), jobs.Lease{}, ref)
 				if code := cluster.CodeOf(err); code != c.code || !strings.Contains(cluster.MessageOf(err), c.says) {

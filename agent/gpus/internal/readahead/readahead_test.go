@@ -99,7 +99,12 @@ func withMachine(t *testing.T, test func(*machine)) {
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- r.Run(ctx) }()
-		m.stop = sync.OnceFunc(func() { cancel(); <-ended })
+		m.stop = sync.OnceFunc(func() {
+			cancel()
+			if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
+				t.Error(err)
+			}
+		})
 		test(m)
 		m.stop()
 		time.Sleep(time.Second)
