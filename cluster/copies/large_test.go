@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/blob/blobtest"
+	"github.com/ahelme/comfyume/cluster/copies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/deploy/test/race"
 )

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/models"
@@ -54,7 +55,12 @@ func TestCachedObjectInfoIsNeverStaleOrAnotherUsers(t *testing.T) {
 func TestOtherUserDataIsNotStored(t *testing.T) {
 	w := open(t, options{visited: true})
 	w.post(ann, "/api/userdata/workflows%2Fa.json", "{}").want(t, 200)
+	token, _, err := w.sign.NewToken(t.Context(), ann, time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, q := range []ask{
+		{target: "/api/object_info", header: []string{overHTTPS, "Authorization: Bearer " + token}},
 		{user: ann, target: "/api/object_info"}, // over plain HTTP, signing out can't clear the cache
 		{target: w.look(ann, signin.Identity{}) + "/api/object_info", header: []string{overHTTPS}},
 		{user: ann, target: "/api/settings", header: []string{overHTTPS}},

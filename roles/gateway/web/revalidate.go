@@ -43,9 +43,10 @@ func (c *Call) NotModified(body []byte) bool {
 
 // UserDataNotModified is NotModified for a response with the user's own data. The browser's cache
 // is cleared at sign-out and when the user changes, but browsers obey that only over HTTPS, so
-// nothing is cached over plain HTTP. An instructor who views a workspace caches nothing either.
+// nothing is cached over plain HTTP. An instructor who views a workspace caches nothing either,
+// and neither does a browser behind the connect proxy, which uses a token and never signs out.
 func (c *Call) UserDataNotModified(body []byte) bool {
-	if !Secure(c.RequestCtx) || c.ID.LooksAt() != "" {
+	if !Secure(c.RequestCtx) || c.ID.LooksAt() != "" || c.ID.ByToken() {
 		return false
 	}
 	SetCookie(c.RequestCtx, cacheOwnerCookie, string(c.User), cacheOwnerLife)
