@@ -32,19 +32,43 @@ func (c *classroom) coldRequests(b *testing.B) browser.Waterfall {
 
 // replayer is a signed-in user whose connections behave like a browser's.
 type replayer struct {
-	*http.Transport
+	http.RoundTripper
 	user    string
 	cookies []*http.Cookie
 }
 
+// oneConnection sends all requests over one HTTP/2 connection, as a browser does. The transport's own pool counts
+// waiting requests against the server's stream limit, and sends nothing while more than that are waiting.
+type oneConnection struct {
+	b         *testing.B
+	transport *http.Transport
+	dial      sync.Once
+	conn      *http.ClientConn
+	err       error
+}
+
+func (o *oneConnection) RoundTrip(r *http.Request) (*http.Response, error) {
+	o.dial.Do(func() {
+		if o.conn, o.err = o.transport.NewClientConn(r.Context(), r.URL.Scheme, r.URL.Host); o.err == nil {
+			o.b.Cleanup(func() { _ = o.conn.Close() })
+		}
+	})
+	if o.err != nil {
+		return nil, o.err
+	}
+	return o.conn.RoundTrip(r)
+}
+
 func (c *classroom) newReplayer(b *testing.B, s *site, user, protocol string) *replayer {
 	transport := &http.Transport{TLSClientConfig: c.certificate.ClientConfig(), DisableCompression: true, MaxConnsPerHost: 6, MaxIdleConnsPerHost: 6}
-	if protocol == "h2" {
-		transport.ForceAttemptHTTP2, transport.MaxConnsPerHost, transport.HTTP2 = true, 1, &http.HTTP2Config{StrictMaxConcurrentRequests: true}
-	}
 	b.Cleanup(transport.CloseIdleConnections)
 	cookies, _ := s.signIn(b, user)
-	return &replayer{Transport: transport, user: user, cookies: cookies}
+	r := &replayer{RoundTripper: transport, user: user, cookies: cookies}
+	if protocol == "h2" {
+		transport.ForceAttemptHTTP2, transport.HTTP2 = true, &http.HTTP2Config{StrictMaxConcurrentRequests: true}
+		r.RoundTripper = &oneConnection{b: b, transport: transport}
+	}
+	return r
 }
 
 func (c *classroom) newReplayers(b *testing.B, s *site, protocol string) (class []*replayer) {
