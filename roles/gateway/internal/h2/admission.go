@@ -21,7 +21,7 @@ const (
 
 	// maxUserBytes bounds the memory that one user's open streams can occupy, in headers, goroutines
 	// and unread bodies. Everyone who is not signed in shares one such budget. It has room for
-	// 50 connections with maxStreams each.
+	// 75 connections with maxStreams each.
 	maxUserBytes = 128 << 20
 	// streamBytes is what an open stream is charged, in addition to its headers and body.
 	streamBytes = 16 << 10

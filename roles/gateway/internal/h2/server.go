@@ -25,8 +25,8 @@ const Protocol = "h2"
 
 const (
 	// maxStreams is how many requests a client may have open on a connection. It queues the rest itself.
-	// Each costs about 20 kB, so 20 browsers with the usual 250 would take the gateway over 150 MB.
-	maxStreams = 150
+	// Each costs about 20 kB, so 20 browsers with 150 each would take the gateway over 150 MB.
+	maxStreams = 100
 	// An upload moves one window per round trip: 84 Mbit/s at 300 ms. The connection's window
 	// bounds its unread data, and is larger so that one stalled upload does not block other requests.
 	streamWindow = 3 << 20
