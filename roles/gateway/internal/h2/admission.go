@@ -15,7 +15,7 @@ import (
 const (
 	// maxRunning is how many requests of a connection hold a file and buffers at once. The others
 	// wait here, which costs no round trip. Uploads and responses of unknown length don't count.
-	maxRunning = 24
+	maxRunning = 16
 	// retryEvery is how often a connection asks again when the listener has no room.
 	retryEvery = 100 * time.Millisecond
 
