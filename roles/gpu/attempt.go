@@ -63,7 +63,7 @@ type attempt struct {
 
 	tracker *progress.Tracker // of the whole job; set by prepare
 
-	resultFrames bool // it has sent frames that must not be dropped
+	resultFrames bool // it has sent frames other than previews and progress text
 
 	rejoined bool            // the connection was made anew, and no progress was heard since
 	shown    map[string]bool // nodes whose output was published

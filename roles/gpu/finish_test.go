@@ -19,6 +19,7 @@ func TestOnlyAJobWithResultFramesWaitsForDistantGateways(t *testing.T) {
 			prompt := <-c.prompts
 			synctest.Wait()
 			c.frame(events.NewPreview(events.FormatJPEG, []byte("image")))
+			c.frame(events.NewText("1", "width: 512, height: 512"))
 			c.finish(prompt, sayPicture, saySuccess, sayOver)
 			if b.ends(job); waited.Load() != want {
 				b.t.Errorf("%s: waited = %v, want %v", graph, waited.Load(), want)

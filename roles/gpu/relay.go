@@ -74,6 +74,7 @@ func (a *attempt) message(ctx context.Context, m events.Message) error {
 		a.publish(m)
 	case events.TypeExecutionCached:
 		a.vram.uncached.Store(!a.tracker.ReusedWork())
+		a.vram.encoderCached.Store(a.tracker.ReusedOnlyEncoders())
 		a.remember(m)
 		a.publish(m)
 	case events.TypeProgress:
@@ -203,7 +204,7 @@ func (a *attempt) frame(f events.Frame) {
 		own.Raw = own.Encode()
 	}
 	droppable := own.Preview() && a.Class != saver
-	a.resultFrames = a.resultFrames || !droppable
+	a.resultFrames = a.resultFrames || !droppable && own.Event != events.EventText
 	a.tell.Frame(own, droppable)
 }
 

@@ -13,6 +13,8 @@ type VRAMUse interface {
 	// Release ends it without blocking; only the first call counts. complete says that the job
 	// succeeded and did all of its work.
 	Release(complete bool)
+	// ReleaseProvisional is Release for a job that succeeded and did all of its work except encoding.
+	ReleaseProvisional()
 	// OutOfMemory notes that the job ran out of memory, and reports whether it may fit alone.
 	OutOfMemory() (retry bool)
 }
@@ -21,10 +23,16 @@ type VRAMUse interface {
 type vramHold struct {
 	use      VRAMUse     // nil unless the GPU is shared; set before the prompt is sent
 	uncached atomic.Bool // ComfyUI has said that it runs all of the job's heavy nodes
+
+	encoderCached atomic.Bool // ComfyUI has said that it runs all of them except an encoder
 }
 
 func (h *vramHold) release(succeeded bool) {
-	if h.use != nil {
+	switch {
+	case h.use == nil:
+	case succeeded && h.encoderCached.Load():
+		h.use.ReleaseProvisional()
+	default:
 		h.use.Release(succeeded && h.uncached.Load())
 	}
 }

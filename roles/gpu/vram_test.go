@@ -15,10 +15,17 @@ import (
 type sharedGPU struct {
 	admit    chan struct{}
 	released chan bool
+
+	provisional bool // set before released receives false
 }
 
 func (g *sharedGPU) Release(complete bool) { g.released <- complete }
 func (g *sharedGPU) OutOfMemory() bool     { return true }
+
+func (g *sharedGPU) ReleaseProvisional() {
+	g.provisional = true
+	g.Release(false)
+}
 
 func (g *sharedGPU) configure(_ *virtualComfyUI, cfg *gpu.Config) {
 	g.admit, g.released = make(chan struct{}), make(chan bool, 10)
@@ -51,7 +58,7 @@ func TestJobKeepsItsLeaseWhileWaitingForGPUMemoryAndCanBeCancelled(t *testing.T)
 func TestOnlyAnUncachedRunCountsAsAMeasurement(t *testing.T) {
 	const graph = `{"1":{"class_type":"Thing","inputs":{"images":["2",0],"positive":["3",0],"negative":["4",0]}},"2":{"class_type":"VAEDecode","inputs":{}},
 		"3":{"class_type":"CLIPTextEncode","inputs":{}},"4":{"class_type":"CLIPTextEncode","inputs":{}}}`
-	for cached, want := range map[string]bool{`[]`: true, `["2"]`: false, `["4"]`: true, `["3","4"]`: false} {
+	for cached, want := range map[string]bool{`[]`: true, `["2"]`: false, `["4"]`: true, `["3","4"]`: false, `["2","3","4"]`: false} {
 		var g sharedGPU
 		withVirtualComfyUI(t, g.configure, func(c *virtualComfyUI, b *bench) {
 			b.submit("p-1", graph, nil)
@@ -62,6 +69,9 @@ func TestOnlyAnUncachedRunCountsAsAMeasurement(t *testing.T) {
 			c.finish(prompt, sayPicture, saySuccess, sayOver)
 			if got := <-g.released; got != want {
 				b.t.Errorf("with %s cached, complete = %v", cached, got)
+			}
+			if g.provisional != (cached == `["3","4"]`) {
+				b.t.Errorf("with %s cached, provisional = %v", cached, g.provisional)
 			}
 		})
 	}

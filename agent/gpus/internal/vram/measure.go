@@ -80,10 +80,10 @@ func (u *Use) measure() {
 	defer u.leave()
 	g := u.tenant.gpu
 	var highest int64
-	complete, ended, ok := false, false, true
+	ran, ended, ok := ranPart, false, true
 	for ok && !ended {
 		select {
-		case complete = <-u.ended:
+		case ran = <-u.ended:
 			ended = true // One more sample follows, which may be a short job's only one.
 		case <-time.After(sampleEvery):
 		}
@@ -99,17 +99,24 @@ func (u *Use) measure() {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	peak := withMargin(max(0, highest-g.floor))
-	u.tenant.held = peak
-	if !complete || u.form == "" {
+	if u.crowded { // Another job started beside one with a provisional peak.
 		return
 	}
+	peak := withMargin(max(0, highest-g.floor))
+	u.tenant.held = peak
+	if ran == ranPart || ran == ranAllButEncoder && g.provisional[u.form] || u.form == "" {
+		return
+	}
+	g.forget(u.form)
 	for form := range g.shared.Peaks {
 		if len(g.shared.Peaks) < jobs.MaxPeaks {
 			break
 		}
-		delete(g.shared.Peaks, form)
+		g.forget(form)
 	}
 	g.shared.Peaks[u.form] = peak
+	if ran == ranAllButEncoder {
+		g.provisional[u.form] = true
+	}
 	g.cfg.Logger.Info("measured a workflow's GPU memory", "form", u.form, "needs", humanize.IBytes(uint64(peak)), "capacity", humanize.IBytes(uint64(g.shared.Capacity)))
 }

@@ -39,6 +39,8 @@ type GPU struct {
 	tenants []*Tenant
 	running []*Use
 	changed chan struct{} // closed and replaced when a job ends
+
+	provisional map[string]bool // forms whose peak was measured without an encoder; guarded by mu
 }
 
 // Tenant is one ComfyUI process.
@@ -55,15 +57,24 @@ type Tenant struct {
 type Use struct {
 	tenant  *Tenant
 	form    string
-	ended   chan bool // receives Release's argument if the job is being measured
+	ended   chan coverage // receives one value if the job is being measured
 	once    sync.Once
 	crowded bool // another process held memory during the job; guarded by GPU.mu
 }
 
+// coverage is how much of its workflow a job ran.
+type coverage int
+
+const (
+	ranPart coverage = iota
+	ranAllButEncoder
+	ranAll
+)
+
 // New returns a GPU on which nothing has been measured.
 func New(cfg Config) *GPU {
 	return &GPU{
-		cfg: cfg, turn: make(chan struct{}, 1), changed: make(chan struct{}), floor: cfg.Total,
+		cfg: cfg, turn: make(chan struct{}, 1), changed: make(chan struct{}), floor: cfg.Total, provisional: map[string]bool{},
 		shared: jobs.SharedGPU{Workers: cfg.Workers, Capacity: cfg.Total, Peaks: map[string]int64{}},
 	}
 }
@@ -138,8 +149,8 @@ func (t *Tenant) Admit(ctx context.Context, j *jobs.Job) (*Use, error) {
 		other.crowded = true
 	}
 	t.held, t.load, g.running = peak, j.LoadKey(), append(g.running, u)
-	if !measured && readable {
-		u.ended = make(chan bool, 1)
+	if readable && (!measured || g.provisional[j.Form] && !u.crowded) {
+		u.ended = make(chan coverage, 1)
 		go u.measure()
 	}
 	return u, nil
@@ -180,9 +191,22 @@ func (g *GPU) evictFor(own *Tenant, j *jobs.Job) (evicted []*Tenant, kept int64)
 // Release ends the job's hold. complete says that it succeeded and did all of its work, so that its
 // peak holds for other jobs of its form. Release does not block, and only the first call counts.
 func (u *Use) Release(complete bool) {
+	if complete {
+		u.release(ranAll)
+	} else {
+		u.release(ranPart)
+	}
+}
+
+// ReleaseProvisional is Release for a job that succeeded and did all of its work except encoding. Its
+// peak holds until a complete job happens to have the GPU to itself, so that trying seeds does not
+// unload the models every time.
+func (u *Use) ReleaseProvisional() { u.release(ranAllButEncoder) }
+
+func (u *Use) release(ran coverage) {
 	u.once.Do(func() {
 		if u.ended != nil {
-			u.ended <- complete
+			u.ended <- ran
 			return
 		}
 		u.leave()
@@ -207,9 +231,14 @@ func (u *Use) OutOfMemory() (retry bool) {
 	if !u.crowded {
 		return false
 	}
-	delete(g.shared.Peaks, u.form)
+	g.forget(u.form)
 	for _, other := range g.running {
-		delete(g.shared.Peaks, other.form)
+		g.forget(other.form)
 	}
 	return true
+}
+
+func (g *GPU) forget(form string) {
+	delete(g.shared.Peaks, form)
+	delete(g.provisional, form)
 }

@@ -189,3 +189,35 @@ func TestCancelledWaitHoldsNothing(t *testing.T) {
 		<-c.ask(2, "small")
 	})
 }
+
+func TestPeakWithoutAnEncoderHoldsUntilACompleteRunReplacesIt(t *testing.T) {
+	withCard(t, func(c *card) {
+		expectPeak := func(size int64) {
+			t.Helper()
+			synctest.Wait()
+			if got := c.Describe().Peaks["seeds"]; got != withMargin(size*gib) {
+				c.t.Fatalf("the peak is %d, want that of %d GiB", got, size)
+			}
+		}
+		u := <-c.ask(0, "seeds")
+		c.holds[0].Store(4)
+		u.ReleaseProvisional()
+		expectPeak(4)
+		u = <-c.ask(0, "seeds")
+		if c.holds[0].Load() == 0 {
+			c.t.Error("the next seed unloaded the models")
+		}
+		beside := <-c.ask(1, "seeds")
+		c.holds[1].Store(4)
+		u.Release(true)
+		beside.Release(true)
+		expectPeak(4) // Neither had the GPU to itself.
+
+		c.tenants[1].Leave()
+		c.holds[1].Store(0)
+		c.run(0, "seeds", 6, true)
+		expectPeak(10)
+		c.run(0, "seeds", 6, true)
+		expectPeak(10)
+	})
+}

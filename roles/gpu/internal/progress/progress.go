@@ -33,8 +33,9 @@ type Tracker struct {
 
 	pendingWeight int
 	pendingPasses int
-	pastPasses    int // samplers that started or were cached
-	reusedWork    bool
+	pastPasses    int  // samplers that started or were cached
+	reusedWork    bool // sampling, decoding or upscaling
+	reusedEncoder bool
 
 	current     *node
 	running     string  // ID of the running node; not current's if ComfyUI expanded that into several
@@ -134,7 +135,10 @@ func (t *Tracker) Progress() jobs.Progress {
 
 // ReusedWork reports whether the cache spares the job any sampling, decoding or upscaling, or
 // every use of an encoder. A cached negative prompt alone does not count, as the encoder still runs.
-func (t *Tracker) ReusedWork() bool { return t.reusedWork }
+func (t *Tracker) ReusedWork() bool { return t.reusedWork || t.reusedEncoder }
+
+// ReusedOnlyEncoders reports whether encoding is the only such work, as when only the seed has changed.
+func (t *Tracker) ReusedOnlyEncoders() bool { return t.reusedEncoder && !t.reusedWork }
 
 func (t *Tracker) stage() jobs.Stage {
 	if t.current == nil {
@@ -169,8 +173,8 @@ func (t *Tracker) cached(ids []string) {
 			continue
 		}
 		t.removeFromPlan(n)
-		t.reusedWork = t.reusedWork || n.activity == jobs.ActivitySampling || n.activity == jobs.ActivityDecoding || n.activity == jobs.ActivityUpscaling ||
-			n.activity == jobs.ActivityEncoding && !classRuns[n.class]
+		t.reusedWork = t.reusedWork || n.activity == jobs.ActivitySampling || n.activity == jobs.ActivityDecoding || n.activity == jobs.ActivityUpscaling
+		t.reusedEncoder = t.reusedEncoder || n.activity == jobs.ActivityEncoding && !classRuns[n.class]
 		if n.activity == jobs.ActivitySampling {
 			t.pastPasses++ // so that a rerun of the second sampler is still "pass 2 of 2"
 		}
