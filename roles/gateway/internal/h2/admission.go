@@ -107,8 +107,11 @@ func (c *connection) enqueue(t *ticket) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	// A connection's first request may belong to a user, whom anonymous clients must not lock out.
-	first := c.user == "" && c.open == 0
-	if total := c.charge(t.stream, t.body); total > maxUserBytes && c.charged() > 0 && !first {
+	limit := int64(maxUserBytes)
+	if c.user == "" && c.open == 0 {
+		limit *= 2
+	}
+	if total := c.charge(t.stream, t.body); total > limit && c.charged() > 0 {
 		c.charge(-t.stream, -t.body)
 		return false
 	}

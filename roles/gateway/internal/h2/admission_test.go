@@ -153,3 +153,21 @@ func TestUnreadBodiesAreChargedToTheirUser(t *testing.T) {
 		wantAll(t, upload(late))
 	})
 }
+
+func TestFirstRequestsOfConnectionsAreBounded(t *testing.T) {
+	var b budget
+	for {
+		if _, err := newConnection(nil, &b).admit(t.Context(), 0, -1); err != nil {
+			break
+		}
+		if used := b.add("", 0); used > 2*maxUserBytes {
+			t.Fatalf("%d bytes are charged", used)
+		}
+	}
+	if used := b.add("", 0); used < 2*maxUserBytes-streamWindow {
+		t.Errorf("a first request was refused at %d bytes", used)
+	}
+	if _, err := newConnection(nil, &b).admit(t.Context(), 1000, 100); err != nil {
+		t.Errorf("a sign-in got %v", err)
+	}
+}
