@@ -221,10 +221,11 @@ func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job
 			if at < 0 {
 				continue
 			}
-			if others, ok := r.vram.blockers(v.Busy[at], &u, stoppable); ok && (fewest == nil || len(others)+1 < len(fewest)) {
-				fewest = append(others, j)
+			others, ok := r.vram.blockers(v.Busy[at], &u, stoppable)
+			if all := append(others, j); ok && (fewest == nil || cmp.Or(countDaytime(all)-countDaytime(fewest), len(all)-len(fewest)) < 0) {
+				fewest = all
 			}
-			if len(fewest) == 1 {
+			if len(fewest) == 1 { // Overnight renders come first, so no later choice is better.
 				break
 			}
 		}
@@ -234,6 +235,16 @@ func Victims(v View, coming int, skip map[cluster.WorkerID]bool) (out []jobs.Job
 		})
 	}
 	return out
+}
+
+// countDaytime counts the jobs that are not overnight renders.
+func countDaytime(all []jobs.Job) (n int) {
+	for i := range all {
+		if all[i].Priority != jobs.Overnight {
+			n++
+		}
+	}
+	return n
 }
 
 // loss is what stopping a job throws away, in milliseconds. A daily would stop for the stopped job anyway.

@@ -117,6 +117,7 @@ func TestUrgentJobEmptiesOneGPUOrStopsNothing(t *testing.T) {
 	small := func(n int, w cluster.WorkerID) jobs.Job { // A higher n has less to lose.
 		return with(runningOn(n, "small", w), func(j *jobs.Job) { j.Started += int64(n) })
 	}
+	overnight := func(j *jobs.Job) { j.Priority = jobs.Overnight }
 	protected := with(small(1, "a1"), func(j *jobs.Job) { j.Preempted = true })
 	for _, c := range []struct {
 		name, form string
@@ -127,6 +128,7 @@ func TestUrgentJobEmptiesOneGPUOrStopsNothing(t *testing.T) {
 		{"another GPU can be emptied", "new", []jobs.Job{protected, small(2, "b1"), small(3, "b2"), small(4, "a2")}, "b1 b2"},
 		{"one GPU only", "new", []jobs.Job{small(1, "a1"), small(2, "b1"), small(3, "b2"), small(4, "a2")}, "a1 a2"},
 		{"the fewest jobs", "new", []jobs.Job{small(1, "b1"), small(2, "a1"), small(3, "a2")}, "b1"},
+		{"overnight renders do not count", "new", []jobs.Job{small(1, "b1"), with(small(2, "a1"), overnight), with(small(3, "a2"), overnight)}, "a1 a2"},
 		{"it fits beside the job that stays", "wide", []jobs.Job{protected, small(2, "a2"), small(3, "a3")}, "a2 a3"},
 	} {
 		urgent := with(shaped(9, c.form), func(j *jobs.Job) { j.Urgent, j.Order = true, -1 })
