@@ -67,7 +67,11 @@ func TestOtherUserDataIsNotStored(t *testing.T) {
 		{user: ann, target: "/api/userdata?dir=workflows", header: []string{overHTTPS}},
 		{user: ann, target: "/api/userdata/workflows%2Fa.json", header: []string{overHTTPS}},
 	} {
-		if got := w.ask(q).want(t, 200).header.Get("Cache-Control"); got != "no-store" {
+		want := "no-store"
+		if overHTTP2(t) && q.header == nil { // HTTP/2 always uses TLS
+			want = "private, no-cache"
+		}
+		if got := w.ask(q).want(t, 200).header.Get("Cache-Control"); got != want {
 			t.Errorf("%s: Cache-Control = %q", q.target, got)
 		}
 	}

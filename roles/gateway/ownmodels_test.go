@@ -2,6 +2,8 @@ package gateway_test
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -67,8 +69,10 @@ func TestOwnModelIsItsOwnersAlone(t *testing.T) {
 func TestParticipantsLinksReachNothingInsideAndAreBounded(t *testing.T) {
 	w := open(t, options{visited: true})
 	w.do(&state.SetLevel{Level: state.Level})
+	inside := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a link reached a local server") }))
+	defer inside.Close()
 	link := func(n int) string {
-		return fmt.Sprintf(`{"folder":"loras","link":"http://127.0.0.1:1/%d.safetensors"}`, n)
+		return fmt.Sprintf(`{"folder":"loras","link":"%s/%d.safetensors"}`, inside.URL, n)
 	}
 	if got := w.post(ann, "/workshop/models", link(0)).want(t, 400).body; !strings.Contains(got, "private or local address") {
 		t.Errorf("it is answered with %s", got)

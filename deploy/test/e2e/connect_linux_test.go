@@ -25,7 +25,17 @@ func TestProgramsThatKnowOnlyHostAndPort(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t) // so requests use HTTP/2 and the WebSocket HTTP/1.1
 	a := e2e.Start(t, e2e.Options{Args: append(ca.issue(2, 60), "--comfyui-url", "sketch"), TLS: true})
-	at, pid, said := connected(t, a, token(t, a, "user001"), "SSL_CERT_FILE="+ca.dir+"/fullchain.pem")
+	useThroughConnect(t, a, "SSL_CERT_FILE="+ca.dir+"/fullchain.pem")
+}
+
+func TestProgramsThatKnowOnlyHostAndPortOverPlainHTTP(t *testing.T) {
+	t.Parallel()
+	useThroughConnect(t, e2e.Start(t, e2e.Options{Args: []string{"--comfyui-url", "sketch"}}))
+}
+
+func useThroughConnect(t *testing.T, a *e2e.Agent, env ...string) {
+	t.Helper()
+	at, pid, said := connected(t, a, token(t, a, "user001"), env...)
 	program := &e2e.Client{Base: "http://" + at}
 	const film, most = 200 << 20, 30 << 20
 	before := peak(t, pid)

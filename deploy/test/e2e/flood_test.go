@@ -52,23 +52,48 @@ func hold(t *testing.T, addr, protocol, word string, n int) (opened int) {
 func TestConnectionsThatSayNothing(t *testing.T) {
 	t.Parallel()
 	a := e2e.Start(t, e2e.Options{Wrap: fewDescriptors("600"), Args: newAuthority(t).issue(2, 60), TLS: true})
-	door := strings.TrimPrefix(a.URL, "https://")
+	newcomers := func() []*http.Client {
+		clients := bothProtocols(t, 1)
+		return clients[:]
+	}
+	survivesSilence(t, a, newcomers, []silence{
+		{"", ""},
+		{"http/1.1", halfHeaders},
+		{"http/1.1", halfBody},
+		{"h2", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"}, // the preface and empty settings
+	})
+}
+
+// TestConnectionsThatSayNothingOverPlainHTTP covers a gateway behind a proxy.
+func TestConnectionsThatSayNothingOverPlainHTTP(t *testing.T) {
+	t.Parallel()
+	a := e2e.Start(t, e2e.Options{Wrap: fewDescriptors("600")})
+	newcomers := func() []*http.Client { return []*http.Client{{Transport: &http.Transport{}}} }
+	survivesSilence(t, a, newcomers, []silence{{"", ""}, {"", halfHeaders}, {"", halfBody}})
+}
+
+// silence is what a connection sends before it stops. See hold.
+type silence struct{ protocol, word string }
+
+const (
+	halfHeaders = "GET / HTTP/1.1\r\nHost: half"
+	halfBody    = "POST /login HTTP/1.1\r\nHost: x\r\nContent-Length: 900\r\n\r\nname="
+)
+
+func survivesSilence(t *testing.T, a *e2e.Agent, newcomers func() []*http.Client, silences []silence) {
+	t.Helper()
+	_, door, _ := strings.Cut(a.URL, "://")
 	ann := a.Client("user001")
 	ws := ann.Socket(t, "page")
 	if _, err := ws.Next(30 * time.Second); err != nil {
 		t.Fatal(err)
 	}
-	for _, silent := range []struct{ protocol, word string }{
-		{"", ""},
-		{"http/1.1", "GET / HTTP/1.1\r\nHost: half"},
-		{"http/1.1", "POST /login HTTP/1.1\r\nHost: x\r\nContent-Length: 900\r\n\r\nname="},
-		{"h2", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"}, // the preface and empty settings
-	} {
+	for _, silent := range silences {
 		if n := hold(t, door, silent.protocol, silent.word, 700); n < 600 {
 			t.Fatalf("the door took %d connections", n)
 		}
 		ann.JSON(t, "GET", "/api/settings", nil, nil)
-		for _, fresh := range bothProtocols(t, 1) {
+		for _, fresh := range newcomers() {
 			fresh.Timeout = 10 * time.Second
 			resp, err := fresh.Get(a.URL + "/healthz")
 			if got := statusOf(t, resp, err); got != http.StatusOK {
