@@ -14,13 +14,14 @@ const takeKinds = { image: "picture", video: "film", audio: "sound" };
  * @property {string} version The version that was last requested.
  * @property {Ticket} ticket
  * @property {object[]} takes
+ * @property {import("../../../desk/js/parts/posters.js").PosterWait} [posterWait]
  */
 
 /** @type {OpenResults | null} */
 let current = null;
 
 /** The desk's functions, imported when results are first shown. */
-let play, still;
+let play, still, PosterWait;
 
 /**
  * Returns a person's results as far as they are loaded, and loads them if the person or the version has changed.
@@ -34,7 +35,7 @@ export function resultsOf(user, version, onLoad) {
     closeResults();
     current = { user, version: null, ticket: new Ticket(user), takes: [] };
   }
-  if (current.version !== version) load(current, version).then((loaded) => loaded && onLoad());
+  if (current.version !== version) load(current, version, onLoad).then((loaded) => loaded && onLoad());
   return current.takes.length ? current.takes : null;
 }
 
@@ -49,9 +50,10 @@ const retryAfter = 5000; // milliseconds
 /**
  * @param {OpenResults} results
  * @param {string} version
+ * @param {() => void} redraw
  * @returns {Promise<boolean>} Whether results.takes was updated.
  */
-async function load(results, version) {
+async function load(results, version, redraw) {
   results.version = version;
   const [ticketError, [listError, jobs], importError] = await Promise.all([
     results.ticket.renew(), get(`api/results?of=${encodeURIComponent(results.user)}`), importDesk().catch((error) => error),
@@ -62,12 +64,22 @@ async function load(results, version) {
     return false;
   }
   results.takes = jobs.flatMap((job) => job.files.map((file) => asTake(job, file, results.ticket.value))).slice(0, maxShown);
+  const check = (results.posterWait ??= new PosterWait()).next(results.takes);
+  if (check) {
+    setTimeout(() => {
+      if (results !== current || results.version !== version) return;
+      results.version = null; // so the redraw loads them again, with any late posters
+      redraw();
+    }, check.delay);
+  }
   return true;
 }
 
 /** @returns {Promise<void>} */
 async function importDesk() {
-  [{ play }, { still }] = await Promise.all([import("../../../desk/js/parts/player.js"), import("../../../desk/js/parts/still.js")]);
+  [{ play }, { still }, { PosterWait }] = await Promise.all([
+    import("../../../desk/js/parts/player.js"), import("../../../desk/js/parts/still.js"), import("../../../desk/js/parts/posters.js"),
+  ]);
 }
 
 /**
