@@ -156,7 +156,7 @@ func Settings() []Setting {
 		{Name: "wake", Shape: Text, Group: GroupGPU, Help: "URL or command that a queue server uses to start GPUs when jobs are waiting. Use a serverless platform's /work URL (one request is kept open per replica), or a command that starts the number of machines in COMFYUME_REPLICAS."},
 		{Name: "wake-replicas", Shape: Number, Default: "1", Group: GroupGPU, Help: "Maximum number of containers or machines that --wake starts."},
 		{Name: "wake-token", Shape: Text, Secret: true, Group: GroupGPU, Help: "Bearer token for the --wake URL."},
-		{Name: "blob-ack", Shape: Number, Default: "1", Words: []string{"1", "2"}, Group: GroupGPU, Help: "Number of servers that must store a result from this machine before it is announced: 1 or 2. With 1, the second copy is made in the background."},
+		{Name: "blob-ack", Shape: Number, Default: "1", Words: []string{"1", "2"}, Group: GroupGPU, Help: "Number of servers that must store a result from this machine before it is announced: 1 or 2. With 1, the second copy is made in the background. With 2, results wait for a second storage server even while it is offline, unless the workshop has only one."},
 		{Name: "no-progress", Shape: Duration, Default: "10m", Group: GroupGPU, Help: "How long a job can run without progress before it is stopped and ComfyUI is restarted. The timeout is four times as long if the GPU or CPU is still active."},
 
 		{Name: "notify", Shape: List, Group: groupLog, Help: "Where to send notifications about problems that need attention: https://HOST/PATH (a webhook), ntfy://ntfy.sh/TOPIC or smtp://NAME:PASSWORD@HOST:587?from=ADDRESS&to=ADDRESS."},

@@ -311,6 +311,7 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	}
 	out = append(out, f.stallProblems()...)
 	out = append(out, f.localModelsProblems()...)
+	out = append(out, f.secondCopyProblems()...)
 	out = append(out, f.exposed()...)
 	out = append(out, f.dog.idleFor(f.meter)...)
 	for _, w := range f.everyone() {

@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus/internal/vram"
 	"github.com/ahelme/comfyume/agent/gpus/software"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/copies"
@@ -79,6 +80,7 @@ type Fleet struct {
 type worker struct {
 	id      cluster.WorkerID
 	gpu     *gpu.Worker
+	depot   *copies.Depot
 	process *comfyui.Process // nil when others started it
 	card    card
 	turns   *turns.Worker
@@ -125,6 +127,27 @@ func (f *Fleet) nextID() cluster.WorkerID {
 	return f.workerID(len(f.all))
 }
 
+// depotFor returns where a worker stores its results, or nil if this machine's own copy is enough.
+func (f *Fleet) depotFor(w *worker, blobs blob.Store) transfer.Depot {
+	n := f.node
+	w.depot = &copies.Depot{Client: n.Client, Local: n.Blobs, Holders: n.Holders, FindHolders: n.FindHolders, HasHolders: n.HasHolders, Acks: f.cfg.BlobAck, Logger: f.cfg.Logger}
+	switch {
+	case !f.cfg.Has(cluster.Gateway):
+		return transfer.LimitedDepot{Depot: w.depot, Slots: f.uploads}
+	case f.cfg.BlobAck > 1:
+		return transfer.LimitedDepot{Depot: transfer.Replicated{Here: transfer.Here{Blobs: blobs}, Replicate: w.depot.Replicate}, Slots: f.uploads}
+	}
+	return nil
+}
+
+// secondCopyProblems reports results that are waiting because of --blob-ack=2.
+func (f *Fleet) secondCopyProblems() []reports.Wrong {
+	if slices.ContainsFunc(f.everyone(), func(w *worker) bool { return w.depot != nil && w.depot.AwaitsSecondCopy() }) {
+		return []reports.Wrong{{Kind: reports.WrongOneCopy}}
+	}
+	return nil
+}
+
 // enlist gives a worker its driver and enters it.
 func (f *Fleet) enlist(w *worker, url string, share int) error {
 	n := f.node
@@ -159,13 +182,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	if n.Core != nil {
 		cfg.Await = f.await
 	}
-	depot := &copies.Depot{Client: n.Client, Local: n.Blobs, Holders: n.Holders, FindHolders: n.FindHolders, Acks: f.cfg.BlobAck, Logger: f.cfg.Logger}
-	switch {
-	case !f.cfg.Has(cluster.Gateway):
-		cfg.Depot = transfer.LimitedDepot{Depot: depot, Slots: f.uploads}
-	case f.cfg.BlobAck > 1:
-		cfg.Depot = transfer.LimitedDepot{Depot: transfer.Replicated{Here: transfer.Here{Blobs: blobs}, Replicate: depot.Replicate}, Slots: f.uploads}
-	}
+	cfg.Depot = f.depotFor(w, blobs)
 	if w.gpu, err = gpu.New(cfg); err != nil {
 		return err
 	}

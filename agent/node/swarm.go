@@ -239,6 +239,21 @@ func (s *Node) FindHolders() ([]cluster.NodeID, error) {
 	return s.Links.Nearest(append(gateways, backups...)), nil
 }
 
+// HasHolders reports whether the workshop has at least n other nodes that keep blobs, online or
+// not. A GPU-only machine assumes so until it has seen the list.
+func (s *Node) HasHolders(n int) bool {
+	if s.Core != nil {
+		return len(slices.DeleteFunc(s.Core.Machine.Nodes(), func(m state.Node) bool { return !s.isOtherHolder(m) })) >= n
+	}
+	view, _, seen := s.GPUOnly.Last()
+	for _, m := range view.Nodes { // It omits those that were removed.
+		if slices.Contains(m.Roles, cluster.Gateway) || slices.Contains(m.Roles, cluster.Backup) {
+			n--
+		}
+	}
+	return n <= 0 || seen.IsZero()
+}
+
 func (s *Node) isOtherHolder(n state.Node) bool {
 	return n.ID != s.Self.ID && n.Left == 0 && (n.HasRole(cluster.Gateway) || n.HasRole(cluster.Backup))
 }

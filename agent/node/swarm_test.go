@@ -5,9 +5,11 @@ import (
 	"log/slog"
 	"net"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/cluster/tailnet"
 )
 
@@ -31,5 +33,20 @@ func TestFailedDiscoveryIsAnErrorUnlessThereIsNoOtherStorageServer(t *testing.T)
 		if _, err := s.FindHolders(); (err != nil) != want {
 			t.Errorf("beside a %s machine: got %v", role, err)
 		}
+	}
+}
+
+func TestGPUMachineCountsOfflineStorageServers(t *testing.T) {
+	s := &Node{GPUOnly: &GPUOnly{}}
+	if !s.HasHolders(2) {
+		t.Error("one copy is enough before the list is known")
+	}
+	s.GPUOnly.seen, s.GPUOnly.view.Nodes = time.Now(), []status.Node{
+		{Roles: []cluster.Role{cluster.Gateway, cluster.Backup}, State: "alive"},
+		{Roles: []cluster.Role{cluster.Backup}, State: "dead"},
+		{Roles: []cluster.Role{cluster.Queue, cluster.GPU}, State: "alive"},
+	}
+	if !s.HasHolders(2) || s.HasHolders(3) {
+		t.Error("it does not count two")
 	}
 }

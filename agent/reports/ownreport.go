@@ -181,6 +181,7 @@ const (
 	WrongStalledVolume wrongKind = "stalled-volume"
 	WrongOutOfRAM      wrongKind = "out-of-ram"
 	WrongLocalModels   wrongKind = "local-models"
+	WrongOneCopy       wrongKind = "one-copy"
 )
 
 // Problem is w for people; false for a kind that this build does not know. b is what
@@ -222,6 +223,8 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 	case WrongLocalModels:
 		p.What = "the models folder could not be created on the shared volume (read-only or root_squash), so models are downloaded to this machine's own disk and the next machine will have to download them again"
 		p.Cure = cure.LocalModels.Say()
+	case WrongOneCopy:
+		p.What = "results are waiting for a second storage server to accept a copy, because --blob-ack=2 is set"
 	case WrongOutOfRAM:
 		p.What = fmt.Sprintf("ComfyUI on GPU %s ran out of system memory and was restarted (%s in 10 minutes)", w.Worker, english.Plural(w.Times, "time", ""))
 		p.Cure = cure.MoreRAM.Say()

@@ -3,9 +3,11 @@ package copies
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -26,14 +28,49 @@ type Depot struct {
 	Local   *blob.Dir
 	Holders Holders
 	Logger  *slog.Logger // nil: what other machines do wrong is not logged
-	// Acks is how many holders Keep waits for, if that many are online; 0 means one.
+	// Acks is how many holders Keep waits for, if there are that many; 0 means one.
 	Acks int
+	// HasHolders reports whether the workshop has at least n holders besides this node, online or
+	// not. With nil, only those that are online count.
+	HasHolders func(n int) bool
 	// FindHolders is Holders for Replicate, which must not mistake a failed search for there
 	// being none. Nil means Holders.
 	FindHolders func() ([]cluster.NodeID, error)
 
 	taken     sync.Map // see progress
-	confirmed sync.Map // the blobCopy of each blob that waits for a second one, so that it is not sent again
+	confirmed sync.Map // when each blobCopy that waits for a second one was made, so that it is not sent again
+	waiting   sync.Map // the blobCopy, without a node, of each blob that waits for a second one
+}
+
+// confirmedFor is well under the day after which a holder deletes a blob that no row names.
+const confirmedFor = time.Hour
+
+// AwaitsSecondCopy reports whether a job is waiting because a second holder has not taken its blob.
+func (d *Depot) AwaitsSecondCopy() bool {
+	for range d.waiting.Range {
+		return true
+	}
+	return false
+}
+
+// noteWait records how a try ended, for AwaitsSecondCopy, and returns its error.
+func (d *Depot) noteWait(ctx context.Context, l jobs.Lease, ref cluster.Ref, err error) error {
+	key := blobCopy{lease: l, ref: ref}
+	if !errors.Is(err, errOneCopy) || l == (jobs.Lease{}) {
+		d.waiting.Delete(key)
+	} else if _, known := d.waiting.LoadOrStore(key, true); !known {
+		context.AfterFunc(ctx, func() { d.waiting.Delete(key) })
+	}
+	return err
+}
+
+// required is how many of want copies to wait for. Holders that are offline count only for a job's
+// blobs, so that a worker can still register.
+func (d *Depot) required(l jobs.Lease, online, want int) int {
+	if online < want && l != (jobs.Lease{}) && d.HasHolders != nil && d.HasHolders(want) {
+		return want
+	}
+	return min(want, online)
 }
 
 func (d *Depot) carrier() carrier {
@@ -58,35 +95,44 @@ func (d *Depot) Keep(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
 		return err
 	}
 	defer f.Close()
-	if err := d.send(ctx, l, ref, f, d.Holders(), max(1, d.Acks)); err != nil {
+	holders := d.Holders()
+	want := max(1, d.required(l, len(holders), d.Acks))
+	if err := d.noteWait(ctx, l, ref, d.send(ctx, l, ref, f, holders, want)); err != nil {
 		return err
 	}
 	return d.Local.Remove(ref)
 }
 
-// Replicate copies a blob to one other holder, if any is online, and leaves it here. It is for a
+// Replicate copies a blob to one other holder, if the workshop has one, and leaves it here. It is for a
 // node that is a holder itself.
 func (d *Depot) Replicate(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
+	return d.noteWait(ctx, l, ref, d.replicate(ctx, l, ref))
+}
+
+func (d *Depot) replicate(ctx context.Context, l jobs.Lease, ref cluster.Ref) error {
 	find := d.FindHolders
 	if find == nil {
 		find = func() ([]cluster.NodeID, error) { return d.Holders(), nil }
 	}
 	holders, err := find()
 	if err != nil {
-		return cluster.Errorf(cluster.Unavailable, "%v: %v", errOneCopy, err)
+		return fmt.Errorf("%w: %s", errOneCopy, err.Error())
 	}
-	if len(holders) == 0 {
-		return nil
-	}
-	f, err := d.Local.Open(ctx, ref)
+	f, err := d.Local.Open(ctx, ref) // After a long wait, it may be gone.
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	return d.send(ctx, l, ref, f, holders, 1)
+	if d.required(l, len(holders), 1) == 0 {
+		return nil
+	}
+	if err = d.send(ctx, l, ref, f, holders, 1); errors.Is(err, errNoHolder) {
+		return errOneCopy // The first copy is here.
+	}
+	return err
 }
 
-// send returns when want of the holders have a blob, or all of them if there are fewer.
+// send returns when want of the holders have a blob. If there are fewer, it sends to those and fails.
 func (d *Depot) send(ctx context.Context, l jobs.Lease, ref cluster.Ref, f blob.File, holders []cluster.NodeID, want int) (err error) {
 	var list blob.Chunks
 	if blob.SumBytes(f.Size()) > 0 {
@@ -94,10 +140,10 @@ func (d *Depot) send(ctx context.Context, l jobs.Lease, ref cluster.Ref, f blob.
 			return err
 		}
 	}
-	want = max(1, min(want, len(holders)))
 	var sent atomic.Bool
 	copies, failures := d.hedge(ctx, holders, want, func(ctx context.Context, node cluster.NodeID) error {
-		if _, confirmed := d.confirmed.Load(blobCopy{l, ref, node}); confirmed {
+		entry, _ := d.confirmed.Load(blobCopy{l, ref, node})
+		if at, confirmed := entry.(time.Time); confirmed && time.Since(at) < confirmedFor {
 			return nil
 		}
 		got, err := d.carrier().send(ctx, node, ref, countedFile{f, d.progress(node)}, list, l)
@@ -108,7 +154,7 @@ func (d *Depot) send(ctx context.Context, l jobs.Lease, ref cluster.Ref, f blob.
 			return mismatchError{cluster.Errorf(cluster.Unavailable, "the data stored by machine %s does not match what was sent", node)}
 		}
 		d.progress(node).Add(minProgress)
-		d.confirmed.Store(blobCopy{l, ref, node}, true)
+		d.confirmed.Store(blobCopy{l, ref, node}, time.Now())
 		sent.Store(true)
 		return nil
 	})

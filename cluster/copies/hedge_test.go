@@ -158,3 +158,48 @@ func TestCopyConfirmedToAnEarlierAttemptDoesNotCount(t *testing.T) {
 		}
 	})
 }
+
+func TestResultWaitsForAnOfflineServerUntilItReturnsOrIsRemoved(t *testing.T) {
+	raw, lease := []byte("a result"), jobs.Lease{Epoch: 1}
+	ref := blobtest.Digest(raw)
+	for others := 1; others <= 2; others++ { // One if this machine is a holder itself.
+		for _, returns := range []bool{true, false} {
+			at(t, fair{harms: make([]harm, others)}, func(t *testing.T, m *market) {
+				all, online, members := m.depot.Holders(), others-1, others
+				m.depot.Acks = 2
+				m.depot.Holders = func() []cluster.NodeID { return all[:online] }
+				m.depot.HasHolders = func(n int) bool { return members >= n }
+				store := m.depot.Keep
+				if others == 1 {
+					store = m.depot.Replicate
+				}
+				keep(t, m.local, []byte("capabilities"))
+				if err := store(t.Context(), jobs.Lease{}, blobtest.Digest([]byte("capabilities"))); err != nil {
+					t.Errorf("a worker cannot register: %v", err)
+				}
+				keep(t, m.local, raw)
+				if err := store(t.Context(), lease, ref); cluster.CodeOf(err) != cluster.Unavailable || !m.depot.AwaitsSecondCopy() {
+					t.Errorf("with one copy: %v, waiting = %v", err, m.depot.AwaitsSecondCopy())
+				}
+				blobtest.Expect(t, m.local, ref, raw)
+				time.Sleep(48 * time.Hour)
+				for _, s := range m.sources[:online] { // Its cleanup has run.
+					if err := s.store.Remove(ref); err != nil {
+						t.Error(err)
+					}
+				}
+				if returns {
+					online++
+				} else {
+					members--
+				}
+				if err := store(t.Context(), lease, ref); err != nil || m.depot.AwaitsSecondCopy() {
+					t.Errorf("afterwards: %v, waiting = %v", err, m.depot.AwaitsSecondCopy())
+				}
+				for _, s := range m.sources[:online] {
+					blobtest.Expect(t, s.store, ref, raw)
+				}
+			})
+		}
+	}
+}
