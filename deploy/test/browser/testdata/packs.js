@@ -124,7 +124,7 @@ window.packSteps = (() => {
     async scripts() {
       const listed = (await api.getExtensions()).filter((/** @type {string} */ url) => url.includes('/rgthree-comfy/'));
       const loads = await Promise.allSettled(listed.map((/** @type {string} */ url) => import(api.fileURL(url))));
-      const sheets = [...document.querySelectorAll('link')].filter((link) => link.href.includes('Custom-Scripts'));
+      const sheets = [...document.querySelectorAll('link')].filter((link) => link.rel === 'stylesheet' && link.href.includes('Custom-Scripts'));
       const statuses = await Promise.all(sheets.map(async (link) => (await fetch(link.href)).status));
       const libraries = await Promise.all(
         ['kjweb_async/marked.min.js', 'rgthree/lib/tree-sitter.wasm', 'rgthree/lib/tree-sitter-python.wasm', 'rgthree/logo.svg'].map(
