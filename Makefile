@@ -61,7 +61,7 @@ test-all: test
 	@$(MAKE) --no-print-directory test-extra
 
 ## make test-extra [STAGES=e2e]: Lint, race detector, processes, browsers, fuzzing, chaos, earlier releases
-STAGES ?= lint lint-scripts race e2e browser chaos fuzz compat arm64
+STAGES ?= e2e browser lint lint-scripts chaos fuzz compat arm64 race
 test-extra: all browser-wheels bin/versitygw
 	@PYTHON='$(PYTHON)' sh deploy/check.sh $(STAGES)
 

@@ -282,18 +282,18 @@ if [ "${1:-}" = figures ]; then
 	exit
 fi
 [ $# -gt 0 ] || { echo "usage: $0 STAGE... | figures PATTERN COMMAND..." >&2; exit 2; }
-long=
-short=
+front=
+others=
 for wanted; do
 	case $wanted in
-	lint | lint-scripts | fuzz | compat | arm64 | chaos) short="$short $wanted" ;;
-	*) long="$long $wanted" ;;
+	e2e | browser) front="$front $wanted" ;;
+	*) others="$others $wanted" ;;
 	esac
 done
 # shellcheck disable=SC2086
-if [ -n "$long" ] && [ -n "$short" ]; then
-	start_background $short
-	set -- $long
+if [ -n "$front" ] && [ -n "$others" ]; then
+	start_background $others
+	set -- $front
 fi
 for wanted; do run_stage "$wanted"; done
 finish_background
