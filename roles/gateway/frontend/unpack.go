@@ -5,10 +5,12 @@ import (
 	"bytes"
 	"compress/gzip"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"path"
@@ -135,23 +137,40 @@ func unpackFile(f *zip.File, dest string) (item, error) {
 	if !compressible(dest) || len(raw) < 1024 {
 		return it, nil
 	}
-	it.Gzip, err = writeTwin(dest+".gz", raw, func(w io.Writer) (io.WriteCloser, error) { return gzip.NewWriterLevel(w, 6) })
+	it.Gzip, err = writeTwin(dest+".gz", raw, func(w io.Writer) error { return writeGzip(w, f, raw) })
 	if err != nil {
 		return item{}, err
 	}
-	it.Brotli, err = writeTwin(dest+".br", raw, func(w io.Writer) (io.WriteCloser, error) { return brotli.NewWriterLevel(w, 4), nil })
+	it.Brotli, err = writeTwin(dest+".br", raw, func(w io.Writer) error { return writeAndClose(brotli.NewWriterLevel(w, 4), raw) })
 	return it, err
 }
 
-// writeTwin writes a compressed copy if it is worth it.
-func writeTwin(dest string, raw []byte, open func(io.Writer) (io.WriteCloser, error)) (twin, error) {
-	var buf bytes.Buffer
-	w, err := open(&buf)
-	if err != nil {
-		return twin{}, err
+func writeAndClose(w io.WriteCloser, raw []byte) error {
+	_, err := w.Write(raw)
+	return errors.Join(err, w.Close())
+}
+
+// writeGzip writes a file of the wheel in gzip format (RFC 1952). Zip and gzip both wrap a deflate
+// stream, so the wheel's own is reused, which saves a third of the time that unpacking takes.
+func writeGzip(w io.Writer, f *zip.File, raw []byte) error {
+	if f.Method != zip.Deflate {
+		return writeAndClose(gzip.NewWriter(w), raw)
 	}
-	_, err = w.Write(raw)
-	if err = errors.Join(err, w.Close()); err != nil {
+	deflated, err := f.OpenRaw()
+	if err != nil {
+		return err
+	}
+	const header = "\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff" // deflate; no flags, time or system
+	trailer := binary.LittleEndian.AppendUint32(nil, crc32.ChecksumIEEE(raw))
+	trailer = binary.LittleEndian.AppendUint32(trailer, uint32(len(raw)))
+	_, err = io.Copy(w, io.MultiReader(strings.NewReader(header), deflated, bytes.NewReader(trailer)))
+	return err
+}
+
+// writeTwin writes a compressed copy if it is worth it.
+func writeTwin(dest string, raw []byte, compress func(io.Writer) error) (twin, error) {
+	var buf bytes.Buffer
+	if err := compress(&buf); err != nil {
 		return twin{}, err
 	}
 	if buf.Len() > len(raw)*9/10 {
