@@ -61,6 +61,8 @@ func run(t *testing.T, limits listener.Limits, handler fasthttp.RequestHandler, 
 		t.Cleanup(func() {
 			f.server.Shutdown(context.Background())
 			time.Sleep(time.Hour) // for handlers that outlive their connection
+			f.server.budget.mu.Lock()
+			defer f.server.budget.mu.Unlock()
 			if len(f.server.budget.used) != 0 || f.listener.Open() != 0 {
 				t.Errorf("still charged: %v; open connections: %d", f.server.budget.used, f.listener.Open())
 			}
