@@ -162,14 +162,24 @@ unit() {
 	(export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 15m $(unit_packages))
 }
 
-# The race detector skips bcrypt's arithmetic, which shares nothing and would double the time, the
-# single-threaded simulator, and the package that compresses the frontend. By default it also makes
-# every process sleep for a second before it exits.
+# concurrent_packages leaves out the unit packages in which there is no race to find, because
+# neither they, their tests, nor any package of ours that they link can start a goroutine.
+# shellcheck disable=SC2046
+concurrent_packages() {
+	grep -rlE --include='*.go' '(^|[{;])[[:space:]]*go |\.Go\(|AfterFunc|Parallel\(|"net/http/httptest"' agent cluster deploy roles ui |
+		sed "s|^| $(go list -m)/|; s|/[^/]*\$| |" | sort -u >"$CACHE/concurrent"
+	go list -test -f '{{if eq .Name "main"}}{{.ImportPath}} {{join .Deps " "}} {{end}}' $(unit_packages) |
+		sed -n 's/^\([^ ]*\)\.test / \1 /p' | grep -Ff "$CACHE/concurrent" | awk '{ print $1 }'
+}
+
+# The race detector skips bcrypt's arithmetic, which shares nothing and would double the time, and
+# the package that compresses the frontend. By default it also makes every process sleep for a
+# second before it exits.
 # shellcheck disable=SC2046
 race() {
 	command -v cc >/dev/null 2>&1 || { echo "the race detector needs a C compiler"; return 1; }
 	(export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -p 3 -timeout 15m \
-		$(unit_packages | grep -v -e /policy/sim$ -e /gateway/frontend$))
+		$(concurrent_packages | grep -v /gateway/frontend$))
 }
 
 whole_processes() {

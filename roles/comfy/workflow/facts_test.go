@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
@@ -236,7 +235,6 @@ func TestFactsSurviveRearranging(t *testing.T) {
 
 // Links that lead anywhere, including in circles, never yield a value that the graph does not hold.
 func TestFactsOfRandomlyRewiredGraphs(t *testing.T) {
-	race.SkipSlow(t)
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 25))
 		graph := twoPassVideo()
@@ -273,7 +271,6 @@ func largeGraph(n int, first, link string) nodes {
 }
 
 func TestFactsOfHostileGraphsAreBounded(t *testing.T) {
-	race.SkipSlow(t)
 	doubling := largeGraph(9000, `PrimitiveString "value":"ha"`, `StringConcatenate "string_a":@P.0, "string_b":@P.0, "delimiter":""`)
 	doubling["text"] = `PrimitiveString "value":@chain9000.0`
 	if f := doubling.graph(t, nil).Facts("save"); f.Prompt != "" || f.Seed() != "777" {

@@ -13,7 +13,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
-	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
@@ -83,7 +82,6 @@ func TestWhatCountsAsASequence(t *testing.T) {
 }
 
 func TestNumbersCountTakesInAnyOrder(t *testing.T) {
-	race.SkipSlow(t)
 	random := rand.New(rand.NewPCG(25, 5))
 	for range 100 {
 		var results []sequence.Result

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ahelme/comfyume/deploy/test/race"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 )
@@ -70,7 +69,6 @@ func TestReopenableDropsValuesThatOverrideTheQueuedOnes(t *testing.T) {
 
 // Whatever a damaged workflow holds, the result is JSON, and only values equal to the old one change.
 func TestDamagedWorkflows(t *testing.T) {
-	race.SkipSlow(t)
 	scalars := regexp.MustCompile(`-?\d+|"[a-zA-Z_]+"|null`)
 	junk := []string{`null`, `-10`, `-1`, `4`, `5`, `9`, `64`, `1e99`, `"outer"`, `"inner"`, `"Reroute"`, `"links"`, `"w"`, `[]`, `{}`}
 	located := 0
