@@ -157,10 +157,18 @@ func (w *world) ends() {
 	}
 }
 
-// decide asks the policy, as the agent's scheduler does.
+// decide asks the policy, as the agent's scheduler does: again after it has taken a job back,
+// because the worker that lost the job may now be idle itself.
 func (w *world) decide() {
+	for w.decideOnce() {
+	}
+}
+
+// decideOnce reports whether it took a job back.
+func (w *world) decideOnce() bool {
 	v, staged := w.view()
-	if back := policy.Unstage(v, staged, true); len(back) > 0 {
+	back := policy.Unstage(v, staged, true)
+	if len(back) > 0 {
 		for _, r := range back {
 			w.do(&r)
 			i := slices.IndexFunc(w.gpus, func(g gpu) bool { return g.id == r.Lease.Worker })
@@ -187,6 +195,7 @@ func (w *world) decide() {
 		w.begin(i)
 	}
 	w.forecast(v)
+	return len(back) > 0
 }
 
 // view is what the policy decides on, and what is staged.
