@@ -23,6 +23,7 @@ var bounds = map[string][]string{
 	"Connections":                  {"cluster/listener.mostConnections", "cluster/listener.mostStrangers"},
 	"Time to send request headers": {"roles/gateway.headerWithin"},
 	"Request header size":          {"roles/gateway.maxHeader"},
+
 	"Time to accept the next part of a response":             {"cluster/listener.StallTimeout"},
 	"HTTP/2 requests per connection":                         {"roles/gateway/internal/h2.maxStreams", "roles/gateway/internal/h2.maxRunning"},
 	"Memory for open HTTP/2 requests":                        {"roles/gateway/internal/h2.maxUserBytes"},
