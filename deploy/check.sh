@@ -15,6 +15,10 @@ passed=0
 export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath -tags=nodynamic"
 export COMFYUME_AGENT_BIN="$PWD/bin/comfyume-agent"
 
+# Property tests draw the same cases in every run, so a failure comes from the change under test.
+# This seed's first case makes a GPU lose its staged job. RAPID_SEED=0 draws new cases.
+export RAPID_SEED="${RAPID_SEED:-3659294893294631238}"
+
 # count_cpu sets cpu to the seconds of processors that all stages have taken. One that takes far
 # less than twice its time waits more than it works.
 count_cpu() {
@@ -117,7 +121,7 @@ lint() {
 
 # Linking test binaries is a large part of every stage. go_test leaves vet to the lint stage, strips
 # the binaries, and lets the Go tools, but not the tests, collect garbage less often.
-go_test() { GOGC=400 GOMEMLIMIT=1GiB go test -exec 'env -u GOGC -u GOMEMLIMIT' -vet=off -ldflags=-s -v "$@"; }
+go_test() { go test -toolexec 'env GOGC=400 GOMEMLIMIT=1GiB' -vet=off -ldflags=-s -v "$@"; }
 
 # tagged_files lists the test files whose build constraint names a tag.
 tagged_files() { # TAG
