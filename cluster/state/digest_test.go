@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
@@ -52,6 +53,9 @@ func everything() snapshot {
 		Catalogue: catalogue.Snapshot{Models: []catalogue.Model{{}}, Holdings: []catalogue.Holding{{Copies: []catalogue.Copy{{}}}}},
 		Dailies:   dailies.Snapshot{Rows: []dailies.Daily{{Wish: dailies.Wish{Changes: []dailies.Change{{}}}}}, Night: dailies.Night{Plan: dailies.Plan{Until: 1}, Shares: []dailies.Share{{}}}},
 		Takes:     takes.Snapshot{Homes: []takes.Home{{User: "ann", Takes: []takes.Take{{Path: "a.png", Mark: takes.Star}}}}},
+		Sharing: sharing.Snapshot{Playlist: []int64{1}, LastID: 2, Shares: []sharing.Share{{
+			ID: 1, To: sharing.Audience{People: []cluster.User{"bob"}}, Comments: []sharing.Comment{{ID: 2}},
+		}}},
 	}
 }
 
@@ -63,6 +67,7 @@ func digestOf(s snapshot) uint64 {
 	m.class, m.takes = classroom.Restore(s.Classroom), takes.Restore(s.Takes)
 	m.dailies, m.catalogue = dailies.Restore(s.Dailies), catalogue.Restore(s.Catalogue)
 	m.operations = s.Operations
+	m.sharing = sharing.Restore(s.Sharing)
 	return m.digest()
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
@@ -239,6 +240,18 @@ func history(level uint32) (all []cluster.Command) {
 		return &operations.PinRelease{Installation: operations.Installation{Version: version, Commit: "c", Lock: lock}, Fallback: operations.Fallback{Step: operations.ListStep}, At: 5}
 	}
 	do(pin("0.29.0", "a==1"), pin("0.29.0", "a==2"), pin("0.30.0", "a==1"), pin("", ""), &operations.UnpinRelease{Version: "0.29.0"}, pin("0.29.0", "a==2"))
+	if level < 11 {
+		return all
+	}
+
+	// A take is shared, commented on and screened. Deleting it, or removing its owner, withdraws it.
+	clip := files.Picked{Place: files.Place{Area: files.Output, Name: "x_00004.mp4"}, Ref: ref}
+	share, staff := &sharing.Put{Owner: "ann", Take: "t", File: clip, Title: "Rain", To: sharing.Audience{Instructor: true, People: []cluster.User{"bob"}}}, sharing.Staff("admin")
+	do(share, &sharing.Put{}, &sharing.SetPlaylist{Shares: []int64{1, 7}}, &sharing.AddComment{Share: 1, Author: staff, Millis: 40, Text: "Cut"}, &sharing.AddComment{Share: 7})
+	do(&sharing.AddComment{Share: 1, Author: sharing.Participant("bob"), Text: "Nice", Private: true}, &sharing.MarkRead{Share: 1, Comment: 2, Owner: "ann"}, &sharing.MarkRead{})
+	do(&sharing.RemoveComment{Share: 1, Comment: 2, By: staff}, &sharing.RemoveComment{Share: 1, Comment: 2, By: staff}, &sharing.Withdraw{Share: 1, By: staff}, &sharing.Withdraw{Share: 1, By: staff})
+	do(share, &files.Discard{User: "ann", Files: []files.Picked{clip}}, share, &files.Discard{User: "ann", Files: []files.Picked{clip}, Undo: true}, share)
+	do(&people.Remove{Name: "ann"}, share, &people.Put{Name: "ann", Hash: "h"}, share, &sharing.Clear{User: "bob"}, &sharing.Clear{}, share)
 	return all
 }
 

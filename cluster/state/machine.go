@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
@@ -34,6 +35,7 @@ type Machine struct {
 	models     *models.Table
 	class      *classroom.Table
 	takes      *takes.Table
+	sharing    *sharing.Table
 	dailies    *dailies.Table
 	catalogue  *catalogue.Table
 	operations operations.Table
@@ -68,6 +70,7 @@ func (m *Machine) clear() {
 	m.takes, m.dailies, m.seen, m.audit, m.settings = takes.New(), &dailies.Table{}, newRemembered(), nil, Settings{}
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
 	m.touched, m.catalogue, m.operations = map[jobs.ID]uint64{}, &catalogue.Table{}, operations.Table{}
+	m.sharing = &sharing.Table{}
 	m.jobs.Spelled(m.level < codes)
 }
 
@@ -288,7 +291,14 @@ func planFiles(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 		theirs := mutate
 		mutate = func() any { m.catalogue.Clear(u); return theirs() }
 	}
-	return func() any { out := mutate(); m.takes.Follow(cmd, m.files); return out }, nil
+	return func() any {
+		out := mutate()
+		m.takes.Follow(cmd, m.files)
+		if m.sharing.FollowFiles(cmd, u, m.files) {
+			ch.Tables["sharing"] = m.index
+		}
+		return out
+	}, nil
 }
 
 // errGone answers what was on its way when somebody was removed: nothing of theirs may
@@ -297,6 +307,11 @@ var errGone = cluster.Errorf(cluster.NotFound, "You've been removed from this wo
 
 func planPeople(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
 	mutate, err := m.people.Plan(cmd, m.now)
+	if c, removes := cmd.(*people.Remove); removes && err == nil {
+		remove := mutate
+		mutate = func() any { m.sharing.FollowRemoval(c.Name); return remove() }
+		ch.Tables["sharing"] = m.index
+	}
 	return m.moves("people", ch, mutate, err)
 }
 
@@ -327,6 +342,7 @@ func (m *Machine) digest() uint64 {
 	m.models.Digest(&d)
 	m.class.Digest(&d)
 	m.takes.Digest(&d)
+	m.sharing.Digest(&d)
 	m.dailies.Digest(&d)
 	m.catalogue.Digest(&d)
 	m.operations.Digest(&d)
@@ -361,6 +377,7 @@ type snapshot struct {
 	Dailies    dailies.Snapshot   `cbor:"16,keyasint,omitzero"`
 	Catalogue  catalogue.Snapshot `cbor:"17,keyasint,omitzero"`
 	Operations operations.Table   `cbor:"18,keyasint,omitzero"`
+	Sharing    sharing.Snapshot   `cbor:"19,keyasint,omitzero"`
 }
 
 const snapshotVersion = 1
@@ -375,6 +392,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
 		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(), Operations: m.operations,
+		Sharing: m.sharing.Snapshot(),
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -394,6 +412,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.jobs, m.files, m.people, m.models, m.class = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), classroom.Restore(s.Classroom)
 	m.jobs.Spelled(m.level < codes)
 	m.takes, m.dailies, m.seen, m.audit, m.halted = takes.Restore(s.Takes), dailies.Restore(s.Dailies), restoreRemembered(s.Seen), s.Audit, nil
+	m.sharing = sharing.Restore(s.Sharing)
 	m.mu.Unlock()
 	m.notifyAll(s.Index)
 	m.waits.reached(s.Index)

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
@@ -30,7 +31,8 @@ import (
 //	8  results from a job's workspace: exact names, fingerprints, companions, new inputs
 //	9  renting: settings, rented machines, a budget of zero, the display rate; pinned ComfyUI releases
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
-const baseLevel = 10
+//	11 shared takes, comments and the screening playlist
+const baseLevel = 11
 
 // LateProxiesLevel is the level from which a finished job still accepts posters and proxies.
 const LateProxiesLevel = 10
@@ -136,6 +138,14 @@ func rows() []command {
 
 		row[takes.SetMark](6, planTakes, Core, harmless),
 		row[takes.SetNote](6, planTakes, Core, harmless),
+
+		row[sharing.Put](11, planSharing, Core),
+		row[sharing.Withdraw](11, planSharing, Core, audited(func(_ *Machine, c *sharing.Withdraw) note { return names().with(c.Share) }, "withdrew shared take %d")),
+		row[sharing.SetPlaylist](11, planSharing, Instructor),
+		row[sharing.AddComment](11, planSharing, Core),
+		row[sharing.RemoveComment](11, planSharing, Core, audited(func(_ *Machine, c *sharing.RemoveComment) note { return names().with(c.Share) }, "deleted a comment on shared take %d")),
+		row[sharing.MarkRead](11, planSharing, Core, harmless),
+		row[sharing.Clear](11, planSharing, Instructor, audited(func(_ *Machine, c *sharing.Clear) note { return person(c.User) }, "cleared %s's shared takes and comments", "cleared all shared takes and comments")),
 
 		row[dailies.Ask](6, planDailies, Core),
 		row[dailies.Withdraw](6, planDailies, Core),
