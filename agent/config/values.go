@@ -265,7 +265,7 @@ func lookup(env map[string]string, key string, secret bool) (text, from string, 
 	if err != nil {
 		return "", "", cluster.Errorf(cluster.Invalid, "cannot read the file set in %s: %v", key+FileSuffix, err)
 	}
-	if text, err = written.Text(b); err != nil {
+	if text, err = written.Secret(b); err != nil {
 		return "", "", cluster.Errorf(cluster.Invalid, "cannot read the file set in %s: %s", key+FileSuffix, cluster.MessageOf(err))
 	}
 	if text = strings.TrimRight(text, "\n"); text == "" {

@@ -16,7 +16,7 @@ func TestReadWorkflow(t *testing.T) {
 		"byte order mark": {"\ufeff" + workflow, ""},
 		"UTF-16":          {"\xff\xfe" + strings.Join(strings.Split(workflow, ""), "\x00") + "\x00", ""},
 		"trailing comma":  {`{"nodes":[],}`, "shot.json is not valid JSON"},
-		"Latin-1":         {"{\"title\":\"caf\xe9\"}", "save it as UTF-8"},
+		"Mac Roman":       {"{\"title\":\"caf\x8e\"}", "save it as UTF-8"},
 		"too large":       {workflow + strings.Repeat(" ", handouts.MaxRequest), "shot.json is over 16 MB"},
 	} {
 		path := filepath.Join(t.TempDir(), "shot.json")

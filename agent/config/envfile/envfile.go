@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/written"
@@ -27,11 +28,29 @@ func Read(path string, secret func(key string) bool) (map[string]string, error) 
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "the env file %s cannot be read: %v", path, err)
 	}
-	text, err := written.Text(raw)
+	decoded, err := written.Decode(raw)
 	if err != nil {
-		return nil, cluster.Errorf(cluster.Invalid, "the env file %s cannot be read: %s", path, cluster.MessageOf(err))
+		return nil, unreadable(path, err)
 	}
-	return parse(text, path, secret)
+	file, err := parse(decoded.Text, path, secret)
+	if err != nil {
+		return nil, err
+	}
+	lines := strings.Split(decoded.Text, "\n")
+	for _, n := range decoded.Guessed { // nobody would see that a password was misread
+		key := assignment.FindStringSubmatch(lines[n-1])
+		if key != nil && secret(key[1]) && strings.ContainsFunc(file[key[1]], func(r rune) bool { return r > unicode.MaxASCII }) {
+			return nil, unreadable(path, written.NotUTF8(n))
+		}
+	}
+	return file, nil
+}
+
+// assignment captures the key that a line sets.
+var assignment = regexp.MustCompile(`^\s*(?:export\s+)?([\w.]+)\s*[=:]`)
+
+func unreadable(path string, err error) error {
+	return cluster.Errorf(cluster.Invalid, "the env file %s cannot be read: %s", path, cluster.MessageOf(err))
 }
 
 func parse(text, path string, secret func(key string) bool) (map[string]string, error) {

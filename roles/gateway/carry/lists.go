@@ -11,6 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/roles/gateway/internal/spreadsheet"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 )
 
@@ -52,13 +53,13 @@ func takesTable(list []packed, zone cluster.TimeZone) []byte {
 			variable = "yes"
 		}
 		rows = append(rows, []string{
-			t.Path, text(t.Shot), number(t.Number), string(t.Mark), text(t.Note), made.UTC().Format(time.DateTime),
-			seed(t.Facts.Seed()), number(t.Facts.Steps), text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames())))), formatRate(t.video.Rate),
-			seconds, variable, number(int64(t.video.Channels)), text(t.Clip), zone.Stamp(made, time.DateTime),
-			seed(strings.Join(t.Facts.Seeds, " ")), text(cluster.Plain(t.Facts.Prompt, maxPromptCell)),
+			t.Path, spreadsheet.Text(t.Shot), number(t.Number), string(t.Mark), spreadsheet.Text(t.Note), made.UTC().Format(time.DateTime),
+			spreadsheet.Seed(t.Facts.Seed()), number(t.Facts.Steps), spreadsheet.Text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames())))), formatRate(t.video.Rate),
+			seconds, variable, number(int64(t.video.Channels)), spreadsheet.Text(t.Clip), zone.Stamp(made, time.DateTime),
+			spreadsheet.Seed(strings.Join(t.Facts.Seeds, " ")), spreadsheet.Text(cluster.Plain(t.Facts.Prompt, maxPromptCell)),
 		})
 	}
-	return table(rows)
+	return spreadsheet.CSV(rows)
 }
 
 func modelsTable(list []packed, model func(string) catalogue.Model) []byte {
@@ -72,10 +73,10 @@ func modelsTable(list []packed, model func(string) catalogue.Model) []byte {
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		m := model(name)
 		rows = append(rows, []string{
-			text(name), number(used[name]), text(m.Folder), number(m.Size), string(m.SHA256), text(cmp.Or(m.Pinned, m.Link)), text(m.Licence.Name), text(m.Licence.Link),
+			spreadsheet.Text(name), number(used[name]), spreadsheet.Text(m.Folder), number(m.Size), string(m.SHA256), spreadsheet.Text(cmp.Or(m.Pinned, m.Link)), spreadsheet.Text(m.Licence.Name), spreadsheet.Text(m.Licence.Link),
 		})
 	}
-	return table(rows)
+	return spreadsheet.CSV(rows)
 }
 
 func number(n int64) string {

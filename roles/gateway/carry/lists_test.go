@@ -1,8 +1,6 @@
 package carry
 
 import (
-	"encoding/csv"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -84,38 +82,6 @@ func TestEDLContinuesPastTheLimitsOfTheFormat(t *testing.T) {
 	for i, want := range []int{999, 2, 1} {
 		if got := strings.Count(string(e.Lists[i]), "FROM CLIP NAME"); got != want {
 			t.Errorf("list %d has %d events, want %d", i+1, got, want)
-		}
-	}
-}
-
-func TestSpreadsheetsKeepTextAsText(t *testing.T) {
-	for _, s := range []string{"010", "1-2", "3/4", "1e5", "12:30", "50%", "May 4", "4 may", "TRUE", "=1+1", " @a", "-x", "'quoted"} {
-		if got := text(s); got != "'"+s {
-			t.Errorf("%q is written as %q", s, got)
-		}
-	}
-	for _, s := range []string{"", "Scene 3", "sh010", "3 cats", "Market 2", "may"} {
-		if got := text(s); got != s {
-			t.Errorf("%q is written as %q", s, got)
-		}
-	}
-	got := string(table([][]string{{seed("123456789012345"), seed("1234567890123456"), text("good;=1+1")}}))
-	if want := "\ufeff123456789012345,'1234567890123456,\"good;=1+1\"\n"; got != want {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
-func TestAnyTextSurvivesTheTable(t *testing.T) {
-	random := rand.New(rand.NewPCG(25, 7))
-	alphabet := []rune("a1 ,;\t\n\"'=-é")
-	for range 2000 {
-		var s string
-		for range random.IntN(8) {
-			s += string(alphabet[random.IntN(len(alphabet))])
-		}
-		row, err := csv.NewReader(strings.NewReader(string(table([][]string{{"first", text(s), "last"}})))).Read()
-		if err != nil || len(row) != 3 || strings.TrimPrefix(row[1], "'") != s {
-			t.Fatalf("%q is read back as %q, %v", s, row, err)
 		}
 	}
 }

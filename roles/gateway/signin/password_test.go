@@ -83,7 +83,7 @@ func TestHtpasswdOfOtherPrograms(t *testing.T) {
 		"ann:rqXexS6ZhobKA":                        "htpasswd -B", // htpasswd -d
 		"ann:myPassword":                           "htpasswd -B", // htpasswd -p
 		"Zoë:{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=":    "letters",
-		"zo\xeb:{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=": "save it as UTF-8",
+		"zo\xeb:{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE=": "unaccented letters",
 	} {
 		if _, err := signin.ReadHtpasswd(strings.NewReader(line)); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "line 1") {
 			t.Errorf("%q: %v", line, err)

@@ -107,11 +107,11 @@ func TestFolderIsAlive(t *testing.T) {
 		}
 
 		d.put("package.json", "\ufeff"+saved, 2) // as Notepad saves it
-		d.put("sea.json", strings.Replace(saved, "Save", "S\xe4ve", 1), 2)
+		d.put("sea.json", strings.Replace(saved, "Save", "S\x81ve", 1), 2)
 		time.Sleep(6 * time.Second)
 		d.has("Notepad's", map[string]string{"rain.json": saved, "package.json": saved})
 		if p, _ := d.Problem(); !strings.Contains(p, "sea.json: line 1 contains characters that are not valid UTF-8") {
-			t.Errorf("of Latin-1 it says %q", p)
+			t.Errorf("of an unknown encoding it says %q", p)
 		}
 
 		whole := strings.Replace(saved, "SaveImage", "PreviewImage", 1)
