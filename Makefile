@@ -134,12 +134,13 @@ bench-takes: all browser-wheels
 RUNS ?= 3
 PEER ?= 1
 LOCKSTEP ?= 0
-## make bench-classroom COMFYUI_DIR=DIR [ROWS=canvas,takes] [RUNS=3] [PEER=0] [LOCKSTEP=1] [WATERFALLS=DIR]: Measure pages over a 300 ms link, beside ComfyUI behind Caddy
+PACKETS ?= 0
+## make bench-classroom COMFYUI_DIR=DIR [ROWS=canvas,takes] [RUNS=3] [PEER=0] [LOCKSTEP=1] [PACKETS=1] [WATERFALLS=DIR]: Measure pages over a 300 ms link, beside ComfyUI behind Caddy
 .PHONY: bench-classroom
 bench-classroom: require-comfyui all
 	@OMP_NUM_THREADS=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' \
 	  $(FIGURES) '^classroom ' $(TEST) -vet=off -ldflags=-s -run '^$$' -bench '^BenchmarkClassroom$$' -benchtime 1x -v ./deploy/test/browser -args \
-	  -classroom.rows='$(ROWS)' -classroom.runs=$(RUNS) -classroom.peer=$(PEER) -classroom.lockstep=$(LOCKSTEP) -classroom.waterfalls='$(abspath $(WATERFALLS))' -classroom.cache='$(CACHE)/classroom'
+	  -classroom.rows='$(ROWS)' -classroom.runs=$(RUNS) -classroom.peer=$(PEER) -classroom.lockstep=$(LOCKSTEP) -classroom.packets=$(PACKETS) -classroom.waterfalls='$(abspath $(WATERFALLS))' -classroom.cache='$(CACHE)/classroom'
 	@test -n '$(ROWS)' || $(MAKE) --no-print-directory bench-gpu-time
 
 ## make bench-gpu-time COMFYUI_DIR=DIR: Measure a distant server's delay, cache reuse and model read-ahead (as root)

@@ -28,7 +28,9 @@ func (a *Agent) openGateway() (err error) {
 		}
 		a.stack.Run("certificate", a.certificate.Run)
 	}
-	ln, err := listener.Open(a.cfg.Logger, "gateway-listen", a.cfg.GatewayListen, listener.ForGateway())
+	connections := listener.ForGateway()
+	connections.BBR = !a.cfg.DisableBBR
+	ln, err := listener.Open(a.cfg.Logger, "gateway-listen", a.cfg.GatewayListen, connections)
 	if err != nil {
 		return err
 	}

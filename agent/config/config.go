@@ -67,6 +67,7 @@ type Config struct {
 	TLSCert        string // PEM files, "" = plain HTTP
 	TLSKey         string
 	DisableHTTP2   bool
+	DisableBBR     bool
 	RedirectListen string // host:port, "off", or "" = :80 beside a gateway with a certificate on 443
 	MaxQueueDepth  uint64 // waiting jobs; 0 = no limit
 	MaxBody        int64  // bytes; 0 = the gateway's own
@@ -179,6 +180,7 @@ func (v *Values) Config() (Config, error) {
 		Dev: must(parseSwitch(v.Text("dev"))), StateDir: Absolute(v.Text("state-dir")), Hostname: v.Text("hostname"),
 		Grace: must(parseDuration(v.Text("grace"))), SiteListen: v.Text("site-listen"), SiteFixed: v.Given("site-listen"),
 		Domain: strings.ToLower(v.Text("domain")), WebNames: parseList(v.Text("web-names")), TLSCert: Absolute(v.Text("tls-cert")), TLSKey: Absolute(v.Text("tls-key")), RedirectListen: v.Text("redirect-listen"),
+		DisableBBR:    must(parseSwitch(v.Text("disable-bbr"))),
 		DisableHTTP2:  must(parseSwitch(v.Text("disable-http2"))),
 		GatewayListen: v.Text("gateway-listen"), MaxQueueDepth: must(parseNumber(v.Text("max-queue-depth"))),
 		MaxBody: must(ParseSize(v.Text("max-body"))), Users: int(must(parseNumber(v.Text("num-users")))),

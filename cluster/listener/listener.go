@@ -31,6 +31,8 @@ type Config struct {
 	// Within is how long whoever asked may take for each piece of the answer, unless
 	// who serves them sets deadlines; 0 = for ever.
 	Within time.Duration
+	// BBR selects BBR congestion control for connections from other machines, where the kernel has it.
+	BBR bool
 }
 
 // Limits of the connections that are open at once; 0 = there is none.
@@ -52,6 +54,8 @@ type Listener struct {
 	// Of Accept alone.
 	wait Patience
 	told time.Time // when the log last heard that there was no room
+
+	reportedBBR bool // the log says that BBR is unavailable
 }
 
 // New wraps a listener.
@@ -95,6 +99,9 @@ func (l *Listener) admit(c net.Conn) *Conn {
 	if t, ok := c.(*net.TCPConn); ok {
 		if raw, err := t.SyscallConn(); err == nil {
 			_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent) }) //nolint:gosec // a descriptor; without it more waits
+		}
+		if l.cfg.BBR {
+			l.useBBR(t)
 		}
 	}
 	k := &Conn{Conn: c, crowd: &l.crowd, within: l.cfg.Within, from: addressOf(c.RemoteAddr())}

@@ -43,7 +43,7 @@ func TestUnitOfEachNode(t *testing.T) {
 			map[string]string{"roles": "gateway,queue"},
 			service.Unit{Memory: "2GiB"},
 			service.User,
-			[]string{"StateDirectory=comfyume", "StateDirectoryMode=0700", "CapabilityBoundingSet=CAP_NET_BIND_SERVICE", "AmbientCapabilities=CAP_NET_BIND_SERVICE", "ProtectHome=yes", "PrivateTmp=yes", "PrivateDevices=yes", "ProtectControlGroups=yes", "MemoryMax=2048M", "TimeoutStopSec=45", "KillMode=mixed", "Type=notify", "WatchdogSec=90", "Restart=always", "RestartPreventExitStatus=0", "StartLimitIntervalSec=0", "SystemCallFilter=landlock_create_ruleset landlock_add_rule landlock_restrict_self", "OOMPolicy=continue"},
+			[]string{"StateDirectory=comfyume", "StateDirectoryMode=0700", "CapabilityBoundingSet=CAP_NET_BIND_SERVICE", "AmbientCapabilities=CAP_NET_BIND_SERVICE", "ProtectHome=yes", "PrivateTmp=yes", "PrivateDevices=yes", "ProtectControlGroups=yes", "MemoryMax=2048M", "TimeoutStopSec=45", "KillMode=mixed", "Type=notify", "WatchdogSec=90", "Restart=always", "RestartPreventExitStatus=0", "StartLimitIntervalSec=0", "SystemCallFilter=landlock_create_ruleset landlock_add_rule landlock_restrict_self", "OOMPolicy=continue", "Wants=modprobe@tcp_bbr.service"},
 			[]string{"Delegate", "ReadWritePaths"},
 		},
 		"queue alone listens nowhere": {
@@ -51,7 +51,7 @@ func TestUnitOfEachNode(t *testing.T) {
 			service.Unit{Memory: "none"},
 			service.User,
 			[]string{"CapabilityBoundingSet=", "MemoryMax=infinity", "TimeoutStopSec=135"},
-			[]string{"OOMPolicy"},
+			[]string{"OOMPolicy", "Wants=modprobe"},
 		},
 		"starts ComfyUI as another user": {
 			map[string]string{"roles": "gpu", "comfyui-dir": "/opt/ComfyUI", "models-dir": "/mnt/sfs/models,/mnt/more"},

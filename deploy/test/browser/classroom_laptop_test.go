@@ -4,7 +4,9 @@ package browser_test
 
 import (
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -35,11 +37,27 @@ type laptop struct {
 
 // across returns a new link to the site, and the site's origin at the classroom's end.
 func (s *site) across(b *testing.B, config slowlink.Config) (*slowlink.Link, string) {
+	if *classroomPackets {
+		return s.acrossPackets(b, config)
+	}
 	link := slowlink.New(config)
 	b.Cleanup(link.Close)
 	addr, err := link.Listen(strings.TrimPrefix(s.origin, "https://"))
 	check(b, err)
 	return link, "https://" + addr
+}
+
+// acrossPackets is across with the kernel's TCP. The returned link adds no delay of its own, and only counts.
+func (s *site) acrossPackets(b *testing.B, config slowlink.Config) (*slowlink.Link, string) {
+	packets, err := slowlink.NewPacketLink(config)
+	check(b, err)
+	b.Cleanup(func() { check(b, packets.Close()) })
+	counter := slowlink.New(slowlink.Config{})
+	b.Cleanup(counter.Close)
+	server := netip.MustParseAddrPort(strings.TrimPrefix(s.origin, "https://"))
+	addr, err := counter.ListenFor(func() (net.Conn, error) { return packets.Dial(server.Port()) })
+	check(b, err)
+	return counter, "https://" + addr
 }
 
 func (c *classroom) newLaptop(b *testing.B, s *site, user string) *laptop {

@@ -19,6 +19,7 @@ var (
 	classroomRuns       = flag.Int("classroom.runs", 3, "runs of each measurement")
 	classroomPeer       = flag.Bool("classroom.peer", true, "also measure ComfyUI behind Caddy")
 	classroomLockstep   = flag.Bool("classroom.lockstep", false, "count round trips independently of the machine's load, instead of timing them")
+	classroomPackets    = flag.Bool("classroom.packets", false, "delay packets of the kernel's TCP instead of modelling it")
 	classroomWaterfalls = flag.String("classroom.waterfalls", "", "folder for a list of each page's requests")
 	classroomCache      = flag.String("classroom.cache", "", "folder that keeps the unpacked frontend between runs")
 )
@@ -54,6 +55,9 @@ func BenchmarkClassroom(b *testing.B) {
 		if !slices.Contains(names, name) {
 			b.Fatalf("cannot measure the row %q: choose from %s", name, strings.Join(names, ","))
 		}
+	}
+	if *classroomLockstep && *classroomPackets {
+		b.Fatal("LOCKSTEP and PACKETS can't be combined")
 	}
 	if *classroomRuns < 1 {
 		b.Fatal("RUNS must be at least 1")
@@ -161,6 +165,9 @@ func report(name, format string, args ...any) {
 	lastMinute, _, _ := strings.Cut(string(average), " ")
 	if *classroomLockstep {
 		name += "_lockstep"
+	}
+	if *classroomPackets {
+		name += "_packets"
 	}
 	fmt.Printf("classroom %s %s load=%s\n", name, fmt.Sprintf(format, args...), lastMinute)
 }

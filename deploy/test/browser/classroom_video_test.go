@@ -67,41 +67,53 @@ func (s *site) saveVideo(b *testing.B, video []byte) (path string, size int) {
 	return history[job.ID].Outputs["2"]["images"][0].Path(), len(saved)
 }
 
+// video measures the first frame on a connection that has carried only a small page, and on one that has carried the
+// video before, as a participant's has after the canvas or an earlier result. Both have been idle since.
 func (c *classroom) video(b *testing.B) {
-	const target = 0.6
 	source, paths, size := footage(b), map[*site]string{}, 0
 	for _, s := range c.sites() {
 		paths[s], size = s.saveVideo(b, source)
 	}
 	c.waitForPosters(b, 1)
-	canvas, player := map[*site]loads{}, loads{}
-	repeat(b, c.sites(), func(b *testing.B, s *site) {
-		l := c.newLaptop(b, s, participant)
-		l.Goto(l.origin + s.prefix + "/materialdesignicons.min.css") // opens a connection, without the canvas's CPU load
-		time.Sleep(pause)
-		canvas[s] = append(canvas[s], l.measure("video-canvas", func() {
-			l.Text(fmt.Sprintf(`window.clip = document.createElement("video"), clip.preload = "auto", clip.src = %q + Math.random(), document.body.replaceChildren(clip), ""`,
-				s.prefix+"/api"+paths[s]+"&rand="))
-		}, `clip.readyState >= clip.HAVE_CURRENT_DATA`))
-		keep(l.Page, "classroom-video-canvas-"+s.name)
-	})
-	repeat(b, []*site{c.ours}, func(b *testing.B, s *site) {
-		l := c.newLaptop(b, s, participant)
-		l.StartLoading(l.origin + s.prefix + "/workshop/takes")
-		l.When(takesReady)
-		time.Sleep(pause)
-		player = append(player, l.measure("video-player", func() { l.Text(`document.querySelector(".cell").click(), ""`) },
-			`[...document.querySelectorAll(".stage video")].some((v) => v.readyState >= v.HAVE_CURRENT_DATA && v.duration > 4)`))
-		keep(l.Page, "classroom-video-player-"+s.name)
-	})
-	for i, ours := range []loads{canvas[c.ours], player} {
-		name := []string{"video_canvas", "video_player"}[i]
-		if c.peer == nil {
-			report(name, "file_mb=%.1f %s target_ratio=%g met=unknown", float64(size)/1e6, ours.figures(""), target)
-			continue
+	for _, connection := range []string{"new", "used"} {
+		address := func(s *site) string { return fmt.Sprintf(`%q + Math.random()`, s.prefix+"/api"+paths[s]+"&rand=") }
+		prepare := func(l *laptop) {
+			if connection == "used" {
+				l.Text(`fetch(` + address(l.site) + `).then((response) => response.blob()).then(() => "")`)
+			}
+			time.Sleep(pause)
 		}
-		ratio := ours.seconds() / canvas[c.peer].seconds()
-		report(name, "file_mb=%.1f %s %s ratio=%.2f target_ratio=%g met=%s",
-			float64(size)/1e6, ours.figures(""), canvas[c.peer].figures("peer_"), ratio, target, yesNo(ratio <= target))
+		canvas, player := map[*site]loads{}, loads{}
+		repeat(b, c.sites(), func(b *testing.B, s *site) {
+			l := c.newLaptop(b, s, participant)
+			l.Goto(l.origin + s.prefix + "/materialdesignicons.min.css") // opens a connection, without the canvas's CPU load
+			prepare(l)
+			canvas[s] = append(canvas[s], l.measure("video-canvas-"+connection, func() {
+				l.Text(`window.clip = document.createElement("video"), clip.preload = "auto", clip.src = ` + address(s) + `, document.body.replaceChildren(clip), ""`)
+			}, `clip.readyState >= clip.HAVE_CURRENT_DATA`))
+			keep(l.Page, "classroom-video-canvas-"+s.name)
+		})
+		repeat(b, []*site{c.ours}, func(b *testing.B, s *site) {
+			l := c.newLaptop(b, s, participant)
+			l.StartLoading(l.origin + s.prefix + "/workshop/takes")
+			l.When(takesReady)
+			prepare(l)
+			player = append(player, l.measure("video-player-"+connection, func() { l.Text(`document.querySelector(".cell").click(), ""`) },
+				`[...document.querySelectorAll(".stage video")].some((v) => v.readyState >= v.HAVE_CURRENT_DATA && v.duration > 4)`))
+			keep(l.Page, "classroom-video-player-"+s.name)
+		})
+		reportVideo("video_canvas_"+connection, size, canvas[c.ours], canvas[c.peer])
+		reportVideo("video_player_"+connection, size, player, canvas[c.peer])
 	}
+}
+
+func reportVideo(name string, size int, ours, peer loads) {
+	const target = 0.6
+	if len(peer) == 0 {
+		report(name, "file_mb=%.1f %s target_ratio=%g met=unknown", float64(size)/1e6, ours.figures(""), target)
+		return
+	}
+	ratio := ours.seconds() / peer.seconds()
+	report(name, "file_mb=%.1f %s %s ratio=%.2f target_ratio=%g met=%s",
+		float64(size)/1e6, ours.figures(""), peer.figures("peer_"), ratio, target, yesNo(ratio <= target))
 }

@@ -1,10 +1,7 @@
 // Package slowlink simulates a distant, narrow network link between loopback addresses. It is for tests.
 //
 // It models delay, one bandwidth in each direction that all connections share, the TCP handshake, slow start and its
-// restart after an idle period, bounded buffers, and a cut. It loses no packets.
-//
-//	slowlink.go  the link, its listeners and its counters
-//	stream.go    one direction of one connection
+// restart after an idle period, bounded buffers, and a cut. It loses no packets. PacketLink carries real TCP instead.
 package slowlink
 
 import (
@@ -88,6 +85,11 @@ func (l *Link) Listen(target string) (string, error) {
 	if addr, err := netip.ParseAddrPort(target); err != nil || !addr.Addr().IsLoopback() {
 		return "", fmt.Errorf("the target %q is not a loopback IP address with a port", target)
 	}
+	return l.ListenFor(func() (net.Conn, error) { return net.Dial("tcp", target) })
+}
+
+// ListenFor is Listen for a server that dial connects to.
+func (l *Link) ListenFor(dial func() (net.Conn, error)) (string, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return "", err
@@ -105,11 +107,13 @@ func (l *Link) Listen(target string) (string, error) {
 			if err != nil {
 				return
 			}
-			if server, err := net.Dial("tcp", target); err != nil {
-				_ = client.Close()
-			} else {
-				l.Join(client, server)
-			}
+			go func() {
+				if server, err := dial(); err != nil {
+					_ = client.Close()
+				} else {
+					l.Join(client, server)
+				}
+			}()
 		}
 	}()
 	return listener.Addr().String(), nil
