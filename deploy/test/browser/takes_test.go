@@ -184,6 +184,17 @@ func TestTakes(t *testing.T) {
 		}
 	}
 	look(t, p, "takes-film")
+	p.Type("m")
+	p.Type("jj")
+	p.WaitText("Reverse 2×")
+	p.Type("k")
+	if got := p.Text(`[document.querySelector(".player video").muted, localStorage["workshop.muted"], document.querySelector(".speed").textContent].join()`); got != "true,true," {
+		t.Errorf("after M, J, J and K, muted, remembered and speed are %q", got)
+	}
+	p.Type("f")
+	e2e.Until(t, time.Minute, "full screen", func() bool { return p.Text(`document.fullscreenElement?.className ?? ""`) == "viewer" })
+	p.Type("f")
+	e2e.Until(t, time.Minute, "the end of full screen", func() bool { return p.Text(`String(document.fullscreenElement)`) == "null" })
 	p.Type(kb.Escape)
 	for i, width := range []int64{390, 1280, 390} {
 		p.Screen(width, 844, i > 0)

@@ -282,7 +282,7 @@ function keys(e) {
   else if (e.key === "x") toggle("reject");
   else if (e.key === "n") {
     show(t);
-    $(".player textarea").focus();
+    $(".player [name=note]").focus();
   } else if (e.key === "Delete") remove(picked.size ? takes.filter((one) => picked.has(one.id)) : [t]);
   else return;
   e.preventDefault();

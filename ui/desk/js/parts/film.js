@@ -1,28 +1,92 @@
 // What plays, on one clock: a film or a sound, and a second one that follows it.
 
 const LOOSE = 24; // steps a second for what does not say its frames
+const maxSpeed = 8;
 
 /** Film shows frame after frame of the first video and keeps the second with it. told hears of each change. */
 export class Film {
+  /** @type {any} The video element that sets the clock, if there is one. */
+  lead;
+  /** Whether the frame rate is the file's own. */
+  exact = false;
+  loop = true;
+  /** Whether the browser refused to play until the user clicks or presses a key. */
+  blocked = false;
+  /** Called when playback reaches the end and does not loop. */
+  onEnd = () => {};
+  #reverse = 0; // the speed while playing backwards
+  #run = 0; // changes whenever playback starts or stops, which ends the previous animation loop
+  #cue = null; // a position in milliseconds that is waiting for the length and frame rate
+  #rateKnown = false;
+
   constructor(told) {
     this.told = told;
     this.frame = 0;
+    this.fps = LOOSE;
   }
 
   /** take sets what plays; fps is a promise, for it stands in the file. */
   take(lead, second, fps) {
     this.pause();
-    Object.assign(this, { lead, second, fps: LOOSE, exact: false });
+    if (this.lead) this.lead.onended = this.lead.onpause = this.lead.ondurationchange = null;
+    Object.assign(this, { lead, second, fps: LOOSE, exact: false, blocked: false });
+    this.#rateKnown = false;
     for (const video of [lead, second]) if (video) video.onseeked = video.onloadedmetadata = () => this.settle(video);
     if (!lead) return;
-    lead.onended = () => this.play();
-    lead.ondurationchange = () => this.told(this);
+    lead.onended = () => this.#ended();
+    lead.onpause = () => this.told(this); // a media key can pause it too
+    lead.ondurationchange = () => {
+      this.#goToCue();
+      this.told(this);
+    };
     fps.then((rate) => {
       if (this.lead !== lead) return;
       this.exact = Boolean(rate);
       this.fps = rate || LOOSE;
-      if (!this.playing) this.go(this.frame);
+      this.#rateKnown = true;
+      if (this.#cue !== null) this.#goToCue();
+      else if (!this.playing) this.go(this.frame);
     });
+  }
+
+  #ended() {
+    if (!this.lead.ended || this.#reverse) return;
+    this.frame = this.frames - 1;
+    if (this.loop) {
+      this.play(this.lead.playbackRate);
+      return;
+    }
+    this.pause();
+    this.told(this);
+    this.onEnd();
+  }
+
+  /** 1 is normal speed, 0 is paused, and a negative speed is backwards. */
+  get speed() {
+    return this.playing ? this.lead.playbackRate : -this.#reverse || 0;
+  }
+
+  /** The first whole millisecond of the current frame. */
+  get position() {
+    return Math.ceil(this.frame * 1000 / this.fps);
+  }
+
+  /** @type {(ms: number) => number} Returns the frame that is shown at a position. */
+  frameAt(ms) {
+    return Math.min(this.frames - 1, Math.floor(ms * this.fps / 1000 + 1e-6));
+  }
+
+  /** @type {(ms: number) => void} Pauses at a position, as soon as enough of the file has loaded. */
+  cue(ms) {
+    this.pause();
+    this.#cue = ms;
+    this.#goToCue();
+  }
+
+  #goToCue() {
+    if (this.#cue === null || !this.lead?.duration) return;
+    this.go(this.frameAt(this.#cue));
+    if (this.#rateKnown) this.#cue = null;
   }
 
   get frames() {
@@ -52,18 +116,31 @@ export class Film {
   }
 
   toggle() {
-    if (this.playing) this.step(0);
+    if (this.speed) this.step(0);
     else this.play();
   }
 
-  play() {
+  /** @type {(direction: 1 | -1) => void} Plays in a direction, or doubles the speed if already playing in it. */
+  shuttle(direction) {
+    const speed = Math.min(maxSpeed, Math.max(1, this.speed * direction * 2));
+    if (direction > 0) this.play(speed);
+    else this.#playBackwards(speed);
+  }
+
+  play(speed = 1) {
     const { lead, second } = this;
     if (!lead) return;
-    if (this.frame >= this.frames - 1) this.go(0);
+    const run = this.#restart();
+    if (!this.playing && this.frame >= this.frames - 1) this.go(0);
     for (const video of [lead, second]) if (video) video.wanted = undefined;
-    lead.play().catch(() => this.told(this)); // the browser wants a press first, or something else is shown by now
+    this.blocked = false;
+    lead.playbackRate = speed;
+    lead.play().catch((error) => { // the browser wants a press first, or something else is shown by now
+      if (run === this.#run) this.blocked = error.name === "NotAllowedError";
+      this.told(this);
+    });
     const look = () => {
-      if (this.lead !== lead || !this.playing) return;
+      if (run !== this.#run || !this.playing) return;
       const frame = Math.min(this.frames - 1, Math.floor(lead.currentTime * this.fps));
       if (second) follow(lead, second);
       if (frame !== this.frame) {
@@ -76,7 +153,38 @@ export class Film {
     this.told(this);
   }
 
+  /** Browsers have no negative playback rate, so this seeks by the clock and skips frames that decode too slowly. */
+  #playBackwards(speed) {
+    if (!this.lead) return;
+    this.pause();
+    this.#reverse = speed;
+    const run = this.#run;
+    let at = this.frame, last;
+    const look = (now) => {
+      if (run !== this.#run) return;
+      at -= (now - (last ?? now)) / 1000 * this.fps * speed;
+      last = now;
+      if (at < 0 && !this.loop) {
+        this.pause();
+        this.go(0);
+        return;
+      }
+      if (at < 0) at = at % this.frames + this.frames;
+      if (Math.floor(at) !== this.frame) this.go(Math.floor(at));
+      requestAnimationFrame(look);
+    };
+    requestAnimationFrame(look);
+    this.told(this);
+  }
+
+  #restart() {
+    this.#reverse = 0;
+    this.#cue = null;
+    return ++this.#run;
+  }
+
   pause() {
+    this.#restart();
     this.lead?.pause();
     this.second?.pause();
   }
@@ -98,5 +206,5 @@ function follow(video, other) {
   if (other.paused) other.play().catch(() => {});
   const far = Math.abs(late) > FAR;
   if (far) other.currentTime = video.currentTime;
-  other.playbackRate = far ? 1 : Math.min(2, Math.max(0.5, 1 + late * 6));
+  other.playbackRate = video.playbackRate * (far ? 1 : Math.min(2, Math.max(0.5, 1 + late * 6)));
 }

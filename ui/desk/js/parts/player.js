@@ -1,11 +1,12 @@
 // One take at full size, or two against each other.
+import { CommentPanel } from "./comment-panel.js";
 import { $, button, el, icon, link } from "./dom.js";
 import { address, downloadLink } from "./file.js";
-import { Film } from "./film.js";
 import { Medium } from "./medium.js";
 import { differences, facts, marked, origin } from "./differ.js";
 import { still } from "./still.js";
-import { day, timecode } from "./words.js";
+import { Viewer, isTyping } from "./viewer.js";
+import { day } from "./words.js";
 
 const ways = [["wipe", "Wipe"], ["side", "Side by side"], ["flip", "Flip"]];
 const reel = 24; // takes below the stage
@@ -14,14 +15,15 @@ const calm = matchMedia("(prefers-reduced-motion: reduce)");
 /** called is a take within its shot; what no job of the workshop made has no number. title is it anywhere. */
 export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
 export const shotOf = (take) => take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");
-export const title = (take) => `${called(take)} · ${shotOf(take)}`;
+export const title = (take) => [take.title ?? called(take), take.author ?? shotOf(take)].join(" · ");
 
 const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 
 /**
  * play opens the player with one take or two. how: all, the takes that are shown; more(take), a promise of GET takes/ID;
  * mark(take, value), note(take, text), again(take), drop(take), closed(take). The dashboard uses this player too: without
- * more, mark, note or drop, the matching parts are left out. It returns the player.
+ * more, mark, note or drop, the matching parts are left out. Also optional: actions(take), elements for the top of the side
+ * panel; comments(take), its CommentSource or null; at, a position in milliseconds to open at. It returns the player.
  */
 export function play(first, second, how) {
   const player = new Player(first, second, how);
@@ -33,24 +35,17 @@ class Player {
   constructor(a, b, how) {
     Object.assign(this, { a, b, how, way: "wipe", flipped: false, media: new Map(), more: new Map() });
     this.box = el("dialog.player", { "aria-label": "Player", tabindex: -1, onkeydown: (e) => this.key(e), onclose: () => this.closed() });
-    this.stage = el("div.stage");
-    this.film = new Film(() => this.clock());
-    this.playing = button("Play", { square: true, icon: "play", press: () => this.film.toggle() });
-    this.seek = el("input", { type: "range", min: 0, value: 0, "aria-label": "Frame", oninput: (e) => {
-      const frame = Number(e.target.value);
-      this.film.pause();
-      this.film.go(frame);
-    } });
-    this.time = el("output.time");
+    this.viewer = new Viewer(this.box, { onChange: () => this.comments?.followPlayhead(), shortcuts: () => this.shortcuts() });
+    this.stage = this.viewer.stage;
+    this.film = this.viewer.film;
+    this.comments = how.comments && new CommentPanel(how.comments, this.viewer);
     this.wiper = el("input.wiper", { type: "range", min: 0, max: 100, step: 0.5, value: 50, oninput: () => this.cut(),
       "aria-label": "Wipe position" });
-    this.transport = el("div.transport", this.playing,
-      button("Previous frame", { square: true, icon: "back", look: "plain", press: () => this.film.step(-1) }),
-      button("Next frame", { square: true, icon: "next", look: "plain", press: () => this.film.step(1) }), this.seek, this.time);
     this.top = el("header");
     this.reel = el("nav.reel");
-    this.side = el("aside");
-    this.box.append(this.top, this.stage, this.transport, this.reel, this.side);
+    this.actions = el("div.take-actions");
+    this.side = el("div.take-details");
+    this.box.append(this.top, this.viewer.node, this.reel, el("aside", this.actions, this.comments?.node, this.side));
   }
 
   open() {
@@ -59,15 +54,28 @@ class Player {
     this.box.append(this.toasts); // beside an open dialog it could not be pressed
     this.box.showModal();
     this.show();
-    (this.transport.hidden ? this.box : this.playing).focus(); // keys are heard where the focus is
+    if (this.how.at != null) this.film.cue(this.how.at);
+    this.viewer.focus(); // keys are heard where the focus is
+  }
+
+  close() {
+    this.box.close();
   }
 
   closed() {
     this.film.pause();
+    this.comments?.show(null);
     for (const one of this.media.values()) one.drop();
     document.body.append(this.toasts);
     this.box.remove();
     this.how.closed(this.a);
+  }
+
+  /** Redraws the caller's actions and reloads the comments. */
+  update() {
+    if (!this.box.open) return;
+    this.redraw(this.actions, this.b ? [] : this.how.actions?.(this.a) ?? []);
+    this.comments?.show(this.b ? null : this.a);
   }
 
   /** medium is what stands on the stage for a take. One that stays keeps its place in the film. */
@@ -93,6 +101,7 @@ class Player {
     this.header();
     this.strip();
     this.about();
+    this.update();
     for (const take of shown) if (this.how.more && !this.more.has(take)) this.read(take);
   }
 
@@ -110,12 +119,9 @@ class Player {
   /** follow puts what plays on one clock. */
   follow() {
     const [lead, second] = [this.a, this.b].map((take) => take && this.medium(take)).filter((m) => m?.video);
-    this.transport.hidden = !lead;
     if (lead?.video === this.film.lead && second?.video === this.film.second) return;
     const frame = this.b ? this.film.frame : 0, goes = this.film.lead ? this.film.playing : !calm.matches;
-    if (lead) lead.video.muted = false;
-    if (second) second.video.muted = true;
-    this.film.take(lead?.video, second?.video, lead?.head.then((seen) => seen.fps));
+    this.viewer.attach(lead, second);
     this.film.go(frame);
     if (goes) this.film.play();
   }
@@ -145,30 +151,15 @@ class Player {
     over.hidden = way === "flip" && !this.flipped;
   }
 
-  /** clock shows where the film is. */
-  clock() {
-    const { frame, frames, fps, exact, playing } = this.film;
-    this.seek.max = frames - 1;
-    this.seek.value = frame;
-    const at = timecode(frame, Math.round(fps)), seconds = (n) => `${Math.floor(n / fps / 60)}:${String(Math.floor(n / fps) % 60).padStart(2, "0")}`;
-    this.time.textContent = exact ? `${at}  frame ${frame + 1} of ${frames}` : `${seconds(frame)} of ${seconds(frames)}`;
-    this.seek.setAttribute("aria-valuetext", this.time.textContent);
-    if (this.playing.dataset.on === String(playing)) return;
-    this.playing.dataset.on = playing;
-    this.playing.replaceChildren(icon(playing ? "pause" : "play"));
-    this.playing.title = playing ? "Pause" : "Play";
-    this.playing.setAttribute("aria-label", this.playing.title);
-  }
-
   /**
    * The Star and Reject buttons of a take.
    * @param {object} take
-   * @param {boolean} [compact] Shows icons only, where the buttons are drawn over the image.
+   * @param {boolean} [compact] Shows Star as an icon, where the buttons are drawn over the image.
    */
   markers(take, compact = false) {
     if (!this.how.mark) return [];
     const one = (value, words, shape) => button(words, {
-      square: compact, label: words, icon: shape, look: "plain", class: `button ${value}`, "aria-pressed": String(take.mark === value), press: () => this.mark(take, value),
+      square: compact && value === "star", label: words, icon: shape, look: "plain", class: `button ${value}`, "aria-pressed": String(take.mark === value), press: () => this.mark(take, value),
     });
     return [one("star", "Star", "star"), one("reject", "Reject", "block")];
   }
@@ -181,7 +172,7 @@ class Player {
     const { a, b } = this;
     this.redraw(this.top,
       button("Close", { square: true, icon: "back", look: "plain", press: () => this.box.close() }),
-      el("h1.cut", b && together(a, b) ? shotOf(a) : title(a)),
+      el("h1.cut", b && together(a, b) ? a.author ?? shotOf(a) : title(a)),
       b ? el("span.choices", { role: "group", "aria-label": "Comparison mode" }, ways.map((one) => this.choice(...one))) : this.markers(a),
       button(b ? "Exit compare" : "Compare",
         { icon: "compare", class: "button comparer", label: b ? "Exit compare" : "Compare with another take", press: () => this.compare() }),
@@ -225,6 +216,7 @@ class Player {
       else if (take !== a) this.b = take;
       this.show();
     };
+    this.reel.hidden = all.length < 2;
     this.posterless = all.filter((take) => !take.poster);
     this.reel.setAttribute("aria-label", b ? "Choose take B" : "Takes in this shot");
     this.redraw(this.reel, all.slice(from, from + reel).map((take) => el("button",
@@ -266,7 +258,7 @@ class Player {
   note(words, take) {
     if (!this.how.note) return null;
     const write = (e) => this.how.note(take, e.target.value);
-    return el("label", words, el("textarea", { rows: 2, maxlength: 500, placeholder: "Only you can see this note", oninput: write }, take.note));
+    return el("label", words, el("textarea", { name: "note", rows: 2, maxlength: 500, placeholder: "Only you can see this note", oninput: write }, take.note));
   }
 
   drop() {
@@ -303,16 +295,25 @@ class Player {
     this.by("flip");
   }
 
+  /** @returns {[string, string][]} The keys that this adds to the viewer's. */
+  shortcuts() {
+    return [
+      ["↑ ↓", "Previous or next take"], this.comments?.take && ["A", "Add a comment"], this.how.mark && ["S X", "Star or reject"],
+      this.how.note && ["N", "Write a private note"], ["C", "Compare"], this.b && ["F", "Flip between A and B (Shift+F for full screen)"],
+    ].filter(Boolean);
+  }
+
   key(e) {
-    if (e.target.closest("textarea") || e.ctrlKey || e.metaKey || e.altKey) return;
-    const second = Math.round(this.film.fps), mine = this.b && this.way === "flip" && this.flipped ? this.b : this.a;
+    if (isTyping(e) || e.ctrlKey || e.metaKey || e.altKey) return;
+    const mine = this.b && this.way === "flip" && this.flipped ? this.b : this.a;
     const act = {
-      " ": () => this.film.toggle(),
-      ArrowLeft: () => this.film.step(e.shiftKey ? -second : -1), ArrowRight: () => this.film.step(e.shiftKey ? second : 1),
-      ArrowUp: () => this.other(-1), ArrowDown: () => this.other(1), s: () => this.mark(mine, "star"), x: () => this.mark(mine, "reject"),
-      c: () => this.compare(), f: () => this.flip(), n: () => $("textarea", this.side)?.focus(),
-    }[e.key];
-    if (!act || e.target.type === "range" && e.key.startsWith("Arrow") || e.key === " " && e.target.closest("button, a")) return;
+      arrowup: () => this.other(-1), arrowdown: () => this.other(1), s: () => this.mark(mine, "star"), x: () => this.mark(mine, "reject"),
+      c: () => this.compare(), f: this.b && !e.shiftKey && (() => this.flip()), n: () => $("textarea", this.side)?.focus(), a: () => this.comments?.focus(),
+    }[e.key.toLowerCase()];
+    if (!act || e.target.type === "range" && e.key.startsWith("Arrow")) {
+      this.viewer.key(e);
+      return;
+    }
     e.preventDefault();
     act();
   }

@@ -1,0 +1,102 @@
+// The player's clock, with a simulated video element and animation frames.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { pathToFileURL } from "node:url";
+
+const { Film } = await import(pathToFileURL(`${process.env.DESK}/js/parts/film.js`));
+
+let callbacks = [], now = 0;
+globalThis.requestAnimationFrame = (callback) => callbacks.push(callback);
+
+function advance(ms) {
+  for (const end = now + ms; now < end;) {
+    now += 10;
+    for (const callback of callbacks.splice(0)) callback(now);
+  }
+}
+
+async function load(fps = 24, duration = 10) {
+  callbacks = [];
+  const video = {
+    duration, currentTime: 0, playbackRate: 1, paused: true,
+    get ended() { return this.currentTime >= this.duration; },
+    async play() { this.paused = false; },
+    pause() { this.paused = true; },
+  };
+  const film = new Film(() => {});
+  film.take(video, undefined, Promise.resolve(fps));
+  await null;
+  return { film, video };
+}
+
+test("J and L double the speed up to 8, and the other key starts again at 1", async () => {
+  const { film } = await load();
+  const speeds = [1, 1, 1, 1, 1, -1, -1, -1, -1, -1, 1].map((direction) => (film.shuttle(direction), film.speed));
+  assert.deepEqual(speeds, [1, 2, 4, 8, 8, -1, -2, -4, -8, -8, 1]);
+  advance(10);
+  assert.equal(callbacks.length, 1, "only one animation loop is left");
+  film.shuttle(1);
+  film.toggle();
+  assert.equal(film.speed, 0);
+  film.toggle();
+  assert.equal(film.speed, 1);
+});
+
+test("reverse playback follows the clock, and wraps or stops at the first frame", async () => {
+  const { film, video } = await load();
+  film.go(100);
+  film.shuttle(-1);
+  film.shuttle(-1);
+  advance(1000);
+  assert.equal(film.frame, 52);
+  assert.equal(Math.floor(video.currentTime * 24), 52);
+  advance(2000);
+  assert.equal(film.frame, 196);
+  film.loop = false;
+  advance(5000);
+  assert.deepEqual([film.frame, film.speed], [0, 0]);
+});
+
+test("the end loops at the same speed, or is reported once", async () => {
+  const { film, video } = await load();
+  let ends = 0;
+  film.onEnd = () => ends++;
+  const finish = () => {
+    Object.assign(video, { currentTime: video.duration, paused: true });
+    video.onended();
+  };
+  film.play(2);
+  finish();
+  assert.deepEqual([film.frame, film.speed, ends], [0, 2, 0]);
+  film.loop = false;
+  finish();
+  assert.deepEqual([film.frame, film.speed, ends], [239, 0, 1]);
+});
+
+test("a comment's position leads back to its frame at every rate", async () => {
+  for (const fps of [8, 24000 / 1001, 24, 25, 30000 / 1001, 60]) {
+    const { film } = await load(fps, 100);
+    for (let frame = 0; frame < film.frames; frame++) {
+      film.go(frame);
+      assert.equal(film.frameAt(film.position), frame, `${fps} fps`);
+    }
+  }
+});
+
+test("a cue waits for the length and the frame rate", async () => {
+  const { film, video } = await load(24, NaN), rate = Promise.resolve(30);
+  film.take(video, undefined, rate);
+  film.cue(2000);
+  await rate;
+  video.duration = 10;
+  video.ondurationchange();
+  assert.deepEqual([film.frame, film.speed], [60, 0]);
+});
+
+test("a refusal to autoplay is reported", async () => {
+  const { film, video } = await load();
+  video.play = () => Promise.reject(new DOMException("", "NotAllowedError"));
+  film.play();
+  await null;
+  assert.equal(film.blocked, true);
+});
