@@ -15,7 +15,7 @@ const module = "github.com/ahelme/comfyume/"
 // The groups of packages, by path below the module.
 var (
 	vocabulary = []string{"cluster", "cluster/cure", "cluster/folder", "cluster/written"}
-	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes", "cluster/dailies", "cluster/catalogue", "cluster/operations", "cluster/sharing"}
+	tables     = []string{"cluster/jobs", "cluster/files", "cluster/people", "cluster/models", "cluster/classroom", "cluster/takes", "cluster/dailies", "cluster/catalogue", "cluster/operations", "cluster/sharing", "cluster/course"}
 )
 
 // arrows says who may import which of our packages in the product itself. A
@@ -193,6 +193,7 @@ func arrows() map[string][]string {
 	m["cluster/jobs"] = all(vocabulary, []string{"cluster/jobs/line"})
 	m["cluster/takes"] = all(vocabulary, []string{"cluster/files", "cluster/jobs"}) // they are made of both
 	m["cluster/sharing"] = all(vocabulary, []string{"cluster/files", "cluster/people"})
+	m["cluster/course"] = all(vocabulary, []string{"cluster/catalogue", "cluster/files", "cluster/operations", "cluster/takes"})
 	m["cluster/dailies"] = all(vocabulary, []string{"cluster/jobs"})
 	m["cluster/operations"] = m["cluster/dailies"]
 	return m

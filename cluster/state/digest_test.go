@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -53,6 +54,10 @@ func everything() snapshot {
 		Catalogue: catalogue.Snapshot{Models: []catalogue.Model{{}}, Holdings: []catalogue.Holding{{Copies: []catalogue.Copy{{}}}}},
 		Dailies:   dailies.Snapshot{Rows: []dailies.Daily{{Wish: dailies.Wish{Changes: []dailies.Change{{}}}}}, Night: dailies.Night{Plan: dailies.Plan{Until: 1}, Shares: []dailies.Share{{}}}},
 		Takes:     takes.Snapshot{Homes: []takes.Home{{User: "ann", Takes: []takes.Take{{Path: "a.png", Mark: takes.Star}}}}},
+		Course: course.Table{
+			Ending:   course.Ending{At: 1, Staff: []cluster.User{"ann"}, Steps: []operations.Step{{}}},
+			Archives: []course.Archived{{People: []course.Participant{{}}}}, Restores: []course.Restoration{{}},
+		},
 		Sharing: sharing.Snapshot{Playlist: []int64{1}, LastID: 2, Shares: []sharing.Share{{
 			ID: 1, To: sharing.Audience{People: []cluster.User{"bob"}}, Comments: []sharing.Comment{{ID: 2}},
 		}}},
@@ -66,7 +71,7 @@ func digestOf(s snapshot) uint64 {
 	m.seen, m.audit, m.settings = restoreRemembered(s.Seen), s.Audit, s.Settings
 	m.class, m.takes = classroom.Restore(s.Classroom), takes.Restore(s.Takes)
 	m.dailies, m.catalogue = dailies.Restore(s.Dailies), catalogue.Restore(s.Catalogue)
-	m.operations = s.Operations
+	m.operations, m.course = s.Operations, s.Course
 	m.sharing = sharing.Restore(s.Sharing)
 	return m.digest()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -23,6 +24,14 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
+
+// What the history's course needs to know about the state before it.
+const (
+	archivedFingerprint = "0dcab0fcb0b0993dd5e1fa2868b0cc9f31afbf24760d234c72fc7a0dc64b47fc"
+	restoredAt          = 402_000
+)
+
+var archivedPeople = []course.Participant{{User: "ann", Record: ref}}
 
 // history is what a workshop may have gone through: every command, in every way in
 // which it writes something else, and refusals of each table. New steps stand at the end,
@@ -252,6 +261,15 @@ func history(level uint32) (all []cluster.Command) {
 	do(&sharing.RemoveComment{Share: 1, Comment: 2, By: staff}, &sharing.RemoveComment{Share: 1, Comment: 2, By: staff}, &sharing.Withdraw{Share: 1, By: staff}, &sharing.Withdraw{Share: 1, By: staff})
 	do(share, &files.Discard{User: "ann", Files: []files.Picked{clip}}, share, &files.Discard{User: "ann", Files: []files.Picked{clip}, Undo: true}, share)
 	do(&people.Remove{Name: "ann"}, share, &people.Put{Name: "ann", Hash: "h"}, share, &sharing.Clear{User: "bob"}, &sharing.Clear{}, share)
+
+	// A course is ended, reopened, ended again and archived, and one participant is restored.
+	do(&course.Edit{Title: new("Film"), Start: new("2027-01-18")}, &course.Edit{End: new("2027-01-17")}, &course.Resume{}, &course.Report{}, submit(id("ann", "e1"), false))
+	do(&course.End{Until: 1 << 60}, &course.End{Until: 1 << 30}, submit(id("ann", "e2"), false), &course.Archive{}, &course.Resume{}, &course.End{Staff: []cluster.User{"bob"}}, &course.Report{Problem: "Full"})
+	archive := course.Archived{Backup: "b", Key: "k", People: archivedPeople}
+	do(&course.Archive{Course: archive}, &course.Archive{Course: archive, Fingerprint: archivedFingerprint})
+	do(&course.Restore{Course: 1, User: "ann", As: "bob"}, &course.Restore{Course: 2, User: "ann", As: "ann"}, &course.Restore{Course: 1, User: "ann", As: "ann"}, &course.Report{As: "ann", Problem: "Away"})
+	work := course.Work{Docs: []files.Doc{{Path: "a.json"}}, Files: []files.File{{Place: clip.Place, Ref: ref}}, Takes: []takes.Take{{Path: clip.Place.Path(), Mark: takes.Star}}}
+	do(&course.RestorePart{As: "ann"}, &course.RestorePart{As: "ann", At: restoredAt, Work: work, Last: true}, &people.Remove{Name: "ann"})
 	return all
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -39,6 +40,7 @@ type Machine struct {
 	dailies    *dailies.Table
 	catalogue  *catalogue.Table
 	operations operations.Table
+	course     course.Table
 	seen       remembered
 	audit      []Audit
 	halted     error // why nothing more is applied: reads go on, marked stale
@@ -70,7 +72,7 @@ func (m *Machine) clear() {
 	m.takes, m.dailies, m.seen, m.audit, m.settings = takes.New(), &dailies.Table{}, newRemembered(), nil, Settings{}
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
 	m.touched, m.catalogue, m.operations = map[jobs.ID]uint64{}, &catalogue.Table{}, operations.Table{}
-	m.sharing = &sharing.Table{}
+	m.sharing, m.course = &sharing.Table{}, course.Table{}
 	m.jobs.Spelled(m.level < codes)
 }
 
@@ -198,7 +200,10 @@ func (m *Machine) plan(cmd cluster.Command, actor string, ch *cluster.Change) (m
 			mutate, refusal = nil, cluster.Errorf(cluster.Internal, "the command could not be validated")
 		}
 	}()
-	mutate, err := m.kinds[cmd.Kind()].table(m, cmd, actor, ch)
+	err := m.refusedAfterCourse(cmd)
+	if err == nil {
+		mutate, err = m.kinds[cmd.Kind()].table(m, cmd, actor, ch)
+	}
 	if err != nil {
 		var known *cluster.Error
 		if !errors.As(err, &known) {
@@ -309,7 +314,7 @@ func planPeople(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (
 	mutate, err := m.people.Plan(cmd, m.now)
 	if c, removes := cmd.(*people.Remove); removes && err == nil {
 		remove := mutate
-		mutate = func() any { m.sharing.FollowRemoval(c.Name); return remove() }
+		mutate = func() any { m.sharing.FollowRemoval(c.Name); m.course.Forget(c.Name); return remove() }
 		ch.Tables["sharing"] = m.index
 	}
 	return m.moves("people", ch, mutate, err)
@@ -346,6 +351,7 @@ func (m *Machine) digest() uint64 {
 	m.dailies.Digest(&d)
 	m.catalogue.Digest(&d)
 	m.operations.Digest(&d)
+	m.course.Digest(&d)
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
 	m.seen.digest(&d)
@@ -378,6 +384,7 @@ type snapshot struct {
 	Catalogue  catalogue.Snapshot `cbor:"17,keyasint,omitzero"`
 	Operations operations.Table   `cbor:"18,keyasint,omitzero"`
 	Sharing    sharing.Snapshot   `cbor:"19,keyasint,omitzero"`
+	Course     course.Table       `cbor:"25,keyasint,omitzero"`
 }
 
 const snapshotVersion = 1
@@ -392,7 +399,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
 		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(), Operations: m.operations,
-		Sharing: m.sharing.Snapshot(),
+		Sharing: m.sharing.Snapshot(), Course: m.course,
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -412,7 +419,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.jobs, m.files, m.people, m.models, m.class = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), classroom.Restore(s.Classroom)
 	m.jobs.Spelled(m.level < codes)
 	m.takes, m.dailies, m.seen, m.audit, m.halted = takes.Restore(s.Takes), dailies.Restore(s.Dailies), restoreRemembered(s.Seen), s.Audit, nil
-	m.sharing = sharing.Restore(s.Sharing)
+	m.sharing, m.course = sharing.Restore(s.Sharing), s.Course
 	m.mu.Unlock()
 	m.notifyAll(s.Index)
 	m.waits.reached(s.Index)

@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -31,7 +32,7 @@ import (
 //	8  results from a job's workspace: exact names, fingerprints, companions, new inputs
 //	9  renting: settings, rented machines, a budget of zero, the display rate; pinned ComfyUI releases
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
-//	11 shared takes, comments and the screening playlist
+//	11 shared takes, comments and the screening playlist; the course and its archives
 const baseLevel = 11
 
 // LateProxiesLevel is the level from which a finished job still accepts posters and proxies.
@@ -146,6 +147,14 @@ func rows() []command {
 		row[sharing.RemoveComment](11, planSharing, Core, audited(func(_ *Machine, c *sharing.RemoveComment) note { return names().with(c.Share) }, "deleted a comment on shared take %d")),
 		row[sharing.MarkRead](11, planSharing, Core, harmless),
 		row[sharing.Clear](11, planSharing, Instructor, audited(func(_ *Machine, c *sharing.Clear) note { return person(c.User) }, "cleared %s's shared takes and comments", "cleared all shared takes and comments")),
+
+		row[course.Edit](11, planCourse, Instructor, audited(func(*Machine, *course.Edit) note { return note{} }, "changed the course details")),
+		row[course.End](11, planCourse, Instructor, audited(func(m *Machine, _ *course.End) note { return note{}.or(m.course.Ending.At < m.now) }, "ended the course", "changed when download access ends")),
+		row[course.Resume](11, planCourse, Instructor, audited(func(*Machine, *course.Resume) note { return note{} }, "reopened the course")),
+		row[course.Archive](11, planCourse, Core, audited(func(m *Machine, _ *course.Archive) note { return names().with(int64(len(m.course.Archives))) }, "archived course %d")),
+		row[course.Restore](11, planCourse, Instructor, audited(func(_ *Machine, c *course.Restore) note { return names(string(c.User), string(c.As)).with(c.Course) }, "restored %[1]s from course %[3]d as %[2]s")),
+		row[course.RestorePart](11, planCourse, Core, harmless),
+		row[course.Report](11, planCourse, Core, harmless),
 
 		row[dailies.Ask](6, planDailies, Core),
 		row[dailies.Withdraw](6, planDailies, Core),

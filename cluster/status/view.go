@@ -138,6 +138,8 @@ type Head struct {
 	Pauses      []Pause `json:"pauses"`
 	// Renting is set while the workshop rents GPUs by itself, so having none can be normal.
 	Renting bool `json:"renting,omitempty"`
+	// Course is the current course. It is nil in a view from an older server.
+	Course *Course `json:"course,omitempty"`
 	// TimeZone is the IANA name of the workshop's time zone, "" = not set.
 	TimeZone string `json:"time_zone,omitempty"`
 	// NextStart is when a job queued now by a participant with no other jobs is expected to start,
