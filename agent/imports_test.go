@@ -143,6 +143,7 @@ func arrows() map[string][]string {
 		"roles/gpu/proxies":           {"cluster/blob", "cluster/files", "roles/gpu/sandbox", "roles/picture"},
 		"roles/gateway/uploads":       {"cluster/people", "cluster/catalogue", "roles/gateway/ownmodels", "cluster", "cluster/files", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/web"},
 		"cluster/weights":             {"cluster/catalogue"},
+		"cluster/hub/hubtest":         {},
 		"cluster/hub":                 {"cluster", "cluster/catalogue"},
 		"roles/library/download":      {"cluster", "cluster/catalogue"},
 		"roles/library":               {"cluster", "cluster/catalogue", "cluster/folder", "cluster/hub", "cluster/weights", "roles/comfy/private", "roles/comfy/workflow", "roles/library/download"},

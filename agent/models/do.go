@@ -28,6 +28,10 @@ func (m *Models) do(ctx context.Context, a status.ModelAction) (status.Models, e
 		return m.view(), err
 	}
 	out := m.view()
+	a, err := m.resolve(ctx, a, out.Models)
+	if err != nil {
+		return status.Models{}, err
+	}
 	chosen, err := choose(out.Models, a)
 	if err != nil || a.Verb == "show" {
 		return status.Models{Models: chosen, Terms: out.Terms}, err

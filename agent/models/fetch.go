@@ -73,6 +73,8 @@ func (m *Models) relink(ctx context.Context, row *catalogue.Model, link string, 
 	facts, err := m.hub.Look(ctx, hub.LinkOf(*row))
 	other := facts.SHA256 != "" && facts.SHA256 != row.SHA256 || facts.Size > 0 && row.Size > 0 && facts.Size != row.Size
 	switch t := catalogue.TroubleOf(err); {
+	case t == catalogue.WebPage:
+		return hub.Explain(err)
 	case t != "" && t != catalogue.Gated && !t.Passes(): // else GPU machines may do better
 		return cluster.Errorf(cluster.Invalid, "Can't download %s from this link: %s.", row.Name, t.Error())
 	case named && other:

@@ -9,7 +9,6 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
-	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
@@ -36,7 +35,7 @@ func (m *Models) enter(ctx context.Context, set *templates.Set) error {
 	note := func(entry string, model templates.Model, link string) {
 		if id := (catalogue.ID{Folder: model.Folder, Name: model.Name}); placeable(id) == nil {
 			if users[id] = append(users[id], entry); links[id] == "" {
-				links[id], _ = hub.Clean(link) // else it has none
+				links[id] = fileLink(link)
 			}
 		}
 	}

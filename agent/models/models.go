@@ -6,7 +6,8 @@
 //	models.go  the verbs between nodes         do.go       what the instructor may ask
 //	leader.go  the leader's rounds             gateway.go  templates into the catalogue, models into backups
 //	fetch.go   asking for a model, without losing the one that is there
-//	notes.go   download links from the templates' notes
+//	notes.go   download links from the templates' notes and page links
+//	resolve.go the file, name and folder that a pasted link means
 package models
 
 import (
@@ -56,7 +57,7 @@ type Models struct {
 
 // New adds the verbs to a node. On a core node Run must run too.
 func New(cfg *config.Config, n *node.Node) *Models {
-	tokens := map[string]string{"https://huggingface.co": string(cfg.HFToken), "https://civitai.com": string(cfg.CivitaiToken)}
+	tokens := hub.Tokens(string(cfg.HFToken), string(cfg.CivitaiToken))
 	m := &Models{node: n, hub: hub.New(tokens), log: cfg.Logger.With("component", "models")}
 	peer.HandleStream(n.Server, verbBytes, peer.Workers, m.serveBytes)
 	if n.Core == nil {

@@ -1,13 +1,16 @@
 // Package hub is the way to models outside the workshop: Hugging Face, Civitai, any web server. It
 // promises that a token goes to its own host alone, that no redirect and no participant's link leads
-// to a private address, and that no error repeats an address, which may be signed. Its errors are
-// catalogue.Trouble.
+// to a private address, and that no error repeats an address, which may be signed. The errors of Look
+// and Range are catalogue.Trouble.
 //
-//	hub.go   links, and bytes from them      look.go  size, digest and licence
-//	find.go  from a repository's page to a file in it
+//	link.go         cleaning a pasted link           resolve.go   from a page to its file
+//	huggingface.go  repositories and their API       civitai.go   model versions and their API
+//	look.go         size, digest and licence         hub.go       requests, and the guards on them
+//	route.go        reusing a signed address         throttle.go  rate limits
 package hub
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,59 +24,19 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 )
-
-// Link is where a file is, and what may be used to get it.
-type Link struct {
-	URL    string `cbor:"1,keyasint,omitempty"`
-	Near   bool   `cbor:"2,keyasint,omitempty"` // the instructor gave it: its own host may be a private one
-	Tokens bool   `cbor:"3,keyasint,omitempty"` // the workshop's tokens may be used
-}
-
-// LinkOf is a model's. Tokens open the instructor's private files too, so no participant's link gets them
-// before the instructor has asked for it.
-func LinkOf(m catalogue.Model) Link {
-	l := Link{URL: m.Link, Near: m.AskedBy == "", Tokens: m.AskedBy == "" || m.Owner == "" && m.Wanted != 0}
-	if m.Pinned != "" {
-		l.URL = m.Pinned
-	}
-	return l
-}
-
-// Clean is a link as it may be stored and shown: without Civitai's ?token=, and the file in place of the
-// hub's page about it. What may hold another secret is Invalid.
-func Clean(link string) (string, error) {
-	u, err := url.Parse(strings.TrimSpace(link))
-	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || len(link) > catalogue.MaxLink/3 {
-		return "", cluster.Errorf(cluster.Invalid, "This is not a valid download link. It must start with https:// or http:// and be at most 333 characters long.")
-	}
-	q := u.Query()
-	q.Del("token")
-	q.Del("download")
-	secret := u.User != nil
-	for key := range q {
-		secret = secret || !slices.Contains([]string{"type", "format", "size", "fp", "fileId", "dl"}, key)
-	}
-	if secret {
-		return "", cluster.Errorf(cluster.Invalid, "This link may contain a password or signature, which the workshop won't store. Use a link with no username, password or query string (the part after the question mark).")
-	}
-	if u.RawQuery, u.Fragment = q.Encode(), ""; u.Host == "huggingface.co" {
-		u.Path = strings.Replace(u.Path, "/blob/", "/resolve/", 1)
-	}
-	return u.String(), nil
-}
 
 // Client asks. It is safe for concurrent use.
 type Client struct {
 	tokens    map[string]string
 	near, far *http.Transport
+	holds     holds
 }
 
 // New makes a Client with bearer tokens by origin, such as "https://huggingface.co".
 func New(tokens map[string]string) *Client {
-	return &Client{tokens: tokens, near: transport(true), far: transport(false)}
+	return &Client{tokens: tokens, near: transport(true), far: transport(false), holds: holds{until: map[allowance]time.Time{}}}
 }
 
 var inward = []netip.Prefix{
@@ -101,56 +64,89 @@ func transport(near bool) *http.Transport {
 	return &http.Transport{DialContext: d.DialContext, DisableCompression: true, MaxIdleConnsPerHost: 32, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10}
 }
 
-// Later is the error of a source that has said how long to wait. It is Throttled.
-type Later time.Duration
+type request struct {
+	method, byteRange string
+	link              Link
+	start             *url.URL             // where the link has redirected to before; nil begins at the link
+	passed            func(*http.Response) // sees the headers of each answer on the way; may be nil
+}
 
-func (Later) Error() string { return catalogue.Throttled.Error() }
-
-// Unwrap is what kind of trouble it is.
-func (Later) Unwrap() error { return catalogue.Throttled }
-
-// ask follows redirects itself; passed sees the headers of each answer on the way. It begins at the
-// link each time, so a signed address that has expired is never used again.
-func (c *Client) ask(ctx context.Context, method string, l Link, byteRange string, passed func(*http.Response)) (*http.Response, error) {
-	first, err := url.Parse(l.URL)
-	for at, hops := first, 0; err == nil && hops < 10; hops++ {
-		req := (&http.Request{Method: method, URL: at, Header: http.Header{"User-Agent": {"comfyume-agent"}}}).WithContext(ctx)
-		if byteRange != "" {
-			req.Header.Set("Range", byteRange)
-		}
-		way := c.far
-		if l.Near && at.Host == first.Host {
-			way = c.near
-		}
-		if token := c.tokens[at.Scheme+"://"+at.Host]; token != "" && l.Tokens && at.Host == first.Host {
-			req.Header.Set("Authorization", "Bearer "+token)
-		}
+// ask follows redirects itself, and returns the last address that it requested, also with an error.
+func (c *Client) ask(ctx context.Context, q request) (*http.Response, *url.URL, error) {
+	first, err := url.Parse(q.link.URL)
+	for at, hops := cmp.Or(q.start, first), 0; err == nil && hops < 10; hops++ {
 		var r *http.Response
-		if r, err = way.RoundTrip(req); err != nil {
-			return nil, catalogue.TroubleOf(err)
+		if r, err = c.send(ctx, q, first, at); err != nil {
+			return nil, at, err
 		}
-		if passed(r); r.StatusCode == http.StatusOK || r.StatusCode == http.StatusPartialContent {
-			return r, nil
+		if q.passed != nil {
+			q.passed(r)
+		}
+		if r.StatusCode == http.StatusOK || r.StatusCode == http.StatusPartialContent {
+			return r, at, nil
 		}
 		_ = r.Body.Close()
 		if r.StatusCode/100 != 3 {
-			return nil, refusal(r)
+			return nil, at, c.refusal(r, at.String() != first.String())
 		}
 		at, err = r.Location()
 	}
-	return nil, catalogue.NoFile
+	return nil, nil, catalogue.NoFile
 }
 
-func refusal(r *http.Response) error {
-	switch code := r.StatusCode; {
-	case code == http.StatusTooManyRequests:
-		seconds, _ := strconv.Atoi(r.Header.Get("Retry-After"))
-		return Later(time.Duration(min(max(seconds, 1), 3600)) * time.Second)
+// send makes one request, to an address that the link first has led to. Every request passes through here.
+func (c *Client) send(ctx context.Context, q request, first, at *url.URL) (*http.Response, error) {
+	req := (&http.Request{Method: q.method, URL: at, Header: http.Header{"User-Agent": {"comfyume-agent"}}}).WithContext(ctx)
+	if q.byteRange != "" {
+		req.Header.Set("Range", q.byteRange)
+	}
+	way := c.far
+	if q.link.Near && at.Host == first.Host {
+		way = c.near
+	}
+	// A service has one token for all its origins, and may redirect from one to another.
+	tokenOf := func(u *url.URL) string { return c.tokens[u.Scheme+"://"+u.Host] }
+	if token := tokenOf(at); token != "" && q.link.Tokens && (at.Host == first.Host || token == tokenOf(first)) {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	if wait := c.holds.left(allowanceOf(req)); wait > 0 {
+		return nil, Later(wait)
+	}
+	r, err := way.RoundTrip(req)
+	if err != nil {
+		return nil, catalogue.TroubleOf(err)
+	}
+	return r, nil
+}
+
+// refusal names an answer that is neither the file nor a redirect.
+func (c *Client) refusal(r *http.Response, redirected bool) error {
+	code, reason, at := r.StatusCode, r.Header.Get("X-Error-Code"), r.Request.URL
+	limited := code == http.StatusTooManyRequests
+	if wait := statedWait(r.Header); wait > 0 && (limited || code == http.StatusServiceUnavailable) {
+		c.holds.add(allowanceOf(r.Request), wait)
+		return Later(wait)
+	}
+	fromHub := !redirected || reason != "" || isService(at.Host) || isHubDownload(at.String())
+	switch {
+	case reason == "EgressLimitReached": // the account's download allowance is used up
+		return Later(maxWait)
+	case limited:
+		return Later(defaultWait)
+	case strings.HasSuffix(reason, "NotFound"): // the hub says 401 of those too
+		return catalogue.NoFile
+	case !fromHub && (code == http.StatusBadRequest || code == http.StatusUnauthorized || code == http.StatusForbidden):
+		return storageRefusal(code)
+	}
+	return troubleOfStatus(code)
+}
+
+func troubleOfStatus(code int) catalogue.Trouble {
+	switch {
 	case code == http.StatusRequestedRangeNotSatisfiable:
 		return catalogue.WrongSize
 	case code >= 500 || code == http.StatusRequestTimeout:
 		return catalogue.NoAnswer
-	case strings.HasSuffix(r.Header.Get("X-Error-Code"), "NotFound"): // the hub says 401 of those too
 	case code == http.StatusUnauthorized || code == http.StatusForbidden || code == http.StatusUnavailableForLegalReasons:
 		return catalogue.Gated
 	}
@@ -158,21 +154,21 @@ func refusal(r *http.Response) error {
 }
 
 // Range opens the bytes from..to-1 of a file that must have size bytes. whole says that the server knows
-// no ranges, and the body is all of the file.
+// no ranges, and the body is all of the file. The ranges of one download should share a Route.
 func (c *Client) Range(ctx context.Context, l Link, size, from, to int64) (body io.ReadCloser, whole bool, err error) {
-	r, err := c.ask(ctx, http.MethodGet, l, fmt.Sprintf("bytes=%d-%d", from, to-1), func(*http.Response) {})
+	q := request{method: http.MethodGet, link: l, byteRange: fmt.Sprintf("bytes=%d-%d", from, to-1)}
+	r, err := c.open(ctx, q, func(r *http.Response) error {
+		total, err := sizeOf(r)
+		misplaced := r.StatusCode != http.StatusOK && !strings.HasPrefix(r.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", from))
+		if err == nil && (total != size || misplaced) {
+			return catalogue.WrongSize
+		}
+		return err
+	})
 	if err != nil {
 		return nil, false, err
 	}
-	whole = r.StatusCode == http.StatusOK
-	if total, err := sizeOf(r); err != nil || total != size || !whole && !strings.HasPrefix(r.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", from)) {
-		_ = r.Body.Close()
-		if err == nil {
-			err = catalogue.WrongSize
-		}
-		return nil, false, err
-	}
-	return r.Body, whole, nil
+	return r.Body, r.StatusCode == http.StatusOK, nil
 }
 
 // sizeOf is that of the whole file.

@@ -29,7 +29,8 @@ type fetch struct {
 	Fetch
 	stop    func() // nil while no attempt runs
 	file    *download.File
-	at      string // its path, once that is chosen
+	at      string     // its path, once that is chosen
+	route   *hub.Route // kept across attempts, so that a hub counts the download once
 	trouble catalogue.Trouble
 	anew    bool                         // it was thrown away once
 	refuses map[cluster.NodeID]time.Time // until when
@@ -78,17 +79,18 @@ func (l *Library) follow(ctx context.Context, running *sync.WaitGroup, o Orders)
 			delete(l.fetches, id)
 			running.Go(func() { download.Abandon(f.at, 0) })
 		case o.Fetch[i].Try != f.Try:
-			f.Try, f.trouble = o.Fetch[i].Try, ""
+			f.Try, f.trouble, f.route = o.Fetch[i].Try, "", hub.NewRoute()
 			clear(f.refuses)
 		}
 	}
 	for _, order := range o.Fetch {
-		f := cmp.Or(l.fetches[order.ID], &fetch{refuses: map[cluster.NodeID]time.Time{}})
+		f := cmp.Or(l.fetches[order.ID], &fetch{route: hub.NewRoute(), refuses: map[cluster.NodeID]time.Time{}})
 		if order.From == "" || order.ID.Check() != nil || f.stop != nil || time.Now().Before(f.refuses[order.From]) || l.has(order) {
 			continue
 		}
 		ctx, stop := context.WithCancel(ctx)
 		f.Fetch, f.stop, l.fetches[order.ID] = order, stop, f
+		order.Link = order.Link.Via(f.route)
 		running.Go(func() {
 			defer stop()
 			l.ended(ctx, f, l.attempt(ctx, f, order))
@@ -148,7 +150,9 @@ func (l *Library) attempt(ctx context.Context, f *fetch, o Fetch) error {
 		if err != nil {
 			return err
 		}
-		o.Size, o.SHA256 = facts.Size, cmp.Or(o.SHA256, facts.SHA256)
+		if o.Size, o.SHA256 = facts.Size, cmp.Or(o.SHA256, facts.SHA256); o.SHA256 == facts.SHA256 {
+			o.Link.URL = cmp.Or(facts.Pinned, o.Link.URL)
+		}
 	}
 	part, at, err := l.begin(ctx, o)
 	if err != nil {

@@ -180,9 +180,9 @@ func (c *remove) Run(ctx context.Context, a Agent) error {
 }
 
 type fetch struct {
-	Named
+	Models []string `arg:"" optional:"" name:"model" help:"Model as FOLDER/FILE, or just the file name. With --link, a missing folder or file name is taken from the link."`
 	Waiting
-	Link   string `placeholder:"URL" help:"Download link, if the workshop does not have one for this model."`
+	Link   string `placeholder:"URL" help:"Download link, or the address of the model's page on Hugging Face or Civitai."`
 	SHA256 string `name:"sha256" placeholder:"HEX" help:"Expected SHA-256 checksum, if the download site does not provide one."`
 	First  bool   `help:"Move to the front of the download queue."`
 }

@@ -8,8 +8,6 @@ package ownmodels
 import (
 	"context"
 	"io"
-	"net/url"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -143,18 +141,15 @@ func (d *Desk) own(c *web.Call, m catalogue.Model) error {
 	return err
 }
 
-// with answers a request {"folder", "name", "link"} with what do says. Without a name it is the link's.
+// with answers a request {"folder", "name", "link"} with what do says.
 func (d *Desk) with(c *web.Call, do func(catalogue.Model) (string, error)) {
 	var asked struct{ Folder, Name, Link string }
 	if !c.Read(&asked) {
 		return
 	}
-	if u, err := url.Parse(strings.TrimSpace(asked.Link)); err == nil && asked.Name == "" {
-		asked.Name = path.Base(u.Path)
-	}
 	words, err := "", error(quota.ErrTooMany)
 	if d.Quotas.Of(c.User).Log(128 << 10) { // far more than its entry: each may be a request to a hub
-		words, err = do(catalogue.Model{ID: catalogue.ID{Owner: c.User, Folder: workflow.ModelKind(asked.Folder), Name: asked.Name}, Link: asked.Link, AskedBy: c.User})
+		words, err = do(catalogue.Model{ID: catalogue.ID{Owner: c.User, Folder: workflow.ModelKind(asked.Folder), Name: strings.TrimSpace(asked.Name)}, Link: asked.Link, AskedBy: c.User})
 	}
 	if err != nil {
 		c.Fail(err)
@@ -163,17 +158,24 @@ func (d *Desk) with(c *web.Call, do func(catalogue.Model) (string, error)) {
 	c.Answer(map[string]string{"words": words})
 }
 
+// resolve replaces a pasted link with its file's, and takes a missing name or folder from the source.
+func (d *Desk) resolve(ctx context.Context, m catalogue.Model) (catalogue.Model, error) {
+	file, err := d.Hub.Resolve(ctx, hub.LinkOf(m), m.ID)
+	m.Link, m.Folder, m.Name = file.Link, file.Folder, file.Name
+	return m, err
+}
+
 // Fetch is POST /workshop/models: one of their own, by a public link.
 func (d *Desk) Fetch(c *web.Call) {
 	d.with(c, func(m catalogue.Model) (_ string, err error) {
-		if m.Link, err = hub.Clean(m.Link); err == nil {
+		if m, err = d.resolve(c.Life, m); err == nil {
 			err = d.Fits(m.ID, 0)
 		}
 		if err != nil {
 			return "", err
 		}
 		if m.Facts, err = d.Hub.Look(c.Life, hub.LinkOf(m)); err != nil {
-			return "", cluster.Errorf(cluster.Invalid, "Can't use this link: %s. You can upload the file instead.", catalogue.TroubleOf(err).Error())
+			return "", cluster.Errorf(cluster.Invalid, "%s You can upload the file instead.", hub.Explain(err).Error())
 		}
 		return m.Name + " is queued for download. When it finishes, press R in ComfyUI to refresh the model lists.", d.own(c, m)
 	})
@@ -183,7 +185,7 @@ func (d *Desk) Fetch(c *web.Call) {
 func (d *Desk) Ask(c *web.Call) {
 	d.with(c, func(m catalogue.Model) (_ string, err error) {
 		m.Owner = ""
-		if m.Link, err = hub.Clean(m.Link); err == nil {
+		if m, err = d.resolve(c.Life, m); err == nil {
 			err = plain(m.ID)
 		}
 		switch was := d.Catalogue().Model(m.ID); {

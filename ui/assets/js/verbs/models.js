@@ -39,12 +39,13 @@ function outcome(models, subject) {
 /**
  * download requests models and reports the outcome.
  * @param {object} action The body of POST api/models.
- * @param {string} subject
+ * @param {string} [subject] By default the one model in the answer, which a link may have named.
  * @returns {Promise<Model[] | undefined>} The models that still need a link; undefined if the request was refused.
  */
 async function download(action, subject) {
   const models = (await ask(action, "api/models"))?.models;
   if (!models) return undefined;
+  subject ??= `the model ${models[0].name}`;
   const linked = models.filter((m) => !m.needs_link), unlinked = models.filter((m) => m.needs_link);
   if (!unlinked.length) toast(outcome(linked, subject));
   else if (linked.some((m) => ["coming", "waiting"].includes(m.state))) toast("Downloading the models that have links…");
@@ -81,22 +82,21 @@ const kinds = ["loras", "checkpoints", "diffusion_models", "text_encoders", "vae
 /** byLink fetches a new model, or one that is known from another place. */
 export const byLink = can((m) => {
   const link = el("input", { type: "url", required: true, autofocus: true });
-  const folder = el("input", { required: true, list: "model-folders" });
-  const name = el("input", { required: true }), sum = el("input", { pattern: "[0-9a-fA-F]{64}" });
-  link.oninput = () => (name.defaultValue = link.value.split("?")[0].split("/").pop());
+  const folder = el("input", { list: "model-folders", placeholder: "Detect from the link" });
+  const name = el("input", { placeholder: "Use the name from the link" }), sum = el("input", { pattern: "[0-9a-fA-F]{64}" });
   dialog({
     title: m?.needs_link ? `Add a link for ${m.name}` : m ? `Download ${m.name}` : "Download a model", yes: "Download",
     body: [
-      m?.needs_link && el("p", "This model has no download link. Paste a direct link to the file, not to the model's web page."),
-      el("label", "Download link", link),
-      !m && [el("label", "Folder", folder), el("label", "File name", name)],
+      el("p", "Paste the address of the model's page on Hugging Face or Civitai, or a direct link to the file."),
+      el("label", "Link", link),
+      !m && [el("label", "Folder (optional)", folder), el("label", "File name (optional)", name)],
       el("label", "SHA-256 checksum (optional)", sum),
       el("datalist#model-folders", kinds.map((value) => el("option", { value }))),
     ],
     do: async (box) => {
       if (![...box.querySelectorAll("input")].every((field) => field.reportValidity())) return false;
-      const action = { verb: "fetch", names: [m?.id ?? `${folder.value}/${name.value}`], link: link.value, sha256: sum.value };
-      return Boolean(await download(action, `the model ${m?.name ?? name.value}`));
+      const action = { verb: "fetch", names: [m?.id ?? `${folder.value.trim()}/${name.value.trim()}`], link: link.value, sha256: sum.value };
+      return Boolean(await download(action));
     },
   });
 });

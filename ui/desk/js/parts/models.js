@@ -25,11 +25,13 @@ export function folderOf(files, then) {
 }
 
 function byLink() {
-  const link = el("input", { type: "url", autofocus: true }), folder = kinds(), name = el("input");
+  const link = el("input", { type: "url", autofocus: true }), folder = kinds(), name = el("input", { placeholder: "Use the name from the link" });
+  folder.prepend(el("option", { value: "" }, "Detect from the link"));
+  folder.value = "";
   dialog({
     title: "Add a model from a link", yes: "Add",
-    body: [el("label", "Public link to the .safetensors file", link), el("label", "Folder", folder),
-      el("label", "File name (optional)", name)],
+    body: [el("p", "Paste the address of the model's page on Hugging Face or Civitai, or a public link to a .safetensors file."),
+      el("label", "Link", link), el("label", "Folder", folder), el("label", "File name (optional)", name)],
     do: () => change("models", { link: link.value, folder: folder.value, name: name.value }),
   });
 }

@@ -1,0 +1,111 @@
+package hub
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/catalogue"
+)
+
+// renewals is how many new addresses in a row the storage may refuse before a download has to wait.
+const renewals = 2
+
+// Route remembers, for one download, the address that its link redirects to. A hub counts each request
+// for the link, so all ranges share that address until it is refused. The address may be signed: it
+// never leaves this process. A Route is safe for concurrent use.
+type Route struct {
+	turn chan struct{} // holds a token while one request reads or renews the fields below
+
+	link    string
+	address *url.URL // nil: the link has to be followed
+	refused int      // new addresses in a row
+	resume  time.Time
+}
+
+// NewRoute returns a Route that knows no address yet.
+func NewRoute() *Route { return &Route{turn: make(chan struct{}, 1)} }
+
+// Via returns the link with a Route that all requests for it share.
+func (l Link) Via(r *Route) Link {
+	l.route = r
+	return l
+}
+
+// storageRefusal is the status with which a server behind a redirect refused a request.
+type storageRefusal int
+
+func (s storageRefusal) Error() string { return s.Unwrap().Error() }
+
+// Unwrap is what the refusal would mean if it lasted.
+func (s storageRefusal) Unwrap() error { return troubleOfStatus(int(s)) }
+
+// open requests a file by the link's Route. check refuses an answer that is not the file.
+func (c *Client) open(ctx context.Context, req request, check func(*http.Response) error) (*http.Response, error) {
+	route := cmp.Or(req.link.route, NewRoute())
+	send := func(address *url.URL) (*http.Response, *url.URL, error) {
+		req.start = address
+		r, last, err := c.ask(ctx, req)
+		if err == nil {
+			if err = check(r); err != nil {
+				_ = r.Body.Close()
+				r = nil
+			}
+		}
+		return r, last, err
+	}
+	var expired *url.URL
+	for range renewals + 1 {
+		select {
+		case route.turn <- struct{}{}:
+		case <-ctx.Done():
+			return nil, catalogue.NoAnswer
+		}
+		if route.link != req.link.URL {
+			route.link, route.address, route.refused, route.resume = req.link.URL, nil, 0, time.Time{}
+		}
+		address := route.address
+		if address == nil || address == expired {
+			defer func() { <-route.turn }()
+			return route.renew(send)
+		}
+		<-route.turn
+		r, _, err := send(address)
+		if err == nil || catalogue.TroubleOf(err).Passes() || address.String() == req.link.URL {
+			return r, err
+		}
+		expired = address // unless another range has renewed it already, this one will
+	}
+	return nil, catalogue.NoAnswer
+}
+
+// renew follows the link, again if the storage refuses. The caller holds the turn.
+func (route *Route) renew(send func(*url.URL) (*http.Response, *url.URL, error)) (*http.Response, error) {
+	route.address = nil
+	for {
+		if wait := time.Until(route.resume); wait > 0 {
+			return nil, Later(wait)
+		}
+		r, last, err := send(nil)
+		status, refused := errors.AsType[storageRefusal](err)
+		if !refused {
+			if err == nil {
+				route.refused = 0
+			}
+			if err == nil || catalogue.TroubleOf(err).Passes() && last != nil && last.String() != route.link {
+				route.address = last // storage that is busy or down has not refused it
+			}
+			return r, err
+		}
+		if route.refused++; route.refused < renewals {
+			continue
+		}
+		if status == http.StatusUnauthorized { // it wants a sign-in of its own
+			return nil, catalogue.Gated
+		}
+		route.resume = time.Now().Add(min(defaultWait<<min(route.refused-renewals, 10), maxWait))
+	}
+}
