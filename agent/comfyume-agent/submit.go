@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/dustin/go-humanize/english"
 )
 
@@ -75,6 +76,9 @@ func (s *submitCommand) body(t *terminal) ([]byte, error) {
 	raw, err := io.ReadAll(in)
 	if err != nil {
 		return nil, fmt.Errorf("could not read the workflow: %w", err)
+	}
+	if raw, err = written.JSON(raw); err != nil {
+		return nil, fmt.Errorf("%s: %s", s.File, cluster.MessageOf(err))
 	}
 	var top map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &top); err != nil {

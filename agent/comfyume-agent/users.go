@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/agent/comfyume-agent/people"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/ui/screen"
 	"golang.org/x/term"
 )
@@ -80,11 +82,18 @@ func readPassword(t *terminal, name string) (string, error) {
 		}
 		return string(b), nil
 	}
-	line, err := bufio.NewReader(t.in).ReadString('\n')
+	line, err := bufio.NewReader(t.in).ReadBytes('\n')
+	if err == nil && len(line)%2 == 1 && bytes.IndexByte(line, 0) >= 0 {
+		line = append(line, 0) // the second half of a line feed in little-endian UTF-16
+	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("could not read the password: %w", err)
 	}
-	return strings.TrimRight(line, "\r\n"), nil
+	text, err := written.Secret(line)
+	if err != nil {
+		return "", fmt.Errorf("could not read the password: %s", cluster.MessageOf(err))
+	}
+	return strings.TrimRight(text, "\n"), nil
 }
 
 type userDisable struct {

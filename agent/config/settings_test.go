@@ -271,6 +271,9 @@ func TestFilesOfWindows(t *testing.T) {
 			t.Errorf("%s, a file of its own: %q", what, got.Text)
 		}
 	}
+	if got := effective(t, "admin-password", map[string]string{"env-file": file(t, "NOTE=Zo\xeb\nADMIN_PASSWORD=plain-ascii # M\xfcller\n")}); got.Text != "plain-ascii" {
+		t.Errorf("Windows-1252 outside the password: %q", got.Text)
+	}
 	_, err := load(t, map[string]string{"env-file": file(t, "DOMAIN=comfy.example.net\nADMIN_PASSWORD=Gr\xfc\xdfe\n")})
 	if err == nil || !strings.Contains(err.Error(), "line 2 contains characters that are not valid UTF-8") || strings.Contains(err.Error(), "Gr") {
 		t.Errorf("Latin-1: %v", err)

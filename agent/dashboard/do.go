@@ -46,7 +46,7 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 	case status.RecallHandout:
 		return cluster.Commit(ctx, p, &classroom.Recall{Number: a.N})
 	case status.SetLesson:
-		return cluster.Commit(ctx, p, &classroom.SetLesson{Name: a.Text, Undo: a.Text == ""})
+		return cluster.Commit(ctx, p, &classroom.SetLesson{Name: cluster.Visible(a.Text), Undo: a.Text == ""})
 	case status.PlanDailies:
 		return v.planNight(ctx, p, a.Night)
 	case status.SetLooks:
@@ -139,7 +139,7 @@ func (v *Core) say(ctx context.Context, p cluster.Proposer, a status.Action) err
 	if err := v.known(a.Users...); err != nil {
 		return err
 	}
-	return cluster.Commit(ctx, p, &classroom.Say{Text: a.Text, To: a.Users})
+	return cluster.Commit(ctx, p, &classroom.Say{Text: cluster.Visible(a.Text), To: a.Users})
 }
 
 func (v *Core) cancel(ctx context.Context, p cluster.Proposer, id jobs.ID, actor string) error {

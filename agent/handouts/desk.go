@@ -113,7 +113,7 @@ func (d *Desk) give(ctx context.Context, in ask) (out Given, err error) {
 // stand in folders of their own.
 func nameOf(path string) string {
 	name := strings.NewReplacer("/", " - ", `\`, " - ").Replace(strings.TrimSuffix(path, ".json"))
-	return cmp.Or(strings.TrimSpace(cluster.Clip(name, classroom.MaxName)), "Workflow")
+	return cmp.Or(strings.TrimSpace(cluster.Shorten(name, classroom.MaxName)), "Workflow")
 }
 
 // known refuses names that nobody has.

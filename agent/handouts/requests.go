@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/ui"
@@ -60,13 +62,14 @@ func answer(w http.ResponseWriter, out any, err error) {
 	site.Answer(w, http.StatusOK, out)
 }
 
-// Request is the body of POST api/handout. The workflow is From, Workflow or in Picture.
+// Request is the body of POST api/handout. The workflow is From, Workflow, File or in Picture.
 type Request struct {
 	Name     string          `json:"name"`
 	Note     string          `json:"note,omitempty"`
 	Users    []cluster.User  `json:"users,omitempty"`    // empty = everybody
 	From     string          `json:"from,omitempty"`     // a path of api/workflows
 	Workflow json.RawMessage `json:"workflow,omitempty"` // as ComfyUI's page saves it
+	File     []byte          `json:"file,omitempty"`     // a JSON file as it is on disk, in any encoding
 	Picture  []byte          `json:"png,omitempty"`      // one that ComfyUI made; its first PictureHead bytes are enough
 }
 
@@ -76,14 +79,37 @@ const (
 	PictureHead = 8 << 20
 )
 
+// maxBody leaves room for a file of MaxRequest bytes in base64.
+const maxBody = MaxRequest*4/3 + 64<<10
+
+func readRequest(w http.ResponseWriter, r *http.Request) (in Request, err error) {
+	tooLarge := cluster.Errorf(cluster.TooLarge, "This workflow is over %d MB. This is usually caused by images pasted into nodes. Upload those images as files instead.", MaxRequest>>20)
+	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return in, tooLarge
+	}
+	if err != nil {
+		return in, cluster.Errorf(cluster.Invalid, "The workflow was not fully received. Try again.")
+	}
+	raw = written.UTF8(raw)
+	if err := json.Unmarshal(raw, &in); err != nil {
+		return in, cluster.Errorf(cluster.Invalid, "invalid request: %s", cluster.MessageOf(written.JSONError(raw, err)))
+	}
+	if in.File != nil {
+		if in.Workflow, err = written.JSON(in.File); err != nil {
+			return in, cluster.Errorf(cluster.Invalid, "Couldn't read this workflow: %s.", cluster.MessageOf(err))
+		}
+	}
+	if len(in.Workflow) >= MaxRequest {
+		return in, tooLarge
+	}
+	return in, nil
+}
+
 func readAsk(w http.ResponseWriter, r *http.Request) (ask, error) {
-	var in Request
-	var large *http.MaxBytesError
-	switch err := json.NewDecoder(http.MaxBytesReader(w, r.Body, MaxRequest)).Decode(&in); {
-	case errors.As(err, &large):
-		return ask{}, cluster.Errorf(cluster.TooLarge, "This workflow is over %d MB. This is usually caused by images pasted into nodes. Upload those images as files instead.", MaxRequest>>20)
-	case err != nil:
-		return ask{}, cluster.Errorf(cluster.Invalid, "invalid request: %v", err)
+	in, err := readRequest(w, r)
+	if err != nil {
+		return ask{}, err
 	}
 	actor := cluster.Actor(r.Context())
 	if actor == "" {
@@ -94,5 +120,5 @@ func readAsk(w http.ResponseWriter, r *http.Request) (ask, error) {
 			return ask{}, cluster.Errorf(cluster.Invalid, "There is no workflow in this image. Use a PNG file saved by ComfyUI. Editing it in another app can remove the workflow.")
 		}
 	}
-	return ask{in.Name, in.Note, in.Users, in.From, comfy.Pack(in.Workflow), actor}, nil
+	return ask{cluster.Visible(in.Name), cluster.Visible(in.Note), in.Users, in.From, comfy.Pack(in.Workflow), actor}, nil
 }

@@ -208,7 +208,7 @@ func (b *Bringer) take(ctx context.Context, fresh []found) error {
 
 // one takes one file.
 func (b *Bringer) one(ctx context.Context, f found) error {
-	in, err := f.root.Open(f.rel)
+	in, err := f.open()
 	if err != nil {
 		b.report.miss(f.source, "cannot be read: "+why(err))
 		return nil

@@ -21,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 )
 
@@ -268,7 +269,10 @@ func (im *Import) Settings(ctx context.Context, u cluster.User, body io.Reader, 
 	if err != nil {
 		return out, cluster.Errorf(cluster.TooLarge, "the settings file was not fully received or is larger than %d MB", MaxSettings>>20)
 	}
-	fields, err := rawjson.ParseObject(bytes.TrimPrefix(raw, []byte("\xef\xbb\xbf")))
+	if raw, err = written.JSON(raw); err != nil {
+		return out, cluster.Errorf(cluster.Invalid, "the settings file is not a valid JSON object (%s); fix or delete it", cluster.MessageOf(err))
+	}
+	fields, err := rawjson.ParseObject(raw)
 	if err != nil {
 		return out, cluster.Errorf(cluster.Invalid, "the settings file is not a valid JSON object; fix or delete it")
 	}

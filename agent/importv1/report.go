@@ -6,9 +6,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/dustin/go-humanize/english"
 )
@@ -36,7 +35,7 @@ type reporter struct {
 
 // plain is a name as it may stand on a terminal.
 func plain(name string) string {
-	if utf8.ValidString(name) && strings.IndexFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) < 0 {
+	if cluster.Visible(name) == name && !strings.Contains(name, "\n") {
 		return name
 	}
 	return strconv.Quote(name)

@@ -1,6 +1,7 @@
 package importv1
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // found is a file of the old tree that shall be taken.
@@ -211,9 +213,25 @@ func (w *tree) leave(root *os.Root, rel, source, reason string) {
 	w.report.ignore(source+"/", n, reason)
 }
 
+// maxConverted bounds a document that is read into memory to convert its encoding, in bytes.
+const maxConverted = 32 << 20
+
+// open returns the content to import. Documents that a browser could not read are converted to
+// UTF-8; every other file is imported byte for byte.
+func (f *found) open() (io.ReadCloser, error) {
+	if f.Area != Document || f.Size > maxConverted {
+		return f.root.Open(f.rel)
+	}
+	raw, err := f.root.ReadFile(f.rel)
+	if !utf8.Valid(raw) || bytes.IndexByte(raw, 0) >= 0 {
+		raw = written.UTF8(raw)
+	}
+	return io.NopCloser(bytes.NewReader(raw)), err
+}
+
 // digest reads a file once for its sha256 and its true size.
 func (f *found) digest() error {
-	r, err := f.root.Open(f.rel)
+	r, err := f.open()
 	if err != nil {
 		return err
 	}

@@ -1,12 +1,15 @@
 package site
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"io"
 	"net/http"
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // maxRequest bounds the small JSON bodies, in bytes.
@@ -14,10 +17,15 @@ const maxRequest = 64 << 10
 
 // Decode reads a small JSON body, and refuses fields that nobody knows.
 func Decode(w http.ResponseWriter, r *http.Request, into any) error {
-	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxRequest))
+	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
+	if err != nil {
+		return cluster.Errorf(cluster.Invalid, "invalid request: it is incomplete or larger than %d KB", maxRequest>>10)
+	}
+	raw = written.UTF8(raw)
+	d := json.NewDecoder(bytes.NewReader(raw))
 	d.DisallowUnknownFields()
 	if err := d.Decode(into); err != nil {
-		return cluster.Errorf(cluster.Invalid, "invalid request: %v", err)
+		return cluster.Errorf(cluster.Invalid, "invalid request: %s", cluster.MessageOf(written.JSONError(raw, err)))
 	}
 	return nil
 }

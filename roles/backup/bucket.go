@@ -23,6 +23,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // bucket is a shelf in S3-compatible storage. Every request carries the digests of
@@ -69,7 +70,7 @@ func (t Target) carrier() (http.RoundTripper, error) {
 	}
 	raw, err := os.ReadFile(t.keys.CA)
 	roots := x509.NewCertPool()
-	if err == nil && !roots.AppendCertsFromPEM(raw) {
+	if err == nil && !roots.AppendCertsFromPEM(written.PEM(raw)) {
 		err = errors.New("no valid PEM certificate found")
 	}
 	if err != nil {

@@ -2,9 +2,12 @@ package comfy
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 )
 
@@ -28,7 +31,13 @@ type PromptRequest struct {
 // that are no numbers and flags that are no flags are taken as absent; a
 // prompt_id may be any safe word, because old clients number theirs.
 func ParsePromptRequest(body []byte) (*PromptRequest, error) {
-	fields, err := rawjson.ParseObject(rawjson.Repair(body))
+	body = rawjson.Repair(written.UTF8(body))
+	fields, err := rawjson.ParseObject(body)
+	if errors.Is(err, rawjson.ErrMalformed) {
+		if invalid := written.CheckJSON(body); invalid != nil {
+			err = errors.New(cluster.MessageOf(invalid))
+		}
+	}
 	if err != nil {
 		return nil, InvalidJSON(err)
 	}

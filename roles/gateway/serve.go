@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -24,7 +25,7 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	defer g.recovered(ctx)
 	asked(ctx, "")
 	web.SetHeaders(ctx)
-	raw := web.RawPath(ctx)
+	raw := userdata.WithSlashes(web.RawPath(ctx))
 	if !web.SanePath(raw) {
 		web.Plain(ctx, fasthttp.StatusBadRequest, "400: Bad Request")
 		return

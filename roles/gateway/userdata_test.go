@@ -221,3 +221,33 @@ func TestSettings(t *testing.T) {
 	w.get(ann, "/api/users").want(t, 200)
 	w.post(ann, "/api/users", `{"username":"x"}`).want(t, 403)
 }
+
+func TestSettingsInAnotherEncodingStayReadable(t *testing.T) {
+	w := open(t, options{visited: true})
+	w.post(ann, "/api/settings/one", "\"caf\xe9\"").want(t, 200)
+	w.post(ann, "/api/settings", "{\"two\":\"\x81\",\"Zo\xc3\xab\":1}").want(t, 200)
+	all := w.get(ann, "/api/settings").want(t, 200).body
+	if !strings.Contains(all, `"one":"café"`) || strings.ToValidUTF8(all, "") != all {
+		t.Errorf("got %q", all)
+	}
+}
+
+func TestWorkflowNamesThatComfyUIAccepts(t *testing.T) {
+	w := open(t, options{visited: true})
+	for typed, stored := range map[string]string{"a//b": "a/b", `c\d`: "c/d", "e\tf": "e f"} {
+		route := func(name string) string { return "/user001/api/userdata/" + url.PathEscape("workflows/"+name+".json") }
+		w.post(ann, route(typed)+"?overwrite=false", "{}").want(t, 200)
+		w.get(ann, route(typed)).want(t, 200)
+		w.post(ann, route(stored)+"?overwrite=false", "{}").want(t, 409)
+	}
+	w.post(ann, "/api/userdata/"+url.PathEscape(`workflows\..\a.json`), "{}").want(t, 400)
+}
+
+func TestInvalidJSONIsExplained(t *testing.T) {
+	w := open(t, options{visited: true})
+	for _, route := range []string{"/api/prompt", "/api/queue"} {
+		if a := w.post(ann, route, "\ufeff{\n\"prompt\": {},\n}").want(t, 400); !strings.Contains(a.body, "line 2, column 13: remove the comma") {
+			t.Errorf("%s: %s", route, a.body)
+		}
+	}
+}

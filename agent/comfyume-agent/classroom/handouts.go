@@ -63,13 +63,9 @@ func readWorkflow(path string) (json.RawMessage, error) {
 	if len(raw) > handouts.MaxRequest {
 		return nil, fmt.Errorf("%s is over %d MB. If it contains embedded images, upload them as files instead", path, handouts.MaxRequest>>20)
 	}
-	text, err := written.Text(raw)
+	workflow, err := written.JSON(raw)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %s", path, cluster.MessageOf(err))
-	}
-	workflow := json.RawMessage(text)
-	if !json.Valid(workflow) {
-		return nil, fmt.Errorf("%s is not valid JSON. Export the workflow from ComfyUI again", path)
 	}
 	return workflow, nil
 }

@@ -15,7 +15,7 @@ func TestReadWorkflow(t *testing.T) {
 		"plain":           {workflow, ""},
 		"byte order mark": {"\ufeff" + workflow, ""},
 		"UTF-16":          {"\xff\xfe" + strings.Join(strings.Split(workflow, ""), "\x00") + "\x00", ""},
-		"trailing comma":  {`{"nodes":[],}`, "shot.json is not valid JSON"},
+		"trailing comma":  {`{"nodes":[],}`, "shot.json: not valid JSON at line 1, column 12: remove the comma"},
 		"Mac Roman":       {"{\"title\":\"caf\x8e\"}", "save it as UTF-8"},
 		"too large":       {workflow + strings.Repeat(" ", handouts.MaxRequest), "shot.json is over 16 MB"},
 	} {

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"golang.org/x/term"
 
@@ -86,12 +85,7 @@ func (s *screen) show(text string) {
 
 // plain is a text without what a terminal would obey: names of workflows can hold anything.
 func plain(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return -1
-	}, text)
+	return strings.ReplaceAll(cluster.Visible(text), "\n", "")
 }
 
 // hear notes how far a running node is, of what the workshop tells a program.

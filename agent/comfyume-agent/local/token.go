@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // signIn finds a token that the workshop takes: that of the environment, else the one that
@@ -30,7 +31,7 @@ func (d *door) signIn(ctx context.Context, t Terminal) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("could not read the saved API token: %w", err)
 	}
-	if d.token = strings.TrimSpace(string(kept)); d.token != "" {
+	if d.token = strings.TrimSpace(string(written.UTF8(kept))); d.token != "" {
 		err = d.try(ctx, "the API token saved in "+path)
 		if cluster.CodeOf(err) != cluster.Unauthorized {
 			return err

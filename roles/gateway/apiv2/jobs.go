@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
@@ -89,8 +90,13 @@ func (a *API) Submit(c *web.Call) {
 		Metadata json.RawMessage `json:"metadata"`
 		Extra    json.RawMessage `json:"extra_data,omitempty"`
 	}
-	if err := json.Unmarshal(c.Body, &body); err != nil || rawjson.Begins(body.Workflow) != '{' {
-		refuse(c, fasthttp.StatusUnprocessableEntity, "invalid_workflow", "The request must include a workflow in API format.", nil)
+	text := written.UTF8(c.Body)
+	if err := json.Unmarshal(text, &body); err != nil || rawjson.Begins(body.Workflow) != '{' {
+		message := "The request must include a workflow in API format."
+		if invalid := written.CheckJSON(text); invalid != nil {
+			message = "The request is " + cluster.MessageOf(invalid) + "."
+		}
+		refuse(c, fasthttp.StatusUnprocessableEntity, "invalid_workflow", message, nil)
 		return
 	}
 	if !rawjson.IsNull(body.Metadata) {

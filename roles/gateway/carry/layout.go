@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -120,7 +121,7 @@ const maxStem = 140
 func framePaths(t *takes.Take, clips, folders uniqueNames) []string {
 	first, _ := sequence.ParseFrame(t.File.Place.Name) // frames always parse
 	last, _ := sequence.ParseFrame(t.Frames()[len(t.Frames())-1].Place.Name)
-	stem := strings.ToValidUTF8(first.Stem[:min(len(first.Stem), maxStem)], "")
+	stem := cluster.Shorten(first.Stem, maxStem)
 	stem = strings.TrimSuffix(parcel.Name(stem+"0"), "0") // a stem may end in a dot
 	title := strings.TrimRight(stem, "_.- ")
 	separator := stem[len(title):]

@@ -114,6 +114,9 @@ func (f *File) look() {
 	if why := f.valid(); why != nil {
 		f.log.Warn("browsers will reject the certificate", "err", why)
 	}
+	if withoutIssuer(&pair) { // only a warning: a private root may issue certificates directly
+		f.log.Warn("the certificate file has no chain; unless clients trust its issuer directly, append the intermediate certificates", "file", f.cfg.Cert, "issuer", pair.Leaf.Issuer.String())
+	}
 	if !first {
 		f.log.Info("serving a new certificate", "names", strings.Join(names(pair.Leaf), " "), "until", pair.Leaf.NotAfter.UTC().Format(time.DateOnly))
 	}
@@ -136,10 +139,7 @@ func readSmall(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not a PEM file", path)
 	}
 	raw, err := os.ReadFile(path)
-	if text, bad := written.Text(raw); bad == nil {
-		raw = []byte(text)
-	}
-	return raw, err
+	return written.PEM(raw), err
 }
 
 // sentence says what is wrong with the files, and never what stands in them.
@@ -152,6 +152,10 @@ func (f *File) sentence(err error) error {
 		return cluster.Errorf(cluster.Invalid, "cannot read the certificate file %s (%v): check --tls-cert and --tls-key, and that this user has permission to read both files", path.Path, path.Err)
 	case errors.Is(err, errLocked):
 		return cluster.Errorf(cluster.Invalid, "the key in %s is protected by a passphrase, which is not supported: save a copy without one (openssl pkey -in %s -out NEWFILE), make it readable only by this user, and pass it to --tls-key", f.cfg.Key, f.cfg.Key)
+	case strings.Contains(err.Error(), "PEM data in certificate input"):
+		return cluster.Errorf(cluster.Invalid, "cannot use the certificate in %s: it needs complete BEGIN CERTIFICATE and END CERTIFICATE lines. If it is a DER or PFX file, convert it to PEM first", f.cfg.Cert)
+	case strings.Contains(err.Error(), "PEM data in key input"):
+		return cluster.Errorf(cluster.Invalid, "cannot use the certificate in %s, because %s contains no complete private key in PEM format", f.cfg.Cert, f.cfg.Key)
 	case strings.Contains(err.Error(), "private key does not match"):
 		return cluster.Errorf(cluster.Invalid, "the key in %s does not match the certificate in %s: use the key that belongs to this certificate", f.cfg.Key, f.cfg.Cert)
 	}

@@ -66,5 +66,11 @@ func alone(c *tls.Certificate) bool {
 	return len(c.Certificate) == 1 && slices.ContainsFunc(c.Leaf.Policies, public)
 }
 
+// withoutIssuer reports whether a certificate that is not self-signed is served on its own. Only
+// its issuer's certificate would show whether clients need an intermediate.
+func withoutIssuer(c *tls.Certificate) bool {
+	return len(c.Certificate) == 1 && !bytes.Equal(c.Leaf.RawIssuer, c.Leaf.RawSubject)
+}
+
 // publicPolicy begins what browsers' makers have such authorities write into certificates.
 const publicPolicy = "2.23.140.1."

@@ -64,6 +64,7 @@ func TestChainsAsPeoplePutThemTogether(t *testing.T) {
 	for what, file := range map[string][][]byte{
 		"in order":                   {leaf, between},
 		"the wrong way round":        {between, leaf},
+		"joined without a newline":   {bytes.TrimSpace(leaf), between},
 		"with the root, first":       {root, between, leaf},
 		"with another's":             {issue(t, 9, time.Now(), time.Now().AddDate(1, 0, 0), "other.test").cert, leaf, between},
 		"with the key in one file":   {key, between, leaf},
@@ -106,6 +107,29 @@ func TestCertificateWithoutItsIssuer(t *testing.T) {
 	at.put(issue(t, 1, time.Now(), time.Now().AddDate(1, 0, 0), "door.test")) // one's own is whole
 	if f, _, err = at.load("door.test"); err != nil || f.Fresh(0) != nil {
 		t.Errorf("%v, %v", err, f.Fresh(0))
+	}
+}
+
+func TestPrivateCertificateWithoutAChainIsLogged(t *testing.T) {
+	own, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := x509.MarshalPKCS8PrivateKey(own)
+	if err != nil {
+		t.Fatal(err)
+	}
+	form := &x509.Certificate{Subject: pkix.Name{CommonName: "door.test"}, DNSNames: []string{"door.test"}, NotAfter: time.Now().AddDate(1, 0, 0)}
+	for issuer, want := range map[string]bool{"School CA": true, "door.test": false} {
+		der, err := x509.CreateCertificate(rand.Reader, form, &x509.Certificate{Subject: pkix.Name{CommonName: issuer}}, &own.PublicKey, own)
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := newFiles(t)
+		at.put(issued{pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})})
+		if _, log, err := at.load("door.test"); err != nil || strings.Contains(log.String(), "has no chain") != want {
+			t.Errorf("issued by %s: logged %q, %v", issuer, log, err)
+		}
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
@@ -108,7 +109,7 @@ func (f *Finder) Workflow(c *web.Call) []byte {
 	}
 	defer r.Close()
 	raw, err := io.ReadAll(r)
-	if err != nil || !json.Valid(raw) {
+	if raw = written.UTF8(raw); err != nil || !json.Valid(raw) {
 		return nil
 	}
 	return raw

@@ -171,6 +171,9 @@ func PlainName(name string) (string, error) {
 		if unicode.IsControl(r) {
 			return ' '
 		}
+		if cluster.IsDirectionOverride(r) {
+			return -1
+		}
 		return r
 	}, path.Base(strings.ReplaceAll(name, `\`, "/")))
 	_, err := files.CleanPath(name)

@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/ahelme/comfyume/cluster"
 )
 
 // maxName is how many bytes a name may have: below 255, with room for a number.
@@ -20,18 +22,19 @@ const maxName = 180
 var reserved = regexp.MustCompile(`^(?i:con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³]) *(\.|$)`)
 
 // Name returns s as one name that Windows, macOS and Linux can write. It keeps every character
-// that they all accept, including unusual spaces and invisible ones such as the soft hyphen.
+// that they all accept, including unusual spaces and invisible ones such as the soft hyphen,
+// except direction overrides, which can disguise an extension.
 func Name(s string) string {
 	s = strings.Map(func(r rune) rune {
-		if strings.ContainsRune(`<>:"/\|?*`, r) || !unicode.IsGraphic(r) && !unicode.Is(unicode.Cf, r) {
+		if strings.ContainsRune(`<>:"/\|?*`, r) || cluster.IsDirectionOverride(r) || !unicode.IsGraphic(r) && !unicode.Is(unicode.Cf, r) && !cluster.IsEmoji(r) {
 			return '_'
 		}
 		return r
 	}, strings.ToValidUTF8(s, "_"))
 	if ext := path.Ext(s); len(s) > maxName && len(ext) < 20 {
-		s = short(s[:len(s)-len(ext)], maxName-len(ext)) + ext
+		s = cluster.Shorten(s[:len(s)-len(ext)], maxName-len(ext)) + ext
 	}
-	s = strings.Trim(strings.TrimRight(short(s, maxName), ". "), " ")
+	s = strings.Trim(strings.TrimRight(cluster.Shorten(s, maxName), ". "), " ")
 	if s == "" || reserved.MatchString(s) {
 		return Name("_" + s)
 	}
@@ -55,17 +58,6 @@ func Fold(name string) string {
 	}
 	// Windows compares in upper case, and macOS by case folding.
 	return norm.NFD.String(cases.Fold().String(strings.ToUpper(norm.NFD.String(name))))
-}
-
-// short cuts a text to n bytes, between two characters.
-func short(s string, n int) string {
-	if len(s) <= n {
-		return s
-	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
 }
 
 // apart gives a number to files whose name another one has: on most machines a and A are one.

@@ -15,6 +15,8 @@ func TestPortablePaths(t *testing.T) {
 		{"\u3000雨\u3000夜.png", "\u3000雨\u3000夜.png"},
 		{"Regen\u00adbogen.png", "Regen\u00adbogen.png"},
 		{"👩\u200d🎤.png", "👩\u200d🎤.png"},
+		{"clip\u202e4pm.exe", "clip_4pm.exe"},
+		{"👩\u200d🎤\U0001faea.png", "👩\u200d🎤\U0001faea.png"},
 		{"line\u2028break.png", "line_break.png"},
 		{"what?.png", "what_ (2).png"},
 		{"what_.png", "what_.png"},

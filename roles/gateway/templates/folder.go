@@ -24,6 +24,8 @@ type folder struct {
 	dir   string
 	files map[string]file
 	over  int // files that were left out: there are too many
+	// duplicates were left out because another file differs only in the case of its extension.
+	duplicates []string
 }
 
 // file is one of them.
@@ -52,15 +54,19 @@ func (f folder) look(dir string, now time.Time) (folder, error) {
 		return next, err
 	}
 	for _, e := range entries {
-		name := e.Name()
-		if !strings.HasSuffix(name, ".json") || strings.HasPrefix(name, ".") {
+		extension := filepath.Ext(e.Name())
+		if !strings.EqualFold(extension, ".json") || strings.HasPrefix(e.Name(), ".") {
 			continue
 		}
-		path := filepath.Join(dir, name)
+		name := strings.TrimSuffix(e.Name(), extension) + ".json" // ComfyUI lists only this spelling
+		path := filepath.Join(dir, e.Name())
 		info, err := os.Stat(path)
 		switch {
 		case err != nil || !info.Mode().IsRegular():
 			continue // it has just gone, or is a folder
+		case name != e.Name() && (has(entries, name) || !next.files[name].since.IsZero()):
+			next.duplicates = append(next.duplicates, e.Name())
+			continue
 		case len(next.files) >= classroom.MaxTemplates:
 			next.over++
 			continue
@@ -73,15 +79,19 @@ func (f folder) look(dir string, now time.Time) (folder, error) {
 			one.size, one.mod, one.since = info.Size(), info.ModTime(), now
 		}
 		if now.Sub(one.since) <= 2*settled {
-			one.read(path)
+			one.read(name, path)
 		}
 		next.files[name] = one
 	}
 	return next, nil
 }
 
+func has(entries []os.DirEntry, name string) bool {
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() == name })
+}
+
 // read takes the file as it is now.
-func (f *file) read(path string) {
+func (f *file) read(name, path string) {
 	raw, err := readFile(path)
 	if err == nil && f.good != nil && bytes.Equal(raw, f.good.source) {
 		f.wrong = nil
@@ -89,7 +99,7 @@ func (f *file) read(path string) {
 	}
 	var t *Template
 	if err == nil {
-		t, err = newTemplate(filepath.Base(path), raw, f.mod)
+		t, err = newTemplate(name, raw, f.mod)
 	}
 	if f.wrong = err; err == nil {
 		f.good = t
@@ -138,6 +148,9 @@ func (f folder) wrong(now time.Time) (out []string) {
 			out = append(out, fmt.Sprintf("%s opens with values in the wrong fields: %s. Open it, correct that node's fields and export it again",
 				cluster.Plain(name, 100), cluster.Plain(one.good.problems[0], 300)))
 		}
+	}
+	for _, name := range f.duplicates {
+		out = append(out, cluster.Plain(name, 100)+" was skipped because another template has the same name. Rename or remove one of them")
 	}
 	if f.over > 0 {
 		out = append(out, fmt.Sprintf("%s skipped, because a templates folder can contain at most %d workflows", english.Plural(f.over, "file", ""), classroom.MaxTemplates))

@@ -210,3 +210,12 @@ func TestFoldersOfAllGatewaysAreOne(t *testing.T) {
 		}
 	})
 }
+
+func TestTemplateExtensionIgnoresCase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := open(t, nil)
+		d.put("rain.JSON", strings.Replace(saved, "Save", "S\xe4ve", 1), 1)
+		time.Sleep(6 * time.Second)
+		d.has("saved on Windows", map[string]string{"rain.json": strings.Replace(saved, "Save", "Säve", 1)})
+	})
+}

@@ -5,10 +5,13 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 	"path"
 	"slices"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -37,7 +40,6 @@ func (n needs) list(files map[string][]string) {
 
 // Why a file is no template.
 var (
-	errDamaged  = errors.New("the file is incomplete or corrupt")
 	errExported = errors.New("the file is in API format; in ComfyUI, use Save or Export instead of Export (API)")
 	errOther    = errors.New("the file is not a ComfyUI workflow")
 )
@@ -48,7 +50,7 @@ func needsOf(raw []byte) (needs, error) {
 	err := json.Unmarshal(raw, &w)
 	switch {
 	case !json.Valid(raw):
-		return needs{}, errDamaged
+		return needs{}, fmt.Errorf("the file is incomplete or corrupt (%s)", cluster.MessageOf(written.CheckJSON(raw)))
 	case err == nil && w.Nodes == nil && bytes.Contains(raw, []byte(`"class_type"`)):
 		return needs{}, errExported
 	case err != nil || w.Nodes == nil:

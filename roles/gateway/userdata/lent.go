@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -159,7 +160,8 @@ func (ud *Store) Workflow(ctx context.Context, u cluster.User, path string) ([]b
 		return nil, err
 	}
 	defer r.Close()
-	return io.ReadAll(r)
+	raw, err := io.ReadAll(r)
+	return written.UTF8(raw), err
 }
 
 // noteWithin bounds how long a handout that is opened waits for its files to be entered.

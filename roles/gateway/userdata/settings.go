@@ -1,10 +1,13 @@
 package userdata
 
 import (
+	"bytes"
 	"encoding/json"
+	"unicode/utf8"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -21,12 +24,20 @@ func presets() map[string]json.RawMessage {
 	}
 }
 
+// asUTF8 converts JSON in another encoding, and replaces the bytes that remain unreadable.
+func asUTF8(raw []byte) []byte {
+	if raw = written.UTF8(raw); utf8.Valid(raw) {
+		return raw
+	}
+	return bytes.ToValidUTF8(raw, []byte("\ufffd"))
+}
+
 // allSettings are a user's own over the presets.
 func (ud *Store) allSettings(u cluster.User) map[string]json.RawMessage {
 	all := presets()
 	ud.cfg.Files(func(t *files.Table) {
 		for _, s := range t.Settings(u) {
-			all[s.Key] = s.Value
+			all[s.Key] = asUTF8(s.Value) // earlier versions stored any bytes
 		}
 	})
 	return all
@@ -53,7 +64,7 @@ func (ud *Store) Setting(c *web.Call) {
 
 // PutSettings merges an object of settings.
 func (ud *Store) PutSettings(c *web.Call) {
-	fields, err := rawjson.ParseObject(c.Body)
+	fields, err := rawjson.ParseObject(asUTF8(c.Body))
 	if err != nil {
 		c.Fail(comfy.InvalidJSON(err))
 		return
@@ -67,11 +78,12 @@ func (ud *Store) PutSettings(c *web.Call) {
 
 // PutSetting stores one value, whatever content type the page gave it.
 func (ud *Store) PutSetting(c *web.Call) {
-	if !json.Valid(c.Body) {
+	value := asUTF8(c.Body)
+	if !json.Valid(value) {
 		c.Fail(cluster.Errorf(cluster.Invalid, "A setting's value must be valid JSON."))
 		return
 	}
-	ud.keepSettings(c, &files.PutSettings{User: c.User, Settings: []files.Setting{{Key: c.Params["id"], Value: c.Body}}})
+	ud.keepSettings(c, &files.PutSettings{User: c.User, Settings: []files.Setting{{Key: c.Params["id"], Value: value}}})
 }
 
 // keepSettings commits a change of settings that is within the user's bounds.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -163,16 +164,30 @@ func (ud *Store) ListUserdataV2(c *web.Call) {
 	c.Answer(out)
 }
 
+var (
+	encodedBackslash = strings.NewReplacer("%5C", "%2F", "%5c", "%2F")
+	documentRoute    = regexp.MustCompile(`^(?:/[^/]+)?(?:/api)?/userdata/`) // may begin with a username
+)
+
+// WithSlashes turns the backslashes in a document's name into folder separators, as ComfyUI does
+// on Windows. It takes a request's path as sent, and returns those of other routes unchanged.
+func WithSlashes(rawPath string) string {
+	if !strings.Contains(rawPath, "%5") || !documentRoute.MatchString(rawPath) {
+		return rawPath
+	}
+	return encodedBackslash.Replace(rawPath)
+}
+
 // docPath is the {file} of a userdata route, decoded once by the router: pages
-// encode once, and a name may hold a '%'.
+// encode once, and a name may hold a '%'. A tab counts as a space, and a doubled slash as one.
 func docPath(c *web.Call, param string) (string, bool) {
-	p := c.Params[param]
+	p := strings.ReplaceAll(c.Params[param], "\t", " ")
 	clean, err := files.CleanPath(p)
-	if err != nil || clean != p {
-		c.Plain(fasthttp.StatusBadRequest, "Invalid file path")
+	if err != nil || strings.HasSuffix(p, "/") {
+		c.Plain(fasthttp.StatusBadRequest, "Invalid file path. Use a name of up to 255 bytes without control characters, and don't start or end it with a slash.")
 		return "", false
 	}
-	return p, true
+	return clean, true
 }
 
 // newestWithin bounds the wait for what was done at other gateways.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/google/uuid"
@@ -70,8 +71,9 @@ func (c *Call) Answer(v any) {
 
 // Read reads the JSON body into v; a page's mistake is told, nothing happens.
 func (c *Call) Read(v any) bool {
-	if err := json.Unmarshal(c.Body, v); err != nil {
-		c.Fail(comfy.InvalidJSON(err))
+	body := written.UTF8(c.Body)
+	if err := json.Unmarshal(body, v); err != nil {
+		c.Fail(comfy.InvalidJSON(errors.New(cluster.MessageOf(written.JSONError(body, err)))))
 		return false
 	}
 	return true

@@ -12,13 +12,13 @@ import (
 )
 
 //go:embed pages
-var written embed.FS
+var pageFiles embed.FS
 
 // look is how all pages of ours look; formPolicy has its digest.
 var look = ui.Style() + read("look.css")
 
 func read(name string) string {
-	raw, err := written.ReadFile("pages/" + name)
+	raw, err := pageFiles.ReadFile("pages/" + name)
 	if err != nil {
 		panic(err) // it is part of the program
 	}

@@ -50,13 +50,13 @@ func placeOf(item comfy.FileItem) files.Place {
 func storable(name string) string {
 	const maxName = 240
 	if len(name) > maxName { // keep the number and the extension
-		name = name[:maxName/2] + name[len(name)-maxName/2:]
+		name = cluster.Shorten(name, maxName/2) + strings.ToValidUTF8(name[len(name)-maxName/2:], "")
 	}
 	if name == "." || name == ".." {
 		return "_"
 	}
 	return strings.Map(func(r rune) rune {
-		if r == '\\' || unicode.IsControl(r) {
+		if r == '\\' || unicode.IsControl(r) || cluster.IsDirectionOverride(r) {
 			return '_'
 		}
 		return r

@@ -22,16 +22,21 @@ const from = (f) => (f.modified ? `Your workflow, edited ${since(now() - f.modif
 const choice = (f, i) =>
   el("label.choice", el("input", { type: "radio", name: "flow", value: f.path, "data-name": f.name, checked: i === 0 }), f.name, el("small", from(f)));
 
-/** fromFile is a workflow that ComfyUI saved, chosen on this computer. */
-async function fromFile(file) {
-  try {
-    const workflow = JSON.parse(await file.text());
-    if (workflow?.nodes) return workflow;
-  } catch {
-    // said below
-  }
-  toast(`${file.name} isn't a ComfyUI workflow in JSON format. Use Export in ComfyUI's menu, not Export (API).`, { bad: true });
-  return null;
+/**
+ * Reads a file as base64. The server decodes it, because File.text() only reads UTF-8.
+ * @param {File} file
+ * @returns {Promise<string>} empty, after a message, if the file is empty or unreadable
+ */
+function fromFile(file) {
+  return new Promise((resolve) => {
+    const reader = new FileReader();
+    reader.addEventListener("loadend", () => {
+      const content = String(reader.result ?? "").split(";base64,")[1] ?? "";
+      if (!content) toast(`${file.name} is empty or couldn't be read. Export the workflow from ComfyUI again.`, { bad: true });
+      resolve(content);
+    });
+    reader.readAsDataURL(file);
+  });
 }
 
 /** push gives a workflow to some, or to everybody. */
@@ -50,9 +55,9 @@ export const push = can(async (names) => {
     do: async () => {
       const chosen = flow.querySelector(":checked");
       const handout = { note: note.value.trim(), users: names ?? [] };
-      if (file.files[0]) Object.assign(handout, { name: file.files[0].name.replace(/\.json$/, ""), workflow: await fromFile(file.files[0]) });
+      if (file.files[0]) Object.assign(handout, { name: file.files[0].name.replace(/\.json$/i, ""), file: await fromFile(file.files[0]) });
       else if (chosen) Object.assign(handout, { name: chosen.dataset.name, from: chosen.value });
-      if (!handout.workflow && !handout.from) return;
+      if (!handout.file && !handout.from) return;
       const answer = await ask(handout, "api/handout");
       if (!answer) return;
       const lacks = answer.missing?.length ? ` These input files couldn't be found and weren't sent: ${answer.missing.join(", ")}.` : "";

@@ -17,5 +17,5 @@ find.addEventListener("input", () => {
   });
   for (const head of heads) head.hidden = words.length > 0;
   none.hidden = !words.length || answers.some((a) => !a.hidden);
-  text.value = find.value.slice(0, 200);
+  text.value = [...find.value].slice(0, 200).join("");
 });
