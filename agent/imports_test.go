@@ -169,7 +169,7 @@ func arrows() map[string][]string {
 		"agent/operator/setup":      {"agent/life", "agent/reports", "agent/operator/rehearsal", "agent/operator/world", "cluster", "cluster/..."},
 		"agent/operator/verda":      {"cluster", "cluster/..."},
 		"agent/operator/world":      {"agent/reports", "roles/gpu/install", "cluster", "cluster/..."},
-		"roles/comfy/saved":         {"roles/comfy/rawjson", "roles/comfy/workflow"},
+		"roles/comfy/saved":         {"cluster", "cluster/written", "roles/comfy/rawjson", "roles/comfy/workflow"},
 		"roles/gateway/ownpacks":    {"cluster/operations", "cluster/status", "roles/gateway/quota", "roles/gateway/web"},
 		"deploy/test/verdamock":     {},
 		"roles/gpu/install":         {"cluster/cure", "cluster/folder", "cluster/operations", "cluster/written", "roles/gpu/sandbox"},

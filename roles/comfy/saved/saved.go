@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
@@ -34,7 +36,7 @@ type node struct {
 	ID         id
 	Type       string
 	Title      id
-	Mode       int
+	Mode       float64 // a script may write 0.0
 	Inputs     []slot
 	Outputs    []slot
 	Values     json.RawMessage `json:"widgets_values"`
@@ -132,7 +134,7 @@ func parse(raw []byte) (*document, error) {
 		Definitions struct{ Subgraphs []graph }
 	}
 	if err := json.Unmarshal(raw, &top); err != nil {
-		return nil, fmt.Errorf("could not read the workflow: %w", err)
+		return nil, fmt.Errorf("could not read the workflow: %s", cluster.MessageOf(written.JSONError(raw, err)))
 	}
 	doc := &document{graph: top.graph, subgraphs: map[string]*graph{}}
 	for _, g := range top.Definitions.Subgraphs {
