@@ -57,6 +57,14 @@ test("reverse playback follows the clock, and wraps or stops at the first frame"
   assert.deepEqual([film.frame, film.speed], [0, 0]);
 });
 
+test("playing starts at the frame that is shown as current, even during a slow seek", async () => {
+  const { film, video } = await load();
+  video.seeking = true;
+  film.go(48);
+  film.play();
+  assert.equal(film.frame, 48);
+});
+
 test("the end loops at the same speed, or is reported once", async () => {
   const { film, video } = await load();
   let ends = 0;

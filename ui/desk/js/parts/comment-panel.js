@@ -5,9 +5,9 @@ import { clock, day } from "./words.js";
 /**
  * @typedef {object} TakeComment
  * @property {string} id
- * @property {string} name The author's display name.
+ * @property {string} author_name
  * @property {string} text
- * @property {number | null} [at_ms] The position in the clip, unless the comment is about the whole take.
+ * @property {number} at_ms The position in the clip; 0 for an image.
  * @property {number} created Milliseconds since 1970.
  * @property {boolean} [private]
  * @property {boolean} [removable]
@@ -17,7 +17,7 @@ import { clock, day } from "./words.js";
  * The comments on one take. Each function returns all of them in timecode order, or throws an Error with a message for the user.
  * @typedef {object} CommentSource
  * @property {() => Promise<TakeComment[]>} list
- * @property {(comment: {text: string, at_ms: number | null, private: boolean}) => Promise<TakeComment[]>} add
+ * @property {(comment: {text: string, at_ms: number, private: boolean}) => Promise<TakeComment[]>} add
  * @property {(comment: TakeComment) => Promise<TakeComment[]>} remove
  * @property {Record<string, string | (() => void)>} [markers] For each export format, a link or a function that downloads it.
  */
@@ -132,18 +132,18 @@ export class CommentPanel {
   #draw() {
     const { film, marks } = this.#viewer;
     const rows = this.#comments.map((comment) => {
-      const frame = film.lead?.duration && comment.at_ms != null ? film.frameAt(comment.at_ms) : null;
+      const frame = film.lead?.duration ? film.frameAt(comment.at_ms) : null;
       return { id: comment.id, comment, frame, label: frame === null ? "" : this.#viewer.label(frame), at: frame / Math.max(1, film.frames - 1) };
     });
     this.heading.textContent = rows.length ? `Comments (${rows.length})` : "Comments";
     this.exports.hidden = !rows.length || !film.lead || !this.#source?.markers;
     keep(this.list, rows, "id", ({ comment, frame, label }) => el("li", { "data-frame": frame },
-      el("div.line", el("b.cut", comment.name),
+      el("div.line", el("b.cut", comment.author_name),
         el("time.quiet.small", `${day(comment.created)}, ${clock(comment.created)}${comment.private ? " · Private" : ""}`),
         comment.removable && button("Delete comment", { square: true, icon: "bin", look: "plain", press: () => this.#remove(comment) })),
       el("p", label && el("button.timecode", { type: "button", "aria-label": `Go to ${label}`, onclick: () => film.cue(comment.at_ms) }, label), comment.text)));
     keep(marks, rows.filter((row) => row.label), "id", ({ comment, at }) =>
-      el("i", { style: { "--at": at }, title: `${comment.name}: ${comment.text}`, onclick: () => this.#reveal(comment) }));
+      el("i", { style: { "--at": at }, title: `${comment.author_name}: ${comment.text}`, onclick: () => this.#reveal(comment) }));
     this.followPlayhead();
   }
 
@@ -165,7 +165,7 @@ export class CommentPanel {
     const { take } = this, { film } = this.#viewer, typed = this.text.value;
     if (!typed.trim() || this.#posting) return;
     this.#posting = true;
-    const posted = await this.#change(() => this.#source.add({ text: typed.trim(), at_ms: film.lead ? film.position : null, private: this.private.checked }));
+    const posted = await this.#change(() => this.#source.add({ text: typed.trim(), at_ms: film.lead ? film.position : 0, private: this.private.checked }));
     this.#posting = false;
     if (!posted) return;
     // Anything typed while the request was under way stays in the box.

@@ -132,7 +132,11 @@ export class Film {
     if (!lead) return;
     const run = this.#restart();
     if (!this.playing && this.frame >= this.frames - 1) this.go(0);
-    for (const video of [lead, second]) if (video) video.wanted = undefined;
+    for (const video of [lead, second]) {
+      if (video?.wanted === undefined) continue;
+      if (video.duration) video.currentTime = Math.min(video.wanted, video.duration - 0.001); // a slow seek must not lose the position
+      video.wanted = undefined;
+    }
     this.blocked = false;
     lead.playbackRate = speed;
     lead.play().catch((error) => { // the browser wants a press first, or something else is shown by now

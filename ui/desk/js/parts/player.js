@@ -15,7 +15,7 @@ const calm = matchMedia("(prefers-reduced-motion: reduce)");
 /** called is a take within its shot; what no job of the workshop made has no number. title is it anywhere. */
 export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
 export const shotOf = (take) => take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");
-export const title = (take) => [take.title ?? called(take), take.author ?? shotOf(take)].join(" · ");
+export const title = (take) => [take.title ?? called(take), take.owner_name ?? shotOf(take)].join(" · ");
 
 const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
 
@@ -172,7 +172,7 @@ class Player {
     const { a, b } = this;
     this.redraw(this.top,
       button("Close", { square: true, icon: "back", look: "plain", press: () => this.box.close() }),
-      el("h1.cut", b && together(a, b) ? a.author ?? shotOf(a) : title(a)),
+      el("h1.cut", b && together(a, b) ? a.owner_name ?? shotOf(a) : title(a)),
       b ? el("span.choices", { role: "group", "aria-label": "Comparison mode" }, ways.map((one) => this.choice(...one))) : this.markers(a),
       button(b ? "Exit compare" : "Compare",
         { icon: "compare", class: "button comparer", label: b ? "Exit compare" : "Compare with another take", press: () => this.compare() }),
