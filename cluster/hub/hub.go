@@ -69,15 +69,27 @@ type request struct {
 	link              Link
 	start             *url.URL             // where the link has redirected to before; nil begins at the link
 	passed            func(*http.Response) // sees the headers of each answer on the way; may be nil
+
+	// reusable keeps the range from a hub, which would sign an address for that range alone.
+	reusable bool
 }
 
 // ask follows redirects itself, and returns the last address that it requested, also with an error.
 func (c *Client) ask(ctx context.Context, q request) (*http.Response, *url.URL, error) {
 	first, err := url.Parse(q.link.URL)
 	for at, hops := cmp.Or(q.start, first), 0; err == nil && hops < 10; hops++ {
+		hop := q
+		if q.reusable && (hops == 0 || Lasts(at.String())) {
+			hop.byteRange = ""
+		}
 		var r *http.Response
-		if r, err = c.send(ctx, q, first, at); err != nil {
+		if r, err = c.send(ctx, hop, first, at); err != nil {
 			return nil, at, err
+		}
+		if hop.byteRange != q.byteRange && r.StatusCode == http.StatusOK { // it serves the file itself after all
+			_ = r.Body.Close()
+			q.reusable = false
+			continue
 		}
 		if q.passed != nil {
 			q.passed(r)

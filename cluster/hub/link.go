@@ -76,6 +76,12 @@ var (
 	errSharing    = cluster.Errorf(cluster.Invalid, "Share links from Google Drive, Dropbox and similar services aren't supported. %s", WhichLink)
 )
 
+// IsShareLink reports whether a pasted link is refused as the page of a file-sharing service.
+func IsShareLink(link string) bool {
+	u, err := parsePasted(link)
+	return err == nil && isSharePage(u, u.Query())
+}
+
 // Clean returns a pasted link as it may be stored and shown, without any request. It drops ?token= and
 // tracking parameters, and replaces Hugging Face's page about a file with the file's own link. A link
 // that may hold another secret is Invalid, and the error repeats no part of it.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/catalogue"
@@ -46,8 +47,9 @@ func (s storageRefusal) Unwrap() error { return troubleOfStatus(int(s)) }
 // open requests a file by the link's Route. check refuses an answer that is not the file.
 func (c *Client) open(ctx context.Context, req request, check func(*http.Response) error) (*http.Response, error) {
 	route := cmp.Or(req.link.route, NewRoute())
+	redirects := false // the link is known to, so it need not be told the range
 	send := func(address *url.URL) (*http.Response, *url.URL, error) {
-		req.start = address
+		req.start, req.reusable = address, redirects
 		r, last, err := c.ask(ctx, req)
 		if err == nil {
 			if err = check(r); err != nil {
@@ -58,7 +60,7 @@ func (c *Client) open(ctx context.Context, req request, check func(*http.Respons
 		return r, last, err
 	}
 	var expired *url.URL
-	for range renewals + 1 {
+	for tried := 0; ; tried++ {
 		select {
 		case route.turn <- struct{}{}:
 		case <-ctx.Done():
@@ -68,9 +70,11 @@ func (c *Client) open(ctx context.Context, req request, check func(*http.Respons
 			route.link, route.address, route.refused, route.resume = req.link.URL, nil, 0, time.Time{}
 		}
 		address := route.address
-		if address == nil || address == expired {
-			defer func() { <-route.turn }()
-			return route.renew(send)
+		if address == nil || address == expired || tried == renewals { // the last: an address may work only once
+			redirects = expired != nil || req.link.route != nil && strings.HasPrefix(req.link.URL, "https://"+huggingFaceHost+"/")
+			r, err := route.renew(send)
+			<-route.turn
+			return r, err
 		}
 		<-route.turn
 		r, _, err := send(address)
@@ -79,7 +83,6 @@ func (c *Client) open(ctx context.Context, req request, check func(*http.Respons
 		}
 		expired = address // unless another range has renewed it already, this one will
 	}
-	return nil, catalogue.NoAnswer
 }
 
 // renew follows the link, again if the storage refuses. The caller holds the turn.

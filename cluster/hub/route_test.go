@@ -2,7 +2,10 @@ package hub_test
 
 import (
 	"errors"
+	"io"
 	"net/http"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -45,6 +48,61 @@ func TestStorageThatIsDownKeepsItsAddress(t *testing.T) {
 			t.Fatalf("%v after %d downloads", err, s.Downloads.Load())
 		}
 	}
+}
+
+// readEachByte reads a file in ranges of one byte, all at once.
+func readEachByte(t *testing.T, link, want string) {
+	c, l := hub.New(nil), hub.Link{URL: link, Near: true}.Via(hub.NewRoute())
+	var all sync.WaitGroup
+	for i := range int64(len(want)) {
+		all.Go(func() {
+			body, whole, err := c.Range(t.Context(), l, int64(len(want)), i, i+1)
+			if err != nil {
+				t.Errorf("byte %d: %v", i, err)
+				return
+			}
+			got, err := io.ReadAll(body)
+			if err = errors.Join(err, body.Close()); err != nil || whole || string(got) != want[i:i+1] {
+				t.Errorf("byte %d is %q, %v", i, got, err)
+			}
+		})
+	}
+	all.Wait()
+}
+
+func TestAddressSignedForOneRangeIsReplacedByOneForAll(t *testing.T) {
+	s := services(t)
+	s.SignsRanges = true
+	if readEachByte(t, s.URL+"/org/one/resolve/refs/pr/3/grain%20v2.safetensors", "proposed"); s.Downloads.Load() != 2 {
+		t.Errorf("the link was followed %d times", s.Downloads.Load())
+	}
+}
+
+func TestAddressesThatWorkOnceAreRenewedForEachRange(t *testing.T) {
+	s := services(t)
+	var used sync.Map
+	s.Storage = func(_, signature int64) int {
+		if _, again := used.LoadOrStore(signature, true); again {
+			return http.StatusForbidden
+		}
+		return 0
+	}
+	readEachByte(t, s.URL+"/api/download/models/7", "file 70")
+}
+
+func TestLinkThatStopsRedirectingStillServesRanges(t *testing.T) {
+	var asked atomic.Int64
+	at := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch nth := asked.Add(1); {
+		case nth == 1:
+			http.Redirect(w, r, "/storage", http.StatusFound)
+		case nth > 2 && r.URL.Path == "/storage":
+			w.WriteHeader(http.StatusGone)
+		default:
+			http.ServeContent(w, r, "", time.Time{}, strings.NewReader("abc"))
+		}
+	})
+	readEachByte(t, at+"/a.gguf", "abc")
 }
 
 func TestRefusalOfTheHubBehindARedirectIsGated(t *testing.T) {

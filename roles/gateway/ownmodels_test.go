@@ -77,6 +77,11 @@ func TestParticipantsLinksReachNothingInsideAndAreBounded(t *testing.T) {
 	if got := w.post(ann, "/workshop/models", link(0)).want(t, 400).body; !strings.Contains(got, "private or local address") {
 		t.Errorf("it is answered with %s", got)
 	}
+	for path, want := range map[string]string{"/models/5?modelVersionId=7": "private or local address", "/file/d/abc/view?usp=sharing": "drop it on the Uploads page"} {
+		if got := w.post(bob, "/workshop/models", `{"link":"`+inside.URL+path+`"}`).want(t, 400).body; !strings.Contains(got, want) {
+			t.Errorf("%s is answered with %s", path, got)
+		}
+	}
 	for n := range catalogue.MaxOfOne {
 		w.post(ann, "/workshop/models/ask", link(n)).want(t, 200)
 	}

@@ -26,6 +26,10 @@ type Server struct {
 	Models       []Model
 	Token        string // opens gated repositories and versions that require a sign-in
 
+	// SignsRanges makes Hugging Face sign an address for the range that was requested, if there was one,
+	// as users of its Xet storage report.
+	SignsRanges bool
+
 	// Storage may refuse the nth request to the storage, which uses the given signature, by returning a
 	// status other than 0. Both count from 1.
 	Storage func(nth, signature int64) int
@@ -37,8 +41,9 @@ type Server struct {
 }
 
 type stored struct {
-	name string
-	data []byte
+	name      string
+	data      []byte
+	onlyRange string // "" allows any
 }
 
 // New starts a Server, which stops with the test.
@@ -70,9 +75,9 @@ func (s *Server) signedIn(r *http.Request) bool {
 }
 
 // redirect counts a download and signs an address for it.
-func (s *Server) redirect(w http.ResponseWriter, r *http.Request, name string, data []byte) {
+func (s *Server) redirect(w http.ResponseWriter, r *http.Request, file stored) {
 	signature := s.Downloads.Add(1)
-	s.signed.Store(signature, stored{name, data})
+	s.signed.Store(signature, file)
 	http.Redirect(w, r, fmt.Sprint("/storage?X-Amz-Signature=", signature), http.StatusFound)
 }
 
@@ -82,7 +87,7 @@ func (s *Server) read(w http.ResponseWriter, r *http.Request) {
 	found, _ := s.signed.Load(signature)
 	file, ok := found.(stored)
 	status := 0
-	if !ok {
+	if !ok || file.onlyRange != "" && file.onlyRange != r.Header.Get("Range") {
 		status = http.StatusForbidden
 	} else if s.Storage != nil {
 		status = s.Storage(nth, signature)

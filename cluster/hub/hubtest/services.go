@@ -112,7 +112,11 @@ func (s *Server) fileOrPage(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Linked-Etag", fmt.Sprintf(`"%x"`, sha256.Sum256(data)))
 		w.Header().Set("X-Linked-Size", strconv.Itoa(len(data)))
 		w.Header().Set("RateLimit", `"resolvers";r=2999;t=135`)
-		s.redirect(w, r, path.Base(parts[3]), data)
+		file := stored{name: path.Base(parts[3]), data: data}
+		if s.SignsRanges {
+			file.onlyRange = r.Header.Get("Range")
+		}
+		s.redirect(w, r, file)
 	}
 }
 
@@ -179,7 +183,7 @@ func (s *Server) downloadVersion(w http.ResponseWriter, r *http.Request) {
 	}
 	for _, f := range v.Files {
 		if f.matches(r) {
-			s.redirect(w, r, f.Name, f.Data)
+			s.redirect(w, r, stored{name: f.Name, data: f.Data})
 			return
 		}
 	}

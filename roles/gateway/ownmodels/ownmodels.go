@@ -168,6 +168,9 @@ func (d *Desk) resolve(ctx context.Context, m catalogue.Model) (catalogue.Model,
 // Fetch is POST /workshop/models: one of their own, by a public link.
 func (d *Desk) Fetch(c *web.Call) {
 	d.with(c, func(m catalogue.Model) (_ string, err error) {
+		if hub.IsShareLink(m.Link) {
+			return "", cluster.Errorf(cluster.Invalid, "Share links from Google Drive, Dropbox and similar services aren't supported. Download the file to your computer, then drop it on the Uploads page.")
+		}
 		if m, err = d.resolve(c.Life, m); err == nil {
 			err = d.Fits(m.ID, 0)
 		}
