@@ -82,6 +82,7 @@ func (a *API) do(w http.ResponseWriter, r *http.Request) {
 		site.Refuse(w, err)
 		return
 	}
+	a.correctCase(&act)
 	for i, id := range act.Jobs { // a job may be named by the beginning of its id
 		j, err := a.find(id.String())
 		if err != nil {
@@ -214,6 +215,7 @@ func (a *API) find(id string) (jobs.Job, error) {
 	if !named || user == "" {
 		user, prompt, named = "", strings.TrimPrefix(id, "/"), false
 	}
+	user = string(a.Username(cluster.User(user)))
 	if len(prompt) < status.MinPrefix {
 		return jobs.Job{}, cluster.Errorf(cluster.Invalid, "specify a job by its ID, or at least the first %d characters of the ID", status.MinPrefix)
 	}
@@ -341,7 +343,7 @@ func Routes(a *API, dashboard http.Handler, metrics prometheus.Gatherer) http.Ha
 		"POST /api/backup/files":          a.bringFiles,
 		"GET /api/backup/status":          a.backupVerb(backups.Status),
 	} {
-		mux.HandleFunc(pattern, h)
+		mux.HandleFunc(pattern, a.anyCase(h))
 	}
 	return mux
 }

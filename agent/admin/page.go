@@ -14,7 +14,7 @@ import (
 // Room is what the dashboard asks for as the command line does: taking
 // over where nobody leads, and who is in the workshop.
 func (a *API) Room() ui.Room {
-	people := roster.Config{Door: a.Door, Instructor: cluster.User(a.cfg.AdminUsername), Prefix: a.cfg.UserPrefix}
+	people := roster.Config{Door: a.Door, Instructor: cluster.User(a.cfg.AdminUsername), Prefix: a.cfg.UserPrefix, Generated: a.generated}
 	if c := a.node.Core; c != nil {
 		people.Tables, people.Propose = c.Machine, c.Propose
 	}

@@ -18,6 +18,7 @@ func (a *API) addUser(w http.ResponseWriter, r *http.Request) {
 	var u status.NewUser
 	err := site.Decode(w, r, &u)
 	if err == nil {
+		u.Name = a.Username(u.Name) // so that a name that differs only in case counts as taken
 		err = config.CheckName(u.Name, cluster.User(a.cfg.AdminUsername))
 	}
 	if err != nil {

@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/gateway"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
+	"github.com/ahelme/comfyume/roles/gateway/signin"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 )
 
@@ -116,11 +117,12 @@ func nameOf(path string) string {
 	return cmp.Or(strings.TrimSpace(cluster.Shorten(name, classroom.MaxName)), "Workflow")
 }
 
-// known refuses names that nobody has.
+// known corrects the letter case of the names in all, and refuses names that nobody has.
 func (d *Desk) known(all []cluster.User) (err error) {
 	d.Tables.People(func(t *people.Table) {
-		for _, u := range all {
-			if _, ok := t.Person(u); !ok {
+		for i, u := range all {
+			all[i] = signin.Username(t, "", u)
+			if _, ok := t.Person(all[i]); !ok {
 				err = cluster.Errorf(cluster.NotFound, "there is no user %q: %s", u, cure.SeeUsers.Say())
 			}
 		}

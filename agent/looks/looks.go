@@ -33,7 +33,7 @@ func Room(a *admin.API, n *node.Node) ui.Room {
 		var l Look
 		err := site.Decode(w, r, &l)
 		if err == nil {
-			l, err = at(r.Context(), a, n.Core, l.User)
+			l, err = at(r.Context(), a, n.Core, a.Username(l.User))
 		}
 		if err != nil {
 			site.Refuse(w, err)

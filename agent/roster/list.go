@@ -2,83 +2,163 @@ package roster
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/classlist"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/people"
 )
 
-// maxTitle is how much of a name is kept, in bytes.
-const maxTitle = 80
+// Decisions about a name, in List.Returning and List.Choices.
+const (
+	ChoiceRestore = "restore" // give them the removed account and its files
+	ChoiceNew     = "new"     // give them an empty account
+	ChoiceSkip    = "skip"    // leave them out
+)
 
-// before is what lists have in front of a name: bullets, numbers, boxes to tick.
-var before = regexp.MustCompile(`^(?:[\s\p{Pd}*•·‣◦▪●○■□☐☑✓✔→>#]+|\(?\d{1,3}(?:[.):\]]+|\s))+`)
-
-// titled is the name in a line of a list as people paste it: from a text with numbers, from
-// the columns of a spreadsheet, from the recipients of a mail.
-func titled(line string) string {
-	var names, rest []string
-	for column := range strings.SplitSeq(line, "\t") {
-		var words []string
-		for word := range strings.FieldsSeq(before.ReplaceAllString(column+" ", "")) {
-			if name, _, address := strings.Cut(word, "@"); address {
-				rest = append(rest, strings.Trim(name, "<("))
-				continue
-			}
-			words = append(words, word)
-		}
-		names = append(names, strings.Trim(strings.Join(words, " "), " \"“”„,;"))
-	}
-	if name := cluster.Plain(strings.Join(names, " "), maxTitle); name != "" {
-		return name
-	}
-	return cluster.Plain(strings.Join(rest, " "), maxTitle)
+// Preview is what adding a List would do.
+type Preview struct {
+	classlist.Report
+	People []Planned      `json:"people"`
+	Unused []cluster.User `json:"unused,omitempty"` // default accounts that would still be unused
 }
 
-// read makes a card for each person of a list, with a name that nobody has or had, or with why
-// they cannot be added. Empty lines are none.
-func (r *Roster) read(in List) (cards []Card) {
-	r.cfg.Tables.People(func(t *people.Table) {
-		taken, called := map[cluster.User]bool{}, map[string]cluster.User{}
-		for _, p := range t.People() {
-			taken[p.Name], called[strings.ToLower(p.Title)] = true, p.Name
-		}
-		delete(called, "")
-		for _, one := range in.People {
-			c := Card{User: cluster.User(strings.TrimSpace(string(one.Name))), Title: titled(one.Title)}
-			if c.User == "" && c.Title == "" {
-				continue
-			}
-			cards = append(cards, r.enter(t, c, in.Prefix, taken, called))
-		}
-		for range min(in.Count, most+1) {
-			cards = append(cards, r.enter(t, Card{}, in.Prefix, taken, called))
-		}
-	})
-	return cards
+// Planned is what would happen to one person.
+type Planned struct {
+	Line     int          `json:"line,omitempty"`
+	Title    string       `json:"title"`
+	User     cluster.User `json:"user"`
+	Reused   bool         `json:"reused,omitempty"`   // User is an unused default account
+	Restored bool         `json:"restored,omitempty"` // User was removed, and gets their files back
+	Skipped  bool         `json:"skipped,omitempty"`
+	Removed  []Removed    `json:"removed,omitempty"` // accounts that may be theirs
+	Error    string       `json:"error,omitempty"`
 }
 
-func (r *Roster) enter(t *people.Table, c Card, prefix string, taken map[cluster.User]bool, called map[string]cluster.User) Card {
-	key := strings.ToLower(c.Title)
-	if u, there := called[key]; there && c.User == "" {
-		c.Error = fmt.Sprintf("%s is already in the workshop as %s. If this is a different person, add an initial or change the name slightly.", c.Title, u)
-		return c
+// titled is the display name in one line of text.
+func titled(line string) string { return classlist.Clean(line) }
+
+// preview decides each person's account, and changes nothing.
+func (r *Roster) preview(_ context.Context, in List) (Preview, error) {
+	if !slices.Contains([]string{"", ChoiceRestore, ChoiceNew}, in.Returning) {
+		return Preview{}, cluster.Errorf(cluster.Invalid, "returning must be %q or %q", ChoiceRestore, ChoiceNew)
 	}
-	for n := 1; c.User == ""; n++ {
-		u := cluster.User(fmt.Sprintf("%s%03d", cmp.Or(prefix, r.cfg.Prefix), n))
-		if !taken[u] && !t.Gone(u) && u != r.cfg.Instructor {
-			c.User = u
+	if len(in.File) > 0 && in.Text != "" {
+		return Preview{}, cluster.Errorf(cluster.Invalid, "Send either a file or text, not both.")
+	}
+	list, err := classlist.Read(append(in.File, in.Text...), in.Columns)
+	if err != nil {
+		return Preview{}, err
+	}
+	out := Preview{Report: list.Report, People: []Planned{}}
+	for _, one := range in.People {
+		if p := (Planned{User: cluster.User(strings.TrimSpace(string(one.Name))), Title: titled(one.Title)}); p.User != "" || p.Title != "" {
+			out.People = append(out.People, p)
 		}
 	}
-	if err := config.CheckName(c.User, r.cfg.Instructor); err != nil {
-		c.Error = cluster.MessageOf(err)
-	} else if taken[c.User] {
-		c.Error = fmt.Sprintf("%s already exists.", c.User)
-	} else if taken[c.User] = true; c.Title != "" {
-		called[key] = c.User
+	for _, e := range list.Names {
+		out.People = append(out.People, Planned{Line: e.Line, Title: e.Name})
 	}
-	return c
+	if n := len(out.People) + min(max(in.Count, 0), 1<<30); n > most {
+		return Preview{}, tooMany(n)
+	}
+	out.People = append(out.People, make([]Planned, max(in.Count, 0))...)
+	a := r.accounts()
+	for i := range out.People {
+		r.plan(a, &out.People[i], in)
+	}
+	out.Unused = a.unused
+	return out, nil
+}
+
+func tooMany(n int) error {
+	return cluster.Errorf(cluster.Invalid, "The list has %d people, but the limit is %d at a time.", n, most)
+}
+
+// plan gives p a username and claims it in a, or says why they can't be added.
+func (r *Roster) plan(a *accounts, p *Planned, in List) {
+	key, choice := classlist.Key(p.Title), cmp.Or(in.Choices[p.Title], in.Returning)
+	switch u, there := a.called[key]; {
+	case choice == ChoiceSkip:
+		p.Skipped = true
+		return
+	case p.User != "":
+		p.Error = a.planUsername(p, choice)
+	case there:
+		p.Error = fmt.Sprintf("%s is already in the workshop as %s. If this is a different person, add an initial or change the name slightly.", p.Title, u)
+	case p.Title != "":
+		p.Error = a.planReturn(p, choice)
+	}
+	if p.Error != "" {
+		return
+	}
+	prefix := cmp.Or(in.Prefix, r.cfg.Prefix)
+	if p.User == "" && p.Title != "" && !in.KeepUnused && prefix == r.cfg.Prefix && len(a.unused) > 0 {
+		p.User, p.Reused, a.unused = a.unused[0], true, a.unused[1:]
+	}
+	for n := 1; p.User == ""; n++ {
+		u := cluster.User(fmt.Sprintf("%s%03d", prefix, n))
+		if a.taken[lower(u)] == "" && a.gone[lower(u)] == nil && lower(u) != lower(r.cfg.Instructor) {
+			p.User = u
+		}
+	}
+	checked := p.User
+	if !p.Restored && lower(checked) == lower(r.cfg.Instructor) {
+		checked = r.cfg.Instructor
+	}
+	if err := config.CheckName(checked, r.cfg.Instructor); err != nil {
+		p.Error = cluster.MessageOf(err)
+		return
+	}
+	if a.taken[lower(p.User)] = p.User; p.Title != "" {
+		a.called[key] = p.User
+	}
+	a.removed = slices.DeleteFunc(a.removed, func(old Removed) bool { return old.User == p.User })
+}
+
+// planUsername checks a username that the instructor chose. The exact username of a removed
+// account restores it.
+func (a *accounts) planUsername(p *Planned, choice string) (problem string) {
+	u, gone := a.taken[lower(p.User)], a.gone[lower(p.User)]
+	exact := false
+	for _, old := range gone {
+		exact = exact || old.Name == p.User
+	}
+	switch {
+	case u == p.User || u != "" && !exact:
+		return fmt.Sprintf("%s already exists.", u)
+	case len(gone) == 0:
+		return ""
+	case choice == ChoiceNew:
+		return fmt.Sprintf("%s belongs to a removed account. Choose another username.", gone[0].Name)
+	case !exact && (choice != ChoiceRestore || len(gone) > 1):
+		return fmt.Sprintf("%s was removed. Add that exact username to restore the account, or choose another.", gone[0].Name)
+	case !exact:
+		p.User = gone[0].Name
+	}
+	p.Restored = slices.ContainsFunc(a.removed, func(old Removed) bool { return old.User == p.User })
+	return ""
+}
+
+// planReturn applies the instructor's decision about someone who has a removed account's name.
+func (a *accounts) planReturn(p *Planned, choice string) (problem string) {
+	var names []string
+	for _, old := range a.removed {
+		if classlist.Key(cmp.Or(old.Title, string(old.User))) == classlist.Key(p.Title) {
+			p.Removed, names = append(p.Removed, old), append(names, string(old.User))
+		}
+	}
+	if len(names) == 0 || choice == ChoiceNew {
+		return ""
+	}
+	for _, old := range p.Removed {
+		if choice == ChoiceRestore+":"+string(old.User) || choice == ChoiceRestore && len(names) == 1 {
+			p.User, p.Restored = old.User, true
+			return ""
+		}
+	}
+	return fmt.Sprintf("Someone called %s was removed, and their files were kept (%s). Choose whether to restore that account or create a new one.", p.Title, strings.Join(names, ", "))
 }

@@ -4,8 +4,9 @@
 // once, to whoever asked, and that who is new never gets what somebody removed had stored. It
 // refuses to know how a card looks.
 //
-//	roster.go  the requests    list.go  names as people paste them
+//	roster.go  the requests    list.go  who gets which account    accounts.go  which accounts exist
 //
+//	POST api/people/preview {"text":"Name\nMara Lindqvist"}              Preview of a List
 //	POST api/people {"people":[{"title":"Mara Lindqvist","name":""}]}    Cards of the new ones
 //	POST api/cards  {"users":["user021"],"keep":true}                    Cards; with keep the password stays
 //	POST api/rename {"user":"user021","title":"Mara"}
@@ -14,10 +15,14 @@ package roster
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"net/http"
 	"runtime"
+	"sync"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/classlist"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
@@ -38,20 +43,31 @@ type Config struct {
 	Door       func() (string, error) // how a gateway of the workshop is reached
 	Instructor cluster.User           // whose name nobody else gets
 	Prefix     string                 // of numbered names
+	// Generated lists the default accounts that this machine created. Nil means none.
+	Generated func() []cluster.User
 }
 
 // Roster answers the requests.
-type Roster struct{ cfg Config }
+type Roster struct {
+	cfg    Config
+	adding sync.Mutex // keeps two lists from claiming the same unused account
+}
 
 // New is what the page and the command line ask.
 func New(cfg Config) ui.Room {
-	r := &Roster{cfg}
-	return ui.Room{"POST /api/people": answer(r, r.add), "POST /api/cards": answer(r, r.cards), "POST /api/rename": answer(r, r.rename), "POST /api/remove": answer(r, r.remove)}
+	r := &Roster{cfg: cfg}
+	return ui.Room{
+		"POST /api/people": answer(r, r.add), "POST /api/people/preview": answer(r, r.preview),
+		"POST /api/cards": answer(r, r.cards), "POST /api/rename": answer(r, r.rename), "POST /api/remove": answer(r, r.remove),
+	}
 }
 
 // most is how many people one request may be about: their passwords take a slow machine half
 // a minute.
 const most = 200
+
+// MaxFile is the size limit of a class list, in bytes.
+const MaxFile = classlist.MaxBytes
 
 // Person is somebody to add. A title is read as people paste it; without a name they get the
 // next free number.
@@ -66,6 +82,18 @@ type List struct {
 	People []Person `json:"people"`
 	Count  int      `json:"count,omitempty"`
 	Prefix string   `json:"prefix,omitempty"`
+
+	// A class list, as text or as the bytes of a file, and optionally the columns that make up a name.
+	Text    string `json:"text,omitempty"`
+	File    []byte `json:"file,omitempty"`
+	Columns []int  `json:"columns,omitempty"`
+	// Returning is ChoiceRestore or ChoiceNew for everyone who has a removed account's name.
+	// Choices overrides it by display name, and also takes ChoiceSkip and "restore:USERNAME".
+	Returning string            `json:"returning,omitempty"`
+	Choices   map[string]string `json:"choices,omitempty"`
+	// Named people take over unused default accounts, unless KeepUnused is set.
+	KeepUnused   bool `json:"keep_unused,omitempty"`
+	RemoveUnused bool `json:"remove_unused,omitempty"` // remove those that are left
 }
 
 // Wish says who gets new cards, and whether their passwords stay.
@@ -81,11 +109,14 @@ type Card struct {
 	Password string       `json:"password"`
 	URL      string       `json:"url"` // signs them in, see signin.NewCard
 	Error    string       `json:"error"`
+	Restored bool         `json:"restored,omitempty"` // a removed account, with its files
 }
 
 // Cards answers a List and a Wish, in their order.
 type Cards struct {
 	Cards []Card `json:"cards"`
+	classlist.Report
+	Removed []cluster.User `json:"removed,omitempty"` // unused default accounts
 }
 
 // answer reads a request, has it done and writes what came of it.
@@ -93,7 +124,7 @@ func answer[In, Out any](r *Roster, do func(context.Context, In) (Out, error)) h
 	return func(w http.ResponseWriter, req *http.Request) {
 		var in In
 		var out Out
-		err := site.Decode(w, req, &in)
+		err := decode(w, req, &in)
 		if err == nil && r.cfg.Tables == nil {
 			err = cluster.Errorf(cluster.Forbidden, "this is a GPU-only machine, so it cannot change the workshop; use a server instead (%s)", cure.SeeNodes.Say())
 		}
@@ -108,14 +139,79 @@ func answer[In, Out any](r *Roster, do func(context.Context, In) (Out, error)) h
 	}
 }
 
+// decode reads a request. A List can be larger than other requests, because it can hold a file.
+func decode(w http.ResponseWriter, req *http.Request, into any) error {
+	if _, isList := into.(*List); !isList {
+		return site.Decode(w, req, into)
+	}
+	d := json.NewDecoder(http.MaxBytesReader(w, req.Body, 2*MaxFile))
+	d.DisallowUnknownFields()
+	err := d.Decode(into)
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return classlist.ErrTooLarge
+	}
+	if err != nil {
+		return cluster.Errorf(cluster.Invalid, "invalid request: %v", err)
+	}
+	return nil
+}
+
 func (r *Roster) add(ctx context.Context, in List) (Cards, error) {
-	cards := r.read(in)
-	return r.give(ctx, cards, func(c Card, hash string, link people.Pass) cluster.Command {
-		return &people.GiveCard{Name: c.User, New: true, Title: c.Title, Hash: hash, Card: link}
+	r.adding.Lock()
+	defer r.adding.Unlock()
+	plan, err := r.preview(ctx, in)
+	switch {
+	case err != nil:
+		return Cards{}, err
+	case plan.Question != "":
+		return Cards{}, cluster.Errorf(cluster.Invalid, "%s No one was added.", plan.Question)
+	case len(plan.People) == 0 && len(plan.Skipped) > 0:
+		s := plan.Skipped[len(plan.Skipped)-1]
+		return Cards{}, cluster.Errorf(cluster.Invalid, "No names were found in the list. Line %d was skipped (%s): %s", s.Line, s.Reason, s.Text)
+	}
+	var cards []Card
+	reused := map[cluster.User]bool{}
+	for _, p := range plan.People {
+		if !p.Skipped {
+			cards = append(cards, Card{User: p.User, Title: p.Title, Error: p.Error, Restored: p.Restored})
+			reused[p.User] = reused[p.User] || p.Reused
+		}
+	}
+	out, err := r.give(ctx, cards, func(c Card, hash string, link people.Pass) []cluster.Command {
+		if reused[c.User] {
+			return []cluster.Command{&people.Call{Name: c.User, Title: c.Title}, &people.GiveCard{Name: c.User, Hash: hash, Card: link}}
+		}
+		return []cluster.Command{&people.GiveCard{Name: c.User, New: true, Title: c.Title, Hash: hash, Card: link}}
 	}, false)
+	if err != nil {
+		return Cards{}, err
+	}
+	out.Report = classlist.Report{Skipped: plan.Skipped, Notes: plan.Notes}
+	if in.RemoveUnused {
+		r.removeUnused(ctx, &out)
+	}
+	return out, nil
+}
+
+// removeUnused removes the unused default accounts. A failure is only a note, because the new
+// passwords must still reach the instructor.
+func (r *Roster) removeUnused(ctx context.Context, out *Cards) {
+	for _, u := range r.accounts().unused {
+		if _, err := r.remove(ctx, removal{User: u}); err != nil {
+			out.Notes = append(out.Notes, "Some unused accounts couldn't be removed: "+cluster.MessageOf(err))
+			return
+		}
+		out.Removed = append(out.Removed, u)
+	}
 }
 
 func (r *Roster) cards(ctx context.Context, in Wish) (Cards, error) {
+	if len(in.Users) > most {
+		return Cards{}, tooMany(len(in.Users))
+	}
+	for i, u := range in.Users {
+		in.Users[i] = r.username(u)
+	}
 	cards := make([]Card, len(in.Users))
 	r.cfg.Tables.People(func(t *people.Table) {
 		for i, u := range in.Users {
@@ -128,17 +224,14 @@ func (r *Roster) cards(ctx context.Context, in Wish) (Cards, error) {
 			}
 		}
 	})
-	return r.give(ctx, cards, func(c Card, hash string, link people.Pass) cluster.Command {
-		return &people.GiveCard{Name: c.User, Hash: hash, Card: link}
+	return r.give(ctx, cards, func(c Card, hash string, link people.Pass) []cluster.Command {
+		return []cluster.Command{&people.GiveCard{Name: c.User, Hash: hash, Card: link}}
 	}, in.Keep)
 }
 
 // give makes the cards that nothing speaks against. Whoever was faster with another change
 // of the same person wins, and the card says so.
-func (r *Roster) give(ctx context.Context, cards []Card, command func(Card, string, people.Pass) cluster.Command, keep bool) (Cards, error) {
-	if len(cards) > most {
-		return Cards{}, cluster.Errorf(cluster.Invalid, "The list has %d people, but the limit is %d at a time.", len(cards), most)
-	}
+func (r *Roster) give(ctx context.Context, cards []Card, command func(Card, string, people.Pass) []cluster.Command, keep bool) (Cards, error) {
 	door, err := r.cfg.Door()
 	if err != nil {
 		return Cards{}, err
@@ -160,11 +253,11 @@ func (r *Roster) give(ctx context.Context, cards []Card, command func(Card, stri
 			var text string
 			text, links[i] = signin.NewCard(time.Now())
 			c.Password, c.URL = passwords[i], door+"/s/"+text
-			cmds = append(cmds, command(*c, hashes[i], links[i]))
+			cmds = append(cmds, command(*c, hashes[i], links[i])...)
 		}
 	}
 	if len(cmds) == 0 {
-		return Cards{cards}, nil
+		return Cards{Cards: cards}, nil
 	}
 	if out, err := r.cfg.Propose.Propose(ctx, cmds...); err != nil && out.Index == 0 { // else an entry was made, and the last of it was refused
 		return Cards{}, err
@@ -179,7 +272,7 @@ func (r *Roster) give(ctx context.Context, cards []Card, command func(Card, stri
 			}
 		}
 	})
-	return Cards{cards}, nil
+	return Cards{Cards: cards}, nil
 }
 
 type renaming struct {
@@ -188,7 +281,7 @@ type renaming struct {
 }
 
 func (r *Roster) rename(ctx context.Context, in renaming) (struct{}, error) {
-	return struct{}{}, cluster.Commit(ctx, r.cfg.Propose, &people.Call{Name: in.User, Title: titled(in.Title)})
+	return struct{}{}, cluster.Commit(ctx, r.cfg.Propose, &people.Call{Name: r.username(in.User), Title: titled(in.Title)})
 }
 
 type removal struct {
@@ -199,7 +292,7 @@ type removal struct {
 // remove takes somebody out in one entry: what they had queued ends, nothing waits for them
 // or speaks of them any more, and with Files nothing of theirs is left.
 func (r *Roster) remove(ctx context.Context, in removal) (struct{}, error) {
-	u, known := in.User, false
+	u, known := r.username(in.User), false
 	r.cfg.Tables.People(func(t *people.Table) {
 		_, known = t.Person(u)
 		known = known || in.Files && t.Gone(u)

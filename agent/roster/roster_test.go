@@ -160,9 +160,10 @@ func TestTwoHundredNames(t *testing.T) {
 	for i := range 201 {
 		in.People = append(in.People, Person{Title: fmt.Sprintf("%d. Person %c%d", i+1, 'A'+i%26, i)})
 	}
-	cards := (&Roster{Config{Tables: w.Machine, Instructor: "user100", Prefix: "user"}}).read(in)
-	if len(cards) != 201 || cards[0].User != "user001" || cards[98].User != "user099" || cards[99].User != "user101" || slices.ContainsFunc(cards, func(c Card) bool { return c.Error != "" }) {
-		t.Errorf("%d cards: %+v", len(cards), cards)
+	r := &Roster{cfg: Config{Tables: w.Machine, Instructor: "user100", Prefix: "user"}}
+	plan, err := r.preview(t.Context(), List{People: in.People[:200]})
+	if cards := plan.People; err != nil || len(cards) != 200 || cards[0].User != "user001" || cards[98].User != "user099" || cards[99].User != "user101" || slices.ContainsFunc(cards, func(c Planned) bool { return c.Error != "" }) {
+		t.Errorf("%d cards: %+v, %v", len(cards), cards, err)
 	}
 	raw, err := json.Marshal(in)
 	if err != nil {

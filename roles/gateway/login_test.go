@@ -101,6 +101,14 @@ func TestSignInPage(t *testing.T) {
 	if b.signIn("user001", "wrong", "").want(t, 401); !strings.Contains(b.last.body, "Incorrect username or password") || len(b.jar) != 0 || b.last.header.Get("WWW-Authenticate") != "" {
 		t.Errorf("a wrong password: %s", b.last.body)
 	}
+	if b.signIn("Amelia Hart", "wrong", "").want(t, 401); !strings.Contains(b.last.body, "not your full name") {
+		t.Errorf("a full name: %s", b.last.body)
+	}
+	other := w.browser()
+	other.signIn("User001", right+" of user001", "").want(t, 303)
+	if got := other.open("/USER001/").want(t, 302).header.Get("Location"); got != "/user001/" {
+		t.Errorf("an address in capitals leads to %q", got)
+	}
 	a = b.signIn(" user001 ", right+" of user001", "/user001/?workflow=x%20y").want(t, 303)
 	if got := a.header.Get("Location"); got != "/user001/?workflow=x%20y" {
 		t.Errorf("then sent to %q", got)

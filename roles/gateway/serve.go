@@ -71,6 +71,9 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	case rest == "" && prefix != "":
 		web.Redirect(ctx, prefix+"/"+web.Query(ctx), fasthttp.StatusPermanentRedirect)
 		return
+	case prefix == "" && !id.Instructor && g.isHomeInOtherCase(ctx, raw, id.User):
+		web.Redirect(ctx, "/"+string(id.User)+"/"+web.Query(ctx), fasthttp.StatusFound)
+		return
 	case id.Instructor:
 		if raw == "/" {
 			web.Redirect(ctx, "/admin/", fasthttp.StatusFound)
@@ -84,6 +87,12 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	}
 	c := &web.Call{RequestCtx: ctx, Life: g.life, ID: id, User: id.User, Prefix: prefix, Path: rest, Memory: g.memory}
 	g.route(c)
+}
+
+// isHomeInOtherCase reports whether someone typed their own workspace's address with different capitals.
+func (g *Gateway) isHomeInOtherCase(ctx *fasthttp.RequestCtx, raw string, u cluster.User) bool {
+	typed := strings.TrimSuffix(raw[1:], "/")
+	return typed != string(u) && strings.EqualFold(typed, string(u)) && web.Followed(ctx) && !g.routes.reserved(raw)
 }
 
 // route finds the handler: first as written, then with ComfyUI's optional /api.

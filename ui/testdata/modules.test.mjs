@@ -29,10 +29,6 @@ test("numbers are short", () => {
   assert.equal(words.sums({ EUR: 3_200_000, USD: 1_000_000 }), "€3.20 and $1.00");
 });
 
-test("a pasted list of names is read", () => {
-  assert.deepEqual(words.names("1. Ann Lee\r\n\n 2)\tBo  Li,\n• Chloé\nAnn Lee\n – Zoë O'Hara-Smith;\n"), ["Ann Lee", "Bo Li", "Chloé", "Zoë O'Hara-Smith"]);
-});
-
 test("a tile has a colour only if somebody needs the instructor", () => {
   const cases = [
     [{}, {}, "idle", undefined],

@@ -3,7 +3,7 @@
 // promises to print each card, once, and to say who got none. It refuses to know how an agent
 // is reached.
 //
-//	people.go  add, card, rename, remove
+//	add.go  add and its preview    people.go  card, rename, remove
 package people
 
 import (
@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/ahelme/comfyume/agent/roster"
 	"github.com/ahelme/comfyume/cluster"
@@ -36,31 +35,7 @@ type Commands struct {
 	Add    add    `cmd:"" help:"Add users and print their sign-in cards. Passwords are shown only once."`
 	Card   card   `cmd:"" aliases:"reset" help:"Reset users' passwords and print new sign-in cards. Passwords are shown only once."`
 	Rename rename `cmd:"" help:"Change a user's display name. Their username stays the same."`
-	Remove remove `cmd:"" help:"Remove a user and cancel their jobs. Their files are kept, and are restored if you add the same username again."`
-}
-
-type add struct {
-	Name   cluster.User `arg:"" optional:"" name:"username" help:"Username for a single new user."`
-	Count  int          `placeholder:"N" help:"Number of users to add. Each gets the next available numbered username."`
-	File   []byte       `type:"filecontent" placeholder:"FILE" completion-predictor:"file" help:"Add everyone listed in this file, one display name per line. Use - for standard input."`
-	Prefix string       `help:"Prefix for numbered usernames. Default: the workshop's user-prefix setting."`
-}
-
-// Validate asks for somebody.
-func (u *add) Validate() error {
-	if u.Name == "" && u.Count <= 0 && u.File == nil {
-		return errors.New("specify a username, --count or --file")
-	}
-	return nil
-}
-
-// Run adds them.
-func (u *add) Run(ctx context.Context, a Agent) error {
-	in := roster.List{People: []roster.Person{{Name: u.Name}}, Count: u.Count, Prefix: u.Prefix}
-	for line := range strings.Lines(string(u.File)) {
-		in.People = append(in.People, roster.Person{Title: line})
-	}
-	return cards(ctx, a, "/api/people", in)
+	Remove remove `cmd:"" help:"Remove a user and cancel their jobs. Their files are kept, and can be restored by adding them again."`
 }
 
 type card struct {
@@ -108,6 +83,9 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 			if c.Error == "" {
 				screen.Card(w, c.Title, string(c.User), c.Password, c.URL)
 			}
+		}
+		for _, line := range remarks(out) {
+			fmt.Fprintln(w, line)
 		}
 	})
 	for _, c := range out.Cards {

@@ -260,7 +260,7 @@ func TestEveryPageOfTheDashboard(t *testing.T) {
 		{"find", "", `document.getElementById("find")`, "Send a workflow to everyone"},
 		{"more", "", `document.querySelector('[aria-label="More class actions"]')`, "Start a lesson"},
 		{"pause", "", `document.querySelector("#bar [data-look=main]")`, "Reason (shown to everyone)"},
-		{"add", "#people", `[...document.querySelectorAll("main .button")].at(1)`, "Names, one per line"},
+		{"add", "#people", `[...document.querySelectorAll("main .button")].at(1)`, "Paste names, spreadsheet cells or email recipients"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p := browser.Open(t, browser.Options{URL: url + "/" + c.page, FrontendLabel: c.name})

@@ -24,6 +24,8 @@ type signInView struct {
 	Next   string // where to go then
 	As     string // how people call who is signed in in this browser already
 	Wrong  string // what did not work
+
+	NotUsername bool // Name can't be a username
 }
 
 // Card is /s/TEXT, where the code on a sign-in card leads.
@@ -153,6 +155,9 @@ func (p *Pages) notSignedIn(ctx *fasthttp.RequestCtx, v signInView, err error) {
 	code := cluster.CodeOf(err)
 	if code == cluster.Unauthorized && v.Name != "" && v.Link == "" {
 		v.Wrong = "Incorrect username or password. Check your card and enter the four words in order. If it still doesn't work, ask your instructor."
+		if v.NotUsername = !cluster.User(strings.TrimSpace(v.Name)).Valid(); v.NotUsername {
+			v.Wrong = "Enter the username printed on your card, not your full name or email address. You can also scan the card's QR code."
+		}
 	}
 	if code == cluster.Quota {
 		ctx.Response.Header.Set(fasthttp.HeaderRetryAfter, retryAfter)

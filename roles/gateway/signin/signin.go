@@ -10,6 +10,7 @@
 //	limits.go turns.go           how many are looked at, and whose is next
 //	pass.go session.go tab.go    passes: written, read, checked against the table
 //	card.go password.go          short links on cards; hashes
+//	username.go                  usernames in any letter case
 //	look.go                      the instructor's leave to see a participant's ComfyUI
 package signin
 
@@ -208,11 +209,11 @@ func (s *SignIn) PasswordAgain(ctx context.Context, user cluster.User, password,
 	return id, err
 }
 
-func (s *SignIn) judge(ctx context.Context, user cluster.User, password, remote, before string) (Identity, error) {
-	id, hash, changed := s.lookup(user)
+func (s *SignIn) judge(ctx context.Context, typed cluster.User, password, remote, before string) (Identity, error) {
+	user, id, hash, changed := s.find(typed)
 	if id.User == "" && s.opening() && s.cfg.AwaitOpen != nil {
 		s.cfg.AwaitOpen(ctx)
-		id, hash, changed = s.lookup(user)
+		user, id, hash, changed = s.find(typed)
 	}
 	if id.User == "" && s.opening() {
 		return Identity{}, errOpening

@@ -53,6 +53,3 @@ export const list = (names) => (names.length < 2 ? names.join("") : `${names.sli
 
 /** upper capitalises a sentence, unless it starts with a command. */
 export const upper = (text) => (text.startsWith("comfyume-agent") ? text : text.charAt(0).toUpperCase() + text.slice(1));
-
-/** names reads a pasted list: one person a line, without numbers and bullets in front, each once. */
-export const names = (text) => [...new Set(text.split(/[\r\n]+/).map((line) => line.replace(/^[\s\d.)•*–-]+/, "").replace(/[\s,;]+$/, "").replace(/\s+/g, " ")))].filter(Boolean);

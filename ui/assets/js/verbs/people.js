@@ -1,12 +1,11 @@
 // What can be done for one person, and adding people.
 import { el } from "../dom.js";
-import { post } from "../feed.js";
+import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { jobsOf, pauseOf, personOf } from "../status.js";
 import { now, view } from "../store.js";
-import { count, names } from "../words.js";
-import { showCards } from "./cards.js";
+import { count } from "../words.js";
 import { act, ask, call, can } from "./do.js";
 
 export const pausePerson = can((name) => {
@@ -87,7 +86,7 @@ export const remove = can((name) => {
     title: `Remove ${call(name)}?`, yes: "Remove", danger: true,
     body: [
       el("p", `${call(name)} will no longer be able to sign in${open ? `, and their ${count(open, "unfinished job")} will be cancelled` : ""}.`),
-      el("label.choice", files, "Delete their files too", el("small", `Permanently deletes their workflows, uploads and results. If you keep the files, you can restore the account later by running: comfyume-agent user add ${name}`)),
+      el("label.choice", files, "Delete their files too", el("small", `Permanently deletes their workflows, uploads and results. If you keep the files, you can restore them by adding “${personOf(view, name).title}” again.`)),
     ],
     do: async () => {
       if (await ask({ user: name, files: files.checked }, "api/remove")) toast(`Removed ${name}${files.checked ? " and deleted their files" : ". Their files were kept"}.`);
@@ -95,21 +94,25 @@ export const remove = can((name) => {
   });
 });
 
-/** addPeople takes a pasted list of names and ends with their sign-in cards. */
-export const addPeople = can(() => {
-  const found = el("p.quiet.small", { role: "status" }, "No names entered yet.");
-  const area = el("textarea", { rows: 8, autofocus: true, placeholder: "Mara Lindqvist\nJonas Weber" });
-  area.addEventListener("input", () => (found.textContent = `${count(names(area.value).length, "person", "people")} to add.`.replace(/^no/, "No")));
+/** removeSeveral removes the people who are ticked, and keeps their files. */
+export const removeSeveral = can(() => {
+  const rows = view.people.map((p) => ({ ...p, tick: el("input", { type: "checkbox" }) }));
+  const select = (wanted) => () => rows.forEach((p) => (p.tick.checked = wanted(p)));
   dialog({
-    title: "Add people", yes: "Add and create cards", body: [el("label", "Names, one per line", area), found],
-    do: async (box) => {
-      const people = names(area.value).map((title) => ({ title }));
-      if (!people.length) return (area.focus(), false);
-      found.textContent = `Adding ${count(people.length, "person", "people")}…`;
-      const [why, answer] = await post({ people }, "api/people");
-      if (why) return (toast(why, { bad: true }), false); // what was typed stays
-      box.close();
-      return showCards(answer.cards);
+    title: "Remove people", yes: "Remove selected", danger: true,
+    body: [
+      el("p", "The people you select will no longer be able to sign in, and their unfinished jobs will be cancelled. Their files are kept."),
+      el("div.line", button("Select never signed in", { press: select((p) => !p.visited) }), button("Clear selection", { press: select(() => false) })),
+      el("ul.checklist", rows.map((p) => el("li", el("label", p.tick, el("b", p.title), p.title !== p.name && el("span.quiet.small", p.name))))),
+    ],
+    do: async () => {
+      const chosen = rows.filter((p) => p.tick.checked && p.tick.isConnected);
+      if (!chosen.length) return (toast("Select at least one person.", { bad: true }), false);
+      for (const p of chosen) {
+        if (!(await ask({ user: p.name }, "api/remove"))) return false;
+        p.tick.closest("li").remove();
+      }
+      return toast(`Removed ${count(chosen.length, "person", "people")}. Their files were kept.`);
     },
   });
 });

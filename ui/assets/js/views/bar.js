@@ -8,7 +8,7 @@ import { now, quietFor, view } from "../store.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "../verbs/class.js";
 import { handouts, lesson, push } from "../verbs/handouts.js";
 import { addMachine, recover } from "../verbs/machines.js";
-import { addPeople } from "../verbs/people.js";
+import { addPeople } from "../verbs/add-people.js";
 
 const bar = document.getElementById("bar");
 

@@ -10,7 +10,7 @@ import { placeholderOf } from "../pictures.js";
 import { gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, view } from "../store.js";
 import { addMachine } from "../verbs/machines.js";
-import { addPeople } from "../verbs/people.js";
+import { addPeople } from "../verbs/add-people.js";
 import { money } from "../words.js";
 import { openPerson, shownPerson } from "./person.js";
 

@@ -10,7 +10,8 @@ import { statusOf } from "../status.js";
 import { now, view } from "../store.js";
 import { cards, link, token } from "../verbs/cards.js";
 import { say } from "../verbs/class.js";
-import { addPeople, block, limits, remove, rename, signOut } from "../verbs/people.js";
+import { addPeople } from "../verbs/add-people.js";
+import { block, limits, remove, removeSeveral, rename, signOut } from "../verbs/people.js";
 import { bytes, count, span, sums } from "../words.js";
 import { openPerson } from "./person.js";
 
@@ -64,6 +65,7 @@ function more(p) {
 }
 
 const total = el("p.quiet");
+const several = el("div.line", button("Remove people", { acts: true, press: removeSeveral }));
 const none = el("p.nothing");
 const search = el("input#filter", { type: "search", placeholder: "Filter by name", "aria-label": "Filter by name" });
 search.addEventListener("input", () => {
@@ -74,7 +76,7 @@ search.addEventListener("input", () => {
 export function mount(main) {
   const print = button("Sign-in cards", { icon: "print", acts: true, press: () => cards() });
   const add = button("Add people", { icon: "plus", look: "main", acts: true, press: addPeople });
-  main.replaceChildren(el("div.page", el("div.tools", search, total, el("span.grow"), print, add), el("div.card", rows, none)));
+  main.replaceChildren(el("div.page", el("div.tools", search, total, el("span.grow"), print, add), el("div.card", rows, none), several));
   draw();
 }
 
@@ -84,6 +86,7 @@ export function draw() {
   const list = view.people.filter((p) => `${p.title} ${p.name}`.toLowerCase().includes(typed));
   rows.fill(list.map((p) => ({ ...p, doing: statusOf(view, p, at).line })));
   rows.hidden = !list.length;
+  several.hidden = view.people.length < 2;
   none.hidden = list.length > 0;
   none.textContent = typed ? "No one matches your search." : "No participants yet. Choose Add people and paste a list of names.";
 }

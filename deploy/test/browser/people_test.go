@@ -1,0 +1,67 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+)
+
+// chooseIn picks an option in the list with the given label.
+func chooseIn(p *browser.Page, label, value string) {
+	selector := fmt.Sprintf("select[aria-label=%q]", label)
+	wait(p, selector)
+	p.Text(fmt.Sprintf(`((s) => { s.value = %q; s.dispatchEvent(new Event("change")); return "" })(document.querySelector(%q))`, value, selector))
+}
+
+// The instructor adds a class from a file, removes someone, and restores their account from pasted text.
+func TestAddPeopleFromAList(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	queue(t, a, "user001", 7)
+	p := instructor(t, a)
+	shots := func(name string) {
+		for _, width := range []int64{390, 1440} {
+			p.Screen(width, 900, false)
+			keep(p, fmt.Sprint("people-", name, "-", width))
+			if wider := p.Overflow(); wider != "" {
+				t.Errorf("%s is %s pixels wider than the screen", name, wider)
+			}
+		}
+	}
+	p.Click("^People")
+	press(p, "Add people")
+	p.Text(`((input, files) => {
+		files.items.add(new File(["Hart;Zoë;Editor\nWeber;Jonas;Sound\nTotal;2"], "class.csv"));
+		input.files = files.files;
+		input.dispatchEvent(new Event("change"));
+		return "";
+	})(document.querySelector("dialog [type=file]"), new DataTransfer())`)
+	p.WaitText("which part of line 1 is the name")
+	chooseIn(p, "Name or first name", "2")
+	p.WaitText("2 people to add")
+	chooseIn(p, "Last name (optional)", "1")
+	p.WaitText("Zoë Hart")
+	p.WaitText("1 line skipped")
+	shots("preview")
+	press(p, "Add and create cards")
+	p.WaitText("2 sign-in cards")
+	press(p, "Close")
+
+	press(p, "Remove people")
+	p.Text(`[...document.querySelectorAll("dialog label")].find((l) => l.innerText.includes("user001")).click(), ""`)
+	shots("remove")
+	press(p, "Remove selected")
+	p.WaitText("Removed 1 person.")
+
+	press(p, "Add people")
+	p.Type("user001")
+	p.WaitText("1 waiting for your decision")
+	shots("returning")
+	chooseIn(p, "Account for user001", "restore:user001")
+	p.WaitText("1 person to add")
+	press(p, "Add and create cards")
+	p.WaitText("Username: user001")
+}
