@@ -29,6 +29,10 @@ test("numbers are short", () => {
   assert.equal(words.sums({ EUR: 3_200_000, USD: 1_000_000 }), "€3.20 and $1.00");
 });
 
+test("a first name is found in either order", () => {
+  assert.deepEqual(["Mara Lindqvist", "van Dijk, Jan", "Martin King, Jr."].map(words.first), ["Mara", "Jan", "Martin"]);
+});
+
 test("a tile has a colour only if somebody needs the instructor", () => {
   const cases = [
     [{}, {}, "idle", undefined],

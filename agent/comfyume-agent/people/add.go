@@ -56,6 +56,9 @@ func (u *add) Run(ctx context.Context, a Agent) error {
 	if p.Question != "" {
 		return question(p)
 	}
+	if len(p.People)+len(p.Skipped) == 0 {
+		return errors.New("the file has no names")
+	}
 	var hint error
 	for _, one := range p.People {
 		if one.Error != "" && len(one.Removed) > 0 {

@@ -67,7 +67,8 @@ var separatorLine = regexp.MustCompile(`^"?(?i:sep)=(.)"?[,;\t ]*(?:\n|$)`)
 
 // Read finds the names in raw. If columns are given, each name is those columns joined in order.
 func Read(raw []byte, columns []int) (List, error) {
-	text, err := decode(raw)
+	var l List
+	text, err := l.decode(raw)
 	if err != nil {
 		return List{}, err
 	}
@@ -78,7 +79,6 @@ func Read(raw []byte, columns []int) (List, error) {
 			separators = m[1]
 		}
 	}
-	var l List
 	t, found := tableWithHeadings(text, separators)
 	if !found && !hasRecipients(text) {
 		t, found = tableWithoutHeadings(text, separators, len(columns) > 0)
@@ -100,7 +100,7 @@ func Read(raw []byte, columns []int) (List, error) {
 	return l, err
 }
 
-func decode(raw []byte) (string, error) {
+func (l *List) decode(raw []byte) (string, error) {
 	for _, signature := range []string{"PK\x03\x04", "\xd0\xcf\x11\xe0", "%PDF-", `{\rtf`} {
 		if bytes.HasPrefix(raw, []byte(signature)) {
 			return "", cluster.Errorf(cluster.Invalid, "Excel, Numbers, Word and PDF files can't be read directly. Copy and paste the names, or save the list as CSV (in Excel, File > Save As > CSV UTF-8; in Numbers, File > Export To > CSV).")
@@ -109,10 +109,14 @@ func decode(raw []byte) (string, error) {
 	if len(raw) > MaxBytes {
 		return "", ErrTooLarge
 	}
-	text, err := written.Text(raw)
+	decoded, err := written.Decode(raw)
 	if err != nil {
 		return "", err
 	}
+	if len(decoded.Guessed) > 0 {
+		l.note("The list isn't saved as UTF-8. Check the accented letters, starting on line %d.", decoded.Guessed[0])
+	}
+	text := codeFence.ReplaceAllString(decoded.Text, "")
 	if strings.Count(text, "\n") > maxLines {
 		return "", cluster.Errorf(cluster.TooLarge, "The list has more than %d lines. Copy only the rows with names.", maxLines)
 	}
@@ -121,6 +125,9 @@ func decode(raw []byte) (string, error) {
 	}
 	return norm.NFC.String(text), nil
 }
+
+// codeFence surrounds text that was copied from a chat.
+var codeFence = regexp.MustCompile("(?m)^```.*$")
 
 var markup = regexp.MustCompile(`(?i)^(?:<(?:!doctype|html|table|\?xml)\b|begin:vcard|\{\s*"|\[\s*[{"])`)
 

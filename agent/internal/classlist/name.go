@@ -17,7 +17,9 @@ var (
 	// marker is a bullet, number or checkbox in front of a name.
 	marker = regexp.MustCompile(`^(?:[\s\p{Zs}\p{Pd}*•·‣◦▪●○■□☐☑✓✔→>#\x{f0b7}\x{f0a7}]+|\(?\d{1,3}(?:[.):\]]+|\s)|\[[ xX]?\]|\(?[a-z]\)\s)+`)
 	// data is a cell that can't be a name: a number, date, time, ID, link or tick.
-	data = regexp.MustCompile(`(?i)^(?:[^\pL]*\d[^\pL]*|.*\d:\d\d.*|\pL{0,3}[-_]?\d{4,}\pL?|\d{1,2}[ -]\pL{3,9}\.?[ -]\d{2,4}|\pL{3,9}\.? \d{1,2}, \d{4}|https?://\S+|yes|true|false|n/a|#\pL+[!?]|#n/a)$`)
+	data = regexp.MustCompile(`(?i)^(?:[^\pL]*\d[^\pL]*|[\d.,]+e[-+]?\d+|.*\d:\d\d.*|\pL{0,3}[-_]?\d{4,}\pL?|\d{1,2}[ -]\pL{3,9}\.?[ -]\d{2,4}|\pL{3,9}\.? \d{1,2}, \d{4}|https?://\S+|yes|true|false|n/a|#\pL+[!?]|#n/a)$`)
+	// formatting is HTML or Markdown emphasis that was copied with a name.
+	formatting = regexp.MustCompile(`(?i)</?(?:b|i|u|em|strong|span|br) ?/?>|&nbsp;|\*\*`)
 	// suffix follows a comma without being a first name.
 	suffix = regexp.MustCompile(`(?i)^(?:jr|sr|ii|iii|iv|ph\.?d|m\.?d|esq)\.?$`)
 )
@@ -26,7 +28,7 @@ var (
 // on its own gives the part before the @.
 func Clean(line string) string {
 	var names, mailboxes []string
-	for column := range strings.SplitSeq(line, "\t") {
+	for column := range strings.SplitSeq(formatting.ReplaceAllString(line, " "), "\t") {
 		var words []string
 		for word := range strings.FieldsSeq(marker.ReplaceAllString(column+" ", "")) {
 			if name, address, glued := strings.Cut(word, "<"); glued && name != "" && strings.Contains(address, "@") {

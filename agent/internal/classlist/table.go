@@ -208,7 +208,8 @@ func (l *List) columnsByHeading(t table) []int {
 				l.ask("Columns %d and %d are both headed as names, but differ on line %d.", whole[0]+1, i+1, t.body[at].line)
 			}
 		}
-	case len(half) > 0 && len(by[unknown]) == 0:
+	case len(first) > 0 && len(by[unknown]) == 0:
+		l.note("The list has first names only.")
 		use = half
 	case len(half) > 0:
 		l.ask("The headings on line %d include only a first name or only a last name.", t.head.line)

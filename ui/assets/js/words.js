@@ -45,8 +45,8 @@ export function place(n) {
   return `${n}${end}`;
 }
 
-/** first is a first name: there is rarely room or time for more. */
-export const first = (title) => title.split(" ")[0];
+/** first is a first name: there is rarely room or time for more. It follows the comma in "Last, First". */
+export const first = (title) => title.replace(/^[^,]+, (?![JS]r\b|I[IV])/, "").split(" ")[0];
 
 /** list is some names in a sentence: Mara, Jonas and Priya. */
 export const list = (names) => (names.length < 2 ? names.join("") : `${names.slice(0, -1).join(", ")} and ${names.at(-1)}`);

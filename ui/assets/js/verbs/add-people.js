@@ -177,8 +177,7 @@ export const addPeople = can(() => {
     return change({ text: undefined, file: data, columns: undefined });
   });
 
-  /** @param {HTMLDialogElement} box */
-  async function add(box) {
+  async function add() {
     if (!shown) {
       await refresh(); // Nobody is added before their name has been shown.
       return false;
@@ -201,5 +200,6 @@ export const addPeople = can(() => {
 
   const chooseFile = el("div.line", button("Choose a file", { press: () => picker.click() }), source, picker);
   const body = [el("label", "Paste names, spreadsheet cells or email recipients", area), chooseFile, status, found];
-  dialog({ title: "Add people", yes: "Add and create cards", body, do: add }).addEventListener("close", () => clearTimeout(timer));
+  const box = dialog({ title: "Add people", yes: "Add and create cards", body, do: add });
+  box.addEventListener("close", () => clearTimeout(timer));
 });
