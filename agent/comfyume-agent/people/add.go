@@ -15,7 +15,7 @@ import (
 type add struct {
 	Name         cluster.User `arg:"" optional:"" name:"username" help:"Username for a single new user."`
 	Count        int          `placeholder:"N" help:"Number of users to add. Each gets the next available numbered username."`
-	File         []byte       `type:"filecontent" placeholder:"FILE" completion-predictor:"file" help:"Add everyone in this class list: a CSV file, one name per line, or the recipients of an email. Use - for standard input."`
+	File         []byte       `type:"filecontent" placeholder:"FILE" completion-predictor:"file" help:"Add everyone in this class list: an Excel or CSV file, one name per line, or the recipients of an email. Use - for standard input."`
 	Prefix       string       `help:"Prefix for numbered usernames. Default: the workshop's user-prefix setting."`
 	DryRun       bool         `help:"Show the names, their usernames and the skipped lines without adding anyone."`
 	Columns      []int        `placeholder:"N" help:"Columns of the class list that make up each name, in order, such as 3,2. Default: detect them."`

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -60,7 +61,8 @@ type List struct {
 	Report
 	Names []Entry
 
-	unlisted int // skipped lines beyond maxSkipped
+	lastFirst bool // some lines are plainly "Last, First"
+	unlisted  int  // skipped lines beyond maxSkipped
 }
 
 var separatorLine = regexp.MustCompile(`^"?(?i:sep)=(.)"?[,;\t ]*(?:\n|$)`)
@@ -91,6 +93,7 @@ func Read(raw []byte, columns []int) (List, error) {
 	default:
 		l.readLines(text)
 	}
+	slices.SortStableFunc(l.Skipped, func(a, b Skip) int { return a.Line - b.Line })
 	if l.unlisted > 0 {
 		l.note("%d more lines were skipped.", l.unlisted)
 	}
@@ -101,13 +104,17 @@ func Read(raw []byte, columns []int) (List, error) {
 }
 
 func (l *List) decode(raw []byte) (string, error) {
-	for _, signature := range []string{"PK\x03\x04", "\xd0\xcf\x11\xe0", "%PDF-", `{\rtf`} {
+	for _, signature := range []string{"\xd0\xcf\x11\xe0", "%PDF-", `{\rtf`} {
 		if bytes.HasPrefix(raw, []byte(signature)) {
-			return "", cluster.Errorf(cluster.Invalid, "Excel, Numbers, Word and PDF files can't be read directly. Copy and paste the names, or save the list as CSV (in Excel, File > Save As > CSV UTF-8; in Numbers, File > Export To > CSV).")
+			return "", errNotText
 		}
 	}
 	if len(raw) > MaxBytes {
 		return "", ErrTooLarge
+	}
+	if bytes.HasPrefix(raw, []byte("PK\x03\x04")) {
+		text, err := l.readWorkbook(raw)
+		return norm.NFC.String(text), err
 	}
 	decoded, err := written.Decode(raw)
 	if err != nil {
@@ -146,7 +153,9 @@ func (l *List) skip(line int, text, reason string) {
 }
 
 func (l *List) note(format string, args ...any) {
-	l.Notes = append(l.Notes, fmt.Sprintf(format, args...))
+	if len(l.Notes) <= maxSkipped {
+		l.Notes = append(l.Notes, fmt.Sprintf(format, args...))
+	}
 }
 
 // ask records the first ambiguity.

@@ -9,6 +9,8 @@ import (
 var (
 	recipientsHeader = regexp.MustCompile(`(?i)^\s*(?:to|cc|bcc|an|kopie|à|cci|para|aan)\s?:\s*`)
 	address          = regexp.MustCompile(`<[^<>\s]+@[^<>\s]+>|[^\s,;<>"]+@[^\s,;<>"]+`)
+	labelled         = regexp.MustCompile(`(?m)^([^:\n]+ [^:\n]+): +(\S+@\S+ *)$`) // "Ida Berg: ida@example.org"
+	lastFirst        = regexp.MustCompile(`(?m)^[^\s,@]+, \pL[^,@\n]*$`)
 	// recipient is a display name and address, a bare address, or a bare name up to a semicolon.
 	recipient = regexp.MustCompile(`(?:"[^"]*"|[^;"<@]|")*?(?:<[^<>]*>|[^\s,;<>"]+@[^\s,;<>"]+|;|$)`)
 )
@@ -34,6 +36,10 @@ func hasRecipients(text string) bool {
 
 // readLines reads a list that has no columns.
 func (l *List) readLines(text string) {
+	if len(labelled.FindAllString(text, 2)) > 1 {
+		text = labelled.ReplaceAllString(text, "$1 $2")
+	}
+	l.lastFirst = lastFirst.MatchString(text)
 	var rows []row
 	gap := false
 	for i, line := range strings.Split(text, "\n") {
@@ -143,17 +149,18 @@ func (l *List) readCommas(number int, text string) {
 	case len(parts) == 0:
 		l.add(number, Clean(text))
 	case len(parts) == 1:
+		if strings.Contains(parts[0], "\t") && count(strings.Split(parts[0], "\t"), isText) > 1 {
+			l.note("Line %d was read as one name: %s", number, Clean(parts[0]))
+		}
 		l.add(number, Clean(parts[0]))
-	case len(parts) == 2 && fullNames < 2:
+	case len(parts) == 2 && (fullNames < 2 || l.lastFirst):
 		name := Clean(strings.Join(parts, ", "))
-		if isFullName(parts[0]) && len(l.Notes) < maxSkipped {
+		if isFullName(parts[0]) {
 			l.note("Line %d was read as one name: %s", number, name)
 		}
 		l.add(number, name)
 	case fullNames == len(parts) || fullNames == 0:
-		if len(l.Notes) < maxSkipped {
-			l.note("Line %d was read as %d people.", number, len(parts))
-		}
+		l.note("Line %d was read as %d people.", number, len(parts))
 		for _, part := range parts {
 			l.add(number, Clean(part))
 		}

@@ -20,6 +20,8 @@ var (
 	data = regexp.MustCompile(`(?i)^(?:[^\pL]*\d[^\pL]*|[\d.,]+e[-+]?\d+|.*\d:\d\d.*|\pL{0,3}[-_]?\d{4,}\pL?|\d{1,2}[ -]\pL{3,9}\.?[ -]\d{2,4}|\pL{3,9}\.? \d{1,2}, \d{4}|https?://\S+|yes|true|false|n/a|#\pL+[!?]|#n/a)$`)
 	// formatting is HTML or Markdown emphasis that was copied with a name.
 	formatting = regexp.MustCompile(`(?i)</?(?:b|i|u|em|strong|span|br) ?/?>|&nbsp;|\*\*`)
+	// phone is a phone number after a name.
+	phone = regexp.MustCompile(` \(?[+0][\d ()]{7,}\d$`)
 	// suffix follows a comma without being a first name.
 	suffix = regexp.MustCompile(`(?i)^(?:jr|sr|ii|iii|iv|ph\.?d|m\.?d|esq)\.?$`)
 )
@@ -40,7 +42,7 @@ func Clean(line string) string {
 			}
 			words = append(words, word)
 		}
-		names = append(names, unquote(strings.Join(words, " ")))
+		names = append(names, unquote(phone.ReplaceAllString(strings.Join(words, " "), "")))
 	}
 	if name := cluster.Plain(strings.Join(names, " "), maxName); name != "" {
 		return name

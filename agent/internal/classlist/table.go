@@ -26,8 +26,12 @@ func tableWithHeadings(text, separators string) (best table, found bool) {
 	most := 0
 	try := func(text, separator string) {
 		rows := split(text, separator)
-		for i, r := range rows[:min(len(rows), headingsWithin)] {
-			if score := headingScore(r.cells); score > most && r.filled() > 1 {
+		top := rows[:min(len(rows), headingsWithin)]
+		candidates := count(top, func(r row) bool { return headingScore(r.cells) > 0 })
+		for i, r := range top {
+			// Words such as "Student" and "Group" on several rows are values.
+			areValues := candidates > 1 && !slices.ContainsFunc(r.cells, func(cell string) bool { return roleOf(cell) >= anyName })
+			if score := headingScore(r.cells); score > most && r.filled() > 1 && !areValues {
 				most, best = score, table{separator, rows[:i], r, rows[i+1:]}
 			}
 		}

@@ -20,7 +20,8 @@ func chooseIn(p *browser.Page, label, value string) {
 func TestAddPeopleFromAList(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
-	queue(t, a, "user001", 7)
+	var saved any
+	a.Client("user001").JSON(t, "POST", "/userdata/shot.json", map[string]any{"nodes": []int{}}, &saved)
 	p := instructor(t, a)
 	shots := func(name string) {
 		for _, width := range []int64{390, 1440} {

@@ -17,6 +17,7 @@ import { can } from "./do.js";
  */
 
 const MAX_FILE = 1 << 20;
+const FILE_KINDS = "Excel, CSV or text";
 const TYPING_PAUSE_MS = 250;
 
 /** @param {Planned} p */
@@ -140,7 +141,7 @@ export const addPeople = can(() => {
   const found = el("div.stack");
   const area = el("textarea", { rows: 5, autofocus: true, placeholder: "Mara Lindqvist\nJonas Weber" });
   const picker = el("input", { type: "file", hidden: true });
-  const source = el("span.quiet.small", "CSV or text");
+  const source = el("span.quiet.small", FILE_KINDS);
 
   async function refresh() {
     clearTimeout(timer);
@@ -161,7 +162,7 @@ export const addPeople = can(() => {
 
   area.addEventListener("input", () => {
     Object.assign(list, { text: area.value, file: undefined, columns: undefined });
-    source.textContent = "CSV or text";
+    source.textContent = FILE_KINDS;
     shown = null;
     version++;
     clearTimeout(timer);

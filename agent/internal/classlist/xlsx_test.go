@@ -1,0 +1,39 @@
+package classlist
+
+import (
+	"archive/zip"
+	"bytes"
+	"slices"
+	"testing"
+)
+
+func TestWorkbook(t *testing.T) {
+	var raw bytes.Buffer
+	archive := zip.NewWriter(&raw)
+	for name, content := range map[string]string{
+		"xl/workbook.xml":            `<workbook xmlns:r="r"><sheets><sheet name="Old" state="hidden" r:id="a"/><sheet name="Class" r:id="b"/><sheet name="Staff" r:id="c"/></sheets></workbook>`,
+		"xl/_rels/workbook.xml.rels": `<Relationships><Relationship Id="a" Target="worksheets/sheet1.xml"/><Relationship Id="b" Target="worksheets/sheet2.xml"/></Relationships>`,
+		"xl/sharedStrings.xml":       `<sst><si><t>Surname</t></si><si><t>First name</t></si><si><r><t>Ha</t></r><r><t>rt</t></r><rPh><t>x</t></rPh></si><si><t>Zoë "Z"</t></si></sst>`,
+		"xl/worksheets/sheet2.xml": `<worksheet><sheetData>
+			<row r="2"><c r="B2" t="s"><v>0</v></c><c r="D2" t="s"><v>1</v></c></row>
+			<row r="3"><c r="A3"><v>1</v></c><c r="B3" t="s"><v>2</v></c><c r="C3"/><c r="D3" t="s"><v>3</v></c></row>
+			<row r="4" hidden="1"><c r="B4" t="str"><v>Berg</v></c></row>
+			<row r="6"><c r="B6" t="inlineStr"><is><t>Weber</t></is></c><c r="D6" t="str"><f>X1</f><v>Jonas</v></c></row>
+			</sheetData></worksheet>`,
+	} {
+		w, err := archive.Create(name)
+		if err == nil {
+			_, err = w.Write([]byte(content))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := archive.Close(); err != nil {
+		t.Fatal(err)
+	}
+	l := read(t, raw.String())
+	if !slices.Equal(l.Names, []Entry{{3, `Zoë "Z" Hart`}, {6, "Jonas Weber"}}) || len(l.Notes) != 1 || len(l.Skipped) != 2 || l.Skipped[1] != (Skip{4, "Berg", "hidden row"}) {
+		t.Errorf("got %+v", l)
+	}
+}
