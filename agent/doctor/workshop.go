@@ -11,6 +11,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -21,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/library/dispatch"
 	"github.com/ahelme/comfyume/ui"
 	"github.com/dustin/go-humanize"
 	"github.com/dustin/go-humanize/english"
@@ -213,11 +215,14 @@ func lacksOnly(lacks string, models []string) bool {
 
 // digests finds sound files that are not the ones meant: two VAEs go by one name.
 func (w *ward) digests() {
-	t := w.node.Core.Machine.Catalogue()
+	t := models.World(w.node)
+	for _, p := range dispatch.Conflicts(t) {
+		w.note(p.Level, "models", "", p.What, p.Cure)
+	}
 	for _, h := range t.Holdings() {
 		n, _ := w.node.Core.Machine.Node(h.Node)
 		for _, c := range h.Copies {
-			if row := t.Model(c.ID); c.Owner == "" && !w.node.Gone(h.Node) && (c.Trouble == catalogue.Rotten || c.SHA256 != "" && row.SHA256 != "" && c.SHA256 != row.SHA256) {
+			if row := t.Model(c.ID); c.Owner == "" && !w.node.Gone(h.Node) && (c.Trouble == catalogue.Rotten || row.Judge(c) == catalogue.WrongDigest) {
 				w.note(status.Fail, "models", n.Name, fmt.Sprintf("%q is not the expected file: its checksum does not match", c.Name), cure.FetchOrAccept.Say(row.String(), row.String()))
 			}
 		}
@@ -294,7 +299,7 @@ func (w *ward) attention() {
 	for _, p := range w.Attention {
 		kind, _, _ := strings.Cut(p.Cause, "@")
 		said := slices.Contains([]string{"backup", "certificate", "renewal", reports.NameDisk, status.NoGPU}, kind) ||
-			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink ||
+			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink || p.Short == status.ModelNameConflict ||
 			strings.HasSuffix(p.Short, "a damaged model") || strings.HasSuffix(p.Short, "a corrupt model")
 		said = said || p.Level == status.Warn && slices.ContainsFunc(w.found, func(f status.Finding) bool { return f.Check == checkWake && f.Cure == p.Cure })
 		if p.User == "" && !said {

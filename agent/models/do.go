@@ -63,7 +63,9 @@ func (m *Models) view() status.Models {
 	})
 	all := m.dispatcher.View(w)
 	for i := range all {
-		all[i].Jobs = used[all[i].InJobs()]
+		if all[i].Jobs = used[all[i].InJobs()]; all[i].Owner == "" {
+			all[i].Jobs += used[all[i].Qualified()]
+		}
 		all[i].Breaks = breaks(all[i])
 	}
 	return status.Models{Models: all, Terms: w.Terms()}
@@ -107,7 +109,9 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 	case a.Verb == "show":
 		return all, nil
 	case a.Verb == "verify":
-		return where(func(m status.Model) bool { return m.State != status.ModelMissing }), nil
+		return where(func(m status.Model) bool {
+			return slices.ContainsFunc(m.Copies, func(c status.ModelCopy) bool { return c.State != status.ModelMissing })
+		}), nil
 	case a.Verb == "prefetch":
 		out = where(func(m status.Model) bool { return len(usedBy(m)) > 0 })
 		slices.SortStableFunc(out, func(a, b status.Model) int { return cmp.Compare(usedBy(a)[0], usedBy(b)[0]) })
@@ -115,12 +119,11 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 		return nil, cluster.Errorf(cluster.Invalid, "Specify a model. %s", cure.SeeModels.Say())
 	}
 	for _, name := range a.Names {
-		found := where(func(m status.Model) bool {
-			if a.Verb == "prefetch" {
-				return slices.Contains(usedBy(m), strings.TrimSuffix(name, ".json"))
-			}
-			return m.Key == name || m.Name == name || m.Name == name+path.Ext(m.Name)
-		})
+		found := where(func(m status.Model) bool { return slices.Contains(usedBy(m), strings.TrimSuffix(name, ".json")) })
+		if a.Verb != "prefetch" {
+			name = strings.ReplaceAll(name, `\`, "/")
+			found = named(all, name, a.Link == "")
+		}
 		switch {
 		case len(found) == 0 && a.Verb == "prefetch":
 			return nil, cluster.Errorf(cluster.NotFound, "No template named %.80q requires any models. %s", name, cure.SeeModels.Say())
@@ -148,6 +151,29 @@ func choose(all []status.Model, a status.ModelAction) (out []status.Model, err e
 	return out, nil
 }
 
+// named lists the models that a name can mean, with or without its extension. FOLDER/FILE comes first, then the
+// name that workflows use, and last, if byBase is set, the file's name without its subfolder.
+func named(all []status.Model, name string, byBase bool) (found []status.Model) {
+	forms := []func(status.Model) string{
+		func(m status.Model) string { return m.Key },
+		func(m status.Model) string { return m.Name },
+	}
+	if byBase {
+		forms = append(forms, func(m status.Model) string { return path.Base(m.Name) })
+	}
+	for _, form := range forms {
+		for _, m := range all {
+			if form(m) == name || form(m) == name+path.Ext(m.Name) {
+				found = append(found, m)
+			}
+		}
+		if len(found) > 0 {
+			break
+		}
+	}
+	return found
+}
+
 // placeable refuses a name under which machines would not find the file again.
 func placeable(id catalogue.ID) error {
 	if private.Named(id.Name) {
@@ -164,7 +190,7 @@ func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Mo
 	case "fetch":
 		return m.fetch(ctx, a, one.ID)
 	case "prefetch":
-		return m.prefetch(ctx, one.ID, a.First)
+		return m.prefetch(ctx, one, a.First)
 	case "cancel":
 		return edit(catalogue.Cancelled, func(row *catalogue.Model) { row.Wanted = 0 })
 	case "verify":
@@ -184,6 +210,7 @@ func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Mo
 				row.Link, row.Pinned, row.Kept = "", "", false
 			}
 			row.Size, row.SHA256, row.Witness = c.Size, c.SHA256, catalogue.ByInstructor
+			row.Overrule()
 		})
 	case "share":
 		return m.share(ctx, one)
@@ -194,11 +221,10 @@ func (m *Models) doWith(ctx context.Context, a status.ModelAction, one status.Mo
 		if one.Owner != "" {
 			return m.commit(ctx, &catalogue.Put{Model: one.Model, Drop: true, Deed: catalogue.Removed})
 		}
+		m.dispatcher.Removing(one.ID)
 		return edit(catalogue.Removed, func(row *catalogue.Model) {
-			if row.AskedBy != "" {
-				row.Link, row.AskedBy, row.Facts = "", "", catalogue.Facts{}
-			}
 			row.Wanted, row.Keep, row.Kept, row.Remove = 0, false, false, nil
+			forgetFile(row)
 			for _, c := range one.Copies {
 				row.Remove = append(row.Remove, c.Node)
 			}
@@ -214,7 +240,7 @@ func errPickle(id catalogue.ID) error {
 // agreed is what all machines that have read their copy have.
 func agreed(m status.Model) (one status.ModelCopy, err error) {
 	for _, c := range m.Copies {
-		if c.SHA256 == "" || c.State == status.ModelMissing {
+		if c.SHA256 == "" || c.State == status.ModelMissing || c.State == status.ModelRemoving {
 			continue
 		}
 		if one.SHA256 != "" && one.SHA256 != c.SHA256 {

@@ -13,11 +13,12 @@ import (
 )
 
 // prefetch passes over what the instructor should decide by name: a participant's link, a pickle that
-// nobody vouches for, and a model of whose name another file is in use.
-func (m *Models) prefetch(ctx context.Context, id catalogue.ID, first bool) error {
-	copies := m.dispatcher.Sound(World(m.node), id)
-	return m.edit(ctx, id, catalogue.Fetched, func(row *catalogue.Model) {
-		other := slices.ContainsFunc(copies, func(c catalogue.Copy) bool { return row.Size > 0 && c.Size != row.Size })
+// nobody vouches for, and a name that two files claim.
+func (m *Models) prefetch(ctx context.Context, one status.Model, first bool) error {
+	copies := m.dispatcher.Sound(World(m.node), one.ID)
+	m.dispatcher.Confirm(one.ID)
+	return m.edit(ctx, one.ID, catalogue.Fetched, func(row *catalogue.Model) {
+		other := one.Conflict != "" || slices.ContainsFunc(copies, func(c catalogue.Copy) bool { return row.Differs(c) && row.Judge(c) == "" })
 		if row.Wanted != 0 || !other && row.AskedBy == "" && (row.SHA256 != "" || row.Inert()) {
 			want(row, first)
 		}
@@ -55,7 +56,11 @@ func (m *Models) fetch(ctx context.Context, a status.ModelAction, id catalogue.I
 	if next.SHA256 == "" && !id.Inert() {
 		return errPickle(id)
 	}
+	m.dispatcher.Confirm(id)
 	return m.edit(ctx, id, catalogue.Fetched, func(row *catalogue.Model) {
+		if a.Link != "" || sum != "" {
+			row.Overrule()
+		}
 		row.Kept = row.Kept && row.SHA256 == next.SHA256
 		row.Link, row.AskedBy, row.Facts = next.Link, next.AskedBy, next.Facts
 		want(row, a.First)

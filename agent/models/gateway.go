@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
@@ -16,10 +17,11 @@ import (
 func (m *Models) AtGateway(now func() *templates.Set) func(context.Context) error {
 	return func(ctx context.Context) error {
 		var entered *templates.Set
+		var enteredAt uint32 // the data format: a newer one may store more
 		tried, asked := map[cluster.Ref]time.Time{}, map[notedLink]time.Time{}
 		m.rounds(ctx, func() {
-			if set := now(); set != entered && m.enter(ctx, set) == nil {
-				entered = set
+			if set, level := now(), m.node.Core.Machine.Level(); (set != entered || level != enteredAt) && m.enter(ctx, set) == nil {
+				entered, enteredAt = set, level
 			}
 		}, func() { m.keepAll(ctx, tried) }, func() { m.linkFromNotes(ctx, now(), asked) })
 		return nil
@@ -28,27 +30,29 @@ func (m *Models) AtGateway(now func() *templates.Set) func(context.Context) erro
 
 // enter writes into the catalogue the models of the templates, both required and optional.
 func (m *Models) enter(ctx context.Context, set *templates.Set) error {
-	users, links := map[catalogue.ID][]string{}, map[catalogue.ID]string{}
+	users, sources := map[catalogue.ID][]string{}, map[catalogue.ID][]catalogue.Source{}
 	for _, row := range m.node.Core.Machine.Catalogue().Models() {
 		users[row.ID] = nil
 	}
-	note := func(entry string, model templates.Model, link string) {
-		if id := (catalogue.ID{Folder: model.Folder, Name: model.Name}); placeable(id) == nil {
-			if users[id] = append(users[id], entry); links[id] == "" {
-				links[id] = fileLink(link)
-			}
+	note := func(entry, template string, model templates.Model) {
+		id := catalogue.ID{Folder: model.Folder, Name: model.Name}
+		if placeable(id) != nil {
+			return
+		}
+		users[id] = append(users[id], entry)
+		for _, s := range set.Sources(template, model) {
+			link, _ := hub.Clean(s.Link) // else it has none
+			sources[id] = addSource(sources[id], catalogue.Source{Template: template, Link: link, Declared: s.SHA256})
 		}
 	}
-	set.Loads(note)
-	set.OptionalModels(func(template string, model templates.Model, link string) {
-		note(catalogue.OptionalIn(template), model, link)
+	set.Loads(func(template string, model templates.Model, _ string) { note(template, template, model) })
+	set.OptionalModels(func(template string, model templates.Model, _ string) {
+		note(catalogue.OptionalIn(template), template, model)
 	})
 	for id, names := range users {
 		err := m.edit(ctx, id, catalogue.Noted, func(row *catalogue.Model) {
+			setSources(row, sources[id])
 			row.Templates = names
-			if link := links[id]; link != "" && link != row.Link && row.Wanted == 0 && !row.Keep && row.Witness != catalogue.ByInstructor {
-				row.Link, row.AskedBy, row.Facts = link, "", catalogue.Facts{}
-			}
 		})
 		if err != nil {
 			return err

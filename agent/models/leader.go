@@ -20,12 +20,13 @@ import (
 // World is what a core node's tables say of models and machines now.
 func World(n *node.Node) dispatch.World {
 	m := n.Core.Machine
-	w := dispatch.World{Table: m.Catalogue(), Names: map[cluster.NodeID]string{}, Drained: map[cluster.NodeID]bool{}, Awaited: map[string]bool{}, TimeZone: m.TimeZone()}
+	w := dispatch.World{Table: m.Catalogue(), Names: map[cluster.NodeID]string{}, Drained: map[cluster.NodeID]bool{}, Offline: map[cluster.NodeID]bool{}, Awaited: map[string]bool{}, TimeZone: m.TimeZone()}
 	for _, row := range m.Nodes() {
 		if w.Drained[row.ID] = row.Drain != nil || row.Left > 0; row.Left > 0 {
 			continue
 		}
-		if w.Names[row.ID] = row.Name; (slices.Contains(row.Roles, cluster.Gateway) || slices.Contains(row.Roles, cluster.Backup)) && !n.Gone(row.ID) {
+		w.Offline[row.ID] = n.Gone(row.ID)
+		if w.Names[row.ID] = row.Name; (slices.Contains(row.Roles, cluster.Gateway) || slices.Contains(row.Roles, cluster.Backup)) && !w.Offline[row.ID] {
 			w.Keepers = append(w.Keepers, row.ID)
 		}
 	}
@@ -113,17 +114,15 @@ func (m *Models) lookUp(ctx context.Context, asked map[hub.Link]time.Time) {
 		}
 	}
 	for _, row := range m.node.Core.Machine.Catalogue().Models() {
-		link := hub.LinkOf(row)
-		if row.Link == "" || row.Size > 0 || !asked[link].IsZero() || m.leads() != nil {
-			continue
-		}
-		facts, _ := m.hub.Look(ctx, link) // whoever fetches it is told why
-		if m.edit(ctx, row.ID, catalogue.Noted, func(now *catalogue.Model) {
-			if now.Link == row.Link && now.Size == 0 {
-				now.Learn(facts)
+		for _, link := range unanswered(row) {
+			if !asked[link].IsZero() || m.leads() != nil {
+				continue
 			}
-		}) != nil || m.node.Core.Machine.Catalogue().Model(row.ID).Size == 0 {
-			asked[link] = time.Now()
+			facts := m.look(ctx, row, link)
+			err := m.edit(ctx, row.ID, catalogue.Noted, func(now *catalogue.Model) { learn(now, link, facts) })
+			if err != nil || slices.Contains(unanswered(m.node.Core.Machine.Catalogue().Model(row.ID)), link) {
+				asked[link] = time.Now()
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@
 //	fetch.go   asking for a model, without losing the one that is there
 //	notes.go   download links from the templates' notes and page links
 //	resolve.go the file, name and folder that a pasted link means
+//	sources.go the links and checksums that templates give
 package models
 
 import (

@@ -17,12 +17,12 @@ type notedLink struct {
 	page string
 }
 
-// fileLink is a template's link as it is stored, or "" if it is refused or is a page that has yet to be resolved.
+// fileLink is a template's link as a model may have it: "" for a page, which has yet to be resolved.
 func fileLink(link string) string {
-	if link, err := hub.Clean(link); err == nil && !hub.IsPage(link) {
-		return link
+	if hub.IsPage(link) {
+		return ""
 	}
-	return ""
+	return link
 }
 
 // linkFromNotes gives a download link to each template model that has no source, if the template links

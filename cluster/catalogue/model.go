@@ -7,6 +7,8 @@
 //	holding.go  what one machine has        trouble.go  what is wrong with a file, in words
 //	licence.go  what a licence does not allow this workshop
 //	templates.go  which templates use a model, and whether it needs a link
+//	conflict.go   two files that claim one name
+//	jobnames.go   one name in several folders, as jobs tell them apart
 package catalogue
 
 import (
@@ -66,6 +68,7 @@ type Witness string
 const (
 	ByHub        Witness = "hub"
 	ByInstructor Witness = "instructor"
+	ByTemplate   Witness = "template"
 	ByUpload     Witness = "upload"
 	ByMachine    Witness = "machine" // the first copy's; nothing outside confirms it
 )
@@ -92,14 +95,14 @@ type Model struct {
 	Remove    []cluster.NodeID `cbor:"26,keyasint,omitempty" json:"-"`                   // machines that have yet to delete it
 	Verify    int64            `cbor:"27,keyasint,omitempty" json:"-"`                   // another number: all copies are read again
 	Version   int64            `cbor:"28,keyasint,omitempty" json:"-"`                   // rises with each change
+	Sources   []Source         `cbor:"29,keyasint,omitempty" json:"-"`                   // since level 11
 }
 
 // Judge says what is wrong with a copy, "" if jobs may load it. A sound file of another size is
 // another model of the same name, as hubs have many: it stays in use until this one is asked for. So does
 // any file as long as the digest comes from a participant's link that nobody has approved.
 func (m *Model) Judge(c Copy) Trouble {
-	differs := m.Size > 0 && c.Size != m.Size || m.SHA256 != "" && c.SHA256 != "" && c.SHA256 != m.SHA256
-	if c.Trouble == "" && differs && (m.Wanted != 0 || c.Size == m.Size && m.AskedBy == "") {
+	if c.Trouble == "" && m.Differs(c) && (m.Wanted != 0 || c.Size == m.Size && m.AskedBy == "") {
 		return WrongDigest
 	}
 	return c.Trouble

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 )
@@ -126,7 +125,7 @@ func (t *Table) Loaded(u cluster.User, name string) (m Model) {
 
 // Wanted reports whether machines are to fetch a model that jobs name so.
 func (t *Table) Wanted(inJobs string) bool {
-	return slices.ContainsFunc(t.models, func(m Model) bool { return m.Wanted != 0 && strings.HasSuffix(inJobs, m.Name) && m.InJobs() == inJobs })
+	return slices.ContainsFunc(t.models, func(m Model) bool { return m.Wanted != 0 && m.Matches(inJobs) })
 }
 
 // Outdated names, as jobs do, the wanted models of which a machine has other bytes. The machine itself
@@ -193,6 +192,8 @@ func (t *Table) check(c *Put) error {
 		return cluster.Errorf(cluster.Conflict, "%s was changed by someone else at the same time. Try again.", m.Name)
 	case m.Size < 0 || m.Size > MaxSize || (m.SHA256 != "" || m.Kept) && !m.SHA256.Valid() || len(m.Link) > MaxLink || c.Deed > Stored:
 		return cluster.Errorf(cluster.Invalid, "The model's size, link or SHA-256 checksum is invalid. A SHA-256 checksum is 64 hexadecimal characters.")
+	case len(m.Sources) > MaxSources || slices.ContainsFunc(m.Sources, func(s Source) bool { return !s.valid() }):
+		return cluster.Errorf(cluster.Invalid, "A template's link or SHA-256 checksum for %s is invalid.", m.Name)
 	case m.Version == 0 && (theirs >= MaxOfOne && c.Deed != Shared || len(t.models) >= MaxModels):
 		return cluster.Errorf(cluster.Quota, "The limit on models and model requests has been reached. Remove one you no longer need.")
 	}

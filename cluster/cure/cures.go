@@ -174,17 +174,21 @@ const (
 
 // Of models and dailies.
 const (
-	SeeModels     Cure = "To list the models: `comfyume-agent model ls`"
-	FetchAnew     Cure = "To download it again: `comfyume-agent model download %s`"
-	FetchOrAccept Cure = "If this is the file you want, run `comfyume-agent model accept %s`. To download it again, run `comfyume-agent model download %s`"
-	GiveLink      Cure = "Add a download link for the file: `comfyume-agent model download %s --link LINK`"
-	GiveDigest    Cure = "Specify the checksum of the correct file: `comfyume-agent model download %s --sha256 SHA256`"
-	OpenGate      Cure = "Accept the model's terms at %s and start the GPU machines with that account's HF_TOKEN (or CIVITAI_TOKEN). Then run: `comfyume-agent model download %s`"
-	RoomForModels Cure = "Free up disk space and the download will resume automatically. To list unused models: `comfyume-agent model ls --unused`"
-	MountModels   Cure = "Mount the machine's models folder (--models-dir) and check that the agent has read and write access (root_squash on an NFS export can block it). Waiting downloads will then resume automatically."
-	ModelRetried  Cure = "The download will be retried automatically."
-	AnswerAsk     Cure = "Under Machines > Models, approve the request by downloading the model, or decline it by removing the model."
-	PlanDailies   Cure = "To schedule overnight renders: `comfyume-agent class overnight --until 07:00`"
+	SeeModels       Cure = "To list the models: `comfyume-agent model ls`"
+	FetchAnew       Cure = "To download it again: `comfyume-agent model download %s`"
+	FetchOrAccept   Cure = "If this is the file you want, run `comfyume-agent model accept %s`. To download it again, run `comfyume-agent model download %s`"
+	GiveLink        Cure = "Add a download link for the file: `comfyume-agent model download %s --link LINK`"
+	GiveDigest      Cure = "Specify the checksum of the correct file: `comfyume-agent model download %s --sha256 SHA256`"
+	RenameOrChoose  Cure = "To keep both files, give one a different name or subfolder in its template. To use one file for every template, run `comfyume-agent model download %s --link LINK`"
+	CorrectTemplate Cure = "Correct the link or hash in the template. To ignore its hash, run `comfyume-agent model download %s --link LINK`"
+	LinkOrAccept    Cure = "If this is the file you want, run `comfyume-agent model accept %s`. To download the right one, run `comfyume-agent model download %s --link LINK`"
+	CompareCopies   Cure = "To see each machine's checksum, run `comfyume-agent model show %s`. Then choose the correct file: `comfyume-agent model download %s --sha256 SHA256`"
+	OpenGate        Cure = "Accept the model's terms at %s and start the GPU machines with that account's HF_TOKEN (or CIVITAI_TOKEN). Then run: `comfyume-agent model download %s`"
+	RoomForModels   Cure = "Free up disk space and the download will resume automatically. To list unused models: `comfyume-agent model ls --unused`"
+	MountModels     Cure = "Mount the machine's models folder (--models-dir) and check that the agent has read and write access (root_squash on an NFS export can block it). Waiting downloads will then resume automatically."
+	ModelRetried    Cure = "The download will be retried automatically."
+	AnswerAsk       Cure = "Under Machines > Models, approve the request by downloading the model, or decline it by removing the model."
+	PlanDailies     Cure = "To schedule overnight renders: `comfyume-agent class overnight --until 07:00`"
 )
 
 // Of a machine that is being set up, and what the doctor finds.

@@ -64,6 +64,9 @@ type View struct {
 	// What nobody lists keeps a job from no worker: it may be no file of theirs.
 	// Nil: no model keeps any job from any worker.
 	Listed func(model string) bool
+	// LacksFile decides instead of Listed for the models that it knows, such as a name that several folders
+	// have. It may be nil.
+	LacksFile func(c jobs.Claim, model string) (lacks, known bool)
 	// Kinds are what GPU the workers have, for estimates; nil means all the same.
 	Kinds map[cluster.WorkerID]string
 	// Names are the workers' display names, such as "GPU 1". A worker without one is named by its ID.
@@ -94,11 +97,24 @@ func (v *View) unlisted(c jobs.Claim, models []string) string {
 		return "" // nothing is known of it, or of anybody
 	}
 	for _, m := range models {
-		if !c.Models[m] && v.Listed(m) {
+		if v.Lacks(c, m) {
 			return m
 		}
 	}
 	return ""
+}
+
+// Lacks reports whether a worker lacks a model that jobs wait for. Listed must be set.
+func (v *View) Lacks(c jobs.Claim, model string) bool {
+	if c.Models[model] {
+		return false
+	}
+	if v.LacksFile != nil {
+		if lacks, known := v.LacksFile(c, model); known {
+			return lacks
+		}
+	}
+	return v.Listed(model)
 }
 
 // Decision is what Decide says.

@@ -5,6 +5,9 @@ import (
 	"github.com/ahelme/comfyume/cluster/catalogue"
 )
 
+// ModelSourcesLevel is the level from which a model keeps the link and checksum that each template gives for it.
+const ModelSourcesLevel = 11
+
 // Catalogue is the table of model files as it is now. It may be kept.
 func (m *Machine) Catalogue() *catalogue.Table {
 	m.mu.RLock()

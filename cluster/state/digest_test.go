@@ -51,7 +51,7 @@ func everything() snapshot {
 			Releases: operations.Releases{Fallback: operations.Fallback{Lines: []string{"l"}}, Pins: []operations.Pinned{{Locks: []operations.Lock{{Libraries: []string{"a==1"}}}}}},
 			Renting:  operations.Renting{Machines: []operations.Rented{{}}},
 		},
-		Catalogue: catalogue.Snapshot{Models: []catalogue.Model{{}}, Holdings: []catalogue.Holding{{Copies: []catalogue.Copy{{}}}}},
+		Catalogue: catalogue.Snapshot{Models: []catalogue.Model{{Sources: []catalogue.Source{{}}}}, Holdings: []catalogue.Holding{{Copies: []catalogue.Copy{{}}}}},
 		Dailies:   dailies.Snapshot{Rows: []dailies.Daily{{Wish: dailies.Wish{Changes: []dailies.Change{{}}}}}, Night: dailies.Night{Plan: dailies.Plan{Until: 1}, Shares: []dailies.Share{{}}}},
 		Takes:     takes.Snapshot{Homes: []takes.Home{{User: "ann", Takes: []takes.Take{{Path: "a.png", Mark: takes.Star}}}}},
 		Course: course.Table{

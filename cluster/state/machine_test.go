@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
@@ -372,6 +373,19 @@ func TestOlderLevelsGetWhatTheyKnow(t *testing.T) {
 		got := m.Fit(&jobs.Submit{Form: "form", Models: []string{"m"}, Recipe: jobs.Recipe{Seed: "7"}}).(*jobs.Submit)
 		if said := strings.TrimSpace(got.Form + " " + got.Recipe.Seed); said != want || (got.Models == nil) != (level < 2) {
 			t.Errorf("at level %d a job is queued with %q and %v", level, said, got.Models)
+		}
+	}
+}
+
+func TestModelSourcesAreStoredFromTheirLevelOn(t *testing.T) {
+	for level, want := range map[uint32]int{state.ModelSourcesLevel - 1: 0, state.ModelSourcesLevel: 1} {
+		m := state.New(quiet())
+		if _, err := apply(t, m, &state.SetLevel{Level: level}, ""); err != nil {
+			t.Fatal(err)
+		}
+		got := m.Fit(&catalogue.Put{Model: catalogue.Model{Sources: []catalogue.Source{{Template: "t"}}}}).(*catalogue.Put)
+		if len(got.Model.Sources) != want {
+			t.Errorf("at level %d a model is stored with %v", level, got.Model.Sources)
 		}
 	}
 }

@@ -32,7 +32,7 @@ import (
 //	8  results from a job's workspace: exact names, fingerprints, companions, new inputs
 //	9  renting: settings, rented machines, a budget of zero, the display rate; pinned ComfyUI releases
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
-//	11 shared takes, comments and the screening playlist; the course and its archives
+//	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models
 const baseLevel = 11
 
 // LateProxiesLevel is the level from which a finished job still accepts posters and proxies.
@@ -162,7 +162,7 @@ func rows() []command {
 		row[dailies.Yield](6, planDailies, Core),
 		row[dailies.SetNight](6, planDailies, Instructor, audited(func(_ *Machine, c *dailies.SetNight) note { return note{}.or(c.Until == 0) }, "scheduled overnight renders", "stopped overnight renders")),
 
-		row[catalogue.Put](6, planCatalogue, Core, audited(noteModel, catalogue.Deeds()...)),
+		row[catalogue.Put](6, planCatalogue, Core, below(ModelSourcesLevel, (*catalogue.Put).WithoutSources), audited(noteModel, catalogue.Deeds()...)),
 		row[catalogue.Hold](6, planCatalogue, Core, harmless),
 		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the model download settings")),
 

@@ -27,10 +27,15 @@ type Model struct {
 	Optional   []string `json:"optional_for,omitempty"`
 	NeedsLink  bool     `json:"needs_link,omitempty"`  // it has no link, and no machine has a copy
 	NeedsToken bool     `json:"needs_token,omitempty"` // its link is gated, and no machine has a copy
+	// Conflict says which two files claim this name, if any do.
+	Conflict string `json:"conflict,omitempty"`
 }
 
 // NoModelLink is the Short of a Problem about a template's model that has no download link.
 const NoModelLink = "A model has no download link"
+
+// ModelNameConflict is the Short of a Problem about two files that claim one model's name.
+const ModelNameConflict = "Two different models have the same name"
 
 // ModelCopy is a model at one machine.
 type ModelCopy struct {
@@ -56,6 +61,7 @@ const (
 	ModelWaiting    ModelState = "waiting"
 	ModelRemoving   ModelState = "removing"
 	ModelChecking   ModelState = "checking"
+	ModelConflict   ModelState = "conflict"   // templates or machines mean different files by its name
 	ModelUnverified ModelState = "unverified" // it looks sound, and no digest is known to hold it against
 	ModelVerified   ModelState = "verified"
 	ModelMissing    ModelState = "missing" // of a copy: its machine is away

@@ -22,7 +22,7 @@ func first() map[string]string {
 		"lacks.json": `{"nodes":[{"id":1,"type":"NoSuchNode","mode":0},{"id":2,"type":"Bypassed","mode":4},{"id":3,"type":"Muted","mode":2},
 			{"id":4,"type":"0a-sub","mode":0},{"id":5,"type":"0b-sub","mode":4},
 			{"id":6,"type":"CheckpointLoaderSimple","mode":0,"widgets_values":["sd.safetensors"]},
-			{"id":7,"type":"CheckpointLoaderSimple","mode":0,"widgets_values":["other.safetensors"],"properties":{"models":[{"name":"other.safetensors","directory":"checkpoints","url":"https://x.test/other"}]}},
+			{"id":7,"type":"CheckpointLoaderSimple","mode":0,"widgets_values":["sub/other.safetensors"],"properties":{"models":[{"name":"sub/other.safetensors","directory":"checkpoints","url":"https://x.test/other"}]}},
 			{"id":8,"type":"VAELoader","mode":4,"widgets_values":["bypassed.safetensors"]}],
 		  "definitions":{"subgraphs":[{"id":"0a-sub","nodes":[{"id":1,"type":"InnerNode","mode":0},{"id":2,"type":"UNETLoader","mode":0,"widgets_values":["flux.safetensors","default"]}]},{"id":"0b-sub","nodes":[{"id":1,"type":"NeverUsed","mode":0}]}]}}`,
 	}
@@ -104,7 +104,7 @@ func TestWhatTemplatesLack(t *testing.T) {
 	want := []templates.Status{
 		{Name: "empty", Empty: true, Models: []templates.Model{}, Classes: []string{}},
 		{Name: "fine", Default: true, Ready: true, Models: []templates.Model{}, Classes: []string{}},
-		{Name: "lacks", Models: []templates.Model{{Folder: "checkpoints", Name: "other.safetensors"}, {Folder: "diffusion_models", Name: "flux.safetensors"}}, Classes: []string{"InnerNode", "NoSuchNode", "UNETLoader"}},
+		{Name: "lacks", Models: []templates.Model{{Folder: "checkpoints", Name: "sub/other.safetensors"}, {Folder: "diffusion_models", Name: "flux.safetensors"}}, Classes: []string{"InnerNode", "NoSuchNode", "UNETLoader"}},
 	}
 	if d := cmp.Diff(want, w.gw.Templates()); d != "" {
 		t.Error(d)
@@ -133,7 +133,7 @@ func TestWhatTemplatesLack(t *testing.T) {
 	w.worker("gpu/2", caps)
 	want2 := []templates.WorkerLacks{
 		{Worker: "gpu/1", Template: "lacks", Models: []templates.Model{{Folder: "checkpoints", Name: "sd.safetensors"}}, Classes: []string{}},
-		{Worker: "gpu/2", Template: "lacks", Models: []templates.Model{{Folder: "checkpoints", Name: "other.safetensors"}}, Classes: []string{}},
+		{Worker: "gpu/2", Template: "lacks", Models: []templates.Model{{Folder: "checkpoints", Name: "sub/other.safetensors"}}, Classes: []string{}},
 	}
 	w.until("both are compared", func() bool { _, known := w.gw.LackingAt(); return len(known) == 3 })
 	all, _ := w.gw.LackingAt()

@@ -149,16 +149,20 @@ func look(at string, size int64) catalogue.Trouble {
 	return weights.Check(at, f, size)
 }
 
-// remove deletes models from all folders.
-func (l *Library) remove(ids []catalogue.ID) {
+// remove deletes the files that were reported under these names, unless they have changed since. A file of the
+// same name in a later folder is reported next, and the leader decides again.
+func (l *Library) remove(ids []catalogue.ID, reported map[string]*file) {
 	if len(ids) == 0 {
 		return
 	}
-	l.walk(func(id catalogue.ID, at string, _ stamp) {
-		if slices.Contains(ids, id) && os.Remove(at) == nil { // else the catalogue goes on showing it
-			l.cfg.Logger.Info("model removed", "model", id.String())
+	for at, f := range reported {
+		if !slices.Contains(ids, f.ID) {
+			continue
 		}
-	})
+		if info, err := os.Stat(at); err == nil && stampOf(info) == f.Stamp && os.Remove(at) == nil { // else the catalogue goes on showing it
+			l.cfg.Logger.Info("model removed", "model", f.String())
+		}
+	}
 	l.scan()
 }
 

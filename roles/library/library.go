@@ -12,8 +12,10 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -68,6 +70,9 @@ type Library struct {
 	limit *rate.Limiter
 	news  chan struct{} // one token: report now
 
+	scanNow         chan struct{} // one token: rescan has changed
+	rescan, scanned atomic.Int64  // see Orders.Rescan and Report.Scanned
+
 	looking sync.Mutex // held while the folders are read or changed; before mu
 
 	mu      sync.Mutex
@@ -85,7 +90,9 @@ func New(cfg Config) *Library {
 	if cfg.Unavailable == nil {
 		cfg.Unavailable = func() bool { return false }
 	}
-	l := &Library{cfg: cfg, limit: download.NewLimit(), news: make(chan struct{}, 1), fetches: map[catalogue.ID]*fetch{}}
+	l := &Library{cfg: cfg, limit: download.NewLimit(), news: make(chan struct{}, 1), scanNow: make(chan struct{}, 1), fetches: map[catalogue.ID]*fetch{}}
+	l.rescan.Store(-1)
+	l.scanned.Store(-1)
 	l.recall()
 	scanned := make(chan struct{})
 	go func() {
@@ -113,10 +120,13 @@ func (l *Library) Run(ctx context.Context) error {
 	var aside sync.WaitGroup
 	defer aside.Wait()
 	aside.Go(func() {
-		for pause(ctx, lookEvery, nil) {
-			began := time.Now()
+		for rest := lookEvery; pause(ctx, rest, l.scanNow); {
+			began, asked := time.Now(), l.rescan.Load()
 			l.scan()
-			pause(ctx, 10*time.Since(began), nil) // a slow share is there for ComfyUI
+			if l.scanned.Swap(asked) != asked {
+				signal(l.news)
+			}
+			rest = lookEvery + 10*time.Since(began) // a slow share is there for ComfyUI
 		}
 	})
 	aside.Go(func() { l.digests(ctx) })
@@ -124,8 +134,9 @@ func (l *Library) Run(ctx context.Context) error {
 	lapse := time.AfterFunc(OrdersHold, l.halt)
 	defer lapse.Stop()
 	for more := true; more; more = pause(ctx, Beat, l.news) {
-		now, fetches := l.report()
-		r := Report{Fetches: fetches, Paused: l.cfg.Unavailable()}
+		scanned := l.scanned.Load() // first, so that the holding is at least as new
+		now, fetches, reported := l.report()
+		r := Report{Fetches: fetches, Paused: l.cfg.Unavailable(), Scanned: scanned}
 		if !now.Equal(told) {
 			r.Holding = &now
 		}
@@ -145,7 +156,10 @@ func (l *Library) Run(ctx context.Context) error {
 				}
 			}
 			l.judge(orders)
-			l.remove(orders.Remove)
+			if orders.Rescan != 0 && l.rescan.Swap(orders.Rescan) != orders.Rescan {
+				signal(l.scanNow)
+			}
+			l.remove(orders.Remove, reported)
 			l.follow(ctx, &aside, orders)
 		}
 		l.settle(ctx)
@@ -162,7 +176,15 @@ func pause(ctx context.Context, d time.Duration, or <-chan struct{}) bool {
 	return ctx.Err() == nil
 }
 
-func (l *Library) report() (h catalogue.Holding, all []Progress) {
+// signal leaves a token, unless one is waiting.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func (l *Library) report() (h catalogue.Holding, all []Progress, files map[string]*file) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h.Node = l.cfg.Node
@@ -181,7 +203,7 @@ func (l *Library) report() (h catalogue.Holding, all []Progress) {
 	slices.SortFunc(h.Copies, byName)
 	slices.SortFunc(h.Failed, byName)
 	h.Copies, h.Failed = h.Copies[:min(len(h.Copies), catalogue.MaxCopies)], h.Failed[:min(len(h.Failed), catalogue.MaxFailed)]
-	return h, all
+	return h, all, maps.Clone(l.files)
 }
 
 // judge takes in what the catalogue says of the files.

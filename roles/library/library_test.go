@@ -200,7 +200,7 @@ func TestAnotherModelOfTheSameNameIsUsedAndNeverLost(t *testing.T) {
 		a, theirs := s.start("a", s.t.TempDir()), weightstest.Noise(2, 999)
 		s.write(a.path(), theirs)
 		s.edit(lora, s.known)
-		s.reads("available, but differs from the file")
+		s.reads("the copy on a is not the expected file. If this is the file you want")
 		s.edit(lora, s.wanted)
 		s.reads("a: verified")
 		aside, _ := filepath.Glob(a.path() + ".replaced-*")

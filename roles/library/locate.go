@@ -11,13 +11,13 @@ type Location struct {
 	Size int64
 }
 
-// Locate returns the usable files of a model, named as in jobs; folders of different kinds can each
+// Locate returns the usable files of a model, named as in jobs; unless the name is qualified, several folders can
 // have one. It only looks the name up among the files of the last scan, so any name is safe.
 func (l *Library) Locate(name string) (found []Location) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for at, f := range l.files {
-		if f.Trouble == "" && !f.denied && f.InJobs() == name {
+		if f.Trouble == "" && !f.denied && f.Matches(name) {
 			found = append(found, Location{at, f.Size})
 		}
 	}

@@ -31,7 +31,7 @@ func (l *Library) Denied(name string) bool {
 	matches := map[string]*file{}
 	l.mu.Lock()
 	for at, f := range l.files {
-		if f.InJobs() == name {
+		if f.Matches(name) {
 			matches[at] = f
 		}
 	}

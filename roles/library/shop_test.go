@@ -34,6 +34,7 @@ type shop struct {
 	asked      atomic.Int64
 	answer     func(nth int64) (stalls bool, err error) // nil: all is well
 	noRanges   bool
+	older      atomic.Bool           // machines report as earlier releases do
 	drained    atomic.Bool           // machine a
 	configure  func(*library.Config) // of the machines that start next; may be nil
 
@@ -132,6 +133,9 @@ func (s *shop) start(name cluster.NodeID, dir string) *machine {
 		Leader: func(_ context.Context, r library.Report) (library.Orders, error) {
 			for _, cmd := range s.dispatcher.Tidy(s.world()) {
 				_ = s.do(cmd) // another machine's report was quicker
+			}
+			if s.older.Load() {
+				r.Scanned = 0
 			}
 			return s.dispatcher.Hear(s.world(), name, r)
 		},

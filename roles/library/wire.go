@@ -23,6 +23,8 @@ type Report struct {
 	Holding *catalogue.Holding `cbor:"1,keyasint,omitempty"` // nil: as before
 	Fetches []Progress         `cbor:"2,keyasint,omitempty"`
 	Paused  bool               `cbor:"3,keyasint,omitempty"` // its models folder is not mounted yet, or not responding
+	// Scanned is the last Orders.Rescan that Holding answers, -1 if there was none. Earlier releases leave it 0.
+	Scanned int64 `cbor:"4,keyasint,omitempty"`
 }
 
 // Progress is of a model that a machine fetches, or has tried to.
@@ -44,6 +46,7 @@ type Orders struct {
 	Verify []catalogue.Copy `cbor:"4,keyasint,omitempty"` // to be read again, with the Verified that they have then
 	Wrong  []catalogue.Copy `cbor:"5,keyasint,omitempty"` // sound to look at, and not what the catalogue says
 	Rate   int64            `cbor:"6,keyasint,omitempty"`
+	Rescan int64            `cbor:"7,keyasint,omitempty"` // with another number, the folders are read again immediately
 }
 
 // Fetch is a wanted model that the machine lacks.

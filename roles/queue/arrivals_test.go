@@ -72,3 +72,18 @@ func TestJobIsNotPlacedOnTheOnlyCopyIfThatIsDamaged(t *testing.T) {
 		p.askWith(jobs.Claim{Worker: "a", Models: map[string]bool{"m.safetensors": true}}).gets("p1")
 	})
 }
+
+func TestFileOfTheSameNameInAnotherFolderNeitherStandsInNorBlocks(t *testing.T) {
+	play(t, func(p *stage) {
+		const name = "model.safetensors"
+		lora, vae := catalogue.ID{Folder: "loras", Name: name}, catalogue.ID{Folder: "vae", Name: name}
+		job := submit("p1")
+		job.Models = []string{lora.Qualified()}
+		p.do(&catalogue.Hold{Holding: catalogue.Holding{Node: "vae only", Copies: []catalogue.Copy{{ID: vae}}}},
+			&catalogue.Hold{Holding: catalogue.Holding{Node: "corrupt vae", Copies: []catalogue.Copy{{ID: lora}, {ID: vae, Trouble: catalogue.CutOff}}}})
+		p.obey(queue.Rules{Models: *p.machine.Catalogue()})
+		p.do(job)
+		p.askWith(jobs.Claim{Worker: "a", Node: "vae only", Models: map[string]bool{name: true}}).waits()
+		p.askWith(jobs.Claim{Worker: "b", Node: "corrupt vae", Models: map[string]bool{name: false}}).gets("p1")
+	})
+}

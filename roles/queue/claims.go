@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
 )
@@ -174,6 +175,7 @@ func (s *Scheduler) view(t *jobs.Table, rules Rules) (policy.View, map[cluster.W
 	held := holding(t)
 	v := policy.View{Jobs: t, Now: time.Now().UnixMilli(), Mode: rules.Mode, Paused: rules.Paused, Draining: rules.Draining, Passed: s.memory.Passed(), Kinds: rules.Kinds, Class: rules.Class, Boosted: rules.Boosted, Limits: rules.Limits}
 	v.Listed = func(model string) bool { return s.listed(model) || rules.Models.Wanted(model) }
+	v.LacksFile = rules.lacksFile
 	for _, c := range s.claims {
 		if c.inFlight {
 			v.Coming = append(v.Coming, jobs.Assign{Lease: c.lease})
@@ -244,6 +246,19 @@ func (s *Scheduler) settle(g grant) bool {
 // held reports whether the lease is the row's and the job still goes on.
 func held(j *jobs.Job, l jobs.Lease) bool {
 	return j.Epoch == l.Epoch && j.Worker == l.Worker && j.State.Active()
+}
+
+// lacksFile decides for a model that a job names with its folder. Claims list models without their folders.
+func (r *Rules) lacksFile(c jobs.Claim, model string) (lacks, known bool) {
+	id, ok := catalogue.ParseQualified(model)
+	if !ok {
+		return false, false
+	}
+	valid, listed := c.Models[id.Name]
+	if usable, known := r.Models.Usable(c.Node, id); known {
+		return !usable || !listed, true
+	}
+	return !valid, len(r.Models.Folders(id.Name)) > 0
 }
 
 // current is a claim without the models whose names mean other bytes by now.

@@ -130,6 +130,7 @@ func (s *show) Run(ctx context.Context, a Agent) error {
 		for _, m := range all.Models {
 			line("model", m.Key)
 			line("state", string(m.State))
+			line("conflict", m.Conflict)
 			line("size", size(m.Size))
 			line("sha256", cmp.Or(string(m.SHA256), "unknown"))
 			line("sha256 source", string(m.Witness))
@@ -176,7 +177,7 @@ type remove struct {
 
 // Run has them deleted.
 func (c *remove) Run(ctx context.Context, a Agent) error {
-	return c.do(ctx, a, status.ModelAction{Verb: "rm", Force: c.Force}, "deleting from all machines")
+	return c.do(ctx, a, status.ModelAction{Verb: "rm", Force: c.Force}, "deleting from all machines; offline machines will delete their copy when they return")
 }
 
 type fetch struct {

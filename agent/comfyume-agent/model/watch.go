@@ -55,6 +55,9 @@ func (w Waiting) watch(ctx context.Context, a Agent, p Progress, action status.M
 	if i := slices.IndexFunc(all.Models, func(m status.Model) bool { return m.NeedsLink }); err == nil && i >= 0 && !w.NoWait {
 		return errors.New(noLink(all.Models[i]))
 	}
+	if i := slices.IndexFunc(all.Models, func(m status.Model) bool { return m.State == status.ModelConflict }); err == nil && i >= 0 && !w.NoWait {
+		return fmt.Errorf("conflict over %s: %s", all.Models[i].Key, all.Models[i].Words)
+	}
 	if i := slices.IndexFunc(all.Models, lacking); err == nil && i >= 0 && !w.NoWait {
 		return fmt.Errorf("%s is not on every GPU machine (%s)", all.Models[i].Name, all.Models[i].Words)
 	}

@@ -33,7 +33,7 @@ func (w *downloadWatch) observe(all []status.Model, needed []string, node cluste
 	limit := int64(patience)
 	for _, m := range all {
 		i := slices.IndexFunc(m.Copies, func(c status.ModelCopy) bool { return c.Node == node })
-		if i < 0 || !slices.Contains(needed, m.InJobs()) {
+		if i < 0 || !slices.ContainsFunc(needed, m.Matches) {
 			continue
 		}
 		switch c := m.Copies[i]; {

@@ -70,3 +70,19 @@ func TestMissingLinkAndOptionalModelWithoutAGPU(t *testing.T) {
 		t.Errorf("the link is still missing:\n%s", out)
 	}
 }
+
+func TestModelNameConflictOnTheDashboard(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	lay(t, dir+"/day.json", []byte(loading("look.safetensors", hubOf(t, weightstest.Noise(1, 2000))+"look.safetensors")))
+	lay(t, dir+"/night.json", []byte(loading("look.safetensors", hubOf(t, weightstest.Noise(2, 2000))+"look.safetensors")))
+	browser.Require(t)
+	board := instructor(t, e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello", Args: []string{"--templates", dir}}))
+	board.Screen(1440, 1500, false)
+	board.ClickOn(`a[href="#machines"]`, 1)
+	board.WaitText("look.safetensors: the templates day and night use this name for different files")
+	board.WaitText("To keep both files")
+	look(t, board, "models-conflict")
+	board.Screen(390, 2600, true)
+	look(t, board, "models-conflict-phone")
+}

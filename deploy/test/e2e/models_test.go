@@ -123,7 +123,9 @@ func TestModelsTravel(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.says(t, "verda-1", "model", "show", "tint")
-	s.says(t, "available, but differs from the file", "model", "prefetch")
+	if out, err := cli(t, s.Agent, "model", "prefetch"); err == nil || !strings.Contains(out, "the copy on verda-1 is not the expected file") {
+		t.Fatalf("prefetch doesn't report the conflict: %v, %s", err, out)
+	}
 	if err := os.Remove(one); err != nil || o.sent.Load() > 9 {
 		t.Fatalf("prefetch replaces a file that is in use: %v", err)
 	}
@@ -132,6 +134,14 @@ func TestModelsTravel(t *testing.T) {
 	got, _ := os.ReadFile(two)
 	if !bytes.Equal(got, model) {
 		t.Fatal("prefetch has ended before the model was there")
+	}
+
+	if err := os.Remove(two); err != nil {
+		t.Fatal(err)
+	}
+	does(t, s.Agent, "model", "fetch", "tint")
+	if _, err := os.Stat(two); err != nil {
+		t.Fatalf("fetch reported success for a file that had just been deleted: %v", err)
 	}
 
 	got[len(got)/2] ^= 1
@@ -174,6 +184,22 @@ func TestModelsTravel(t *testing.T) {
 	if _, err := os.Stat(one); err == nil {
 		t.Error("it is still there")
 	}
+}
+
+// Two templates link different files under one name, and a third links a mirror of the first.
+func TestTemplatesThatShareAModelName(t *testing.T) {
+	t.Parallel()
+	red, blue := weightstest.Noise(1, 999), newOrigin(t, weightstest.Noise(2, 999))
+	s := shopWith(t, map[string]string{"a.json": upscaling(newOrigin(t, red).link), "b.json": upscaling(newOrigin(t, red).link), "c.json": upscaling(blue.link)})
+	const conflict = "the templates a and c use this name for different files"
+	s.says(t, conflict, "model", "ls")
+	for _, command := range []string{"model prefetch", "doctor"} {
+		if out, err := cli(t, s.Agent, strings.Fields(command)...); err == nil || !strings.Contains(out, conflict) || !strings.Contains(out, "To keep both files") {
+			t.Errorf("%s doesn't fail with the conflict and its fix: %v, %s", command, err, out)
+		}
+	}
+	does(t, s.Agent, "model", "download", "tint", "--link", blue.link, "--no-wait")
+	s.says(t, "will be downloaded when a GPU machine", "model", "ls")
 }
 
 func upscale(model string) e2e.Graph {

@@ -74,3 +74,29 @@ func TestModelsInARealComfyUI(t *testing.T) {
 	s.says(t, `"failed":0,"cancelled":0`, "status", "--json")
 	fmt.Printf("models real machines=3 bytes=%d origin_sent=%d own_upload_to_picture_ms=%d\n", len(weightstest.Upscaler(0)), o.sent.Load(), took.Milliseconds())
 }
+
+// A workflow saved on Windows loads the model in its subfolder, not the other one of that file name.
+func TestWindowsModelPathInARealComfyUI(t *testing.T) {
+	dir := e2e.RequireComfyUI(t)
+	s := newModelShop(t, newOrigin(t, weightstest.Upscaler(0x10)))
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	models := t.TempDir()
+	write(t, models, map[string]string{
+		"upscale_models/Film/warm.safetensors": string(weightstest.Upscaler(0x20)),
+		"upscale_models/warm.safetensors":      string(weightstest.Upscaler(0x30)),
+	})
+	e2e.Start(t, e2e.Options{Roles: "gpu", Hall: s.hall, Name: "verda-1", Args: []string{
+		"--models-dir", models, "--comfyui-dir", dir, "--comfyui-args=--cpu", "--comfyui-user=" + me.Username, "--comfyui-port=18340",
+	}})
+	e2e.Until(t, 5*time.Minute, "the GPU is idle", func() bool { return strings.Contains(site(t, s.Agent, "/api/status"), `"state":"idle"`) })
+	ann := s.Client("user001")
+	for model, rgb := range map[string]int{`Film\warm.safetensors`: 0x406080, "warm.safetensors": 0x507090} {
+		entry, _ := run(t, ann, upscale(model), "tab")
+		if err := e2e.Uniform(ann.Fetch(t, entry, "9"), rgb, 64); err != nil {
+			t.Errorf("%s: %v", model, err)
+		}
+	}
+}

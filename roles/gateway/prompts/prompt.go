@@ -289,7 +289,7 @@ func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
 	for _, n := range graph.Nodes {
 		for _, in := range n.Inputs {
 			name, ok := n.Text(in.Name)
-			if !ok || !slices.Contains(saved[n.ClassType+"."+in.Name], name) || p.cfg.Known.IsResult(user, name) {
+			if name = workflow.SlashedName(name); !ok || !slices.Contains(saved[n.ClassType+"."+in.Name], name) || p.cfg.Known.IsResult(user, name) {
 				continue
 			}
 			if class, _ := info.Class(n.ClassType); !capabilities.Offers(class, in.Name, name) {
@@ -297,6 +297,7 @@ func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
 			}
 		}
 	}
+	out = p.cfg.Known.WithFolders(graph, out)
 	slices.Sort(out)
 	return slices.Compact(out)
 }

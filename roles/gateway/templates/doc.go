@@ -6,6 +6,7 @@
 //
 //	templates.go  the workflows, and what workers lack for them
 //	needs.go      the node classes and models that a workflow uses
+//	declared.go   the links and checksums that it gives for them
 //	notes.go      links to models in a workflow's notes
 //	served.go     the copy of a template that is served
 //	live.go       the workflows as they are now

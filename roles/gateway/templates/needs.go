@@ -22,10 +22,10 @@ type needs struct {
 	classes  []string
 	required map[string]bool // the classes without which it cannot run; the others may exist only in the page
 	models   []Model
-	optional []Model // loaded only by bypassed or muted nodes
-	named    []Model // all that nodes declare, also those that they do not load: a page looks for all
-	links    map[Model]string
-	noted    map[string]string // links in its notes, by file name
+	optional []Model            // loaded only by bypassed or muted nodes
+	named    []Model            // all that nodes declare, also those that they do not load: a page looks for all
+	sources  map[Model][]Source // by canonical name
+	noted    map[string]string  // links in its notes, by file name
 }
 
 // list adds the files that the workflow names to lists by folder.
@@ -60,10 +60,11 @@ func needsOf(raw []byte) (needs, error) {
 	if err != nil {
 		return needs{}, err
 	}
-	n := needs{required: map[string]bool{}, links: map[Model]string{}, noted: notedLinks(saved.Notes(raw))}
+	n := needs{required: map[string]bool{}, sources: map[Model][]Source{}, noted: notedLinks(saved.Notes(raw))}
 	isRequired := map[Model]bool{}
+	shared := workflowModels(raw)
 	for _, node := range nodes {
-		models := modelsOf(node)
+		models := modelsOf(node, shared)
 		for _, m := range models {
 			isRequired[m] = isRequired[m] || !node.Disabled
 		}
@@ -72,8 +73,10 @@ func needsOf(raw []byte) (needs, error) {
 		}
 		for _, m := range declaredModels(node.Models) {
 			n.named = append(n.named, m.model())
-			link, _ := m.URL.(string)
-			n.links[m.model()] = max(link, n.links[m.model()]) // the same in whatever order
+			n.addSources(m.model(), []declaredModel{m}, shared)
+		}
+		for _, m := range models {
+			n.addSources(m, declaredModels(node.Models), shared)
 		}
 	}
 	n.classes = slices.Sorted(maps.Keys(n.required))
@@ -86,22 +89,6 @@ func needsOf(raw []byte) (needs, error) {
 		}
 	}
 	return n, nil
-}
-
-// declaredModel is an entry of a node's properties.models.
-type declaredModel struct {
-	Name      string `json:"name"`
-	Directory string `json:"directory"`
-	URL       any    `json:"url"`
-}
-
-func (d declaredModel) model() Model { return Model{d.Directory, d.Name} }
-
-func declaredModels(raw json.RawMessage) (all []declaredModel) {
-	if json.Unmarshal(raw, &all) != nil {
-		return nil
-	}
-	return slices.DeleteFunc(all, func(d declaredModel) bool { return d.Name == "" || d.Directory == "" })
 }
 
 // loaderInputs names the first widgets of ComfyUI's own loaders, for models that a template does not declare.
@@ -139,12 +126,15 @@ func loaderInputs(class string) []string {
 	return nil
 }
 
-// modelsOf returns the model files that a node loads when it runs.
-func modelsOf(node saved.Instance) (out []Model) {
+// modelsOf returns the model files that a node loads when it runs. shared is the workflow's own list.
+func modelsOf(node saved.Instance, shared []declaredModel) (out []Model) {
 	declared := declaredModels(node.Models)
 	add := func(folder, name string) {
-		if i := slices.IndexFunc(declared, func(d declaredModel) bool { return d.Name == name }); i >= 0 {
-			out = append(out, declared[i].model())
+		name = workflow.SlashedName(name)
+		if d, ok := findDeclared(declared, folder, name); ok {
+			out = append(out, Model{d.model().Folder, name})
+		} else if d, ok := findDeclared(shared, folder, name); ok && folder == "" {
+			out = append(out, Model{d.model().Folder, name})
 		} else if folder != "" && path.Ext(name) != "" { // some choices, such as pixel_space, are not files
 			out = append(out, Model{folder, name})
 		}
@@ -153,7 +143,7 @@ func modelsOf(node saved.Instance) (out []Model) {
 		add(workflow.Loads(node.Type, input), name)
 	}
 	inputs := loaderInputs(node.Type)
-	if inputs == nil && len(node.ModelInputs) >= len(declared) { // an unknown loader whose models all come from outside
+	if inputs == nil && len(node.ModelInputs) >= len(declared) && (len(node.ModelInputs) > 0 || len(shared) == 0) { // an unknown loader whose models all come from outside
 		return out
 	}
 	for i, value := range node.Values {

@@ -38,9 +38,8 @@ func (t *Set) NotedLinks(f func(m Model, link string)) {
 	for _, name := range t.Names {
 		n := t.ByName[name].needs
 		for _, m := range slices.Concat(n.models, n.optional) {
-			file := workflow.SlashedName(m.Name)
-			if link := n.noted[path.Base(file)]; link != "" && n.links[m] == "" {
-				f(Model{workflow.ModelKind(m.Folder), file}, link)
+			if link := n.noted[path.Base(m.Name)]; link != "" && n.link(m) == "" {
+				f(m.canonical(), link)
 			}
 		}
 	}

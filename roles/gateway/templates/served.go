@@ -3,12 +3,14 @@ package templates
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
 // newTemplate validates a template file and builds the copy that is served. The file itself is never changed.
@@ -18,11 +20,27 @@ func newTemplate(name string, source []byte, modified time.Time) (*Template, err
 	if err != nil {
 		return nil, err
 	}
-	t := &Template{Data: repaired, ModTime: modified, problems: problems, source: source, needs: n}
+	t := &Template{Data: withSlashes(repaired, n), ModTime: modified, problems: problems, source: source, needs: n}
 	if len(n.classes) > 0 { // a blank canvas is the start of unrelated workflows
 		t.Data = withID(t.Data, WorkflowID(name))
 	}
 	return t, nil
+}
+
+// withSlashes spells a template's models as the model lists do, so that one saved on Windows opens with its
+// models selected.
+func withSlashes(raw []byte, n needs) []byte {
+	models := slices.Concat(n.models, n.optional, n.named)
+	changed, _ := rawjson.RewriteStrings(raw, func(s string) (string, error) { // the document is valid
+		if name := workflow.SlashedName(s); name != s && slices.ContainsFunc(models, func(m Model) bool { return m.Name == name }) {
+			return name, nil
+		}
+		return s, nil
+	})
+	if changed == nil {
+		return raw
+	}
+	return changed
 }
 
 // WorkflowID returns the workflow id with which a template is served, given its file name.

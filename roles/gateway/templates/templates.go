@@ -142,8 +142,7 @@ func (n needs) lacking(has func(class string) bool, there map[string][]string) (
 	}
 	for _, m := range n.models {
 		if !slices.ContainsFunc(slices.Concat(there[m.Folder], there[workflow.ModelKind(m.Folder)]), func(have string) bool {
-			have = workflow.SlashedName(have)
-			return have == workflow.SlashedName(m.Name) || path.Base(have) == m.Name
+			return workflow.SlashedName(have) == m.Name
 		}) {
 			lacked = append(lacked, m)
 		}
@@ -157,7 +156,7 @@ func (t *Set) Loads(f func(template string, m Model, link string)) {
 	for _, name := range t.Names {
 		n := t.ByName[name].needs
 		for _, m := range n.models {
-			f(stem(name), Model{workflow.ModelKind(m.Folder), workflow.SlashedName(m.Name)}, n.links[m])
+			f(stem(name), m.canonical(), n.link(m))
 		}
 	}
 }
@@ -167,7 +166,7 @@ func (t *Set) OptionalModels(f func(template string, m Model, link string)) {
 	for _, name := range t.Names {
 		n := t.ByName[name].needs
 		for _, m := range n.optional {
-			f(stem(name), Model{workflow.ModelKind(m.Folder), workflow.SlashedName(m.Name)}, n.links[m])
+			f(stem(name), m.canonical(), n.link(m))
 		}
 	}
 }

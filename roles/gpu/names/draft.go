@@ -48,6 +48,9 @@ func (d *Draft) Read(prompt json.RawMessage) (err error) {
 	if d.Graph, err = workflow.ParseGraph(prompt); err != nil {
 		return err
 	}
+	if err := d.slashModels(); err != nil {
+		return err
+	}
 	if err := d.Graph.Settle(d.Listed.Info, string(d.user), d.Owns); err != nil {
 		return err
 	}
@@ -56,6 +59,17 @@ func (d *Draft) Read(prompt json.RawMessage) (err error) {
 	}
 	d.Undo = newUndo(d.rooms.results(d.user, prompt, d.inputs), d.rooms.Saved(d.user))
 	return nil
+}
+
+// slashModels respells the models of a workflow that was saved on Windows, if this ComfyUI lists them with slashes.
+func (d *Draft) slashModels() error {
+	return d.Graph.Strings(func(_ *workflow.Node, _, value string) (string, error) {
+		name := workflow.SlashedName(value)
+		if name == value || d.Listed.windows[name] == value || !d.Listed.shared[name] && d.Listed.saved[d.user][name] == "" {
+			return value, nil
+		}
+		return name, nil
+	})
 }
 
 // dropUnusedInputs keeps only the inputs that Adapt uploads and renames. The gateway adds others for

@@ -89,3 +89,28 @@ func TestPackCannotMatchAnotherUsersModelByName(t *testing.T) {
 		t.Errorf("the other user's prompt is %s", got)
 	}
 }
+
+func TestModelsAreSpelledAsComfyUIListsThem(t *testing.T) {
+	for _, c := range []struct{ listed, sent, want string }{
+		{`Film/warm.pt`, `Film\warm.pt`, `Film/warm.pt`},
+		{`Film\warm.pt`, `Film/warm.pt`, `Film\warm.pt`},
+		{`Film\warm.pt`, `Film\warm.pt`, `Film\warm.pt`},
+		{`Film/warm.pt`, `a \(b\) c.pt`, `a \(b\) c.pt`},
+	} {
+		info, err := workflow.ParseObjectInfo(fmt.Appendf(nil, `{"LoraLoader": {"input": {"required": {"lora_name": [[%q]]}}, "python_module": "nodes"}}`, c.listed))
+		if err != nil {
+			t.Fatal(err)
+		}
+		rooms := names.NewRooms([]byte("key"), "gpu/0")
+		d := names.NewDraft("id", "ann", nil, rooms, rooms.Sift(&inventory.Capabilities{}, info), slog.New(slog.DiscardHandler))
+		if err := d.Read(fmt.Appendf(nil, `{"1": {"class_type": "LoraLoader", "inputs": {"lora_name": %q}}}`, c.sent)); err != nil {
+			t.Fatal(err)
+		}
+		if err := d.Adapt(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if got, _ := d.Graph.Nodes[0].Text("lora_name"); got != c.want {
+			t.Errorf("ComfyUI lists %s and gets %s for %s", c.listed, got, c.sent)
+		}
+	}
+}

@@ -4,6 +4,8 @@
 //
 //	dispatch.go  reports and orders         view.go  the catalogue as people see it
 //	tidy.go      what follows for the table
+//	removal.go   which file a delete means  conflict.go  two files of one name
+//	confirm.go   checking that a requested file is still on disk
 package dispatch
 
 import (
@@ -33,8 +35,9 @@ type World struct {
 	*catalogue.Table
 	Names   map[cluster.NodeID]string
 	Drained map[cluster.NodeID]bool // they fetch nothing, and nothing is taken from them that has another source
-	Keepers []cluster.NodeID        // have the workshop's files, and behind them its backups
-	Awaited map[string]bool         // models of jobs that wait, as jobs name them
+	Offline map[cluster.NodeID]bool
+	Keepers []cluster.NodeID // have the workshop's files, and behind them its backups
+	Awaited map[string]bool  // models of jobs that wait, as jobs name them
 
 	TimeZone cluster.TimeZone // of times in messages
 }
@@ -54,6 +57,11 @@ type machine struct {
 	heard   time.Time
 	changed time.Time // its holding
 	noted   time.Time // its holding last went into the table
+
+	removing    map[catalogue.ID]catalogue.Copy // see Removing
+	unconfirmed map[catalogue.ID]bool           // see Confirm
+	rescan      int64                           // see library.Orders
+	asked       time.Time                       // when rescan last changed
 }
 
 // Reset forgets all machines: another node leads.
@@ -81,7 +89,7 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 		if err := r.Holding.Check(); err != nil {
 			return library.Orders{}, err
 		}
-		m = cmp.Or(m, &machine{})
+		m = cmp.Or(m, &machine{removing: map[catalogue.ID]catalogue.Copy{}, unconfirmed: map[catalogue.ID]bool{}})
 		if !slices.Equal(m.Copies, r.Holding.Copies) {
 			m.changed = time.Now()
 		}
@@ -92,16 +100,17 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 	}
 	m.Node, m.heard, m.fetches = node, time.Now(), map[catalogue.ID]library.Progress{}
 	m.paused = r.Paused
+	m.noteScan(r)
 	for _, p := range r.Fetches {
 		p.Size = min(max(p.Size, 0), catalogue.MaxSize)
 		p.Have, p.Speed = min(max(p.Have, 0), p.Size), min(max(p.Speed, 0), catalogue.MaxSize)
 		m.fetches[p.ID] = p
 	}
-	o := library.Orders{Rate: w.Terms().Rate, Fetch: d.fetches(w, m)}
+	o := library.Orders{Rate: w.Terms().Rate, Fetch: d.fetches(w, m), Rescan: m.rescan}
 	for _, c := range m.Copies {
 		row := w.Model(c.ID)
 		shared := c.SHA256 != "" && slices.ContainsFunc(o.Fetch, func(f library.Fetch) bool { return f.SHA256 == c.SHA256 }) // it is copied first
-		if slices.Contains(row.Remove, node) || c.Owner != "" && row.Version == 0 && !shared {
+		if m.removal(w, row, c) == removeNow || c.Owner != "" && row.Version == 0 && !shared {
 			o.Remove = append(o.Remove, c.ID)
 		}
 		if row.Judge(c) != c.Trouble {
@@ -132,7 +141,7 @@ func (w World) lacks(m *machine) (out []catalogue.Model) {
 		switch {
 		case m.Wanted < 0:
 			return 0
-		case w.Awaited[m.InJobs()]:
+		case w.Awaited[m.InJobs()] || m.Owner == "" && w.Awaited[m.Qualified()]:
 			return 1
 		}
 		return 2

@@ -17,20 +17,20 @@ func (d *Dispatcher) Tidy(w World) (out []cluster.Command) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, m := range d.here() {
-		was := catalogue.Holding{Node: m.Node}
-		if i := slices.IndexFunc(w.Holdings(), func(h catalogue.Holding) bool { return h.Node == m.Node }); i >= 0 {
-			was = w.Holdings()[i]
-		}
+		now := m.forTable(w)
 		removed := slices.ContainsFunc(w.Models(), func(row catalogue.Model) bool {
-			return slices.Contains(row.Remove, m.Node) && !has(m.Holding, row.ID)
+			return slices.Contains(row.Remove, m.Node) && !has(now, row.ID)
 		})
-		if (removed || !m.Equal(was)) && w.Names[m.Node] != "" && time.Since(m.noted) > time.Duration(len(m.Copies))*eachCopy {
+		if (removed || !now.Equal(w.holding(m.Node))) && w.Names[m.Node] != "" && time.Since(m.noted) > time.Duration(len(m.Copies))*eachCopy {
 			m.noted = time.Now()
-			out = append(out, &catalogue.Hold{Holding: m.Holding})
+			out = append(out, &catalogue.Hold{Holding: now})
 		}
 	}
 	for _, row := range w.Models() {
-		if c, ok := d.agreed(w, row); ok && (row.SHA256 == "" && row.Inert() || row.SHA256 == c.SHA256) {
+		if standing := d.standing(w, row); len(standing) < len(row.Remove) {
+			row.Remove = standing
+			out = append(out, &catalogue.Put{Model: row})
+		} else if c, ok := d.agreed(w, row); ok && (row.SHA256 == "" && row.Inert() || row.SHA256 == c.SHA256) {
 			if row.SHA256 == "" {
 				row.Witness = catalogue.ByMachine
 			}

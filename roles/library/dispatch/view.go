@@ -18,7 +18,7 @@ import (
 
 var byWeight = []status.ModelState{
 	status.ModelComing, status.ModelFailed, status.ModelDamaged, status.ModelWaiting, status.ModelRemoving, status.ModelChecking,
-	status.ModelUnverified, status.ModelVerified, status.ModelMissing,
+	status.ModelConflict, status.ModelUnverified, status.ModelVerified, status.ModelMissing,
 }
 
 // View is every model that the table or a machine knows.
@@ -76,6 +76,9 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 	if m.State == status.ModelMissing && m.NeedsToken && m.Cure == "" {
 		m.Words, m.Cure = m.Words+"; "+catalogue.Gated.Error(), cureOf(row, catalogue.Gated)
 	}
+	if words, advice := w.conflict(row, holdings); words != "" {
+		markConflict(&m, words, advice)
+	}
 	return m
 }
 
@@ -100,20 +103,28 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 	case m != nil && row.Wanted != 0 && !w.Drained[h.Node] && (!there || needsDownload(wrong)):
 		return d.coming(w, row, m, out)
 	case !there:
+	case m == nil && slices.Contains(row.Remove, h.Node):
+		out.State, out.Words = status.ModelRemoving, "will be deleted when this machine is back online, unless the file has changed"
 	case m == nil:
 		out.State, out.Words = status.ModelMissing, "machine is offline"
-	case slices.Contains(row.Remove, h.Node):
+	case m.removal(w, row, c) == awaitChecksum:
+		out.State, out.Words = status.ModelRemoving, "will be deleted if its checksum shows that it is still the same file"
+	case m.removal(w, row, c) == removeNow:
 		out.State, out.Words = status.ModelRemoving, "being removed; if this takes too long, check that the agent can write to the models folder"
 	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable || wrong == catalogue.NoPermission):
 		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), cureOf(row, wrong)
 	case unread(row, c):
 		out.State, out.Words = status.ModelChecking, "available, verifying checksum"
+	case m.unconfirmed[row.ID]:
+		out.State, out.Words = status.ModelChecking, "checking that the file is on disk"
 	case row.SHA256 == "":
 		out.State, out.Words = status.ModelUnverified, "file looks valid (no checksum available)"
 	case row.SHA256 != c.SHA256:
 		out.State, out.Words = status.ModelUnverified, "available, but differs from the file at its download link"
 	case row.Witness == catalogue.ByMachine:
 		out.State, out.Words = status.ModelUnverified, "matches the file on the first machine that had it (the source provides no checksum)"
+	case row.Unconfirmed() != "":
+		out.State, out.Words = status.ModelUnverified, "matches its checksum, but the template "+row.Unconfirmed()+" has a different link with no checksum to compare"
 	default:
 		out.State, out.Words = status.ModelVerified, "verified"
 	}
@@ -182,7 +193,7 @@ func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time
 	defer d.mu.Unlock()
 	name, holdings := path.Base(inJobs), d.holdings(w)
 	for _, row := range w.Models() {
-		if row.InJobs() != inJobs || row.Wanted == 0 {
+		if !row.Matches(inJobs) || row.Wanted == 0 {
 			continue
 		}
 		m := d.shown(w, row, holdings)
@@ -199,7 +210,7 @@ func (d *Dispatcher) Arrival(w World, inJobs string) (words string, at time.Time
 	}
 	for _, m := range d.here() {
 		for _, c := range m.Copies {
-			if c.InJobs() != inJobs {
+			if !c.Matches(inJobs) {
 				continue
 			}
 			if row := w.Model(c.ID); row.Judge(c) != "" {
@@ -237,6 +248,11 @@ func Attention(w World) (out []status.Problem) {
 		add(denied)
 		add(failed)
 	}
+	conflicts := Conflicts(w)
+	for i := range conflicts {
+		conflicts[i].Level = status.Warn // jobs still run
+	}
+	add(conflicts)
 	var asked []status.Problem
 	for _, row := range w.Models() {
 		if row.AskedBy != "" && row.Owner == "" && row.Wanted == 0 {

@@ -22,7 +22,7 @@ func Lacked(v *policy.View, f *policy.Forecast) map[int][]string {
 			for _, c := range list {
 				var lacks []string
 				for _, m := range j.Models {
-					if !c.Models[m] && v.Listed(m) {
+					if v.Lacks(c, m) {
 						lacks = append(lacks, m)
 					}
 				}

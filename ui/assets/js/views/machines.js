@@ -158,10 +158,11 @@ function gpuCard({ w, s, held, price }) {
 }
 
 function template(t) {
-  const lacks = t.lacks || t.damaged || !t.runs.length;
+  const lacks = !t.conflict && (t.lacks || t.damaged || !t.runs.length);
   const optional = t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
   const line = (words, state) => row(t.name, [words, t.warning && `. ${t.warning}`, optional], t.no_link && addLinkButton(t.no_link[0]),
     lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state);
+  if (t.conflict) return line(`${t.conflict.name}: ${t.conflict.conflict}`, pill("Conflict", "bad"));
   if (t.no_link) return line(`No download link for ${t.no_link.map((id) => id.split("/").pop()).join(", ")}`, pill("Can't run", "hold"));
   if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet", pill("Can't run", "hold"));
   if (t.damaged) return line(`A copy of ${t.damaged} is corrupt`, pill("Corrupt", "bad"));

@@ -14,7 +14,7 @@ let known = { models: [], terms: {} }, asking = false;
 
 // In the order in which they are listed.
 const tones = {
-  failed: "bad", damaged: "bad", coming: "hold", waiting: "hold", missing: "hold", removing: "none", checking: "none",
+  failed: "bad", damaged: "bad", conflict: "bad", coming: "hold", waiting: "hold", missing: "hold", removing: "none", checking: "none",
   unverified: "none", verified: "go",
 };
 const stateLabels = { coming: "Downloading", waiting: "Queued", damaged: "Corrupt", checking: "Verifying" };
@@ -29,7 +29,7 @@ function about(m) {
     coming.length ? coming.map((c) => [progress((100 * c.have) / c.size, `${m.name} on ${c.name}`, "go"),
       el("span.small", `${c.name}: ${c.words}`)]) : el("span.small", m.words),
     m.asked_by && !m.wanted && el("span.sub", m.link),
-    m.cure && !m.needs_link && el("span.sub", m.cure), m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning),
+    m.cure && (!m.needs_link || m.state === "conflict") && el("span.sub", m.cure), m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning),
     nextStep(m));
 }
 
@@ -70,7 +70,7 @@ function choices(m) {
     item(!m.owner, "Download from a link", verbs.byLink),
     item(m.wanted !== 0 && !m.owner, "Cancel download", verbs.cancel),
     item(read, "Verify", verbs.verify),
-    item(read && ["damaged", "unverified"].includes(m.state), "Accept file as is", verbs.accept),
+    item(read && ["damaged", "conflict", "unverified"].includes(m.state), "Accept file as is", verbs.accept),
     item(read && !m.keep, "Include in backups", verbs.keep),
     item(m.owner, "Share with everyone", verbs.share),
     "-", item(true, "Remove", verbs.remove, { danger: true }),
@@ -108,6 +108,7 @@ export function gapOf(template) {
   return {
     fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Download ${total(absent)}` : "Download"),
     damaged: its.find((m) => m.state === "damaged")?.name, warning: its.find((m) => m.warning)?.warning,
+    conflict: its.find((m) => m.conflict),
     optional: known.models.filter((m) => m.optional_for?.includes(template) && m.state === "missing").map((m) => m.name),
   };
 }

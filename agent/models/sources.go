@@ -1,0 +1,108 @@
+package models
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/hub"
+)
+
+// addSource adds what a template says about a model, unless it says nothing or nothing new.
+func addSource(all []catalogue.Source, s catalogue.Source) []catalogue.Source {
+	if s.SameAs(catalogue.Source{}) || slices.ContainsFunc(all, s.SameAs) || len(all) >= catalogue.MaxSources {
+		return all
+	}
+	return append(all, s)
+}
+
+// setSources brings a row up to date with the templates' links and checksums. A file that has already been
+// chosen stays; if a template means another, that shows as a conflict.
+func setSources(row *catalogue.Model, sources []catalogue.Source) {
+	// Earlier releases stored no sources, so a checksum that the instructor gave then overrules them all.
+	overruled := row.Sources == nil && row.Witness == catalogue.ByInstructor && len(row.Templates) > 0
+	var preferred catalogue.Source
+	was := row.Sources
+	row.Sources = slices.Clone(sources)
+	for i, s := range sources {
+		row.Sources[i].Overruled = overruled
+		if j := slices.IndexFunc(was, s.SameAs); j >= 0 {
+			row.Sources[i].Size, row.Sources[i].Found, row.Sources[i].Overruled = was[j].Size, was[j].Found, was[j].Overruled
+		}
+		s.Link = fileLink(s.Link)
+		if preferred.Link == "" && s.Link != "" || preferred.Declared == "" && s.Declared != "" && s.Link != "" {
+			preferred.Link, preferred.Declared = s.Link, cmp.Or(s.Declared, preferred.Declared)
+		} else if preferred.Declared == "" {
+			preferred.Declared = s.Declared
+		}
+	}
+	if slices.ContainsFunc(row.Sources, func(s catalogue.Source) bool { return s.Overruled }) {
+		return
+	}
+	if chosen := row.Wanted != 0 || row.Keep || row.Witness == catalogue.ByInstructor; !chosen {
+		otherLink := preferred.Link != "" && preferred.Link != row.Link
+		otherSum := preferred.Declared != row.SHA256 && (preferred.Declared != "" || row.Witness == catalogue.ByTemplate)
+		if otherLink {
+			row.Link, row.AskedBy = preferred.Link, ""
+		}
+		if otherLink || otherSum {
+			row.Facts = catalogue.Facts{}
+		}
+	}
+	if sum := preferred.Declared; sum != "" && (row.SHA256 == "" || row.SHA256 == sum && row.Witness == catalogue.ByMachine) {
+		row.SHA256, row.Witness = sum, catalogue.ByTemplate
+	}
+}
+
+// unanswered lists the links of a row whose file's size is not known yet.
+func unanswered(row catalogue.Model) (links []hub.Link) {
+	if row.Link != "" && row.Size == 0 {
+		links = append(links, hub.LinkOf(row))
+	}
+	for _, s := range row.ToCompare() {
+		if s.Link != "" && s.Size == 0 && !slices.Contains(links, sourceLink(s)) {
+			links = append(links, sourceLink(s))
+		}
+	}
+	return links
+}
+
+func sourceLink(s catalogue.Source) hub.Link { return hub.LinkOf(catalogue.Model{Link: s.Link}) }
+
+// look asks a link about its file. A template's link to a page stands for the file on that page.
+func (m *Models) look(ctx context.Context, row catalogue.Model, link hub.Link) catalogue.Facts {
+	if hub.IsPage(link.URL) && link != hub.LinkOf(row) {
+		if link.URL = m.fileOnPage(ctx, link, row.ID); link.URL == "" {
+			return catalogue.Facts{}
+		}
+	}
+	facts, _ := m.hub.Look(ctx, link) // whoever fetches it is told why
+	return facts
+}
+
+// learn stores what a link has answered, wherever the row was waiting for it.
+func learn(row *catalogue.Model, link hub.Link, facts catalogue.Facts) {
+	row.Sources = slices.Clone(row.Sources)
+	for i, s := range row.Sources {
+		if s.Size == 0 && sourceLink(s) == link {
+			row.Sources[i].Size, row.Sources[i].Found = facts.Size, facts.SHA256
+		}
+	}
+	if row.Size == 0 && hub.LinkOf(*row) == link {
+		row.Learn(facts)
+	}
+}
+
+// forgetFile clears what described only a removed file, so that the next file of its name is not held against it.
+// A template's model keeps its link, to be downloaded again.
+func forgetFile(row *catalogue.Model) {
+	if row.AskedBy == "" && len(row.Templates) > 0 && row.Link != "" {
+		return
+	}
+	row.Link, row.AskedBy, row.Facts, row.Sources = "", "", catalogue.Facts{}, slices.Clone(row.Sources)
+	for i := range row.Sources {
+		row.Sources[i].Overruled = false
+	}
+	setSources(row, row.Sources)
+}

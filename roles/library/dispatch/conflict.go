@@ -1,0 +1,86 @@
+package dispatch
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// conflict describes two files that claim a model's name, and the fix. Both are empty if there is only one.
+// Offline machines are left out: they run no jobs, and may never return.
+func (w World) conflict(row catalogue.Model, holdings []catalogue.Holding) (words, advice string) {
+	c := row.Conflict(slices.DeleteFunc(slices.Clone(holdings), func(h catalogue.Holding) bool { return w.Offline[h.Node] || w.Names[h.Node] == "" }))
+	var names []string
+	for _, n := range c.Nodes {
+		names = append(names, w.Names[n])
+	}
+	slices.Sort(names)
+	id, machines := row.String(), english.WordSeries(names, "and")
+	switch c.Kind {
+	case catalogue.BetweenTemplates:
+		if c.Templates[0] == c.Templates[1] {
+			return fmt.Sprintf("the template %s uses this name for two different files", c.Templates[0]), cure.RenameOrChoose.Say(id)
+		}
+		return fmt.Sprintf("the templates %s and %s use this name for different files", c.Templates[0], c.Templates[1]), cure.RenameOrChoose.Say(id)
+	case catalogue.WithinTemplate:
+		return fmt.Sprintf("the checksum in the template %s doesn't match the file at its link", c.Templates[0]), cure.CorrectTemplate.Say(id)
+	case catalogue.WithCatalogue:
+		return fmt.Sprintf("the template %s expects a different file from the one the workshop uses", c.Templates[0]), cure.RenameOrChoose.Say(id)
+	case catalogue.WithCopy:
+		if row.Link == "" && !row.Kept {
+			return "the copy on " + machines + " is not the expected file", cure.LinkOrAccept.Say(id, id)
+		}
+		return "the copy on " + machines + " is not the expected file", cure.FetchOrAccept.Say(id, id)
+	case catalogue.BetweenMachines:
+		return machines + " have different files with this name", cure.CompareCopies.Say(id, id)
+	}
+	return "", ""
+}
+
+// markConflict makes sure that neither a model in conflict nor any of its copies is called verified.
+func markConflict(m *status.Model, words, advice string) {
+	for i := range m.Copies {
+		if c := &m.Copies[i]; c.State == status.ModelVerified || c.State == status.ModelUnverified {
+			c.State, c.Words = status.ModelConflict, "available, but another file has the same name"
+		}
+	}
+	m.Conflict = words
+	if m.State == status.ModelVerified || m.State == status.ModelUnverified || m.State == status.ModelMissing {
+		m.State, m.Words, m.Cure = status.ModelConflict, words, advice
+	}
+}
+
+// Conflicts has one problem for each name that two files claim. It is a failure if a template requires the model.
+func Conflicts(w World) (out []status.Problem) {
+	// A model that only machines know has no row. Grouping the copies first keeps this linear.
+	held := map[catalogue.ID][]catalogue.Holding{}
+	for _, h := range w.Holdings() {
+		for i, c := range h.Copies {
+			held[c.ID] = append(held[c.ID], catalogue.Holding{Node: h.Node, Copies: h.Copies[i : i+1]})
+		}
+	}
+	add := func(row catalogue.Model) {
+		if words, advice := w.conflict(row, held[row.ID]); words != "" {
+			p := status.Problem{Level: status.Warn, Short: status.ModelNameConflict, What: fmt.Sprintf("conflict over %s: %s", row.String(), words), Cure: advice}
+			if len(row.RequiredBy()) > 0 {
+				p.Level = status.Fail
+			}
+			out = append(out, p)
+		}
+		delete(held, row.ID)
+	}
+	for _, row := range w.Models() {
+		add(row)
+	}
+	for id := range held {
+		add(catalogue.Model{ID: id})
+	}
+	slices.SortFunc(out, func(a, b status.Problem) int { return strings.Compare(a.What, b.What) })
+	return out
+}
