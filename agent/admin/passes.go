@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -81,9 +82,7 @@ func (a *API) givePass(kind status.PassKind) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		life, err := UsualLife(kind), error(nil)
 		if text := r.URL.Query().Get("ttl"); text != "" {
-			if life, err = time.ParseDuration(text); err != nil {
-				err = cluster.Errorf(cluster.Invalid, "--ttl takes a duration such as 24h")
-			}
+			life, err = typed.Duration(text, 0)
 		}
 		var p Pass
 		if err == nil {

@@ -151,6 +151,9 @@ type backupVerify struct {
 }
 
 func (v *backupVerify) Run(ctx context.Context, c *client, zone cluster.TimeZone) error {
+	if err := backups.CheckTime(v.Name); err != nil {
+		return err
+	}
 	v.Name = backups.ResolveTime(v.Name, zone)
 	var out backups.BackupCheck
 	if err := c.patient().post(ctx, "/api/backup/verify", nil, backupAsked{Name: v.Name, Place: v.At}, &out); err != nil {

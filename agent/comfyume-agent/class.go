@@ -2,16 +2,14 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"math"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
-	"github.com/dustin/go-humanize"
+	"github.com/ahelme/comfyume/ui/screen"
 )
 
 type queueClass struct {
@@ -29,8 +27,8 @@ func (q *queueClass) Run(ctx context.Context, c *client) error {
 				return err
 			}
 		case q.What != "":
-			if act.N, err = strconv.ParseInt(q.What, 10, 64); err != nil {
-				return &exit{exitUsage, fmt.Sprintf("%q is not a valid number of jobs", q.What)}
+			if act.N, err = typed.Count(q.What); err != nil {
+				return &exit{exitUsage, err.Error()}
 			}
 		}
 		if err := c.act(ctx, act); err != nil {
@@ -58,13 +56,13 @@ func displayClassMode(text string) string {
 	return text
 }
 
-// clockTime reads HH:MM as the next such time in the workshop's zone.
+// clockTime reads a time of day as the next such time in the workshop's zone.
 func clockTime(ctx context.Context, c *client, s string) (int64, error) {
 	v, err := c.view(ctx)
 	if err != nil {
 		return 0, err
 	}
-	at, err := v.TimeZone().Next(s, time.Now())
+	at, err := typed.Next(s, v.TimeZone(), time.Now())
 	if err != nil {
 		return 0, &exit{exitUsage, err.Error()}
 	}
@@ -75,7 +73,7 @@ type queueQuota struct {
 	User    string `arg:"" optional:"" help:"Username. Omit it to set the default for participants without their own limits. Setting all of a user's limits to 0 restores the default."`
 	Queued  int64  `placeholder:"N" help:"Maximum jobs waiting or running; further jobs are rejected. 0 means no limit."`
 	Running int64  `placeholder:"N" help:"Maximum jobs running at the same time. 0 means no limit."`
-	Minutes int64  `name:"gpu-minutes" placeholder:"N" help:"Maximum GPU minutes per 24 hours. 0 means no limit."`
+	Minutes int64  `name:"gpu-minutes" type:"minutes" placeholder:"N" help:"Maximum GPU minutes per 24 hours. 0 means no limit."`
 	Disk    string `placeholder:"SIZE" help:"Storage quota, e.g. 20GB, or 0 to remove it. Used alone, this flag leaves the other limits unchanged. Otherwise, omitted limits are reset to 0."`
 }
 
@@ -85,15 +83,15 @@ func (q *queueQuota) Run(ctx context.Context, c *client) error {
 		who = "default limits"
 	}
 	if q.Disk != "" {
-		bytes, err := humanize.ParseBytes(q.Disk)
-		if err != nil || bytes > math.MaxInt64 {
-			return &exit{exitUsage, fmt.Sprintf("%q is not a valid size: use a value such as 20GB", q.Disk)}
+		bytes, err := typed.SizeOrBytes(q.Disk)
+		if err != nil {
+			return &exit{exitUsage, err.Error()}
 		}
-		if err := c.act(ctx, status.Action{Verb: status.SetDisk, User: cluster.User(q.User), Bytes: int64(bytes)}); err != nil { //nolint:gosec // bounded above
+		if err := c.act(ctx, status.Action{Verb: status.SetDisk, User: cluster.User(q.User), Bytes: bytes}); err != nil {
 			return err
 		}
 		if q.Queued+q.Running+q.Minutes == 0 {
-			return c.told(q, "%s: storage quota %s (0 = not set)", who, humanize.Bytes(bytes))
+			return c.told(q, "%s: storage quota %s (0 = not set)", who, screen.Size(bytes))
 		}
 	}
 	if err := c.act(ctx, status.Action{Verb: status.SetQuota, User: cluster.User(q.User), Queued: q.Queued, N: q.Running, Minutes: q.Minutes}); err != nil {

@@ -143,7 +143,7 @@ func newParser(g *grammar, options ...kong.Option) (*kong.Kong, error) {
 		kong.Name(program),
 		kong.Help(printHelp),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoAppSummary: true}),
-	}, options...)...)
+	}, append(valueMappers(), options...)...)...)
 }
 
 // dispatch parses the arguments and runs what they ask for.

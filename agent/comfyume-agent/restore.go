@@ -31,6 +31,9 @@ func (r *backupRestore) Run(ctx context.Context, t *terminal, g *grammar) error 
 	if err != nil {
 		return err
 	}
+	if err := backups.CheckTime(r.Name); err != nil {
+		return err
+	}
 	c, err := connect(t, g)
 	r.resolveTime(ctx, t, c)
 	if r.Plain != "" {

@@ -12,8 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/sitename"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
@@ -196,7 +195,7 @@ func (v *Values) Config() (Config, error) {
 		IdleAfter: must(parseDuration(v.Text("idle-after"))), IdleHook: v.Text("idle-hook"), DeadManAfter: must(parseDuration(v.Text("dead-man-after"))),
 		DeadManHook: v.Text("dead-man-hook"), SpotNotice: v.Text("spot-notice"),
 		BackupEvery: must(parseDuration(v.Text("backup-every"))), DrillEvery: must(parseDuration(v.Text("drill-every"))), Given: Secret(v.Lines()), Shown: v.Shown(),
-		VerifyEvery:   must(parseDuration(v.Text("verify-every"))),
+		VerifyEvery:   must(optionalDuration(v.Text("verify-every"))),
 		RetainOutputs: must(optionalDuration(v.Text("retain-outputs"))), RetainTemp: must(parseDuration(v.Text("retain-temp"))),
 		RetainTrash: must(parseDuration(v.Text("retain-trash"))), RetainDamaged: must(parseDuration(v.Text("retain-damaged"))),
 		ProbeListen: v.Text("probe-listen"), Wake: v.Text("wake"), WakeReplicas: int(must(parseNumber(v.Text("wake-replicas")))), WakeToken: Secret(v.Text("wake-token")),
@@ -399,36 +398,33 @@ func parseSwitch(s string) (bool, error) {
 }
 
 func parseNumber(s string) (uint64, error) {
-	n, err := strconv.ParseUint(s, 10, 31)
-	if err != nil {
-		return 0, errors.New("use a whole number of 0 or more")
-	}
-	return n, nil
+	n, err := typed.Count(s)
+	return uint64(n), err //nolint:gosec // never negative
 }
 
-// optionalDuration is 0 when nobody says.
+// optionalDuration is 0 if s is empty or zero.
 func optionalDuration(s string) (time.Duration, error) {
 	if s == "" {
 		return 0, nil
 	}
-	return parseDuration(s)
+	return typed.Duration(s, 0)
 }
 
 func parseDuration(s string) (time.Duration, error) {
-	d, err := time.ParseDuration(s)
-	if err != nil || d <= 0 {
-		return 0, errors.New("use a duration such as 30s or 2m")
+	d, err := typed.Duration(s, 0)
+	if err == nil && d == 0 {
+		err = errors.New("use a duration greater than zero, such as 30s or 2m")
 	}
-	return d, nil
+	return d, err
 }
 
-// ParseSize reads a number of bytes.
+// ParseSize reads a number of bytes greater than zero.
 func ParseSize(s string) (int64, error) {
-	n, err := humanize.ParseBytes(s)
-	if err != nil || n == 0 || n > 1<<50 {
-		return 0, errors.New("use a size such as 64MiB or 10GB")
+	n, err := typed.StartupSize(s)
+	if err == nil && n == 0 {
+		err = errors.New("use a size greater than zero, such as 64MiB or 10GB")
 	}
-	return int64(n), nil
+	return n, err
 }
 
 func parseList(s string) []string {

@@ -353,7 +353,11 @@ func (s Setting) Check(v Value) error {
 	case Number:
 		_, err = parseNumber(v.Text)
 	case Duration:
-		_, err = parseDuration(v.Text)
+		if s.Name == "verify-every" || s.Name == "retain-outputs" { // 0 means never, or forever
+			_, err = optionalDuration(v.Text)
+		} else {
+			_, err = parseDuration(v.Text)
+		}
 	case Size:
 		_, err = ParseSize(v.Text)
 	case Text, Path, List:

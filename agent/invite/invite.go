@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/site"
@@ -103,9 +104,11 @@ func (d *Desk) serveKey(w http.ResponseWriter, r *http.Request) {
 
 // check reports why no machine can be invited now, or returns the parsed lifetime of its key.
 func (d *Desk) check(lifetime string) (time.Duration, error) {
-	ttl, err := time.ParseDuration(cmp.Or(lifetime, "24h"))
+	ttl, err := typed.Duration(cmp.Or(lifetime, "24h"), 0)
 	switch {
-	case err != nil || ttl <= 0:
+	case err != nil:
+		return 0, err
+	case ttl == 0:
 		return 0, cluster.Errorf(cluster.Invalid, "--ttl takes a duration such as 24h")
 	case d.Config.Dev:
 		return 0, cluster.Errorf(cluster.Conflict, "machines cannot join a workshop started with --dev; restart it without --dev, either on a tailnet or with --network=loopback")
@@ -204,6 +207,16 @@ func (s *script) set(layers ...map[string]string) error {
 	}
 	for _, layer := range layers {
 		for name, value := range layer {
+			if name == "gpu-price" && value != "" { // the script holds only ASCII, and may start an older build
+				price, err := typed.Price(value, typed.Currencies{})
+				if err != nil {
+					return err
+				}
+				if !plainPrice.MatchString(value) {
+					value = price.String()
+				}
+			}
+			value = strings.ReplaceAll(value, "\u00a0", " ")
 			known := slices.ContainsFunc(config.Settings(), func(s config.Setting) bool { return s.Name == name && !s.Secret })
 			if !known || slices.Contains([]string{"roles", "dev", "state-dir", "env-file"}, name) || !oneLine.MatchString(value) || config.WithoutPasswords(value) != value {
 				return cluster.Errorf(cluster.Invalid, "The setting %.40q can't be included in a setup script. You can use any agent flag except roles, dev, state-dir and env-file. Values must be plain ASCII and can't contain passwords or other secrets.", name)
@@ -225,6 +238,8 @@ func (s *script) set(layers ...map[string]string) error {
 	}
 	return err
 }
+
+var plainPrice = regexp.MustCompile(`^\d+(\.\d+)? [A-Z]{3}$`)
 
 func (s *script) text() (string, error) {
 	var b strings.Builder

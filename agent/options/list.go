@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/state"
 )
@@ -46,9 +47,9 @@ func option(key string, read func(string) (string, error)) func(context.Context,
 // rows are the settings in the order in which a person wants them.
 func (o *Options) rows() []row {
 	all := o.settings().Quota("")
-	quota := func(set func(*state.Quota, int64)) func(context.Context, string) (cluster.Command, error) {
+	quota := func(read func(string) (int64, error), set func(*state.Quota, int64)) func(context.Context, string) (cluster.Command, error) {
 		return func(_ context.Context, text string) (cluster.Command, error) {
-			n, err := number(text)
+			n, err := read(text)
 			next := state.Quota{Queued: all.Queued, Running: all.Running, Minutes: all.Minutes}
 			set(&next, n)
 			return &state.SetQuota{Quota: next}, err
@@ -63,15 +64,15 @@ func (o *Options) rows() []row {
 		}, false},
 		{Setting{Key: keyFirst, Title: "Default template", Kind: "choice", Choices: o.choices(), Value: o.FirstTemplate(), Automatic: o.automaticFirst(), Help: "The template that opens on a participant's first visit."}, option(keyFirst, o.first), false},
 
-		{Setting{Key: "queued", Title: "Queued jobs per participant", Kind: "number", Value: limit(all.Queued), Help: "0 means no limit. A limit set for an individual participant overrides this."}, quota(func(q *state.Quota, n int64) { q.Queued = n }), true},
-		{Setting{Key: "running", Title: "Running jobs per participant", Kind: "number", Value: limit(all.Running), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Running = n }), true},
-		{Setting{Key: "gpu-minutes", Title: "GPU minutes per participant (24 hours)", Kind: "number", Value: limit(all.Minutes), Help: "0 means no limit."}, quota(func(q *state.Quota, n int64) { q.Minutes = n }), true},
-		{Setting{Key: "disk", Title: "Storage quota per participant (GB)", Kind: "number", Value: strconv.FormatFloat(float64(all.Bytes/1e7)/100, 'f', -1, 64), Help: "0 means no limit."}, func(_ context.Context, text string) (cluster.Command, error) {
+		{Setting{Key: "queued", Title: "Queued jobs per participant", Kind: "number", Value: limit(all.Queued), Help: "0 means no limit. A limit set for an individual participant overrides this."}, quota(typed.Count, func(q *state.Quota, n int64) { q.Queued = n }), true},
+		{Setting{Key: "running", Title: "Running jobs per participant", Kind: "number", Value: limit(all.Running), Help: "0 means no limit."}, quota(typed.Count, func(q *state.Quota, n int64) { q.Running = n }), true},
+		{Setting{Key: "gpu-minutes", Title: "GPU minutes per participant (24 hours)", Kind: "number", Value: limit(all.Minutes), Help: "0 means no limit."}, quota(typed.Minutes, func(q *state.Quota, n int64) { q.Minutes = n }), true},
+		{Setting{Key: "disk", Title: "Storage quota per participant (GB)", Kind: "number", Value: typed.Decimal(all.Bytes, typed.GB), Help: "0 means no limit."}, func(_ context.Context, text string) (cluster.Command, error) {
 			n, err := gigabytes(text)
 			return &state.SetDisk{Bytes: n}, err
 		}, true},
 		{Setting{Key: keyWaiting, Title: "Maximum queue length", Kind: "number", Value: strconv.FormatUint(o.MaxWaiting(), 10), Help: "0 means no limit."}, option(keyWaiting, func(text string) (string, error) {
-			n, err := number(text)
+			n, err := typed.Count(text)
 			return limit(n), err
 		}), false},
 

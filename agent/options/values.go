@@ -9,8 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/sitename"
 	"github.com/ahelme/comfyume/cluster"
 )
@@ -40,27 +39,15 @@ func invalid(format string, args ...any) error {
 	return cluster.Errorf(cluster.Invalid, format, args...)
 }
 
-// number reads a whole number.
-func number(text string) (int64, error) {
-	n, err := strconv.ParseInt(text, 10, 32)
-	if err != nil || n < 0 {
-		return 0, invalid("%q is not a valid number. Enter a whole number such as 20, or 0 for no limit.", text)
-	}
-	return n, nil
-}
+const day = typed.Day
 
-const day = 24 * time.Hour
-
-// days reads a number of days, or a time as the command line has it.
+// days reads a duration to the minute. A number alone counts in days.
 func days(text string) (time.Duration, error) {
-	bare := strings.TrimSpace(strings.TrimSuffix(strings.TrimSuffix(strings.TrimSuffix(text, "s"), "day"), "d"))
-	if n, err := strconv.ParseFloat(bare, 64); err == nil && n >= 0 && n <= 10_000 {
-		return time.Duration(n*24*60) * time.Minute, nil
+	d, err := typed.Duration(text, day)
+	if d >= time.Minute { // less must not round to 0, which means forever
+		d = d.Round(time.Minute)
 	}
-	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
-		return d, nil
-	}
-	return 0, invalid("%q is not a number of days. Enter a number such as 30.", text)
+	return d, err
 }
 
 // inDays is a time as people read it.
@@ -92,17 +79,8 @@ func keepTemp(text string) (string, error) {
 	return written(d), err
 }
 
-// gigabytes reads a size: a bare number is one of GB.
-func gigabytes(text string) (int64, error) {
-	if n, err := strconv.ParseFloat(text, 64); err == nil {
-		text = fmt.Sprintf("%f GB", n)
-	}
-	n, err := humanize.ParseBytes(text)
-	if err != nil || n > 1<<50 {
-		return 0, invalid("%q is not a valid size. Enter a number of GB such as 50, or 0 for no limit.", text)
-	}
-	return int64(n), nil
-}
+// gigabytes reads a size. A number alone counts in GB.
+func gigabytes(text string) (int64, error) { return typed.Size(text, typed.GB) }
 
 // webName takes a name, also out of an address.
 func (o *Options) webName(text string) (string, error) {

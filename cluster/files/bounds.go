@@ -73,7 +73,7 @@ func (t *Table) docFits(c *PutDoc) error {
 		with -= old.Size
 	}
 	if with > MaxDocsBytes && with > have {
-		return cluster.Errorf(cluster.Quota, "Couldn't save: your workflows and documents would use %s, and the limit is %s. Delete some and try again.", gigabytes(with), gigabytes(MaxDocsBytes))
+		return cluster.Errorf(cluster.Quota, "Couldn't save: your workflows and documents would be %s over the limit of %s. Delete some and try again.", gigabytes(with-MaxDocsBytes), gigabytes(MaxDocsBytes))
 	}
 	return nil
 }

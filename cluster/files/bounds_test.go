@@ -27,6 +27,9 @@ func TestDocumentsFit(t *testing.T) {
 			t.Errorf("%d bytes more where there is room for 10: %q", size, got)
 		}
 	}
+	if err := table.Fits(&files.PutDoc{User: "ann", Path: "more", Size: 2010}); err == nil || !strings.Contains(err.Error(), "2 kB over the limit of 1.0 GB") {
+		t.Errorf("the refusal does not say how much is too much: %v", err)
+	}
 	if err := table.Fits(&files.PutDoc{User: "ann", Path: "large", Size: files.MaxDocsBytes - 11}); err != nil {
 		t.Errorf("in the place of a larger one: %v", err)
 	}

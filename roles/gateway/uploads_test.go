@@ -69,6 +69,9 @@ func TestUnfinishedUploadsAreBoundedAndGo(t *testing.T) {
 	for body, status := range map[string]int{`{"name":"..","size":1}`: 400, `{"name":"a"}`: 400, `{"name":"a","size":9000000000000000000}`: 413} {
 		w.post(ann, "/workshop/uploads", body).want(t, status)
 	}
+	if a := w.post(ann, "/workshop/uploads", `{"name":"a","size":11000000000}`); !strings.Contains(a.body, "upload limit of 10 GB") {
+		t.Errorf("the refusal does not name the limit: %s", a.body)
+	}
 	var id string
 	for i := range uploads.MaxUnfinished {
 		id = w.beginUpload(ann, fmt.Sprint(i), 1).ID

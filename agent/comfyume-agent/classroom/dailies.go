@@ -4,10 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -28,7 +27,11 @@ func (d *dailies) Run(ctx context.Context, a Agent, v status.View) (err error) {
 	}
 	var n status.Night
 	if !d.Stop {
-		if n, err = d.night(now, was.Night, zone); err != nil {
+		var currencies []string
+		for _, machine := range v.Nodes {
+			currencies = append(currencies, machine.Currency)
+		}
+		if n, err = d.night(now, was.Night, zone, currencies...); err != nil {
 			return err
 		}
 	}
@@ -40,40 +43,35 @@ func (d *dailies) Run(ctx context.Context, a Agent, v status.View) (err error) {
 
 // night reads the flags. While a night is open, hours that include the present mean that night,
 // not the next.
-func (d *dailies) night(from time.Time, current status.Night, zone cluster.TimeZone) (n status.Night, err error) {
+func (d *dailies) night(from time.Time, current status.Night, zone cluster.TimeZone, currencies ...string) (n status.Night, err error) {
 	if d.Until == "" {
 		return n, errors.New("specify an end time for overnight renders, e.g. --until 07:00")
 	}
 	if d.From != "" {
-		start, err := zone.Next(d.From, from)
+		start, err := typed.Next(d.From, zone, from)
 		if err != nil {
 			return n, err
 		}
-		end, err := zone.Next(d.Until, from)
+		end, err := typed.Next(d.Until, zone, from)
 		open := current.From <= from.UnixMilli() && from.UnixMilli() < current.Until
 		if err != nil || !open || end.After(start) {
 			from = start
 		}
 	}
-	until, err := zone.Next(d.Until, from)
+	until, err := typed.Next(d.Until, zone, from)
 	if err != nil {
 		return n, err
 	}
 	n.From, n.Until = from.UnixMilli(), until.UnixMilli()
-	if span, err := time.ParseDuration(d.Budget); err == nil {
-		n.Budget = span.Milliseconds()
-	} else if money, err := config.ParsePrice(strings.ToUpper(d.Budget)); err == nil {
-		n.Budget, n.Currency = money.Hour, money.Currency
+	if d.Budget != "" {
+		n.Budget, n.Currency, err = typed.Budget(d.Budget, typed.Currencies{InUse: currencies}, 0)
 	}
-	if d.Budget != "" && n.Budget <= 0 {
-		return n, fmt.Errorf(`%q is not a valid budget: use an amount such as "20 EUR", or GPU time such as 90m`, d.Budget)
-	}
-	return n, nil
+	return n, err
 }
 
 // NextTime is the first moment after another at which the clock shows a time such as 17:30.
 func NextTime(clock string, after time.Time) (time.Time, error) {
-	return cluster.TimeZone{}.Or(after.Location()).Next(clock, after)
+	return typed.Next(clock, cluster.TimeZone{}.Or(after.Location()), after)
 }
 
 func hours(n status.Night, now time.Time, zone cluster.TimeZone) string {

@@ -218,7 +218,7 @@ func (v *verify) Run(ctx context.Context, a Agent, p Progress) error {
 type settings struct {
 	Country *string `placeholder:"CODE" help:"Two-letter code of the workshop's country, e.g. AU."`
 	Purpose *string `enum:"commercial,non-commercial" placeholder:"WORD" help:"Intended use of the workshop's results: commercial or non-commercial."`
-	Limit   *uint16 `placeholder:"MB" help:"Download speed limit per machine, in MB/s. 0 means no limit."`
+	Limit   *int64  `type:"speed" placeholder:"MB" help:"Download speed limit per machine, in MB/s. 0 means no limit."`
 }
 
 // Run changes what is given.
@@ -230,7 +230,7 @@ func (s *settings) Run(ctx context.Context, a Agent) error {
 		t.Commercial = *s.Purpose == "commercial"
 	}
 	if s.Limit != nil {
-		t.Rate = int64(*s.Limit) * 1e6
+		t.Rate = *s.Limit
 	}
 	if err == nil && t != all.Terms {
 		all, err = do(ctx, a, status.ModelAction{Verb: "terms", Terms: t})

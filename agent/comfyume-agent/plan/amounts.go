@@ -43,9 +43,13 @@ type rate struct {
 
 // Run sets it.
 func (c *rate) Run(ctx context.Context, a Agent) error {
-	amount := strings.Join(c.Amount, " ")
-	if amount == "none" {
-		amount = ""
+	return tell(ctx, a, status.Order{Verb: "cost/rate", Amount: amountOrNone(c.Amount), Name: strings.ToUpper(c.From)})
+}
+
+// amountOrNone joins the arguments that make up an amount. The word "none" becomes "".
+func amountOrNone(words []string) string {
+	if amount := strings.Join(words, " "); !strings.EqualFold(amount, "none") {
+		return amount
 	}
-	return tell(ctx, a, status.Order{Verb: "cost/rate", Amount: amount, Name: strings.ToUpper(c.From)})
+	return ""
 }

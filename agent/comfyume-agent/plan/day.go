@@ -3,13 +3,12 @@ package plan
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -37,14 +36,8 @@ type When struct {
 }
 
 func (w When) millis(zone cluster.TimeZone) (int64, error) {
-	if i := slices.Index([]string{"today", "tomorrow"}, w.Day); i >= 0 {
-		w.Day = zone.StartOfDay(time.Now(), i).Format(time.DateOnly)
-	}
-	t, err := zone.Parse("2006-01-02 15:04", w.Day+" "+w.Time)
-	if err != nil {
-		return 0, errors.New("invalid day or time: use today, tomorrow or a date such as 2027-01-18, and a time such as 09:00")
-	}
-	return t.UnixMilli(), nil
+	t, err := typed.Moment(w.Day, w.Time, zone, time.Now())
+	return t.UnixMilli(), err
 }
 
 func clock(zone cluster.TimeZone, millis int64) string {
@@ -196,7 +189,7 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 
 // Run sets it.
 func (c *budget) Run(ctx context.Context, a Agent, v status.View) (err error) {
-	o := status.Order{Verb: "cost/budget", Amount: strings.TrimPrefix(strings.Join(c.Amount, " "), "none")}
+	o := status.Order{Verb: "cost/budget", Amount: amountOrNone(c.Amount)}
 	if c.Since != "" {
 		if o.At, err = (When{c.Since, "00:00"}).millis(v.TimeZone()); err != nil {
 			return err

@@ -36,7 +36,7 @@ type (
 		Types      []string `placeholder:"TYPE" help:"Machine types from 'rent types', in order of preference. If one is sold out, the next is used."`
 		Spot       *bool    `help:"Rent spot machines, which cost less but can be reclaimed without notice. Use --spot=false to turn this off."`
 		Volume     *string  `placeholder:"NAME" help:"Shared volume to mount on each machine. Machines are rented in the same location as the volume."`
-		Disk       *int64   `placeholder:"GB" help:"Size of each machine's OS volume."`
+		Disk       *int64   `type:"gigabytes" placeholder:"GB" help:"Size of each machine's OS volume."`
 		Deployment string   `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances."`
 		Set        []string `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Can be repeated. Use --set= to clear these settings."`
 	}

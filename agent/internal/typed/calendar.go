@@ -15,8 +15,9 @@ var (
 	clockKind = kind{"time", "a format such as 17:30 or 9am"}
 	dateKind  = kind{"date", "today, tomorrow or a date such as 2027-01-18"}
 
-	clockPattern = regexp.MustCompile(`^(\d\d?)(?:[:.h](\d\d)(?::00)?|(h))? ?(?:([ap])\.?m\.?)?$`)
-	fourDigits   = regexp.MustCompile(`^(\d\d)(\d\d)$`)
+	clockPattern  = regexp.MustCompile(`^(\d\d?)(?:[:.h](\d\d)(?::00)?|(h))? ?(?:([ap])\.?m\.?)?$`)
+	trailingClock = regexp.MustCompile(`(?i)^(.+?),? (?:at )?(\d\d?(?:[:.h]\d\d)? ?(?:[ap]\.?m\.?)?|noon)$`)
+	fourDigits    = regexp.MustCompile(`^(\d\d)(\d\d)$`)
 
 	yearFirst  = regexp.MustCompile(`^(\d{4})[-/.](\d\d?)[-/.](\d\d?)$`)
 	yearLast   = regexp.MustCompile(`^(\d\d?)([-/.]) ?(\d\d?)[-/.] ?(\d{4})$`)
@@ -86,6 +87,15 @@ func Moment(date, clock string, zone cluster.TimeZone, now time.Time) (time.Time
 		return time.Time{}, err
 	}
 	return zone.Parse("2006-01-02 15:04", date+" "+clock)
+}
+
+// DateTime reads a day that may be followed by a time of day, such as "yesterday 5 pm".
+func DateTime(text string, zone cluster.TimeZone, now time.Time) (time.Time, error) {
+	text = clean(text)
+	if m := trailingClock.FindStringSubmatch(text); m != nil {
+		return Moment(m[1], m[2], zone, now)
+	}
+	return Date(text, zone, now)
 }
 
 func isoDate(text string, zone cluster.TimeZone, now time.Time) (string, error) {

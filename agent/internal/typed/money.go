@@ -33,6 +33,7 @@ const (
 var (
 	amountKind   = kind{"amount", "an amount and a currency, such as 200 EUR"}
 	priceKind    = kind{"price", "an amount and a currency, such as 0.70 EUR"}
+	rateKind     = kind{"exchange rate", "an amount and a currency, such as 1.65 AUD"}
 	currencyKind = kind{"currency", "a three-letter code such as EUR"}
 
 	moneyPattern = regexp.MustCompile(`^([\pL\p{Sc} ]*)(` + numberPattern + `)([\pL\p{Sc} ]*)$`)
@@ -53,7 +54,12 @@ func Amount(text string, known Currencies) (Money, error) {
 	return amountKind.money(clean(text), known, refuseBoth)
 }
 
-// Price reads an hourly price or an exchange rate, such as 0,70 € or 1.345 USD/h. Providers bill
+// Rate reads an exchange rate, such as 1,65 AUD.
+func Rate(text string, known Currencies) (Money, error) {
+	return rateKind.money(clean(text), known, decimalPoint)
+}
+
+// Price reads an hourly price, such as 0,70 € or 1.345 USD/h. Providers bill
 // in US dollars, so $ means USD unless another dollar is in use.
 func Price(text string, known Currencies) (Money, error) { return price(text, known, decimalPoint) }
 

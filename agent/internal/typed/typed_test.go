@@ -33,11 +33,16 @@ var readers = map[string]func(string) (string, error){
 	"price":         func(s string) (string, error) { return show(Price(s, Currencies{})) },
 	"price in AUD":  func(s string) (string, error) { return show(Price(s, Currencies{InUse: []string{"AUD"}})) },
 	"startup price": func(s string) (string, error) { return show(StartupPrice(s)) },
+	"rate":          func(s string) (string, error) { return show(Rate(s, Currencies{Default: "AUD"})) },
 	"currency":      Currency,
 	"clock":         Clock,
 	"budget": func(s string) (string, error) {
 		n, currency, err := Budget(s, Currencies{}, 0)
 		return fmt.Sprint(n, currency), err
+	},
+	"date and time": func(s string) (string, error) {
+		at, err := DateTime(s, sydney, now)
+		return sydney.In(at).Format(time.DateTime), err
 	},
 	"date": func(s string) (string, error) {
 		at, err := Date(s, sydney, now)
@@ -60,9 +65,11 @@ func TestExamples(t *testing.T) {
 		"price":         {"0,70 €": "0.7 EUR", "€0.70": "0.7 EUR", "0.70 EUR/h": "0.7 EUR", "0.70 $/h": "0.7 USD", "£2 per hour": "2 GBP", "1.345 USD": "1.3450 USD", "1,345 EUR": "!ambiguous", "1.000 EUR": "!ambiguous", "5 EUR/day": "!not a valid", "0.1234567 EUR": "!six decimal"},
 		"price in AUD":  {"0.70 $/h": "!0.70 USD or 0.70 AUD"},
 		"startup price": {"1.000 EUR": "1 EUR", "0.70 €": "0.7 EUR", "0.70 $/H": "0.7 USD"},
+		"rate":          {"1,65": "1.65 AUD", "$1.652": "1.6520 AUD"},
 		"currency":      {"aud": "AUD", "€": "EUR", "$": "!USD or AUD"},
 		"budget":        {"90 min": "5400000", "4 hrs": "14400000", "20€": "20000000EUR", "20": "!no unit", "0 EUR": "!zero"},
 		"clock":         {"9am": "09:00", "12am": "00:00", "12 p.m.": "12:00", "5:30\u202fPM": "17:30", "17.30": "17:30", "17h30": "17:30", "0930": "09:30", "17": "17:00", "9:00": "09:00", "Noon": "12:00", "9": "!9am or 9pm", "2h": "!ambiguous", "17.5": "!not a valid", "24:00": "!not a valid", "13pm": "!not a valid"},
+		"date and time": {"Yesterday at 5 pm": "2027-01-17 17:00:00", "18.01.2027 17.30": "2027-01-18 17:30:00", "18 Jan 2027": "2027-01-18 00:00:00", "01/02/2027 9:00": "!ambiguous"},
 		"date":          {"Tomorrow": "2027-01-19", "today": "2027-01-18", "18.01.2027": "2027-01-18", "01.02.2027": "2027-02-01", "18/01/2027": "2027-01-18", "1/18/2027": "2027-01-18", "18th Jan 2027": "2027-01-18", "January 18, 2027": "2027-01-18", "01/02/2027": "!2027-02-01 for 1 February, or 2027-01-02 for 2 January", "2027-02-30": "!calendar", "18.01.27": "!not a valid"},
 	} {
 		for text, want := range cases {

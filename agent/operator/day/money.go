@@ -5,10 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -114,7 +113,6 @@ func (d *Money) rental(l operations.Ledger, m world.Machine, b bills) operations
 
 // Do sets the budget, the display rate, or a machine's price for all of its present rental.
 func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
-	amount, err := config.ParsePrice(strings.ToUpper(o.Amount))
 	ledger, midnight := d.Operations().Ledger, d.zoneOfDays(o).StartOfDay(time.Now(), 0).UnixMilli()
 	switch {
 	case o.Verb == "cost/budget":
@@ -123,9 +121,12 @@ func (d *Money) Do(ctx context.Context, o status.Order) (string, error) {
 		return d.setRate(ctx, o)
 	case o.Verb != "cost/price":
 		return "", world.Unknown(o)
-	case err != nil || o.Amount == "":
-		return "", errAmount
 	}
+	price, err := typed.Price(o.Amount, world.PriceCurrencies(ledger))
+	if err != nil {
+		return "", err
+	}
+	amount := jobs.Price{Hour: price.Micros, Currency: price.Currency}
 	m, err := reports.FindNode(d.Machines(), o.Name, func(m world.Machine) (string, cluster.NodeID) { return m.Name, m.ID })
 	if err != nil {
 		return "", err

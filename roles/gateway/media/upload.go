@@ -56,7 +56,7 @@ func (m *Store) readForm(c *web.Call, part string, fits func(*form) error) (*for
 		body = http.NoBody
 	}
 	f := &form{fields: map[string]string{}, part: part}
-	parts := multipart.NewReader(&limitedReader{r: body, left: m.cfg.MaxUpload}, params["boundary"])
+	parts := multipart.NewReader(&limitedReader{r: body, left: m.cfg.MaxUpload, limit: m.cfg.MaxUpload}, params["boundary"])
 	file, err := f.read(parts)
 	if err != nil {
 		return nil, uploadError(err)
@@ -112,14 +112,20 @@ func (f *form) read(parts *multipart.Reader) (file *multipart.Part, err error) {
 // ErrTooLarge refuses a file over MaxUpload.
 var ErrTooLarge = cluster.Errorf(cluster.TooLarge, "This file is over the workshop's upload limit. Ask your instructor if you need to use it.")
 
+// TooLarge is ErrTooLarge with the limit in its message.
+func TooLarge(limit int64) error {
+	return cluster.Errorf(cluster.TooLarge, "This file is over the workshop's upload limit of %s. Ask your instructor if you need to use it.", web.InBytes(limit))
+}
+
 type limitedReader struct {
-	r    io.Reader
-	left int64
+	r     io.Reader
+	left  int64
+	limit int64
 }
 
 func (l *limitedReader) Read(p []byte) (int, error) {
 	if l.left <= 0 {
-		return 0, ErrTooLarge
+		return 0, TooLarge(l.limit)
 	}
 	n, err := l.r.Read(p[:min(int64(len(p)), l.left)])
 	l.left -= int64(n)

@@ -100,7 +100,7 @@ func (d *Desk) begin(user cluster.User, s source) (u upload, err error) {
 	case s.Size <= 0:
 		return u, cluster.Errorf(cluster.Invalid, "This file is empty.")
 	case s.Size > d.Most:
-		return u, media.ErrTooLarge
+		return u, media.TooLarge(d.Most)
 	case len(all) >= MaxUnfinished:
 		return u, cluster.Errorf(cluster.Quota, "You have %d unfinished uploads. Finish or cancel one of them first.", len(all))
 	}

@@ -70,6 +70,9 @@ func TooLarge(limit int64) error {
 
 // InBytes writes a size for people.
 func InBytes(n int64) string {
+	if n >= 1e9 && n%1e9 == 0 {
+		return fmt.Sprintf("%d GB", n/1e9)
+	}
 	if n >= 1<<20 {
 		return fmt.Sprintf("%d MB", n>>20)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -108,8 +109,14 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	}
 	ledger, currency := c.Operations().Ledger, c.account.balance.Currency
 	given := ledger.Budget.Currency
-	if words := strings.Fields(strings.ToUpper(o.Amount)); len(words) > 0 {
-		given = words[len(words)-1]
+	if o.Amount != "" {
+		known := world.BudgetCurrencies(ledger)
+		known.InUse = append(known.InUse, currency)
+		amount, err := typed.Amount(o.Amount, known)
+		if err != nil {
+			return "", err
+		}
+		o.Amount, given = amount.String(), amount.Currency
 		if given == ledger.Display.Currency {
 			given = ledger.Display.From
 		}
