@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/internal/forms"
 	"github.com/ahelme/comfyume/agent/internal/startup"
 	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/invite"
@@ -171,7 +172,11 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 		return nil, err
 	}
 	a.admin.Shown = a.options.Shown
-	board := ui.Handler(source, a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
+	dialogs := &forms.Service{View: source.View, Act: source.Do, Order: a.operator.Do, Models: a.models.Do}
+	if a.node.Core != nil {
+		dialogs.Settings = a.node.Core.Machine.Settings
+	}
+	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
 		a.operator.Room(), a.invites.Room(), doctor.RoomWithGateway(&a.cfg, a.node, source.View, a.gatewayForDoctor()), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeView(a.node.Server, source)

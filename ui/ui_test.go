@@ -3,6 +3,7 @@ package ui_test
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"io/fs"
@@ -503,8 +504,9 @@ func TestEveryVerbHasAButton(t *testing.T) {
 			t.Errorf("the page asks for %q, which nobody knows", m[1])
 		}
 	}
+	sentByForm := map[status.Verb]string{status.SetQuota: `form: "limits"`, status.SetDisk: `form: "limits"`}
 	for _, v := range status.Verbs() {
-		if !strings.Contains(asks.String(), `"`+string(v)+`"`) {
+		if !strings.Contains(asks.String(), cmp.Or(sentByForm[v], `"`+string(v)+`"`)) {
 			t.Errorf("no button asks for %q", v)
 		}
 	}

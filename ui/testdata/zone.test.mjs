@@ -26,30 +26,9 @@ test("times are the browser's until the workshop has a zone", () => {
   assert.equal(zone.clockWithZone(ms), "10:42 New York time");
 });
 
-test("typed times follow daylight saving", () => {
+test("a calendar date is the same in every zone", () => {
   zone.setZone("Australia/Sydney");
-  for (const [after, time, want] of [
-    ["2026-12-25T22:38:00+11:00", "22:42", "2026-12-25T22:42:00+11:00"],
-    ["2026-12-25T22:42:00+11:00", "22:42", "2026-12-26T22:42:00+11:00"],
-    ["2026-10-03T18:00:00+10:00", "07:00", "2026-10-04T07:00:00+11:00"],
-    ["2027-04-03T18:00:00+11:00", "07:00", "2027-04-04T07:00:00+10:00"],
-    ["2026-10-03T18:00:00+10:00", "02:30", "2026-10-04T03:00:00+11:00"], // skipped
-    ["2027-04-03T18:00:00+11:00", "02:30", "2027-04-04T02:30:00+11:00"], // the first of two
-    ["2027-04-04T02:45:00+11:00", "02:30", "2027-04-04T02:30:00+10:00"], // the second
-  ]) assert.equal(zone.nextTime(time, at(after)), at(want), `${time} after ${after}`);
-  assert.equal(zone.parseTime("2027-01-18"), at("2027-01-18T00:00:00+11:00"));
-  assert.ok([zone.parseTime("", "09:00"), zone.nextTime("", 0)].every(Number.isNaN));
-});
-
-test("every time that is shown can be typed back", () => {
-  for (const name of ["", "Australia/Sydney", "Australia/Lord_Howe", "Pacific/Chatham", "America/Santiago"]) {
-    zone.setZone(name);
-    for (const start of ["2027-03-13", "2027-04-03", "2027-09-04", "2027-09-25", "2027-10-02", "2027-11-06"]) {
-      for (let ms = at(start); ms < at(start) + 48 * 60 * minute; ms += 17 * minute) {
-        assert.equal(zone.nextTime(zone.clock(ms), ms - minute), ms, `${name} ${new Date(ms).toISOString()}`);
-      }
-    }
-  }
+  assert.equal(zone.dayOfDate("2027-01-18"), "18 January");
 });
 
 test("the bar shows the scheduler's estimate, not the end of the queue", () => {

@@ -84,6 +84,7 @@ func TestModelsOnThePages(t *testing.T) {
 		board.Text(`String(document.querySelector('[aria-label="` + label + `"]').click())`)
 	}
 	board.Click("^Download settings$")
+	wait(board, `dialog [name="country"]`)
 	board.Type("de" + kb.Tab + " " + kb.Tab + "1" + kb.Enter)
 	board.WaitText("this workshop is set to commercial use")
 	push("Download for text_to_image")

@@ -80,6 +80,7 @@ func TestTheEveningBefore(t *testing.T) {
 	board.Click("^Add to timetable$")
 	board.WaitText("Wind down: only jobs")
 	press("Set budget")
+	wait(board, `dialog [name="amount"]`)
 	board.Type("200" + kb.Enter)
 	board.WaitText("Budget of €200.00")
 	press("Rehearse")

@@ -12,14 +12,22 @@ let turn = 0, changed = () => {};
 /** zone is this browser's offset in seconds. Costs are split into days by it until the workshop has a time zone. */
 const zone = () => browserOffset(Date.now()) / 1000;
 
+let follower = null;
+
+/** refreshPlan reads the plan again if a page shows it. */
+export async function refreshPlan() {
+  if (!follower?.isConnected) return;
+  const [why, said] = view.head.readonly ? [view.head.readonly] : await get(`api/plan?zone=${zone()}`);
+  [unknown, plan] = [why, why ? null : said];
+  changed();
+}
+
 /** followPlan calls draw after each look, as long as an element is in the page. */
 export async function followPlan(element, draw) {
+  follower = element;
   changed = () => element.isConnected && draw();
   for (const mine = ++turn; mine === turn && element.isConnected; await new Promise((done) => setTimeout(done, 1500))) {
-    if (document.hidden) continue;
-    const [why, said] = view.head.readonly ? [view.head.readonly] : await get(`api/plan?zone=${zone()}`);
-    [unknown, plan] = [why, why ? null : said];
-    changed();
+    if (!document.hidden) await refreshPlan();
   }
 }
 

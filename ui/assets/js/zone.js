@@ -1,5 +1,5 @@
-// The workshop's time zone, in which every page shows and reads times. Until the instructor sets
-// one, pages use the browser's. No other module may format or parse a local time.
+// The workshop's time zone, in which every page shows times. Until the instructor sets
+// one, pages use the browser's. No other module may format a local time. The server reads typed ones.
 
 const minute = 60_000;
 const dayLength = 86_400_000;
@@ -65,30 +65,8 @@ export const daysBetween = (from, to) => Math.floor(wallClock(to).getTime() / da
 /** @type {(date: string, days: number) => string} A date such as 2027-01-18, some days later. */
 export const addDays = (date, days) => new Date(Date.parse(date) + days * dayLength).toISOString().slice(0, 10);
 
-/**
- * Finds the moments at which the workshop's clocks show a date and time. There are two when
- * daylight saving ends. A time that is skipped when it starts gives the moment of the change.
- * @param {string} date Such as 2027-01-18.
- * @param {string} time Such as 17:30.
- * @returns {number[]} In ascending order; empty if the text is not a date and time.
- */
-function occurrences(date, time) {
-  const wall = Date.parse(`${date}T${time}Z`);
-  if (Number.isNaN(wall)) return [];
-  const candidates = [wall - offset(wall - dayLength), wall - offset(wall + dayLength)];
-  const found = candidates.filter((ms) => ms + offset(ms) === wall);
-  if (found.length) return found;
-  let change = candidates[1];
-  while (change + offset(change) < wall) change += minute;
-  return [change];
-}
-
-/** @type {(date: string, time?: string) => number} The first moment with that date and time, or NaN. */
-export const parseTime = (date, time = "00:00") => occurrences(date, time)[0] ?? NaN;
-
-/** @type {(time: string, after: number) => number} The next moment at which the clocks show a time such as 17:30, or NaN. */
-export const nextTime = (time, after) =>
-  [0, 1, 2].flatMap((days) => occurrences(addDays(isoDate(after), days), time)).find((ms) => ms > after) ?? NaN;
+/** @type {(date: string) => string} A date such as 2027-03-14 in words: 14 March. */
+export const dayOfDate = (date) => new Date(date).toLocaleDateString("en-GB", { day: "numeric", month: "long", timeZone: "UTC" });
 
 /** @type {(name: string) => string} A zone as people say it: "Sydney time", "UTC". */
 export const zoneLabel = (name) => (/^(?!Etc\/|US\/).+\//.test(name) ? `${name.split("/").at(-1).replaceAll("_", " ")} time` : name);

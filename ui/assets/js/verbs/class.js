@@ -4,10 +4,11 @@ import { el } from "../dom.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { pauseOf } from "../status.js";
-import { now, view } from "../store.js";
+import { view } from "../store.js";
 import { clock, count } from "../words.js";
-import { labelWithZone, nextTime } from "../zone.js";
+import { labelWithZone } from "../zone.js";
 import { act, ask, can, everybody } from "./do.js";
+import { field, formDialog } from "./form.js";
 
 const hold = (why) => ({ verb: "pause", scope: "all", why });
 const release = { verb: "resume", scope: "all" };
@@ -29,29 +30,30 @@ export const resume = can(() => act(release, "Class resumed.", hold(pauseOf(view
 /** choose are the modes that need a number or a time first. */
 const choose = {
   sprint: () =>
-    dialog({
-      title: "Job limit", yes: "Start",
-      body: el("label", "Jobs per person", el("input", { type: "number", value: 3, min: 1, max: 1000, autofocus: true })),
-      do: (box) => set("sprint", { n: Math.max(1, Number(box.querySelector("input").value)) }),
+    formDialog({
+      form: "job-limit", title: "Job limit", create: "Start", saved: announcer("sprint"),
+      body: () => field("Jobs per person", "jobs", { type: "number", min: 1, max: 1000, required: true, autofocus: true }),
     }),
   "wind-down": () =>
-    dialog({
-      title: "Wind down", yes: "Start",
-      body: [
-        el("label", labelWithZone("Class ends at"), el("input", { type: "time", value: clock(now() + 30 * 60_000), autofocus: true })),
+    formDialog({
+      form: "wind-down", title: "Wind down", create: "Start", saved: announcer("wind-down"),
+      body: () => [
+        field(labelWithZone("Class ends at"), "until", { type: "time", required: true, autofocus: true }),
         el("p", "Only jobs that can finish before class ends will start. Other jobs keep their position in the queue. In the last 10 minutes, running jobs that won't finish in time are stopped and requeued."),
       ],
-      do: (box) => {
-        const { value } = box.querySelector("input");
-        return value ? set("wind-down", { until: nextTime(value, now()) }) : false;
-      },
     }),
 };
 
-function set(mode, more = {}) {
+/** announcer returns a function that confirms a switch from the current mode and offers to undo it. */
+function announcer(mode) {
   const was = view.head.doing ?? "free";
-  const back = was in choose ? undefined : { verb: "class", mode: was };
-  act({ verb: "class", mode, ...more }, `Switched to ${classModes[mode].words}. ${classModes[mode].hint}`, back);
+  const undo = was in choose ? undefined : () => act({ verb: "class", mode: was }, "Undone.");
+  return (words) => toast(words && was === mode ? words : `Switched to ${classModes[mode].words}. ${classModes[mode].hint}`, { undo });
+}
+
+async function set(mode) {
+  const announce = announcer(mode);
+  if (await act({ verb: "class", mode })) announce();
 }
 
 export const setClass = can((mode) => (choose[mode] ?? set)(mode));

@@ -28,7 +28,7 @@ export const addMachine = can(() => {
     title: "Add a GPU machine", yes: "Generate setup script", body: [el("label", "Machine type", kind), blank],
     do: async (box) => {
       const volume = share.value.trim(), mounted = volume.startsWith("/");
-      const settings = { share: mounted ? volume : "", "gpu-price": price.value.trim().toUpperCase() };
+      const settings = { share: mounted ? volume : "", "gpu-price": price.value.trim() };
       const wish = { nfs: mounted ? "" : volume, settings, no_models: blank.hidden || !models.checked };
       const made = await ask(wish, "api/invite");
       if (made) box.addEventListener("close", () => showInvitation(made, kind.value));

@@ -4,6 +4,7 @@ import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { bytes, upper } from "../words.js";
 import { ask, can } from "./do.js";
+import { field, formDialog } from "./form.js";
 
 async function send(verb, action, words) {
   const answer = await ask({ verb, ...action }, "api/models");
@@ -96,7 +97,7 @@ export const byLink = can((m) => {
       el("datalist#model-folders", kinds.map((value) => el("option", { value }))),
     ],
     do: async (box) => {
-      if (![...box.querySelectorAll("input")].every((field) => field.reportValidity())) return false;
+      if (![...box.querySelectorAll("input")].every((input) => input.reportValidity())) return false;
       const action = { verb: "fetch", names: [m?.id ?? `${folder.value.trim()}/${name.value.trim()}`], link: link.value, sha256: sum.value };
       return Boolean(await download(action));
     },
@@ -121,20 +122,12 @@ export function details(m) {
   dialog({ title: m.name, wide: true, body: el("dl.stack.model", rows.map(row)) });
 }
 
-export const terms = can((was) => {
-  const country = el("input", { value: was.country, maxlength: 2, placeholder: "DE", autofocus: true });
-  const commercial = el("input", { type: "checkbox", checked: was.commercial });
-  const limit = el("input", { type: "number", min: 1, value: was.rate / 1e6 || null });
-  dialog({
-    title: "Download settings", yes: "Save",
-    body: [
-      el("label", "Workshop country (two-letter code)", country),
-      el("label.inline", commercial, "Work from this workshop will be used commercially"),
-      el("p.quiet", "Models are flagged if their licence is known to restrict commercial use or exclude your country. Other models may also have restrictions, so always read the licence."),
-      el("label", "Speed limit per machine in MB/s (leave blank for no limit)", limit),
-    ],
-    do: () => send("terms", {
-      terms: { country: country.value, commercial: commercial.checked, rate: Math.round(limit.value * 1e6) },
-    }, "Saved."),
-  });
-});
+export const terms = can(() => formDialog({
+  form: "downloads", title: "Download settings",
+  body: () => [
+    field("Workshop country (two-letter code)", "country", { maxlength: 2, placeholder: "DE", autofocus: true }),
+    el("label.inline", el("input", { type: "checkbox", name: "commercial" }), "Work from this workshop will be used commercially"),
+    el("p.quiet", "Models are flagged if their licence is known to restrict commercial use or exclude your country. Other models may also have restrictions, so always read the licence."),
+    field("Speed limit per machine in MB/s (leave blank for no limit)", "limit"),
+  ],
+}));

@@ -7,6 +7,7 @@ import { jobsOf, pauseOf, personOf } from "../status.js";
 import { now, view } from "../store.js";
 import { count } from "../words.js";
 import { act, ask, call, can } from "./do.js";
+import { field, formDialog } from "./form.js";
 
 export const pausePerson = can((name) => {
   const [hold, release] = ["pause", "resume"].map((verb) => ({ verb, scope: `user/${name}` }));
@@ -18,21 +19,16 @@ export const pausePerson = can((name) => {
 export const boost = can((name) =>
   act({ verb: "boost", user: name, until: Math.round(now()) + 600_000 }, `${call(name)}'s jobs have priority for the next 10 minutes.`, { verb: "boost", user: name, until: 0 }));
 
-/** limits asks for the numbers of one person, or with "" of everybody who has none of their own; empty is no limit. */
+/** limits edits the limits of one person, or with "" the defaults. */
 export const limits = can((name) => {
-  const whose = name ? call(name) : "everyone";
-  const disk = name ? personOf(view, name).disk_bound : 0;
-  const field = (words, value) => el("label", words, el("input", { type: "number", min: 0, value, placeholder: "No limit" }));
-  const [queued, running, minutes, files] = [
-    field("Queued jobs"), field("Concurrent jobs"), field("GPU minutes per 24 hours"), field("Storage quota (GB)", disk ? Math.round(disk / 1e9) : null),
-  ];
-  const value = (label) => Number(label.querySelector("input").value);
-  dialog({
-    title: `Limits for ${whose}`, yes: "Save", body: [queued, running, minutes, files],
-    do: async () => {
-      const set = await act({ verb: "quota", user: name, queued: value(queued), n: value(running), minutes: value(minutes) });
-      if (set) act({ verb: "disk", user: name, bytes: value(files) * 1e9 }, `Saved limits for ${whose}.`);
-    },
+  const whose = name ? call(name) : "everyone", blank = { placeholder: name ? "Not set" : "No limit" };
+  return formDialog({
+    form: "limits", target: name, title: `Limits for ${whose}`, saved: () => toast(`Saved limits for ${whose}.`),
+    body: () => [
+      field("Queued jobs", "queued", { ...blank, autofocus: true }), field("Concurrent jobs", "running", blank),
+      field("GPU minutes per 24 hours", "minutes", blank), field("Storage quota (GB)", "disk", blank),
+      name && el("p.quiet", "A blank job limit means no limit. Clear all three job limits, or the storage quota, to go back to the workshop's defaults."),
+    ],
   });
 });
 
@@ -69,15 +65,17 @@ export const toldOfLooks = can(() => {
   return act(told, "You can now view any workspace without asking. Participants can see that this setting is on, and can check when you viewed their workspace.", ask_);
 });
 
-export const rename = can((name) =>
-  dialog({
-    title: `Rename ${name}`, yes: "Save",
-    body: el("label", "Display name", el("input", { value: personOf(view, name).title, maxlength: 80, autofocus: true })),
-    do: async (box) => {
-      const title = box.querySelector("input").value.trim();
-      if (await ask({ user: name, title }, "api/rename")) toast(`${name} is now shown as ${title || name}.`);
+export const rename = can((name) => {
+  const was = personOf(view, name).title, input = el("input", { value: was, maxlength: 80, autofocus: true });
+  return dialog({
+    title: `Rename ${name}`, yes: "Save", body: el("label", "Display name", input),
+    do: async () => {
+      const title = input.value.trim();
+      if (title === was) return true;
+      return Boolean(await ask({ user: name, title }, "api/rename")) && toast(`${name} is now shown as ${title || name}.`);
     },
-  }));
+  });
+});
 
 export const remove = can((name) => {
   const files = el("input", { type: "checkbox" });

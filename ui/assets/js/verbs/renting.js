@@ -2,22 +2,19 @@
 import { showHourly, showMoney } from "../costs.js";
 import { el } from "../dom.js";
 import { button } from "../parts/button.js";
-import { copyable, dialog } from "../parts/dialog.js";
+import { copyable } from "../parts/dialog.js";
 import { table } from "../parts/table.js";
 import { toast } from "../parts/toast.js";
 import { order } from "../plan.js";
-import { now } from "../store.js";
 import { ask, can } from "./do.js";
+import { field, formDialog, openDialog, reportSaved, submit } from "./form.js";
 
 /** @typedef {{ hour: number, currency?: string }} Price */
 /** @typedef {{ type: string, gpu: string, gpus: number, vram_gb: number, price: Price, spot_price: Price, stock: string[] | null, spot_stock: string[] | null }} Offer */
 /** @typedef {import("../costs.js").DisplayRate} DisplayRate */
 
-/** The dialog helper has no types, and most of its options may be left out. */
-const openDialog = /** @type {(options: object) => HTMLDialogElement} */ (dialog);
-
-/** @type {(verb: string, more?: object) => Promise<any>} Gives an order that changes nothing, so it needs no confirmation message. */
-const enquire = (verb, more) => ask({ verb, ...more }, "api/plan");
+/** @type {(verb: string) => Promise<any>} Gives an order that changes nothing, so it needs no confirmation message. */
+const enquire = (verb) => ask({ verb }, "api/plan");
 
 /** @type {() => Promise<any>} Reads the Verda account and returns the plan, or null after showing why it failed. */
 const refresh = () => enquire("renting/refresh");
@@ -32,32 +29,24 @@ const inStock = (offer, spot) => Boolean((spot ? offer.spot_stock : offer.stock)
 const describe = (offer, spot, display) =>
   `${gpuName(offer)}, ${offer.vram_gb} GB: ${showHourly(spot ? offer.spot_price : offer.price, display)}${inStock(offer, spot) ? "" : " (sold out)"}`;
 
-/** @type {(value: number | null, more: object) => HTMLInputElement} */
-const numberField = (value, more) => el("input", { type: "number", value, required: true, ...more });
-
-/** @type {(box: HTMLElement) => boolean} */
-const valid = (box) => [...box.querySelectorAll("input, select")].every((field) => /** @type {HTMLInputElement} */ (field).reportValidity());
-
-/** @type {(hours: HTMLInputElement) => number} */
-const keepUntil = (hours) => Math.round(now() + Number(hours.value) * 3_600_000);
-
-/** @type {() => HTMLInputElement} */
-const hoursField = () => numberField(1, { min: 0.25, max: 24, step: 0.25 });
+/** @type {() => HTMLElement} */
+const hoursField = () => field("Minimum rental time (hours)", "hours", { value: "1", required: true });
 
 const spotLabel = "Spot (cheaper, but Verda can reclaim it during a job)";
 
 /**
  * A list of GPU types whose prices follow the spot checkbox.
+ * @param {string} name The field's name.
  * @param {any} account The plan.
  * @param {HTMLInputElement} spot
  * @param {string | undefined} chosen
  * @param {string} none The text of the empty choice.
  * @returns {HTMLSelectElement}
  */
-function typeSelect(account, spot, chosen, none) {
+function typeSelect(name, account, spot, chosen, none) {
   /** @type {Offer[]} */
   const offers = account.renting.offers ?? [];
-  const select = el("select");
+  const select = el("select", { name });
   /** @type {(value: string) => void} */
   const draw = (value) => {
     const unlisted = value && !offers.some((offer) => offer.type === value);
@@ -92,39 +81,30 @@ export const rentingSettings = can(async () => {
   if (!account) return;
   const was = account.renting, { budget, display } = account.costs;
   const currency = Object.keys(was.balance ?? {})[0] ?? (budget.currency || "EUR");
-  const hasBudget = budget.currency === currency && (budget.amount > 0 || budget.zero);
-  const amount = numberField(hasBudget ? budget.amount / 1e6 : null, { name: "budget", min: 0, step: 0.01, autofocus: true });
-  const most = numberField(was.max_machines || 1, { name: "max", min: 1 });
-  const spot = el("input", { type: "checkbox", checked: was.spot });
-  const choices = Array.from({ length: Math.max(3, was.types?.length ?? 0) }, (_, i) => typeSelect(account, spot, was.types?.[i], i ? "None" : "Choose a type"));
-  choices[0].required = !was.deployment;
-  const shares = (was.account ?? []).filter((/** @type {any} */ item) => item.kind === "shared-volume");
-  const volume = el("select", { name: "volume" }, el("option", { value: "" }, "None (each machine downloads its own models)"),
-    shares.map((/** @type {any} */ share) => el("option", { value: share.id }, `${share.name} (${share.location})`)));
-  if (was.volume && !shares.some((/** @type {any} */ share) => share.id === was.volume)) volume.append(el("option", { value: was.volume }, `${was.volume} (not found)`));
-  volume.value = was.max_machines || shares.length !== 1 ? was.volume : shares[0].id;
-  const converted = el("span.sub");
-  amount.oninput = () => (converted.textContent = display?.from === currency && amount.value ? showMoney(Number(amount.value) * 1e6, currency, display) : "");
-  amount.oninput(null);
-  openDialog({
-    title: was.on ? "Renting settings" : "Turn on renting", yes: was.on ? "Save" : "Turn on",
-    body: [
+  /** @type {(values: import("./form.js").Values) => unknown} */
+  const body = ({ fields }) => {
+    const spot = el("input", { type: "checkbox", name: "spot" });
+    const choices = Object.keys(fields).filter((name) => name.startsWith("type")).map((_, i) =>
+      typeSelect(`type${i + 1}`, account, spot, fields[`type${i + 1}`], i ? "None" : "Choose a type"));
+    choices[0].required = !was.deployment;
+    const shares = (was.account ?? []).filter((/** @type {any} */ item) => item.kind === "shared-volume");
+    const volume = el("select", { name: "volume" }, el("option", { value: "" }, "None (each machine downloads its own models)"),
+      shares.map((/** @type {any} */ share) => el("option", { value: share.id }, `${share.name} (${share.location})`)));
+    if (fields.volume && !shares.some((/** @type {any} */ share) => share.id === fields.volume)) volume.append(el("option", { value: fields.volume }, `${fields.volume} (not found)`));
+    const amount = el("input", { name: "budget", type: "text", autocomplete: "off", required: true, autofocus: true }), converted = el("span.sub");
+    // Only a preview, and only for a number that can't be misread. The server reads the text.
+    amount.oninput = amount.onchange = () =>
+      (converted.textContent = display?.from === currency && /^\d+(\.\d\d?)?$/.test(amount.value) ? showMoney(Number(amount.value) * 1e6, currency, display) : "");
+    return [
       el("p", "Machines are rented automatically for scheduled classes, queued jobs and overnight renders, and deleted afterwards."),
       was.deployment && el("p", `Renting is currently set to scale the container deployment ${was.deployment}. Choose a GPU type to rent machines instead.`),
-      el("label", `Budget (${currency})`, amount, converted), el("label", "Maximum number of machines", most),
+      el("label", `Budget (${currency})`, amount, converted), field("Maximum number of machines", "max", { type: "number", min: 1, required: true }),
       choices.map((select, i) => el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select)),
       el("label.inline", spot, spotLabel), el("label", "Shared volume", volume),
       el("p.quiet", "Renting has only been tested with a simulated Verda service. After your first class, check in the Verda console that the machines were deleted."),
-    ],
-    do: (/** @type {HTMLElement} */ box) => valid(box) && order("renting/on", {
-      amount: `${amount.value} ${currency}`,
-      renting: {
-        on: true, max_machines: Number(most.value), types: [...new Set(choices.map((select) => select.value).filter(Boolean))],
-        spot: spot.checked, volume: volume.value, location: volume.value === was.volume ? was.location : "",
-        deployment: choices.some((select) => select.value) ? "" : was.deployment, disk_gb: was.disk_gb, flags: was.flags,
-      },
-    }),
-  });
+    ];
+  };
+  await formDialog({ form: "renting", title: was.on ? "Renting settings" : "Turn on renting", create: "Turn on", body });
 });
 
 /** Stops renting, after asking. */
@@ -138,15 +118,14 @@ export const rentMachine = can(async () => {
   const account = await refresh();
   if (!account) return;
   if (!account.renting.on) return rentingSettings();
-  const spot = el("input", { type: "checkbox", checked: account.renting.spot }), hours = hoursField();
+  const spot = el("input", { type: "checkbox", name: "spot", checked: account.renting.spot });
   /** @type {Offer[]} */
   const offers = account.renting.offers ?? [];
   const preferred = account.renting.types?.find((/** @type {string} */ name) => offers.some((offer) => offer.type === name && inStock(offer, spot.checked)));
-  const type = typeSelect(account, spot, preferred, "Choose a type");
+  const type = typeSelect("type", account, spot, preferred, "Choose a type");
   type.required = true;
-  const request = () => ({ name: type.value, spot: spot.checked, until: keepUntil(hours) });
   const dryRun = async () => {
-    const answer = valid(box) && (await enquire("renting/rent", { dry_run: true, ...request() }));
+    const answer = await submit(box, { form: "rent", more: { dry_run: "true" } });
     if (!answer) return;
     box.addEventListener("close", () => openDialog({ title: "Dry run", wide: true, body: [
       el("p", "Nothing was rented. Renting and deleting one machine would make the following Verda API calls."), copyable(answer.words, "API calls", toast),
@@ -156,10 +135,10 @@ export const rentMachine = can(async () => {
   const box = openDialog({
     title: "Rent a GPU", yes: "Rent", also: button("Dry run", { press: dryRun }),
     body: [
-      el("label", "GPU type", type), el("label.inline", spot, spotLabel), el("label", "Minimum rental time (hours)", hours),
+      el("label", "GPU type", type), el("label.inline", spot, spotLabel), hoursField(),
       el("p.quiet", "Billing starts now. The machine is kept for the minimum time, even if idle, and then deleted when it's no longer needed."),
     ],
-    do: () => valid(box) && order("renting/rent", request()),
+    do: async () => reportSaved(await submit(box, { form: "rent" })),
   });
 });
 
@@ -174,13 +153,12 @@ export const releaseMachine = can((/** @type {{ name: string }} */ machine) => o
 
 /** Lets the workshop delete an instance that it did not rent, after asking. */
 export const adoptMachine = can((/** @type {{ name: string }} */ instance) => {
-  const hours = hoursField();
   openDialog({
     title: `Adopt ${instance.name}?`, yes: "Adopt", danger: true,
     body: [
       el("p", "This instance and everything on its OS volume will be permanently deleted when it's no longer needed, when the budget runs out, or if it fails to join the workshop. Other volumes are kept."),
-      el("label", "Minimum rental time (hours)", hours),
+      hoursField(),
     ],
-    do: (/** @type {HTMLElement} */ box) => valid(box) && order("renting/adopt", { name: instance.name, until: keepUntil(hours) }),
+    do: async (/** @type {HTMLElement} */ box) => reportSaved(await submit(box, { form: "adopt", target: instance.name })),
   });
 });

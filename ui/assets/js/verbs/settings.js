@@ -6,8 +6,6 @@ import { toast } from "../parts/toast.js";
 import { browserZone } from "../zone.js";
 import { ask, can } from "./do.js";
 
-const types = { text: "text", choice: "text", days: "number", bytes: "number", number: "number" };
-
 /** @type {(s: {key: string, title: string, help: string, value: string}) => HTMLElement} A field that suggests zone names. */
 function timeZoneField(s) {
   const names = new Set([browserZone, ...Intl.supportedValuesOf("timeZone"), "UTC"]);
@@ -38,7 +36,7 @@ function field(s) {
   if (s.key === "time-zone") return timeZoneField(s);
   const input = s.kind === "choice"
     ? el("select", { name: s.key }, s.choices.map((c) => el("option", { value: c, selected: c === s.value }, c || emptyChoice(s))))
-    : el("input", { name: s.key, type: types[s.kind] ?? "text", value: s.value, min: 0, step: "any" });
+    : el("input", { name: s.key, type: "text", value: s.value, autocomplete: "off" });
   const off = !s.change;
   input.disabled = off;
   const where = origins[s.from] ?? "";

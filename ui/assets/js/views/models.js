@@ -89,7 +89,7 @@ const sum = el("p.quiet.pad", "Loading models…");
 
 export const modelsCard = el("section.card",
   el("div.line.head.wrap", el("h2.grow", "Models"),
-    button("Download settings", { look: "plain", acts: true, press: () => verbs.terms(known.terms) }),
+    button("Download settings", { look: "plain", acts: true, press: () => verbs.terms() }),
     button("Download a model", { icon: "plus", acts: true, press: () => verbs.byLink() })),
   rows, sum);
 

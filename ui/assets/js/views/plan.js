@@ -12,7 +12,7 @@ import { withGpuNames } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
 import { bytes, clock, count, day, span, sums, upper } from "../words.js";
-import { parseTime } from "../zone.js";
+import { dayOfDate } from "../zone.js";
 import { fixButtons } from "./fixes.js";
 
 export const title = "Plan";
@@ -32,7 +32,7 @@ const sizes = table("Estimated wait and cost by number of GPUs", [
 const sizing = section("How many GPUs do you need?", [replayed, sizes]);
 
 const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person" }).map(([key, head]) => [key, table(`Costs by ${head.toLowerCase()}`, [
-  { head, cell: (l) => (key === "days" ? day(parseTime(l.name, "12:00")) : l.name) },
+  { head, cell: (l) => (key === "days" ? dayOfDate(l.name) : l.name) },
   { head: key === "people" ? "GPU time" : "Time rented", class: "tight", cell: (l) => span(l.millis) },
   { head: "Cost", class: "tight", cell: (l) => l.shown },
 ], { key: "key" })]);

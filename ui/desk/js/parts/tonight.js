@@ -35,7 +35,10 @@ export async function tonight(takes, asked) {
       fixedSteps && el("p.quiet", `This workflow always uses ${takes[0].steps} steps, so it has no Steps setting.`),
       labels(false).length > 0 && el("details", el("summary", "Other settings"), el("div.stack", labels(false))),
     ],
-    do: async () => {
+    do: async (box) => {
+      const invalid = box.querySelector(":invalid"); // its value reads as "", which would mean unchanged
+      invalid?.closest("details")?.setAttribute("open", "");
+      if (invalid) return invalid.reportValidity();
       const changes = fields.flatMap((f) => f.change()), refused = new Map();
       for (const t of left) await post(`takes/${t.id}/daily`, { changes }).catch((e) => refused.set(t, e.message));
       left = [...refused.keys()];

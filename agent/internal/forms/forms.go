@@ -1,0 +1,210 @@
+// Package forms is the server side of the dashboard's dialogs. A dialog reads the current values
+// of a form as text and sends back only the fields that were edited, as they were typed. A missing
+// field keeps its value, and nothing changes unless every field can be read.
+package forms
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/internal/typed"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// Service opens and saves forms.
+type Service struct {
+	Settings func() state.Settings // nil on a GPU-only machine
+	View     func() status.View
+	Act      func(ctx context.Context, actor string, a status.Action) error
+	Order    func(context.Context, status.Order) (status.Plan, error)
+	Models   func(context.Context, status.ModelAction) (status.Models, error)
+
+	saving sync.Mutex // keeps two saves from overwriting each other's fields
+}
+
+// Request names a form and, for Save, holds the edited fields.
+type Request struct {
+	Form   string            `json:"form"`
+	Target string            `json:"target"` // the user, machine or step that the form is about
+	Zone   string            `json:"zone"`   // the browser's time zone, used until the workshop has one
+	Fields map[string]string `json:"fields"`
+}
+
+// Values is what a dialog shows when it opens.
+type Values struct {
+	Fields map[string]string `json:"fields"`
+	// Stored is false if nothing is set yet, so that Fields are only suggestions.
+	Stored bool `json:"stored"`
+}
+
+// Result says what a save did.
+type Result struct {
+	Words string `json:"words"`
+}
+
+type fields = map[string]string
+
+// form is an open form. save reads every field before it changes anything.
+type form struct {
+	Values
+	save func(in *input) (words string, err error)
+}
+
+// session is one request with the state of the workshop when it arrived.
+type session struct {
+	*Service
+	view   status.View
+	target string
+	zone   cluster.TimeZone
+	now    time.Time
+}
+
+var registry = map[string]func(*session, context.Context) (form, error){
+	"limits": (*session).limits, "job-limit": (*session).jobLimit, "wind-down": (*session).windDown, "overnight": (*session).overnight,
+	"class-day": (*session).classDay, "new-step": (*session).newStep, "step": (*session).step,
+	"budget": (*session).budget, "rate": (*session).rate, "price": (*session).price,
+	"renting": (*session).renting, "rent": (*session).rent, "adopt": (*session).adopt, "downloads": (*session).downloads,
+}
+
+// Room returns the dashboard's routes.
+func (s *Service) Room() ui.Room {
+	return ui.Room{"POST /api/form": site.Asked(s.Save), "GET /api/form": func(w http.ResponseWriter, r *http.Request) {
+		site.Asked(func(ctx context.Context, _ struct{}) (Values, error) {
+			q := r.URL.Query()
+			return s.Open(ctx, Request{Form: q.Get("form"), Target: q.Get("target"), Zone: q.Get("zone")})
+		})(w, r)
+	}}
+}
+
+// Open returns the current values of a form.
+func (s *Service) Open(ctx context.Context, r Request) (Values, error) {
+	f, err := s.open(ctx, r)
+	return f.Values, err
+}
+
+func (s *Service) open(ctx context.Context, r Request) (form, error) {
+	open, known := registry[r.Form]
+	switch {
+	case !known:
+		return form{}, cluster.Errorf(cluster.NotFound, "Unknown form %.40q. Reload the page and try again.", r.Form)
+	case s.Settings == nil:
+		return form{}, cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
+	}
+	view := s.View()
+	zone := view.TimeZone()
+	if !zone.IsSet() {
+		zone = cluster.TimeZoneNamed(r.Zone)
+	}
+	return open(&session{s, view, r.Target, zone, time.UnixMilli(view.Now)}, ctx)
+}
+
+// Save changes the fields in the request and keeps the others.
+func (s *Service) Save(ctx context.Context, r Request) (Result, error) {
+	s.saving.Lock()
+	defer s.saving.Unlock()
+	f, err := s.open(ctx, r)
+	if err != nil {
+		return Result{}, err
+	}
+	in := &input{text: maps.Clone(f.Fields), current: f.Values}
+	for name, text := range r.Fields {
+		if _, known := f.Fields[name]; !known {
+			return Result{}, cluster.Errorf(cluster.Invalid, "Unknown field %.40q. Reload the page and try again.", name)
+		}
+		in.text[name] = text
+	}
+	if f.Stored && maps.Equal(in.text, f.Fields) {
+		return Result{"No changes to save."}, nil
+	}
+	words, err := f.save(in)
+	return Result{words}, err
+}
+
+// input is the current values with the edits applied, and the first field that could not be read.
+type input struct {
+	text    fields
+	current Values
+	err     error
+}
+
+// edited reports whether any of the fields differs from what is stored.
+func (in *input) edited(names ...string) bool {
+	for _, name := range names {
+		if in.text[name] != in.current.Fields[name] {
+			return true
+		}
+	}
+	return !in.current.Stored
+}
+
+func (in *input) blank(name string) bool { return typed.IsBlank(in.text[name]) }
+
+func (in *input) note(err error) {
+	if in.err == nil {
+		in.err = err
+	}
+}
+
+// required reads a field and notes an error in the input.
+func required[T any](in *input, name string, read func(string) (T, error)) T {
+	value, err := read(in.text[name])
+	in.note(err)
+	return value
+}
+
+// optional is required for a field that may be blank, which gives the zero value.
+func optional[T any](in *input, name string, read func(string) (T, error)) (value T) {
+	if in.blank(name) {
+		return value
+	}
+	return required(in, name, read)
+}
+
+func checkbox(text string) (bool, error) {
+	if text != "true" && text != "false" {
+		return false, cluster.Errorf(cluster.Invalid, "%.40q is not a valid choice: use true or false", text)
+	}
+	return text == "true", nil
+}
+
+// unlessZero writes n/unit, or leaves the field blank for 0.
+func unlessZero(n, unit int64) string {
+	if n == 0 {
+		return ""
+	}
+	return typed.Decimal(n, unit)
+}
+
+func (s *session) clock(millis int64) string {
+	return s.zone.In(time.UnixMilli(millis)).Format("15:04")
+}
+
+func (s *session) date(millis int64) string {
+	return s.zone.In(time.UnixMilli(millis)).Format(time.DateOnly)
+}
+
+// act carries out an action if every field was read.
+func (s *session) act(ctx context.Context, in *input, a status.Action) error {
+	if in.err != nil {
+		return in.err
+	}
+	return s.Act(ctx, cluster.Actor(ctx), a)
+}
+
+// order gives an order if every field was read.
+func (s *session) order(ctx context.Context, in *input, o status.Order) (string, error) {
+	if in.err != nil {
+		return "", in.err
+	}
+	_, o.Zone = s.zone.In(s.now).Zone()
+	plan, err := s.Order(ctx, o)
+	return plan.Words, err
+}

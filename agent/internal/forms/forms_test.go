@@ -1,0 +1,159 @@
+package forms
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+var (
+	now     = time.Date(2027, time.January, 18, 12, 0, 0, 0, time.UTC)
+	night   = status.Night{From: at(-2), Until: at(60), Budget: 100_000} // ends more than a day from now
+	targets = map[string]string{"limits": "ann", "step": "7", "price": "n1"}
+	rented  = operations.RentingSettings{On: true, MaxMachines: 2, Types: []string{"a", "b"}, Spot: true, Volume: "v", Location: "FIN", DiskGB: 90, Flags: []string{"x=y"}}
+)
+
+func at(hours time.Duration) int64 { return now.Add(hours * time.Hour).UnixMilli() }
+
+// workshop returns a service in which everything is set, and the changes that it has been sent.
+func workshop() (*Service, *[]any) {
+	var sent []any
+	view := status.View{Now: now.UnixMilli(), People: []status.Person{{Name: "ann"}}, Nodes: []status.Node{{ID: "n1", Price: 1_000_000, Currency: "USD"}}}
+	view.Classroom.Dailies.Night = night
+	var plan status.Plan
+	plan.Steps = []status.Step{{Step: operations.Step{ID: 7, At: at(3)}}}
+	plan.Costs.Budget = operations.Budget{Amount: 121_212_121, Currency: "EUR", From: at(-50)}
+	plan.Costs.Display = operations.DisplayRate{From: "EUR", Currency: "AUD", Rate: 1_652_000}
+	plan.Renting.RentingSettings = rented
+	return &Service{
+		View: func() status.View { return view },
+		Settings: func() state.Settings {
+			return state.Settings{Class: &state.Class{Mode: "sprint", N: 5}, Quotas: []state.Quota{{Queued: 4, Minutes: 30}, {User: "ann", Bytes: 1_234_567_891}}}
+		},
+		Act: func(_ context.Context, _ string, a status.Action) error { sent = append(sent, a); return nil },
+		Order: func(_ context.Context, o status.Order) (status.Plan, error) {
+			if o.Verb != "" {
+				sent = append(sent, o)
+			}
+			return plan, nil
+		},
+		Models: func(_ context.Context, a status.ModelAction) (status.Models, error) {
+			if a.Verb != "show" {
+				sent = append(sent, a.Terms)
+			}
+			return status.Models{Terms: catalogue.Terms{Country: "AU", Commercial: true, Rate: 1_500_001}}, nil
+		},
+	}, &sent
+}
+
+func request(form string, edits fields) Request {
+	return Request{Form: form, Target: targets[form], Zone: "UTC", Fields: edits}
+}
+
+func TestOnlyEditedFieldsChange(t *testing.T) {
+	threeMachines := rented
+	threeMachines.MaxMachines = 3
+	for _, c := range []struct {
+		form, field, text string
+		want              any
+	}{
+		{"limits", "disk", "2,5", status.Action{Verb: status.SetDisk, User: "ann", Bytes: 2_500_000_000}},
+		{"limits", "running", "1", status.Action{Verb: status.SetQuota, User: "ann", Queued: 4, N: 1, Minutes: 30}},
+		{"limits", "queued", "", status.Action{Verb: status.SetQuota, User: "ann", Minutes: 30}},
+		{"job-limit", "jobs", "6", status.Action{Verb: status.SetClass, Mode: "sprint", N: 6}},
+		{"wind-down", "until", "5pm", status.Action{Verb: status.SetClass, Mode: "wind-down", Until: at(5)}},
+		{"overnight", "budget", "20 €", status.Action{Verb: status.PlanDailies, Night: status.Night{From: night.From, Until: night.Until, Budget: 20_000_000, Currency: "EUR"}}},
+		{"overnight", "until", "9am", status.Action{Verb: status.PlanDailies, Night: status.Night{From: night.From, Until: at(21), Budget: night.Budget}}},
+		{"step", "date", "Tomorrow", status.Order{Verb: "timetable/move", Step: 7, At: at(27)}},
+		{"class-day", "until", "17.00", status.Order{Verb: "timetable/day", At: at(21), Until: at(29), N: 1}},
+		{"budget", "amount", "A$200", status.Order{Verb: "cost/budget", Amount: "200 AUD"}},
+		{"budget", "since", "18.01.2027", status.Order{Verb: "cost/budget", Amount: "121.212121 EUR", At: at(-12)}},
+		{"rate", "currency", "nzd", status.Order{Verb: "cost/rate", Name: "EUR", Amount: "1.6520 NZD"}},
+		{"price", "amount", "0,70 $/h", status.Order{Verb: "cost/price", Name: "n1", Amount: "0.7 USD"}},
+		{"renting", "max", "3", status.Order{Verb: "renting/on", Renting: &threeMachines}},
+		{"adopt", "hours", "120 min", status.Order{Verb: "renting/adopt", Until: at(2)}},
+		{"downloads", "country", "DE", catalogue.Terms{Country: "DE", Commercial: true, Rate: 1_500_001}},
+	} {
+		s, sent := workshop()
+		if _, err := s.Save(t.Context(), request(c.form, fields{c.field: c.text})); err != nil || !reflect.DeepEqual(*sent, []any{c.want}) {
+			t.Errorf("%s, %s=%q: sent %+v, %v; want %+v", c.form, c.field, c.text, *sent, err, c.want)
+		}
+	}
+}
+
+func TestTimesAreInTheBrowsersZoneUntilTheWorkshopHasOne(t *testing.T) {
+	s, _ := workshop()
+	view := s.View()
+	for _, c := range [][2]string{{"", "02:00"}, {"Europe/Berlin", "16:00"}} {
+		view.Head.TimeZone = c[0]
+		s.View = func() status.View { return view }
+		if got, err := s.Open(t.Context(), Request{Form: "step", Target: "7", Zone: "Australia/Sydney"}); err != nil || got.Fields["time"] != c[1] {
+			t.Errorf("workshop zone %q: got %v, %v", c[0], got, err)
+		}
+	}
+}
+
+func TestEveryFormRefusesJunkAndKeepsUneditedValues(t *testing.T) {
+	advice := regexp.MustCompile(`^".*" .*: use \S`)
+	checkedLater := regexp.MustCompile(`^(type\d*|volume|kind|country)$`) // by the operator or the catalogue
+	for name := range registry {
+		s, sent := workshop()
+		values, err := s.Open(t.Context(), request(name, nil))
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if values.Stored {
+			for _, same := range []fields{nil, values.Fields} {
+				if _, err := s.Save(t.Context(), request(name, same)); err != nil {
+					t.Errorf("%s: %v", name, err)
+				}
+			}
+		}
+		for field := range values.Fields {
+			for _, junk := range []string{"junk", "-1", "1e999", "1.000", "01/02/2027", "\xff", strings.Repeat("9", 5000)} {
+				if checkedLater.MatchString(field) {
+					continue
+				}
+				if _, err := s.Save(t.Context(), request(name, fields{field: junk})); cluster.CodeOf(err) != cluster.Invalid || !advice.MatchString(err.Error()) {
+					t.Errorf("%s, %s=%.20q: %v", name, field, junk, err)
+				}
+			}
+		}
+		if len(*sent) > 0 {
+			t.Errorf("%s sent %+v", name, *sent)
+		}
+	}
+}
+
+func TestABadFieldKeepsTheOthersFromBeingSaved(t *testing.T) {
+	s, sent := workshop()
+	if _, err := s.Save(t.Context(), request("limits", fields{"disk": "5", "minutes": "lots"})); err == nil || len(*sent) > 0 {
+		t.Errorf("sent %+v, %v", *sent, err)
+	}
+}
+
+func TestMalformedRequestsAreExplained(t *testing.T) {
+	s, _ := workshop()
+	for body, want := range map[string]string{
+		`{`: "invalid request", `[]`: "a JSON object", `{"form":1}`: "must be a string", `{"x":1}`: "unknown field", `{"form":"x"}`: "Unknown form",
+		`{"form":"limits","fields":{"x":""}}`: "Unknown field", `{"form":"limits","target":"nobody"}`: "no user",
+	} {
+		w := httptest.NewRecorder()
+		s.Room()["POST /api/form"](w, httptest.NewRequestWithContext(cluster.ActedBy(t.Context(), "admin"), http.MethodPost, "/api/form", strings.NewReader(body)))
+		if got := w.Body.String(); !slices.Contains([]int{400, 404}, w.Code) || !strings.Contains(got, want) || strings.Contains(got, "json:") {
+			t.Errorf("%s: HTTP %d, %s", body, w.Code, got)
+		}
+	}
+}

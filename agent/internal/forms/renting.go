@@ -1,0 +1,75 @@
+package forms
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/internal/typed"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// minTypeFields is how many GPU types the dialog offers to choose, in order of preference.
+const minTypeFields = 3
+
+func typeField(i int) string { return fmt.Sprint("type", i+1) }
+
+func (s *session) renting(ctx context.Context) (form, error) {
+	plan, err := s.Order(ctx, status.Order{})
+	was, budget := plan.Renting, plan.Costs.Budget
+	currency := cmp.Or(firstCurrency(was.Balance), budget.Currency, "EUR")
+	values := fields{"budget": "", "max": unlessZero(max(1, was.MaxMachines), 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume}
+	if budget.Currency == currency {
+		values["budget"] = budgetText(budget)
+	}
+	shares := slices.DeleteFunc(slices.Clone(was.Account), func(item status.AccountItem) bool { return item.Kind != "shared-volume" })
+	if was.MaxMachines == 0 && len(shares) == 1 {
+		values["volume"] = shares[0].ID
+	}
+	types := make([]string, max(minTypeFields, len(was.Types)))
+	copy(types, was.Types)
+	for i, name := range types {
+		values[typeField(i)] = name
+	}
+	return form{Values{values, was.On}, func(in *input) (string, error) {
+		next := was.RentingSettings
+		next.MaxMachines, next.Spot, next.Types = required(in, "max", typed.Count), required(in, "spot", checkbox), nil
+		for i := range types {
+			if name := in.text[typeField(i)]; name != "" && !slices.Contains(next.Types, name) {
+				next.Types, next.Deployment = append(next.Types, name), ""
+			}
+		}
+		if volume := in.text["volume"]; volume != was.Volume {
+			next.Volume, next.Location = volume, ""
+		}
+		o := status.Order{Verb: "renting/on", Renting: &next}
+		if in.edited("budget") {
+			amount, err := typed.Amount(in.text["budget"], typed.Currencies{Default: currency})
+			in.note(err)
+			o.Amount = amount.String()
+		}
+		return s.order(ctx, in, o)
+	}}, err
+}
+
+// keepUntil reads the minimum rental time.
+func (s *session) keepUntil(in *input) int64 {
+	d, err := typed.Duration(in.text["hours"], time.Hour)
+	in.note(err)
+	return s.now.Add(d).UnixMilli()
+}
+
+func (s *session) rent(ctx context.Context) (form, error) {
+	return form{Values{Fields: fields{"type": "", "spot": "false", "hours": "1", "dry_run": "false"}}, func(in *input) (string, error) {
+		return s.order(ctx, in, status.Order{Verb: "renting/rent", Name: in.text["type"], Spot: required(in, "spot", checkbox), DryRun: required(in, "dry_run", checkbox), Until: s.keepUntil(in)})
+	}}, nil
+}
+
+func (s *session) adopt(ctx context.Context) (form, error) {
+	return form{Values{Fields: fields{"hours": "1"}}, func(in *input) (string, error) {
+		return s.order(ctx, in, status.Order{Verb: "renting/adopt", Name: s.target, Until: s.keepUntil(in)})
+	}}, nil
+}

@@ -1,0 +1,169 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/internal/rented"
+)
+
+// editDialog is a dialog that changes existing values.
+type editDialog struct {
+	id      string   // the name of its form, or else the start of its title
+	command string   // sets the values, with "_" for a space within an argument
+	page    string   // of the dashboard
+	buttons []string // patterns for the buttons that open it
+	shows   string   // a pattern for its fields' values, joined by "|"
+}
+
+var editDialogs = []editDialog{
+	{"Workshop settings", "config set disk 2,5", "plan", []string{"^Settings$", "^Workshop settings"}, `^Australia/Sydney\|.*\|2\.5\|`},
+	{"budget", "cost budget 200,50€ --since 18.01.2020", "plan", []string{"^Set budget$"}, `^200\.50\|EUR\|2020-01-18$`},
+	{"rate", "cost rate 1,65 NZD", "plan", []string{"^Currency$"}, `^EUR\|NZD\|1\.65$`},
+	{"step", "timetable add 18.01.2099 9am demo", "plan", []string{"^Actions for the step", "^Reschedule"}, `^2099-01-18\|09:00$`},
+	{"price", "cost price mello 0,70_€/h", "machines", []string{"^Actions for mello$", "^Set price"}, `^0\.70\|EUR$`},
+	{"downloads", "model settings --country=AU --purpose=commercial --limit=2,5", "machines", []string{"^Download settings$"}, `^AU\|true\|2\.5$`},
+	{"renting", "rent on --max=2 --spot --disk=90GB --types=" + rentedType, "machines", []string{"^Actions for renting$", "^Renting settings"}, `^200\.50\|2\|1H100\.80S\.30V\|\|\|true\|$`},
+	{"overnight", "class overnight --from=11pm --until=6.30 --budget=90_min", "queue", []string{"^Change schedule$"}, `^23:00\|06:30\|90\|$`},
+	{"job-limit", "queue class job-limit 7", "class", []string{"^More class actions$", "^Job limit"}, `^7$`},
+	{"wind-down", "queue class wind-down 5.30pm", "class", []string{"^More class actions$", "^Wind down"}, `^17:30$`},
+	{"Rename ", "user rename user001 Mara", "people", []string{"^Actions for Mara$", "^Rename"}, `^Mara$`},
+	{"limits", "queue quota user001 --queued=4 --running=2 --gpu-minutes=1,5h --disk=1,25GB", "people", []string{"^Actions for Mara$", "^Limits"}, `^4\|2\|90\|1\.25$`},
+}
+
+// These forms only add something new, so they have no current values.
+var creatingForms = []string{"class-day", "new-step", "rent", "adopt"}
+
+func TestEveryEditDialogIsListed(t *testing.T) {
+	declared := regexp.MustCompile(`\bform: "([a-z-]+)"|title: ["` + "`" + `]([^"$` + "`" + `]+).*yes: .*"Save\b`)
+	sources := os.DirFS("../../../ui")
+	err := fs.WalkDir(sources, ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, ".js") || name == "assets/js/verbs/form.js" {
+			return err
+		}
+		source, err := fs.ReadFile(sources, name)
+		for line := range strings.Lines(string(source)) {
+			id := ""
+			if m := declared.FindStringSubmatch(line); m != nil {
+				id = m[1] + m[2]
+			} else if !regexp.MustCompile(`yes: .*"Save\b`).MatchString(line) {
+				continue
+			}
+			if !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
+				t.Errorf("%s has an edit dialog that is not in editDialogs: %s", name, line)
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// pressMatching clicks the first visible button whose accessible name matches a pattern.
+func pressMatching(p *browser.Page, pattern string) {
+	p.Text(fmt.Sprintf(`new Promise((done, fail) => { const begin = Date.now(); (function look() {
+		const button = [...document.querySelectorAll("button")].find((b) => b.checkVisibility() && new RegExp(%q).test((b.getAttribute("aria-label") ?? b.innerText).trim()));
+		if (button) { button.click(); done(""); } else if (Date.now() - begin > 60000) fail(new Error("no button matches " + %[1]q)); else setTimeout(look, 20);
+	})(); })`, pattern))
+}
+
+// startWithRenting starts a server that has a GPU and a Verda account.
+func startWithRenting(t *testing.T) *e2e.Agent {
+	t.Helper()
+	browser.Require(t)
+	account := rented.NewAccount(t, "--comfyui-url=sketch")
+	unpacked.Lock()
+	defer unpacked.Unlock()
+	state := t.TempDir()
+	if err := os.Symlink(unpacked.dir, filepath.Join(state, "frontend")); err != nil {
+		t.Fatal(err)
+	}
+	return e2e.Start(t, e2e.Options{
+		StateDir: state, Roles: "queue,gateway,gpu", Hall: e2e.Hall(t), Name: "mello", Env: account.Env,
+		Args: []string{"--comfyui-url=sketch", "--frontend-version", usual},
+	})
+}
+
+func TestEditDialogsShowAndKeepCurrentValues(t *testing.T) {
+	t.Parallel()
+	a := startWithRenting(t)
+	run := func(command string) {
+		t.Helper()
+		args := strings.Fields(command)
+		for i := range args {
+			args[i] = strings.ReplaceAll(args[i], "_", " ")
+		}
+		if out, err := exec.CommandContext(t.Context(), e2e.Binary(t), append(args, "--state-dir", a.StateDir)...).CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", command, err, out)
+		}
+	}
+	admin := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
+	// Every change that the instructor makes is in the activity log, even one that stores the same value.
+	activity := func() string {
+		var status struct {
+			Audit []struct {
+				At          int64
+				Actor, What string
+			}
+		}
+		admin.JSON(t, "GET", "/api/status", nil, &status)
+		if len(status.Audit) == 0 {
+			t.Fatal("the activity log is empty")
+		}
+		return fmt.Sprint(status.Audit)
+	}
+	board := instructor(t, a)
+	board.Screen(1440, 900, false)
+	board.WaitText("The queue is empty.")
+	open := func(d editDialog) string {
+		board.Text(`location.hash = "` + d.page + `"`)
+		for _, pattern := range d.buttons {
+			pressMatching(board, pattern)
+		}
+		wait(board, "dialog[open] [data-yes]")
+		return board.Text(`[...document.querySelectorAll("dialog[open] :is(input, select, textarea)")].map((c) => c.type === "checkbox" ? c.checked : c.value).join("|")`)
+	}
+
+	run("config set time-zone Australia/Sydney")
+	for _, d := range editDialogs {
+		run(d.command)
+		before := activity()
+		if shown := open(d); !regexp.MustCompile(d.shows).MatchString(shown) {
+			t.Errorf("%s shows %q, want %s", d.id, shown, d.shows)
+		}
+		if os.Getenv("COMFYUME_SCREENSHOTS") != "" {
+			board.Screen(390, 844, false)
+			keep(board, "edit-"+strings.TrimSpace(d.id)+"-phone")
+			board.Screen(1440, 900, false)
+			keep(board, "edit-"+strings.TrimSpace(d.id))
+		}
+		confirm(t, board)
+		if after := activity(); after != before {
+			t.Errorf("saving %s unchanged did this: %s", d.id, after)
+		}
+	}
+
+	limits := editDialogs[len(editDialogs)-1]
+	open(limits)
+	setField(board, "Storage quota", "1.000")
+	board.ClickOn("dialog[open] [data-yes]", 1)
+	board.WaitText("is ambiguous")
+	keep(board, "edit-refused")
+	setField(board, "Storage quota", "3,5")
+	confirm(t, board)
+	if shown := open(limits); shown != "4|2|90|3.5" {
+		t.Errorf("after editing the storage quota, the limits are %s", shown)
+	}
+}
