@@ -7,6 +7,7 @@
 //	classroom.go  the table         handouts.go  workflows for everybody, and lessons
 //	said.go       sentences, hands  looks.go     who may be looked at, and who was
 //	templates.go  what gateways' templates folders have
+//	listings.go   templates' titles and thumbnails
 //	digest.go     the table as a number
 package classroom
 
@@ -40,7 +41,8 @@ type Table struct {
 	hands    map[cluster.User]Hand
 	told     int64 // since when everybody knows that they may be looked at, 0 = they do not
 	looks    map[cluster.User]Looks
-	folders  []Folder // by node; replaced, never changed
+	folders  []Folder  // by node; replaced, never changed
+	listings []Listing // by name; replaced, never changed
 }
 
 // New returns an empty table.
@@ -69,11 +71,12 @@ type Snapshot struct {
 	Told     int64     `cbor:"6,keyasint,omitempty"`
 	Looks    []Looks   `cbor:"7,keyasint,omitempty"`
 	Folders  []Folder  `cbor:"8,keyasint,omitempty"`
+	Listings []Listing `cbor:"9,keyasint,omitempty"`
 }
 
 // Snapshot copies the table.
 func (t *Table) Snapshot() Snapshot {
-	s := Snapshot{Handouts: t.Handouts(), Number: t.number, Lesson: t.lesson, Said: t.Said(), Hands: t.Hands(), Told: t.told, Folders: t.folders}
+	s := Snapshot{Handouts: t.Handouts(), Number: t.number, Lesson: t.lesson, Said: t.Said(), Hands: t.Hands(), Told: t.told, Folders: t.folders, Listings: t.listings}
 	for _, u := range slices.Sorted(maps.Keys(t.looks)) {
 		l := t.looks[u]
 		l.Last = slices.Clone(l.Last)
@@ -86,6 +89,7 @@ func (t *Table) Snapshot() Snapshot {
 func Restore(s Snapshot) *Table {
 	t := New()
 	t.number, t.lesson, t.said, t.told, t.folders = s.Number, s.Lesson, s.Said, s.Told, s.Folders
+	t.listings = s.Listings
 	for _, h := range s.Handouts {
 		t.handouts = append(t.handouts, &h)
 	}

@@ -40,6 +40,9 @@ func (t *Table) Digest(d *cluster.Digest) {
 			}
 		}
 	}
+	for _, l := range t.listings {
+		d.Row("listing").Text(l.Name).Text(l.Title).Text(string(l.Thumbnail)).Text(string(l.Version))
+	}
 	for _, f := range t.folders {
 		d.Row("folder").Text(string(f.Node)).Text(f.Dir)
 		for _, w := range f.Templates {

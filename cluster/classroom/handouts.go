@@ -140,6 +140,11 @@ func (t *Table) Refs() (out []cluster.Ref) {
 			out = append(out, in.Ref)
 		}
 	}
+	for _, l := range t.listings {
+		if l.Thumbnail != "" {
+			out = append(out, l.Thumbnail)
+		}
+	}
 	for _, f := range t.folders {
 		for _, w := range f.Templates {
 			out = append(out, w.Ref)

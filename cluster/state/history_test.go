@@ -270,6 +270,8 @@ func history(level uint32) (all []cluster.Command) {
 	do(&course.Restore{Course: 1, User: "ann", As: "bob"}, &course.Restore{Course: 2, User: "ann", As: "ann"}, &course.Restore{Course: 1, User: "ann", As: "ann"}, &course.Report{As: "ann", Problem: "Away"})
 	work := course.Work{Docs: []files.Doc{{Path: "a.json"}}, Files: []files.File{{Place: clip.Place, Ref: ref}}, Takes: []takes.Take{{Path: clip.Place.Path(), Mark: takes.Star}}}
 	do(&course.RestorePart{As: "ann"}, &course.RestorePart{As: "ann", At: restoredAt, Work: work, Last: true}, &people.Remove{Name: "ann"})
+
+	do(&classroom.SetTemplateTitle{Name: "t", Title: "Rain"}, &classroom.SetTemplateTitle{}, &classroom.SetTemplateThumbnail{Name: "t", Thumbnail: ref, Version: other}, &classroom.SetTemplateThumbnail{Name: "t"})
 	return all
 }
 

@@ -32,7 +32,7 @@ import (
 //	8  results from a job's workspace: exact names, fingerprints, companions, new inputs
 //	9  renting: settings, rented machines, a budget of zero, the display rate; pinned ComfyUI releases
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
-//	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models
+//	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 const baseLevel = 11
 
 // LateProxiesLevel is the level from which a finished job still accepts posters and proxies.
@@ -136,6 +136,8 @@ func rows() []command {
 			return names(string(c.User)).or(!m.class.MayLook(c.User, m.now))
 		}, "viewed %s's workspace", "asked to view %s's workspace", "viewed %s's results")),
 		row[classroom.SetFolder](6, planClassroom, Core, harmless),
+		row[classroom.SetTemplateTitle](11, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetTemplateTitle) note { return names(c.Name) }, "changed the title of the template %s")),
+		row[classroom.SetTemplateThumbnail](11, planClassroom, Core, harmless),
 
 		row[takes.SetMark](6, planTakes, Core, harmless),
 		row[takes.SetNote](6, planTakes, Core, harmless),

@@ -96,6 +96,9 @@ type Template struct {
 	Runs  []cluster.WorkerID `json:"runs"`            // on which it can
 	Lacks string             `json:"lacks,omitempty"` // what the others have not, in words
 
+	Title     string      `json:"title,omitempty"`
+	Thumbnail cluster.Ref `json:"thumbnail,omitempty"` // "" until this version of it passes a rehearsal
+
 	Default bool     `json:"default,omitempty"` // it opens first
 	NoLink  []string `json:"no_link,omitempty"` // required models that have no download link, as FOLDER/FILE
 }
