@@ -26,6 +26,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/internal/forms"
+	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/internal/startup"
 	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/invite"
@@ -77,6 +78,7 @@ type Agent struct {
 	invites  *invite.Desk
 	notifier *notify.Notifier
 	admin    *admin.API                      // what people may ask
+	review   *review.Service                 // shared takes
 	pictures *pictures.Pictures              // what people make
 	backups  atomic.Pointer[backups.Backups] // nil: this node keeps none
 	leave    chan struct{}                   // closed when the node has left the workshop for good
@@ -164,7 +166,9 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	source := a.source()
 	a.admin = admin.New(&a.cfg, a.node, source)
 	a.admin.Gateway, a.admin.Backups, a.admin.Door, a.admin.Left = a.roles.gateway.Load, a.backups.Load, a.anyWebAddress, sync.OnceFunc(func() { close(a.leave) })
+	a.review = review.New(a.node, cluster.User(a.cfg.AdminUsername))
 	a.pictures = pictures.New(a.node)
+	a.pictures.Shared = a.review
 	a.models = models.New(&a.cfg, a.node)
 	a.operator = operator.New(&a.cfg, a.node, a.models.Do)
 	a.invites = &invite.Desk{Config: &a.cfg, Node: a.node, Door: a.anyWebAddress, Models: a.models.Do}
@@ -176,7 +180,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if a.node.Core != nil {
 		dialogs.Settings = a.node.Core.Machine.Settings
 	}
-	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
+	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), a.review.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
 		a.operator.Room(), a.invites.Room(), doctor.RoomWithGateway(&a.cfg, a.node, source.View, a.gatewayForDoctor()), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeView(a.node.Server, source)

@@ -37,6 +37,13 @@ var bounds = map[string][]string{
 	"Saved workflows and documents":                          {"cluster/files.MaxDocs", "cluster/files.MaxInline", "cluster/files.MaxDocsInline"},
 	"Queued workflow size":                                   {"cluster/jobs.MaxBody"},
 	"Total size of workflows and documents":                  {"cluster/files.MaxDocsBytes"},
+	"Shared takes per participant":                           {"cluster/sharing.MaxShares"},
+	"Classmates chosen for one take":                         {"cluster/sharing.MaxPeople"},
+	"Title of a shared take":                                 {"cluster/sharing.MaxTitle"},
+	"Length of a comment":                                    {"cluster/sharing.MaxCommentLength"},
+	"Comments":                                               {"cluster/sharing.MaxCommentsPerTake", "cluster/sharing.MaxCommentsPerUser", "cluster/sharing.MaxComments"},
+	"Takes in the screening playlist":                        {"cluster/sharing.MaxPlaylist"},
+	"Input files copied with a workflow":                     {"roles/gateway/shared.MaxCopiedInputs"},
 	"Queued overnight renders":                               {"cluster/dailies.MaxOpen", "cluster/dailies.MaxBytes"},
 	"Unfinished uploads":                                     {"roles/gateway/uploads.MaxUnfinished"},
 	"Personal models":                                        {"roles/gateway/ownmodels.MaxOwned", "cluster/catalogue.MaxOfOne"},
@@ -164,7 +171,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirs = append(dirs, "cluster/takes", "roles/comfy/workflow")
+	dirs = append(dirs, "cluster/takes", "cluster/sharing", "roles/comfy/workflow")
 	for _, file := range append(rooms, internal...) {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}

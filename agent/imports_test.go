@@ -46,7 +46,7 @@ func arrows() map[string][]string {
 		"agent/attention":       {"agent/accounts", "agent/config", "agent/reports", "cluster", "cluster/consensus", "cluster/cure", "cluster/status"},
 		"agent/options":         {"agent/config", "agent/node", "agent/reports", "agent/site", "agent/sitename", "cluster", "cluster/...", "roles/gateway/templates", "ui"},
 		"agent/dashboard":       {"roles/gateway/signin", "agent/models", "roles/library/dispatch", "agent/attention", "agent/gpus", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/gateway", "roles/gpu", "roles/gpu/comfyui", "ui"},
-		"agent/pictures":        {"agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy/events", "roles/gateway/web", "roles/picture", "ui"},
+		"agent/pictures":        {"roles/gateway/shared", "agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy/events", "roles/gateway/web", "roles/picture", "ui"},
 		"agent/admin":           {"agent/...", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gateway", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},
 		"agent/accounts":        {"agent/config", "cluster", "cluster/folder", "cluster/people", "cluster/state", "roles/gateway/passphrase", "roles/gateway/signin"},
 		"agent/roster":          {"agent/internal/classlist", "agent/config", "agent/site", "cluster", "cluster/...", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},
@@ -95,7 +95,7 @@ func arrows() map[string][]string {
 		"roles/sketch/nodes":          {"roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/picture", "roles/sketch/disk"},
 		"roles/sketch/disk":           {"roles/comfy", "roles/comfy/workflow"},
 		"roles/gateway":               all(role, []string{"roles/comfy/workflow", "cluster/hub", "cluster/status", "cluster/listener", "roles/comfy", "roles/gateway/..."}),
-		"roles/gateway/web":           {"cluster/written", "cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin", "ui", "ui/static"}, // how pages look
+		"roles/gateway/web":           {"roles/comfy/workflow", "cluster/written", "cluster", "roles/comfy", "roles/comfy/events", "roles/gateway/signin", "ui", "ui/static"}, // how pages look
 		"roles/gateway/desk":          {"roles/gateway/web", "ui", "ui/static"},
 		"roles/gateway/jobview":       {"cluster", "cluster/blob", "cluster/jobs", "roles/comfy", "roles/comfy/events", "roles/comfy/rawjson"},
 		"roles/gateway/live":          {"cluster", "cluster/jobs", "cluster/people", "roles/comfy", "roles/comfy/events", "roles/gateway/web", "roles/gateway/jobview", "roles/gateway/signin"},
@@ -110,7 +110,8 @@ func arrows() map[string][]string {
 		"roles/gateway/problems":      {"cluster", "cluster/cure", "cluster/status", "roles/comfy", "roles/gateway/prompts", "roles/gateway/web"},
 		"roles/gateway/takes":         {"cluster", "cluster/files", "cluster/models", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/jobview", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/userdata", "roles/gateway/web"},
 		"roles/gateway/parcel":        {"cluster"},
-		"roles/gateway/carry":         {"cluster/catalogue", "cluster", "cluster/blob", "cluster/files", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/parcel", "roles/gateway/takes", "roles/gateway/userdata", "roles/gateway/web"},
+		"roles/gateway/shared":        {"cluster", "cluster/blob", "cluster/catalogue", "cluster/files", "cluster/people", "cluster/sharing", "cluster/takes", "roles/comfy", "roles/comfy/...", "roles/gateway/media", "roles/gateway/parcel", "roles/gateway/quota", "roles/gateway/takes", "roles/gateway/userdata", "roles/gateway/web"},
+		"roles/gateway/carry":         {"roles/gateway/shared", "cluster/catalogue", "cluster", "cluster/blob", "cluster/files", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/parcel", "roles/gateway/takes", "roles/gateway/userdata", "roles/gateway/web"},
 		"roles/gateway/media":         {"cluster", "cluster/blob", "cluster/files", "roles/comfy", "roles/comfy/workflow", "roles/picture", "roles/gateway/web", "roles/gateway/quota"},
 		"roles/gateway/userdata":      {"cluster/written", "cluster", "cluster/blob", "cluster/classroom", "cluster/files", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/saved", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/templates"},
 		"roles/gateway/assets":        {"roles/gateway/web", "roles/gateway/frontend", "roles/gateway/wheels", "roles/gateway/internal/preload"},

@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -33,28 +34,18 @@ func pack(raw []byte, find func(value string) (files.File, bool)) (p parcel, err
 	if nodes, ok := rawjson.Find(top, "nodes"); !ok || raw[nodes.Start] != '[' {
 		return p, errNoWorkflow
 	}
-	var edits []rawjson.Edit
-	for _, w := range widgets(raw, 0, "", nil) {
-		now, err := rawjson.RewriteStrings(raw[w.start:w.end], func(value string) (string, error) {
-			if f, ok := find(value); ok && value != "" {
-				return p.add(f, value), nil
-			}
-			if loads(w.class, value) && !slices.Contains(p.missing, value) {
-				p.missing = append(p.missing, value)
-			}
-			return value, nil
-		})
-		if err != nil {
-			return p, err
+	p.workflow = saved.RewriteWidgets(raw, func(class, value string) string {
+		if f, ok := find(value); ok && value != "" {
+			return p.add(f, value)
 		}
-		if now != nil {
-			edits = append(edits, rawjson.Edit{Start: w.start, End: w.end, Value: now})
+		if web.LoadsMedia(class, value) && !slices.Contains(p.missing, value) {
+			p.missing = append(p.missing, value)
 		}
-	}
+		return value
+	})
 	if n := len(p.inputs); n > classroom.MaxInputs {
 		return p, cluster.Errorf(cluster.TooLarge, "This workflow loads %d files, but a handout can include at most %d. Split it into smaller workflows.", n, classroom.MaxInputs)
 	}
-	p.workflow = rawjson.Splice(raw, edits)
 	p.size = int64(len(p.workflow))
 	return p, nil
 }
@@ -86,40 +77,4 @@ func (p *parcel) add(f files.File, value string) string {
 		return in.Name + " [" + string(files.Input) + "]"
 	}
 	return in.Name
-}
-
-// loads reports whether a node seems to load a file of that name: what it is called and what
-// the file's name ends in are all that a saved workflow tells.
-func loads(class, value string) bool {
-	base, _ := workflow.SplitAnnotation(value)
-	kind, _ := web.MediaType(base)
-	media, _, _ := strings.Cut(kind, "/")
-	return strings.Contains(class, "Load") && slices.Contains([]string{"image", "video", "audio", "model"}, media)
-}
-
-// widget is where the values of a node stand in a workflow.
-type widget struct {
-	class      string
-	start, end int
-}
-
-// widgets finds them at or after an offset, those in subgraphs too: names of files stand there
-// and nowhere else.
-func widgets(raw []byte, at int, class string, out []widget) []widget {
-	spans, isObject := rawjson.ObjectSpans(raw, at)
-	if !isObject {
-		spans, _ = rawjson.ArraySpans(raw, at)
-	}
-	if t, ok := rawjson.Find(spans, "type"); ok && isObject {
-		class, _ = rawjson.Text(raw[t.Start:t.End])
-	}
-	for _, s := range spans {
-		switch {
-		case s.Key == "widgets_values":
-			out = append(out, widget{class, s.Start, s.End})
-		case raw[s.Start] == '{' || raw[s.Start] == '[':
-			out = widgets(raw, s.Start, class, out)
-		}
-	}
-	return out
 }

@@ -10,6 +10,7 @@
 //	results.go   what somebody's jobs have made, and who has looked at it
 //	series.go    a long image sequence as one of those results
 //	playback.go  tickets, with which the player streams those files
+//	shared.go    the files of shared takes
 //
 // Gateways hear what all jobs say and keep the files, so they answer; other nodes that
 // hold the table ask one of them.
@@ -20,6 +21,7 @@
 //	GET api/result?id=ID&proxy=1  its proxy, for formats that browsers cannot show
 //	GET api/result?id=ID&play=1   a video with its index at the front
 //	POST api/playback             {"user"[,"ticket"]} issues or renews a {"ticket"}
+//	POST api/playback             {"shared":true[,"ticket"]} does so for takes shared with staff: playback?ticket=T&share=ID
 //	POST api/playback/end         {"ticket"} revokes it
 //	GET playback?ticket=T&id=ID   like api/result, with the ticket in place of a sign-in
 //
@@ -32,6 +34,7 @@ import (
 	"net/http"
 	"sync"
 
+	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -42,6 +45,8 @@ import (
 
 // Pictures answers for one node.
 type Pictures struct {
+	Shared *review.Service // serves shared takes; set it before Room is used
+
 	node  *node.Node
 	shelf picture.Shelf
 
@@ -71,6 +76,8 @@ func (p *Pictures) Room() ui.Room {
 		"GET /api/pictures":       p.room(p.show),
 		"GET /api/results":        p.room(p.results),
 		"GET /api/result":         p.room(p.result),
+		"GET /api/shares/media":   p.room(p.sharedMedia),
+		"GET /api/shares/markers": p.room(p.sharedMarkers),
 		"POST /api/playback":      p.room(p.issueTicket),
 		"POST /api/playback/end":  site.Asked(p.revokeTicket),
 		"GET /" + ui.PlaybackPath: p.room(p.playback),
@@ -113,6 +120,8 @@ func (p *Pictures) answer(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case !p.node.Self.HasRole(cluster.Gateway):
 		return errNoGateway
+	case r.URL.Query().Has("share"):
+		return p.Shared.ServeFile(w, r)
 	case r.URL.Query().Has("id"):
 		return p.file(w, r)
 	}

@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/pictures"
@@ -100,7 +101,9 @@ func (s *shop) start(fabric *tailnettest.Fabric, dir, name, roles string) *life.
 		s.Fatal(err)
 	}
 	p := pictures.New(n)
+	p.Shared = review.New(n, "admin")
 	s.nodes[name], s.rooms[name] = n, p.Room()
+	maps.Copy(s.rooms[name], p.Shared.Room())
 	if err := n.Start(stack, site.NotFound()); err != nil {
 		s.Fatal(err)
 	}

@@ -34,13 +34,14 @@ var errInvalidTicket = cluster.Errorf(cluster.Unauthorized, "This link has expir
 // ticketMessage is the body of the requests and responses that manage tickets.
 type ticketMessage struct {
 	User   cluster.User `json:"user,omitempty"`
+	Shared bool         `json:"shared,omitempty"` // in place of User
 	Ticket string       `json:"ticket,omitempty"`
 }
 
 // grant holds a ticket's permissions.
 type grant struct {
 	actor   string       // who is viewing
-	user    cluster.User // whose results
+	user    cluster.User // whose results; "" for the takes that are shared with staff
 	expires time.Time
 }
 
@@ -91,7 +92,9 @@ func (p *Pictures) issueTicket(w http.ResponseWriter, r *http.Request) error {
 	if !ticketFormat.MatchString(in.Ticket) {
 		return cluster.Errorf(cluster.Invalid, "This playback link is invalid.")
 	}
-	if err := p.authorize(r.Context(), in.User); err != nil {
+	if in.Shared {
+		in.User = ""
+	} else if err := p.authorize(r.Context(), in.User); err != nil {
 		return err
 	}
 	if err := p.tickets.put(in.Ticket, cluster.Actor(r.Context()), in.User); err != nil {
@@ -111,7 +114,10 @@ func (p *Pictures) revokeTicket(_ context.Context, in ticketMessage) (struct{}, 
 func (p *Pictures) playback(w http.ResponseWriter, r *http.Request) error {
 	in := r.URL.Query()
 	g, ok := p.tickets.lookup(in.Get("ticket"))
-	if !ok || !strings.HasPrefix(in.Get("id"), string(g.user)+"/") {
+	if ok && g.user == "" && in.Has("share") {
+		return p.sharedMedia(w, r.WithContext(cluster.ActedBy(r.Context(), g.actor)))
+	}
+	if !ok || g.user == "" || !strings.HasPrefix(in.Get("id"), string(g.user)+"/") {
 		return errInvalidTicket
 	}
 	query := url.Values{"id": {in.Get("id")}}

@@ -18,14 +18,11 @@ const (
 	maxAuthor = 320 // bytes: staff may be named by an email address
 )
 
-// WholeTake is the position of a comment that is not about one moment.
-const WholeTake = -1
-
 // Comment is plain text about a shared take.
 type Comment struct {
 	ID      int64    `cbor:"1,keyasint"`
 	Author  Person   `cbor:"2,keyasint"`
-	Millis  int64    `cbor:"3,keyasint,omitempty"` // position in the clip, or WholeTake
+	Millis  int64    `cbor:"3,keyasint,omitempty"` // position in the clip
 	Text    string   `cbor:"4,keyasint"`
 	At      int64    `cbor:"5,keyasint"` // table milliseconds
 	Private bool     `cbor:"6,keyasint,omitempty"`
@@ -105,7 +102,7 @@ func (c *AddComment) plan(t *Table, env Env) (func() any, error) {
 		return nil, cluster.Errorf(cluster.Invalid, "invalid comment author")
 	case c.Text == "" || utf8.RuneCountInString(c.Text) > MaxCommentLength:
 		return nil, cluster.Errorf(cluster.Invalid, "A comment must be 1 to %d characters long.", MaxCommentLength)
-	case c.Millis < WholeTake || c.Millis > MaxMillis:
+	case c.Millis < 0 || c.Millis > MaxMillis:
 		return nil, cluster.Errorf(cluster.Invalid, "A comment's timecode must be between 0 and 24 hours.")
 	case len(s.Comments) >= MaxCommentsPerTake:
 		return nil, cluster.Errorf(cluster.Quota, "This take has reached its limit of %d comments.", MaxCommentsPerTake)

@@ -27,6 +27,7 @@ type belongings struct {
 	user                                                                 cluster.User
 	named, inside                                                        string
 	doc, input, output, temp, setting, ended, waiting, running, wf, take string
+	share, comment                                                       string // only in a court
 }
 
 func canary() string {

@@ -33,6 +33,7 @@ func TestOverHTTP2(t *testing.T) {
 		TestPackCannotAddToRoutesOrToAnotherPack, TestPacksGetNoFolderThatTheGatewayUses,
 		TestSecondPersonOpensTheirAddress, TestSignOut, TestTokensAreNotEchoed, TestTokensStayInMemory,
 		TestFramesStayWithTheirUser, TestSocketsOfStrangers, TestPagesOfTheShutOut, TestPagesOfTheSignedOut, TestWhoLooksHearsWhatTheyHear,
+		TestOnlyItsAudienceReachesAShare, TestShareWithoutWorkflowRevealsNothingOfIt,
 		// Limits.
 		TestParticipantsLinksReachNothingInsideAndAreBounded, TestLargeDocument, TestBadPrompts, TestPromptsThatCannotBeTakenNow,
 		TestTooManySockets, TestLargeWorkflowIsRewrittenAndResumes, TestDownloadDoesNotHoldWorkflowsInMemory,

@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -102,6 +103,11 @@ var law = map[string]rule{
 	"GET /workshop/takes/{take}/settings": {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/settings"} }},
 	"GET /workshop/dailies":               {own, at("/workshop/dailies")}, "POST /workshop/takes/{take}/daily": {acts, nil}, "POST /workshop/dailies/{id}/remove": {acts, nil},
 
+	"GET /workshop/shared": {own, at("/workshop/shared")}, "GET /workshop/shared/{share}": {own, shareAt("")}, "GET /workshop/shared/{share}/media": {own, shareAt("/media")},
+	"GET /workshop/shared/{share}/markers.edl": {own, shareAt("/markers.edl")}, "GET /workshop/shared/{share}/markers.csv": {own, shareAt("/markers.csv")},
+	"GET /workshop/shared/{share}/comments": {own, shareAt("/comments")}, "POST /workshop/shared/{share}/comments": {acts, nil}, "POST /workshop/shared/{share}/comments/{comment}/remove": {acts, nil},
+	"POST /workshop/takes/{take}/share": {acts, nil}, "POST /workshop/shared/{share}/withdraw": {acts, nil}, "POST /workshop/shared/{share}/copy": {acts, nil}, "POST /workshop/shared/{share}/read": {acts, nil},
+
 	"GET /workshop/uploads": {own, at("/workshop/uploads")}, "POST /workshop/uploads": {acts, nil}, "PUT /workshop/uploads/{id}": {acts, nil},
 	"POST /workshop/uploads/{id}/finish": {acts, nil}, "POST /workshop/uploads/{id}/cancel": {acts, nil},
 
@@ -141,6 +147,11 @@ func at(targets ...string) func(belongings) []string {
 	return func(belongings) []string { return targets }
 }
 
+// shareAt addresses a take that its owner has shared with somebody else than the strangers.
+func shareAt(suffix string) func(belongings) []string {
+	return func(b belongings) []string { return []string{"/workshop/shared/" + b.share + suffix} }
+}
+
 // clipAt addresses an owner's uploaded video through one of VideoHelperSuite's routes.
 func clipAt(route string) func(belongings) []string {
 	return func(b belongings) []string {
@@ -166,6 +177,8 @@ func fill(pattern string, b belongings) []string {
 		{"{dest}", []string{"workflows%2Fstolen.json"}},
 		{"{id}", []string{b.ended, b.waiting, b.running, b.setting}},
 		{"{take}", []string{b.take}},
+		{"{share}", []string{cmp.Or(b.share, "0")}},
+		{"{comment}", []string{cmp.Or(b.comment, "0")}},
 		{"{folder}", []string{"checkpoints"}},
 		{"{class}", []string{"LoadImage", "LoadFromOutput"}},
 		{"{type}", []string{"input", "output", "temp"}},
@@ -252,6 +265,10 @@ func newCourt(t *testing.T) *court {
 	for _, u := range []cluster.User{bob, cat, eve, dan} {
 		b := c.w.settle(u)
 		c.w.upload(u, "/upload/image", part{"image", b.named + ".mp4", string(clip) + b.inside}).want(t, 200)
+		if u != dan {
+			b.share = c.w.share(u, b.take, `{"people":["`+string(dan)+`"],"workflow":true,"title":"`+b.inside+`"}`).ID
+			b.comment = c.w.comment(u, b.share, `{"text":"`+b.inside+`"}`)[0].ID
+		}
 		c.owners = append(c.owners, b)
 	}
 	c.owners = append(c.owners, belongings{user: boss, named: dashboard, inside: dashboard})

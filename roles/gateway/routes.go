@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/ownmodels"
 	"github.com/ahelme/comfyume/roles/gateway/ownpacks"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
+	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/uploads"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -49,11 +50,11 @@ func (r *route) streams() bool {
 const maxSettings = 300 << 10
 
 // table is every route that a signed-in participant can reach below their own
-// prefix or the root, beside the frontend's static files. All of them answer
-// from the caller's own rows only. Each exists with and without /api before it
+// prefix or the root, beside the frontend's static files. All of them answer from the
+// caller's own rows, or those shared with them. Each exists with and without /api before it
 // unless its pattern has it. A test tries each as every kind of stranger.
 func (g *Gateway) table() []route {
-	return slices.Concat(g.userRoutes(int64(g.cfg.MaxBody)), g.serverRoutes(), g.packRoutes(), g.refusedRoutes())
+	return slices.Concat(g.userRoutes(int64(g.cfg.MaxBody)), g.serverRoutes(), g.sharingRoutes(), g.packRoutes(), g.refusedRoutes())
 }
 
 // userRoutes are about what the user has and does.
@@ -190,6 +191,24 @@ func (g *Gateway) serverRoutes() []route {
 		{"PATCH", "/internal/logs/subscribe", notes, 0, capabilities.Accepted},
 		{"GET", "/internal/folder_paths", reads, 0, g.caps.FolderPaths},
 		{"GET", "/internal/files/{type}", reads, 0, g.caps.InternalFiles},
+	}
+}
+
+// sharingRoutes are about takes that the user shares, or that are shared with them.
+func (g *Gateway) sharingRoutes() []route {
+	return []route{
+		{"POST", "/workshop/takes/{take}/share", writes, shared.MaxRequest, g.shared.Share},
+		{"GET", "/workshop/shared", reads, 0, desk.Page("shared", g.shared.List)},
+		{"GET", "/workshop/shared/{share}", reads, 0, g.shared.Get},
+		{"POST", "/workshop/shared/{share}/withdraw", writes, shared.MaxRequest, g.shared.Withdraw},
+		{"GET", "/workshop/shared/{share}/media", reads, 0, g.shared.File},
+		{"POST", "/workshop/shared/{share}/copy", writes, shared.MaxRequest, g.shared.Copy},
+		{"GET", "/workshop/shared/{share}/comments", reads, 0, g.shared.Comments},
+		{"POST", "/workshop/shared/{share}/comments", writes, shared.MaxRequest, g.shared.AddComment},
+		{"POST", "/workshop/shared/{share}/comments/{comment}/remove", writes, shared.MaxRequest, g.shared.RemoveComment},
+		{"POST", "/workshop/shared/{share}/read", writes, shared.MaxRequest, g.shared.MarkRead},
+		{"GET", "/workshop/shared/{share}/markers.edl", reads, 0, g.shared.Markers("edl")},
+		{"GET", "/workshop/shared/{share}/markers.csv", reads, 0, g.shared.Markers("csv")},
 	}
 }
 

@@ -312,6 +312,7 @@ func TestMachineAndDiskAreGoneAndTheWorkshopComesBack(t *testing.T) {
 	a := k.start(t)
 	kit := k.kit(t, a)
 	picture, job := work(t, a.Client("user001"))
+	shared := shareWithComment(t, a)
 	does(t, a, "backup", "run")
 	a.Kill()
 	if err := os.RemoveAll(a.StateDir); err != nil {
@@ -328,7 +329,24 @@ func TestMachineAndDiskAreGoneAndTheWorkshopComesBack(t *testing.T) {
 		t.Error(out)
 	}
 	found(t, b.Client("user001"), picture, job)
+	for path, want := range map[string]string{shared + "/comments": `"text":"Warmer"`, shared + "/media": "IDAT"} {
+		if code, _, raw, err := b.Client("user002").Do("GET", path, nil); err != nil || code != 200 || !bytes.Contains(raw, []byte(want)) {
+			t.Errorf("%s came back as %d %.100q, %v", path, code, raw, err)
+		}
+	}
 	does(t, b, "backup", "run")
+}
+
+// shareWithComment shares user001's newest take with user002, who comments on it. It returns the share's route.
+func shareWithComment(t *testing.T, a *e2e.Agent) string {
+	t.Helper()
+	var list struct{ Takes []struct{ ID string } }
+	var share struct{ ID string }
+	a.Client("user001").JSON(t, "GET", "/workshop/takes", nil, &list)
+	a.Client("user001").JSON(t, "POST", "/workshop/takes/"+list.Takes[0].ID+"/share", map[string]any{"people": []string{"user002"}}, &share)
+	route := "/workshop/shared/" + share.ID
+	a.Client("user002").JSON(t, "POST", route+"/comments", map[string]any{"text": "Warmer"}, &struct{}{})
+	return route
 }
 
 // A person's files come back as ordinary ones, without a running agent and without

@@ -19,6 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
 	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
+	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -33,6 +34,7 @@ type Config struct {
 	InputFile func(u cluster.User, value string) (files.File, bool) // finds a file of theirs by a graph's way of naming it
 	Blobs     blob.Store
 	Catalogue func() *catalogue.Table
+	Markers   func(context.Context, cluster.User) map[string]shared.Markers // comments by take ID; nil: there are none
 }
 
 // Carrier packs for everybody.

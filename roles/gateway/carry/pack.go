@@ -96,6 +96,7 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 	model := func(name string) catalogue.Model { return known.Loaded(c.User, name) }
 	zone := c.TimeZone.Or(time.UTC)
 	out = append(out, lists(list, newest, zone, model)...)
+	out = append(out, k.comments(ctx, c, list)...)
 	for i := range out {
 		out[i].Modified = zone.In(out[i].Modified)
 	}

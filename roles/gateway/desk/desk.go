@@ -28,8 +28,9 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 var pages = map[string]page{
 	"desk":    {title: "Desk", styles: []string{"still"}, data: []string{"queue", "failures", "desk", "takes?newest=6", "../workflow_templates"}},
 	"dailies": {title: "Overnight renders", styles: []string{"still"}, data: []string{"dailies", "takes"}},
+	"shared":  {title: "Shared", styles: []string{"still", "player", "sharing"}, data: []string{"shared"}},
 	"uploads": {title: "Uploads", data: []string{"uploads"}},
-	"takes":   {title: "Takes", styles: []string{"still", "player"}, data: []string{"takes"}},
+	"takes":   {title: "Takes", styles: []string{"still", "player", "sharing"}, data: []string{"takes"}},
 }
 
 type page struct {

@@ -112,7 +112,7 @@ func (h *Hub) Run(ctx context.Context) error {
 		if all || ch.Tables["state"] > 0 {
 			h.retell()
 		}
-		if class := all || ch.Tables["state"]+ch.Tables["classroom"] > 0; class || len(ch.Users) > 0 {
+		if class := all || ch.Tables["state"]+ch.Tables["sharing"]+ch.Tables["classroom"] > 0; class || len(ch.Users) > 0 {
 			h.reteach(class, ch.Users)
 		}
 		moved := ch.Jobs

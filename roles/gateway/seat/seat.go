@@ -18,6 +18,7 @@ type Config struct {
 	Classroom func(func(*classroom.Table))
 	Files     func(func(*files.Table))
 	Handouts  func(cluster.User) []userdata.Handout // the newest last
+	Shares    func(cluster.User) string             // changes with their list of shared takes. Nil: there are none
 	Propose   cluster.Proposer
 	Quotas    *quota.Book
 	Queue     func(cluster.User) Queue  // how the queue stands for them. Nil: it is open for everybody
@@ -73,6 +74,7 @@ type now struct {
 	Since    int64              `json:"class_since,omitempty"`
 	Read     []int64            `json:"read"`     // times of what they have read
 	Handouts []userdata.Handout `json:"handouts"` // the newest first
+	Shares   string             `json:"shares_version,omitempty"`
 	Look     look               `json:"look"`
 	TimeZone string             `json:"time_zone,omitempty"` // IANA name, "" = not set
 }
@@ -107,6 +109,9 @@ func (s *Seats) of(u cluster.User) now {
 	q := s.cfg.Queue(u)
 	n := now{User: u, Name: s.cfg.Name(u), Paused: q.Paused, Class: q.Class, Since: q.Since, Said: []said{}, Handouts: []userdata.Handout{}, Read: s.read(u)}
 	n.TimeZone = s.cfg.TimeZone().Name()
+	if s.cfg.Shares != nil {
+		n.Shares = s.cfg.Shares(u)
+	}
 	since := s.cfg.Now().Add(-saidFor).UnixMilli()
 	s.cfg.Classroom(func(t *classroom.Table) {
 		for _, one := range slices.Backward(t.Said()) {

@@ -99,7 +99,7 @@ func takesOf(groups []sequence.Take, names *shots.List) []Take {
 	out := make([]Take, len(groups))
 	for i, group := range groups {
 		first := &group.Results[0]
-		out[i] = Take{Take: first.Row, ID: idOf(&first.File), File: first.File, Shot: names.Lookup(first.Row.Shot, first.Row.Model).Name, Kind: kindOf(first.File.Place.Name)}
+		out[i] = Take{Take: first.Row, ID: idOf(&first.File), File: first.File, Shot: names.Lookup(first.Row.Shot, first.Row.Model).Name, Kind: KindOf(first.File.Place.Name)}
 		out[i].Number = group.Number
 		if group.IsSequence() {
 			out[i].setFrames(group.Results)

@@ -153,7 +153,7 @@ func (d *Desk) List(c *web.Call) {
 func shown(owner cluster.User, f *files.File, row *takes.Take, names *shots.List, gpus map[cluster.WorkerID]string) take {
 	shot := names.Lookup(row.Shot, row.Model)
 	t := take{
-		ID: idOf(f), File: f.Place, Kind: kindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
+		ID: idOf(f), File: f.Place, Kind: KindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
 		Shot: shot.Name, ShotID: shot.Key, Number: row.Number, Item: f.Item, history: row.History,
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
@@ -177,8 +177,8 @@ func (d *Desk) gpus() map[cluster.WorkerID]string {
 	return out
 }
 
-// kindOf is what a page can do with a file, by its name.
-func kindOf(name string) string {
+// KindOf is what a page can do with a file, by its name.
+func KindOf(name string) string {
 	switch strings.ToLower(path.Ext(name)) {
 	case ".png", ".jpg", ".jpeg", ".webp", ".gif", ".avif", ".exr", ".hdr", ".tif", ".tiff", ".dpx", ".bmp", ".svg", ".psd":
 		return "picture"

@@ -2,7 +2,10 @@ package web
 
 import (
 	"path"
+	"slices"
 	"strings"
+
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
 // MediaType says what a file is by its name, and whether a page may show it in
@@ -45,4 +48,13 @@ func MediaType(name string) (ctype string, inline bool) {
 		return "model/gltf-binary", false
 	}
 	return "application/octet-stream", false
+}
+
+// LoadsMedia reports whether a node seems to load a media file of that name. The node's type and the
+// file's extension are all that a saved workflow tells.
+func LoadsMedia(class, value string) bool {
+	base, _ := workflow.SplitAnnotation(value)
+	kind, _ := MediaType(base)
+	media, _, _ := strings.Cut(kind, "/")
+	return strings.Contains(class, "Load") && slices.Contains([]string{"image", "video", "audio", "model"}, media)
 }

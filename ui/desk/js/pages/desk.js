@@ -12,7 +12,7 @@ import { clock, day, upper } from "../parts/words.js";
 import { develop, running, sheet } from "../parts/work.js";
 
 // What the page is made of: each by what the gateway answers, or tells by itself.
-const now = { queue: null, seat: null, saved: null, made: null, failed: [], templates: [], cut: false };
+const now = { queue: null, seat: null, saved: null, made: null, failed: [], commented: [], templates: [], cut: false };
 const asks = {
   queue: () => get("queue"),
   failed: async () => (await get("failures")).failures,
@@ -20,6 +20,20 @@ const asks = {
   made: () => get("takes?newest=6"),
   templates: async () => (await get("../workflow_templates")).workshop ?? [],
 };
+
+let sharesVersion;
+
+/** Loads the takes with unread comments, which only someone who has shares can have. */
+async function readComments() {
+  if (now.seat.shares_version === sharesVersion) return;
+  sharesVersion = now.seat.shares_version;
+  try {
+    now.commented = (await get("shared")).mine.filter((share) => share.unread);
+    draw();
+  } catch {
+    sharesVersion = null; // the next message tries again
+  }
+}
 
 const timers = {}; // by what is asked for: when, and its timer
 
@@ -125,6 +139,7 @@ listen((type, data) => {
   if (type === "workshop") {
     now.seat = data;
     stands(data);
+    readComments();
     soon("queue", atOnce); // a pause changes what waits, and until when
     draw();
   }

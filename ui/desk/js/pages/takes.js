@@ -6,6 +6,7 @@ import { get, listen, post } from "../parts/gate.js";
 import { Grid } from "../parts/grid.js";
 import { called, play, shotOf, title } from "../parts/player.js";
 import { PosterWait, adoptPosters } from "../parts/posters.js";
+import { commentsOf, isActive, shareDialog, sharedWith } from "../parts/sharing.js";
 import { skim, still } from "../parts/still.js";
 import { clock, count, day, size } from "../parts/words.js";
 
@@ -21,6 +22,7 @@ const orders = { shot: "By shot", day: "By day", none: "Newest first", size: "La
 const view = { kind: "all", shot: null, find: "", order: store.get("takes.order", "shot"), wide: store.get("takes.wide", 250) };
 const picked = new Set(), gone = new Set(); // by id: what is selected, and what was removed a moment ago
 const lengths = new Map(); // seconds of films, as far as they were looked at
+let sharing = { mine: [], people: [] }, sharesVersion; // see GET shared
 let takes = [], space = {}, last = null, player = null;
 
 // What is shown.
@@ -104,7 +106,7 @@ function cell(t) {
   });
   if (t.kind === "film" && way(t) === "video") skim(picture, t);
   picture.append(t.sequence ? el("span.sort", count(t.sequence.frames, "frame")) : long, el("span.pick", icon("check")));
-  const said = [t.mark === "star" && "starred", t.mark === "reject" && "rejected", t.note && "has a note"].filter(Boolean).join(", ");
+  const said = [t.mark === "star" && "starred", t.mark === "reject" && "rejected", t.note && "has a note", isActive(shareOf(t)) && "shared"].filter(Boolean).join(", ");
   const press = (e) => {
     const picks = picked.size || e.shiftKey || document.body.classList.contains("picking") || e.target.closest(".pick");
     if (picks) pick(t, e.shiftKey ? "to" : "");
@@ -113,7 +115,7 @@ function cell(t) {
   const attributes = { "aria-selected": String(picked.has(t.id)), title: `${title(t)}\n${t.sequence?.name ?? t.file.filename}`, onclick: press };
   return el(t.mark === "reject" ? "div.cell.out" : "div.cell", attributes, picture,
     el("p", t.mark === "star" && icon("star"), el("b.cut", view.order === "shot" ? called(t) : title(t)),
-      el("span.quiet", view.order === "size" ? size(t.size) : clock(t.at)), t.note && icon("say"), said && el("span.unseen", said)));
+      el("span.quiet", view.order === "size" ? size(t.size) : clock(t.at)), t.note && icon("say"), isActive(shareOf(t)) && icon("people"), said && el("span.unseen", said)));
 }
 
 function head({ head: words, items }) {
@@ -162,6 +164,7 @@ function deeds() {
     el("b", { role: "status" }, `${count(list.length, "take")}, ${size(list.reduce((sum, t) => sum + t.size, 0))}`),
     ...(list.length === 2 ? [button("Compare", { icon: "compare", look: "main", press: () => show(...list) })] : []),
     button("Star", { icon: "star", press: () => mark(list, "star").then(clear) }),
+    ...(list.length === 1 ? [button("Share…", { icon: "people", press: () => share(list[0]) })] : []),
     download(list),
     button("Delete", { icon: "bin", press: () => remove(list) }),
     button("Clear selection", { icon: "close", square: true, look: "plain", press: clear }));
@@ -255,6 +258,41 @@ addEventListener("pagehide", () => {
   unsent.clear();
 });
 
+// Sharing.
+
+/**
+ * @param {{id: string}} t
+ * @returns {import("../parts/sharing.js").Share | undefined}
+ */
+function shareOf(t) {
+  return sharing.mine.find((one) => one.take === t.id);
+}
+
+/** Reloads which takes are shared, and redraws those that changed. */
+async function readShares() {
+  const said = await get("shared"), active = () => takes.filter((t) => isActive(shareOf(t))), before = active();
+  sharing = said;
+  for (const t of new Set([...before, ...active()])) grid.redo(t);
+  player?.update();
+}
+
+/** @param {object} t */
+function share(t) {
+  return attempt(async () => {
+    await readShares();
+    shareDialog({ take: t.id, title: called(t), frames: t.sequence?.frames, share: shareOf(t), people: sharing.people, changed: readShares });
+  });
+}
+
+/**
+ * @param {object} t
+ * @returns {HTMLElement[]} The player's sharing controls.
+ */
+function shareActions(t) {
+  const shared = isActive(shareOf(t));
+  return [button(shared ? "Change sharing…" : "Share…", { icon: "people", press: () => share(t) }), shared && el("p.quiet.small", sharedWith(shareOf(t), sharing.people))];
+}
+
 // The player.
 
 function show(t, other) {
@@ -262,6 +300,7 @@ function show(t, other) {
   player = play(t, other, {
     note, again, all: () => grid.items, more: (one) => get(`takes/${encodeURIComponent(one.id)}`),
     mark: (one, value) => mark([one], value), drop: (one) => remove([one]),
+    actions: shareActions, comments: (one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),
     closed: (one) => {
       player = null;
       history.replaceState(null, "", location.pathname + location.search);
@@ -380,7 +419,11 @@ async function start() {
 
 await start();
 let soon = 0;
-listen((type) => {
+listen((type, data) => {
+  if (type === "workshop" && data.shares_version !== sharesVersion) {
+    sharesVersion = data.shares_version;
+    readShares().catch(() => (sharesVersion = null));
+  }
   if (!["executed", "execution_success"].includes(type)) return;
   clearTimeout(soon);
   soon = setTimeout(() => read().catch(() => {}), 1000); // what came is among the files by then

@@ -1,7 +1,7 @@
 // What concerns everybody's desk at once, as lines above it: what holds jobs up, what the instructor says, sends and asks.
 import { button, el, icon, link, toast } from "./dom.js";
 import { post } from "./gate.js";
-import { clock, size, upper } from "./words.js";
+import { clock, count, size, upper } from "./words.js";
 
 const most = 3; // sentences and workflows at a time
 const nearlyFull = 0.9;
@@ -10,7 +10,7 @@ const nearlyFull = 0.9;
  * notices are pieces for parts(), see ui/assets/js/dom.js: what is true now, by what the gateway said. again is called
  * when an answer changed it.
  */
-export function notices({ cut, queue, seat, room }, again) {
+export function notices({ cut, queue, seat, room, commented = [] }, again) {
   const unread = (list) => list.filter((one) => !seat.read.includes(one.at)).slice(0, most);
   const read = (at) => () => act(post("../settings/Workshop.Read", [...seat.read, at].slice(-100)).then(() => {
     seat.read.push(at);
@@ -40,8 +40,15 @@ export function notices({ cut, queue, seat, room }, again) {
     ...unread(seat.said).map((s) => line(`said ${s.at}`, s, notice("call", "say", `${upper(s.actor)}:`, s.text, s.at, close(s.at)))),
     ...unread(seat.handouts.filter((h) => !h.opened)).map((h) => line(`handout ${h.number}`, h, notice("call", "flow", `${upper(h.actor)} sent a workflow:`,
       `${h.name}. ${h.note ?? ""}`, h.at, link("Open", shot(h.path.replace(/^workflows\//, "").replace(/\.json$/, ""))), close(h.at)))),
+    ...commented.slice(0, most).map(({ id, title, unread: n, latest }) => line(`comments ${id}`, [title, n, latest], notice("call", "say",
+      n > 1 ? `${count(n, "new comment")} on ${title}. ${latest.author_name}:` : `${latest.author_name} commented on ${title}:`, excerpt(latest.text), latest.created,
+      link("View", `shared#${id}@${latest.at_ms}`),
+      button("Close", { icon: "close", square: true, look: "plain", onclick: () => act(post(`shared/${id}/read`, { comment: latest.id })) })))),
   ];
 }
+
+/** @type {(text: string) => string} */
+const excerpt = (text) => ([...text].length > 140 ? `${[...text].slice(0, 140).join("")}…` : text);
 
 /** shot is where a saved workflow opens. */
 export const shot = (name) => `../?shot=${encodeURIComponent(name)}`;

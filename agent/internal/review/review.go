@@ -1,0 +1,171 @@
+// Package review is the dashboard's API for shared takes: listing and playing them, comments, and the
+// screening playlist. Staff see only what was shared with the instructor or the class.
+package review
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/held"
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/sharing"
+	"github.com/ahelme/comfyume/roles/gateway/shared"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// Service answers for one machine.
+type Service struct {
+	store   *shared.Store // nil on a GPU-only machine
+	propose func(actor string) cluster.Proposer
+}
+
+// New makes a Service. instructor is the username that opens the dashboard.
+func New(n *node.Node, instructor cluster.User) *Service {
+	if n.Core == nil {
+		return &Service{}
+	}
+	return &Service{
+		store:   shared.NewStore(n.Core.Machine, mirror{n.Core}, func(actor string) string { return held.By(actor, instructor) }),
+		propose: func(actor string) cluster.Proposer { return n.Core.Propose.As(actor) },
+	}
+}
+
+// mirror looks up a gateway's blob store on use, because it only exists once the server has started.
+type mirror struct{ core *node.Core }
+
+func (m mirror) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
+	return m.core.Mirror.Open(ctx, ref)
+}
+
+var errGPUOnly = cluster.Errorf(cluster.Forbidden, "Shared takes aren't available on a GPU-only machine. Open the dashboard on a server.")
+
+// Room returns the routes that any server can answer. Those of ServeFile are in package pictures.
+func (s *Service) Room() ui.Room {
+	room := ui.Room{
+		"GET /api/shares":                  site.Asked(s.list),
+		"POST /api/shares/playlist":        site.Asked(s.setPlaylist),
+		"POST /api/shares/withdraw":        site.Asked(s.withdraw),
+		"GET /api/shares/comments":         s.comments,
+		"POST /api/shares/comments":        site.Asked(s.addComment),
+		"POST /api/shares/comments/remove": site.Asked(s.removeComment),
+	}
+	for pattern, handle := range room {
+		room[pattern] = func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case s.store == nil:
+				site.Refuse(w, errGPUOnly)
+			case cluster.Actor(r.Context()) == "":
+				site.Refuse(w, cluster.Errorf(cluster.Unauthorized, "Sign in first."))
+			default:
+				handle(w, r)
+			}
+		}
+	}
+	return room
+}
+
+func viewer(ctx context.Context) sharing.Person { return sharing.Staff(cluster.Actor(ctx)) }
+
+// ServeFile serves the media of a take that is shared with staff, or its markers if the query has a
+// format. The caller authenticates the request, and only calls it on a gateway, which has the files.
+func (s *Service) ServeFile(w http.ResponseWriter, r *http.Request) error {
+	ctx, query := r.Context(), r.URL.Query()
+	share := shared.ParseID(query.Get("share"))
+	if query.Has("format") {
+		d, err := s.store.Markers(ctx, viewer(ctx), share, query.Get("format"))
+		if err == nil {
+			setHeader(w, d.Header)
+			_, _ = w.Write(d.Body) // a reader that went away is not our failure
+		}
+		return err
+	}
+	m, err := s.store.Open(ctx, viewer(ctx), share, shared.VariantOf(query.Has))
+	if err != nil {
+		return err
+	}
+	defer m.Close()
+	setHeader(w, m.Header)
+	w.Header().Set("ETag", `"`+m.ETag+`"`)
+	http.ServeContent(w, r, "", time.Time{}, m)
+	return nil
+}
+
+func setHeader(w http.ResponseWriter, header map[string]string) {
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Content-Security-Policy", web.FilePolicy)
+	w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+	for name, value := range header {
+		w.Header().Set(name, value)
+	}
+}
+
+type listing struct {
+	Shares   []shared.View `json:"shares"`
+	Playlist []string      `json:"playlist"`
+}
+
+func (s *Service) list(ctx context.Context, _ struct{}) (listing, error) {
+	out := listing{s.store.Views(viewer(ctx)), []string{}}
+	for _, v := range s.store.Playlist() {
+		out.Playlist = append(out.Playlist, v.ID)
+	}
+	return out, nil
+}
+
+type playlistRequest struct {
+	Shares []string `json:"shares"`
+}
+
+func (s *Service) setPlaylist(ctx context.Context, in playlistRequest) (listing, error) {
+	cmd := &sharing.SetPlaylist{}
+	for _, id := range in.Shares {
+		cmd.Shares = append(cmd.Shares, shared.ParseID(id))
+	}
+	if err := cluster.Commit(ctx, s.propose(cluster.Actor(ctx)), cmd); err != nil {
+		return listing{}, err
+	}
+	return s.list(ctx, struct{}{})
+}
+
+type shareRequest struct {
+	Share string `json:"share"`
+}
+
+func (s *Service) withdraw(ctx context.Context, in shareRequest) (listing, error) {
+	if err := cluster.Commit(ctx, s.propose(cluster.Actor(ctx)), &sharing.Withdraw{Share: shared.ParseID(in.Share), By: viewer(ctx)}); err != nil {
+		return listing{}, err
+	}
+	return s.list(ctx, struct{}{})
+}
+
+func (s *Service) comments(w http.ResponseWriter, r *http.Request) {
+	out, err := s.store.Comments(viewer(r.Context()), shared.ParseID(r.URL.Query().Get("share")))
+	if err != nil {
+		site.Refuse(w, err)
+		return
+	}
+	site.Answer(w, http.StatusOK, out)
+}
+
+type addRequest struct {
+	shareRequest
+	shared.NewComment
+}
+
+func (s *Service) addComment(ctx context.Context, in addRequest) (shared.Comments, error) {
+	return s.store.AddComment(ctx, s.propose(cluster.Actor(ctx)), viewer(ctx), shared.ParseID(in.Share), in.NewComment)
+}
+
+type removeRequest struct {
+	shareRequest
+	Comment string `json:"comment"`
+}
+
+func (s *Service) removeComment(ctx context.Context, in removeRequest) (shared.Comments, error) {
+	return s.store.RemoveComment(ctx, s.propose(cluster.Actor(ctx)), viewer(ctx), shared.ParseID(in.Share), shared.ParseID(in.Comment))
+}

@@ -1,0 +1,246 @@
+package shared
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/sharing"
+	rows "github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/quota"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// MaxRequest bounds the body of a request about shares, in bytes.
+const MaxRequest = 16 << 10
+
+// Handler serves a participant's routes below /workshop/shared.
+type Handler struct {
+	Store      *Store
+	Instructor cluster.User // the instructor's own workspace, which receives what is shared with staff
+	Takes      *takes.Desk
+	TakeRows   func(func(*rows.Table, *files.Table))
+	History    func(context.Context, cluster.Ref) (comfy.HistoryEntry, error)
+	Catalogue  func() *catalogue.Table
+	Documents  *userdata.Store
+	Media      *media.Store
+	Put        func(ctx context.Context, r io.Reader, size int64) (blob.Ref, int64, error)
+	Propose    cluster.Proposer
+	Quotas     *quota.Book
+}
+
+// roles returns the people that a user counts as.
+func (h *Handler) roles(u cluster.User) []sharing.Person {
+	if u == h.Instructor {
+		return []sharing.Person{sharing.Participant(u), sharing.Staff(string(u))}
+	}
+	return []sharing.Person{sharing.Participant(u)}
+}
+
+// find returns the share that the route names, or answers 404. Viewing someone's workspace does not
+// extend to shares and comments, which belong to other people too.
+func (h *Handler) find(c *web.Call) (found entry, ok bool) {
+	for _, viewer := range h.roles(c.User) {
+		if e, err := h.Store.find(viewer, ParseID(c.Params["share"])); err == nil && !found.OwnedBy(sharing.Participant(c.User)) {
+			found, ok = e, true
+		}
+	}
+	if !ok || c.ID.LooksAt() != "" {
+		c.Fail(sharing.ErrNotShared)
+		return entry{}, false
+	}
+	return found, true
+}
+
+func (h *Handler) views(u cluster.User) (out []View) {
+	seen := map[string]bool{}
+	for _, viewer := range h.roles(u) {
+		for _, v := range h.Store.Views(viewer) {
+			if !seen[v.ID] {
+				seen[v.ID], out = true, append(out, withRoute(v))
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b View) int { return cmp.Compare(b.At, a.At) })
+	return out
+}
+
+func withRoute(v View) View {
+	v.Route = "shared/" + v.ID + "/media"
+	return v
+}
+
+// mayLog counts a request against the caller's share of the log, or refuses it.
+func (h *Handler) mayLog(c *web.Call) bool {
+	const overhead = 2 << 10
+	if !h.Quotas.Of(c.User).Log(overhead + len(c.Body)) {
+		c.Fail(quota.ErrTooMany)
+		return false
+	}
+	return true
+}
+
+func answer(c *web.Call, v any, err error) {
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Response.Header.Set("Cache-Control", "no-store")
+	c.Answer(v)
+}
+
+type classmate struct {
+	User cluster.User `json:"user"`
+	Name string       `json:"name"`
+}
+
+// List is GET /workshop/shared.
+func (h *Handler) List(c *web.Call) {
+	out := struct {
+		Shares []View      `json:"shares"`
+		Mine   []View      `json:"mine"`
+		People []classmate `json:"people"`
+	}{[]View{}, []View{}, []classmate{}}
+	for _, v := range h.views(c.User) {
+		switch {
+		case c.ID.LooksAt() != "": // see find
+		case v.Mine:
+			out.Mine = append(out.Mine, v)
+		default:
+			out.Shares = append(out.Shares, v)
+		}
+	}
+	h.Store.tables.People(func(t *people.Table) {
+		for _, p := range t.People() {
+			if p.Name != c.User && p.Name != h.Instructor && !p.Disabled {
+				out.People = append(out.People, classmate{p.Name, p.Called()})
+			}
+		}
+	})
+	slices.SortStableFunc(out.People, func(a, b classmate) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	answer(c, out, nil)
+}
+
+// Version changes when a user's list of shares does, so that their open pages fetch it again. It is ""
+// while the list is empty.
+func (h *Handler) Version(u cluster.User) string {
+	var state []byte
+	for _, viewer := range h.roles(u) {
+		for _, e := range h.Store.entries(viewer) {
+			state = fmt.Appendln(state, e.ID, e.Title, e.Workflow, e.To.Class, e.To.Instructor, e.file.Proxies, len(e.Comments), h.Store.name(sharing.Participant(e.Owner)))
+			if e.OwnedBy(viewer) {
+				state = fmt.Appendln(state, e.To.People, len(e.Unread()))
+			}
+		}
+	}
+	if state == nil {
+		return ""
+	}
+	sum := sha256.Sum256(state)
+	return hex.EncodeToString(sum[:6])
+}
+
+// Get is GET /workshop/shared/{share}.
+func (h *Handler) Get(c *web.Call) {
+	if e, ok := h.find(c); ok {
+		answer(c, withRoute(h.Store.view(&e)), nil)
+	}
+}
+
+// Withdraw is POST /workshop/shared/{share}/withdraw.
+func (h *Handler) Withdraw(c *web.Call) {
+	if e, ok := h.find(c); ok && h.mayLog(c) {
+		_, err := web.Commit(asActor(c, &e), h.Propose, &sharing.Withdraw{Share: e.ID, By: e.viewer})
+		answer(c, struct{}{}, err)
+	}
+}
+
+// asActor puts what staff do into the activity log.
+func asActor(c *web.Call, e *entry) context.Context {
+	if e.viewer.Staff {
+		return cluster.ActedBy(c, e.viewer.Name)
+	}
+	return c
+}
+
+// File is GET /workshop/shared/{share}/media.
+func (h *Handler) File(c *web.Call) {
+	e, ok := h.find(c)
+	if !ok {
+		return
+	}
+	m, err := h.Store.Open(c, e.viewer, e.ID, VariantOf(c.QueryArgs().Has))
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	m.Serve(c)
+}
+
+// Comments is GET /workshop/shared/{share}/comments.
+func (h *Handler) Comments(c *web.Call) {
+	if e, ok := h.find(c); ok {
+		answer(c, Comments{h.Store.comments(&e)}, nil)
+	}
+}
+
+// AddComment is POST /workshop/shared/{share}/comments.
+func (h *Handler) AddComment(c *web.Call) {
+	var in NewComment
+	if e, ok := h.find(c); ok && c.Read(&in) && h.mayLog(c) {
+		out, err := h.Store.AddComment(c, h.Propose, e.viewer, e.ID, in)
+		answer(c, out, err)
+	}
+}
+
+// RemoveComment is POST /workshop/shared/{share}/comments/{comment}/remove.
+func (h *Handler) RemoveComment(c *web.Call) {
+	if e, ok := h.find(c); ok && h.mayLog(c) {
+		out, err := h.Store.RemoveComment(asActor(c, &e), h.Propose, e.viewer, e.ID, ParseID(c.Params["comment"]))
+		answer(c, out, err)
+	}
+}
+
+// MarkRead is POST /workshop/shared/{share}/read.
+func (h *Handler) MarkRead(c *web.Call) {
+	var in struct {
+		Comment string `json:"comment"`
+	}
+	if e, ok := h.find(c); ok && c.Read(&in) && h.mayLog(c) {
+		_, err := web.Commit(c, h.Propose, &sharing.MarkRead{Share: e.ID, Comment: ParseID(in.Comment), Owner: c.User})
+		answer(c, struct{}{}, err)
+	}
+}
+
+// Markers returns the handler of GET /workshop/shared/{share}/markers.FORMAT.
+func (h *Handler) Markers(format string) func(*web.Call) {
+	return func(c *web.Call) {
+		e, ok := h.find(c)
+		if !ok {
+			return
+		}
+		d, err := h.Store.Markers(c, e.viewer, e.ID, format)
+		if err != nil {
+			c.Fail(err)
+			return
+		}
+		for name, value := range d.Header {
+			c.Response.Header.Set(name, value)
+		}
+		c.Response.SetBodyRaw(d.Body)
+	}
+}

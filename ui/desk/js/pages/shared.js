@@ -1,0 +1,119 @@
+// Shared: the takes that others have shared with this participant, and their own.
+import { $, button, dialog, el, keep, link, toast } from "../parts/dom.js";
+import { frame } from "../parts/frame.js";
+import { get, listen, post } from "../parts/gate.js";
+import { shot } from "../parts/notices.js";
+import { play } from "../parts/player.js";
+import { commentsOf, isActive, shareDialog, sharedWith } from "../parts/sharing.js";
+import { still } from "../parts/still.js";
+import { clock, count, day } from "../parts/words.js";
+
+/** @typedef {import("../parts/sharing.js").Share} Share */
+
+/** @type {{shares: Share[], mine: Share[], people: import("../parts/sharing.js").Classmate[]}} */
+let listed = { shares: [], mine: [], people: [] };
+let player = null, version = null, requests = 0;
+
+const everything = () => [...listed.shares, ...listed.mine];
+
+/** @param {Share} share */
+async function copyWorkflow(share) {
+  try {
+    const copy = await post(`shared/${share.id}/copy`, {}), name = copy.path.replace(/^workflows\//, "").replace(/\.json$/, "");
+    const notes = [
+      copy.private_models.length > 0 && `It uses ${share.owner_name}'s own models, which weren't copied: ${copy.private_models.join(", ")}.`,
+      copy.missing.length > 0 && `These input files weren't copied: ${copy.missing.join(", ")}.`,
+      copy.keys_removed && "API keys were removed. Enter your own to run it.",
+    ].filter(Boolean);
+    const open = () => location.assign(shot(name));
+    if (!notes.length) open();
+    else dialog({ title: "Workflow copied", body: [el("p", `Saved as ${name}.`), notes.map((note) => el("p", note))], yes: "Open in ComfyUI", no: "Close", do: open });
+  } catch (error) {
+    toast(error.message, null, "bad");
+  }
+}
+
+/** @type {(share: Share) => HTMLElement[]} The player's controls for a share. */
+function actions(share) {
+  const sequence = share.frames > 1 && el("p.quiet.small", `This is the first of ${count(share.frames, "frame")} in an image sequence.`);
+  if (share.mine) {
+    const edit = () => shareDialog({ take: share.take, title: share.title, frames: share.frames, share, people: listed.people, changed: read });
+    return [button(isActive(share) ? "Change sharing…" : "Share…", { icon: "people", press: edit }), el("p.quiet.small", sharedWith(share, listed.people)), sequence];
+  }
+  return [share.workflow
+    ? button("Open a copy of the workflow", { icon: "flow", press: () => copyWorkflow(share) })
+    : el("p.quiet.small", "Shared without its workflow."), sequence];
+}
+
+/**
+ * @param {string} id
+ * @param {number} [at] The position to open at, in milliseconds.
+ */
+function show(id, at) {
+  const share = everything().find((one) => one.id === id);
+  if (!share) {
+    toast("This take is no longer shared.", null, "bad");
+    return;
+  }
+  history.replaceState(null, "", `#${id}`);
+  player = play(share, null, {
+    at, actions, comments: commentsOf, all: () => (share.mine ? listed.mine : listed.shares),
+    closed: (last) => {
+      player = null;
+      history.replaceState(null, "", location.pathname + location.search);
+      $(`.shares [data-key="${last.id}"]`)?.focus();
+    },
+  });
+}
+
+/** @type {(share: Share) => HTMLElement} */
+function card(share) {
+  const about = [`${day(share.at)}, ${clock(share.at)}`, share.comments > 0 && count(share.comments, "comment"), !share.mine && share.workflow && "Workflow included"];
+  return el("button.share", { type: "button", onclick: () => show(share.id) }, still(share),
+    el("span.line", el("b.cut", share.title), share.unread > 0 && el("span.pill", { "data-tone": "call" }, `${share.unread} new`)),
+    el("span.small", share.mine ? sharedWith(share, listed.people) : share.owner_name),
+    el("span.small.quiet", about.filter(Boolean).join(" · ")));
+}
+
+/** Reloads the lists. A share that stays is the same object, because the player may be showing it. */
+async function read() {
+  const request = ++requests, said = await get("shared"), old = new Map(everything().map((share) => [share.id, share]));
+  if (request !== requests) return;
+  const merge = (list) => list.map((share) => Object.assign(old.get(share.id) ?? {}, { unread: 0, latest: null }, share));
+  listed = { shares: merge(said.shares), mine: merge(said.mine), people: said.people };
+  for (const name of ["shares", "mine"]) {
+    keep($(`#${name} .shares`), listed[name], "id", card);
+    $(`#${name} .empty`).hidden = listed[name].length > 0;
+  }
+  $("#status").textContent = "Watch and comment on work from your class.";
+  if (player && [player.a, player.b].some((share) => share && !everything().includes(share))) {
+    player.close();
+    toast("This take is no longer shared.");
+  } else {
+    player?.refresh();
+    player?.update();
+  }
+}
+
+/** @type {(id: string, heading: string, ...empty: (string | HTMLElement)[]) => HTMLElement} */
+const section = (id, heading, ...empty) => el("section.stack", { id, "aria-label": heading },
+  el("h2", heading), el("div.shares"), el("p.empty.quiet", { hidden: true }, empty));
+
+frame("Shared");
+$("#main").replaceChildren(
+  el("header.head", el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…")), link("Share a take", "takes", { icon: "people" })),
+  section("shares", "Shared with you", "Nothing has been shared with you yet."),
+  section("mine", "Shared by you", "Your takes are private until you share them. Open one on the Takes page and select Share."));
+
+try {
+  await read();
+  const [id, at] = location.hash.slice(1).split("@");
+  if (id) show(id, Number(at) >= 0 ? Number(at) : undefined);
+} catch (error) {
+  $("#status").textContent = error.message;
+}
+listen((type, data) => {
+  if (type !== "workshop" || data.shares_version === version) return;
+  version = data.shares_version;
+  read().catch(() => (version = null));
+});

@@ -1,0 +1,119 @@
+// Sharing a take, and what the Takes and Shared pages show of a share.
+import { button, dialog, el, toast } from "./dom.js";
+import { get, post } from "./gate.js";
+
+/**
+ * An entry of GET shared. It also has the fields of a take that the player needs.
+ * @typedef {object} Share
+ * @property {string} id
+ * @property {string} title
+ * @property {string} owner_name
+ * @property {{instructor: boolean, class: boolean, people?: string[]}} to
+ * @property {boolean} workflow
+ * @property {number} comments
+ * @property {number} at
+ * @property {number} [frames]
+ * @property {boolean} [mine]
+ * @property {string} [take]
+ * @property {number} [unread]
+ */
+
+/** @typedef {{user: string, name: string}} Classmate */
+
+/** @type {(share?: Share) => boolean} False for a take that was never shared, or was withdrawn. */
+export const isActive = (share) => Boolean(share && (share.to.class || share.to.instructor || share.to.people?.length));
+
+/**
+ * Describes the audience of one's own share.
+ * @param {Share} share
+ * @param {Classmate[]} people
+ * @returns {string}
+ */
+export function sharedWith(share, people) {
+  if (!isActive(share)) return "Withdrawn. Only you can see its comments.";
+  const named = (share.to.people ?? []).map((user) => people.find((p) => p.user === user)?.name ?? user);
+  const who = share.to.class ? ["the class"] : [...(share.to.instructor ? ["the instructor"] : []), ...named];
+  return `Shared with ${new Intl.ListFormat("en-GB").format(who)}${share.workflow ? ", including the workflow" : ""}.`;
+}
+
+/**
+ * Connects the player to a share's comments. Showing them to the take's owner marks them as read.
+ * @param {Share} share
+ * @returns {import("./comment-panel.js").CommentSource}
+ */
+export function commentsOf(share) {
+  const at = `shared/${share.id}`;
+  const shown = ({ comments }) => {
+    if (share.unread && comments.length) {
+      share.unread = 0;
+      post(`${at}/read`, { comment: String(Math.max(...comments.map((c) => Number(c.id)))) }).catch(() => {}); // they stay unread
+    }
+    return comments;
+  };
+  return {
+    list: () => get(`${at}/comments`).then(shown),
+    add: (comment) => post(`${at}/comments`, comment).then(shown),
+    remove: (comment) => post(`${at}/comments/${comment.id}/remove`, {}).then(shown),
+    markers: { edl: `${at}/markers.edl`, csv: `${at}/markers.csv` },
+  };
+}
+
+/** @type {(checked?: boolean) => HTMLInputElement} */
+const checkbox = (checked) => el("input", { type: "checkbox", checked });
+
+/** @type {(input: HTMLInputElement, label: string, hint: string) => HTMLElement} */
+const choice = (input, label, hint) => el("label.choice", input, label, el("small", hint));
+
+/**
+ * Opens the dialog that shares a take, changes its audience or withdraws it.
+ * @param {object} options
+ * @param {string} options.take The take's ID.
+ * @param {string} options.title The title to suggest.
+ * @param {number} [options.frames] The length of an image sequence.
+ * @param {Share} [options.share] Its current share.
+ * @param {Classmate[]} options.people
+ * @param {() => Promise<unknown>} options.changed
+ */
+export function shareDialog({ take, title, frames, share, people, changed }) {
+  const name = el("input", { type: "text", maxlength: 100, value: share?.title ?? title, autofocus: true });
+  const instructor = checkbox(share?.to.instructor), everyone = checkbox(share?.to.class), workflow = checkbox(share?.workflow);
+  const classmates = people.map((p) => ({ ...p, box: checkbox(share?.to.people?.includes(p.user)) }));
+  const followClass = () => {
+    for (const box of [instructor, ...classmates.map((p) => p.box)]) box.disabled = everyone.checked;
+  };
+  everyone.addEventListener("change", followClass);
+  followClass();
+
+  /** @type {(path: string, body: object, done: string) => Promise<boolean>} */
+  const send = async (path, body, done) => {
+    try {
+      await post(path, body);
+    } catch (error) {
+      toast(error.message, null, "bad");
+      return false;
+    }
+    box.close();
+    toast(done);
+    await changed().catch(() => {}); // the change is announced over the socket too
+    return true;
+  };
+  const screening = "Your instructor can play this take at a class screening.";
+  const box = dialog({
+    title: "Share take", yes: isActive(share) ? "Save" : "Share",
+    body: [
+      el("label", "Title", name),
+      el("div.share-choices", { role: "group", "aria-label": "Share with" },
+        choice(instructor, "Instructor", screening),
+        choice(everyone, "Whole class", `Everyone in the workshop. ${screening}`),
+        classmates.length > 0 && el("details", { open: classmates.some((p) => p.box.checked) }, el("summary", "Choose classmates"),
+          el("div.classmates", classmates.map((p) => el("label.inline", p.box, el("span.cut", p.name)))))),
+      choice(workflow, "Include the workflow", "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, API keys and take notes aren't included."),
+      frames > 1 && el("p.quiet", "Only the first frame of an image sequence is shared. Save it as a video to share all of it."),
+    ],
+    also: isActive(share) ? [button("Withdraw", { press: () => send(`shared/${share.id}/withdraw`, {}, "Take withdrawn.") })] : [],
+    do: () => send(`takes/${encodeURIComponent(take)}/share`, {
+      title: name.value, instructor: instructor.checked, class: everyone.checked, workflow: workflow.checked,
+      people: classmates.filter((p) => p.box.checked).map((p) => p.user),
+    }, "Take shared."),
+  });
+}
