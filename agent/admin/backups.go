@@ -77,5 +77,6 @@ func (a *API) bring(r *http.Request, in backups.Asked) (backups.BackupFiles, err
 	if err != nil {
 		return backups.BackupFiles{}, err
 	}
+	in.User = a.Username(in.User)
 	return b.Bring(r.Context(), im, in)
 }

@@ -95,6 +95,12 @@ func (s *scoped) scope() string {
 // check finds what the scope names: a pause of nobody would say that it worked.
 func (s *scoped) check(v status.View) error {
 	kind, name, _ := strings.Cut(s.scope(), "/")
+	if kind == "user" {
+		if matches := slices.DeleteFunc(slices.Clone(v.People), func(p status.Person) bool { return !strings.EqualFold(string(p.Name), name) }); len(matches) == 1 {
+			name = string(matches[0].Name) // Usernames ignore case, unless two differ only in case.
+			s.User = name
+		}
+	}
 	switch {
 	case kind == "user" && !slices.ContainsFunc(v.People, func(p status.Person) bool { return string(p.Name) == name }):
 		return &exit{exitNotFound, fmt.Sprintf("user %q not found; %s", name, cure.SeeUsers.Say())}

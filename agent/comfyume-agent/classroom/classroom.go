@@ -109,7 +109,7 @@ type lower struct {
 
 // Run lowers it.
 func (l *lower) Run(ctx context.Context, a Agent, v status.View) error {
-	if !slices.ContainsFunc(v.People, func(p status.Person) bool { return p.Name == l.User && p.Hand > 0 }) {
+	if !slices.ContainsFunc(v.People, func(p status.Person) bool { return strings.EqualFold(string(p.Name), string(l.User)) && p.Hand > 0 }) {
 		return cluster.Errorf(cluster.NotFound, "%s has not raised their hand", l.User)
 	}
 	if err := a.Act(ctx, status.Action{Verb: status.LowerHand, User: l.User}); err != nil {

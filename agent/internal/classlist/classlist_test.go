@@ -120,7 +120,7 @@ func TestSkippedLinesAreReported(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	for text, want := range map[string]string{
-		"PK\x03\x04xl/": "CSV UTF-8", "<html><table>": "web page", "a,1\nb,2": "Column 9", "Ida": "only one column",
+		"PK\x03\x04xl/": "CSV UTF-8", "1\tZoë\x00\tHart\n2\tBo\tLi\n": "line 1", "<html><table>": "web page", "a,1\nb,2": "Column 9", "Ida": "only one column",
 		strings.Repeat("x", MaxBytes+1): "1 MB", strings.Repeat("\n", maxLines+1): "lines",
 	} {
 		if _, err := Read([]byte(text), []int{9}); err == nil || !strings.Contains(err.Error(), want) {

@@ -201,6 +201,6 @@ export const addPeople = can(() => {
 
   const chooseFile = el("div.line", button("Choose a file", { press: () => picker.click() }), source, picker);
   const body = [el("label", "Paste names, spreadsheet cells or email recipients", area), chooseFile, status, found];
-  const box = dialog({ title: "Add people", yes: "Add and create cards", body, do: add });
+  const box = dialog({ title: "Add people", yes: "Add and create cards", danger: false, wide: false, body, do: add });
   box.addEventListener("close", () => clearTimeout(timer));
 });
