@@ -40,6 +40,9 @@ func (t *Table) Card(id string) (cluster.User, Pass, bool) {
 func (c *GiveCard) plan(t *Table, now int64) (func() any, error) {
 	p, known := t.rows[c.Name]
 	title, err := checkTitle(c.Title)
+	if err == nil && c.New {
+		err = t.refuseAssistantName(c.Name)
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -10,6 +10,9 @@ func (t *Table) Digest(d *cluster.Digest) {
 	for _, p := range t.gone {
 		p.digest(d.Row("gone"))
 	}
+	for _, a := range t.assistants {
+		d.Row("assistant").Text(string(a.Name)).Text(a.Title).Text(a.Hash).Int(a.Changed)
+	}
 	t.digestPasses(d)
 }
 

@@ -6,7 +6,7 @@
 //
 //	people.go  who may sign in              cards.go   sign-in cards
 //	passes.go  sessions, links and tokens   gone.go    who was removed
-//	digest.go  the table as a number
+//	digest.go  the table as a number        assistants.go  the instructor's assistants
 package people
 
 import (
@@ -101,11 +101,13 @@ type Table struct {
 	rows   map[cluster.User]*Person
 	passes map[cluster.User]*Passes
 	gone   map[cluster.User]Person // see Remove
+
+	assistants map[string]Assistant // by lower-case username
 }
 
 // New returns an empty table.
 func New() *Table {
-	return &Table{rows: map[cluster.User]*Person{}, passes: map[cluster.User]*Passes{}, gone: map[cluster.User]Person{}}
+	return &Table{rows: map[cluster.User]*Person{}, passes: map[cluster.User]*Passes{}, gone: map[cluster.User]Person{}, assistants: map[string]Assistant{}}
 }
 
 // Person returns one row.
@@ -202,6 +204,9 @@ func (c *Put) plan(t *Table, now int64) (func() any, error) {
 	if c.Hash == "" || len(c.Hash) > maxHash {
 		return nil, cluster.Errorf(cluster.Invalid, "invalid password hash")
 	}
+	if err := t.refuseAssistantName(c.Name); err != nil {
+		return nil, err
+	}
 	old, exists := t.rows[c.Name]
 	if exists && c.IfAbsent {
 		return nil, cluster.Errorf(cluster.Conflict, "user %q already exists", c.Name)
@@ -225,11 +230,13 @@ type Snapshot struct {
 	Rows   []Person `cbor:"1,keyasint"`
 	Passes []Passes `cbor:"2,keyasint,omitempty"`
 	Gone   []Person `cbor:"3,keyasint,omitempty"`
+
+	Assistants []Assistant `cbor:"4,keyasint,omitempty"`
 }
 
 // Snapshot copies the table.
 func (t *Table) Snapshot() Snapshot {
-	return Snapshot{Rows: t.People(), Passes: t.passRows(), Gone: t.goneRows()}
+	return Snapshot{Rows: t.People(), Passes: t.passRows(), Gone: t.goneRows(), Assistants: t.Assistants()}
 }
 
 // Restore makes a table from a snapshot.
@@ -243,6 +250,9 @@ func Restore(s Snapshot) *Table {
 	}
 	for _, p := range s.Gone {
 		t.gone[p.Name] = p
+	}
+	for _, a := range s.Assistants {
+		t.assistants[folded(a.Name)] = a
 	}
 	return t
 }

@@ -33,6 +33,8 @@ func everything() snapshot {
 			Rows:   []people.Person{{Name: "ann"}},
 			Passes: []people.Passes{{User: "ann", Given: []people.Pass{{ID: "l"}}, Ended: []people.Pass{{ID: "s"}}}},
 			Gone:   []people.Person{{Name: "bob"}},
+
+			Assistants: []people.Assistant{{Name: "sam"}},
 		},
 		Models:   models.Snapshot{Rows: []models.Worker{{ID: "w"}}, Numbers: []cluster.WorkerID{"w"}},
 		Seen:     []memory{{ID: "id", At: 1, Answer: []byte("a")}},

@@ -272,6 +272,13 @@ func history(level uint32) (all []cluster.Command) {
 	do(&course.RestorePart{As: "ann"}, &course.RestorePart{As: "ann", At: restoredAt, Work: work, Last: true}, &people.Remove{Name: "ann"})
 
 	do(&classroom.SetTemplateTitle{Name: "t", Title: "Rain"}, &classroom.SetTemplateTitle{}, &classroom.SetTemplateThumbnail{Name: "t", Thumbnail: ref, Version: other}, &classroom.SetTemplateThumbnail{Name: "t"})
+
+	// Assistants are added, reset and removed. One stays.
+	assistant := func(u cluster.User, add bool) cluster.Command {
+		return &people.PutAssistant{Name: u, Title: string(u), New: add, Hash: "h", Card: people.Pass{ID: string(u), Kind: people.Card, Until: 1 << 50, Left: 1}}
+	}
+	do(assistant("sam", false), assistant("sam", true), assistant("sam", false), assistant("ann", true), assistant("uma", true), &people.Put{Name: "uma", Hash: "h"})
+	do(&course.Restore{Course: 1, User: "ann", As: "uma"}, &people.RemoveAssistant{Name: "sam"}, &people.RemoveAssistant{Name: "sam"})
 	return all
 }
 

@@ -110,6 +110,8 @@ func rows() []command {
 		row[people.GiveCard](6, planPeople, Core, audited(noteCard, "added %s", "gave %s a new password and sign-in card", "gave %s a new sign-in card")),
 		row[people.Remove](6, planPeople, Instructor, audited(func(_ *Machine, c *people.Remove) note { return names(string(c.Name)).or(c.Files) }, "removed %s", "removed %s and all their files")),
 		row[people.Call](6, planPeople, Instructor, audited(func(_ *Machine, c *people.Call) note { return names(string(c.Name), c.Title) }, "changed %s's display name to %s")),
+		row[people.PutAssistant](11, planPeople, Instructor, audited(func(_ *Machine, c *people.PutAssistant) note { return names(string(c.Name)).or(c.New) }, "gave the assistant %s a new password and sign-in card", "added the assistant %s")),
+		row[people.RemoveAssistant](11, planPeople, Instructor, audited(func(_ *Machine, c *people.RemoveAssistant) note { return names(string(c.Name)) }, "removed the assistant %s")),
 
 		row[models.PutWorker](1, planModels, Worker),
 		row[models.ForgetWorker](1, planModels, Core),

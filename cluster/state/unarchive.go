@@ -23,7 +23,8 @@ func (m *Machine) UsernameInUse(u cluster.User) bool {
 
 func (m *Machine) usernameInUse(u cluster.User) bool {
 	_, hasAccount := m.people.Person(u)
-	return hasAccount || m.files.Used(u).Total() > 0 || len(m.files.Settings(u)) > 0 || m.catalogue.Owned(u) > 0
+	_, isAssistant := m.people.Assistant(u)
+	return hasAccount || isAssistant || m.files.Used(u).Total() > 0 || len(m.files.Settings(u)) > 0 || m.catalogue.Owned(u) > 0
 }
 
 // planRestore creates the account of an archived participant. They need a new card to sign in.
