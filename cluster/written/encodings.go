@@ -3,6 +3,7 @@ package written
 import (
 	"bytes"
 	"encoding/binary"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -30,10 +31,20 @@ func fromWide(raw []byte) (string, error) {
 		return string(raw), nil
 	}
 	text, ok := fromUTF16(raw, order)
-	if !ok {
+	if !ok || order == binary.LittleEndian && endsInASCIILine(raw) {
 		return "", cluster.Errorf(cluster.Invalid, "line %d is damaged or incomplete UTF-16 text: open the file in an editor and save it as UTF-8", strings.Count(lineEndings.Replace(text), "\n")+1)
 	}
 	return text, nil
+}
+
+// asciiLine is a line of 8-bit text. Three characters in a row tell it from Gurmukhi and Gujarati in
+// UTF-16, where every other byte is a line feed.
+var asciiLine = regexp.MustCompile(`^[ -~]{3}[\t\r\n -~]*\n$`)
+
+// endsInASCIILine reports whether a shell appended 8-bit text to little-endian UTF-16.
+func endsInASCIILine(raw []byte) bool {
+	end := bytes.LastIndex(raw, []byte("\n\x00"))
+	return end >= 0 && asciiLine.Match(raw[end+2:])
 }
 
 func isBinary(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }
@@ -56,12 +67,22 @@ func unmarkedOrder(raw []byte) binary.ByteOrder {
 		}
 	}
 	switch {
+	case hasStrayZeros(raw, zeros[0]+zeros[1]):
 	case zeros[1] > 2*zeros[0]:
 		return binary.LittleEndian
 	case zeros[0] > 2*zeros[1]:
 		return binary.BigEndian
 	}
 	return nil
+}
+
+// hasStrayZeros reports whether raw is 8-bit text apart from a few zero bytes.
+func hasStrayZeros(raw []byte, zeros int) bool {
+	if characters := len(raw) / 2; characters == 1 || zeros > 1 && 4*zeros >= characters {
+		return false
+	}
+	rest := strings.ReplaceAll(string(raw), "\x00", "")
+	return utf8.ValidString(rest) && !strings.ContainsFunc(rest, isBinary) || likelyWindows1252(rest)
 }
 
 // fromUTF16 returns the text up to the first invalid character, and whether that is all of it.

@@ -105,6 +105,7 @@ func TestOtherEncodingsAreRefused(t *testing.T) {
 		"Zoë and Zo\xeb":             "line 1 contains",
 		"A=1\nB\x00=\x002\x00\n\x00": "line 2 contains",
 		"\xff\xfea\x00\n\x00b":       "line 2 is damaged",
+		"\xff\xfea\x00\n\x00Bo Li\n": "line 2 is damaged",
 		"PK\x03\x04":                 "a spreadsheet",
 		`{\rtf1\ansi Zoe}`:           "rich text",
 	} {
@@ -114,6 +115,29 @@ func TestOtherEncodingsAreRefused(t *testing.T) {
 	}
 	if got, err := written.Secret([]byte("#Gr\xfc\xdfe")); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
 		t.Errorf("a password was guessed: %q, %v", got, err)
+	}
+}
+
+func TestStrayZeroIsNotUTF16(t *testing.T) {
+	for _, text := range []string{"1\tZoë\tExample\n2\tBo\tLi\n", "Zo\xeb Example, Jonas Sample\n", "NAME=Иван Петров\n", "A=1\n", "王一\n"} {
+		for _, text := range []string{text, text + " "} { // UTF-16 has an even length
+			for at := range len(text) + 1 {
+				raw := text[:at] + "\x00" + text[at:]
+				if got, err := written.Text([]byte(raw)); err == nil && utf8.RuneStart((text + " ")[at]) {
+					t.Errorf("%q was read as %q", raw, got)
+				}
+			}
+		}
+	}
+	if got, err := written.Text([]byte("1\tZoë\x00\tExample\n2\tBo\x00\tLi\n")); err == nil {
+		t.Errorf("two zeros were read as %q", got)
+	}
+	for _, want := range []string{"a", "张三\n李四\n", "Александра\n", "ਸਿੰਘ\nਸਿੰਘ"} {
+		for _, mark := range []unicode.BOMPolicy{unicode.UseBOM, unicode.IgnoreBOM} {
+			if got, err := written.Text(encode(t, unicode.UTF16(unicode.LittleEndian, mark), want)); got != want && (mark == unicode.UseBOM || err == nil) {
+				t.Errorf("%q was read as %q, %v", want, got, err)
+			}
+		}
 	}
 }
 

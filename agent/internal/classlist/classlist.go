@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -116,10 +115,6 @@ func (l *List) decode(raw []byte) (string, error) {
 	if bytes.HasPrefix(raw, []byte("PK\x03\x04")) {
 		text, err := l.readWorkbook(raw)
 		return norm.NFC.String(text), err
-	}
-	// A single NUL in UTF-8 text would be taken as a sign of UTF-16.
-	if before, after, found := bytes.Cut(raw, []byte{0}); found && !bytes.Contains(after, []byte{0}) && len(raw) > 2 && utf8.Valid(raw) {
-		return "", written.NotUTF8(1 + bytes.Count(before, []byte("\n")))
 	}
 	decoded, err := written.Decode(raw)
 	if err != nil {
