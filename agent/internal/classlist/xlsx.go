@@ -7,6 +7,7 @@ import (
 	"encoding/xml"
 	"io"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,8 +15,16 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// maxPart limits one unpacked file of a workbook, in bytes.
-const maxPart = 4 << 20
+// Limits on one unpacked file of a workbook.
+const (
+	maxPart = 4 << 20 // bytes
+	maxTags = 200_000 // each takes far more memory than its text
+)
+
+var errLargeWorkbook = cluster.Errorf(cluster.TooLarge, "This workbook has too many cells. Copy and paste the names, or save the list as CSV.")
+
+// escaped is how a workbook stores a control character, such as _x000D_ in a line break.
+var escaped = regexp.MustCompile(`_x00[01][0-9A-Fa-f]_`)
 
 var errNotText = cluster.Errorf(cluster.Invalid, "This kind of file can't be read. Copy and paste the names, or save the list as CSV (in Excel, File > Save As > CSV UTF-8; in Numbers, File > Export To > CSV).")
 
@@ -52,28 +61,24 @@ func (l *List) readWorkbook(raw []byte) (string, error) {
 		return "", err
 	}
 	var sheet worksheet
-	if !readPart(archive, file, &sheet) {
-		return "", errNotText
+	if err := readPart(archive, file, &sheet); err != nil {
+		return "", err
 	}
-	var shared struct {
-		Strings []richText `xml:"si"`
-	}
-	readPart(archive, "xl/sharedStrings.xml", &shared) // It is optional. A cell that needs it fails below.
+	shared, sharedErr := sharedStrings(archive) // They are optional. A cell that needs them fails below.
 	var out strings.Builder
 	line := 1
 	for _, r := range sheet.Rows {
 		var cells []string
 		for _, c := range r.Cells {
-			value := cmp.Or(c.Inline.String(), c.Value)
-			if c.Type == "s" {
+			value := cellText(cmp.Or(c.Inline.String(), c.Value))
+			if c.Type == "s" && value != "" {
 				i, err := strconv.Atoi(c.Value)
-				if err != nil || i < 0 || i >= len(shared.Strings) {
-					return "", errNotText
+				if err != nil || i < 0 || i >= len(shared) {
+					return "", cmp.Or(sharedErr, error(errNotText))
 				}
-				value = shared.Strings[i].String()
+				value = shared[i]
 			}
 			if at := max(columnOf(c.Ref), len(cells)); at < maxColumns && value != "" {
-				value = strings.Join(strings.Fields(cluster.Clip(value, 4*maxName)), " ")
 				if strings.Contains(value, `"`) {
 					value = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
 				}
@@ -86,7 +91,7 @@ func (l *List) readWorkbook(raw []byte) (string, error) {
 			continue
 		}
 		if r.Number > maxLines || out.Len() > MaxBytes {
-			return "", ErrTooLarge
+			return "", errLargeWorkbook
 		}
 		if r.Hidden {
 			l.skip(r.Number, strings.Join(cells, " "), "hidden row")
@@ -99,6 +104,26 @@ func (l *List) readWorkbook(raw []byte) (string, error) {
 		line++
 	}
 	return out.String(), nil
+}
+
+// cellText returns the start of a cell's text on one line.
+func cellText(value string) string {
+	return strings.Join(strings.Fields(escaped.ReplaceAllString(cluster.Clip(value, 4*maxName), " ")), " ")
+}
+
+// sharedStrings returns the texts that cells refer to by index. Each is prepared once, because any
+// number of cells can refer to it.
+func sharedStrings(archive *zip.Reader) (texts []string, err error) {
+	var table struct {
+		Strings []richText `xml:"si"`
+	}
+	if err := readPart(archive, "xl/sharedStrings.xml", &table); err != nil {
+		return nil, err
+	}
+	for _, s := range table.Strings {
+		texts = append(texts, cellText(s.String()))
+	}
+	return texts, nil
 }
 
 // firstSheet returns the path of the first visible sheet, and notes if there are others.
@@ -117,8 +142,8 @@ func (l *List) firstSheet(archive *zip.Reader) (string, error) {
 			Target string `xml:"Target,attr"`
 		} `xml:"Relationship"`
 	}
-	if !readPart(archive, "xl/workbook.xml", &book) || !readPart(archive, "xl/_rels/workbook.xml.rels", &links) {
-		return "", errNotText
+	if err := cmp.Or(readPart(archive, "xl/workbook.xml", &book), readPart(archive, "xl/_rels/workbook.xml.rels", &links)); err != nil {
+		return "", err
 	}
 	visible := slices.DeleteFunc(book.Sheets, func(s sheet) bool { return s.State != "" && s.State != "visible" })
 	if len(visible) > 1 {
@@ -135,13 +160,20 @@ func (l *List) firstSheet(archive *zip.Reader) (string, error) {
 	return "", errNotText
 }
 
-func readPart(archive *zip.Reader, name string, into any) (ok bool) {
+func readPart(archive *zip.Reader, name string, into any) error {
 	f, err := archive.Open(name)
 	if err != nil {
-		return false
+		return errNotText
 	}
 	defer func() { _ = f.Close() }()
-	return xml.NewDecoder(io.LimitReader(f, maxPart)).Decode(into) == nil
+	raw, err := io.ReadAll(io.LimitReader(f, maxPart+1))
+	if len(raw) > maxPart || bytes.Count(raw, []byte("<")) > maxTags {
+		return errLargeWorkbook
+	}
+	if err != nil || xml.Unmarshal(raw, into) != nil {
+		return errNotText
+	}
+	return nil
 }
 
 // columnOf returns the index of a cell's column: 1 for "B7". It is -1 if there is no reference.
