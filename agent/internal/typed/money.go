@@ -44,6 +44,7 @@ var (
 	// symbols lists the currencies that each symbol or word can mean.
 	symbols = map[string][]string{
 		"€": {"EUR"}, "EURO": {"EUR"}, "EUROS": {"EUR"}, "£": {"GBP"}, "₹": {"INR"}, "₩": {"KRW"}, "R$": {"BRL"},
+		"₪": {"ILS"}, "₺": {"TRY"}, "₽": {"RUB"}, "₴": {"UAH"}, "₱": {"PHP"}, "฿": {"THB"}, "₫": {"VND"}, "₦": {"NGN"}, "ZŁ": {"PLN"}, "KČ": {"CZK"}, "円": {"JPY"}, "元": {"CNY"},
 		"US$": {"USD"}, "A$": {"AUD"}, "AU$": {"AUD"}, "C$": {"CAD"}, "CA$": {"CAD"}, "NZ$": {"NZD"}, "S$": {"SGD"}, "HK$": {"HKD"},
 		"$": dollars, "DOLLAR": dollars, "DOLLARS": dollars, "¥": {"JPY", "CNY"}, "YEN": {"JPY"}, "KR": {"SEK", "NOK", "DKK"},
 	}

@@ -64,7 +64,7 @@ func TestExamples(t *testing.T) {
 		"amount in AUD": {"$200": "200 AUD"},
 		"price":         {"0,70 €": "0.7 EUR", "€0.70": "0.7 EUR", "0.70 EUR/h": "0.7 EUR", "0.70 $/h": "0.7 USD", "£2 per hour": "2 GBP", "1.345 USD": "1.3450 USD", "1,345 EUR": "!ambiguous", "1.000 EUR": "!ambiguous", "5 EUR/day": "!not a valid", "0.1234567 EUR": "!six decimal"},
 		"price in AUD":  {"0.70 $/h": "!0.70 USD or 0.70 AUD"},
-		"startup price": {"1.000 EUR": "1 EUR", "0.70 €": "0.7 EUR", "0.70 $/H": "0.7 USD"},
+		"startup price": {"3 ₪": "3 ILS", "3 ZŁ": "3 PLN", "120 円": "120 JPY", "1.000 EUR": "1 EUR", "0.70 €": "0.7 EUR", "0.70 $/H": "0.7 USD"},
 		"rate":          {"1,65": "1.65 AUD", "$1.652": "1.6520 AUD"},
 		"currency":      {"aud": "AUD", "€": "EUR", "$": "!USD or AUD"},
 		"budget":        {"90 min": "5400000", "4 hrs": "14400000", "20€": "20000000EUR", "20": "!no unit", "0 EUR": "!zero"},
