@@ -124,7 +124,10 @@ func (l *List) decode(raw []byte) (string, error) {
 		l.note("The list isn't saved as UTF-8. Check the accented letters, starting on line %d.", decoded.Guessed[0])
 	}
 	text := codeFence.ReplaceAllString(decoded.Text, "")
-	if strings.Count(text, "\n") > maxLines {
+	if !strings.Contains(strings.TrimSpace(text), "\n") { // otherwise they may be inside a table's cells
+		text = softBreaks.Replace(text)
+	}
+	if strings.Count(softBreaks.Replace(text), "\n") > maxLines {
 		return "", cluster.Errorf(cluster.TooLarge, "The list has more than %d lines. Copy only the rows with names.", maxLines)
 	}
 	if start := strings.TrimSpace(text); markup.MatchString(start) {

@@ -53,6 +53,15 @@ func TestOrdinaryLists(t *testing.T) {
 		"**Zoë Hart**\n<b>Jonas Weber</b>",
 		"Zo\xeb Hart\nJonas Weber",
 		"Zoë Hart, Jonas Weber",
+		"Zoë Hart\vJonas Weber",
+		"Name\nZoë Hart\u2028Jonas Weber",
+		"Name,ID\u2028Zoë Hart,1\u2028Jonas Weber,2",
+		"Name,Notes\nZoë Hart,late\u2028on Monday\nJonas Weber,",
+		"Zoë Hart、Jonas Weber",
+		"Zoë Hart，Jonas Weber",
+		"Zoë Hart\n\nWaitlist\nJonas Weber",
+		"Student,ID,Quiz\n    Points Possible,,\nZoë Hart,1,8\nJonas Weber,2,9",
+		"Student,ID,Quiz\n    Points Possible,,10\nZoë Hart,1,8\nJonas Weber,2,9",
 		"Zoë Hart: z@example.org\nJonas Weber: j@example.org",
 		"Zoë Hart +44 7700 900123\nJonas Weber 0171 2345678",
 		"Zoë Hart; Jonas Weber;",
@@ -115,6 +124,14 @@ func TestSkippedLinesAreReported(t *testing.T) {
 	want := []Skip{{1, "Film", whyAbove}, {3, "Name Notes", whyHeading}, {6, "late", whyNoName}, {7, "Total 1", whyRemark}}
 	if !slices.Equal(l.Skipped, want) || !slices.Equal(l.Names, []Entry{{4, "Ida"}}) {
 		t.Errorf("got %+v", l)
+	}
+}
+
+func TestLineThatMayBeSeveralPeopleIsNoted(t *testing.T) {
+	for _, text := range []string{"Ida Berg and Bo Li", "Ida Berg / Bo Li", "1. Ida Berg 2. Bo Li"} {
+		if l := read(t, text); len(l.Notes) != 1 || !strings.Contains(l.Notes[0], "several people") {
+			t.Errorf("%q gives %+v", text, l)
+		}
 	}
 }
 

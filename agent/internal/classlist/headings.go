@@ -131,8 +131,8 @@ func isHeadingLine(line string) bool {
 }
 
 var (
-	total = regexp.MustCompile(`(?i)^(?:(?:grand |sub)?totals?|count|summe|gesamt|anzahl|totale|totaal)(?:$|[\s:]+(?:\d|students|participants|people))|^(?:sum|average|mean)(?:$|[\s:]+\d)|^\d+ (?:students|participants|people|rows|records|teilnehmer)\b|^\(\d+ rows?\)`)
-	title = regexp.MustCompile(`(?i):$|: |^(?:page|seite|group|gruppe|groupe|grupo|team) (?:\d+|\pL)(?: of \d+)?$|^end of |^sent from |^(?:hi|hello|dear|thanks|regards)\b.*[,!]$|` +
+	total = regexp.MustCompile(`(?i)^(?:(?:grand |sub)?totals?|count|summe|gesamt|anzahl|totale|totaal)(?:$|[\s:]+(?:\d|students|participants|people))|^(?:sum|average|mean)(?:$|[\s:]+\d)|^\d+ (?:students|participants|people|rows|records|teilnehmer)\b|^\(\d+ rows?\)|^points possible$`)
+	title = regexp.MustCompile(`(?i):$|: |^(?:page|seite|group|gruppe|groupe|grupo|team) (?:\d+|\pL)(?: of \d+)?$|^wait(?:ing)? ?list$|^end of |^sent from |^(?:hi|hello|dear|thanks|regards)\b.*[,!]$|` +
 		`\b(?:class ?list|list of|roster|workshop|course|semester|participants|students|attendees|attendance|enrol+ments?|exported|generated|printed|confidential|report|teilnehmer(?:liste)?|klassenliste|liste des|lista de)\b`)
 	year = regexp.MustCompile(`\b(?:19|20)\d\d\b`)
 )

@@ -15,6 +15,12 @@ var (
 	recipient = regexp.MustCompile(`(?:"[^"]*"|[^;"<@]|")*?(?:<[^<>]*>|[^\s,;<>"]+@[^\s,;<>"]+|;|$)`)
 )
 
+// softBreaks are the line breaks of text copied from Word, PowerPoint, Apple Notes or a PDF.
+var softBreaks = strings.NewReplacer("\v", "\n", "\f", "\n", "\u0085", "\n", "\u2028", "\n", "\u2029", "\n")
+
+// wideSeparators are the commas and semicolon of Chinese, Japanese and Arabic.
+var wideSeparators = strings.NewReplacer("、", "; ", "，", ", ", "；", "; ", "،", ", ")
+
 // isRecipients reports whether a line is the recipients of an email.
 func isRecipients(line string) bool {
 	if recipientsHeader.MatchString(line) {
@@ -36,6 +42,7 @@ func hasRecipients(text string) bool {
 
 // readLines reads a list that has no columns.
 func (l *List) readLines(text string) {
+	text = wideSeparators.Replace(softBreaks.Replace(text))
 	if len(labelled.FindAllString(text, 2)) > 1 {
 		text = labelled.ReplaceAllString(text, "$1 $2")
 	}
@@ -128,6 +135,9 @@ func (l *List) readLine(number int, line string) {
 
 var conjunction = regexp.MustCompile(`(?:^| )(?:and|&|und|et) `)
 
+// betweenNames may separate people, or be part of one entry such as "Ida & Bo" for a shared account.
+var betweenNames = regexp.MustCompile(` (?:and|&|und|et|/|\d{1,3}[.)]) `)
+
 func (l *List) readCommas(number int, text string) {
 	var parts []string
 	for _, r := range split(text, ",") {
@@ -151,6 +161,9 @@ func (l *List) readCommas(number int, text string) {
 	case len(parts) == 1:
 		if strings.Contains(parts[0], "\t") && count(strings.Split(parts[0], "\t"), isText) > 1 {
 			l.note("Line %d was read as one name: %s", number, Clean(parts[0]))
+		}
+		if betweenNames.MatchString(Clean(parts[0])) {
+			l.note("Line %d may be several people, but was read as one name: %s", number, Clean(parts[0]))
 		}
 		l.add(number, Clean(parts[0]))
 	case len(parts) == 2 && (fullNames < 2 || l.lastFirst):
