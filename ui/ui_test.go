@@ -3,7 +3,6 @@ package ui_test
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"io/fs"
@@ -504,9 +503,11 @@ func TestEveryVerbHasAButton(t *testing.T) {
 			t.Errorf("the page asks for %q, which nobody knows", m[1])
 		}
 	}
-	sentByForm := map[status.Verb]string{status.SetQuota: `form: "limits"`, status.SetDisk: `form: "limits"`}
+	if strings.Contains(asks.String(), `form: "limits"`) { // the server sends both verbs when that form is saved
+		asks.WriteString(`"` + string(status.SetQuota) + `" "` + string(status.SetDisk) + `"`)
+	}
 	for _, v := range status.Verbs() {
-		if !strings.Contains(asks.String(), cmp.Or(sentByForm[v], `"`+string(v)+`"`)) {
+		if !strings.Contains(asks.String(), `"`+string(v)+`"`) {
 			t.Errorf("no button asks for %q", v)
 		}
 	}

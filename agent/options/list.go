@@ -166,7 +166,7 @@ func (o *Options) Set(ctx context.Context, key, text string) error {
 	cmd, err := cluster.Command(&state.SetOption{Key: key}), error(nil)
 	if text != "" {
 		if cmd, err = all[i].change(ctx, text); err != nil {
-			return err
+			return typed.Sentence(err)
 		}
 	}
 	return cluster.Commit(ctx, o.node.Load().Core.Propose, cmd)

@@ -125,7 +125,7 @@ func (s *Service) Save(ctx context.Context, r Request) (Result, error) {
 		return Result{"No changes to save."}, nil
 	}
 	words, err := f.save(in)
-	return Result{words}, err
+	return Result{words}, typed.Sentence(err)
 }
 
 // input is the current values with the edits applied, and the first field that could not be read.

@@ -59,6 +59,17 @@ func (k kind) refuse(text, cause string) error {
 	return cluster.Errorf(cluster.Invalid, "%.40q %s: use %s", text, cause, k.examples)
 }
 
+// Sentence ends a refusal with a full stop, for pages. It returns any other error unchanged.
+func Sentence(err error) error {
+	if err == nil || cluster.CodeOf(err) != cluster.Invalid {
+		return err
+	}
+	if text := cluster.MessageOf(err); !strings.HasSuffix(text, ".") && !strings.HasSuffix(text, "?") {
+		return cluster.Errorf(cluster.Invalid, "%s.", text)
+	}
+	return err
+}
+
 // convention decides numbers such as 1.000 and 1,500, where the separator could mark either
 // thousands or decimals. It returns which one, or neither if the number must be refused.
 type convention func(separator, digits string) (thousands, decimals bool)

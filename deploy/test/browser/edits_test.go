@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
@@ -45,6 +46,45 @@ var editDialogs = []editDialog{
 // These forms only add something new, so they have no current values.
 var creatingForms = []string{"class-day", "new-step", "rent", "adopt"}
 
+// shareDialog is the desk's only edit dialog. checkShareDialog covers it.
+const shareDialog = "Share take"
+
+// shownValues waits for a dialog and returns its fields' values, joined by "|".
+func shownValues(p *browser.Page) string {
+	wait(p, "dialog[open] [data-yes]")
+	return p.Text(`[...document.querySelector("dialog[open] [data-yes]").closest("dialog").querySelectorAll("input, select, textarea")].map((c) => c.type === "checkbox" ? c.checked : c.value).join("|")`)
+}
+
+func checkShareDialog(t *testing.T, a *e2e.Agent) {
+	t.Helper()
+	ann := a.Client("user001")
+	workflow := map[string]any{"workflow": map[string]any{"nodes": []any{}}}
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(1, 16, 0.01, 1), "extra_data": map[string]any{"extra_pnginfo": workflow}}, nil)
+	allEnded(t, ann)
+	var list struct{ Takes []struct{ ID string } }
+	ann.JSON(t, "GET", "/workshop/takes", nil, &list)
+	take := list.Takes[0].ID
+	ann.JSON(t, "POST", "/workshop/takes/"+take+"/share", map[string]any{"title": "Dusk", "instructor": true, "people": []string{"user002"}, "workflow": true}, nil)
+	shares := func() string {
+		var listed struct {
+			Shares []struct{ ID, Title, To, Workflow any }
+		}
+		ann.JSON(t, "GET", "/workshop/shared", nil, &listed)
+		return fmt.Sprint(listed)
+	}
+	before := shares()
+	desk := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes#" + take, User: "user001", Password: ann.Pass, FrontendLabel: "desk"})
+	pressMatching(desk, "^(Share|Change sharing)…$")
+	if shown := shownValues(desk); shown != "Dusk|true|false|true|true" {
+		t.Errorf("%s shows %q", shareDialog, shown)
+	}
+	pressMatching(desk, "^Save$")
+	e2e.Until(t, time.Minute, "the dialog has closed", func() bool { return desk.Text(`String(document.querySelector("dialog [data-yes]"))`) == "null" })
+	if after := shares(); after != before {
+		t.Errorf("saving %s unchanged turned %s into %s", shareDialog, before, after)
+	}
+}
+
 func TestEveryEditDialogIsListed(t *testing.T) {
 	declared := regexp.MustCompile(`\bform: "([a-z-]+)"|title: ["` + "`" + `]([^"$` + "`" + `]+).*yes: .*"Save\b`)
 	sources := os.DirFS("../../../ui")
@@ -60,7 +100,7 @@ func TestEveryEditDialogIsListed(t *testing.T) {
 			} else if !regexp.MustCompile(`yes: .*"Save\b`).MatchString(line) {
 				continue
 			}
-			if !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
+			if id != shareDialog && !slices.Contains(creatingForms, id) && !slices.ContainsFunc(editDialogs, func(d editDialog) bool { return d.id == id }) {
 				t.Errorf("%s has an edit dialog that is not in editDialogs: %s", name, line)
 			}
 		}
@@ -132,10 +172,10 @@ func TestEditDialogsShowAndKeepCurrentValues(t *testing.T) {
 		for _, pattern := range d.buttons {
 			pressMatching(board, pattern)
 		}
-		wait(board, "dialog[open] [data-yes]")
-		return board.Text(`[...document.querySelectorAll("dialog[open] :is(input, select, textarea)")].map((c) => c.type === "checkbox" ? c.checked : c.value).join("|")`)
+		return shownValues(board)
 	}
 
+	checkShareDialog(t, a)
 	run("config set time-zone Australia/Sydney")
 	for _, d := range editDialogs {
 		run(d.command)
