@@ -1,6 +1,7 @@
 package capabilities
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"hash/fnv"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
@@ -20,7 +22,7 @@ func SameModel(a, b string) bool {
 	return size == size2 && (says == says2 || says == "" || says2 == "")
 }
 
-// printsOf are those of all models that workers have described.
+// printsOf are those of all models that workers have described, by name and by qualified name.
 func printsOf(d *inventory.Description) map[string]string {
 	out := map[string]string{}
 	for _, folder := range slices.Sorted(maps.Keys(d.ExperimentModels)) {
@@ -33,15 +35,17 @@ func printsOf(d *inventory.Description) map[string]string {
 		}
 		for _, m := range list {
 			name := workflow.SlashedName(m.Name)
-			if out[name] != "" {
-				continue // it stands in two folders
+			qualified := catalogue.ID{Folder: workflow.ModelKind(folder), Name: name}.Qualified()
+			if out[qualified] != "" {
+				continue
 			}
-			out[name] = fmt.Sprint(m.Size, ".")
+			out[qualified] = fmt.Sprint(m.Size, ".")
 			if says := d.Metadata[folder+"/"+name]; len(says) > 0 {
 				sum := fnv.New32a()
 				_, _ = sum.Write(says) // it never fails
-				out[name] += fmt.Sprintf("%08x", sum.Sum32())
+				out[qualified] += fmt.Sprintf("%08x", sum.Sum32())
 			}
+			out[name] = cmp.Or(out[name], out[qualified]) // without a folder, the first one counts
 		}
 	}
 	return out

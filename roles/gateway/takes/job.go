@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 
 	"github.com/valyala/fasthttp"
@@ -199,12 +200,13 @@ func (d *Desk) changed(u cluster.User, m *made) []string {
 		}
 		names := slices.Sorted(maps.Keys(m.entry.Used.Models))
 		for i, now := range d.cfg.Known.Prints(names) {
+			name := path.Clean(names[i]) // a qualified name has two slashes after its folder
 			switch was := m.entry.Used.Models[names[i]]; {
 			case was == "":
 			case now == "":
-				out = append(out, fmt.Sprintf("The model %s is no longer available on any GPU.", names[i]))
+				out = append(out, fmt.Sprintf("The model %s is no longer available on any GPU.", name))
 			case !capabilities.SameModel(was, now):
-				out = append(out, fmt.Sprintf("The model %s has been replaced with a different file.", names[i]))
+				out = append(out, fmt.Sprintf("The model %s has been replaced with a different file.", name))
 			}
 		}
 	}
