@@ -26,6 +26,7 @@ type signInView struct {
 	Wrong  string // what did not work
 
 	NotUsername bool // Name can't be a username
+	ToDesk      bool // signing in opens the desk
 }
 
 // Card is /s/TEXT, where the code on a sign-in card leads.
@@ -50,7 +51,7 @@ func (p *Pages) Login(ctx *fasthttp.RequestCtx) {
 }
 
 // signInPage asks for what is needed. A link that is only looked at is not used up, nor is
-// that of a card by somebody who is signed in: they go on to their ComfyUI.
+// that of a card by somebody who is signed in: they go on to their start page.
 func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
 	v := signInView{Next: string(ctx.QueryArgs().Peek("next"))}
 	if link != "" {
@@ -59,7 +60,8 @@ func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
 			return
 		}
 		if v.Card && string(p.here(ctx)) == v.Name {
-			web.Redirect(ctx, "/"+v.Name+"/", fasthttp.StatusSeeOther)
+			u := cluster.User(v.Name)
+			web.Redirect(ctx, whereTo(v.Next, u, startPage(ctx, u, "")), fasthttp.StatusSeeOther)
 			return
 		}
 	}
@@ -80,6 +82,7 @@ func (p *Pages) show(ctx *fasthttp.RequestCtx, v signInView) {
 	if u := p.here(ctx); u != "" && string(u) != v.Name {
 		v.As = p.signIn.Called(u)
 	}
+	v.ToDesk = v.Next == "" && isPhone(ctx)
 	web.Page(ctx, "signin", v)
 }
 
@@ -129,7 +132,7 @@ func (p *Pages) signedIn(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	web.SetCookie(ctx, sessionCookie, text, signin.SessionLife)
-	web.Redirect(ctx, whereTo(form.Get("next"), id), fasthttp.StatusSeeOther)
+	web.Redirect(ctx, whereTo(form.Get("next"), id.User, startPage(ctx, id.User, form.Get("open"))), fasthttp.StatusSeeOther)
 }
 
 // readForm reads a form that a page of this gateway sent.
@@ -168,13 +171,13 @@ func (p *Pages) notSignedIn(ctx *fasthttp.RequestCtx, v signInView, err error) {
 }
 
 // whereTo is where somebody goes who has signed in: where they wanted to, if it
-// is theirs, else home.
-func whereTo(next string, id signin.Identity) string {
-	home := "/" + string(id.User) + "/"
+// is theirs, else start.
+func whereTo(next string, u cluster.User, start string) string {
+	home := "/" + string(u) + "/"
 	path, _, _ := strings.Cut(next, "?")
 	theirs := strings.HasPrefix(next, home) || path == "/"
 	if !theirs || len(next) > 2048 || !web.SanePath(path) || strings.ContainsFunc(next, func(r rune) bool { return r <= ' ' || r == '\\' || r == 0x7f }) {
-		return home
+		return start
 	}
 	return next
 }
