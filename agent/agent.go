@@ -179,6 +179,9 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	dialogs := &forms.Service{View: source.View, Act: source.Do, Order: a.operator.Do, Models: a.models.Do}
 	if a.node.Core != nil {
 		dialogs.Settings = a.node.Core.Machine.Settings
+		dialogs.Commit = func(ctx context.Context, c cluster.Command) error {
+			return cluster.Commit(ctx, a.node.Core.Propose.As(cluster.Actor(ctx)), c)
+		}
 	}
 	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), a.review.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
 		a.operator.Room(), a.invites.Room(), doctor.RoomWithGateway(&a.cfg, a.node, source.View, a.gatewayForDoctor()), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})

@@ -130,7 +130,7 @@ func (a *Agent) startGateway() error {
 	core.Secrets.Store(&node.GatewaySecrets{Of: gw.Secrets})
 	r.gateway.Store(gw)
 	admin.ServeSubmits(a.node.Server, gw)
-	(&rehearsal.Stage{Gateway: gw, Tables: core.Machine, Propose: core.Propose, Blobs: core.Mirror, Own: a.admin.Own}).Serve(a.node.Server)
+	(&rehearsal.Stage{Gateway: gw, Tables: core.Machine, Propose: core.Propose, Blobs: core.Mirror, Own: a.admin.Own, Logger: a.cfg.Logger}).Serve(a.node.Server)
 	a.stack.Run("gateway", gw.Run)
 	a.stack.Run("template models", a.models.AtGateway(gw.TemplateSet))
 	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)

@@ -4,7 +4,10 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 // withMissingLinks returns a copy of the templates with NoLink filled in. A template that runs somewhere needs
@@ -17,4 +20,13 @@ func withMissingLinks(all []status.Template, models *catalogue.Table) []status.T
 		}
 	}
 	return all
+}
+
+// addTitles reads the titles from the table, so that an edit appears before the gateway's next report.
+func addTitles(all []status.Template, m *state.Machine) {
+	var listings []classroom.Listing
+	m.Classroom(func(t *classroom.Table) { listings = t.Listings() })
+	for i := range all {
+		all[i].Title = templates.Title(listings, all[i].Name)
+	}
 }

@@ -47,6 +47,7 @@ func (v *Core) View() status.View {
 	out.Workers = v.workers(all)
 	templates, lacks := reports.TemplatesSaid(all, now)
 	out.Templates = withMissingLinks(templates, m.Catalogue())
+	addTitles(out.Templates, m)
 	called(out.Workers, v.Node.Numbers(), lacks)
 	out.Log = v.log(log)
 	out.Backups = v.backups(all)

@@ -20,6 +20,7 @@
 //	GET api/result?id=ID[&w=640]  the file, or a picture of it at most so many pixels wide and high
 //	GET api/result?id=ID&proxy=1  its proxy, for formats that browsers cannot show
 //	GET api/result?id=ID&play=1   a video with its index at the front
+//	GET api/template/thumbnail?id=SUM  a template's thumbnail (thumbnail.go)
 //	POST api/playback             {"user"[,"ticket"]} issues or renews a {"ticket"}
 //	POST api/playback             {"shared":true[,"ticket"]} does so for takes shared with staff: playback?ticket=T&share=ID
 //	POST api/playback/end         {"ticket"} revokes it
@@ -73,14 +74,15 @@ func New(n *node.Node) *Pictures {
 // Room is what the dashboard's page asks for.
 func (p *Pictures) Room() ui.Room {
 	return ui.Room{
-		"GET /api/pictures":       p.room(p.show),
-		"GET /api/results":        p.room(p.results),
-		"GET /api/result":         p.room(p.result),
-		"GET /api/shares/media":   p.room(p.sharedMedia),
-		"GET /api/shares/markers": p.room(p.sharedMarkers),
-		"POST /api/playback":      p.room(p.issueTicket),
-		"POST /api/playback/end":  site.Asked(p.revokeTicket),
-		"GET /" + ui.PlaybackPath: p.room(p.playback),
+		"GET /api/pictures":           p.room(p.show),
+		"GET /api/results":            p.room(p.results),
+		"GET /api/result":             p.room(p.result),
+		"GET /api/shares/media":       p.room(p.sharedMedia),
+		"GET /api/shares/markers":     p.room(p.sharedMarkers),
+		"GET /api/template/thumbnail": p.room(p.templateThumbnail),
+		"POST /api/playback":          p.room(p.issueTicket),
+		"POST /api/playback/end":      site.Asked(p.revokeTicket),
+		"GET /" + ui.PlaybackPath:     p.room(p.playback),
 	}
 }
 

@@ -20,7 +20,7 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 			continue
 		}
 		known, each := withEnvironments(t.Name, known, each)
-		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known), Default: t.Default}, []string{}
+		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known), Default: t.Default, Thumbnail: t.Thumbnail}, []string{}
 		for _, l := range each {
 			if l.Template == t.Name {
 				what := named(l.Models, l.Classes)

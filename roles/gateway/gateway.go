@@ -387,9 +387,6 @@ func (l fasthttpLog) Printf(format string, args ...any) { l.s.Debug(fmt.Sprintf(
 // Sockets counts the open pages of each user.
 func (g *Gateway) Sockets() map[cluster.User]int { return g.hub.Pages() }
 
-// Templates compares each template with what the workers said they have.
-func (g *Gateway) Templates() []templates.Status { return g.caps.Templates() }
-
 // TemplateSet is the workshop's workflows now.
 func (g *Gateway) TemplateSet() *templates.Set { return g.templates.Now() }
 

@@ -12,7 +12,7 @@ import (
 func TestOwnPages(t *testing.T) {
 	w := open(t, options{visited: true})
 	b := w.browser()
-	signedIn := []string{"/user001/workshop/help", "/user001/workshop/", "/user001/workshop/files", "/user001/workshop/waiting", "/logout", "/login", "/health"}
+	signedIn := []string{"/user001/workshop/help", "/user001/workshop/", "/user001/workshop/waiting", "/logout", "/login", "/health"}
 	for i, target := range append([]string{"/", "/login", "/login?link=old", "/workshop/help"}, signedIn...) {
 		if i == 4 {
 			b.as(t, ann)
@@ -37,5 +37,25 @@ func TestOwnPages(t *testing.T) {
 	}
 	if !strings.Contains(b.open("/workshop/help").body, "Request node pack") {
 		t.Error("the help does not say how to request a missing node")
+	}
+}
+
+func TestMyFilesIsADeskPageThatWorksWithoutScripts(t *testing.T) {
+	w := open(t, options{visited: true})
+	w.upload(ann, "/upload/image", part{"image", "a&b.png", "x"}).want(t, 200)
+	page := w.get(ann, "/user001/workshop/files").want(t, 200)
+	for _, want := range []string{"desk/css/frame.css", "desk/js/pages/files.js", `id="top"`, `<form method="post" action="files"`, ">a&amp;b.png</a>", `href="help"`, "</html>"} {
+		if !strings.Contains(page.body, want) {
+			t.Errorf("the page lacks %s: %s", want, page.body)
+		}
+	}
+	if strings.Contains(page.body, "needs JavaScript") || strings.Contains(page.body, "<style") || strings.Contains(page.body, " style=") {
+		t.Errorf("the page needs scripts, or has styles that its policy refuses: %s", page.body)
+	}
+	desk := w.ask(ask{user: ann, method: "GET", target: "/user001/workshop/desk", header: []string{"Accept: text/html"}}).want(t, 200)
+	for _, name := range []string{"Content-Security-Policy", "Cross-Origin-Opener-Policy"} {
+		if got := page.header.Get(name); got == "" || got != desk.header.Get(name) {
+			t.Errorf("%s is %q", name, got)
+		}
 	}
 }

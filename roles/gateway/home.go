@@ -1,11 +1,6 @@
 package gateway
 
 import (
-	"bytes"
-	"crypto/sha256"
-	"image"
-	"image/color"
-	"image/jpeg"
 	"net/url"
 	"strings"
 
@@ -132,9 +127,11 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 		return
 	}
 	t := g.templates.Now().ByName[c.Params["file"]]
-	if stem, ok := strings.CutSuffix(c.Params["file"], ".jpg"); ok && c.Params["pack"] == templates.Pack && g.templates.Now().ByName[stem+".json"] != nil {
-		g.thumbnail(c, stem)
-		return
+	if stem, ok := strings.CutSuffix(c.Params["file"], ".jpg"); ok && c.Params["pack"] == templates.Pack {
+		if shown := g.templates.Now().ByName[stem+".json"]; shown != nil {
+			g.thumbnail(c, stem, shown)
+			return
+		}
 	}
 	if c.Params["pack"] != templates.Pack || t == nil {
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
@@ -162,25 +159,3 @@ func (g *Gateway) officialTemplate(c *web.Call) {
 
 // templateNeeds tells a participant what the workshop's templates lack.
 func (g *Gateway) templateNeeds(c *web.Call) { c.Answer(g.Templates()) }
-
-// thumbnail is a template's picture in the page's dialog: a plain field of a
-// colour of its own.
-func (g *Gateway) thumbnail(c *web.Call, name string) {
-	sum := sha256.Sum256([]byte(name))
-	img := image.NewUniform(color.RGBA{sum[0]/2 + 48, sum[1]/2 + 48, sum[2]/2 + 48, 255})
-	var buf bytes.Buffer
-	if err := jpeg.Encode(&buf, field{img, image.Rect(0, 0, 320, 180)}, nil); err != nil {
-		c.Fail(err)
-		return
-	}
-	c.SetContentType("image/jpeg")
-	c.Response.SetBodyRaw(buf.Bytes())
-}
-
-// field is a bounded part of a boundless picture.
-type field struct {
-	image.Image
-	r image.Rectangle
-}
-
-func (f field) Bounds() image.Rectangle { return f.r }

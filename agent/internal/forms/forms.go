@@ -26,6 +26,7 @@ type Service struct {
 	Act      func(ctx context.Context, actor string, a status.Action) error
 	Order    func(context.Context, status.Order) (status.Plan, error)
 	Models   func(context.Context, status.ModelAction) (status.Models, error)
+	Commit   func(context.Context, cluster.Command) error // under the context's actor
 
 	saving sync.Mutex // keeps two saves from overwriting each other's fields
 }
@@ -72,6 +73,7 @@ var registry = map[string]func(*session, context.Context) (form, error){
 	"class-day": (*session).classDay, "new-step": (*session).newStep, "step": (*session).step,
 	"budget": (*session).budget, "rate": (*session).rate, "price": (*session).price,
 	"renting": (*session).renting, "rent": (*session).rent, "adopt": (*session).adopt, "downloads": (*session).downloads,
+	"template-title": (*session).templateTitle,
 }
 
 // Room returns the dashboard's routes.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -21,7 +22,7 @@ import (
 var (
 	now     = time.Date(2027, time.January, 18, 12, 0, 0, 0, time.UTC)
 	night   = status.Night{From: at(-2), Until: at(60), Budget: 100_000} // ends more than a day from now
-	targets = map[string]string{"limits": "ann", "step": "7", "price": "n1"}
+	targets = map[string]string{"limits": "ann", "step": "7", "price": "n1", "template-title": "rain"}
 	rented  = operations.RentingSettings{On: true, MaxMachines: 2, Types: []string{"a", "b"}, Spot: true, Volume: "v", Location: "FIN", DiskGB: 90, Flags: []string{"x=y"}}
 )
 
@@ -32,6 +33,7 @@ func workshop() (*Service, *[]any) {
 	var sent []any
 	view := status.View{Now: now.UnixMilli(), People: []status.Person{{Name: "ann"}}, Nodes: []status.Node{{ID: "n1", Price: 1_000_000, Currency: "USD"}}}
 	view.Classroom.Dailies.Night = night
+	view.Templates = []status.Template{{Name: "rain", Title: "Rain"}}
 	var plan status.Plan
 	plan.Steps = []status.Step{{Step: operations.Step{ID: 7, At: at(3)}}}
 	plan.Costs.Budget = operations.Budget{Amount: 121_212_121, Currency: "EUR", From: at(-50)}
@@ -42,7 +44,8 @@ func workshop() (*Service, *[]any) {
 		Settings: func() state.Settings {
 			return state.Settings{Class: &state.Class{Mode: "sprint", N: 5}, Quotas: []state.Quota{{Queued: 4, Minutes: 30}, {User: "ann", Bytes: 1_234_567_891}}}
 		},
-		Act: func(_ context.Context, _ string, a status.Action) error { sent = append(sent, a); return nil },
+		Act:    func(_ context.Context, _ string, a status.Action) error { sent = append(sent, a); return nil },
+		Commit: func(_ context.Context, c cluster.Command) error { sent = append(sent, c); return nil },
 		Order: func(_ context.Context, o status.Order) (status.Plan, error) {
 			if o.Verb != "" {
 				sent = append(sent, o)
@@ -84,6 +87,8 @@ func TestOnlyEditedFieldsChange(t *testing.T) {
 		{"price", "amount", "0,70 $/h", status.Order{Verb: "cost/price", Name: "n1", Amount: "0.7 USD"}},
 		{"renting", "max", "3", status.Order{Verb: "renting/on", Renting: &threeMachines}},
 		{"adopt", "hours", "120 min", status.Order{Verb: "renting/adopt", Until: at(2)}},
+		{"template-title", "title", " Heavy\n rain ", &classroom.SetTemplateTitle{Name: "rain", Title: "Heavy rain"}},
+		{"template-title", "title", " ", &classroom.SetTemplateTitle{Name: "rain"}},
 		{"downloads", "country", "DE", catalogue.Terms{Country: "DE", Commercial: true, Rate: 1_500_001}},
 	} {
 		s, sent := workshop()
@@ -107,7 +112,7 @@ func TestTimesAreInTheBrowsersZoneUntilTheWorkshopHasOne(t *testing.T) {
 
 func TestEveryFormRefusesJunkAndKeepsUneditedValues(t *testing.T) {
 	advice := regexp.MustCompile(`^".*" .*: use \S`)
-	checkedLater := regexp.MustCompile(`^(type\d*|volume|kind|country)$`) // by the operator or the catalogue
+	checkedLater := regexp.MustCompile(`^(type\d*|volume|kind|country|title)$`) // by the operator or a table
 	for name := range registry {
 		s, sent := workshop()
 		values, err := s.Open(t.Context(), request(name, nil))

@@ -4,7 +4,7 @@
 //
 //	rehearsal.go  the runs, one after the other on each GPU     stage.go   the gateway's part
 //	report.go     what came of them                             replay.go  how many GPUs the last class needed
-//	downloads.go  when to stop waiting for a model
+//	downloads.go  when to stop waiting for a model            thumbnail.go  a passed run's result as its template's image
 package rehearsal
 
 import (

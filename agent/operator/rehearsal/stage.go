@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"log/slog"
 	"maps"
 	"path"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/peer"
@@ -66,6 +68,7 @@ type Stage struct {
 	Propose cluster.Proposer
 	Blobs   blob.Store
 	Own     func(context.Context) (cluster.User, error) // the instructor's own ComfyUI, made if there is none
+	Logger  *slog.Logger                                // may be nil
 
 	pictures picture.Readers
 }
@@ -165,7 +168,7 @@ func (s *Stage) prompt(req *comfy.PromptRequest, user cluster.User, name string,
 			}
 		}
 	}
-	req.Prompt = rawjson.Encode(nodes)
+	req.Prompt, req.ExtraData = rawjson.Encode(nodes), rawjson.Encode(origin{t.Version()})
 	return "", ""
 }
 
@@ -201,10 +204,13 @@ func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (opera
 	if err == nil && len(entry.Outputs) == 0 {
 		err = errors.New("it ran, and gave no result")
 	}
+	var results []files.File
 	for _, node := range entry.Outputs {
 		all, _ := comfy.OutputFiles(node.Value) // a text has none
 		for _, f := range all {
-			played, bad := s.play(ctx, j.ID.User, f.Item)
+			file, _ := s.Gateway.Media().UserFile(j.ID.User, path.Join(f.Item.Subfolder, f.Item.Filename)+" ["+f.Item.Type+"]")
+			results = append(results, file)
+			played, bad := s.play(ctx, j.ID.User, file)
 			if run.Files++; bad != nil {
 				err = fmt.Errorf("%s: %s", f.Item.Filename, life.Sentence(bad))
 			} else if !played {
@@ -214,6 +220,8 @@ func (s *Stage) look(ctx context.Context, _ peer.Who, run operations.Run) (opera
 	}
 	if run.Result = operations.Passed; err != nil {
 		run.Result, run.Said = operations.Failed, err.Error()
+	} else if err := s.keepThumbnail(ctx, run.Template, j.ID.User, entry.Prompt.ExtraData, results); err != nil && s.Logger != nil {
+		s.Logger.Warn("could not create a template's thumbnail; the next rehearsal will try again", "template", run.Template, "err", err)
 	}
 	return run, ctx.Err()
 }
@@ -229,13 +237,12 @@ func isStoringElsewhere(t *jobs.Table, done *jobs.Job) (storing bool) {
 }
 
 // play reads a picture. A film was read by ffmpeg where it was made, if it has a poster.
-func (s *Stage) play(ctx context.Context, u cluster.User, item comfy.FileItem) (played bool, err error) {
-	f, ok := s.Gateway.Media().UserFile(u, path.Join(item.Subfolder, item.Filename)+" ["+item.Type+"]")
-	if !ok || f.Size == 0 {
+func (s *Stage) play(ctx context.Context, u cluster.User, f files.File) (played bool, err error) {
+	if f.Size == 0 {
 		return false, errors.New("it has not arrived, or is empty")
 	}
 	from := picture.Source{Size: f.Size, Open: func() (io.ReadCloser, error) { return s.Blobs.Open(ctx, f.Ref) }}
-	if slices.Contains([]string{".png", ".jpg", ".jpeg"}, strings.ToLower(path.Ext(item.Filename))) && f.Proxies.Poster == "" {
+	if slices.Contains([]string{".png", ".jpg", ".jpeg"}, strings.ToLower(path.Ext(f.Place.Name))) && f.Proxies.Poster == "" {
 		if err := s.pictures.Small(ctx, string(u), 64, io.Discard, from); err == nil || errors.Is(err, picture.ErrUnreadable) {
 			return true, err
 		}

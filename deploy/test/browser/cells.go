@@ -115,6 +115,15 @@ func (p *Page) Barriers() (out []string) {
 	return out
 }
 
+// AsPhone makes the browser identify itself as an iPhone.
+func (p *Page) AsPhone() {
+	p.t.Helper()
+	agent := "Mozilla/5.0 (iPhone; CPU iPhone OS 18_0 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/18.0 Mobile/15E148 Safari/604.1"
+	if _, err := chromedp.Call(p.ctx, emulation.SetUserAgentOverride, emulation.SetUserAgentOverrideParams{UserAgent: agent}); err != nil {
+		p.t.Fatalf("change the user agent: %v", err)
+	}
+}
+
 // Screen gives the tab a size, and the colours that somebody's system asks for. Nothing moves
 // from then on: half-way between two colours no text can be read.
 func (p *Page) Screen(width, height int64, dark bool) {

@@ -3,7 +3,8 @@
 // what other routes answer. It promises that a page runs no script but the workshop's own, and
 // that who has none finds the way to the pages that do without.
 //
-//	desk.go  the pages and their files
+//	desk.go    the pages and their files
+//	filled.go  pages whose content the server renders
 package desk
 
 import (
@@ -26,8 +27,9 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
-	"desk":    {title: "Desk", styles: []string{"still"}, data: []string{"queue", "failures", "desk", "takes?newest=6", "../workflow_templates"}},
+	"desk":    {title: "Desk", styles: []string{"still"}, data: []string{"queue", "failures", "desk", "takes?newest=6", "templates"}},
 	"dailies": {title: "Overnight renders", styles: []string{"still"}, data: []string{"dailies", "takes"}},
+	"files":   {title: "My files"},
 	"shared":  {title: "Shared", styles: []string{"still", "player", "sharing"}, data: []string{"shared"}},
 	"uploads": {title: "Uploads", data: []string{"uploads"}},
 	"takes":   {title: "Takes", styles: []string{"still", "player", "sharing"}, data: []string{"takes"}},
@@ -57,9 +59,14 @@ func Page(name string, list func(*web.Call)) func(*web.Call) {
 			return
 		}
 		c.PageFile(withTimeZone(body, c.TimeZone.Name()), "text/html; charset=utf-8", false)
-		c.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, policy)
-		c.Response.Header.Set("Cross-Origin-Opener-Policy", "same-origin") // ComfyUI's page runs scripts of custom nodes: it gets no hold of this one
+		protect(c)
 	}
+}
+
+// protect sets the security headers of a page.
+func protect(c *web.Call) {
+	c.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, policy)
+	c.Response.Header.Set("Cross-Origin-Opener-Policy", "same-origin") // ComfyUI's page runs scripts of custom nodes: it gets no hold of this one
 }
 
 // withTimeZone names the workshop's time zone in a page, so that its scripts have it before they

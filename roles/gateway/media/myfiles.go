@@ -1,10 +1,14 @@
 package media
 
 import (
+	"bytes"
 	"cmp"
+	_ "embed"
+	"html/template"
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -12,6 +16,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/desk"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -23,6 +28,14 @@ const maxListed = 200
 
 // myFile is one line of a person's page of files.
 type myFile struct{ Value, Name, Kind, Size, Day, Link string }
+
+//go:embed myfiles.html
+var filesHTML string
+
+var (
+	filesContent = template.Must(template.New("files").Parse(filesHTML))
+	filesPage    = sync.OnceValue(func() func(*web.Call, []byte) { return desk.Filled("files") })
+)
 
 // FilesPage is GET /workshop/files: what of a person's takes the space.
 func (m *Store) FilesPage(c *web.Call) {
@@ -46,11 +59,17 @@ func (m *Store) FilesPage(c *web.Call) {
 			bound = humanize.Bytes(uint64(n))
 		}
 	}
-	web.Page(c.RequestCtx, "files", map[string]any{
+	var content bytes.Buffer
+	err := filesContent.Execute(&content, map[string]any{
 		"Bound": bound, "TimeZone": c.TimeZone.Name(),
-		"Rows": rows, "More": len(all) - len(rows), "Home": "/" + string(c.User) + "/", "Action": "/" + string(c.User) + "/workshop/files", "Total": humanize.Bytes(uint64(used.Total())),
+		"Rows": rows, "More": len(all) - len(rows), "Total": humanize.Bytes(uint64(used.Total())),
 		"Results": humanize.Bytes(uint64(used.Outputs)), "Uploads": humanize.Bytes(uint64(used.Inputs)), "Documents": humanize.Bytes(uint64(used.Docs)),
 	})
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	filesPage()(c, content.Bytes())
 }
 
 // largest are a person's results and uploads.

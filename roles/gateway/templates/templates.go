@@ -37,8 +37,9 @@ type Template struct {
 	Data    []byte // the copy that is served
 	ModTime time.Time
 
-	problems []string // stored values that open in the wrong fields and could not be repaired
-	source   []byte   // the file's content, which gateways exchange
+	problems []string    // stored values that open in the wrong fields and could not be repaired
+	source   []byte      // the file's content, which gateways exchange
+	version  cluster.Ref // the checksum of source
 	needs    needs
 }
 
@@ -130,6 +131,9 @@ type Status struct {
 	Models  []Model  `json:"missing_models"`
 	Classes []string `json:"missing_classes"`
 	Ready   bool     `json:"ready"`
+
+	Title     string      `json:"title"`
+	Thumbnail cluster.Ref `json:"thumbnail,omitempty"` // changes when the image does
 }
 
 // lacking is what a worker with these classes and models lacks.

@@ -41,10 +41,6 @@ var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncM
 {{else if .Told}}<p>As announced in class, the instructor can view your workspace. They can't change anything.</p>{{else if .Until}}<p>The instructor can currently view your workspace. <button class="button" name="look" value="0">Revoke access</button></p>{{end}}{{end}}</form>
 {{with .Looks}}<h2>Access history</h2>{{range .}}<p>{{.Ago}}: {{.Actor}} viewed {{.Text}}</p>{{end}}{{end}}
 {{template "zone" .TimeZone}}</main></body></html>{{end}}
-{{define "files"}}{{template "head" "My files"}}{{template "places" .Home}}<main><h1>My files</h1>
-<p>You're using {{.Total}}{{with .Bound}} of your {{.}}{{end}}: {{.Results}} for results, {{.Uploads}} for uploads and {{.Documents}} for workflows and other documents. Deleting files here is permanent but doesn't affect your workflows.</p>
-<form method="post" action="{{.Action}}"><table>{{range .Rows}}<tr><td><input type="checkbox" name="file" value="{{.Value}}" aria-label="{{.Name}}"></td><td><a href="{{.Link}}">{{.Name}}</a></td><td>{{.Kind}}</td><td>{{.Size}}</td><td>{{.Day}}</td></tr>{{else}}<tr><td>You have no results or uploads.</td></tr>{{end}}</table>
-{{if .More}}<p>Showing your largest files ({{.More}} more not shown).</p>{{end}}{{if .Rows}}<p><button class="button">Delete selected files</button></p>{{end}}</form>{{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "misnamed"}}{{template "head" "Wrong address"}}<main><h1>This workshop uses a different address</h1><p>{{.}}</p>
 <p>If the workshop is behind a proxy, the proxy must forward the original Host header. In nginx: <code>proxy_set_header Host $http_host;</code></p></main></body></html>{{end}}
 {{define "lookover"}}{{template "head" "No access"}}<main><h1>You don't have access to this workspace</h1><p>{{.}}</p></main></body></html>{{end}}

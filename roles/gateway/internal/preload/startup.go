@@ -46,6 +46,7 @@ var requests = []request{
 	{Path: "api/extensions"},
 	{Path: "api/userdata/comfy.templates.json", marker: "comfy.templates.json"},
 	{Path: "api/workshop/templates/versions"},
+	{Path: "api/workshop/templates"},
 	{Path: "api/userdata?dir=subgraphs&recurse=true&split=false&full_info=true", marker: "/global_subgraphs"},
 	{Path: "api/object_info"},
 	{Path: "api/global_subgraphs", Source: "api/global_subgraphs?data=true", marker: "/global_subgraphs"},

@@ -5,6 +5,7 @@ import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { now, view } from "../store.js";
+import { titleOf } from "../views/templates.js";
 import { clock, count, since } from "../words.js";
 import { act, ask, call, can, everybody } from "./do.js";
 
@@ -20,7 +21,7 @@ async function flows() {
 const from = (f) => (f.modified ? `Your workflow, edited ${since(now() - f.modified)}` : "Workshop template");
 
 const choice = (f, i) =>
-  el("label.choice", el("input", { type: "radio", name: "flow", value: f.path, "data-name": f.name, checked: i === 0 }), f.name, el("small", from(f)));
+  el("label.choice", el("input", { type: "radio", name: "flow", value: f.path, "data-name": f.name, checked: i === 0 }), f.modified ? f.name : titleOf(f.name), el("small", from(f)));
 
 /**
  * Reads a file as base64. The server decodes it, because File.text() only reads UTF-8.

@@ -3,6 +3,7 @@ import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
+import { titleOf } from "../views/templates.js";
 import { browserZone } from "../zone.js";
 import { ask, can } from "./do.js";
 
@@ -21,9 +22,12 @@ function timeZoneField(s) {
  * @returns {string}
  */
 function emptyChoice(setting) {
-  if (setting.automatic) return `Automatic (${setting.automatic})`;
+  if (setting.automatic) return `Automatic (${choiceText(setting, setting.automatic)})`;
   return setting.key === "default-template" ? "Automatic" : "None";
 }
+
+/** @type {(setting: {key: string}, choice: string) => string} */
+const choiceText = (setting, choice) => (setting.key === "default-template" ? titleOf(choice) : choice);
 
 const origins = {
   page: "This value was set on the dashboard. Clear it to restore the server's startup value.",
@@ -35,7 +39,7 @@ const origins = {
 function field(s) {
   if (s.key === "time-zone") return timeZoneField(s);
   const input = s.kind === "choice"
-    ? el("select", { name: s.key }, s.choices.map((c) => el("option", { value: c, selected: c === s.value }, c || emptyChoice(s))))
+    ? el("select", { name: s.key }, s.choices.map((c) => el("option", { value: c, selected: c === s.value }, c ? choiceText(s, c) : emptyChoice(s))))
     : el("input", { name: s.key, type: "text", value: s.value, autocomplete: "off" });
   const off = !s.change;
   input.disabled = off;

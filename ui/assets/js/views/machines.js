@@ -19,6 +19,7 @@ import { bytes, clock, count, money, since, span, upper } from "../words.js";
 import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
 import { drawRenting, rentingCard } from "./renting.js";
 import { drawSoftware, packsCard, softwareCard } from "./software.js";
+import { editTitle, thumbnail } from "./templates.js";
 
 export const title = "Machines";
 
@@ -160,8 +161,11 @@ function gpuCard({ w, s, held, price }) {
 function template(t) {
   const lacks = !t.conflict && (t.lacks || t.damaged || !t.runs.length);
   const optional = t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
-  const line = (words, state) => row(t.name, [words, t.warning && `. ${t.warning}`, optional], t.no_link && addLinkButton(t.no_link[0]),
-    lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state);
+  const line = (words, state) => el("li.template", thumbnail(t),
+    el("div.grow", el("b", t.title || t.name), el("span.sub", t.name), el("span.sub", words, t.warning && `. ${t.warning}`, optional)),
+    el("div.line.wrap", t.no_link && addLinkButton(t.no_link[0]),
+      lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state,
+      more(t.name, [{ words: "Edit title", run: () => editTitle(t) }])));
   if (t.conflict) return line(`${t.conflict.name}: ${t.conflict.conflict}`, pill("Conflict", "bad"));
   if (t.no_link) return line(`No download link for ${t.no_link.map((id) => id.split("/").pop()).join(", ")}`, pill("Can't run", "hold"));
   if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet", pill("Can't run", "hold"));

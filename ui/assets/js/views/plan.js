@@ -14,6 +14,7 @@ import * as verbs from "../verbs/plan.js";
 import { bytes, clock, count, day, span, sums, upper } from "../words.js";
 import { dayOfDate } from "../zone.js";
 import { fixButtons } from "./fixes.js";
+import { titleOf } from "./templates.js";
 
 export const title = "Plan";
 
@@ -81,7 +82,7 @@ const results = {
 
 function run(r) {
   const figures = r.result === "passed" && `${span(Math.max(1000, r.millis))}, peak GPU memory ${bytes(r.vram)}`;
-  return row(r.template, [[r.gpu, r.device, figures, r.words].filter(Boolean).join(" · "), r.cure && el("span.sub", r.cure)],
+  return row(r.title, [[r.gpu, r.device, figures, r.words].filter(Boolean).join(" · "), r.cure && el("span.sub", r.cure)],
     pill(...(results[r.result] ?? [r.job ? "Running" : "Upcoming", "none"])));
 }
 
@@ -118,7 +119,7 @@ export function draw() {
   rehearsed.textContent = r ? `${r.words} ${r.ended ? `Finished on ${when(r.ended)}.` : on ? "" : hint}` : unknown;
   parts(begin, [["act", { on }, () => (on ? act("Stop", verbs.stopRehearsal) : act("Rehearse", verbs.rehearse, { icon: "play" }))]]);
   const gpu = (id) => view.workers.find((w) => w.id === id)?.name || id;
-  fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker) })), "key", run);
+  fill(runs, keyed(r?.runs).map((one) => ({ ...one, gpu: gpu(one.worker), title: titleOf(one.template) })), "key", run);
   sizing.hidden = !r?.sizes.length;
   replayed.textContent = `Based on a simulation of ${r?.class}. About 95% of jobs would start within the “Long wait” time.`;
   sizes.fill(keyed(r?.sizes));

@@ -8,7 +8,7 @@ import { act, notices, shot } from "../parts/notices.js";
 import { PosterWait } from "../parts/posters.js";
 import { showProgress, updateProgress } from "../parts/progress.js";
 import { still } from "../parts/still.js";
-import { clock, day, upper } from "../parts/words.js";
+import { clock, day } from "../parts/words.js";
 import { develop, running, sheet } from "../parts/work.js";
 
 // What the page is made of: each by what the gateway answers, or tells by itself.
@@ -18,7 +18,7 @@ const asks = {
   failed: async () => (await get("failures")).failures,
   saved: () => get("desk"),
   made: () => get("takes?newest=6"),
-  templates: async () => (await get("../workflow_templates")).workshop ?? [],
+  templates: () => get("templates"),
 };
 
 let sharesVersion;
@@ -105,12 +105,15 @@ const whereYouWere = ({ shot: name, at }) => el("header.head",
 
 const moment = (at) => (day(at) === "Today" ? clock(at) : `${day(at)}, ${clock(at)}`);
 
+/** @type {(name: string) => string} ComfyUI accepts only plain names as ?template=, but every template is also a saved workflow. */
+const templateLink = (name) => (/^[\w.-]+$/.test(name) ? `../?template=${name}&source=workshop` : shot(name));
+
 const begin = ({ name, templates }) => el("section.begin",
   el("header.head", el("div", el("h1.far", `Welcome, ${name.split(" ")[0]}`), el("p.quiet", "Choose a template to get started. You can change anything in it.")),
     link("Open ComfyUI", "../", { icon: "out" })),
-  el("div.strip", templates.map((t) => el("a", { href: `../?template=${encodeURIComponent(t)}&source=workshop` },
-    el("span.screen", el("img", { src: `../api/workflow_templates/workshop/${encodeURIComponent(t)}.jpg`, alt: "" })),
-    el("b", upper(t.replaceAll("_", " ")))))));
+  el("div.strip", templates.map((t) => el("a", { href: templateLink(t.name) },
+    el("span.screen", el("img", { src: `../api/workflow_templates/workshop/${encodeURIComponent(t.name)}.jpg`, alt: "" })),
+    el("b", t.title)))));
 
 const about = (t) => `${t.shot || "Unsaved workflow"}${t.n ? `, take ${t.n}` : ""}`;
 

@@ -1,0 +1,68 @@
+package gateway
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"image"
+	"image/color"
+	"image/jpeg"
+	"io"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+func (g *Gateway) listings() (all []classroom.Listing) {
+	g.cfg.Tables.Classroom(func(t *classroom.Table) { all = t.Listings() })
+	return all
+}
+
+// Templates returns each template's title and thumbnail, and what the workers lack for it.
+func (g *Gateway) Templates() []templates.Status {
+	all, set, listings := g.caps.Templates(), g.templates.Now(), g.listings()
+	for i, s := range all {
+		all[i].Title = templates.Title(listings, s.Name)
+		if t := set.ByName[s.Name+".json"]; t != nil {
+			all[i].Thumbnail = t.Thumbnail(listings, s.Name)
+		}
+	}
+	return all
+}
+
+// thumbnail serves a template's result from the rehearsal, or a plain colour while there is none.
+func (g *Gateway) thumbnail(c *web.Call, name string, t *templates.Template) {
+	var body []byte
+	var err error
+	if ref := t.Thumbnail(g.listings(), name); ref != "" {
+		if body, err = g.readBlob(c, ref); err != nil {
+			g.log.Debug("could not read a template's thumbnail; serving a plain colour", "template", name, "err", err)
+		}
+	}
+	if body == nil || err != nil {
+		if body, err = placeholder(name); err != nil {
+			c.Fail(err)
+			return
+		}
+	}
+	c.PageFile(body, "image/jpeg", false) // the stock frontend always asks at the same address, so it must revalidate
+}
+
+func (g *Gateway) readBlob(c *web.Call, ref cluster.Ref) ([]byte, error) {
+	f, err := g.cfg.Blobs.Open(c, ref)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	return io.ReadAll(f)
+}
+
+// placeholder is a JPEG of one colour, which depends on the name.
+func placeholder(name string) ([]byte, error) {
+	sum := sha256.Sum256([]byte(name))
+	colour := color.RGBA{sum[0]/2 + 48, sum[1]/2 + 48, sum[2]/2 + 48, 255}
+	var out bytes.Buffer
+	err := jpeg.Encode(&out, image.NewPaletted(image.Rect(0, 0, 320, 180), color.Palette{colour}), nil)
+	return out.Bytes(), err
+}

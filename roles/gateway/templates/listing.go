@@ -1,0 +1,82 @@
+package templates
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
+)
+
+// Title returns the instructor's title for a template, or else DefaultTitle.
+func Title(listings []classroom.Listing, name string) string {
+	for _, l := range listings {
+		if l.Name == name && l.Title != "" {
+			return l.Title
+		}
+	}
+	return DefaultTitle(name)
+}
+
+// Thumbnail returns the image rendered from exactly this content, or "" if there is none. An edited
+// template therefore loses its thumbnail, and a renamed one keeps it.
+func (t *Template) Thumbnail(listings []classroom.Listing, name string) (image cluster.Ref) {
+	for _, l := range listings {
+		if l.Version == t.version && (image == "" || l.Name == name) {
+			image = l.Thumbnail
+		}
+	}
+	return image
+}
+
+// Version returns the checksum of the template's content.
+func (t *Template) Version() cluster.Ref { return t.version }
+
+func checksum(source []byte) cluster.Ref {
+	sum := sha256.Sum256(source)
+	return cluster.Ref(hex.EncodeToString(sum[:]))
+}
+
+// spellings are the words that capitalising the first letter gets wrong.
+var spellings = map[string]string{
+	"flux1": "FLUX.1", "flux2": "FLUX.2", "ltx": "LTX", "ltx2": "LTX-2", "ltxv": "LTXV", "sd": "SD", "sd15": "SD 1.5", "sd3": "SD3", "sdxl": "SDXL",
+	"lora": "LoRA", "controlnet": "ControlNet", "vae": "VAE", "gguf": "GGUF", "api": "API", "hd": "HD",
+	"t2i": "Text to Image", "i2i": "Image to Image", "t2v": "Text to Video", "i2v": "Image to Video", "v2v": "Video to Video",
+	"a": "a", "and": "and", "for": "for", "from": "from", "in": "in", "of": "of", "the": "the", "to": "to", "with": "with",
+}
+
+// abbreviation matches words such as 9b, 4k, 3d and fp8.
+var abbreviation = regexp.MustCompile(`^([0-9.]+[bkd]|(fp|bf)[0-9]+)$`)
+
+// DefaultTitle turns a file name such as "ltx2_text_to_video" into "LTX-2 Text to Video". A name that
+// has spaces is taken to be a title already.
+func DefaultTitle(name string) string {
+	separator := "_"
+	if !strings.Contains(name, "_") && name == strings.ToLower(name) {
+		separator = "-"
+	}
+	words := strings.Fields(strings.ReplaceAll(name, separator, " "))
+	if strings.Contains(name, " ") || len(words) == 0 {
+		return name
+	}
+	for i, word := range words {
+		switch {
+		case spellings[word] != "":
+			words[i] = spellings[word]
+		case abbreviation.MatchString(word):
+			words[i] = strings.ToUpper(word)
+		default:
+			words[i] = capitalise(word)
+		}
+	}
+	return capitalise(strings.Join(words, " "))
+}
+
+func capitalise(word string) string {
+	letters := []rune(word)
+	letters[0] = unicode.ToTitle(letters[0])
+	return string(letters)
+}
