@@ -45,7 +45,7 @@ func TestDeskOfTheDay(t *testing.T) {
 		states++
 	}
 	p.WaitText("Choose a template to get started")
-	p.WaitText("First picture")
+	p.WaitText("First Picture")
 	see("new")
 
 	if code, _, _, err := ann.Do("POST", "/userdata/workflows%2FScene%203%2FShot%2012.json", map[string]any{"nodes": []any{}}); err != nil || code != 200 {

@@ -49,6 +49,7 @@ func TestTemplateTitlesAndThumbnails(t *testing.T) {
 	}
 
 	board := instructor(t, a)
+	board.WaitText("The queue is empty.")
 	board.Text(`location.hash = "machines"`)
 	wait(board, ".template .thumbnail img")
 	pressMatching(board, "^Actions for first_picture$")
@@ -65,6 +66,9 @@ func TestTemplateTitlesAndThumbnails(t *testing.T) {
 	p.Click("^Open my desk$")
 	p.WaitText("Colour <fields>")
 	keepBoth(p, "templates-desk", "h1")
+	if testing.Short() {
+		return // TestTemplatesThatNeedANewerComfyUISaySo also checks a title in ComfyUI
+	}
 	p.Screen(1440, 900, false)
 	p.Goto(a.URL + "/user001/")
 	p.WaitAppReady()

@@ -87,6 +87,7 @@ func TestTemplatesThatNeedANewerComfyUISaySo(t *testing.T) {
 			t.Errorf("%s is labelled %q, want %q", template, got, want)
 		}
 	}
+	p.WaitText("A Current") // its title, not its file name
 	keep(p, "templates-workshop-"+version)
 	if !official {
 		return
