@@ -280,7 +280,7 @@ async function readShares() {
 function share(t) {
   return attempt(async () => {
     await readShares();
-    shareDialog({ take: t.id, title: called(t), frames: t.sequence?.frames, share: shareOf(t), people: sharing.people, changed: readShares });
+    shareDialog({ take: t.id, title: t.n ? called(t) : "", frames: t.sequence?.frames, share: shareOf(t), people: sharing.people, changed: readShares });
   });
 }
 
