@@ -74,7 +74,8 @@ func checkShareDialog(t *testing.T, a *e2e.Agent) {
 		return fmt.Sprint(listed)
 	}
 	before := shares()
-	desk := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes#" + take, User: "user001", Password: ann.Pass, FrontendLabel: "desk"})
+	desk := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/desk", User: "user001", Password: ann.Pass, FrontendLabel: "desk"})
+	desk.Goto(a.URL + "/user001/workshop/takes#" + take) // signing in drops the fragment
 	pressMatching(desk, "^(Share|Change sharing)…$")
 	if shown := shownValues(desk); shown != "Dusk|true|false|true|true" {
 		t.Errorf("%s shows %q", shareDialog, shown)
