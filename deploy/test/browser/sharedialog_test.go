@@ -1,0 +1,69 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// The owner's side of sharing: the dialog, the notice on the desk, and a player that closes on withdrawal.
+func TestSharingFromTheTakesPage(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann, bob := a.Client("user001"), a.Client("user002")
+	newestTake := func(c *e2e.Client, colour int) string {
+		workflow := map[string]any{"workflow": map[string]any{"id": "8f0e9ad0-1d1c-4a3a-9d2b-0c8a3f1f2a33", "nodes": []any{}}}
+		c.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Video(colour, 64, 24, 12, "clip"), "extra_data": map[string]any{"extra_pnginfo": workflow}}, nil)
+		allEnded(t, c)
+		var list struct{ Takes []struct{ ID string } }
+		c.JSON(t, "GET", "/workshop/takes", nil, &list)
+		return list.Takes[0].ID
+	}
+	var bobs struct{ ID string }
+	bob.JSON(t, "POST", "/workshop/takes/"+newestTake(bob, 0xa05030)+"/share", map[string]any{"class": true, "workflow": true, "title": "Harbour at dusk"}, &bobs)
+	newestTake(ann, 0x305080)
+	pages := a.URL + "/user001/workshop/"
+	p := browser.Open(t, browser.Options{URL: pages + "takes", User: "user001", Password: ann.Pass, FrontendLabel: "sharing"})
+	check := func(name string) {
+		t.Helper()
+		p.Screen(390, 900, false)
+		look(t, p, "sharing-"+name+"-390")
+		p.Screen(1440, 900, false)
+		keep(p, "class-sharing-"+name+"-1440")
+	}
+	p.Screen(1440, 900, false)
+	p.WaitText("1 take")
+	p.ClickOn(".cell", 1)
+	p.Click("^Share…$")
+	p.WaitText("Choose classmates")
+	p.ClickOn(".share-choices summary", 1)
+	p.ClickOn(".classmates input", 1)
+	check("dialog")
+	p.Click("^Share$")
+	p.WaitText("Shared with user002.")
+
+	var listed struct{ Shares []struct{ ID string } }
+	bob.JSON(t, "GET", "/workshop/shared", nil, &listed)
+	p.Goto(pages + "desk")
+	p.WaitText("Latest takes")
+	bob.JSON(t, "POST", "/workshop/shared/"+listed.Shares[0].ID+"/comments", map[string]any{"text": "Hold <b>this</b> longer", "at_ms": 1000}, nil)
+	p.WaitText("Hold <b>this</b> longer")
+	check("desk")
+	p.Click("^View$")
+	p.WaitText("Comments (1)")
+	check("comment")
+	p.Type(kb.Escape)
+	check("page")
+
+	p.ClickOn("#shares .share", 1)
+	p.WaitText("Open a copy of the workflow")
+	check("player")
+	bob.JSON(t, "POST", "/workshop/shared/"+bobs.ID+"/withdraw", struct{}{}, nil)
+	p.WaitText("This take is no longer shared.")
+	p.WaitText("Nothing has been shared with you yet.")
+}
