@@ -143,6 +143,12 @@ bench-classroom: require-comfyui all
 	  -classroom.rows='$(ROWS)' -classroom.runs=$(RUNS) -classroom.peer=$(PEER) -classroom.lockstep=$(LOCKSTEP) -classroom.packets=$(PACKETS) -classroom.waterfalls='$(abspath $(WATERFALLS))' -classroom.cache='$(CACHE)/classroom'
 	@test -n '$(ROWS)' || $(MAKE) --no-print-directory bench-gpu-time
 
+## make bench-screening: Play twenty clips in the projector window over the same link
+.PHONY: bench-screening
+bench-screening: all
+	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent \
+	  $(FIGURES) '^classroom ' $(TEST) -vet=off -ldflags=-s -run '^$$' -bench '^BenchmarkScreening$$' -benchtime 1x -v ./deploy/test/browser -args -classroom.cache='$(CACHE)/classroom'
+
 ## make bench-gpu-time COMFYUI_DIR=DIR: Measure a distant server's delay, cache reuse and model read-ahead (as root)
 .PHONY: bench-gpu-time
 bench-gpu-time: require-comfyui all

@@ -1,7 +1,7 @@
 // Package looks opens a participant's ComfyUI to the instructor, who sees it and changes
 // nothing. It promises that each look stands where that participant reads it, before there
 // is anything to see. Whether it is allowed is the table's to say; what is seen is the
-// gateway's.
+// gateway's. It also issues the other read-only link, the projector's.
 package looks
 
 import (
@@ -29,7 +29,7 @@ type Look struct {
 
 // Room is what the dashboard's page asks.
 func Room(a *admin.API, n *node.Node) ui.Room {
-	return ui.Room{"POST /api/look": func(w http.ResponseWriter, r *http.Request) {
+	look := func(w http.ResponseWriter, r *http.Request) {
 		var l Look
 		err := site.Decode(w, r, &l)
 		if err == nil {
@@ -40,7 +40,9 @@ func Room(a *admin.API, n *node.Node) ui.Room {
 			return
 		}
 		site.Answer(w, http.StatusOK, l)
-	}}
+	}
+	projector := site.Asked(func(ctx context.Context, _ struct{}) (projectorLink, error) { return newProjectorLink(ctx, a) })
+	return ui.Room{"POST /api/look": look, "POST /api/projector": projector}
 }
 
 // at notes a look at a user's ComfyUI and opens it, or asks them.

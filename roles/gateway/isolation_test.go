@@ -138,6 +138,8 @@ var law = map[string]rule{
 
 	"GET /healthz": {free, nil}, "GET /health": {free, nil}, "GET /api/queue/status": {free, nil}, "GET /robots.txt": {free, nil},
 	"GET /login": {free, nil}, "POST /login": {free, nil}, "GET /logout": {free, nil}, "POST /logout": {free, nil}, "GET /s/": {free, nil}, "GET /workshop/help": {free, nil},
+	"GET /workshop/projector/": {free, nil}, // its playlist and clips are tried by TestIsolationOfTheProjector
+
 	"GET /admin/{rest...}": {desk, nil}, "POST /admin/{rest...}": {desk, nil},
 	"GET /look/{rest...}": {free, nil}, "POST /look/{rest...}": {free, nil}, // who has an address has signed in by it
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/login"
+	"github.com/ahelme/comfyume/roles/gateway/looks"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -35,6 +36,7 @@ func (g *Gateway) openTable() []openRoute {
 		{"/logout", true, g.login.Logout},
 		{web.CardPrefix, false, g.login.Card},
 		{"/workshop/help", false, func(ctx *fasthttp.RequestCtx) { web.Page(ctx, "help", "/") }}, // also for who cannot sign in
+		{looks.ProjectorPrefix, false, g.projector},
 		{"/workshop/agent/", false, g.binary},
 		{"/robots.txt", false, func(ctx *fasthttp.RequestCtx) {
 			web.Plain(ctx, fasthttp.StatusOK, "User-agent: *\nDisallow: /\n")

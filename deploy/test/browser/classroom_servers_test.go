@@ -141,7 +141,7 @@ func (s *site) signIn(b *testing.B, user string) (cookies []*http.Cookie, path s
 	return response.Cookies(), response.Header.Get("Location")
 }
 
-func waitForNode(b *testing.B, api *e2e.Client, class string) {
+func waitForNode(b testing.TB, api *e2e.Client, class string) {
 	e2e.Until(b, 3*time.Minute, "the server knows the node "+class, func() bool {
 		status, _, body, err := api.Do("GET", "/object_info/"+class, nil)
 		return err == nil && status == http.StatusOK && bytes.Contains(body, []byte(class))

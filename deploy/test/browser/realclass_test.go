@@ -120,7 +120,7 @@ func waitFor(t *testing.T, p *browser.Page, what, expression string) {
 }
 
 // readJSON evaluates a JavaScript expression and decodes its value.
-func readJSON[T any](t *testing.T, p *browser.Page, expression string) (value T) {
+func readJSON[T any](t testing.TB, p *browser.Page, expression string) (value T) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(p.Text("JSON.stringify("+expression+")")), &value); err != nil {
 		t.Fatal(err)

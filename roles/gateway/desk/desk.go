@@ -63,6 +63,19 @@ func Page(name string, list func(*web.Call)) func(*web.Call) {
 	}
 }
 
+// Projector answers with the page of the projector window, which has no header and needs no sign-in.
+func Projector(c *web.Call) {
+	c.PageFile(projectorPage(), "text/html; charset=utf-8", false)
+	protect(c)
+}
+
+var projectorPage = sync.OnceValue(func() []byte {
+	return render("desk/projector.html", layoutData{
+		Page: "projector", Title: "Screening", Dir: ui.DeskFiles().Dir(), Modules: modules("desk/js/pages/projector.js"),
+		Styles: []string{"assets/css/tokens.css", "assets/css/base.css", "assets/css/button.css", "desk/css/player.css", "desk/css/projector.css"},
+	})
+})
+
 // protect sets the security headers of a page.
 func protect(c *web.Call) {
 	c.Response.Header.Set(fasthttp.HeaderContentSecurityPolicy, policy)
@@ -77,10 +90,7 @@ func withTimeZone(body []byte, name string) []byte {
 
 // write makes a page of ui/desk/page.html, which names files by their path in ui.
 func write(name string) []byte {
-	view := struct {
-		Page, Title, Dir      string
-		Data, Styles, Modules []string
-	}{
+	view := layoutData{
 		Page: name, Title: pages[name].title, Dir: ui.DeskFiles().Dir(),
 		Data:   slices.Concat(pages[name].data, []string{"class"}), // every page's header needs it
 		Styles: slices.Clone(shared), Modules: modules("desk/js/pages/" + name + ".js"),
@@ -88,7 +98,17 @@ func write(name string) []byte {
 	for _, style := range append([]string{name}, pages[name].styles...) {
 		view.Styles = append(view.Styles, "desk/css/"+style+".css")
 	}
-	layout, _ := ui.File("desk/page.html")
+	return render("desk/page.html", view)
+}
+
+// layoutData fills in a layout.
+type layoutData struct {
+	Page, Title, Dir      string
+	Data, Styles, Modules []string
+}
+
+func render(name string, view layoutData) []byte {
+	layout, _ := ui.File(name)
 	var body bytes.Buffer
 	if err := template.Must(template.New(name).Parse(string(layout))).Execute(&body, view); err != nil {
 		panic(err) // it is part of the program

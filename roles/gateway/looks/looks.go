@@ -34,6 +34,9 @@ import (
 // Prefix is where looks stand at the gateway.
 const Prefix = web.LookPrefix
 
+// ProjectorPrefix is where the gateway serves the projector window.
+const ProjectorPrefix = "/workshop/projector/"
+
 // Desk answers who looks.
 type Desk struct {
 	TimeZone func() cluster.TimeZone // the workshop's; nil = not set

@@ -146,7 +146,7 @@ func (s *SignIn) counts(p pass, kinds []people.PassKind) error {
 // listed reports whether the table lets a pass count.
 func (s *SignIn) listed(p *pass) (ok bool) {
 	kind := p.Kind
-	if kind == handOver || kind == tab || kind == look || kind == people.Link && p.User == s.cfg.Instructor {
+	if kind == handOver || kind == tab || kind == look || kind == projector || kind == people.Link && p.User == s.cfg.Instructor {
 		kind = people.Session
 	}
 	s.cfg.People(func(t *people.Table) { ok = t.Counts(p.User, kind, p.ID, p.Era) })

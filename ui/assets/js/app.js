@@ -14,9 +14,10 @@ import * as people from "./views/people.js";
 import { drawPerson, onPerson } from "./views/person.js";
 import * as plan from "./views/plan.js";
 import * as queue from "./views/queue.js";
+import * as screening from "./views/screening.js";
 import { clock } from "./words.js";
 
-const views = { class: classView, queue, machines, people, plan };
+const views = { class: classView, queue, machines, people, plan, screening };
 const main = document.getElementById("main");
 
 const page = () => (location.hash.slice(1) in views ? location.hash.slice(1) : "class");

@@ -1,5 +1,5 @@
 // Playback tickets. A <video> element cannot send this tab's sign-in, so its URL carries a ticket for one
-// person's results. See agent/pictures/playback.go.
+// person's results, or for the shared takes. See agent/pictures/playback.go.
 import { post } from "./feed.js";
 
 const renewEvery = 30_000; // milliseconds; a ticket expires after two minutes
@@ -8,13 +8,13 @@ const renewEvery = 30_000; // milliseconds; a ticket expires after two minutes
 export class Ticket {
   /** The text to put in URLs; "" until the first renewal succeeds. */
   value = "";
-  #user;
+  #scope;
   #timer;
   #pending = Promise.resolve("");
 
-  /** @param {string} user Whose results the ticket opens. */
-  constructor(user) {
-    this.#user = user;
+  /** @param {{user: string} | {shared: true}} scope What the ticket opens: one person's results, or the shared takes. */
+  constructor(scope) {
+    this.#scope = scope;
     this.#timer = setInterval(() => this.renew(), renewEvery);
   }
 
@@ -25,7 +25,7 @@ export class Ticket {
   renew() {
     this.#pending = this.#pending.then(async () => {
       if (!this.#timer) return "The results viewer was closed.";
-      const [error, answer] = await post({ user: this.#user, ticket: this.value }, "api/playback");
+      const [error, answer] = await post({ ...this.#scope, ticket: this.value }, "api/playback");
       if (!error) this.value = answer.ticket;
       return error;
     });

@@ -18,6 +18,7 @@ const pages = [
   { key: "machines", words: "Machines", icon: "machine" },
   { key: "people", words: "People", icon: "people" },
   { key: "plan", words: "Plan", icon: "clock" },
+  { key: "screening", words: "Screening", icon: "film" },
 ];
 
 export function drawHeader(page) {

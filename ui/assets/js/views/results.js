@@ -33,7 +33,7 @@ let play, still, PosterWait;
 export function resultsOf(user, version, onLoad) {
   if (current?.user !== user) {
     closeResults();
-    current = { user, version: null, ticket: new Ticket(user), takes: [] };
+    current = { user, version: null, ticket: new Ticket({ user }), takes: [] };
   }
   if (current.version !== version) load(current, version, onLoad).then((loaded) => loaded && onLoad());
   return current.takes.length ? current.takes : null;

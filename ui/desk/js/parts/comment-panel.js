@@ -169,7 +169,7 @@ export class CommentPanel {
     this.#posting = false;
     if (!posted) return;
     // Anything typed while the request was under way stays in the box.
-    const draft = drafts.get(take.id) ?? "", rest = draft.startsWith(typed) ? draft.slice(typed.length) : draft;
+    const draft = drafts.get(take.id) ?? "", rest = draft.startsWith(typed) ? draft.slice(typed.length).trimStart() : draft;
     if (rest) drafts.set(take.id, rest);
     else drafts.delete(take.id);
     if (take.id === this.take?.id) this.text.value = rest;

@@ -34,8 +34,8 @@ export const thumbnailOf = (take, side) => address(take, { small: side, v: take.
  */
 export const playbackOf = (take) => address(take, take.kind === "film" ? { play: 1 } : {});
 
-/** shown is where a page gets it from: its proxy, if it has one. */
-export const shown = (take) => (take.proxy ? address(take, { proxy: 1 }) : playbackOf(take));
+/** shown is where a page gets it from: its proxy, if it has one. The projector has loaded it ahead. */
+export const shown = (take) => take.blobURL ?? (take.proxy ? address(take, { proxy: 1 }) : playbackOf(take));
 
 const ending = (take) => take.file.filename.toLowerCase().match(/\.([^.]+)$/)?.[1] ?? "";
 

@@ -12,7 +12,7 @@ export function head(take) {
 }
 
 async function read(take) {
-  const url = playbackOf(take), first = await part(url, 0, FIRST);
+  const url = take.blob ?? playbackOf(take), first = await part(url, 0, FIRST);
   if (first.byteLength < 32) return {};
   const magic = first.getUint32(0);
   if (magic === 0x89504e47) return { bits: first.getUint8(24) };
@@ -21,6 +21,7 @@ async function read(take) {
 }
 
 async function part(url, from, size) {
+  if (url instanceof Blob) return new DataView(await url.slice(from, from + size).arrayBuffer());
   // Bypasses the cache, whose entry for this address is in use by the <video> element.
   const answer = await fetch(url, { cache: "no-store", headers: { Range: `bytes=${from}-${from + size - 1}` } });
   if (answer.status !== 206) throw new Error("no ranges"); // never all of a film

@@ -58,7 +58,10 @@ export class Medium {
   picture() {
     const img = el("img", { alt: `Image ${this.take.file.filename}`, src: shown(this.take) });
     img.onload = () => this.proxied || this.learn({ width: img.naturalWidth, height: img.naturalHeight });
-    img.onerror = () => this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
+    img.onerror = () => {
+      this.say("This image can't be displayed", `It may be corrupt. ${untouched}`);
+      this.told();
+    };
     this.node.append(img);
   }
 

@@ -1,0 +1,70 @@
+// The instructor's comments on shared takes, and opening the projector.
+import { el } from "../dom.js";
+import { get, post } from "../feed.js";
+import { button } from "../parts/button.js";
+import { dialog } from "../parts/dialog.js";
+import { toast } from "../parts/toast.js";
+import { at, headers } from "../tab.js";
+import { clock } from "../words.js";
+import { ask } from "./do.js";
+
+/**
+ * @param {Promise<any[]>} request
+ * @returns {Promise<import("../../../desk/js/parts/comment-panel.js").TakeComment[]>}
+ */
+async function comments(request) {
+  const [error, answer] = await request;
+  if (error) throw new Error(error);
+  return answer.comments;
+}
+
+/**
+ * @param {{id: string, title: string, owner_name: string}} take
+ * @returns {import("../../../desk/js/parts/comment-panel.js").CommentSource}
+ */
+export const commentsOn = (take) => ({
+  list: () => comments(get(`api/shares/comments?share=${take.id}`)),
+  add: (comment) => comments(post({ share: take.id, ...comment }, "api/shares/comments")),
+  remove: (comment) => comments(post({ share: take.id, comment: comment.id }, "api/shares/comments/remove")),
+  markers: { edl: () => downloadMarkers(take, "edl"), csv: () => downloadMarkers(take, "csv") },
+});
+
+/**
+ * A link cannot send this tab's sign-in, so the file is fetched first.
+ * @param {{id: string, title: string, owner_name: string}} take
+ * @param {string} format
+ */
+async function downloadMarkers(take, format) {
+  try {
+    const response = await fetch(at(`api/shares/markers?share=${take.id}&format=${format}`), { headers: headers() });
+    if (!response.ok) throw new Error(`HTTP ${response.status}`);
+    const href = URL.createObjectURL(await response.blob());
+    el("a", { href, download: `${take.owner_name} - ${take.title}.${format}` }).click();
+    setTimeout(() => URL.revokeObjectURL(href), 60_000);
+  } catch {
+    toast("Couldn't export the markers. Try again.", { bad: true });
+  }
+}
+
+/** Creates a projector link. The window opens from the dialog's button, because pop-up blockers require a fresh click. */
+export async function openProjector() {
+  const link = await ask({}, "api/projector");
+  if (!link) return;
+  const copy = async () => {
+    try {
+      await navigator.clipboard.writeText(link.url);
+      toast("Projector link copied.");
+    } catch {
+      toast("Your browser blocked copying. Open the window on this computer instead.", { bad: true });
+    }
+  };
+  dialog({
+    title: "Open projector", yes: "Open window",
+    body: [
+      el("p", "Drag the new window to the projector and select Play. It shows only the playlist, with each take's title and author."),
+      el("p.quiet", `To use another computer, copy the link. Anyone with the link can watch the playlist until ${clock(link.until)}.`),
+    ],
+    also: [button("Copy link", { icon: "copy", press: copy })],
+    do: () => void open(link.url, "_blank", "noopener,popup,width=1280,height=720"),
+  });
+}

@@ -1,0 +1,28 @@
+// The projector window. Its only credential is the pass in its link, which opens the playlist and nothing else.
+import { Screening } from "../parts/screening.js";
+
+const pollEvery = 2000; // milliseconds; a withdrawn take disappears at the next poll
+const pollTimeout = 15_000;
+
+// The room can see the address bar, so the pass moves into the history entry, where it survives a reload.
+const pass = location.hash.slice(1) || history.state?.pass || "";
+history.replaceState({ pass }, "", location.pathname);
+addEventListener("hashchange", () => location.reload());
+
+const screening = new Screening(document.body);
+document.querySelector("main").replaceChildren(screening.node);
+
+/** @returns {Promise<void>} */
+async function poll() {
+  const response = await fetch(`playlist?${new URLSearchParams({ pass })}`, { cache: "no-store", signal: AbortSignal.timeout(pollTimeout) }).catch(() => null);
+  if (response?.status === 403) {
+    screening.stop("This projector link has expired. Open the projector again from the dashboard's Screening page.");
+    return;
+  }
+  const playlist = response?.ok ? await response.json().catch(() => null) : null;
+  setTimeout(poll, pollEvery);
+  if (playlist) screening.update(playlist.title, playlist.clips.map((clip) => ({ ...clip, route: `clips/${clip.id}`, file: { filename: clip.filename, pass } })));
+  else screening.warn("Can't connect. Trying again…");
+}
+
+poll();
