@@ -32,7 +32,7 @@ func (a *Agent) checks() []life.Check {
 		out = append(out, checkEntered(s.GPUOnly))
 	}
 	if a.cfg.Has(cluster.Gateway) {
-		out = append(out, checkFrontend(func() (string, error) { return a.roles.verifyFrontend(s.TimeZone()) }), checkAccounts(s.Core.Machine.People, a.gatewayStarted), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
+		out = append(out, checkFrontend(func() (string, error) { return a.roles.verifyFrontend(s.TimeZone()) }), checkCourseAccounts(s.Core.Machine, a.gatewayStarted), checkTemplates(a.roles.gateway.Load().TemplatesProblem))
 		for _, s := range a.roles.shelves {
 			out = append(out, checkShelf(s))
 		}
@@ -146,6 +146,21 @@ func checkShelf(s shelf) life.Check {
 			return "downloading", nil
 		},
 	}
+}
+
+// checkCourseAccounts is checkAccounts, except that having no accounts is normal between two courses.
+func checkCourseAccounts(m *state.Machine, prepared func() error) life.Check {
+	check := checkAccounts(m.People, prepared)
+	usual := check.Do
+	check.Do = func(ctx context.Context) (string, error) {
+		empty := false
+		m.People(func(t *people.Table) { empty = len(t.People()) == 0 })
+		if empty && len(m.Course().Archives) > 0 && prepared() == nil {
+			return "the last course was archived, and the next has no participants yet", nil
+		}
+		return usual(ctx)
+	}
+	return check
 }
 
 // checkAccounts asks whether anybody could sign in.

@@ -48,7 +48,7 @@ func arrows() map[string][]string {
 		"agent/dashboard":       {"roles/gateway/templates", "roles/gateway/signin", "agent/models", "roles/library/dispatch", "agent/attention", "agent/gpus", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/gateway", "roles/gpu", "roles/gpu/comfyui", "ui"},
 		"agent/pictures":        {"roles/gateway/shared", "agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy/events", "roles/gateway/web", "roles/picture", "ui"},
 		"agent/admin":           {"agent/...", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gateway", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},
-		"agent/accounts":        {"agent/config", "cluster", "cluster/folder", "cluster/people", "cluster/state", "roles/gateway/passphrase", "roles/gateway/signin"},
+		"agent/accounts":        {"agent/config", "cluster", "cluster/course", "cluster/folder", "cluster/people", "cluster/state", "roles/gateway/passphrase", "roles/gateway/signin"},
 		"agent/roster":          {"agent/internal/classlist", "agent/config", "agent/site", "cluster", "cluster/...", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},
 		"agent/handouts":        {"roles/gateway/signin", "agent/config", "agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow", "roles/gateway", "roles/gateway/jobview", "roles/gateway/userdata", "roles/gateway/web", "ui"},
 		"agent/looks":           {"agent/admin", "agent/node", "agent/site", "cluster", "cluster/...", "roles/gateway/looks", "roles/gateway/signin", "ui"},
@@ -106,7 +106,7 @@ func arrows() map[string][]string {
 		"roles/gateway/templates":     {"cluster", "cluster/blob", "cluster/classroom", "cluster/written", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow"},
 		"roles/gateway/capabilities":  all(role, []string{"roles/comfy", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/web", "roles/gateway/templates", "roles/gateway/frontend"}),
 		"roles/gateway/quota":         {"cluster/catalogue", "cluster", "cluster/files", "roles/gateway/web"},
-		"roles/gateway/seat":          {"cluster", "cluster/classroom", "cluster/files", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/userdata", "ui/static"},
+		"roles/gateway/seat":          {"cluster", "cluster/course", "cluster/classroom", "cluster/files", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/userdata", "ui/static"},
 		"roles/gateway/problems":      {"cluster", "cluster/cure", "cluster/status", "roles/comfy", "roles/gateway/prompts", "roles/gateway/web"},
 		"roles/gateway/takes":         {"cluster", "cluster/files", "cluster/models", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/jobview", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/userdata", "roles/gateway/web"},
 		"roles/gateway/parcel":        {"cluster"},
@@ -195,7 +195,7 @@ func arrows() map[string][]string {
 	m["cluster/jobs"] = all(vocabulary, []string{"cluster/jobs/line"})
 	m["cluster/takes"] = all(vocabulary, []string{"cluster/files", "cluster/jobs"}) // they are made of both
 	m["cluster/sharing"] = all(vocabulary, []string{"cluster/files", "cluster/people"})
-	m["cluster/course"] = all(vocabulary, []string{"cluster/catalogue", "cluster/files", "cluster/operations", "cluster/takes"})
+	m["cluster/course"] = all(vocabulary, []string{"cluster/catalogue", "cluster/files", "cluster/operations", "cluster/people", "cluster/takes"})
 	m["cluster/dailies"] = all(vocabulary, []string{"cluster/jobs"})
 	m["cluster/operations"] = m["cluster/dailies"]
 	return m

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/handouts"
 	"github.com/ahelme/comfyume/agent/held"
+	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
@@ -115,6 +116,7 @@ func (a *Agent) startGateway() error {
 		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, Admin: r.admin, AdminFile: ui.IsPublic, Health: r.healthz, IsToken: a.site.IsToken,
 		PriorityUser: config.OwnName(instructor),
 		TimeZone:     core.Machine.TimeZone,
+		Course:       core.Machine.Course,
 		NodeDocs:     docs, OfficialTemplates: official, Models: a.models.All, Packs: a.operator.Do, Binary: a.invites.Binaries.Open,
 		NodeWeb: a.cfg.NodeWeb, Machine: func(id cluster.NodeID) capabilities.Machine { return machineOf(core, id) }, GPUs: a.node.Gpus, Turns: a.node.Turns, Quota: func(u cluster.User) error { return quota(core, u) },
 		Held:     func(u cluster.User) string { return held.Words(core.Machine.Settings(), u, instructor) },
@@ -166,7 +168,19 @@ func (a *Agent) startBackups() error {
 	}
 	a.backups.Store(b)
 	a.stack.Run("backups", b.Run)
+	core := a.node.Core
+	archiver := &courses.Archiver{Machine: core.Machine, Propose: core.Propose, Newest: core.CaughtUp, Backups: b, Blobs: core.Mirror, Logger: a.cfg.Logger.With("component", "courses")}
+	a.stack.Run("course archive", archiver.Run)
 	return nil
+}
+
+// courseRoutes lets the instructor describe, end and restore courses.
+func (a *Agent) courseRoutes(source ui.Source) ui.Room {
+	api := &courses.API{Backups: func() []status.Backup { return source.View().Backups }, Instructor: cluster.User(a.cfg.AdminUsername), Now: time.Now}
+	if c := a.node.Core; c != nil {
+		api.Machine, api.Propose = c.Machine, c.Propose
+	}
+	return api.Room()
 }
 
 // workshopOf is what a backup is made of; nil on a node that holds no table.

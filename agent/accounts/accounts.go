@@ -25,6 +25,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -281,7 +282,11 @@ func (a *Accounts) enter(ctx context.Context) error {
 	if len(given) == 0 {
 		return a.enterMade(ctx, rows)
 	}
-	due, err := a.changed(ctx, given, rows)
+	archived := a.archived()
+	for u, last := range archived {
+		rows[u] = cmp.Or(last, seen[u])
+	}
+	due, err := a.changed(ctx, given, rows, archived)
 	if err == nil && len(due) > 0 {
 		var hashes map[cluster.User]string
 		if hashes, err = a.put(ctx, due, false); err == nil {
@@ -307,16 +312,34 @@ func (a *Accounts) removed(u cluster.User) (gone bool) {
 	return gone
 }
 
+// archived returns the usernames of archived courses, each with the hash that was last given for it.
+// The same password must not let a former participant back in, but a new one creates an empty account.
+func (a *Accounts) archived() map[cluster.User]string {
+	out := map[cluster.User]string{}
+	if tables, ok := a.tables.(interface{ Course() course.Table }); ok {
+		current := tables.Course()
+		a.tables.People(func(t *people.Table) {
+			for _, p := range t.Snapshot().Gone {
+				if current.WasArchived(p) {
+					out[p.Name] = p.Given
+				}
+			}
+		})
+	}
+	return out
+}
+
 // changed are the given accounts that are not in the table, or were given with
 // another password since they were last entered.
-func (a *Accounts) changed(ctx context.Context, given map[cluster.User]Account, rows map[cluster.User]string) (map[cluster.User]Account, error) {
+func (a *Accounts) changed(ctx context.Context, given map[cluster.User]Account, rows, archived map[cluster.User]string) (map[cluster.User]Account, error) {
 	due := map[cluster.User]Account{}
 	var mu sync.Mutex // of due, while the checks run side by side
 	check, ctx := errgroup.WithContext(ctx)
 	check.SetLimit(runtime.NumCPU())
 	for u, acc := range given {
 		check.Go(func() error {
-			if last, there := rows[u]; ctx.Err() == nil && (!there || !acc.is(last)) && !a.removed(u) {
+			_, reusable := archived[u]
+			if last, there := rows[u]; ctx.Err() == nil && (!there || !acc.is(last)) && (reusable || !a.removed(u)) {
 				mu.Lock()
 				due[u] = acc
 				mu.Unlock()

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/roster"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -20,6 +21,9 @@ func (a *API) addUser(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		u.Name = a.Username(u.Name) // so that a name that differs only in case counts as taken
 		err = config.CheckName(u.Name, cluster.User(a.cfg.AdminUsername))
+	}
+	if c := a.node.Core; err == nil && c != nil {
+		err = roster.CheckCourse(c.Machine)
 	}
 	if err != nil {
 		site.Refuse(w, err)

@@ -52,7 +52,7 @@ func ofGuides(t *testing.T) (out []advised) {
 	if err != nil || len(reference) == 0 {
 		t.Fatalf("%d reference pages: %v", len(reference), err)
 	}
-	short := regexp.MustCompile(`^(status|submit|connect|queue|job|class|errors|node|worker|disk|backup|import|raft|user|config|unit|model|pack|rehearse|timetable|cost|rent|comfyui|notify) [a-zA-Z-]`)
+	short := regexp.MustCompile(`^(status|submit|connect|queue|job|class|course|errors|node|worker|disk|backup|import|raft|user|config|unit|model|pack|rehearse|timetable|cost|rent|comfyui|notify) [a-zA-Z-]`)
 	within := regexp.MustCompile("`([^`]+)`")
 	for _, path := range slices.Concat(paths, reference, []string{"../../README.md"}) {
 		raw, err := os.ReadFile(path)
@@ -116,6 +116,7 @@ func situations() []situation {
 		{line: `raft salvage .`, says: "there is no archive", reason: "likewise"},
 		{line: `backup init --kit=kit.env`, says: "file exists", reason: "this test began with it"},
 		{line: `backup drill`, first: newKit},
+		{line: `course archive`, first: "comfyume-agent course end tomorrow --yes"},
 		{line: `class lower`, says: "has not raised their hand", reason: "nobody here raises one; the browser tests do"},
 		{line: `class handout `, first: `echo '{"nodes":[{"id":1,"type":"EmptyImage"}],"links":[],"version":0.4}' >shot.json`},
 		{line: `class recall`, says: "Handout 3 not found", reason: "an invented number"},
@@ -224,7 +225,7 @@ func TestAdvisedCommands(t *testing.T) {
 	p.saves("user007", "documents/workflows/shot1.json")
 	p.must("comfyume-agent backup init --kit=kit.env && comfyume-agent backup run")
 	// What undoes or ends the workshop is typed when all else was.
-	last := []string{"model rm", "backup restore", "snapshot restore", "node forget", "node remove", "node leave"}
+	last := []string{"model rm", "backup restore", "snapshot restore", "course end", "course extend", "course reopen", "course archive", "course ls", "course restore", "node forget", "node remove", "node leave"}
 	rank := func(a advised) int {
 		return slices.IndexFunc(last, func(s string) bool { return strings.Contains(a.line, s) })
 	}

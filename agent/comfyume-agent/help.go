@@ -31,6 +31,7 @@ func tasks() []task {
 	return []task{
 		{"Run a class", []summary{
 			{"class", "Announcements and handouts"},
+			{"course", "Name, end and archive a course"},
 			{"queue", "View, pause or limit jobs"},
 			{"job", "Cancel, retry or move jobs"},
 			{"submit", "Queue a workflow file"},

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/attention"
+	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -51,6 +52,7 @@ func (v *Core) View() status.View {
 	called(out.Workers, v.Node.Numbers(), lacks)
 	out.Log = v.log(log)
 	out.Backups = v.backups(all)
+	out.Head.Course = courses.Status(m, out.Backups, now)
 	online := map[cluster.User]int{}
 	up := false
 	for _, h := range all {
@@ -101,6 +103,7 @@ func (v *Core) View() status.View {
 	out.Packs = withGPUIDs(reports.DescribedSaid(all, now).Packs, out.Workers)
 	out.Attention = attention.List(attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all}, out)
 	out.Attention = append(out.Attention, dispatch.Attention(models.World(v.Node))...)
+	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)
 	out.Audit = v.audit()
 	return out
 }
@@ -131,7 +134,7 @@ func (v *Core) backups(all []reports.Heard) (out []status.Backup) {
 		for _, b := range h.Backups {
 			b.Node = h.Member.Name
 			if v.Now().Sub(h.At) > reports.Fresh {
-				b.Problem = "machine " + b.Node + " is not responding"
+				b.Problem, b.Offline = "machine "+b.Node+" is not responding", true
 			}
 			if had[b.Place] { // two machines keep them there
 				b.Place += " (" + b.Node + ")"

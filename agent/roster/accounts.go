@@ -22,11 +22,12 @@ type Removed struct {
 
 // accounts is what exists already, and what a list has claimed so far.
 type accounts struct {
-	taken   map[string]cluster.User // by lower-case username
-	called  map[string]cluster.User // by classlist.Key of the display name
-	gone    map[string][]people.Person
-	removed []Removed      // those of gone that have something to restore
-	unused  []cluster.User // default accounts that nobody has been given, in order
+	taken    map[string]cluster.User // by lower-case username
+	called   map[string]cluster.User // by classlist.Key of the display name
+	gone     map[string][]people.Person
+	archived map[string]bool // lower-case usernames of past courses, which numbering skips
+	removed  []Removed       // those of gone that have something to restore
+	unused   []cluster.User  // default accounts that nobody has been given, in order
 }
 
 func lower(u cluster.User) string { return strings.ToLower(string(u)) }
@@ -38,7 +39,7 @@ func (r *Roster) accounts() *accounts {
 	if r.cfg.Generated != nil {
 		generated = r.cfg.Generated()
 	}
-	a := &accounts{taken: map[string]cluster.User{}, called: map[string]cluster.User{}, gone: map[string][]people.Person{}}
+	a := &accounts{taken: map[string]cluster.User{}, called: map[string]cluster.User{}, gone: map[string][]people.Person{}, archived: map[string]bool{}}
 	for _, p := range table.Rows {
 		a.taken[lower(p.Name)] = p.Name
 		if p.Title != "" {
@@ -51,7 +52,12 @@ func (r *Roster) accounts() *accounts {
 			a.unused = append(a.unused, p.Name)
 		}
 	}
+	current := r.cfg.Tables.Course()
 	for _, p := range table.Gone {
+		if current.WasArchived(p) {
+			a.archived[lower(p.Name)] = true
+			continue
+		}
 		a.gone[lower(p.Name)] = append(a.gone[lower(p.Name)], p)
 		if r.hasWorked(p) {
 			a.removed = append(a.removed, Removed{p.Name, p.Title, p.Changed, r.stored(p.Name)})

@@ -101,7 +101,7 @@ func (r *Roster) plan(a *accounts, p *Planned, in List) {
 	}
 	for n := 1; p.User == ""; n++ {
 		u := cluster.User(fmt.Sprintf("%s%03d", prefix, n))
-		if a.taken[lower(u)] == "" && a.gone[lower(u)] == nil && lower(u) != lower(r.cfg.Instructor) {
+		if a.taken[lower(u)] == "" && a.gone[lower(u)] == nil && !a.archived[lower(u)] && lower(u) != lower(r.cfg.Instructor) {
 			p.User = u
 		}
 	}

@@ -110,6 +110,7 @@ type Card struct {
 	URL      string       `json:"url"` // signs them in, see signin.NewCard
 	Error    string       `json:"error"`
 	Restored bool         `json:"restored,omitempty"` // a removed account, with its files
+	Course   string       `json:"course,omitempty"`   // its title
 }
 
 // Cards answers a List and a Wish, in their order.
@@ -157,6 +158,9 @@ func decode(w http.ResponseWriter, req *http.Request, into any) error {
 }
 
 func (r *Roster) add(ctx context.Context, in List) (Cards, error) {
+	if err := CheckCourse(r.cfg.Tables); err != nil {
+		return Cards{}, err
+	}
 	r.adding.Lock()
 	defer r.adding.Unlock()
 	plan, err := r.preview(ctx, in)
@@ -252,7 +256,7 @@ func (r *Roster) give(ctx context.Context, cards []Card, command func(Card, stri
 		if c := &cards[i]; c.Error == "" {
 			var text string
 			text, links[i] = signin.NewCard(time.Now())
-			c.Password, c.URL = passwords[i], door+"/s/"+text
+			c.Password, c.URL, c.Course = passwords[i], door+"/s/"+text, r.cfg.Tables.Course().Title
 			cmds = append(cmds, command(*c, hashes[i], links[i])...)
 		}
 	}

@@ -11,9 +11,11 @@ package course
 import (
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/people"
 )
 
 // Table is its own snapshot. Its lists are replaced, never changed, so a copy can be read without
@@ -89,6 +91,19 @@ func (t Table) ReadOnly(u cluster.User) bool {
 
 // Due reports whether the course should be archived.
 func (t Table) Due(now int64) bool { return t.HasEnded() && t.Ending.Until <= now }
+
+// LastDay is the last calendar day of download-only access, or "" while the course is running.
+func (t Table) LastDay(zone cluster.TimeZone) string {
+	if !t.HasEnded() {
+		return ""
+	}
+	return zone.In(time.UnixMilli(t.Ending.Until - 1)).Format(time.DateOnly)
+}
+
+// WasArchived reports whether a removed account belongs to an archived course, and so has nothing left.
+func (t Table) WasArchived(removed people.Person) bool {
+	return t.Since > 0 && removed.Changed <= t.Since
+}
 
 // Find returns an archived course and one of its participants.
 func (t Table) Find(number int64, u cluster.User) (Archived, Participant, error) {

@@ -1,6 +1,7 @@
 package course
 
 import (
+	"path"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -75,6 +76,21 @@ func (w Work) Without(lost map[cluster.Ref]bool) Work {
 		}
 	}
 	return w
+}
+
+// CountTakes counts an image sequence, or a result with companion files, as one take.
+func (w Work) CountTakes() int64 {
+	seen := map[[3]string]bool{}
+	for _, f := range w.Files {
+		switch {
+		case f.Place.Area != files.Output || f.Origin.Role == files.RoleCompanion:
+		case f.Origin.Role == files.RoleFrame:
+			seen[[3]string{f.Prompt, f.Origin.Series, path.Dir(f.Item)}] = true
+		default:
+			seen[[3]string{f.Place.Path()}] = true
+		}
+	}
+	return int64(len(seen))
 }
 
 // Bytes is the size of the documents, files and models.

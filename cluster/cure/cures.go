@@ -223,6 +223,7 @@ const (
 	RightVolume   Cure = "Mount the volume that contains your models. If this is the right volume, a successful rehearsal will clear this warning: `comfyume-agent rehearse`"
 	OneAgent      Cure = "Stop one of the two agents, or point one of them to a separate ComfyUI instance with --comfyui-url."
 	DiskForAll    Cure = "Raise the storage quota for everyone with `comfyume-agent config set disk 50`, or for one participant with `comfyume-agent queue quota %s --disk 50GB`"
+	FirstCard     Cure = "To let them sign in, create a card: `comfyume-agent user card %s`"
 	BackupTo      Cure = "To turn on backups, start a gateway or backup machine with --backup-to."
 )
 

@@ -254,6 +254,7 @@ type Backup struct {
 	Missing int    `json:"missing"`
 	Proven  int64  `json:"proven"` // last restore that brought everything back, 0 = none yet
 	Problem string `json:"problem,omitempty"`
+	Offline bool   `json:"offline,omitempty"` // the machine that writes them is not responding
 }
 
 // Pack is a pack of custom nodes that brings scripts for participants' pages.

@@ -10,6 +10,7 @@
 //	tables/N-DIGEST.age     tables, encrypted; N is the last entry of the log in one
 //	secrets/DIGEST.age      a machine's own files, encrypted
 //	manifests/TIME-N.json   what belongs together; written last
+//	archives/               pinned backups and participants' records, of archived courses
 //	drills/last.json        the last proven restore
 //	verification.json       progress of background verification
 //	running.json            who makes a backup just now
@@ -20,7 +21,7 @@
 //	target.go  where, as --backup-to names it             shelf.go   what every place can do
 //	folder.go  a place in a folder                   bucket.go  a place in S3
 //	parts.go   large files in S3                     retry.go   retries, and resumed reads
-//	scrub.go   background verification
+//	scrub.go   background verification               archive.go what archived courses need
 package backup
 
 import (

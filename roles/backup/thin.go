@@ -16,7 +16,7 @@ var kept = []struct{ age, every time.Duration }{
 }
 
 // Thin forgets the backups that are not kept, and what only they had encrypted. The
-// newest, and the newest one that is whole, are always kept.
+// newest, the newest one that is whole, and pinned ones are always kept.
 func (v *Vault) Thin(ctx context.Context, now time.Time) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -24,11 +24,15 @@ func (v *Vault) Thin(ctx context.Context, now time.Time) error {
 	if err != nil {
 		return err
 	}
+	pinned, err := v.pinned(ctx)
+	if err != nil {
+		return err
+	}
 	keep, whole := map[string]bool{}, false
 	used := map[string]bool{} // encrypted objects
 	last := map[int]time.Time{}
 	for i, m := range all {
-		take := i == 0 || !whole && m.Missing == 0
+		take := i == 0 || pinned[m.Name] || !whole && m.Missing == 0
 		whole = whole || m.Missing == 0
 		for k, rule := range kept {
 			if now.Sub(m.Made) > rule.age {

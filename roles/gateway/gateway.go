@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -82,6 +83,7 @@ type Config struct {
 	Node      cluster.NodeID
 	Listener  net.Listener            // the public port, already open
 	TimeZone  func() cluster.TimeZone // the workshop's; nil = not set
+	Course    func() course.Table     // the current one; nil = untitled and running
 	Tables    Tables
 	Replica   Replica // the table as a place in its history; nil: there is no other gateway
 	Propose   cluster.Proposer
@@ -255,12 +257,12 @@ func New(cfg Config) *Gateway {
 		keeps.Newest = cfg.Replica.Newest
 	}
 	g.userdata = userdata.New(keeps)
-	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Shares: func(u cluster.User) string { return g.shared.Version(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Now: cfg.Now})
+	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Shares: func(u cluster.User) string { return g.shared.Version(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, Now: cfg.Now})
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
-		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: func(u cluster.User, p files.Place) bool { return g.takes.Starred(u, p) }, Logger: g.log, Now: cfg.Now,
+		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: g.neverExpires, Logger: g.log, Now: cfg.Now,
 	})
-	g.shots = shots.New(shots.Config{Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources})
+	g.shots = shots.New(shots.Config{Takes: cfg.Tables.Takes, Jobs: cfg.Tables.Jobs, Sources: g.userdata.Sources, CourseBegan: func() int64 { return g.course().Since }})
 	g.versions = &minversion.Checker{ReadOfficial: cfg.OfficialTemplates.Read, Workshop: g.templates.Now, ComfyUI: g.caps.Doc, Replaced: g.caps.Replaced}
 	g.prompts = prompts.New(prompts.Config{
 		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
@@ -289,6 +291,7 @@ func New(cfg Config) *Gateway {
 	g.life, g.end = context.WithCancel(context.Background())
 	g.lately = lately{cfg.Replica, g.life}
 	g.login = login.New(g.life, cfg.SignIn, g.log)
+	g.login.Title = func() string { return g.course().Title }
 	g.last = &lastwork.Finder{Tables: cfg.Tables, Reader: g.reader, Document: g.userdata.Document, Shots: g.shots}
 	g.looks = &looks.Desk{Life: g.life, TimeZone: g.timeZone, SignIn: cfg.SignIn, Tables: cfg.Tables, Last: g.last, Memory: g.memory, Files: cfg.Frontend, Online: cfg.Online}
 	g.admin = adminproxy.New(adminproxy.Config{Handler: cfg.Admin, File: cfg.AdminFile, Login: g.login, Logger: g.log})
@@ -457,9 +460,13 @@ func (g *Gateway) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) 
 // ProblemsOf finds problems: the last of a user, or those whose error id begins
 // with id. Newest first.
 func (g *Gateway) ProblemsOf(u cluster.User, id string) []status.Request {
+	g.problems.ForgetBefore(g.course().Since)
 	return g.problems.Find(u, id)
 }
 
 // Problems are the last refused or failed requests of every user, newest first
 // for each.
-func (g *Gateway) Problems() map[cluster.User][]status.Request { return g.problems.All() }
+func (g *Gateway) Problems() map[cluster.User][]status.Request {
+	g.problems.ForgetBefore(g.course().Since)
+	return g.problems.All()
+}

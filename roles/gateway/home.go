@@ -40,6 +40,11 @@ func (g *Gateway) home(c *web.Call) {
 		g.looks.Page(c)
 		return
 	}
+	if g.opensDesk(c) {
+		web.Redirect(c.RequestCtx, c.Prefix+"/workshop/desk", fasthttp.StatusFound)
+		return
+	}
+	c.AccountSuffix = g.accountSuffix(c.User)
 	if name := g.opensWith(c); name != "" {
 		web.Redirect(c.RequestCtx, c.Prefix+"/?template="+name+"&source="+templates.Pack, fasthttp.StatusFound)
 		return

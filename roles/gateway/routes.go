@@ -32,13 +32,14 @@ type route struct {
 }
 
 // effect says what a route does to what its user has: who looks at somebody's ComfyUI
-// gets those that read. A test tries each of the others.
+// gets those that read, and so does a participant whose course has ended. Tests try each of the others.
 type effect uint8
 
 const (
-	writes effect = iota // refused to who looks
-	reads                // changes nothing
-	notes                // what pages write by themselves while they load: who looks is told that it was done
+	writes       effect = iota // refused to who looks
+	reads                      // changes nothing
+	notes                      // what pages write by themselves while they load: who looks is told that it was done
+	housekeeping               // like writes, but it only controls who may see the work, or dismisses a notice, so it outlasts the course
 )
 
 // streams reports whether the handler reads the body itself, as it comes.
@@ -181,7 +182,7 @@ func (g *Gateway) serverRoutes() []route {
 		{"POST", "/workshop/failures/dismiss", writes, failures.MaxRequest, g.failures.Dismiss},
 		{"POST", "/workshop/failures/{id}/retry", writes, failures.MaxRequest, g.failures.Retry},
 		{"GET", "/workshop/class", reads, 0, g.seats.Class},
-		{"POST", "/workshop/look", writes, seat.MaxHand, g.seats.Look},
+		{"POST", "/workshop/look", housekeeping, seat.MaxHand, g.seats.Look},
 		{"POST", "/workshop/hand", writes, seat.MaxHand, g.seats.Hand},
 		{"GET", "/workshop/", reads, 0, g.seats.Page},
 		{"POST", "/workshop/", writes, seat.MaxHand, g.seats.Answer},
@@ -200,13 +201,13 @@ func (g *Gateway) sharingRoutes() []route {
 		{"POST", "/workshop/takes/{take}/share", writes, shared.MaxRequest, g.shared.Share},
 		{"GET", "/workshop/shared", reads, 0, desk.Page("shared", g.shared.List)},
 		{"GET", "/workshop/shared/{share}", reads, 0, g.shared.Get},
-		{"POST", "/workshop/shared/{share}/withdraw", writes, shared.MaxRequest, g.shared.Withdraw},
+		{"POST", "/workshop/shared/{share}/withdraw", housekeeping, shared.MaxRequest, g.shared.Withdraw},
 		{"GET", "/workshop/shared/{share}/media", reads, 0, g.shared.File},
 		{"POST", "/workshop/shared/{share}/copy", writes, shared.MaxRequest, g.shared.Copy},
 		{"GET", "/workshop/shared/{share}/comments", reads, 0, g.shared.Comments},
 		{"POST", "/workshop/shared/{share}/comments", writes, shared.MaxRequest, g.shared.AddComment},
 		{"POST", "/workshop/shared/{share}/comments/{comment}/remove", writes, shared.MaxRequest, g.shared.RemoveComment},
-		{"POST", "/workshop/shared/{share}/read", writes, shared.MaxRequest, g.shared.MarkRead},
+		{"POST", "/workshop/shared/{share}/read", housekeeping, shared.MaxRequest, g.shared.MarkRead},
 		{"GET", "/workshop/shared/{share}/markers.edl", reads, 0, g.shared.Markers("edl")},
 		{"GET", "/workshop/shared/{share}/markers.csv", reads, 0, g.shared.Markers("csv")},
 	}

@@ -123,6 +123,9 @@ func (g *Gateway) route(c *web.Call) {
 		looks.Refuse(c, r.effect == notes)
 		return
 	}
+	if g.refusedAfterCourse(c, r.effect) {
+		return
+	}
 	if r.limit > 0 && int64(c.Request.Header.ContentLength()) > r.limit {
 		c.SetConnectionClose() // the rest of the body is not read
 		c.Fail(web.TooLarge(r.limit))

@@ -249,7 +249,7 @@ func open(t testing.TB, o options) *world {
 	}
 	w.gw = gateway.New(gateway.Config{
 		UploadDir: cmp.Or(o.uploads, t.TempDir()),
-		Node:      "mello", Listener: l, Tables: w.machine, Propose: w.propose, Watch: watch,
+		Node:      "mello", Listener: l, Tables: w.machine, Course: w.machine.Course, Propose: w.propose, Watch: watch,
 		Blobs: w.blobs, Subscribe: w.events.Subscribe, SignIn: sign, Frontend: pageFiles(t, o.frontend), TemplateDir: func() string { return o.templates }, DefaultTemplate: func() string { return o.first },
 		Admin:  func(string) http.Handler { return admin },
 		Health: health, AdminFile: o.adminFile, Packs: o.packs,

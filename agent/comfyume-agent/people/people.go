@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/ahelme/comfyume/agent/roster"
 	"github.com/ahelme/comfyume/cluster"
@@ -81,7 +82,7 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 	err := a.Show(answer, func(w io.Writer) {
 		for _, c := range out.Cards {
 			if c.Error == "" {
-				screen.Card(w, c.Title, string(c.User), c.Password, c.URL)
+				screen.Card(w, strings.TrimSuffix(c.Title+" · "+c.Course, " · "), string(c.User), c.Password, c.URL)
 			}
 		}
 		for _, line := range remarks(out) {

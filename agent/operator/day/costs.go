@@ -53,7 +53,11 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: t.Ledger.Budget, Used: t.Ledger.Used(), Display: t.Ledger.Display}
 	machines, days, users := lines{}, lines{}, lines{}
 	zone := d.zoneOfDays(o)
+	began := d.Course().Since
 	for _, r := range t.Ledger.Rentals {
+		if r.From = max(r.From, began); r.Until <= began { // earlier costs belong to an archived course
+			continue
+		}
 		for day := zone.StartOfDay(time.UnixMilli(r.From), 0); day.UnixMilli() < r.Until; day = zone.StartOfDay(day, 1) {
 			from, until := day.UnixMilli(), zone.StartOfDay(day, 1).UnixMilli()
 			cost, millis := r.Cost(from, until), max(0, min(r.Until, until)-max(r.From, from))

@@ -40,6 +40,8 @@ var editDialogs = []editDialog{
 	{"overnight", "class overnight --from=11pm --until=6.30 --budget=90_min", "queue", []string{"^Change schedule$"}, `^23:00\|06:30\|90\|$`},
 	{"job-limit", "queue class job-limit 7", "class", []string{"^More class actions$", "^Job limit"}, `^7$`},
 	{"wind-down", "queue class wind-down 5.30pm", "class", []string{"^More class actions$", "^Wind down"}, `^17:30$`},
+	{"Course details", "course set --title=Film_lab --start=18.01.2099 --end=5_Feb_2099", "plan", []string{"^Edit details$"}, `^Film lab\|2099-01-18\|2099-02-05$`},
+	{"Change download access", "course end tomorrow --yes", "plan", []string{"^Change date$"}, `^\d{4}-\d\d-\d\d$`},
 	{"Rename ", "user rename user001 Mara", "people", []string{"^Actions for Mara$", "^Rename"}, `^Mara$`},
 	{"limits", "queue quota user001 --queued=4 --running=2 --gpu-minutes=1,5h --disk=1,25GB", "people", []string{"^Actions for Mara$", "^Limits"}, `^4\|2\|90\|1\.25$`},
 }

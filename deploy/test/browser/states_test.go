@@ -206,7 +206,7 @@ func TestEveryStateOfTheDashboard(t *testing.T) {
 	browser.Require(t)
 	words := map[string]string{
 		"running": "Running", "paused": "Lunch until two", "demo": "Your jobs start first", "hands-off": "Only your jobs start", "sprint": "Job limit", "wind-down": "Back to Normal",
-		"no-gpu": "Add a GPU machine", "read-only": "no leader since", "lost": "mello is offline", "gpu-machine": "View only", "empty": "Two steps to your first class",
+		"no-gpu": "Add a GPU machine", "read-only": "no leader since", "lost": "mello is offline", "gpu-machine": "View only", "empty": "Set up your course",
 	}
 	screens := []struct {
 		name          string

@@ -20,6 +20,9 @@ const realm = `Basic realm="ComfyuME Workshop", charset="UTF-8"`
 
 // Pages sign people in and out, and say who asks.
 type Pages struct {
+	// Title returns the course title for the sign-in page. Nil: there is none.
+	Title func() string
+
 	signIn *signin.SignIn
 	life   context.Context // of the gateway: a request's own ends too soon for what is committed
 	log    *slog.Logger
@@ -127,7 +130,7 @@ func Meet(c *web.Call) {
 	if web.Cookie(c.RequestCtx, personCookie) != "" {
 		c.Response.Header.Set("Clear-Site-Data", `"cache", "storage"`)
 	}
-	web.SetCookie(c.RequestCtx, personCookie, string(c.User), yearLong)
+	web.SetCookie(c.RequestCtx, personCookie, string(c.User)+c.AccountSuffix, yearLong)
 }
 
 // The cookies of the gateway. Over TLS a browser takes them from this very host
@@ -138,4 +141,6 @@ const (
 )
 
 // MetBefore reports whether the last who opened ComfyUI in this browser was the same person.
-func MetBefore(c *web.Call) bool { return web.Cookie(c.RequestCtx, personCookie) == string(c.User) }
+func MetBefore(c *web.Call) bool {
+	return web.Cookie(c.RequestCtx, personCookie) == string(c.User)+c.AccountSuffix
+}

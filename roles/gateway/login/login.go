@@ -24,6 +24,7 @@ type signInView struct {
 	Next   string // where to go then
 	As     string // how people call who is signed in in this browser already
 	Wrong  string // what did not work
+	Course string // its title
 
 	NotUsername bool // Name can't be a username
 	ToDesk      bool // signing in opens the desk
@@ -83,6 +84,9 @@ func (p *Pages) show(ctx *fasthttp.RequestCtx, v signInView) {
 		v.As = p.signIn.Called(u)
 	}
 	v.ToDesk = v.Next == "" && isPhone(ctx)
+	if p.Title != nil {
+		v.Course = p.Title()
+	}
 	web.Page(ctx, "signin", v)
 }
 

@@ -63,6 +63,17 @@ func (p *Book) Find(u cluster.User, id string) (out []status.Request) {
 	return out
 }
 
+// ForgetBefore drops the requests from before a time, in milliseconds since 1970.
+func (p *Book) ForgetBefore(at int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for u, list := range p.user {
+		if p.user[u] = slices.DeleteFunc(list, func(r status.Request) bool { return r.At < at }); len(p.user[u]) == 0 {
+			delete(p.user, u)
+		}
+	}
+}
+
 // All are the last refused or failed requests of every user, newest first
 // for each.
 func (p *Book) All() map[cluster.User][]status.Request {

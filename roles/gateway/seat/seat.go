@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
@@ -25,6 +26,7 @@ type Config struct {
 	Called    func(actor string) string // how participants know who acted. Nil: as the table does
 	Name      func(cluster.User) string // how people call a participant. Nil: by their sign-in
 	TimeZone  func() cluster.TimeZone   // the workshop's. Nil: not set
+	Course    func() course.Table       // nil: untitled and running
 	Now       func() time.Time
 }
 
@@ -59,6 +61,9 @@ func New(cfg Config) *Seats {
 	if cfg.TimeZone == nil {
 		cfg.TimeZone = func() cluster.TimeZone { return cluster.TimeZone{} }
 	}
+	if cfg.Course == nil {
+		cfg.Course = func() course.Table { return course.Table{} }
+	}
 	return &Seats{cfg}
 }
 
@@ -77,6 +82,14 @@ type now struct {
 	Shares   string             `json:"shares_version,omitempty"`
 	Look     look               `json:"look"`
 	TimeZone string             `json:"time_zone,omitempty"` // IANA name, "" = not set
+	Course   courseState        `json:"course,omitzero"`
+}
+
+// courseState is the course as one participant sees it.
+type courseState struct {
+	Title    string `json:"title,omitempty"`
+	ReadOnly bool   `json:"read_only,omitempty"`
+	LastDay  string `json:"last_day,omitempty"` // of download-only access, such as 2027-01-18
 }
 
 // said is a sentence that was said to them.
@@ -111,6 +124,10 @@ func (s *Seats) of(u cluster.User) now {
 	n.TimeZone = s.cfg.TimeZone().Name()
 	if s.cfg.Shares != nil {
 		n.Shares = s.cfg.Shares(u)
+	}
+	current := s.cfg.Course()
+	if n.Course.Title = current.Title; current.ReadOnly(u) {
+		n.Course.ReadOnly, n.Course.LastDay = true, current.LastDay(s.cfg.TimeZone())
 	}
 	since := s.cfg.Now().Add(-saidFor).UnixMilli()
 	s.cfg.Classroom(func(t *classroom.Table) {

@@ -31,6 +31,9 @@ type Call struct {
 	Memory *Memory           // in which Hold counts
 
 	TimeZone cluster.TimeZone // the workshop's, for times that people read
+
+	// AccountSuffix tells this account from an earlier one with the same username. Only ComfyUI's page sets it.
+	AccountSuffix string
 }
 
 // Deadline is that of the gateway's own life, whose context a call is. The one of

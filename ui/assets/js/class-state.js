@@ -1,6 +1,7 @@
 // What holds for everybody, for the bar on every page.
 import { isThere, participants, pauseOf, waits } from "./status.js";
 import { clock, count, list, since, span, upper } from "./words.js";
+import { calendarDay } from "./zone.js";
 
 /** classModes are the ways to run a class; the words are the same wherever they are shown. */
 export const classModes = {
@@ -16,6 +17,7 @@ const looks = {
   loading: { tone: "none" },
   guest: { tone: "none", icon: "eye" },
   empty: { tone: "none" },
+  ended: { tone: "none", icon: "clock" },
   running: { tone: "go", icon: "play" },
   class: { tone: "call", loud: true },
   paused: { tone: "hold", loud: true, icon: "pause" },
@@ -43,6 +45,10 @@ export function classState(view, now, quiet) {
     return is("lost", `${list(h.lost)} ${h.lost.length === 1 ? "is" : "are"} offline`, `No response${sinceWhen}. You're viewing a read-only copy on ${h.node}.`);
   }
   if (h.readonly) return is("read-only", "Read-only", h.leader ? h.readonly : `The workshop has ${h.alone ? "had " : ""}no leader${sinceWhen}. Running jobs will continue.`);
+  if (h.course?.ended) {
+    const archiving = h.course.problem ? "It can't be archived yet, so participants can still download their work." : "Verifying a backup before archiving the course…";
+    return is("ended", "Course ended", h.course.due ? archiving : `Participants can download their work until ${calendarDay(h.course.last_day)}.`);
+  }
   const pause = pauseOf(view, "all");
   if (pause) {
     const why = pause.why ? `${pause.why.replace(/[.!]$/, "")}. ` : "";

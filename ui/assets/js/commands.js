@@ -5,6 +5,7 @@ import { now, view } from "./store.js";
 import { theme } from "./theme.js";
 import { cards } from "./verbs/cards.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "./verbs/class.js";
+import { course, editCourse, endCourse, reopenCourse } from "./verbs/course.js";
 import { planDailies } from "./verbs/dailies.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
 import { addMachine } from "./verbs/machines.js";
@@ -14,6 +15,7 @@ import { addPack } from "./verbs/software.js";
 import { addPeople } from "./verbs/add-people.js";
 import { toldOfLooks } from "./verbs/people.js";
 import { settings } from "./verbs/settings.js";
+import { showChecklist } from "./views/course.js";
 import { openPerson } from "./views/person.js";
 import { isErrorId, showError } from "./views/refused.js";
 
@@ -34,6 +36,11 @@ export const commands = () => [
     ["say", "Sent messages", said, "", "announcements that were sent"],
   ]),
   ...group("Class mode", Object.entries(classModes).map(([mode, m]) => [m.icon, m.words, () => setClass(mode), m.hint, m.also])),
+  ...group("Course", [
+    ["settings", "Course details", editCourse, "Title and dates"],
+    ["check", "Setup checklist", showChecklist],
+    course().ended ? ["retry", "Reopen course", reopenCourse] : ["leave", "End course", endCourse, "Download-only access, then archive"],
+  ]),
   ...group("Workshop", [
     ["plus", "Add a GPU machine", addMachine],
     ["plus", "Rent a GPU", rentMachine, "", "Verda renting"],

@@ -127,7 +127,7 @@ export function needs(view, now) {
   };
   const problem = (a) => {
     const tone = a.level === "fail" ? "bad" : "hold";
-    return { key: a.what, tone, icon: "alert", who: a.short || a.what, short: "", what: sentence(view, a.what), cure: upper(a.cure ?? "") };
+    return { key: a.what, cause: a.cause, tone, icon: "alert", who: a.short || a.what, short: "", what: sentence(view, a.what), cure: upper(a.cure ?? "") };
   };
   const people = view.people.map(person).filter((n) => n.tone);
   const asks = (n) => n.tone === "call";

@@ -25,6 +25,9 @@ const maxOutlineBytes = 4 << 20
 
 // Config of an Index.
 type Config struct {
+	// CourseBegan changes when usernames may have passed to other people. Nil: they never do.
+	CourseBegan func() int64
+
 	Takes   func(func(*takes.Table, *files.Table))
 	Jobs    func(func(*jobs.Table)) // nil: jobs are not considered
 	Sources func(cluster.User) []userdata.Source
@@ -38,6 +41,7 @@ type Index struct {
 	mu       sync.Mutex
 	outlines map[cluster.User]map[revision]outline // a user's map is replaced, never changed
 	opened   map[cluster.User][]*workflow          // likewise
+	course   int64                                 // the CourseBegan that opened belongs to
 }
 
 // revision identifies the content of a workflow.
@@ -53,6 +57,7 @@ func New(cfg Config) *Index {
 
 // Of returns a user's shots as they are now. It must not be called while a table is being read.
 func (x *Index) Of(ctx context.Context, u cluster.User) *List {
+	x.forgetLastCourse()
 	l := newList(x.seed, x.workflows(ctx, u), x.usageOf(u))
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -103,8 +108,23 @@ func (x *Index) Opened(u cluster.User, name string, content []byte, at int64) {
 		return
 	}
 	w.key = nameKey(w.id, name)
+	x.forgetLastCourse()
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	earlier := x.opened[u]
 	x.opened[u] = append(slices.Clone(earlier[max(0, len(earlier)-maxOpened+1):]), w)
+}
+
+// forgetLastCourse keeps a new participant's shots from being named after an earlier one's workflows.
+func (x *Index) forgetLastCourse() {
+	if x.cfg.CourseBegan == nil {
+		return
+	}
+	began := x.cfg.CourseBegan()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if began != x.course {
+		x.course = began
+		clear(x.opened)
+	}
 }

@@ -21,13 +21,13 @@ import { followModels, models } from "./models.js";
 import { nameJobs, nameLastWork } from "./names.js";
 import { openAsked } from "./open.js";
 import { followPacks, packs } from "./packs.js";
-import { queue, said } from "./said.js";
+import { ended, queue, said } from "./said.js";
 import { followTitles } from "./titles.js";
 import { followVersions, versions } from "./versions.js";
 import { follow, waiting } from "./waiting.js";
 import { pages } from "./ways.js";
 
-const parts = [said, queue, look, handouts, models, versions, packs, waiting, pages, hand];
+const parts = [ended, said, queue, look, handouts, models, versions, packs, waiting, pages, hand];
 
 let now = null;
 

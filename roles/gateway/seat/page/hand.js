@@ -7,6 +7,7 @@ export function hand(now, ask) {
     asking = false;
     return [{ key: "hand", text: `Your hand is raised${now.hand.text ? `: ${now.hand.text}` : "."}`, buttons: [lower] }];
   }
+  if (now.course?.read_only) return [];
   if (!asking) return [{ key: "raise", quiet: true, buttons: [{ words: "Raise hand", press: () => (asking = true) }] }];
   return [{
     key: "ask", text: "Your instructor will see your raised hand and your message.", field: "What do you need help with?",

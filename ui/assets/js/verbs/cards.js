@@ -13,7 +13,7 @@ const site = (url) => `${new URL(url).host}/`;
 
 const card = (c) =>
   el("li.card", qrPicture(c.url, `Sign-in QR code for ${c.title}`),
-    el("div", el("b", c.title), el("span.small", site(c.url)), el("span.small", "Username: ", el("code", c.user)), c.password && el("code", c.password)));
+    el("div", view.head?.course?.title && el("span.small.cut", view.head.course.title), el("b", c.title), el("span.small", site(c.url)), el("span.small", "Username: ", el("code", c.user)), c.password && el("code", c.password)));
 
 const refused = (c) => el("li", el("b", c.title || c.user), `: ${c.error}`);
 

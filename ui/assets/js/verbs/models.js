@@ -73,6 +73,7 @@ export const accept = one("accept", (name) => `Accepted ${name} as is.`);
 export const keep = one("keep", (name) => `${name} will be included in backups.`);
 export const share = one("share", (name) => `Shared ${name} with everyone.`);
 export const prefetch = can((name) => downloadOrAsk({ verb: "prefetch", names: [name] }, `the models for ${name}`));
+export const prefetchAll = can(() => downloadOrAsk({ verb: "prefetch" }, "the template models"));
 
 export const remove = can((m) => dialog({
   title: `Remove ${m.name}?`, yes: "Remove", danger: true,

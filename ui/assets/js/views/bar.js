@@ -41,6 +41,7 @@ const wayOut = {
   class: () => ["Back to Normal", "close", () => setClass("free")],
   "no-gpu": () => (view.head.renting ? [] : ["Add a GPU machine", "plus", addMachine]),
   empty: () => ["Add people", "plus", addPeople],
+  ended: () => ["Manage course", "next", () => (location.hash = "plan")],
   lost: () => ["Recovery steps", "next", recover],
   "read-only": () => ["Recovery steps", "next", recover],
   offline: () => ["Reload", "retry", () => location.reload()],

@@ -9,9 +9,9 @@ import { until } from "../parts/until.js";
 import { placeholderOf } from "../pictures.js";
 import { gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, view } from "../store.js";
-import { addMachine } from "../verbs/machines.js";
-import { addPeople } from "../verbs/add-people.js";
 import { money } from "../words.js";
+import { checklist, checklistProgress } from "./checklist.js";
+import { showChecklist } from "./course.js";
 import { openPerson, shownPerson } from "./person.js";
 
 export const title = "Class";
@@ -22,7 +22,8 @@ const fold = button("", { icon: "down", look: "plain", label: "Show details", pr
 const cures = el("ul.needs-long", { hidden: true });
 const gpus = el("ul.gpus", { "aria-label": "GPUs" });
 const wall = el("ul.wall", { "aria-label": "People" });
-const strips = el("div.strips", el("div.needs", sum, chips, fold), cures, gpus);
+const setup = button("Setup checklist", { class: "button setup", look: "plain", press: showChecklist, hidden: true });
+const strips = el("div.strips", el("div.needs", sum, chips, setup, fold), cures, gpus);
 
 fold.setAttribute("aria-expanded", "false");
 
@@ -38,7 +39,11 @@ export function mount(main) {
 
 export function draw() {
   const people = participants(view);
-  if (people.length && !wall.isConnected) return mount(document.getElementById("main"));
+  if (people.length > 0 !== wall.isConnected) return mount(document.getElementById("main"));
+  if (!people.length) return checklist();
+  const progress = !view.head.course?.ended && !people.some((p) => p.visited) && checklistProgress(); // until the class has begun
+  setup.hidden = !progress;
+  if (progress && !setup.textContent.endsWith(progress)) setup.textContent = `Setup checklist: ${progress}`;
   const at = now();
   const all = needs(view, at);
   const many = all.length === 1 ? "1 needs attention" : `${all.length} need attention`;
@@ -59,7 +64,7 @@ export function draw() {
 const gpuOf = (w) => ({ id: w.id, name: w.name || w.id, device: w.device, models: w.models ?? [], price: priceOf(view, w), s: gpuState(view, w) });
 
 function show(need) {
-  if (!need.user) location.hash = "machines";
+  if (!need.user) location.hash = need.cause?.startsWith("course-") ? "plan" : "machines";
   else if (shownPerson() !== need.user) openPerson(need.user);
 }
 
@@ -85,12 +90,5 @@ function gpu({ id, name, device, models, price, s }) {
     s.job && jobProgress(s.job, `${name}: ${s.words}`));
 }
 
-/** welcome is the first day: two steps, each with its button. */
-function welcome() {
-  const step = (words, why, act) => el("li", el("div.stack", el("b", words), el("span.quiet", why), el("span", act)));
-  const people = button("Add people", { icon: "plus", look: "main", acts: true, press: addPeople });
-  const machine = button("Add a GPU machine", { icon: "plus", acts: true, press: addMachine });
-  return el("div.welcome.card", el("h2", "Two steps to your first class"), el("ol.steps",
-    step("Add participants", "Paste their names to create a sign-in card with a QR code for each person.", people),
-    step("Add a GPU machine", "Run one command on the machine to connect it. Until then, participants can edit workflows, but their jobs stay queued.", machine)));
-}
+/** welcome is shown until the course has participants. */
+const welcome = () => el("div.welcome.card", el("h2", "Set up your course"), checklist());

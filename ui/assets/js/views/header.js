@@ -24,6 +24,8 @@ const pages = [
 export function drawHeader(page) {
   const list = pages.map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
   keep($("nav"), list, "key", link);
+  const name = view.head?.course?.title || "ComfyuME";
+  if ($("brand").textContent !== name) $("brand").textContent = $("brand").title = name;
   drawZone();
   parts($("live"), [["live", view.head && live(view.head), ([words, tone, why]) => el("span", { title: why }, pill(words, tone))]]);
 }

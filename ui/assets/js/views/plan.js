@@ -13,6 +13,7 @@ import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
 import { bytes, clock, count, day, span, sums, upper } from "../words.js";
 import { dayOfDate } from "../zone.js";
+import { archiveCards, courseCards, drawCourse } from "./course.js";
 import { fixButtons } from "./fixes.js";
 import { titleOf } from "./templates.js";
 
@@ -38,14 +39,14 @@ const costs = Object.entries({ machines: "Machine", days: "Day", people: "Person
   { head: "Cost", class: "tight", cell: (l) => l.shown },
 ], { key: "key" })]);
 
-const page = el("div.page",
+const page = el("div.page", courseCards,
   section("Readiness check", [verdict, faults], button("Check again", { icon: "retry", press: examine })),
   folded("Checks passed", "", sound),
   section("Rehearsal", [rehearsed, runs], begin), sizing,
   el("div.halves",
     section("Timetable", steps, act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
     section("Costs", totals, act("Currency", verbs.setRate, { look: "plain" }), act("Set budget", verbs.setBudget))),
-  folded("Cost breakdown", "By machine, day and person", el("div", costs.map(([, rows]) => rows))));
+  folded("Cost breakdown", "By machine, day and person", el("div", costs.map(([, rows]) => rows))), archiveCards);
 
 let examined = 0; // when the last check began
 
@@ -113,6 +114,7 @@ const total = ({ name, line, percent }) =>
 const keyed = (all = []) => all.map((one, key) => ({ ...one, key }));
 
 export function draw() {
+  drawCourse();
   const r = plan?.rehearsal, on = Boolean(r?.began && !r.ended);
   if (r?.ended > examined && r.ended <= now()) examine();
   const hint = `A rehearsal tests each template (${view.templates.length} in total) on every available GPU machine. The jobs run under your account.`;

@@ -12,7 +12,7 @@ document.getElementById("clock").after(slot);
 /** @type {(name: string) => Promise<object | null>} An empty name unsets the zone. */
 const saveZone = (name) => ask({ key: "time-zone", value: name }, "api/settings");
 
-const useBrowserZone = can(async () => {
+export const useBrowserZone = can(async () => {
   if (await saveZone(browserZone)) toast(`The workshop's time zone is now ${browserZone}.`, { undo: () => saveZone("") });
 });
 

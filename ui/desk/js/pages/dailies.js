@@ -23,7 +23,7 @@ const head = ({ words, ids }) => el("header.head", el("div", el("h1.far", "Overn
 
 const starred = (shots) => el("section.stack", el("h2", "Starred drafts"), shots.map((takes) => el("div.shot",
   el("div.line", el("h3.grow", shotOf(takes[0])),
-    button(`Render ${count(takes.length, "take")} tonight`, { look: "main", press: () => tonight(takes, read) })),
+    button(`Render ${count(takes.length, "take")} tonight`, { look: "main", acts: true, press: () => tonight(takes, read) })),
   el("div.drafts", takes.map((t) => el("button", { type: "button", onclick: () => tonight([t], read) },
     still(t), called(t)))))));
 

@@ -81,14 +81,14 @@ function draw() {
   const { queue, seat, saved, made, templates } = now;
   if (!queue || !seat || !saved || !made) return;
   const takes = made.takes ?? [], job = queue.jobs.find((j) => j.state === "running");
-  const begins = !saved.shot && !takes.length && !queue.jobs.length && !now.failed.length;
+  const begins = !seat.course?.read_only && !saved.shot && !takes.length && !queue.jobs.length && !now.failed.length;
   const failed = now.failed.map((j) => ({ ...j, title: named(j) }));
   parts($("#main"), [
     ...notices({ ...now, room: made }, draw),
     ["failed", failed.length > 0 && failed, (list) => failures(list, () => load("failed"))],
     ["begin", begins && { name: seat.name, templates }, begin],
     ["where", !begins && saved, whereYouWere],
-    ["desk", { begins }, () => el("div.desk", { "data-alone": begins }, el("div"), el("div"))],
+    ["desk", { begins }, () => el("div.desk", { "data-alone": begins }, el("div"), el("div", { "data-acts": true }))],
     ["latest", takes.length > 0 && takes, latest],
   ]);
   const waits = queue.jobs.filter((j) => j !== job).map((j) => ({ id: j.prompt_id, title: named(j), at: j.at, position: j.position, run: j.run_s, reason: j.reason, shot: made.shots?.[j.workflow_id] }));
@@ -101,7 +101,7 @@ function draw() {
 
 const whereYouWere = ({ shot: name, at }) => el("header.head",
   el("div", el("p.quiet", name ? `Last saved: ${moment(at)}` : "No saved workflows yet"), el("h1.far", name || "Your workflow")),
-  link("Continue in ComfyUI", name ? shot(name) : "../", { icon: "out", look: "main" }));
+  link("Continue in ComfyUI", name ? shot(name) : "../", { icon: "out", look: "main", "data-acts": true }));
 
 const moment = (at) => (day(at) === "Today" ? clock(at) : `${day(at)}, ${clock(at)}`);
 

@@ -163,10 +163,10 @@ function deeds() {
   bar.replaceChildren(
     el("b", { role: "status" }, `${count(list.length, "take")}, ${size(list.reduce((sum, t) => sum + t.size, 0))}`),
     ...(list.length === 2 ? [button("Compare", { icon: "compare", look: "main", press: () => show(...list) })] : []),
-    button("Star", { icon: "star", press: () => mark(list, "star").then(clear) }),
+    button("Star", { icon: "star", acts: true, press: () => mark(list, "star").then(clear) }),
     ...(list.length === 1 ? [button("Share…", { icon: "people", press: () => share(list[0]) })] : []),
     download(list),
-    button("Delete", { icon: "bin", press: () => remove(list) }),
+    button("Delete", { icon: "bin", acts: true, press: () => remove(list) }),
     button("Clear selection", { icon: "close", square: true, look: "plain", press: clear }));
 }
 

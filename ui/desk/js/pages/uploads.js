@@ -82,7 +82,7 @@ const picker = el("input", { type: "file", multiple: true, hidden: true, onchang
 frame("Uploads");
 $("#main").replaceChildren(
   el("header.head", el("div", el("h1.far", "Uploads"), el("p.quiet", "Interrupted uploads resume automatically while this page is open."))),
-  el("div.drop", el("p", "Drop footage, images, audio or models here."), picker,
+  el("div.drop", { "data-acts": true }, el("p", "Drop footage, images, audio or models here."), picker,
     button("Choose files", { icon: "up", look: "main", press: () => picker.click() })),
   el("ul#coming.rows", { "aria-label": "Uploads in progress" }),
   myModels, myPacks,

@@ -36,7 +36,7 @@ export function failures(all, changed) {
     icon("alert"),
     el("p", el("b", `${f.title} failed.`), " ", f.reason, f.detail && el("span.detail", f.detail)),
     el("time", day(f.at) === "Today" ? clock(f.at) : `${day(f.at)}, ${clock(f.at)}`),
-    button("Retry", { icon: "retry", label: `Retry ${f.title}`, press: () => retry(f) }),
+    button("Retry", { icon: "retry", acts: true, label: `Retry ${f.title}`, press: () => retry(f) }),
     button("Dismiss", { look: "plain", label: `Dismiss ${f.title}`, press: () => dismiss([f]) })));
   const earlier = rows.splice(maxShown);
   return el("section.failures", { "aria-label": "Failed jobs" }, rows,

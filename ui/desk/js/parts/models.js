@@ -48,11 +48,11 @@ function words(m) {
   return m.state && m.state !== "missing" ? m.words : "Waiting to be copied to a GPU machine";
 }
 
-const row = (m) => el("li", el("b", m.name), button("Remove", { label: `Remove ${m.name}`, press: () => remove(m) }),
+const row = (m) => el("li", el("b", m.name), button("Remove", { acts: true, label: `Remove ${m.name}`, press: () => remove(m) }),
   el(m.state === "failed" ? "p.refused" : "p.quiet", `${m.folder} · ${size(m.size)} · ${words(m)}`));
 
 export const myModels = el("section.stack",
-  el("div.line", el("h2.grow", "My models"), button("Add from link", { icon: "link", press: byLink })),
+  el("div.line", el("h2.grow", "My models"), button("Add from link", { icon: "link", acts: true, press: byLink })),
   el("p.quiet", "Your own LoRAs and checkpoints (.safetensors files). Other participants can't see them."), list);
 
 /** readModels brings the list up to date, and again as long as one is on its way. */

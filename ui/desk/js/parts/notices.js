@@ -29,7 +29,7 @@ export function notices({ cut, queue, seat, room, commented = [] }, again) {
     line("cut", cut, notice("bad", "alert", "Connection lost.", "Reconnecting… Your queued and running jobs aren't affected.")),
     line("paused", paused, paused && notice("hold", "pause", `Paused by ${paused.actor}.`, `${paused.why ? `${upper(paused.why)}. ` : ""}Your jobs keep their position in the queue.`, paused.at)),
     line("class", seat.class, notice("call", "people", "Class update:", seat.class, seat.class_since)),
-    line("gpu", !queue.gpu, notice("hold", "clock", "No GPU is online yet.", "You can still edit, save and press Run. Your jobs will start when a GPU comes online.")),
+    line("gpu", !queue.gpu && !seat.course?.read_only, notice("hold", "clock", "No GPU is online yet.", "You can still edit, save and press Run. Your jobs will start when a GPU comes online.")),
     line("room", room.limit && room.used > nearlyFull * room.limit && size(room.used),
       notice("hold", "bin", "Your storage is almost full:", `${size(room.used)} of ${size(room.limit)}.`, 0, link("Free up space", "files"))),
     line("look", look.asked_by && look.asked, notice("call", "eye", `${upper(look.asked_by)} is asking to view your workspace.`,

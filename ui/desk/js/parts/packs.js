@@ -20,7 +20,7 @@ function askForOne() {
 }
 
 export const myPacks = el("section.stack",
-  el("div.line", el("h2.grow", "Custom nodes"), button("Request node pack", { icon: "plus", press: askForOne })),
+  el("div.line", el("h2.grow", "Custom nodes"), button("Request node pack", { icon: "plus", acts: true, press: askForOne })),
   el("p.quiet", "Your instructor reviews each node pack before it's installed for everyone."), list);
 
 export async function readPacks() {

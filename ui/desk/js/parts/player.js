@@ -258,7 +258,7 @@ class Player {
   note(words, take) {
     if (!this.how.note) return null;
     const write = (e) => this.how.note(take, e.target.value);
-    return el("label", words, el("textarea", { name: "note", rows: 2, maxlength: 500, placeholder: "Only you can see this note", oninput: write }, take.note));
+    return el("label", words, el("textarea", { name: "note", rows: 2, maxlength: 500, readonly: document.body.hasAttribute("data-download-only"), placeholder: "Only you can see this note", oninput: write }, take.note));
   }
 
   drop() {

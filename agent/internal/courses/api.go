@@ -1,0 +1,170 @@
+package courses
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/typed"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/course"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// API answers the dashboard and the command line.
+type API struct {
+	Machine    *state.Machine // nil on a GPU-only machine
+	Propose    cluster.Proposer
+	Backups    func() []status.Backup // the targets of all the workshop's servers
+	Instructor cluster.User           // the instructor's sign-in name
+	Now        func() time.Time
+}
+
+// Info answers every request.
+type Info struct {
+	Schema int `json:"schema_version"`
+	status.Course
+	Archived []Archived           `json:"archived"` // oldest first
+	Restores []course.Restoration `json:"restores"`
+}
+
+// Archived is a past course.
+type Archived struct {
+	Number int64 `json:"number"`
+	course.Details
+	At     int64                `json:"at"`
+	Place  string               `json:"place"`
+	Backup string               `json:"backup"`
+	People []course.Participant `json:"people"`
+}
+
+// Changes are the fields to change. The dates are as typed; an empty field is cleared.
+type Changes = course.Edit
+
+// Ending ends the course, or changes when it is archived.
+type Ending struct {
+	LastDay string `json:"last_day,omitempty"` // of download access, as typed
+	Now     bool   `json:"now,omitempty"`      // archive as soon as possible instead
+	IfEnded bool   `json:"if_ended,omitempty"` // refuse if the course is running
+}
+
+// Restoring names an archived participant.
+type Restoring struct {
+	Course int64        `json:"course"`
+	User   cluster.User `json:"user"`
+	As     cluster.User `json:"as,omitempty"` // "" = USER-courseN
+}
+
+// Room returns the routes.
+func (a *API) Room() ui.Room {
+	return ui.Room{
+		"GET /api/course":          site.Asked(a.Edit),
+		"POST /api/course":         site.Asked(a.Edit),
+		"POST /api/course/end":     site.Asked(a.End),
+		"POST /api/course/reopen":  site.Asked(a.Reopen),
+		"POST /api/course/restore": site.Asked(a.Restore),
+	}
+}
+
+// do commits the command that build returns, if any.
+func (a *API) do(ctx context.Context, build func() (cluster.Command, error)) (Info, error) {
+	if a.Machine == nil {
+		return Info{}, cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine. Use a server instead (%s).", cure.SeeNodes.Say())
+	}
+	cmd, err := build()
+	if err == nil && cmd != nil {
+		err = cluster.Commit(ctx, a.Propose, cmd)
+	}
+	if err != nil {
+		return Info{}, err
+	}
+	t := a.Machine.Course()
+	info := Info{Schema: 1, Course: *Status(a.Machine, a.Backups(), a.Now()), Archived: []Archived{}, Restores: append([]course.Restoration{}, t.Restores...)}
+	for _, c := range t.Archives {
+		info.Archived = append(info.Archived, Archived{c.Number, c.Details, c.At, c.Place, c.Backup, append([]course.Participant{}, c.People...)})
+	}
+	return info, nil
+}
+
+// Edit changes the course's title and dates. Without changes, it only reads.
+func (a *API) Edit(ctx context.Context, in Changes) (Info, error) {
+	return a.do(ctx, func() (_ cluster.Command, err error) {
+		if in == (Changes{}) {
+			return nil, nil
+		}
+		if in.Start, err = a.readDate(in.Start); err != nil {
+			return nil, err
+		}
+		in.End, err = a.readDate(in.End)
+		return &in, err
+	})
+}
+
+func (a *API) readDate(text *string) (*string, error) {
+	if text == nil {
+		return nil, nil
+	}
+	if typed.IsBlank(*text) {
+		return new(""), nil
+	}
+	zone := a.Machine.TimeZone()
+	day, err := typed.Date(*text, zone, a.Now())
+	return new(date(zone, day)), err
+}
+
+// End gives the participants download-only access until the end of a day.
+func (a *API) End(ctx context.Context, in Ending) (Info, error) {
+	return a.do(ctx, func() (cluster.Command, error) {
+		end := &course.End{Staff: []cluster.User{config.OwnName(a.Instructor)}, IfEnded: in.IfEnded}
+		if in.Now {
+			return end, nil
+		}
+		zone, now := a.Machine.TimeZone(), a.Now()
+		day, err := typed.Date(in.LastDay, zone, now)
+		if err != nil {
+			return nil, err
+		}
+		if end.Until = zone.StartOfDay(day, 1).UnixMilli(); end.Until <= now.UnixMilli() {
+			return nil, cluster.Errorf(cluster.Invalid, "%s has passed. Choose today or a later date.", date(zone, day))
+		}
+		return end, nil
+	})
+}
+
+// Reopen undoes End.
+func (a *API) Reopen(ctx context.Context, _ struct{}) (Info, error) {
+	return a.do(ctx, func() (cluster.Command, error) { return &course.Resume{}, nil })
+}
+
+// Restore creates an account for an archived participant. An Archiver then adds their work.
+func (a *API) Restore(ctx context.Context, in Restoring) (Info, error) {
+	return a.do(ctx, func() (cluster.Command, error) {
+		archived, _, err := a.Machine.Course().Find(in.Course, in.User)
+		if err != nil {
+			return nil, err
+		}
+		if len(a.Backups()) == 0 {
+			return nil, cluster.Errorf(cluster.Conflict, "This course is archived in %s, but %s. %s", archived.Place, noBackupTarget, cure.BackupTo.Say())
+		}
+		if in.As == "" {
+			in.As = a.freeUsername(in)
+		}
+		return &course.Restore{Course: in.Course, User: in.User, As: in.As}, config.CheckName(in.As, a.Instructor)
+	})
+}
+
+// freeUsername never returns the participant's old username, even if it is unused: a server's
+// settings may yet give it to someone in this course.
+func (a *API) freeUsername(in Restoring) cluster.User {
+	base := fmt.Sprintf("%.40s-course%d", in.User, in.Course)
+	name := cluster.User(base)
+	for n := 2; a.Machine.UsernameInUse(name); n++ {
+		name = cluster.User(fmt.Sprint(base, "-", n))
+	}
+	return name
+}

@@ -1,0 +1,84 @@
+package courses
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/course"
+	"github.com/ahelme/comfyume/roles/backup"
+)
+
+// restore copies a participant's files from the archive, and then adds their rows.
+func (a *Archiver) restore(ctx context.Context, r course.Restoration) error {
+	work, err := a.readWork(ctx, r)
+	if err != nil {
+		return err
+	}
+	lost := map[cluster.Ref]bool{}
+	for _, ref := range work.Refs() {
+		switch err := a.fetch(ctx, ref); {
+		case errors.Is(err, errLost):
+			lost[ref] = true
+		case err != nil:
+			return err
+		}
+	}
+	if len(lost) > 0 { // the files of a target that was unmounted meanwhile look lost too
+		if _, err := a.readWork(ctx, r); err != nil {
+			return err
+		}
+	}
+	parts, err := work.Without(lost).Parts()
+	if err != nil {
+		return fmt.Errorf("could not encode the work of %s: %w", r.User, err)
+	}
+	for i, part := range parts {
+		if err := cluster.Commit(ctx, a.Propose, &course.RestorePart{As: r.As, At: r.At, Work: part, Last: i == len(parts)-1, Lost: int64(len(lost))}); err != nil {
+			return err
+		}
+	}
+	a.Logger.Info("participant restored", "user", r.As, "course", r.Course, "lost", len(lost))
+	return nil
+}
+
+func (a *Archiver) readWork(ctx context.Context, r course.Restoration) (course.Work, error) {
+	archived, participant, err := a.Machine.Course().Find(r.Course, r.User)
+	if err != nil {
+		return course.Work{}, err
+	}
+	key, err := backup.ParseKey(archived.Key)
+	if err != nil {
+		return course.Work{}, err
+	}
+	raw, err := a.Backups.Record(ctx, participant.Record, key)
+	if cluster.CodeOf(err) == cluster.NotFound {
+		err = cluster.Errorf(cluster.NotFound, "the archive wasn't found. It was written to %s; check that this backup target is still in use", archived.Place)
+	}
+	if err != nil {
+		return course.Work{}, err
+	}
+	var record course.Record
+	if err := cluster.Unmarshal(raw, &record); err != nil || record.Format > course.RecordFormat {
+		return course.Work{}, cluster.Errorf(cluster.Conflict, "the archive was written by a newer version of ComfyuME")
+	}
+	return record.Work, nil
+}
+
+var errLost = errors.New("the archive's copy is missing or corrupt")
+
+// fetch makes sure that this server has a blob.
+func (a *Archiver) fetch(ctx context.Context, ref cluster.Ref) error {
+	if _, ok := a.Blobs.Has(ctx, ref); ok {
+		return nil
+	}
+	err := a.Backups.CopyFile(ctx, ref, a.Blobs)
+	if code := cluster.CodeOf(err); ctx.Err() != nil || code != cluster.NotFound {
+		return err
+	}
+	if f, err := a.Blobs.Open(ctx, ref); err == nil { // it may still be in the trash, or on another server
+		return f.Close()
+	}
+	return errLost
+}

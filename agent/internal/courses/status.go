@@ -1,0 +1,65 @@
+package courses
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+const noBackupTarget = "no backup target is set up"
+
+// Status describes the current course. backups are the targets of all the workshop's servers.
+func Status(m *state.Machine, backups []status.Backup, now time.Time) *status.Course {
+	t, ops := m.Course(), m.Operations()
+	rehearsal := ops.Rehearsal
+	c := &status.Course{
+		Title: t.Title, Start: t.Start, End: t.End, Archives: len(t.Archives),
+		Scheduled: slices.ContainsFunc(ops.Timetable.Steps, func(s operations.Step) bool { return s.At > t.Since && !s.Skipped }),
+		Rehearsed: rehearsal.Ended > t.Since && rehearsal.Count(operations.Passed) > 0 && rehearsal.Count(operations.Failed, operations.Refused, operations.Stopped) == 0,
+	}
+	if !t.HasEnded() {
+		return c
+	}
+	c.Ended, c.LastDay, c.Due, c.Problem = t.Ending.At, t.LastDay(m.TimeZone()), t.Due(now.UnixMilli()), t.Ending.Problem
+	if len(backups) == 0 {
+		c.Problem = noBackupTarget
+	} else if c.Due && !slices.ContainsFunc(backups, func(b status.Backup) bool { return !b.Offline }) {
+		c.Problem = backups[0].Problem // a server that is offline can't report its own failure
+	}
+	return c
+}
+
+// Problems lists what the instructor needs to know about the course.
+func Problems(m *state.Machine, c *status.Course, now time.Time) (out []status.Problem) {
+	switch {
+	case c.Ended == 0 && c.End != "" && c.End < date(m.TimeZone(), now):
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "course-end", Short: "Course end date has passed", Cure: cure.EndCourse.Say(),
+			What: fmt.Sprintf("%s was due to end on %s, and participants can still run jobs", cmp.Or(c.Title, "the course"), c.End),
+		})
+	case c.Problem != "":
+		p := status.Problem{Level: status.Warn, Cause: "course-archive", Short: "Course can't be archived", What: "the course can't be archived: " + c.Problem, Cure: cure.ArchiveAgain.Say()}
+		if c.Problem == noBackupTarget {
+			p.Cure = cure.BackupTo.Say() + " " + p.Cure
+		}
+		out = append(out, p)
+	}
+	for _, r := range m.Course().Restores {
+		if r.Problem != "" {
+			out = append(out, status.Problem{
+				Level: status.Warn, Cause: "course-restore", Short: "Restore failed", Cure: cure.RestoreAgain.Say(), Since: r.At,
+				What: fmt.Sprintf("the archived work of %s couldn't be restored: %s", r.As, r.Problem),
+			})
+		}
+	}
+	return out
+}
+
+func date(zone cluster.TimeZone, t time.Time) string { return zone.In(t).Format(time.DateOnly) }

@@ -1,0 +1,128 @@
+// Describing, ending and reopening the course, and restoring archived participants.
+import { el } from "../dom.js";
+import { dialog } from "../parts/dialog.js";
+import { toast } from "../parts/toast.js";
+import { participants } from "../status.js";
+import { now, view } from "../store.js";
+import { count } from "../words.js";
+import { addDays, calendarDay, isoDate } from "../zone.js";
+import { ask, can } from "./do.js";
+
+/**
+ * @typedef {object} Course status.Course in cluster/status. Dates are written as 2027-01-18.
+ * @property {string} title
+ * @property {string} start
+ * @property {string} end
+ * @property {number} [ended]
+ * @property {string} [last_day]
+ * @property {boolean} [due]
+ * @property {string} [problem]
+ * @property {number} [archives]
+ * @property {boolean} [scheduled]
+ * @property {boolean} [rehearsed]
+ */
+
+/** @type {() => Course} */
+export const course = () => view.head?.course ?? { title: "", start: "", end: "" };
+
+const defaultAccessDays = 14;
+
+export const editCourse = can(() => {
+  const was = course();
+  const inputs = [
+    el("input", { name: "title", type: "text", value: was.title, maxlength: 80, autofocus: true, autocomplete: "off" }),
+    el("input", { name: "start", type: "date", value: was.start }),
+    el("input", { name: "end", type: "date", value: was.end }),
+  ];
+  const [title, start, end] = inputs;
+  dialog({
+    title: "Course details", yes: "Save",
+    body: [
+      el("label", "Title", title, el("span.quiet.small", "Shown on the sign-in page, sign-in cards and everyone's desk.")),
+      el("label", "Start date (optional)", start),
+      el("label", "End date (optional)", end, el("span.quiet.small", "You'll be reminded to end the course after this date. Nothing happens automatically.")),
+    ],
+    do: async () => {
+      if (!inputs.every((input) => input.reportValidity())) return false; // a half-typed date would look cleared
+      const edits = inputs.filter((input) => input.value !== was[input.name]).map((input) => [input.name, input.value]);
+      if (!edits.length) return true;
+      if (!(await ask(Object.fromEntries(edits), "api/course"))) return false;
+      return toast("Saved.");
+    },
+  });
+});
+
+export const reopenCourse = can(async () => {
+  if (await ask({}, "api/course/reopen")) toast("Course reopened. Participants can work again.");
+});
+
+/** @type {(value: string) => HTMLElement} */
+const lastDayField = (value) => el("input", { name: "last_day", type: "date", value, min: isoDate(now()), required: true, autofocus: true });
+
+const noBackupWarning = () => !view.backups.length && el("div.trouble", { "data-tone": "hold" },
+  el("b", "No backup target is set up"), "Until there is one, the course won't be archived, and participants will keep download access.");
+
+export const endCourse = can(() => {
+  const lastDay = lastDayField(addDays(isoDate(now()), defaultAccessDays));
+  const jobs = participants(view).reduce((sum, p) => sum + p.waiting + p.running, 0);
+  dialog({
+    title: "End the course?", yes: "End course", danger: true,
+    body: [
+      el("p", "Participants will be able to view and download their work, but not run jobs, upload, edit or share. Overnight renders and the timetable will stop."),
+      jobs > 0 && el("p", el("b", `${count(jobs, "queued or running job")} will be cancelled.`)),
+      el("label", "Last day of download access", lastDay),
+      el("p.quiet", "Until then, you can reopen the course or change the date. Afterwards, participants and their work are archived to a verified backup. "
+        + "Machines, models, templates, settings and your own workspace stay."),
+      noBackupWarning(),
+    ],
+    do: async () => {
+      if (!lastDay.reportValidity() || !(await ask({ last_day: lastDay.value }, "api/course/end"))) return false;
+      return toast(`Course ended. Participants can download their work until ${calendarDay(lastDay.value)}.`, { undo: reopenCourse });
+    },
+  });
+});
+
+export const changeLastDay = can(() => {
+  const was = course().last_day, lastDay = lastDayField(was);
+  dialog({
+    title: "Change download access", yes: "Save", body: el("label", "Last day of download access", lastDay),
+    do: async () => {
+      if (lastDay.value === was && !course().due) return true;
+      if (!lastDay.reportValidity() || !(await ask({ last_day: lastDay.value, if_ended: true }, "api/course/end"))) return false;
+      return toast(`Participants can download their work until ${calendarDay(lastDay.value)}.`);
+    },
+  });
+});
+
+export const retryArchive = can(async () => Boolean(await ask({ now: true, if_ended: true }, "api/course/end")));
+
+export const archiveNow = can(() => dialog({
+  title: "Archive the course now?", yes: "Archive now", danger: true,
+  body: [
+    el("p", "Once a new backup has been verified, participants will be signed out and their work will be removed from the workshop. They won't be able to download it."),
+    el("p.quiet", "You can restore any participant from the archive later."),
+    noBackupWarning(),
+  ],
+  do: retryArchive,
+}));
+
+/**
+ * Asks for the new username of an archived participant, and starts the restore.
+ * @param {number} number Of the archived course.
+ * @param {{user: string, title: string}} person
+ * @param {() => void} started
+ */
+export const restorePerson = can((number, person, started) => {
+  const name = el("input", { name: "as", type: "text", placeholder: `${person.user}-course${number}`, autofocus: true, autocomplete: "off", autocapitalize: "none" });
+  dialog({
+    title: `Restore ${person.title || person.user}`, yes: "Restore",
+    body: [
+      el("p", "Their workflows, settings, uploads, models and takes will be copied to a new account. They'll need a new sign-in card."),
+      el("label", "Username (optional)", name),
+    ],
+    do: async () => {
+      if (!(await ask({ course: number, user: person.user, as: name.value.trim() }, "api/course/restore"))) return false;
+      return started();
+    },
+  });
+});
