@@ -73,7 +73,7 @@ func (g *Gateway) projectorPlaylist(c *web.Call) {
 			ID: v.ID, Title: v.Title, Author: v.OwnerName, Kind: v.Kind, Filename: "take" + path.Ext(v.File.Name), Size: v.Size, Proxy: v.Proxy, Millis: v.Millis,
 		})
 	}
-	c.Answer(map[string]any{"title": "", "clips": clips})
+	c.Answer(map[string]any{"title": g.course().Title, "clips": clips})
 }
 
 func (g *Gateway) projectorMedia(c *web.Call, id string) {

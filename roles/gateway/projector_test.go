@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/roles/gateway/signin"
@@ -67,6 +68,7 @@ func TestIsolationOfTheProjector(t *testing.T) {
 	forAnn := w.shareClip(private, `{"people":["`+string(ann)+`"],"title":"`+private+`"}`)
 	w.do(&sharing.SetPlaylist{Shares: []int64{listed, withdrawn, forAnn}})
 	w.post(bob, fmt.Sprintf("/workshop/shared/%d/comments", listed), `{"text":"`+private+`"}`).want(t, 200)
+	w.asInstructor(&course.Edit{Title: new("Summer school")})
 	pass := w.projectorPass(signin.Identity{})
 	get := func(path string, status int) string {
 		t.Helper()
@@ -79,7 +81,7 @@ func TestIsolationOfTheProjector(t *testing.T) {
 
 	get(fmt.Sprintf("clips/%d?play=1&", withdrawn), 200)
 	w.post(bob, fmt.Sprintf("/workshop/shared/%d/withdraw", withdrawn), `{}`).want(t, 200)
-	if body := get("playlist?", 200); strings.Count(body, `"id"`) != 1 || !strings.Contains(body, "Ferry") {
+	if body := get("playlist?", 200); strings.Count(body, `"id"`) != 1 || !strings.Contains(body, "Ferry") || !strings.Contains(body, "Summer school") {
 		t.Errorf("the playlist is %s", body)
 	}
 	for _, variant := range []string{"", "play=1&"} {
