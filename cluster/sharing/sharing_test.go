@@ -230,3 +230,23 @@ func TestLimits(t *testing.T) {
 	f.table = *sharing.Restore(full)
 	f.want(cluster.Quota, &sharing.AddComment{Share: ids[9], Author: instructor, Text: "x"})
 }
+
+func TestDigestSurvivesASnapshotAfterTheLastRecipientIsRemoved(t *testing.T) {
+	f := newFixture(t)
+	f.comment(f.want("", f.put("a", sharing.Audience{People: []cluster.User{"bob"}})), ann, "for bob")
+	f.table.FollowRemoval("bob")
+	raw, err := cluster.Marshal(f.table.Snapshot())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var snapshot sharing.Snapshot
+	if err := cluster.Unmarshal(raw, &snapshot); err != nil {
+		t.Fatal(err)
+	}
+	var live, restored cluster.Digest
+	f.table.Digest(&live)
+	sharing.Restore(snapshot).Digest(&restored)
+	if live.Sum() != restored.Sum() {
+		t.Error("a server that restored the snapshot disagrees with one that applied the log")
+	}
+}

@@ -57,6 +57,9 @@ func (a Audience) Includes(p Person) bool {
 
 func (a Audience) without(u cluster.User) Audience {
 	a.People = slices.DeleteFunc(slices.Clone(a.People), func(p cluster.User) bool { return p == u })
+	if len(a.People) == 0 {
+		a.People = nil // as after a snapshot: an empty slice would be encoded differently and change the digest
+	}
 	return a
 }
 
