@@ -273,7 +273,7 @@ func New(cfg Config) *Gateway {
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
 	g.shared = &shared.Handler{
 		Store: shared.NewStore(cfg.Tables, cfg.Blobs, cfg.Called), Instructor: cfg.PriorityUser, Takes: g.takes, TakeRows: cfg.Tables.Takes, History: g.reader.Made,
-		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Put: cfg.Take, Propose: cfg.Propose, Quotas: g.quotas,
+		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Propose: cfg.Propose, Quotas: g.quotas,
 	}
 	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now}

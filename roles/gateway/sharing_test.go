@@ -285,6 +285,51 @@ func TestCopiedWorkflowIsTheRecipientsOwn(t *testing.T) {
 	})
 }
 
+// copyWithInput shares a take of bob's that loaded an upload, and returns the route that copies its workflow.
+func (w *world) copyWithInput(name, content string) string {
+	w.t.Helper()
+	w.upload(bob, "/upload/image", part{"image", name, content}).want(w.t, 200)
+	take := w.render(takeJob{
+		prompt: `{"1":{"class_type":"LoadImage","inputs":{"image":"` + name + `"}},"9":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"a"}}}`,
+		flow:   `{"nodes":[{"type":"LoadImage","widgets_values":["` + name + `"]}]}`,
+	})
+	return "/workshop/shared/" + w.share(bob, take, `{"class":true,"workflow":true}`).ID + "/copy"
+}
+
+func TestCopiedPhotoLosesItsMetadata(t *testing.T) {
+	w := openClass(t)
+	w.post(cat, w.copyWithInput("photo.jpg", savedByComfyUI(t, "comment.jpg")), "").want(t, 200)
+	if strings.Contains(w.get(cat, "/view?type=input&filename=photo.jpg").want(t, 200).body, embedded) {
+		t.Error("the copy still has the photo's metadata")
+	}
+}
+
+func TestCopiedInputsCountTowardsTheFileLimit(t *testing.T) {
+	w := openClass(t)
+	route := w.copyWithInput("mesh.glb", "mesh")
+	w.post(eve, route, "").want(t, 200)
+	full := &files.Adopt{User: cat, Files: make([]files.File, files.MaxUploads)}
+	ref := w.put([]byte("x"))
+	for i := range full.Files {
+		full.Files[i] = files.File{Place: files.Place{Area: files.Input, Name: fmt.Sprint(i, ".png")}, Ref: ref, Size: 1, Created: 1}
+	}
+	w.do(full)
+	if a := w.post(cat, route, ""); a.status < 400 {
+		t.Errorf("copy beyond the limit: %d %s", a.status, a.body)
+	}
+}
+
+func TestOnlyKeysAreRemovedFromACopy(t *testing.T) {
+	const kept = `"key_light_reference_shot_01.png","sk_mannequin_walk_cycle_01.fbx",{"key":"C# minor","trigger_token":"ohwx woman"}`
+	w := openClass(t)
+	take := w.render(takeJob{flow: `{"nodes":[{"widgets_values":[` + kept + `,"key_0123456789abcdef0123456789abcdef",{"token":"fedcba9876543210"}]}]}`})
+	id := w.share(bob, take, `{"class":true,"workflow":true,"title":"Rain"}`).ID
+	w.post(cat, "/workshop/shared/"+id+"/copy", "").want(t, 200)
+	if got := w.get(cat, "/userdata/workflows%2FShared%2Fuser002%20-%20Rain.json").body; got != `{"nodes":[{"widgets_values":[`+kept+`,"",{"token":""}]}]}` {
+		t.Errorf("copy = %s", got)
+	}
+}
+
 func TestCommentsReachTheOwnerAndTheEdit(t *testing.T) {
 	w := openClass(t)
 	clip, err := os.ReadFile("internal/clipinfo/testdata/16.mp4")

@@ -162,16 +162,11 @@ func (h *Handler) inputsOf(owner cluster.User, source *workflowSource) (found []
 
 // checkRoom refuses a copy that does not fit, before any of it is made.
 func (h *Handler) checkRoom(u cluster.User, inputs []input, size int64) error {
-	have, count := map[cluster.Ref]bool{}, 0
-	for _, f := range h.Media.Uploads(u) {
-		have[f.Ref] = f.Given == 0
-	}
+	count := 0
 	for _, in := range inputs {
 		count += len(in.files)
 		for _, f := range in.files {
-			if !have[f.Ref] {
-				have[f.Ref], size = true, size+f.Size
-			}
+			size += f.Size
 		}
 	}
 	if count > MaxCopiedInputs {
@@ -205,25 +200,16 @@ func (h *Handler) copyInput(c *web.Call, e *entry, in input) (name string, err e
 	return to.Path(), nil
 }
 
-// copyFile removes metadata first, because an input may be a take with a workflow of its own. A result
-// that cannot be cleaned is not passed on. Uploaded photos stay as they are, to keep their orientation.
+// copyFile removes metadata first, because an input may be a take with a workflow of its own, or a photo
+// with a location. A result that cannot be cleaned is not passed on, but an upload is.
 func (h *Handler) copyFile(c *web.Call, f files.File, to files.Place) (files.Place, error) {
-	cmd := &files.PutInput{User: c.User, Place: to, Ref: f.Ref, Size: f.Size}
-	if contentType, _ := web.MediaType(f.Place.Name); f.Prompt != "" || contentType != "image/jpeg" {
-		file, content, err := h.Store.openClean(c, f.Ref)
-		if err == nil {
-			cmd.Ref, cmd.Size, err = h.Put(c, content, content.Size())
-			err = errors.Join(err, file.Close())
-		}
-		if err != nil && (f.Prompt != "" || !errors.Is(err, scrub.ErrUnsupported)) {
-			return to, err
-		}
+	file, content, err := h.Store.openClean(c, f.Ref)
+	if errors.Is(err, scrub.ErrUnsupported) && f.Prompt == "" {
+		file, content, err = h.Store.openUnchanged(c, f.Ref)
 	}
-	done, err := web.Commit(c, h.Propose, cmd)
 	if err != nil {
 		return to, err
 	}
-	var placed files.Place
-	err = done.Decode(&placed)
-	return placed, err
+	to, err = h.Media.Enter(c, files.PutInput{Place: to, Size: content.Size()}, content)
+	return to, errors.Join(err, file.Close())
 }

@@ -6,12 +6,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -38,7 +36,6 @@ type Handler struct {
 	Catalogue  func() *catalogue.Table
 	Documents  *userdata.Store
 	Media      *media.Store
-	Put        func(ctx context.Context, r io.Reader, size int64) (blob.Ref, int64, error)
 	Propose    cluster.Proposer
 	Quotas     *quota.Book
 }

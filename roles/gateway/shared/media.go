@@ -106,9 +106,7 @@ func (s *Store) Open(ctx context.Context, viewer sharing.Person, id int64, v Var
 		if !e.Workflow || ref != e.file.Ref {
 			return nil, cluster.Errorf(cluster.Conflict, "This file can't be shown because its metadata can't be removed.")
 		}
-		if file, err = s.open(ctx, ref); err == nil {
-			content = io.NewSectionReader(file, 0, file.Size())
-		}
+		file, content, err = s.openUnchanged(ctx, ref)
 	}
 	if err != nil {
 		return nil, err
@@ -146,6 +144,15 @@ func (s *Store) open(ctx context.Context, ref cluster.Ref) (blob.File, error) {
 		return nil, errors.Join(cluster.Errorf(cluster.Unavailable, "This file can't be read right now. The machine that stores it may be offline. Try again in a minute."), err)
 	}
 	return file, nil
+}
+
+// openUnchanged opens a blob and its content with its metadata.
+func (s *Store) openUnchanged(ctx context.Context, ref cluster.Ref) (blob.File, *io.SectionReader, error) {
+	file, err := s.open(ctx, ref)
+	if err != nil {
+		return nil, nil, err
+	}
+	return file, io.NewSectionReader(file, 0, file.Size()), nil
 }
 
 // openClean opens a blob and its content without metadata, or fails with scrub.ErrUnsupported.

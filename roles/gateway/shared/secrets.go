@@ -16,11 +16,15 @@ import (
 // Comfy's own API keys are never stored, but node packs have fields for other providers' keys. These
 // are recognised by the name of the field, or by the provider's format wherever they appear.
 var (
-	secretName = regexp.MustCompile(`(?i)(api|access|private|licen[cs]e)[ _-]?key|secret|password|credential|authorization|bearer|(api|access|auth)token|(^|[ ._-])(token|key)$`)
-	secretText = regexp.MustCompile(`\b(sk[-_]|hf_|r8_|xai-|gsk_|key_|gh[pousr]_|AIza)[\w-]{20,}|\bcomfyui-[0-9a-f]{32,}|(?i:[?&](token|key|api_?key|access_token)=[^&\s]+|\bBearer [\w.~+/=-]{16,})`)
+	secretName = regexp.MustCompile(`(?i)(api|access|private|licen[cs]e)[ _-]?key|secret|password|credential|authorization|bearer|(api|access|auth)[ _-]?token`)
+	// A field such as "key" or "trigger_token" only counts if its value looks like a key too.
+	vagueName = regexp.MustCompile(`(?i)(^|[ ._-])(token|key)$`)
+	keyLike   = regexp.MustCompile(`^\S{16,}$`)
+	// Prefixes that also start file names, as in key_light_reference_01.png, need an unbroken run after them.
+	secretText = regexp.MustCompile(`\b(sk-|r8_|xai-|gsk_|gh[pousr]_|AIza)[\w-]{20,}|\b(sk|hf|key)_(live_|test_)?[A-Za-z0-9]{20}[\w-]*|\bcomfyui-[0-9a-f]{32,}|(?i:[?&](token|key|api_?key|access_token)=[^&\s]+|\bBearer [\w.~+/=-]{16,})`)
 )
 
-// Bounds of the values of secret fields. Shorter ones are settings, such as a musical key.
+// Bounds of the values of secret fields. Shorter ones are settings.
 const (
 	minSecretLength = 8
 	maxSecrets      = 100
@@ -31,7 +35,8 @@ const (
 func withoutSecrets(flow, prompt json.RawMessage, graph *workflow.Graph) (clean json.RawMessage, found bool, err error) {
 	secrets := map[string]bool{}
 	add := func(name, value string) {
-		if value = strings.TrimSpace(value); len(value) >= minSecretLength && secretName.MatchString(name) {
+		value = strings.TrimSpace(value)
+		if len(value) >= minSecretLength && secretName.MatchString(name) || vagueName.MatchString(name) && keyLike.MatchString(value) {
 			secrets[value] = true
 		}
 	}

@@ -1,5 +1,7 @@
 package scrub
 
+import "encoding/binary"
+
 // png keeps the chunks that hold pixels, colour and animation.
 func (p *parser) png() {
 	p.keep(0, 8)
@@ -22,6 +24,7 @@ const (
 )
 
 // jpeg drops comments, application segments that do not describe colour, and anything after the image.
+// Of the Exif data, only the orientation stays.
 func (p *parser) jpeg() {
 	p.keep(0, 2)
 	for at := int64(2); p.require(p.has(at, "\xff")); {
@@ -42,9 +45,40 @@ func (p *parser) jpeg() {
 		colour := marker == jpegApp0 && p.has(at+4, "JFIF\x00") || marker == jpegApp0+2 && p.has(at+4, "ICC_PROFILE\x00") || marker == jpegApp0+14 && p.has(at+4, "Adobe")
 		if marker < jpegApp0 || colour {
 			p.keep(at, end)
+		} else if marker == jpegApp0+1 && end >= at+int64(len(exifSegment)) && p.has(at+4, "Exif\x00\x00") {
+			if turn := exifOrientation(p.read(at+10, end-at-10)); turn > 1 && turn <= 8 {
+				segment := []byte(exifSegment)
+				binary.BigEndian.PutUint16(segment[exifValueAt:], turn)
+				p.write(segment...)
+			}
 		}
 		at = end
 	}
+}
+
+// exifSegment is a JPEG segment whose only tag is the orientation, with its value at exifValueAt.
+const (
+	exifSegment = "\xff\xe1\x00\x22Exif\x00\x00MM\x00\x2a\x00\x00\x00\x08\x00\x01\x01\x12\x00\x03\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00"
+	exifValueAt = 28
+)
+
+// exifOrientation returns the orientation in TIFF data of at least eight bytes, or 0 if it has none.
+func exifOrientation(tiff []byte) uint16 {
+	const orientationTag, entrySize = 0x112, 12
+	var order binary.ByteOrder = binary.BigEndian
+	if tiff[0] == 'I' {
+		order = binary.LittleEndian
+	}
+	directory := int64(order.Uint32(tiff[4:]))
+	if directory+2 > int64(len(tiff)) {
+		return 0
+	}
+	for left, entry := order.Uint16(tiff[directory:]), tiff[directory+2:]; left > 0 && len(entry) >= entrySize; left, entry = left-1, entry[entrySize:] {
+		if order.Uint16(entry) == orientationTag {
+			return order.Uint16(entry[8:])
+		}
+	}
+	return 0
 }
 
 // endOfScan returns the offset of the first marker that is not part of the compressed data.

@@ -82,6 +82,24 @@ func TestMetadataIsRemovedAndPixelsStay(t *testing.T) {
 	}
 }
 
+func TestPhotoKeepsOnlyItsOrientation(t *testing.T) {
+	plain := clean(t, samples(t, "testdata/comment.jpg")[0].raw)
+	const want = "\xff\xd8\xff\xe1\x00\x22Exif\x00\x00MM\x00\x2a\x00\x00\x00\x08\x00\x01\x01\x12\x00\x03\x00\x00\x00\x01\x00\x06\x00\x00\x00\x00\x00\x00"
+	// The little-endian directory has a pointer to the location, then the orientation.
+	const exif = "Exif\x00\x00II\x2a\x00\x08\x00\x00\x00\x02\x00" + "\x25\x88\x04\x00\x01\x00\x00\x00\x26\x00\x00\x00" + "\x12\x01\x03\x00\x01\x00\x00\x00\x06\x00\x00\x00" + "\x00\x00\x00\x00" + canary
+	raw := slices.Concat([]byte{0xff, 0xd8, 0xff, 0xe1, 0, byte(2 + len(exif))}, []byte(exif), plain[2:])
+	if out := clean(t, raw); string(out) != want+string(plain[2:]) || !bytes.Equal(clean(t, out), out) {
+		t.Errorf("cleaned photo starts with %.60q", out)
+	}
+	for at := range 6 + len(exif) {
+		for _, b := range []byte{0, 0x22, 0x2b, 0xff} {
+			corrupt := slices.Clone(raw)
+			corrupt[at] = b
+			clean(t, corrupt)
+		}
+	}
+}
+
 func TestFFmpegDecodesTheSameFrames(t *testing.T) {
 	if _, err := exec.LookPath("ffmpeg"); err != nil {
 		t.Skip("ffmpeg is not installed")
