@@ -231,7 +231,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err := a.gatewayMetrics(registry); err != nil {
 		return nil, fmt.Errorf("could not register the gateway metrics: %w", err)
 	}
-	a.roles.open(board, a.health)
+	a.roles.open(a.guarded(board), a.health)
 	a.site.Open(admin.Routes(a.admin, board, registry), a.health)
 	a.stack.Run("start-up", a.finishStartup)
 	return a, nil

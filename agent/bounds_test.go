@@ -31,6 +31,7 @@ var bounds = map[string][]string{
 	"Sign-ins waiting for a password check":                  {"roles/gateway/signin.maxWaiting"},
 	"Connected tabs and programs":                            {"roles/gateway/live.maxSockets"},
 	"Unsent messages per tab":                                {"roles/gateway/live.hardQueue"},
+	"Assistants":                                             {"cluster/people.MaxAssistants"},
 	"Request and image memory in total":                      {"roles/gateway/web.maxHeldAll", "roles/gateway/web.smallHeld"},
 	"ComfyUI settings":                                       {"cluster/files.MaxSettings", "cluster/files.MaxSettingsBytes"},
 	"Rate of settings changes":                               {"roles/gateway/quota.loggedAtOnce", "roles/gateway/quota.loggedASecond"},
@@ -173,7 +174,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirs = append(dirs, "cluster/takes", "cluster/sharing", "roles/comfy/workflow")
+	dirs = append(dirs, "cluster/takes", "cluster/people", "cluster/sharing", "roles/comfy/workflow")
 	for _, file := range append(rooms, internal...) {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}

@@ -1,5 +1,7 @@
 package agent
 
+import "github.com/ahelme/comfyume/agent/internal/access"
+
 // What the tests of this package look into.
 
 var (
@@ -12,3 +14,8 @@ var (
 
 // Routes are the gateway's.
 func (a *Agent) Routes() []string { return a.roles.gateway.Load().Routes() }
+
+// UnclassifiedForAssistants lists what the gateway's dashboard offers without a rule for assistants.
+func (a *Agent) UnclassifiedForAssistants() []string {
+	return (*a.roles.dashboard.Load()).(*access.Guard).Unclassified()
+}

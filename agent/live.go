@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/access"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
@@ -18,7 +20,16 @@ func (r *roles) open(dashboard http.Handler, h *life.Health) {
 	r.health.Store(h)
 }
 
-// admin is the dashboard for the instructor at the gateway.
+// guarded limits what assistants can do on the dashboard.
+func (a *Agent) guarded(dashboard http.Handler) http.Handler {
+	g := &access.Guard{Dashboard: dashboard, Workspace: config.OwnName(cluster.User(a.cfg.AdminUsername))}
+	if a.node.Core != nil {
+		g.Tables = a.node.Core.Machine
+	}
+	return g
+}
+
+// admin is the dashboard for the instructor and assistants at the gateway.
 func (r *roles) admin(actor string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		h := r.dashboard.Load()

@@ -26,6 +26,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -57,19 +58,28 @@ type Room map[string]http.HandlerFunc
 // in the audit.
 func Handler(src Source, rooms ...Room) http.Handler {
 	h := &page{src: src, feed: newFeed(src)}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /api/status", h.status)
-	mux.HandleFunc("GET /api/events", h.feed.serve)
-	mux.HandleFunc("GET /api/troubles", h.troubles)
-	own := Room{"POST /api/do": h.do, "POST /api/link": h.pass(status.PassLink), "POST /api/token": h.pass(status.PassToken), "POST /api/log": h.log}
+	mux := &router{ServeMux: http.NewServeMux()}
+	own := Room{
+		"GET /api/status": h.status, "GET /api/events": h.feed.serve, "GET /api/troubles": h.troubles,
+		"POST /api/do": h.do, "POST /api/link": h.pass(status.PassLink), "POST /api/token": h.pass(status.PassToken), "POST /api/log": h.log,
+	}
 	for _, room := range append(rooms, own) {
 		for pattern, f := range room {
 			mux.Handle(pattern, http.NewCrossOriginProtection().Handler(f))
+			mux.patterns = append(mux.patterns, pattern)
 		}
 	}
 	mux.HandleFunc("GET /", serveFile)
 	return mux
 }
+
+type router struct {
+	*http.ServeMux
+	patterns []string
+}
+
+// Routes lists the patterns that a handler made by Handler answers, apart from the page's files.
+func Routes(h http.Handler) []string { return slices.Clone(h.(*router).patterns) }
 
 type page struct {
 	src  Source

@@ -306,9 +306,12 @@ func (a *Accounts) enter(ctx context.Context) error {
 	return err
 }
 
-// removed reports whether a person took somebody out of the workshop.
+// removed reports whether a username must not be added from settings: it was removed, or is an assistant's.
 func (a *Accounts) removed(u cluster.User) (gone bool) {
-	a.tables.People(func(t *people.Table) { gone = t.Gone(u) })
+	a.tables.People(func(t *people.Table) {
+		_, assistant := t.Assistant(u)
+		gone = assistant || t.Gone(u)
+	})
 	return gone
 }
 

@@ -80,6 +80,7 @@ func examples() []example {
 		{"Add five users and print their sign-in cards", "user add --count=5"},
 		{"Reset a password and print a new sign-in card", "user card user007"},
 		{"Create an API token that is valid for a week", "user token user007 --ttl=168h"},
+		{"Add an assistant", `user assistant add "Sam Rivera"`},
 		{"Show each setting and its source", "config show --origin"},
 		{"Set the workshop's time zone", "config set time-zone Australia/Sydney"},
 		{"Upgrade the installed service to this binary", "upgrade"},

@@ -182,6 +182,7 @@ func dispatch(t *terminal) (err error) {
 		kong.BindSingletonProvider(func(c *client) plan.Agent { return asked{c} }),
 		kong.BindSingletonProvider(func(c *client) model.Agent { return asked{c} }),
 		kong.BindSingletonProvider(func(c *client) people.Agent { return asked{c} }),
+		kong.BindSingletonProvider(func(c *client) people.Reader { return asked{c} }),
 	)
 	if err != nil {
 		return fmt.Errorf("could not set up the command-line parser: %w", err)

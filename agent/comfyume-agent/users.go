@@ -27,6 +27,8 @@ type userCommands struct {
 	Link    userLink    `cmd:"" help:"Create a single-use sign-in link that works at any gateway."`
 	Token   userToken   `cmd:"" help:"Create, list or revoke a user's API tokens."`
 	Signout userSignout `cmd:"" help:"Sign a user out of all browsers and revoke their sign-in links and API tokens. Their password still works."`
+
+	Assistant people.Assistants `cmd:"" help:"Manage assistants, who can run the class from the dashboard but cannot spend money or delete work."`
 }
 
 type userList struct{}

@@ -53,6 +53,9 @@ func (r *Roster) accounts() *accounts {
 		}
 	}
 	current := r.cfg.Tables.Course()
+	for _, assistant := range table.Assistants {
+		a.taken[lower(assistant.Name)] = assistant.Name
+	}
 	for _, p := range table.Gone {
 		if current.WasArchived(p) {
 			a.archived[lower(p.Name)] = true

@@ -5,6 +5,7 @@
 // refuses to know how a card looks.
 //
 //	roster.go  the requests    list.go  who gets which account    accounts.go  which accounts exist
+//	assistants.go  the instructor's assistants
 //
 //	POST api/people/preview {"text":"Name\nMara Lindqvist"}              Preview of a List
 //	POST api/people {"people":[{"title":"Mara Lindqvist","name":""}]}    Cards of the new ones
@@ -59,6 +60,8 @@ func New(cfg Config) ui.Room {
 	return ui.Room{
 		"POST /api/people": answer(r, r.add), "POST /api/people/preview": answer(r, r.preview),
 		"POST /api/cards": answer(r, r.cards), "POST /api/rename": answer(r, r.rename), "POST /api/remove": answer(r, r.remove),
+		"GET /api/assistants": answer(r, r.assistants), "POST /api/assistants": answer(r, r.addAssistant),
+		"POST /api/assistants/reset": answer(r, r.resetAssistant), "POST /api/assistants/remove": answer(r, r.removeAssistant),
 	}
 }
 
@@ -142,6 +145,9 @@ func answer[In, Out any](r *Roster, do func(context.Context, In) (Out, error)) h
 
 // decode reads a request. A List can be larger than other requests, because it can hold a file.
 func decode(w http.ResponseWriter, req *http.Request, into any) error {
+	if req.Method != http.MethodPost {
+		return nil
+	}
 	if _, isList := into.(*List); !isList {
 		return site.Decode(w, req, into)
 	}

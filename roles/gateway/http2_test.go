@@ -23,6 +23,7 @@ func TestOverHTTP2(t *testing.T) {
 		TestNobodyReachesAnothersThings, TestWhoIsRefused, TestPathsThatClimb, TestShutOut, TestHeaders,
 		TestWhatPeopleSavedIsTheirs, TestForeignNamesAreFoundAnywhere, TestOtherSitesPages, TestNoServiceWorkers,
 		TestSignedInLastIsWhoSits, TestBearerToken, TestOnlyTheTabSteers, TestDashboardIsTheInstructors,
+		TestAssistantIsNeverTheInstructorAndEndsWhenRemoved,
 		TestWhoLooksChangesNothing, TestALookIsApart, TestALooksTextOpensNothingElse, TestALookEnds, TestNoRouteShowsNotesToALook,
 		TestPostersAreCachedOnlyUnderTheirOwnersVersion, TestAnotherUserClearsTheBrowsersCache, TestBrowserForgetsTheOneBefore,
 		TestCachedObjectInfoIsNeverStaleOrAnotherUsers, TestOtherUserDataIsNotStored, TestOwnModelIsItsOwnersAlone,

@@ -224,6 +224,8 @@ type trial struct {
 // court tries a world: ann, who is signed in, and strangers say the names of
 // bob's things; bob, cat and eve go on with their own.
 type court struct {
+	assistant string // the header that an assistant's dashboard sends
+
 	t         *testing.T
 	w         *world
 	victim    belongings
@@ -279,6 +281,7 @@ func newCourt(t *testing.T) *court {
 	good := c.w.session(bob)
 	c.forged = good[:len(good)-2] + map[bool]string{true: "A", false: "B"}[good[len(good)-2] != 'A'] + good[len(good)-1:]
 	c.dan = c.w.shutOut(dan)
+	c.assistant = c.w.assistantTab(t, "link="+c.w.addAssistant())
 	if c.link, _, err = c.w.sign.NewLink(t.Context(), bob, time.Minute); err != nil {
 		t.Fatal(err)
 	}
@@ -351,6 +354,8 @@ func (c *court) asked(k class, p string) []trial {
 		trial{ask{target: bobs, header: []string{"Cookie: comfyume=" + c.annsPass}}, 403},
 		trial{ask{user: boss, target: bobs}, 403},
 		trial{ask{user: boss, target: p}, 403},
+		trial{ask{user: sam, target: p}, 403},
+		trial{ask{target: bobs, header: []string{c.assistant}}, 403},
 		trial{ask{user: ann, target: p}, 0},
 		trial{ask{user: ann, target: "/" + string(ann) + p, header: []string{"Comfy-User: " + string(bob)}}, 0},
 		trial{ask{target: p, header: []string{"Cookie: comfyume=" + c.annsPass + "; comfyume_person=" + string(bob)}}, 0},
@@ -367,7 +372,7 @@ func (c *court) judge(q trial, a answer) {
 		}
 	}
 	path, _, _ := strings.Cut(q.target, "?")
-	landing := path == "/" && (q.user == "" && a.status == 200 || q.user == boss && a.status == 302)
+	landing := path == "/" && (q.user == "" && a.status == 200 || (q.user == boss || q.user == sam) && a.status == 302)
 	insane := strings.Contains(path, "/../") && a.status == 400
 	if q.status != 0 && a.status != q.status && !landing && !insane {
 		c.leak("%s %s as %q %q: status %d, want %d: %.200s", q.method, q.target, q.user, q.header, a.status, q.status, a.body)

@@ -71,14 +71,16 @@ func (g *Gateway) serve(ctx *fasthttp.RequestCtx) {
 	case rest == "" && prefix != "":
 		web.Redirect(ctx, prefix+"/"+web.Query(ctx), fasthttp.StatusPermanentRedirect)
 		return
-	case prefix == "" && !id.Instructor && g.isHomeInOtherCase(ctx, raw, id.User):
+	case prefix == "" && !id.Staff() && g.isHomeInOtherCase(ctx, raw, id.User):
 		web.Redirect(ctx, "/"+string(id.User)+"/"+web.Query(ctx), fasthttp.StatusFound)
 		return
+	case id.Staff() && raw == "/":
+		web.Redirect(ctx, "/admin/", fasthttp.StatusFound)
+		return
+	case id.Assistant:
+		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "You're signed in as an assistant, and assistants don't have a workspace. The dashboard is at /admin/."))
+		return
 	case id.Instructor:
-		if raw == "/" {
-			web.Redirect(ctx, "/admin/", fasthttp.StatusFound)
-			return
-		}
 		login.NotYours(ctx, raw, cluster.Errorf(cluster.Forbidden, "You're signed in as the instructor, and this workspace belongs to a participant. To open your own workspace, go to the dashboard at /admin/ and choose My ComfyUI."))
 		return
 	case prefix != "" && prefix != "/"+string(id.User):

@@ -3,7 +3,7 @@
 // promises to print each card, once, and to say who got none. It refuses to know how an agent
 // is reached.
 //
-//	add.go  add and its preview    people.go  card, rename, remove
+//	add.go  add and its preview    people.go  card, rename, remove    assistants.go  user assistant
 package people
 
 import (

@@ -7,6 +7,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -75,6 +76,9 @@ var registry = map[string]func(*session, context.Context) (form, error){
 	"renting": (*session).renting, "rent": (*session).rent, "adopt": (*session).adopt, "downloads": (*session).downloads,
 	"template-title": (*session).templateTitle,
 }
+
+// Names lists the forms.
+func Names() []string { return slices.Sorted(maps.Keys(registry)) }
 
 // Room returns the dashboard's routes.
 func (s *Service) Room() ui.Room {

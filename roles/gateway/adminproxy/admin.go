@@ -21,7 +21,8 @@ import (
 )
 
 // Proxy gives the instructor the dashboard, which is a net/http handler as on every
-// node's own site: its page to everybody, all that it shows and does to the instructor.
+// node's own site: its page to everybody, all that it shows and does to the instructor
+// and assistants. The handler limits assistants; signin.Asker tells it who is asking.
 type Proxy struct {
 	cfg  Config
 	life context.Context // of every request; over when the gateway closes
@@ -68,7 +69,7 @@ func (p *Proxy) Serve(ctx *fasthttp.RequestCtx, raw string) {
 	if err == nil {
 		ctx.SetUserValue(web.UserKey, id.User)
 		switch {
-		case !id.Instructor:
+		case !id.Staff():
 			err = cluster.Errorf(cluster.Forbidden, "Only the instructor can open the dashboard. Your workspace is at /%s/.", id.User)
 		case !login.Steers(ctx, id):
 			err = login.ErrNoTab
@@ -92,7 +93,7 @@ func (p *Proxy) relay(ctx *fasthttp.RequestCtx, raw string, id signin.Identity) 
 		web.Plain(ctx, fasthttp.StatusBadRequest, "400: Bad Request")
 		return
 	}
-	w := p.start(p.cfg.Handler(string(id.User)), req, id)
+	w := p.start(p.cfg.Handler(id.Actor()), req, id)
 	if w == nil {
 		web.Fail(ctx, cluster.Errorf(cluster.Unavailable, "The dashboard server is restarting."))
 		return

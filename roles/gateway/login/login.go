@@ -126,7 +126,7 @@ func (p *Pages) signedIn(ctx *fasthttp.RequestCtx) {
 		p.notSignedIn(ctx, v, err)
 		return
 	}
-	if id.Instructor {
+	if id.Staff() {
 		p.toDashboard(ctx, id)
 		return
 	}
@@ -189,7 +189,7 @@ func whereTo(next string, u cluster.User, start string) string {
 // loginBasic has the browser itself ask for name and password, and keep them.
 func (p *Pages) loginBasic(ctx *fasthttp.RequestCtx) {
 	id, err := p.signIn.Basic(p.life, string(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)), web.Address(ctx))
-	if id.Instructor { // refused, so that the browser forgets it: it would send the password for every page here
+	if id.Staff() { // refused, so that the browser forgets it: it would send the password for every page here
 		err = cluster.Errorf(cluster.Unauthorized, "Instructors sign in at /admin/.")
 	}
 	if err != nil {

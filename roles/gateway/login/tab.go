@@ -22,7 +22,7 @@ const (
 	TabAPI  = AdminPrefix + "api/tab"
 )
 
-// toDashboard sends who has just signed in as the instructor to a page that is
+// toDashboard sends who has just signed in as staff to a page that is
 // told so, and nothing else of this browser.
 func (p *Pages) toDashboard(ctx *fasthttp.RequestCtx, id signin.Identity) {
 	text, err := p.signIn.HandOver(id)
@@ -54,7 +54,11 @@ func (p *Pages) Tab(ctx *fasthttp.RequestCtx) {
 		NoTab(ctx, err)
 		return
 	}
-	raw, err := json.Marshal(map[string]string{"proof": proof})
+	answer := map[string]string{"proof": proof}
+	if id, err := p.signIn.Bearer("Bearer " + proof); err == nil && id.Assistant {
+		answer["assistant"] = p.signIn.Called(id.User) // the page hides what they can't do
+	}
+	raw, err := json.Marshal(answer)
 	if err != nil {
 		web.Fail(ctx, err)
 		return

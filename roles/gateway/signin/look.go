@@ -19,7 +19,7 @@ const LookLife = time.Hour
 // that asked for it: when it signs out its looks end. A program has none, and its looks
 // end with all of the instructor's sessions.
 func (s *SignIn) NewLook(by Identity, at cluster.User, began int64) (text string, err error) {
-	p, _, err := s.give(s.cfg.Instructor, look, LookLife)
+	p, _, err := s.give(s.staffName(by), look, LookLife)
 	if err != nil {
 		return "", err
 	}

@@ -14,13 +14,9 @@ const projector people.PassKind = "projector"
 const ProjectorLife = 4 * time.Hour
 
 // NewProjector makes a projector pass. If by is a dashboard tab, the pass ends when that tab signs out.
-// Otherwise it ends with all of the instructor's sessions.
+// Otherwise it ends with all sessions of the instructor or assistant who asked.
 func (s *SignIn) NewProjector(by Identity) (text string, until time.Time, err error) {
-	user := s.cfg.Instructor
-	if by.OfTab() {
-		user = by.User
-	}
-	p, _, err := s.give(user, projector, ProjectorLife)
+	p, _, err := s.give(s.staffName(by), projector, ProjectorLife)
 	if err != nil {
 		return "", time.Time{}, err
 	}

@@ -99,6 +99,9 @@ var errLink = cluster.Errorf(cluster.Unauthorized, "This sign-in link no longer 
 
 // Called is how people call somebody who signs in.
 func (s *SignIn) Called(u cluster.User) string {
+	if a, ok := s.assistant(u); ok {
+		return a.Title
+	}
 	p, _ := s.cfg.Person(u) // the instructor is none
 	return cmp.Or(p.Called(), string(u))
 }

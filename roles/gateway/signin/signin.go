@@ -10,6 +10,7 @@
 //	limits.go turns.go           how many are looked at, and whose is next
 //	pass.go session.go tab.go    passes: written, read, checked against the table
 //	card.go password.go          short links on cards; hashes
+//	assistant.go                 assistants, who sign in to the dashboard
 //	username.go                  usernames in any letter case
 //	look.go                      the instructor's leave to see a participant's ComfyUI
 package signin
@@ -78,7 +79,9 @@ type Config struct {
 type Identity struct {
 	User       cluster.User
 	Instructor bool
+	Assistant  bool
 
+	title   string // an assistant's display name
 	hash    string // of their sign-in as it was then
 	changed int64
 	by      *pass // nil: by the password
@@ -356,6 +359,9 @@ func (s *SignIn) lookup(user cluster.User) (Identity, string, int64) {
 	}
 	if p, ok := s.cfg.Person(user); ok && !p.Disabled {
 		return Identity{User: user}, p.Hash, p.Changed
+	}
+	if a, ok := s.assistant(user); ok {
+		return Identity{User: user, Assistant: true, title: a.Title}, a.Hash, a.Changed
 	}
 	return Identity{}, nobodyHash, 0
 }

@@ -19,6 +19,9 @@ func Username(t *people.Table, instructor, typed cluster.User) cluster.User {
 		if _, known := t.Person(typed); known {
 			return typed
 		}
+		if a, ok := t.Assistant(typed); ok {
+			names = append(names, a.Name)
+		}
 		for _, p := range t.People() {
 			names = append(names, p.Name)
 		}

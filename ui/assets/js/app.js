@@ -6,14 +6,16 @@ import { countdown } from "./parts/until.js";
 import { followPictures } from "./pictures.js";
 import { askForToken } from "./signin.js";
 import { listen, now, quietFor, start, view } from "./store.js";
+import { assistant } from "./tab.js";
 import { drawBar } from "./views/bar.js";
 import * as classView from "./views/class.js";
-import { drawHeader } from "./views/header.js";
+import { drawHeader, mayOpen } from "./views/header.js";
 import * as machines from "./views/machines.js";
 import * as people from "./views/people.js";
 import { drawPerson, onPerson } from "./views/person.js";
 import * as plan from "./views/plan.js";
 import * as queue from "./views/queue.js";
+import * as restricted from "./views/restricted.js";
 import * as screening from "./views/screening.js";
 import { clock } from "./words.js";
 
@@ -35,15 +37,17 @@ function draw() {
   const why = quietFor() ? "You can't make changes while disconnected." : view.head?.readonly;
   if (why) document.body.dataset.readonly = why;
   else delete document.body.dataset.readonly;
-  document.title = `${views[page()].title} · ComfyuME${view.head ? ` on ${view.head.node}` : ""}`;
+  document.body.toggleAttribute("data-assistant", Boolean(assistant));
+  const shown = mayOpen(page()) ? views[page()] : restricted;
+  document.title = `${shown.title} · ComfyuME${view.head ? ` on ${view.head.node}` : ""}`;
   drawHeader(page());
   drawBar();
   if (!view.head) return;
   if (mounted !== page()) {
     mounted = page();
-    views[mounted].mount(main);
+    shown.mount(main);
     main.scrollTo(0, 0);
-  } else views[mounted].draw();
+  } else shown.draw();
   drawPerson();
   advance();
 }

@@ -2,8 +2,10 @@
 import { classModes } from "./class-state.js";
 import { needs, statusOf } from "./status.js";
 import { now, view } from "./store.js";
+import { assistant } from "./tab.js";
 import { theme } from "./theme.js";
-import { cards } from "./verbs/cards.js";
+import { manageAssistants } from "./verbs/assistants.js";
+import { allCards } from "./verbs/cards.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "./verbs/class.js";
 import { course, editCourse, endCourse, reopenCourse } from "./verbs/course.js";
 import { planDailies } from "./verbs/dailies.js";
@@ -20,7 +22,8 @@ import { openPerson } from "./views/person.js";
 import { isErrorId, showError } from "./views/refused.js";
 
 /** group gives commands a heading. A command is [icon, words, run, hint, also]; hint is shown at its right, and also holds extra search terms. */
-const group = (name, list) => list.map(([icon, words, run, hint, also]) => ({ group: name, icon, words, run, hint, also }));
+const group = (name, list) =>
+  list.map(([icon, words, run, hint, also]) => ({ group: name, icon, words, run, hint, also })).filter((c) => !(assistant && c.run.instructorOnly));
 
 export const commands = () => [
   ...group("Needs attention", needs(view, now()).filter((n) => n.user).map((n) => [n.icon, `${n.who} ${n.short}`, () => openPerson(n.user)])),
@@ -48,7 +51,8 @@ export const commands = () => [
     ["play", "Rehearse", rehearse],
     ["clock", "Plan a day", planDay],
     ["plus", "Add people", addPeople],
-    ["print", "New sign-in cards", () => cards()],
+    ["people", "Assistants", manageAssistants, "", "add an assistant"],
+    ["print", "New sign-in cards", allCards],
     ["eye", view.classroom.told ? "Ask before viewing workspaces" : "View workspaces without asking", toldOfLooks,
       view.classroom.told ? "" : "Let the class know before you turn this on", "the class was told that you may look into"],
     ["settings", "Workshop settings", settings],

@@ -6,6 +6,9 @@
 
 let proof = history.state?.proof;
 
+/** assistant is the name of the assistant who is signed in, if it isn't the instructor. The server enforces their limits. */
+export let assistant = history.state?.assistant;
+
 /** at is an address beside this page, without the name and password that the page's own may carry: fetch refuses those. */
 export function at(path) {
   return new URL(path, location.origin + location.pathname);
@@ -23,7 +26,7 @@ export const signedIn = () => Boolean(proof);
 
 /** keep writes it down for a reload. A link within the page makes an entry of its own. */
 function keep(hash = location.hash) {
-  history.replaceState({ ...history.state, proof }, "", location.pathname + location.search + hash);
+  history.replaceState({ ...history.state, proof, assistant }, "", location.pathname + location.search + hash);
 }
 addEventListener("hashchange", () => keep());
 
@@ -33,7 +36,7 @@ export async function signIn(secret) {
     const r = await fetch(at("api/tab"), { method: "POST", headers: { Authorization: `Bearer ${secret}` } });
     const body = await r.json().catch(() => ({}));
     if (!r.ok) return sentence(r, body);
-    proof = body.proof;
+    ({ proof, assistant } = body);
     keep(location.hash.startsWith("#once=") ? "" : location.hash); // somebody may have gone on already
     return "";
   } catch {

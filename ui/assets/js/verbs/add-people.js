@@ -6,7 +6,7 @@ import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { bytes, count, day } from "../words.js";
 import { showCards } from "./cards.js";
-import { can } from "./do.js";
+import { instructorOnly } from "./do.js";
 
 /**
  * @typedef {{user: string, at: number, bytes: number}} Removed
@@ -130,7 +130,7 @@ function summary({ people, question, columns }) {
 }
 
 /** addPeople takes a pasted list or a file, previews it, and ends with the sign-in cards. */
-export const addPeople = can(() => {
+export const addPeople = instructorOnly(() => {
   /** @type {List} */
   const list = { choices: {} };
   /** @type {Preview | null} null while the preview on screen is out of date */

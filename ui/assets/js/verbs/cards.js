@@ -5,8 +5,9 @@ import { copyable, dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { qrPicture } from "../qr.js";
 import { view } from "../store.js";
+import { assistant } from "../tab.js";
 import { count, day, clock } from "../words.js";
-import { ask, call, can } from "./do.js";
+import { ask, call, can, instructorOnly } from "./do.js";
 
 const bare = (url) => url.replace(/^https?:\/\//, "");
 const site = (url) => `${new URL(url).host}/`;
@@ -50,10 +51,12 @@ export const cards = can((names) => {
     body: el("p", users.length === 1
       ? `If you reset the password, ${whose} will be signed out, and their current password and card will stop working.`
       : "If you reset the passwords, these people will be signed out, and their current passwords and cards will stop working."),
-    also: [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
+    also: assistant ? [] : [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
     do: () => void make(users, false),
   });
 });
+
+export const allCards = instructorOnly(() => cards());
 
 async function make(users, keep) {
   const answer = await ask({ users, keep }, "api/cards");
@@ -67,7 +70,7 @@ const passes = {
 
 /** pass makes a link or a token; somebody's password stays. */
 const pass = (kind) =>
-  can(async (name) => {
+  instructorOnly(async (name) => {
     const made = await ask({ user: name }, `api/${kind}`);
     if (!made) return;
     const [title, words] = passes[kind];

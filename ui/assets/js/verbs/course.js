@@ -6,7 +6,7 @@ import { participants } from "../status.js";
 import { now, view } from "../store.js";
 import { count } from "../words.js";
 import { addDays, calendarDay, isoDate } from "../zone.js";
-import { ask, can } from "./do.js";
+import { ask, instructorOnly } from "./do.js";
 
 /**
  * @typedef {object} Course status.Course in cluster/status. Dates are written as 2027-01-18.
@@ -27,7 +27,7 @@ export const course = () => view.head?.course ?? { title: "", start: "", end: ""
 
 const defaultAccessDays = 14;
 
-export const editCourse = can(() => {
+export const editCourse = instructorOnly(() => {
   const was = course();
   const inputs = [
     el("input", { name: "title", type: "text", value: was.title, maxlength: 80, autofocus: true, autocomplete: "off" }),
@@ -52,7 +52,7 @@ export const editCourse = can(() => {
   });
 });
 
-export const reopenCourse = can(async () => {
+export const reopenCourse = instructorOnly(async () => {
   if (await ask({}, "api/course/reopen")) toast("Course reopened. Participants can work again.");
 });
 
@@ -62,7 +62,7 @@ const lastDayField = (value) => el("input", { name: "last_day", type: "date", va
 const noBackupWarning = () => !view.backups.length && el("div.trouble", { "data-tone": "hold" },
   el("b", "No backup target is set up"), "Until there is one, the course won't be archived, and participants will keep download access.");
 
-export const endCourse = can(() => {
+export const endCourse = instructorOnly(() => {
   const lastDay = lastDayField(addDays(isoDate(now()), defaultAccessDays));
   const jobs = participants(view).reduce((sum, p) => sum + p.waiting + p.running, 0);
   dialog({
@@ -82,7 +82,7 @@ export const endCourse = can(() => {
   });
 });
 
-export const changeLastDay = can(() => {
+export const changeLastDay = instructorOnly(() => {
   const was = course().last_day, lastDay = lastDayField(was);
   dialog({
     title: "Change download access", yes: "Save", body: el("label", "Last day of download access", lastDay),
@@ -94,9 +94,9 @@ export const changeLastDay = can(() => {
   });
 });
 
-export const retryArchive = can(async () => Boolean(await ask({ now: true, if_ended: true }, "api/course/end")));
+export const retryArchive = instructorOnly(async () => Boolean(await ask({ now: true, if_ended: true }, "api/course/end")));
 
-export const archiveNow = can(() => dialog({
+export const archiveNow = instructorOnly(() => dialog({
   title: "Archive the course now?", yes: "Archive now", danger: true,
   body: [
     el("p", "Once a new backup has been verified, participants will be signed out and their work will be removed from the workshop. They won't be able to download it."),
@@ -112,7 +112,7 @@ export const archiveNow = can(() => dialog({
  * @param {{user: string, title: string}} person
  * @param {() => void} started
  */
-export const restorePerson = can((number, person, started) => {
+export const restorePerson = instructorOnly((number, person, started) => {
   const name = el("input", { name: "as", type: "text", placeholder: `${person.user}-course${number}`, autofocus: true, autocomplete: "off", autocapitalize: "none" });
   dialog({
     title: `Restore ${person.title || person.user}`, yes: "Restore",

@@ -4,6 +4,7 @@ import { post } from "../feed.js";
 import { toast } from "../parts/toast.js";
 import { shortName } from "../status.js";
 import { view } from "../store.js";
+import { assistant } from "../tab.js";
 import { list } from "../words.js";
 
 /** can wraps a verb: while the page is read-only it says why instead. Keys and the palette pass every button. */
@@ -13,6 +14,13 @@ export const can =
     const why = document.body.dataset.readonly;
     return why ? toast(why, { bad: true }) : verb(...args);
   };
+
+/** instructorOnly is can for a verb that assistants can't use. Buttons, menus and the palette leave it out for them. */
+export const instructorOnly = (verb) =>
+  Object.assign(can((...args) => (assistant ? toast("Assistants can't do this. Ask the instructor.", { bad: true }) : verb(...args))), { instructorOnly: true });
+
+/** forPerson binds a verb to a person and keeps its instructorOnly mark. */
+export const forPerson = (verb, name) => Object.assign(() => verb(name), verb);
 
 /** ask sends something and returns what was answered, null if it was refused: then the reason has been shown. */
 export async function ask(body, to = "api/do") {

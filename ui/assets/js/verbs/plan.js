@@ -2,10 +2,10 @@
 import { el } from "../dom.js";
 import { order, plan } from "../plan.js";
 import { labelWithZone } from "../zone.js";
-import { can } from "./do.js";
+import { can, instructorOnly } from "./do.js";
 import { field, formDialog } from "./form.js";
 
-export const rehearse = can(() => order("rehearsal/begin"));
+export const rehearse = instructorOnly(() => order("rehearsal/begin"));
 export const stopRehearsal = can(() => order("rehearsal/stop"));
 
 const required = { required: true }, focused = { autofocus: true };
@@ -14,7 +14,7 @@ const time = (label, name, more) => field(labelWithZone(label), name, { type: "t
 const number = (label, name) => field(label, name, { type: "number", min: 1, ...required });
 const hint = (...words) => el("p.quiet", words);
 
-export const planDay = can(() => formDialog({
+export const planDay = instructorOnly(() => formDialog({
   form: "class-day", title: "Plan a day", create: "Add to timetable",
   body: () => [
     date("Date", "date"), time("Start time", "from"), time("End time", "until"), number("GPU machines", "machines"),

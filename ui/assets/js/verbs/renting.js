@@ -6,7 +6,7 @@ import { copyable } from "../parts/dialog.js";
 import { table } from "../parts/table.js";
 import { toast } from "../parts/toast.js";
 import { order } from "../plan.js";
-import { ask, can } from "./do.js";
+import { ask, can, instructorOnly } from "./do.js";
 import { field, formDialog, openDialog, reportSaved, submit } from "./form.js";
 
 /** @typedef {{ hour: number, currency?: string }} Price */
@@ -114,7 +114,7 @@ export const turnOffRenting = can(() => openDialog({
 }));
 
 /** Rents one machine, or shows the calls that would. */
-export const rentMachine = can(async () => {
+export const rentMachine = instructorOnly(async () => {
   const account = await refresh();
   if (!account) return;
   if (!account.renting.on) return rentingSettings();

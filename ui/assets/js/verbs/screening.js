@@ -4,7 +4,7 @@ import { get, post } from "../feed.js";
 import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
-import { at, headers } from "../tab.js";
+import { assistant, at, headers } from "../tab.js";
 import { clock } from "../words.js";
 import { ask } from "./do.js";
 
@@ -15,7 +15,7 @@ import { ask } from "./do.js";
 async function comments(request) {
   const [error, answer] = await request;
   if (error) throw new Error(error);
-  return answer.comments;
+  return answer.comments.map((comment) => ({ ...comment, removable: comment.removable && (!assistant || comment.mine) }));
 }
 
 /**

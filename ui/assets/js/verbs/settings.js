@@ -5,7 +5,7 @@ import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { titleOf } from "../views/templates.js";
 import { browserZone } from "../zone.js";
-import { ask, can } from "./do.js";
+import { ask, instructorOnly } from "./do.js";
 
 /** @type {(s: {key: string, title: string, help: string, value: string}) => HTMLElement} A field that suggests zone names. */
 function timeZoneField(s) {
@@ -48,7 +48,7 @@ function field(s) {
 }
 
 /** settings shows all of them and sends what was changed. */
-export const settings = can(async () => {
+export const settings = instructorOnly(async () => {
   const [why, answer] = await get("api/settings");
   if (why) return toast(why, { bad: true });
   const was = new Map(answer.settings.map((s) => [s.key, String(s.value)]));

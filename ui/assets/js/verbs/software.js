@@ -3,10 +3,10 @@ import { el } from "../dom.js";
 import { dialog } from "../parts/dialog.js";
 import { order } from "../plan.js";
 import { bytes, list, upper } from "../words.js";
-import { call, can } from "./do.js";
+import { call, can, instructorOnly } from "./do.js";
 
 /** named asks for one name, and gives an order with it. */
-const named = (title, yes, label, verb, hint) => can(() => {
+const named = (title, yes, label, verb, hint) => instructorOnly(() => {
   const name = el("input", { required: true, autofocus: true });
   dialog({
     title, yes, body: [el("label", label, name), el("p.quiet", hint)],

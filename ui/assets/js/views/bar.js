@@ -13,7 +13,7 @@ import { addPeople } from "../verbs/add-people.js";
 const bar = document.getElementById("bar");
 
 const deeds = [
-  { icon: "bolt", words: "Demo now", run: () => demoNow() },
+  { icon: "bolt", words: "Demo now", run: demoNow },
   { icon: "say", words: "Announce", run: () => say() },
   { icon: "send", words: "Send workflow", run: () => push() },
 ];

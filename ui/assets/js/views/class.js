@@ -9,6 +9,7 @@ import { until } from "../parts/until.js";
 import { placeholderOf } from "../pictures.js";
 import { gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, view } from "../store.js";
+import { assistant } from "../tab.js";
 import { money } from "../words.js";
 import { checklist, checklistProgress } from "./checklist.js";
 import { showChecklist } from "./course.js";
@@ -40,8 +41,8 @@ export function mount(main) {
 export function draw() {
   const people = participants(view);
   if (people.length > 0 !== wall.isConnected) return mount(document.getElementById("main"));
-  if (!people.length) return checklist();
-  const progress = !view.head.course?.ended && !people.some((p) => p.visited) && checklistProgress(); // until the class has begun
+  if (!people.length) return assistant ? null : checklist();
+  const progress = !assistant && !view.head.course?.ended && !people.some((p) => p.visited) && checklistProgress(); // until the class has begun
   setup.hidden = !progress;
   if (progress && !setup.textContent.endsWith(progress)) setup.textContent = `Setup checklist: ${progress}`;
   const at = now();
@@ -91,4 +92,4 @@ function gpu({ id, name, device, models, price, s }) {
 }
 
 /** welcome is shown until the course has participants. */
-const welcome = () => el("div.welcome.card", el("h2", "Set up your course"), checklist());
+const welcome = () => el("div.welcome.card", assistant ? el("p", "No participants yet. Ask the instructor to add them.") : [el("h2", "Set up your course"), checklist()]);

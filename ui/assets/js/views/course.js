@@ -92,6 +92,7 @@ export function showChecklist() {
   setup.open = true;
   location.hash = "plan";
 }
+showChecklist.instructorOnly = true; // see instructorOnly in verbs/do.js
 
 export function drawCourse() {
   const c = verbs.course();

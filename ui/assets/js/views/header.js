@@ -5,7 +5,7 @@ import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
 import { toast } from "../parts/toast.js";
 import { quietFor, view } from "../store.js";
-import { signedIn, signOut } from "../tab.js";
+import { assistant, signedIn, signOut } from "../tab.js";
 import { theme, themeNow } from "../theme.js";
 import { settings } from "../verbs/settings.js";
 import { drawZone } from "./zone.js";
@@ -15,14 +15,17 @@ const $ = (id) => document.getElementById(id);
 const pages = [
   { key: "class", words: "Class", icon: "wall" },
   { key: "queue", words: "Queue", icon: "list" },
-  { key: "machines", words: "Machines", icon: "machine" },
+  { key: "machines", words: "Machines", icon: "machine", instructorOnly: true },
   { key: "people", words: "People", icon: "people" },
-  { key: "plan", words: "Plan", icon: "clock" },
+  { key: "plan", words: "Plan", icon: "clock", instructorOnly: true },
   { key: "screening", words: "Screening", icon: "film" },
 ];
 
+/** mayOpen is false for the pages that an assistant can't use. */
+export const mayOpen = (key) => !(assistant && pages.find((p) => p.key === key)?.instructorOnly);
+
 export function drawHeader(page) {
-  const list = pages.map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
+  const list = pages.filter((p) => mayOpen(p.key)).map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
   keep($("nav"), list, "key", link);
   const name = view.head?.course?.title || "ComfyuME";
   if ($("brand").textContent !== name) $("brand").textContent = $("brand").title = name;
@@ -53,7 +56,7 @@ const choices = (e) =>
     "-",
     "Theme",
     ...colours.map(([key, words]) => ({ words, acts: false, checked: key === themeNow(), run: () => theme(key) })),
-    ...(signedIn() ? ["-", { icon: "close", words: "Sign out", acts: false, run: leave }] : []),
+    ...(signedIn() ? ["-", assistant && `${assistant} (assistant)`, { icon: "close", words: "Sign out", acts: false, run: leave }] : []),
   ]);
 
 $("find").setAttribute("aria-label", "Search or run a command Ctrl K");

@@ -8,8 +8,11 @@ import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { statusOf } from "../status.js";
 import { now, view } from "../store.js";
-import { cards, link, token } from "../verbs/cards.js";
+import { assistant } from "../tab.js";
+import { manageAssistants } from "../verbs/assistants.js";
+import { allCards, cards, link, token } from "../verbs/cards.js";
 import { say } from "../verbs/class.js";
+import { forPerson } from "../verbs/do.js";
 import { addPeople } from "../verbs/add-people.js";
 import { block, limits, remove, removeSeveral, rename, signOut } from "../verbs/people.js";
 import { bytes, count, span, sums } from "../words.js";
@@ -51,21 +54,22 @@ function files(p) {
 function more(p) {
   const press = (e) => menu(e.currentTarget, [
     { icon: "say", words: "Message", run: () => say([p.name]) },
-    { icon: "qr", words: "Sign-in card", hint: "Create a new card, with the option to reset the password.", run: () => cards([p.name]) },
-    { icon: "link", words: "Sign-in link", hint: "Create a one-time link without changing the password.", run: () => link(p.name) },
-    { icon: "link", words: "API token", run: () => token(p.name) },
-    { icon: "gauge", words: "Limits", run: () => limits(p.name) },
-    { icon: "people", words: "Rename", run: () => rename(p.name) },
+    { icon: "qr", words: "Sign-in card", hint: assistant ? "Reset the password and create a new card." : "Create a new card, with the option to reset the password.", run: () => cards([p.name]) },
+    { icon: "link", words: "Sign-in link", hint: "Create a one-time link without changing the password.", run: forPerson(link, p.name) },
+    { icon: "link", words: "API token", run: forPerson(token, p.name) },
+    { icon: "gauge", words: "Limits", run: forPerson(limits, p.name) },
+    { icon: "people", words: "Rename", run: forPerson(rename, p.name) },
     "-",
-    { icon: "next", words: "Sign out everywhere", run: () => signOut(p.name) },
-    { icon: "block", words: p.disabled ? "Unblock" : "Block", danger: !p.disabled, run: () => block(p.name) },
-    { icon: "close", words: "Remove", danger: true, run: () => remove(p.name) },
+    { icon: "next", words: "Sign out everywhere", run: forPerson(signOut, p.name) },
+    { icon: "block", words: p.disabled ? "Unblock" : "Block", danger: !p.disabled, run: forPerson(block, p.name) },
+    { icon: "close", words: "Remove", danger: true, run: forPerson(remove, p.name) },
   ]);
   return button("", { icon: "more", look: "plain", label: `Actions for ${p.title}`, press });
 }
 
 const total = el("p.quiet");
-const several = el("div.line", button("Remove people", { acts: true, press: removeSeveral }));
+const several = button("Remove people", { acts: true, press: removeSeveral });
+const assistants = button("Assistants", { acts: true, press: manageAssistants });
 const none = el("p.nothing");
 const search = el("input#filter", { type: "search", placeholder: "Filter by name", "aria-label": "Filter by name" });
 search.addEventListener("input", () => {
@@ -74,9 +78,9 @@ search.addEventListener("input", () => {
 });
 
 export function mount(main) {
-  const print = button("Sign-in cards", { icon: "print", acts: true, press: () => cards() });
+  const print = button("Sign-in cards", { icon: "print", acts: true, press: allCards });
   const add = button("Add people", { icon: "plus", look: "main", acts: true, press: addPeople });
-  main.replaceChildren(el("div.page", el("div.tools", search, total, el("span.grow"), print, add), el("div.card", rows, none), several));
+  main.replaceChildren(el("div.page", el("div.tools", search, total, el("span.grow"), print, add), el("div.card", rows, none), el("div.line", assistants, several)));
   draw();
 }
 

@@ -12,6 +12,7 @@ import { cannotStart, held, jobsOf, participants, pauseOf, personOf, runs, sente
 import { now, view } from "../store.js";
 import { cards } from "../verbs/cards.js";
 import { say } from "../verbs/class.js";
+import { forPerson } from "../verbs/do.js";
 import { push } from "../verbs/handouts.js";
 import { again, cancel, toFront } from "../verbs/jobs.js";
 import { block, boost, limits, lowerHand, pausePerson, workspace } from "../verbs/people.js";
@@ -128,9 +129,9 @@ function deeds({ name, disabled, paused, look }) {
     ["Send workflow", "send", () => push([name])],
     ["Prioritise", "front", () => boost(name)],
     ["Sign-in card", "qr", () => cards([name])],
-    ["Limits", "gauge", () => limits(name)],
+    ["Limits", "gauge", forPerson(limits, name)],
     [paused ? "Resume" : "Pause", paused ? "play" : "pause", () => pausePerson(name)],
-    [disabled ? "Unblock" : "Block", "block", () => block(name)],
+    [disabled ? "Unblock" : "Block", "block", forPerson(block, name)],
   ];
   return el("section", el("div.grid-deeds", all.map(([words, icon, press]) => button(words, { icon, press, acts: true }))));
 }

@@ -3,7 +3,8 @@ import { el, parts } from "../dom.js";
 import { button } from "../parts/button.js";
 import { toast } from "../parts/toast.js";
 import { now, view } from "../store.js";
-import { ask, can } from "../verbs/do.js";
+import { assistant } from "../tab.js";
+import { ask, instructorOnly } from "../verbs/do.js";
 import { browserZone, zoneLabel, zoneNote } from "../zone.js";
 
 const slot = el("span#zone");
@@ -12,7 +13,7 @@ document.getElementById("clock").after(slot);
 /** @type {(name: string) => Promise<object | null>} An empty name unsets the zone. */
 const saveZone = (name) => ask({ key: "time-zone", value: name }, "api/settings");
 
-export const useBrowserZone = can(async () => {
+export const useBrowserZone = instructorOnly(async () => {
   if (await saveZone(browserZone)) toast(`The workshop's time zone is now ${browserZone}.`, { undo: () => saveZone("") });
 });
 
@@ -26,6 +27,6 @@ const reminder = (note) => el("span.quiet", { title: `All times are in the works
 
 /** Draws the proposal or the reminder, if either applies. */
 export function drawZone() {
-  const unset = Boolean(view.head && !view.head.time_zone && !view.head.readonly && browserZone);
+  const unset = Boolean(view.head && !assistant && !view.head.time_zone && !view.head.readonly && browserZone);
   parts(slot, [["proposal", unset, proposal], ["reminder", zoneNote(now()) || null, reminder]]);
 }

@@ -1,0 +1,62 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+)
+
+func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
+	a := start(t, usual)
+	b := browser.NewBrowser(t)
+	instructor := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard", Browser: b})
+	instructor.WaitText("Live")
+	instructor.Click("^People$")
+	instructor.Click("^Assistants$")
+	instructor.Click("^Add an assistant$")
+	instructor.WaitText("Username (optional)")
+	instructor.Text(`document.querySelector("dialog[open] [name=title]").value = "Sam Rivera"`)
+	instructor.Click("^Add assistant$")
+	instructor.WaitText("Sign-in card for Sam Rivera")
+	password := instructor.Text(`document.querySelector("dialog[open] .card div > code").textContent`)
+	instructor.Text(`document.querySelector("dialog[open]").close(), ""`)
+	instructor.Click("^Assistants$")
+	instructor.WaitText("Sam Rivera")
+	keep(instructor, "assistant-list")
+
+	sam := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "sam", Password: password, FrontendLabel: "dashboard"})
+	sam.WaitText("Live")
+	sam.Reload()
+	sam.Click("^People$")
+	sam.Click("^Pause$")
+	sam.WaitText("Reason (shown to everyone)")
+	sam.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
+	sam.WaitText("Sam Rivera (assistant)")
+	sam.Text(`document.querySelector("[aria-label^='Actions for']").click(), ""`)
+	sam.WaitText("Sign-in card")
+	keep(sam, "assistant-people")
+	shown := sam.Text(`document.body.innerText`)
+	for _, hidden := range []string{"Machines", "Plan", "Add people", "Assistants", "Demo now", "Remove", "API token"} {
+		if strings.Contains(shown, hidden) {
+			t.Errorf("an assistant is offered %q", hidden)
+		}
+	}
+	sam.Screen(390, 844, false)
+	sam.Text(`document.querySelector(".menu")?.hidePopover(), location.hash = "class"`)
+	sam.WaitText("attention")
+	keep(sam, "assistant-phone")
+	if failures := sam.Failures(); len(failures) > 0 {
+		t.Errorf("the assistant's dashboard made requests that failed: %v", failures)
+	}
+
+	instructor.Screen(390, 844, false)
+	keep(instructor, "assistant-list-phone")
+	instructor.Text(`document.querySelector("[aria-label='Actions for Sam Rivera']").click(), ""`)
+	instructor.Click("^Remove$")
+	instructor.WaitText("Remove Sam Rivera?")
+	instructor.Text(`document.querySelector("dialog[open] [data-yes]").click(), ""`)
+	sam.WaitText("Password")
+}
