@@ -126,7 +126,11 @@ func TestDeskPagesNameOnlyCacheableFilesAndRealData(t *testing.T) {
 			t.Errorf("%s preloads no data", page)
 		}
 		for _, m := range data {
-			b.send("GET", strings.Replace("/user001/workshop/"+m[1], "workshop/../", "", 1), "").want(t, 200).json(t, &map[string]any{})
+			var shape any = &map[string]any{}
+			if m[1] == "templates" {
+				shape = &[]map[string]any{}
+			}
+			b.send("GET", strings.Replace("/user001/workshop/"+m[1], "workshop/../", "", 1), "").want(t, 200).json(t, shape)
 		}
 	}
 }
