@@ -56,7 +56,7 @@ export const reopenCourse = instructorOnly(async () => {
   if (await ask({}, "api/course/reopen")) toast("Course reopened. Participants can work again.");
 });
 
-/** @type {(value: string) => HTMLElement} */
+/** @type {(value: string) => HTMLInputElement} */
 const lastDayField = (value) => el("input", { name: "last_day", type: "date", value, min: isoDate(now()), required: true, autofocus: true });
 
 const noBackupWarning = () => !view.backups.length && el("div.trouble", { "data-tone": "hold" },

@@ -17,7 +17,7 @@ import { useBrowserZone } from "./zone.js";
 /** @typedef {{key: string, label: string, hint: string, done: boolean}} Step */
 
 const backupHelp = () => dialog({
-  title: "Set up backups",
+  title: "Set up backups", yes: null,
   body: [
     el("p", "Backups are set up on the server, because you need to store their recovery kit somewhere else."),
     el("ol.steps",
@@ -59,7 +59,7 @@ export function checklistProgress() {
 /** @type {(step: Step & {next: boolean}) => HTMLElement} */
 const row = ({ key, label, hint, done, next }) => el("li", { "data-step": key, "data-done": done },
   button(label, { look: next ? "main" : null, acts: key !== "backups", press: () => actions[key]() }),
-  el("span.quiet", hint), done && pill("Done", "go", { icon: "check" }));
+  el("span.quiet", hint), done && pill("Done", "go", /** @type {object} */ ({ icon: "check" })));
 
 const list = el("ol.checklist");
 
