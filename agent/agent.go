@@ -211,7 +211,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if !a.node.Alone {
 		a.stack.Run("identity", a.node.WatchDuplicates)
 	}
-	if err := a.startBackups(); err != nil {
+	if err := a.startBackups(source); err != nil {
 		return nil, err
 	}
 	if err := serverless.StartReporting(&a.cfg, a.stack, func() bool { f := a.roles.fleet.Load(); return f != nil && f.HasJob() }, a.operator.Wanted, a.operator.Woke); err != nil {

@@ -155,7 +155,7 @@ func (p place) Await(ctx context.Context, index uint64) error { return p.Machine
 func (p place) Newest(ctx context.Context) error { return p.CaughtUp(ctx) }
 
 // startBackups begins to keep backups if this node shall.
-func (a *Agent) startBackups() error {
+func (a *Agent) startBackups(source ui.Source) error {
 	if len(a.cfg.BackupTo) == 0 {
 		if a.cfg.Has(cluster.Backup) {
 			a.cfg.Logger.Warn("this machine stores copies of the workshop's files, but writes no backups until --backup-to is set")
@@ -169,7 +169,10 @@ func (a *Agent) startBackups() error {
 	a.backups.Store(b)
 	a.stack.Run("backups", b.Run)
 	core := a.node.Core
-	archiver := &courses.Archiver{Machine: core.Machine, Propose: core.Propose, Newest: core.CaughtUp, Backups: b, Blobs: core.Mirror, Logger: a.cfg.Logger.With("component", "courses")}
+	archiver := &courses.Archiver{
+		Machine: core.Machine, Propose: core.Propose, Newest: core.CaughtUp, Backups: b, Targets: func() []status.Backup { return source.View().Backups },
+		Blobs: core.Mirror, Logger: a.cfg.Logger.With("component", "courses"),
+	}
 	a.stack.Run("course archive", archiver.Run)
 	return nil
 }

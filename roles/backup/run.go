@@ -233,6 +233,16 @@ type running struct {
 	At    time.Time `json:"at"`
 }
 
+type busyError struct{ error }
+
+func (e busyError) Unwrap() error { return e.error }
+
+// Busy reports whether a backup didn't start because another machine was making one in the same target.
+func Busy(err error) bool {
+	_, ok := errors.AsType[busyError](err)
+	return ok
+}
+
 // alone keeps other machines from the place until it is released. The context ends
 // when the place was taken over.
 func (v *Vault) alone(ctx context.Context) (context.Context, func(), error) {
@@ -249,7 +259,7 @@ func (v *Vault) alone(ctx context.Context) (context.Context, func(), error) {
 			return nil, nil, rerr
 		}
 		if rerr == nil && json.Unmarshal(old, &other) == nil && time.Since(other.At) < runningFor && (other.Owner == "" || other.Owner != me.Owner) {
-			return nil, nil, cluster.Errorf(cluster.Conflict, "another machine is backing up to %s: wait for it to finish", v.Place())
+			return nil, nil, busyError{cluster.Errorf(cluster.Conflict, "another machine is backing up to %s: wait for it to finish", v.Place())}
 		}
 		if err = v.shelf.Remove(ctx, runningFile); err == nil {
 			err = v.shelf.Create(ctx, runningFile, raw)

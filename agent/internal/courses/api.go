@@ -3,6 +3,8 @@ package courses
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -11,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/ui"
@@ -154,8 +157,23 @@ func (a *API) Restore(ctx context.Context, in Restoring) (Info, error) {
 		if in.As == "" {
 			in.As = a.freeUsername(in)
 		}
+		if a.isTaken(in.As) {
+			return nil, cluster.Errorf(cluster.Conflict, "The username %s is in use. Choose another one.", in.As)
+		}
 		return &course.Restore{Course: in.Course, User: in.User, As: in.As}, config.CheckName(in.As, a.Instructor)
 	})
+}
+
+// isTaken ignores letter case, as signing in does. It includes the instructor's workspace, which has no
+// account until it is first opened.
+func (a *API) isTaken(u cluster.User) bool {
+	names := []cluster.User{a.Instructor, config.OwnName(a.Instructor)}
+	a.Machine.People(func(t *people.Table) {
+		for _, p := range t.People() {
+			names = append(names, p.Name)
+		}
+	})
+	return a.Machine.UsernameInUse(u) || slices.ContainsFunc(names, func(name cluster.User) bool { return strings.EqualFold(string(name), string(u)) })
 }
 
 // freeUsername never returns the participant's old username, even if it is unused: a server's
@@ -163,7 +181,7 @@ func (a *API) Restore(ctx context.Context, in Restoring) (Info, error) {
 func (a *API) freeUsername(in Restoring) cluster.User {
 	base := fmt.Sprintf("%.40s-course%d", in.User, in.Course)
 	name := cluster.User(base)
-	for n := 2; a.Machine.UsernameInUse(name); n++ {
+	for n := 2; a.isTaken(name); n++ {
 		name = cluster.User(fmt.Sprint(base, "-", n))
 	}
 	return name

@@ -2,6 +2,7 @@ package courses
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -24,6 +26,7 @@ type Archiver struct {
 	// Newest fails unless Machine has everything that was committed before the call.
 	Newest  func(context.Context) error
 	Backups *backups.Backups
+	Targets func() []status.Backup // of all the workshop's servers
 	Blobs   blob.Store
 	Logger  *slog.Logger
 }
@@ -72,6 +75,10 @@ func (a *Archiver) reported(as cluster.User, attempt func(context.Context) error
 		}
 		err := attempt(ctx)
 		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if backup.Busy(err) || errors.Is(err, errElsewhere) { // another server is probably doing the same task
+			a.Logger.Debug("leaving the archive to another server for now", "user", as, "err", err)
 			return err
 		}
 		a.Logger.Warn("could not archive the course or restore a participant; will retry", "user", as, "err", err)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -25,6 +26,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -288,6 +290,56 @@ func TestRestoreFromADamagedArchive(t *testing.T) {
 		t.Errorf("restoring over a removed user's files: %v", err)
 	}
 	w.must(w.api.Restore(w.ctx, Restoring{Course: 1, User: "ann"}))
+}
+
+// Servers that share a target all start archiving at the same moment.
+func TestWaitingForASharedTargetIsNotAFailure(t *testing.T) {
+	w := ended(t)
+	lock := filepath.Join(w.config.BackupTo[0].Folder(), "running.json")
+	w.check(os.WriteFile(lock, fmt.Appendf(nil, `{"owner":"n2","at":%q}`, time.Now().Add(time.Hour).Format(time.RFC3339)), 0o600))
+	if err := w.work(); cluster.CodeOf(err) != cluster.Conflict || !w.hasAccount("ann") || w.info().Problem != "" {
+		t.Fatalf("while another server backs up: %v, reported as %q", err, w.info().Problem)
+	}
+	w.check(os.Remove(lock))
+	if w.check(w.work()); w.hasAccount("ann") {
+		t.Error("the course wasn't archived once the target was free")
+	}
+}
+
+func TestOnlyTheServerWithTheArchiveReportsAFailedRestore(t *testing.T) {
+	w := ended(t)
+	w.check(w.work())
+	w.must(w.api.Restore(w.ctx, Restoring{Course: 1, User: "ann"}))
+	holder := status.Backup{Place: w.info().Archived[0].Place}
+
+	other, err := backup.ParseTarget("dir:"+t.TempDir(), nil)
+	w.check(err)
+	w.config.BackupTo = []backup.Target{other}
+	w.restart()
+	_, err = backups.Prepare(w.ctx, w.archiver.Backups, backups.Asked{})
+	w.check(err)
+	w.archiver.Targets = func() []status.Backup { return []status.Backup{holder} }
+	if err := w.work(); err == nil || w.info().Restores[0].Problem != "" {
+		t.Errorf("while the server with the archive is responding: %v, %+v", err, w.info().Restores)
+	}
+	holder.Offline = true
+	if err := w.work(); err == nil || !strings.Contains(w.info().Restores[0].Problem, holder.Place) {
+		t.Errorf("while it is offline: %v, %+v", err, w.info().Restores)
+	}
+}
+
+func TestRestoreNeverTakesSomeoneElsesUsername(t *testing.T) {
+	w := ended(t)
+	w.check(w.work())
+	w.do(&people.Put{Name: "Ann-Course1", Hash: "h"})
+	for _, as := range []cluster.User{"ann-course1", "instructor", "Admin"} {
+		if _, err := w.api.Restore(w.ctx, Restoring{Course: 1, User: "ann", As: as}); cluster.CodeOf(err) != cluster.Conflict {
+			t.Fatalf("restoring as %s: %v", as, err)
+		}
+	}
+	if r := w.must(w.api.Restore(w.ctx, Restoring{Course: 1, User: "ann"})).Restores; r[0].As != "ann-course1-2" {
+		t.Errorf("restored as %s", r[0].As)
+	}
 }
 
 func TestFailedTasksWaitLongerEachTimeUntilAskedAgain(t *testing.T) {

@@ -75,7 +75,7 @@ func (w *workshop) restart() {
 		Open: func(ctx context.Context, ref cluster.Ref) (blob.File, error) { return w.blobs.Open(ctx, ref) },
 	})
 	w.check(err)
-	w.archiver = &Archiver{Machine: w.machine, Propose: w.propose, Newest: w.log.Barrier, Backups: b, Blobs: w.blobs, Logger: quiet}
+	w.archiver = &Archiver{Machine: w.machine, Propose: w.propose, Newest: w.log.Barrier, Backups: b, Targets: b.States, Blobs: w.blobs, Logger: quiet}
 }
 
 // loseBlobs leaves the server without files, as its clean-up does once no row refers to them.

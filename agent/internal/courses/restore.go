@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
+	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -53,6 +55,9 @@ func (a *Archiver) readWork(ctx context.Context, r course.Restoration) (course.W
 		return course.Work{}, err
 	}
 	raw, err := a.Backups.Record(ctx, participant.Record, key)
+	if err != nil && a.keptElsewhere(archived.Place) {
+		return course.Work{}, errElsewhere
+	}
 	if cluster.CodeOf(err) == cluster.NotFound {
 		err = cluster.Errorf(cluster.NotFound, "the archive wasn't found. It was written to %s; check that this backup target is still in use", archived.Place)
 	}
@@ -64,6 +69,14 @@ func (a *Archiver) readWork(ctx context.Context, r course.Restoration) (course.W
 		return course.Work{}, cluster.Errorf(cluster.Conflict, "the archive was written by a newer version of ComfyuME")
 	}
 	return record.Work, nil
+}
+
+var errElsewhere = errors.New("the archive is in another server's backup target")
+
+// keptElsewhere reports whether a target isn't this server's, but belongs to one that is responding.
+func (a *Archiver) keptElsewhere(place string) bool {
+	usable := func(b status.Backup) bool { return b.Place == place && !b.Offline }
+	return !slices.ContainsFunc(a.Backups.States(), usable) && slices.ContainsFunc(a.Targets(), usable)
 }
 
 var errLost = errors.New("the archive's copy is missing or corrupt")
