@@ -39,9 +39,8 @@ func TestAssistantRunsTheClassAndNothingElse(t *testing.T) {
 	post(sam, "form", `{"form":"job-limit","fields":{"jobs":"2"}}`, 200)
 	post(sam, "remove", `{"user":"user001","files":true}`, 403)
 	post(sam, "plan", `{"verb":"renting/rent"}`, 403)
-	if answer := post(sam, "cards", `{"users":["admin"]}`, 200); strings.Contains(string(answer), "/s/") {
-		t.Errorf("a card for the instructor: %s", answer)
-	}
+	post(sam, "cards", `{"users":["admin"]}`, 403)
+	post(sam, "cards", `{"users":["user001"]}`, 403)
 	if got, _, _ := r.ask(http.MethodGet, r.site+"/api/users", sam, ""); got != 401 {
 		t.Errorf("the node site answers an assistant with %d", got)
 	}

@@ -32,6 +32,9 @@ var bounds = map[string][]string{
 	"Connected tabs and programs":                            {"roles/gateway/live.maxSockets"},
 	"Unsent messages per tab":                                {"roles/gateway/live.hardQueue"},
 	"Assistants":                                             {"cluster/people.MaxAssistants"},
+	"Class list":                                             {"agent/internal/classlist.MaxBytes", "agent/internal/classlist.maxLines", "agent/internal/classlist.maxColumns"},
+	"Excel class list":                                       {"agent/internal/classlist.maxPart", "agent/internal/classlist.maxTags"},
+	"People added at once":                                   {"agent/roster.most"},
 	"Request and image memory in total":                      {"roles/gateway/web.maxHeldAll", "roles/gateway/web.smallHeld"},
 	"ComfyUI settings":                                       {"cluster/files.MaxSettings", "cluster/files.MaxSettingsBytes"},
 	"Rate of settings changes":                               {"roles/gateway/quota.loggedAtOnce", "roles/gateway/quota.loggedASecond"},
@@ -174,7 +177,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirs = append(dirs, "cluster/takes", "cluster/people", "cluster/sharing", "roles/comfy/workflow")
+	dirs = append(dirs, "cluster/takes", "cluster/people", "cluster/sharing", "roles/comfy/workflow", "agent/internal/classlist", "agent/roster")
 	for _, file := range append(rooms, internal...) {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}

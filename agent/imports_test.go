@@ -66,7 +66,7 @@ func arrows() map[string][]string {
 		"cluster/jobs/line":     {},
 		"cluster/status":        {"cluster/operations", "cluster/catalogue", "cluster", "cluster/jobs"},
 		"cluster/state":         all(vocabulary, tables),
-		"cluster/policy":        {"cluster", "cluster/jobs", "cluster/people", "cluster/models"},
+		"cluster/policy":        {"cluster", "cluster/catalogue", "cluster/jobs", "cluster/people", "cluster/models"},
 		"cluster/policy/sim":    {"cluster", "cluster/jobs", "cluster/policy"},
 		"cluster/blob":          vocabulary,
 		"cluster/blob/blobtest": {"cluster", "cluster/blob"},
@@ -195,7 +195,7 @@ func arrows() map[string][]string {
 	m["cluster/jobs"] = all(vocabulary, []string{"cluster/jobs/line"})
 	m["cluster/takes"] = all(vocabulary, []string{"cluster/files", "cluster/jobs"}) // they are made of both
 	m["cluster/sharing"] = all(vocabulary, []string{"cluster/files", "cluster/people"})
-	m["cluster/course"] = all(vocabulary, []string{"cluster/catalogue", "cluster/files", "cluster/operations", "cluster/people", "cluster/takes"})
+	m["cluster/course"] = all(vocabulary, []string{"cluster/catalogue", "cluster/files", "cluster/operations", "cluster/people", "cluster/sharing", "cluster/takes"})
 	m["cluster/dailies"] = all(vocabulary, []string{"cluster/jobs"})
 	m["cluster/operations"] = m["cluster/dailies"]
 	return m

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/access"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -22,7 +21,7 @@ func (r *roles) open(dashboard http.Handler, h *life.Health) {
 
 // guarded limits what assistants can do on the dashboard.
 func (a *Agent) guarded(dashboard http.Handler) http.Handler {
-	g := &access.Guard{Dashboard: dashboard, Workspace: config.OwnName(cluster.User(a.cfg.AdminUsername))}
+	g := &access.Guard{Dashboard: dashboard}
 	if a.node.Core != nil {
 		g.Tables = a.node.Core.Machine
 	}

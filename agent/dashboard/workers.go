@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -61,7 +62,7 @@ func (v *Core) workers(all []reports.Heard) []status.Worker {
 				}
 			}
 			if load := t.Loaded(w.ID); load != "" {
-				w.Models = strings.Split(load, "\n")
+				w.Models = policy.ModelLabels(strings.Split(load, "\n"))
 			}
 			n, lost := t.Swaps(w.ID, hourAgo)
 			w.Swaps, w.Loading = n, int(lost/1000)

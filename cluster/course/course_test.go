@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
@@ -80,5 +81,27 @@ func TestPartsFitInALogEntryAndLoseNothing(t *testing.T) {
 		if !reflect.DeepEqual(joined, whole) {
 			t.Fatal("the parts don't add up to the whole")
 		}
+	}
+}
+
+func TestTheCommentsOfOneTakeAreSplitAcrossParts(t *testing.T) {
+	var all, joined []sharing.Comment
+	for i := range sharing.MaxCommentsPerTake {
+		all = append(all, sharing.Comment{ID: int64(i), Text: strings.Repeat("🎬", sharing.MaxCommentLength)})
+	}
+	parts, err := Work{Shares: []sharing.Share{{Comments: all}}}.Parts()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, part := range parts {
+		if raw, err := cluster.Marshal(part); err != nil || len(raw) > partBytes {
+			t.Fatalf("a part has %d bytes: %v", len(raw), err)
+		}
+		for _, share := range part.Shares {
+			joined = append(joined, share.Comments...)
+		}
+	}
+	if !reflect.DeepEqual(joined, all) {
+		t.Errorf("the parts have %d of %d comments", len(joined), len(all))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
@@ -29,6 +30,7 @@ type Work struct {
 	Files    []files.File      `cbor:"4,keyasint,omitempty"`
 	Takes    []takes.Take      `cbor:"5,keyasint,omitempty"`
 	Models   []catalogue.Model `cbor:"6,keyasint,omitempty"`
+	Shares   []sharing.Share   `cbor:"7,keyasint,omitempty"` // for their comments; see sharing.Table.Archive
 }
 
 // Refs lists the blobs that the work needs. The list can have duplicates.
@@ -111,7 +113,7 @@ func (w Work) Bytes() (n int64) {
 const partBytes = 192 << 10
 
 // Parts splits the work into pieces that each fit in a RestorePart. There is always at least one,
-// and files come before their takes.
+// and files come before their takes and comments.
 func (w Work) Parts() ([]Work, error) {
 	s := splitter{parts: []Work{{}}}
 	split(&s, w.Docs, func(part *Work) *[]files.Doc { return &part.Docs })
@@ -120,7 +122,22 @@ func (w Work) Parts() ([]Work, error) {
 	split(&s, w.Files, func(part *Work) *[]files.File { return &part.Files })
 	split(&s, w.Takes, func(part *Work) *[]takes.Take { return &part.Takes })
 	split(&s, w.Models, func(part *Work) *[]catalogue.Model { return &part.Models })
+	split(&s, chunkComments(w.Shares), func(part *Work) *[]sharing.Share { return &part.Shares })
 	return s.parts, s.err
+}
+
+// commentsPerRow keeps a row of the longest comments within partBytes.
+const commentsPerRow = 40
+
+// chunkComments repeats a share that has too many comments for one row.
+func chunkComments(shares []sharing.Share) (rows []sharing.Share) {
+	for _, share := range shares {
+		for comments := range slices.Chunk(share.Comments, commentsPerRow) {
+			share.Comments = comments
+			rows = append(rows, share)
+		}
+	}
+	return rows
 }
 
 type splitter struct {

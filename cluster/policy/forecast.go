@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/jobs"
 )
 
@@ -262,7 +263,7 @@ func (r *round) why(t jobs.Turn, j *jobs.Job, c jobs.Claim, wait int64) string {
 		text = fmt.Sprintf("%d jobs ahead. Starts in about %s.", ahead, roughly(wait))
 	}
 	if t.Load > 0 {
-		text += fmt.Sprintf(" %s will then need to load %s (about %s).", gpu, names(j.Models), roughly(t.Load))
+		text += fmt.Sprintf(" %s will then need to load %s (about %s).", gpu, names(ModelLabels(j.Models)), roughly(t.Load))
 	}
 	return text
 }
@@ -321,6 +322,22 @@ func (r *round) lacks(j *jobs.Job, all []jobs.Claim) string {
 	return r.lacksModel(j, all)
 }
 
+// ModelLabels returns a job's models as people read them: a qualified name becomes folder/name.
+func ModelLabels(models []string) []string {
+	labels := make([]string, len(models))
+	for i, name := range models {
+		labels[i] = modelLabel(name)
+	}
+	return labels
+}
+
+func modelLabel(name string) string {
+	if id, ok := catalogue.ParseQualified(name); ok {
+		return id.String()
+	}
+	return name
+}
+
 // LacksModel begins the reason of a job that waits for a model and nothing else.
 const LacksModel = "waiting for a GPU that has the model "
 
@@ -328,7 +345,7 @@ const LacksModel = "waiting for a GPU that has the model "
 func (r *round) lacksModel(j *jobs.Job, all []jobs.Claim) string {
 	for _, c := range all {
 		if m := r.view.unlisted(c, j.Models); m != "" {
-			return LacksModel + m + " (the machine that has it is offline)"
+			return LacksModel + modelLabel(m) + " (the machine that has it is offline)"
 		}
 	}
 	return "waiting for a GPU with the required nodes and models"

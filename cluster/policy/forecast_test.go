@@ -180,3 +180,19 @@ func TestForecastFollowsPick(t *testing.T) {
 		}
 	})
 }
+
+func TestReasonsShowAQualifiedModelAsAPath(t *testing.T) {
+	const model = "checkpoints//ltx.safetensors"
+	tab := queue(
+		ran(1, "a", "L", model, 1, 65_000), ran(2, "a", "L", model, 100_000, 40_000), ran(3, "a", "F", "flux", 200_000, 35_000),
+		with(waitingOf("ann", 7), formed("L", model)),
+	)
+	without := worker("a", "KSampler")
+	without.Models = map[string]bool{"flux": true}
+	for want, gpu := range map[string]jobs.Claim{"need to load ": worker("a", "KSampler"), policy.LacksModel: without} {
+		f := policy.Look(policy.View{Jobs: tab, Mode: policy.FIFO, Now: now, Busy: []jobs.Claim{gpu}, Listed: func(string) bool { return true }})
+		if want += "checkpoints/ltx.safetensors ("; !strings.Contains(f.Told[0].Reason, want) {
+			t.Errorf("the reason is %q, want it to contain %q", f.Told[0].Reason, want)
+		}
+	}
+}

@@ -29,8 +29,11 @@ type Comment struct {
 	To      Audience `cbor:"7,keyasint,omitzero"` // when it was written, so sharing more widely does not reveal it
 }
 
-// RemovableBy reports whether p may delete a comment that they can see.
-func (c *Comment) RemovableBy(p Person) bool { return p.Staff || p == c.Author }
+// MayRemove reports whether p may delete a comment that they can see. The owner can't delete what
+// staff wrote in the current course.
+func (s *Share) MayRemove(c *Comment, p Person) bool {
+	return p.Staff || p == c.Author || s.OwnedBy(p) && (!c.Author.Staff || c.Author.Archived)
+}
 
 // shows reports whether p, who can see the share, may read c.
 func (s *Share) shows(c *Comment, p Person) bool {
@@ -56,7 +59,7 @@ type AddComment struct {
 	Private bool   `cbor:"5,keyasint,omitempty"`
 }
 
-// RemoveComment deletes a comment. By is its author, or staff who can see it.
+// RemoveComment deletes a comment. By is someone whom Share.MayRemove allows.
 type RemoveComment struct {
 	Share   int64  `cbor:"1,keyasint"`
 	Comment int64  `cbor:"2,keyasint"`
@@ -130,8 +133,8 @@ func (c *RemoveComment) plan(t *Table, _ Env) (func() any, error) {
 	switch i := slices.IndexFunc(s.Comments, named); {
 	case i < 0 || !s.shows(&s.Comments[i], c.By):
 		return nil, cluster.Errorf(cluster.NotFound, "This comment has already been deleted.")
-	case !s.Comments[i].RemovableBy(c.By):
-		return nil, cluster.Errorf(cluster.Forbidden, "Only a comment's author or the instructor can delete it.")
+	case !s.MayRemove(&s.Comments[i], c.By):
+		return nil, cluster.Errorf(cluster.Forbidden, "You can delete only your own comments, and classmates' comments on your takes.")
 	}
 	return func() any { s.dropComments(named); return nil }, nil
 }

@@ -111,7 +111,7 @@ func TestWiderSharingDoesNotRevealEarlierComments(t *testing.T) {
 	f.sees(id, sharing.Staff("assistant"), "critique public private")
 }
 
-func TestOnlyAuthorsAndStaffDeleteComments(t *testing.T) {
+func TestOtherRecipientsCannotDeleteComments(t *testing.T) {
 	f := newFixture(t)
 	id := f.want("", f.put("a", class))
 	first, second, hidden := f.comment(id, bob, "1"), f.comment(id, bob, "2"), f.comment(id, instructor, "private")
@@ -124,6 +124,43 @@ func TestOnlyAuthorsAndStaffDeleteComments(t *testing.T) {
 	if got := before.Shares[0].Comments; got[0].Text != "1" || got[1].Text != "2" {
 		t.Errorf("an earlier snapshot changed: %+v", got)
 	}
+}
+
+func TestOwnerDeletesClassmatesCommentsButNotTheInstructors(t *testing.T) {
+	f := newFixture(t)
+	id := f.want("", f.put("a", class))
+	spam, critique := f.comment(id, bob, "spam"), f.comment(id, instructor, "critique")
+	f.want("", &sharing.RemoveComment{Share: id, Comment: spam, By: ann})
+	f.want(cluster.Forbidden, &sharing.RemoveComment{Share: id, Comment: critique, By: ann})
+	f.sees(id, ann, "critique")
+}
+
+func TestUnarchivedCommentsAreForTheOwnerOnly(t *testing.T) {
+	f := newFixture(t)
+	id := f.want("", f.put("a", class))
+	f.comment(id, bob, "classmate")
+	f.comment(id, ann, "reply")
+	critique := f.comment(id, instructor, "critique")
+	for range 2 { // a restored participant is archived again with the next course
+		archived := f.table.Archive(f.env)["ann"]
+		f.want("", &sharing.Clear{})
+		f.table.Unarchive("cat", archived, f.env) // who doesn't have the take
+		f.table.Unarchive("ann", archived, f.env)
+		f.table.Unarchive("ann", archived, f.env)
+	}
+	rows := f.table.Snapshot().Shares
+	if len(rows) != 1 || rows[0].Comments[0].Author != (sharing.Person{Name: "bob", Archived: true}) || rows[0].Comments[1].Author != ann {
+		t.Fatalf("unarchived: %+v", rows)
+	}
+	id = rows[0].ID
+	f.sees(id, bob, "-")
+	f.sees(id, instructor, "-")
+	f.want("", f.put("a", class))
+	f.sees(id, bob, "")
+	f.sees(id, instructor, "")
+	f.want("", &sharing.Clear{User: "bob"})
+	f.sees(id, ann, "classmate reply critique")
+	f.want("", &sharing.RemoveComment{Share: id, Comment: critique, By: ann})
 }
 
 func TestEveryWayOfWithdrawing(t *testing.T) {

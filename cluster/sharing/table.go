@@ -3,6 +3,7 @@
 //
 //	table.go     the table and its readers    shares.go  sharing, withdrawing and the playlist
 //	comments.go  comments                     follow.go  reacting to deleted files and removed people
+//	archive.go   keeping comments in a course's archive
 package sharing
 
 import (
@@ -29,6 +30,10 @@ const (
 type Person struct {
 	Name  string `cbor:"1,keyasint"`
 	Staff bool   `cbor:"2,keyasint,omitempty"`
+
+	// Archived marks the author of a comment from an archived course, who equals no current user.
+	// A participant's Name is then their display name at the time.
+	Archived bool `cbor:"3,keyasint,omitempty"`
 }
 
 // Participant returns the person who is signed in as u.

@@ -55,6 +55,9 @@ func (m *Machine) courseRecords() (records []course.Record, fingerprint string) 
 			work.Models = append(work.Models, model)
 		}
 	}
+	for owner, shares := range m.sharing.Archive(sharing.Env{Files: m.files, People: m.people}) {
+		of(owner).Work.Shares = shares
+	}
 	accounts := m.people.Snapshot()
 	for _, p := range accounts.Rows {
 		of(p.Name).Title = p.Title

@@ -279,6 +279,12 @@ func history(level uint32) (all []cluster.Command) {
 	}
 	do(assistant("sam", false), assistant("sam", true), assistant("sam", false), assistant("ann", true), assistant("uma", true), &people.Put{Name: "uma", Hash: "h"})
 	do(&course.Restore{Course: 1, User: "ann", As: "uma"}, &people.RemoveAssistant{Name: "sam"}, &people.RemoveAssistant{Name: "sam"})
+
+	// A participant is restored with the comments on their take, and deletes a classmate's.
+	do(&course.Restore{Course: 1, User: "ann", As: "ann2"})
+	work.Shares = []sharing.Share{{File: clip, Comments: []sharing.Comment{{ID: 2, Text: "Mine"}, {ID: 3, Author: sharing.Person{Name: "Bob", Archived: true}, Text: "Nice"}}}}
+	do(&course.RestorePart{As: "ann2", At: int64(len(all)+1) * 1000, Work: work, Last: true}) // each step takes a second
+	do(&sharing.RemoveComment{Share: 5, Comment: 3, By: sharing.Participant("ann2")})
 	return all
 }
 

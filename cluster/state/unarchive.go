@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
@@ -69,6 +70,11 @@ func (m *Machine) restorePart(c *course.RestorePart, ch *cluster.Change) {
 		t := m.takes.Snapshot()
 		t.Homes = slices.Insert(t.Homes, 0, takes.Home{User: c.As, Takes: restored})
 		m.takes = takes.Restore(t)
+	}
+
+	if len(c.Work.Shares) > 0 {
+		m.sharing.Unarchive(c.As, c.Work.Shares, sharing.Env{Files: m.files})
+		ch.Tables["sharing"] = m.index
 	}
 
 	models := m.catalogue.Snapshot()

@@ -23,7 +23,6 @@ import (
 type Guard struct {
 	Dashboard http.Handler // from ui.Handler
 	Tables    *state.Machine
-	Workspace cluster.User // the account of the instructor's own ComfyUI
 }
 
 // rule returns nil if an assistant may make a request.

@@ -21,12 +21,12 @@ func request(line string) *http.Request {
 }
 
 func TestWhatAssistantsMayDo(t *testing.T) {
-	guard := &access.Guard{Workspace: "instructor", Tables: state.New(slog.New(slog.DiscardHandler))}
+	guard := &access.Guard{Tables: state.New(slog.New(slog.DiscardHandler))}
 	for want, lines := range map[cluster.Code][]string{
 		"": {
 			"GET /", "GET /js/app.js", "HEAD /api/status", "GET /api/form?form=job-limit", `POST /api/form {"form":"wind-down"}`,
 			`POST /api/do {"verb":"pause"}`, `POST /api/do {"verb":"resume","scope":"user/ann"}`, `POST /api/do {"verb":"retry"}`,
-			`POST /api/cards {"users":["ann"]}`, "POST /api/handout", "POST /api/look",
+			"POST /api/handout", "POST /api/look",
 		},
 		cluster.Forbidden: {
 			"GET /api/new", "DELETE /api/status", "POST /", "POST /api/do/", "POST //api/remove", `POST /api/do {"verb":"new"}`, `POST /api/form {"form":"new"}`,
@@ -39,7 +39,7 @@ func TestWhatAssistantsMayDo(t *testing.T) {
 			`POST /api/shares/comments/remove {"share":"1","comment":"2"}`,
 			// Gaining rights.
 			"POST /api/link", "POST /api/token", "POST /api/node/invite", "POST /api/assistants/reset", `POST /api/do {"verb":"allow-pack"}`,
-			`POST /api/do {"verb":"looks","mode":"told"}`, `POST /api/cards {"users":["Instructor"]}`,
+			`POST /api/do {"verb":"looks","mode":"told"}`, `POST /api/cards {"users":["Instructor"]}`, `POST /api/cards {"users":["ann"]}`,
 			`POST /api/cards {"users":["ann"],"keep":true}`, `POST /api/cards {"users":["ann","bob"]}`,
 		},
 		cluster.Invalid: {"POST /api/do", `POST /api/do {"verb":1}`},

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/agent/internal/forms"
-	"github.com/ahelme/comfyume/agent/roster"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/sharing"
@@ -17,7 +16,7 @@ import (
 var (
 	accounts  = instructorOnly("add, rename, block, sign out or remove people")
 	staff     = instructorOnly("manage assistants")
-	passes    = instructorOnly("create sign-in links or API tokens")
+	passes    = instructorOnly("create sign-in cards, sign-in links or API tokens") // their holder can delete the participant's work
 	limits    = instructorOnly("change limits")
 	settings  = instructorOnly("view or change the workshop settings")
 	machines  = instructorOnly("manage machines or GPUs") // a GPU that is out of service may be replaced by a rented one
@@ -59,7 +58,7 @@ var routes = map[string]rule{
 	"POST /api/shares/withdraw":        allowed, // the take and its comments stay with their owner
 	"POST /api/projector":              allowed,
 
-	"POST /api/cards":             byBody(replacementCard),
+	"POST /api/cards":             passes,
 	"POST /api/link":              passes,
 	"POST /api/token":             passes,
 	"POST /api/people":            accounts,
@@ -157,20 +156,6 @@ func classOrPerson(g *Guard, r *http.Request, a status.Action) error {
 		return nil
 	}
 	return machines(g, r)
-}
-
-// replacementCard allows replacing a lost card. Whoever holds a card can sign in as its owner, so the
-// password must change too: the participant is signed out and can't miss that it happened.
-func replacementCard(g *Guard, _ *http.Request, w roster.Wish) error {
-	switch {
-	case len(w.Users) != 1:
-		return refusal("create cards for several people at once")
-	case w.Keep:
-		return refusal("create a card without resetting the password")
-	case strings.EqualFold(string(w.Users[0]), string(g.Workspace)):
-		return refusal("sign in to the instructor's ComfyUI")
-	}
-	return nil
 }
 
 type commentRequest struct {

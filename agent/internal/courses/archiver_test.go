@@ -28,6 +28,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
+	"github.com/ahelme/comfyume/roles/gateway/shared"
 )
 
 func TestTwoCoursesInARow(t *testing.T) {
@@ -137,6 +138,17 @@ func TestTwoCoursesInARow(t *testing.T) {
 	} {
 		if got := w.read(ref); got != "FIRST-ann "+kind {
 			t.Errorf("the restored %s is %q", kind, got)
+		}
+	}
+	w.do(&people.Put{Name: bob, Hash: "new"}, &people.Call{Name: bob, Title: "Someone else"})
+	store := shared.NewStore(w.machine, w.blobs, nil)
+	exported := store.MarkersByTake(w.ctx, "user001-course1")["t"].Comments
+	if len(exported) != 1 || exported[0].Text != "FIRST" || exported[0].AuthorName != "Person "+bob || !exported[0].Removable {
+		t.Errorf("the restored comments are %+v", exported)
+	}
+	for _, viewer := range []sharing.Person{sharing.Participant(ann), sharing.Participant(bob), sharing.Staff("admin")} {
+		if views := store.Views(viewer); len(views) > 0 {
+			t.Errorf("%s sees a restored take: %+v", viewer.Name, views)
 		}
 	}
 	if tables := w.snapshot(); bytes.Contains(tables, []byte("FIRST-bob")) || bytes.Contains(tables, []byte("SECOND")) {

@@ -36,10 +36,10 @@ func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
 	sam.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
 	sam.WaitText("Sam Rivera (assistant)")
 	sam.Text(`document.querySelector("[aria-label^='Actions for']").click(), ""`)
-	sam.WaitText("Sign-in card")
+	wait(sam, ".menu:popover-open")
 	keep(sam, "assistant-people")
 	shown := sam.Text(`document.body.innerText`)
-	for _, hidden := range []string{"Machines", "Plan", "Add people", "Assistants", "Demo now", "Remove", "API token"} {
+	for _, hidden := range []string{"Machines", "Plan", "Add people", "Assistants", "Demo now", "Remove", "API token", "Sign-in card"} {
 		if strings.Contains(shown, hidden) {
 			t.Errorf("an assistant is offered %q", hidden)
 		}

@@ -57,6 +57,12 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	admin.Text(fmt.Sprintf(`document.querySelector("dialog input").value = %q`, sydney))
 	admin.Click("^Start$")
 	admin.WaitText("Only jobs that can finish by " + sydney + " will start.")
+	admin.Screen(390, 844, false)
+	keep(admin, "zone-1-wind-down-phone")
+	if admin.Text(`[...document.querySelectorAll(".bar h1")].map((h) => h.scrollWidth <= h.clientWidth).join()`) != "true" {
+		t.Error("on a phone, the heading runs into the search button")
+	}
+	admin.Screen(1440, 900, false)
 
 	desk := open("/user001/workshop/desk", "user001", a.Client("user001").Pass, "Australia/Sydney")
 	desk.WaitText("The class ends at " + clockIn("UTC", end) + " UTC.") // no zone is set yet

@@ -37,17 +37,17 @@ type NewComment struct {
 	Private bool    `json:"private"`
 }
 
-func (s *Store) comment(c *sharing.Comment, viewer sharing.Person) Comment {
+func (s *Store) comment(e *entry, c *sharing.Comment) Comment {
 	return Comment{
 		ID: formatID(c.ID), AuthorName: s.name(c.Author), Staff: c.Author.Staff, Millis: c.Millis, Text: c.Text, Created: c.At,
-		Private: c.Private, Mine: c.Author == viewer, Removable: c.RemovableBy(viewer),
+		Private: c.Private, Mine: c.Author == e.viewer, Removable: e.MayRemove(c, e.viewer),
 	}
 }
 
 func (s *Store) comments(e *entry) []Comment {
 	out := make([]Comment, len(e.Comments))
 	for i := range e.Comments {
-		out[i] = s.comment(&e.Comments[i], e.viewer)
+		out[i] = s.comment(e, &e.Comments[i])
 	}
 	slices.SortStableFunc(out, func(a, b Comment) int { return cmp.Compare(a.Millis, b.Millis) })
 	return out

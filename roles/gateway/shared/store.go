@@ -180,19 +180,22 @@ func (s *Store) view(e *entry) View {
 		unread := e.Unread()
 		v.Mine, v.Take, v.To.People, v.Unread = true, e.Take, e.To.People, len(unread)
 		if len(unread) > 0 {
-			latest := s.comment(&unread[len(unread)-1], e.viewer)
+			latest := s.comment(e, &unread[len(unread)-1])
 			v.Latest = &latest
 		}
 	}
 	return v
 }
 
-// name returns a person's current display name.
+// name returns a person's display name.
 func (s *Store) name(p sharing.Person) string {
 	if p.Staff {
 		name := s.staffName(p.Name)
 		first, size := utf8.DecodeRuneInString(name)
 		return string(unicode.ToUpper(first)) + name[size:]
+	}
+	if p.Archived {
+		return p.Name
 	}
 	var person people.Person
 	s.tables.People(func(t *people.Table) { person, _ = t.Person(cluster.User(p.Name)) })

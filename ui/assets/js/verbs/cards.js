@@ -5,9 +5,8 @@ import { copyable, dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { qrPicture } from "../qr.js";
 import { view } from "../store.js";
-import { assistant } from "../tab.js";
 import { count, day, clock } from "../words.js";
-import { ask, call, can, instructorOnly } from "./do.js";
+import { ask, call, instructorOnly } from "./do.js";
 
 const bare = (url) => url.replace(/^https?:\/\//, "");
 const site = (url) => `${new URL(url).host}/`;
@@ -43,7 +42,7 @@ export function showCards(all) {
 }
 
 /** cards makes new passwords for some, or for everybody, after a question: the old ones end. */
-export const cards = can((names) => {
+export const cards = instructorOnly((names) => {
   const users = names ?? view.people.filter((p) => !p.disabled).map((p) => p.name);
   const whose = users.length === 1 ? call(users[0]) : count(users.length, "person", "people");
   dialog({
@@ -51,12 +50,13 @@ export const cards = can((names) => {
     body: el("p", users.length === 1
       ? `If you reset the password, ${whose} will be signed out, and their current password and card will stop working.`
       : "If you reset the passwords, these people will be signed out, and their current passwords and cards will stop working."),
-    also: assistant ? [] : [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
+    also: [button(users.length === 1 ? "Keep password" : "Keep passwords", { press: (e) => (e.target.closest("dialog").close(), make(users, true)) })],
     do: () => void make(users, false),
   });
 });
 
 export const allCards = instructorOnly(() => cards());
+export const cardFor = instructorOnly((name) => cards([name]));
 
 async function make(users, keep) {
   const answer = await ask({ users, keep }, "api/cards");

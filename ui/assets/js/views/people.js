@@ -8,9 +8,8 @@ import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { statusOf } from "../status.js";
 import { now, view } from "../store.js";
-import { assistant } from "../tab.js";
 import { manageAssistants } from "../verbs/assistants.js";
-import { allCards, cards, link, token } from "../verbs/cards.js";
+import { allCards, cardFor, link, token } from "../verbs/cards.js";
 import { say } from "../verbs/class.js";
 import { forPerson } from "../verbs/do.js";
 import { addPeople } from "../verbs/add-people.js";
@@ -54,7 +53,7 @@ function files(p) {
 function more(p) {
   const press = (e) => menu(e.currentTarget, [
     { icon: "say", words: "Message", run: () => say([p.name]) },
-    { icon: "qr", words: "Sign-in card", hint: assistant ? "Reset the password and create a new card." : "Create a new card, with the option to reset the password.", run: () => cards([p.name]) },
+    { icon: "qr", words: "Sign-in card", hint: "Create a new card, with the option to reset the password.", run: forPerson(cardFor, p.name) },
     { icon: "link", words: "Sign-in link", hint: "Create a one-time link without changing the password.", run: forPerson(link, p.name) },
     { icon: "link", words: "API token", run: forPerson(token, p.name) },
     { icon: "gauge", words: "Limits", run: forPerson(limits, p.name) },

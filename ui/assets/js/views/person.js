@@ -10,7 +10,7 @@ import { until } from "../parts/until.js";
 import { hasPicture, picture, placeholderOf } from "../pictures.js";
 import { cannotStart, held, jobsOf, participants, pauseOf, personOf, runs, sentence, shortName, statusOf, titleOf, waits } from "../status.js";
 import { now, view } from "../store.js";
-import { cards } from "../verbs/cards.js";
+import { cardFor } from "../verbs/cards.js";
 import { say } from "../verbs/class.js";
 import { forPerson } from "../verbs/do.js";
 import { push } from "../verbs/handouts.js";
@@ -128,7 +128,7 @@ function deeds({ name, disabled, paused, look }) {
     [look ? "View workspace" : "Ask to view", "eye", () => workspace(name)],
     ["Send workflow", "send", () => push([name])],
     ["Prioritise", "front", () => boost(name)],
-    ["Sign-in card", "qr", () => cards([name])],
+    ["Sign-in card", "qr", forPerson(cardFor, name)],
     ["Limits", "gauge", forPerson(limits, name)],
     [paused ? "Resume" : "Pause", paused ? "play" : "pause", () => pausePerson(name)],
     [disabled ? "Unblock" : "Block", "block", forPerson(block, name)],
