@@ -103,7 +103,7 @@ func Settings() []Setting {
 		{Name: "web-names", Shape: List, Group: groupDoor, Help: "Additional host names this machine accepts, e.g. studio.lan. The machine's own host name and IP addresses, --domain and the names in the certificate are always accepted. All other names are rejected."},
 		{Name: "tls-cert", Env: "SSL_CERT_PATH", Shape: Path, Group: groupDoor, Help: "PEM file with the TLS certificate and its chain. The certificate and key are reloaded when they change. Without a certificate, the gateway serves plain HTTP."},
 		{Name: "tls-key", Env: "SSL_KEY_PATH", Shape: Path, Group: groupDoor, Help: "PEM file with the certificate's private key."},
-		{Name: "disable-bbr", Shape: Switch, Default: "false", Group: groupDoor, Help: "Use the system's TCP congestion control instead of BBR (Linux only). Images and video load more slowly far from the server."},
+		{Name: "disable-bbr", Shape: Switch, Default: "false", Group: groupDoor, Help: "Don't switch to BBR congestion control for video (Linux only). Video starts more slowly far from the server."},
 		{Name: "disable-http2", Shape: Switch, Default: "false", Group: groupDoor, Help: "Serve only HTTP/1.1 over TLS. Pages load more slowly; use it if a firewall or client has trouble with HTTP/2."},
 		{Name: "redirect-listen", Shape: Text, Group: groupDoor, Help: "Address that redirects HTTP requests to HTTPS, or off to disable redirects. Default: " + DefaultRedirect + " if there is a certificate and the gateway listens on port 443."},
 		{Name: "max-queue-depth", Shape: Number, Default: "2000", Group: groupDoor, Help: "Maximum number of waiting jobs; further jobs are rejected. 0 means no limit."},

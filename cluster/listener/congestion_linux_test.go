@@ -26,7 +26,7 @@ func ownAddress(t *testing.T) string {
 	return ""
 }
 
-// acceptedWith returns the congestion control of a connection accepted at host, where the default is Reno, and the log.
+// acceptedWith accepts a connection at host, where the default is Reno. It returns the algorithm after UseBBR, and the log.
 func acceptedWith(t *testing.T, host string, bbr bool) (algorithm, logged string) {
 	must := func(err error) {
 		t.Helper()
@@ -49,13 +49,18 @@ func acceptedWith(t *testing.T, host string, bbr bool) (algorithm, logged string
 	server, err := l.Accept()
 	must(err)
 	defer func() { must(server.Close()) }()
-	raw, err := server.(*listener.Conn).Conn.(*net.TCPConn).SyscallConn()
+	raw, err := listener.Of(server).Conn.(*net.TCPConn).SyscallConn()
 	must(err)
-	must(raw.Control(func(fd uintptr) {
-		algorithm, err = unix.GetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION)
-	}))
-	must(err)
-	return algorithm, log.String()
+	current := func() (name string) {
+		must(raw.Control(func(fd uintptr) { name, err = unix.GetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION) }))
+		must(err)
+		return name
+	}
+	if got := current(); got != "reno" {
+		t.Errorf("a new connection uses %s, want the default", got)
+	}
+	listener.Of(server).UseBBR()
+	return current(), log.String()
 }
 
 func TestBBRIsForOtherMachines(t *testing.T) {

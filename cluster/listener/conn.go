@@ -16,6 +16,9 @@ type Conn struct {
 	within time.Duration // see Config
 	own    atomic.Bool   // whoever serves it sets deadlines
 
+	enableBBR func(net.Conn) // nil if the listener doesn't allow it
+	usesBBR   atomic.Bool
+
 	// Under the crowd's lock.
 	rank     rank
 	at       int // in the list of its rank

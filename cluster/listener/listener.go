@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -31,7 +32,7 @@ type Config struct {
 	// Within is how long whoever asked may take for each piece of the answer, unless
 	// who serves them sets deadlines; 0 = for ever.
 	Within time.Duration
-	// BBR selects BBR congestion control for connections from other machines, where the kernel has it.
+	// BBR allows Conn.UseBBR.
 	BBR bool
 }
 
@@ -51,11 +52,11 @@ type Listener struct {
 	over  sync.Once
 	crowd crowd
 
+	reportedBBR atomic.Bool // the log says that BBR is unavailable
+
 	// Of Accept alone.
 	wait Patience
 	told time.Time // when the log last heard that there was no room
-
-	reportedBBR bool // the log says that BBR is unavailable
 }
 
 // New wraps a listener.
@@ -100,11 +101,11 @@ func (l *Listener) admit(c net.Conn) *Conn {
 		if raw, err := t.SyscallConn(); err == nil {
 			_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent) }) //nolint:gosec // a descriptor; without it more waits
 		}
-		if l.cfg.BBR {
-			l.useBBR(t)
-		}
 	}
 	k := &Conn{Conn: c, crowd: &l.crowd, within: l.cfg.Within, from: addressOf(c.RemoteAddr())}
+	if l.cfg.BBR {
+		k.enableBBR = l.enableBBR
+	}
 	out, ok := l.crowd.enter(k)
 	if out != nil {
 		out.end()

@@ -17,6 +17,9 @@ func asked(ctx *fasthttp.RequestCtx, user cluster.User) {
 	known := user != ""
 	if c := listener.Of(ctx.Conn()); c != nil {
 		c.Asked(known)
+		if len(ctx.Request.Header.Peek(fasthttp.HeaderRange)) > 0 { // as from every video player
+			c.UseBBR()
+		}
 	}
 	if known {
 		h2.SignedIn(ctx, user)

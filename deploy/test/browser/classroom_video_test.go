@@ -68,7 +68,7 @@ func (s *site) saveVideo(b *testing.B, video []byte) (path string, size int) {
 }
 
 // video measures the first frame on a connection that has carried only a small page, and on one that has carried the
-// video before, as a participant's has after the canvas or an earlier result. Both have been idle since.
+// video before, as a participant's has after an earlier result. Both have been idle since.
 func (c *classroom) video(b *testing.B) {
 	source, paths, size := footage(b), map[*site]string{}, 0
 	for _, s := range c.sites() {
@@ -79,7 +79,7 @@ func (c *classroom) video(b *testing.B) {
 		address := func(s *site) string { return fmt.Sprintf(`%q + Math.random()`, s.prefix+"/api"+paths[s]+"&rand=") }
 		prepare := func(l *laptop) {
 			if connection == "used" {
-				l.Text(`fetch(` + address(l.site) + `).then((response) => response.blob()).then(() => "")`)
+				l.Text(`fetch(` + address(l.site) + `, { headers: { Range: "bytes=0-" } }).then((response) => response.blob()).then(() => "")`)
 			}
 			time.Sleep(pause)
 		}
