@@ -36,7 +36,7 @@ func examples() []example {
 		{"Send an announcement to everyone", `class announce "Screening starts in 10 minutes"`},
 		{"Hand out a workflow", `class handout shot.json --note="Try a new seed"`},
 		{"Schedule overnight renders", "class overnight --from=19:00 --until=07:00 --budget=4h"},
-		{"Name the course and set its dates", `course set --title="AI Filmmaking" --start=2027-01-18 --end=2027-02-05`},
+		{"Name the course and set its last day", `course set --title="AI Filmmaking" --end=2027-02-05`},
 		{"End the course, with download access until 1 March", "course end 2027-03-01"},
 		{"List the participants of the first archived course", "course ls 1"},
 		{"Restore one of them", "course restore 1 user007"},

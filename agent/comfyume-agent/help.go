@@ -31,7 +31,7 @@ func tasks() []task {
 	return []task{
 		{"Run a class", []summary{
 			{"class", "Announcements and handouts"},
-			{"course", "Name, end and archive a course"},
+			{"course", "Name, end, archive a course"},
 			{"queue", "View, pause or limit jobs"},
 			{"job", "Cancel, retry or move jobs"},
 			{"submit", "Queue a workflow file"},
@@ -85,7 +85,7 @@ func overview() string {
 		lines[i] = strings.TrimRight(fmt.Sprintf("%-41s%s", lines[i], line), " ")
 	}
 	return "ComfyuME runs a multi-user ComfyUI workshop. Try it: " + program + " --dev\n" +
-		"Usage: " + program + " <command> [--json] [--state-dir=DIR] [flags]\n\n" +
+		"Usage: " + program + " <command> [--json] [--state-dir=DIR] [flags]\n" +
 		strings.Join(lines, "\n") + "\n" +
 		"Add --help to any command for examples. 'run --help' lists all settings.\n" +
 		"Exit codes: " + exitCodes + ".\n"
