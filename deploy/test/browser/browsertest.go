@@ -44,6 +44,9 @@ type Options struct {
 	Browser       *Browser  // nil: a fresh one that ends with the test
 	TimeZone      string    // the tab's IANA time zone; empty uses the machine's
 	Recorder      *Recorder // optional: records the timing of the tab's requests
+	// ReducedMotion is for tabs that load ComfyUI. Its loading screen is animated otherwise, and
+	// drawing that without a GPU takes CPU time from the load.
+	ReducedMotion bool
 }
 
 // Page is one browser tab on one frontend. It is for one goroutine, except that Failures and the other readings may be
@@ -154,6 +157,12 @@ func Open(t testing.TB, o Options) *Page {
 	if o.TimeZone != "" {
 		if _, err := chromedp.Call(p.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: o.TimeZone}); err != nil {
 			t.Fatalf("set the time zone %s: %v", o.TimeZone, err)
+		}
+	}
+	if o.ReducedMotion {
+		reduced := []*emulation.MediaFeature{{Name: "prefers-reduced-motion", Value: "reduce"}}
+		if _, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: reduced}); err != nil {
+			t.Fatalf("ask for reduced motion: %v", err)
 		}
 	}
 	go p.leave(chromedp.Events(p.ctx, page.JavascriptDialogOpening))

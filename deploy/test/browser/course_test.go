@@ -61,7 +61,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	desk := browser.Open(t, browser.Options{URL: a.URL + "/login", FrontendLabel: usual})
 	desk.WaitText("AI Filmmaking, Summer 2027")
 	show(desk, "5-signin")
-	desk = browser.Open(t, browser.Options{URL: a.URL + "/user001/", User: "user001", Password: ann.Pass, FrontendLabel: usual})
+	desk = browser.Open(t, browser.Options{URL: a.URL + "/user001/", User: "user001", Password: ann.Pass, FrontendLabel: usual, ReducedMotion: true})
 	desk.WaitText("AI Filmmaking, Summer 2027 has ended.")
 	desk.WaitText("Latest takes")
 	show(desk, "6-desk")

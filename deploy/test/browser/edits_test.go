@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -128,14 +127,8 @@ func startWithRenting(t *testing.T) *e2e.Agent {
 	t.Helper()
 	browser.Require(t)
 	account := rented.NewAccount(t, "--comfyui-url=sketch")
-	unpacked.Lock()
-	defer unpacked.Unlock()
-	state := t.TempDir()
-	if err := os.Symlink(unpacked.dir, filepath.Join(state, "frontend")); err != nil {
-		t.Fatal(err)
-	}
 	return e2e.Start(t, e2e.Options{
-		StateDir: state, Roles: "queue,gateway,gpu", Hall: e2e.Hall(t), Name: "mello", Env: account.Env,
+		Roles: "queue,gateway,gpu", Hall: e2e.Hall(t), Name: "mello", Env: account.Env,
 		Args: []string{"--comfyui-url=sketch", "--frontend-version", usual},
 	})
 }

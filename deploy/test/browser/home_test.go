@@ -70,7 +70,7 @@ func TestWorkOpensAtHome(t *testing.T) {
 		t.Fatalf("%d, %v: %.200s", code, err, raw)
 	}
 	takes := unpack(t, raw, folder)
-	at := browser.Open(t, browser.Options{URL: home, FrontendLabel: "at home"})
+	at := browser.Open(t, browser.Options{URL: home, FrontendLabel: "at home", ReducedMotion: true})
 	at.WaitAppReady()
 	at.CloseDialogs()
 	own, seen := &e2e.Client{Base: home}, map[string]bool{}

@@ -59,7 +59,7 @@ func TestTemplateTitlesAndThumbnails(t *testing.T) {
 	board.WaitText("Colour <fields>")
 	keepBoth(board, "templates-dashboard", ".template")
 
-	p := browser.Open(t, browser.Options{URL: a.URL + "/health", FrontendLabel: version + " phone"})
+	p := browser.Open(t, browser.Options{URL: a.URL + "/health", FrontendLabel: version + " phone", ReducedMotion: true})
 	p.AsPhone()
 	p.Goto(link(t, a, "user001"))
 	keepBoth(p, "signin", "form")

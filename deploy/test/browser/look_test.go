@@ -46,7 +46,7 @@ func TestTheInstructorLooks(t *testing.T) {
 	var before map[string]any
 	ann.JSON(t, "GET", "/api/settings", nil, &before)
 
-	p := browser.Open(t, browser.Options{URL: look.URL, FrontendLabel: "look", Browser: b})
+	p := browser.Open(t, browser.Options{URL: look.URL, FrontendLabel: "look", Browser: b, ReducedMotion: true})
 	p.WaitAppReady()
 	shows := func(title string) func() bool {
 		return func() bool { all := p.Nodes(); return len(all) > 0 && all[0].Title == title }

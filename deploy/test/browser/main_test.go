@@ -28,7 +28,8 @@ func versions() []string {
 	return frontends
 }
 
-// unpacked is one folder in which the agents of these tests unpack frontends: each takes seconds of a CPU.
+// unpacked is one folder in which the agents of these tests unpack the other frontends: each takes
+// seconds of a CPU. e2e.Start shares the usual one.
 var unpacked struct {
 	sync.Mutex
 	dir string
@@ -43,6 +44,7 @@ func TestMain(m *testing.M) {
 	unpacked.dir = dir
 	code := m.Run()
 	browser.Finish()
+	e2e.Clean()
 	_ = os.RemoveAll(dir)
 	os.Exit(code)
 }
@@ -51,13 +53,17 @@ func TestMain(m *testing.M) {
 func start(t *testing.T, version string, args ...string) *e2e.Agent {
 	t.Helper()
 	browser.Require(t)
+	args = append([]string{"--frontend-version", version}, args...)
+	if version == usual {
+		return e2e.Start(t, e2e.Options{Args: args})
+	}
 	unpacked.Lock() // two must not unpack the same frontend at once
 	defer unpacked.Unlock()
 	state := t.TempDir()
 	if err := os.Symlink(unpacked.dir, filepath.Join(state, "frontend")); err != nil {
 		t.Fatal(err)
 	}
-	return e2e.Start(t, e2e.Options{StateDir: state, Args: append([]string{"--frontend-version", version}, args...)})
+	return e2e.Start(t, e2e.Options{StateDir: state, Args: args})
 }
 
 // visit opens the gateway as one user, at their prefix or at the root, and signs in there.
@@ -68,7 +74,7 @@ func visit(t *testing.T, a *e2e.Agent, user, mode, version string, b *browser.Br
 		address = a.URL + "/" + user + "/"
 	}
 	p := browser.Open(t, browser.Options{
-		URL: address, User: user, Password: a.Client(user).Pass, FrontendLabel: version + " " + mode, Browser: b,
+		URL: address, User: user, Password: a.Client(user).Pass, FrontendLabel: version + " " + mode, Browser: b, ReducedMotion: true,
 	})
 	p.WaitAppReady()
 	return p

@@ -4,9 +4,7 @@ package browser_test
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -19,13 +17,7 @@ import (
 // node starts one of several that serve the usual frontend.
 func node(t *testing.T, hall, name string) *e2e.Agent {
 	t.Helper()
-	unpacked.Lock()
-	defer unpacked.Unlock()
-	state := t.TempDir()
-	if err := os.Symlink(unpacked.dir, filepath.Join(state, "frontend")); err != nil {
-		t.Fatal(err)
-	}
-	return e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: name, StateDir: state, Args: []string{"--frontend-version", usual}})
+	return e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: hall, Name: name, Args: []string{"--frontend-version", usual}})
 }
 
 // TestTheInstructorIsHeardInsideComfyUI: what is said at one machine is read inside the stock

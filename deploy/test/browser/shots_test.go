@@ -78,7 +78,7 @@ func TestShotsFollowTheTabName(t *testing.T) {
 				var look struct{ URL string }
 				admin := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
 				admin.JSON(t, "POST", "/api/look", map[string]string{"user": "user001"}, &look)
-				p := browser.Open(t, browser.Options{URL: look.URL, FrontendLabel: "look"})
+				p := browser.Open(t, browser.Options{URL: look.URL, FrontendLabel: "look", ReducedMotion: true})
 				p.WaitAppReady()
 				e2e.Until(t, time.Minute, "the nodes are on screen", func() bool {
 					return p.Text(`String(app.canvas.visible_nodes.length)`) == "3"

@@ -22,7 +22,7 @@ import (
 func TestBrowsersOwnSignIn(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
-	p := browser.Open(t, browser.Options{URL: a.URL + "/login?how=basic", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "basic"})
+	p := browser.Open(t, browser.Options{URL: a.URL + "/login?how=basic", User: "user001", Password: a.Client("user001").Pass, FrontendLabel: "basic", ReducedMotion: true})
 	p.WaitAppReady()
 	if cookies := p.Text(`document.cookie`); cookies != "" {
 		t.Errorf("a script reads %q", cookies)
@@ -50,7 +50,7 @@ func TestLinkWorkAndSignOut(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	invitation := link(t, a, "user001")
-	p := browser.Open(t, browser.Options{URL: invitation, FrontendLabel: "link"})
+	p := browser.Open(t, browser.Options{URL: invitation, FrontendLabel: "link", ReducedMotion: true})
 	p.WaitText("Welcome, user001")
 	keep(p, "signin-1-link")
 	p.Submit()
@@ -98,7 +98,7 @@ func TestPassesByButton(t *testing.T) {
 	if bad := append(p.ConsoleErrors(), failures(p)...); len(bad) > 0 {
 		t.Errorf("the page complains: %q", bad)
 	}
-	other := browser.Open(t, browser.Options{URL: made, FrontendLabel: "link"})
+	other := browser.Open(t, browser.Options{URL: made, FrontendLabel: "link", ReducedMotion: true})
 	other.WaitText("Welcome, user002")
 	other.Submit()
 	other.WaitAppReady()
@@ -154,7 +154,7 @@ func TestInstructorsOwnComfyUI(t *testing.T) {
 		t.Fatalf("%v %s", err, out)
 	}
 	a.Client("user001").JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(0x123456, 32, "waits")}, nil)
-	own := browser.Open(t, browser.Options{URL: address, FrontendLabel: usual, Browser: b})
+	own := browser.Open(t, browser.Options{URL: address, FrontendLabel: usual, Browser: b, ReducedMotion: true})
 	own.WaitText("Welcome, instructor")
 	own.Submit()
 	own.WaitAppReady()
@@ -185,7 +185,7 @@ func TestSecondPersonInOneBrowser(t *testing.T) {
 		})
 	})
 	t.Run("second", func(t *testing.T) {
-		p := browser.Open(t, browser.Options{URL: a.URL + "/login", User: "user002", Password: a.Client("user002").Pass, FrontendLabel: usual, Browser: b})
+		p := browser.Open(t, browser.Options{URL: a.URL + "/login", User: "user002", Password: a.Client("user002").Pass, FrontendLabel: usual, Browser: b, ReducedMotion: true})
 		p.WaitAppReady()
 		if strings.Contains(p.Text(stored), "canary-of-user001") {
 			t.Error("the second person's browser holds the first one's draft")

@@ -4,8 +4,6 @@ package browser_test
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -18,13 +16,7 @@ import (
 func startInUTC(t *testing.T) *e2e.Agent {
 	t.Helper()
 	browser.Require(t)
-	unpacked.Lock()
-	defer unpacked.Unlock()
-	state := t.TempDir()
-	if err := os.Symlink(unpacked.dir, filepath.Join(state, "frontend")); err != nil {
-		t.Fatal(err)
-	}
-	return e2e.Start(t, e2e.Options{StateDir: state, Env: []string{"TZ=UTC"}, Args: []string{"--frontend-version", usual}})
+	return e2e.Start(t, e2e.Options{Env: []string{"TZ=UTC"}, Args: []string{"--frontend-version", usual}})
 }
 
 // An instructor in Sydney ends the class at a time of her own clock. Participants read that time,

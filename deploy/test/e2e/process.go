@@ -301,15 +301,28 @@ func Until(t testing.TB, within time.Duration, what string, cond func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
+	for {
+		began := time.Now()
+		if cond() {
+			return
+		}
 		select {
-		case <-tick.C:
+		case <-time.After(pauseAfter(t, time.Since(began))):
 		case <-ctx.Done():
 			t.Fatalf("after %s it is still not so that %s", within, what)
 		}
 	}
+}
+
+// pauseAfter is how long Until rests after a check that took this long. Some checks start a
+// process, and repeating those without a rest would keep a core busy. Benchmarks time their
+// waits, so they always get the shortest pause.
+func pauseAfter(t testing.TB, check time.Duration) time.Duration {
+	const shortest, longest = 20 * time.Millisecond, 250 * time.Millisecond
+	if strings.Contains(t.Name(), "Bench") {
+		return shortest
+	}
+	return min(max(4*check, shortest), longest)
 }
 
 // Client is one signed-in user with the base URL of their ComfyUI.
