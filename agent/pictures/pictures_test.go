@@ -212,7 +212,8 @@ func drawn(size int) []byte {
 	}
 	img.SetNRGBA(0, 0, color.NRGBA{byte(size), 0, 0, 255})
 	var out bytes.Buffer
-	if err := png.Encode(&out, img); err != nil {
+	encoder := png.Encoder{CompressionLevel: png.NoCompression} // noise does not compress
+	if err := encoder.Encode(&out, img); err != nil {
 		panic(err)
 	}
 	return out.Bytes()
