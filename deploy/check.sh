@@ -123,6 +123,10 @@ lint() {
 # the binaries, and lets the Go tools, but not the tests, collect garbage less often.
 go_test() { go test -toolexec 'env GOGC=400 GOMEMLIMIT=1GiB' -vet=off -ldflags=-s -v "$@"; }
 
+# collect_less does the same for everything that a stage starts. It is not for the stages that
+# measure an agent's memory, which need the collector's defaults.
+collect_less() { export GOGC=400 GOMEMLIMIT=1GiB; }
+
 # tagged_files lists the test files whose build constraint names a tag.
 tagged_files() { # TAG
 	find agent cluster deploy roles ui -name '*_test.go' -exec grep -lE "^//go:build (.* )?$1( |\$)" {} + | sort
@@ -163,7 +167,7 @@ unit_packages() {
 # COMFYUME_BENCH=short a measurement only shows that it works.
 # shellcheck disable=SC2046
 unit() {
-	(export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 15m $(unit_packages))
+	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 15m $(unit_packages))
 }
 
 # concurrent_packages leaves out the unit packages in which there is no race to find, because
@@ -182,7 +186,7 @@ concurrent_packages() {
 # shellcheck disable=SC2046
 race() {
 	command -v cc >/dev/null 2>&1 || { echo "the race detector needs a C compiler"; return 1; }
-	(export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -p 3 -timeout 15m \
+	(collect_less && export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -p 3 -timeout 15m \
 		$(concurrent_packages | grep -v /gateway/frontend$))
 }
 
@@ -212,11 +216,12 @@ fuzz() {
 }
 
 # The short form of `make chaos`: one seed, and one of the eight bugs.
-chaos() {
+chaos() (
+	collect_less
 	go build -ldflags '-s -w' -o bin/chaos ./deploy/test/chaos &&
 		timeout 300 bin/chaos -seeds=1 -jobs=80 &&
 		timeout 300 bin/chaos -bug=lost-dedupe
-}
+)
 
 # arm64 checks that the server's binary is static, and renders one image with it under an emulator.
 arm64() {
