@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/options"
@@ -17,23 +18,24 @@ type configCommands struct {
 }
 
 type configSet struct {
-	Key   string `arg:"" optional:"" help:"Setting name. Omit it to list the settings."`
-	Value string `arg:"" optional:"" help:"New value."`
-	Undo  bool   `help:"Revert to the value the agents were started with."`
+	Key   string   `arg:"" optional:"" help:"Setting name. Omit it to list the settings."`
+	Value []string `arg:"" optional:"" help:"New value. Several words are joined with spaces."`
+	Undo  bool     `help:"Revert to the value the agents were started with."`
 }
 
 // Run changes one and prints it, or prints all.
 func (s *configSet) Run(ctx context.Context, c *client) error {
 	var all options.Listed
+	value := strings.Join(s.Value, " ")
 	switch {
-	case s.Key != "" && (s.Value == "") != s.Undo:
+	case s.Key != "" && (value == "") != s.Undo:
 		return &exit{exitUsage, "specify either a new value or --undo"}
 	case s.Key == "":
 		if err := c.get(ctx, "/api/settings", nil, &all); err != nil {
 			return err
 		}
 	default:
-		if err := c.post(ctx, "/api/settings", nil, map[string]string{"key": s.Key, "value": s.Value}, &all); err != nil {
+		if err := c.post(ctx, "/api/settings", nil, map[string]string{"key": s.Key, "value": value}, &all); err != nil {
 			return err
 		}
 		all.Settings = slices.DeleteFunc(all.Settings, func(o options.Setting) bool { return o.Key != s.Key })

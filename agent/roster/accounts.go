@@ -22,12 +22,13 @@ type Removed struct {
 
 // accounts is what exists already, and what a list has claimed so far.
 type accounts struct {
-	taken    map[string]cluster.User // by lower-case username
-	called   map[string]cluster.User // by classlist.Key of the display name
-	gone     map[string][]people.Person
-	archived map[string]bool // lower-case usernames of past courses, which numbering skips
-	removed  []Removed       // those of gone that have something to restore
-	unused   []cluster.User  // default accounts that nobody has been given, in order
+	taken      map[string]cluster.User // by lower-case username
+	called     map[string]cluster.User // by classlist.Key of the display name
+	gone       map[string][]people.Person
+	archived   map[string]bool // lower-case usernames of past courses, which numbering skips
+	assistants map[string]bool // by lower-case username
+	removed    []Removed       // those of gone that have something to restore
+	unused     []cluster.User  // default accounts that nobody has been given, in order
 }
 
 func lower(u cluster.User) string { return strings.ToLower(string(u)) }
@@ -39,7 +40,7 @@ func (r *Roster) accounts() *accounts {
 	if r.cfg.Generated != nil {
 		generated = r.cfg.Generated()
 	}
-	a := &accounts{taken: map[string]cluster.User{}, called: map[string]cluster.User{}, gone: map[string][]people.Person{}, archived: map[string]bool{}}
+	a := &accounts{taken: map[string]cluster.User{}, called: map[string]cluster.User{}, gone: map[string][]people.Person{}, archived: map[string]bool{}, assistants: map[string]bool{}}
 	for _, p := range table.Rows {
 		a.taken[lower(p.Name)] = p.Name
 		if p.Title != "" {
@@ -54,7 +55,7 @@ func (r *Roster) accounts() *accounts {
 	}
 	current := r.cfg.Tables.Course()
 	for _, assistant := range table.Assistants {
-		a.taken[lower(assistant.Name)] = assistant.Name
+		a.taken[lower(assistant.Name)], a.assistants[lower(assistant.Name)] = assistant.Name, true
 	}
 	for _, p := range table.Gone {
 		if current.WasArchived(p) {

@@ -75,7 +75,7 @@ func (r *Roster) preview(_ context.Context, in List) (Preview, error) {
 }
 
 func tooMany(n int) error {
-	return cluster.Errorf(cluster.Invalid, "The list has %d people, but the limit is %d at a time.", n, most)
+	return cluster.Errorf(cluster.Invalid, "This request is for %d people, but the limit is %d at a time.", n, most)
 }
 
 // plan gives p a username and claims it in a, or says why they can't be added.
@@ -128,6 +128,8 @@ func (a *accounts) planUsername(p *Planned, choice string) (problem string) {
 		exact = exact || old.Name == p.User
 	}
 	switch {
+	case a.assistants[lower(p.User)]:
+		return fmt.Sprintf("%s already exists as an assistant. Choose another username.", u)
 	case u == p.User || u != "" && !exact:
 		return fmt.Sprintf("%s already exists.", u)
 	case len(gone) == 0:

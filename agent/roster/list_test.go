@@ -99,3 +99,16 @@ func TestAmbiguousListsAndPreviewsChangeNothing(t *testing.T) {
 		t.Error("someone was added")
 	}
 }
+
+func TestErrorsSayThatAUsernameIsAnAssistants(t *testing.T) {
+	_, r := withDefaults(t, 1)
+	if _, err := r.addAssistant(t.Context(), Person{Title: "Sam"}); err != nil {
+		t.Fatal(err)
+	}
+	if p := planned(t, r, List{People: []Person{{Name: "Sam"}}}); !strings.Contains(p.Error, "sam already exists as an assistant") {
+		t.Errorf("adding: %+v", p)
+	}
+	if _, err := r.remove(t.Context(), removal{User: "sam"}); !strings.Contains(cluster.MessageOf(err), "sam is an assistant") {
+		t.Errorf("removing: %v", err)
+	}
+}

@@ -302,11 +302,15 @@ type removal struct {
 // remove takes somebody out in one entry: what they had queued ends, nothing waits for them
 // or speaks of them any more, and with Files nothing of theirs is left.
 func (r *Roster) remove(ctx context.Context, in removal) (struct{}, error) {
-	u, known := r.username(in.User), false
+	u, known, assistant := r.username(in.User), false, false
 	r.cfg.Tables.People(func(t *people.Table) {
 		_, known = t.Person(u)
 		known = known || in.Files && t.Gone(u)
+		_, assistant = t.Assistant(u)
 	})
+	if !known && assistant {
+		return struct{}{}, cluster.Errorf(cluster.NotFound, "%s is an assistant, not a participant. Remove them from the list of assistants instead.", u)
+	}
 	if !known {
 		return struct{}{}, cluster.Errorf(cluster.NotFound, "there is no user %q: %s", u, cure.SeeUsers.Say())
 	}

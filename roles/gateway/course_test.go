@@ -78,6 +78,11 @@ func TestDownloadOnlyAccessCoversEveryRoute(t *testing.T) {
 	if n := w.log.commits() - commits; n != 0 || refusals < 35 {
 		t.Errorf("%d changes were made, and %d requests refused", n, refusals)
 	}
+	for _, p := range w.gw.ProblemsOf(bob, "") {
+		if strings.Contains(p.Text, "This course has ended") {
+			t.Errorf("%s %s is listed as a problem", p.Method, p.Path)
+		}
+	}
 	if export := w.get(bob, "/workshop/takes/home.zip").want(t, 200); !bytes.Contains([]byte(export.body), []byte(b.doc)) {
 		t.Error("the export has no workflows")
 	}

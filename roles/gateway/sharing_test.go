@@ -371,3 +371,13 @@ func TestCommentsReachTheOwnerAndTheEdit(t *testing.T) {
 		t.Errorf("exported EDL = %q, CSV = %q", got, zip["Comments.csv"])
 	}
 }
+
+func TestACommentPastTheEndMovesToTheEnd(t *testing.T) {
+	w := openClass(t)
+	take := w.render(takeJob{name: "rain.mp4", content: savedByComfyUI(t, "video.mp4"), proxies: w.taggedProxies()})
+	id := w.share(bob, take, `{"class":true,"title":"Rain"}`).ID
+	w.comment(cat, id, `{"text":"Early","at_ms":100}`)
+	if got := w.comment(cat, id, `{"text":"Late","at_ms":3600000}`); len(got) != 2 || got[0].Millis != 100 || got[1].Millis != 250 {
+		t.Errorf("comments = %+v", got)
+	}
+}

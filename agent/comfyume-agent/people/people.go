@@ -69,6 +69,10 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 	if err := a.Ask(ctx, path, in, &out); err != nil {
 		return err
 	}
+	printCard := screen.Card
+	if _, assistant := in.(roster.Person); assistant {
+		printCard = screen.AssistantCard
+	}
 	var wrong []error
 	// In the first release, user add printed name and password at the top level, and scripts still read them.
 	answer := struct {
@@ -76,13 +80,14 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 		Name     cluster.User `json:"name,omitempty"`
 		Password string       `json:"password,omitempty"`
 	}{Cards: out}
-	if _, adding := in.(roster.List); adding && len(out.Cards) == 1 && out.Cards[0].Error == "" {
+	_, adding := in.(roster.List)
+	if adding && len(out.Cards) == 1 && out.Cards[0].Error == "" {
 		answer.Name, answer.Password = out.Cards[0].User, out.Cards[0].Password
 	}
 	err := a.Show(answer, func(w io.Writer) {
 		for _, c := range out.Cards {
 			if c.Error == "" {
-				screen.Card(w, strings.TrimSuffix(c.Title+" · "+c.Course, " · "), string(c.User), c.Password, c.URL)
+				printCard(w, strings.TrimSuffix(c.Title+" · "+c.Course, " · "), string(c.User), c.Password, c.URL)
 			}
 		}
 		for _, line := range remarks(out) {
@@ -93,6 +98,9 @@ func cards(ctx context.Context, a Agent, path string, in any) error {
 		if c.Error != "" {
 			wrong = append(wrong, errors.New(c.Error))
 		}
+	}
+	if added := len(out.Cards) - len(wrong); adding && added > 0 && len(wrong) > 0 {
+		wrong = append(wrong, fmt.Errorf("everyone else was added (%d of %d)", added, len(out.Cards)))
 	}
 	return errors.Join(append(wrong, err)...)
 }

@@ -54,6 +54,7 @@ type Ending struct {
 	LastDay string `json:"last_day,omitempty"` // of download access, as typed
 	Now     bool   `json:"now,omitempty"`      // archive as soon as possible instead
 	IfEnded bool   `json:"if_ended,omitempty"` // refuse if the course is running
+	DryRun  bool   `json:"dry_run,omitempty"`  // only check LastDay
 }
 
 // Restoring names an archived participant.
@@ -122,7 +123,7 @@ func (a *API) readDate(text *string) (*string, error) {
 
 // End gives the participants download-only access until the end of a day.
 func (a *API) End(ctx context.Context, in Ending) (Info, error) {
-	return a.do(ctx, func() (cluster.Command, error) {
+	build := func() (cluster.Command, error) {
 		end := &course.End{Staff: []cluster.User{config.OwnName(a.Instructor)}, IfEnded: in.IfEnded}
 		if in.Now {
 			return end, nil
@@ -136,6 +137,13 @@ func (a *API) End(ctx context.Context, in Ending) (Info, error) {
 			return nil, cluster.Errorf(cluster.Invalid, "%s has passed. Choose today or a later date.", date(zone, day))
 		}
 		return end, nil
+	}
+	return a.do(ctx, func() (cluster.Command, error) {
+		cmd, err := build()
+		if in.DryRun {
+			return nil, err
+		}
+		return cmd, err
 	})
 }
 
@@ -147,7 +155,11 @@ func (a *API) Reopen(ctx context.Context, _ struct{}) (Info, error) {
 // Restore creates an account for an archived participant. An Archiver then adds their work.
 func (a *API) Restore(ctx context.Context, in Restoring) (Info, error) {
 	return a.do(ctx, func() (cluster.Command, error) {
-		archived, _, err := a.Machine.Course().Find(in.Course, in.User)
+		t := a.Machine.Course()
+		if in.Course >= 1 && in.Course <= int64(len(t.Archives)) {
+			in.User = Username(t.Archives[in.Course-1].People, in.User)
+		}
+		archived, _, err := t.Find(in.Course, in.User)
 		if err != nil {
 			return nil, err
 		}
@@ -162,6 +174,21 @@ func (a *API) Restore(ctx context.Context, in Restoring) (Info, error) {
 		}
 		return &course.Restore{Course: in.Course, User: in.User, As: in.As}, config.CheckName(in.As, a.Instructor)
 	})
+}
+
+// Username returns the archived username that name means, ignoring letter case unless one matches
+// exactly. Without a match, it returns name.
+func Username(archived []course.Participant, name cluster.User) cluster.User {
+	found := name
+	for _, p := range archived {
+		if p.User == name {
+			return name
+		}
+		if strings.EqualFold(string(p.User), string(name)) {
+			found = p.User
+		}
+	}
+	return found
 }
 
 // isTaken ignores letter case, as signing in does. It includes the instructor's workspace, which has no

@@ -101,3 +101,12 @@ func TestEndingLeavesNothingThatNeedsAGPU(t *testing.T) {
 		t.Errorf("tomorrow's class wasn't put back: %+v", classes)
 	}
 }
+
+func TestDryRunChecksTheDateWithoutEndingTheCourse(t *testing.T) {
+	w := open(t)
+	for day, valid := range map[string]bool{"banana": false, "yesterday": false, "tomorrow": true} {
+		if _, err := w.api.End(w.ctx, Ending{LastDay: day, DryRun: true}); (err == nil) != valid || w.info().Ended != 0 {
+			t.Errorf("%s: %v, ended at %d", day, err, w.info().Ended)
+		}
+	}
+}

@@ -123,7 +123,7 @@ func TestTwoCoursesInARow(t *testing.T) {
 	if _, err := w.api.Restore(w.ctx, Restoring{Course: 1, User: ann, As: ann}); cluster.CodeOf(err) != cluster.Conflict {
 		t.Fatalf("restoring over a current user: %v", err)
 	}
-	w.must(w.api.Restore(w.ctx, Restoring{Course: 1, User: ann}))
+	w.must(w.api.Restore(w.ctx, Restoring{Course: 1, User: "USER001"}))
 	w.check(w.work())
 	if r := w.info().Restores; len(r) != 1 || r[0].As != "user001-course1" || !r[0].Done || r[0].Lost != 0 {
 		t.Fatalf("restores: %+v", r)

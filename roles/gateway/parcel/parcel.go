@@ -42,9 +42,18 @@ type Parcel struct {
 	size  int64
 }
 
+// earliest replaces older and missing times. A ZIP can't store a date before 1980, and this is
+// in 1980 in every time zone.
+var earliest = time.Date(1980, 1, 2, 0, 0, 0, 0, time.UTC)
+
 // New makes one. Of files with the same name all but the first get a number.
 func New(files []File, sums *Sums) (*Parcel, error) {
 	p := &Parcel{files: apart(files), sums: sums}
+	for i := range p.files {
+		if f := &p.files[i]; f.Modified.Before(earliest) {
+			f.Modified = earliest
+		}
+	}
 	all := &window{}
 	err := p.write(all, parts{
 		sum: func(int) (uint32, error) { return 0, nil },

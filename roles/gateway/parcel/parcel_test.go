@@ -162,3 +162,21 @@ func TestNames(t *testing.T) {
 		}
 	}
 }
+
+func TestTimesBefore1980AreClamped(t *testing.T) {
+	for _, modified := range []time.Time{{}, time.UnixMilli(0)} {
+		f := text("template.json", "{}")
+		f.Modified = modified
+		p, err := parcel.New([]parcel.File{f}, &parcel.Sums{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		z, err := zip.NewReader(bytes.NewReader(read(t, p, 0, p.Size()-1)), p.Size())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := z.File[0].Modified.Format(time.DateTime); got != "1980-01-02 00:00:00" {
+			t.Errorf("%v is stored as %s", modified, got)
+		}
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -105,6 +106,18 @@ func expected(path string, status int) bool {
 	return false
 }
 
+// intended reports whether a refusal is the workshop working as the instructor set it up: the course
+// has ended, or the dashboard itself refused an assistant, which leaves the gateway without an error.
+func intended(path string, status int, err error) bool {
+	if status != fasthttp.StatusForbidden {
+		return false
+	}
+	if err == nil {
+		return strings.HasPrefix(path, "/admin/")
+	}
+	return cluster.MessageOf(err) == cluster.MessageOf(course.ErrEnded) // the leader's refusal arrives as a copy
+}
+
 // Note logs a request that failed and remembers it for the dashboard. Names in
 // the query and bodies are the user's own business and are not kept.
 func (p *Book) Note(ctx *fasthttp.RequestCtx) {
@@ -125,7 +138,7 @@ func (p *Book) Note(ctx *fasthttp.RequestCtx) {
 	}
 	route, _ := ctx.UserValue(web.RouteKey).(string)
 	p.log.Log(ctx, level, "request failed", "user", user, "method", string(ctx.Method()), "path", path, "status", code, "id", id, "err", errText(err))
-	if user != "" {
+	if user != "" && !intended(string(ctx.Path()), code, err) {
 		p.add(status.Request{
 			At: p.now().UnixMilli(), User: user, Method: string(ctx.Method()), Route: route, Path: path, Status: code,
 			Text: problemText(err, code), Cure: cureOf(user, code, err), ID: id,

@@ -59,13 +59,18 @@ func (s *Store) Comments(viewer sharing.Person, id int64) (Comments, error) {
 	return Comments{s.comments(&e)}, err
 }
 
-// AddComment commits a comment, and returns all that its author may read.
+// AddComment commits a comment, and returns all that its author may read. A timecode past the end of a
+// clip of known length is moved to its end.
 func (s *Store) AddComment(ctx context.Context, p cluster.Proposer, author sharing.Person, id int64, in NewComment) (Comments, error) {
-	if _, err := s.find(author, id); err != nil {
+	e, err := s.find(author, id)
+	if err != nil {
 		return Comments{}, err
 	}
 	if in.Millis < 0 || in.Millis > sharing.MaxMillis {
 		return Comments{}, cluster.Errorf(cluster.Invalid, "A comment's timecode must be between 0 and 24 hours.")
+	}
+	if length := e.file.Proxies.Millis; length > 0 {
+		in.Millis = min(in.Millis, float64(length))
 	}
 	cmd := &sharing.AddComment{Share: id, Author: author, Millis: int64(math.Round(in.Millis)), Private: in.Private, Text: strings.TrimSpace(cluster.Visible(in.Text))}
 	if _, err := web.Commit(ctx, p, cmd); err != nil {

@@ -125,6 +125,9 @@ type end struct {
 
 // Run ends the course.
 func (c *end) Run(ctx context.Context, a people.Agent) error {
+	if err := a.Ask(ctx, "/api/course/end", courses.Ending{LastDay: c.LastDay, DryRun: true}, nil); err != nil {
+		return err
+	}
 	if err := c.confirm(a, "End the course, and cancel participants' queued and running jobs?"); err != nil {
 		return err
 	}
@@ -151,6 +154,13 @@ type archive struct{ confirmation }
 
 // Run archives the course.
 func (c *archive) Run(ctx context.Context, a people.Agent) error {
+	var current courses.Info
+	if err := a.Ask(ctx, "/api/course", courses.Changes{}, &current); err != nil {
+		return err
+	}
+	if current.Ended == 0 {
+		return cluster.Errorf(cluster.Conflict, "The course hasn't ended.")
+	}
 	if err := c.confirm(a, "Archive the course now? Participants will no longer be able to download their work."); err != nil {
 		return err
 	}
@@ -225,6 +235,11 @@ func (c *restore) Run(ctx context.Context, a people.Agent) error {
 	var info courses.Info
 	if err := a.Ask(ctx, "/api/course/restore", courses.Restoring{Course: c.Number, User: c.User, As: c.As}, &info); err != nil {
 		return err
+	}
+	for _, past := range info.Archived {
+		if past.Number == c.Number {
+			c.User = courses.Username(past.People, c.User)
+		}
 	}
 	var r course.Restoration
 	if err := await(ctx, a, &info, func() bool {
