@@ -38,6 +38,17 @@ func everywhere(t *testing.T, p *browser.Page, name string) {
 	}
 }
 
+// fitsEveryWidth checks the narrowest screen of each layout, and leaves the page at a laptop's size.
+func fitsEveryWidth(t *testing.T, p *browser.Page, name string) {
+	t.Helper()
+	for _, width := range []int64{320, 701, 821, 981, 1101, 1440} {
+		p.Screen(width, 900, false)
+		if wider := p.Overflow(); wider != "" {
+			t.Errorf("%s is %s pixels wider than a screen of %d", name, wider, width)
+		}
+	}
+}
+
 // Somebody asks by day, the instructor plans the night, and by morning each render stands beside its draft.
 func TestDailies(t *testing.T) {
 	t.Parallel()

@@ -65,6 +65,8 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 		t.Errorf("a browser in the workshop's zone is told about zones: %s", text)
 	}
 	keep(desk, "zone-2-desk")
+	fitsEveryWidth(t, desk, "the desk")
+	fitsEveryWidth(t, admin, "the dashboard") // its top bar has no note about the zone now
 
 	remote := open("/user002/workshop/desk", "user002", a.Client("user002").Pass, "Europe/Berlin")
 	remote.WaitText("The class ends at " + sydney)
