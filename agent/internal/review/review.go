@@ -88,7 +88,7 @@ func (s *Service) ServeFile(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	defer m.Close()
+	defer func() { _ = m.Close() }()
 	setHeader(w, m.Header)
 	w.Header().Set("ETag", `"`+m.ETag+`"`)
 	http.ServeContent(w, r, "", time.Time{}, m)

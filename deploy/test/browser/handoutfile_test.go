@@ -18,14 +18,14 @@ func TestHandoutFileIsSentUnchanged(t *testing.T) {
 	browser.Require(t)
 	received := make(chan []byte, 1)
 	url := show(t, lesson{}, pictures(), ui.Room{
-		"GET /api/workflows": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `[]`) },
+		"GET /api/workflows": func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `[]`) },
 		"POST /api/handout": func(w http.ResponseWriter, r *http.Request) {
 			var in struct{ File []byte }
 			if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
 				t.Error(err)
 			}
 			received <- in.File
-			fmt.Fprint(w, `{"number":1}`)
+			_, _ = fmt.Fprint(w, `{"number":1}`)
 		},
 	})
 	p := browser.Open(t, browser.Options{URL: url, FrontendLabel: "handout file"})

@@ -58,9 +58,9 @@ func table(w io.Writer, rows [][]any) {
 	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		for _, cell := range row[:len(row)-1] {
-			fmt.Fprint(columns, cell, "\t")
+			_, _ = fmt.Fprint(columns, cell, "\t")
 		}
-		fmt.Fprintln(columns, row[len(row)-1])
+		_, _ = fmt.Fprintln(columns, row[len(row)-1])
 	}
 	_ = columns.Flush() // like the other output, it fails only if nobody is reading
 }
