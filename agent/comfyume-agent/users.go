@@ -28,7 +28,7 @@ type userCommands struct {
 	Token   userToken   `cmd:"" help:"Create, list or revoke a user's API tokens."`
 	Signout userSignout `cmd:"" help:"Sign a user out of all browsers and revoke their sign-in links and API tokens. Their password still works."`
 
-	Assistant people.Assistants `cmd:"" help:"Manage assistants, who can run the class from the dashboard but cannot spend money or delete work."`
+	Assistant people.Assistants `cmd:"" help:"Manage assistants, who can run the class from the dashboard but cannot rent GPUs or delete work."`
 }
 
 type userList struct{}

@@ -36,9 +36,9 @@ type route struct {
 type effect uint8
 
 const (
-	writes       effect = iota // refused to who looks
+	writes       effect = iota // refused in a read-only view
 	reads                      // changes nothing
-	notes                      // what pages write by themselves while they load: who looks is told that it was done
+	notes                      // written by pages as they load; a read-only view gets a success response, and nothing changes
 	housekeeping               // like writes, but it only controls who may see the work, or dismisses a notice, so it outlasts the course
 )
 

@@ -66,7 +66,7 @@ func (a *Archiver) readWork(ctx context.Context, r course.Restoration) (course.W
 	}
 	var record course.Record
 	if err := cluster.Unmarshal(raw, &record); err != nil || record.Format > course.RecordFormat {
-		return course.Work{}, cluster.Errorf(cluster.Conflict, "the archive was written by a newer version of ComfyuME")
+		return course.Work{}, cluster.Errorf(cluster.Conflict, "the archive is corrupt, or was written by a newer version of ComfyuME")
 	}
 	return record.Work, nil
 }

@@ -125,7 +125,7 @@ func isoDate(text string, zone cluster.TimeZone, now time.Time) (string, error) 
 	}
 	iso := fmt.Sprintf("%04d-%02d-%02d", year, month, day)
 	if _, err := time.Parse(time.DateOnly, iso); err != nil {
-		return "", dateKind.refuse(text, "is not a day in the calendar")
+		return "", dateKind.refuse(text, "is not a valid date because that day does not exist")
 	}
 	return iso, nil
 }

@@ -51,8 +51,8 @@ func (p *Pages) Login(ctx *fasthttp.RequestCtx) {
 	}
 }
 
-// signInPage asks for what is needed. A link that is only looked at is not used up, nor is
-// that of a card by somebody who is signed in: they go on to their start page.
+// signInPage shows the sign-in form. Opening a link does not use it up. Someone who is already
+// signed in and opens their card's link goes to their start page.
 func (p *Pages) signInPage(ctx *fasthttp.RequestCtx, link string) {
 	v := signInView{Next: string(ctx.QueryArgs().Peek("next"))}
 	if link != "" {

@@ -82,9 +82,9 @@ func (h *Handler) checkShareable(ctx context.Context, e *entry) error {
 	}
 	switch {
 	case !e.Workflow:
-		return cluster.Errorf(cluster.Invalid, "This file may contain its workflow, and it can't be removed from this type of file. Include the workflow, or save the take as MP4, WebM or PNG.")
+		return cluster.Errorf(cluster.Invalid, "This file may contain its workflow, which can't be removed from this type of file. Include the workflow, or save the take as MP4, WebM or PNG.")
 	case source.hadSecrets:
-		return cluster.Errorf(cluster.Invalid, "This take's workflow contains an API key, and it can't be removed from this type of file. Save the take as MP4, WebM or PNG.")
+		return cluster.Errorf(cluster.Invalid, "This take's workflow contains an API key, which can't be removed from this type of file. Save the take as MP4, WebM or PNG.")
 	}
 	return nil
 }

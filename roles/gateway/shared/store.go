@@ -100,7 +100,7 @@ type View struct {
 	Latest *Comment `json:"latest,omitempty"` // the newest unread comment
 }
 
-// Audience is who a take is shared with. Only its owner is told the people.
+// Audience is who a take is shared with. Only the owner sees the list of people.
 type Audience struct {
 	Instructor bool           `json:"instructor"`
 	Class      bool           `json:"class"`

@@ -97,7 +97,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
     await changed().catch(() => {}); // the change is announced over the socket too
     return true;
   };
-  const screening = "Your instructor can play this take at a class screening.";
+  const screening = "Your instructor and their assistants can play this take at a class screening.";
   const box = dialog({
     title: "Share take", yes: isActive(share) ? "Save" : "Share",
     body: [
@@ -107,7 +107,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
         choice(everyone, "Whole class", `Everyone in the workshop. ${screening}`),
         classmates.length > 0 && el("details", { open: classmates.some((p) => p.box.checked) }, el("summary", "Choose classmates"),
           el("div.classmates", classmates.map((p) => el("label.inline", p.box, el("span.cut", p.name)))))),
-      choice(workflow, "Include the workflow", "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, API keys and take notes aren't included."),
+      choice(workflow, "Include the workflow", "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, take notes and API key fields aren't included."),
       frames > 1 && el("p.quiet", "Only the first frame of an image sequence is shared. Save it as a video to share all of it."),
     ],
     also: isActive(share) ? [button("Withdraw", { press: () => send(`shared/${share.id}/withdraw`, {}, "Take withdrawn.") })] : [],
