@@ -108,3 +108,23 @@ test("a refusal to autoplay is reported", async () => {
   await null;
   assert.equal(film.blocked, true);
 });
+
+test("a position is reached even if the seeked event never arrives", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { film, video } = await load();
+  video.seeking = true;
+  film.go(48);
+  t.mock.timers.tick(500);
+  assert.equal(Math.floor(video.currentTime * 24), 48);
+});
+
+test("adding a second clip keeps the frame rate, and one that ends first is not restarted", async () => {
+  const { video: second } = await load(), { film, video } = await load(16);
+  film.take(video, second, Promise.resolve(16));
+  assert.deepEqual([film.fps, film.exact], [16, true]);
+  film.play();
+  video.currentTime = 9.9;
+  Object.assign(second, { currentTime: 10, paused: true });
+  advance(10);
+  assert.equal(second.paused, true);
+});

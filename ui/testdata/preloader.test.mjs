@@ -50,10 +50,13 @@ test("a withdrawn clip is dropped, and a jump takes over the downloads", async (
 });
 
 test("a failing clip is tried three times and does not hold up the others", async () => {
-  const { preloader, want, settled } = setUp({ a: 0 });
+  const sizes = { a: 0 }, { preloader, want, settled } = setUp(sizes);
   want("abc");
   for (const state of ["retry", "retry", "failed", "failed"]) {
     assert.equal(await settled(), `${state} loaded loaded`);
     preloader.retry();
   }
+  sizes.a = 10;
+  preloader.retryFailed();
+  assert.equal(await settled(), "loaded loaded loaded");
 });

@@ -69,9 +69,12 @@ func checkShareDialog(t *testing.T, a *e2e.Agent) {
 	ann.JSON(t, "POST", "/workshop/takes/"+take+"/share", map[string]any{"title": "Dusk", "instructor": true, "people": []string{"user002"}, "workflow": true}, nil)
 	shares := func() string {
 		var listed struct {
-			Shares []struct{ ID, Title, To, Workflow any }
+			Mine []struct{ ID, Title, To, Workflow any }
 		}
 		ann.JSON(t, "GET", "/workshop/shared", nil, &listed)
+		if len(listed.Mine) != 1 {
+			t.Fatalf("the owner has %d shares, want 1", len(listed.Mine))
+		}
 		return fmt.Sprint(listed)
 	}
 	before := shares()
@@ -166,6 +169,9 @@ func TestEditDialogsShowAndKeepCurrentValues(t *testing.T) {
 	board.WaitText("The queue is empty.")
 	open := func(d editDialog) string {
 		board.Text(`location.hash = "` + d.page + `"`)
+		if d.id == "Course details" { // It takes its values from the live feed, which can lag behind the command.
+			board.WaitText("18 January 2099 to 5 February 2099")
+		}
 		for _, pattern := range d.buttons {
 			pressMatching(board, pattern)
 		}

@@ -25,7 +25,7 @@ func TestHandoutFileIsSentUnchanged(t *testing.T) {
 				t.Error(err)
 			}
 			received <- in.File
-			_, _ = fmt.Fprint(w, `{"number":1}`)
+			_, _ = fmt.Fprint(w, `{"number":1,"missing":["plate.png"]}`)
 		},
 	})
 	p := browser.Open(t, browser.Options{URL: url, FrontendLabel: "handout file"})
@@ -34,6 +34,8 @@ func TestHandoutFileIsSentUnchanged(t *testing.T) {
 	p.WaitText("Send a workflow to everyone")
 	p.Type("Send a workflow to everyone\r")
 	p.WaitText("Or choose a file")
+	p.ClickOn("dialog[open] [data-yes]", 1)
+	p.WaitText("Choose a workflow or a file to send.")
 	p.Text(`(() => {
 		const chosen = new DataTransfer(), input = document.querySelector("dialog[open] [type=file]");
 		chosen.items.add(new File([Uint8Array.of(255, 254, 123, 0, 125, 0)], "Rain.JSON"));
@@ -42,6 +44,7 @@ func TestHandoutFileIsSentUnchanged(t *testing.T) {
 		return "";
 	})()`)
 	p.WaitText("“Rain” sent to")
+	p.WaitText("weren't sent: plate.png")
 	if got := string(<-received); got != "\xff\xfe{\x00}\x00" {
 		t.Errorf("the page sent %q", got)
 	}

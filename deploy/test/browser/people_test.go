@@ -4,6 +4,7 @@ package browser_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
@@ -54,6 +55,9 @@ func TestAddPeopleFromAList(t *testing.T) {
 	press(p, "Remove people")
 	p.Text(`[...document.querySelectorAll("dialog label")].find((l) => l.innerText.includes("user001")).click(), ""`)
 	shots("remove")
+	if columns := p.Text(`getComputedStyle(document.querySelector("dialog li")).gridTemplateColumns`); strings.Contains(columns, " ") {
+		t.Errorf("a person's row is squeezed into the columns %s", columns)
+	}
 	press(p, "Remove selected")
 	p.WaitText("Removed 1 person.")
 

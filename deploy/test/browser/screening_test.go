@@ -78,6 +78,9 @@ func TestProjector(t *testing.T) {
 		e2e.Until(t, time.Minute, what, func() bool { return p.Text("String(Boolean("+expression+"))") == "true" })
 	}
 	p.WaitText("3 takes")
+	p.Text(`localStorage["workshop.muted"] = "true"`)
+	p.Reload()
+	p.WaitText("3 takes")
 	if strings.Contains(p.Location(), "#") {
 		t.Error("the room can read the pass in the address bar")
 	}
@@ -87,6 +90,9 @@ func TestProjector(t *testing.T) {
 	p.ClickOn(".title-card .button", 1)
 	becomes("the first clip is shown from memory, in full screen",
 		`document.fullscreenElement && document.querySelector(".medium:not([hidden]) video")?.src.startsWith("blob:")`)
+	if p.Text(`String(document.querySelector(".medium:not([hidden]) video").muted)`) != "false" {
+		t.Error("the projector is muted because the takes player was")
+	}
 	p.Type("lll")
 	p.WaitText("This take can't be played here.")
 	p.Type(kb.PageDown)

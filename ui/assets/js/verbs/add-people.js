@@ -109,7 +109,7 @@ function parts(preview, list, change) {
     question && { key: "question", question, draw: () => el("p.trouble", { "data-tone": "hold" }, question) },
     columns && { key: "columns", columns, chosen, draw: () => columnPicker(preview, (numbers) => change({ columns: numbers })) },
     notes.length > 0 && { key: "notes", notes, draw: () => el("ul.trouble.small", { "data-tone": "hold" }, notes.map((note) => el("li", note))) },
-    people.length > 0 && { key: "people", people, draw: () => el("ul.checklist", people.map((p) => personRow(p, list.choices[p.title] ?? "", choose(p)))) },
+    people.length > 0 && { key: "people", people, draw: () => el("ul.people-choices", people.map((p) => personRow(p, list.choices[p.title] ?? "", choose(p)))) },
     skipped && { key: "skipped", skipped, draw: () => skippedLines(preview) },
     people.length > 0 && (reused > 0 || list.keep_unused) && {
       key: "keep", draw: () => option("keep_unused", "Don't reuse the default accounts", "New people normally take over default accounts that have never been used. Select this if you've already handed out those passwords."),

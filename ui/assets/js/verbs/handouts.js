@@ -54,17 +54,19 @@ export const push = can(async (names) => {
     title: `Send a workflow to ${everybody(names)}`, yes: "Send",
     body: [flow, el("label", "Or choose a file", file), el("label", "Note (optional)", note),
       el("p.quiet.small", "The workflow and its input files appear in each recipient's ComfyUI immediately. Their existing work won't be overwritten.")],
-    do: async () => {
+    do: async (box) => {
       const chosen = flow.querySelector(":checked");
       const handout = { note: note.value.trim(), users: names ?? [] };
       if (file.files[0]) Object.assign(handout, { name: file.files[0].name.replace(/\.json$/i, ""), file: await fromFile(file.files[0]) });
       else if (chosen) Object.assign(handout, { name: chosen.dataset.name, from: chosen.value });
-      if (!handout.file && !handout.from) return;
+      else toast("Choose a workflow or a file to send.", { bad: true });
+      if (!handout.file && !handout.from) return false;
       const answer = await ask(handout, "api/handout");
-      if (!answer) return;
+      if (!answer) return false;
+      box.close(); // A warning would otherwise be shown inside the dialog, and close with it.
       const lacks = answer.missing?.length ? ` These input files couldn't be found and weren't sent: ${answer.missing.join(", ")}.` : "";
       const misplaced = answer.problems?.length ? ` The workflow will open with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and send it again.` : "";
-      toast(`“${handout.name}” sent to ${everybody(names)}.${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
+      return toast(`“${handout.name}” sent to ${everybody(names)}.${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
     },
   });
 });

@@ -87,7 +87,8 @@ export const remove = instructorOnly((name) => {
       el("label.choice", files, "Delete their files too", el("small", `Permanently deletes their workflows, uploads and results. If you keep the files, you can restore them by adding “${personOf(view, name).title}” again.`)),
     ],
     do: async () => {
-      if (await ask({ user: name, files: files.checked }, "api/remove")) toast(`Removed ${name}${files.checked ? " and deleted their files" : ". Their files were kept"}.`);
+      if (!(await ask({ user: name, files: files.checked }, "api/remove"))) return false;
+      return toast(`Removed ${name}${files.checked ? " and deleted their files" : ". Their files were kept"}.`);
     },
   });
 });
@@ -101,7 +102,7 @@ export const removeSeveral = instructorOnly(() => {
     body: [
       el("p", "The people you select will no longer be able to sign in, and their unfinished jobs will be cancelled. Their files are kept."),
       el("div.tools", button("Select never signed in", { press: select((p) => !p.visited) }), button("Clear selection", { press: select(() => false) })),
-      el("ul.checklist", rows.map((p) => el("li", el("label", p.tick, el("b", p.title), p.title !== p.name && el("span.quiet.small", p.name))))),
+      el("ul.people-choices", rows.map((p) => el("li", el("label", p.tick, el("b", p.title), p.title !== p.name && el("span.quiet.small", p.name))))),
     ],
     do: async () => {
       const chosen = rows.filter((p) => p.tick.checked && p.tick.isConnected);

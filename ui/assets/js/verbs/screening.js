@@ -6,7 +6,7 @@ import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { assistant, at, headers } from "../tab.js";
 import { clock } from "../words.js";
-import { ask } from "./do.js";
+import { ask, can } from "./do.js";
 
 /**
  * @param {Promise<any[]>} request
@@ -45,6 +45,17 @@ async function downloadMarkers(take, format) {
     toast("Couldn't export the markers. Try again.", { bad: true });
   }
 }
+
+/** @type {(take: {id: string, title: string, owner_name: string}, withdrawn: () => void) => void} Stops sharing a take, after asking. */
+export const withdraw = can((take, withdrawn) => dialog({
+  title: `Withdraw “${take.title}”?`, yes: "Withdraw", danger: true,
+  body: el("p", `It will no longer be shared with anyone, and will be removed from the playlist. ${take.owner_name} keeps the take and its comments, and can share it again.`),
+  do: async () => {
+    if (!(await ask({ share: take.id }, "api/shares/withdraw"))) return false;
+    withdrawn();
+    return toast("Take withdrawn.");
+  },
+}));
 
 /** Creates a projector link. The window opens from the dialog's button, because pop-up blockers require a fresh click. */
 export async function openProjector() {

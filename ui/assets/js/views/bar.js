@@ -5,6 +5,7 @@ import { icon } from "../icons.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
 import { now, quietFor, view } from "../store.js";
+import { assistant } from "../tab.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "../verbs/class.js";
 import { handouts, lesson, push } from "../verbs/handouts.js";
 import { addMachine, recover } from "../verbs/machines.js";
@@ -41,7 +42,7 @@ const wayOut = {
   class: () => ["Back to Normal", "close", () => setClass("free")],
   "no-gpu": () => (view.head.renting ? [] : ["Add a GPU machine", "plus", addMachine]),
   empty: () => ["Add people", "plus", addPeople],
-  ended: () => ["Manage course", "next", () => (location.hash = "plan")],
+  ended: () => (assistant ? [] : ["Manage course", "next", () => (location.hash = "plan")]),
   lost: () => ["Recovery steps", "next", recover],
   "read-only": () => ["Recovery steps", "next", recover],
   offline: () => ["Reload", "retry", () => location.reload()],

@@ -64,8 +64,12 @@ export function draw() {
 /** gpuOf is what the strip shows of a GPU, without what moves all the while. */
 const gpuOf = (w) => ({ id: w.id, name: w.name || w.id, device: w.device, models: w.models ?? [], price: priceOf(view, w), s: gpuState(view, w) });
 
+/** Alerts that aren't about a person lead to pages that only the instructor can open. */
+const canOpen = (need) => Boolean(need.user) || !assistant;
+
 function show(need) {
-  if (!need.user) location.hash = need.cause?.startsWith("course-") ? "plan" : "machines";
+  if (!canOpen(need)) unfold();
+  else if (!need.user) location.hash = need.cause?.startsWith("course-") ? "plan" : "machines";
   else if (shownPerson() !== need.user) openPerson(need.user);
 }
 
@@ -78,7 +82,7 @@ const chip = (n) =>
 /** cure is the same need with what to do about it. */
 const cure = (n) =>
   el("li", { "data-tone": n.tone }, icon(n.icon), el("div", el("b", n.what), el("span.quiet", n.cure)),
-    button("Open", { label: `Open: ${n.who}`, press: () => show(n) }));
+    canOpen(n) && button("Open", { label: `Open: ${n.who}`, press: () => show(n) }));
 
 /** gpu is one cell of the strip: whom it works for, how long still, what is loaded, what it costs. */
 function gpu({ id, name, device, models, price, s }) {

@@ -10,7 +10,7 @@ import { toast } from "../parts/toast.js";
 import { at } from "../tab.js";
 import { Ticket } from "../ticket.js";
 import { ask, can } from "../verbs/do.js";
-import { commentsOn, openProjector } from "../verbs/screening.js";
+import { commentsOn, openProjector, withdraw } from "../verbs/screening.js";
 import { count, span } from "../words.js";
 import { dragRows } from "./drag.js";
 
@@ -187,6 +187,18 @@ const save = can((next, announcement) => {
 });
 
 /**
+ * @param {any} take
+ * @returns {HTMLElement[]}
+ */
+function playerActions(take) {
+  const withdrawn = () => {
+    player?.close();
+    load();
+  };
+  return [playlistButton(take.id), button("Withdraw…", { icon: "block", acts: true, press: () => withdraw(take, withdrawn) })];
+}
+
+/**
  * Opens a take in the player.
  * @param {string} id
  * @param {() => any[]} all The takes that the arrow keys go through.
@@ -195,5 +207,5 @@ async function watch(id, all) {
   const error = await ticket?.renew(); // it has expired if the computer was asleep
   if (error) toast(error, { bad: true });
   if (error || player || !takes.has(id)) return;
-  player = play(takes.get(id), null, { all, comments: commentsOn, actions: (take) => [playlistButton(take.id)], closed: () => (player = null) });
+  player = play(takes.get(id), null, { all, comments: commentsOn, actions: playerActions, closed: () => (player = null) });
 }

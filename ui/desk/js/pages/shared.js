@@ -4,7 +4,7 @@ import { frame } from "../parts/frame.js";
 import { get, listen, post } from "../parts/gate.js";
 import { shot } from "../parts/notices.js";
 import { play } from "../parts/player.js";
-import { commentsOf, isActive, shareDialog, sharedWith } from "../parts/sharing.js";
+import { commentsOf, shareButton, shareDialog, sharedWith } from "../parts/sharing.js";
 import { still } from "../parts/still.js";
 import { clock, count, day } from "../parts/words.js";
 
@@ -38,10 +38,10 @@ function actions(share) {
   const sequence = share.frames > 1 && el("p.quiet.small", `This is the first of ${count(share.frames, "frame")} in an image sequence.`);
   if (share.mine) {
     const edit = () => shareDialog({ take: share.take, title: share.title, frames: share.frames, share, people: listed.people, changed: read });
-    return [button(isActive(share) ? "Change sharing…" : "Share…", { icon: "people", press: edit }), el("p.quiet.small", sharedWith(share, listed.people)), sequence];
+    return [shareButton(share, edit), el("p.quiet.small", sharedWith(share, listed.people)), sequence];
   }
   return [share.workflow
-    ? button("Open a copy of the workflow", { icon: "flow", press: () => copyWorkflow(share) })
+    ? button("Open a copy of the workflow", { icon: "flow", acts: true, press: () => copyWorkflow(share) })
     : el("p.quiet.small", "Shared without its workflow."), sequence];
 }
 
@@ -101,7 +101,7 @@ const section = (id, heading, ...empty) => el("section.stack", { id, "aria-label
 
 frame("Shared");
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…")), link("Share a take", "takes", { icon: "people" })),
+  el("header.head", el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…")), link("Share a take", "takes", { icon: "people", "data-acts": true })),
   section("shares", "Shared with you", "Nothing has been shared with you yet."),
   section("mine", "Shared by you", "Your takes are private until you share them. Open one on the Takes page and select Share."));
 

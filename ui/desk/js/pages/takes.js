@@ -6,7 +6,7 @@ import { get, listen, post } from "../parts/gate.js";
 import { Grid } from "../parts/grid.js";
 import { called, play, shotOf, title } from "../parts/player.js";
 import { PosterWait, adoptPosters } from "../parts/posters.js";
-import { commentsOf, isActive, shareDialog, sharedWith } from "../parts/sharing.js";
+import { commentsOf, isActive, shareButton, shareDialog, sharedWith } from "../parts/sharing.js";
 import { skim, still } from "../parts/still.js";
 import { clock, count, day, size } from "../parts/words.js";
 
@@ -164,7 +164,7 @@ function deeds() {
     el("b", { role: "status" }, `${count(list.length, "take")}, ${size(list.reduce((sum, t) => sum + t.size, 0))}`),
     ...(list.length === 2 ? [button("Compare", { icon: "compare", look: "main", press: () => show(...list) })] : []),
     button("Star", { icon: "star", acts: true, press: () => mark(list, "star").then(clear) }),
-    ...(list.length === 1 ? [button("Share…", { icon: "people", press: () => share(list[0]) })] : []),
+    ...(list.length === 1 ? [shareButton(shareOf(list[0]), () => share(list[0]))] : []),
     download(list),
     button("Delete", { icon: "bin", acts: true, press: () => remove(list) }),
     button("Clear selection", { icon: "close", square: true, look: "plain", press: clear }));
@@ -232,10 +232,14 @@ async function again(t, anyway = false) {
     toast("Job queued with the same settings.");
   } catch (e) {
     const { changed } = e.said ?? {};
-    if (!changed) return toast(e.message, null, "bad");
+    if (!changed) {
+      toast(e.message, null, "bad");
+      return false;
+    }
     const body = el("ul.stack", changed.map((words) => el("li", words)));
     dialog({ title: e.message, body, yes: "Run anyway", do: () => again(t, true) });
   }
+  return true;
 }
 
 // Notes are written while one types, a moment later.
@@ -289,8 +293,7 @@ function share(t) {
  * @returns {HTMLElement[]} The player's sharing controls.
  */
 function shareActions(t) {
-  const shared = isActive(shareOf(t));
-  return [button(shared ? "Change sharing…" : "Share…", { icon: "people", press: () => share(t) }), shared && el("p.quiet.small", sharedWith(shareOf(t), sharing.people))];
+  return [shareButton(shareOf(t), () => share(t)), isActive(shareOf(t)) && el("p.quiet.small", sharedWith(shareOf(t), sharing.people))];
 }
 
 // The player.

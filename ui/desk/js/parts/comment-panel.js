@@ -1,5 +1,5 @@
 // The comments on a take in the player's side panel, and their marks on the scrubber.
-import { button, el, keep, link } from "./dom.js";
+import { button, dialog, el, keep, link } from "./dom.js";
 import { clock, day } from "./words.js";
 
 /**
@@ -25,7 +25,7 @@ import { clock, day } from "./words.js";
 const maxLength = 1000; // characters
 const reloadEvery = 5000; // milliseconds
 
-/** @type {Map<string, string>} Unsent text by take. It outlives the player, which a stray Escape closes. */
+/** @type {Map<string, {text: string, private: boolean}>} Unsent comments by take. They outlive the player, which a stray Escape closes. */
 const drafts = new Map();
 
 /**
@@ -64,9 +64,9 @@ export class CommentPanel {
     this.error = el("p", { role: "status" });
     this.text = el("textarea", {
       name: "comment", rows: 2, maxlength: maxLength, "aria-label": "Add a comment",
-      onfocus: () => viewer.film.speed && viewer.film.step(0), oninput: () => drafts.set(this.take.id, this.text.value), onkeydown: (e) => this.#key(e),
+      onfocus: () => viewer.film.speed && viewer.film.step(0), oninput: () => this.#saveDraft(), onkeydown: (e) => this.#key(e),
     });
-    this.private = el("input", { type: "checkbox" });
+    this.private = el("input", { type: "checkbox", onchange: () => this.#saveDraft() });
     this.form = el("div.comment-form", this.text, this.error, el("div.line",
       el("label.inline.small", this.private, "Hide from classmates"), button("Comment", { look: "main", press: () => this.#post() })));
     this.exports = el("p.line.quiet.small");
@@ -80,7 +80,9 @@ export class CommentPanel {
     if (next?.id !== this.take?.id) {
       this.#comments = [];
       this.error.textContent = "";
-      this.text.value = drafts.get(next?.id) ?? "";
+      const draft = drafts.get(next?.id);
+      this.text.value = draft?.text ?? "";
+      if (draft) this.private.checked = draft.private;
       this.exports.replaceChildren("Export markers:", ...Object.entries(this.#source?.markers ?? {}).map(exportLink));
       this.node.replaceChildren(...(next ? [this.heading, this.list, this.form, this.exports] : []));
     }
@@ -108,6 +110,10 @@ export class CommentPanel {
       if (row.dataset.frame === String(film.frame) && !film.speed) row.setAttribute("aria-current", "true");
       else row.removeAttribute("aria-current");
     }
+  }
+
+  #saveDraft() {
+    drafts.set(this.take.id, { text: this.text.value, private: this.private.checked });
   }
 
   async #load() {
@@ -140,7 +146,7 @@ export class CommentPanel {
     keep(this.list, rows, "id", ({ comment, frame, label }) => el("li", { "data-frame": frame },
       el("div.line", el("b.cut", comment.author_name),
         el("time.quiet.small", `${day(comment.created)}, ${clock(comment.created)}${comment.private ? " · Private" : ""}`),
-        comment.removable && button("Delete comment", { square: true, icon: "bin", look: "plain", press: () => this.#remove(comment) })),
+        comment.removable && button("Delete comment", { square: true, icon: "bin", look: "plain", acts: true, press: () => this.#confirmRemoval(comment) })),
       el("p", label && el("button.timecode", { type: "button", "aria-label": `Go to ${label}`, onclick: () => film.cue(comment.at_ms) }, label), comment.text)));
     keep(marks, rows.filter((row) => row.label), "id", ({ comment, at }) =>
       el("i", { style: { "--at": at }, title: `${comment.author_name}: ${comment.text}`, onclick: () => this.#reveal(comment) }));
@@ -169,15 +175,24 @@ export class CommentPanel {
     this.#posting = false;
     if (!posted) return;
     // Anything typed while the request was under way stays in the box.
-    const draft = drafts.get(take.id) ?? "", rest = draft.startsWith(typed) ? draft.slice(typed.length).trimStart() : draft;
-    if (rest) drafts.set(take.id, rest);
+    const draft = drafts.get(take.id), text = draft?.text ?? "", rest = text.startsWith(typed) ? text.slice(typed.length).trimStart() : text;
+    if (rest) draft.text = rest;
     else drafts.delete(take.id);
     if (take.id === this.take?.id) this.text.value = rest;
   }
 
   /** @param {TakeComment} comment */
+  #confirmRemoval(comment) {
+    dialog({
+      title: "Delete this comment?", yes: "Delete", danger: true,
+      body: [el("p", el("b", `${comment.author_name}: `), comment.text), el("p.quiet", "This can't be undone.")],
+      do: () => void this.#remove(comment), // the panel shows any error
+    });
+  }
+
+  /** @param {TakeComment} comment */
   async #remove(comment) {
-    if (await this.#change(() => this.#source.remove(comment))) this.#viewer.focus();
+    if (this.take && await this.#change(() => this.#source.remove(comment))) this.#viewer.focus();
   }
 
   /**

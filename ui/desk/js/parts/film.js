@@ -2,6 +2,7 @@
 
 const LOOSE = 24; // steps a second for what does not say its frames
 const maxSpeed = 8;
+const seekTimeout = 500; // milliseconds to wait for a seeked event, which WebKit can delay or lose
 
 /** Film shows frame after frame of the first video and keeps the second with it. told hears of each change. */
 export class Film {
@@ -29,8 +30,11 @@ export class Film {
   take(lead, second, fps) {
     this.pause();
     if (this.lead) this.lead.onended = this.lead.onpause = this.lead.ondurationchange = null;
-    Object.assign(this, { lead, second, fps: LOOSE, exact: false, blocked: false });
-    this.#rateKnown = false;
+    if (lead !== this.lead) {
+      Object.assign(this, { fps: LOOSE, exact: false });
+      this.#rateKnown = false;
+    }
+    Object.assign(this, { lead, second, blocked: false });
     for (const video of [lead, second]) if (video) video.onseeked = video.onloadedmetadata = () => this.settle(video);
     if (!lead) return;
     lead.onended = () => this.#ended();
@@ -132,11 +136,7 @@ export class Film {
     if (!lead) return;
     const run = this.#restart();
     if (!this.playing && this.frame >= this.frames - 1) this.go(0);
-    for (const video of [lead, second]) {
-      if (video?.wanted === undefined) continue;
-      if (video.duration) video.currentTime = Math.min(video.wanted, video.duration - 0.001); // a slow seek must not lose the position
-      video.wanted = undefined;
-    }
+    for (const video of [lead, second]) if (video) applyWanted(video); // a slow seek must not lose the position
     this.blocked = false;
     lead.playbackRate = speed;
     lead.play().catch((error) => { // the browser wants a press first, or something else is shown by now
@@ -196,9 +196,17 @@ export class Film {
 
 function seek(video, seconds) {
   video.wanted = seconds;
-  if (video.seeking || !video.duration) return;
+  clearTimeout(video.seekTimer);
+  if (!video.duration) return;
+  if (video.seeking) video.seekTimer = setTimeout(() => applyWanted(video), seekTimeout);
+  else applyWanted(video);
+}
+
+/** Goes to the position that is waiting, if any, even during another seek. */
+function applyWanted(video) {
+  const { wanted, duration } = video;
   video.wanted = undefined;
-  video.currentTime = Math.min(seconds, video.duration - 0.001); // a shorter film holds its last frame
+  if (wanted !== undefined && duration) video.currentTime = Math.min(wanted, duration - 0.001); // a shorter film holds its last frame
 }
 
 const FAR = 0.5; // seconds: looking for a frame takes longer than catching up
@@ -207,7 +215,7 @@ const FAR = 0.5; // seconds: looking for a frame takes longer than catching up
 function follow(video, other) {
   const late = video.currentTime - other.currentTime;
   if (other.seeking || video.currentTime >= other.duration) return;
-  if (other.paused) other.play().catch(() => {});
+  if (other.paused && !other.ended) other.play().catch(() => {}); // play() would rewind one that has ended
   const far = Math.abs(late) > FAR;
   if (far) other.currentTime = video.currentTime;
   other.playbackRate = video.playbackRate * (far ? 1 : Math.min(2, Math.max(0.5, 1 + late * 6)));

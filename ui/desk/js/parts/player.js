@@ -53,9 +53,16 @@ class Player {
     this.toasts = $("#toasts");
     this.box.append(this.toasts); // beside an open dialog it could not be pressed
     this.box.showModal();
+    this.focusWatcher = new MutationObserver(() => this.restoreFocus());
+    this.focusWatcher.observe(document.body, { childList: true, subtree: true });
     this.show();
     if (this.how.at != null) this.film.cue(this.how.at);
     this.viewer.focus(); // keys are heard where the focus is
+  }
+
+  /** Removing the focused control moves the focus out of the player, where its shortcuts don't work. */
+  restoreFocus() {
+    if (this.box.open && document.activeElement === document.body) this.viewer.node.focus({ preventScroll: true });
   }
 
   close() {
@@ -63,6 +70,7 @@ class Player {
   }
 
   closed() {
+    this.focusWatcher.disconnect();
     this.film.pause();
     this.comments?.show(null);
     for (const one of this.media.values()) one.drop();
@@ -87,16 +95,16 @@ class Player {
   /** show draws everything anew, after another take or another way was chosen. */
   show() {
     const { a, b } = this, shown = [a, b].filter(Boolean);
-    for (const [take, one] of this.media) {
-      if (shown.includes(take)) continue;
-      one.drop();
-      this.media.delete(take);
-    }
     const [one, two] = shown.map((take) => this.medium(take));
     this.stage.className = `stage ${b ? this.way : "one"}`;
     this.stage.replaceChildren(one.node);
     if (b) this.stage.append(two.node, ...(this.way === "wipe" ? [this.wiper] : []), this.label("A", a), this.label("B", b));
-    this.follow();
+    this.follow(); // before the previous video is dropped, which pauses it
+    for (const [take, old] of this.media) {
+      if (shown.includes(take)) continue;
+      old.drop();
+      this.media.delete(take);
+    }
     this.cut();
     this.header();
     this.strip();
@@ -108,12 +116,10 @@ class Player {
   /** Shows the posters and proxies that have arrived since the player was drawn. */
   refresh() {
     const outdated = [...this.media].filter(([, one]) => !one.refresh());
-    for (const [take, one] of outdated) {
-      one.drop();
-      this.media.delete(take);
-    }
+    for (const [take] of outdated) this.media.delete(take);
     if (outdated.length) this.show();
     else if (this.posterless.some((take) => take.poster)) this.strip();
+    for (const [, one] of outdated) one.drop();
   }
 
   /** follow puts what plays on one clock. */

@@ -51,6 +51,12 @@ export class Preloader {
     this.#fill();
   }
 
+  /** Starts again on the clips that have run out of attempts. */
+  retryFailed() {
+    for (const entry of this.#entries.values()) if (entry.state === "failed") Object.assign(entry, { state: "waiting", attempts: 0 });
+    this.#fill();
+  }
+
   /**
    * @param {string} url
    * @returns {Entry | undefined}

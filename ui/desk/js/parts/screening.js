@@ -182,7 +182,9 @@ export class Screening {
   }
 
   #toggle() {
+    this.#preloader.retryFailed();
     if (this.#phase === "opening" || this.#phase === "closing") this.#begin();
+    else if (this.#options.pause && this.viewer.film.lead?.ended) this.#go(this.#index + 1);
     else if (this.viewer.film.lead) this.viewer.film.toggle();
     else if (this.#timer) {
       clearTimeout(this.#timer);
@@ -203,6 +205,7 @@ export class Screening {
   /** @param {number} by */
   #skip(by) {
     if (this.#phase === "stopped") return;
+    this.#preloader.retryFailed();
     if (this.#phase === "opening") this.#begin();
     else this.#go(this.#index + by);
     this.viewer.focus();

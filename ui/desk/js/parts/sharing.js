@@ -23,6 +23,9 @@ import { get, post } from "./gate.js";
 /** @type {(share?: Share) => boolean} False for a take that was never shared, or was withdrawn. */
 export const isActive = (share) => Boolean(share && (share.to.class || share.to.instructor || share.to.people?.length));
 
+/** @type {(share: Share | undefined, press: () => unknown) => HTMLElement} Once the course has ended, it is only shown for a take that can be withdrawn. */
+export const shareButton = (share, press) => button(isActive(share) ? "Change sharing…" : "Share…", { icon: "people", acts: !isActive(share), press });
+
 /**
  * Describes the audience of one's own share.
  * @param {Share} share

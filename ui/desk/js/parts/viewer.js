@@ -35,19 +35,23 @@ export class Viewer {
   #options;
   #holdingK = false;
   #idleTimer = 0;
-  #volume = Math.min(1, Math.max(0, Number(store.get("volume", 1)) || 0));
-  #muted = store.get("muted", false) === true;
+  #volume = 1;
+  #muted = false;
 
   /**
    * @param {HTMLElement} host The element that receives the keys.
    * @param {object} options
    * @param {() => void} options.onChange Called when the position or speed changes.
    * @param {() => string[][]} options.shortcuts The owner's keys and what they do, for the list of shortcuts.
-   * @param {boolean} [options.continuous] For a playlist: Loop starts off and is not remembered, and stills have a Play button.
+   * @param {boolean} [options.continuous] For a playlist: it starts with sound on and Loop off, neither is remembered, and stills have a Play button.
    * @param {() => void} [options.toggle] Replaces the action of Play and Pause.
    */
   constructor(host, options) {
     this.#options = options;
+    if (!options.continuous) {
+      this.#volume = Math.min(1, Math.max(0, Number(store.get("volume", 1)) || 0));
+      this.#muted = store.get("muted", false) === true;
+    }
     this.film = new Film(() => this.draw());
     this.film.loop = !options.continuous && store.get("loop", true) !== false;
     const control = (name, shape, kind, press) => button(name, { square: true, icon: shape, look: "plain", class: `button ${kind}`, press });
@@ -199,8 +203,10 @@ export class Viewer {
   #setVolume(volume, muted = false) {
     this.#volume = volume;
     this.#muted = muted;
-    store.set("volume", volume);
-    store.set("muted", muted);
+    if (!this.#options.continuous) {
+      store.set("volume", volume);
+      store.set("muted", muted);
+    }
     this.#drawSettings();
   }
 
