@@ -179,7 +179,7 @@ func wholeTour(t *testing.T, p *browser.Page, c *e2e.Client, label string) {
 		p.WaitAssetImage("door")
 		keep(p, label+"-7-history")
 		p.ShowTemplates()
-		p.WaitText("thoughts") // second_thoughts, or second thoughts in older versions
+		p.WaitText("Second Thoughts") // the default title of second_thoughts
 		p.WaitQuiet()
 		keep(p, label+"-8-templates")
 		p.CloseDialogs()
