@@ -136,8 +136,15 @@ func TestSecondDeviceAtAGatewayThatIsBehind(t *testing.T) {
 	w.log.replay(m)
 	second.waitFor("executing p1 null")
 	want := []string{"status 0", "feature_flags", "status 1", "executing p1 9", "executed p1 9", "execution_success p1", "status 0", "executing p1 null"}
-	// The number of waiting jobs may be told again while the table catches up.
-	if d := cmp.Diff(want, slices.Compact(texts(second.all()))); d != "" {
+	// The number of waiting jobs may be told again at any point while the table catches up.
+	var status string
+	got := slices.DeleteFunc(texts(second.all()), func(text string) (repeated bool) {
+		if strings.HasPrefix(text, "status ") {
+			repeated, status = text == status, text
+		}
+		return repeated
+	})
+	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}
 }

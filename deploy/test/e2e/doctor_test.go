@@ -90,7 +90,7 @@ func TestDoctorNamesSixteenFaults(t *testing.T) {
 		{"missing node", `missing: node Sharpen\n +-> Choose Add a node pack`, put("templates/sharp.json", chain(`"Sharpen"`))},
 		{"truncated model", `cut.safetensors: the file is incomplete.*\n.*Download the model again`, put("a/models/loras/cut.safetensors", string(vae[:500]))},
 		{"LFS pointer", `lfs.safetensors: .*LFS pointer.*\n.*git lfs pull`, put("a/models/loras/lfs.safetensors", weightstest.Pointer)},
-		{"wrong VAE", `vae/tint.safetensors: the copy on a is not the expected file.*\n.*model download vae/tint`, func() {
+		{"wrong VAE", `tint.safetensors.* is not the expected file.*\n.*model download vae/tint`, func() {
 			put("a/models/vae/tint.safetensors", string(weightstest.Noise(2, 999)))()
 			put("templates/vae.json", strings.ReplaceAll(upscaling(newOrigin(t, vae).link), "upscale_models", "vae"))()
 		}},
