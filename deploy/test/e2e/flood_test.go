@@ -146,20 +146,24 @@ func TestSignInUnderAFlood(t *testing.T) {
 	}
 	flood, stop := context.WithCancel(t.Context())
 	var all sync.WaitGroup
-	var looked, refused atomic.Int64
+	var looked, refused, haveGuessed atomic.Int64
 	for i := range addresses {
 		all.Go(func() {
+			answered := sync.OnceFunc(func() { haveGuessed.Add(1) })
 			for n := 0; flood.Err() == nil; n++ {
 				switch code, _ := login(flood, clients[i%2], "admin", fmt.Sprint("guess ", i, n), fmt.Sprintf("10.%d.%d.7", i/200, i%200)); code {
 				case http.StatusUnauthorized:
 					looked.Add(1)
+					answered()
 				case http.StatusTooManyRequests:
 					refused.Add(1)
+					answered()
 				}
 			}
 		})
 	}
-	e2e.Until(t, time.Minute, "each address has guessed", func() bool { return looked.Load()+refused.Load() >= addresses })
+	// An address's first guess looks the same as the owner's, and goes ahead of it if it arrives later.
+	e2e.Until(t, 2*time.Minute, "each address has guessed", func() bool { return haveGuessed.Load() == addresses })
 	begin := time.Now()
 	var slowest time.Duration
 	in := 0
