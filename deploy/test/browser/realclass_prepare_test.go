@@ -99,4 +99,10 @@ func (c *realClass) rehearse(t *testing.T) {
 	board.WaitText("Finished on")
 	waitFor(t, board, "the check is repeated", `/Ready for class/.test(document.body.innerText) && !/No rehearsal has been run yet/.test(document.body.innerText)`)
 	c.screenshot(board, "rehearsal")
+
+	board.ClickOn(`a[href="#machines"]`, 1)
+	waitFor(t, board, "every template has a thumbnail", fmt.Sprintf(
+		`[...document.querySelectorAll(".template .thumbnail img")].filter((img) => img.naturalWidth).length === %d`, len(c.list)))
+	c.screenshot(board, "template-thumbnails")
+	board.ClickOn(`a[href="#plan"]`, 1)
 }
