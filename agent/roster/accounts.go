@@ -20,7 +20,7 @@ type Removed struct {
 	Bytes int64        `json:"bytes"`
 }
 
-// accounts is what exists already, and what a list has claimed so far.
+// accounts tracks existing accounts and those assigned to the current list.
 type accounts struct {
 	taken      map[string]cluster.User // by lower-case username
 	called     map[string]cluster.User // by classlist.Key of the display name

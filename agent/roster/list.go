@@ -19,14 +19,14 @@ const (
 	ChoiceSkip    = "skip"    // leave them out
 )
 
-// Preview is what adding a List would do.
+// Preview describes the result of adding a List, without changing anything.
 type Preview struct {
 	classlist.Report
 	People []Planned      `json:"people"`
 	Unused []cluster.User `json:"unused,omitempty"` // default accounts that would still be unused
 }
 
-// Planned is what would happen to one person.
+// Planned describes the planned action for one person.
 type Planned struct {
 	Line     int          `json:"line,omitempty"`
 	Title    string       `json:"title"`

@@ -10,7 +10,7 @@ import (
 // MaxSources is how many different sources are kept for one model.
 const MaxSources = 16
 
-// Source is what one or more templates say about a model's file, and what their link turned out to hold.
+// Source holds templates' description of a model file, and the details of the file at their link.
 type Source struct {
 	Template string      `cbor:"1,keyasint,omitempty"` // the first one that says so
 	Link     string      `cbor:"2,keyasint,omitempty"`
@@ -28,7 +28,7 @@ func (s Source) valid() bool {
 	return len(s.Link) <= MaxLink && s.Size >= 0 && s.Size <= MaxSize && (s.Declared == "" || s.Declared.Valid()) && (s.Found == "" || s.Found.Valid())
 }
 
-// content is what is known of a file's bytes.
+// content holds the known size and digest of a file.
 type content struct {
 	size   int64
 	sha256 cluster.Ref

@@ -14,7 +14,7 @@ import (
 // RecordFormat is the version of Record that this build writes, and the newest that it reads.
 const RecordFormat = 1
 
-// Record is what an archive keeps of one participant. It has no password, session or token.
+// Record holds one participant's archived data. It has no password, session or token.
 type Record struct {
 	Format int          `cbor:"1,keyasint"`
 	User   cluster.User `cbor:"2,keyasint"`

@@ -41,7 +41,7 @@ type storageRefusal int
 
 func (s storageRefusal) Error() string { return s.Unwrap().Error() }
 
-// Unwrap is what the refusal would mean if it lasted.
+// Unwrap returns the error to report if the refusal persists.
 func (s storageRefusal) Unwrap() error { return troubleOfStatus(int(s)) }
 
 // open requests a file by the link's Route. check refuses an answer that is not the file.

@@ -23,7 +23,7 @@ type Later time.Duration
 
 func (Later) Error() string { return catalogue.Throttled.Error() }
 
-// Unwrap is what kind of trouble it is.
+// Unwrap classifies the error as catalogue.Throttled.
 func (Later) Unwrap() error { return catalogue.Throttled }
 
 // The parameters of one policy in a RateLimit header, such as "resolvers";r=0;t=280.

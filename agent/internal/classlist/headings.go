@@ -8,7 +8,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// role is what a heading says about its column.
+// role is the kind of data in a column, according to its heading.
 type role int
 
 const (

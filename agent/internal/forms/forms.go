@@ -40,7 +40,7 @@ type Request struct {
 	Fields map[string]string `json:"fields"`
 }
 
-// Values is what a dialog shows when it opens.
+// Values holds a dialog's initial field values.
 type Values struct {
 	Fields map[string]string `json:"fields"`
 	// Stored is false if nothing is set yet, so that Fields are only suggestions.

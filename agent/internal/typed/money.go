@@ -19,7 +19,7 @@ type Money struct {
 // String writes the amount exactly, in ASCII: "0.7 EUR".
 func (m Money) String() string { return Decimal(m.Micros, micros) + " " + m.Currency }
 
-// Currencies is what a reader knows about the currency before it reads an amount.
+// Currencies resolves a missing or ambiguous currency in an amount.
 type Currencies struct {
 	Default string   // applies to a number alone; "" makes the currency required
 	InUse   []string // decide a symbol that several currencies share, such as $
