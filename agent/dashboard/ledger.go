@@ -62,7 +62,7 @@ func (l *Ledger) People(each func(func(*jobs.Job) bool), now time.Time) map[clus
 	}
 	l.made, l.used = now, map[cluster.User]status.Used{}
 	each(func(j *jobs.Job) bool {
-		if d := gpuTime(j, now.UnixMilli()); d > 0 {
+		if d := gpuTime(j, now.UnixMilli()); d > 0 && !j.Restored {
 			u := l.used[j.ID.User]
 			u.Add(d.Milliseconds(), j.Price.Of(d), j.Price.Currency)
 			l.used[j.ID.User] = u

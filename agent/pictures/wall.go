@@ -103,7 +103,7 @@ func (p *Pictures) newest(u cluster.User) sight {
 		}
 		for _, j := range t.Ended(u) {
 			s := sight{head: head{u, "result", j.ID.Prompt, j.Ended}}
-			if j.State != jobs.Done || j.Hidden || json.Unmarshal(j.Preview, &s.file.Place) != nil || s.file.Place.Name == "" {
+			if j.State != jobs.Done || j.Hidden || j.Restored || json.Unmarshal(j.Preview, &s.file.Place) != nil || s.file.Place.Name == "" {
 				continue
 			}
 			made = append(made, s) // other formats count too if they have a poster

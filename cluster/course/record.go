@@ -7,12 +7,14 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/cluster/takes"
 )
 
 // RecordFormat is the version of Record that this build writes, and the newest that it reads.
-const RecordFormat = 1
+// Format 1 has no jobs, and is still written until every server supports format 2.
+const RecordFormat = 2
 
 // Record holds one participant's archived data. It has no password, session or token.
 type Record struct {
@@ -31,6 +33,7 @@ type Work struct {
 	Takes    []takes.Take      `cbor:"5,keyasint,omitempty"`
 	Models   []catalogue.Model `cbor:"6,keyasint,omitempty"`
 	Shares   []sharing.Share   `cbor:"7,keyasint,omitempty"` // for their comments; see sharing.Table.Archive
+	Jobs     []jobs.Job        `cbor:"8,keyasint,omitempty"` // see jobs.Table.Archive
 }
 
 // Refs lists the blobs that the work needs. The list can have duplicates.
@@ -52,6 +55,9 @@ func (w Work) Refs() (refs []cluster.Ref) {
 	for _, t := range w.Takes {
 		add(t.History)
 	}
+	for i := range w.Jobs {
+		add(w.Jobs[i].History)
+	}
 	for _, m := range w.Models {
 		if m.Kept {
 			add(m.SHA256)
@@ -66,6 +72,7 @@ func (w Work) Without(lost map[cluster.Ref]bool) Work {
 	w.Docs = slices.DeleteFunc(slices.Clone(w.Docs), func(d files.Doc) bool { return lost[d.Ref] })
 	w.Files = slices.DeleteFunc(slices.Clone(w.Files), func(f files.File) bool { return lost[f.Ref] })
 	w.Models = slices.DeleteFunc(slices.Clone(w.Models), func(m catalogue.Model) bool { return lost[m.SHA256] })
+	w.Jobs = slices.DeleteFunc(slices.Clone(w.Jobs), func(j jobs.Job) bool { return lost[j.History] })
 	w.Takes = slices.Clone(w.Takes)
 	for i, f := range w.Files {
 		if slices.ContainsFunc(f.Proxies.Refs(), func(ref cluster.Ref) bool { return lost[ref] }) {
@@ -113,7 +120,7 @@ func (w Work) Bytes() (n int64) {
 const partBytes = 192 << 10
 
 // Parts splits the work into pieces that each fit in a RestorePart. There is always at least one,
-// and files come before their takes and comments.
+// and files come before their takes, comments and jobs.
 func (w Work) Parts() ([]Work, error) {
 	s := splitter{parts: []Work{{}}}
 	split(&s, w.Docs, func(part *Work) *[]files.Doc { return &part.Docs })
@@ -123,6 +130,7 @@ func (w Work) Parts() ([]Work, error) {
 	split(&s, w.Takes, func(part *Work) *[]takes.Take { return &part.Takes })
 	split(&s, w.Models, func(part *Work) *[]catalogue.Model { return &part.Models })
 	split(&s, chunkComments(w.Shares), func(part *Work) *[]sharing.Share { return &part.Shares })
+	split(&s, w.Jobs, func(part *Work) *[]jobs.Job { return &part.Jobs })
 	return s.parts, s.err
 }
 

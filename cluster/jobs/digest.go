@@ -58,6 +58,9 @@ func (j *Job) digest(d *cluster.Digest) {
 	if j.Preempted || j.Urgent {
 		d.Row("now").Bool(j.Preempted).Bool(j.Urgent)
 	}
+	if j.Restored {
+		d.Row("restored").Text(string(j.ID.User)).Text(j.ID.Prompt)
+	}
 	if j.Behind != (ID{}) {
 		d.Row("behind").Text(string(j.Behind.User)).Text(j.Behind.Prompt)
 	}

@@ -157,6 +157,10 @@ type Job struct {
 	Behind ID `cbor:"42,keyasint,omitzero" json:"-"` // it begins right after that one: the instructor put it there
 
 	Recipe Recipe `cbor:"43,keyasint,omitzero" json:"-"`
+
+	// Restored marks a job from an archived course, since level 12. It is in its user's history, but
+	// not in the current course's totals, recent jobs or costs.
+	Restored bool `cbor:"44,keyasint,omitempty" json:"-"`
 }
 
 // Recipe is what people ask of a result later, read out of the graph when it was queued.

@@ -129,11 +129,12 @@ func (t *Table) Ended(u cluster.User) iter.Seq2[int, *Job] {
 }
 
 // Recent returns up to n ended jobs of everybody, newest first, without bodies.
+// It leaves out restored jobs.
 func (t *Table) Recent(n int, keep func(*Job) bool) []Job {
 	var out []Job
 	for _, a := range t.users {
 		for i := len(a.ended) - 1; i >= 0 && i >= len(a.ended)-n; i-- {
-			if keep == nil || keep(a.ended[i]) {
+			if !a.ended[i].Restored && (keep == nil || keep(a.ended[i])) {
 				c := a.ended[i].copy()
 				c.Body = nil
 				out = append(out, c)
@@ -152,10 +153,12 @@ type Counts struct {
 }
 
 // Count says how many rows are in which state. Hidden rows count: they happened.
+// Restored rows don't.
 func (t *Table) Count() Counts { return t.counts }
 
-func (c *Counts) add(s State, n int) {
-	switch {
+func (c *Counts) add(j *Job, n int) {
+	switch s := j.State; {
+	case j.Restored:
 	case s.Waiting():
 		c.Waiting += n
 	case s == Done:
@@ -180,7 +183,7 @@ func (t *Table) insert(j *Job) {
 // An ended row is never moved again.
 func (t *Table) place(j *Job) {
 	a := t.account(j.ID.User)
-	t.counts.add(j.State, 1)
+	t.counts.add(j, 1)
 	if j.State.Ended() {
 		a.ended = append(a.ended, j)
 		t.trim(a, HistoryPerUser)
@@ -200,7 +203,7 @@ func (t *Table) place(j *Job) {
 
 func (t *Table) unplace(j *Job) {
 	a := t.account(j.ID.User)
-	t.counts.add(j.State, -1)
+	t.counts.add(j, -1)
 	a.open.Remove(j)
 	if j.State == Pending {
 		a.leave(j)
@@ -222,7 +225,7 @@ func (t *Table) move(j *Job, change func(*Job)) {
 func (t *Table) trim(a *account, most int) {
 	for len(a.ended) > most {
 		old := a.ended[0]
-		t.counts.add(old.State, -1)
+		t.counts.add(old, -1)
 		delete(t.rows, old.ID)
 		t.all.Remove(old)
 		a.ended = slices.Delete(a.ended, 0, 1)

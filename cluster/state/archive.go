@@ -31,7 +31,7 @@ func (m *Machine) courseRecords() (records []course.Record, fingerprint string) 
 	byUser := map[cluster.User]*course.Record{}
 	of := func(u cluster.User) *course.Record {
 		if byUser[u] == nil {
-			byUser[u] = &course.Record{Format: course.RecordFormat, User: u}
+			byUser[u] = &course.Record{Format: 1, User: u}
 		}
 		return byUser[u]
 	}
@@ -70,6 +70,9 @@ func (m *Machine) courseRecords() (records []course.Record, fingerprint string) 
 	sum := sha256.New()
 	for _, u := range slices.Sorted(maps.Keys(byUser)) {
 		if m.course.ReadOnly(u) {
+			if m.level >= ArchivedJobsLevel { // older servers must compute the same fingerprint
+				byUser[u].Format, byUser[u].Work.Jobs = course.RecordFormat, m.jobs.Archive(u)
+			}
 			slices.SortFunc(byUser[u].Work.Models, func(a, b catalogue.Model) int { return strings.Compare(a.String(), b.String()) })
 			records = append(records, *byUser[u])
 			_, _ = sum.Write(mustMarshal(byUser[u])) // a hash never fails

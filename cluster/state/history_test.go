@@ -28,6 +28,7 @@ import (
 // What the history's course needs to know about the state before it.
 const (
 	archivedFingerprint = "0dcab0fcb0b0993dd5e1fa2868b0cc9f31afbf24760d234c72fc7a0dc64b47fc"
+	fingerprintWithJobs = "d4badefc1741cd57e6d545dd272acde2618f96c4bc3f84b9514d7b4cac8ef6ca" // from level 12
 	restoredAt          = 402_000
 )
 
@@ -266,7 +267,11 @@ func history(level uint32) (all []cluster.Command) {
 	do(&course.Edit{Title: new("Film"), Start: new("2027-01-18")}, &course.Edit{End: new("2027-01-17")}, &course.Resume{}, &course.Report{}, submit(id("ann", "e1"), false))
 	do(&course.End{Until: 1 << 60}, &course.End{Until: 1 << 30}, submit(id("ann", "e2"), false), &course.Archive{}, &course.Resume{}, &course.End{Staff: []cluster.User{"bob"}}, &course.Report{Problem: "Full"})
 	archive := course.Archived{Backup: "b", Key: "k", People: archivedPeople}
-	do(&course.Archive{Course: archive}, &course.Archive{Course: archive, Fingerprint: archivedFingerprint})
+	fingerprint := archivedFingerprint
+	if level >= state.ArchivedJobsLevel {
+		fingerprint = fingerprintWithJobs
+	}
+	do(&course.Archive{Course: archive}, &course.Archive{Course: archive, Fingerprint: fingerprint})
 	do(&course.Restore{Course: 1, User: "ann", As: "bob"}, &course.Restore{Course: 2, User: "ann", As: "ann"}, &course.Restore{Course: 1, User: "ann", As: "ann"}, &course.Report{As: "ann", Problem: "Away"})
 	work := course.Work{Docs: []files.Doc{{Path: "a.json"}}, Files: []files.File{{Place: clip.Place, Ref: ref}}, Takes: []takes.Take{{Path: clip.Place.Path(), Mark: takes.Star}}}
 	do(&course.RestorePart{As: "ann"}, &course.RestorePart{As: "ann", At: restoredAt, Work: work, Last: true}, &people.Remove{Name: "ann"})
@@ -285,6 +290,15 @@ func history(level uint32) (all []cluster.Command) {
 	work.Shares = []sharing.Share{{File: clip, Comments: []sharing.Comment{{ID: 2, Text: "Mine"}, {ID: 3, Author: sharing.Person{Name: "Bob", Archived: true}, Text: "Nice"}}}}
 	do(&course.RestorePart{As: "ann2", At: int64(len(all)+1) * 1000, Work: work, Last: true}) // each step takes a second
 	do(&sharing.RemoveComment{Share: 5, Comment: 3, By: sharing.Participant("ann2")})
+	if level < 12 {
+		return all
+	}
+
+	// A username with leftover jobs is refused. A participant submits a job before their history is restored.
+	do(&people.Remove{Name: "ann2"}, &people.Put{Name: "kim", Hash: "h"}, &jobs.Adopt{Rows: []jobs.Job{{ID: id("kim", "k1"), State: jobs.Done, History: ref}}}, &people.Remove{Name: "kim"})
+	do(&course.Restore{Course: 1, User: "ann", As: "kim"}, &course.Restore{Course: 1, User: "ann", As: "ann3"})
+	part := &course.RestorePart{As: "ann3", At: int64(len(all)+1) * 1000, Work: course.Work{Jobs: []jobs.Job{{ID: id("", "a1"), Number: 4, EndNumber: 3, State: jobs.Done, History: ref}}}}
+	do(submit(id("ann3", "f1"), false), part, part)
 	return all
 }
 

@@ -33,7 +33,11 @@ import (
 //	9  renting: settings, rented machines, a budget of zero, the display rate; pinned ComfyUI releases
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
-const baseLevel = 11
+//	12 job history in course archives
+const baseLevel = 12
+
+// ArchivedJobsLevel is the level from which a participant's job history is archived and restored.
+const ArchivedJobsLevel = 12
 
 // LateProxiesLevel is the level from which a finished job still accepts posters and proxies.
 const LateProxiesLevel = 10

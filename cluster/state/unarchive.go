@@ -15,7 +15,7 @@ import (
 // noPassword is a password hash that no password matches.
 const noPassword = "!"
 
-// UsernameInUse reports whether a username has an account, or files that a removed account left.
+// UsernameInUse reports whether a username has an account, or files or jobs that a removed account left.
 func (m *Machine) UsernameInUse(u cluster.User) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -25,7 +25,8 @@ func (m *Machine) UsernameInUse(u cluster.User) bool {
 func (m *Machine) usernameInUse(u cluster.User) bool {
 	_, hasAccount := m.people.Person(u)
 	_, isAssistant := m.people.Assistant(u)
-	return hasAccount || isAssistant || m.files.Used(u).Total() > 0 || len(m.files.Settings(u)) > 0 || m.catalogue.Owned(u) > 0
+	hasJobs := m.level >= ArchivedJobsLevel && len(m.jobs.History(u)) > 0
+	return hasAccount || isAssistant || hasJobs || m.files.Used(u).Total() > 0 || len(m.files.Settings(u)) > 0 || m.catalogue.Owned(u) > 0
 }
 
 // planRestore creates the account of an archived participant. They need a new card to sign in.
@@ -77,6 +78,10 @@ func (m *Machine) restorePart(c *course.RestorePart, ch *cluster.Change) {
 		ch.Tables["sharing"] = m.index
 	}
 
+	if len(c.Work.Jobs) > 0 && m.level >= ArchivedJobsLevel {
+		m.jobs.Unarchive(c.As, c.Work.Jobs) // not in ch.Jobs, or pages would announce them as just finished
+	}
+
 	models := m.catalogue.Snapshot()
 	for _, model := range c.Work.Models {
 		model.Owner, model.AskedBy, model.Version = c.As, c.As, 1
@@ -85,5 +90,5 @@ func (m *Machine) restorePart(c *course.RestorePart, ch *cluster.Change) {
 		}
 	}
 	m.catalogue = catalogue.Restore(models)
-	ch.Tables["all"] = m.index // so that every server fetches the takes' workflows and the models too
+	ch.Tables["all"] = m.index // so that every server fetches the workflows, job histories and models too
 }

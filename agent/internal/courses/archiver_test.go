@@ -60,11 +60,22 @@ func TestTwoCoursesInARow(t *testing.T) {
 		&classroom.SetFolder{Folder: classroom.Folder{Node: "n1", Templates: []classroom.Template{{Name: "STAYS-template.json", Ref: w.put("{}"), Size: 2}}}},
 		&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "gpu", Name: "STAYS-machine", Roles: []cluster.Role{cluster.GPU}}}},
 	)
+	w.failJob(ann, "FIRST-failed")
+	w.failJob(ann, "FIRST-deleted")
+	w.do(&jobs.Forget{User: ann, IDs: []string{"FIRST-deleted"}})
 	annsWork, staffsWork := w.rowsOf(ann), w.rowsOf(staff)
 
 	w.must(w.api.End(w.ctx, Ending{LastDay: "tomorrow"}))
 	if w.check(w.work()); !w.hasAccount(ann) {
 		t.Fatal("archived before the last day of download access")
+	}
+	annsHistory := w.historyPanels(ann)
+	for route, want := range map[string]string{
+		"/history": "FIRST-ann_00001_.mp4", "/api/jobs": "FIRST-ann_00001_.mp4", "/api/jobs/FIRST-ann": "FIRST-ann graph", "/api/jobs/FIRST-failed": "FIRST-failed graph",
+	} {
+		if !strings.Contains(annsHistory[route], want) {
+			t.Fatalf("before archiving, %s lacks %q: %s", route, want, annsHistory[route])
+		}
 	}
 	w.must(w.api.End(w.ctx, Ending{Now: true}))
 	w.check(w.work())
@@ -119,7 +130,8 @@ func TestTwoCoursesInARow(t *testing.T) {
 	w.loseBlobs()
 	w.restart()
 
-	thirdAnn := w.rowsOf(ann)
+	w.put(historyOf("THIRD-ann")) // still in use, so it is not cleaned up
+	thirdAnn, thirdHistory, thirdTotals := w.rowsOf(ann), w.historyPanels(ann), w.jobTotals()
 	if _, err := w.api.Restore(w.ctx, Restoring{Course: 1, User: ann, As: ann}); cluster.CodeOf(err) != cluster.Conflict {
 		t.Fatalf("restoring over a current user: %v", err)
 	}
@@ -134,11 +146,23 @@ func TestTwoCoursesInARow(t *testing.T) {
 	}
 	for kind, ref := range map[string]cluster.Ref{
 		"workflow": restored.Docs[1].Ref, "upload": restored.Files[0].Ref, "clip": restored.Files[1].Ref, "poster": restored.Files[1].Proxies.Poster,
-		"history": restored.Takes[0].History, "model": restored.Models[0].SHA256,
+		"model": restored.Models[0].SHA256,
 	} {
 		if got := w.read(ref); got != "FIRST-ann "+kind {
 			t.Errorf("the restored %s is %q", kind, got)
 		}
+	}
+	if got := w.read(restored.Takes[0].History); got != historyOf("FIRST-ann") {
+		t.Errorf("the restored take's history is %q", got)
+	}
+	if got := w.historyPanels("user001-course1"); !reflect.DeepEqual(got, annsHistory) {
+		t.Errorf("the restored job history is\n%v\nwant\n%v", got, annsHistory)
+	}
+	if got := w.historyPanels(ann); !reflect.DeepEqual(got, thirdHistory) {
+		t.Errorf("the job history of the current %s changed to %v", ann, got)
+	}
+	if got := w.jobTotals(); got != thirdTotals {
+		t.Errorf("the current course's totals changed from %s to %s", thirdTotals, got)
 	}
 	w.do(&people.Put{Name: bob, Hash: "new"}, &people.Call{Name: bob, Title: "Someone else"})
 	store := shared.NewStore(w.machine, w.blobs, nil)
@@ -151,8 +175,8 @@ func TestTwoCoursesInARow(t *testing.T) {
 			t.Errorf("%s sees a restored take: %+v", viewer.Name, views)
 		}
 	}
-	if tables := w.snapshot(); bytes.Contains(tables, []byte("FIRST-bob")) || bytes.Contains(tables, []byte("SECOND")) {
-		t.Error("someone else's work was restored too")
+	if tables := w.snapshot(); bytes.Contains(tables, []byte("FIRST-bob")) || bytes.Contains(tables, []byte("SECOND")) || bytes.Contains(tables, []byte("FIRST-deleted")) {
+		t.Error("someone else's work, or a deleted job, was restored too")
 	}
 	if _, err := w.api.Restore(w.ctx, Restoring{Course: 1, User: ann}); cluster.CodeOf(err) != cluster.Conflict {
 		t.Errorf("restoring twice: %v", err)

@@ -41,7 +41,9 @@ type workshop struct {
 	archiver *Archiver
 }
 
-func open(t *testing.T) *workshop {
+func open(t *testing.T) *workshop { return openAtLevel(t, state.Level) }
+
+func openAtLevel(t *testing.T, level uint32) *workshop {
 	w := &workshop{t: t, ctx: cluster.ActedBy(t.Context(), "admin"), machine: state.New(quiet)}
 	var err error
 	w.log, err = consensus.Open(consensus.Config{Dir: t.TempDir(), Node: "n1", Level: state.Level, Machine: w.machine, Logger: quiet})
@@ -55,7 +57,7 @@ func open(t *testing.T) *workshop {
 	}
 	w.check(w.log.Barrier(w.ctx))
 	w.propose = peer.Proposals{Log: w.log}
-	w.do(&state.SetLevel{Level: state.Level})
+	w.do(&state.SetLevel{Level: level})
 
 	target, err := backup.ParseTarget("dir:"+t.TempDir(), nil)
 	w.check(err)
@@ -170,7 +172,7 @@ func (w *workshop) enrol(u cluster.User, mark string) {
 		}},
 		job, &jobs.Assign{Lease: lease}, &jobs.Started{Lease: lease, Price: jobs.Price{Hour: 1e6, Currency: "EUR"}},
 		&files.PutOutputs{User: u, Prompt: mark, Worker: lease.Worker, Epoch: 1, Outputs: []files.NewOutput{clip, withPoster}},
-		&jobs.Finish{Lease: lease, State: jobs.Done, History: w.put(mark + " history"), Outputs: 1},
+		&jobs.Finish{Lease: lease, State: jobs.Done, History: w.put(historyOf(mark)), Outputs: 1, Previewable: 1, Preview: []byte(outputOf(mark))},
 		&takes.SetMark{User: u, Paths: []string{clip.Name}, Mark: takes.Star}, &takes.SetNote{User: u, Path: clip.Name, Note: mark},
 	)
 }
@@ -189,6 +191,7 @@ func (w *workshop) rowsOf(u cluster.User) (rows course.Work) {
 			}
 		}
 	})
+	w.machine.Jobs(func(t *jobs.Table) { rows.Jobs = t.Archive(u) })
 	for _, m := range w.machine.Catalogue().Models() {
 		if m.Owner == u && m.AskedBy == u {
 			m.Owner, m.AskedBy = "", ""

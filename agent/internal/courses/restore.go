@@ -2,12 +2,16 @@ package courses
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
 )
@@ -17,6 +21,9 @@ func (a *Archiver) restore(ctx context.Context, r course.Restoration) error {
 	work, err := a.readWork(ctx, r)
 	if err != nil {
 		return err
+	}
+	if len(work.Jobs) > 0 && a.Machine.Level() < state.ArchivedJobsLevel {
+		return cluster.Errorf(cluster.Conflict, "the archive includes job history, which can't be restored until every server has been upgraded")
 	}
 	lost := map[cluster.Ref]bool{}
 	for _, ref := range work.Refs() {
@@ -32,7 +39,7 @@ func (a *Archiver) restore(ctx context.Context, r course.Restoration) error {
 			return err
 		}
 	}
-	parts, err := work.Without(lost).Parts()
+	parts, err := withoutStaleDismissals(work.Without(lost)).Parts()
 	if err != nil {
 		return fmt.Errorf("could not encode the work of %s: %w", r.User, err)
 	}
@@ -43,6 +50,23 @@ func (a *Archiver) restore(ctx context.Context, r course.Restoration) error {
 	}
 	a.Logger.Info("participant restored", "user", r.As, "course", r.Course, "lost", len(lost))
 	return nil
+}
+
+// withoutStaleDismissals forgets the dismissals of jobs that aren't restored. New jobs can get the
+// same numbers, and their failures would never appear on the desk.
+func withoutStaleDismissals(work course.Work) course.Work {
+	i := slices.IndexFunc(work.Settings, func(s files.Setting) bool { return s.Key == jobs.DismissedSetting })
+	var dismissed []int64
+	if i < 0 || json.Unmarshal(work.Settings[i].Value, &dismissed) != nil { // the desk ignores a malformed list
+		return work
+	}
+	restored := map[int64]bool{}
+	for j := range work.Jobs {
+		restored[work.Jobs[j].EndNumber] = true
+	}
+	work.Settings = slices.Clone(work.Settings)
+	work.Settings[i].Value, _ = json.Marshal(slices.DeleteFunc(dismissed, func(n int64) bool { return !restored[n] })) // integers always encode
+	return work
 }
 
 func (a *Archiver) readWork(ctx context.Context, r course.Restoration) (course.Work, error) {

@@ -29,7 +29,7 @@ type Commands struct {
 	Reopen  reopen  `cmd:"" help:"Undo the end of a course that hasn't been archived yet."`
 	Archive archive `cmd:"" help:"Archive an ended course now, and wait for the result. Participants lose access once the backup has been verified."`
 	Ls      list    `cmd:"" aliases:"list" help:"List archived courses, or the participants of one."`
-	Restore restore `cmd:"" help:"Restore an archived participant's workflows, settings, uploads, models and takes to a new account."`
+	Restore restore `cmd:"" help:"Restore an archived participant's workflows, settings, uploads, models, takes and job history to a new account."`
 }
 
 // ask sends a request and shows the course as it is afterwards.

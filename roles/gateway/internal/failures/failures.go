@@ -26,9 +26,6 @@ import (
 // MaxRequest bounds the body of a request, in bytes.
 const MaxRequest = 128 << 10
 
-// dismissedSetting holds the end numbers of the dismissed jobs.
-const dismissedSetting = "Workshop.DismissedFailures"
-
 // Tables give read access to jobs and settings.
 type Tables interface {
 	Jobs(func(*jobs.Table))
@@ -149,7 +146,7 @@ func (h *Handler) failed(u cluster.User) (out []jobs.Job) {
 func (h *Handler) dismissed(u cluster.User) (numbers []int64) {
 	h.Tables.Files(func(t *files.Table) {
 		for _, s := range t.Settings(u) {
-			if s.Key == dismissedSetting && json.Unmarshal(s.Value, &numbers) != nil {
+			if s.Key == jobs.DismissedSetting && json.Unmarshal(s.Value, &numbers) != nil {
 				numbers = nil
 			}
 		}
@@ -178,6 +175,6 @@ func (h *Handler) setDismissed(c *web.Call, prompts []string, dismiss bool) erro
 	if !own.Log(len(value)) {
 		return quota.ErrTooMany
 	}
-	_, err := web.Commit(c, h.Propose, &files.PutSettings{User: c.User, Settings: []files.Setting{{Key: dismissedSetting, Value: value}}})
+	_, err := web.Commit(c, h.Propose, &files.PutSettings{User: c.User, Settings: []files.Setting{{Key: jobs.DismissedSetting, Value: value}}})
 	return err
 }

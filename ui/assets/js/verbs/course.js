@@ -117,7 +117,7 @@ export const restorePerson = instructorOnly((number, person, started) => {
   dialog({
     title: `Restore ${person.title || person.user}`, yes: "Restore",
     body: [
-      el("p", "Their workflows, settings, uploads, models and takes will be copied to a new account. They'll need a new sign-in card."),
+      el("p", "Their workflows, settings, uploads, models, takes and job history will be copied to a new account. They'll need a new sign-in card."),
       el("label", "Username (optional)", name),
     ],
     do: async () => {
