@@ -179,7 +179,7 @@ func (a *Agent) startBackups(source ui.Source) error {
 
 // courseRoutes lets the instructor describe, end and restore courses.
 func (a *Agent) courseRoutes(source ui.Source) ui.Room {
-	api := &courses.API{Backups: func() []status.Backup { return source.View().Backups }, Instructor: cluster.User(a.cfg.AdminUsername), Now: time.Now}
+	api := &courses.API{Backups: func() []status.Backup { return source.View().Backups }, Instructor: cluster.User(a.cfg.AdminUsername), Now: time.Now, OwnBackups: a.backups.Load}
 	if c := a.node.Core; c != nil {
 		api.Machine, api.Propose = c.Machine, c.Propose
 	}

@@ -1,12 +1,14 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster/consensus"
 
@@ -79,7 +81,15 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	if !confirmed {
 		return text, nil
 	}
-	if err := c.Raft.Restore(ctx, im, io.LimitReader(from, im.Size)); err != nil {
+	body := io.LimitReader(from, im.Size)
+	if archives := c.Machine.Course().Archives; len(archives) > 0 {
+		merged, _, err := backups.AddArchives(body, archives)
+		if err != nil {
+			return "", err
+		}
+		body, im.Size = bytes.NewReader(merged), int64(len(merged))
+	}
+	if err := c.Raft.Restore(ctx, im, body); err != nil {
 		return "", err
 	}
 	return "Restored. " + text, nil

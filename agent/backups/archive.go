@@ -9,7 +9,6 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
-	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
@@ -21,7 +20,8 @@ type Archive struct {
 }
 
 // Archive makes a new backup in every target, pins it, reads all of it back and stores the records
-// beside it. It fails, and leaves nothing pinned, unless every target has every needed file intact.
+// beside it. It fails, and leaves nothing pinned, unless every target has every needed file intact,
+// apart from those that SkipMissing has excused.
 func (b *Backups) Archive(ctx context.Context, needed []cluster.Ref, records []backup.Record, key backup.Key) (Archive, error) {
 	a := Archive{pinned: map[*backupPlace]string{}}
 	for _, p := range b.places {
@@ -38,10 +38,16 @@ func (b *Backups) Archive(ctx context.Context, needed []cluster.Ref, records []b
 
 func (b *Backups) archiveIn(ctx context.Context, p *backupPlace, a Archive, needed []cluster.Ref, records []backup.Record, key backup.Key) error {
 	m, err := b.make(ctx, p)
-	if err != nil {
+	if m == nil { // an incomplete backup comes with an error too
+		return err
+	}
+	if err := b.missing.check(m); err != nil {
 		return err
 	}
 	included := map[cluster.Ref]bool{}
+	for _, ref := range m.Missing {
+		included[ref] = true
+	}
 	for _, file := range m.Blobs {
 		included[file.Ref] = true
 	}
@@ -72,7 +78,7 @@ func (b *Backups) Abandon(ctx context.Context, a Archive) {
 	committed := b.core.Machine.Course().Archives
 	for p, name := range a.pinned {
 		// Two machines that share a target can make a backup with the same name.
-		if slices.ContainsFunc(committed, func(c course.Archived) bool { return c.Backup == name }) {
+		if hasArchive(committed, name) {
 			continue
 		}
 		if err := p.vault.Unpin(ctx, name); err != nil {

@@ -46,6 +46,8 @@ type Backups struct {
 	log    *slog.Logger
 	places []*backupPlace
 
+	missing missingFiles
+
 	drilling sync.Mutex // one drill at a time: they share a folder
 
 	mu      sync.Mutex
@@ -303,7 +305,8 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 		c := t.Count()
 		out.Jobs = c.Waiting + c.Running + c.Done + c.Failed + c.Cancelled
 	})
-	return out, nil
+	out.Courses, err = describeArchives(b.core.Machine.Course().Archives)
+	return out, err
 }
 
 // names are people's own names for their files, and their documents.
@@ -342,9 +345,14 @@ func (b *Backups) names() (list []backup.File, docs []backup.Doc) {
 	return list, docs
 }
 
-// Open returns a file of the workshop's.
+// Open returns a file of the workshop's. A lost file looks like one on an offline machine. Both count
+// as missing, so that everything else is still backed up.
 func (b *Backups) Open(ctx context.Context, ref cluster.Ref) (blob.File, error) {
-	return b.core.Open(ctx, ref)
+	f, err := b.core.Open(ctx, ref)
+	if cluster.CodeOf(err) == cluster.Unavailable {
+		err = cluster.Errorf(cluster.NotFound, "no online machine has file %s", ref.Short())
+	}
+	return f, err
 }
 
 // Secrets are this machine's own files.

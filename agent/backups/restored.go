@@ -49,6 +49,8 @@ type Prepared struct {
 	Files  int       `json:"files"` // of the machine itself
 	Jobs   int       `json:"jobs"`
 	Env    string    `json:"settings,omitempty"` // file with the settings that the machine had
+
+	Warning string `json:"warning,omitempty"` // about archived courses that were left out
 }
 
 // PrepareRestore makes an empty state folder that of the machine that made a backup
@@ -67,7 +69,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 	if err != nil {
 		return Prepared{}, err
 	}
-	table, err := v.OpenTable(ctx, m, key)
+	table, warning, err := openTable(ctx, v, m, key, nil)
 	if err != nil {
 		return Prepared{}, err
 	}
@@ -81,7 +83,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 	if err := folder.Open(cfg.StateDir); err != nil {
 		return Prepared{}, err
 	}
-	out := Prepared{Backup: m.Name, Made: m.Made, Node: m.Node, Jobs: m.Jobs}
+	out := Prepared{Backup: m.Name, Made: m.Made, Node: m.Node, Jobs: m.Jobs, Warning: warning}
 	own[lockFile] = []byte(key.Lock() + "\n")
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		rel, ok := ownTarget(name)

@@ -289,7 +289,7 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	if err != nil {
 		return nil, err
 	}
-	table, err := p.vault.OpenTable(ctx, m, key)
+	table, warning, err := openTable(ctx, p.vault, m, key, b.core.Machine.Course().Archives)
 	if err != nil {
 		return nil, err
 	}
@@ -299,6 +299,9 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	}
 	if n := len(m.Missing); n > 0 {
 		text += fmt.Sprintf(" %s missing from that backup.", english.Plural(n, "file is", "files are"))
+	}
+	if warning != "" {
+		text += " " + warning
 	}
 	if in.Confirm { // this workshop goes on with that one's backups
 		if _, err = p.vault.Prepare(ctx, string(b.core.Log.Lineage().Cluster), key.Lock()); err == nil {

@@ -108,6 +108,9 @@ func (r *backupRestore) machine(ctx context.Context, t *terminal, v *config.Valu
 	if err != nil {
 		return &exit{exitFailed, err.Error()}
 	}
+	if out.Warning != "" {
+		fmt.Fprintln(t.err, out.Warning)
+	}
 	text := fmt.Sprintf("Restored this machine as %s, with data from %s (backup %s, %s). Start the agent with its original settings", out.Node, humanize.Time(out.Made), out.Backup, english.Plural(out.Jobs, "job", "jobs"))
 	if out.Env != "" {
 		text += ": " + cure.StartWithEnv.Say(out.Env)

@@ -5,8 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -48,17 +46,12 @@ type Record struct {
 
 // NewRecord encrypts data, so that the same Record can be stored in several targets.
 func NewRecord(data []byte, k Key) (Record, error) {
-	var sealed bytes.Buffer
-	w, err := seal(&sealed, k.Lock())
+	sealed, err := encrypt(data, k.Lock())
 	if err != nil {
 		return Record{}, err
 	}
-	_, err = w.Write(data)
-	if err = errors.Join(err, w.Close()); err != nil {
-		return Record{}, fmt.Errorf("could not encrypt a participant's record: %w", err)
-	}
-	sum := sha256.Sum256(sealed.Bytes())
-	return Record{cluster.Ref(hex.EncodeToString(sum[:])), sealed.Bytes()}, nil
+	sum := sha256.Sum256(sealed)
+	return Record{cluster.Ref(hex.EncodeToString(sum[:])), sealed}, nil
 }
 
 func recordName(ref cluster.Ref) string { return records + string(ref) + sealedEnd }

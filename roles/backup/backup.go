@@ -10,7 +10,7 @@
 //	tables/N-DIGEST.age     tables, encrypted; N is the last entry of the log in one
 //	secrets/DIGEST.age      a machine's own files, encrypted
 //	manifests/TIME-N.json   what belongs together; written last
-//	archives/               pinned backups and participants' records, of archived courses
+//	archives/               pinned backups, participants' records and descriptions of archived courses
 //	drills/last.json        the last proven restore
 //	verification.json       progress of background verification
 //	running.json            who makes a backup just now
@@ -22,6 +22,7 @@
 //	folder.go  a place in a folder                   bucket.go  a place in S3
 //	parts.go   large files in S3                     retry.go   retries, and resumed reads
 //	scrub.go   background verification               archive.go what archived courses need
+//	courses.go archived courses' keys, for the recovery kit
 package backup
 
 import (
@@ -119,6 +120,7 @@ type Image struct {
 	Refs     []cluster.Ref
 	Files    []File
 	Docs     []Doc
+	Courses  map[string][]byte // descriptions of the archived courses, by the name of their backup
 }
 
 // marker says whose backups a place holds.
@@ -160,6 +162,8 @@ type Vault struct {
 	shelf shelf
 	mu    sync.Mutex // one run at a time
 
+	storedCourses map[string]bool // see putCourses
+
 	read struct {
 		sync.Mutex
 		at      map[string]time.Time // objects, when they were last read and found whole
@@ -180,7 +184,7 @@ func New(cfg Config) (*Vault, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &Vault{cfg: cfg, log: log, shelf: s}
+	v := &Vault{cfg: cfg, log: log, shelf: s, storedCourses: map[string]bool{}}
 	v.read.at, v.read.damaged, v.read.heads = map[string]time.Time{}, map[string]bool{}, map[string]Head{}
 	return v, nil
 }
@@ -262,7 +266,11 @@ func (v *Vault) putSmall(ctx context.Context, name string, value any) error {
 	if err != nil {
 		return fmt.Errorf("could not write %s: %w", name, err)
 	}
-	raw = append(raw, '\n')
+	return v.putVerified(ctx, name, append(raw, '\n'))
+}
+
+// putVerified stores a small object and reads it back.
+func (v *Vault) putVerified(ctx context.Context, name string, raw []byte) error {
 	sum := sha256.Sum256(raw)
 	if err := v.shelf.Put(ctx, name, bytes.NewReader(raw), int64(len(raw)), hex.EncodeToString(sum[:])); err != nil {
 		return err

@@ -49,6 +49,9 @@ func (v *Vault) Run(ctx context.Context, from Source) (*Manifest, error) {
 	if m.Secrets, err = v.secrets(ctx, from, known.Lock); err != nil {
 		return nil, err
 	}
+	if err := v.putCourses(ctx, im.Courses, known.Lock); err != nil {
+		return nil, err
+	}
 	if err := v.files(ctx, m, im, from); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/site"
@@ -26,6 +27,8 @@ type API struct {
 	Backups    func() []status.Backup // the targets of all the workshop's servers
 	Instructor cluster.User           // the instructor's sign-in name
 	Now        func() time.Time
+	// OwnBackups returns this server's backups, or nil if it has no target.
+	OwnBackups func() *backups.Backups
 }
 
 // Info answers every request.
@@ -55,6 +58,8 @@ type Ending struct {
 	Now     bool   `json:"now,omitempty"`      // archive as soon as possible instead
 	IfEnded bool   `json:"if_ended,omitempty"` // refuse if the course is running
 	DryRun  bool   `json:"dry_run,omitempty"`  // only check LastDay
+	// SkipMissing leaves out the files that this server's last attempt to archive reported as missing.
+	SkipMissing bool `json:"skip_missing,omitempty"`
 }
 
 // Restoring names an archived participant.
@@ -143,8 +148,20 @@ func (a *API) End(ctx context.Context, in Ending) (Info, error) {
 		if in.DryRun {
 			return nil, err
 		}
+		if err == nil && in.SkipMissing {
+			err = a.skipMissing()
+		}
 		return cmd, err
 	})
+}
+
+func (a *API) skipMissing() error {
+	b := a.OwnBackups()
+	if b == nil {
+		return cluster.Errorf(cluster.Conflict, "Missing files can only be skipped on a server that has a backup target. Run the command there.")
+	}
+	b.SkipMissing()
+	return nil
 }
 
 // Reopen undoes End.

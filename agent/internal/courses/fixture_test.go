@@ -74,7 +74,12 @@ func openAtLevel(t *testing.T, level uint32) *workshop {
 func (w *workshop) restart() {
 	b, err := backups.New(w.config, "n1", "n1", backups.Workshop{
 		Machine: w.machine, Log: w.log, Newest: w.log.Barrier,
-		Open: func(ctx context.Context, ref cluster.Ref) (blob.File, error) { return w.blobs.Open(ctx, ref) },
+		Open: func(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+			if _, ok := w.blobs.Has(ctx, ref); !ok { // as a server's mirror answers
+				return nil, cluster.Errorf(cluster.Unavailable, "this file is stored on a machine that is offline")
+			}
+			return w.blobs.Open(ctx, ref)
+		},
 	})
 	w.check(err)
 	w.archiver = &Archiver{Machine: w.machine, Propose: w.propose, Newest: w.log.Barrier, Backups: b, Targets: b.States, Blobs: w.blobs, Logger: quiet}

@@ -150,7 +150,10 @@ func (reopen) Run(ctx context.Context, a people.Agent) error {
 	return ask(ctx, a, "/api/course/reopen", struct{}{})
 }
 
-type archive struct{ confirmation }
+type archive struct {
+	SkipMissing bool `help:"Leave out the files that the last attempt reported as missing. Run this on a server that has a backup target."`
+	confirmation
+}
 
 // Run archives the course.
 func (c *archive) Run(ctx context.Context, a people.Agent) error {
@@ -161,11 +164,15 @@ func (c *archive) Run(ctx context.Context, a people.Agent) error {
 	if current.Ended == 0 {
 		return cluster.Errorf(cluster.Conflict, "The course hasn't ended.")
 	}
-	if err := c.confirm(a, "Archive the course now? Participants will no longer be able to download their work."); err != nil {
+	question := "Archive the course now? Participants will no longer be able to download their work."
+	if c.SkipMissing {
+		question = "Archive the course now, without the missing files? Participants will no longer be able to download their work."
+	}
+	if err := c.confirm(a, question); err != nil {
 		return err
 	}
 	var info courses.Info
-	if err := a.Ask(ctx, "/api/course/end", courses.Ending{Now: true, IfEnded: true}, &info); err != nil {
+	if err := a.Ask(ctx, "/api/course/end", courses.Ending{Now: true, IfEnded: true, SkipMissing: c.SkipMissing}, &info); err != nil {
 		return err
 	}
 	before, ended := len(info.Archived), info.Ended
