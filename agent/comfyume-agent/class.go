@@ -1,11 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"net/url"
 	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/comfyume-agent/plan"
+	"github.com/ahelme/comfyume/agent/internal/forms"
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -70,17 +73,27 @@ func clockTime(ctx context.Context, c *client, s string) (int64, error) {
 }
 
 type queueQuota struct {
-	User    string `arg:"" optional:"" help:"Username. Omit it to set the default for participants without their own limits. Setting all of a user's limits to 0 restores the default."`
-	Queued  int64  `placeholder:"N" help:"Maximum jobs waiting or running; further jobs are rejected. 0 means no limit."`
-	Running int64  `placeholder:"N" help:"Maximum jobs running at the same time. 0 means no limit."`
-	Minutes int64  `name:"gpu-minutes" type:"minutes" placeholder:"N" help:"Maximum GPU minutes per 24 hours. 0 means no limit."`
-	Disk    string `placeholder:"SIZE" help:"Storage quota, e.g. 20GB, or 0 to remove it. Used alone, this flag leaves the other limits unchanged. Otherwise, omitted limits are reset to 0."`
+	User    string `arg:"" optional:"" help:"Username. Omit it to set the default for participants without their own limits. Limits that you omit are kept. With no flags, all three job limits are removed, which returns a user to the default."`
+	Queued  *int64 `placeholder:"N" help:"Maximum jobs waiting or running; further jobs are rejected. 0 means no limit."`
+	Running *int64 `placeholder:"N" help:"Maximum jobs running at the same time. 0 means no limit."`
+	Minutes *int64 `name:"gpu-minutes" type:"minutes" placeholder:"N" help:"Maximum GPU minutes per 24 hours. 0 means no limit."`
+	Disk    string `placeholder:"SIZE" help:"Storage quota, e.g. 20GB, or 0 to remove it."`
+}
+
+// quotaResult is the JSON output of queue quota.
+type quotaResult struct {
+	User                     string
+	Queued, Running, Minutes int64
+	Disk                     string
 }
 
 func (q *queueQuota) Run(ctx context.Context, c *client) error {
-	who := q.User
-	if who == "" {
-		who = "default limits"
+	who, out := cmp.Or(q.User, "default limits"), quotaResult{User: q.User, Disk: q.Disk}
+	editsJobs := cmp.Or(q.Queued, q.Running, q.Minutes) != nil
+	if editsJobs {
+		if err := q.jobLimits(ctx, c, &out); err != nil {
+			return err
+		}
 	}
 	if q.Disk != "" {
 		bytes, err := typed.SizeOrBytes(q.Disk)
@@ -90,14 +103,42 @@ func (q *queueQuota) Run(ctx context.Context, c *client) error {
 		if err := c.act(ctx, status.Action{Verb: status.SetDisk, User: cluster.User(q.User), Bytes: bytes}); err != nil {
 			return err
 		}
-		if q.Queued+q.Running+q.Minutes == 0 {
-			return c.told(q, "%s: storage quota %s (0 = not set)", who, screen.Size(bytes))
+		if !editsJobs {
+			return c.told(out, "%s: storage quota %s (0 = not set)", who, screen.Size(bytes))
 		}
 	}
-	if err := c.act(ctx, status.Action{Verb: status.SetQuota, User: cluster.User(q.User), Queued: q.Queued, N: q.Running, Minutes: q.Minutes}); err != nil {
+	if err := c.act(ctx, status.Action{Verb: status.SetQuota, User: cluster.User(q.User), Queued: out.Queued, N: out.Running, Minutes: out.Minutes}); err != nil {
 		return err
 	}
-	return c.told(q, "%s: up to %d jobs queued, %d running, %d GPU minutes per 24 hours (0 = no limit)", who, q.Queued, q.Running, q.Minutes)
+	if q.User != "" && cmp.Or(out.Queued, out.Running, out.Minutes) == 0 {
+		return c.told(out, "%s: the default job limits apply", who)
+	}
+	return c.told(out, "%s: up to %d jobs queued, %d running, %d GPU minutes per 24 hours (0 = no limit)", who, out.Queued, out.Running, out.Minutes)
+}
+
+// jobLimits fills in the three job limits, which are stored as a group. An omitted one keeps the
+// value that the Limits dialog shows.
+func (q *queueQuota) jobLimits(ctx context.Context, c *client, out *quotaResult) (err error) {
+	var current forms.Values
+	read := func(user string) error {
+		return c.get(ctx, "/api/form", url.Values{"form": {"limits"}, "target": {user}}, &current)
+	}
+	if q.Queued == nil || q.Running == nil || q.Minutes == nil {
+		if err = read(q.User); cluster.CodeOf(err) == cluster.NotFound { // limits can be set before the account exists
+			err = read("")
+		}
+	}
+	value := func(flag *int64, field string) (n int64) {
+		if flag != nil {
+			return *flag
+		}
+		if text := current.Fields[field]; text != "" && err == nil {
+			n, err = typed.Count(text)
+		}
+		return n
+	}
+	out.Queued, out.Running, out.Minutes = value(q.Queued, "queued"), value(q.Running, "running"), value(q.Minutes, "minutes")
+	return err
 }
 
 type queueBoost struct {

@@ -62,7 +62,7 @@ func TestFlagsAndSettingsReadOrdinaryValues(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := parser.Parse(strings.Fields("--timeout=7d queue quota --queued=010 --gpu-minutes=1,5h")); err != nil || g.Timeout != 168*time.Hour || g.Queue.Quota.Queued != 10 || g.Queue.Quota.Minutes != 90 {
+	if _, err := parser.Parse(strings.Fields("--timeout=7d queue quota --queued=010 --gpu-minutes=1,5h")); err != nil || g.Timeout != 168*time.Hour || *g.Queue.Quota.Queued != 10 || *g.Queue.Quota.Minutes != 90 {
 		t.Errorf("got %s, %+v, %v", g.Timeout, g.Queue.Quota, err)
 	}
 	if _, err := parser.Parse(strings.Fields("model settings --limit=2,5")); err != nil || *g.Model.Settings.Limit != 2_500_000 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/typed"
@@ -16,6 +17,9 @@ import (
 // participant's own job limits replace the defaults as a group, so editing one stores all three.
 func (s *session) limits(ctx context.Context) (form, error) {
 	user := cluster.User(s.target)
+	if matches := slices.DeleteFunc(slices.Clone(s.view.People), func(p status.Person) bool { return !strings.EqualFold(string(p.Name), s.target) }); len(matches) == 1 {
+		user = matches[0].Name // Usernames ignore case, unless two differ only in case.
+	}
 	if user != "" && !slices.ContainsFunc(s.view.People, func(p status.Person) bool { return p.Name == user }) {
 		return form{}, cluster.Errorf(cluster.NotFound, "There is no user %.64q.", user)
 	}
