@@ -84,10 +84,38 @@ func checkShareDialog(t *testing.T, a *e2e.Agent) {
 	if shown := shownValues(desk); shown != "Dusk|true|false|true|true" {
 		t.Errorf("%s shows %q", shareDialog, shown)
 	}
-	pressMatching(desk, "^Save$")
-	e2e.Until(t, time.Minute, "the dialog has closed", func() bool { return desk.Text(`String(document.querySelector("dialog [data-yes]"))`) == "null" })
+	save := func() {
+		pressMatching(desk, "^Save$")
+		e2e.Until(t, time.Minute, "the dialog has closed", func() bool { return desk.Text(`String(document.querySelector("dialog [data-yes]"))`) == "null" })
+	}
+	save()
 	if after := shares(); after != before {
 		t.Errorf("saving %s unchanged turned %s into %s", shareDialog, before, after)
+	}
+
+	// A new title undoes neither a change nor a withdrawal that was made while the dialog was open.
+	var share struct{ ID string }
+	retitle := func(title string, meanwhile func()) {
+		pressMatching(desk, "^Change sharing…$")
+		shownValues(desk)
+		meanwhile()
+		desk.Text(`document.querySelector("dialog[open] [data-yes]").closest("dialog").querySelector("input").value = "` + title + `"`)
+		save()
+	}
+	retitle("Dawn", func() {
+		ann.JSON(t, "POST", "/workshop/takes/"+take+"/share", map[string]any{"title": "Dusk", "instructor": true}, &share)
+	})
+	if got, want := shares(), "Dawn map[class:false instructor:true] false"; !strings.Contains(got, want) {
+		t.Errorf("after a change in another tab, the share is %s, want %s", got, want)
+	}
+	retitle("Noon", func() {
+		ann.JSON(t, "POST", "/workshop/shared/"+share.ID+"/withdraw", map[string]any{}, nil)
+	})
+	desk.WaitText("withdrawn while you were editing")
+	var listed struct{ Mine []any }
+	ann.JSON(t, "GET", "/workshop/shared", nil, &listed)
+	if len(listed.Mine) != 0 {
+		t.Errorf("the withdrawn take was shared again: %v", listed.Mine)
 	}
 }
 

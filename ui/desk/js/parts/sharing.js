@@ -67,6 +67,23 @@ const checkbox = (checked) => el("input", { type: "checkbox", checked });
 /** @type {(input: HTMLInputElement, label: string, hint: string) => HTMLElement} */
 const choice = (input, label, hint) => el("label.choice", input, label, el("small", hint));
 
+/** @typedef {{title: string, instructor: boolean, class: boolean, workflow: boolean, people: string[]}} ShareSettings */
+
+/**
+ * Applies the difference between two states of the dialog to a share as it is now.
+ * @param {Share} current
+ * @param {ShareSettings} opened
+ * @param {ShareSettings} saved
+ * @returns {ShareSettings}
+ */
+function withEdits(current, opened, saved) {
+  const kept = { title: current.title, instructor: current.to.instructor, class: current.to.class, workflow: current.workflow };
+  for (const field of Object.keys(kept)) if (saved[field] !== opened[field]) kept[field] = saved[field];
+  const added = saved.people.filter((user) => !opened.people.includes(user));
+  const remaining = (current.to.people ?? []).filter((user) => saved.people.includes(user) || !opened.people.includes(user));
+  return { ...kept, people: [...remaining, ...added] };
+}
+
 /**
  * Opens the dialog that shares a take, changes its audience or withdraws it.
  * @param {object} options
@@ -87,10 +104,32 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
   everyone.addEventListener("change", followClass);
   followClass();
 
-  /** @type {(path: string, body: object, done: string) => Promise<boolean>} */
-  const send = async (path, body, done) => {
+  /** @type {() => ShareSettings} */
+  const shown = () => ({
+    title: name.value, instructor: instructor.checked, class: everyone.checked, workflow: workflow.checked,
+    people: classmates.filter((p) => p.box.checked).map((p) => p.user),
+  });
+  const opened = shown();
+
+  // While the dialog is open, another tab can change the share and the instructor can withdraw it.
+  const save = async () => {
+    let settings = shown();
+    if (isActive(share)) {
+      const current = (await get("shared")).mine.find((one) => one.id === share.id);
+      if (!isActive(current)) {
+        box.close();
+        await changed().catch(() => {});
+        throw new Error("This take was withdrawn while you were editing, so your changes weren't saved.");
+      }
+      settings = withEdits(current, opened, settings);
+    }
+    return post(`takes/${encodeURIComponent(take)}/share`, settings);
+  };
+
+  /** @type {(request: () => Promise<unknown>, done: string) => Promise<boolean>} */
+  const send = async (request, done) => {
     try {
-      await post(path, body);
+      await request();
     } catch (error) {
       toast(error.message, null, "bad");
       return false;
@@ -113,10 +152,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
       choice(workflow, "Include the workflow", "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, take notes and API key fields aren't included."),
       frames > 1 && el("p.quiet", "Only the first frame of an image sequence is shared. Save it as a video to share all of it."),
     ],
-    also: isActive(share) ? [button("Withdraw", { press: () => send(`shared/${share.id}/withdraw`, {}, "Take withdrawn.") })] : [],
-    do: () => send(`takes/${encodeURIComponent(take)}/share`, {
-      title: name.value, instructor: instructor.checked, class: everyone.checked, workflow: workflow.checked,
-      people: classmates.filter((p) => p.box.checked).map((p) => p.user),
-    }, "Take shared."),
+    also: isActive(share) ? [button("Withdraw", { press: () => send(() => post(`shared/${share.id}/withdraw`, {}), "Take withdrawn.") })] : [],
+    do: () => send(save, "Take shared."),
   });
 }
