@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -61,8 +62,13 @@ type slot struct {
 // id is a number or a text in the file; "" for null.
 type id string
 
-// UnmarshalJSON takes either.
+// UnmarshalJSON takes either. As in a browser, 12.0 is the same as 12.
 func (i *id) UnmarshalJSON(raw []byte) error {
+	if bytes.ContainsAny(raw, ".eE") {
+		if n, err := strconv.ParseFloat(string(raw), 64); err == nil && math.Abs(n) < 1<<53 && n == math.Trunc(n) {
+			raw = strconv.AppendInt(nil, int64(n), 10)
+		}
+	}
 	if string(raw) != "null" {
 		*i = id(bytes.Trim(raw, `"`))
 	}

@@ -3,6 +3,7 @@ package saved_test
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,14 @@ func TestPrompt(t *testing.T) {
 		if _, err := saved.Prompt([]byte(strings.Replace(sample, loop[0], loop[1], 1)), classes()); err == nil {
 			t.Errorf("no loop is seen in %s", loop[1])
 		}
+	}
+}
+
+func TestIDsAndSlotsMayHaveADecimalPoint(t *testing.T) {
+	scripted := strings.NewReplacer(`"id":4,`, `"id":4.0,`, "-10,", "-10.0,", `"origin_slot":1`, `"origin_slot":1.0`, `"link":3`, `"link":3e0`).Replace(sample)
+	want, _ := saved.Prompt([]byte(sample), classes())
+	if got, err := saved.Prompt([]byte(scripted), classes()); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %s, %v, want %s", got, err, want)
 	}
 }
 

@@ -32,7 +32,7 @@ type savedWorkflow struct {
 type savedInput struct {
 	Name   string          `json:"name"`
 	Type   json.RawMessage `json:"type"`
-	Shape  int             `json:"shape"`
+	Shape  float64         `json:"shape"` // a script may write 7.0
 	Widget *struct {
 		Name string `json:"name"`
 	} `json:"widget"`

@@ -53,8 +53,10 @@ func needsOf(raw []byte) (needs, error) {
 		return needs{}, fmt.Errorf("the file is incomplete or corrupt (%s)", cluster.MessageOf(written.CheckJSON(raw)))
 	case err == nil && w.Nodes == nil && bytes.Contains(raw, []byte(`"class_type"`)):
 		return needs{}, errExported
-	case err != nil || w.Nodes == nil:
+	case w.Nodes == nil:
 		return needs{}, errOther
+	case err != nil:
+		return needs{}, fmt.Errorf("could not read the workflow: %s", cluster.MessageOf(written.JSONError(raw, err)))
 	}
 	nodes, err := saved.Outline(raw)
 	if err != nil {

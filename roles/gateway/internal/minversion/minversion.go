@@ -52,8 +52,8 @@ type savedWorkflow struct {
 		MinVersion string `json:"minComfyUIVersion"`
 	} `json:"extra"`
 	Nodes []struct {
-		Type       string `json:"type"`
-		Mode       int    `json:"mode"` // 0 unless it is muted or bypassed
+		Type       string  `json:"type"`
+		Mode       float64 `json:"mode"` // 0 unless it is muted or bypassed
 		Properties struct {
 			Pack       string `json:"cnr_id"`
 			Repository string `json:"aux_id"`

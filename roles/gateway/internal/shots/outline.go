@@ -27,7 +27,7 @@ type savedGraph struct {
 	Nodes []struct {
 		ID     json.RawMessage `json:"id"`
 		Type   string          `json:"type"`
-		Mode   int             `json:"mode"`
+		Mode   float64         `json:"mode"`
 		Values json.RawMessage `json:"widgets_values"`
 	} `json:"nodes"`
 }
@@ -61,7 +61,7 @@ func outlineOf(seed maphash.Seed, raw []byte) outline {
 	}
 	for _, graph := range append([]savedGraph{doc.savedGraph}, doc.Definitions.Subgraphs...) {
 		for _, n := range graph.Nodes {
-			o.add(seed, feature{node: string(n.ID), kind: n.Type, position: n.Mode})
+			o.add(seed, feature{node: string(n.ID), kind: n.Type, position: int(n.Mode)})
 			for i, value := range widgetValues(n.Values) {
 				text, isText := rawjson.Text(value)
 				if !isText {
