@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // client asks the site of a running agent, for one command and its terminal.
@@ -191,8 +192,12 @@ func (c *client) call(ctx context.Context, method, path string, query url.Values
 	case out == nil:
 		return nil
 	}
+	return decodeResponse(raw, out)
+}
+
+func decodeResponse(raw []byte, out any) error {
 	if err := json.Unmarshal(raw, out); err != nil {
-		return fmt.Errorf("could not read the agent's response: %w", err)
+		return fmt.Errorf("could not read the agent's response (%s); check that the address is the agent's and that it runs this version", cluster.MessageOf(written.JSONError(raw, err)))
 	}
 	return nil
 }

@@ -25,3 +25,12 @@ func TestSubmittedWorkflowIsDecoded(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestUnreadableResponseIsExplained(t *testing.T) {
+	var out struct{ Now int64 }
+	for response, want := range map[string]string{"<html>": "this is a web page", `{"Now":"x"}`: "must be a whole number"} {
+		if err := decodeResponse([]byte(response), &out); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", response, err, want)
+		}
+	}
+}

@@ -45,8 +45,8 @@ func (*statusCommand) once(ctx context.Context, c *client) error {
 		return err
 	}
 	var v status.View
-	if err := json.Unmarshal(raw, &v); err != nil {
-		return fmt.Errorf("could not read the agent's response: %w", err)
+	if err := decodeResponse(raw, &v); err != nil {
+		return err
 	}
 	if c.json {
 		if _, err := c.out.Write(append(raw, '\n')); err != nil {

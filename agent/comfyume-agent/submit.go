@@ -47,8 +47,8 @@ func (s *submitCommand) Run(ctx context.Context, t *terminal, g *grammar) error 
 	var accepted struct {
 		PromptID string `json:"prompt_id"`
 	}
-	if err := json.Unmarshal(raw, &accepted); err != nil {
-		return fmt.Errorf("could not read the agent's response: %w", err)
+	if err := decodeResponse(raw, &accepted); err != nil {
+		return err
 	}
 	if !s.Wait {
 		if t.json {

@@ -16,8 +16,8 @@ package roster
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"io"
 	"net/http"
 	"runtime"
 	"sync"
@@ -151,16 +151,14 @@ func decode(w http.ResponseWriter, req *http.Request, into any) error {
 	if _, isList := into.(*List); !isList {
 		return site.Decode(w, req, into)
 	}
-	d := json.NewDecoder(http.MaxBytesReader(w, req.Body, 2*MaxFile))
-	d.DisallowUnknownFields()
-	err := d.Decode(into)
+	raw, err := io.ReadAll(http.MaxBytesReader(w, req.Body, 2*MaxFile))
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
 		return classlist.ErrTooLarge
 	}
 	if err != nil {
-		return cluster.Errorf(cluster.Invalid, "invalid request: %v", err)
+		return cluster.Errorf(cluster.Invalid, "invalid request: it is incomplete")
 	}
-	return nil
+	return site.Unmarshal(raw, into)
 }
 
 func (r *Roster) add(ctx context.Context, in List) (Cards, error) {

@@ -101,6 +101,17 @@ func (w *workshop) whose(c Card) (u cluster.User) {
 	return u
 }
 
+func TestUnreadableListRequestIsExplained(t *testing.T) {
+	w := open(t)
+	for body, want := range map[string]string{`{"text":"Mara",}`: "remove the comma", `{"text":1}`: "must be a string", ``: "it is empty"} {
+		rec := httptest.NewRecorder()
+		w.room["POST /api/people"](rec, httptest.NewRequestWithContext(cluster.ActedBy(t.Context(), "mara"), http.MethodPost, "/api/people", strings.NewReader(body)))
+		if rec.Code != http.StatusBadRequest || !strings.Contains(rec.Body.String(), want) {
+			t.Errorf("%s: got %d %s, want %q", body, rec.Code, rec.Body, want)
+		}
+	}
+}
+
 // TestNamesAsPeoplePasteThem
 func TestNamesAsPeoplePasteThem(t *testing.T) {
 	for line, want := range map[string]string{

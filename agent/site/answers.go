@@ -21,6 +21,11 @@ func Decode(w http.ResponseWriter, r *http.Request, into any) error {
 	if err != nil {
 		return cluster.Errorf(cluster.Invalid, "invalid request: it is incomplete or larger than %d KB", maxRequest>>10)
 	}
+	return Unmarshal(raw, into)
+}
+
+// Unmarshal is Decode for a body that has already been read.
+func Unmarshal(raw []byte, into any) error {
 	raw = written.UTF8(raw)
 	d := json.NewDecoder(bytes.NewReader(raw))
 	d.DisallowUnknownFields()

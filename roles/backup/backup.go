@@ -43,6 +43,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // Manifest is one backup.
@@ -298,8 +299,9 @@ func (v *Vault) marker(ctx context.Context) (marker, error) {
 	if err != nil {
 		return m, err
 	}
-	err = json.Unmarshal(raw, &m)
-	if err == nil && (m.Schema < 1 || m.Schema > schema) {
+	if err = json.Unmarshal(raw, &m); err != nil {
+		err = errors.New(cluster.MessageOf(written.JSONError(raw, err)))
+	} else if m.Schema < 1 || m.Schema > schema {
 		err = fmt.Errorf("unsupported backup format %d", m.Schema)
 	}
 	if err != nil {

@@ -2,11 +2,9 @@ package comfy
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 )
@@ -33,11 +31,6 @@ type PromptRequest struct {
 func ParsePromptRequest(body []byte) (*PromptRequest, error) {
 	body = rawjson.Repair(written.UTF8(body))
 	fields, err := rawjson.ParseObject(body)
-	if errors.Is(err, rawjson.ErrMalformed) {
-		if invalid := written.CheckJSON(body); invalid != nil {
-			err = errors.New(cluster.MessageOf(invalid))
-		}
-	}
 	if err != nil {
 		return nil, InvalidJSON(err)
 	}

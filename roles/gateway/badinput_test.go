@@ -3,10 +3,12 @@ package gateway_test
 import (
 	"fmt"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 )
 
@@ -66,6 +68,32 @@ func TestBadPrompts(t *testing.T) {
 	// Prompt text is nobody's business but its owner's.
 	if strings.Contains(w.logged.String(), "nowhere.png") {
 		t.Error("a refused prompt's values stand in the log")
+	}
+}
+
+// Every POST route is tried, so a route that is added later is covered too.
+func TestUnreadableJSONIsExplainedInPlainWords(t *testing.T) {
+	w := open(t, options{visited: true})
+	w.do(&state.SetLevel{Level: state.Level})
+	b := w.settle(bob)
+	internal := regexp.MustCompile(`invalid character|unmarshal|Go struct|Go value|json: |unexpected end of JSON|EOF|malformed input`)
+	bodies := []string{`{"a":1,}`, `{"a":`, `<html>`, `[1]`, `{"prompt":[],"workflow":1,"id":{},"ids":1,"delete":1,"title":1}`, `{"prompt":{"1":2}}`, `{"prompt":{},"extra_data":1}`}
+	for _, route := range w.gw.Routes() {
+		pattern, isPost := strings.CutPrefix(route, "POST ")
+		if !isPost || pattern == "/logout" {
+			continue
+		}
+		for _, body := range bodies {
+			if a := w.post(bob, fill(pattern, b)[0], body); internal.MatchString(a.body) {
+				t.Errorf("%s with %s: %.300s", route, body, a.body)
+			}
+		}
+	}
+	for path, typ := range map[string]string{"/prompt": "invalid_prompt", "/queue": "invalid_prompt", "/settings": "invalid_prompt", "/settings/x": "invalid"} {
+		a := w.post(ann, path, `{"a":1,}`)
+		if p := a.problem(t); a.status != 400 || p.Error.Type != typ || !strings.Contains(a.body, "line 1, column 7: remove the comma") {
+			t.Errorf("%s: %d %s", path, a.status, a.body)
+		}
 	}
 }
 

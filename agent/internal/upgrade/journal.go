@@ -10,7 +10,9 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/folder"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 const journalFormat = 1
@@ -57,7 +59,9 @@ func (u *upgrader) loadJournal() (j journal, err error) {
 		return j, nil
 	}
 	if err == nil {
-		err = json.Unmarshal(raw, &j)
+		if err = json.Unmarshal(raw, &j); err != nil {
+			err = errors.New(cluster.MessageOf(written.JSONError(raw, err)))
+		}
 	}
 	if j.Format > journalFormat {
 		return j, folder.NewerFormat(u.journalPath(), j.Format, journalFormat)

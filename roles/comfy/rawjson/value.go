@@ -6,6 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // ErrTooLarge is met by foreign input over the size or depth that this package
@@ -14,6 +17,15 @@ var ErrTooLarge = errors.New("input is too large or nested too deeply")
 
 // ErrMalformed is met by foreign input that is not of the expected shape.
 var ErrMalformed = errors.New("malformed input")
+
+// Malformed returns an error that matches ErrMalformed and has only the given text, for showing to a user.
+func Malformed(format string, args ...any) error { return malformedError(fmt.Sprintf(format, args...)) }
+
+type malformedError string
+
+func (e malformedError) Error() string { return string(e) }
+
+func (malformedError) Unwrap() error { return ErrMalformed }
 
 // Limits on foreign JSON. A workflow with pictures pasted into it (krita sends
 // them in the prompt) reaches tens of MB; depth beyond a few dozen is an attack.
@@ -123,7 +135,7 @@ func ParseObject(raw json.RawMessage) (Object, error) {
 	}
 	spans, ok := ObjectSpans(raw, 0)
 	if !ok {
-		return nil, fmt.Errorf("%w: expected a JSON object, got %.10q", ErrMalformed, raw)
+		return nil, Malformed("expected a JSON object")
 	}
 	out := make(Object, len(spans))
 	for i, s := range spans {
@@ -139,7 +151,7 @@ func ParseArray(raw json.RawMessage) ([]json.RawMessage, error) {
 	}
 	spans, ok := ArraySpans(raw, 0)
 	if !ok {
-		return nil, fmt.Errorf("%w: expected a JSON array, got %.10q", ErrMalformed, raw)
+		return nil, Malformed("expected a list")
 	}
 	out := make([]json.RawMessage, len(spans))
 	for i, s := range spans {
@@ -157,10 +169,8 @@ func Check(raw []byte) error {
 	if levels, _, _ := Size(raw); levels > MaxDepth {
 		return fmt.Errorf("JSON nesting exceeds %d levels: %w", MaxDepth, ErrTooLarge)
 	}
-	if !json.Valid(raw) {
-		var v any
-		err := json.Unmarshal(raw, &v)
-		return fmt.Errorf("invalid JSON: %w: %w", ErrMalformed, err)
+	if err := written.CheckJSON(raw); err != nil {
+		return malformedError(cluster.MessageOf(err))
 	}
 	return nil
 }

@@ -58,7 +58,7 @@ func ParseGraph(raw json.RawMessage) (*Graph, error) {
 	}
 	spans, ok := rawjson.ObjectSpans(raw, 0)
 	if !ok {
-		return nil, fmt.Errorf("invalid workflow: %w: expected an object of nodes", rawjson.ErrMalformed)
+		return nil, rawjson.Malformed("invalid workflow: expected an object of nodes")
 	}
 	if len(spans) > MaxNodes {
 		return nil, fmt.Errorf("workflow has too many nodes (%d): %w", len(spans), rawjson.ErrTooLarge)
@@ -66,7 +66,7 @@ func ParseGraph(raw json.RawMessage) (*Graph, error) {
 	g := &Graph{raw: raw, byID: make(map[string]*Node, len(spans))}
 	for _, s := range spans {
 		if _, twice := g.byID[s.Key]; twice {
-			return nil, fmt.Errorf("invalid workflow: %w: node %q appears twice", rawjson.ErrMalformed, s.Key)
+			return nil, rawjson.Malformed("invalid workflow: node %q appears twice", s.Key)
 		}
 		n, err := parseNode(raw, s)
 		if err != nil {
@@ -81,13 +81,13 @@ func ParseGraph(raw json.RawMessage) (*Graph, error) {
 func parseNode(raw []byte, at rawjson.Span) (*Node, error) {
 	fields, ok := rawjson.ObjectSpans(raw, at.Start)
 	if !ok {
-		return nil, fmt.Errorf("invalid node %q: %w: not an object", at.Key, rawjson.ErrMalformed)
+		return nil, rawjson.Malformed("invalid node %q: not an object", at.Key)
 	}
 	n := &Node{ID: at.Key, start: at.Start, end: at.End}
 	seen := map[string]bool{}
 	for _, f := range fields {
 		if seen[f.Key] {
-			return nil, fmt.Errorf("invalid node %q: %w: %q appears twice", n.ID, rawjson.ErrMalformed, f.Key)
+			return nil, rawjson.Malformed("invalid node %q: %q appears twice", n.ID, f.Key)
 		}
 		seen[f.Key] = true
 		value := json.RawMessage(raw[f.Start:f.End])
@@ -110,13 +110,13 @@ func parseNode(raw []byte, at rawjson.Span) (*Node, error) {
 func parseInputs(raw []byte, at rawjson.Span, node string) ([]Input, error) {
 	spans, ok := rawjson.ObjectSpans(raw, at.Start)
 	if !ok {
-		return nil, fmt.Errorf("invalid inputs in node %q: %w: not an object", node, rawjson.ErrMalformed)
+		return nil, rawjson.Malformed("invalid inputs in node %q: not an object", node)
 	}
 	inputs := make([]Input, 0, len(spans))
 	seen := make(map[string]bool, len(spans))
 	for _, s := range spans {
 		if seen[s.Key] {
-			return nil, fmt.Errorf("invalid inputs in node %q: %w: %q appears twice", node, rawjson.ErrMalformed, s.Key)
+			return nil, rawjson.Malformed("invalid inputs in node %q: %q appears twice", node, s.Key)
 		}
 		seen[s.Key] = true
 		value := json.RawMessage(raw[s.Start:s.End:s.End])

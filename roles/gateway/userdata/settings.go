@@ -79,8 +79,8 @@ func (ud *Store) PutSettings(c *web.Call) {
 // PutSetting stores one value, whatever content type the page gave it.
 func (ud *Store) PutSetting(c *web.Call) {
 	value := asUTF8(c.Body)
-	if !json.Valid(value) {
-		c.Fail(cluster.Errorf(cluster.Invalid, "A setting's value must be valid JSON."))
+	if err := written.CheckJSON(value); err != nil {
+		c.Fail(cluster.Errorf(cluster.Invalid, "This setting's value is %s.", cluster.MessageOf(err)))
 		return
 	}
 	ud.keepSettings(c, &files.PutSettings{User: c.User, Settings: []files.Setting{{Key: c.Params["id"], Value: value}}})
