@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
@@ -379,5 +381,48 @@ func TestACommentPastTheEndMovesToTheEnd(t *testing.T) {
 	w.comment(cat, id, `{"text":"Early","at_ms":100}`)
 	if got := w.comment(cat, id, `{"text":"Late","at_ms":3600000}`); len(got) != 2 || got[0].Millis != 100 || got[1].Millis != 250 {
 		t.Errorf("comments = %+v", got)
+	}
+}
+
+func TestSimultaneousCopiesStayWithinTheQuota(t *testing.T) {
+	const limit = 1500
+	usage := func(w *world, u cluster.User) (used files.Used) {
+		w.machine.Files(func(t *files.Table) { used = t.Used(u) })
+		return used
+	}
+	meet := make(chan struct{})
+	w := open(t, options{visited: true, room: func(w *world, u cluster.User, n int64) error {
+		if u != ann {
+			return nil
+		}
+		if used := usage(w, u); used.Total()+n > limit {
+			return used.Over(u, n, limit)
+		}
+		select { // gives the other copy a chance to pass the same check
+		case meet <- struct{}{}:
+		case <-meet:
+		case <-time.After(50 * time.Millisecond):
+		}
+		return nil
+	}})
+	w.do(&state.SetLevel{Level: state.Level})
+	var ids []string
+	for _, name := range []string{"a", "b"} {
+		take := w.render(takeJob{name: name + ".mp4", content: savedByComfyUI(t, "video.mp4"), flow: `{"nodes":[{"widgets_values":["` + strings.Repeat(name+" ", 500) + `"]}]}`})
+		ids = append(ids, w.share(bob, take, `{"class":true,"workflow":true,"title":"`+name+`"}`).ID)
+	}
+	statuses := make([]int, len(ids))
+	var copies sync.WaitGroup
+	for i, id := range ids {
+		copies.Go(func() {
+			a, err := w.tryAsk(ask{user: ann, method: "POST", target: "/workshop/shared/" + id + "/copy"})
+			if statuses[i] = a.status; err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	copies.Wait()
+	if used := usage(w, ann).Total(); used > limit || min(statuses[0], statuses[1]) != 200 || max(statuses[0], statuses[1]) != 429 {
+		t.Errorf("statuses %v with %d of %d bytes used; want one copy and one refusal", statuses, used, limit)
 	}
 }

@@ -52,6 +52,7 @@ type Person struct {
 	all      *Book
 	user     cluster.User
 	changing sync.Mutex // held from the look at the bounds until the change is in the table
+	copying  sync.Mutex // likewise for a copy, which may make several changes
 
 	mu          sync.Mutex
 	coming      int64 // bytes of uploads that are on their way
@@ -72,6 +73,13 @@ func (q *Book) Of(u cluster.User) *Person {
 func (s *Person) Change() (done func()) {
 	s.changing.Lock()
 	return s.changing.Unlock
+}
+
+// Copy waits for the person's other copies to end, so that Room counts what they stored. Unlike
+// Change, it does not delay their saves while large files are copied.
+func (s *Person) Copy() (done func()) {
+	s.copying.Lock()
+	return s.copying.Unlock
 }
 
 // ErrTooMany is for whom Log refuses.

@@ -88,6 +88,7 @@ func (h *Handler) Copy(c *web.Call) {
 }
 
 func (h *Handler) copy(c *web.Call, e *entry) (copied, error) {
+	defer h.Quotas.Of(c.User).Copy()()
 	source, err := h.source(c, e)
 	if err != nil {
 		return copied{}, err
