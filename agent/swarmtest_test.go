@@ -107,7 +107,7 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 	}
 	if n.Core != nil {
 		n.view = &dashboard.Core{Node: n.Node, Now: time.Now}
-		dashboard.ServeView(n.Server, n.view)
+		dashboard.ServeViewWithArchives(n.Server, n.view, n.Archived)
 	} else {
 		n.view = &dashboard.GPUOnly{Node: n.Node}
 	}

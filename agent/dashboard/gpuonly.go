@@ -19,11 +19,17 @@ import (
 
 // ServeView lets nodes that hold no table show this one's.
 func ServeView(s *peer.Server, source ui.Source) {
+	ServeViewWithArchives(s, source, func() map[cluster.User]int { return nil })
+}
+
+// ServeViewWithArchives is ServeView that also sends the result of node.Node.Archived.
+func ServeViewWithArchives(s *peer.Server, source ui.Source, archived func() map[cluster.User]int) {
 	var mu sync.Mutex
 	var guests node.Shown // what they are shown, made once a second however often it is asked for
 	var made time.Time
 	peer.Handle(s, node.VerbView, peer.Workers, func(_ context.Context, who peer.Who, _ struct{}) (out node.Shown, err error) {
 		if who.Believed(peer.OfOthers) {
+			out.Archived = archived()
 			out.JSON, err = json.Marshal(source.View())
 			return out, err
 		}
@@ -33,7 +39,7 @@ func ServeView(s *peer.Server, source ui.Source) {
 			if guests.JSON, err = json.Marshal(forGPUOnly(source.View())); err != nil {
 				return node.Shown{}, err
 			}
-			made = time.Now()
+			guests.Archived, made = archived(), time.Now()
 		}
 		return guests, nil
 	})

@@ -11,4 +11,5 @@
 //	watch.go       a rented machine that is idle, or about to be taken away
 //	beside.go      further ComfyUIs of a worker: environments, a version on trial
 //	library.go     the machine's model files, and its workers
+//	archived.go    new folders for a username whose course was archived
 package gpus

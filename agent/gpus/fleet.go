@@ -161,12 +161,12 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		return err
 	}
 	cfg := gpu.Config{
-		ID: w.id, Node: n.Self.ID, URL: url, Queue: work, Blobs: blobs, Deliver: work.Deliver, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush, FlushAll: n.Links.FlushAll,
+		ID: w.id, Node: n.Self.ID, URL: url, Queue: refreshingQueue{work, n}, Blobs: blobs, Deliver: work.Deliver, Secrets: work.Secrets, Publish: n.Links.Publish, Flush: n.Links.Flush, FlushAll: n.Links.FlushAll,
 		Register: func(ctx context.Context, row models.Worker) error { return work.Register(ctx, row) }, Logger: f.cfg.Logger,
-		Proxies: f.proxies.Make, LateProxies: n.AcceptsLateProxies, Key: key, Version: f.cfg.FixedComfyUIVersion(), Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
+		Proxies: f.proxies.Make, LateProxies: n.AcceptsLateProxies, Key: key, TimesArchived: f.timesArchived, Version: f.cfg.FixedComfyUIVersion(), Share: share, Working: func() bool { return f.working(w) }, Patience: gpu.Patience{Stuck: f.cfg.NoProgress},
 	}
 	if f.library != nil {
-		cfg.Queue = wary{work, f.library}
+		cfg.Queue = wary{cfg.Queue, f.library}
 		cfg.ModelDenied = func(model string) bool { return !f.stalled() && f.library.Denied(model) }
 	}
 	if f.cfg.Installs() {

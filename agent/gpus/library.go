@@ -48,7 +48,7 @@ func (f *Fleet) openLibrary(open func(library.Config) *library.Library) error {
 	if users, err := sandbox.FindUsers(f.cfg.ComfyUIUser); err == nil && f.cfg.Starts() && len(f.cfg.ComfyUIURLs) == 0 {
 		cfg.CheckRead = users.CheckRead
 	}
-	cfg.Rooms = names.NewRooms(key, "")
+	cfg.Rooms = names.NewRooms(key, "").WithArchives(f.timesArchived)
 	f.library = open(cfg)
 	return nil
 }

@@ -11,4 +11,5 @@
 //	keys.go       the keys of this machine              pages.go     what jobs say, to open pages
 //	catalogue.go  forgets workers that have left        forecast.go  GPUs, their price, whose turn it is
 //	retention.go    this node's files, swept and read again
+//	archived.go   which usernames belonged to archived courses
 package node

@@ -29,6 +29,8 @@ type GPUOnly struct {
 	view    status.View // what a core node last showed, and when
 	seen    time.Time
 	via     string
+
+	archived map[cluster.User]int // came with view
 }
 
 // The pace of a guest.
@@ -161,6 +163,7 @@ func (g *GPUOnly) look(ctx context.Context, cores []cluster.NodeID) {
 		}
 		g.Mu.Lock()
 		g.view, g.seen, g.via = view, time.Now(), view.Head.Node
+		g.archived = v.Archived
 		g.Mu.Unlock()
 		return
 	}
@@ -187,6 +190,8 @@ const VerbView peer.Verb = "view"
 // Shown is a view on the wire.
 type Shown struct {
 	JSON []byte `cbor:"1,keyasint"`
+	// Archived is the result of Node.Archived.
+	Archived map[cluster.User]int `cbor:"2,keyasint,omitempty"`
 }
 
 func (s Shown) read() (v status.View, err error) {

@@ -140,6 +140,8 @@ type Config struct {
 	// Key makes the names of the folders in which people's files lie at ComfyUI.
 	// With another one, what they have saved there is theirs no more. Nil makes one.
 	Key []byte
+	// TimesArchived returns how many archived courses had a participant with this username. Nil = none.
+	TimesArchived func(cluster.User) int
 	// Version is what ComfyUI must be of; "" takes any.
 	Version string
 	// Share is how many workers share the GPU's memory; 0 means one.
@@ -244,7 +246,7 @@ func New(cfg Config) (*Worker, error) {
 			log.Warn("could not remove leftover input files from ComfyUI's input folder", "err", err)
 		}
 	}
-	w := &Worker{cfg: cfg, log: log, client: client, rooms: names.NewRooms(cfg.Key, cfg.ID), turn: make(chan struct{}, 1)}
+	w := &Worker{cfg: cfg, log: log, client: client, rooms: names.NewRooms(cfg.Key, cfg.ID).WithArchives(cfg.TimesArchived), turn: make(chan struct{}, 1)}
 	w.backend = attachedBackend{}
 	if cfg.Workspaces != nil {
 		w.backend = workspaceBackend{w, cfg.Workspaces}

@@ -56,6 +56,8 @@ type Config struct {
 type Rooms interface {
 	Saved(cluster.User) string
 	Whose(listed string) (u cluster.User, name string, ok bool)
+	// Archived reports whether a file's owner was archived with their course.
+	Archived(listed string) bool
 }
 
 // Hub is the way to links; see hub.Client.

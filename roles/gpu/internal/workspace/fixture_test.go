@@ -41,6 +41,7 @@ type machine struct {
 	t      *testing.T
 	dir    string
 	launch workspace.Launch
+	course string // changes every user's saved folder, as archiving does
 
 	mu        sync.Mutex
 	keys      map[string]string // of the job that began last
@@ -156,7 +157,7 @@ func (m *machine) prepare(user cluster.User, prompt string, inputs map[string]st
 	for value, content := range inputs {
 		must(m.t, j.CopyInput(jobs.Input{Value: value, Ref: cluster.Ref(content)}, strings.NewReader(content)))
 	}
-	must(m.t, j.Plan(parse(m.t, prompt), info, savedFolder(user)))
+	must(m.t, j.Plan(parse(m.t, prompt), info, savedFolder(user+cluster.User(m.course))))
 	return j
 }
 

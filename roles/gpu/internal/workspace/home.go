@@ -32,6 +32,7 @@ const (
 // home is the writable surroundings of one user's jobs. Its fields are guarded by Host.mu.
 type home struct {
 	dir      string
+	account  string // see Job.account
 	cacheKey string // separates this user's entries in ComfyUI's caches
 	used     time.Time
 	linked   map[string]bool // the shared downloads that it has been given
@@ -174,8 +175,10 @@ func subfolders(dir string) (found []string) {
 	return found
 }
 
-// homeOf returns a user's home, which it creates if necessary.
-func (h *Host) homeOf(r *run, user cluster.User) (*home, error) {
+// homeOf returns a user's home, which it creates if necessary. It deletes the home of an earlier
+// account with the same username.
+func (h *Host) homeOf(r *run, user cluster.User, account string) (*home, error) {
+	h.removeHomes(r, func(u cluster.User, home *home) bool { return u == user && home.account != account })
 	h.mu.Lock()
 	existing, template := r.homes[user], r.template
 	if existing != nil {
@@ -188,7 +191,7 @@ func (h *Host) homeOf(r *run, user cluster.User) (*home, error) {
 	if template == "" {
 		return nil, ErrNotReady
 	}
-	created := &home{dir: h.newPath("home"), cacheKey: rand.Text(), used: time.Now(), linked: map[string]bool{}}
+	created := &home{dir: h.newPath("home"), account: account, cacheKey: rand.Text(), used: time.Now(), linked: map[string]bool{}}
 	t, err := createTree(created.dir, r.owner())
 	if err == nil {
 		err = errors.Join(t.mirror(".", template, maxUserCopy), t.Close())
@@ -213,10 +216,15 @@ func (h *Host) homeOf(r *run, user cluster.User) (*home, error) {
 
 // expireHomes deletes the homes that have not been used since a time.
 func (h *Host) expireHomes(r *run, before time.Time) {
+	h.removeHomes(r, func(_ cluster.User, home *home) bool { return home.used.Before(before) })
+}
+
+// removeHomes deletes the homes that match, except one that is in place for a job.
+func (h *Host) removeHomes(r *run, match func(cluster.User, *home) bool) {
 	var expired []string
 	h.mu.Lock()
 	for user, home := range r.homes {
-		if home.used.Before(before) && (h.mounted == nil || h.mounted.user != user) {
+		if match(user, home) && (h.mounted == nil || h.mounted.user != user) {
 			expired = append(expired, home.dir)
 			delete(r.homes, user)
 		}

@@ -43,6 +43,7 @@ type Job struct {
 	dir  string // where it is while it is not live
 	tree tree   // follows the folder when it is renamed
 
+	account   string // the user's saved folder, which changes when the username passes to someone else
 	keys      cacheKeys
 	downloads []download // on the shared volume when the job was planned
 	usesShm   bool       // its prompt names /dev/shm
@@ -94,7 +95,7 @@ func (j *Job) Begin(ctx context.Context) error {
 	if err := j.checkLinkedInputs(); err != nil {
 		return err
 	}
-	home, err := h.homeOf(j.run, j.user)
+	home, err := h.homeOf(j.run, j.user, j.account)
 	if err != nil {
 		return err
 	}

@@ -68,6 +68,26 @@ func TestNothingAJobLeavesReachesTheNextUser(t *testing.T) {
 	}
 }
 
+func TestReusedUsernameGetsANewHome(t *testing.T) {
+	const secret, prompt = "the first course's frames", `{"1": {"class_type": "LoadPath", "inputs": {"video": "a.mp4"}}}`
+	m := started(t)
+	var before, after string
+	m.run("user001", prompt, nil, func() {
+		write(t, m.home(".cache/a.png"), secret)
+		m.set(func() { before = m.keys["1"] })
+	})
+	m.course = "2"
+	m.run("user001", prompt, nil, func() {
+		if found := filesWith(t, m.dir, secret); len(found) > 0 {
+			t.Errorf("the previous person's files remain: %q", found)
+		}
+		m.set(func() { after = m.keys["1"] })
+	})
+	if before == after {
+		t.Errorf("both people have the cache key %q", before)
+	}
+}
+
 func TestPacksKeepWhatTheyWriteForTheSameUser(t *testing.T) {
 	m := newMachine(t, "")
 	must(t, m.Reset(m.launch))

@@ -36,7 +36,8 @@ func (j *Job) Plan(graph *workflow.Graph, info *workflow.ObjectInfo, savedFolder
 	j.createOutputFolders(graph, info)
 	j.keys = planKeys(graph, info, mentions, j.staged)
 	j.downloads = j.host.downloads.list(true)
-	_, err := j.host.homeOf(j.run, j.user)
+	j.account = savedFolder
+	_, err := j.host.homeOf(j.run, j.user, j.account)
 	return err
 }
 
