@@ -128,3 +128,48 @@ test("adding a second clip keeps the frame rate, and one that ends first is not 
   advance(10);
   assert.equal(second.paused, true);
 });
+
+/** Plays two clips as in WebKit. The second starts at another position, and takes seekTime milliseconds to seek. */
+async function playWithSlowSecond(start, seekTime) {
+  const { video: second } = await load(), { film, video } = await load();
+  film.trimsSpeed = false;
+  film.take(video, second, Promise.resolve(24));
+  await null;
+  let position = start, readyAt = 0;
+  Object.defineProperties(second, {
+    seeking: { get: () => now < readyAt },
+    currentTime: { get: () => position, set(to) { [position, readyAt] = [to, now + seekTime]; } },
+    playbackRate: { get: () => 1, set(to) { assert.fail(`the speed was changed to ${to}`); } },
+  });
+  video.currentTime = 1;
+  film.play();
+  const run = (ms) => {
+    for (const end = now + ms; now < end; advance(10)) {
+      if (!video.paused) video.currentTime += 0.01;
+      if (!second.paused && !second.seeking) position += 0.01;
+      assert.equal(film.speed, 1);
+    }
+  };
+  return { film, video, second, run };
+}
+
+test("where speed changes stall a video, two clips stay in step by waiting for each other", async (t) => {
+  t.mock.method(performance, "now", () => now);
+  for (const [start, seekTime] of [[0, 50], [0, 1500], [9, 900], [0.7, 0], [1.3, 0]]) {
+    const { video, second, run } = await playWithSlowSecond(start, seekTime);
+    run(2000);
+    assert.ok(!video.paused && !second.paused && Math.abs(video.currentTime - second.currentTime) < 1 / 24, `from ${start} s with ${seekTime} ms seeks`);
+  }
+});
+
+test("a second clip that never finishes seeking does not stop the first, and a pause ends the wait", async (t) => {
+  t.mock.method(performance, "now", () => now);
+  const stuck = await playWithSlowSecond(0, Infinity);
+  stuck.run(4000);
+  assert.ok(stuck.video.currentTime > 1.9);
+  const { film, video, run } = await playWithSlowSecond(0, 500);
+  run(100);
+  film.toggle();
+  advance(1000);
+  assert.deepEqual([film.speed, video.paused], [0, true]);
+});

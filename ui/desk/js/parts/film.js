@@ -3,6 +3,10 @@
 const LOOSE = 24; // steps a second for what does not say its frames
 const maxSpeed = 8;
 const seekTimeout = 500; // milliseconds to wait for a seeked event, which WebKit can delay or lose
+const maxDrift = 0.09; // seconds, about two frames, by which one video may be ahead before it waits for the other
+const maxWait = 3000; // milliseconds for which the lead waits for the second video
+
+export const isWebKit = Boolean(globalThis.navigator?.vendor?.startsWith("Apple"));
 
 /** Film shows frame after frame of the first video and keeps the second with it. told hears of each change. */
 export class Film {
@@ -13,12 +17,15 @@ export class Film {
   loop = true;
   /** Whether the browser refused to play until the user clicks or presses a key. */
   blocked = false;
+  /** Whether small speed changes keep the second video in step. WebKit stalls a video at every change. */
+  trimsSpeed = !isWebKit;
   /** Called when playback reaches the end and does not loop. */
   onEnd = () => {};
   #reverse = 0; // the speed while playing backwards
   #run = 0; // changes whenever playback starts or stops, which ends the previous animation loop
   #cue = null; // a position in milliseconds that is waiting for the length and frame rate
   #rateKnown = false;
+  #waitingSince = null; // set during playback, while the lead is waiting for the second video
 
   constructor(told) {
     this.told = told;
@@ -98,7 +105,7 @@ export class Film {
   }
 
   get playing() {
-    return Boolean(this.lead && !this.lead.paused && !this.lead.ended);
+    return Boolean(this.lead && (!this.lead.paused || this.#waitingSince !== null) && !this.lead.ended);
   }
 
   /** go shows frame n. The half keeps off the edge between two frames, where browsers show either. */
@@ -143,18 +150,37 @@ export class Film {
       if (run === this.#run) this.blocked = error.name === "NotAllowedError";
       this.told(this);
     });
-    const look = () => {
+    const look = (time) => {
       if (run !== this.#run || !this.playing) return;
       const frame = Math.min(this.frames - 1, Math.floor(lead.currentTime * this.fps));
-      if (second) follow(lead, second);
+      if (second && this.trimsSpeed) follow(lead, second);
+      else if (second) this.#alignByPausing(time);
       if (frame !== this.frame) {
         this.frame = frame;
         this.told(this);
       }
       requestAnimationFrame(look);
     };
-    look();
+    look(performance.now());
     this.told(this);
+  }
+
+  /**
+   * Pauses whichever video is ahead or ready first. A seek during playback would be late again by the time it ended.
+   * @param {number} time In milliseconds.
+   */
+  #alignByPausing(time) {
+    const { lead, second } = this, speed = lead.playbackRate, late = (lead.currentTime - second.currentTime) / speed;
+    const over = lead.currentTime >= second.duration, waiting = this.#waitingSince !== null;
+    if (second.playbackRate !== speed) second.playbackRate = speed;
+    if (!over && !second.seeking && Math.abs(late) > FAR) second.currentTime = lead.currentTime;
+    const tolerance = (paused) => (paused ? maxDrift / 4 : maxDrift);
+    if (!over && (lead.seeking || -late > tolerance(second.paused))) second.pause();
+    else if (!over && second.paused && !second.ended) second.play().catch(() => {});
+    const behind = !over && (second.seeking || !second.paused && late > tolerance(waiting));
+    this.#waitingSince = behind ? this.#waitingSince ?? time : null;
+    if (behind && time - this.#waitingSince < maxWait) lead.pause();
+    else if (lead.paused) lead.play().catch(() => {});
   }
 
   /** Browsers have no negative playback rate, so this seeks by the clock and skips frames that decode too slowly. */
@@ -183,7 +209,7 @@ export class Film {
 
   #restart() {
     this.#reverse = 0;
-    this.#cue = null;
+    this.#cue = this.#waitingSince = null;
     return ++this.#run;
   }
 

@@ -1,10 +1,12 @@
 // A take as large as there is room, or words in its place.
 import { el, icon } from "./dom.js";
 import { codecOf, format, posterOf, shown, way } from "./file.js";
+import { isWebKit } from "./film.js";
 import { head } from "./head.js";
 import { release } from "./still.js";
 
 const untouched = "You can download the original file.";
+const sizeTimeout = 5000; // milliseconds to wait for a video's size, which WebKit can report after its other metadata
 const kindLabels = { film: "Video", picture: "Image", sound: "Audio" };
 
 /**
@@ -22,7 +24,8 @@ const started = (video) => new Promise((done) => {
  * itself, more with time; told hears of it.
  */
 export class Medium {
-  constructor(take, told) {
+  /** @param {HTMLVideoElement} [element] An unused element to play it in. */
+  constructor(take, told, element) {
     this.take = take;
     this.told = told;
     this.seen = {};
@@ -30,7 +33,7 @@ export class Medium {
     this.node = el("div.medium", { role: "group", "aria-label": `${kindLabels[take.kind] ?? "File"} ${take.file.filename}` });
     const kind = way(take);
     if (kind === "img") this.picture();
-    else if (kind === "video") this.film();
+    else if (kind === "video") this.film(element);
     else this.say(format(take), `This file type can't be previewed in a browser. ${untouched}`);
     this.head = started(this.video).then(() => head(take)).then((said) => this.learn(said));
     if (take.sequence) {
@@ -65,13 +68,22 @@ export class Medium {
     this.node.append(img);
   }
 
-  film() {
+  film(element = el("video")) {
     const sound = this.take.kind === "sound";
-    this.video = el("video", { src: shown(this.take), poster: this.take.poster && posterOf(this.take), preload: "auto", playsinline: true });
-    this.video.addEventListener("loadedmetadata", () => {
-      const { duration: seconds, videoWidth: width, videoHeight: height } = this.video;
-      if (!sound && !width) this.unplayed();
+    this.video = Object.assign(element, { preload: "auto", src: shown(this.take) });
+    this.video.setAttribute("playsinline", "");
+    if (this.take.poster) this.video.poster = posterOf(this.take);
+    const measure = () => {
+      const { duration: seconds, videoWidth: width, videoHeight: height } = element;
       this.learn(width && !this.proxied ? { seconds, width, height } : { seconds });
+    };
+    const requireSize = () => this.video && !element.videoWidth && this.unplayed();
+    this.video.addEventListener("loadedmetadata", () => {
+      if (!sound && !element.videoWidth && isWebKit) {
+        element.addEventListener("resize", () => this.video && measure());
+        setTimeout(requireSize, sizeTimeout);
+      } else if (!sound) requireSize();
+      measure();
     });
     this.video.onerror = () => this.unplayed();
     this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");

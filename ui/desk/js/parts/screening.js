@@ -1,6 +1,7 @@
 // Plays a playlist in the player's viewer, with a title card before each take.
 import { button, el, icon, parts, store } from "./dom.js";
 import { shown, way } from "./file.js";
+import { isWebKit } from "./film.js";
 import { Medium } from "./medium.js";
 import { Preloader } from "./preloader.js";
 import { Viewer } from "./viewer.js";
@@ -32,6 +33,8 @@ export class Screening {
   #message = "Loading…";
   /** @type {Map<string, Medium>} The current and the next clip, by ID. */
   #media = new Map();
+  /** @type {HTMLVideoElement[]} Unused elements that may play audio. */
+  #allowed = [];
   #preloader = new Preloader(() => this.#advance());
   #titleShown = false;
   #timer = 0;
@@ -133,7 +136,7 @@ export class Screening {
     for (const clip of clips) {
       const { state, blob } = this.#preloader.get(shown(clip)) ?? {};
       if (this.#media.has(clip.id) || state !== "loaded" && state !== "stream") continue;
-      const medium = new Medium({ ...clip, blob, blobURL: blob && URL.createObjectURL(blob) }, () => this.#advance());
+      const medium = new Medium({ ...clip, blob, blobURL: blob && URL.createObjectURL(blob) }, () => this.#advance(), this.#allowed.pop());
       medium.node.hidden = true;
       this.#media.set(clip.id, medium);
       this.card.before(medium.node);
@@ -181,7 +184,23 @@ export class Screening {
     }, pending.ms) : 0;
   }
 
+  /** WebKit allows audio only in elements that were loaded or played during a click or key press. Call this during one. */
+  #allowAudio() {
+    if (!isWebKit) return;
+    for (const { node, video } of this.#media.values()) {
+      if (!node.hidden || !video) continue;
+      video.play().catch(() => {});
+      video.pause();
+    }
+    while (this.#allowed.length < this.#clips.length) {
+      const video = document.createElement("video");
+      video.load();
+      this.#allowed.push(video);
+    }
+  }
+
   #toggle() {
+    this.#allowAudio();
     this.#preloader.retryFailed();
     if (this.#phase === "opening" || this.#phase === "closing") this.#begin();
     else if (this.#options.pause && this.viewer.film.lead?.ended) this.#go(this.#index + 1);
@@ -205,6 +224,7 @@ export class Screening {
   /** @param {number} by */
   #skip(by) {
     if (this.#phase === "stopped") return;
+    this.#allowAudio();
     this.#preloader.retryFailed();
     if (this.#phase === "opening") this.#begin();
     else this.#go(this.#index + by);
