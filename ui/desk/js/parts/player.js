@@ -2,6 +2,7 @@
 import { CommentPanel } from "./comment-panel.js";
 import { $, button, el, icon, link } from "./dom.js";
 import { address, downloadLink } from "./file.js";
+import { isWebKit } from "./film.js";
 import { Medium } from "./medium.js";
 import { differences, facts, marked, origin } from "./differ.js";
 import { still } from "./still.js";
@@ -106,6 +107,7 @@ class Player {
       this.media.delete(take);
     }
     this.cut();
+    if (isWebKit && this.film.lead && !this.film.speed) this.film.go(this.film.frame); // a paused video that was moved stays black until it seeks
     this.header();
     this.strip();
     this.about();
