@@ -40,7 +40,7 @@ func app(t *testing.T, version string) {
 	asApp(t, p, "96")
 	p.Click("^Skip$") // the frontend's own tour, once
 	keep(p, "app-1-first-"+version)
-	runApp(t, p, 160)
+	runApp(t, a, p, 160)
 	keep(p, "app-2-run-"+version)
 	p.Text(`window.app.extensionManager.command.execute('Comfy.SaveWorkflow').then(() => '')`)
 	e2e.Until(t, time.Minute, "the app is saved", func() bool { return strings.Contains(userdata(t, a.Client("user001"), "postcard.app"), "160,64") })
@@ -55,7 +55,7 @@ func app(t *testing.T, version string) {
 	second := visit(t, a, "user001", "root", version, browser.NewBrowser(t))
 	asApp(t, second, "160")
 	keep(second, "app-4-second-device-"+version)
-	runApp(t, second, 80)
+	runApp(t, a, second, 80)
 	keep(second, "app-5-second-run-"+version)
 	judge(t, second, version)
 	fmt.Printf("app frontend=%s\n", version)
@@ -70,12 +70,18 @@ func asApp(t *testing.T, p *browser.Page, width string) {
 }
 
 // runApp types into the field, presses Run, and waits for a picture of that width in the middle.
-func runApp(t *testing.T, p *browser.Page, width int) {
+// The queue is paused until the page has handled the response to Run, because the stock frontend
+// can miss a result that arrives before that response.
+func runApp(t *testing.T, a *e2e.Agent, p *browser.Page, width int) {
 	t.Helper()
 	p.ClickOn(appField, 3)
 	p.Type(fmt.Sprint(width) + "\r")
 	asApp(t, p, fmt.Sprint(width))
+	instruct(t, a, "queue", "pause")
+	p.Text(`window.app.api.addEventListener("promptQueued", () => { window.jobAccepted = true }), ""`)
 	p.ClickOn(`[data-testid="linear-run-button"] button:last-of-type`, 1)
+	e2e.Until(t, time.Minute, "the page has its job's ID", func() bool { return p.Text(`String(window.jobAccepted)`) == "true" })
+	instruct(t, a, "queue", "resume")
 	e2e.Until(t, time.Minute, "the app's result", func() bool {
 		return p.Text(fmt.Sprintf(`String([...document.querySelectorAll('[data-testid="linear-center-panel"] img')].some(i => i.naturalWidth === %d && i.src.includes('view')))`, width)) == "true"
 	})
