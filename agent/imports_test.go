@@ -195,7 +195,7 @@ func arrows() map[string][]string {
 	m["cluster/jobs"] = all(vocabulary, []string{"cluster/jobs/line"})
 	m["cluster/takes"] = all(vocabulary, []string{"cluster/files", "cluster/jobs"}) // they are made of both
 	m["cluster/sharing"] = all(vocabulary, []string{"cluster/files", "cluster/people"})
-	m["cluster/course"] = all(vocabulary, []string{"cluster/catalogue", "cluster/files", "cluster/operations", "cluster/people", "cluster/sharing", "cluster/takes"})
+	m["cluster/course"] = all(vocabulary, []string{"cluster/catalogue", "cluster/files", "cluster/jobs", "cluster/operations", "cluster/people", "cluster/sharing", "cluster/takes"})
 	m["cluster/dailies"] = all(vocabulary, []string{"cluster/jobs"})
 	m["cluster/operations"] = m["cluster/dailies"]
 	return m
