@@ -86,7 +86,8 @@ func TestFolderOfInputs(t *testing.T) {
 	for _, in := range w.job(ann, "p").Inputs {
 		got = append(got, in.Value+"="+in.Name)
 	}
-	if d := cmp.Diff([]string{"faces/10_ann/1.txt=1.txt", "faces/1.png=1.png"}, got); d != "" {
+	slices.Sort(got) // The order depends on whether the uploads arrived in the same millisecond.
+	if d := cmp.Diff([]string{"faces/1.png=1.png", "faces/10_ann/1.txt=1.txt"}, got); d != "" {
 		t.Error(d)
 	}
 	for _, other := range []string{"gw", "gw/of_somebody_else", ".", "..", "", "fac", "faces/../faces"} {
