@@ -246,15 +246,18 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 		p.damaged = max(0, p.damaged-repaired)
 	}
 	p.mu.Unlock()
-	if err != nil {
-		return m, err
+	if m == nil {
+		return nil, err
 	}
-	b.covered(p, begin)
-	b.log.Info("backup created", "place", p.vault.Place(), "name", m.Name, "files", len(m.Blobs), "bytes", m.Bytes(), "took", time.Since(begin).Round(time.Millisecond))
+	if err == nil {
+		b.covered(p, begin)
+		b.log.Info("backup created", "place", p.vault.Place(), "name", m.Name, "files", len(m.Blobs), "bytes", m.Bytes(), "took", time.Since(begin).Round(time.Millisecond))
+	}
+	// An incomplete backup is repeated at every turn, so those need pruning too.
 	if err := p.vault.Thin(ctx, time.Now()); err != nil {
 		b.log.Warn("could not prune old backups", "place", p.vault.Place(), "err", err)
 	}
-	return m, nil
+	return m, err
 }
 
 // verifyInBackground checks the latest backup in p once in every period of --verify-every.

@@ -69,7 +69,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 	if err != nil {
 		return Prepared{}, err
 	}
-	table, warning, err := openTable(ctx, v, m, key, nil)
+	table, warning, err := openForRestore(ctx, v, m, key, nil)
 	if err != nil {
 		return Prepared{}, err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/fxamacker/cbor/v2"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -35,6 +36,15 @@ func describeArchives(archives []course.Archived) (map[string][]byte, error) {
 		byBackup[a.Backup] = raw
 	}
 	return byBackup, nil
+}
+
+// openForRestore returns the snapshot file to restore, and a warning about anything that it lacks.
+func openForRestore(ctx context.Context, v *backup.Vault, m *backup.Manifest, key backup.Key, known []course.Archived) (table []byte, warning string, err error) {
+	table, warning, err = openTable(ctx, v, m, key, known)
+	if n := len(m.Missing); n > 0 {
+		warning = strings.TrimSpace(fmt.Sprintf("%s missing from that backup. %s", english.Plural(n, "file is", "files are"), warning))
+	}
+	return table, warning, err
 }
 
 // openTable returns a backup's snapshot file, with the known archives and those in the target added.

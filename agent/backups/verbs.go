@@ -18,7 +18,6 @@ import (
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/backup"
-	"github.com/dustin/go-humanize/english"
 )
 
 // Backup is one row of BackupList.
@@ -289,16 +288,13 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	if err != nil {
 		return nil, err
 	}
-	table, warning, err := openTable(ctx, p.vault, m, key, b.core.Machine.Course().Archives)
+	table, warning, err := openForRestore(ctx, p.vault, m, key, b.core.Machine.Course().Archives)
 	if err != nil {
 		return nil, err
 	}
 	text, err := back(ctx, bytes.NewReader(table), in.Confirm)
 	if err != nil {
 		return nil, err
-	}
-	if n := len(m.Missing); n > 0 {
-		text += fmt.Sprintf(" %s missing from that backup.", english.Plural(n, "file is", "files are"))
 	}
 	if warning != "" {
 		text += " " + warning

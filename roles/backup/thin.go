@@ -16,7 +16,8 @@ var kept = []struct{ age, every time.Duration }{
 }
 
 // Thin forgets the backups that are not kept, and what only they had encrypted. The
-// newest, the newest one that is whole, and pinned ones are always kept.
+// newest, the newest one that is whole, and pinned ones are always kept. If an hour's or a
+// day's newest backup is incomplete, its newest complete one is kept too.
 func (v *Vault) Thin(ctx context.Context, now time.Time) error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -30,7 +31,7 @@ func (v *Vault) Thin(ctx context.Context, now time.Time) error {
 	}
 	keep, whole := map[string]bool{}, false
 	used := map[string]bool{} // encrypted objects
-	last := map[int]time.Time{}
+	last, lastComplete := map[int]time.Time{}, map[int]time.Time{}
 	for i, m := range all {
 		take := i == 0 || pinned[m.Name] || !whole && m.Missing == 0
 		whole = whole || m.Missing == 0
@@ -38,8 +39,12 @@ func (v *Vault) Thin(ctx context.Context, now time.Time) error {
 			if now.Sub(m.Made) > rule.age {
 				continue
 			}
-			if slot := m.Made.Truncate(max(rule.every, time.Nanosecond)); !slot.Equal(last[k]) {
+			slot := m.Made.Truncate(max(rule.every, time.Nanosecond))
+			if !slot.Equal(last[k]) {
 				last[k], take = slot, true
+			}
+			if m.Missing == 0 && !slot.Equal(lastComplete[k]) {
+				lastComplete[k], take = slot, true
 			}
 			break
 		}
