@@ -14,8 +14,12 @@ func (s *Node) Archived() map[cluster.User]int {
 	times := map[cluster.User]int{}
 	switch {
 	case s.Core != nil:
-		for _, course := range s.Core.Machine.Course().Archives {
-			for _, p := range course.People {
+		current := s.Core.Machine.Course()
+		for _, archive := range current.Archives {
+			if archive.At > current.Since {
+				continue // The workshop was rolled back to before this archive, so its people are current again.
+			}
+			for _, p := range archive.People {
 				times[p.User]++
 			}
 		}
@@ -28,15 +32,13 @@ func (s *Node) Archived() map[cluster.User]int {
 }
 
 // RefreshStaleView fetches a GPU-only node's view if it has missed several updates, as it has just
-// after starting or reconnecting. If no server answers quickly, it keeps the old one.
+// after starting or reconnecting. If no server answers, it keeps the old one.
 func (s *Node) RefreshStaleView(ctx context.Context) {
 	if s.GPUOnly == nil {
 		return
 	}
 	// Only the wall clock advances while a machine is suspended.
 	if _, _, at := s.GPUOnly.Last(); time.Since(at.Round(0)) > 5*GuestTick {
-		ctx, cancel := context.WithTimeout(ctx, 2*GuestTick)
-		defer cancel()
 		s.GPUOnly.look(ctx, s.otherCores())
 	}
 }

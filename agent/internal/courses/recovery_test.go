@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/backups"
+	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -109,6 +110,22 @@ func TestRollingBackKeepsArchives(t *testing.T) {
 	w.check(err)
 	if got := w.machine.Course().Archives; !reflect.DeepEqual(got, want) || !w.hasAccount("cat") {
 		t.Errorf("%d of %d archives are listed; rolled back: %t", len(got), len(want), w.hasAccount("cat"))
+	}
+	server := node.Node{Core: &node.Core{Machine: w.machine}}
+	if got := server.Archived(); got["ann"] != 1 || got["cat"] != 0 {
+		t.Errorf("GPU machines count %v as archived, but cat is a participant again", got)
+	}
+}
+
+func TestReplacingAServerReportsAnIncompleteBackup(t *testing.T) {
+	t.Parallel()
+	w := open(t)
+	key := w.newKit()
+	w.enrol("ann", "ann")
+	w.do(&files.PutDoc{User: "ann", Path: "lost.json", Ref: cluster.Ref(strings.Repeat("1", 64)), Size: 9})
+	_, _ = backups.Make(w.ctx, w.archiver.Backups, backups.Asked{}) // The restore shows what it stored.
+	if _, warning := w.replacement(key, ""); warning != "1 file is missing from that backup." {
+		t.Errorf("the warning is %q", warning)
 	}
 }
 
