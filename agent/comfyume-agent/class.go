@@ -127,6 +127,9 @@ func (q *queueQuota) jobLimits(ctx context.Context, c *client, out *quotaResult)
 		if err = read(q.User); cluster.CodeOf(err) == cluster.NotFound { // limits can be set before the account exists
 			err = read("")
 		}
+		if cluster.CodeOf(err) == cluster.NotFound { // the agent is an earlier release, which has no such route
+			err = nil
+		}
 	}
 	value := func(flag *int64, field string) (n int64) {
 		if flag != nil {
