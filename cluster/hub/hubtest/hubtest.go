@@ -49,7 +49,11 @@ type stored struct {
 // New starts a Server, which stops with the test.
 func New(t testing.TB) *Server {
 	s := &Server{}
-	server := httptest.NewServer(s)
+	server := httptest.NewUnstartedServer(s)
+	// A client keeps the connection that it dialled for a cancelled request. Waiting on it would
+	// stop a test's virtual time for ever.
+	server.Config.ReadHeaderTimeout = 5 * time.Second
+	server.Start()
 	t.Cleanup(server.Close)
 	s.URL = server.URL
 	return s
