@@ -41,6 +41,7 @@ func TestWorkOpensAtHome(t *testing.T) {
 	}
 	a := start(t, usual, "--comfyui-url", workshop)
 	c := a.Client("user001")
+	waitForNode(t, c, "LoadImage")
 	p := visit(t, a, "user001", "prefix", usual, nil)
 	p.CloseDialogs()
 	p.LoadGraph(loadGraph)
