@@ -158,9 +158,10 @@ named_tests() { # TAG NAMES ARGUMENTS of go test...
 		$(grep -lE "^func ($names)\(" $(tagged_files "$tag") | sed 's|^|./|; s|/[^/]*$||' | sort -u)
 }
 
-# unit_packages is every package that has tests without a build tag, except the smoke test.
+# unit_packages is every package that has tests without a build tag, except the smoke test. The
+# slowest come first, so that neither is left running alone at the end.
 unit_packages() {
-	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -v /deploy/test/smoke$
+	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./roles/gateway ./agent ./... | grep -v /deploy/test/smoke$
 }
 
 # Most tests wait more than they compute, so three packages at once keep two cores busy. With
