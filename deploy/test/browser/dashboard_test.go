@@ -39,7 +39,7 @@ func queue(t *testing.T, a *e2e.Agent, user string, colour int) string {
 	var accepted struct {
 		PromptID string `json:"prompt_id"`
 	}
-	a.Client(user).JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(colour, 16, 60, 60), "client_id": "c"}, &accepted)
+	a.Client(user).JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(colour, 16, 900, 900), "client_id": "c"}, &accepted)
 	return accepted.PromptID
 }
 

@@ -77,7 +77,7 @@ func TestStopIsBounded(t *testing.T) {
 	a := e2e.Start(t, e2e.Options{})
 	c := a.Client("user001")
 	c.Socket(t, "c")
-	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(1, 16, 30, 30), "client_id": "c"}, nil)
+	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(1, 16, 900, 900), "client_id": "c"}, nil)
 	var q struct {
 		Running []any `json:"queue_running"`
 	}
