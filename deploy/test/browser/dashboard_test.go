@@ -45,7 +45,9 @@ func queue(t *testing.T, a *e2e.Agent, user string, colour int) string {
 
 func instructor(t *testing.T, a *e2e.Agent) *browser.Page {
 	t.Helper()
-	return browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
+	p := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
+	wait(p, "#live .pill") // The first status redraws the header, which can lose a click on a tab.
+	return p
 }
 
 // The instructor opens the dashboard through the gateway, sees a job run without
