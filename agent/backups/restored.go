@@ -50,7 +50,7 @@ type Prepared struct {
 	Jobs   int       `json:"jobs"`
 	Env    string    `json:"settings,omitempty"` // file with the settings that the machine had
 
-	Warning string `json:"warning,omitempty"` // about archived courses that were left out
+	Warning string `json:"warning,omitempty"` // about missing files, and archived courses that were left out
 }
 
 // PrepareRestore makes an empty state folder that of the machine that made a backup

@@ -61,7 +61,7 @@ func (l *Library) walk(found func(id catalogue.ID, at string, s stamp)) {
 				into(root, name, append(above, info))
 			case strings.HasSuffix(at, download.Ending):
 				download.Abandon(strings.TrimSuffix(at, download.Ending), 7*24*time.Hour)
-			case l.cfg.Rooms.Archived(name): // It is no longer reported, so the leader cannot have it removed.
+			case ownerArchived(l.cfg.Rooms, name): // It is no longer reported, so the leader cannot have it removed.
 				_ = os.Remove(at) // The next scan tries again.
 			case info.Mode().IsRegular() && info.Size() <= catalogue.MaxSize:
 				if id, ok := l.idOf(name); ok {

@@ -56,8 +56,13 @@ type Config struct {
 type Rooms interface {
 	Saved(cluster.User) string
 	Whose(listed string) (u cluster.User, name string, ok bool)
-	// Archived reports whether a file's owner was archived with their course.
-	Archived(listed string) bool
+}
+
+// ownerArchived reports whether a file's owner was archived with their course. The method is
+// optional, so that implementations of the released Rooms interface still compile.
+func ownerArchived(rooms Rooms, listed string) bool {
+	r, ok := rooms.(interface{ Archived(listed string) bool })
+	return ok && r.Archived(listed)
 }
 
 // Hub is the way to links; see hub.Client.
