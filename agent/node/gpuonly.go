@@ -169,11 +169,11 @@ func (g *GPUOnly) look(ctx context.Context, cores []cluster.NodeID) {
 	}
 }
 
-// leave keeps this node from entering itself.
-func (g *GPUOnly) leave() {
+// setLeaving stops or resumes this node's registration with the servers.
+func (g *GPUOnly) setLeaving(on bool) {
 	g.Mu.Lock()
 	defer g.Mu.Unlock()
-	g.leaving = true
+	g.leaving = on
 }
 
 // Last is what was fetched last: from whom and when.

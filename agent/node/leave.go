@@ -20,8 +20,9 @@ const leaveWithin = 20 * time.Second
 // Leave takes this node out of the workshop for good, once the others can go on without it.
 func (s *Node) Leave(ctx context.Context, actor string) error {
 	if s.Core == nil {
-		s.GPUOnly.leave()
+		s.GPUOnly.setLeaving(true)
 		if err := s.Work().Leave(ctx); err != nil {
+			s.GPUOnly.setLeaving(false)
 			return err
 		}
 		return s.sayGoodbye(ctx)

@@ -137,7 +137,8 @@ func (c *Client) send(ctx context.Context, node cluster.NodeID, method string, v
 func (c *Client) Do(node cluster.NodeID, v Verb, req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	req.URL.Scheme, req.URL.Host, req.URL.Path = "http", string(node), "/peer/"+string(v)
-	putLineage(req.Header, c.gate.cfg.Lineage())
+	sent := c.gate.cfg.Lineage()
+	putLineage(req.Header, sent)
 	r, err := c.http.Do(req)
 	if err != nil {
 		return nil, Unreached(ctx, node, err)
@@ -153,9 +154,9 @@ func (c *Client) Do(node cluster.NodeID, v Verb, req *http.Request) (*http.Respo
 	who := c.gate.cfg.Node(node)
 	refused := who.refusal(r.StatusCode, cluster.NodeID(r.Header.Get(leaderHeader)), raw, v)
 	if theirs := readLineage(r.Header); refused.Why.Code == cluster.Stale {
-		before := c.gate.cfg.Lineage()
 		c.gate.heard(who, theirs)
-		if now := c.gate.cfg.Lineage(); now != before && now == theirs { // a node without a log is of it at once
+		// A node without a log switches at once. A concurrent call may have caused the switch.
+		if now := c.gate.cfg.Lineage(); now != sent && now == theirs {
 			return nil, errFollowed
 		}
 	}
