@@ -74,7 +74,6 @@ type Tables interface {
 	Classroom(func(*classroom.Table))
 	Catalogue() *catalogue.Table
 	takes.Tables
-	shared.Tables
 	dailies.Tables
 }
 
@@ -272,7 +271,7 @@ func New(cfg Config) *Gateway {
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
 	g.shared = &shared.Handler{
-		Store: shared.NewStore(cfg.Tables, cfg.Blobs, cfg.Called), Instructor: cfg.PriorityUser, Takes: g.takes, TakeRows: cfg.Tables.Takes, History: g.reader.Made,
+		Store: shared.NewStore(sharingTables(cfg.Tables), cfg.Blobs, cfg.Called), Instructor: cfg.PriorityUser, Takes: g.takes, TakeRows: cfg.Tables.Takes, History: g.reader.Made,
 		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Propose: cfg.Propose, Quotas: g.quotas,
 	}
 	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas}

@@ -7,6 +7,7 @@ import (
 	"go/types"
 	"path"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -82,7 +83,8 @@ func addType(found map[string]string, prefix string, spec *ast.TypeSpec) {
 	case *ast.StructType:
 		found[name], members = "struct", definition.Fields.List
 	case *ast.InterfaceType:
-		found[name], members = "interface", definition.Methods.List
+		members = definition.Methods.List
+		found[name] = "interface{" + strings.Join(memberNames(members), ", ") + "}"
 	default:
 		found[name] = signature(spec.Type)
 	}
@@ -101,6 +103,22 @@ func addType(found map[string]string, prefix string, spec *ast.TypeSpec) {
 			}
 		}
 	}
+}
+
+// memberNames lists an interface's methods and embedded interfaces. They are part of its
+// declaration, because adding one breaks every implementation outside this repository.
+func memberNames(members []*ast.Field) []string {
+	var names []string
+	for _, member := range members {
+		if member.Names == nil {
+			names = append(names, types.ExprString(member.Type))
+		}
+		for _, name := range member.Names {
+			names = append(names, name.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 func addValues(found map[string]string, prefix, keyword string, spec *ast.ValueSpec) {
