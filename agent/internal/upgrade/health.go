@@ -3,7 +3,6 @@ package upgrade
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -147,6 +146,10 @@ func healthReport(ctx context.Context, stateDir string) (report life.Report, err
 	if err != nil {
 		return report, err
 	}
-	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&report)
-	return report, errors.Join(err, resp.Body.Close())
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
+	if err := errors.Join(err, resp.Body.Close()); err != nil {
+		return report, fmt.Errorf("could not read the agent's health report: %w", err)
+	}
+	err = decode("the agent's health report", raw, &report)
+	return report, err
 }

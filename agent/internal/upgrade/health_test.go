@@ -7,8 +7,11 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/internal/systemd"
 	"github.com/ahelme/comfyume/agent/site"
 )
 
@@ -57,5 +60,28 @@ func TestTrialRequiresTheTailnetIfItWorkedBefore(t *testing.T) {
 				t.Errorf("trialError = %v, want passing = %t", err, tc.passes)
 			}
 		})
+	}
+}
+
+func TestUnreadableReportsAreExplained(t *testing.T) {
+	staged := filepath.Join(t.TempDir(), "staged")
+	if err := os.WriteFile(staged, []byte("#!/bin/sh\nprintf %s \"$REPORT\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for report, cause := range map[string]string{
+		"":       "not valid JSON: it is empty",
+		"<html>": "not valid JSON at line 1, column 1: ",
+		"[]":     "expected a JSON object",
+	} {
+		u := &upgrader{stateDir: t.TempDir(), staged: staged, environ: []string{"REPORT=" + report}}
+		u.unit = &systemd.Unit{User: strconv.Itoa(os.Geteuid())}
+		serveHealth(t, u.stateDir, report)
+		_, errHealth := healthReport(t.Context(), u.stateDir)
+		_, errStep := u.step(t.Context(), StepInspect)
+		for source, err := range map[string]error{"the agent's health report": errHealth, "the new version's report": errStep} {
+			if want := "could not read " + source + ": " + cause; err == nil || !strings.HasPrefix(err.Error(), want) {
+				t.Errorf("report %q: got %v, want %q", report, err, want)
+			}
+		}
 	}
 }

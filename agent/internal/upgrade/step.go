@@ -22,6 +22,7 @@ import (
 	"github.com/ahelme/comfyume/agent/invite"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
+	"github.com/ahelme/comfyume/cluster/written"
 )
 
 // StepCommand is the hidden command that does everything inside the state folder. It runs as the
@@ -91,7 +92,16 @@ func (u *upgrader) step(ctx context.Context, name string) (report StepReport, er
 	if err := cmd.Run(); err != nil {
 		return report, errors.New(cmp.Or(systemd.ExitReason(strings.Split(stderr.String(), "\n")), fmt.Sprintf("could not run the new version as %s: %v", u.unit.User, err)))
 	}
-	return report, json.Unmarshal(stdout.Bytes(), &report)
+	err = decode("the new version's report", stdout.Bytes(), &report)
+	return report, err
+}
+
+// decode reads JSON from the named source, and explains a failure without the decoder's own words.
+func decode(source string, raw []byte, into any) error {
+	if err := json.Unmarshal(raw, into); err != nil {
+		return fmt.Errorf("could not read %s: %s", source, cluster.MessageOf(written.JSONError(raw, err)))
+	}
+	return nil
 }
 
 type account struct {
