@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -46,6 +47,7 @@ type Known struct {
 	merged  *inventory.Description // never nil; its Info is, before any worker was seen
 	renamed map[string]bool        // old class names that workers replace by new ones
 	prints  map[string]string      // of models, by name
+	loaders inventory.Loaders
 	each    map[cluster.Ref][]templates.WorkerLacks
 	packs   packs
 	unfit   map[saying]string // documents that are not asked for again, and why
@@ -277,10 +279,10 @@ func (k *Known) describe(ctx context.Context, all []machine) {
 	for ref, doc := range docs {
 		each[ref] = given.Compare(doc.Info, doc.Capabilities)
 	}
-	prints := printsOf(merged)
+	prints, loaders := printsOf(merged), inventory.InferLoaders(slices.Collect(maps.Values(docs)))
 	k.mu.Lock()
 	k.merged, k.renamed, k.each = merged, inventory.OldNames(merged.NodeReplacements), each
-	k.prints = prints
+	k.prints, k.loaders = prints, loaders
 	k.version++
 	k.mu.Unlock()
 	k.cfg.Logger.Info("capabilities updated", "machines", len(voices), "classes", merged.Info.Len())

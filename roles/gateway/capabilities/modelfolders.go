@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -86,40 +85,6 @@ func (k *Known) Shares(name string) bool {
 		}
 	}
 	return false
-}
-
-// WithFolders adds the folder to those of a job's models whose name several folders have, so that the job waits
-// for, reads ahead and counts as loaded the right file. A name stays as it is if any of its loaders is unknown.
-func (k *Known) WithFolders(graph *workflow.Graph, models []string) (out []string) {
-	table := k.cfg.Tables.Catalogue()
-	for _, name := range models {
-		folders := slices.DeleteFunc(table.Folders(name), func(f string) bool { return !slices.Contains(workflow.ModelKinds(), f) })
-		var loaded []string
-		if len(folders) > 1 {
-			loaded = loadedFrom(graph, name)
-		}
-		if len(loaded) == 0 || slices.ContainsFunc(loaded, func(f string) bool { return !slices.Contains(folders, f) }) {
-			out = append(out, name)
-			continue
-		}
-		for _, folder := range loaded {
-			out = append(out, catalogue.ID{Folder: folder, Name: name}.Qualified())
-		}
-	}
-	return out
-}
-
-// loadedFrom lists the folder of each input that names a model, "" where it is not known.
-func loadedFrom(graph *workflow.Graph, name string) (folders []string) {
-	for _, n := range graph.Nodes {
-		for _, in := range n.Inputs {
-			if value, ok := n.Text(in.Name); ok && workflow.SlashedName(value) == name {
-				folders = append(folders, workflow.Loads(n.ClassType, in.Name))
-			}
-		}
-	}
-	slices.Sort(folders)
-	return slices.Compact(folders)
 }
 
 // beyond are the names of some lists that another lacks, sorted, each once.

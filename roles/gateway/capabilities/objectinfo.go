@@ -130,6 +130,8 @@ type offer struct {
 	saved  map[string][]string     // by "Class.input": what earlier jobs of theirs have left at some ComfyUI
 	wanted map[string][]string     // see Known.wanted
 	lists  inventory.FileLists
+
+	loaders inventory.Loaders
 }
 
 const (
@@ -140,7 +142,7 @@ const (
 // Offered lists what of a user's files ComfyUI would list.
 func (k *Known) Offered(u cluster.User) offer {
 	doc := k.Doc()
-	out := offer{files: map[files.Area][]string{}, saved: doc.Saved[string(u)], wanted: k.wanted(u), lists: doc.FileLists}
+	out := offer{files: map[files.Area][]string{}, saved: doc.Saved[string(u)], wanted: k.wanted(u), lists: doc.FileLists, loaders: k.modelLoaders()}
 	use := nestedUseOf(doc.FileLists)
 	k.cfg.Tables.Files(func(t *files.Table) {
 		for _, area := range []files.Area{files.Input, files.Output} {
@@ -257,6 +259,9 @@ func (o offer) choices(class *workflow.Class, in workflow.InputSpec) ([]string, 
 	}
 	if in.Type != workflow.TypeCombo {
 		return nil, false
+	}
+	if loader := o.loaders.Of(class.Name, in.Name); !class.Core() && loader.Unfiltered && len(loader.Folders) == 1 {
+		listed = slices.Concat(listed, o.wanted[loader.Folders[0]])
 	}
 	own := beyond(in.OptionNames(), listed, o.saved[class.Name+"."+in.Name], o.wanted[workflow.Loads(class.Name, in.Name)])
 	return append(in.OptionNames(), own...), len(own) > 0

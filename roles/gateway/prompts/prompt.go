@@ -247,12 +247,16 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 	if err != nil {
 		return nil, err
 	}
+	needed, err := p.needs(user, graph)
+	if err != nil {
+		return nil, err
+	}
 	facts := graph.Facts(w.outputs...)
 	cmd := &jobs.Submit{
 		ID: jobs.ID{User: user, Prompt: req.PromptID}, ClientID: req.ClientID, BodyHash: hash, Body: packed,
 		Inputs: inputs, Classes: graph.Classes(), WorkflowID: comfy.WorkflowID(req.ExtraData), Title: defaultTitle(req, graph.Classes()),
 		Priority: jobs.Normal, Front: req.Front, MaxWaiting: p.cfg.MaxWaiting(),
-		Models: p.needs(user, graph), Form: graph.Form(),
+		Models: needed, Form: graph.Form(),
 		Recipe: jobs.Recipe{Seed: facts.Seed(), Model: facts.Model, Steps: facts.Steps, Words: facts.Prompt},
 	}
 	cmd.Recipe.Prints = p.cfg.Known.Prints(cmd.Models)
@@ -273,7 +277,7 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 
 // needs are the models that a job loads. What its user has brought, or saved at one machine, is
 // theirs, whatever others call by that name. A model among the user's results is an input instead.
-func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
+func (p *Queue) needs(user cluster.User, graph *workflow.Graph) ([]string, error) {
 	out := slices.DeleteFunc(graph.Models(), func(name string) bool { return p.cfg.Known.IsResult(user, name) })
 	info, saved := p.cfg.Known.Info(), p.cfg.Known.Doc().Saved[string(user)]
 	for i, name := range out {
@@ -297,9 +301,12 @@ func (p *Queue) needs(user cluster.User, graph *workflow.Graph) []string {
 			}
 		}
 	}
+	if err := p.cfg.Known.CheckFolders(graph, out); err != nil {
+		return nil, err
+	}
 	out = p.cfg.Known.WithFolders(graph, out)
 	slices.Sort(out)
-	return slices.Compact(out)
+	return slices.Compact(out), nil
 }
 
 // Secrets returns the tokens that came with a job, for its worker.
