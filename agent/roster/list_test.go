@@ -112,3 +112,10 @@ func TestErrorsSayThatAUsernameIsAnAssistants(t *testing.T) {
 		t.Errorf("removing: %v", err)
 	}
 }
+
+func TestTooManyPeopleAreCountedInTheRefusal(t *testing.T) {
+	r := &Roster{cfg: Config{Tables: open(t).Machine, Prefix: "user"}}
+	if _, err := r.preview(t.Context(), List{Count: 500}); err == nil || !strings.Contains(err.Error(), "for 500 people, but the limit is 200") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/bcrypt"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/people"
@@ -154,4 +157,25 @@ func FuzzBasic(f *testing.F) {
 			t.Errorf("nobody signed in as %+v", id)
 		}
 	})
+}
+
+func TestHtpasswdInAnyEncodingAndLineEnding(t *testing.T) {
+	const hash = "{SHA}VBPuJHI7uixaa6LQGWx4s+5GKNE="
+	for _, enc := range []encoding.Encoding{
+		unicode.UTF8, unicode.UTF8BOM, charmap.Windows1252,
+		unicode.UTF16(unicode.LittleEndian, unicode.UseBOM), unicode.UTF16(unicode.BigEndian, unicode.UseBOM), unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+	} {
+		for _, end := range []string{"\n", "\r\n", "\r"} {
+			for _, last := range []string{"", end, " " + end + end} {
+				raw, err := enc.NewEncoder().String("ann:" + hash + end + "# Zoë's class" + end + "bob:" + hash + last)
+				if err != nil {
+					t.Fatal(err)
+				}
+				got, err := signin.ReadHtpasswd(strings.NewReader(raw))
+				if err != nil || len(got) != 2 || got[0].Name != "ann" || got[1].Name != "bob" || got[0].Hash != hash || got[1].Hash != hash {
+					t.Errorf("%q: %+v, %v", raw, got, err)
+				}
+			}
+		}
+	}
 }
