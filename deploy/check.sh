@@ -76,15 +76,22 @@ skip_reasons() { # LOG
 		/^ *--- SKIP: / { print ($3 in message) ? message[$3] : $3 }' "$1"
 }
 
-# reasons prints what the tests that failed said themselves, and how it ended. What nodes
-# under test logged is far longer, and stands in the file.
+# reasons prints the output of each failed test, and of each test binary that crashed. Of a long
+# output it keeps the beginning and the end. The agents' own logs are only in the file.
 reasons() { # LOG
 	grep -vE '^ *\{"time":|level=(DEBUG|INFO|WARN|ERROR)' "$1" | awk '
-		/^=== (RUN|CONT|NAME|PAUSE) / { at = $3; next }
-		/^ *--- FAIL: / { print; printf "%s", said[$3]; next }
-		/^(panic: |fatal error: |WARNING: DATA RACE)/ { stack = 25 }
-		stack-- > 0 || /^(signal: |FAIL|.*found: )/ { print }
-		{ if (length(said[at]) < 4000) said[at] = said[at] $0 "\n" }' | head -n 100
+		function excerpt(test,   i, last) {
+			last = (test in script_failure) ? script_failure[test] : count[test]
+			for (i = 1; i <= last; i++)
+				if (i <= 15 || i > last - 25) print line[test, i]
+				else if (i == 16) print "     ..."
+		}
+		/^=== (RUN|CONT|NAME|PAUSE) / { at = $3; if ($2 == "RUN") count[at] = 0; next }
+		/^ *--- FAIL: / { print; excerpt($3); next }
+		/^(panic: |fatal error: |WARNING: DATA RACE|ThreadSanitizer: |SIG[A-Z]+: )/ { print "during " at ":"; stack = 25 }
+		stack-- > 0 || /^(signal: |exit status |FAIL|.*found: )/ { print }
+		{ line[at, ++count[at]] = $0 }
+		/^ +FAIL: .*\.txt:[0-9]+: / { script_failure[at] = count[at] }' | head -n 150
 	grep -vE '^ *\{"time":|^=== |^ *--- (PASS|SKIP)' "$1" | tail -n 40
 	echo "     all of it: $1"
 }
@@ -183,11 +190,12 @@ concurrent_packages() {
 
 # The race detector skips bcrypt's arithmetic, which shares nothing and would double the time, and
 # the package that compresses the frontend. By default it also makes every process sleep for a
-# second before it exits.
+# second before it exits. Tests get one processor, because with two the detector itself can crash
+# when timers fire together in virtual time (https://go.dev/issue/78156).
 # shellcheck disable=SC2046
 race() {
 	command -v cc >/dev/null 2>&1 || { echo "the race detector needs a C compiler"; return 1; }
-	(collect_less && export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -p 3 -timeout 15m \
+	(collect_less && export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -cpu 1 -p 3 -timeout 15m \
 		$(concurrent_packages | grep -v /gateway/frontend$))
 }
 
