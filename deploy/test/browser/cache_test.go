@@ -66,8 +66,8 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 	cacheAnnsPoster()
 	p.Reload()
 	p.WaitText("1 take")
-	if got := p.Text(`performance.getEntriesByType("resource").filter((r) => r.transferSize && !r.name.endsWith(".svg")).map((r) => r.name.split("/").pop()).sort().join()`); got != "class,takes" {
-		t.Errorf("a reload requests %s, want each list once and no files", got)
+	if got := p.Text(`performance.getEntriesByType("resource").filter((r) => r.transferSize && !r.name.endsWith(".svg") && r.initiatorType !== "video").map((r) => r.name.split("/").pop()).sort().join()`); got != "class,takes" {
+		t.Errorf("a reload requests %s, want each list once and no files but the newest video", got)
 	}
 	// The player's poster comes from the cache, so it appears while the video is still loading.
 	var poster string
@@ -109,6 +109,35 @@ func TestCachedPostersStayPrivate(t *testing.T) {
 	for _, address := range []string{prefixed, root} {
 		p.Goto(address)
 		p.WaitText("Password")
+	}
+}
+
+// The Takes page downloads the newest video before anybody opens it, and the player uses that download.
+func TestNewestVideoLoadsBeforeItIsOpened(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	for _, rgb := range []int{0xff0000, 0x0000ff} {
+		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Video(rgb, 64, 48, 24, "shot")}, nil)
+	}
+	allEnded(t, ann)
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes", User: "user001", Password: ann.Pass, FrontendLabel: "prefetch"})
+	e2e.Until(t, time.Minute, "both takes have a poster", func() bool {
+		return p.Text(`String(document.querySelectorAll('.cell img[src*="poster="]').length)`) == "2"
+	})
+	p.Reload() // forgets the first frames that may have stood in for late posters
+	const downloads = `[...new Set(performance.getEntriesByType("resource").filter((r) => r.initiatorType === "video" && r.name.includes("play=1")).map((r) => r.name))].join(" ")`
+	var early string
+	e2e.Until(t, time.Minute, "a video has loaded", func() bool {
+		early = p.Text(downloads)
+		return early != ""
+	})
+	p.Text(`document.querySelector(".cell").click(), ""`) // no pointer, which would start a download itself
+	e2e.Until(t, time.Minute, "the video plays", func() bool {
+		return p.Text(`String(document.querySelector(".stage video")?.readyState >= 2)`) == "true"
+	})
+	if played := p.Text(`document.querySelector(".stage video").src`); early != played {
+		t.Errorf("the page downloaded %s, want only %s", early, played)
 	}
 }
 

@@ -46,14 +46,14 @@ func footage(b *testing.B) []byte {
 }
 
 // saveVideo has ComfyUI's SaveVideo save a video. It returns the result's path below /api, and its size.
-func (s *site) saveVideo(b *testing.B, video []byte) (path string, size int) {
+func (s *site) saveVideo(b *testing.B, name string, video []byte) (path string, size int) {
 	upload(b, s.api, nil, "footage.mp4", video)
 	var job struct {
 		ID string `json:"prompt_id"`
 	}
 	s.api.JSON(b, "POST", "/prompt", map[string]any{"prompt": e2e.Graph{
 		"1": {Class: "LoadVideo", Inputs: map[string]any{"file": "footage.mp4"}},
-		"2": {Class: "SaveVideo", Inputs: map[string]any{"video": e2e.Link("1", 0), "filename_prefix": "clip-" + s.name, "format": "auto", "codec": "auto"}},
+		"2": {Class: "SaveVideo", Inputs: map[string]any{"video": e2e.Link("1", 0), "filename_prefix": name + "-" + s.name, "format": "auto", "codec": "auto"}},
 	}}, &job)
 	var history map[string]e2e.Entry
 	e2e.Until(b, 2*time.Minute, "the video is saved", func() bool {
@@ -68,13 +68,15 @@ func (s *site) saveVideo(b *testing.B, video []byte) (path string, size int) {
 }
 
 // video measures the first frame on a connection that has carried only a small page, and on one that has carried the
-// video before, as a participant's has after an earlier result. Both have been idle since.
+// video before, as a participant's has after an earlier result. Both have been idle since. The Takes page
+// downloads its newest video unasked, so the player is also measured with an older one.
 func (c *classroom) video(b *testing.B) {
 	source, paths, size := footage(b), map[*site]string{}, 0
+	c.ours.saveVideo(b, "older", source)
 	for _, s := range c.sites() {
-		paths[s], size = s.saveVideo(b, source)
+		paths[s], size = s.saveVideo(b, "clip", source)
 	}
-	c.waitForPosters(b, 1)
+	c.waitForPosters(b, 2)
 	for _, connection := range []string{"new", "used"} {
 		address := func(s *site) string { return fmt.Sprintf(`%q + Math.random()`, s.prefix+"/api"+paths[s]+"&rand=") }
 		prepare := func(l *laptop) {
@@ -83,7 +85,7 @@ func (c *classroom) video(b *testing.B) {
 			}
 			time.Sleep(pause)
 		}
-		canvas, player := map[*site]loads{}, loads{}
+		canvas := map[*site]loads{}
 		repeat(b, c.sites(), func(b *testing.B, s *site) {
 			l := c.newLaptop(b, s, participant)
 			l.Goto(l.origin + s.prefix + "/materialdesignicons.min.css") // opens a connection, without the canvas's CPU load
@@ -93,18 +95,28 @@ func (c *classroom) video(b *testing.B) {
 			}, `clip.readyState >= clip.HAVE_CURRENT_DATA`))
 			keep(l.Page, "classroom-video-canvas-"+s.name)
 		})
-		repeat(b, []*site{c.ours}, func(b *testing.B, s *site) {
-			l := c.newLaptop(b, s, participant)
-			l.StartLoading(l.origin + s.prefix + "/workshop/takes")
-			l.When(takesReady)
-			prepare(l)
-			player = append(player, l.measure("video-player-"+connection, func() { l.Text(`document.querySelector(".cell").click(), ""`) },
-				`[...document.querySelectorAll(".stage video")].some((v) => v.readyState >= v.HAVE_CURRENT_DATA && v.duration > 4)`))
-			keep(l.Page, "classroom-video-player-"+s.name)
-		})
 		reportVideo("video_canvas_"+connection, size, canvas[c.ours], canvas[c.peer])
-		reportVideo("video_player_"+connection, size, player, canvas[c.peer])
+		reportVideo("video_player_"+connection, size, c.openTake(b, "video-player-"+connection, "clip", prepare), canvas[c.peer])
+		if connection == "new" {
+			older := c.openTake(b, "video-player-older", "older", func(*laptop) { time.Sleep(2 * pause) }) // the newest loads, then the connection idles
+			reportVideo("video_player_older", size, older, canvas[c.peer])
+		}
 	}
+}
+
+// openTake measures a click on the Takes page until the first frame of the video that was saved under a name.
+func (c *classroom) openTake(b *testing.B, measurement, name string, prepare func(*laptop)) (runs loads) {
+	repeat(b, []*site{c.ours}, func(b *testing.B, s *site) {
+		l := c.newLaptop(b, s, participant)
+		l.StartLoading(l.origin + s.prefix + "/workshop/takes")
+		l.When(takesReady)
+		prepare(l)
+		click := fmt.Sprintf(`document.querySelector('.cell[title*="%s-%s"]').click(), ""`, name, s.name)
+		runs = append(runs, l.measure(measurement, func() { l.Text(click) },
+			`[...document.querySelectorAll(".stage video")].some((v) => v.readyState >= v.HAVE_CURRENT_DATA && v.duration > 4)`))
+		keep(l.Page, "classroom-video-player-"+s.name)
+	})
+	return runs
 }
 
 func reportVideo(name string, size int, ours, peer loads) {

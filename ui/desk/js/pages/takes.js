@@ -7,7 +7,8 @@ import { Grid } from "../parts/grid.js";
 import { called, play, shotOf, title } from "../parts/player.js";
 import { PosterWait, adoptPosters } from "../parts/posters.js";
 import { commentsOf, isActive, shareButton, shareDialog, sharedWith } from "../parts/sharing.js";
-import { skim, still } from "../parts/still.js";
+import { skim, still, stillsLoaded } from "../parts/still.js";
+import { VideoPrefetch } from "../parts/video-prefetch.js";
 import { clock, count, day, size } from "../parts/words.js";
 
 const kinds = {
@@ -298,7 +299,11 @@ function shareActions(t) {
 
 // The player.
 
+const prefetch = new VideoPrefetch(() => (player ? undefined : takes.find((t) => !gone.has(t.id))), stillsLoaded);
+document.addEventListener("visibilitychange", () => prefetch.update());
+
 function show(t, other) {
+  prefetch.yieldTo([t, other].filter(Boolean));
   history.replaceState(null, "", `#${[t, other].filter(Boolean).map((one) => encodeURIComponent(one.id)).join("+")}`);
   player = play(t, other, {
     note, again, all: () => grid.items, more: (one) => get(`takes/${encodeURIComponent(one.id)}`),
@@ -387,6 +392,7 @@ async function read() {
     space.limit ? el("span.meter", { style: { "--done": Math.min(100, space.used / space.limit * 100) } }, el("i")) : "");
   update();
   player?.refresh();
+  prefetch.update();
   awaitPosters();
 }
 
@@ -403,6 +409,7 @@ function awaitPosters() {
     const changed = adoptPosters(takes, said.takes ?? []);
     for (const t of changed) grid.redo(t);
     if (changed.length) player?.refresh();
+    prefetch.update();
     awaitPosters();
   }, check.delay);
 }

@@ -28,14 +28,21 @@ export const posterOf = (take) => address(take, { poster: 1, v: take.v ?? "" });
 export const thumbnailOf = (take, side) => address(take, { small: side, v: take.v ?? "" });
 
 /**
+ * A page reuses video data by its address without asking the server, so an overwritten file needs a new address.
+ * @param {{route?: string, v?: string}} take
+ * @returns {{v?: string}}
+ */
+const version = (take) => (take.v && !take.route ? { v: take.v } : {});
+
+/**
  * Returns the address of a take's playback copy: the original, except that a video's index comes first.
- * @param {{file: object, kind: string}} take
+ * @param {{file: object, kind: string, v?: string}} take
  * @returns {string}
  */
-export const playbackOf = (take) => address(take, take.kind === "film" ? { play: 1 } : {});
+export const playbackOf = (take) => address(take, take.kind === "film" ? { play: 1, ...version(take) } : {});
 
 /** shown is where a page gets it from: its proxy, if it has one. The projector has loaded it ahead. */
-export const shown = (take) => take.blobURL ?? (take.proxy ? address(take, { proxy: 1 }) : playbackOf(take));
+export const shown = (take) => take.blobURL ?? (take.proxy ? address(take, { proxy: 1, ...version(take) }) : playbackOf(take));
 
 const ending = (take) => take.file.filename.toLowerCase().match(/\.([^.]+)$/)?.[1] ?? "";
 

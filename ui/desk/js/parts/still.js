@@ -15,6 +15,7 @@ class Line {
     this.atOnce = atOnce;
     this.running = 0;
     this.wanted = [];
+    this.onIdle = [];
     addEventListener("scroll", () => this.later(REST), { passive: true, capture: true });
   }
 
@@ -37,8 +38,17 @@ class Line {
     }, delay);
   }
 
+  /** @returns {Promise<unknown>} Resolves once nothing is running or waiting. */
+  idle() {
+    return new Promise((done) => {
+      this.onIdle.push(done);
+      if (!this.soon) this.later(0);
+    });
+  }
+
   go() {
     this.wanted = this.wanted.filter(([host]) => host.isConnected);
+    if (!this.running && !this.wanted.length) for (const done of this.onIdle.splice(0)) done();
     while (this.wanted.length && !this.soon) {
       const i = this.wanted.findIndex(([host]) => seenNow(host));
       const [, work, visibleAtOnce] = this.wanted.at(i); // -1 is the last one
@@ -65,6 +75,9 @@ const thumbnailsAtOnce = multiplexed ? 12 : 4; // the gateway has to scale these
 const pictures = new Line(4), films = new Line(2);
 const seen = new Set(); // pictures that the browser has
 const frames = new Map(); // first frames by take, the newest last: { url, seconds }
+
+/** @type {() => Promise<unknown>} Resolves once the stills that were requested have loaded or failed. */
+export const stillsLoaded = () => Promise.all([pictures.idle(), films.idle()]);
 
 const plain = (shape, words) => el("span.plain", icon(shape), words);
 const shapes = { film: "film", sound: "sound", picture: "picture" };
