@@ -181,6 +181,25 @@ func TestTemplatesAreOnesOwnToChange(t *testing.T) {
 	}
 }
 
+// Node text is 14 pixels high, and the frontend hides it below a minimum size. Templates open zoomed out.
+func TestNodeTextStaysVisibleUnlessTheUserChoosesOtherwise(t *testing.T) {
+	const minFontSize = "/api/settings/LiteGraph.Canvas.MinFontSizeForLOD"
+	w := open(t, options{visited: true})
+	var all map[string]any
+	w.get(ann, "/api/settings").want(t, 200).json(t, &all)
+	if got := all["LiteGraph.Canvas.MinFontSizeForLOD"]; got != 3.0 {
+		t.Errorf("a new user's minimum font size is %v, want 3", got)
+	}
+	w.post(ann, minFontSize, "8").want(t, 200)
+	if got := w.get(ann, minFontSize).want(t, 200).body; got != "8" {
+		t.Errorf("the user chose 8 and got %s", got)
+	}
+	w.post(bob, "/api/settings/LiteGraph.Canvas.LowQualityRenderingZoomThreshold", "0.6").want(t, 200)
+	if got := w.get(bob, minFontSize).want(t, 200).body; got != "null" {
+		t.Errorf("the default %s overrides a choice made in an older frontend", got)
+	}
+}
+
 // Settings: one row a key, whatever their type; a page's strange content type is taken.
 func TestSettings(t *testing.T) {
 	w := open(t, options{visited: true})
@@ -206,7 +225,7 @@ func TestSettings(t *testing.T) {
 	}
 	var bobs map[string]any
 	w.get(bob, "/api/settings").json(t, &bobs)
-	if len(bobs) != 2 {
+	if len(bobs) != 3 { // the presets
 		t.Errorf("bob has %v", bobs)
 	}
 	before := w.log.commits()

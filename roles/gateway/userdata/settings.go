@@ -3,6 +3,7 @@ package userdata
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"unicode/utf8"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -14,13 +15,22 @@ import (
 	"github.com/valyala/fasthttp"
 )
 
+// The frontend draws no text in nodes once it would be smaller than minFontSize pixels.
+// Frontends before 1.26.7 stored a zoom level instead, which newer ones convert.
+const (
+	minFontSize      = "LiteGraph.Canvas.MinFontSizeForLOD"
+	oldZoomThreshold = "LiteGraph.Canvas.LowQualityRenderingZoomThreshold"
+)
+
 // presets are settings that a workshop's pages start with; what the user sets
 // wins. They keep pages from asking the internet for news and from calling the
-// assets API that is off.
+// assets API that is off. They also keep node text visible down to 22% zoom: the
+// frontend's own limit is 57%, and templates open further out than that.
 func presets() map[string]json.RawMessage {
 	return map[string]json.RawMessage{
 		"Comfy.Notification.ShowVersionUpdates": json.RawMessage("false"),
 		"Comfy.Assets.UseAssetAPI":              json.RawMessage("false"),
+		minFontSize:                             json.RawMessage("3"),
 	}
 }
 
@@ -34,12 +44,17 @@ func asUTF8(raw []byte) []byte {
 
 // allSettings are a user's own over the presets.
 func (ud *Store) allSettings(u cluster.User) map[string]json.RawMessage {
-	all := presets()
+	own := map[string]json.RawMessage{}
 	ud.cfg.Files(func(t *files.Table) {
 		for _, s := range t.Settings(u) {
-			all[s.Key] = asUTF8(s.Value) // earlier versions stored any bytes
+			own[s.Key] = asUTF8(s.Value) // earlier versions stored any bytes
 		}
 	})
+	all := presets()
+	if _, chosen := own[oldZoomThreshold]; chosen {
+		delete(all, minFontSize) // The frontend converts the old setting only if the new one is unset.
+	}
+	maps.Copy(all, own)
 	return all
 }
 
