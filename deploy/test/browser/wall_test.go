@@ -3,6 +3,7 @@
 package browser_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
@@ -145,30 +147,91 @@ func TestQueueWithLongNamesFitsAPhone(t *testing.T) {
 func TestPlanOffersAButtonForEachFix(t *testing.T) {
 	t.Parallel()
 	browser.Require(t)
-	checkup := ui.Room{"GET /api/doctor": func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprint(w, `{"level":"fail","words":"The class cannot begin yet.","findings":[
-			{"check":"GPUs","node":"","level":"fail","what":"no GPU takes jobs"},
-			{"check":"templates","node":"","level":"fail","what":"flux runs on 0 GPUs; missing: flux.safetensors"},
-			{"check":"templates","node":"","level":"fail","what":"grain runs on 0 GPUs; missing: node FilmGrain"},
-			{"check":"clock","node":"mello","level":"fail","what":"the clock is 2m off","cure":"Set the clock."},
-			{"check":"rehearsal","node":"","level":"warn","what":"No rehearsal has run."}]}`)
-	}}
-	checkup["GET /api/plan"] = func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `null`) }
+	faults := []struct{ check, node, what, advice, button string }{
+		{"GPUs", "", "no GPUs are accepting jobs", cure.AddGPU.Say(), "Add a GPU machine"},
+		{"GPUs", "", "no GPUs are accepting jobs, so none could be checked", cure.RentsItself.Say(), "View rented GPUs"},
+		{"templates", "", "flux can run on 0 GPUs; missing: flux.safetensors", cure.FindModels.Say(), "Download models"},
+		{"templates", "", "grain can run on 0 GPUs; missing: node FilmGrain", cure.AddPack.Say(), "Add a node pack"},
+		{"templates", "", "flux.safetensors is gated and has not been downloaded yet", "", "View models"},
+		{"rehearsal", "", "No rehearsal has run.", cure.Rehearse.Say(), "Rehearse"},
+		{"clock", "studio", "the clock is 2m out of sync", cure.SetClock.Say(), "View machine"},
+		{"disk", "studio", "the disk is full", cure.MakeRoom.Say(), "View machine"},
+		{"models", "studio", "the models folder is missing", cure.MountModels.Say(), "View machine"},
+		{"models", "studio", "a model is corrupt", cure.ReplaceModel.Say(), "View models"},
+		{"ComfyUI", "studio", "ComfyUI is not responding", cure.StartComfyUI.Say(), "View machine"},
+		{"ComfyUI", "studio", "GPU studio/10: stopped", cure.RestartWorker.Say("studio/10", "studio/10"), "Start ComfyUI"},
+		{"isolation", "studio", "GPU studio/1: the self-check failed", cure.FixSelfCheck.Say("studio/1", "studio/1"), "View log"},
+		{"backups", "", "no backups are configured", cure.BackupTo.Say(), "View backups"},
+		{"tailnet", "unknown", "the machine is using a relay", cure.OpenOutgoing.Say(), "View machines"},
+		{"dashboard", "", "machine studio (gpu) is not responding", cure.StartNode.Say("studio"), "View machine"},
+		{"dashboard", "", "machine studio was drained by admin", cure.Undrain.Say("studio"), "Resume jobs"},
+		{"dashboard", "", "the queue is paused by admin", cure.Resume.Say(), "Resume"},
+		{"dashboard", "", "jobs from user001 are paused by admin", cure.ResumeScope.Say("user/user001"), "Resume jobs"},
+		{"dashboard", "", "GPU studio/1 is paused by admin", cure.ResumeScope.Say("worker/studio/1"), "Resume jobs"},
+		{"dashboard", "", "machine studio is billed in EUR", cure.BudgetCurrency.Say("EUR", "AUD"), "Set price"},
+		{"dashboard", "", "the budget is spent", cure.RaiseBudget.Say(), "Set budget"},
+		{"dashboard", "", "scripts need your approval", cure.AllowPack.Say("grain"), "Review scripts"},
+		{"dashboard", "", "a node pack was requested", cure.AnswerPack.Say("grain"), "View node packs"},
+		{"dashboard", "", "machine studio: setup failed", cure.LastLines.Say(cure.Driver.Say()), "View installations"},
+		{"dashboard", "", "the Verda balance is low", cure.TopUp.Say(), "View rented GPUs"},
+		{"dashboard", "", "the course was due to end", cure.EndCourse.Say(), "Change dates"},
+		{"dashboard", "", "the course can't be archived", cure.ArchiveAgain.Say(), "View course"},
+		{"dashboard", "", "the workshop is read-only", cure.PromoteHere.Say("studio"), "Recovery options"},
+		{"dashboard", "", "the default template is missing", cure.TemplatesFolder.Say(), "Open settings"},
+		{"future", "", "a fault without advice", "", "View machines"},
+	}
+	checkup := status.Checkup{Level: status.Fail, Words: "Not ready for class."}
+	for _, f := range faults {
+		checkup.Findings = append(checkup.Findings, status.Finding{Check: f.check, Node: f.node, Level: status.Fail, What: f.what, Cure: f.advice})
+	}
+	rooms := ui.Room{
+		"GET /api/doctor": func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(checkup) },
+		"GET /api/plan":   func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `null`) },
+		"GET /api/models": func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, `{"models":[],"terms":{}}`) },
+	}
 	server := httptest.NewServer(ui.Handler(lesson{change: func(v *status.View) {
-		v.Templates = []status.Template{{Name: "flux", Lacks: "flux.safetensors"}, {Name: "grain", Lacks: "node FilmGrain"}}
-	}}, checkup))
+		v.Templates = []status.Template{
+			{Name: "flux", Lacks: "flux.safetensors", Runs: []cluster.WorkerID{}},
+			{Name: "grain", Lacks: "node FilmGrain", Runs: []cluster.WorkerID{}},
+		}
+		v.Nodes = append(v.Nodes, status.Node{ID: "studio-id", Name: "studio", Roles: []cluster.Role{cluster.GPU}, State: "alive", Drained: "admin"})
+		v.Workers = append(v.Workers,
+			status.Worker{ID: "studio/1", Node: "studio", State: "idle", Ours: true},
+			status.Worker{ID: "studio/10", Node: "studio", State: "stopped", Ours: true})
+	}}, rooms))
 	t.Cleanup(server.Close)
 	p := browser.Open(t, browser.Options{FrontendLabel: "plan", URL: server.URL + "/#plan"})
-	p.WaitText("no GPU takes jobs")
-	want := strings.Join([]string{"Add a GPU machine", "Download models", "Add a node pack", "", "Rehearse"}, "|")
-	if got := p.Text(`[...document.querySelectorAll(".fixes")].map((row) => row.querySelector("button")?.textContent ?? "").join("|")`); got != want {
-		t.Errorf("got buttons %q, want %q", got, want)
+	p.WaitText("a fault without advice")
+	buttons := strings.Split(p.Text(`[...document.querySelectorAll(".fixes")].map((row) => row.querySelector("button")?.textContent ?? "").join("|")`), "|")
+	if len(buttons) != len(faults) {
+		t.Fatalf("got %d rows, want %d", len(buttons), len(faults))
 	}
+	for i, f := range faults {
+		if buttons[i] != f.button {
+			t.Errorf("%s: got the button %q, want %q", f.what, buttons[i], f.button)
+		}
+	}
+	p.WaitText(cure.SetClock.Say())
 	keep(p, "plan-fixes")
 	p.Screen(390, 844, false)
 	keep(p, "plan-fixes-390")
 	if wider := p.Overflow(); wider != "" {
 		t.Errorf("the page is %s pixels wider than the screen", wider)
+	}
+
+	// Each target starts below the fold.
+	for _, link := range []struct{ button, target string }{
+		{"View machine studio", `document.activeElement.closest('tr[data-machine="studio-id"]')`},
+		{"View backups", `document.activeElement.matches("h2") && document.activeElement.textContent === "Backups"`},
+	} {
+		press(p, link.button)
+		e2e.Until(t, time.Minute, link.button+" shows its target", func() bool {
+			const inView = `((box) => scrollY === 0 && box.top >= 0 && box.bottom <= innerHeight && box.right <= innerWidth)(document.activeElement.getBoundingClientRect())`
+			return p.Text("String(Boolean("+link.target+") && "+inView+")") == "true"
+		})
+		keep(p, "plan-"+strings.ReplaceAll(link.button, " ", "-"))
+		p.Text(`location.hash = "plan"`)
+		p.WaitText("a fault without advice")
 	}
 	press(p, "Add a GPU machine")
 	wait(p, "dialog[open]")

@@ -37,7 +37,7 @@ const nodes = table("Machines", [
   { head: "Cost so far", class: "tight wide", cell: costOf },
   { head: "Version", class: "tight wide", cell: (n) => (n.version ? [n.version, el("span.sub", `Data format ${n.level}`)] : dash()) },
   { head: "Actions", class: "tight", hide: true, cell: (n) => more(n.name, nodeActs(n)) },
-], { key: "id" });
+], { key: "id", row: (n) => ({ "data-machine": n.id }) });
 
 const nodeStates = { alive: ["Online", "go"], slow: ["Slow", "hold"], left: ["Left", "none"], silent: ["Not seen yet", "hold"], dead: ["Offline", "bad"] };
 
