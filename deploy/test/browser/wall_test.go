@@ -230,6 +230,9 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 			return p.Text("String(Boolean("+link.target+") && "+inView+")") == "true"
 		})
 		keep(p, "plan-"+strings.ReplaceAll(link.button, " ", "-"))
+		if p.Text(`String(document.documentElement.scrollHeight > innerHeight)`) != "false" {
+			t.Error("the whole dashboard can be scrolled out of the window")
+		}
 		p.Text(`location.hash = "plan"`)
 		p.WaitText("a fault without advice")
 	}

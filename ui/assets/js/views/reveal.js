@@ -9,7 +9,6 @@ function reveal(page, find) {
   const show = () => {
     const target = find(), main = document.getElementById("main");
     if (!target?.offsetParent) return;
-    // scrollIntoView would also move the frame around the page.
     main.scrollBy(0, target.getBoundingClientRect().top - main.getBoundingClientRect().top - main.clientHeight / 4);
     target.focus({ preventScroll: true });
   };
