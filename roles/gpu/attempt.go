@@ -38,7 +38,7 @@ type attempt struct {
 	sentOff chan struct{}           // closed when ComfyUI has it, or nothing more is to come
 	left    chan struct{}           // closed when nothing more is to come
 	holds   atomic.Bool             // it has the turn
-	handing sync.Mutex              // held during handOver
+	handing sync.Mutex              // held during handOver and whileHolding
 	done    atomic.Bool             // ComfyUI has said its last word
 	closing atomic.Bool             // its end is being reported
 	vram    vramHold
@@ -148,10 +148,10 @@ func (a *attempt) work(ctx context.Context) {
 // leave lets others go on.
 func (a *attempt) leave() {
 	again := false
-	if a.holds.Load() {
+	a.whileHolding(func() {
 		again = !a.w.probed
 		a.w.upset.Store(false)
-	}
+	})
 	a.w.deafen(a.in)
 	a.sendOff()
 	a.handOver()

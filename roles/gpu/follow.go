@@ -236,7 +236,7 @@ func (v *vigil) resumed(ctx context.Context, where wire.Whereabouts) error {
 		}
 		return outcome.GiveUp(true, jobs.WhyStoppedHere)
 	}
-	v.w.probed = true // it knows the job, so it is the one that was read
+	v.whileHolding(func() { v.w.probed = true }) // it knows the job, so it is the one that was read
 	if v.accepted.IsZero() {
 		v.accepted = time.Now()
 	}

@@ -45,6 +45,16 @@ func (a *attempt) queueUp(ctx context.Context) error {
 	}
 }
 
+// whileHolding calls f unless the turn has been passed on, which the socket's reader can do at
+// any moment. The turn is not passed on during the call.
+func (a *attempt) whileHolding(f func()) {
+	a.handing.Lock()
+	defer a.handing.Unlock()
+	if a.holds.Load() {
+		f()
+	}
+}
+
 // handOver passes the turn on, once: when ComfyUI is seen to be done with the
 // job, or when the attempt ends. It may be called from the socket's reader.
 func (a *attempt) handOver() {
