@@ -196,6 +196,9 @@ func (v *vigil) reconnect(ctx context.Context) error {
 	defer cancel()
 	pause := v.w.backoff()
 	for {
+		if !v.holds.Load() {
+			return nil // The job's last event has arrived, and the next job may be using the connection.
+		}
 		if v.w.replaced() {
 			// Whatever answers next knows nothing of this job.
 			v.over = true

@@ -38,6 +38,7 @@ type scripted struct {
 	greeting    string              // to a new socket
 	dials       int
 	queue       string
+	failQueue   func() // if set, the next GET /queue calls it and then fails
 	history     map[string]string // by prompt id
 	interrupted []string
 	last        []byte // body of the last prompt
@@ -81,8 +82,15 @@ func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 	mux.HandleFunc("GET /view", func(w http.ResponseWriter, r *http.Request) { s.view(w, r) })
 	mux.HandleFunc("GET /queue", func(w http.ResponseWriter, _ *http.Request) {
 		s.mu.Lock()
-		defer s.mu.Unlock()
-		io.WriteString(w, s.queue)
+		queue, fail := s.queue, s.failQueue
+		s.failQueue = nil
+		s.mu.Unlock()
+		if fail != nil {
+			fail()
+			w.WriteHeader(http.StatusInternalServerError)
+			return
+		}
+		io.WriteString(w, queue)
 	})
 	mux.HandleFunc("GET /history/{id}", func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
