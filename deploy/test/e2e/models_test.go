@@ -92,7 +92,7 @@ func (s modelShop) says(t *testing.T, words string, args ...string) {
 			t.Log(out)
 		}
 	}()
-	e2e.Until(t, 3*time.Minute, fmt.Sprint(args, " says ", words), func() bool {
+	e2e.Until(t, installLimit(), fmt.Sprint(args, " says ", words), func() bool {
 		if out != "" {
 			<-time.After(300 * time.Millisecond) // each look is a process
 		}
