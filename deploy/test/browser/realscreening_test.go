@@ -174,6 +174,7 @@ func (s *realScreening) screen(t *testing.T) {
 func (s *realScreening) readComment(t *testing.T) {
 	p := openAs(t, s.author, "/workshop/desk")
 	p.WaitText("Hold this frame longer")
+	waitFor(t, p, "the latest take and both thumbnails have loaded", `[...document.querySelectorAll(".now img, .latest img")].filter((i) => i.naturalWidth).length === 3`)
 	atBothWidths(t, p, "desk")
 	p.ClickOn(`main a[href^="shared#"]`, 1)
 	p.WaitText("frame 37 of 72")
