@@ -38,7 +38,7 @@ type scripted struct {
 	greeting    string              // to a new socket
 	dials       int
 	queue       string
-	failQueue   func() // if set, the next GET /queue calls it and then fails
+	failQueue   func()            // if set, the next GET /queue calls it and then fails
 	history     map[string]string // by prompt id
 	interrupted []string
 	last        []byte // body of the last prompt

@@ -196,7 +196,7 @@ func TestRefusalHeldUpTheNextPerson(t *testing.T) {
 	s := newScripted(t)
 	s.view = viewing("picture")
 	s.prompt = func(w http.ResponseWriter, id string) {
-		if strings.Contains(string(s.sent()), "bad") {
+		if strings.Contains(string(s.sent()), `"bad"`) {
 			w.WriteHeader(http.StatusBadRequest)
 			io.WriteString(w, `{"error":{"type":"prompt_outputs_failed_validation","message":"no","details":"","extra_info":{}},"node_errors":{}}`)
 			return
