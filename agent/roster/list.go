@@ -39,7 +39,7 @@ type Planned struct {
 }
 
 // titled is the display name in one line of text.
-func titled(line string) string { return classlist.Clean(line) }
+func titled(line string) string { return classlist.CleanSingle(line) }
 
 // preview decides each person's account, and changes nothing.
 func (r *Roster) preview(_ context.Context, in List) (Preview, error) {

@@ -63,6 +63,7 @@ type List struct {
 
 	lastFirst bool // some lines are plainly "Last, First"
 	unlisted  int  // skipped lines beyond maxSkipped
+	numbered  []numberedName
 }
 
 var separatorLine = regexp.MustCompile(`^"?(?i:sep)=(.)"?[,;\t ]*(?:\n|$)`)
@@ -93,6 +94,7 @@ func Read(raw []byte, columns []int) (List, error) {
 	default:
 		l.readLines(text)
 	}
+	l.restoreNumbers()
 	slices.SortStableFunc(l.Skipped, func(a, b Skip) int { return a.Line - b.Line })
 	if l.unlisted > 0 {
 		l.note("%d more lines were skipped.", l.unlisted)
@@ -123,7 +125,7 @@ func (l *List) decode(raw []byte) (string, error) {
 	if len(decoded.Guessed) > 0 {
 		l.note("The list isn't saved as UTF-8. Check the accented letters, starting on line %d.", decoded.Guessed[0])
 	}
-	text := codeFence.ReplaceAllString(decoded.Text, "")
+	text := codeFence.ReplaceAllString(colourCode.ReplaceAllString(decoded.Text, ""), "")
 	if !strings.Contains(strings.TrimSpace(text), "\n") { // otherwise they may be inside a table's cells
 		text = softBreaks.Replace(text)
 	}
@@ -139,12 +141,21 @@ func (l *List) decode(raw []byte) (string, error) {
 // codeFence surrounds text that was copied from a chat.
 var codeFence = regexp.MustCompile("(?m)^```.*$")
 
+// colourCode is in output that was saved from a terminal.
+var colourCode = regexp.MustCompile(`\x1b\[[0-9;]*[mK]`)
+
 var markup = regexp.MustCompile(`(?i)^(?:<(?:!doctype|html|table|\?xml)\b|begin:vcard|\{\s*"|\[\s*[{"])`)
 
-func (l *List) add(line int, name string) {
-	if name != "" {
-		l.Names = append(l.Names, Entry{line, name})
+// add records the name in text, if there is one.
+func (l *List) add(line int, text string) {
+	number, name := splitNumber(text)
+	if name == "" {
+		return
 	}
+	if number != "" {
+		l.numbered = append(l.numbered, numberedName{len(l.Names), number})
+	}
+	l.Names = append(l.Names, Entry{line, name})
 }
 
 func (l *List) skip(line int, text, reason string) {

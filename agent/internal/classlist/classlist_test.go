@@ -52,6 +52,7 @@ func TestOrdinaryLists(t *testing.T) {
 		"```tsv\n1.0E+00\tZoë\tHart\n2.0E+00\tJonas\tWeber\n```",
 		"**Zoë Hart**\n<b>Jonas Weber</b>",
 		"Zo\xeb Hart\nJonas Weber",
+		"Name;ID\n\x1b[1;32mZoë Hart\x1b[0m;1\nJonas Weber;2",
 		"Zoë Hart, Jonas Weber",
 		"Zoë Hart\vJonas Weber",
 		"Name\nZoë Hart\u2028Jonas Weber",

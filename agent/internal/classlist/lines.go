@@ -115,7 +115,7 @@ func (l *List) readRecipients(number int, line string) {
 		if name := strings.TrimSpace(address.ReplaceAllString(one, "")); hasContent(name) {
 			l.readLine(number, name)
 		} else if hasContent(one) {
-			l.add(number, Clean(one))
+			l.add(number, one)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (l *List) readCommas(number int, text string) {
 	case len(parts) == 0 && Clean(text) == "":
 		l.skip(number, text, whyNoName)
 	case len(parts) == 0:
-		l.add(number, Clean(text))
+		l.add(number, text)
 	case len(parts) == 1:
 		if strings.Contains(parts[0], "\t") && count(strings.Split(parts[0], "\t"), isText) > 1 {
 			l.note("Line %d was read as one name: %s", number, Clean(parts[0]))
@@ -165,17 +165,17 @@ func (l *List) readCommas(number int, text string) {
 		if betweenNames.MatchString(Clean(parts[0])) {
 			l.note("Line %d may be several people, but was read as one name: %s", number, Clean(parts[0]))
 		}
-		l.add(number, Clean(parts[0]))
+		l.add(number, parts[0])
 	case len(parts) == 2 && (fullNames < 2 || l.lastFirst):
-		name := Clean(strings.Join(parts, ", "))
+		name := strings.Join(parts, ", ")
 		if isFullName(parts[0]) {
-			l.note("Line %d was read as one name: %s", number, name)
+			l.note("Line %d was read as one name: %s", number, Clean(name))
 		}
 		l.add(number, name)
 	case fullNames == len(parts) || fullNames == 0:
 		l.note("Line %d was read as %d people.", number, len(parts))
 		for _, part := range parts {
-			l.add(number, Clean(part))
+			l.add(number, part)
 		}
 	default:
 		l.ask("It isn't clear whether the commas on line %d separate people or details about one person. Put one name on each line.", number)

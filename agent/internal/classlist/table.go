@@ -171,7 +171,8 @@ func (l *List) readRow(t table, r row, use []int, apart bool) {
 	if alone && t.head.cells == nil && isText(r.cell(0)) { // a typed line among pasted rows
 		parts = r.cells
 	}
-	name := Clean(strings.Join(parts, "\t"))
+	text := strings.Join(parts, "\t")
+	name := Clean(text)
 	switch {
 	case len(parts) > 0 && (slices.Equal(r.cells, t.head.cells) || count(parts, func(p string) bool { return roleOf(p) >= person }) == len(parts)):
 		l.skip(r.line, r.text(), whyHeading)
@@ -181,7 +182,7 @@ func (l *List) readRow(t table, r row, use []int, apart bool) {
 	case name == "":
 		l.skip(r.line, r.text(), whyNoName)
 	default:
-		l.add(r.line, name)
+		l.add(r.line, text)
 	}
 }
 
