@@ -219,7 +219,10 @@ func (l *loader) unknown(env map[string]string, where string) error {
 	}
 	for _, k := range slices.Sorted(maps.Keys(env)) {
 		if strings.HasPrefix(k, EnvPrefix) && k != TokenKey && !slices.Contains(known, k) {
-			return cluster.Errorf(cluster.Invalid, "unknown variable %s in %s: did you mean %s?", k, where, Nearest(k, known))
+			if meant := Suggest(k, known); meant != "" {
+				return cluster.Errorf(cluster.Invalid, "unknown variable %s in %s: did you mean %s?", k, where, meant)
+			}
+			return cluster.Errorf(cluster.Invalid, "unknown variable %s in %s: remove it. Change workshop settings, such as the time zone, with `comfyume-agent config set`", k, where)
 		}
 	}
 	return nil

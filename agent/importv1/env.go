@@ -205,7 +205,10 @@ func (m *mapper) why(key string) string {
 		for _, s := range config.Settings() {
 			known = append(known, s.Env)
 		}
-		return "unknown setting; did you mean " + config.Nearest(key, known) + "?"
+		if meant := config.Suggest(key, known); meant != "" {
+			return "unknown setting; did you mean " + meant + "?"
+		}
+		return "unknown setting"
 	}
 	for _, r := range v1Dropped() {
 		for _, k := range r.keys {

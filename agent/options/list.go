@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/typed"
@@ -156,7 +157,10 @@ func (o *Options) Set(ctx context.Context, key, text string) error {
 				keys = append(keys, r.Key)
 			}
 		}
-		return cluster.Errorf(cluster.NotFound, "Unknown setting %q. Did you mean %s?", key, config.Nearest(key, keys))
+		if meant := config.Suggest(key, keys); meant != "" {
+			return cluster.Errorf(cluster.NotFound, "Unknown setting %q. Did you mean %s?", key, meant)
+		}
+		return cluster.Errorf(cluster.NotFound, "Unknown setting %q. The settings are %s.", key, strings.Join(keys, ", "))
 	case all[i].change == nil:
 		return cluster.Errorf(cluster.Conflict, "This setting can't be changed while the workshop is running. %s", all[i].How)
 	}
