@@ -62,7 +62,11 @@ func (p *Page) PromptOf(template string) []byte {
 	return []byte(evaluate[string](p, "make a prompt of "+template, fmt.Sprintf(`(async () => {
 		try {
 			window.app.canvas.stopRendering();
-			await window.app.loadGraphData(await (await fetch('templates/' + encodeURIComponent(%q) + '.json')).json());
+			document.body.style.display = 'none';
+			const graph = await (await fetch('templates/' + encodeURIComponent(%q) + '.json')).json();
+			// Reuse the tab and skip the search for missing models, or hundreds of templates slow the page down.
+			const tab = window.app.extensionManager.workflow.activeWorkflow;
+			await window.app.loadGraphData(graph, true, false, tab, {skipAssetScans: true, deferWarnings: true});
 			return JSON.stringify((await window.app.graphToPrompt()).output);
 		} catch (e) { return String(e); }
 	})()`, template)))
