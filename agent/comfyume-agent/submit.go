@@ -126,7 +126,7 @@ func join(message, details string) string {
 	if details == "" || strings.Contains(message, details) {
 		return message
 	}
-	return message + ": " + details
+	return strings.TrimSuffix(message, ".") + ": " + details
 }
 
 // pollEvery is how often a waiting submit asks.
