@@ -218,10 +218,9 @@ func (v *Vault) Prepare(ctx context.Context, workshop, lock string) (string, err
 		}
 	}
 	fresh := m.Lock == ""
-	if fresh {
-		m.Lock = lock
-	}
-	if err := v.locked(m); err != nil {
+	if fresh { // A new target has no key to conflict with, even if the caller has just replaced its own.
+		m.Lock, v.sealed.sum = lock, ""
+	} else if err := v.locked(m); err != nil {
 		return "", err
 	}
 	if known := slices.Contains(m.Workshops, workshop); !known || m.Schema != schema || fresh {

@@ -174,3 +174,23 @@ func TestArchivingSkipsOnlyTheLostFilesThatWereReported(t *testing.T) {
 		t.Errorf("everything else should be restored: %+v", r)
 	}
 }
+
+func TestNewKitCoversATargetThatWasJustAdded(t *testing.T) {
+	t.Parallel()
+	w := open(t)
+	added, err := backup.ParseTarget("dir:"+t.TempDir(), nil)
+	w.check(err)
+	both := []backup.Target{w.config.BackupTo[0], added}
+	w.config.BackupTo = both
+	w.restart()
+	key := w.newKit()
+	w.enrol("ann", "ann")
+	w.backUp()
+
+	for _, target := range both {
+		w.config.BackupTo = []backup.Target{target}
+		if next, _ := w.replacement(key, ""); !next.hasAccount("ann") {
+			t.Errorf("%s did not restore the participant", target.Spec)
+		}
+	}
+}
