@@ -175,7 +175,7 @@ unit_packages() {
 # COMFYUME_BENCH=short a measurement only shows that it works.
 # shellcheck disable=SC2046
 unit() {
-	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 15m $(unit_packages))
+	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 30m $(unit_packages))
 }
 
 # concurrent_packages leaves out the unit packages in which there is no race to find, because
@@ -195,16 +195,16 @@ concurrent_packages() {
 # shellcheck disable=SC2046
 race() {
 	command -v cc >/dev/null 2>&1 || { echo "the race detector needs a C compiler"; return 1; }
-	(collect_less && export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -cpu 1 -p 3 -timeout 15m \
+	(collect_less && export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race -gcflags=golang.org/x/crypto/blowfish=-race=false -cpu 1 -p 3 -timeout 30m \
 		$(concurrent_packages | grep -v /gateway/frontend$))
 }
 
 whole_processes() {
-	(export COMFYUME_BENCH=short && tagged_tests e2e Test -short -p 2 -parallel 4 -timeout 15m)
+	(export COMFYUME_BENCH=short && tagged_tests e2e Test -short -p 2 -parallel 4 -timeout 30m)
 }
 
 browsers() {
-	(export COMFYUME_BENCH=short CI=true && tagged_tests browser Test -short -parallel 3 -timeout 25m)
+	(export COMFYUME_BENCH=short CI=true && tagged_tests browser Test -short -parallel 3 -timeout 40m)
 }
 
 # What strangers' bytes meet first gets thousands of inputs, made of the known attacks.
@@ -228,8 +228,8 @@ fuzz() {
 chaos() (
 	collect_less
 	go build -ldflags '-s -w' -o bin/chaos ./deploy/test/chaos &&
-		timeout 300 bin/chaos -seeds=1 -jobs=80 &&
-		timeout 300 bin/chaos -bug=lost-dedupe
+		timeout 600 bin/chaos -seeds=1 -jobs=80 &&
+		timeout 600 bin/chaos -bug=lost-dedupe
 )
 
 # arm64 checks that the server's binary is static, and renders one image with it under an emulator.

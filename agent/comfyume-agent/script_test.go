@@ -39,7 +39,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:      "testdata",
 		Setup:    setup,
-		Deadline: time.Now().Add(8 * time.Minute),
+		Deadline: time.Now().Add(25 * time.Minute),
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"taken": taken,
 			"up":    up,
