@@ -115,7 +115,7 @@ func TestRefusedSettings(t *testing.T) {
 		want  string
 	}{
 		{"misspelt key", nil, []string{"COMFYUME_STATEDIR=/x"}, "did you mean COMFYUME_STATE_DIR"},
-		{"key that resembles no other", nil, []string{"COMFYUME_TIME_ZONE=Australia/Sydney"}, "config set"},
+		{"key that resembles no other", nil, []string{"COMFYUME_TIME_ZONE=Australia/Sydney"}, "on the dashboard"},
 		{"misspelt key in the env file", map[string]string{"env-file": file(t, "COMFYUME_ROLLS=queue\n")}, nil, "did you mean COMFYUME_ROLES"},
 		{"file form of what is no secret", nil, []string{"COMFYUME_ROLES_FILE=/x"}, "unknown variable COMFYUME_ROLES_FILE"},
 		{"no such env file", map[string]string{"env-file": "/no/such/file"}, nil, "does not exist"},

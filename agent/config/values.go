@@ -222,7 +222,7 @@ func (l *loader) unknown(env map[string]string, where string) error {
 			if meant := Suggest(k, known); meant != "" {
 				return cluster.Errorf(cluster.Invalid, "unknown variable %s in %s: did you mean %s?", k, where, meant)
 			}
-			return cluster.Errorf(cluster.Invalid, "unknown variable %s in %s: remove it. Change workshop settings, such as the time zone, with `comfyume-agent config set`", k, where)
+			return cluster.Errorf(cluster.Invalid, "unknown variable %s in %s: remove it. Change workshop settings, such as the time zone, on the dashboard", k, where)
 		}
 	}
 	return nil
