@@ -20,11 +20,9 @@ func press(p *browser.Page, name string) {
 	})(); })`, name))
 }
 
-// wait waits until there is something that a selector finds.
+// wait waits until a selector matches, even if the page navigates meanwhile.
 func wait(p *browser.Page, selector string) {
-	p.Text(fmt.Sprintf(`new Promise((done, fail) => { const begin = Date.now(); (function look() {
-		if (document.querySelector(%q)) done(""); else if (Date.now() - begin > 60000) fail(new Error("there is no " + %[1]q)); else setTimeout(look, 50);
-	})(); })`, selector))
+	p.When(fmt.Sprintf(`document.querySelector(%q)`, selector))
 }
 
 // unfold shows who did what, on the page Machines.
@@ -105,6 +103,7 @@ func TestDashboardSteers(t *testing.T) {
 	press(p, "Actions for SketchSlow by user001")
 	p.Click("^Cancel$")
 	p.Click("^Cancel job$")
+	p.When(`!document.querySelector('[aria-label="Actions for SketchSlow by user001"]')`) // Removing the row redraws the page, which can lose a click.
 	p.Click("^Finished")
 	press(p, "Actions for SketchSlow by user001")
 	p.Click("^Run again$")

@@ -128,7 +128,7 @@ func Start(t testing.TB, o Options) *Agent {
 	}
 	a.Launch(t)
 	if a.hasDoor() {
-		a.Ready(t, 3*time.Minute) // a frontend is unpacked first, and the machine may be busy
+		a.Ready(t, 8*time.Minute) // a frontend is unpacked first, possibly under an emulator on a busy machine
 	}
 	return a
 }
