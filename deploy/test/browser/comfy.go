@@ -270,6 +270,21 @@ func (p *Page) Reload() {
 // JavaScript, letter case ignored, once it stands still and nothing is over it.
 func (p *Page) Click(pattern string) {
 	p.t.Helper()
+	p.do("click "+pattern, chromedp.MouseClickXY(p.locate(pattern)))
+}
+
+// ClickDuring is Click with the mouse button held down while action runs.
+func (p *Page) ClickDuring(pattern string, action func()) {
+	p.t.Helper()
+	x, y := p.locate(pattern)
+	p.do("press "+pattern, chromedp.MouseEvent(chromedp.MousePressed, x, y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+	action()
+	p.do("release "+pattern, chromedp.MouseEvent(chromedp.MouseReleased, x, y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+}
+
+// locate returns the centre of the link or button whose text matches, once it has stopped moving.
+func (p *Page) locate(pattern string) (x, y float64) {
+	p.t.Helper()
 	find := fmt.Sprintf(`(() => {
 		for (const e of document.querySelectorAll('a, button, [role=button]')) {
 			if (!new RegExp(%[1]q, 'i').test(e.innerText || '')) continue;
@@ -290,7 +305,7 @@ func (p *Page) Click(pattern string) {
 		last = text
 		return still && text != "" && json.Unmarshal([]byte(text), &at) == nil && len(at) == 2
 	})
-	p.do("click "+pattern, chromedp.MouseClickXY(at[0], at[1]))
+	return at[0], at[1]
 }
 
 // WaitText waits until the page's visible text holds a text.

@@ -44,7 +44,7 @@ func queue(t *testing.T, a *e2e.Agent, user string, colour int) string {
 func instructor(t *testing.T, a *e2e.Agent) *browser.Page {
 	t.Helper()
 	p := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
-	wait(p, "#live .pill") // The first status redraws the header, which can lose a click on a tab.
+	wait(p, "#live .pill") // The first status can move the tabs.
 	return p
 }
 
@@ -103,7 +103,6 @@ func TestDashboardSteers(t *testing.T) {
 	press(p, "Actions for SketchSlow by user001")
 	p.Click("^Cancel$")
 	p.Click("^Cancel job$")
-	p.When(`!document.querySelector('[aria-label="Actions for SketchSlow by user001"]')`) // Removing the row redraws the page, which can lose a click.
 	p.Click("^Finished")
 	press(p, "Actions for SketchSlow by user001")
 	p.Click("^Run again$")

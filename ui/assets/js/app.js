@@ -4,6 +4,7 @@ import { listenToKeys } from "./keys.js";
 import { advance } from "./parts/progress.js";
 import { countdown } from "./parts/until.js";
 import { followPictures } from "./pictures.js";
+import { pointerReleased } from "./pointer.js";
 import { askForToken } from "./signin.js";
 import { listen, now, quietFor, start, view } from "./store.js";
 import { assistant } from "./tab.js";
@@ -55,7 +56,8 @@ function draw() {
 // What comes while one frame is drawn is drawn together, and nothing while nobody looks.
 let due = 0;
 function soon() {
-  due ||= requestAnimationFrame(() => {
+  due ||= requestAnimationFrame(async () => {
+    await pointerReleased();
     due = 0;
     draw();
   });

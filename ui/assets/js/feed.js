@@ -1,4 +1,5 @@
 // How the page speaks with the node. Streams are read with fetch, because EventSource cannot show who asks.
+import { pointerReleased } from "./pointer.js";
 import { arrived, at, headers, sentence } from "./tab.js";
 
 /** post sends an action and returns the sentence of a refusal, or "", and what was answered. */
@@ -6,6 +7,7 @@ export async function post(action, to = "api/do") {
   try {
     const r = await fetch(at(to), { method: "POST", headers: headers({ "Content-Type": "application/json" }), body: JSON.stringify(action) });
     const body = await r.json().catch(() => ({}));
+    await pointerReleased();
     return r.ok ? ["", body] : [sentence(r, body), {}];
   } catch {
     return ["The server didn't respond, so your change may not have been saved.", {}];
@@ -17,6 +19,7 @@ export async function get(path) {
   try {
     const r = await fetch(at(path), { headers: headers(), cache: "no-store" });
     const body = await r.json().catch(() => ({}));
+    await pointerReleased();
     return r.ok ? ["", body] : [sentence(r, body), {}];
   } catch {
     return ["The server didn't respond.", {}];

@@ -1,4 +1,5 @@
 // What a page asks the gateway, and what the gateway tells by itself. Addresses are relative to the page's own.
+import { pointerReleased } from "../../../assets/js/pointer.js";
 
 /** get reads something; what the gateway refuses is thrown, in its own words. */
 export const get = (path) => ask(path);
@@ -14,6 +15,7 @@ export async function ask(path, options) {
   });
   if (answer.status === 401) location.reload(); // it asks who this is
   const said = await answer.json().catch(() => ({}));
+  await pointerReleased();
   const { ok, status } = answer;
   if (!ok) throw Object.assign(new Error(said.error?.message ?? `The request failed (HTTP ${status}).`), { said, status });
   return said;
@@ -28,6 +30,7 @@ const first = 1000, longest = 15_000; // milliseconds until the next try, when t
  */
 export function listen(heard, line = () => {}) {
   let wait = first;
+  const deliver = (type, data) => pointerReleased().then(() => heard(type, data));
   const open = () => {
     const socket = new WebSocket(new URL("../ws", location.href));
     socket.binaryType = "arraybuffer";
@@ -39,9 +42,9 @@ export function listen(heard, line = () => {}) {
       line(true);
     };
     socket.onmessage = ({ data }) => {
-      if (typeof data !== "string") return preview(data, heard);
+      if (typeof data !== "string") return preview(data, deliver);
       const said = JSON.parse(data);
-      heard(said.type, said.data);
+      deliver(said.type, said.data);
     };
     socket.onclose = () => {
       line(false);

@@ -1,0 +1,65 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+)
+
+// watchUpdates sets window.updated once the page has parsed JSON that contains a text and has had
+// two frames to draw it. It also removes the time limit on a press, which a busy machine could reach.
+const watchUpdates = `(() => {
+	const parse = JSON.parse, schedule = setTimeout;
+	JSON.parse = (text) => {
+		if (String(text).includes(%q)) requestAnimationFrame(() => requestAnimationFrame(() => (window.updated = true)));
+		return parse(text);
+	};
+	Response.prototype.json = async function () { return JSON.parse(await this.text()); };
+	window.setTimeout = (...args) => (window.event?.type === "pointerdown" ? 0 : schedule(...args));
+	return "";
+})()`
+
+// clickDuringUpdate holds a button down until the server's update, which contains marker, has arrived.
+func clickDuringUpdate(p *browser.Page, button, marker string, update func()) {
+	p.Text(fmt.Sprintf(watchUpdates, marker))
+	p.ClickDuring(button, func() {
+		update()
+		p.When("window.updated")
+	})
+}
+
+func TestLiveUpdateDoesNotLoseAClick(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+
+	t.Run("dashboard", func(t *testing.T) {
+		p := instructor(t, a)
+		p.Click("^Queue")
+		p.Click("^Finished")
+		clickDuringUpdate(p, "^In the queue", `"prompt_id"`, func() { queue(t, a, "user002", 7) })
+		wait(p, `[aria-label="Actions for SketchSlow by user002"]`)
+	})
+	t.Run("desk", func(t *testing.T) {
+		p := deskPage(t, a, "desk")
+		p.WaitText("Welcome")
+		clickDuringUpdate(p, "^Raise hand$", "back after lunch", func() {
+			instruct(t, a, "queue", "pause", "--why", "back after lunch")
+		})
+		wait(p, "dialog[open]")
+		p.WaitText("after lunch")
+	})
+	t.Run("upload", func(t *testing.T) {
+		p := deskPage(t, a, "uploads")
+		p.WaitText("Drop footage")
+		p.Text(dropped)
+		p.WaitText("4.2 MB of 14 MB")
+		clickDuringUpdate(p, "^Cancel$", "8388608", func() { p.Text("String(goOn())") })
+		p.When(`!document.querySelector("#coming li")`)
+		if parts := p.Text("String(arrived)"); parts != "2" {
+			t.Errorf("%s parts were uploaded, but Cancel was clicked during the second", parts)
+		}
+	})
+}

@@ -1,0 +1,31 @@
+// Browsers drop a click if its element is replaced or moved between the press and the release.
+// Updates from the server therefore wait for the click.
+
+/** The longest wait, in milliseconds. A native menu can take the release without telling the page. */
+const maxWait = 1000;
+
+/** @type {Promise<void>} */
+let released = Promise.resolve();
+/** @type {(() => void) | null} */
+let release = null;
+let timer = 0;
+
+/** @type {() => Promise<void>} Resolves once no click is in progress. Callers resume in the order that they called. */
+export const pointerReleased = () => released;
+
+/** @param {number} delay in milliseconds */
+function releaseAfter(delay) {
+  clearTimeout(timer);
+  timer = setTimeout(() => {
+    release?.();
+    release = null;
+  }, delay);
+}
+
+addEventListener("pointerdown", () => {
+  if (!release) released = new Promise((resolve) => (release = resolve));
+  releaseAfter(maxWait);
+}, true);
+
+// The click event follows pointerup, so a timer lets it run first.
+for (const type of ["pointerup", "pointercancel"]) addEventListener(type, () => releaseAfter(0), true);
