@@ -2,6 +2,7 @@ package classlist
 
 import (
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,6 +51,9 @@ func CleanSingle(line string) string {
 // names have one, or if a number is zero-padded or matches its name's position.
 func (l *List) restoreNumbers() {
 	if len(l.numbered) > 1 && 2*len(l.numbered) > len(l.Names) {
+		if first := l.numbered[0]; !consecutive(l.numbered) {
+			l.note("The numbers in front of the names were read as numbering, such as the %s before %s.", first.number, l.Names[first.index].Name)
+		}
 		return
 	}
 	for _, n := range l.numbered {
@@ -61,4 +65,13 @@ func (l *List) restoreNumbers() {
 		entry.Name = joinNumber(n.number, entry.Name)
 		l.note("The number on line %d was read as part of the name: %s", entry.Line, entry.Name)
 	}
+}
+
+// consecutive reports whether the numbers go up by one for each name in the list.
+func consecutive(names []numberedName) bool {
+	offset := func(n numberedName) int {
+		number, _ := strconv.Atoi(n.number) // bareNumber matched only digits
+		return number - n.index
+	}
+	return !slices.ContainsFunc(names, func(n numberedName) bool { return offset(n) != offset(names[0]) })
 }

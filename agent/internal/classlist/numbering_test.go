@@ -8,7 +8,9 @@ func TestLeadingNumberIsDroppedOnlyIfItIsNumbering(t *testing.T) {
 		notes      int
 	}{
 		{"1 Ida Berg\n2 Bo Li\n3 Cy Wu", "Ida Berg|Bo Li|Cy Wu", 0},
-		{"04 Ida Berg\n17 Bo Li\nCy Wu", "Ida Berg|Bo Li|Cy Wu", 0},
+		{"04 Ida Berg\n17 Bo Li\nCy Wu", "Ida Berg|Bo Li|Cy Wu", 1},
+		{"09 Ida Berg\n10 Bo Li\n11 Cy Wu", "Ida Berg|Bo Li|Cy Wu", 0},
+		{"24 Frames\n3 Rivers Films", "Frames|Rivers Films", 1},
 		{"1.1 Ida Berg\n#7 Bo Li\n9 - Cy Wu", "Ida Berg|Bo Li|Cy Wu", 0},
 		{"1 ida@example.org\n2 bo@example.org", "ida|bo", 0},
 		{"1. Ida Berg\n2 Bo Li\n3. Cy Wu", "Ida Berg|Bo Li|Cy Wu", 1},
