@@ -237,6 +237,10 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	return a, nil
 }
 
+// gatewayGCPercent trades some CPU time for memory. With Go's default of 100, a class that opens
+// ComfyUI at the same moment can take the gateway over 150 MB.
+const gatewayGCPercent = 65
+
 // Run lets the node work until ctx ends, it leaves the workshop, or a part of
 // it fails, and then takes it down.
 func (a *Agent) Run(ctx context.Context) error {
@@ -247,6 +251,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	limit := config.MemoryLimit("/")
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(limit / 10 * 9) // collect harder before the kernel kills
+	}
+	if a.door != nil && os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gatewayGCPercent)
 	}
 	a.log.Info("limits", "processors", runtime.GOMAXPROCS(0), "memory", limit, "enforced", limit > 0)
 	a.log.Info("running", "node", a.self.Name, "id", a.self.ID, "roles", config.JoinRoles(a.cfg.Roles), "version", a.cfg.Version, "door", door, "site", a.site.Ln.Addr().String())
