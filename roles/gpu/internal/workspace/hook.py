@@ -354,6 +354,10 @@ def reset_compiler() -> None:
     settings: Any = sys.modules.get("torch._inductor.config")
     if hasattr(settings, "cpp_cache_precompile_headers"):  # They are kept in the job's temporary folder.
         settings.cpp_cache_precompile_headers = False
+    # Newer versions apply that setting only to this thread, so also forget the headers' paths.
+    precompile: Any = getattr(sys.modules.get("torch._inductor.codecache"), "_precompile_header", None)
+    if hasattr(precompile, "cache_clear"):
+        precompile.cache_clear()
     compiler = sys.modules.get("torch._inductor.async_compile")
     if compiler is None or not hasattr(compiler, "shutdown_compile_workers"):
         return
