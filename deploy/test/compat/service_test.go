@@ -17,6 +17,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // serviceAddress is the environment key that tells the stand-in for systemctl where its service is.
@@ -114,6 +115,15 @@ func (p *process) end(signal syscall.Signal) {
 	}
 }
 
+// awaitChildren waits for the rest of a killed process group, since a child keeps its file locks
+// until it has exited. The deadline is for containers in which nothing reaps orphans.
+func (p *process) awaitChildren() {
+	deadline := time.Now().Add(30 * time.Second)
+	for syscall.Kill(-p.cmd.Process.Pid, 0) == nil && time.Now().Before(deadline) {
+		<-time.After(10 * time.Millisecond)
+	}
+}
+
 // service stands in for systemd, so that upgrades can be tested without root. It runs the command
 // line of a unit file, and never restarts it. deploy/test/systemd tests the real thing.
 type service struct {
@@ -170,6 +180,7 @@ func (s *service) powerCut(command *process) {
 	}
 	command.end(syscall.SIGKILL)
 	s.agent.end(syscall.SIGKILL)
+	command.awaitChildren()
 }
 
 // environment is for a program that calls systemctl before the next power cut.
