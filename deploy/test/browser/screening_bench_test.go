@@ -73,6 +73,7 @@ func BenchmarkScreening(b *testing.B) {
 		b.Fatalf("of %d clips, %d started and %d ended", classSize, len(record.Starts), record.Ended)
 	}
 	gaps := record.Starts[1:]
+	report("screening_gaps", "ms=%.0f", gaps)
 	report("screening", "clips=%d mb=%.0f first_clip_seconds=%.1f stalls=%d median_gap_ms=%.0f max_gap_ms=%.0f target_gap_ms=%d met=%s",
 		record.Ended, float64(link.Stats().Down)/1e6, record.Starts[0]/1000, record.Stalls,
 		median(gaps, func(ms float64) float64 { return ms }), slices.Max(gaps), target, yesNo(record.Stalls == 0 && slices.Max(gaps) < target))

@@ -10,6 +10,7 @@ import { count } from "./words.js";
 /** How long things without a length of their own are shown, in milliseconds. */
 const durations = { title: 3000, still: 6000, error: 4000 };
 const proxyEstimate = 50e6; // bytes; the playlist only gives the size of the original
+const startupTime = 500; // milliseconds after a cut during which decoding the next clip would slow the current one
 
 /**
  * A take in the playlist.
@@ -38,6 +39,7 @@ export class Screening {
   #preloader = new Preloader(() => this.#advance());
   #titleShown = false;
   #timer = 0;
+  #startupTimer = 0;
   /** @type {{ms: number, then: () => void} | null} What happens when the card or still has been shown for long enough. */
   #pending = null;
   #options = { titles: store.get("screening.titles", true) !== false, pause: store.get("screening.pause", false) === true };
@@ -117,30 +119,34 @@ export class Screening {
   #advance() {
     const upcoming = this.#clips.slice(this.#index), earlier = this.#clips.slice(0, this.#index).reverse();
     this.#preloader.want([...upcoming, ...earlier].filter(way).map((clip) => ({ url: shown(clip), bytes: clip.proxy ? Math.min(clip.size, proxyEstimate) : clip.size })));
-    this.#prepare(upcoming.slice(0, 2));
+    this.#keepOnly(upcoming.slice(0, 2));
+    if (this.#clip) this.#prepare(this.#clip);
     const medium = this.#media.get(this.#clip?.id);
     if (this.#phase === "title" || this.#phase === "clip") {
       const failed = medium ? medium.words : !way(this.#clip) || this.#preloader.get(shown(this.#clip))?.state === "failed";
       if (failed) this.#fail();
       else if (medium && this.#phase === "title" && this.#titleShown) this.#start(medium);
     }
+    if (upcoming[1] && !this.#startupTimer) this.#prepare(upcoming[1]);
     this.#draw();
   }
 
-  /** @param {Clip[]} clips These are decoded ahead, hidden, so that the cut to them is immediate. */
-  #prepare(clips) {
+  /** @param {Clip[]} clips Any other clip is discarded, as is a hidden one that now has a proxy. */
+  #keepOnly(clips) {
     for (const [id, medium] of this.#media) {
       const clip = clips.find((one) => one.id === id);
       if (!clip || medium.node.hidden && medium.proxied !== Boolean(clip.proxy)) this.#discard(id);
     }
-    for (const clip of clips) {
-      const { state, blob } = this.#preloader.get(shown(clip)) ?? {};
-      if (this.#media.has(clip.id) || state !== "loaded" && state !== "stream") continue;
-      const medium = new Medium({ ...clip, blob, blobURL: blob && URL.createObjectURL(blob) }, () => this.#advance(), this.#allowed.pop());
-      medium.node.hidden = true;
-      this.#media.set(clip.id, medium);
-      this.card.before(medium.node);
-    }
+  }
+
+  /** @param {Clip} clip Decoded ahead, hidden, so that the cut to it is immediate. */
+  #prepare(clip) {
+    const { state, blob } = this.#preloader.get(shown(clip)) ?? {};
+    if (this.#media.has(clip.id) || state !== "loaded" && state !== "stream") return;
+    const medium = new Medium({ ...clip, blob, blobURL: blob && URL.createObjectURL(blob) }, () => this.#advance(), this.#allowed.pop());
+    medium.node.hidden = true;
+    this.#media.set(clip.id, medium);
+    this.card.before(medium.node);
   }
 
   /** @param {string} id */
@@ -161,6 +167,11 @@ export class Screening {
       this.viewer.attach(medium);
       film.frame = 0;
       film.play();
+      clearTimeout(this.#startupTimer);
+      this.#startupTimer = setTimeout(() => {
+        this.#startupTimer = 0;
+        this.#advance();
+      }, startupTime);
     } else if (!this.#options.pause) this.#schedule({ ms: durations.still, then: () => this.#finished() });
   }
 
