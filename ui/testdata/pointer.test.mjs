@@ -38,3 +38,27 @@ for (const [name, events, wait] of [
     assert.deepEqual(applied, [1, 2]);
   });
 }
+
+test("a lost connection is reported after the click and after earlier messages", async () => {
+  const applied = [], sockets = [];
+  globalThis.location = { href: "http://localhost/ann/workshop/desk" };
+  globalThis.WebSocket = class {
+    constructor() {
+      sockets.push(this);
+    }
+
+    send() {}
+  };
+  const { listen } = await import(pathToFileURL(`${process.env.DESK}/js/parts/gate.js`));
+  listen((type) => applied.push(type), (open) => applied.push(open));
+
+  page.dispatchEvent(new Event("pointerdown"));
+  sockets[0].onopen();
+  sockets[0].onmessage({ data: '{"type": "status"}' });
+  sockets[0].onclose();
+  assert.deepEqual(applied, []);
+
+  page.dispatchEvent(new Event("pointerup"));
+  await pointerReleased();
+  assert.deepEqual(applied, [true, "status", false]);
+});

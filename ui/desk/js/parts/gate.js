@@ -39,7 +39,7 @@ export function listen(heard, line = () => {}) {
       wait = first;
       say("feature_flags", { supports_preview_metadata: true });
       say("workshop", { all: true });
-      line(true);
+      pointerReleased().then(() => line(true));
     };
     socket.onmessage = ({ data }) => {
       if (typeof data !== "string") return preview(data, deliver);
@@ -47,7 +47,7 @@ export function listen(heard, line = () => {}) {
       deliver(said.type, said.data);
     };
     socket.onclose = () => {
-      line(false);
+      pointerReleased().then(() => line(false));
       setTimeout(open, wait);
       wait = Math.min(longest, wait * 2);
     };
