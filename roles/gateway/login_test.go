@@ -98,6 +98,9 @@ func TestSignInPage(t *testing.T) {
 	if !strings.Contains(page.body, `name="next" value="/user001/?workflow=x%20y"`) || !strings.Contains(page.header.Get("Content-Security-Policy"), "default-src 'none'") {
 		t.Errorf("the page: %s\n%s", page.body, page.header)
 	}
+	if !strings.Contains(page.body, `<link rel="icon" href="data:`) || !strings.Contains(page.header.Get("Content-Security-Policy"), "; img-src data:;") {
+		t.Error("the page needs an icon that its policy allows, or browsers request /favicon.ico")
+	}
 	if b.signIn("user001", "wrong", "").want(t, 401); !strings.Contains(b.last.body, "Incorrect username or password") || len(b.jar) != 0 || b.last.header.Get("WWW-Authenticate") != "" {
 		t.Errorf("a wrong password: %s", b.last.body)
 	}

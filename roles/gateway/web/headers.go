@@ -29,7 +29,7 @@ const (
 )
 
 // formPolicy is that of our own pages: no script at all, and no style but theirs.
-var formPolicy = "default-src 'none'; style-src '" + digest(look) + "'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+var formPolicy = "default-src 'none'; style-src '" + digest(look) + "'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
 func digest(text string) string {
 	sum := sha256.Sum256([]byte(text))
