@@ -36,24 +36,37 @@ func (c *classroom) waitForPosters(b *testing.B, n int) {
 }
 
 // footage returns five seconds of 720p H.264, about 4 MB.
-func footage(b *testing.B) []byte {
+func footage(b *testing.B) []byte { return noisyClip(b, "12", "-b:v", "6M") }
+
+// masterFootage returns a lightly compressed clip with enough grain that ComfyUI's encoder writes about 4 MB.
+func masterFootage(b *testing.B) []byte { return noisyClip(b, "13", "-qp", "18") }
+
+func noisyClip(b *testing.B, noise, rateOption, rate string) []byte {
 	file := filepath.Join(b.TempDir(), "footage.mp4")
-	runTool(b, "ffmpeg", "-v", "error", "-f", "lavfi", "-i", "testsrc2=size=1280x720:rate=24:duration=5", "-vf", "noise=all_strength=12:all_flags=t",
-		"-codec:v", "libx264", "-preset", "ultrafast", "-b:v", "6M", "-pix_fmt", "yuv420p", file)
+	runTool(b, "ffmpeg", "-v", "error", "-f", "lavfi", "-i", "testsrc2=size=1280x720:rate=24:duration=5", "-vf", "noise=all_strength="+noise+":all_flags=t",
+		"-codec:v", "libx264", "-preset", "ultrafast", rateOption, rate, "-pix_fmt", "yuv420p", file)
 	content, err := os.ReadFile(file)
 	check(b, err)
 	return content
 }
 
+// The nodes that saveVideo can connect to SaveVideo.
+const (
+	copiedVideo  = "1" // the footage's own packets
+	encodedVideo = "4" // its frames, which ComfyUI encodes as it does a model's
+)
+
 // saveVideo has ComfyUI's SaveVideo save a video. It returns the result's path below /api, and its size.
-func (s *site) saveVideo(b *testing.B, name string, video []byte) (path string, size int) {
-	upload(b, s.api, nil, "footage.mp4", video)
+func (s *site) saveVideo(b *testing.B, name string, video []byte, node string) (path string, size int) {
+	upload(b, s.api, nil, name+".mp4", video)
 	var job struct {
 		ID string `json:"prompt_id"`
 	}
 	s.api.JSON(b, "POST", "/prompt", map[string]any{"prompt": e2e.Graph{
-		"1": {Class: "LoadVideo", Inputs: map[string]any{"file": "footage.mp4"}},
-		"2": {Class: "SaveVideo", Inputs: map[string]any{"video": e2e.Link("1", 0), "filename_prefix": name + "-" + s.name, "format": "auto", "codec": "auto"}},
+		"1": {Class: "LoadVideo", Inputs: map[string]any{"file": name + ".mp4"}},
+		"2": {Class: "SaveVideo", Inputs: map[string]any{"video": e2e.Link(node, 0), "filename_prefix": name + "-" + s.name, "format": "auto", "codec": "auto"}},
+		"3": {Class: "GetVideoComponents", Inputs: map[string]any{"video": e2e.Link("1", 0)}},
+		"4": {Class: "CreateVideo", Inputs: map[string]any{"images": e2e.Link("3", 0), "fps": 24}},
 	}}, &job)
 	var history map[string]e2e.Entry
 	e2e.Until(b, 2*time.Minute, "the video is saved", func() bool {
@@ -71,30 +84,25 @@ func (s *site) saveVideo(b *testing.B, name string, video []byte) (path string, 
 // video before, as a participant's has after an earlier result. Both have been idle since. The Takes page
 // downloads its newest video unasked, so the player is also measured with an older one.
 func (c *classroom) video(b *testing.B) {
-	source, paths, size := footage(b), map[*site]string{}, 0
-	c.ours.saveVideo(b, "older", source)
+	source, master := footage(b), masterFootage(b)
+	paths, encodedPaths := map[*site]string{}, map[*site]string{}
+	var size, encodedSize int
+	c.ours.saveVideo(b, "older", source, copiedVideo)
 	for _, s := range c.sites() {
-		paths[s], size = s.saveVideo(b, "clip", source)
+		encodedPaths[s], encodedSize = s.saveVideo(b, "encoded", master, encodedVideo)
+		paths[s], size = s.saveVideo(b, "clip", source, copiedVideo)
 	}
-	c.waitForPosters(b, 2)
+	c.waitForPosters(b, 3)
 	for _, connection := range []string{"new", "used"} {
-		address := func(s *site) string { return fmt.Sprintf(`%q + Math.random()`, s.prefix+"/api"+paths[s]+"&rand=") }
 		prepare := func(l *laptop) {
 			if connection == "used" {
-				l.Text(`fetch(` + address(l.site) + `, { headers: { Range: "bytes=0-" } }).then((response) => response.blob()).then(() => "")`)
+				l.Text(`fetch(` + l.site.uncachedURL(paths[l.site]) + `, { headers: { Range: "bytes=0-" } }).then((response) => response.blob()).then(() => "")`)
 			}
 			time.Sleep(pause)
 		}
-		canvas := map[*site]loads{}
-		repeat(b, c.sites(), func(b *testing.B, s *site) {
-			l := c.newLaptop(b, s, participant)
-			l.Goto(l.origin + s.prefix + "/materialdesignicons.min.css") // opens a connection, without the canvas's CPU load
-			prepare(l)
-			canvas[s] = append(canvas[s], l.measure("video-canvas-"+connection, func() {
-				l.Text(`window.clip = document.createElement("video"), clip.preload = "auto", clip.src = ` + address(s) + `, document.body.replaceChildren(clip), ""`)
-			}, `clip.readyState >= clip.HAVE_CURRENT_DATA`))
-			keep(l.Page, "classroom-video-canvas-"+s.name)
-		})
+		encoded := c.loadVideo(b, "video-encoded-"+connection, encodedPaths, prepare)
+		reportVideo("video_encoded_"+connection, encodedSize, encoded[c.ours], encoded[c.peer])
+		canvas := c.loadVideo(b, "video-canvas-"+connection, paths, prepare)
 		reportVideo("video_canvas_"+connection, size, canvas[c.ours], canvas[c.peer])
 		reportVideo("video_player_"+connection, size, c.openTake(b, "video-player-"+connection, "clip", prepare), canvas[c.peer])
 		if connection == "new" {
@@ -102,6 +110,26 @@ func (c *classroom) video(b *testing.B) {
 			reportVideo("video_player_older", size, older, canvas[c.peer])
 		}
 	}
+}
+
+// uncachedURL returns a JavaScript expression for a result's address as the canvas builds it.
+func (s *site) uncachedURL(path string) string {
+	return fmt.Sprintf(`%q + Math.random()`, s.prefix+"/api"+path+"&rand=")
+}
+
+// loadVideo measures a video element until its first frame, on each site.
+func (c *classroom) loadVideo(b *testing.B, measurement string, paths map[*site]string, prepare func(*laptop)) map[*site]loads {
+	runs := map[*site]loads{}
+	repeat(b, c.sites(), func(b *testing.B, s *site) {
+		l := c.newLaptop(b, s, participant)
+		l.Goto(l.origin + s.prefix + "/materialdesignicons.min.css") // opens a connection, without the canvas's CPU load
+		prepare(l)
+		runs[s] = append(runs[s], l.measure(measurement, func() {
+			l.Text(`window.clip = document.createElement("video"), clip.preload = "auto", clip.src = ` + s.uncachedURL(paths[s]) + `, document.body.replaceChildren(clip), ""`)
+		}, `clip.readyState >= clip.HAVE_CURRENT_DATA`))
+		keep(l.Page, "classroom-video-canvas-"+s.name)
+	})
+	return runs
 }
 
 // openTake measures a click on the Takes page until the first frame of the video that was saved under a name.
