@@ -532,7 +532,8 @@ func TestModulesInNode(t *testing.T) {
 		t.Skip("node is not installed: the modules' own tests did not run")
 	}
 	dir := t.TempDir() // where a file says that these are modules
-	if err := os.CopyFS(dir, os.DirFS("assets")); err != nil {
+	assets := filepath.Join(dir, "assets")
+	if err := os.CopyFS(assets, os.DirFS("assets")); err != nil {
 		t.Fatal(err)
 	}
 	desk := filepath.Join(dir, "desk")
@@ -543,7 +544,7 @@ func TestModulesInNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	cmd := exec.CommandContext(t.Context(), node, "--test", "testdata/modules.test.mjs", "testdata/zone.test.mjs", "testdata/posters.test.mjs", "testdata/pointer.test.mjs", "testdata/film.test.mjs", "testdata/preloader.test.mjs", "testdata/video-prefetch.test.mjs")
-	cmd.Env = append(os.Environ(), "ASSETS="+dir, "DESK="+desk)
+	cmd.Env = append(os.Environ(), "ASSETS="+assets, "DESK="+desk)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("node --test: %v\n%s", err, out)
 	}
