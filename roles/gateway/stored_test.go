@@ -130,7 +130,9 @@ func TestBodiesInMemoryAreBounded(t *testing.T) {
 		}
 		open = append(open, conn)
 		fmt.Fprintf(conn, "POST /userdata/a.json HTTP/1.1\r\nHost: workshop.test\r\n%s\r\nContent-Length: %d\r\n\r\n", authorization(ann, "")[0], 4<<20)
-		_, _ = io.WriteString(conn, half) // it may have been refused by then
+		if _, err := io.WriteString(conn, half); err != nil {
+			t.Fatal(err)
+		}
 	}
 	shut := func() {
 		for _, conn := range open {
@@ -140,20 +142,14 @@ func TestBodiesInMemoryAreBounded(t *testing.T) {
 	defer shut()
 	hang()
 	hang()
-	w.until("a third one is refused", func() bool {
-		a := w.pour(ann, "/userdata/b.json", "application/json", half)
-		if a.status == 429 && strings.Contains(a.body, "You have too many large requests") {
-			return true
-		}
-		hang() // this one was read before the second, which was refused in its place
-		return false
-	})
-	if len(open) > 5 {
-		t.Errorf("%d requests of 3 MB hang, and two may", len(open))
+	w.until("both bodies are in memory", func() bool { return w.gw.HeldBy(ann) == int64(2*len(half)) })
+	if a := w.pour(ann, "/userdata/b.json", "application/json", half).want(t, 429); !strings.Contains(a.body, "You have too many large requests") {
+		t.Errorf("the third request was refused with %q", a.body)
 	}
 	w.post(bob, "/userdata/b.json", half).want(t, 200)
 	shut()
-	w.until("there is room again", func() bool { return w.post(ann, "/userdata/b.json", half).status == 200 })
+	w.until("the memory is released", func() bool { return w.gw.HeldBy(ann) == 0 })
+	w.post(ann, "/userdata/b.json", half).want(t, 200)
 }
 
 // What is replaced lies on the disk for a day. Somebody who does nothing but replace

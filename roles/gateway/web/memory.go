@@ -39,6 +39,13 @@ func NewMemory(one int64) *Memory {
 	return m
 }
 
+// HeldBy returns the number of bytes that a user's requests and responses hold.
+func (m *Memory) HeldBy(u cluster.User) int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.of[u]
+}
+
 func (m *Memory) take(u cluster.User, n int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
