@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -162,10 +163,17 @@ func (w *world) reopen(t *testing.T, with ...func(*gateway.Config)) {
 	for _, f := range with {
 		f(&cfg)
 	}
+	subscribe, subscribed := cfg.Subscribe, make(chan struct{})
+	notify := sync.OnceFunc(func() { close(subscribed) })
+	cfg.Subscribe = func(receive func(jobs.Event)) func() {
+		defer notify()
+		return subscribe(receive)
+	}
 	w.gw = gateway.New(cfg)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- w.gw.Run(ctx) }()
+	<-subscribed // the gateway would miss events that are published before this
 	t.Cleanup(func() {
 		cancel()
 		if err := <-ended; err != nil {
