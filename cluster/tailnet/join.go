@@ -274,8 +274,11 @@ func (n *node) awaitAdmission(ctx context.Context, canStartOffline bool) error {
 		defer cancel()
 	}
 	w, err := n.client.WatchIPNBus(ctx, ipn.NotifyInitialState)
+	if err != nil && ctx.Err() != nil { // a busy machine can reach the deadline this early
+		return fmt.Errorf("%w (%w)", (&approval{cfg: n.cfg}).waited(), context.Cause(ctx))
+	}
 	if err != nil {
-		return fmt.Errorf("could not monitor the tailnet connection: %w", cmp.Or(context.Cause(ctx), err))
+		return fmt.Errorf("could not monitor the tailnet connection: %w", err)
 	}
 	defer func() { _ = w.Close() }() // nothing more is read
 	return n.admitted(ctx, w)

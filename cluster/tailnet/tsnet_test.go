@@ -145,11 +145,14 @@ func TestNoControlServer(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	_, err := tailnet.Tailnet(ctx, tailnet.Config{Dir: t.TempDir(), Hostname: "mello", ControlURL: url, AuthKey: "tskey-auth-x"})
-	if cluster.CodeOf(err) != cluster.Unavailable || !strings.Contains(err.Error(), url) {
-		t.Fatalf("Tailnet = %v", err)
+	// The error is the same wherever the deadline interrupts the start.
+	for _, timeout := range []time.Duration{0, 10 * time.Millisecond, 300 * time.Millisecond} {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		_, err := tailnet.Tailnet(ctx, tailnet.Config{Dir: t.TempDir(), Hostname: "mello", ControlURL: url, AuthKey: "tskey-auth-x"})
+		cancel()
+		if cluster.CodeOf(err) != cluster.Unavailable || !strings.Contains(err.Error(), url) {
+			t.Errorf("after %v: Tailnet = %v", timeout, err)
+		}
 	}
 }
 
