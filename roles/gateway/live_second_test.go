@@ -131,11 +131,12 @@ func TestSecondDeviceAtAGatewayThatIsBehind(t *testing.T) {
 	o.gw.Sockets() // waits until all is said that belongs to the greeting
 	w.log.replay(m)
 	second.waitFor("status 1")
+	second.waitFor("execution_start p1")
 	s.say(events.Executing("9", "9", "p1"))
 	s.done("x_00001_.png")
 	w.log.replay(m)
 	second.waitFor("executing p1 null")
-	want := []string{"status 0", "feature_flags", "status 1", "executing p1 9", "executed p1 9", "execution_success p1", "status 0", "executing p1 null"}
+	want := []string{"status 0", "feature_flags", "status 1", "execution_start p1", "execution_cached p1", "executing p1 9", "executed p1 9", "execution_success p1", "status 0", "executing p1 null"}
 	// The number of waiting jobs may be told again at any point while the table catches up.
 	var status string
 	got := slices.DeleteFunc(texts(second.all()), func(text string) (repeated bool) {
@@ -145,6 +146,28 @@ func TestSecondDeviceAtAGatewayThatIsBehind(t *testing.T) {
 		return repeated
 	})
 	if d := cmp.Diff(want, got); d != "" {
+		t.Error(d)
+	}
+}
+
+// A gateway that missed a job's execution_start sends one, before anything else of the job.
+func TestGatewayThatMissedTheStartSendsItOnce(t *testing.T) {
+	w := open(t, options{visited: true})
+	o := w.another(t)
+	before := o.page(ann, "tab")
+	before.waitFor("status 0")
+	w.submit(ann, "tab", "p1")
+	s := w.assign(ann, "p1").begin()
+	during := o.page(ann, "tab")
+	during.waitFor("execution_start p1")
+	s.w = o // the worker's events now reach the second gateway
+	s.say(events.Executing("9", "9", "p1"))
+	before.waitFor("executing p1 9")
+	s.done("x_00001_.png")
+	want := []string{"execution_start p1", "executing p1 9", "executed p1 9", "execution_success p1", "executing p1 null"}
+	before.waitFor("executing p1 null")
+	during.waitFor("executing p1 null")
+	if d := cmp.Diff([][]string{want, want}, [][]string{about(before.all(), "p1"), about(during.all(), "p1")}); d != "" {
 		t.Error(d)
 	}
 }

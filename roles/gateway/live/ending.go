@@ -45,19 +45,19 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 	for i, j := range ends {
 		h.release(a, j.ID.Prompt)
 		l := a.live[j.ID.Prompt]
-		delete(a.live, j.ID.Prompt)
-		if answered[i] || j.State == jobs.Cancelled && j.Started == 0 && l == nil {
-			continue // never ran: as in ComfyUI, only the queue's length tells
-		}
-		if j.ClientID != "" {
+		// As in ComfyUI, only the queue's length reports a job that never ran.
+		neverRan := answered[i] || j.State == jobs.Cancelled && j.Started == 0 && l == nil
+		if !neverRan && j.ClientID != "" {
 			h.finish(a, j, l, histories[i], status, told)
 		}
+		a.removeJob(j.ID.Prompt)
 	}
 	for s := range a.socks {
 		if moved && !told[s] {
 			s.send(status)
 		}
 	}
+	h.catchUpRows(a, rows)
 	a.ending = nil
 	h.releaseReady(a)
 }
@@ -102,7 +102,11 @@ func standingOf(j *jobs.Job) standing {
 func (h *Hub) finish(a *audience, j *jobs.Job, l *live, history *comfy.HistoryEntry, status events.Message, told map[*sock]bool) {
 	terminal, missed := jobview.Terminal(j, history), missedResults(j, l, history)
 	first, last := events.ExecutionStart(j.ID.Prompt, cmp.Or(j.Started, j.Created)), events.ExecutingDone(j.ID.Prompt)
-	started, end := l != nil && l.Started(), terminal
+	if l != nil {
+		l.job = *j
+		h.catchUp(a, l)
+	}
+	end := terminal
 	if l != nil && l.Blocked() && terminal.Blocked() {
 		end = events.ExecutionSuccess(j.ID.Prompt, j.Ended)
 	}
@@ -111,7 +115,7 @@ func (h *Hub) finish(a *audience, j *jobs.Job, l *live, history *comfy.HistoryEn
 			continue
 		}
 		told[s] = true
-		if !started {
+		if !s.started[j.ID.Prompt] {
 			s.send(first)
 		}
 		for _, m := range missed {

@@ -199,7 +199,7 @@ func (h *Hub) sweep() {
 		h.cfg.Tables.Jobs(func(t *jobs.Table) {
 			for prompt := range a.live {
 				if j, ok := t.Job(jobs.ID{User: u, Prompt: prompt}); !ok || j.State.Ended() && a.told.has(prompt) {
-					delete(a.live, prompt)
+					a.removeJob(prompt)
 				}
 			}
 		})
@@ -299,6 +299,7 @@ func (h *Hub) running(a *audience, u cluster.User) (out []*live) {
 
 // recount tells a page of a running job.
 func (h *Hub) recount(s *sock, l *live) {
+	s.started[l.job.ID.Prompt] = true
 	if !l.Started() {
 		s.send(events.ExecutionStart(l.job.ID.Prompt, l.job.Started))
 	}

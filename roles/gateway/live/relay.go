@@ -44,6 +44,9 @@ func (h *Hub) relay(a *audience, j *jobs.Job, open bool, ev jobs.Event) {
 	l.job = *j
 	defer a.updateProgress(l, ev) // after the event itself, also if that is a repeat
 	said := saidBy(ev)
+	if ev.Type != events.TypeExecutionStart {
+		h.catchUp(a, l)
+	}
 	if !l.Add(said) {
 		return
 	}
@@ -152,6 +155,9 @@ func (h *Hub) dequeued(a *audience, j *jobs.Job) {
 // it is made once.
 func (h *Hub) give(s *sock, prompt string, said events.Said, plain []byte) []byte {
 	f := frame{kind: websocket.TextMessage, lane: lanes[said.Type], prompt: prompt, data: said.Raw}
+	if said.Type == events.TypeExecutionStart {
+		s.started[prompt] = true
+	}
 	if !said.Binary() {
 		s.enqueue(f)
 		return plain

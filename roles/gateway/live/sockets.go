@@ -81,6 +81,8 @@ type sock struct {
 	taught   []byte // and has heard this
 	all      bool   // it follows every job of the user
 
+	started map[string]bool // running jobs whose execution_start it was sent, by prompt ID; under the hub's lock
+
 	wake chan struct{} // one token when there is something to write, or nothing ever again
 
 	mu      sync.Mutex
@@ -90,7 +92,7 @@ type sock struct {
 }
 
 func newSock(h *Hub, u cluster.User, id signin.Identity, client string) *sock {
-	return &sock{h: h, user: u, id: id, client: client, wake: make(chan struct{}, 1)}
+	return &sock{h: h, user: u, id: id, client: client, started: map[string]bool{}, wake: make(chan struct{}, 1)}
 }
 
 // looks reports whether it is the instructor's, who looks at the user's ComfyUI. Its id is
