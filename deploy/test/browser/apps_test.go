@@ -69,19 +69,24 @@ func asApp(t *testing.T, p *browser.Page, width string) {
 	e2e.Until(t, time.Minute, "an app whose field says "+width, func() bool { return p.Text(fmt.Sprintf(`document.querySelector(%q)?.value ?? ''`, appField)) == width })
 }
 
+// runShortJob pauses the queue until the page has handled the response to Run, because the stock
+// frontend can miss a result that arrives before that response.
+func runShortJob(t *testing.T, a *e2e.Agent, p *browser.Page, pressRun func()) {
+	t.Helper()
+	instruct(t, a, "queue", "pause")
+	p.Text(`window.jobAccepted = false, window.app.api.addEventListener("promptQueued", () => { window.jobAccepted = true }), ""`)
+	pressRun()
+	e2e.Until(t, time.Minute, "the page has its job's ID", func() bool { return p.Text(`String(window.jobAccepted)`) == "true" })
+	instruct(t, a, "queue", "resume")
+}
+
 // runApp types into the field, presses Run, and waits for a picture of that width in the middle.
-// The queue is paused until the page has handled the response to Run, because the stock frontend
-// can miss a result that arrives before that response.
 func runApp(t *testing.T, a *e2e.Agent, p *browser.Page, width int) {
 	t.Helper()
 	p.ClickOn(appField, 3)
 	p.Type(fmt.Sprint(width) + "\r")
 	asApp(t, p, fmt.Sprint(width))
-	instruct(t, a, "queue", "pause")
-	p.Text(`window.app.api.addEventListener("promptQueued", () => { window.jobAccepted = true }), ""`)
-	p.ClickOn(`[data-testid="linear-run-button"] button:last-of-type`, 1)
-	e2e.Until(t, time.Minute, "the page has its job's ID", func() bool { return p.Text(`String(window.jobAccepted)`) == "true" })
-	instruct(t, a, "queue", "resume")
+	runShortJob(t, a, p, func() { p.ClickOn(`[data-testid="linear-run-button"] button:last-of-type`, 1) })
 	e2e.Until(t, time.Minute, "the app's result", func() bool {
 		return p.Text(fmt.Sprintf(`String([...document.querySelectorAll('[data-testid="linear-center-panel"] img')].some(i => i.naturalWidth === %d && i.src.includes('view')))`, width)) == "true"
 	})

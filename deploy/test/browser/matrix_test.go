@@ -74,6 +74,7 @@ func TestMatrix(t *testing.T) {
 				// At a prefix, their own address leads to the sign-in page: somebody else is signed in there.
 				p := visit(t, a, "user002", second, version, b)
 				shortTour(t, p, version)
+				checkCanvasPosters(t, a, p, version)
 				tell(t, p, version, second, "short")
 			})
 			if !whole {

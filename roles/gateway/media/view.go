@@ -93,8 +93,7 @@ func (m *Store) View(c *web.Call) {
 	case ch == "rgb" || ch == "a":
 		m.channel(c, f, ch)
 	case len(a.Peek("poster")) > 0:
-		m.standIn(c, f.Proxies.Poster, "poster.jpg")
-		cacheIfVersioned(c, f)
+		m.poster(c, f)
 	case len(a.Peek("proxy")) > 0 && f.Proxies.Millis > 0:
 		m.standIn(c, f.Proxies.Proxy, "proxy.mp4")
 	case len(a.Peek("proxy")) > 0:
