@@ -117,7 +117,11 @@ func (l *laptop) measure(name string, action func(), ready string) load {
 	l.link.Reset()
 	began := time.Now()
 	action()
-	ended := l.When(ready)
+	return l.record(name, began, l.When(ready))
+}
+
+// record returns the load between two times, and saves its waterfall.
+func (l *laptop) record(name string, began, ended time.Time) load {
 	result := load{took: ended.Sub(began), roundTrips: l.link.RoundTripsAt(ended), bytes: l.link.Stats().Down, requests: l.recorder.Between(began, ended)}
 	if dir := *classroomWaterfalls; dir != "" {
 		chain := result.requests.CriticalChain(ended)

@@ -39,10 +39,10 @@ func BenchmarkClassroom(b *testing.B) {
 		b.Skip("a measurement, not a test: `make bench-classroom` runs it")
 	}
 	// The canvas comes first, while neither server has a job history. The video comes after the takes, which it would add to.
-	names := []string{"canvas", "laptops", "dashboard", "takes", "video", "memory"}
+	names := []string{"canvas", "laptops", "dashboard", "takes", "video", "result", "memory"}
 	rows := map[string]func(*classroom, *testing.B){
 		"canvas": (*classroom).canvas, "laptops": (*classroom).laptops, "dashboard": (*classroom).dashboard,
-		"takes": (*classroom).takes, "video": (*classroom).video, "memory": (*classroom).memory,
+		"takes": (*classroom).takes, "video": (*classroom).video, "result": (*classroom).result, "memory": (*classroom).memory,
 	}
 	if *classroomLockstep {
 		names = []string{"canvas", "dashboard", "takes"} // the other targets are not counts
@@ -63,7 +63,7 @@ func BenchmarkClassroom(b *testing.B) {
 		b.Fatal("RUNS must be at least 1")
 	}
 	began := time.Now()
-	c := newClassroom(b, *classroomPeer && (slices.Contains(selected, "canvas") || slices.Contains(selected, "video")))
+	c := newClassroom(b, *classroomPeer && (slices.Contains(selected, "canvas") || slices.Contains(selected, "video") || slices.Contains(selected, "result")))
 	report("setup", "frontend=%s runs=%d seconds=%.0f", usual, *classroomRuns, time.Since(began).Seconds())
 	for _, name := range names {
 		if slices.Contains(selected, name) {
