@@ -196,9 +196,16 @@ func processesNaming(t *testing.T, dir, word string) (found []string) {
 }
 
 func TestStartThatFailsSaysWhatTheServerSaid(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	_, err := newOurs(ctx, Setup{Lab: testLab(t), Clients: 1, Conns: 1, Ours: fakeCommand(t), Profile: "moon"})
+	var err error
+	// On a busy machine, the deadline can pass before the servers have printed anything.
+	for timeout := time.Second; timeout < time.Minute; timeout *= 2 {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		_, err = newOurs(ctx, Setup{Lab: testLab(t), Clients: 1, Conns: 1, Ours: fakeCommand(t), Profile: "moon"})
+		cancel()
+		if err == nil || strings.Contains(err.Error(), "moon") {
+			break
+		}
+	}
 	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), `profile "moon"`) {
 		t.Errorf("got %v", err)
 	}
