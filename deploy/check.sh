@@ -171,11 +171,11 @@ unit_packages() {
 	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./roles/gateway ./agent ./... | grep -v /deploy/test/smoke$
 }
 
-# Most tests wait more than they compute, so three packages at once keep two cores busy. With
+# Most tests wait more than they compute, so four packages at once keep two cores busy. With
 # COMFYUME_BENCH=short a measurement only shows that it works.
 # shellcheck disable=SC2046
 unit() {
-	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 30m $(unit_packages))
+	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 4 -timeout 30m $(unit_packages))
 }
 
 # concurrent_packages leaves out the unit packages in which there is no race to find, because
@@ -204,7 +204,7 @@ whole_processes() {
 }
 
 browsers() {
-	(export COMFYUME_BENCH=short CI=true && tagged_tests browser Test -short -parallel 3 -timeout 40m)
+	(collect_less && export COMFYUME_BENCH=short CI=true && tagged_tests browser Test -short -parallel 3 -timeout 40m)
 }
 
 # What strangers' bytes meet first gets thousands of inputs, made of the known attacks.
@@ -262,6 +262,8 @@ real() { # FILTER
 	[ "$status" -eq 0 ] && grep -q '^--- PASS' "$CACHE/real.log"
 }
 
+compat() { (collect_less && tagged_tests compat Test -timeout 30m); }
+
 # upgrades is the full form of the compat stage's upgrade tests: ten kills for each release.
 upgrades() { (export COMFYUME_UPGRADE_KILLS=10 && tagged_tests compat TestUpgrade -timeout 30m); }
 
@@ -284,7 +286,7 @@ run_stage() { # NAME
 	lint-scripts) stage lint-scripts sh deploy/lint/scripts.sh ;;
 	e2e) stage e2e whole_processes ;;
 	browser) stage browser browsers ;;
-	compat) stage compat tagged_tests compat Test -timeout 30m ;;
+	compat) stage compat compat ;;
 	upgrades) stage upgrades upgrades ;;
 	real)
 		stage real real "${ONLY:-Test}"

@@ -95,7 +95,7 @@ func process(t testing.TB) context.Context {
 	if shared.ctx != nil {
 		return shared.ctx
 	}
-	alloc, freeAlloc := chromedp.NewExecAllocator(context.Background(), allocatorOptions(path)...)
+	alloc, freeAlloc := chromedp.NewExecAllocator(context.Background(), append(allocatorOptions(path), largeHeap)...)
 	ctx, free := chromedp.NewContext(alloc)
 	// The first run binds the life of the browser to its context, so it must carry no deadline.
 	if err := chromedp.Do(ctx); err != nil {
@@ -154,6 +154,7 @@ func Open(t testing.TB, o Options) *Page {
 	if err := chromedp.Do(p.ctx, chromedp.EmulateViewport(1280, 800)); err != nil {
 		t.Fatalf("open a tab: %v", err)
 	}
+	p.reduceOverhead()
 	if o.TimeZone != "" {
 		if _, err := chromedp.Call(p.ctx, emulation.SetTimezoneOverride, emulation.SetTimezoneOverrideParams{TimezoneID: o.TimeZone}); err != nil {
 			t.Fatalf("set the time zone %s: %v", o.TimeZone, err)

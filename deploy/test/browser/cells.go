@@ -102,11 +102,13 @@ func (c Cell) doubt() string {
 // sees little, or has no mouse.
 func (p *Page) Barriers() (out []string) {
 	p.t.Helper()
-	script, err := axeScript()
-	if err != nil {
-		p.t.Fatal(err)
+	if p.Text(`typeof window.axe`) == "undefined" {
+		script, err := axeScript()
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		p.Text(script + `; ""`)
 	}
-	p.Text(script + `; ""`)
 	found := p.Text(`axe.run(document, { resultTypes: ["violations"] }).then((r) => JSON.stringify(r.violations.map((v) =>
 		v.id + ": " + v.help + ", at " + v.nodes.slice(0, 3).map((n) => n.target.join(" ")).join(", "))))`)
 	if err := json.Unmarshal([]byte(found), &out); err != nil {

@@ -1,0 +1,28 @@
+package browser
+
+import (
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/css"
+	"github.com/chromedp/cdproto/dom"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+)
+
+// largeHeap makes V8 collect garbage less often. NewDiskBrowser, which the classroom benchmark times, does not use it.
+var largeHeap = chromedp.Flag("js-flags", "--min-semi-space-size=32 --initial-old-space-size=400 --no-flush-bytecode")
+
+// reduceOverhead turns off work that costs CPU time and that no test observes: the DOM and CSS
+// inspectors, which chromedp enables for its selector actions, and the animation of ComfyUI's splash screen.
+func (p *Page) reduceOverhead() {
+	p.t.Helper()
+	if _, err := chromedp.Call(p.ctx, css.Disable, cdp.Empty{}); err != nil {
+		p.t.Fatalf("disable the CSS inspector: %v", err)
+	}
+	if _, err := chromedp.Call(p.ctx, dom.Disable, cdp.Empty{}); err != nil {
+		p.t.Fatalf("disable the DOM inspector: %v", err)
+	}
+	const script = `{ const sheet = new CSSStyleSheet(); sheet.insertRule("#splash-loader * { animation: none !important }"); document.adoptedStyleSheets.push(sheet); }`
+	if _, err := chromedp.Call(p.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: script}); err != nil {
+		p.t.Fatalf("stop the splash screen's animation: %v", err)
+	}
+}
