@@ -171,11 +171,11 @@ unit_packages() {
 	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./roles/gateway ./agent ./... | grep -v /deploy/test/smoke$
 }
 
-# Most tests wait more than they compute, so four packages at once keep two cores busy. With
+# Most tests wait more than they compute, so three packages at once keep two cores busy. With
 # COMFYUME_BENCH=short a measurement only shows that it works.
 # shellcheck disable=SC2046
 unit() {
-	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 4 -timeout 30m $(unit_packages))
+	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 30m $(unit_packages))
 }
 
 # concurrent_packages leaves out the unit packages in which there is no race to find, because
