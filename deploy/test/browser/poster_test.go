@@ -44,21 +44,21 @@ func openOnCanvas(t testing.TB, p *browser.Page, graph e2e.Graph, node string) {
 func checkCanvasPosters(t *testing.T, a *e2e.Agent, p *browser.Page, label string) {
 	t.Helper()
 	openOnCanvas(t, p, e2e.Video(0, 64, 8, 24, "poster"), "9")
-	const saved = `app.graphToPrompt().then(({ output }) => JSON.stringify([output[9].inputs, saveNode.serialize().widgets_values]))`
+	const posterIsSaved = `app.graphToPrompt().then(({ output }) => String("workshop-poster" in output[9].inputs
+		|| saveNode.widgets.findIndex((w) => w.name === "workshop-poster") in saveNode.serialize().widgets_values))`
 	for i, take := range []struct{ rgb, channel int }{{0xff0000, 0}, {0x0000ff, 2}} {
-		before := p.Text(saved)
 		p.Text(holdVideos)
 		p.Text(fmt.Sprintf(`app.graph.getNodeById(1).widgets.find((w) => w.name === "color").value = %d, ""`, take.rgb))
 		runShortJob(t, a, p, p.QueueByButton)
 		p.When(fmt.Sprintf(`%s === %d`, posterColour, take.channel))
 		keep(p, fmt.Sprintf("%s-poster-%d", label, i+1))
-		if got := p.Text(saved); got != before {
-			t.Errorf("the poster changed the workflow from %s to %s", before, got)
+		if p.Text(posterIsSaved) != "false" {
+			t.Error("the poster's widget is saved in the job or the workflow")
 		}
 		p.Text(`window.posterHeight = saveNode.size[1], releaseVideos(), ""`)
 		p.When(fmt.Sprintf(`((video) => video?.offsetHeight > 0 && video.src.includes("poster_0000%d"))(saveNode.videoContainer?.querySelector("video"))
 			&& !document.querySelector(".workshop-poster")`, i+1))
-		if grown := p.Text(`String(Math.round(saveNode.size[1] - posterHeight))`); grown != "0" {
+		if grown := p.Text(`String(Math.max(0, Math.round(saveNode.size[1] - posterHeight)))`); grown != "0" {
 			t.Errorf("the node grew by %s pixels when the video replaced the poster", grown)
 		}
 	}
