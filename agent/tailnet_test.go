@@ -84,9 +84,10 @@ func TestWholePathOverTheTailnet(t *testing.T) {
 			}
 			return false
 		})
-		if v := n.view(); len(v.Nodes) != 3 || v.Head.Leader == "" {
-			t.Errorf("it shows %d nodes led by %q", len(v.Nodes), v.Head.Leader)
-		}
+		until(t, "every node to show three nodes and a leader", func() bool {
+			v := n.view()
+			return len(v.Nodes) == 3 && v.Head.Leader != ""
+		})
 	}
 }
 

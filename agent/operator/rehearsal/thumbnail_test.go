@@ -50,7 +50,7 @@ func TestPosterIsKeptAsASmallJPEGOfItsOwn(t *testing.T) {
 	blobs, err := blob.OpenDir(blob.DirConfig{Path: t.TempDir(), MinFree: 1, Logger: log})
 	must(err)
 	var frame bytes.Buffer
-	must(png.Encode(&frame, image.NewGray(image.Rect(0, 0, 1280, 720))))
+	must(png.Encode(&frame, image.NewGray(image.Rect(0, 0, 1280, 72))))
 	poster, _, err := blobs.Put(ctx, &frame, -1)
 	must(err)
 
@@ -65,7 +65,7 @@ func TestPosterIsKeptAsASmallJPEGOfItsOwn(t *testing.T) {
 	kept, err := blobs.Open(ctx, listings[0].Thumbnail)
 	must(err)
 	defer func() { must(kept.Close()) }()
-	if size, err := jpeg.DecodeConfig(kept); err != nil || size.Width != 640 || size.Height != 360 {
+	if size, err := jpeg.DecodeConfig(kept); err != nil || size.Width != 640 || size.Height != 36 {
 		t.Errorf("the thumbnail is %d × %d, %v", size.Width, size.Height, err)
 	}
 }
