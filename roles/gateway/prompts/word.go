@@ -74,7 +74,7 @@ func (w *words) judged(graph *workflow.Graph, info *workflow.ObjectInfo) bool {
 func (w *words) firstWord(ctx context.Context, id jobs.ID, word chan jobs.Failure) error {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
-	for began := time.Now(); w.unread(id, time.Since(began)); {
+	for began := w.cfg.Now(); w.unread(id, w.cfg.Now().Sub(began)); {
 		select {
 		case f := <-word:
 			return w.refused(ctx, id, f)
@@ -94,7 +94,8 @@ func (w *words) firstWord(ctx context.Context, id jobs.ID, word chan jobs.Failur
 func (w *words) unread(id jobs.ID, waited time.Duration) (soon bool) {
 	w.cfg.Tables.Jobs(func(t *jobs.Table) {
 		j, ok := t.Job(id)
-		soon = ok && j.Started == 0 && waited < readWithin && (!j.State.Waiting() || waited < takenWithin)
+		taken := j.State.Active() || j.State.Ended()
+		soon = ok && j.Started == 0 && waited < readWithin && (taken || waited < takenWithin)
 	})
 	return soon
 }
