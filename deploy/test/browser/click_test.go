@@ -18,7 +18,7 @@ const watchUpdates = `(() => {
 		return parse(text);
 	};
 	Response.prototype.json = async function () { return JSON.parse(await this.text()); };
-	window.setTimeout = (...args) => (window.event?.type === "pointerdown" ? 0 : schedule(...args));
+	window.setTimeout = (...args) => (["pointerdown", "keydown"].includes(window.event?.type) ? 0 : schedule(...args));
 	return "";
 })()`
 
@@ -61,5 +61,16 @@ func TestLiveUpdateDoesNotLoseAClick(t *testing.T) {
 		if parts := p.Text("String(arrived)"); parts != "2" {
 			t.Errorf("%s parts were uploaded, but Cancel was clicked during the second", parts)
 		}
+	})
+	t.Run("keyboard", func(t *testing.T) {
+		p := instructor(t, a)
+		p.Click("^Queue")
+		p.Click("^Finished")
+		p.Text(fmt.Sprintf(watchUpdates, `"user":"user001"`))
+		p.PressSpaceDuring("^In the queue", func() {
+			queue(t, a, "user001", 8)
+			p.When("window.updated")
+		})
+		wait(p, `[aria-label="Actions for SketchSlow by user001"]`)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
 )
 
@@ -280,6 +281,22 @@ func (p *Page) ClickDuring(pattern string, action func()) {
 	p.do("press "+pattern, chromedp.MouseEvent(chromedp.MousePressed, x, y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
 	action()
 	p.do("release "+pattern, chromedp.MouseEvent(chromedp.MouseReleased, x, y, chromedp.ButtonLeft, chromedp.ClickCount(1)))
+}
+
+// PressSpaceDuring focuses a button and holds the Space key down while action runs.
+func (p *Page) PressSpaceDuring(pattern string, action func()) {
+	p.t.Helper()
+	x, y := p.locate(pattern)
+	p.Text(fmt.Sprintf(`document.elementFromPoint(%f, %f).closest("button").focus(), ""`, x, y))
+	send := func(event input.DispatchKeyEventType) {
+		key := input.DispatchKeyEventParams{Type: event, Key: " ", Code: "Space", WindowsVirtualKeyCode: ' '}
+		if _, err := chromedp.Call(p.ctx, input.DispatchKeyEvent, key); err != nil {
+			p.t.Fatalf("%s on %s: %v", event, pattern, err)
+		}
+	}
+	send(input.DispatchKeyEventTypeKeyDown)
+	action()
+	send(input.DispatchKeyEventTypeKeyUp)
 }
 
 // locate returns the centre of the link or button whose text matches, once it has stopped moving.

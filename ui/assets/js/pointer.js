@@ -22,10 +22,16 @@ function releaseAfter(delay) {
   }, delay);
 }
 
-addEventListener("pointerdown", () => {
+function press() {
   if (!release) released = new Promise((resolve) => (release = resolve));
   releaseAfter(maxWait);
-}, true);
+}
+
+addEventListener("pointerdown", press, true);
 
 // The click event follows pointerup, so a timer lets it run first.
 for (const type of ["pointerup", "pointercancel"]) addEventListener(type, () => releaseAfter(0), true);
+
+// Space clicks the focused control when the key is released. A held key must not extend the wait.
+addEventListener("keydown", (event) => event.key === " " && !event.repeat && press(), true);
+addEventListener("keyup", (event) => event.key === " " && releaseAfter(0), true);
