@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -9,7 +10,13 @@ import (
 
 func TestViewWaitsForAPoster(t *testing.T) {
 	t.Parallel()
-	w := open(t, options{visited: true})
+	var stoppedAt atomic.Pointer[time.Time]
+	w := open(t, options{visited: true, now: func() time.Time {
+		if at := stoppedAt.Load(); at != nil {
+			return *at
+		}
+		return time.Now()
+	}})
 	w.submit(ann, "tab", "p")
 	w.assign(ann, "p").begin()
 	out := files.NewOutput{Item: "9/images/0", Area: files.Output, Name: "a.mp4", Ref: w.put([]byte("video")), Size: 5}
@@ -24,6 +31,8 @@ func TestViewWaitsForAPoster(t *testing.T) {
 		t.Errorf("a missing poster has Cache-Control %q", got)
 	}
 
+	now := time.Now()
+	stoppedAt.Store(&now) // The wait cannot expire, however late the poster is stored.
 	out.Proxies.Poster = w.put([]byte("poster"))
 	defer time.AfterFunc(50*time.Millisecond, store).Stop()
 	if got := w.get(ann, address+"&wait=1").want(t, 200); string(got.body) != "poster" {

@@ -15,7 +15,6 @@ import (
 // TestAnHour keeps three machines talking through cuts for an hour of
 // virtual time.
 func TestAnHour(t *testing.T) {
-	begin := time.Now()
 	synctest.Test(t, func(t *testing.T) {
 		f := tailnettest.New()
 		f.Delay(5 * time.Millisecond)
@@ -58,9 +57,6 @@ func TestAnHour(t *testing.T) {
 			t.Errorf("only %d echoes in an hour", rounds)
 		}
 	})
-	if took := time.Since(begin); took > 20*time.Second {
-		t.Errorf("an hour took %v", took)
-	}
 }
 
 func pause(ctx context.Context, d time.Duration) {

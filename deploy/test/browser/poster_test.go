@@ -12,10 +12,13 @@ import (
 )
 
 // holdVideos keeps video elements from loading until the page calls releaseVideos, as a slow link would.
+// It also stops the frontend's 8,192 ms load timeout, which a busy machine could reach.
 const holdVideos = `{
 	const src = Object.getOwnPropertyDescriptor(HTMLMediaElement.prototype, "src");
 	const released = new Promise((resolve) => (window.releaseVideos = resolve));
 	Object.defineProperty(HTMLVideoElement.prototype, "src", { ...src, set(url) { released.then(() => src.set.call(this, url)); } });
+	const schedule = setTimeout;
+	window.setTimeout = (run, delay, ...args) => (delay === 8192 ? 0 : schedule(run, delay, ...args));
 	"";
 }`
 

@@ -32,9 +32,7 @@ func (m *Store) poster(c *web.Call, f files.File) {
 
 // awaitPoster returns "" if the wait ends, or if the file is deleted or replaced meanwhile.
 func (m *Store) awaitPoster(ctx context.Context, user cluster.User, f files.File) cluster.Ref {
-	ctx, cancel := context.WithTimeout(ctx, maxPosterWait)
-	defer cancel()
-	for {
+	for deadline := m.cfg.Now().Add(maxPosterWait); m.cfg.Now().Before(deadline); {
 		select {
 		case <-ctx.Done():
 			return ""
@@ -49,4 +47,5 @@ func (m *Store) awaitPoster(ctx context.Context, user cluster.User, f files.File
 			return current.Proxies.Poster
 		}
 	}
+	return ""
 }
