@@ -103,6 +103,10 @@ func (q *queue) say(verb string, c cluster.Command) (any, uint64, error) {
 func (q *queue) Claim(ctx context.Context, c jobs.Claim) (jobs.Assignment, error) {
 	for {
 		q.mu.Lock()
+		if ctx.Err() != nil { // A withdrawn claim gets no job, even if it was woken before the withdrawal.
+			q.mu.Unlock()
+			return jobs.Assignment{}, context.Cause(ctx)
+		}
 		var id *jobs.ID
 		q.jobs.Waiting(func(j *jobs.Job) bool {
 			if j.State == jobs.Pending && c.Can(j) {
