@@ -128,7 +128,7 @@ func checkCommandLine(t *testing.T, shared *kong.Kong, args []string, complete b
 		}
 		err = ctx.Error
 		if err == nil && complete && !slices.Contains(args, "--help") {
-			_, err = testParser(t).Parse(filled) // a used parser remembers which required flags were set
+			_, err = testParser(t, filled...).Parse(filled) // a used parser remembers which required flags were set
 		}
 		if err == nil || !complete && strings.Contains(err.Error(), `"EOL"`) || isCommandPlaceholder(ctx.Selected(), args) {
 			return nil

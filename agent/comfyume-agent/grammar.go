@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	teach "github.com/ahelme/comfyume/agent/comfyume-agent/classroom"
@@ -60,7 +61,7 @@ type grammar struct {
 
 	Completion completionCommand `cmd:"" help:"Set up tab completion for bash, zsh or fish."`
 
-	UpgradeStep upgradeStep `cmd:"" hidden:"" help:"Run one step of an upgrade as the service's user."`
+	UpgradeStep upgradeStep `cmd:"" name:"upgrade-step" hidden:"" help:"Run one step of an upgrade as the service's user."`
 }
 
 // settingFlags are the flags of the settings table: a pointer to a struct that
@@ -68,6 +69,11 @@ type grammar struct {
 type settingFlags struct{ kong.Plugins }
 
 func newSettingFlags() settingFlags {
+	return settingFlags{kong.Plugins{reflect.New(settingFlagsType()).Interface()}}
+}
+
+// settingFlagsType is built once for all the commands that accept settings.
+var settingFlagsType = sync.OnceValue(func() reflect.Type {
 	var fields []reflect.StructField
 	for _, s := range config.Settings() {
 		if s.Secret || s.Name == "state-dir" { // state-dir stands at the top: every command has it
@@ -95,8 +101,8 @@ func newSettingFlags() settingFlags {
 			fields = append(fields, f)
 		}
 	}
-	return settingFlags{kong.Plugins{reflect.New(reflect.StructOf(fields)).Interface()}}
-}
+	return reflect.StructOf(fields)
+})
 
 // given are the flags that stand on the command line, as text.
 func (s settingFlags) given(g *grammar) map[string]string {
@@ -164,6 +170,7 @@ func dispatch(t *terminal) (err error) {
 	}()
 	var unreached error // it is for people, and kong would put the name of a type before it
 	parser, err := newParser(g,
+		omitOtherCommands(t.args),
 		kong.Writers(t.out, t.err),
 		kong.Exit(func(code int) { panic(left(code)) }),
 		kong.Bind(t, g),

@@ -229,7 +229,7 @@ func usageError(parser *kong.Kong, args []string, err error) error {
 		node = failed.Context.Selected()
 	}
 	// Without a known command, the first argument is either a flag of run or a mistyped command.
-	if run := parser.Model.DefaultCmd; len(args) > 0 && args[0] != run.Name && (node == nil || node == run) {
+	if run := parser.Model.DefaultCmd; run != nil && len(args) > 0 && args[0] != run.Name && (node == nil || node == run) {
 		node = run
 		if !strings.HasPrefix(args[0], "-") {
 			node = nil

@@ -17,14 +17,15 @@ import (
 )
 
 // testParser returns the real parser, except that it reads no files, prints nothing and never exits.
-func testParser(t *testing.T) *kong.Kong {
+// Like the real one, it is limited to the command that args begin with.
+func testParser(t *testing.T, args ...string) *kong.Kong {
 	t.Helper()
 	noFile := kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
 		target.SetBytes([]byte("contents"))
 		_, err := ctx.Scan.PopValue("file")
 		return err
 	})
-	parser, err := newParser(newGrammar(), kong.NamedMapper("filecontent", noFile), kong.Writers(io.Discard, io.Discard), kong.Exit(func(int) {}))
+	parser, err := newParser(newGrammar(), omitOtherCommands(args), kong.NamedMapper("filecontent", noFile), kong.Writers(io.Discard, io.Discard), kong.Exit(func(int) {}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +103,8 @@ func TestEveryCommandHasHelpWithExamples(t *testing.T) {
 func TestExamplesParse(t *testing.T) {
 	race.SkipSlow(t)
 	for _, e := range examples() {
-		ctx, err := testParser(t).Parse(shellWords(e.args))
+		args := shellWords(e.args)
+		ctx, err := testParser(t, args...).Parse(args)
 		if err != nil {
 			t.Errorf("%s: %v", e.args, err)
 			continue

@@ -68,6 +68,7 @@ func setup(e *testscript.Env) error {
 	wheel := filepath.Join(e.WorkDir, "comfyui_frontend_package-9.9.9-py3-none-any.whl")
 	sum := sha256.Sum256(buf.Bytes())
 	e.Setenv("HOME", e.WorkDir)
+	e.Setenv("GOGC", "400") // Most commands then finish without collecting garbage.
 	e.Setenv("COMFYUME_NODE_DOCS", "false")
 	e.Setenv("COMFYUME_FRONTEND_VERSION", "9.9.9")
 	e.Setenv("COMFYUME_FRONTEND_WHEEL", wheel)
