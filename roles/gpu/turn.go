@@ -155,7 +155,9 @@ func (w *Worker) withdrawable(cancel context.CancelCauseFunc) func() {
 func (w *Worker) recheck() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.reclaim != nil {
+	if w.reclaim == nil {
+		w.recheckPending.Store(true)
+	} else {
 		w.reclaim(errAgain)
 	}
 }

@@ -199,6 +199,8 @@ type Worker struct {
 	ooms     []oom                   // jobs that ran out of memory a short while ago
 	missed   []time.Time             // when it was found that events of a job had not come
 
+	recheckPending atomic.Bool // recheck found no claim to withdraw, so the next one must not start
+
 	aside cordon
 }
 
@@ -381,6 +383,9 @@ func (w *Worker) claim(ctx context.Context) (jobs.Assignment, error) {
 	ctx, lost := context.WithCancelCause(ctx)
 	defer lost(nil)
 	defer w.withdrawable(lost)()
+	if w.recheckPending.Swap(false) {
+		return jobs.Assignment{}, errAgain
+	}
 	stop := make(chan struct{})
 	var watch sync.WaitGroup
 	watch.Go(func() {
