@@ -52,13 +52,13 @@ var shared = []string{
 // Page answers with the page of a name; it is the same for everybody. A list that a page
 // shows may stand at the same address: who follows a link gets the page, a script the list.
 func Page(name string, list func(*web.Call)) func(*web.Call) {
-	body := write(name)
+	body := sync.OnceValue(func() []byte { return write(name) })
 	return func(c *web.Call) {
 		if list != nil && !web.Followed(c.RequestCtx) {
 			list(c)
 			return
 		}
-		c.PageFile(withTimeZone(body, c.TimeZone.Name()), "text/html; charset=utf-8", false)
+		c.PageFile(withTimeZone(body(), c.TimeZone.Name()), "text/html; charset=utf-8", false)
 		protect(c)
 	}
 }

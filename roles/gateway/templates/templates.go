@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -56,7 +57,10 @@ var templateName = regexp.MustCompile(`^[a-zA-Z0-9_.-]+$`)
 // one that opens first, "" = the usual one.
 func newSet(all map[string]*Template, first string) *Set {
 	if len(all) == 0 {
-		all = own()
+		all = map[string]*Template{}
+		for name, template := range parsedOwn() {
+			all[name] = new(*template)
+		}
 	}
 	t := &Set{ByName: all, Names: slices.Sorted(maps.Keys(all)), Files: map[string][]string{}}
 	raw := make([][]byte, len(t.Names))
@@ -68,6 +72,9 @@ func newSet(all map[string]*Template, first string) *Set {
 	t.First = t.choose(strings.TrimSuffix(first, ".json"))
 	return t
 }
+
+// parsedOwn caches own, whose files are part of the program.
+var parsedOwn = sync.OnceValue(own)
 
 // own are the small ones of this package.
 func own() map[string]*Template {
