@@ -1,22 +1,25 @@
 #!/bin/sh
 # Lints the JavaScript and Python files that exempt.txt does not list, and type-checks those that
-# are not tests. Installs the pinned tools into .cache on first use. Needs Node.js, npm and Python.
+# are not tests. Installs the pinned tools into the user's cache folder on first use.
+# Needs Node.js, npm and Python.
 # shellcheck disable=SC2086
 set -eu
 cd "$(dirname "$0")/../.."
 here=deploy/lint
-tools=$PWD/.cache/lint-scripts
+work=$PWD/.cache/lint-scripts
+pinned=$({ cat $here/package-lock.json $here/requirements.txt $here/eslint.config.mjs; "${PYTHON:-python3}" -VV; } | cksum | tr ' ' -)
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/comfyume/lint-scripts-$pinned
 
-pinned=$(cat $here/package-lock.json $here/requirements.txt | cksum)
-if [ "$(cat "$tools/installed" 2>/dev/null)" != "$pinned" ]; then
+mkdir -p "$work"
+if [ ! -e "$tools/installed" ]; then
 	mkdir -p "$tools"
 	cp $here/package.json $here/package-lock.json "$tools"
 	npm ci --prefix "$tools" --silent --ignore-scripts --no-audit --no-fund
 	"${PYTHON:-python3}" -m venv "$tools/python"
 	"$tools/python/bin/pip" install --quiet --disable-pip-version-check --requirement $here/requirements.txt
-	echo "$pinned" >"$tools/installed"
+	cp $here/eslint.config.mjs "$tools" # Its imports resolve beside it.
+	touch "$tools/installed"
 fi
-cp $here/eslint.config.mjs "$tools" # Its imports resolve beside it.
 PATH=$tools/node_modules/.bin:$tools/python/bin:$PATH
 
 new_files() { # PATTERN
@@ -27,12 +30,12 @@ without_tests() { grep -vE '/testdata/|\.test\.m?js$|^deploy/lint/' || true; }
 # tsc also reads the exempt files that new ones import, so only its findings in new files count.
 check_javascript_types() { # FILE...
 	[ $# -gt 0 ] || return 0
-	tsc --allowJs --checkJs --noEmit --pretty false --target esnext --module esnext --moduleResolution bundler "$@" >"$tools/tsc.log" && return 0
-	if ! grep -q 'error TS' "$tools/tsc.log"; then
-		cat "$tools/tsc.log"
+	tsc --allowJs --checkJs --noEmit --pretty false --target esnext --module esnext --moduleResolution bundler "$@" >"$work/tsc.log" && return 0
+	if ! grep -q 'error TS' "$work/tsc.log"; then
+		cat "$work/tsc.log"
 		return 1
 	fi
-	awk -F '(' 'NR == FNR { exempt[$0]; next } /^[^ ]/ { show = !($1 in exempt) } show { print; found = 1 } END { exit found }' $here/exempt.txt "$tools/tsc.log"
+	awk -F '(' 'NR == FNR { exempt[$0]; next } /^[^ ]/ { show = !($1 in exempt) } show { print; found = 1 } END { exit found }' $here/exempt.txt "$work/tsc.log"
 }
 
 status=0
@@ -40,5 +43,5 @@ eslint --config "$tools/eslint.config.mjs" --max-warnings 0 $(new_files '\.m?js$
 check_javascript_types $(new_files '\.m?js$' | without_tests) || status=1
 ruff check --quiet --no-cache --config $here/ruff.toml $(new_files '\.py$') || status=1
 # PyTorch and ComfyUI are not installed here, so their types are unknown.
-mypy --strict --ignore-missing-imports --allow-subclassing-any --no-warn-return-any --cache-dir "$tools/mypy" --no-error-summary $(new_files '\.py$' | without_tests) || status=1
+mypy --strict --ignore-missing-imports --allow-subclassing-any --no-warn-return-any --cache-dir "$work/mypy" --no-error-summary $(new_files '\.py$' | without_tests) || status=1
 exit $status
