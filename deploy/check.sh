@@ -166,16 +166,16 @@ named_tests() { # TAG NAMES ARGUMENTS of go test...
 }
 
 # unit_packages is every package that has tests without a build tag, except the smoke test. The
-# slowest come first, so that neither is left running alone at the end.
+# slowest come first, so that none is left running alone at the end.
 unit_packages() {
-	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./roles/gateway ./agent ./... | grep -v /deploy/test/smoke$
+	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./roles/gateway ./agent ./roles/gpu ./roles/backup ./cluster/tailnet ./... | grep -v /deploy/test/smoke$
 }
 
-# Most tests wait more than they compute, so three packages at once keep two cores busy. With
+# Most tests wait more than they compute, so four packages at once keep two cores busy. With
 # COMFYUME_BENCH=short a measurement only shows that it works.
 # shellcheck disable=SC2046
 unit() {
-	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 3 -timeout 30m $(unit_packages))
+	(collect_less && export COMFYUME_BENCH=short COMFYUME_STORM=10000 && go_test -short -p 4 -timeout 30m $(unit_packages))
 }
 
 # concurrent_packages leaves out the unit packages in which there is no race to find, because
