@@ -47,6 +47,9 @@ type Options struct {
 	// ReducedMotion is for tabs that load ComfyUI. Its loading screen is animated otherwise, and
 	// drawing that without a GPU takes CPU time from the load.
 	ReducedMotion bool
+	// BasicAuth answers the browser's own sign-in dialog with User and Password. It routes every
+	// request of the tab through an interceptor, so tests that use the sign-in page leave it off.
+	BasicAuth bool
 }
 
 // Page is one browser tab on one frontend. It is for one goroutine, except that Failures and the other readings may be
@@ -167,7 +170,7 @@ func Open(t testing.TB, o Options) *Page {
 		}
 	}
 	go p.leave(chromedp.Events(p.ctx, page.JavascriptDialogOpening))
-	if o.User != "" {
+	if o.BasicAuth {
 		p.signIn()
 	}
 	p.do("open "+o.URL, chromedp.Navigate(o.URL))

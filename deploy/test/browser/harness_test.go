@@ -53,7 +53,7 @@ func TestPageSignsInAndCollectsComplaints(t *testing.T) {
 	s := &seen{with: map[string]string{}}
 	server := httptest.NewServer(s)
 	defer server.Close()
-	p := browser.Open(t, browser.Options{URL: server.URL + "/user001/", User: "user001", Password: "secret", FrontendLabel: "test page"})
+	p := browser.Open(t, browser.Options{URL: server.URL + "/user001/", User: "user001", Password: "secret", FrontendLabel: "test page", BasicAuth: true})
 	p.WaitQuiet()
 	failures := slices.DeleteFunc(p.Failures(), func(f browser.Failure) bool { return f.Path == "/favicon.ico" })
 	want := []browser.Failure{
