@@ -168,7 +168,7 @@ named_tests() { # TAG NAMES ARGUMENTS of go test...
 # unit_packages is every package that has tests without a build tag, except the smoke test. The
 # slowest come first, so that none is left running alone at the end.
 unit_packages() {
-	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./roles/gateway ./agent ./roles/gpu ./roles/backup ./cluster/tailnet ./... | grep -v /deploy/test/smoke$
+	go list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./roles/gateway ./agent ./roles/gpu/... ./roles/backup ./cluster/tailnet ./... | grep -v /deploy/test/smoke$
 }
 
 # Most tests wait more than they compute, so four packages at once keep two cores busy. With
