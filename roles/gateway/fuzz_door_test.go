@@ -240,6 +240,10 @@ func FuzzUpload(f *testing.F) {
 	for _, behind := range []string{fmt.Sprintf(field, "type", "nowhere"), fmt.Sprintf(field, "subfolder", "../../up"), fmt.Sprintf(field, `image"; filename="b.png`, "y"), "\r\n--b\r\nContent-"} {
 		f.Add("/upload/image", form(`filename="a.png"`, "x"+behind)) // what made a file that was refused stay on the disk
 	}
+	// Dots within a folder's name are valid, as in ComfyUI.
+	for _, subfolder := range []string{"n..", "n/..", `n\..\..`} {
+		f.Add("/upload/image", form(`filename="a.png"`, "x"+fmt.Sprintf(field, "subfolder", subfolder)))
+	}
 	f.Fuzz(func(t *testing.T, target string, body []byte) {
 		w := base.as(t)
 		if target != "/upload/image" && target != "/upload/mask" {
@@ -254,7 +258,8 @@ func FuzzUpload(f *testing.F) {
 		}
 		var p struct{ Name, Subfolder, Type string }
 		a.json(t, &p)
-		if strings.ContainsAny(p.Name, "/\\\x00") || strings.Contains(p.Subfolder, "..") || p.Name == ".." {
+		escapes := strings.Contains("/"+strings.ReplaceAll(p.Subfolder, `\`, "/")+"/", "/../")
+		if strings.ContainsAny(p.Name, "/\\\x00") || escapes || p.Name == ".." {
 			t.Errorf("%q became %+v", body, p)
 		}
 	})
