@@ -4,9 +4,11 @@ GO          ?= go
 PYTHON      ?= python3
 VERSION     := $(shell git describe --always --dirty 2>/dev/null || echo unknown)
 LDFLAGS     := -s -w -X main.version=$(VERSION)
+# The binaries are stripped, so compiling their debug information would be wasted time.
+COMPILE     := -trimpath -gcflags=all=-dwarf=false
 # nodynamic: with it AVIF is read (roles/picture/avif.go); a build without it does without that.
-BUILD       := CGO_ENABLED=0 $(GO) build -trimpath -tags nodynamic -ldflags '$(LDFLAGS)'
-TEST        := $(GO) test -trimpath -tags nodynamic,e2e,browser,real
+BUILD       := CGO_ENABLED=0 $(GO) build $(COMPILE) -tags nodynamic -ldflags '$(LDFLAGS)'
+TEST        := $(GO) test $(COMPILE) -tags nodynamic,e2e,browser,real
 CACHE       := $(CURDIR)/.cache
 WHEELS      := $(CURDIR)/bin/wheels
 FRONTENDS   := 1.58.1
@@ -101,7 +103,7 @@ lint-scripts:
 ## make docs: Regenerate the command, settings and metrics references
 .PHONY: docs
 docs:
-	@CGO_ENABLED=0 $(GO) test -trimpath -tags nodynamic -run '^TestReference' ./agent ./agent/comfyume-agent -update
+	@CGO_ENABLED=0 $(GO) test $(COMPILE) -tags nodynamic -run '^TestReference' ./agent ./agent/comfyume-agent -update
 
 ## make dist: Build static binaries for three platforms, with checksums
 dist:

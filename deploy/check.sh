@@ -12,7 +12,7 @@ passed=0
 
 # As the binary is built, so that what it is made of is compiled once for everything; only
 # the race detector needs a second time. Tests that build something inherit it.
-export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath -tags=nodynamic"
+export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false -tags=nodynamic"
 export COMFYUME_AGENT_BIN="$PWD/bin/comfyume-agent"
 
 # Property tests draw the same cases in every run, so a failure comes from the change under test.

@@ -100,7 +100,7 @@ func agent(ctx context.Context, root string) (string, error) {
 // build uses the flags of the Makefile, so that what it compiled is not compiled
 // again.
 func build(ctx context.Context, to string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-trimpath", "-ldflags=-s -w"}, args...), "-o", to, "./agent/comfyume-agent")...)
+	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-trimpath", "-gcflags=all=-dwarf=false", "-ldflags=-s -w"}, args...), "-o", to, "./agent/comfyume-agent")...)
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the agent: %w\n%s", err, out)

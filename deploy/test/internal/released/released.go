@@ -95,7 +95,7 @@ func build(commit, output string) error {
 			return err
 		}
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-tags=nodynamic", "-ldflags=-s -w -X main.version="+commit[:7], "-o", output, "./agent/comfyume-agent")
+	cmd := exec.Command("go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-tags=nodynamic", "-ldflags=-s -w -X main.version="+commit[:7], "-o", output, "./agent/comfyume-agent")
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build release %s: %w\n%s", commit[:7], err, out)
