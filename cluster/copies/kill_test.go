@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -30,18 +31,22 @@ import (
 // read is counted as well.
 type metered struct {
 	net.Conn
-	n *atomic.Int64
+	d *deadly
 }
 
+// Write blocks while a kill is due, so that the transfer cannot finish ahead of a slow test.
 func (m metered) Write(p []byte) (int, error) {
+	for m.d.here() >= m.d.nextKill.Load() && m.d.t.Context().Err() == nil {
+		<-time.After(time.Millisecond)
+	}
 	n, err := m.Conn.Write(p)
-	m.n.Add(int64(n))
+	m.d.sent.Add(int64(n))
 	return n, err
 }
 
 type meteredListener struct {
 	net.Listener
-	n *atomic.Int64
+	d *deadly
 }
 
 func (l meteredListener) Accept() (net.Conn, error) {
@@ -49,7 +54,7 @@ func (l meteredListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return metered{c, l.n}, nil
+	return metered{c, l.d}, nil
 }
 
 // deadly is a transfer that is killed again and again.
@@ -61,6 +66,8 @@ type deadly struct {
 	store string // of the one who receives
 	ref   cluster.Ref
 	sent  atomic.Int64 // into connections, by the one who sends
+
+	nextKill atomic.Int64 // the offset at which sending pauses
 }
 
 // noise is a file of its own for each seed, which fits no memory: it is read.
@@ -142,6 +149,7 @@ func (d *deadly) run(what string, start func() *process, done func(p *process) e
 	p := start()
 	for i, byteAt := range at {
 		had := d.here()
+		d.nextKill.Store(byteAt)
 		for d.here() < byteAt {
 			select {
 			case err := <-p.ended:
@@ -163,6 +171,7 @@ func (d *deadly) run(what string, start func() *process, done func(p *process) e
 		}
 		p = start()
 	}
+	d.nextKill.Store(math.MaxInt64)
 	if err := done(p); err != nil {
 		d.t.Fatalf("at last: %v\n%s", err, p.output)
 	}
@@ -211,7 +220,7 @@ func (d *deadly) serve(s *blob.Dir) string {
 		d.t.Fatal(err)
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() { _ = serveHolder(s, meteredListener{narrowed{ln}, &d.sent}) })
+	wg.Go(func() { _ = serveHolder(s, meteredListener{narrowed{ln}, d}) })
 	d.t.Cleanup(func() { _ = ln.Close(); wg.Wait() })
 	return ln.Addr().String()
 }
@@ -239,7 +248,7 @@ func TestKilledHolder(t *testing.T) {
 	if err := ln.Close(); err != nil {
 		t.Fatal(err)
 	}
-	depot := plainDepot(s, addr, func(c net.Conn) net.Conn { return metered{c, &d.sent} })
+	depot := plainDepot(s, addr, func(c net.Conn) net.Conn { return metered{c, d} })
 	sent := make(chan error, 1)
 	said := map[string]int{}
 	pause := time.NewTicker(20 * time.Millisecond)
@@ -304,7 +313,7 @@ func (d *deadly) relay(to string) string {
 			}
 			narrow(out)
 			go func() { _, _ = io.Copy(in, out); _ = in.Close(); _ = out.Close() }()
-			go func() { _, _ = io.Copy(metered{out, &d.sent}, in); _ = in.Close(); _ = out.Close() }()
+			go func() { _, _ = io.Copy(metered{out, d}, in); _ = in.Close(); _ = out.Close() }()
 		}
 	}()
 	return ln.Addr().String()

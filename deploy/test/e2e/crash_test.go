@@ -18,7 +18,20 @@ func TestKillNineLosesNothing(t *testing.T) {
 	a := e2e.Start(t, e2e.Options{})
 	c := a.Client("user001")
 	colour := map[string]int{}
+	var q struct {
+		Running []any `json:"queue_running"`
+		Pending []any `json:"queue_pending"`
+	}
+	// The queue fills while it is paused, so that a slow machine finishes no more jobs than a fast one.
+	does(t, a, "queue", "pause")
 	for i := range n {
+		if i == n-1 {
+			does(t, a, "queue", "resume")
+			e2e.Until(t, time.Minute, "a job is running", func() bool {
+				c.JSON(t, "GET", "/queue", nil, &q)
+				return len(q.Running) > 0
+			})
+		}
 		rgb := 0x010305 * (i + 1)
 		var got struct {
 			PromptID string `json:"prompt_id"`
@@ -28,10 +41,6 @@ func TestKillNineLosesNothing(t *testing.T) {
 	}
 	if len(colour) != n {
 		t.Fatalf("%d different ids for %d accepted jobs", len(colour), n)
-	}
-	var q struct {
-		Running []any `json:"queue_running"`
-		Pending []any `json:"queue_pending"`
 	}
 	c.JSON(t, "GET", "/queue", nil, &q)
 	pending := len(q.Running) + len(q.Pending)

@@ -3,13 +3,17 @@
 package e2e_test
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
+	"io"
+	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,33 +39,20 @@ func TestImportIsKilledHalfWay(t *testing.T) {
 // exit codes, and imports again when the node is back.
 func killed(t *testing.T, a, victim *e2e.Agent, codes ...int) {
 	t.Helper()
-	const n = 60
+	const n, size = 60, 200_000
 	old := newOldTree(t)
 	want := map[string][]byte{}
 	for i := range n {
 		name := fmt.Sprintf("take_%05d_.png", i+1)
-		want["/view?type=output&filename="+name] = old.write(t, "outputs/user001/"+name, old.noise(200_000))
+		want["/view?type=output&filename="+name] = old.write(t, "outputs/user001/"+name, old.noise(size))
 	}
 	args := []string{"import", "v1", "--outputs=" + filepath.Join(old.dir, "outputs")}
-	cmd := exec.Command(e2e.Binary(t), append(args, "--state-dir="+a.StateDir)...)
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	cmd := exec.Command(e2e.Binary(t), append(args, "--state-dir="+a.StateDir, "--addr="+killAfterBytes(t, a, victim, n/3*size+size/2))...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	took := 0
-	for lines := bufio.NewScanner(stdout); lines.Scan(); {
-		if strings.HasPrefix(lines.Text(), "took ") {
-			if took++; took == n/3 {
-				victim.Kill()
-			}
-		}
-	}
-	if err := cmd.Wait(); !slices.Contains(codes, exitCode(err)) || !strings.Contains(stderr.String(), "import again to continue") || took == n {
+	stdout, err := cmd.Output()
+	took := strings.Count("\n"+string(stdout), "\ntook ")
+	if !slices.Contains(codes, exitCode(err)) || !strings.Contains(stderr.String(), "import again to continue") || took != n/3 {
 		t.Fatalf("%d of %d were taken: %v, %s", took, n, err, stderr.String())
 	}
 	victim.Launch(t)
@@ -82,4 +73,50 @@ func killed(t *testing.T, a, victim *e2e.Agent, codes ...int) {
 	if blobs, err := filepath.Glob(filepath.Join(a.StateDir, "blobs", "blobs", "*", "*")); err != nil || len(blobs) < n || len(blobs) > n+5 {
 		t.Errorf("%d files are stored for %d, %v", len(blobs), n, err)
 	}
+}
+
+// killAfterBytes returns an address that relays to a's local API. Once limit bytes have been sent to
+// it, the relay kills victim before it forwards any more, so the client cannot outrun the kill.
+func killAfterBytes(t *testing.T, a, victim *e2e.Agent, limit int64) string {
+	t.Helper()
+	target, err := os.ReadFile(filepath.Join(a.StateDir, "site"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	trigger := &byteTrigger{limit: limit, fire: sync.OnceFunc(victim.Kill)}
+	go func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			server, err := net.Dial("tcp", strings.TrimSpace(string(target)))
+			if err != nil {
+				_ = client.Close()
+				continue
+			}
+			go func() { _, _ = io.Copy(server, io.TeeReader(client, trigger)); _ = server.Close() }()
+			go func() { _, _ = io.Copy(client, server); _ = client.Close() }()
+		}
+	}()
+	return listener.Addr().String()
+}
+
+// byteTrigger calls fire in every write that takes the total past limit.
+type byteTrigger struct {
+	limit int64
+	fire  func()
+	total atomic.Int64
+}
+
+func (b *byteTrigger) Write(p []byte) (int, error) {
+	if b.total.Add(int64(len(p))) > b.limit {
+		b.fire()
+	}
+	return len(p), nil
 }
