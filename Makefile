@@ -63,7 +63,7 @@ test-all: test
 	@$(MAKE) --no-print-directory test-extra
 
 ## make test-extra [STAGES=e2e]: Lint, race detector, processes, browsers, fuzzing, chaos, earlier releases
-STAGES ?= e2e browser lint lint-scripts chaos fuzz compat arm64 race
+STAGES ?= e2e browser chaos compat lint-scripts race arm64 fuzz lint
 test-extra: all browser-wheels bin/versitygw
 	@PYTHON='$(PYTHON)' sh deploy/check.sh $(STAGES)
 

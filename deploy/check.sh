@@ -50,23 +50,34 @@ stage() { # NAME COMMAND...
 	grep -hE '^--- (PASS|FAIL): ' "$log" >>"$CACHE/times" || true
 }
 
+# run_unclaimed runs each stage that the other of the two shells has not started.
+run_unclaimed() { # NAME...
+	for wanted; do
+		if mkdir "$claims/$wanted" 2>/dev/null || [ ! -d "$claims/$wanted" ]; then run_stage "$wanted"; fi
+	done
+}
+
 # start_background runs stages one after another, beside the others. None of the stages keeps two
 # cores busy by itself.
 start_background() { # NAME...
+	claims=$(mktemp -d "$CACHE/claims.XXXXXX") || exit 1
 	(
-		for wanted; do run_stage "$wanted"; done
+		run_unclaimed "$@"
 		echo "$passed $failed" >"$CACHE/background.counts"
 	) >"$CACHE/background.log" 2>&1 &
 	background=$!
 	trap 'kill 0' INT # The shell makes its background commands ignore Ctrl-C.
 }
 
-finish_background() {
+# finish_background takes over the stages that are still waiting, then waits for the rest.
+finish_background() { # NAME...
 	[ -n "${background:-}" ] || return 0
+	run_unclaimed "$@"
 	wait "$background" && read -r also_passed also_failed <"$CACHE/background.counts" || { also_passed=0 also_failed=1; }
 	passed=$((passed + also_passed))
 	failed=$((failed + also_failed))
 	cat "$CACHE/background.log"
+	rm -r "$claims"
 }
 
 # skip_reasons prints the last message of each skipped test and subtest.
@@ -218,7 +229,7 @@ fuzz() {
 		set -- $line
 		package=$1
 		shift
-		go test -c -o "$CACHE/fuzz.test" "./$package" || return 1
+		go_test -c -o "$CACHE/fuzz.test" "./$package" || return 1
 		for target; do
 			(cd "$package" && "$CACHE/fuzz.test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "${FUZZ:-5000}x" \
 				-test.fuzzminimizetime 1s -test.fuzzcachedir "$CACHE/fuzz" -test.timeout 5m) || return 1
@@ -238,7 +249,7 @@ chaos() (
 arm64() {
 	qemu=$(command -v qemu-aarch64-static || command -v qemu-aarch64) || { echo "qemu-user is not installed: apt-get install qemu-user-static"; return 1; }
 	binary=$CACHE/comfyume-agent-linux-arm64
-	GOOS=linux GOARCH=arm64 go build -ldflags '-s -w' -o "$binary" ./agent/comfyume-agent || return 1
+	GOGC=400 GOOS=linux GOARCH=arm64 go build -ldflags '-s -w' -o "$binary" ./agent/comfyume-agent || return 1
 	for f in "$binary" "$COMFYUME_AGENT_BIN"; do
 		file "$f" | grep -q 'statically linked' || { file "$f"; return 1; }
 	done
@@ -269,15 +280,22 @@ compat() { (collect_less && tagged_tests compat Test -timeout 30m); }
 # upgrades is the full form of the compat stage's upgrade tests: ten kills for each release.
 upgrades() { (export COMFYUME_UPGRADE_KILLS=10 && tagged_tests compat TestUpgrade -timeout 30m); }
 
+build_agent() { # OS ARCHITECTURE
+	out=dist/comfyume-agent-$1-$2
+	GOOS=$1 GOARCH=$2 go build -ldflags "-s -w -X main.version=${VERSION:-unknown}" -o "$out" ./agent/comfyume-agent &&
+		echo "dist $out bytes=$(wc -c <"$out")"
+}
+
+# dist runs two builds at a time, because linking uses little more than one core.
 dist() {
 	rm -rf dist && mkdir -p dist || return 1
-	for target in linux/amd64 linux/arm64 darwin/arm64; do
-		out=dist/comfyume-agent-$(echo "$target" | tr / -)
-		GOOS=${target%/*} GOARCH=${target#*/} go build -ldflags "-s -w -X main.version=${VERSION:-unknown}" -o "$out" ./agent/comfyume-agent || return 1
-		echo "dist $out bytes=$(wc -c <"$out")"
-	done
+	build_agent linux amd64 && build_agent linux arm64 &
+	linux_builds=$!
+	status=0
+	build_agent darwin arm64 || status=1
 	# What participants on Windows need of it, by itself.
-	GOOS=windows GOARCH=amd64 go build -ldflags '-s -w' -o dist/comfyume-connect-windows-amd64.exe ./agent/comfyume-agent/local/comfyume-connect || return 1
+	GOOS=windows GOARCH=amd64 go build -ldflags '-s -w' -o dist/comfyume-connect-windows-amd64.exe ./agent/comfyume-agent/local/comfyume-connect || status=1
+	wait "$linux_builds" && [ "$status" -eq 0 ] || return 1
 	(cd dist && sha256sum comfyume-* >sha256sums && sha256sum -c sha256sums)
 }
 
@@ -328,7 +346,8 @@ if [ -n "$front" ] && [ -n "$others" ]; then
 	set -- $front
 fi
 for wanted; do run_stage "$wanted"; done
-finish_background
+# shellcheck disable=SC2086
+finish_background $others
 slowest
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

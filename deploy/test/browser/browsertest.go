@@ -98,7 +98,7 @@ func process(t testing.TB) context.Context {
 	if shared.ctx != nil {
 		return shared.ctx
 	}
-	alloc, freeAlloc := chromedp.NewExecAllocator(context.Background(), append(allocatorOptions(path), largeHeap)...)
+	alloc, freeAlloc := chromedp.NewExecAllocator(context.Background(), append(allocatorOptions(path), v8Flags())...)
 	ctx, free := chromedp.NewContext(alloc)
 	// The first run binds the life of the browser to its context, so it must carry no deadline.
 	if err := chromedp.Do(ctx); err != nil {

@@ -13,8 +13,16 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// largeHeap makes V8 collect garbage less often. NewDiskBrowser, which the classroom benchmark times, does not use it.
-var largeHeap = chromedp.Flag("js-flags", "--min-semi-space-size=32 --initial-old-space-size=400 --no-flush-bytecode")
+// v8Flags makes V8 collect garbage less often. With -short it also turns off the optimising compilers
+// and helper threads, which cost more than they save on short-lived pages. NewDiskBrowser, which the
+// classroom benchmark times, does not use it.
+func v8Flags() chromedp.ExecAllocatorOption {
+	flags := "--min-semi-space-size=32 --initial-old-space-size=400 --no-flush-bytecode"
+	if testing.Short() {
+		flags += " --no-maglev --no-turbofan --single-threaded"
+	}
+	return chromedp.Flag("js-flags", flags)
+}
 
 //go:embed testdata/idle.js
 var idleScript string
