@@ -47,7 +47,8 @@ func killed(t *testing.T, a, victim *e2e.Agent, codes ...int) {
 		want["/view?type=output&filename="+name] = old.write(t, "outputs/user001/"+name, old.noise(size))
 	}
 	args := []string{"import", "v1", "--outputs=" + filepath.Join(old.dir, "outputs")}
-	cmd := exec.Command(e2e.Binary(t), append(args, "--state-dir="+a.StateDir, "--addr="+killAfterBytes(t, a, victim, n/3*size+size/2))...)
+	kill := sync.OnceFunc(victim.Kill)
+	cmd := exec.Command(e2e.Binary(t), append(args, "--state-dir="+a.StateDir, "--addr="+killAfterBytes(t, a, kill, n/3*size+size/2))...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	stdout, err := cmd.Output()
@@ -55,6 +56,7 @@ func killed(t *testing.T, a, victim *e2e.Agent, codes ...int) {
 	if !slices.Contains(codes, exitCode(err)) || !strings.Contains(stderr.String(), "import again to continue") || took != n/3 {
 		t.Fatalf("%d of %d were taken: %v, %s", took, n, err, stderr.String())
 	}
+	kill() // Waits for the relay's call, which returns once the process has exited.
 	victim.Launch(t)
 	a.Ready(t, time.Minute)
 	var already, again, bytes int
@@ -76,8 +78,8 @@ func killed(t *testing.T, a, victim *e2e.Agent, codes ...int) {
 }
 
 // killAfterBytes returns an address that relays to a's local API. Once limit bytes have been sent to
-// it, the relay kills victim before it forwards any more, so the client cannot outrun the kill.
-func killAfterBytes(t *testing.T, a, victim *e2e.Agent, limit int64) string {
+// it, the relay calls kill before it forwards any more, so the client cannot outrun the kill.
+func killAfterBytes(t *testing.T, a *e2e.Agent, kill func(), limit int64) string {
 	t.Helper()
 	target, err := os.ReadFile(filepath.Join(a.StateDir, "site"))
 	if err != nil {
@@ -88,7 +90,7 @@ func killAfterBytes(t *testing.T, a, victim *e2e.Agent, limit int64) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = listener.Close() })
-	trigger := &byteTrigger{limit: limit, fire: sync.OnceFunc(victim.Kill)}
+	trigger := &byteTrigger{limit: limit, fire: kill}
 	go func() {
 		for {
 			client, err := listener.Accept()
