@@ -201,14 +201,16 @@ concurrent_packages() {
 
 # The race detector skips cryptographic arithmetic, which shares nothing and would double the time,
 # and the package that compresses the frontend. By default it also makes every process sleep for a
-# second before it exits. Tests get one processor, because with two the detector itself can crash
-# when timers fire together in virtual time (https://go.dev/issue/78156).
+# second before it exits, and clears the shadow memory of each allocation over 64 KB by mapping it
+# again, which costs a page fault for every page. Tests get one processor, because with two the
+# detector itself can crash when timers fire together in virtual time (https://go.dev/issue/78156).
 # shellcheck disable=SC2046,SC2086
 race() {
 	command -v cc >/dev/null 2>&1 || { echo "the race detector needs a C compiler"; return 1; }
 	arithmetic=$(printf ' -gcflags=%s=-race=false' golang.org/x/crypto/blowfish \
 		crypto/internal/fips140/bigmod crypto/internal/fips140/edwards25519/... crypto/internal/fips140/nistec/...)
-	(collect_less && export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && go_test -race $arithmetic -cpu 1 -p 3 -timeout 30m \
+	options="atexit_sleep_ms=0 clear_shadow_mmap_threshold=$((256 << 20))"
+	(collect_less && export CGO_ENABLED=1 GORACE="$options" && go_test -race $arithmetic -cpu 1 -p 3 -timeout 30m \
 		$(concurrent_packages | grep -v /gateway/frontend$))
 }
 
