@@ -242,3 +242,31 @@ func TestContentTypes(t *testing.T) {
 		}
 	}
 }
+
+// checkBrotliFiles decodes every compressed file with a library other than the one that encoded it.
+func checkBrotliFiles(t *testing.T, f *frontend.Files) {
+	t.Helper()
+	var total int64
+	for _, path := range f.Names() {
+		a, _ := f.Lookup(path)
+		if a.Brotli == "" {
+			continue
+		}
+		want, err := os.ReadFile(a.Path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		packed, err := os.ReadFile(a.Brotli)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(brotli.NewReader(bytes.NewReader(packed))); err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s differs after decoding: %v", path, err)
+		}
+		total += a.BrotliSize
+	}
+	if total == 0 {
+		t.Error("no file was compressed with Brotli")
+	}
+	t.Logf("Brotli files: %d bytes", total)
+}

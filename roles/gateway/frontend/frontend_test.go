@@ -245,5 +245,6 @@ func TestRealWheels(t *testing.T) {
 			continue
 		}
 		t.Logf("%s: %d extensions, %s", v, len(f.Extensions()), time.Since(begin))
+		checkBrotliFiles(t, f)
 	}
 }

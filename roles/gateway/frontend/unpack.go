@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/andybalholm/brotli"
+	"github.com/valyala/fasthttp"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -141,7 +141,10 @@ func unpackFile(f *zip.File, dest string) (item, error) {
 	if err != nil {
 		return item{}, err
 	}
-	it.Brotli, err = writeTwin(dest+".br", raw, func(w io.Writer) error { return writeAndClose(brotli.NewWriterLevel(w, 4), raw) })
+	it.Brotli, err = writeTwin(dest+".br", raw, func(w io.Writer) error {
+		_, err := fasthttp.WriteBrotliLevel(w, raw, 4)
+		return err
+	})
 	return it, err
 }
 

@@ -25,6 +25,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -115,6 +116,9 @@ func Check(path, pin string) error {
 	return nil
 }
 
+// sumBuffers are reused, because verifying a frontend reads thousands of small files.
+var sumBuffers = sync.Pool{New: func() any { return new([64 << 10]byte) }}
+
 // Sum is a file's sha256 in hexadecimal.
 func Sum(path string) (string, error) {
 	f, err := os.Open(path)
@@ -123,7 +127,10 @@ func Sum(path string) (string, error) {
 	}
 	defer f.Close()
 	sum := sha256.New()
-	if _, err := io.Copy(sum, f); err != nil {
+	buffer := sumBuffers.Get().(*[64 << 10]byte)
+	defer sumBuffers.Put(buffer)
+	// The wrapper hides File.WriteTo, which would allocate its own buffer.
+	if _, err := io.CopyBuffer(sum, struct{ io.Reader }{f}, buffer[:]); err != nil {
 		return "", err
 	}
 	return hex.EncodeToString(sum.Sum(nil)), nil
