@@ -113,8 +113,8 @@ func isFull(err error) bool {
 		strings.Contains(err.Error(), syscall.ENOSPC.Error()) || strings.Contains(err.Error(), syscall.EDQUOT.Error())
 }
 
-// fillBallast makes the ballast if it is not there. Real bytes are written: a
-// hole would hold no space.
+// fillBallast makes the ballast if it is not there. A sparse file would hold no
+// space, so it writes zeros where the file system cannot allocate blocks.
 func fillBallast(dir string, size int64) error {
 	path := filepath.Join(dir, ballastFile)
 	if info, err := os.Stat(path); err == nil && info.Size() == size {
@@ -124,9 +124,11 @@ func fillBallast(dir string, size int64) error {
 	if err != nil {
 		return fmt.Errorf("could not reserve disk space for the replicated log: %w", err)
 	}
-	chunk := make([]byte, 1<<20)
-	for rest := size; rest > 0 && err == nil; rest -= int64(len(chunk)) {
-		_, err = f.Write(chunk[:min(rest, int64(len(chunk)))])
+	if !allocateBlocks(f, size) {
+		chunk := make([]byte, 1<<20)
+		for rest := size; rest > 0 && err == nil; rest -= int64(len(chunk)) {
+			_, err = f.Write(chunk[:min(rest, int64(len(chunk)))])
+		}
 	}
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		_ = os.Remove(path + ".tmp") // the error that matters is err
