@@ -115,9 +115,10 @@ func limit(pid int) {
 
 // processes are all of the machine.
 func processes() (out []process) {
-	paths, _ := filepath.Glob("/proc/[0-9]*/status") // the pattern is well
-	for _, path := range paths {
-		raw, err := os.ReadFile(path)
+	// With /status in the pattern, Glob would list the folder of every process.
+	dirs, _ := filepath.Glob("/proc/[0-9]*") // The pattern is valid.
+	for _, dir := range dirs {
+		raw, err := os.ReadFile(dir + "/status")
 		if err != nil {
 			continue
 		}
