@@ -334,6 +334,12 @@ if [ "${1:-}" = figures ]; then
 	exit
 fi
 [ $# -gt 0 ] || { echo "usage: $0 STAGE... | figures PATTERN COMMAND..." >&2; exit 2; }
+# Batch scheduling stops a waking thread from preempting a running one, which saves context switches
+# on a busy machine. The real stage keeps the default that agents and ComfyUI have in production.
+case " $* " in
+*" real "*) ;;
+*) chrt --batch --pid 0 $$ 2>/dev/null || true ;; # Only Linux has it.
+esac
 front=
 others=
 for wanted; do
