@@ -83,9 +83,10 @@ func Expect(t *testing.T, s blob.Store, ref blob.Ref, want []byte) {
 		t.Errorf("open %s: %v", ref.Short(), err)
 		return
 	}
-	got, err := io.ReadAll(f)
-	if err = errors.Join(err, f.Close()); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("read %s: %d bytes, want %d the same, %v", ref.Short(), len(got), len(want), err)
+	got := bytes.NewBuffer(make([]byte, 0, len(want)+bytes.MinRead))
+	_, err = got.ReadFrom(f)
+	if err = errors.Join(err, f.Close()); err != nil || !bytes.Equal(got.Bytes(), want) {
+		t.Errorf("read %s: %d bytes, want %d the same, %v", ref.Short(), got.Len(), len(want), err)
 	}
 }
 

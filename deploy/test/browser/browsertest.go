@@ -141,17 +141,19 @@ func Open(t testing.TB, o Options) *Page {
 	if err != nil {
 		t.Fatalf("parse page address: %v", err)
 	}
-	if o.Browser == nil {
-		o.Browser = NewBrowser(t)
-	}
 	p := &Page{t: t, opts: o, seen: newCollector(home.Host)}
-	var free context.CancelFunc
-	p.ctx, free = chromedp.NewContext(o.Browser.ctx, chromedp.WithListener(func(event any) {
+	listener := chromedp.WithListener(func(event any) {
 		p.seen.see(event)
 		if o.Recorder != nil {
 			o.Recorder.see(event)
 		}
-	}))
+	})
+	var free context.CancelFunc
+	if o.Browser == nil { // NewBrowser would start a second renderer for its blank tab.
+		p.ctx, free = chromedp.NewContext(process(t), listener, chromedp.WithNewBrowserContext())
+	} else {
+		p.ctx, free = chromedp.NewContext(o.Browser.ctx, listener)
+	}
 	t.Cleanup(free)
 	// As above: no deadline for the first run. The size is small because the canvas is painted without a GPU here.
 	if err := chromedp.Do(p.ctx, chromedp.EmulateViewport(1280, 800)); err != nil {

@@ -30,8 +30,14 @@ func TestEveryCellOfTheDashboard(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			url := show(t, class{change}, pictures())
 			var cells []browser.Cell
+			var p *browser.Page
 			for page, wants := range map[string]string{"": "ComfyuME", "#queue": "In the queue", "#machines": "Activity log", "#people": "Add people"} {
-				p := browser.Open(t, browser.Options{URL: url + "/" + page, FrontendLabel: name})
+				if p == nil {
+					p = browser.Open(t, browser.Options{URL: url + "/" + page, FrontendLabel: name})
+				} else {
+					p.Text(`history.replaceState(null, "", "/` + page + `"), ""`)
+					p.Reload()
+				}
 				p.WaitText(wants)
 				if change == nil && page == "" {
 					p.WaitText("user003")
