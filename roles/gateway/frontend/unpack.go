@@ -21,7 +21,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/valyala/fasthttp"
+	brotli "github.com/molecule-man/go-brrr"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -142,7 +142,10 @@ func unpackFile(f *zip.File, dest string) (item, error) {
 		return item{}, err
 	}
 	it.Brotli, err = writeTwin(dest+".br", raw, func(w io.Writer) error {
-		_, err := fasthttp.WriteBrotliLevel(w, raw, 4)
+		packed, err := brotli.Compress(raw, 4)
+		if err == nil {
+			_, err = w.Write(packed)
+		}
 		return err
 	})
 	return it, err
