@@ -526,8 +526,14 @@ func (p *typist) begin(line string) (end func()) {
 			p.t.Logf("%s\nsaid:\n%s", line, said.String())
 		}
 	})
+	answers := func(flags string) bool {
+		code, _ := p.types("comfyume-agent status" + flags)
+		return code >= 0 && code != 4 // whatever it says
+	}
+	// Without the flag, an agent that was started earlier can answer in this one's place.
+	stateDir := regexp.MustCompile(` --state-dir[= ]\S+`).FindString(line)
 	for limit := time.Now().Add(time.Minute); ; time.Sleep(pollInterval) {
-		if code, _ := p.types("comfyume-agent status"); code >= 0 && code != 4 { // one answers, whatever it says
+		if (stateDir == "" || answers(stateDir)) && answers("") {
 			return end
 		}
 		select {
