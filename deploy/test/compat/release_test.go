@@ -40,6 +40,7 @@ var releases = []*release{
 // release is a released commit. Each part is loaded on first use.
 type release struct {
 	name     string
+	format   int // the data format that it writes
 	files    func() (map[string][]byte, error)
 	source   func() (source, error)
 	binary   func() (string, error)
@@ -47,7 +48,7 @@ type release struct {
 }
 
 func newRelease(commit string) *release {
-	r := &release{name: commit[:7]}
+	r := &release{name: commit[:7], format: released.DataFormat[commit]}
 	r.files = sync.OnceValues(func() (map[string][]byte, error) { return released.Files(commit) })
 	r.source = sync.OnceValues(func() (source, error) {
 		files, err := r.files()

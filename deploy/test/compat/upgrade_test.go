@@ -162,16 +162,12 @@ func (s *server) expectEverything() {
 	}
 }
 
-func (s *server) dataFormat() string {
-	return text(s.call("site", "GET /api/status", ""), "head.level")
-}
-
 // finishUpgrade runs the command to its end, and checks the result.
 func (s *server) finishUpgrade() {
 	s.t.Helper()
 	s.expectExit(s.upgrade("--settle=0s"), 0, "Upgraded from "+s.release.name+"|already installed")
 	s.expectEverything()
-	s.until("the data format has risen", func() bool { return s.dataFormat() == strconv.Itoa(state.Level) })
+	s.until("the data format has risen", func() bool { return s.dataFormat() == state.Level })
 	s.finishWaitingJobs(s.rounds...)
 	if files, err := os.ReadDir(filepath.Dir(s.binary)); err != nil || slices.ContainsFunc(files, func(f os.DirEntry) bool { return strings.Contains(f.Name(), "comfyume-agent.") }) {
 		s.t.Errorf("copies of the binary were left behind: %v, %v", files, err)
@@ -331,7 +327,7 @@ func TestUpgradeRolledBack(t *testing.T) {
 			saved, stopSaving := s.keepSaving()
 			s.until("the new build has saved files", func() bool { return saved.Load() > 10 })
 			if got := s.dataFormat(); got != format {
-				t.Errorf("the data format rose from %s to %s during the trial", format, got)
+				t.Errorf("the data format rose from %d to %d during the trial", format, got)
 			}
 			if got := fmt.Sprint(s.call("site", "GET /api/status", "")); strings.Contains(got, "has a newer version") {
 				t.Error("status asks for other machines to be upgraded during the trial")

@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -141,12 +142,22 @@ func (w *workshop) connect() {
 		must(w.t, err)
 		w.vars[name] = strings.TrimSpace(string(content))
 	}
-	// Releases report that they are ready before their accounts and workers are.
+	// Releases report that they are ready before their accounts, workers and data format are.
 	w.until("the accounts and the worker are ready", func() bool {
 		return w.send("admin", "GET /admin/api/status", "").status == http.StatusOK &&
 			w.send("user001", "GET /object_info/EmptyImage", "").status == http.StatusOK &&
 			text(w.send("site", "GET /api/status", "").json(), "workers.0.state") == "idle"
 	})
+	if w.binary != e2e.Binary(w.t) { // today's build must not need this wait
+		w.until("the release's data format is in use", func() bool { return w.dataFormat() >= w.release.format })
+	}
+}
+
+func (w *workshop) dataFormat() int {
+	w.t.Helper()
+	format, err := strconv.Atoi(text(w.send("site", "GET /api/status", "").json(), "head.level"))
+	must(w.t, err)
+	return format
 }
 
 func (w *workshop) until(what string, condition func() bool) {

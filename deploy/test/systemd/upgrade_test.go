@@ -91,6 +91,7 @@ func TestSystemdUpgradeRollsBackAndResumes(t *testing.T) {
 	old := releasedBinary(t, released.First)
 	systemd.Run(t, systemd.Options{}, func(n *systemd.Network) {
 		m := startReleasedServer(t, n, old, "1.37.11")
+		awaitDataFormat(t, m, released.DataFormat[released.First])
 		const units = "/etc/systemd/system/comfyume.service"
 		oldUnit := m.Run(t, "cat "+units)
 		m.WriteFile(t, units+".d/mine.conf", "[Service]\nNice=3\n", 0o644)
@@ -158,7 +159,7 @@ func TestSystemdUpgradeRollsBackAndResumes(t *testing.T) {
 		<-done
 		m.Boot(t)
 		expectSaved()
-		awaitDataFormat(t, m, 3)
+		awaitDataFormat(t, m, released.DataFormat[released.First])
 		expectUpgradeOutput(t, m.Try("comfyume-agent status || true"), 0, "has not finished yet")
 		expectUpgradeOutput(t, m.Try(upgradeGuideScript(t, " upgrade")), 0, "Upgraded from a23c8c2")
 		awaitDataFormat(t, m, state.Level)

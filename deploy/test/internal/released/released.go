@@ -20,6 +20,10 @@ const (
 	Second = "43d700ed54a473e1da829256f867c1c24fc4a2db"
 )
 
+// DataFormat is the highest command level of each released commit. First reports that it is ready
+// before a new workshop has reached that level.
+var DataFormat = map[string]int{First: 3, Second: 7}
+
 // repository is the root of the checkout, relative to the calling test's package.
 const repository = "../../.."
 
