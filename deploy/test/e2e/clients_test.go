@@ -3,7 +3,6 @@
 package e2e_test
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"image/color"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/internal/downloads"
 )
 
 // token makes one for a program of somebody's.
@@ -70,27 +70,14 @@ const ofNPM = "@comfyorg/sdk@0.1.9 @stable-canvas/comfyui-client@1.5.9"
 // set of versions.
 func fetched(t *testing.T, what string, install func(dir string) *exec.Cmd) string {
 	t.Helper()
-	cache, err := os.UserCacheDir()
+	dir, err := downloads.Cached(what, func(dir string) error {
+		if out, err := install(dir).CombinedOutput(); err != nil {
+			lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+			t.Skipf("the registry does not serve it: %v: %s", err, lines[len(lines)-1])
+		}
+		return nil
+	})
 	if err != nil {
-		t.Skip(err)
-	}
-	dir := filepath.Join(cache, "comfyume", fmt.Sprintf("clients-%x", sha256.Sum256([]byte(what)))[:24])
-	if _, err := os.Stat(dir); err == nil {
-		return dir
-	}
-	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	coming, err := os.MkdirTemp(filepath.Dir(dir), "coming-")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(coming)
-	if out, err := install(coming).CombinedOutput(); err != nil {
-		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-		t.Skipf("the registry does not serve it: %v: %s", err, lines[len(lines)-1])
-	}
-	if err := os.Rename(coming, dir); err != nil && !os.IsExist(err) {
 		t.Fatal(err)
 	}
 	return dir

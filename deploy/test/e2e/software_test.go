@@ -124,6 +124,9 @@ func (s modelShop) starterWithEnv(t *testing.T, name string, env []string, args 
 	} else if err == nil {
 		args = append(args, "--comfyui-user="+me.Username, "--comfyui-python=python3")
 	}
+	if realComfyUI() == "" {
+		env = append(localIndex(t), env...)
+	}
 	me, _ := os.Executable() // The stand-in is this binary. Landlock hides temporary folders unless PATH names them.
 	path := []string{"PATH=" + os.Getenv("PATH") + ":" + filepath.Dir(me)}
 	a := e2e.Start(t, e2e.Options{Roles: "gpu", Hall: s.hall, Name: name, StateDir: dir + "/state", Env: append(path, env...), Args: append(args, "--comfyui-args=--cpu", "--comfyui-port", port)})

@@ -10,14 +10,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"syscall"
 	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/internal/downloads"
 )
 
 // Tests run in this package's folder.
 const (
-	repository   = "../../.."
 	debianScript = "../debian.sh"
 	layersScript = "layers.sh"
 )
@@ -72,12 +72,9 @@ func buildOnce(t testing.TB, path string, build func()) {
 // uvVersion is the version of uv that the agent downloads.
 func uvVersion(t testing.TB) string {
 	t.Helper()
-	const source = repository + "/roles/gpu/install/tools.go"
-	match := regexp.MustCompile(`uvVersion += "(.+)"`).FindStringSubmatch(readFile(t, source))
-	if match == nil {
-		t.Fatalf("%s no longer defines uvVersion", source)
-	}
-	return match[1]
+	version, err := downloads.UVVersion()
+	must(t, err)
+	return version
 }
 
 func uvWheelDir(t testing.TB) string {

@@ -10,15 +10,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ahelme/comfyume/deploy/test/internal/downloads"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
 )
 
 func TestVerdaPythonSDKWorksAgainstTheMock(t *testing.T) {
-	packages := t.TempDir()
-	install := exec.CommandContext(t.Context(), "python3", "-m", "pip", "install", "--quiet", "--no-compile",
-		"--disable-pip-version-check", "--target", packages, "verda==1.25.0")
-	if out, err := install.CombinedOutput(); err != nil {
-		t.Fatalf("install the SDK: %v\n%s", err, out)
+	packages, err := downloads.PythonPackages("verda==1.25.0",
+		"certifi==2026.10.19.post1", "charset-normalizer==3.5.3", "dataclasses-json==0.6.7", "idna==3.22",
+		"marshmallow==3.26.2", "mypy_extensions==1.2.0", "packaging==26.4", "requests==2.34.2",
+		"typing-inspect==0.9.0", "typing_extensions==4.16.0", "urllib3==2.8.1")
+	if err != nil {
+		t.Fatalf("install the SDK: %v", err)
 	}
 	m := verdamock.New(verdamock.Config{BootTime: 200 * time.Millisecond})
 	m.AddSharedVolume("models", "FIN-02", 200)
