@@ -266,6 +266,7 @@ func New(cfg Config) *Gateway {
 	g.prompts = prompts.New(prompts.Config{
 		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
 		Waits:        func(client string, id jobs.ID, nodes []string) { g.hub.Waits(client, id, nodes) },
+		HoldEvents:   func(client string, id jobs.ID) func() { return g.hub.HoldUntilReply(client, id) },
 		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held,
 		Explain: g.versions.Explain, Logger: g.log, Now: cfg.Now,
 	})

@@ -19,6 +19,8 @@ type audience struct {
 
 	ending []string            // jobs whose end is about to be told
 	held   map[string]*heldJob // by prompt id
+
+	replies map[submission]chan struct{} // see HoldUntilReply
 }
 
 // standing is what a page's queue shows of a job.

@@ -8,6 +8,7 @@
 //	relay.go     what a worker says of a running job
 //	ending.go    how a job ends, also for a page that was away
 //	order.go     events and ends that overtake each other
+//	reply.go     events that would overtake the reply to POST /prompt
 //	waits.go     what holds a waiting job up, written on its nodes; what the instructor says
 //	sockets.go   one page's socket
 package live

@@ -116,6 +116,7 @@ func (h *Hub) finish(a *audience, j *jobs.Job, l *live, history *comfy.HistoryEn
 		}
 		told[s] = true
 		if !s.started[j.ID.Prompt] {
+			h.markStarted(s, j.ID.Prompt)
 			s.send(first)
 		}
 		for _, m := range missed {

@@ -299,7 +299,7 @@ func (h *Hub) running(a *audience, u cluster.User) (out []*live) {
 
 // recount tells a page of a running job.
 func (h *Hub) recount(s *sock, l *live) {
-	s.started[l.job.ID.Prompt] = true
+	h.markStarted(s, l.job.ID.Prompt)
 	if !l.Started() {
 		s.send(events.ExecutionStart(l.job.ID.Prompt, l.job.Started))
 	}
@@ -353,7 +353,10 @@ func (h *Hub) remaining(u cluster.User) (n int) {
 func (h *Hub) audience(u cluster.User) *audience {
 	a := h.users[u]
 	if a == nil {
-		a = &audience{socks: map[*sock]bool{}, live: map[string]*live{}, open: map[string]standing{}, late: map[string][]parcel{}, waits: map[string]note{}, held: map[string]*heldJob{}}
+		a = &audience{
+			socks: map[*sock]bool{}, live: map[string]*live{}, open: map[string]standing{}, late: map[string][]parcel{},
+			waits: map[string]note{}, held: map[string]*heldJob{}, replies: map[submission]chan struct{}{},
+		}
 		h.users[u] = a
 	}
 	return a

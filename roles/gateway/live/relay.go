@@ -156,7 +156,7 @@ func (h *Hub) dequeued(a *audience, j *jobs.Job) {
 func (h *Hub) give(s *sock, prompt string, said events.Said, plain []byte) []byte {
 	f := frame{kind: websocket.TextMessage, lane: lanes[said.Type], prompt: prompt, data: said.Raw}
 	if said.Type == events.TypeExecutionStart {
-		s.started[prompt] = true
+		h.markStarted(s, prompt)
 	}
 	if !said.Binary() {
 		s.enqueue(f)

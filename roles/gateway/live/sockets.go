@@ -62,6 +62,8 @@ type frame struct {
 	prompt string // with a lane
 	node   string // of a preview that names one: it supersedes only that node's
 	data   []byte // shared by sockets: never written to
+
+	barrier <-chan struct{} // if set, nothing is written: later frames wait until it is closed
 }
 
 // sock is one open page. Several may share a client id: a reconnect overlaps
@@ -290,6 +292,10 @@ func (s *sock) write() {
 
 // put writes one frame.
 func (s *sock) put(f frame) error {
+	if f.barrier != nil {
+		waitAtBarrier(f.barrier)
+		return nil
+	}
 	end := time.Now().Add(writeWithin * time.Duration(1+len(f.data)/pieceSize))
 	if len(f.data) > pieceSize { // the page answers no ping before all of it has come
 		if err := s.conn.SetReadDeadline(end.Add(pongWithin)); err != nil {

@@ -44,6 +44,7 @@ type Config struct {
 	Jobs         *jobview.Reader
 	Shots        *shots.Index                                    // nil: jobs keep their workflow id and get a default title
 	Waits        func(client string, id jobs.ID, nodes []string) // is told of each job that was queued, and which nodes show its results
+	HoldEvents   func(client string, id jobs.ID) (done func())   // delays a job's events until its request has been answered
 	PriorityUser cluster.User                                    // whose jobs get instructor priority
 	MaxWaiting   func() uint64                                   // waiting jobs over which a new one is refused; 0 = no limit
 	Room         func(u cluster.User, n int64) error             // refuses new work that may store n bytes more; never nil
@@ -111,6 +112,10 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 		p.secrets.put(cmd.ID, req.Secrets)
 		cmd.Secrets = p.cfg.Node
 		defer p.release(user, req.Secrets)
+	}
+	if p.cfg.HoldEvents != nil {
+		replied := p.cfg.HoldEvents(req.ClientID, cmd.ID)
+		defer replied()
 	}
 	var word chan jobs.Failure
 	if p.words.judged(w.graph, w.info) {
