@@ -5,18 +5,19 @@ import (
 	"time"
 )
 
-// The reply to a job with a custom node waits until the job starts, so the start always comes
+// The reply to a job with a custom node waits until the job starts, so its messages always come
 // first inside the gateway. The bound is a minimum, which a busy machine cannot break.
-func TestJobStartIsHeldForTheReplyToItsRequest(t *testing.T) {
-	w, queue, _ := openWithValidatingNode(t)
-	p := w.page(ann, "tab1")
-	answered := queue("p1")
-	job := w.assign(ann, "p1")
-	beforeReply := time.Now()
-	job.begin()
-	p.waitFor("execution_start p1")
-	if held := time.Since(beforeReply); held < 20*time.Millisecond {
-		t.Errorf("the start was sent after %v, before the client had time to read the reply", held)
+func TestMessagesAreHeldForTheReplyToTheirRequest(t *testing.T) {
+	for _, message := range []string{"status 1", "execution_start p1"} {
+		w, queue, _ := openWithValidatingNode(t)
+		p := w.page(ann, "tab1")
+		requested := time.Now()
+		answered := queue("p1")
+		w.assign(ann, "p1").begin()
+		p.waitFor(message)
+		if held := time.Since(requested); held < 20*time.Millisecond {
+			t.Errorf("%q was sent after %v, before the client had time to read the reply", message, held)
+		}
+		(<-answered).want(t, 200)
 	}
-	(<-answered).want(t, 200)
 }

@@ -40,6 +40,9 @@ func (h *Hub) changed(ctx context.Context, u cluster.User, ids []jobs.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	a := h.audience(u)
+	for _, id := range ids {
+		a.holdStatus(id.Prompt)
+	}
 	status := events.Status(h.remaining(u), "")
 	told := map[*sock]bool{} // who has heard the new count
 	for i, j := range ends {

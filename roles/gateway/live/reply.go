@@ -1,6 +1,7 @@
 package live
 
 import (
+	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -13,6 +14,9 @@ import (
 // replyHeadStart is how long a client has to read the reply, which travels on another connection.
 const replyHeadStart = 20 * time.Millisecond
 
+// maxReplyWait limits the delay if a request stalls. It exceeds the wait for a GPU's validation.
+const maxReplyWait = 4 * time.Second
+
 // submission identifies a job and the client that queued it.
 type submission struct{ client, prompt string }
 
@@ -24,30 +28,39 @@ func (h *Hub) HoldUntilReply(client string, id jobs.ID) (replied func()) {
 	defer h.mu.Unlock()
 	a := h.audience(id.User)
 	a.replies[key] = sent
-	release := func() {
+	release := sync.OnceFunc(func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if a.replies[key] == sent { // A repeated request may have replaced it.
 			delete(a.replies, key)
 		}
 		close(sent)
-	}
-	return func() { time.AfterFunc(replyHeadStart, release) }
+	})
+	timer := time.AfterFunc(maxReplyWait, release)
+	return func() { timer.Reset(replyHeadStart) }
 }
 
-// markStarted records that a socket is about to be sent a job's start. If its client is still
-// waiting for that job's reply, everything from here on waits too, so the order is kept.
-func (h *Hub) markStarted(s *sock, prompt string) {
-	if sent := h.audience(s.user).replies[submission{s.client, prompt}]; sent != nil && !s.started[prompt] {
+// awaitReply makes a socket's further messages wait, in order, if its client has yet to get the
+// reply for this job.
+func (a *audience) awaitReply(s *sock, prompt string) {
+	if sent := a.replies[submission{s.client, prompt}]; sent != nil {
 		s.enqueue(frame{barrier: sent})
 	}
-	s.started[prompt] = true
 }
 
-// waitAtBarrier blocks a socket's writer until the barrier opens, for at most maxHoldTime.
-func waitAtBarrier(barrier <-chan struct{}) {
-	select {
-	case <-barrier:
-	case <-time.After(maxHoldTime):
+// holdStatus also delays the queue length that announces a job. A busy client reads first from the
+// connection that had data first, and would find the whole job behind that message. ComfyUI's own
+// page is exempt, so the previews of its other jobs continue while this one is validated.
+func (a *audience) holdStatus(prompt string) {
+	for s := range a.socks {
+		if sentFeatureFlags := s.came != 0; !sentFeatureFlags {
+			a.awaitReply(s, prompt)
+		}
 	}
+}
+
+// markStarted must be called before a socket is sent a job's start.
+func (h *Hub) markStarted(s *sock, prompt string) {
+	h.audience(s.user).awaitReply(s, prompt)
+	s.started[prompt] = true
 }

@@ -47,7 +47,7 @@ func TestEventsWaitForTheReply(t *testing.T) {
 		replyAfter, want time.Duration
 	}{
 		"same client and job": {"tab", job.ID, time.Second, time.Second + replyHeadStart},
-		"stalled request":     {"tab", job.ID, 10 * time.Second, maxHoldTime},
+		"stalled request":     {"tab", job.ID, 10 * time.Second, maxReplyWait},
 		"another client":      {"script", job.ID, time.Second, 0},
 		"another job":         {"tab", jobs.ID{User: "ann", Prompt: "p2"}, time.Second, 0},
 		"another user":        {"tab", jobs.ID{User: "bob", Prompt: "p1"}, time.Second, 0},
@@ -84,5 +84,23 @@ func TestEventsWaitForTheReply(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestOnlyProgramsWaitForTheQueueLength(t *testing.T) {
+	for flagsSentAt, want := range map[int64]time.Duration{0: replyHeadStart, 1: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			h, begin := New(Config{}), time.Now()
+			s, client := alone(t)
+			a := h.audience("ann")
+			a.socks[s], s.came = true, flagsSentAt
+			replied := h.HoldUntilReply("tab", jobs.ID{User: "ann", Prompt: "p1"})
+			a.holdStatus("p1")
+			s.send(events.Status(1, ""))
+			replied()
+			if readType(t, client); time.Since(begin) != want {
+				t.Errorf("the status arrived after %v, want %v", time.Since(begin), want)
+			}
+		})
 	}
 }

@@ -293,7 +293,7 @@ func (s *sock) write() {
 // put writes one frame.
 func (s *sock) put(f frame) error {
 	if f.barrier != nil {
-		waitAtBarrier(f.barrier)
+		<-f.barrier
 		return nil
 	}
 	end := time.Now().Add(writeWithin * time.Duration(1+len(f.data)/pieceSize))
