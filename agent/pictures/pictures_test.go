@@ -9,36 +9,28 @@ import (
 	"image"
 	"image/color"
 	"image/png"
-	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/nodetest"
 	"github.com/ahelme/comfyume/agent/internal/review"
-	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/pictures"
-	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/classroom"
-	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/people"
 	"github.com/ahelme/comfyume/cluster/state"
-	"github.com/ahelme/comfyume/cluster/tailnet/tailnettest"
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/picture"
 	"github.com/ahelme/comfyume/ui"
@@ -58,21 +50,10 @@ type shop struct {
 }
 
 func inVirtualTime(t *testing.T, f func(s *shop)) {
-	root := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T, c *nodetest.Cluster) {
 		s := &shop{T: t, nodes: map[string]*node.Node{}, rooms: map[string]ui.Room{}}
-		fabric := tailnettest.New()
-		var stacks []*life.Stack
-		defer func() {
-			for _, stack := range stacks {
-				if err := stack.Stop(10 * time.Second); err != nil {
-					t.Logf("stopping: %v", err)
-				}
-			}
-			time.Sleep(2 * time.Minute) // gossip's last probes outlive it
-		}()
 		for _, one := range [][2]string{{"a", "queue,gateway"}, {"b", "queue,gateway"}, {"q", "queue"}, {"g", "gpu"}} {
-			stacks = append(stacks, s.start(fabric, filepath.Join(root, one[0]), one[0], one[1]))
+			s.start(c, one[0], one[1])
 		}
 		s.until("the workshop is whole", time.Minute, func() bool {
 			st := s.nodes["a"].Core.Raft.Status()
@@ -84,34 +65,18 @@ func inVirtualTime(t *testing.T, f func(s *shop)) {
 	})
 }
 
-func (s *shop) start(fabric *tailnettest.Fabric, dir, name, roles string) *life.Stack {
-	rs, err := cluster.ParseRoles(roles)
-	if err != nil {
-		s.Fatal(err)
-	}
-	cfg := &config.Config{Roles: rs, StateDir: dir, Hostname: name, Vote: consensus.VoteAuto, Profile: consensus.WAN, Logger: slog.New(slog.DiscardHandler), Version: "test", Grace: 10 * time.Second}
-	cfg.Joined = fabric.Join("id-"+name, name, cfg.Tag())
-	if err := folder.Open(dir); err != nil {
-		s.Fatal(err)
-	}
-	stack := life.NewStack(cfg.Logger)
-	stack.Push("network", func(context.Context) error { return cfg.Joined.Close() })
-	n, err := node.New(cfg, cfg.Joined, cluster.Member{ID: cfg.Joined.Self().ID, Name: name, Roles: rs, Version: "test", Level: state.Level})
-	if err != nil {
-		s.Fatal(err)
-	}
-	p := pictures.New(n)
-	p.Shared = review.New(n, "admin")
-	s.nodes[name], s.rooms[name] = n, p.Room()
-	maps.Copy(s.rooms[name], p.Shared.Room())
-	if err := n.Start(stack, site.NotFound()); err != nil {
-		s.Fatal(err)
-	}
-	if cfg.Has(cluster.Gateway) {
+func (s *shop) start(c *nodetest.Cluster, name, roles string) {
+	var p *pictures.Pictures
+	n := c.Start(name, roles, func(n *node.Node) {
+		p = pictures.New(n)
+		p.Shared = review.New(n, "admin")
+		s.nodes[name], s.rooms[name] = n, p.Room()
+		maps.Copy(s.rooms[name], p.Shared.Room())
+	})
+	if strings.Contains(roles, "gateway") {
 		n.Hear(p.Hear)
 		n.Listening()
 	}
-	return stack
 }
 
 func (s *shop) until(what string, within time.Duration, is func() bool) {
