@@ -81,15 +81,17 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	if !confirmed {
 		return text, nil
 	}
-	body := io.LimitReader(from, im.Size)
+	body, err := backups.ReadSnapshot(from, im)
+	if err != nil {
+		return "", err
+	}
 	if archives := c.Machine.Course().Archives; len(archives) > 0 {
-		merged, _, err := backups.AddArchives(body, archives)
-		if err != nil {
+		if body, _, err = backups.AddArchives(bytes.NewReader(body), archives); err != nil {
 			return "", err
 		}
-		body, im.Size = bytes.NewReader(merged), int64(len(merged))
+		im.Size = int64(len(body))
 	}
-	if err := c.Raft.Restore(ctx, im, body); err != nil {
+	if err := c.Raft.Restore(ctx, im, bytes.NewReader(body)); err != nil {
 		return "", err
 	}
 	return "Restored. " + text, nil

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -246,7 +245,11 @@ func putBack(ctx context.Context, w *Workshop, path string) error {
 	if err != nil {
 		return err
 	}
-	return w.Log.Restore(ctx, im, io.LimitReader(f, im.Size))
+	body, err := ReadSnapshot(f, im)
+	if err != nil {
+		return err
+	}
+	return w.Log.Restore(ctx, im, bytes.NewReader(body))
 }
 
 // goOn lets a workshop that was brought back go on with the backups of the old one.

@@ -27,6 +27,8 @@ type Image struct {
 	Servers       []Server `cbor:"7,keyasint" json:"servers"`
 	ServersIndex  uint64   `cbor:"8,keyasint" json:"servers_index"`
 	SnapshotShape int      `cbor:"9,keyasint" json:"snapshot_shape"` // raft's snapshot version
+	// SHA256 of the state is set by WriteImage. Files from earlier releases have none.
+	SHA256 []byte `cbor:"10,keyasint,omitempty" json:"-"`
 }
 
 // Snapshot writes the state down now, lets the log be cut behind it, and opens
@@ -68,7 +70,8 @@ func (l *Log) Snapshot() (Image, io.ReadCloser, error) {
 }
 
 // Restore replaces the table everywhere by an image's; only the leader can.
-// Whatever was accepted after the image was made is gone.
+// Whatever was accepted after the image was made is gone. The caller must check the
+// body first: Raft stores it, and then panics if the state machine cannot read it.
 func (l *Log) Restore(ctx context.Context, im Image, body io.Reader) error {
 	e := l.engine.Load()
 	if e == nil {

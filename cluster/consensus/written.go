@@ -1,6 +1,8 @@
 package consensus
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -18,6 +20,12 @@ const maxDescription = 1 << 20
 
 // WriteImage writes an image with its description, as ReadImage reads it.
 func WriteImage(w io.Writer, im Image, body io.Reader) error {
+	state, err := io.ReadAll(body)
+	if err != nil {
+		return fmt.Errorf("could not read the snapshot: %w", err)
+	}
+	sum := sha256.Sum256(state)
+	im.SHA256 = sum[:]
 	raw, err := cluster.Marshal(im)
 	if err != nil {
 		return fmt.Errorf("could not encode the snapshot header: %w", err)
@@ -26,7 +34,7 @@ func WriteImage(w io.Writer, im Image, body io.Reader) error {
 	if _, err := w.Write(append(head, raw...)); err != nil {
 		return fmt.Errorf("could not write the snapshot: %w", err)
 	}
-	if _, err := io.Copy(w, body); err != nil {
+	if _, err := w.Write(state); err != nil {
 		return fmt.Errorf("could not write the snapshot: %w", err)
 	}
 	return nil
@@ -59,4 +67,19 @@ func ReadImage(r io.Reader) (Image, error) {
 		return im, bad
 	}
 	return im, nil
+}
+
+// ReadImageBody reads the state that follows a description, and checks its size and checksum.
+func ReadImageBody(r io.Reader, im Image) ([]byte, error) {
+	state, err := io.ReadAll(io.LimitReader(r, im.Size))
+	if err != nil {
+		return nil, fmt.Errorf("could not read the snapshot: %w", err)
+	}
+	if int64(len(state)) != im.Size {
+		return nil, cluster.Errorf(cluster.Invalid, "the snapshot is incomplete (%d of %d bytes); use another copy", len(state), im.Size)
+	}
+	if sum := sha256.Sum256(state); len(im.SHA256) > 0 && !bytes.Equal(im.SHA256, sum[:]) {
+		return nil, cluster.Errorf(cluster.Invalid, "the snapshot is corrupt (its checksum does not match); use another copy")
+	}
+	return state, nil
 }
