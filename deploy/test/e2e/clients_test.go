@@ -136,6 +136,13 @@ func TestClients(t *testing.T) {
 			}
 			cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "PYTHONPATH="+path, "NODE_MODULES="+path, "SKETCH="+sketch, "PYTHONDONTWRITEBYTECODE=1", "DO_NOT_TRACK=1",
 				"TOKEN="+sign, "GATEWAY="+a.URL, "WORKSHOP="+a.URL+"/user001", "LOCAL=http://"+at)
+			if name == "comfyui-client" || name == "comfy-script" {
+				// These two miss a job that ends before they have read its ID, and on a busy machine
+				// one connection can overtake another. Their scripts resume the queue once they have it.
+				does(t, a, "queue", "pause")
+				defer does(t, a, "queue", "resume")
+				cmd.Env = append(cmd.Env, "AGENT="+e2e.Binary(t), "AGENT_STATE="+a.StateDir)
+			}
 			begin := time.Now()
 			said, err := within(cmd, time.Minute)
 			if err == nil {

@@ -65,7 +65,8 @@ func TestEndChildrenSparesTheProgramAndItsHelpers(t *testing.T) {
 	}
 	defer func() {
 		p.Kill()
-		_ = p.Wait() // It reports the kill.
+		_ = printed.Close() // Otherwise any further output would block Wait.
+		_ = p.Wait()        // It reports the kill.
 	}()
 	var helper, orphan, child, end int
 	if _, err := fmt.Fscan(bufio.NewReader(printed), &helper, &orphan, &child, &end); err != nil {
