@@ -2,8 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/internal/downloads"
 )
 
 // packData is relative to any of the test packages in deploy/test.
@@ -169,18 +169,12 @@ func (f *PackFixture) installLibraries(t testing.TB) string {
 	pins, err := os.ReadFile(libraryList(t))
 	must(t, err)
 	version := runProgram(t, nil, f.python, "--version")
-	dir := filepath.Join(packCache(t), fmt.Sprintf("libraries-%.6x", sha256.Sum256(append(pins, version...))))
-	if _, err := os.Stat(dir); err == nil {
-		return dir
-	}
-	partial, err := os.MkdirTemp(packCache(t), "partial-")
+	dir, err := downloads.Cached(version+string(pins), func(dir string) error {
+		runProgram(t, nil, "python3", "-m", "pip", "--python", f.python, "install", "--quiet", "--no-deps", "--no-compile", "--only-binary=:all:",
+			"--target", dir, "--requirement", libraryList(t))
+		return nil
+	})
 	must(t, err)
-	defer func() { must(t, os.RemoveAll(partial)) }()
-	runProgram(t, nil, "python3", "-m", "pip", "--python", f.python, "install", "--quiet", "--no-deps", "--no-compile", "--only-binary=:all:",
-		"--target", partial, "--requirement", libraryList(t))
-	if err := os.Rename(partial, dir); !os.IsExist(err) { // Another test may have finished first.
-		must(t, err)
-	}
 	return dir
 }
 
