@@ -49,3 +49,52 @@ func TestSlowPageKeepsTheLastPreviewOfEachNode(t *testing.T) {
 		t.Errorf("kept the first node's preview: %v; %d frames are queued", kept, len(s.queue))
 	}
 }
+
+// queuedPreviews counts the previews that wait on a socket.
+func queuedPreviews(s *sock) int {
+	return len(slices.DeleteFunc(slices.Clone(s.queue), func(f frame) bool { return f.lane != previewLane }))
+}
+
+func TestWaitingForAReplyIsNotCongestion(t *testing.T) {
+	s, give := stalled()
+	sendPreviews := func(n int) {
+		for range n {
+			give(events.NewPreviewMetadata(events.PreviewMeta{NodeID: "1"}, []byte("preview")))
+		}
+	}
+	first, second := make(chan struct{}), make(chan struct{})
+	s.enqueue(frame{barrier: first})
+	s.enqueue(frame{barrier: second})
+	close(second)
+	sendPreviews(100)
+	if got := queuedPreviews(s); got != 100 {
+		t.Errorf("during the wait, %d of 100 previews were kept", got)
+	}
+
+	close(first)
+	sendPreviews(100)
+	if got := queuedPreviews(s); got != 100+softQueue {
+		t.Errorf("after the wait, %d previews were kept, want the 100 held and %d more", got, softQueue)
+	}
+
+	for more := true; more; {
+		_, more, _ = s.next(0)
+	}
+	sendPreviews(100)
+	if got := queuedPreviews(s); got != softQueue {
+		t.Errorf("after catching up, %d previews were kept, want the usual %d", got, softQueue)
+	}
+}
+
+func TestPreviewsHeldForAReplyAreLimited(t *testing.T) {
+	for _, size := range []int{1, 100 << 10} {
+		s, give := stalled()
+		s.enqueue(frame{barrier: make(chan struct{})})
+		for range 1000 {
+			give(events.NewPreviewMetadata(events.PreviewMeta{NodeID: "1"}, make([]byte, size)))
+		}
+		if len(s.queue) > animationQueue+softQueue || s.backlog() > animationBacklog+(softQueue+2)*size {
+			t.Errorf("previews of %d bytes: %d frames and %d bytes are queued", size, len(s.queue), s.backlog())
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -63,4 +64,31 @@ func (a *audience) holdStatus(prompt string) {
 func (h *Hub) markStarted(s *sock, prompt string) {
 	h.audience(s.user).awaitReply(s, prompt)
 	s.started[prompt] = true
+}
+
+// markHeld exempts a new frame from the congestion limit if it waits for a reply. Otherwise a
+// client on a fast connection would lose the job's first previews. The caller holds s.mu.
+func (s *sock) markHeld(f *frame) {
+	if f.barrier != nil {
+		s.barriers = append(s.barriers, f.barrier)
+	}
+	s.barriers = slices.DeleteFunc(s.barriers, func(barrier <-chan struct{}) bool {
+		select {
+		case <-barrier:
+			return true
+		default:
+			return false
+		}
+	})
+	if len(s.barriers) > 0 && !s.burstLimitReached() {
+		f.held = true
+		s.held++
+	}
+}
+
+// uncountHeld must be called for a frame that leaves the queue. The caller holds s.mu.
+func (s *sock) uncountHeld(f frame) {
+	if f.held {
+		s.held--
+	}
 }

@@ -64,6 +64,7 @@ type frame struct {
 	data   []byte // shared by sockets: never written to
 
 	barrier <-chan struct{} // if set, nothing is written: later frames wait until it is closed
+	held    bool            // delayed by a barrier, so it is no sign of a slow connection
 }
 
 // sock is one open page. Several may share a client id: a reconnect overlaps
@@ -91,6 +92,9 @@ type sock struct {
 	queue   []frame
 	waiting int  // bytes in it and in the frame that is being written
 	gone    bool // closed, or about to be
+
+	barriers []<-chan struct{} // those that were still open when the last frame was queued
+	held     int               // number of held frames in the queue
 }
 
 func newSock(h *Hub, u cluster.User, id signin.Identity, client string) *sock {
@@ -222,6 +226,7 @@ func (s *sock) enqueue(f frame) {
 	if s.congested(f.lane) {
 		s.supersede(f)
 	}
+	s.markHeld(&f)
 	s.queue = append(s.queue, f)
 	s.waiting += len(f.data)
 	full := len(s.queue) > hardQueue
@@ -240,10 +245,14 @@ func (s *sock) congested(l lane) bool {
 	case pongLane:
 		return true
 	case animationLane:
-		return len(s.queue) >= animationQueue || s.waiting >= animationBacklog
+		return s.burstLimitReached()
 	default:
-		return len(s.queue) >= softQueue
+		return len(s.queue)-s.held >= softQueue
 	}
+}
+
+func (s *sock) burstLimitReached() bool {
+	return len(s.queue) >= animationQueue || s.waiting >= animationBacklog
 }
 
 func (s *sock) rouse() {
@@ -258,6 +267,7 @@ func (s *sock) supersede(f frame) {
 	at := slices.IndexFunc(s.queue, func(q frame) bool { return q.lane == f.lane && q.prompt == f.prompt && q.node == f.node })
 	if at >= 0 {
 		s.waiting -= len(s.queue[at].data)
+		s.uncountHeld(s.queue[at])
 		s.queue = slices.Delete(s.queue, at, at+1)
 	}
 }
@@ -320,6 +330,7 @@ func (s *sock) next(written int) (f frame, more, last bool) {
 	}
 	f, s.queue[0] = s.queue[0], frame{}
 	s.queue = s.queue[1:]
+	s.uncountHeld(f)
 	return f, true, false
 }
 
@@ -328,7 +339,7 @@ func (s *sock) discard() {
 	for _, f := range s.queue {
 		s.waiting -= len(f.data)
 	}
-	s.queue = nil
+	s.queue, s.held = nil, 0
 }
 
 // drop ends a socket without a word and without waiting.
