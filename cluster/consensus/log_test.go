@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -24,11 +25,27 @@ type node struct {
 	stop    func()
 }
 
+// delayedMachine takes a fixed extra time to apply each entry.
+type delayedMachine struct {
+	*state.Machine
+	delay time.Duration
+}
+
+func (m delayedMachine) Apply(index uint64, at int64, cmds [][]byte) [][]byte {
+	time.Sleep(m.delay)
+	return m.Machine.Apply(index, at, cmds)
+}
+
 func start(t testing.TB, dir string) *node {
+	t.Helper()
+	return startWithDelay(t, dir, 0)
+}
+
+func startWithDelay(t testing.TB, dir string, delay time.Duration) *node {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
 	m := state.New(quiet)
-	l, err := consensus.Open(consensus.Config{Dir: dir, Node: "n1", Machine: m, Logger: quiet})
+	l, err := consensus.Open(consensus.Config{Dir: dir, Node: "n1", Machine: delayedMachine{m, delay}, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,8 +146,11 @@ func TestCommandsOfOneCallStandTogether(t *testing.T) {
 	}
 }
 
-func TestManyProposersShareEntries(t *testing.T) {
-	n := start(t, t.TempDir())
+func TestManyProposersShareEntries(t *testing.T) { synctest.Test(t, testManyProposersShareEntries) }
+
+func testManyProposersShareEntries(t *testing.T) {
+	// Proposals accumulate while an entry commits. The delay makes that independent of the disk.
+	n := startWithDelay(t, t.TempDir(), time.Millisecond)
 	before := n.log.Status().Last
 	const clients, each = 64, 20
 	var wg sync.WaitGroup
