@@ -219,7 +219,11 @@ func (s *Site) Serve(w http.ResponseWriter, r *http.Request) {
 	}
 	h := s.opened.Load()
 	if h == nil {
-		Refuse(w, s.opening())
+		var reason error = life.ErrOpening
+		if s.watches(r) { // The details can include the tailnet's sign-in link.
+			reason = s.opening()
+		}
+		Refuse(w, reason)
 		return
 	}
 	(*h).ServeHTTP(w, r)
