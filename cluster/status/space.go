@@ -41,7 +41,7 @@ func FullWords(s int64) string {
 		return "never"
 	case s == 0:
 		return "now"
-	case d > 365*24*time.Hour:
+	case s > 365*24*60*60: // in seconds, because d overflows after 292 years
 		return "in more than a year"
 	case d >= 48*time.Hour:
 		return fmt.Sprintf("in about %d days", d/(24*time.Hour))
