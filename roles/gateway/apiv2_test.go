@@ -73,3 +73,15 @@ func TestComfysOwnSDK(t *testing.T) {
 	w.ask(ask{user: ann, method: "DELETE", target: "/user001/api/v2/assets/" + file.ID}).want(t, 204)
 	w.get(ann, "/user001/api/v2/assets/"+file.ID).want(t, 404)
 }
+
+func TestPagesFarPastTheEndAreEmpty(t *testing.T) {
+	w := open(t, options{visited: true})
+	b := w.settle(ann)
+	for _, list := range []string{"/api/v2/jobs?cursor=", "/api/jobs?limit=9&offset=", "/history?max_items=9&offset="} {
+		for offset, want := range map[string]bool{"0": true, "9223372036854775807": false} {
+			if got := w.get(ann, list+offset).want(t, 200).body; strings.Contains(got, b.ended) != want {
+				t.Errorf("%s%s: %s", list, offset, got)
+			}
+		}
+	}
+}

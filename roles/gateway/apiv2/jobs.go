@@ -199,6 +199,7 @@ func (a *API) List(c *web.Call) {
 	var rows []jobs.Job
 	a.cfg.Tables.Jobs(func(t *jobs.Table) { rows = append(t.Open(c.User), t.History(c.User)...) })
 	slices.SortStableFunc(rows, func(x, y jobs.Job) int { return int(y.Seq - x.Seq) })
+	from = min(from, len(rows))
 	end := min(from+limit, len(rows))
 	type item struct {
 		ID      string `json:"id"`
@@ -210,7 +211,7 @@ func (a *API) List(c *web.Call) {
 		Jobs []item `json:"jobs"`
 		Next string `json:"next_cursor,omitempty"`
 	}{Jobs: []item{}}
-	for i := range rows[min(from, end):end] {
+	for i := range rows[from:end] {
 		j := &rows[from+i]
 		out.Jobs = append(out.Jobs, item{j.ID.Prompt, status(j), stamp(j.Created), stamp(max(j.Created, j.Started, j.Ended))})
 	}

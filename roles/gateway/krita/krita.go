@@ -61,7 +61,8 @@ func (d *Desk) ModelKinds(c *web.Call) {
 		return
 	}
 	out := map[string]json.RawMessage{}
-	for _, key := range keys[min(from, len(keys)):min(from+min(most, len(keys)), len(keys))] {
+	rest := keys[min(from, len(keys)):]
+	for _, key := range rest[:min(most, len(rest))] {
 		out[strings.TrimPrefix(key, prefix)] = all[key]
 	}
 	if meta, err := json.Marshal(map[string]int{"offset": from, "count": len(out), "total": len(keys)}); err == nil && c.QueryArgs().Has("limit") {
