@@ -38,16 +38,24 @@ func Fail(ctx *fasthttp.RequestCtx, err error) {
 	JSON(ctx, p.HTTPStatus(), p.Encode())
 }
 
+// setStatus keeps errors out of caches, even if the handler has already set a file's caching headers.
+func setStatus(ctx *fasthttp.RequestCtx, status int) {
+	ctx.SetStatusCode(status)
+	if status >= fasthttp.StatusBadRequest {
+		ctx.Response.Header.Set(fasthttp.HeaderCacheControl, "no-store")
+	}
+}
+
 // JSON answers with a body that is JSON already.
 func JSON(ctx *fasthttp.RequestCtx, status int, body []byte) {
-	ctx.SetStatusCode(status)
+	setStatus(ctx, status)
 	ctx.SetContentType("application/json; charset=utf-8")
 	ctx.Response.SetBodyRaw(body)
 }
 
 // Plain answers as aiohttp does for what it does not know.
 func Plain(ctx *fasthttp.RequestCtx, status int, text string) {
-	ctx.SetStatusCode(status)
+	setStatus(ctx, status)
 	ctx.SetContentType("text/plain; charset=utf-8")
 	ctx.SetBodyString(text)
 }
@@ -98,6 +106,6 @@ func (c *Call) Plain(status int, text string) { Plain(c.RequestCtx, status, text
 
 // Empty answers with a status alone, as ComfyUI does for bare errors.
 func (c *Call) Empty(status int) {
-	c.SetStatusCode(status)
+	setStatus(c.RequestCtx, status)
 	c.SetContentType("application/octet-stream")
 }
