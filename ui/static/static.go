@@ -16,6 +16,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -84,10 +85,15 @@ func (s *Set) Find(name string) (f *File, cacheControl string) {
 }
 
 // AcceptsGzip reports whether an Accept-Encoding header allows gzip.
-func AcceptsGzip(header string) bool {
+func AcceptsGzip(header string) bool { return Accepts(header, "gzip") }
+
+// Accepts reports whether an Accept-Encoding header names an encoding with a weight above zero.
+func Accepts(header, encoding string) bool {
 	for part := range strings.SplitSeq(header, ",") {
-		if name, params, _ := strings.Cut(part, ";"); strings.EqualFold(strings.TrimSpace(name), "gzip") {
-			return strings.ReplaceAll(params, " ", "") != "q=0"
+		if name, params, _ := strings.Cut(part, ";"); strings.EqualFold(strings.TrimSpace(name), encoding) {
+			_, value, _ := strings.Cut(params, "=")
+			weight, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
+			return err != nil || weight > 0
 		}
 	}
 	return false

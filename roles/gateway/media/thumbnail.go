@@ -35,7 +35,7 @@ const widest = 1024
 func (m *Store) small(c *web.Call, f files.File, most int) {
 	most = min(max(most, 1), widest)
 	etag := fmt.Sprintf(`"%s-%d"`, f.Ref.Short(), most)
-	if string(c.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)) == etag {
+	if web.HasETag(c.RequestCtx, etag) {
 		c.SetStatusCode(fasthttp.StatusNotModified)
 	} else {
 		raw, err := m.shelf.Small(c, string(c.User), string(f.Ref), most, m.source(c, f))

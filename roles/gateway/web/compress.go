@@ -11,18 +11,12 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/ahelme/comfyume/ui/static"
 )
 
 // Accepts reports whether an Accept-Encoding header names an encoding.
-func Accepts(header, encoding string) bool {
-	for part := range strings.SplitSeq(header, ",") {
-		name, params, _ := strings.Cut(strings.TrimSpace(part), ";")
-		if strings.EqualFold(strings.TrimSpace(name), encoding) {
-			return strings.ReplaceAll(params, " ", "") != "q=0"
-		}
-	}
-	return false
-}
+func Accepts(header, encoding string) bool { return static.Accepts(header, encoding) }
 
 // smallBody is the size in bytes under which compressing is not worth it.
 const smallBody = 1024

@@ -15,7 +15,7 @@ func (c *Call) Part(mark string, size int64) (start, end int64, ok bool) {
 	asked, h, etag := &c.Request.Header, &c.Response.Header, `"`+mark+`"`
 	h.Set(fasthttp.HeaderAcceptRanges, "bytes")
 	h.Set(fasthttp.HeaderETag, etag)
-	if string(asked.Peek(fasthttp.HeaderIfNoneMatch)) == etag {
+	if HasETag(c.RequestCtx, etag) {
 		c.SetStatusCode(fasthttp.StatusNotModified)
 		return 0, 0, false
 	}

@@ -18,7 +18,7 @@ func (c *Call) Static(set *static.Set, name string, online bool) {
 	h.Set(fasthttp.HeaderCacheControl, cacheControl)
 	h.Set(fasthttp.HeaderETag, f.ETag)
 	h.Set(fasthttp.HeaderVary, "Accept-Encoding")
-	if string(c.Request.Header.Peek(fasthttp.HeaderIfNoneMatch)) == f.ETag {
+	if HasETag(c.RequestCtx, f.ETag) {
 		c.SetStatusCode(fasthttp.StatusNotModified)
 		return
 	}
