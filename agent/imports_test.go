@@ -223,6 +223,17 @@ var keepers = map[string][]string{
 type pkg struct {
 	ImportPath string
 	Imports    []string
+
+	TestGoFiles, XTestGoFiles []string
+}
+
+func TestProductPackagesHaveTheirOwnTests(t *testing.T) {
+	for _, p := range packages(t) {
+		harness := strings.HasSuffix(p.ImportPath, "test") || strings.HasPrefix(p.ImportPath, module+"deploy/")
+		if !harness && len(p.TestGoFiles)+len(p.XTestGoFiles) == 0 {
+			t.Errorf("%s has no tests that make test runs", p.ImportPath)
+		}
+	}
 }
 
 func TestArrows(t *testing.T) {
@@ -278,10 +289,10 @@ func matches(path string, rules []string) bool {
 	return false
 }
 
-// packages lists ours as the go tool sees them, without test files.
+// packages lists ours as the go tool sees them. Imports leaves out those of test files.
 func packages(t *testing.T) (out []pkg) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports", "./...")
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-json=ImportPath,Imports,TestGoFiles,XTestGoFiles", "./...")
 	cmd.Dir = ".."
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
