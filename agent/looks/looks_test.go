@@ -75,7 +75,7 @@ func TestProjectorPassStaysOutOfThePathAndOpensNoWorkspace(t *testing.T) {
 		a := newAPI(t, n)
 		page, pass, _ := strings.Cut(post(t, Room(a, n)["POST /api/projector"], "{}", 200).URL, "#")
 		if err := a.Sign.CheckProjector(pass); err != nil || page != "https://workshop.test/workshop/projector/" {
-			t.Errorf("%s: %v", page, err)
+			t.Errorf("the link opens %s, and checking its pass gave %v", page, err)
 		}
 		if _, err := a.Sign.Look(pass); err == nil {
 			t.Error("the pass opens a workspace")

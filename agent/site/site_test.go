@@ -100,7 +100,7 @@ func TestRequestBodiesAreChecked(t *testing.T) {
 		send(t, s, "POST /api/user", s.Token, body, 400)
 	}
 	if got := send(t, s, "POST /api/user", s.Token, "\ufeff"+`{"name":"Zoë"}`, 200); got != "\"Zoë\"\n" {
-		t.Error(got)
+		t.Errorf("unexpected output: %s", got)
 	}
 }
 

@@ -11,10 +11,10 @@ func TestArgumentsAreQuotedOnlyInsideCommands(t *testing.T) {
 	const advice Cure = "Choose *Start* on %s, or run `start %s` and `check %s`"
 	args := []any{"*Ann's* Mac", "100%s `a`", "gpu-1"}
 	if got := advice.Say(args...); got != "Choose Start on *Ann's* Mac, or run start '100%s `a`' and check gpu-1" {
-		t.Error(got)
+		t.Errorf("unexpected output: %s", got)
 	}
 	if got := advice.Commands(args...); !slices.Equal(got, []string{"start '100%s `a`'", "check gpu-1"}) {
-		t.Errorf("%q", got)
+		t.Errorf("the commands are %q", got)
 	}
 }
 

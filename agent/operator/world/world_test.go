@@ -45,7 +45,7 @@ func TestEveryFailedPhaseHasAdvice(t *testing.T) {
 	for _, name := range operations.Phases() {
 		got := Task("gpu", operations.Progress{Phase: name, Failed: true, Lines: []string{"error"}})
 		if name != operations.Ready && (got.Cure == "" || strings.Contains(got.Cure, "%!") || len(got.Lines) != 1) {
-			t.Errorf("%s: %+v", name, got)
+			t.Errorf("phase %s lacks advice or output: %+v", name, got)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func TestModelIsCheckedBeforeItIsUploaded(t *testing.T) {
 		{lora("bob", "other.safetensors"), 11, cluster.Quota},
 	} {
 		if err := d.Fits(tt.id, tt.size); cluster.CodeOf(err) != tt.want {
-			t.Errorf("%+v: %v", tt, err)
+			t.Errorf("%+v: got error %v", tt, err)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestOtherUsersRequestsStayHiddenUntilApproved(t *testing.T) {
 	}}
 	got := handlertest.NewRequest(t, "ann", "GET /workshop/packs", "").Serve(d.List, 200)
 	if got != `{"packs":[{"name":"approved","words":""},{"name":"both","words":""}],"words":""}` {
-		t.Error(got)
+		t.Errorf("unexpected output: %s", got)
 	}
 }
 

@@ -36,7 +36,7 @@ func TestProblemsHoldNoPromptsOrPasses(t *testing.T) {
 		fail(t, book, "bob", line, cluster.Errorf(cluster.NotFound, "not found"))
 	}
 	if all := fmt.Sprint(book.All(), logged.String()); strings.Contains(all, "SECRET") || strings.Count(all, "request failed") != 4 {
-		t.Fatal(all)
+		t.Fatalf("recorded problems: %v", all)
 	}
 	got := book.Find("ann", "")[0]
 	if got.Cure != cure.OtherChoice.Say() || !strings.Contains(got.Text, "KSampler") || !strings.Contains(response, got.ID) || len(book.Find("", got.ID)) != 1 {
@@ -50,7 +50,7 @@ func TestExpectedRefusalsAreNotProblems(t *testing.T) {
 	fail(t, book, "ann", "GET /queue", cluster.Errorf(cluster.Unauthorized, "signed out"))
 	fail(t, book, "ann", "POST /prompt", course.ErrEnded)
 	if all := book.All(); len(all) != 0 {
-		t.Error(all)
+		t.Errorf("recorded problems: %v", all)
 	}
 }
 
@@ -62,10 +62,10 @@ func TestEachUserKeepsTheirNewestProblems(t *testing.T) {
 		fail(t, book, "ann", "GET /queue", errors.New("failed"))
 	}
 	if all := book.All(); len(all["bob"]) != 1 || len(all["ann"]) != 50 || all["ann"][0].At != 59 {
-		t.Error(all)
+		t.Errorf("recorded problems: %v", all)
 	}
 	book.ForgetBefore(58)
 	if all := book.All(); len(all) != 1 || len(all["ann"]) != 2 {
-		t.Error(all)
+		t.Errorf("recorded problems: %v", all)
 	}
 }

@@ -92,7 +92,7 @@ func TestIncompleteAndOversizedBodiesAreRefused(t *testing.T) {
 		r := get(t)
 		r.Request.SetBodyStream(bytes.NewReader(make([]byte, tt.sent)), tt.announced)
 		if err := web.ReadBody(r.RequestCtx, r.Hold(), 10); cluster.CodeOf(err) != tt.want {
-			t.Errorf("%+v: %v", tt, err)
+			t.Errorf("%+v: got error %v", tt, err)
 		}
 	}
 }

@@ -29,6 +29,6 @@ func TestRejectedTokenIsExplainedButNotPrinted(t *testing.T) {
 	cmd.Args[0], cmd.Env = "comfyume-connect", append(os.Environ(), "COMFYUME_TOKEN=SECRET")
 	out, err := cmd.CombinedOutput()
 	if err == nil || !bytes.Contains(out, []byte("rejected the API token in COMFYUME_TOKEN")) || bytes.Contains(out, []byte("SECRET")) {
-		t.Errorf("%v: %s", err, out)
+		t.Errorf("exited with %v and printed: %s", err, out)
 	}
 }

@@ -26,6 +26,6 @@ func TestHandlerGetsTheRequestAsWritten(t *testing.T) {
 		c.Plain(201, fmt.Sprintf("%s %s %s%s %s %s %s", c.User, c.Method(), web.RawPath(c.RequestCtx), web.Query(c.RequestCtx), c.Body, c.Request.Header.Peek("X-Test"), c.Params["id"]))
 	}, 201)
 	if got != "ann PUT /a%2Fb?n=1 text h p" {
-		t.Error(got)
+		t.Errorf("unexpected output: %s", got)
 	}
 }

@@ -48,7 +48,8 @@ func New(t *testing.T) *Workshop {
 	w.Commit(&state.SetLevel{Level: state.Level}, &people.Put{Name: "ann", Hash: Password}, &people.Put{Name: "bob", Hash: Password})
 	w.Quotas = quota.New(quota.Config{Files: w.Tables.Files, Catalogue: w.Tables.Catalogue, Room: w.checkSpace, Now: time.Now})
 	var err error
-	w.Blobs, err = blob.OpenDir(blob.DirConfig{Path: t.TempDir(), Logger: w.Logger})
+	emptyDisk := func(string) (free, total int64, err error) { return 1 << 40, 1 << 40, nil }
+	w.Blobs, err = blob.OpenDir(blob.DirConfig{Path: t.TempDir(), Logger: w.Logger, Space: emptyDisk})
 	Check(t, err)
 	w.SignIn, err = signin.New(signin.Config{
 		Instructor: "admin", InstructorHash: func() string { return Password }, Verify: func(hash, password string) bool { return hash == password },
