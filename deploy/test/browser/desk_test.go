@@ -81,10 +81,14 @@ func TestDeskOfTheDay(t *testing.T) {
 	}
 	steer("queue", "class", "free")
 
+	stopped := listed(t, ann)[0].ID
 	p.Click("^Stop$")
 	p.WaitText("was stopped")
 	p.Text(`([...document.querySelectorAll(".toast button")].find((b) => b.textContent === "Undo").click(), "")`)
-	e2e.Until(t, time.Minute, "the same waits again", func() bool { return len(listed(t, ann)) == 2 })
+	e2e.Until(t, time.Minute, "the same waits again", func() bool {
+		open := listed(t, ann) // The stopped job is listed until its GPU has released it.
+		return len(open) == 2 && open[0].ID != stopped && open[1].ID != stopped
+	})
 	ann.JSON(t, "POST", "/queue", map[string]any{"clear": true}, nil)
 	ann.JSON(t, "POST", "/interrupt", map[string]any{}, nil)
 	p.WaitText("No jobs running")

@@ -63,6 +63,7 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 
 // openJob is a job as its owner's page reads of it.
 type openJob struct {
+	ID    string `json:"prompt_id"`
 	State string
 	Wait  int64 `json:"wait_s"`
 }
