@@ -35,6 +35,7 @@ const repository = "../../.."
 var releases = []*release{
 	newRelease(released.First),
 	newRelease(released.Second),
+	newRelease(released.Third),
 }
 
 // release is a released commit. Each part is loaded on first use.
