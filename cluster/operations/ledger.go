@@ -61,6 +61,9 @@ type Budget struct {
 	From     int64  `cbor:"3,keyasint,omitempty" json:"from"`
 	// Zero means that nothing may be spent. Only SetZeroBudget sets it.
 	Zero bool `cbor:"4,keyasint,omitempty" json:"zero"`
+	// EnteredAmount and EnteredCurrency are what the admin typed, if Amount was converted from that.
+	EnteredAmount   int64  `cbor:"5,keyasint,omitempty" json:"entered_amount,omitempty"`
+	EnteredCurrency string `cbor:"6,keyasint,omitempty" json:"entered_currency,omitempty"`
 }
 
 // IsSet reports whether there is a budget.

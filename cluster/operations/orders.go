@@ -32,6 +32,8 @@ type Report struct {
 	Installed Installation `cbor:",omitzero"`  // what it runs, once that has passed the workspace self-check
 	Candidate string       `cbor:",omitempty"` // the newest release, if it is trying or has chosen that
 	Fallback  Fallback     `cbor:",omitzero"`  // why it chose the tested version instead
+
+	GPUChecks []GPUCheck `cbor:",omitempty"` // one for each worker whose ComfyUI the agent starts
 }
 
 // SetUp is the key of a machine's first installation.
@@ -102,6 +104,7 @@ func (r Report) Bounded() Report {
 	out.Version, _ = ParseVersion(r.Version)     // else it has none
 	out.Candidate, _ = ParseVersion(r.Candidate) // likewise
 	out.Installed, out.Fallback = r.Installed.Bounded(), r.Fallback.Bounded()
+	out.GPUChecks = boundedGPUChecks(r.GPUChecks)
 	for key, p := range r.Tasks {
 		if len(key) > 200 || len(out.Tasks) >= 2*MaxPacks || !slices.Contains(Phases(), p.Phase) {
 			continue

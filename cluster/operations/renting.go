@@ -32,6 +32,8 @@ type RentingSettings struct {
 	DiskGB      int64    `cbor:"8,keyasint,omitempty" json:"disk_gb"`    // size of the OS volume
 	// Flags are extra agent settings for rented machines, each as NAME=VALUE.
 	Flags []string `cbor:"9,keyasint,omitempty" json:"flags"`
+	// Image is the Verda image to rent. If it is empty, one is chosen for each type.
+	Image string `cbor:"10,keyasint,omitempty" json:"image"`
 }
 
 // MaxRented limits the rows of Renting.Machines. Only deleted machines are dropped, oldest first.
@@ -64,6 +66,11 @@ type Rented struct {
 	// After names the row that was newest when this one was decided on. A new row is refused if
 	// another has been added since, so two servers cannot both rent for the same need.
 	After string `cbor:"18,keyasint,omitempty" json:"-"`
+
+	// Failure says why the machine could not run jobs, and Log holds its last lines of output. Both
+	// are the machine's own claims, and outlive it.
+	Failure string `cbor:"19,keyasint,omitempty" json:"failure,omitempty"`
+	Log     string `cbor:"20,keyasint,omitempty" json:"log,omitempty"`
 }
 
 // Stage is how far a rented machine is through its life.
@@ -106,6 +113,7 @@ const (
 	ReleasedOverLimit  Reason = "over-limit"
 	ReleasedNotJoined  Reason = "not-joined"
 	ReleasedNotReady   Reason = "not-ready"
+	ReleasedGPUCheck   Reason = "gpu-check" // none of its GPUs passed the check
 	ReleasedSilent     Reason = "silent"
 	ReleasedFailed     Reason = "failed"    // the provider could not start it
 	ReleasedReclaimed  Reason = "reclaimed" // the provider ended it, or somebody deleted it there

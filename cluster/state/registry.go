@@ -34,7 +34,12 @@ import (
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
-const baseLevel = 12
+//	13 the image to rent; why a rented machine failed; a budget's entered currency
+const baseLevel = 13
+
+// RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
+// rented machine's failure, and the currency in which a budget was entered.
+const RentalDetailsLevel = 13
 
 // ArchivedJobsLevel is the level from which a participant's job history is archived and restored.
 const ArchivedJobsLevel = 12
@@ -177,11 +182,11 @@ func rows() []command {
 		row[operations.SetSoftware](7, planOperations, Core, audited(noteSoftware, operations.Deeds()...)),
 		row[operations.SetRehearsal](7, planOperations, Core, audited(func(_ *Machine, c *operations.SetRehearsal) note { return note{}.or(c.Ended != 0) }, "started a rehearsal", "stopped the rehearsal")),
 		row[operations.SetTimetable](7, planOperations, Core, audited(func(*Machine, *operations.SetTimetable) note { return note{} }, "changed the timetable")),
-		row[operations.SetBudget](7, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
+		row[operations.SetBudget](7, planOperations, Instructor, below(RentalDetailsLevel, withoutEnteredAmount), audited(func(_ *Machine, c *operations.SetBudget) note { return note{}.or(c.Amount == 0) }, "set the budget", "removed the budget")),
 		row[operations.Meter](7, planOperations, Core, harmless, audited(func(*Machine, *operations.Meter) note { return note{} }, "set a machine's price")),
 
-		row[operations.SetRenting](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
-		row[operations.PutRented](9, planOperations, Core, audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
+		row[operations.SetRenting](9, planOperations, Instructor, below(RentalDetailsLevel, withoutImage), audited(func(_ *Machine, c *operations.SetRenting) note { return note{}.or(!c.On) }, "enabled or updated GPU renting", "disabled GPU renting")),
+		row[operations.PutRented](9, planOperations, Core, below(RentalDetailsLevel, withoutFailure), audited(noteRented, "requested machine %s from Verda", "adopted machine %s", "released machine %s", "finished deleting machine %s")),
 		row[operations.SetScaled](9, planOperations, Core, harmless),
 		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
 		row[operations.SetDisplayRate](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetDisplayRate) note { return note{}.or(c.Rate == 0) }, "set the exchange rate", "removed the exchange rate")),

@@ -46,6 +46,8 @@ type Order struct {
 	Renting *operations.RentingSettings `json:"renting,omitempty"`
 	Spot    bool                        `json:"spot,omitempty"`    // renting/rent asks for a spot machine
 	DryRun  bool                        `json:"dry_run,omitempty"` // renting/rent only lists its calls
+	// Confirm accepts the consequence for which the same order was refused without it.
+	Confirm bool `json:"confirm,omitempty"`
 }
 
 // Task is something that a machine is installing, for people.

@@ -1,0 +1,26 @@
+package state
+
+import (
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+)
+
+// Servers below RentalDetailsLevel would drop these fields, and their tables would then differ.
+
+func withoutImage(c *operations.SetRenting) cluster.Command {
+	older := *c
+	older.Image = ""
+	return &older
+}
+
+func withoutFailure(c *operations.PutRented) cluster.Command {
+	older := *c
+	older.Failure, older.Log = "", ""
+	return &older
+}
+
+func withoutEnteredAmount(c *operations.SetBudget) cluster.Command {
+	older := *c
+	older.EnteredAmount, older.EnteredCurrency = 0, ""
+	return &older
+}
