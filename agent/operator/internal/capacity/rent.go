@@ -31,10 +31,6 @@ const (
 	// shortestRental is how long the remaining budget must last for a machine to be worth starting.
 	shortestRental = 15 * minute
 
-	// After maxFailures machines in a row have failed, none is rented automatically for failurePause.
-	maxFailures  = 3
-	failurePause = 12 * hour
-
 	taskRent = "rent"
 )
 
@@ -73,35 +69,6 @@ func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision)
 		_, err := c.rent(ctx, o.table, request{name: machineName(rand.Text()), types: o.Renting.Types, spot: o.Renting.Spot, reason: d.Wanted[i].Reason})
 		return err
 	})
-}
-
-// keepsFailing reports whether the newest machines were all paid for without being usable. A
-// machine that the admin rents by hand starts the count again.
-func keepsFailing(rows []operations.Rented, now int64) bool {
-	failures := 0
-	for _, row := range slices.Backward(rows) {
-		switch {
-		case failed(row) && now-row.Released < failurePause:
-			failures++
-		case row.Ready != 0:
-			return false
-		}
-		if failures >= maxFailures {
-			return true
-		}
-		if row.KeepUntil != 0 {
-			return false
-		}
-	}
-	return false
-}
-
-func failed(row operations.Rented) bool {
-	switch row.Reason {
-	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed:
-		return true
-	}
-	return row.Reason == operations.ReleasedReclaimed && row.Joined == 0
 }
 
 // nextOrder is the earliest time for another order. The pause doubles with each order in a row that

@@ -1,0 +1,87 @@
+package capacity
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// keepUntil is when a machine that the admin asked for becomes subject to the usual rules.
+func keepUntil(o status.Order) (int64, error) {
+	now := world.Now()
+	if o.Until != 0 && (o.Until <= now || o.Until > now+longestKeep) {
+		return 0, invalid("Choose an end time within the next seven days.")
+	}
+	return cmp.Or(o.Until, now+defaultKeep), nil
+}
+
+func (c *Controller) turnOff(ctx context.Context) (string, error) {
+	settings := c.Operations().Renting.Settings
+	settings.On = false
+	return "Renting is off. Rented machines will finish their jobs and then be deleted.", c.Commit(ctx, &operations.SetRenting{RentingSettings: settings})
+}
+
+func (c *Controller) releaseByHand(ctx context.Context, name string) (string, error) {
+	rows := c.Operations().Renting.Machines
+	i := slices.IndexFunc(rows, func(row operations.Rented) bool {
+		return row.Stage != operations.StageDeleted && IsHost(name, row.Name)
+	})
+	if i < 0 {
+		return "", cluster.Errorf(cluster.NotFound, "This workshop has no rented or adopted machine named %.60q.", name)
+	}
+	row := rows[i]
+	if !row.Stage.Active() {
+		return row.Name + " is already being deleted.", nil
+	}
+	release(&row, operations.ReleasedByAdmin)
+	if err := c.put(ctx, &row); err != nil {
+		return "", err
+	}
+	words := row.Name + " will finish its jobs and then be deleted."
+	o, _ := c.decide()
+	if _, why := o.demand(); why != "" {
+		words += " Another machine will be rented if needed " + purpose(why) + ". To prevent that, turn renting off."
+	}
+	return words, nil
+}
+
+func (c *Controller) adopt(ctx context.Context, o status.Order) (string, error) {
+	until, err := keepUntil(o)
+	if err != nil {
+		return "", err
+	}
+	if err := c.refresh(ctx); err != nil {
+		return "", err
+	}
+	matches := slices.DeleteFunc(slices.Clone(c.account.instances), func(in seenInstance) bool { return in.Hostname != o.Name || !in.Billed() })
+	if len(matches) != 1 {
+		return "", cluster.Errorf(cluster.NotFound, "Your Verda account has %d instances with the hostname %.60q. Enter a hostname that matches exactly one.", len(matches), o.Name)
+	}
+	in, renting := matches[0], c.Operations().Renting
+	old, known := renting.Machine(in.Hostname)
+	if known && old.Stage != operations.StageDeleted {
+		return in.Hostname + " already belongs to this workshop.", nil
+	}
+	if in.GPUs == 0 || c.hostsServer(in.Hostname) {
+		return "", invalid("%s can't be adopted because it has no GPU or is one of the workshop's servers.", in.Hostname)
+	}
+	if err := checkRoom(renting); err != nil {
+		return "", err
+	}
+	if ledger := c.Operations().Ledger; ledger.Budget.IsSet() && ledger.Budget.Amount-ledger.Used() <= c.account.price(in.Instance).Hour*shortestRental/hour {
+		return "", cluster.Errorf(cluster.Conflict, "%s wasn't adopted: the budget is spent or nearly spent, so the machine and its OS volume would be deleted almost immediately. Raise the budget first, or delete it in the Verda console.", in.Hostname)
+	}
+	row := operations.Rented{
+		Revision: old.Revision, Name: in.Hostname, Stage: operations.StageRunning, Reason: operations.ForAdmin, Adopted: true,
+		Type: in.Type, Location: in.Location, Spot: in.Spot, Price: c.account.price(in.Instance),
+		Instance: in.ID, OSVolume: in.OSVolume, Requested: world.Now(), KeepUntil: until, After: renting.Newest(),
+	}
+	words := fmt.Sprintf("Adopted %s. It will be kept until %s, unless the budget runs out. After that, the machine and everything on its OS volume will be deleted once it is no longer needed.", row.Name, c.clock(until))
+	return words, c.put(ctx, &row)
+}
