@@ -3,9 +3,6 @@ package verda
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -141,47 +138,4 @@ func (c *Client) Stock(ctx context.Context, spot bool) (Stock, error) {
 		stock[r.Location] = r.Types
 	}
 	return stock, nil
-}
-
-var cudaImage = regexp.MustCompile(`^ubuntu-(\d+)\.\d+-cuda-(\d+)\.(\d+)`)
-
-// Image chooses an Ubuntu image for a type: with CUDA 13 if there is one, and otherwise with the newest
-// CUDA. Image names change, so none is fixed in the code.
-func (c *Client) Image(ctx context.Context, typeName string) (string, error) {
-	rows, err := get[[]struct {
-		Name    string `json:"image_type"`
-		Cluster bool   `json:"is_cluster"`
-	}](ctx, c, "/images?instance_type="+url.QueryEscape(typeName))
-	if err != nil {
-		return "", err
-	}
-	var best string
-	var bestRank []int
-	for _, r := range rows {
-		rank := rankImage(r.Name)
-		if !r.Cluster && slices.Compare(rank, bestRank) > 0 {
-			best, bestRank = r.Name, rank
-		}
-	}
-	if best == "" {
-		return "", fmt.Errorf("no Ubuntu image with CUDA is available for Verda machine type %s", typeName)
-	}
-	return best, nil
-}
-
-// rankImage returns a key that is larger for a better image, or nil for an unsuitable one.
-func rankImage(name string) []int {
-	match := cudaImage.FindStringSubmatch(name)
-	if match == nil || strings.Contains(name, "cluster") || strings.HasSuffix(name, "-cc") {
-		return nil
-	}
-	number := func(i int) int {
-		n, _ := strconv.Atoi(match[i]) // the pattern allows only digits
-		return n
-	}
-	preferred := 0
-	if number(2) == 13 {
-		preferred = 1
-	}
-	return []int{preferred, number(2), number(3), number(1), -len(name)} // the shortest name has the fewest extras
 }

@@ -190,7 +190,7 @@ func TestCatalogue(t *testing.T) {
 		if spot := must(c.Stock(ctx, true)).Locations(h100); !slices.Equal(spot, []string{"FIN-02", "FIN-03"}) || !must(c.Stock(ctx, false)).Has("FIN-01", h100) {
 			t.Errorf("spot stock: %v", spot)
 		}
-		if got := must(c.Image(ctx, h100)) + " " + must(c.Image(ctx, "1V100.6V")); got != "ubuntu-24.04-cuda-13.0-open ubuntu-24.04-cuda-12.6" {
+		if got := must(c.Image(ctx, h100)) + " " + must(c.Image(ctx, "1V100.6V")); got != "24.04.cuda13.0 24.04.cuda12.9-v100" {
 			t.Errorf("images: %s", got)
 		}
 	})

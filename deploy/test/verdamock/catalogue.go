@@ -61,13 +61,31 @@ func (t instanceType) hourly(currency string, spot bool) float64 {
 	return math.Round(price*1e4) / 1e4
 }
 
-// images lists the image types that an instance type supports. CUDA 13 does not support the V100.
-func (t instanceType) images() []string {
-	images := []string{"ubuntu-24.04", "ubuntu-22.04-cuda-12.4", "ubuntu-24.04-cuda-12.6", "jupyter"}
-	if t.model != "Tesla V100" {
-		images = append(images, "ubuntu-24.04-cuda-13.0-open-docker", "ubuntu-24.04-cuda-13.0-open", "ubuntu-24.04-cuda-12.8-open")
+// imagesFor lists the images that a type can be ordered with. The names are those that public
+// projects used with Verda from September to November 2026.
+func (m *Mock) imagesFor(t instanceType) []string {
+	switch {
+	case m.images != nil:
+		return m.images
+	case t.model == "Tesla V100":
+		return []string{"24.04.base", "24.04.cuda12.9-v100.docker", "24.04.cuda12.9-v100"}
+	case strings.HasSuffix(t.name, ".CC"):
+		return []string{"26.04.cuda13.2.cc"}
 	}
-	return images
+	return []string{
+		"24.04.base", "24.04.cuda12.9", "24.04.cuda12.9.docker", "24.04.cuda13.0.docker", "24.04.cuda13.0",
+		"26.04.cuda13.2", "26.04.cuda13.2.docker", "26.04.cuda13.2.kubernetes-1.36.4", "26.04.cuda13.4",
+	}
+}
+
+// retiredImages are still in each type's supported_os, but ordering one answers 404.
+func retiredImages() []string {
+	return []string{"ubuntu-24.04-cuda-12.6-docker", "ubuntu-24.04-cuda-12.8-open-docker"}
+}
+
+// SetImages replaces the images of every type, as when Verda renames them.
+func (m *Mock) SetImages(names ...string) {
+	m.do(func() { m.images = append([]string{}, names...) })
 }
 
 // hardware holds the fields that types and instances share.
@@ -106,7 +124,7 @@ func (m *Mock) listTypes(c *call) reply {
 		}
 		out = append(out, t.hardware().with(object{
 			"id": "type-" + t.name, "model": t.model, "name": t.model, "display_name": t.model, "manufacturer": "NVIDIA",
-			"description": "Dedicated Hardware Instance", "best_for": []string{}, "p2p": "", "supported_os": t.images(),
+			"description": "Dedicated Hardware Instance", "best_for": []string{}, "p2p": "", "supported_os": append(retiredImages(), m.imagesFor(t)...),
 			"currency": currency, "price_per_hour": quoted(price * headlineMarkup), "spot_price": quoted(spot * headlineMarkup),
 			"location_prices": local, "serverless_price": quoted(price * serverlessMarkup), "serverless_spot_price": quoted(spot * serverlessMarkup),
 		}))
@@ -136,10 +154,10 @@ func (m *Mock) listImages(c *call) reply {
 		return invalid("unknown instance type")
 	}
 	var out []object
-	for _, image := range t.images() {
+	for _, image := range m.imagesFor(t) {
 		out = append(out, object{
 			"id": "image-" + image, "image_type": image, "name": strings.ReplaceAll(image, "-", " "),
-			"details": strings.Split(image, "-"), "is_default": image == "ubuntu-24.04", "is_cluster": false, "category": "ubuntu",
+			"details": strings.Split(image, "-"), "is_default": image == "24.04.base", "is_cluster": false, "category": "ubuntu",
 		})
 	}
 	return reply{200, out}

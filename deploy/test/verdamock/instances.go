@@ -11,10 +11,11 @@ import (
 
 // Instance is a copy of one instance's state.
 type Instance struct {
-	ID, Hostname, Type, Location, Status string
+	ID, Hostname, Type, Image, Location, Status string
 
 	Script  string // the text of its startup script
 	Tags    map[string]string
+	DiskGB  int
 	Spot    bool
 	Foreign bool    // made by AddForeign and not adopted
 	Price   float64 // per hour
@@ -25,7 +26,7 @@ type Instance struct {
 
 type instance struct {
 	Instance
-	description, image, scriptID string
+	description, scriptID string
 
 	keys      []string
 	onReclaim string    // what happens to the OS volume
@@ -108,8 +109,8 @@ func (m *Mock) AddForeign(hostname, typeName string, age time.Duration) (id stri
 		panic("verdamock: unknown instance type " + typeName)
 	}
 	m.do(func() {
-		in := &instance{image: "ubuntu-24.04", Instance: Instance{
-			Hostname: hostname, Type: typeName, Location: defaultLocation, Status: "running", Foreign: true,
+		in := &instance{Instance: Instance{
+			Hostname: hostname, Type: typeName, Image: "24.04.base", Location: defaultLocation, Status: "running", Foreign: true,
 			Price: t.hourly(m.cfg.Currency, false), Created: m.now.Add(-age),
 		}}
 		disk := m.addInstance(in, "OS-"+hostname, defaultOSVolumeGB)
@@ -122,7 +123,7 @@ func (m *Mock) AddForeign(hostname, typeName string, age time.Duration) (id stri
 }
 
 func (m *Mock) addInstance(in *instance, diskName string, diskGB int) *volume {
-	in.ID = m.newID()
+	in.ID, in.DiskGB = m.newID(), diskGB
 	disk := &volume{
 		id: m.newID(), name: diskName, kind: "NVMe", location: in.Location, gb: diskGB, os: true,
 		foreign: in.Foreign, created: in.Created, instances: []string{in.ID},
@@ -165,6 +166,11 @@ func (m *Mock) FailNextBoot(status string) {
 	m.do(func() { m.failBoots = append(m.failBoots, status) })
 }
 
+// SetStatus gives an instance any status, such as one that Verda adds later. It stays billed.
+func (m *Mock) SetStatus(id, status string) {
+	m.do(func() { m.byID[id].Status, m.byID[id].due = status, time.Time{} })
+}
+
 func (in *instance) view() object {
 	t, _ := findType(in.Type)
 	tags := []object{}
@@ -180,7 +186,7 @@ func (in *instance) view() object {
 	}
 	return t.hardware().with(object{
 		"id": in.ID, "hostname": in.Hostname, "description": in.description, "status": in.Status, "ip": orNull(ip),
-		"location": in.Location, "image": in.image, "created_at": timestamp(in.Created), "tags": tags,
+		"location": in.Location, "image": in.Image, "created_at": timestamp(in.Created), "tags": tags,
 		"price_per_hour": in.Price, "is_spot": in.Spot, "contract": contract, "pricing": "FIXED_PRICE",
 		"ssh_key_ids": append([]string{}, in.keys...), "startup_script_id": orNull(in.scriptID),
 		"os_volume_id": in.Volumes[0], "volume_ids": slices.Clone(in.Volumes),
@@ -235,7 +241,7 @@ func (m *Mock) problem(o order) string {
 	switch {
 	case !known:
 		return "unknown instance type"
-	case !slices.Contains(t.images(), strings.TrimPrefix(o.Image, "image-")):
+	case !slices.Contains(m.imagesFor(t), strings.TrimPrefix(o.Image, "image-")):
 		return "the image is not valid for this instance type"
 	case !hostnamePattern.MatchString(o.Hostname):
 		return "invalid hostname"
@@ -272,6 +278,9 @@ func (m *Mock) createInstance(c *call) reply {
 		return invalid("malformed order")
 	}
 	o.Location = cmp.Or(o.Location, defaultLocation)
+	if slices.Contains(retiredImages(), o.Image) && !slices.Contains(m.images, o.Image) {
+		return notFound("image")
+	}
 	if problem := m.problem(o); problem != "" {
 		return invalid(problem)
 	}
@@ -285,10 +294,10 @@ func (m *Mock) createInstance(c *call) reply {
 	}
 	in := &instance{
 		Instance: Instance{
-			Hostname: o.Hostname, Type: o.Type, Location: o.Location, Status: "ordered", Spot: o.Spot,
+			Hostname: o.Hostname, Type: o.Type, Image: o.Image, Location: o.Location, Status: "ordered", Spot: o.Spot,
 			Price: price, Created: m.now, Tags: map[string]string{},
 		},
-		description: o.Description, image: o.Image, scriptID: o.Script, keys: o.Keys,
+		description: o.Description, scriptID: o.Script, keys: o.Keys,
 		outcome: "running", due: m.now.Add(m.cfg.BootTime / 10),
 	}
 	for _, tag := range o.Tags {

@@ -64,6 +64,7 @@ type Mock struct {
 	bill        Bill
 	soldOut     map[stockKey]bool
 	failBoots   []string
+	images      []string    // nil means Verda's current ones
 	instances   []*instance // all that ever existed
 	active      []*instance // those that are still listed
 	byID        map[string]*instance

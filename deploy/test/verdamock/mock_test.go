@@ -69,7 +69,7 @@ func (a *account) rent(status int, more string) string {
 	a.t.Helper()
 	var keys []struct{ ID string }
 	a.decode(a.want(200, "GET /ssh-keys", ""), &keys)
-	return a.want(status, "POST /instances", `{"instance_type":"1H100.80S.30V","image":"ubuntu-24.04","hostname":"gpu","description":"d","ssh_key_ids":[%q]%s}`, keys[0].ID, more)
+	return a.want(status, "POST /instances", `{"instance_type":"1H100.80S.30V","image":"24.04.base","hostname":"gpu","description":"d","ssh_key_ids":[%q]%s}`, keys[0].ID, more)
 }
 
 func (a *account) near(what string, got, want float64) {

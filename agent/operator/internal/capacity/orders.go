@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -101,31 +100,12 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	if err := c.checkSettings(ctx, &s); err != nil {
 		return "", err
 	}
-	ledger, currency := c.Operations().Ledger, c.account.balance.Currency
-	given := ledger.Budget.Currency
-	if o.Amount != "" {
-		known := world.BudgetCurrencies(ledger)
-		known.InUse = append(known.InUse, currency)
-		amount, err := typed.Amount(o.Amount, known)
-		if err != nil {
-			return "", err
-		}
-		o.Amount, given = amount.String(), amount.Currency
-		if given == ledger.Display.Currency {
-			given = ledger.Display.From
-		}
-	}
-	if given != currency {
-		return "", invalid("Renting requires a budget in %s, the currency of your Verda account.", currency)
-	}
-	if o.Amount != "" {
-		if _, err := c.SetBudget(ctx, status.Order{Verb: "cost/budget", Amount: o.Amount, At: o.At, Zone: o.Zone}); err != nil {
-			return "", err
-		}
+	if err := c.setRentingBudget(ctx, o); err != nil {
+		return "", err
 	}
 	budget := c.Operations().Ledger.Budget
 	c.replicasFailed, c.replicasWorked = 0, 0
-	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Amount, currency))
+	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Amount, budget.Currency))
 	return words, c.Commit(ctx, &operations.SetRenting{RentingSettings: s})
 }
 

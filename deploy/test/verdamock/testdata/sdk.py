@@ -31,7 +31,7 @@ assert 0 < types[H100].spot_price_per_hour < types[H100].price_per_hour
 assert client.instances.is_available(H100)
 assert not client.instances.is_available("1H200.141S.44V", is_spot=True)
 assert H100 in client.instances.get_availabilities(is_spot=True)[0]["availabilities"]
-image = next(i for i in client.images.get(H100) if "cuda-13" in i.image_type)
+image = next(i for i in client.images.get(H100) if "cuda13" in i.image_type)
 
 key = client.ssh_keys.create("sdk", "ssh-ed25519 AAAA sdk")
 assert client.ssh_keys.get_by_id(key.id).name == "sdk"
