@@ -50,6 +50,7 @@ type Config struct {
 	Form         bool
 	Profile      consensus.Profile
 	ControlURL   string
+	TailnetPort  int // UDP; 0 = chosen at the first start
 	AdminLogins  []string
 	AuthKey      Secret
 	ClientSecret Secret
@@ -204,6 +205,7 @@ func (v *Values) Config() (Config, error) {
 		AuthKey: Secret(v.Text("ts-authkey")), ClientSecret: Secret(v.Text("ts-client-secret")), HFToken: Secret(v.Text("hf-token")), CivitaiToken: Secret(v.Text("civitai-token")),
 		TailnetAPI: v.Text("control-url"), ComfyUISource: v.Text("comfyui-source"), Share: Absolute(v.Text("share")), PackRegistry: v.Text("pack-registry"),
 		VerdaID: Secret(v.Text("verda-client-id")), VerdaSecret: Secret(v.Text("verda-client-secret")), VerdaURL: v.Text("verda-url"),
+		TailnetPort:  int(must(parseNumber(v.Text("tailnet-port")))),
 		NotifySecret: Secret(v.Text("notify-secret")), NotifyAfter: must(parseDuration(v.Text("notify-after"))),
 	}
 	memory, memoryErr := parseComfyUIMemory(v.Text("comfyui-memory"))
@@ -302,6 +304,8 @@ func (c *Config) Validate() error {
 		return bad("--workers-per-gpu=%d: must be between 1 and 3", c.WorkersPerGPU)
 	case c.Starts() && (c.ComfyUIPort < 1 || c.ComfyUIPort > 65000):
 		return bad("--comfyui-port=%d: must be between 1 and 65000", c.ComfyUIPort)
+	case c.TailnetPort < 0 || c.TailnetPort > 65535:
+		return bad("--tailnet-port=%d: must be between 0 and 65535", c.TailnetPort)
 	case len(c.NotifyTo) > 0 && !c.Core():
 		return bad("--notify only works on a server that stores workshop data: set it on a gateway or queue server instead")
 	case c.VerdaURL != "" && !safeForCredentials(c.VerdaURL):

@@ -94,6 +94,7 @@ func Settings() []Setting {
 		{Name: "form", Shape: Switch, Default: "false", Group: groupSwarm, Help: "Create the workshop even if an unreachable server might already have workshop data. Use only on first start, and only if you are sure the unreachable server has no data."},
 		{Name: "raft-profile", Shape: Text, Default: "wan", Words: []string{"wan", "site"}, Group: groupSwarm, Help: "How quickly an unresponsive leader is replaced: wan (1 s), or site (0.5 s) for servers in one location. Use the same value on every machine."},
 		{Name: "control-url", Shape: Text, Group: groupSwarm, Help: "URL of the tailnet's coordination server, if you do not use Tailscale's."},
+		{Name: "tailnet-port", Shape: Number, Default: "0", Group: groupSwarm, Help: "UDP port for tailnet traffic. Open it in a server's firewall so that machines behind strict NAT can connect directly. 0 chooses a free port."},
 		{Name: "admin-login", Shape: List, Group: groupSwarm, Help: "Tailnet logins allowed to use the dashboard at this machine's tailnet address, e.g. me@example.com."},
 		{Name: "ts-authkey", Shape: Text, Secret: true, Group: groupSwarm, Help: "Tailscale auth key for joining the tailnet. Without one, the agent prints a Tailscale login link."},
 		{Name: "ts-client-secret", Shape: Text, Secret: true, Group: groupSwarm, Help: "Tailscale OAuth client secret, used to join the tailnet and to create keys for 'node invite'."},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -41,7 +42,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		Store: n.Blobs, RemoveBlobs: n.Core == nil, Journal: filepath.Join(cfg.StateDir, "downloaded-footage"), Logger: f.log,
 	})
 	if !proxies.Films() {
-		f.log.Info("ffmpeg is not installed, so ProRes and EXR results will have no previews; install it with apt-get install ffmpeg")
+		f.log.Info("ffmpeg is not installed, so ProRes and EXR results will have no previews; install it with " + ffmpegInstallCommand(runtime.GOOS))
 	}
 	if cfg.Starts() && cfg.ComfyUIMemory != config.Unlimited {
 		if f.memory = comfyui.NewMemoryPool(cfg.ComfyUIMemory, f.log); f.memory != nil {
@@ -177,3 +178,10 @@ func startSketch(cfg *config.Config, stack *life.Stack) (url string, err error) 
 
 // sketchPause is how long sketch stays away before it tries to come back.
 const sketchPause = 500 * time.Millisecond
+
+func ffmpegInstallCommand(goos string) string {
+	if goos == "darwin" {
+		return "brew install ffmpeg"
+	}
+	return "apt-get install ffmpeg"
+}

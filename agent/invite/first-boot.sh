@@ -4,6 +4,13 @@ set -eu
 umask 022
 export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 agent=/usr/local/bin/comfyume-agent state=/var/lib/comfyume secrets=/etc/comfyume/environment
+# Stopping a RunPod pod wipes everything but its volume. The identity is kept there if it can be private.
+pod_state() {
+  [ -n "${RUNPOD_POD_ID:-}" ] && mountpoint -q "$1" || return 0
+  local dir=$1/comfyume-$RUNPOD_POD_ID
+  if mkdir -p "$dir" && chmod 700 "$dir" && [ "$(stat -c %a "$dir")" = 700 ]; then state=$dir; fi
+}
+pod_state /workspace
 flags=(--state-dir="$state"{{range .Flags}} {{word .}}{{end}})
 case $(uname -m) in
 {{- range $machine, $sum := .Digests}}
@@ -64,7 +71,9 @@ steps() {
   packages git ca-certificates python3 python3-dev gcc libc6-dev libgomp1 libgl1 ffmpeg{{if .NFS}} nfs-common{{end}} || return
 {{- if .NFS}}
   echo "== share"
-  mountpoint -q {{word .Share}} || timeout 60 mount -t nfs -o nconnect=16,acdirmax=3 {{word .NFS}} {{word .Share}}
+  mountpoint -q {{word .Share}} || timeout 60 mount -t nfs -o nconnect=16,acdirmax=3 {{word .NFS}} {{word .Share}} || return
+  # nfs-common starts rpcbind on a public port. Only NFS 3 needs it.
+  [ "$(findmnt -no FSTYPE {{word .Share}})" = nfs ] || systemctl mask --now rpcbind.socket rpcbind.service || true
 {{- end}}
 }
 prepare() {

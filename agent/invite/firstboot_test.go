@@ -13,7 +13,7 @@ import (
 // program, and the result lists the calls that they received.
 func runScriptFunctions(t *testing.T, stubs map[string]string, command string) (calls string, err error) {
 	t.Helper()
-	text, err := new(script).text()
+	text, err := (&script{NFS: "nfs.example.net:/models", Share: "/mnt/share"}).text()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func runScriptFunctions(t *testing.T, stubs map[string]string, command string) (
 	for name, body := range stubs {
 		program += name + `() { echo "` + name + ` $*" >>"$CALLS"; ` + body + "; }\n"
 	}
-	program += strings.Join(regexp.MustCompile(`(?ms)^(disable_updates|packages|steps)\(\) \{$.*?^\}$`).FindAllString(text, -1), "\n")
+	program += strings.Join(regexp.MustCompile(`(?ms)^(pod_state|disable_updates|packages|steps)\(\) \{$.*?^\}$`).FindAllString(text, -1), "\n")
 	cmd := exec.Command("bash", "-c", program+"\n"+command)
 	cmd.Env = append(os.Environ(), "CALLS="+log)
 	err = cmd.Run()
@@ -47,7 +47,7 @@ func TestFirstBootInstallsDespiteABrokenAptSource(t *testing.T) {
 }
 
 func TestFirstBootLoadsTheDriverEvenWithoutPersistenceMode(t *testing.T) {
-	stubs := map[string]string{"dpkg-query": "false", "dpkg": "true", "apt-get": "true", "timeout": `shift; "$@"`, "nvidia-smi": "false", "nvidia-modprobe": "true"}
+	stubs := map[string]string{"dpkg-query": "false", "dpkg": "true", "apt-get": "true", "timeout": `shift; "$@"`, "nvidia-smi": "false", "nvidia-modprobe": "true", "mountpoint": "true", "findmnt": "echo nfs", "systemctl": "true"}
 	calls, err := runScriptFunctions(t, stubs, "steps")
 	if err != nil || !strings.Contains(calls, "\nnvidia-smi -pm 1\n") || !strings.Contains(calls, "\nnvidia-modprobe -u") {
 		t.Errorf("%v\n%s", err, calls)
@@ -75,6 +75,36 @@ func TestFirstBootLetsSystemdLoadTheEnvironmentFile(t *testing.T) {
 	for line := range strings.Lines(firstBoot) {
 		if got, want := strings.Contains(line, "--env-file"), strings.HasPrefix(line, `exec "$agent" run`); got != want {
 			t.Errorf("only the container's command should have --env-file: %s", line)
+		}
+	}
+}
+
+func TestFirstBootMasksRpcbindUnlessTheVolumeNeedsIt(t *testing.T) {
+	for fsType, masked := range map[string]bool{"nfs4": true, "nfs": false} {
+		stubs := map[string]string{"dpkg-query": "false", "dpkg": "true", "apt-get": "true", "timeout": "true", "mountpoint": "false", "findmnt": "echo " + fsType, "systemctl": "false"}
+		calls, err := runScriptFunctions(t, stubs, "steps")
+		if err != nil || strings.Contains(calls, "systemctl mask --now rpcbind.socket rpcbind.service") != masked {
+			t.Errorf("%s: %v\n%s", fsType, err, calls)
+		}
+		stubs["timeout"] = "false"
+		if _, err := runScriptFunctions(t, stubs, "steps || exit 1"); err == nil {
+			t.Error("a failed mount was reported as a success")
+		}
+	}
+}
+
+func TestARunPodPodKeepsItsIdentityOnItsVolume(t *testing.T) {
+	volume := t.TempDir()
+	for name, tc := range map[string]struct{ pod, mounted, mode, want string }{
+		"a pod":                        {"abc", "true", "700", volume + "/comfyume-abc"},
+		"another provider":             {"", "true", "700", "local"},
+		"no volume":                    {"abc", "false", "700", "local"},
+		"a volume without permissions": {"abc", "true", "777", "local"},
+	} {
+		stubs := map[string]string{"mountpoint": tc.mounted, "stat": "echo " + tc.mode, "report": "true"}
+		calls, err := runScriptFunctions(t, stubs, "state=local RUNPOD_POD_ID="+tc.pod+"; pod_state '"+volume+`'; report "$state"`)
+		if err != nil || !strings.HasSuffix(calls, "report "+tc.want+"\n") {
+			t.Errorf("%s: %v\n%s", name, err, calls)
 		}
 	}
 }

@@ -9,8 +9,6 @@ import (
 	"cmp"
 	"context"
 	_ "embed"
-	"encoding/base64"
-	"fmt"
 	"maps"
 	"net/http"
 	"path"
@@ -148,7 +146,9 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	if out.Script, err = s.text(); err != nil {
 		return out, err
 	}
-	out.Container = fmt.Sprintf(`bash -c 'umask 077; echo %s | base64 -d >/root/first-boot && exec bash /root/first-boot'`, base64.StdEncoding.EncodeToString([]byte(out.Script)))
+	if out.Container, err = containerCommand(out.Script); err != nil {
+		return out, err
+	}
 	if s.Digests["x86_64"] == "" {
 		out.Notes = append(out.Notes, "The gateway has no agent binary for x86, which most GPU machines use. "+cure.OtherBinary.Say())
 	}

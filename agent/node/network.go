@@ -43,15 +43,19 @@ func Join(ctx context.Context, cfg *config.Config, login func(url string)) (tail
 		}
 		name = "comfyume-" + host
 	}
+	return tailnet.Tailnet(ctx, tailnetConfig(cfg, name, login))
+}
+
+func tailnetConfig(cfg *config.Config, name string, login func(url string)) tailnet.Config {
 	var offlineAfter time.Duration
 	if cfg.Core() {
 		offlineAfter = serverOfflineAfter
 	}
-	return tailnet.Tailnet(ctx, tailnet.Config{
+	return tailnet.Config{
 		Dir: filepath.Join(cfg.StateDir, "tailnet"), Hostname: name, AuthKey: string(cfg.AuthKey), ClientSecret: string(cfg.ClientSecret),
 		Tags: []string{cfg.Tag()}, Ephemeral: ephemeral(cfg), ControlURL: cfg.ControlURL, APIURL: cfg.TailnetAPI, Logger: cfg.Logger, Approve: login,
-		OfflineAfter: offlineAfter,
-	})
+		OfflineAfter: offlineAfter, Port: uint16(cfg.TailnetPort), //nolint:gosec // Config.Validate checks the range
+	}
 }
 
 // ephemeral reports whether the machine keeps its tailnet identity only in memory and logs out at

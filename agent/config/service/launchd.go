@@ -15,6 +15,9 @@ const Label = "net.comfyume.agent"
 // retries once a minute.
 const launchdThrottleSeconds = 60
 
+// launchdPath adds Homebrew's folders to launchd's default, so that the agent finds ffmpeg.
+const launchdPath = "/usr/bin:/bin:/usr/sbin:/sbin:/opt/homebrew/bin:/usr/local/bin"
+
 // LaunchdLog returns the file that the job logs to. The agent rotates it, because launchd doesn't.
 func LaunchdLog(home string) string { return filepath.Join(home, "Library", "Logs", "comfyume.log") }
 
@@ -31,6 +34,7 @@ func Launchd(v *config.Values, binary, home string) (Written, error) {
 		w.line("  <string>%s</string>", html.EscapeString(word))
 	}
 	w.line("</array>\n<key>RunAtLoad</key><true/>\n<key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>")
+	w.line("<key>EnvironmentVariables</key><dict><key>PATH</key><string>%s</string></dict>", launchdPath)
 	w.line("<key>ThrottleInterval</key><integer>%d</integer>", launchdThrottleSeconds)
 	w.line("<key>ExitTimeOut</key><integer>%.0f</integer>", (c.Grace + stopSlack).Seconds())
 	for _, key := range []string{"StandardOutPath", "StandardErrorPath"} {

@@ -176,6 +176,9 @@ func TestSystemdReadsTheUnit(t *testing.T) {
 func TestLaunchd(t *testing.T) {
 	v, _ := config.Load(map[string]string{"roles": "queue,backup", "backup-to": "dir:/Volumes/A & <B>"}, []string{"COMFYUME_TS_AUTHKEY=topsecret"})
 	w, err := service.Launchd(v, "/usr/local/bin/comfyume-agent", "/Users/me")
+	if !strings.Contains(w.Text, "<key>PATH</key><string>/usr/bin:/bin:/usr/sbin:/sbin:/opt/homebrew/bin:") {
+		t.Errorf("the job would not find Homebrew's ffmpeg:\n%s", w.Text)
+	}
 	var list struct {
 		Words []string `xml:"dict>array>string"`
 	}
