@@ -18,6 +18,8 @@ type Renting struct {
 	// raised. It is set before the count is raised and cleared once the added replicas are gone.
 	// Read it with ScaledDeployment.
 	Scaled string `cbor:"3,keyasint,omitempty"`
+
+	Check RentCheck `cbor:"4,keyasint,omitzero"`
 }
 
 // RentingSettings say what the workshop may rent.

@@ -93,6 +93,8 @@ func (t *Table) Plan(cmd cluster.Command) (func(), error) {
 		return func() { t.Renting.Settings = c.RentingSettings }, nil
 	case *PutRented:
 		return t.Renting.planPut(c.Rented)
+	case *SetRentCheck:
+		return func() { t.Renting.Check = c.RentCheck; t.Renting.Check.Revision++ }, same(t.Renting.Check.Revision, c.Revision)
 	case *SetScaled:
 		return func() { t.Renting.Scaled = c.Deployment }, nil
 	case *SetZeroBudget:

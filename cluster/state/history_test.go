@@ -299,6 +299,15 @@ func history(level uint32) (all []cluster.Command) {
 	do(&course.Restore{Course: 1, User: "ann", As: "kim"}, &course.Restore{Course: 1, User: "ann", As: "ann3"})
 	part := &course.RestorePart{As: "ann3", At: int64(len(all)+1) * 1000, Work: course.Work{Jobs: []jobs.Job{{ID: id("", "a1"), Number: 4, EndNumber: 3, State: jobs.Done, History: ref}}}}
 	do(submit(id("ann3", "f1"), false), part, part)
+	if level < 13 {
+		return all
+	}
+
+	// A rental check is started, a competing one is refused, and the first is cancelled.
+	check := operations.RentCheck{Began: 5, Deadline: 9, Machine: "gpu-b", Type: "1H100", Render: true}
+	do(&operations.SetRentCheck{RentCheck: check}, &operations.SetRentCheck{RentCheck: check})
+	check.Revision, check.Finished = 1, []operations.CheckOutcome{{Step: operations.CheckRent, Result: operations.Stopped, Ended: 6}}
+	do(&operations.SetRentCheck{RentCheck: check})
 	return all
 }
 

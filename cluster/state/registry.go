@@ -34,7 +34,7 @@ import (
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
-//	13 the image to rent; why a rented machine failed; a budget's entered currency
+//	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check
 const baseLevel = 13
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -190,6 +190,7 @@ func rows() []command {
 		row[operations.SetScaled](9, planOperations, Core, harmless),
 		row[operations.SetZeroBudget](9, planOperations, Instructor, audited(func(*Machine, *operations.SetZeroBudget) note { return note{} }, "set the budget to zero")),
 		row[operations.SetDisplayRate](9, planOperations, Instructor, audited(func(_ *Machine, c *operations.SetDisplayRate) note { return note{}.or(c.Rate == 0) }, "set the exchange rate", "removed the exchange rate")),
+		row[operations.SetRentCheck](13, planOperations, Core, audited(func(_ *Machine, c *operations.SetRentCheck) note { return note{}.or(len(c.Finished) > 0) }, "started a rental check", "cancelled the rental check")),
 
 		row[operations.PinRelease](9, planOperations, Core, audited(func(_ *Machine, c *operations.PinRelease) note {
 			return names(c.Installation.Version).or(c.Fallback.Step != "")

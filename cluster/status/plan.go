@@ -22,6 +22,9 @@ type Plan struct {
 	Steps        []Step              `json:"steps"`
 	Costs        Costs               `json:"costs"`
 	Renting      Renting             `json:"renting"`
+
+	RentCheck     *RentCheck     `json:"rent_check,omitempty"`     // nil if there has been none
+	CheckEstimate *CheckEstimate `json:"check_estimate,omitempty"` // only in the answer to VerbEstimateCheck
 }
 
 // Order is the body of POST /api/plan. Without a Verb it changes nothing.
@@ -46,6 +49,7 @@ type Order struct {
 	Renting *operations.RentingSettings `json:"renting,omitempty"`
 	Spot    bool                        `json:"spot,omitempty"`    // renting/rent asks for a spot machine
 	DryRun  bool                        `json:"dry_run,omitempty"` // renting/rent only lists its calls
+	Render  bool                        `json:"render,omitempty"`  // VerbStartCheck also renders the default template
 	// Confirm accepts the consequence for which the same order was refused without it.
 	Confirm bool `json:"confirm,omitempty"`
 }
