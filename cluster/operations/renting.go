@@ -107,21 +107,23 @@ const (
 
 // Why a machine is released.
 const (
-	ReleasedIdle       Reason = "idle"
-	ReleasedClassEnded Reason = "class-ended"
-	ReleasedBudget     Reason = "budget"
-	ReleasedByAdmin    Reason = "released"
-	ReleasedRentingOff Reason = "renting-off"
-	ReleasedOverLimit  Reason = "over-limit"
-	ReleasedNotJoined  Reason = "not-joined"
-	ReleasedNotReady   Reason = "not-ready"
-	ReleasedGPUCheck   Reason = "gpu-check" // none of its GPUs passed the check
-	ReleasedSilent     Reason = "silent"
-	ReleasedFailed     Reason = "failed"    // the provider could not start it
-	ReleasedReclaimed  Reason = "reclaimed" // the provider ended it, or somebody deleted it there
-	ReleasedNoStock    Reason = "no-stock"
-	ReleasedRefused    Reason = "refused"
-	ReleasedNotCreated Reason = "not-created" // the request's outcome was unknown, and no machine appeared
+	ReleasedIdle         Reason = "idle"
+	ReleasedClassEnded   Reason = "class-ended"
+	ReleasedBudget       Reason = "budget"
+	ReleasedByAdmin      Reason = "released"
+	ReleasedRentingOff   Reason = "renting-off"
+	ReleasedOverLimit    Reason = "over-limit"
+	ReleasedNotJoined    Reason = "not-joined"
+	ReleasedNotReady     Reason = "not-ready"
+	ReleasedGPUCheck     Reason = "gpu-check" // none of its GPUs passed the check
+	ReleasedSilent       Reason = "silent"
+	ReleasedFailed       Reason = "failed"        // the provider could not start it
+	ReleasedReclaimed    Reason = "reclaimed"     // the provider ended it, or somebody deleted it there
+	ReleasedFewerPlanned Reason = "fewer-planned" // the timetable now asks for fewer machines
+	ReleasedInterrupted  Reason = "interrupted"   // it timed out after an outage of the server
+	ReleasedNoStock      Reason = "no-stock"
+	ReleasedRefused      Reason = "refused"
+	ReleasedNotCreated   Reason = "not-created" // the request's outcome was unknown, and no machine appeared
 )
 
 // ScaledDeployment returns the deployment in Scaled, and the minimum replica count to restore.

@@ -20,6 +20,7 @@ type Plan struct {
 	Packs        []AskedPack         `json:"packs"`
 	Environments []Environment       `json:"environments"`
 	Steps        []Step              `json:"steps"`
+	RentedHours  RentedHours         `json:"rented_hours"`
 	Costs        Costs               `json:"costs"`
 	Renting      Renting             `json:"renting"`
 
