@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/internal/diagnostics"
 	"github.com/ahelme/comfyume/agent/internal/forms"
 	"github.com/ahelme/comfyume/agent/internal/review"
 	"github.com/ahelme/comfyume/agent/internal/startup"
@@ -84,6 +85,8 @@ type Agent struct {
 	leave    chan struct{}                   // closed when the node has left the workshop for good
 	disk     *gauge
 
+	diagnostics *diagnostics.Service
+
 	startup    *startup.Gate // open once the node can answer ordinary requests
 	logStarted atomic.Bool   // false on a node without the replicated log
 
@@ -104,6 +107,8 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
+	recentLog := &diagnostics.Log{}
+	cfg.Logger = recentLog.Logger(cfg.Logger)
 	a := &Agent{cfg: cfg, log: cfg.Logger.With("component", "agent"), stack: life.NewStack(cfg.Logger), leave: make(chan struct{}), disk: newGauge(cfg.StateDir, time.Now)}
 	defer func() {
 		if err != nil {
@@ -127,6 +132,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 		return nil, err
 	}
 	doctor.Remember(&a.cfg)
+	a.openDiagnostics(recentLog)
 	a.options = options.New(&a.cfg, func(name string) error { return a.certificate.Fits(name) })
 	a.names = site.Names(&a.cfg)
 	a.names.Domain = a.options.Domain
@@ -183,8 +189,9 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 			return cluster.Commit(ctx, a.node.Core.Propose.As(cluster.Actor(ctx)), c)
 		}
 	}
+	checkup := doctor.RoomWithGateway(&a.cfg, a.node, source.View, a.gatewayForDoctor())
 	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), a.review.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
-		a.operator.Room(), a.courseRoutes(source), a.invites.Room(), doctor.RoomWithGateway(&a.cfg, a.node, source.View, a.gatewayForDoctor()), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
+		a.operator.Room(), a.courseRoutes(source), a.invites.Room(), checkup, a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeViewWithArchives(a.node.Server, source, a.node.Archived)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
@@ -221,6 +228,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	// What tells about it all.
 	a.health = life.NewHealth(cfg.Version, time.Now, a.checks()...)
 	a.stack.Run("health", a.health.Run)
+	a.stack.Run("diagnostics", a.diagnostics.Run)
 	if len(cfg.NotifyTo) > 0 {
 		a.stack.Run("notifications", a.notifier.Run)
 	}

@@ -105,6 +105,7 @@ func (a *Agent) startGateway() error {
 	}
 	events := peer.NewEvents()
 	events.Subscribe(a.pictures.Hear)
+	events.Subscribe(a.diagnostics.Hear)
 	subscribe := func(f func(jobs.Event)) (cancel func()) {
 		defer a.node.Listening()
 		return events.Subscribe(f)

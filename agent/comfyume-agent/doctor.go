@@ -14,6 +14,8 @@ import (
 )
 
 type doctorCommand struct {
+	Diagnostics string `placeholder:"FILE" help:"Also save a diagnostic file to attach to a bug report, such as diagnostics.json."`
+
 	settingFlags `embed:""`
 }
 
@@ -23,7 +25,11 @@ func (d *doctorCommand) Run(ctx context.Context, t *terminal, g *grammar) error 
 	if err != nil {
 		return err
 	}
-	return cmp.Or(t.show(found, func(w io.Writer) { plan.Checkup(w, found, true) }), map[status.Level]error{status.Fail: plan.Exit(exitFailed), status.Warn: plan.Exit(exitDegraded)}[found.Level])
+	err = t.show(found, func(w io.Writer) { plan.Checkup(w, found, true) })
+	if err == nil && d.Diagnostics != "" {
+		err = saveDiagnostics(ctx, t, g, d, found)
+	}
+	return cmp.Or(err, map[status.Level]error{status.Fail: plan.Exit(exitFailed), status.Warn: plan.Exit(exitDegraded)}[found.Level])
 }
 
 type comfyCommands struct {

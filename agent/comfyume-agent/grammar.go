@@ -139,7 +139,7 @@ func newGrammar() *grammar {
 	return &grammar{
 		Run: runCommand{settingFlags: newSettingFlags()}, Config: configCommands{Show: configShow{settingFlags: newSettingFlags()}},
 		Install: installCommand{settingFlags: newSettingFlags()},
-		Doctor:  doctorCommand{newSettingFlags()}, Unit: unitCommand{settingFlags: newSettingFlags()}, Worker: newWorkerCommands(),
+		Doctor:  doctorCommand{settingFlags: newSettingFlags()}, Unit: unitCommand{settingFlags: newSettingFlags()}, Worker: newWorkerCommands(),
 		Job: jobCommands{Cancel: jobAct{verb: "cancel"}, Retry: jobAct{verb: "retry"}}, Raft: raftCommands{Promote: raftTake{verb: "promote"}, Recover: raftTake{verb: "recover"}},
 		UpgradeStep: upgradeStep{settingFlags: newSettingFlags()},
 	}

@@ -178,6 +178,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	if w.process != nil {
 		cfg.Process, cfg.Dial, cfg.Workspaces = w.process, w.process.Dial, w.process.Workspaces()
 		cfg.KilledForMemory = w.process.KilledForMemory
+		cfg.Queue = privateOutputQueue{cfg.Queue, w.process}
 	}
 	if n.Core != nil {
 		cfg.Await = f.await

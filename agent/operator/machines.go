@@ -28,7 +28,9 @@ type heard struct {
 
 // Report tells the leader how far this machine's software is, and returns what it shall be.
 func (o *Operator) Report(ctx context.Context, r operations.Report) (out operations.Orders, err error) {
-	err = o.atLeader(ctx, verbReport, r.Bounded(), &out)
+	r = r.Bounded()
+	o.lastReport.Store(&r)
+	err = o.atLeader(ctx, verbReport, r, &out)
 	return out, err
 }
 

@@ -69,6 +69,8 @@ type Operator struct {
 	unanswered time.Time
 	patience   time.Duration
 
+	lastReport atomic.Pointer[operations.Report] // this machine's own
+
 	doing sync.Mutex
 	last  order // which comes again if its answer is late
 }

@@ -84,6 +84,7 @@ var routes = map[string]rule{
 	"GET /api/models":       software,
 	"POST /api/models":      software,
 	"GET /api/doctor":       machines,
+	"GET /api/diagnostics":  machines,
 	"POST /api/log":         machines,
 	"POST /api/invite":      machines,
 	"POST /api/node/invite": machines,

@@ -51,6 +51,7 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 	if pool := p.cfg.Memory; pool != nil && pool.group != nil {
 		cfg.Group = pool.group.Dir
 	}
+	p.public.beginRun()
 	p.say("starting " + strings.Join(cfg.Args, " "))
 	program, err := sandbox.Start(cfg)
 	if err != nil {
@@ -124,6 +125,7 @@ func (p *Process) obituary(err error) error {
 // printed takes a line of the process.
 func (p *Process) printed(text string) {
 	p.out.add(text)
+	p.public.add(text, p.cfg.Busy)
 	p.mu.Lock()
 	p.spoke = time.Now()
 	phase := p.state.Phase

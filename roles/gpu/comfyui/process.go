@@ -112,6 +112,7 @@ type Process struct {
 	client *client.Client
 	host   *workspace.Host // nil without workspaces
 	out    ring
+	public publicOutput
 	user   atomic.Pointer[sandbox.User] // nil = this agent's own, or not chosen yet
 
 	mu     sync.Mutex
