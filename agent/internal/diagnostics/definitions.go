@@ -94,20 +94,21 @@ func (f classFilter) input(name string, raw json.RawMessage) json.RawMessage {
 	if err != nil || len(parts) == 0 {
 		return f.inputType(raw, false)
 	}
-	listsFiles := f.lists.Of(f.name, name) != nil || strings.Contains(string(parts[0]), private.Folder)
+	listsFiles := f.lists.Of(f.name, name) != nil || isFolderList(parts[0])
 	if len(parts) == 1 {
 		return rawjson.List([]json.RawMessage{f.inputType(parts[0], listsFiles)})
 	}
 	config, _ := rawjson.ParseObject(parts[1]) // it may have no options
 	listsFiles = listsFiles || slices.ContainsFunc(config, func(o rawjson.Field) bool {
-		return strings.HasSuffix(o.Key, "upload") || o.Key == "options" && rawjson.Begins(o.Value) == '[' && isFolderList(o.Value)
+		return strings.HasSuffix(o.Key, "upload") || o.Key == "options" && isFolderList(o.Value)
 	})
 	inputType := f.inputType(parts[0], listsFiles)
 	return rawjson.List([]json.RawMessage{inputType, f.config(parts[1], inputType, listsFiles)})
 }
 
+// isFolderList reports whether ComfyUI filled a list with the subfolders of its input folder.
 func isFolderList(options json.RawMessage) bool {
-	items, _ := rawjson.ParseArray(options) // the caller saw an array
+	items, _ := rawjson.ParseArray(options) // anything else has no items
 	return slices.ContainsFunc(items, func(item json.RawMessage) bool { return string(item) == `"`+private.Folder+`"` })
 }
 

@@ -42,7 +42,7 @@ func (s *scrubber) add(text, replacement string) {
 	if s.replacements == nil {
 		s.replacements, s.lengths = map[string]string{}, map[[2]byte][]int{}
 	}
-	if text = strings.TrimSpace(text); len(text) < 2 || s.public[lower(text)] && replacement != hiddenSecret {
+	if text = strings.TrimSpace(strings.ToValidUTF8(text, "?")); len(text) < 2 || s.public[lower(text)] && replacement != hiddenSecret {
 		return
 	}
 	unquote := func(quoted string) string { return quoted[1 : len(quoted)-1] }
