@@ -157,7 +157,7 @@ func arrows() map[string][]string {
 		// What it takes to run a workshop between classes.
 		"agent/comfyume-agent/plan": {"agent/invite", "cluster", "cluster/cure", "cluster/jobs", "cluster/operations", "cluster/status", "ui/screen"},
 		"agent/config/service":      {"agent/config", "cluster"},
-		"agent/doctor":              {"agent/models", "roles/library/dispatch", "agent/config", "agent/gpus", "agent/life", "agent/node", "agent/operator/rehearsal", "agent/operator/verda", "agent/reports", "agent/site", "roles/comfy/private", "roles/comfy/workflow", "roles/gateway/certificate", "roles/gpu/comfyui", "roles/gpu/install", "roles/gpu/sandbox", "roles/gpu/sensors", "ui", "cluster", "cluster/..."},
+		"agent/doctor":              {"agent/models", "roles/library/dispatch", "agent/config", "agent/gpus", "agent/life", "agent/node", "agent/operator", "agent/operator/rehearsal", "agent/operator/verda", "agent/reports", "agent/site", "roles/comfy/private", "roles/comfy/workflow", "roles/gateway/certificate", "roles/gpu/comfyui", "roles/gpu/install", "roles/gpu/sandbox", "roles/gpu/sensors", "ui", "cluster", "cluster/..."},
 		"agent/gpus/serverless":     {"agent/config", "agent/life", "cluster", "cluster/..."},
 		"agent/gpus/software":       {"agent/config", "roles/gpu/comfyui", "roles/gpu/install", "roles/gpu/sensors", "cluster", "cluster/..."},
 		"agent/invite":              {"agent/config", "agent/life", "agent/node", "agent/site", "roles/gateway/wheels", "roles/gpu/install", "ui", "cluster", "cluster/..."},

@@ -58,8 +58,9 @@ func RoomWithGateway(cfg *config.Config, n *node.Node, view func() status.View, 
 			w.attention()
 			return sum(w.found, machineReady, gpuMachineNotReady), nil
 		}
+		dryRun := w.startDryRun(ctx)
 		w.machines(ctx)
-		for _, look := range []func(){w.workers, w.isolation, w.templates, w.gatedModels, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
+		for _, look := range []func(){w.workers, dryRun, w.isolation, w.templates, w.gatedModels, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
 			look()
 		}
 		return sum(w.found, workshopReady, workshopNotReady), nil

@@ -156,7 +156,7 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 		return out, nil
 	}
 	wanted, err := d.Models(ctx, status.ModelAction{Verb: "prefetch"})
-	out.Notes = append(out.Notes, missingLinkNotes(wanted.Models)...)
+	out.Notes = slices.Concat(out.Notes, spaceNotes(d.Node.Core.Machine.Catalogue().Space(), s.Share != ""), missingLinkNotes(wanted.Models))
 	if err != nil {
 		out.Notes = append(out.Notes, "Some template models could not be queued for download: "+life.Sentence(err))
 	}

@@ -3,15 +3,19 @@ package operator
 import (
 	"cmp"
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
+	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // Inviter returns the setup script for a machine that is about to be rented. With checkOnly it
@@ -66,3 +70,14 @@ func (o *Operator) Woke(err error) { o.failures.record(taskWake, err) }
 
 // Explain adds to a core node's forecast why leftover jobs start no machine.
 func (o *Operator) Explain(f *policy.Forecast) *policy.Forecast { return o.capacity.Explain(f) }
+
+// CauseDryRun starts the cause of every problem that DryRun can return.
+const CauseDryRun = capacity.CauseDryRun
+
+// DryRun has the leader prepare an order for each chosen GPU type, and send none. The summary is ""
+// unless the workshop rents machines.
+func DryRun(ctx context.Context, n *node.Node) (summary string, problems []status.Problem, err error) {
+	plan, err := (&Operator{node: n}).Do(ctx, status.Order{Verb: capacity.VerbDryRun}) // Do only forwards to the leader
+	problems = slices.DeleteFunc(plan.Renting.Problems, func(p status.Problem) bool { return !strings.HasPrefix(p.Cause, CauseDryRun) })
+	return plan.Words, problems, err
+}

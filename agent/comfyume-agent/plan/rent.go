@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -36,7 +37,8 @@ type (
 		Types      []string `placeholder:"TYPE" help:"Machine types from 'rent types', in order of preference. If one is sold out, the next is used."`
 		Spot       *bool    `help:"Rent spot machines, which cost less but can be reclaimed without notice. Use --spot=false to turn this off."`
 		Volume     *string  `placeholder:"NAME" help:"Shared volume to mount on each machine. Machines are rented in the same location as the volume."`
-		Disk       *int64   `type:"gigabytes" placeholder:"GB" help:"Size of each machine's OS volume."`
+		Disk       *int64   `type:"gigabytes" placeholder:"GB" help:"Size of each machine's OS volume. Default: 100, or more if the models need it and there is no shared volume. Use --disk=0 to restore the default."`
+		Image      *string  `placeholder:"NAME" help:"Verda image to rent, e.g. 24.04.cuda13.0. Default: an Ubuntu image with CUDA, chosen for each type. Use --image= to restore the default."`
 		Deployment string   `placeholder:"NAME" help:"Scale this serverless container deployment instead of renting instances."`
 		Set        []string `placeholder:"NAME=VALUE" sep:"none" help:"Agent setting for rented machines, e.g. workers-per-gpu=2. Can be repeated. Use --set= to clear these settings."`
 	}
@@ -76,6 +78,7 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 	override(&s.MaxMachines, c.Max)
 	override(&s.Spot, c.Spot)
 	override(&s.DiskGB, c.Disk)
+	override(&s.Image, c.Image)
 	if c.Volume != nil {
 		s.Volume, s.Location = *c.Volume, ""
 	}
@@ -85,7 +88,13 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 	if c.Set != nil {
 		s.Flags = slices.DeleteFunc(c.Set, func(flag string) bool { return flag == "" })
 	}
-	return tell(ctx, a, status.Order{Verb: "renting/on", Renting: &s, Amount: c.Budget})
+	if p, err = order(ctx, a, status.Order{Verb: "renting/on", Renting: &s, Amount: c.Budget}); err != nil {
+		return err
+	}
+	if strings.TrimSpace(s.Image) != "" && s.Deployment == "" && p.Renting.Image == "" { // the leader is older
+		return fmt.Errorf("renting is on, but the image wasn't saved. %s", cure.UpgradeForImage.Say())
+	}
+	return a.Told(p, "%s", p.Words)
 }
 
 func override[T any](setting, given *T) {
@@ -212,6 +221,9 @@ func describeRenting(r status.Renting) string {
 	words := fmt.Sprintf("on: up to %d x %s", r.MaxMachines, strings.Join(r.Types, " or "))
 	if r.Spot {
 		words += " (spot)"
+	}
+	if r.Image != "" {
+		words += ", with the image " + r.Image
 	}
 	if i := slices.IndexFunc(r.Account, func(item status.AccountItem) bool { return item.ID == r.Volume }); i >= 0 {
 		words += ", with the shared volume " + r.Account[i].Name

@@ -6,9 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/typed"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -22,6 +26,7 @@ func (s *session) renting(ctx context.Context) (form, error) {
 	was, budget := plan.Renting, plan.Costs.Budget
 	currency := cmp.Or(firstCurrency(was.Balance), budget.Currency, "EUR")
 	values := fields{"budget": "", "max": unlessZero(max(1, was.MaxMachines), 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume}
+	values["disk"], values["image"] = unlessZero(was.DiskGB, 1), was.Image
 	if budget.Currency == currency {
 		values["budget"] = budgetText(budget)
 	}
@@ -45,6 +50,10 @@ func (s *session) renting(ctx context.Context) (form, error) {
 		if volume := in.text["volume"]; volume != was.Volume {
 			next.Volume, next.Location = volume, ""
 		}
+		next.DiskGB, next.Image = optional(in, "disk", gigabytes), strings.TrimSpace(in.text["image"])
+		if next.Image != "" && s.view.Head.Level < state.RentalDetailsLevel { // an older leader would ignore it
+			in.note(cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForImage.Say()))
+		}
 		o := status.Order{Verb: "renting/on", Renting: &next}
 		if in.edited("budget") {
 			amount, err := typed.Amount(in.text["budget"], typed.Currencies{Default: currency})
@@ -53,6 +62,11 @@ func (s *session) renting(ctx context.Context) (form, error) {
 		}
 		return s.order(ctx, in, o)
 	}}, err
+}
+
+func gigabytes(text string) (int64, error) {
+	bytes, err := typed.Size(text, typed.GB)
+	return (bytes + typed.GB - 1) / typed.GB, err
 }
 
 // keepUntil reads the minimum rental time.

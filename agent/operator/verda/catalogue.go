@@ -3,13 +3,14 @@ package verda
 import (
 	"cmp"
 	"context"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// supportedCurrency is USD if that was asked for, and otherwise EUR. Verda has no others.
-func supportedCurrency(currency string) string {
+// PriceCurrency is the currency in which list prices are read: USD if that is wanted, and otherwise EUR.
+func PriceCurrency(currency string) string {
 	if strings.EqualFold(currency, "USD") {
 		return "USD"
 	}
@@ -74,7 +75,9 @@ func (t Type) Price(location string, spot bool) int64 {
 
 // Rentable reports whether the type has a GPU and boots an ordinary image, which the
 // confidential-computing types do not.
-func (t Type) Rentable() bool { return t.GPUs > 0 && !strings.HasSuffix(t.Name, ".CC") }
+func (t Type) Rentable() bool { return t.GPUs > 0 && !confidentialType.MatchString(t.Name) }
+
+var confidentialType = regexp.MustCompile(`(?i)[._-]cc([._-]|$)`)
 
 type gpuJSON struct {
 	Description string
@@ -83,7 +86,7 @@ type gpuJSON struct {
 
 // Types lists the machine types with prices in USD, or else in EUR.
 func (c *Client) Types(ctx context.Context, currency string) ([]Type, error) {
-	currency = supportedCurrency(currency)
+	currency = PriceCurrency(currency)
 	rows, err := get[[]struct {
 		listPrice
 		Name            string `json:"instance_type"`

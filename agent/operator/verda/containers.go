@@ -54,7 +54,7 @@ func (c *Client) ReplicaPrice(ctx context.Context, d Deployment, currency string
 		GPU         gpuJSON
 		OnDemand    amount `json:"serverless_price"`
 		Spot        amount `json:"serverless_spot_price"`
-	}](ctx, c, "/container-types?currency="+strings.ToLower(supportedCurrency(currency)))
+	}](ctx, c, "/container-types?currency="+strings.ToLower(PriceCurrency(currency)))
 	if err != nil {
 		return 0, err
 	}
@@ -73,20 +73,24 @@ type Replica struct {
 	Started    time.Time // zero if Verda gives no time
 }
 
+// KnownStatus reports whether this version knows the replica's state. A listed replica is billed in any state.
+func (r Replica) KnownStatus() bool {
+	return slices.Contains([]string{"initializing", "running", "terminating"}, r.Status)
+}
+
 // Replicas lists a deployment's containers.
 func (c *Client) Replicas(ctx context.Context, name string) (out []Replica, err error) {
 	reply, err := getItem[struct {
 		List []struct {
 			ID, Status string
-			Started    string `json:"started_at"`
+			Started    timestamp `json:"started_at"`
 		}
 	}](ctx, c, deployments, name, "/replicas")
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range reply.List {
-		started, _ := time.Parse(time.RFC3339, r.Started) // a replica that has not started may have none
-		out = append(out, Replica{ID: r.ID, Status: r.Status, Started: started})
+		out = append(out, Replica{ID: r.ID, Status: strings.ToLower(r.Status), Started: time.Time(r.Started)})
 	}
 	return out, nil
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"time"
 )
 
@@ -33,10 +34,15 @@ type Error struct {
 	uncertain bool
 }
 
+var codePattern = regexp.MustCompile(`^[A-Za-z_]{1,40}$`)
+
 func (e *Error) Error() string {
 	detail := e.Route
 	if e.Status != 0 {
 		detail += fmt.Sprintf(" returned HTTP %d", e.Status)
+	}
+	if (e.kind == nil || errors.Is(e.kind, ErrInvalid)) && e.Code != "invalid_request" && e.Code != "server_error" && codePattern.MatchString(e.Code) {
+		detail += " with the code " + e.Code // which says more than the kind does
 	}
 	if e.Message != "" {
 		detail += ": " + e.Message
@@ -57,6 +63,12 @@ func (e *Error) Unwrap() error { return e.kind }
 func Uncertain(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.uncertain
+}
+
+// Temporary reports whether a call failed in a way that says nothing about what it asked for.
+func Temporary(err error) bool {
+	var e *Error
+	return errors.As(err, &e) && (e.Status == 0 || e.Status == http.StatusRequestTimeout || e.Status == http.StatusTooManyRequests || e.Status >= 500)
 }
 
 // RetryAfter is how long Verda has asked the caller to wait, or 0.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -39,6 +40,22 @@ func (in Instance) Billed() bool {
 	return !in.Gone() && in.Status != "deleting" && in.Status != "no_capacity"
 }
 
+// KnownStatus reports whether this version knows what the instance's state means. In any other state,
+// including Verda's own "unknown", it is Billed and neither Gone nor Failed.
+func (in Instance) KnownStatus() bool {
+	others := []string{"new", "ordered", "validating", "provisioning", "running", "offline", "deleting"}
+	return in.Gone() || in.Failed() || slices.Contains(others, in.Status)
+}
+
+// timestamp is zero if Verda gives none or changes the format, which must not keep a machine from being deleted.
+type timestamp time.Time
+
+func (t *timestamp) UnmarshalJSON(data []byte) error {
+	parsed, _ := time.Parse(time.RFC3339, strings.Trim(string(data), `"`))
+	*t = timestamp(parsed)
+	return nil
+}
+
 type tagJSON struct {
 	Key   string `json:"key"`
 	Value string `json:"value,omitempty"`
@@ -53,15 +70,15 @@ type instanceJSON struct {
 	Type     string    `json:"instance_type"`
 	Spot     bool      `json:"is_spot"`
 	Price    amount    `json:"price_per_hour"`
-	Created  time.Time `json:"created_at"`
+	Created  timestamp `json:"created_at"`
 	OSVolume string    `json:"os_volume_id"`
 	Script   string    `json:"startup_script_id"`
 }
 
 func (j instanceJSON) instance() Instance {
 	in := Instance{
-		ID: j.ID, Hostname: j.Hostname, Description: j.Description, Type: j.Type, Location: j.Location, Status: j.Status,
-		GPUs: j.GPU.Count, Spot: j.Spot, Price: int64(j.Price), Created: j.Created, OSVolume: j.OSVolume, Script: j.Script,
+		ID: j.ID, Hostname: j.Hostname, Description: j.Description, Type: j.Type, Location: j.Location, Status: strings.ToLower(j.Status),
+		GPUs: j.GPU.Count, Spot: j.Spot, Price: int64(j.Price), Created: time.Time(j.Created), OSVolume: j.OSVolume, Script: j.Script,
 		Tags: map[string]string{},
 	}
 	for _, tag := range j.Tags {

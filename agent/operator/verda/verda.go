@@ -61,7 +61,7 @@ func (c *Client) Refresh(ctx context.Context, currency string) error {
 		return nil
 	}
 	c.asked = time.Now()
-	a, err := c.readAccount(ctx, supportedCurrency(currency))
+	a, err := c.readAccount(ctx, PriceCurrency(currency))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if err == nil {

@@ -23,8 +23,10 @@ type Volume struct {
 	Export   string // "host:/path" of a shared volume; "" if Verda gives none
 }
 
-// Shared reports whether the volume is a shared file system.
-func (v Volume) Shared() bool { return strings.Contains(strings.ToLower(v.Type), "shared") }
+// Shared reports whether the volume is a shared file system. One with an NFS export is, whatever its type.
+func (v Volume) Shared() bool {
+	return v.Export != "" || strings.Contains(strings.ToLower(v.Type), "shared")
+}
 
 type volumeJSON struct {
 	ID, Name, Type, Status, Location, Currency, Target string
@@ -34,7 +36,7 @@ type volumeJSON struct {
 	OS       bool      `json:"is_os_volume"`
 	Hourly   amount    `json:"base_hourly_cost"`
 	Monthly  amount    `json:"monthly_price"`
-	Created  time.Time `json:"created_at"`
+	Created  timestamp `json:"created_at"`
 	Mount    string    `json:"mount_command"`
 	Purged   bool      `json:"is_permanently_deleted"`
 }
@@ -46,11 +48,11 @@ var exportPattern = regexp.MustCompile(`(?:^|\s)([A-Za-z0-9][A-Za-z0-9.-]*:/[A-Z
 
 func (j volumeJSON) volume() Volume {
 	v := Volume{
-		ID: j.ID, Name: j.Name, Type: j.Type, Status: j.Status, Location: j.Location, Instance: j.Instance,
+		ID: j.ID, Name: j.Name, Type: j.Type, Status: strings.ToLower(j.Status), Location: j.Location, Instance: j.Instance,
 		GB: int(j.Size), OS: j.OS, Price: int64(cmp.Or(j.Hourly, j.Monthly/hoursPerMonth)),
-		Currency: strings.ToUpper(j.Currency), Created: j.Created,
+		Currency: strings.ToUpper(j.Currency), Created: time.Time(j.Created),
 	}
-	if match := exportPattern.FindStringSubmatch(j.Mount + " " + j.Target); match != nil && v.Shared() {
+	if match := exportPattern.FindStringSubmatch(j.Mount + " " + j.Target); match != nil {
 		v.Export = match[1]
 	}
 	return v

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/verda"
@@ -28,6 +31,7 @@ type account struct {
 	volumesAt int64
 
 	containers containers
+	dryRun     dryRunResult
 }
 
 type seenInstance struct {
@@ -83,10 +87,13 @@ func (c *Controller) readAccount(ctx context.Context, all bool) {
 	} else {
 		delete(c.attempts, readScripts)
 	}
-	if all || table.Renting.Settings.On && table.Renting.Settings.Deployment == "" {
+	if all || rentsMachines(table.Renting.Settings) {
 		c.try(readStock, 30*minute, func() error { return errors.Join(c.readStock(ctx, false), c.readStock(ctx, true)) })
 	} else {
 		delete(c.attempts, readStock)
+	}
+	if !all {
+		c.repeatDryRun(ctx, table.Renting.Settings)
 	}
 }
 
@@ -181,13 +188,45 @@ func (a *account) instanceType(name string) (verda.Type, bool) {
 	return verda.Type{}, false
 }
 
+// typeNames lists the types that can be rented, for an error message.
+func (a *account) typeNames() string {
+	var names []string
+	for _, t := range a.types {
+		if t.Rentable() {
+			names = append(names, t.Name)
+		}
+	}
+	return fmt.Sprintf("%.1500s", cmp.Or(strings.Join(names, ", "), "none"))
+}
+
+func (a *account) volume(id string) (verda.Volume, bool) {
+	if i := slices.IndexFunc(a.volumes, func(v verda.Volume) bool { return v.ID == id }); i >= 0 {
+		return a.volumes[i], true
+	}
+	return verda.Volume{}, false
+}
+
+// location returns Verda's spelling of a location.
+func (a *account) location(name string) (string, bool) {
+	for location := range a.stock {
+		if strings.EqualFold(location, name) {
+			return location, true
+		}
+	}
+	return "", false
+}
+
+func (a *account) locationNames() string {
+	return strings.Join(slices.Sorted(maps.Keys(a.stock)), ", ")
+}
+
 // price is an instance's own, or the list price if costs are not counted in the account's currency.
 func (a *account) price(in verda.Instance) jobs.Price {
 	if in.Price > 0 && a.balance.Currency == a.currency {
 		return jobs.Price{Hour: in.Price, Currency: a.currency}
 	}
 	t, _ := a.instanceType(in.Type)
-	return jobs.Price{Hour: t.Price(in.Location, in.Spot), Currency: a.currency}
+	return jobs.Price{Hour: t.Price(in.Location, in.Spot), Currency: cmp.Or(t.Currency, a.currency)}
 }
 
 // locations lists where a type is in stock, within the settings' location.
@@ -196,7 +235,14 @@ func (a *account) locations(s operations.RentingSettings, name string, spot bool
 	if spot {
 		stock = a.spotStock
 	}
-	return slices.DeleteFunc(stock.Locations(name), func(l string) bool { return s.Location != "" && l != s.Location })
+	only := a.onlyLocation(s)
+	return slices.DeleteFunc(stock.Locations(name), func(l string) bool { return only != "" && !strings.EqualFold(l, only) })
+}
+
+// onlyLocation is where machines must be rented, or "". It follows the shared volume if Verda renames its location.
+func (a *account) onlyLocation(s operations.RentingSettings) string {
+	share, _ := a.volume(s.Volume)
+	return cmp.Or(share.Location, s.Location)
 }
 
 // Charge is something that Verda bills the account for.

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize/english"
 )
@@ -56,6 +57,8 @@ func (c *Controller) Do(ctx context.Context, o status.Order) (string, error) {
 	switch o.Verb {
 	case "renting/refresh":
 		return "Verda account details refreshed.", c.refresh(ctx)
+	case VerbDryRun:
+		return c.dryRunNow(ctx)
 	case "renting/on":
 		return c.turnOn(ctx, o)
 	case "renting/rent":
@@ -100,13 +103,21 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	if err := c.checkSettings(ctx, &s); err != nil {
 		return "", err
 	}
+	dryRun, outcome, err := c.dryRunSettings(ctx, s)
+	if err != nil {
+		return "", err
+	}
 	if err := c.setRentingBudget(ctx, o); err != nil {
 		return "", err
 	}
 	budget := c.Operations().Ledger.Budget
 	c.replicasFailed, c.replicasWorked = 0, 0
 	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Amount, budget.Currency))
-	return words, c.Commit(ctx, &operations.SetRenting{RentingSettings: s})
+	if err := c.Commit(ctx, &operations.SetRenting{RentingSettings: s}); err != nil {
+		return "", err
+	}
+	c.account.dryRun = dryRun
+	return words + outcome, nil
 }
 
 // checkSettings validates settings against the account, and fills in the shared volume's ID and location.
@@ -127,30 +138,42 @@ func (c *Controller) checkSettings(ctx context.Context, s *operations.RentingSet
 		}
 		return nil
 	}
-	for _, name := range s.Types {
-		if t, known := c.account.instanceType(name); !known || !t.Rentable() {
-			return invalid("%.40q isn't a GPU type that Verda offers for rent.", name)
-		}
+	s.Image = strings.TrimSpace(s.Image)
+	if s.Image != "" && c.Level() < state.RentalDetailsLevel {
+		return cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForImage.Say())
 	}
-	in := Invitation{Hostname: machineName(""), Flags: parseFlags(s.Flags), CheckOnly: true}
-	s.Location = strings.ToUpper(s.Location)
 	if s.Volume != "" {
-		shares := slices.DeleteFunc(slices.Clone(c.account.volumes), func(v verda.Volume) bool {
-			return !v.Shared() || v.ID != s.Volume && v.Name != s.Volume
-		})
-		switch {
-		case len(shares) != 1:
-			return invalid("Your Verda account has %d shared volumes with the name or ID %.60q. Enter a name or ID that matches exactly one.", len(shares), s.Volume)
-		case s.Location != "" && s.Location != shares[0].Location:
-			return invalid("The shared volume is in %s, so machines must be rented there too.", shares[0].Location)
+		if err := c.findSharedVolume(s); err != nil {
+			return err
 		}
-		s.Volume, s.Location, in.NFS = shares[0].ID, shares[0].Location, shares[0].Export
-	} else if _, known := c.account.stock[s.Location]; s.Location != "" && !known {
-		return invalid("%.20q isn't one of Verda's locations.", s.Location)
+	} else if s.Location != "" {
+		location, known := c.account.location(s.Location)
+		if !known {
+			return invalid("%.20q isn't one of Verda's locations, which are %s.", s.Location, c.account.locationNames())
+		}
+		s.Location = location
 	}
-	if _, err := c.Invite(ctx, in); err != nil {
+	if _, err := c.Invite(ctx, Invitation{Hostname: machineName(""), Flags: parseFlags(s.Flags), CheckOnly: true}); err != nil {
 		return refused("Rented machines wouldn't be able to join", err)
 	}
+	return nil
+}
+
+// findSharedVolume replaces the volume's name with its ID, and sets the location to the volume's.
+func (c *Controller) findSharedVolume(s *operations.RentingSettings) error {
+	named := slices.DeleteFunc(slices.Clone(c.account.volumes), func(v verda.Volume) bool { return v.ID != s.Volume && v.Name != s.Volume })
+	shares := slices.DeleteFunc(slices.Clone(named), func(v verda.Volume) bool { return !v.Shared() })
+	// The stored location is out of date if Verda has renamed it.
+	chosen := s.Location != "" && s.Location != c.Operations().Renting.Settings.Location
+	switch {
+	case len(shares) == 0 && len(named) > 0:
+		return invalid("%.60q isn't a shared volume: its type is %.40q, and Verda gives no NFS address for it.", s.Volume, named[0].Type)
+	case len(shares) != 1:
+		return invalid("Your Verda account has %d shared volumes with the name or ID %.60q. Enter a name or ID that matches exactly one.", len(shares), s.Volume)
+	case chosen && !strings.EqualFold(s.Location, shares[0].Location):
+		return invalid("The shared volume is in %s, so machines must be rented there too.", shares[0].Location)
+	}
+	s.Volume, s.Location = shares[0].ID, shares[0].Location
 	return nil
 }
 

@@ -38,7 +38,31 @@ func (c *Controller) problems(o *observation, s *snapshot) []status.Problem {
 			What: "the leader has no Verda credentials, so the workshop can't rent machines or delete the ones you're paying for", Cure: cure.VerdaCredentials.Say(),
 		}}
 	}
-	return slices.Concat(callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account))
+	return slices.Concat(callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account),
+		c.dryRunProblems(o.Renting, &s.account), unknownValues(&s.account))
+}
+
+// unknownValues reports what Verda bills for in a way that this version can't interpret.
+func unknownValues(a *account) (out []status.Problem) {
+	add := func(name, format string, args ...any) {
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: "unrecognised " + strings.ToLower(name), Short: "Check " + name + " at Verda",
+			What: fmt.Sprintf(format, args...), Cure: cure.CheckAtVerda.Say(),
+		})
+	}
+	const unknownState = "Verda reports the unrecognised state %.40q for %s, so it is assumed to exist and to be billed"
+	for _, in := range a.instances {
+		switch {
+		case !in.KnownStatus():
+			add(in.Hostname, unknownState, in.Status, "the instance "+in.Hostname)
+		case in.Billed() && a.types != nil && a.price(in.Instance).Hour <= 0:
+			add(in.Hostname, "Verda gives no price in %s for the instance %s, of type %.40q, so your costs may be higher than shown", a.currency, in.Hostname, in.Type)
+		}
+	}
+	if i := slices.IndexFunc(a.containers.replicas, func(r verda.Replica) bool { return !r.KnownStatus() }); i >= 0 {
+		add(a.containers.name, unknownState, a.containers.replicas[i].Status, "a replica of "+a.containers.name)
+	}
+	return out
 }
 
 // callProblems reports the calls to Verda that are failing.

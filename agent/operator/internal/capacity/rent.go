@@ -1,6 +1,7 @@
 package capacity
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -60,6 +61,9 @@ func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision)
 	}
 	if o.Now < nextOrder(o.table.Renting.Machines) {
 		return
+	}
+	if last := c.attempts[taskRent]; errors.Is(last.err, verda.ErrNoImage) && o.Now-last.at < minute {
+		return // each try lists the images of every type, and must stay within Verda's rate limit
 	}
 	interval := int64(0)
 	if c.attempts[taskRent].err != nil {
@@ -129,7 +133,7 @@ func place(ctx context.Context, client *verda.Client, row *operations.Rented, or
 	case verda.Uncertain(err):
 	case errors.Is(err, verda.ErrNoCapacity):
 		giveUp(operations.ReleasedNoStock)
-	case errors.Is(err, verda.ErrNoFunds), errors.Is(err, verda.ErrInvalid), errors.Is(err, verda.ErrBusy):
+	case errors.Is(err, verda.ErrNoFunds), errors.Is(err, verda.ErrInvalid), errors.Is(err, verda.ErrBusy), errors.Is(err, verda.ErrNotFound):
 		giveUp(operations.ReleasedRefused)
 	default:
 		giveUp(operations.ReleasedNotCreated)
@@ -139,49 +143,59 @@ func place(ctx context.Context, client *verda.Client, row *operations.Rented, or
 
 // prepare chooses a type and reads everything that the order needs. It changes nothing.
 func (c *Controller) prepare(ctx context.Context, table operations.Table, r request) (row operations.Rented, order verda.Order, in Invitation, err error) {
-	settings := table.Renting.Settings
 	if err := c.readStock(ctx, r.spot); err != nil {
 		return row, order, in, err
 	}
-	if row, err = c.choose(table.Renting, r); err != nil {
+	row, image, err := c.choose(ctx, table.Renting, r)
+	if err != nil {
 		return row, order, in, err
 	}
-	order = verda.Order{
-		Type: row.Type, Hostname: row.Name, Location: row.Location, Spot: row.Spot, DiskGB: int(settings.DiskGB),
-		Description: "ComfyuME GPU machine", Tags: map[string]string{tagKey: row.Name},
-	}
-	in = Invitation{Hostname: row.Name, Flags: parseFlags(settings.Flags)}
-	if settings.Volume != "" {
-		share, err := c.Verda.Volume(ctx, settings.Volume)
-		if err != nil {
-			return row, order, in, fmt.Errorf("could not read the shared volume: %w", err)
-		}
-		if share.Export == "" || share.Status == "deleted" {
-			return row, order, in, fmt.Errorf("the shared volume %s cannot be mounted (its state is %q)", share.Name, share.Status)
+	order, in, err = c.baseOrder(ctx, table.Renting.Settings, row.Name)
+	order.Type, order.Image, order.Location, order.Spot = row.Type, image, row.Location, row.Spot
+	return row, order, in, err
+}
+
+// baseOrder returns the parts of an order that don't depend on the type.
+func (c *Controller) baseOrder(ctx context.Context, s operations.RentingSettings, name string) (verda.Order, Invitation, error) {
+	order := verda.Order{Hostname: name, DiskGB: int(c.diskGB(s)), Description: "ComfyuME GPU machine", Tags: map[string]string{tagKey: name}}
+	in := Invitation{Hostname: name, Flags: parseFlags(s.Flags)}
+	if s.Volume != "" {
+		share, err := c.Verda.Volume(ctx, s.Volume)
+		switch {
+		case err != nil:
+			return order, in, fmt.Errorf("could not read the shared volume: %w", err)
+		case share.Status == "deleted":
+			return order, in, fmt.Errorf("the shared volume %s has been deleted", share.Name)
+		case share.Export == "":
+			return order, in, fmt.Errorf("the shared volume %s cannot be mounted, because Verda gives no NFS address for it (its state is %.40q)", share.Name, share.Status)
 		}
 		order.Volumes, in.NFS = []string{share.ID}, share.Export
 	}
 	keys, err := c.Verda.SSHKeys(ctx)
-	if err != nil {
-		return row, order, in, err
-	}
-	if len(keys) == 0 {
-		return row, order, in, verda.ErrNoSSHKey
+	if err == nil && len(keys) == 0 {
+		err = verda.ErrNoSSHKey
 	}
 	for _, key := range keys {
 		order.SSHKeys = append(order.SSHKeys, key.ID)
 	}
-	order.Image, err = c.Verda.Image(ctx, row.Type)
-	return row, order, in, err
+	return order, in, err
 }
 
-// choose returns the row for the first type that is in stock and was not refused just now.
-func (c *Controller) choose(renting operations.Renting, r request) (operations.Rented, error) {
-	why := errNoStock
+func (c *Controller) image(ctx context.Context, s operations.RentingSettings, typeName string) (string, error) {
+	if s.Image != "" {
+		return c.Verda.NamedImage(ctx, typeName, s.Image)
+	}
+	return c.Verda.Image(ctx, typeName)
+}
+
+// choose returns the row and image for the first type that is in stock, has an image and was not
+// refused just now.
+func (c *Controller) choose(ctx context.Context, renting operations.Renting, r request) (_ operations.Rented, image string, why error) {
+	why = errNoStock
 	for _, name := range r.types {
 		t, known := c.account.instanceType(name)
 		if !known || !t.Rentable() {
-			why = fmt.Errorf("the GPU type %.40q is not offered by Verda", name)
+			why = fmt.Errorf("the GPU type %.40q is not offered by Verda, which offers %s", name, c.account.typeNames())
 			continue
 		}
 		for _, location := range c.account.locations(renting.Settings, name, r.spot) {
@@ -189,15 +203,18 @@ func (c *Controller) choose(renting operations.Renting, r request) (operations.R
 				Name: r.name, Stage: operations.StageRequested, Reason: r.reason, KeepUntil: r.keepUntil,
 				Type: name, Location: location, Spot: r.spot, Price: jobs.Price{Hour: t.Price(location, r.spot), Currency: t.Currency},
 			}
-			if r.reason == operations.ForAdmin || !refusedLately(renting.Machines, row) {
-				return row, nil
+			if r.reason != operations.ForAdmin && refusedLately(renting.Machines, row) {
+				why = cmp.Or(c.attempts[taskRent].err, why) // keep showing Verda's own reason
+				continue
 			}
-			if last := c.attempts[taskRent].err; last != nil {
-				why = last // keep showing Verda's own reason
+			image, why = c.image(ctx, renting.Settings, name)
+			if why == nil || verda.Temporary(why) {
+				return row, image, why
 			}
+			break
 		}
 	}
-	return operations.Rented{}, why
+	return operations.Rented{}, "", why
 }
 
 func refusedLately(rows []operations.Rented, next operations.Rented) bool {

@@ -81,7 +81,7 @@ func (c *Controller) readContainers(ctx context.Context, renting operations.Rent
 		if len(replicas) > 0 || scaling.Min == 0 { // with a minimum, an empty list proves nothing
 			known.replicas, known.at = replicas, world.Now()
 		}
-		if world.Now()-known.pricedAt < hour && known.price.Currency == c.account.currency {
+		if world.Now()-known.pricedAt < hour && known.price.Currency == verda.PriceCurrency(c.account.currency) {
 			return nil
 		}
 		price, err := c.replicaPrice(ctx, name)
@@ -98,7 +98,7 @@ func (c *Controller) replicaPrice(ctx context.Context, name string) (jobs.Price,
 		return jobs.Price{}, err
 	}
 	price, err := c.Verda.ReplicaPrice(ctx, deployment, c.account.currency)
-	return jobs.Price{Hour: price, Currency: c.account.currency}, err
+	return jobs.Price{Hour: price, Currency: verda.PriceCurrency(c.account.currency)}, err
 }
 
 // reconcileReplicas sets the deployment's minimum replica count. Verda may stop any replica above

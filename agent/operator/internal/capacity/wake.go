@@ -3,7 +3,6 @@ package capacity
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
@@ -62,7 +61,7 @@ func (c *Controller) wakeMinimum(o *observation, d Decision) int {
 	if need > 0 && o.startingJobs() > 0 {
 		running := 0
 		for _, r := range known.replicas {
-			if !strings.EqualFold(r.Status, "terminating") {
+			if r.Status != "terminating" {
 				running++
 			}
 		}

@@ -101,6 +101,7 @@ export const rentingSettings = can(async () => {
       el("label", `Budget (${currency})`, amount, converted), field("Maximum number of machines", "max", { type: "number", min: 1, required: true }),
       choices.map((select, i) => el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select)),
       el("label.inline", spot, spotLabel), el("label", "Shared volume", volume),
+      field("Disk size in GB (optional)", "disk", { placeholder: "Automatic" }), field("Verda image (optional)", "image", { placeholder: "Automatic (Ubuntu with CUDA)" }),
       el("p.quiet", "Renting has only been tested with a simulated Verda service. After your first class, check in the Verda console that the machines were deleted."),
     ];
   };

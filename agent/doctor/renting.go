@@ -1,0 +1,47 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/operator"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+const checkRenting = "renting"
+
+// startDryRun asks the leader whether machines could be rented, while the other checks run. The
+// function that it returns waits for the answer and adds it to the findings.
+func (w *ward) startDryRun(ctx context.Context) (finish func()) {
+	if s := w.node.Core.Machine.Operations().Renting.Settings; !s.On || s.Deployment != "" {
+		return func() {}
+	}
+	answer := make(chan func(), 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(ctx, within+4*time.Second)
+		defer cancel()
+		summary, problems, err := operator.DryRun(ctx, w.node)
+		answer <- func() { w.noteDryRun(summary, problems, err) }
+	}()
+	return func() { (<-answer)() }
+}
+
+func (w *ward) noteDryRun(summary string, problems []status.Problem, err error) {
+	if err != nil {
+		what := "could not check whether machines can be rented: " + life.Sentence(err)
+		w.found = append(w.found, status.Finding{Check: checkRenting, Level: status.Warn, Unchecked: true, What: what, Cure: cure.RepeatTheDryRun.Say()})
+		return
+	}
+	// The dashboard's warnings are from an earlier dry run.
+	w.Attention = slices.DeleteFunc(slices.Clone(w.Attention), func(p status.Problem) bool { return strings.HasPrefix(p.Cause, operator.CauseDryRun) })
+	for _, p := range problems {
+		w.note(p.Level, checkRenting, "", p.What, p.Cure)
+	}
+	if len(problems) == 0 && summary != "" {
+		w.note(status.OK, checkRenting, "", summary, "")
+	}
+}

@@ -1,0 +1,204 @@
+package capacity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// VerbDryRun checks the stored settings. Its answer is "" if they rent no machines, and what it
+// finds is among the plan's renting problems, with causes that start with CauseDryRun.
+const (
+	VerbDryRun  = "renting/dry-run"
+	CauseDryRun = "dry run"
+)
+
+// dryRunResult is what would happen if each chosen type were ordered now, whether or not it is in stock.
+type dryRunResult struct {
+	at       int64
+	orders   []string // the types that could be ordered, each with its image
+	problems []status.Problem
+}
+
+func rentsMachines(s operations.RentingSettings) bool { return s.On && s.Deployment == "" }
+
+// tryOrders prepares an order for each type, and sends none. It returns an error only if a failure
+// that may pass kept it from finishing.
+func (c *Controller) tryOrders(ctx context.Context, s operations.RentingSettings) (result dryRunResult, err error) {
+	result.at = world.Now()
+	note := func(level status.Level, subject string, failure error) {
+		advice := cure.FixRenting
+		switch {
+		case verda.Temporary(failure) || cluster.CodeOf(failure) == cluster.Unavailable || ctx.Err() != nil:
+			err = failure
+		case errors.Is(failure, verda.ErrNoImage):
+			advice = cure.NameImage
+		}
+		result.problems = append(result.problems, status.Problem{
+			Level: level, Cause: CauseDryRun + " " + subject, Short: "Can't rent " + subject,
+			What: fmt.Sprintf("renting %s would fail: %s", subject, strings.TrimSuffix(failure.Error(), ".")), Cure: advice.Say(),
+		})
+	}
+	if failure := c.tryAnyOrder(ctx, s); failure != nil {
+		note(status.Fail, "a machine", failure)
+		return result, err
+	}
+	for _, name := range s.Types {
+		image, failure := c.tryType(ctx, s, name)
+		if failure == nil {
+			result.orders = append(result.orders, name+" with the image "+image)
+			continue
+		}
+		note(status.Warn, name, failure)
+		if err != nil {
+			return result, err
+		}
+	}
+	if len(result.orders) == 0 && len(result.problems) > 0 {
+		result.problems[0].Level = status.Fail
+	}
+	return result, nil
+}
+
+// tryAnyOrder checks what the orders of all types have in common.
+func (c *Controller) tryAnyOrder(ctx context.Context, s operations.RentingSettings) error {
+	if currency := c.account.balance.Currency; currency != "" && verda.PriceCurrency(currency) != currency {
+		return fmt.Errorf("your Verda account is in %.10q, but this version can only keep a budget for accounts in EUR or USD", currency)
+	}
+	_, in, err := c.baseOrder(ctx, s, machineName(""))
+	if err != nil {
+		return err
+	}
+	in.CheckOnly = true
+	if _, err := c.Invite(ctx, in); err != nil {
+		return fmt.Errorf("it wouldn't be able to join: %w", err)
+	}
+	return nil
+}
+
+func (c *Controller) tryType(ctx context.Context, s operations.RentingSettings, name string) (image string, err error) {
+	switch t, known := c.account.instanceType(name); {
+	case !known || !t.Rentable():
+		return "", fmt.Errorf("it isn't a GPU type that Verda offers for rent. Verda offers %s", c.account.typeNames())
+	case t.Price(s.Location, s.Spot) <= 0:
+		return "", errors.New("there is no price for it in Verda's list, so the budget couldn't limit it")
+	}
+	return c.image(ctx, s, name)
+}
+
+// repeatDryRun finds a change at Verda before a class does.
+func (c *Controller) repeatDryRun(ctx context.Context, s operations.RentingSettings) {
+	last, now, interval := &c.account.dryRun, world.Now(), int64(hour)
+	if len(last.problems) > 0 {
+		interval = 5 * minute
+	}
+	if !rentsMachines(s) || c.account.types == nil || now-c.began < reportTime || now-last.at < interval {
+		return
+	}
+	last.at = now
+	_ = update(last)(c.tryOrders(ctx, s)) // callProblems reports it if Verda stays unreachable
+}
+
+// dryRunNow carries out VerbDryRun.
+func (c *Controller) dryRunNow(ctx context.Context) (string, error) {
+	s := c.Operations().Renting.Settings
+	if !rentsMachines(s) {
+		return "", nil
+	}
+	if err := c.refresh(ctx); err != nil {
+		return "", err
+	}
+	if err := update(&c.account.dryRun)(c.tryOrders(ctx, s)); err != nil {
+		return "", refused("Couldn't finish the dry run", err)
+	}
+	return c.describeOrders(s, c.account.dryRun), nil
+}
+
+// dryRunSettings refuses settings with which renting would fail. While renting is on, it only warns
+// unless the machines themselves change, so that nothing keeps the admin from lowering a limit.
+func (c *Controller) dryRunSettings(ctx context.Context, s operations.RentingSettings) (dryRunResult, string, error) {
+	if !rentsMachines(s) {
+		return dryRunResult{}, "", nil
+	}
+	was := c.Operations().Renting.Settings
+	same := was.On && slices.Equal(was.Types, s.Types) && was.Image == s.Image && was.Volume == s.Volume && was.DiskGB == s.DiskGB
+	result, err := c.tryOrders(ctx, s)
+	problems := slices.Concat(result.problems, c.spaceProblems(s, &c.account))
+	switch {
+	case err != nil && same:
+		return c.account.dryRun, "", nil
+	case err != nil:
+		return result, "", refused("Couldn't finish the dry run", err)
+	case len(problems) == 0:
+		return result, " " + c.describeOrders(s, result), nil
+	case same:
+		return result, fmt.Sprintf(" However, %s. %s", problems[0].What, problems[0].Cure), nil
+	}
+	return result, "", invalid("The settings weren't saved, because %s. %s", problems[0].What, problems[0].Cure)
+}
+
+func (c *Controller) describeOrders(s operations.RentingSettings, result dryRunResult) string {
+	if len(result.orders) == 0 {
+		return "The dry run failed."
+	}
+	space := c.Catalogue().Space()
+	storage := fmt.Sprintf("Each machine gets a %d GB disk for %s.", c.diskGB(s), space)
+	if share, ok := c.account.volume(s.Volume); ok {
+		storage = fmt.Sprintf("The shared volume has %d GB, and %s need %d GB.", share.GB, space, space.VolumeGB())
+	}
+	return fmt.Sprintf("The dry run passed for %s. %s", strings.Join(result.orders, " and "), storage)
+}
+
+// dryRunProblems lists the last dry run's problems, and those that the cached account shows.
+func (c *Controller) dryRunProblems(s operations.RentingSettings, a *account) []status.Problem {
+	if !rentsMachines(s) {
+		return nil
+	}
+	out := slices.Concat(a.dryRun.problems, c.spaceProblems(s, a))
+	only := a.onlyLocation(s)
+	if _, known := a.location(only); only != "" && len(a.stock) > 0 && !known {
+		out = append(out, status.Problem{
+			Level: status.Warn, Cause: CauseDryRun + " location", Short: "No machines in " + only,
+			What: fmt.Sprintf("machines must be rented in %s, but Verda only lists stock for %s", only, a.locationNames()),
+			Cure: cure.FixRenting.Say(),
+		})
+	}
+	return out
+}
+
+// spaceProblems compares the models with the place that they are downloaded to.
+func (c *Controller) spaceProblems(s operations.RentingSettings, a *account) []status.Problem {
+	space := c.Catalogue().Space()
+	place, have, need, advice := "each machine's disk", c.diskGB(s), space.DiskGB(), cure.EnlargeDisk
+	if s.Volume != "" {
+		share, _ := a.volume(s.Volume)
+		place, have, need, advice = "the shared volume "+share.Name, int64(share.GB), space.VolumeGB(), cure.EnlargeVolume
+	}
+	if have == 0 || have >= need {
+		return nil
+	}
+	return []status.Problem{{
+		Level: status.Warn, Cause: CauseDryRun + " space", Short: "The models won't fit",
+		What: fmt.Sprintf("%s has %d GB, but %s need %d GB, including software and free space", place, have, space, need), Cure: advice.Say(),
+	}}
+}
+
+// diskGB is the size of the next machine's OS volume. Unless the admin chose one, it follows the templates.
+func (c *Controller) diskGB(s operations.RentingSettings) int64 {
+	switch {
+	case s.DiskGB != 0:
+		return s.DiskGB
+	case s.Volume != "":
+		return verda.DefaultDiskGB
+	}
+	return min(max(verda.DefaultDiskGB, c.Catalogue().Space().RoomyDiskGB()), maxDiskGB)
+}

@@ -1,0 +1,34 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/internal/rented"
+)
+
+func TestAdminNamesAnImageThatWasNotRecognised(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	account := rented.NewAccount(t)
+	account.SetImages("gpu-standard", "cpu-standard")
+	_, board := startWithoutGPU(t, account)
+
+	press(board, "Turn on renting")
+	setField(board, "Budget (EUR)", "50")
+	setField(board, "GPU type", rentedType)
+	board.ClickOn("dialog[open] [data-yes]", 1)
+	board.WaitText("Verda lists gpu-standard, cpu-standard")
+	keep(board, "renting-image-refused")
+	setField(board, "Verda image", "gpu-standard")
+	confirm(t, board)
+	board.WaitText("Renting is on: up to 1 machine")
+
+	account.SetImages("gpu-standard-2")
+	board.ClickOn(`a[href="#plan"]`, 1)
+	board.WaitText("Verda lists gpu-standard-2")
+	keep(board, "renting-image-readiness")
+	account.RequireClean(t)
+}
