@@ -112,7 +112,7 @@ func TestTimesAreInTheBrowsersZoneUntilTheWorkshopHasOne(t *testing.T) {
 
 func TestEveryFormRefusesJunkAndKeepsUneditedValues(t *testing.T) {
 	advice := regexp.MustCompile(`^".*" .*: use \S`)
-	checkedLater := regexp.MustCompile(`^(type\d*|volume|kind|country|title)$`) // by the operator or a table
+	checkedLater := regexp.MustCompile(`^(type\d*|volume|image|kind|country|title)$`) // by the operator or a table
 	for name := range registry {
 		s, sent := workshop()
 		values, err := s.Open(t.Context(), request(name, nil))
