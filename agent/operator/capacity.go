@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/cluster/tailnet"
 )
 
 // Inviter returns the setup script for a machine that is about to be rented. With checkOnly it
@@ -36,6 +37,12 @@ func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Con
 		Verda:     &verda.Client{URL: cmp.Or(cfg.VerdaURL, verda.API), ID: string(cfg.VerdaID), Secret: string(cfg.VerdaSecret)},
 		Release:   func(ctx context.Context, id cluster.NodeID) error { return gpus.Release(ctx, n.Client, id) },
 		SettingUp: func(name string) bool { return o.setup.GetsOn(name) },
+		TailnetProblem: func() error {
+			if network, ok := n.Network.(tailnet.Reconnector); ok {
+				return network.ConnectionProblem()
+			}
+			return nil
+		},
 		Runnable: func() []jobs.ID {
 			if n.Core.Scheduler == nil {
 				return nil

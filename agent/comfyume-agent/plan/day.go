@@ -81,7 +81,7 @@ func steps(ctx context.Context, a Agent, zone cluster.TimeZone, o status.Order, 
 	if err != nil {
 		return err
 	}
-	return a.Show(map[string]any{"steps": p.Steps}, func(w io.Writer) {
+	return a.Show(map[string]any{"steps": p.Steps, "rented_hours": p.RentedHours}, func(w io.Writer) {
 		fmt.Fprintln(w, "STEP\tWHEN\tSTATE\tACTION")
 		for _, s := range p.Steps {
 			state := "upcoming"
@@ -91,6 +91,10 @@ func steps(ctx context.Context, a Agent, zone cluster.TimeZone, o status.Order, 
 				state = "done"
 			}
 			fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", s.ID, clock(zone, s.At), state, s.Words)
+		}
+		fmt.Fprintln(w, "\n"+p.RentedHours.Words)
+		for _, period := range p.RentedHours.Periods {
+			fmt.Fprintln(w, "  "+period.Words)
 		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/policy"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -35,6 +36,8 @@ type Clock struct {
 	*world.World
 	Prefetch func(context.Context)                                            // the models of all templates
 	Warm     func(ctx context.Context, w cluster.WorkerID, class int64) error // harmless when repeated
+	// UnitPrice, if set, returns the hourly price of the next machine to be rented.
+	UnitPrice func() jobs.Price
 	// Release, if set, makes Round also run a capacity controller for shutdown commands, which calls
 	// it to have a machine run its command. The operator runs its own controller instead.
 	Release func(context.Context, cluster.NodeID) error
@@ -171,13 +174,13 @@ func (c *Clock) Wanted(open int) int { return capacity.WakeFor(c.World, open) }
 // Concerns names a class whose machines have not come.
 func (c *Clock) Concerns() []status.Problem {
 	t, up := c.Operations(), int64(0)
-	class, on := t.Timetable.ClassAt(world.Now())
+	class, on := capacity.ClassAt(t.Timetable, world.Now())
 	for _, m := range c.Machines() {
 		up += int64(min(1, len(m.Ready())))
 	}
 	want := max(1, class.Machines)
 	if renting := t.Renting.Settings; renting.On {
-		want = min(want, renting.MaxMachines)
+		want = min(class.Machines, renting.MaxMachines)
 	}
 	if on && up < want && world.Now()-class.From > 15*minute && !t.Ledger.Spent() {
 		what := fmt.Sprintf("the timetable calls for %s, but the workshop has %d ready", english.Plural(int(want), "GPU machine", ""), up)

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -39,7 +40,7 @@ func forecast(c *status.Costs, t operations.Table, o outlook) {
 		}
 	}
 	c.Forecast = maps.Clone(c.Spent)
-	periods, renting := t.Timetable.Classes(), t.Renting.Settings
+	periods, renting := capacity.Classes(t.Timetable), t.Renting.Settings
 	periods = slices.DeleteFunc(periods, func(p operations.Class) bool { return p.Until <= now })
 	if len(periods) == 0 {
 		spend(now, now+7*24*hour, c.Hour)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
@@ -16,9 +17,39 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// Do edits the timetable.
+// Do edits the timetable, and replies with the rented hours and their cost.
 func (c *Clock) Do(ctx context.Context, o status.Order) (string, error) {
-	return "Timetable updated.", c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
+	before := c.rentedHours()
+	if err := c.editSteps(ctx, o); err != nil {
+		return "", err
+	}
+	after := c.rentedHours()
+	var added []string
+	for _, period := range after.Periods {
+		if !slices.Contains(before.Periods, period) {
+			added = append(added, period.Words)
+		}
+	}
+	switch {
+	case len(added) > 0:
+		return "Timetable updated: " + strings.Join(added, "; ") + ". " + after.Words, nil
+	case len(after.Periods) > 0 && len(after.Periods) == len(before.Periods):
+		return "Timetable updated, with no change to the rented hours. " + after.Words, nil
+	}
+	return "Timetable updated. " + after.Words, nil
+}
+
+func (c *Clock) rentedHours() status.RentedHours {
+	table := c.Operations()
+	price := lastMachinePrice(table.Ledger)
+	if c.UnitPrice != nil && table.Renting.Settings.On {
+		price = c.UnitPrice()
+	}
+	return capacity.Hours(table, price, c.TimeZone())
+}
+
+func (c *Clock) editSteps(ctx context.Context, o status.Order) error {
+	return c.Edit(ctx, func(table operations.Table) (_ cluster.Command, err error) {
 		t := table.Timetable
 		last := t.LastStep(world.Now()) // an end of class is kept, since it tells which jobs are left over
 		t.Steps = slices.DeleteFunc(slices.Clone(t.Steps), func(s operations.Step) bool { return past(s) && (s != last || s.Do != operations.End) })
@@ -72,7 +103,7 @@ func addDay(steps []operations.Step, o status.Order) ([]operations.Step, error) 
 		return nil, cluster.Errorf(cluster.Invalid, "The end time must be between 15 minutes and 23 hours after the start time.")
 	case o.Until <= world.Now():
 		return nil, errOver
-	case slices.ContainsFunc(operations.Timetable{Steps: steps}.Classes(), overlaps):
+	case slices.ContainsFunc(capacity.Classes(operations.Timetable{Steps: steps}), overlaps):
 		return nil, cluster.Errorf(cluster.Conflict, "This class or its 30-minute warm-up overlaps another class. Choose a different time, or move or remove the other class's steps first.")
 	}
 	soon := func(at int64) int64 { return max(at, world.Now()) }
@@ -106,8 +137,9 @@ func words(s operations.Step) string {
 	}[s.Do]
 }
 
-// Show adds the steps.
+// Show adds the steps and the rented hours.
 func (c *Clock) Show(p *status.Plan, _ status.Order) {
+	p.RentedHours = c.rentedHours()
 	for _, s := range slices.DeleteFunc(slices.Clone(c.Operations().Timetable.Steps), past) {
 		line := status.Step{Step: s, Words: words(s)}
 		if s.Do == operations.End && c.Operations().Renting.Settings.On {

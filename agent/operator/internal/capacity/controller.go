@@ -59,6 +59,8 @@ type Controller struct {
 	Expected func(jobs.ID) bool
 	// SettingUp reports whether a machine is making progress with its installation or models.
 	SettingUp func(name string) bool
+	// TailnetProblem says why this server is not on the tailnet, or returns nil.
+	TailnetProblem func() error
 	// WakeLimit is the most machines that --wake starts, or 0 without --wake.
 	WakeLimit int
 
@@ -80,6 +82,7 @@ type Controller struct {
 // term is the working state of one spell as leader.
 type term struct {
 	began, lastRound int64
+	connectivity     connectivity
 	account          account
 	attempts         map[string]attempt
 	hooks            map[string]int64 // when shutdown commands were requested, and machines went off
@@ -116,13 +119,18 @@ func (c *Controller) Round(ctx context.Context) error {
 	ctx = cluster.ActedBy(ctx, byRenting)
 	if c.connected() {
 		c.readAccount(ctx, false)
+		c.followConnectivity(world.Now())
 	}
 	o, d := c.decide()
 	err := errors.Join(applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o))
 	if !c.connected() {
 		return err
 	}
-	return errors.Join(err, c.reconcileInstances(ctx, o, d), c.reconcileReplicas(ctx, o, d))
+	err = errors.Join(err, c.reconcileInstances(ctx, o, d))
+	if c.connectivity.cutOff(o.Now) { // replicas that seem to have ended may be working
+		return err
+	}
+	return errors.Join(err, c.reconcileReplicas(ctx, o, d))
 }
 
 // lock begins a round or an order, and returns the function that ends it.

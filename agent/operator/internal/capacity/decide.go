@@ -11,9 +11,11 @@ import (
 type Situation struct {
 	Now int64
 
-	// ClassMachines is the number that the timetable asks for now. It can be 0 during a class.
+	// InClass is set from a warm-up to its end of class, and ClassMachines is the number it asks for.
 	ClassMachines int
 	InClass       bool
+	// InUnwarmedClass is set during a class without a warm-up, which rents nothing.
+	InUnwarmedClass bool
 	// EndedAt is the last end of class, until the timetable reaches another step. Jobs that are
 	// queued up to ClosedUntil start no machines, then or later.
 	EndedAt, ClosedUntil int64
@@ -55,6 +57,9 @@ type Machine struct {
 
 	// These are set for Rented machines only.
 	Leaving   bool // already released, but may still be billed
+	Adopted   bool
+	ForClass  bool // rented because the timetable asked for it
+	Unusable  bool // adopted and kept, although it cannot run jobs
 	Requested int64
 	IdleSince int64
 	KeepUntil int64
@@ -89,7 +94,7 @@ const idleLimit = 5 * minute
 
 // Decide returns the machines that the workshop should have. It is a pure function.
 func Decide(s Situation) Decision {
-	d := Decision{Hold: !s.BudgetSpent && (s.InClass || s.OvernightSoon)}
+	d := Decision{Hold: !s.BudgetSpent && (s.InClass || s.InUnwarmedClass || s.OvernightSoon)}
 	count, reason := s.demand()
 	d.decideRented(s, count, reason)
 	d.decideDrains(s, count)
@@ -145,6 +150,10 @@ func (s Situation) startingJobs() int {
 	return s.Jobs
 }
 
+// promised reports whether a machine is adopted and within the time for which it was promised. Its
+// disk may hold the admin's own work, so only the budget or the admin can release it.
+func (s Situation) promised(m Machine) bool { return m.Adopted && m.KeepUntil > s.Now }
+
 func (d *Decision) decideRented(s Situation, count int, reason operations.Reason) {
 	var active []Machine
 	billed, others := 0, 0
@@ -166,19 +175,27 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 		return 1
 	}
 	slices.SortStableFunc(active, func(a, b Machine) int {
-		return cmp.Or(first(a.KeepUntil > s.Now)-first(b.KeepUntil > s.Now), first(a.Busy)-first(b.Busy), first(a.Available)-first(b.Available))
+		return cmp.Or(first(s.promised(a))-first(s.promised(b)), first(a.KeepUntil > s.Now)-first(b.KeepUntil > s.Now), first(a.Busy)-first(b.Busy), first(a.Available)-first(b.Available))
 	})
 
 	rents, limit := s.Renting.On && s.Renting.Deployment == "", int(s.Renting.MaxMachines)
 	// A machine that the admin asked for makes a new rental unnecessary, but displaces no other.
-	serving := others
+	serving, unusable, forClass := others, 0, 0
 	for _, m := range active {
 		paused := m.DrainedBy != "" && m.DrainedBy != byRenting
 		keep := func(why operations.Reason) { d.Wanted = append(d.Wanted, Choice{m.Name, why}) }
 		release := func(why operations.Reason) { d.Release = append(d.Release, Choice{m.Name, why}) }
+		if m.ForClass {
+			forClass++
+		}
 		switch {
 		case s.BudgetSpent:
 			release(operations.ReleasedBudget)
+		case s.promised(m):
+			keep(operations.ForAdmin)
+			if m.Unusable {
+				unusable++
+			}
 		case !rents:
 			release(operations.ReleasedRentingOff)
 		case len(d.Wanted) >= limit:
@@ -190,6 +207,8 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 			keep(reason)
 		case max(m.Requested, m.KeepUntil) < s.EndedAt:
 			release(operations.ReleasedClassEnded)
+		case m.ForClass && forClass > max(1, count): // or a busy queue would keep it beyond the planned hours
+			release(operations.ReleasedFewerPlanned)
 		case m.Busy || s.Now-m.IdleSince < idleLimit:
 			keep(operations.ForJobs)
 		default:
@@ -197,7 +216,7 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 		}
 	}
 	if rents {
-		for range min(count-len(d.Wanted)-others, limit-billed) {
+		for range min(count-len(d.Wanted)+unusable-others, limit-billed) {
 			d.Wanted = append(d.Wanted, Choice{Reason: reason})
 		}
 	}

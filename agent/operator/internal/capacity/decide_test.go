@@ -31,6 +31,7 @@ func TestDecide(t *testing.T) {
 		"overnight keeps the busy one": {Situation{EndedAt: now, OvernightDue: true, Machines: []Machine{rented("a", minute), rented("b", 0)}}, "[{b overnight}] [{a class-ended}]"},
 		"idle":                         {Situation{Machines: []Machine{rented("a", 4*minute), rented("b", 5*minute)}}, "[{a jobs}] [{b idle}]"},
 		"kept by the admin":            {Situation{EndedAt: now, Machines: []Machine{{Name: "a", Kind: Rented, KeepUntil: now + 1}}}, "[{a admin}] []"},
+		"a broken adopted machine":     {Situation{Jobs: 1, Machines: []Machine{{Name: "a", Kind: Rented, Adopted: true, Unusable: true, KeepUntil: now + 1}}}, "[{a admin} { jobs}] []"},
 		"the budget outranks all":      {Situation{BudgetSpent: true, InClass: true, Machines: []Machine{{Name: "a", Kind: Rented, KeepUntil: now + 1}}}, "[] [{a budget}]"},
 	} {
 		c.Now, c.Renting = now, on

@@ -3,28 +3,116 @@ package capacity
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// After maxFailures machines in a row have failed, none is rented automatically for failurePause.
 const (
-	maxFailures  = 3
-	failurePause = 12 * hour
+	// A machine is deleted if it has not joined or become ready this long after its order, or if
+	// its ComfyUI has stopped answering for silenceLimit.
+	joinLimit    = 20 * minute
+	readyLimit   = hour
+	silenceLimit = 10 * minute
+	// driverLimit allows for a GPU driver that is still loading after the first boot.
+	driverLimit = 4 * minute
+
+	// After maxFailures machines in a row have failed, none is rented automatically for failurePause.
+	// A class has been budgeted for, so it tries one machine again after classRetryPause.
+	maxFailures     = 3
+	failurePause    = 12 * hour
+	classRetryPause = 15 * minute
 )
+
+// failure returns why an active machine must be released, or "".
+func (c *Controller) failure(o *observation, row operations.Rented, member world.Machine) operations.Reason {
+	if _, failed := failedGPUCheck(member); failed && !row.Adopted {
+		return operations.ReleasedGPUCheck
+	}
+	if o.Now-c.began < reportTime || c.connectivity.cutOff(o.Now) || row.Adopted && row.KeepUntil > o.Now {
+		return ""
+	}
+	// Time during an outage of the server does not count.
+	elapsed := func(since int64) int64 { return o.Now - max(since, c.connectivity.outageEnded) }
+	resumedSetup := o.Now-c.began < readyLimit && c.began > row.Requested && c.SettingUp != nil && c.SettingUp(member.Name)
+	why, since := operations.Reason(""), row.Requested
+	switch {
+	case row.Joined == 0 && elapsed(since) >= joinLimit:
+		why = operations.ReleasedNotJoined
+	case row.Ready == 0 && elapsed(since) >= readyLimit && !resumedSetup:
+		why = operations.ReleasedNotReady
+	case row.Ready != 0 && elapsed(c.lastWorked[row.Name]) >= silenceLimit:
+		why, since = operations.ReleasedSilent, c.lastWorked[row.Name]
+	}
+	if why != "" && !member.Here && c.interrupted(since) {
+		return operations.ReleasedInterrupted
+	}
+	return why
+}
+
+// failedGPUCheck returns why none of a machine's GPUs can compute, which includes having no driver.
+func failedGPUCheck(m world.Machine) (operations.GPUCheck, bool) {
+	if setup := m.Report.Tasks[operations.SetUp]; setup.Phase == operations.Driver && setup.Failed && setup.Seconds*second >= driverLimit {
+		return operations.GPUCheck{Cause: "No working GPU driver was found.", Lines: setup.Lines}, true
+	}
+	return m.Report.FailedGPUCheck()
+}
+
+// recordFailure copies a machine's own account of its failure into its row, which outlives it.
+func (o *observation) recordFailure(row *operations.Rented) {
+	member, _ := o.member(row.Name)
+	setup := member.Report.Tasks[operations.SetUp]
+	if check, failed := failedGPUCheck(member); failed {
+		row.Failure, row.Log = strings.TrimSpace(check.Cause+" "+check.Fix), strings.Join(check.Lines, "\n")
+	} else if setup.Failed && row.Ready == 0 { // a machine that was never ready has seen no participant's job
+		row.Failure, row.Log = fmt.Sprintf("Setup failed at the %s step.", setup.Phase), strings.Join(setup.Lines, "\n")
+	}
+}
+
+// whyUnusable says why a machine that is still rented cannot run jobs, or returns "".
+func (o *observation) whyUnusable(row operations.Rented) string {
+	member, _ := o.member(row.Name)
+	if _, failed := failedGPUCheck(member); failed {
+		return cause(operations.ReleasedGPUCheck)
+	}
+	switch {
+	case row.Joined == 0 && o.Now-row.Requested >= joinLimit:
+		return cause(operations.ReleasedNotJoined)
+	case !member.Here && member.Seen != 0 && o.Now-member.Seen >= silenceLimit:
+		return cause(operations.ReleasedSilent)
+	}
+	return ""
+}
+
+// rentingPaused reports whether recent failures forbid another automatic rental now.
+func (o *observation) rentingPaused() bool {
+	rows := o.table.Renting.Machines
+	if !keepsFailing(rows, o.Now) {
+		return false
+	}
+	return !o.InClass || slices.ContainsFunc(rows, func(row operations.Rented) bool {
+		return row.Stage.Active() && row.Ready == 0 && !row.Adopted || failed(row) && o.Now-row.Released < classRetryPause
+	})
+}
 
 // keepsFailing reports whether the newest machines were all paid for without being usable. A
 // machine that the admin rents by hand starts the count again.
 func keepsFailing(rows []operations.Rented, now int64) bool {
-	failures := 0
+	failures, lastSilent := 0, int64(0)
 	for _, row := range slices.Backward(rows) {
+		silent := row.Reason == operations.ReleasedSilent
 		switch {
+		case silent && max(lastSilent-row.Released, row.Released-lastSilent) < reportTime: // machines that go silent together share one cause
 		case failed(row) && now-row.Released < failurePause:
 			failures++
 		case row.Ready != 0:
 			return false
+		}
+		if silent {
+			lastSilent = row.Released
 		}
 		if failures >= maxFailures {
 			return true
@@ -36,12 +124,33 @@ func keepsFailing(rows []operations.Rented, now int64) bool {
 	return false
 }
 
+// failed reports whether a machine was released through its own fault, or Verda's.
 func failed(row operations.Rented) bool {
 	switch row.Reason {
-	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed:
+	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed, operations.ReleasedGPUCheck:
 		return true
 	}
 	return row.Reason == operations.ReleasedReclaimed && row.Joined == 0
+}
+
+// timedOut reports whether a machine was released only because nothing was heard from it.
+func timedOut(row operations.Rented) bool {
+	switch row.Reason {
+	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedInterrupted:
+		return true
+	}
+	return false
+}
+
+// preferWorking moves the types whose GPU check failed recently behind the others.
+func preferWorking(types []string, rows []operations.Rented, now int64) []string {
+	failures := map[string]int{}
+	for _, row := range rows {
+		if row.Reason == operations.ReleasedGPUCheck && now-row.Released < failurePause {
+			failures[row.Type]++
+		}
+	}
+	return slices.SortedStableFunc(slices.Values(types), func(a, b string) int { return failures[a] - failures[b] })
 }
 
 // machineProblems reports rented machines that failed or are not going away.
@@ -49,6 +158,7 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 	rows := o.table.Renting.Machines
 	for _, row := range rows {
 		if row.Stage.Active() {
+			out = append(out, o.adoptedProblems(row)...)
 			continue
 		}
 		a, age := s.attempts[deleteTask(row.Name)], o.Now-row.Released
@@ -64,10 +174,14 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 				What: fmt.Sprintf("machine %s was released %d minutes ago and is still being billed. %s", row.Name, age/minute, describe(row)), Cure: cure.StopItsJobs.Say(),
 			})
 		case failed(row) && age < hour:
-			out = append(out, status.Problem{
+			p := status.Problem{
 				Level: status.Warn, Cause: "rental " + row.Name, Since: row.Released, Short: row.Name + " failed and was released",
 				What: fmt.Sprintf("machine %s was released because %s", row.Name, cause(row.Reason)), Cure: cure.TryOneMachine.Say(),
-			})
+			}
+			if row.Failure != "" {
+				p.What, p.Cure = p.What+". "+strings.TrimSuffix(row.Failure, "."), cure.SeeRentalLog.Say()
+			}
+			out = append(out, p)
 		}
 	}
 	if o.Renting.On && o.Now-s.replicasFailed < failurePause {
@@ -77,10 +191,28 @@ func machineProblems(o *observation, s *snapshot) (out []status.Problem) {
 		})
 	}
 	if o.Renting.On && keepsFailing(rows, o.Now) {
+		effect := fmt.Sprintf("no more will be rented automatically for %d hours, except during a class", failurePause/hour)
+		if o.InClass {
+			effect = fmt.Sprintf("only one is tried at a time, %d minutes after the last failure", classRetryPause/minute)
+		}
 		out = append(out, status.Problem{
 			Level: status.Fail, Cause: "renting paused", Short: "Automatic renting is paused",
-			What: fmt.Sprintf("%d rented machines in a row have failed, so no more will be rented automatically for %d hours", maxFailures, failurePause/hour), Cure: cure.TryOneMachine.Say(),
+			What: fmt.Sprintf("%d rented machines in a row have failed, so %s", maxFailures, effect), Cure: cure.TryOneMachine.Say(),
 		})
 	}
 	return out
+}
+
+// adoptedProblems asks the admin about an adopted machine that a rented one would have been deleted for.
+func (o *observation) adoptedProblems(row operations.Rented) []status.Problem {
+	why := o.whyUnusable(row)
+	if !row.Adopted || why == "" {
+		return nil
+	}
+	o.recordFailure(&row)
+	what := fmt.Sprintf("the adopted machine %s can't run jobs because %s, and is still billed at %s per hour. %s", row.Name, why, status.Money(row.Price.Hour, row.Price.Currency), row.Failure)
+	return []status.Problem{{
+		Level: status.Fail, Cause: "adopted " + row.Name, Short: "Release or repair " + row.Name,
+		What: strings.TrimRight(what, ". "), Cure: cure.ReleaseAdopted.Say(),
+	}}
 }

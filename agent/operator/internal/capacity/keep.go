@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize/english"
 )
 
 // keepUntil is when a machine that the admin asked for becomes subject to the usual rules.
@@ -24,7 +25,35 @@ func keepUntil(o status.Order) (int64, error) {
 func (c *Controller) turnOff(ctx context.Context) (string, error) {
 	settings := c.Operations().Renting.Settings
 	settings.On = false
-	return "Renting is off. Rented machines will finish their jobs and then be deleted.", c.Commit(ctx, &operations.SetRenting{RentingSettings: settings})
+	if err := c.Commit(ctx, &operations.SetRenting{RentingSettings: settings}); err != nil {
+		return "", err
+	}
+	return "Renting is off." + c.describeEffects(), nil
+}
+
+// describeEffects names the machines that the renting settings release, and the adopted ones that
+// are kept in spite of them. Each sentence begins with a space.
+func (c *Controller) describeEffects() (words string) {
+	o, d := c.decide()
+	var released []string
+	for _, choice := range d.Release {
+		if choice.Reason == operations.ReleasedRentingOff || choice.Reason == operations.ReleasedOverLimit {
+			released = append(released, choice.Name)
+		}
+	}
+	if len(released) > 0 {
+		words = fmt.Sprintf(" %s will be deleted once any running jobs have finished.", english.WordSeries(released, "and"))
+	}
+	allowed := int(o.Renting.MaxMachines)
+	if !o.Renting.On || o.Renting.Deployment != "" {
+		allowed = 0
+	}
+	for i, choice := range d.Wanted {
+		if row, _ := o.table.Renting.Machine(choice.Name); i >= allowed && row.Adopted {
+			words += fmt.Sprintf(" The adopted machine %s is kept, and billed, until %s. Release it to delete it sooner.", row.Name, c.clock(row.KeepUntil))
+		}
+	}
+	return words
 }
 
 func (c *Controller) releaseByHand(ctx context.Context, name string) (string, error) {
@@ -40,6 +69,7 @@ func (c *Controller) releaseByHand(ctx context.Context, name string) (string, er
 		return row.Name + " is already being deleted.", nil
 	}
 	release(&row, operations.ReleasedByAdmin)
+	observe(c.World).recordFailure(&row)
 	if err := c.put(ctx, &row); err != nil {
 		return "", err
 	}

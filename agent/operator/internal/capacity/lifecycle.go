@@ -14,11 +14,6 @@ import (
 )
 
 const (
-	// A machine is deleted if it has not joined or become ready this long after its order, or if
-	// its ComfyUI has stopped answering for silenceLimit.
-	joinLimit    = 20 * minute
-	readyLimit   = hour
-	silenceLimit = 10 * minute
 	// reportTime is how long a new leader gives machines to report before it draws conclusions.
 	reportTime = 2 * minute
 
@@ -46,6 +41,9 @@ func (c *Controller) reconcileInstances(ctx context.Context, o *observation, d D
 			release(&row, d.Release[i].Reason)
 		}
 		c.follow(o, &row)
+		if before.Stage.Active() && !row.Stage.Active() {
+			o.recordFailure(&row)
+		}
 		if row != before {
 			changed = true
 			actor := ""
@@ -65,7 +63,7 @@ func (c *Controller) reconcileInstances(ctx context.Context, o *observation, d D
 		}
 	}
 	c.sweep(ctx, o.table.Renting.Machines)
-	if !changed { // otherwise the decision is out of date
+	if !changed && c.canRent(o) { // after a change, the decision is out of date
 		c.rentWanted(ctx, o, d)
 	}
 	return err
@@ -95,12 +93,17 @@ func (c *Controller) follow(o *observation, row *operations.Rented) {
 	case known && in.Gone():
 		release(row, operations.ReleasedReclaimed)
 		row.Stage = operations.StageCleaning
+	case row.Adopted && row.KeepUntil > o.Now:
 	case known && in.Status == "no_capacity":
 		release(row, operations.ReleasedNoStock)
 	case known && in.Failed():
 		release(row, operations.ReleasedFailed)
 	}
 	row.OSVolume = cmp.Or(row.OSVolume, in.OSVolume)
+	if row.Stage == operations.StageDraining && timedOut(*row) && works(member) { // it came back in time
+		row.Stage, row.Released, row.Failure, row.Log = operations.StageRunning, 0, "", ""
+		_, row.Reason = o.demand()
+	}
 	if !row.Stage.Active() {
 		return
 	}
@@ -114,14 +117,8 @@ func (c *Controller) follow(o *observation, row *operations.Rented) {
 	if works(member) || o.holdsJobs(row.Name) || c.lastWorked[row.Name] == 0 {
 		c.lastWorked[row.Name] = o.Now
 	}
-	switch age := o.Now - row.Requested; {
-	case o.Now-c.began < reportTime, row.Adopted && row.KeepUntil > o.Now:
-	case row.Joined == 0 && age >= joinLimit:
-		release(row, operations.ReleasedNotJoined)
-	case row.Ready == 0 && age >= readyLimit:
-		release(row, operations.ReleasedNotReady)
-	case row.Ready != 0 && o.Now-c.lastWorked[row.Name] >= silenceLimit:
-		release(row, operations.ReleasedSilent)
+	if why := c.failure(o, *row, member); why != "" {
+		release(row, why)
 	}
 }
 
@@ -194,6 +191,9 @@ func (c *Controller) clean(ctx context.Context, o *observation, row operations.R
 		if err := c.Commit(ctx, &state.LeaveNode{ID: member.ID}); err != nil {
 			return err
 		}
+	}
+	if row.Adopted && row.Reason == operations.ReleasedReclaimed && row.KeepUntil > o.Now {
+		return nil // the instance has gone, but its OS volume was promised too
 	}
 	task, done := deleteTask(row.Name), false
 	if c.attempts[task].err == nil {

@@ -55,6 +55,7 @@ func observe(w *world.World) *observation {
 		}
 		m := Machine{
 			Name: row.Name, Kind: Rented, Leaving: !row.Stage.Active(),
+			Adopted: row.Adopted, ForClass: row.Reason == operations.ForClass, Unusable: row.Adopted && o.whyUnusable(row) != "",
 			Requested: row.Requested, IdleSince: max(row.Requested, row.Ready), KeepUntil: row.KeepUntil,
 		}
 		if member, ok := o.member(row.Name); ok {
@@ -92,8 +93,8 @@ func (o *observation) countJob(leftOver bool) {
 }
 
 func (o *observation) readTimetable() {
-	class, on := o.table.Timetable.ClassAt(o.Now)
-	o.InClass, o.ClassMachines = on, int(class.Machines)
+	class, on := ClassAt(o.table.Timetable, o.Now)
+	o.InClass, o.InUnwarmedClass, o.ClassMachines = class.Machines > 0, on && class.Machines == 0, int(class.Machines)
 	last := o.table.Timetable.LastStep(o.Now)
 	o.Reopened = last.At != 0 && last.Do != operations.End
 	if last.Do != operations.End {

@@ -117,7 +117,10 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 		return "", err
 	}
 	c.account.dryRun = dryRun
-	return words + outcome, nil
+	if hours := Hours(c.Operations(), c.account.unitPrice(s), c.TimeZone()); hours.Millis > 0 {
+		words += " " + hours.Words
+	}
+	return words + c.describeEffects() + outcome, nil
 }
 
 // checkSettings validates settings against the account, and fills in the shared volume's ID and location.

@@ -133,7 +133,7 @@ func (c *Controller) strangers(o *observation, a *account) (out []status.Problem
 // accountProblems warns of a balance or a lack of stock that would spoil the current or next class.
 func accountProblems(o *observation, a *account) (out []status.Problem) {
 	var class operations.Class
-	for _, next := range o.table.Timetable.Classes() {
+	for _, next := range Classes(o.table.Timetable) {
 		if next.Until > o.Now && next.From-o.Now < balanceNotice {
 			class = next
 			break

@@ -55,7 +55,7 @@ func machineName(seed string) string {
 // rentWanted rents at most one machine. The next round sees its row and decides again.
 func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision) {
 	i := slices.IndexFunc(d.Wanted, func(w Choice) bool { return w.Name == "" })
-	if i < 0 || o.Renting.Deployment != "" || keepsFailing(o.table.Renting.Machines, o.Now) {
+	if i < 0 || o.Renting.Deployment != "" || o.rentingPaused() {
 		delete(c.attempts, taskRent)
 		return
 	}
@@ -70,7 +70,8 @@ func (c *Controller) rentWanted(ctx context.Context, o *observation, d Decision)
 		interval = retryAfter
 	}
 	c.try(taskRent, interval, func() error {
-		_, err := c.rent(ctx, o.table, request{name: machineName(rand.Text()), types: o.Renting.Types, spot: o.Renting.Spot, reason: d.Wanted[i].Reason})
+		types := preferWorking(o.Renting.Types, o.table.Renting.Machines, o.Now)
+		_, err := c.rent(ctx, o.table, request{name: machineName(rand.Text()), types: types, spot: o.Renting.Spot, reason: d.Wanted[i].Reason})
 		return err
 	})
 }

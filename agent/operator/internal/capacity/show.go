@@ -36,6 +36,10 @@ func (c *Controller) Show(p *status.Plan, _ status.Order) {
 		if member, ok := o.member(row.Name); ok && row.Stage.Billable() {
 			shown.Node = member.Name
 		}
+		if why := o.whyUnusable(row); row.Adopted && row.Stage.Active() && why != "" {
+			shown.Words = "Can't run jobs because " + why
+			o.recordFailure(&shown.Rented)
+		}
 		r.Machines = append(r.Machines, shown)
 	}
 	p.Renting = r
@@ -76,20 +80,23 @@ func describe(row operations.Rented) string {
 
 func cause(why operations.Reason) string {
 	return cmp.Or(map[operations.Reason]string{
-		operations.ReleasedIdle:       "it was idle",
-		operations.ReleasedClassEnded: "the class ended",
-		operations.ReleasedBudget:     "the budget ran out",
-		operations.ReleasedByAdmin:    "it was released",
-		operations.ReleasedRentingOff: "renting was turned off",
-		operations.ReleasedOverLimit:  "the maximum number of machines was lowered",
-		operations.ReleasedNotJoined:  fmt.Sprintf("it didn't join the workshop within %d minutes", joinLimit/minute),
-		operations.ReleasedNotReady:   fmt.Sprintf("its setup didn't finish within %d minutes", readyLimit/minute),
-		operations.ReleasedSilent:     fmt.Sprintf("it stopped responding for %d minutes", silenceLimit/minute),
-		operations.ReleasedFailed:     "Verda couldn't start it",
-		operations.ReleasedReclaimed:  "Verda reclaimed it or it was removed from your Verda account",
-		operations.ReleasedNoStock:    "its GPU type was out of stock",
-		operations.ReleasedRefused:    "Verda refused the order",
-		operations.ReleasedNotCreated: "the order didn't go through",
+		operations.ReleasedIdle:         "it was idle",
+		operations.ReleasedClassEnded:   "the class ended",
+		operations.ReleasedBudget:       "the budget ran out",
+		operations.ReleasedByAdmin:      "it was released",
+		operations.ReleasedRentingOff:   "renting was turned off",
+		operations.ReleasedOverLimit:    "the maximum number of machines was lowered",
+		operations.ReleasedNotJoined:    fmt.Sprintf("it didn't join the workshop within %d minutes", joinLimit/minute),
+		operations.ReleasedNotReady:     fmt.Sprintf("its setup didn't finish within %d minutes", readyLimit/minute),
+		operations.ReleasedGPUCheck:     "its GPU check failed",
+		operations.ReleasedInterrupted:  "it didn't respond after the server was offline or restarted",
+		operations.ReleasedFewerPlanned: "the timetable asks for fewer machines",
+		operations.ReleasedSilent:       fmt.Sprintf("it stopped responding for %d minutes", silenceLimit/minute),
+		operations.ReleasedFailed:       "Verda couldn't start it",
+		operations.ReleasedReclaimed:    "Verda reclaimed it or it was removed from your Verda account",
+		operations.ReleasedNoStock:      "its GPU type was out of stock",
+		operations.ReleasedRefused:      "Verda refused the order",
+		operations.ReleasedNotCreated:   "the order didn't go through",
 	}[why], string(why))
 }
 

@@ -58,6 +58,10 @@ type workshop struct {
 	reportDelay     time.Duration // until machines report to a new leader
 	unreportedUntil time.Time
 
+	// Until these times the server is switched off, has no network, or only lacks the tailnet.
+	downUntil, offlineUntil, offTailnetUntil time.Time
+	failsCheck                               func() bool // asked once for each machine that boots
+
 	submitted int
 	lastJob   time.Time // when a machine at Verda last held one
 	cutOff    []string  // jobs that were on a machine when the workshop had it stopped
@@ -72,12 +76,14 @@ type gpu struct {
 	joined, off bool
 	replica     bool
 	reclaimed   bool
+	broken      bool // its GPU check fails
 	seen        int64
 	classes     map[string]bool // nil = all
 	bill        *reports.Bill
 
 	lease         jobs.Lease
 	busy, storing bool
+	lastJob       time.Time // when it last held one
 	ends          time.Time // of the job, including the time to store its results
 }
 
@@ -109,6 +115,9 @@ func (l *leader) Propose(ctx context.Context, cmds ...cluster.Command) (cluster.
 func (l *leader) RoundTrip(r *http.Request) (*http.Response, error) {
 	if l.dead {
 		return nil, errDead
+	}
+	if time.Now().Before(l.w.offlineUntil) {
+		return nil, errors.New("network is unreachable")
 	}
 	return l.w.transport.RoundTrip(r)
 }
@@ -161,9 +170,16 @@ func (w *workshop) newLeader() *leader {
 			return nil
 		},
 	}
+	l.controller.TailnetProblem = func() error {
+		if time.Now().Before(w.offTailnetUntil) {
+			return errors.New("not signed in")
+		}
+		return nil
+	}
 	l.money = &day.Money{World: view, Capacity: l.controller}
 	l.controller.SetBudget = l.money.Do
 	l.clock = &day.Clock{World: view, Prefetch: func(context.Context) {}, Warm: func(context.Context, cluster.WorkerID, int64) error { return nil }}
+	l.clock.UnitPrice = l.controller.UnitPrice
 	return l
 }
 
@@ -256,7 +272,7 @@ func (w *workshop) planNight(from, until time.Time) {
 
 func (w *workshop) booted(in verdamock.Instance) {
 	if strings.Contains(in.Script, "--hostname="+in.Hostname) && (w.neverJoins == nil || !w.neverJoins()) {
-		w.gpus = append(w.gpus, &gpu{name: in.Hostname, id: in.ID, joinAt: time.Now().Add(w.joinTime)})
+		w.gpus = append(w.gpus, &gpu{name: in.Hostname, id: in.ID, joinAt: time.Now().Add(w.joinTime), broken: w.failsCheck != nil && w.failsCheck()})
 	}
 }
 
@@ -305,7 +321,13 @@ func (w *workshop) machines() (out []world.Machine) {
 	for _, g := range w.gpus {
 		if n, known := w.tables.Node(cluster.NodeID(g.name)); known && n.Left == 0 {
 			workers := []status.Worker{{ID: cluster.WorkerID(g.name + "/0"), State: "idle"}}
-			m := world.Machine{Node: n, Here: !g.off && !time.Now().Before(g.lateUntil), Seen: g.seen, Workers: workers, Bill: g.bill, Replica: g.replica}
+			m := world.Machine{Node: n, Here: !g.off && !time.Now().Before(g.lateUntil) && !w.inOutage(), Seen: g.seen, Workers: workers, Bill: g.bill, Replica: g.replica}
+			if g.broken {
+				workers[0].State = reports.WorkerSetUp
+			}
+			if g.broken && m.Here {
+				m.Report.GPUChecks = []operations.GPUCheck{{State: operations.GPUCheckFailed, Cause: "CUDA could not start.", Lines: []string{"Traceback", "Error 304"}}}
+			}
 			if time.Now().Before(w.unreportedUntil) {
 				m = world.Machine{Node: n}
 			}
@@ -313,6 +335,12 @@ func (w *workshop) machines() (out []world.Machine) {
 		}
 	}
 	return out
+}
+
+// inOutage reports whether the server and the machines cannot reach each other.
+func (w *workshop) inOutage() bool {
+	now := time.Now()
+	return now.Before(w.downUntil) || now.Before(w.offlineUntil) || now.Before(w.offTailnetUntil)
 }
 
 func (w *workshop) view() policy.View {
@@ -338,14 +366,14 @@ func (w *workshop) work() {
 	now := time.Now()
 	for _, g := range w.gpus {
 		if g.busy && g.id != "" {
-			w.lastJob = now
+			w.lastJob, g.lastJob = now, now
 		}
 		switch {
-		case g.off && g.busy:
+		case (g.off || w.inOutage()) && g.busy:
 			g.busy = false
 			w.commit(&jobs.Requeue{Lease: g.lease})
 			continue
-		case g.off || now.Before(g.joinAt):
+		case g.off || now.Before(g.joinAt) || w.inOutage():
 			continue
 		case !g.joined:
 			g.joined = true
@@ -358,7 +386,7 @@ func (w *workshop) work() {
 			w.commit(&jobs.GpuDone{Lease: g.lease})
 		}
 		g.seen = now.UnixMilli()
-		if n, _ := w.tables.Node(cluster.NodeID(g.name)); !g.busy && n.Drain == nil && n.Left == 0 {
+		if n, _ := w.tables.Node(cluster.NodeID(g.name)); !g.busy && !g.broken && n.Drain == nil && n.Left == 0 {
 			w.assign(g)
 		}
 	}
@@ -393,6 +421,11 @@ func (w *workshop) tick(d time.Duration) {
 	w.t.Helper()
 	w.mock.Advance()
 	w.work()
+	if time.Now().Before(w.downUntil) {
+		w.leader.dead = true
+		time.Sleep(d)
+		return
+	}
 	if w.leader.dead {
 		w.leader, w.unreportedUntil = w.newLeader(), time.Now().Add(w.reportDelay)
 	}
@@ -418,6 +451,7 @@ func (w *workshop) counts() (c jobs.Counts) {
 func (w *workshop) plan() (p status.Plan) {
 	w.leader.controller.Show(&p, status.Order{})
 	w.leader.money.Show(&p, status.Order{})
+	w.leader.clock.Show(&p, status.Order{})
 	return p
 }
 

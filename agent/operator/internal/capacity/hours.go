@@ -1,0 +1,92 @@
+package capacity
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
+)
+
+// Hours returns what the rest of the timetable will rent, at the hourly price of one machine. It is
+// an upper limit, because the admin's own GPUs take the place of rented ones.
+func Hours(table operations.Table, price jobs.Price, zone cluster.TimeZone) status.RentedHours {
+	now, settings := world.Now(), table.Renting.Settings
+	hours := status.RentedHours{Periods: []status.RentedPeriod{}, Cost: status.Sums{}}
+	for _, class := range RentedPeriods(table.Timetable) {
+		if class.Until <= now {
+			continue
+		}
+		p := status.RentedPeriod{From: class.From, Until: class.Until, Machines: class.Machines}
+		if settings.On {
+			p.Machines = min(p.Machines, settings.MaxMachines)
+		}
+		p.Words = fmt.Sprintf("%s %s", english.Plural(int(p.Machines), "machine", ""), describePeriod(zone, p.From, p.Until))
+		millis := p.Machines * (p.Until - max(now, p.From))
+		hours.Periods, hours.Millis = append(hours.Periods, p), hours.Millis+millis
+	}
+	if price.Hour > 0 && hours.Millis > 0 {
+		hours.Cost[price.Currency] = operations.Rental{Until: hours.Millis, Price: price}.Cost(0, hours.Millis)
+	}
+	hours.Words = strings.Join(append(describeTotal(table, hours, price.Currency), missingEnds(table.Timetable, zone)...), " ")
+	return hours
+}
+
+func describePeriod(zone cluster.TimeZone, from, until int64) string {
+	start, end, layout := time.UnixMilli(from), time.UnixMilli(until), "Mon 2 Jan 15:04"
+	if zone.Day(start) == zone.Day(end) {
+		layout = "15:04"
+	}
+	return "from " + zone.In(start).Format("Mon 2 Jan 15:04") + " to " + zone.Stamp(end, layout)
+}
+
+func describeTotal(table operations.Table, hours status.RentedHours, currency string) []string {
+	if hours.Millis == 0 {
+		return []string{"The timetable rents no machines."}
+	}
+	total := humanize.FtoaWithDigits(float64(hours.Millis+3*minute)/hour, 1) + " machine-hours"
+	cost, priced := hours.Cost[currency]
+	if priced {
+		total += ", about " + status.Money(cost, currency)
+		if rate := table.Ledger.Display; rate.Rate > 0 && rate.From == currency {
+			total += " (" + status.Money(int64(float64(cost)*float64(rate.Rate)/1e6), rate.Currency) + ")"
+		}
+	}
+	if !table.Renting.Settings.On {
+		return []string{"The timetable needs " + total + ".", "Renting is off, so the workshop won't rent them."}
+	}
+	sentences := []string{"The timetable rents up to " + total + "."}
+	budget := table.Ledger.Budget
+	switch left := max(0, budget.Amount-table.Ledger.Used()); {
+	case !priced:
+		sentences = append(sentences, "Verda's price isn't available yet.")
+	case budget.IsSet() && budget.Currency == currency && cost > left:
+		sentences = append(sentences, "That is more than the "+status.Money(left, currency)+" left in the budget.")
+	}
+	return sentences
+}
+
+// missingEnds warns of the first current or upcoming warm-up that has no end of class.
+func missingEnds(t operations.Timetable, zone cluster.TimeZone) []string {
+	for i, step := range t.Steps {
+		if step.Do != operations.WarmUp || step.Skipped {
+			continue
+		}
+		until, explicit := warmUpEnd(step, t.Steps[i+1:])
+		if explicit || max(until, step.At+sameClass) <= world.Now() {
+			continue
+		}
+		effect := "it rents nothing"
+		if until > step.At {
+			effect = "its machines are only kept until " + zone.Stamp(time.UnixMilli(until), "15:04")
+		}
+		return []string{fmt.Sprintf("The warm-up on %s has no end of class, so %s.", zone.Stamp(time.UnixMilli(step.At), "Mon 2 Jan 15:04"), effect)}
+	}
+	return nil
+}
