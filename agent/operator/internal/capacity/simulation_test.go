@@ -40,12 +40,17 @@ const (
 	billedLate  = "billed_late"
 	nightMissed = "night_missed"
 	noService   = "no_service"
+	idled       = "idle_outside_hours"
+	lostGPUs    = "gpus_lost_to_outage"
+	brokenWord  = "promise_broken"
+	keptBroken  = "failed_gpu_kept"
 )
 
 // classDay is one seeded day, and what was observed of it.
 type classDay struct {
 	*workshop
 	random *rand.Rand
+	surprises
 
 	machines          int
 	own               *gpu // a machine that the owner added, if any
@@ -116,6 +121,7 @@ func (d *classDay) setUp() {
 			d.askOvernight()
 		}
 	}
+	d.setUpSurprises(settings)
 	d.jobTime, d.joinTime = d.minutes(2, 12), d.minutes(1, 8)
 	d.neverJoins = func() bool { return d.chance(0.04) }
 
@@ -148,12 +154,14 @@ func (d *classDay) setUp() {
 
 // play runs until half an hour after the last work.
 func (d *classDay) play() {
-	for now := time.Now(); now.Before(d.end) || now.Before(d.night) || now.Sub(d.lastWork) < 30*time.Minute; now = time.Now() {
-		if now.After(d.start) && now.Before(d.end) && d.chance(0.6*float64(d.machines)*float64(step)/float64(d.jobTime)) {
+	for now := time.Now(); now.Before(d.end) || now.Before(d.night) || now.Before(d.busyUntil) || now.Sub(d.lastWork) < 30*time.Minute; now = time.Now() {
+		if now.After(d.start) && now.Before(d.end) && !now.Before(d.downUntil) && d.chance(0.6*float64(d.machines)*float64(step)/float64(d.jobTime)) {
 			d.submit()
 		}
 		d.disturb()
+		d.surprise()
 		d.tick(step)
+		d.checkSurprises()
 		d.checkNow()
 	}
 }
@@ -182,7 +190,7 @@ func (d *classDay) disturb() {
 // checkNow judges by the mock's instances and bill, not by the controller's rows.
 func (d *classDay) checkNow() {
 	now, spent := time.Now(), d.tables.Operations().Ledger.Spent()
-	if !spent && (now.Before(d.end) || d.overnightWaiting()) {
+	if !spent && (d.shownMachines(now) > 0 || d.promised(now) > 0 || d.overnightWaiting() || d.jobsWantMachine()) || d.verdaUnreachable() {
 		d.lastWork = now
 	}
 	if d.lastJob.After(d.lastWork) {
@@ -201,12 +209,12 @@ func (d *classDay) checkNow() {
 	}
 	for _, in := range d.mock.Live() {
 		n, member := d.tables.Node(cluster.NodeID(in.Hostname))
-		if in.Status != "installation_failed" && n.Drain == nil && (member || now.Sub(in.Created) < 20*time.Minute) {
+		if d.adopted[in.ID].IsZero() && in.Status != "installation_failed" && n.Drain == nil && (member || now.Sub(in.Created) < 20*time.Minute) {
 			usable++
 		}
 	}
-	if limit := d.tables.Operations().Renting.Settings.MaxMachines; usable > d.machines || len(d.mock.Live()) > int(limit) {
-		d.fail(rentedTwice, "%d usable instances for a class of %d: %q", usable, d.machines, d.mock.Leftovers())
+	if usable > d.mostShown || len(d.mock.Live()) > int(d.settings.MaxMachines) {
+		d.fail(rentedTwice, "%d usable instances for a class of %d: %q", usable, d.mostShown, d.mock.Leftovers())
 	}
 }
 
@@ -231,7 +239,7 @@ func (d *classDay) checkAfterwards() {
 			d.fail(rentedTwice, "two instances are named %s", in.Hostname)
 		}
 		names[in.Hostname] = true
-		if strings.Contains(in.Script, verdamock.ClientSecret) || !in.Foreign && !slices.Contains(in.Volumes, d.share) {
+		if strings.Contains(in.Script, verdamock.ClientSecret) || !in.Foreign && d.adopted[in.ID].IsZero() && !slices.Contains(in.Volumes, d.share) {
 			d.fail(noService, "%s has the API secret or lacks the shared volume", in.Hostname)
 		}
 	}
@@ -255,7 +263,7 @@ func (d *classDay) checkAfterwards() {
 	}
 	d.mock.SetFaults(verdamock.Faults{})
 	d.tick(0)
-	if d.costError = d.workshop.costError(); math.Abs(d.costError) > 0.02 {
+	if d.costError = d.meteringError(); math.Abs(d.costError) > 0.02 {
 		d.fail(costWrong, "costs are off by %.1f%% of %+v", 100*d.costError, d.mock.Bill())
 	}
 	paused := slices.ContainsFunc(d.problems(), func(p status.Problem) bool { return p.Cause == "renting paused" })
@@ -263,10 +271,10 @@ func (d *classDay) checkAfterwards() {
 	if paused || ledger.Budget.Amount-ledger.Used() < 1e6 { // renting has rightly stopped
 		return
 	}
-	if unrendered > 0 {
+	if unrendered > 0 && !d.heldBack {
 		d.fail(nightMissed, "%d overnight renders never started", unrendered)
 	}
-	if d.counts().Done == 0 {
+	if d.counts().Done == 0 && !d.heldBack {
 		d.fail(noService, "none of %d jobs ran", d.submitted)
 	}
 }
@@ -274,9 +282,9 @@ func (d *classDay) checkAfterwards() {
 func TestSimulatedClassDays(t *testing.T) {
 	race.SkipSlow(t)
 	failed := map[string]int{}
-	var instances, leaders, interrupted, reclaims, done, calls int
+	var instances, leaders, interrupted, reclaims, done, calls, outages, edits, adoptions, failedChecks int
 	var worstCost float64
-	var worstIdle time.Duration
+	var worstIdle, worstMachineIdle time.Duration
 	for seed := *simSeed; seed < *simSeed+uint64(*simDays); seed++ {
 		d := simulate(t, seed, nil)
 		for _, kind := range slices.Sorted(maps.Keys(d.faults)) {
@@ -286,11 +294,13 @@ func TestSimulatedClassDays(t *testing.T) {
 		instances += len(d.tables.Operations().Renting.Machines)
 		leaders, interrupted, reclaims, done = leaders+d.leaders, interrupted+d.interrupted, reclaims+d.reclaims, done+d.counts().Done
 		worstCost, worstIdle = max(worstCost, math.Abs(d.costError)), max(worstIdle, d.idleBilled)
-		calls += d.calls
+		calls, outages, edits, adoptions = calls+d.calls, outages+d.outages, edits+d.edits, adoptions+len(d.adopted)
+		failedChecks, worstMachineIdle = failedChecks+len(d.brokenSince), max(worstMachineIdle, d.longestIdle)
 	}
 	fmt.Printf("renting days=%d orders=%d api_calls=%d jobs_done=%d leader_changes=%d of_them_during_an_order=%d reclaims=%d worst_cost_error=%.2f%% longest_billed_after_work=%s",
 		*simDays, instances, calls, done, leaders, interrupted, reclaims, 100*worstCost, worstIdle)
-	for _, kind := range []string{leaked, rentedTwice, touched, jobsLost, costWrong, billedLate, nightMissed, noService} {
+	fmt.Printf(" outages=%d timetable_edits=%d adoptions=%d failed_gpu_checks=%d longest_idle_outside_hours=%s", outages, edits, adoptions, failedChecks, worstMachineIdle)
+	for _, kind := range []string{leaked, rentedTwice, touched, jobsLost, costWrong, billedLate, nightMissed, noService, idled, lostGPUs, brokenWord, keptBroken} {
 		fmt.Printf(" %s=%d", kind, failed[kind])
 	}
 	fmt.Println()
