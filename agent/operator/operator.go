@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/day"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/internal/rentcheck"
 	"github.com/ahelme/comfyume/agent/operator/packs"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/setup"
@@ -53,15 +54,16 @@ type desk interface {
 
 // Operator is one node's part.
 type Operator struct {
-	node     *node.Node
-	log      *slog.Logger
-	desks    map[string]desk // by the first word of their verbs; none on a node without the table
-	packs    *packs.Desk
-	setup    *setup.Desk
-	capacity *capacity.Controller
-	inviter  atomic.Pointer[Inviter]
-	failures failures
-	concerns atomic.Pointer[[]status.Problem]
+	node      *node.Node
+	log       *slog.Logger
+	desks     map[string]desk // by the first word of their verbs; none on a node without the table
+	packs     *packs.Desk
+	setup     *setup.Desk
+	capacity  *capacity.Controller
+	rentCheck *rentcheck.Checker
+	inviter   atomic.Pointer[Inviter]
+	failures  failures
+	concerns  atomic.Pointer[[]status.Problem]
 
 	mu    sync.Mutex
 	heard map[cluster.NodeID]heard
@@ -104,9 +106,13 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 		Prefetch: func(ctx context.Context) { _, _ = models(ctx, status.ModelAction{Verb: "prefetch"}) }, // what does not come has its own line
 	}
 	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Newest: (&install.Installer{Source: cfg.ComfyUISource}).Newest, Models: models}
+	testJobs := setup.TestJobs{Desk: o.setup}
+	o.rentCheck = &rentcheck.Checker{
+		World: w, Renting: o.capacity, TestJob: testJobs.Do, Setup: o.setup.Show, Render: rehearsals.Single().Advance, CancelJobs: rehearsals.CancelJobs,
+	}
 	o.desks = map[string]desk{
 		"comfyui": o.setup, "rehearsal": rehearsals, "pack": o.packs, "timetable": clock, "cost": money, "renting": o.capacity,
-		"machine": setup.TestJobs{Desk: o.setup},
+		"machine": testJobs, "rent-check": o.rentCheck,
 	}
 	peer.Handle(n.Server, verbOrder, peer.CoreOnly, o.obey)
 	o.serveMachines()
@@ -173,6 +179,10 @@ func (o *Operator) once(ctx context.Context, in order) (_ string, err error) {
 		return d.Do(ctx, in.Order)
 	case path.Dir(in.Verb) == "renting": // likewise, and it may wait for Verda
 		return d.Do(capacity.WithOrderID(ctx, in.ID), in.Order)
+	case in.Verb == status.VerbStartCheck: // likewise
+		return o.rentCheck.Start(ctx, in.ID, in.Order)
+	case path.Dir(in.Verb) == "rent-check":
+		return d.Do(ctx, in.Order)
 	}
 	o.doing.Lock()
 	defer o.doing.Unlock()

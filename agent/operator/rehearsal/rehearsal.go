@@ -164,25 +164,11 @@ const away = 60_000
 // sweep cancels the jobs of runs that are over, and those that wait for one machine which has gone: they
 // would wait for ever, and wake paid machines.
 func (d *Desk) sweep(ctx context.Context, r operations.Rehearsal, machines []world.Machine) error {
-	var ids []jobs.ID
-	look := func(j *jobs.Job) bool {
-		if len(j.Classes) == 0 || j.Priority != jobs.Instructor || j.ClientID != client || j.State == jobs.Cancelling {
-			return true
-		}
+	return d.cancel(ctx, func(j *jobs.Job, worker cluster.WorkerID) bool {
 		over := strings.HasPrefix(j.ID.Prompt, prefix) && (!r.Running() || j.Created < r.Began ||
 			slices.ContainsFunc(r.Runs, func(run operations.Run) bool { return run.Job == j.ID && run.Result != "" }))
-		address := j.Classes[len(j.Classes)-1]
-		worker := address[strings.LastIndex(address, " ")+1:]
-		if over || world.Now()-max(d.began, machineOf(machines, cluster.WorkerID(worker)).Seen) > 2*away {
-			ids = append(ids, j.ID)
-		}
-		return true
-	}
-	d.Jobs(func(t *jobs.Table) { t.Waiting(look); t.Held(look) })
-	if len(ids) == 0 {
-		return nil
-	}
-	return d.Commit(ctx, &jobs.Cancel{IDs: ids, Reason: jobs.Because(jobs.WhyCancelled, Actor)})
+		return over || world.Now()-max(d.began, machineOf(machines, worker).Seen) > 2*away
+	})
 }
 
 // patience is how long a run's job may wait while its GPU does nothing else, counted from the arrival of its

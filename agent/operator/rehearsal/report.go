@@ -16,18 +16,34 @@ func passed(r operations.Rehearsal) bool {
 	return r.Count(operations.Passed) > 0 && r.Count(operations.Passed, operations.Skipped) == len(r.Runs)
 }
 
+// describe says how a run ended.
+func describe(run operations.Run) string {
+	switch files := english.Plural(run.Files, "file", ""); {
+	case run.Result != operations.Passed:
+		return displayReason(run.Said)
+	case run.Unplayed > 0:
+		return fmt.Sprintf("%s received; %d could not be verified automatically, so check the output in My ComfyUI", files, run.Unplayed)
+	default:
+		return files + " received and verified"
+	}
+}
+
+// progress says what an unfinished run's job is doing, or "" if it has none yet.
+func (d *Desk) progress(run operations.Run) string {
+	j, queued := d.Job(run.Job)
+	if !queued {
+		return ""
+	}
+	return cmp.Or(d.Turns(j.ID.User)[j.ID].Reason, string(j.State))
+}
+
 // Report puts a rehearsal into words.
 func Report(r operations.Rehearsal) status.Rehearsal {
 	out := status.Rehearsal{Rehearsal: r, Passed: passed(r), Lines: []status.Run{}, Sizes: []status.Sizing{}}
 	var bad []string
 	for _, run := range r.Runs {
-		line := status.Run{Run: run, Words: displayReason(run.Said)}
-		switch run.Result {
-		case operations.Passed:
-			if line.Words = english.Plural(run.Files, "file", "") + " received and verified"; run.Unplayed > 0 {
-				line.Words = fmt.Sprintf("%s received; %d could not be verified automatically, so check the output in My ComfyUI", english.Plural(run.Files, "file", ""), run.Unplayed)
-			}
-		case operations.Refused, operations.Failed:
+		line := status.Run{Run: run, Words: describe(run)}
+		if run.Result == operations.Refused || run.Result == operations.Failed {
 			line.Cure, bad = cure.MendTemplate.Say(run.Template), append(bad, run.Template)
 		}
 		out.Lines = append(out.Lines, line)
@@ -56,8 +72,8 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 	r := d.Operations().Rehearsal
 	p.Rehearsal = Report(r)
 	for i, run := range r.Runs {
-		if j, ok := d.Job(run.Job); ok && run.Result == "" {
-			p.Rehearsal.Lines[i].Words = cmp.Or(d.Turns(j.ID.User)[j.ID].Reason, string(j.State))
+		if run.Result == "" {
+			p.Rehearsal.Lines[i].Words = d.progress(run)
 		}
 	}
 	if r.Ended == 0 {

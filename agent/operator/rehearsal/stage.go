@@ -1,6 +1,7 @@
 package rehearsal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +42,8 @@ const (
 type cue struct {
 	Run       operations.Run
 	ID, Trial string
-	Small     bool // a picture that needs no model, in place of a template
+	Title     string // of a job that runs the default template; "" for a warm-up
+	Small     bool   // a picture that needs no model, in place of a template
 }
 
 // Remote asks the Stage of some gateway.
@@ -112,7 +114,7 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 		}
 		title = "Rehearsal: " + run.Template
 		if run.Template == "" {
-			run.Template, title = s.Gateway.TemplateSet().First, "Warm-up"
+			run.Template, title = s.Gateway.TemplateSet().First, cmp.Or(c.Title, "Warm-up")
 		}
 		if run.Result, run.Said = s.prompt(req, user, run.Template, c); run.Result != "" {
 			return run, nil

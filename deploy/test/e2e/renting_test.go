@@ -73,11 +73,12 @@ func TestRentCheckRunsAJobAndLeavesNothing(t *testing.T) {
 	s.run("rent|on|--max=2", 0)
 	s.run("rent", 0, "on: up to 2 x 1H100.80S.30V, with the shared volume models", "of 5.00 EUR (10.00 AUD) spent")
 
-	s.run("rent|check", 0, "The test job finished", "The check passed")
+	s.run("rent|check", 0, "1H100.80S.30V (1 x H100) costs", "Expect about 15 minutes", "Test the GPU: not checked", "The test job finished", "its GPU was not checked")
 	s.RequireClean(t)
-	if all := s.Instances(); len(all) != 1 || all[0].Type != "1L40S.20V" {
-		t.Errorf("got %+v, want only the cheapest type in stock", all)
+	if all := s.Instances(); len(all) != 1 || all[0].Type != "1H100.80S.30V" {
+		t.Errorf("got %+v, want only the class's type", all)
 	}
+	s.run("rent|check|--last|--json", 0, `"machine":`, `"type":`, `"millis":`, `"cost":`, `"incomplete"`)
 }
 
 func TestRentCheckLeavesNothingWhenItFails(t *testing.T) {
@@ -99,6 +100,21 @@ func TestRentCheckLeavesNothingWhenItFails(t *testing.T) {
 	}
 	_ = check.Wait() // its exit code is checked next
 	s.check(check, out.String(), 1, "interrupted", "and its resources have been deleted")
+	s.RequireClean(t)
+
+	// A check outlives its command.
+	check = s.command("rent|check")
+	if err := check.Start(); err != nil {
+		t.Fatal(err)
+	}
+	e2e.Until(t, time.Minute, "another machine is rented", func() bool { return len(s.Live()) == 1 })
+	if err := check.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	_ = check.Wait() // which reports the kill
+	s.run("rent|check", 1, "already running")
+	s.run("rent|check|--cancel", 0, "is being deleted")
+	e2e.Until(t, time.Minute, "the machine is gone", func() bool { return len(s.Leftovers()) == 0 })
 	s.RequireClean(t)
 }
 

@@ -1,0 +1,182 @@
+// Package rentcheck runs the rental check on the leader: it rents one machine, follows it to a GPU
+// check, a test job and optionally the default template, and deletes it. Each finished step is
+// stored, so a new leader resumes the check, and the machine is released whatever else happens.
+package rentcheck
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// Durations in milliseconds, the unit of the tables.
+const (
+	second = 1000
+	minute = 60 * second
+
+	defaultLimit = 40 * minute // until the test job has finished
+	renderLimit  = 45 * minute // for downloading the template's models and rendering it
+	// deleteLimit allows for a machine that cannot be deleted until Verda has finished provisioning it.
+	deleteLimit = 30 * minute
+)
+
+// actor appears in the activity log when the check releases its machine.
+const actor = "the rental check"
+
+const verbRefresh = "renting/refresh"
+
+// Renter is the capacity controller.
+type Renter interface {
+	Do(context.Context, status.Order) (string, error)
+	Show(*status.Plan, status.Order)
+	PriceAt(typeName, location string, spot bool) jobs.Price
+}
+
+// Checker runs rental checks. All fields are required.
+type Checker struct {
+	*world.World
+	Renting Renter
+	// TestJob carries out status.VerbTestJob.
+	TestJob func(context.Context, status.Order) (string, error)
+	// Setup adds each machine's installation progress to a plan.
+	Setup func(*status.Plan, status.Order)
+	// Render advances a run of the default template, and describes its state.
+	Render func(ctx context.Context, run *operations.Run, jobID, title string) (string, error)
+	// CancelJobs cancels the test job and the render on a workshop machine.
+	CancelJobs func(ctx context.Context, machine string) error
+
+	work    sync.Mutex // serialises rounds and orders, and guards attempt
+	attempt attempt
+
+	progress atomic.Pointer[progress]
+}
+
+// progress describes the running step of the check that rented machine.
+type progress struct {
+	machine string
+	step    operations.RentCheckStep
+	words   string
+}
+
+// Do estimates the cost of a check, or cancels one.
+func (c *Checker) Do(ctx context.Context, o status.Order) (string, error) {
+	switch o.Verb {
+	case status.VerbEstimateCheck:
+		_, err := c.freshEstimate(ctx, o)
+		return "Nothing has been rented yet.", err
+	case status.VerbCancelCheck:
+		return c.cancel(ctx, o.Name)
+	}
+	return "", world.Unknown(o)
+}
+
+// Start begins a check and orders its machine. Repeating an order's ID rents no second machine. If
+// the order is refused before Verda is asked, the previous report is kept.
+func (c *Checker) Start(ctx context.Context, orderID string, o status.Order) (string, error) {
+	if err := c.Agreed(ctx, operations.KindSetRentCheck); err != nil {
+		return "", err
+	}
+	c.work.Lock()
+	defer c.work.Unlock()
+	renting, name := c.Operations().Renting, capacity.OrderedMachine(orderID)
+	previous := renting.Check
+	switch step, _ := previous.Current(); {
+	case previous.Machine == name:
+		return started(previous), nil
+	case step != "":
+		return "", cluster.Errorf(cluster.Conflict, "A rental check is already running on %s. Wait for it to finish, or cancel it.", previous.Machine)
+	case !renting.Settings.On:
+		return "", cluster.Errorf(cluster.Conflict, "The check can't start because renting is off. Turn it on first; a small budget is enough.")
+	case o.Until != 0 && o.Until <= world.Now():
+		return "", cluster.Errorf(cluster.Invalid, "The check's time limit has already passed.")
+	}
+	offer, err := c.freshEstimate(ctx, o)
+	if err != nil {
+		return "", err
+	}
+
+	// From here on, it no longer matters whether the caller is still waiting.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Minute)
+	defer cancel()
+	now := world.Now()
+	check := operations.RentCheck{
+		Revision: previous.Revision, Began: now, Deadline: cmp.Or(o.Until, now+defaultLimit), Machine: name, Type: offer.Type, Render: o.Render,
+	}
+	if err := c.save(ctx, &check); err != nil {
+		return "", err
+	}
+	rent := status.Order{Verb: "renting/rent", Name: offer.Type, Spot: offer.Spot, Until: check.Deadline}
+	if check.Render {
+		rent.Until += renderLimit
+	}
+	_, refusal := c.Renting.Do(capacity.WithOrderID(ctx, orderID), rent)
+	if refusal == nil {
+		return started(check), nil
+	}
+	ctx = cluster.ActedBy(ctx, "")
+	row, ordered := c.Operations().Renting.Machine(name)
+	if !ordered {
+		previous.Revision = check.Revision
+		return "", cmp.Or(c.save(ctx, &previous), refusal)
+	}
+	if row.Stage.Active() {
+		return started(check), nil // the next round learns what became of the order
+	}
+	finish(&check, failed(refusal.Error()))
+	return started(check), c.save(ctx, &check)
+}
+
+func started(check operations.RentCheck) string {
+	return fmt.Sprintf("Started the rental check on %s (%s).", check.Machine, check.Type)
+}
+
+func (c *Checker) cancel(ctx context.Context, machine string) (string, error) {
+	c.work.Lock()
+	defer c.work.Unlock()
+	check := c.Operations().Renting.Check
+	step, _ := check.Current()
+	switch {
+	case step == "" || machine != "" && machine != check.Machine:
+		return "No rental check is running.", nil
+	case step == operations.CheckDelete:
+		return check.Machine + " is already being deleted.", nil
+	}
+	finish(&check, operations.CheckOutcome{Result: operations.Stopped})
+	return "Check cancelled. " + check.Machine + " is being deleted.", c.save(ctx, &check)
+}
+
+// finish ends the running step.
+func finish(check *operations.RentCheck, outcome operations.CheckOutcome) {
+	outcome.Step, _ = check.Current()
+	outcome.Ended, outcome.Detail, outcome.Warning = world.Now(), cluster.Plain(outcome.Detail, 1000), cluster.Plain(outcome.Warning, 400)
+	check.Finished = append(slices.Clone(check.Finished), outcome)
+}
+
+func (c *Checker) save(ctx context.Context, check *operations.RentCheck) error {
+	if err := c.Commit(ctx, &operations.SetRentCheck{RentCheck: *check}); err != nil {
+		return err
+	}
+	check.Revision++
+	return nil
+}
+
+// renting returns the capacity controller's view.
+func (c *Checker) renting() status.Renting {
+	var p status.Plan
+	c.Renting.Show(&p, status.Order{})
+	return p.Renting
+}
+
+// Concerns has none: the capacity controller reports machines that fail or cannot be deleted.
+func (*Checker) Concerns() []status.Problem { return nil }

@@ -1,0 +1,90 @@
+package rentcheck
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+func title(step operations.RentCheckStep) string {
+	return map[operations.RentCheckStep]string{
+		operations.CheckRent:    "Rent a machine",
+		operations.CheckJoin:    "Join the workshop",
+		operations.CheckInstall: "Install ComfyUI",
+		operations.CheckGPU:     "Test the GPU",
+		operations.CheckJob:     "Run a test job",
+		operations.CheckRender:  "Render the default template",
+		operations.CheckDelete:  "Delete the machine",
+	}[step]
+}
+
+// Show adds the report, and the estimate if the order asked for it.
+func (c *Checker) Show(p *status.Plan, o status.Order) {
+	if o.Verb == status.VerbEstimateCheck {
+		if e, err := c.estimate(o); err == nil { // Do has reported the error
+			p.CheckEstimate = &e
+		}
+	}
+	check := c.Operations().Renting.Check
+	if check.Began == 0 {
+		return
+	}
+	current, since := check.Current()
+	r := &status.RentCheck{Machine: check.Machine, Type: check.Type, Began: check.Began, Deadline: check.Deadline, Log: check.Log}
+	r.Result, r.Words = verdict(check)
+	r.Millis = since - check.Began
+	if current != "" {
+		r.Millis = world.Now() - check.Began
+	}
+	r.Cost = cost(check.Price, r.Millis)
+	if check.Run.Result == operations.Passed {
+		r.Template = check.Run.Template
+	}
+	began := check.Began
+	for _, step := range check.Steps() {
+		line := status.CheckStep{Step: step, Title: title(step), Running: step == current}
+		if i := slices.IndexFunc(check.Finished, func(o outcome) bool { return o.Step == step }); i >= 0 {
+			done := check.Finished[i]
+			line.Result, line.Millis, line.Detail, line.Warning = done.Result, done.Ended-began, done.Detail, done.Warning
+			began = done.Ended
+		} else if line.Running {
+			line.Millis = world.Now() - since
+			if latest := c.progress.Load(); latest != nil && latest.machine == check.Machine && latest.step == step {
+				line.Detail = latest.words
+			}
+		}
+		r.Steps = append(r.Steps, line)
+	}
+	p.RentCheck = r
+}
+
+// verdict sums a check up. What may still be billed matters most, then why the check ended early.
+func verdict(check operations.RentCheck) (status.CheckResult, string) {
+	if step, _ := check.Current(); step != "" {
+		return status.CheckRunning, "The check is running."
+	}
+	if check.Finished[len(check.Finished)-1].Result != operations.Passed {
+		return status.CheckFailed, fmt.Sprintf("Couldn't confirm that %s was deleted. You may still be charged for it, so check the Verda console.", check.Machine)
+	}
+	deleted := check.Machine + " and its resources have been deleted."
+	if check.Price.Hour == 0 {
+		deleted = "No machine was rented."
+	}
+	result, words := status.CheckPassed, "The check passed."
+	for _, step := range check.Finished {
+		switch {
+		case step.Result == operations.Failed:
+			return status.CheckFailed, fmt.Sprintf("The check failed at the step %q. %s", title(step.Step), deleted)
+		case step.Result == operations.Stopped:
+			return status.CheckCancelled, "The check was interrupted. " + deleted
+		case step.Result == operations.Skipped && step.Step == operations.CheckGPU:
+			result, words = status.CheckIncomplete, "The machine ran a job, but its GPU was not checked."
+		case step.Result == operations.Skipped && result == status.CheckPassed:
+			result, words = status.CheckIncomplete, "The GPU works, but the default template was not checked."
+		}
+	}
+	return result, words + " " + deleted
+}
