@@ -6,17 +6,19 @@ import { fill, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { plan, unknown } from "../plan.js";
 import { now, view } from "../store.js";
+import { startCheck } from "../verbs/rentcheck.js";
 import * as verbs from "../verbs/renting.js";
 import { clock, count, upper } from "../words.js";
+import { checkReport, drawCheck, logLines } from "./rentcheck.js";
 
-/** @typedef {{ key: string, name: string, line: string, state?: [string, string], act?: "release" | "adopt" }} Row */
+/** @typedef {{ key: string, name: string, line: string, failure?: string, log?: string, state?: [string, string], act?: "release" | "adopt" }} Row */
 
 const summary = el("p.verdict"), machines = el("ul.list"), others = el("ul.list"), actions = el("div.line.wrap");
 const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. These are never deleted automatically.");
 
-export const rentingCard = section("Rented GPUs", [summary, machines, othersHead, others], actions);
+export const rentingCard = section("Rented GPUs", [summary, machines, checkReport, othersHead, others], actions);
 
-/** How long a deleted machine stays in the list, in milliseconds. */
+/** How long a deleted machine stays in the list, in milliseconds. One that failed stays for as long as the server lists it. */
 const deletedShownFor = 3_600_000;
 
 /** @type {Record<string, [string, string]>} */
@@ -46,7 +48,7 @@ function summarise(renting, { budget, used, display }) {
 function machineRows(renting, { display }) {
   /** @type {any[]} */
   const wanted = renting.wanted ?? [];
-  const recent = (renting.machines ?? []).filter((/** @type {any} */ m) => m.stage !== "deleted" || now() - m.released < deletedShownFor);
+  const recent = (renting.machines ?? []).filter((/** @type {any} */ m) => m.stage !== "deleted" || m.failure || now() - m.released < deletedShownFor);
   const rented = recent.reverse().map((/** @type {any} */ m) => {
     const active = m.stage === "requested" || m.stage === "running";
     const reason = wanted.find((w) => w.name && [m.name, m.node].includes(w.name))?.words;
@@ -56,7 +58,7 @@ function machineRows(renting, { display }) {
       m.words !== "Ready" && m.words, active && reason,
       active && m.keep_until > now() && `Kept until at least ${clock(m.keep_until)}`,
     ]);
-    return { key: m.name, name: m.name, line, state: m.stage === "running" && m.ready ? ["Ready", "go"] : stages[m.stage], act: active ? "release" : undefined };
+    return { key: m.name, name: m.name, line, failure: m.failure, log: m.log, state: m.stage === "running" && m.ready ? ["Ready", "go"] : stages[m.stage], act: active ? "release" : undefined };
   });
   const missing = wanted.filter((w) => !w.name).map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "hold"] }));
   // Most problems are already under Needs attention, above this card.
@@ -73,7 +75,8 @@ const otherRows = (renting, { display }) => (renting.account ?? []).filter((/** 
   }));
 
 /** @type {(item: Row) => HTMLElement} */
-const drawRow = (item) => row(item.name, item.line, item.state && pill(...item.state),
+const drawRow = (item) => row(item.name, [item.line, item.failure && el("span.sub.tone", { "data-tone": "bad" }, item.failure), logLines(item.log)],
+  item.state && pill(...item.state),
   item.act === "release" && button("Release", { label: `Release ${item.name}`, acts: true, press: () => verbs.releaseMachine(item) }),
   item.act === "adopt" && button("Adopt", { label: `Adopt ${item.name}`, acts: true, press: () => verbs.adoptMachine(item) }));
 
@@ -88,6 +91,7 @@ export function drawRenting() {
   parts(actions, [
     ["types", renting?.connected || null, () => action("GPU types", verbs.showTypes)],
     ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
+    ["check", (on && !renting.deployment && plan.rent_check?.result !== "running") || null, () => action("Run a rental check", startCheck)],
     ["rent", (on && !renting.deployment) || null, () => action("Rent a GPU", verbs.rentMachine, "plus")],
     ["more", on || null, () => more("renting", [
       { words: "Renting settings", run: () => verbs.rentingSettings() },
@@ -95,6 +99,7 @@ export function drawRenting() {
     ])],
   ]);
   fill(machines, renting ? machineRows(renting, costs) : [], "key", drawRow, "");
+  drawCheck(plan?.rent_check, costs?.display);
   const unmanaged = renting ? otherRows(renting, costs) : [];
   fill(others, unmanaged, "key", drawRow, "");
   othersHead.hidden = !unmanaged.length;

@@ -1,0 +1,41 @@
+// Starting and cancelling the rental check.
+import { showHourly, showSums } from "../costs.js";
+import { el } from "../dom.js";
+import { order } from "../plan.js";
+import { view } from "../store.js";
+import { ask, can, instructorOnly } from "./do.js";
+import { openDialog } from "./form.js";
+
+/** Shows what the check would rent and cost, and then starts it. */
+export const startCheck = instructorOnly(async () => {
+  const answer = await ask({ verb: "rent-check/estimate" }, "api/plan");
+  const estimate = answer?.check_estimate;
+  if (!estimate || document.querySelector("dialog[open]")) return;
+  const { display } = answer.costs;
+  const template = view.templates.find((/** @type {{ default?: boolean }} */ t) => t.default);
+  const render = el("input", { type: "checkbox", name: "render" }), expected = el("p", { role: "status" });
+  const showCost = () => {
+    const { minutes, cost, limit_minutes: limit, limit_cost: limitCost } = render.checked ? estimate.with_render : estimate.basic;
+    expected.replaceChildren(el("b", `Expected cost: about ${showSums(cost, display)} for ${minutes} minutes.`),
+      el("span.sub", `If it hasn't finished after ${limit} minutes, the check stops, having cost about ${showSums(limitCost, display)}. Disk charges are extra.`));
+  };
+  render.addEventListener("change", showCost);
+  showCost();
+  openDialog({
+    title: "Run a rental check", yes: "Rent and check",
+    body: [
+      el("p", "This rents the machine that your class would get now, tests its GPU, runs a small job and deletes the machine. The check continues if you close this page."),
+      el("p", el("b", estimate.gpu.replace(" x ", " × ")), `${estimate.spot ? " (spot)" : ""} at ${showHourly(estimate.price, display)}`),
+      template && el("label.inline", render, `Also render ${template.title || template.name} (downloads its models first)`),
+      expected,
+    ],
+    do: () => order("rent-check/start", { name: estimate.type, spot: estimate.spot, render: render.checked }),
+  });
+});
+
+/** Cancels the running check, after asking. */
+export const cancelCheck = can((/** @type {string} */ machine) => openDialog({
+  title: "Cancel the rental check?", yes: "Cancel check", no: "Keep running", danger: true,
+  body: el("p", `${machine} will be deleted. You still pay for the time it has run.`),
+  do: () => order("rent-check/cancel", { name: machine }),
+}));
