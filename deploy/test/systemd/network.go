@@ -18,6 +18,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/ahelme/comfyume/cluster/tailnet/controltest"
+	"github.com/ahelme/comfyume/deploy/test/verdamock"
 )
 
 // The workshop's address, as in the manual's examples.
@@ -37,6 +38,8 @@ const (
 type Network struct {
 	// Control is the tailnet. Its ClientSecret is the OAuth client's secret.
 	Control *controltest.Control
+	// Verda answers at Verda's address. Its instances start no machine.
+	Verda *verdamock.Mock
 
 	options     Options
 	work, cache string

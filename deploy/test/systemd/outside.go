@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/tailnet/controltest"
+	"github.com/ahelme/comfyume/deploy/test/verdamock"
 	"github.com/ahelme/comfyume/roles/gpu/install"
 )
 
@@ -32,10 +33,11 @@ const (
 	wheelHost       = "files.pythonhosted.org"
 	letsEncryptHost = "acme-v02.api.letsencrypt.org"
 	fileHost        = "models.example.net"
+	verdaHost       = "api.verda.com"
 )
 
 func outsideHosts() []string {
-	return []string{controlHost, controlAPIHost, gitHost, indexHost, wheelHost, letsEncryptHost, fileHost}
+	return []string{controlHost, controlAPIHost, gitHost, indexHost, wheelHost, letsEncryptHost, fileHost, verdaHost}
 }
 
 // startOutside starts the web server behind all of outsideHosts.
@@ -63,6 +65,8 @@ func (n *Network) startOutside(t *testing.T) {
 	mux.HandleFunc(indexHost+"/simple/{project}/", wheels.serveProject)
 	mux.HandleFunc(wheelHost+"/", wheels.serveWheel)
 	mux.Handle(fileHost+"/", http.FileServer(http.Dir(n.path("files"))))
+	n.Verda = verdamock.New(verdamock.Config{Balance: 100, BootTime: time.Second})
+	mux.Handle(verdaHost+"/", n.Verda)
 	n.publishComfyUI(t)
 	if n.options.LetsEncrypt {
 		mux.Handle(letsEncryptHost+"/", n.startPebble(t, certificate, key))
