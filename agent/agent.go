@@ -310,7 +310,8 @@ func (a *Agent) source() ui.Source {
 		return &dashboard.GPUOnly{Node: a.node}
 	}
 	instructor := config.OwnName(cluster.User(a.cfg.AdminUsername))
-	return &dashboard.Core{Node: a.node, Now: time.Now, Instructor: instructor, Retry: func(ctx context.Context, id jobs.ID) (jobs.ID, error) { return a.admin.QueueAgain(ctx, id) }, Give: func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error) {
+	onDemand := func() (starts, afterClass bool) { return a.operator.OnDemand() }
+	return &dashboard.Core{Node: a.node, Now: time.Now, OnDemand: onDemand, Instructor: instructor, Retry: func(ctx context.Context, id jobs.ID) (jobs.ID, error) { return a.admin.QueueAgain(ctx, id) }, Give: func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error) {
 		p, err := a.admin.Pass(ctx, u, kind, admin.UsualLife(kind))
 		return status.Pass{User: p.Name, Kind: kind, Text: cmp.Or(p.URL, p.Token), Until: p.Until.UnixMilli()}, err
 	}}

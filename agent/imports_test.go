@@ -53,7 +53,7 @@ func arrows() map[string][]string {
 		"agent/handouts":        {"roles/gateway/signin", "agent/config", "agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow", "roles/gateway", "roles/gateway/jobview", "roles/gateway/userdata", "roles/gateway/web", "ui"},
 		"agent/looks":           {"agent/admin", "agent/node", "agent/site", "cluster", "cluster/...", "roles/gateway/looks", "roles/gateway/signin", "ui"},
 		"agent/importv1":        {"agent/accounts", "agent/config", "cluster", "cluster/...", "roles/comfy/rawjson", "roles/gateway/signin"},
-		"agent/held":            {"agent/config", "cluster", "cluster/policy", "cluster/state", "roles/gateway/seat"},
+		"agent/held":            {"agent/config", "cluster", "cluster/policy", "cluster/state", "cluster/status", "roles/gateway/seat"},
 		"agent/life":            {"agent/config", "cluster", "cluster/status"},
 		"agent/backups":         {"agent/accounts", "agent/config", "agent/config/envfile", "agent/importv1", "agent/life", "cluster", "cluster/...", "roles/backup"},
 		"agent/config":          {"cluster/operations", "agent/sitename", "agent/config/envfile", "roles/backup", "cluster/consensus", "cluster/tailnet", "cluster/jobs", "cluster/written", "cluster"},

@@ -121,6 +121,7 @@ func (a *Agent) startGateway() error {
 		NodeDocs:     docs, OfficialTemplates: official, Models: a.models.All, Packs: a.operator.Do, Binary: a.invites.Binaries.Open,
 		NodeWeb: a.cfg.NodeWeb, Machine: func(id cluster.NodeID) capabilities.Machine { return machineOf(core, id) }, GPUs: a.node.Gpus, Turns: a.node.Turns, Quota: func(u cluster.User) error { return quota(core, u) },
 		Held:     func(u cluster.User) string { return held.Words(core.Machine.Settings(), u, instructor) },
+		Stopped:  a.whyGPUsStopped,
 		Standing: func(u cluster.User) seat.Queue { return held.Queue(core.Machine.Settings(), u, instructor) },
 		Called:   func(actor string) string { return held.By(actor, instructor) },
 		Room:     room(core, a.node.Blobs), Take: a.node.Blobs.Take,
@@ -181,6 +182,10 @@ func (a *Agent) startBackups(source ui.Source) error {
 // courseRoutes lets the instructor describe, end and restore courses.
 func (a *Agent) courseRoutes(source ui.Source) ui.Room {
 	api := &courses.API{Backups: func() []status.Backup { return source.View().Backups }, Instructor: cluster.User(a.cfg.AdminUsername), Now: time.Now, OwnBackups: a.backups.Load}
+	api.Billed = func(ctx context.Context) ([]status.Billed, error) {
+		plan, err := a.operator.Do(ctx, status.Order{})
+		return plan.Costs.Billed, err
+	}
 	if c := a.node.Core; c != nil {
 		api.Machine, api.Propose = c.Machine, c.Propose
 	}

@@ -28,7 +28,7 @@ func heldUp(seen status.View) (out []status.Problem) {
 		out = append(out, status.Problem{Level: status.Warn, What: what, Short: paused(p.Scope, seen), Cure: do, Since: p.At})
 	}
 	for _, n := range seen.Nodes {
-		if n.Drained != "" {
+		if n.Drained != "" && n.Drained != status.DrainedByBudget { // the budget has its own warning, and would drain it again
 			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("machine %s was drained by %s and is not accepting new jobs", n.Name, n.Drained), Short: "New jobs paused on " + n.Name, Cure: cure.Undrain.Say(n.Name)})
 		}
 	}

@@ -148,6 +148,7 @@ func (w *ward) workers() {
 	for _, k := range w.Workers {
 		switch {
 		case w.drained(k) || k.State == reports.WorkerGone || k.State == reports.WorkerSilent:
+		case slices.ContainsFunc(w.Head.Pauses, func(p status.Pause) bool { return p.Scope == "worker/"+string(k.ID) }) && reports.Answers(k):
 		case k.Isolation == status.IsolationFailed: // The isolation check has the fix.
 		case reports.Answers(k):
 			up++
@@ -161,6 +162,7 @@ func (w *ward) workers() {
 		}
 	}
 	switch {
+	case w.noteStop():
 	case up > 0:
 	case w.Head.Renting:
 		w.note(status.Warn, "GPUs", "", "no GPUs are accepting jobs, so none could be checked", cure.RentsItself.Say())
@@ -303,6 +305,7 @@ func (w *ward) attention() {
 			strings.Contains(p.What, reports.NameComfyUI+": ") || p.Cure == cure.FindModels.Say() || p.Short == status.NoModelLink || p.Short == status.ModelNameConflict ||
 			strings.HasSuffix(p.Short, "a damaged model") || strings.HasSuffix(p.Short, "a corrupt model")
 		said = said || p.Level == status.Warn && slices.ContainsFunc(w.found, func(f status.Finding) bool { return f.Check == checkWake && f.Cure == p.Cure })
+		said = said || slices.ContainsFunc(w.found, func(f status.Finding) bool { return f.Check == "GPUs" && f.Cure == p.Cure })
 		if p.User == "" && !said {
 			w.note(p.Level, "dashboard", "", p.What, p.Cure)
 		}

@@ -59,7 +59,7 @@ type Budget struct {
 	Amount   int64  `cbor:"1,keyasint,omitempty" json:"amount"`
 	Currency string `cbor:"2,keyasint,omitempty" json:"currency"`
 	From     int64  `cbor:"3,keyasint,omitempty" json:"from"`
-	// Zero means that nothing may be spent. Only SetZeroBudget sets it.
+	// Zero means that nothing may be spent. Below data format 13, only SetZeroBudget sets it.
 	Zero bool `cbor:"4,keyasint,omitempty" json:"zero"`
 	// EnteredAmount and EnteredCurrency are what the admin typed, if Amount was converted from that.
 	EnteredAmount   int64  `cbor:"5,keyasint,omitempty" json:"entered_amount,omitempty"`

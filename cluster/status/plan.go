@@ -46,6 +46,10 @@ type Order struct {
 	Amount string       `json:"amount,omitempty"` // "200 EUR"; "" lifts a budget
 	Zone   int          `json:"zone,omitempty"`   // of the asker's days, in seconds east of UTC; ignored if the workshop has a time zone
 
+	// Rate is the value of one unit of the billing currency in Amount's currency, such as "1.65". It
+	// applies to cost/budget, whose Name may give the billing currency, and to renting/on.
+	Rate string `json:"rate,omitempty"`
+
 	// Renting holds the settings of renting/on.
 	Renting *operations.RentingSettings `json:"renting,omitempty"`
 	Spot    bool                        `json:"spot,omitempty"`    // renting/rent asks for a spot machine
@@ -148,6 +152,10 @@ type Costs struct {
 	Days     []CostLine        `json:"days"`
 	// Display is the rate at which amounts are also shown in another currency. Its Rate is 0 if there is none.
 	Display operations.DisplayRate `json:"display"`
+	// Billed is what Hour pays for.
+	Billed []Billed `json:"billed"`
+	// Currencies are those in which the workshop is billed, the usual one first. It is empty if none is known yet.
+	Currencies []string `json:"currencies,omitempty"`
 }
 
 // CostLine is a machine, a person or a day.

@@ -148,6 +148,9 @@ type Head struct {
 	// NextStart is when a job queued now by a participant with no other jobs is expected to start,
 	// rounded down to the minute. 0 = no estimate, for example while the queue is paused.
 	NextStart int64 `json:"next_start,omitempty"`
+	// Stopped or Standby is set while no job can start. Both are empty in a view from an older server.
+	Stopped *Stop   `json:"stopped,omitempty"`
+	Standby Standby `json:"standby,omitempty"`
 }
 
 // Pause is one thing that is held up.

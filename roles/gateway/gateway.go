@@ -132,6 +132,8 @@ type Config struct {
 	// Held is why people let nothing of a user's begin now, a clause for that user; "" if
 	// they do. Nil: they do.
 	Held func(cluster.User) string
+	// Stopped is why no GPU may start a job, as a clause for participants; "" if one may. It may be nil.
+	Stopped func() string
 	// Standing is the same for their page, taken apart, and what the class does. Nil: the
 	// queue is open for everybody.
 	Standing func(cluster.User) seat.Queue
@@ -267,7 +269,7 @@ func New(cfg Config) *Gateway {
 		Node: cfg.Node, Tables: cfg.Tables, Propose: cfg.Propose, Known: g.caps, Media: g.media, Jobs: g.reader, Shots: g.shots,
 		Waits:        func(client string, id jobs.ID, nodes []string) { g.hub.Waits(client, id, nodes) },
 		HoldEvents:   func(client string, id jobs.ID) func() { return g.hub.HoldUntilReply(client, id) },
-		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held,
+		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped,
 		Explain: g.versions.Explain, Logger: g.log, Now: cfg.Now,
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})

@@ -7,7 +7,7 @@ const load = (name) => import(pathToFileURL(`${process.env.ASSETS}/js/${name}`))
 const words = await load("words.js");
 const { gpuState, needs, sentence, statusOf } = await load("status.js");
 const { classModes, classState } = await load("class-state.js");
-const { machineCost, showSums } = await load("costs.js");
+const { machineCost, showBudget, showSums } = await load("costs.js");
 const { facts } = await load("facts.js");
 const { qr } = await load("qr.js");
 
@@ -79,6 +79,32 @@ test("the bar says the worst thing", () => {
   for (const [got, want] of cases) assert.equal(got, want);
   assert.match(classState(workshop({ workers: [] }, { renting: true }), now, 0).line, /Renting is on/);
   for (const doing of Object.keys(classModes)) assert.ok(classState(workshop({}, { doing }), now, 0).line.length > 10, doing);
+});
+
+test("the bar says Stopped whenever no job can start, and not while a GPU is on its way", () => {
+  const words = (head, more) => classState(workshop(more, head), now, 0).words;
+  const stopped = { cause: "budget-spent", short: "budget spent", what: "the budget has been spent" };
+  assert.equal(words({ stopped }), "Stopped: budget spent");
+  assert.equal(words({ stopped, doing: "demo" }), "Stopped: budget spent");
+  assert.equal(words({ paused: true, pauses: [{ scope: "all", actor: "admin", at: now }] }), "Stopped: queue paused");
+  assert.equal(words({ leader: "", readonly: "no leader", voters: 3 }), "Stopped: no leader");
+  assert.equal(words({ leader: "", readonly: "full", stopped: { cause: "disk-full", short: "disk full", what: "full" } }), "Stopped: disk full");
+  assert.equal(words({ course: { ended: now, last_day: "2027-01-18" } }), "Stopped: course ended");
+  assert.equal(words({}, { workers: [] }), "Stopped: no GPU");
+  assert.equal(words({ standby: "starting" }), "GPU starting");
+  assert.equal(words({ standby: "on-demand" }, { workers: [] }), "Standing by");
+  const gpu = { id: "g", node: "a", state: "idle" };
+  assert.equal(gpuState(workshop({ nodes: [{ name: "a", drained: "the budget" }] }), gpu).words, "Stopped: budget spent");
+  assert.equal(gpuState(workshop({ nodes: [{ name: "a", drained: "admin" }] }), gpu).words, "Not accepting new jobs");
+  assert.equal(gpuState(workshop(), gpu).words, "Idle");
+});
+
+test("a budget is shown in the currency it was entered in", () => {
+  const budget = { amount: 200e6, currency: "EUR", entered_amount: 330e6, entered_currency: "AUD" };
+  const shown = showBudget({ budget, used: 2e6, currencies: ["EUR"] });
+  assert.match(`${shown.used} of ${shown.total}`, /^\D+3\.30 \(€2\.00\) of \D+330\.00 \(€200\.00\)$/);
+  assert.equal(shown.uncounted, "");
+  assert.equal(showBudget({ budget: { amount: 300e6, currency: "AUD" }, used: 0, currencies: ["EUR"] }).uncounted, "EUR");
 });
 
 test("every state of a GPU has words", () => {

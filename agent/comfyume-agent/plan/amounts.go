@@ -2,7 +2,9 @@ package plan
 
 import (
 	"context"
+	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -36,9 +38,21 @@ func (d amounts) price(p jobs.Price) string {
 	return d.money(p.Hour, p.Currency)
 }
 
+// budget formats how much of the budget is spent, in the currency that it was entered in.
+func (d amounts) budget(c status.Costs) string {
+	b := c.Budget
+	switch {
+	case b.Amount > 0 && len(c.Currencies) > 0 && !slices.Contains(c.Currencies, b.Currency):
+		return fmt.Sprintf("%s, but without an exchange rate it has counted none of the costs in %s", status.Money(b.Entered()), c.Currencies[0])
+	case b.EnteredCurrency != "" && !b.Zero:
+		return fmt.Sprintf("%s (%s) of %s (%s) spent", status.Money(b.AsEntered(c.Used)), status.Money(c.Used, b.Currency), status.Money(b.Entered()), status.Money(b.Amount, b.Currency))
+	}
+	return fmt.Sprintf("%s of %s spent", d.money(c.Used, b.Currency), d.money(b.Amount, b.Currency))
+}
+
 type rate struct {
 	Amount []string `arg:"" help:"Value of one unit of the billing currency, e.g. 1.65 AUD. Use none to remove the exchange rate."`
-	From   string   `placeholder:"CURRENCY" help:"The billing currency. Default: the budget's currency, or EUR."`
+	From   string   `placeholder:"CURRENCY" help:"The billing currency. Default: the currency of your machines' prices, or EUR."`
 }
 
 // Run sets it.

@@ -151,6 +151,7 @@ type (
 	budget   struct {
 		Amount []string `arg:"" help:"Amount and currency, e.g. 200 EUR. Use 0 EUR to spend nothing, or none to remove the budget."`
 		Since  string   `placeholder:"DAY" help:"Start date for the budget. Default: the current budget's start date, or today."`
+		Rate   string   `placeholder:"NUMBER" help:"Exchange rate for a budget in another currency than your machines', e.g. 1.65 if 1 EUR costs you 1.65 AUD."`
 	}
 	price struct {
 		Node   string   `arg:"" name:"machine" help:"Machine name."`
@@ -172,7 +173,7 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 			fmt.Fprintf(w, "forecast\t%s by %s\n", show.sums(c.Forecast), clock(zone, c.Until))
 		}
 		if b := c.Budget; b.IsSet() {
-			fmt.Fprintf(w, "budget\t%s of %s spent since %s\n", show.money(c.Used, b.Currency), show.money(b.Amount, b.Currency), clock(zone, b.From))
+			fmt.Fprintf(w, "budget\t%s since %s\n", show.budget(c), clock(zone, b.From))
 		}
 		if c.RunsOut > 0 {
 			fmt.Fprintf(w, "budget runs out\t%s\n", clock(zone, c.RunsOut))
@@ -193,7 +194,7 @@ func (*costList) Run(ctx context.Context, a Agent, v status.View) error {
 
 // Run sets it.
 func (c *budget) Run(ctx context.Context, a Agent, v status.View) (err error) {
-	o := status.Order{Verb: "cost/budget", Amount: amountOrNone(c.Amount)}
+	o := status.Order{Verb: "cost/budget", Amount: amountOrNone(c.Amount), Rate: c.Rate}
 	if c.Since != "" {
 		if o.At, err = (When{c.Since, "00:00"}).millis(v.TimeZone()); err != nil {
 			return err

@@ -33,6 +33,7 @@ type (
 	rentOff   struct{}
 	rentOn    struct {
 		Budget     string   `placeholder:"AMOUNT" help:"Budget, e.g. \"200 EUR\". Required unless one is already set."`
+		Rate       string   `placeholder:"NUMBER" help:"Exchange rate for a budget in another currency than Verda's, e.g. 1.65 if 1 EUR costs you 1.65 AUD."`
 		Max        *int64   `placeholder:"N" help:"Maximum number of machines to rent at once. Required the first time you turn on renting."`
 		Types      []string `placeholder:"TYPE" help:"Machine types from 'rent types', in order of preference. If one is sold out, the next is used."`
 		Spot       *bool    `help:"Rent spot machines, which cost less but can be reclaimed without notice. Use --spot=false to turn this off."`
@@ -88,7 +89,7 @@ func (c *rentOn) Run(ctx context.Context, a Agent) error {
 	if c.Set != nil {
 		s.Flags = slices.DeleteFunc(c.Set, func(flag string) bool { return flag == "" })
 	}
-	if p, err = order(ctx, a, status.Order{Verb: "renting/on", Renting: &s, Amount: c.Budget}); err != nil {
+	if p, err = order(ctx, a, status.Order{Verb: "renting/on", Renting: &s, Amount: c.Budget, Rate: c.Rate}); err != nil {
 		return err
 	}
 	if strings.TrimSpace(s.Image) != "" && s.Deployment == "" && p.Renting.Image == "" { // the leader is older
@@ -173,8 +174,8 @@ func (*rentList) Run(ctx context.Context, a Agent, v status.View) error {
 	r, show := p.Renting, amounts(p.Costs.Display)
 	return a.Show(r, func(w io.Writer) {
 		printf(w, "renting\t%s\n", describeRenting(r))
-		if b := p.Costs.Budget; b.IsSet() {
-			printf(w, "budget\t%s of %s spent\n", show.money(p.Costs.Used, b.Currency), show.money(b.Amount, b.Currency))
+		if p.Costs.Budget.IsSet() {
+			printf(w, "budget\t%s\n", show.budget(p.Costs))
 		}
 		if r.Checked > 0 {
 			printf(w, "prepaid balance\t%s\naccount last checked\t%s\n", show.sums(r.Balance), clock(v.TimeZone(), r.Checked))

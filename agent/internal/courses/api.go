@@ -29,6 +29,8 @@ type API struct {
 	Now        func() time.Time
 	// OwnBackups returns this server's backups, or nil if it has no target.
 	OwnBackups func() *backups.Backups
+	// Billed lists what is being paid for. If it is nil, End doesn't say.
+	Billed func(context.Context) ([]status.Billed, error)
 }
 
 // Info answers every request.
@@ -37,6 +39,9 @@ type Info struct {
 	status.Course
 	Archived []Archived           `json:"archived"` // oldest first
 	Restores []course.Restoration `json:"restores"`
+	// Billed is what is still being paid for. Only End sets it, or else BilledError.
+	Billed      []status.Billed `json:"billed,omitempty"`
+	BilledError string          `json:"billed_error,omitempty"`
 }
 
 // Archived is a past course.
@@ -143,7 +148,7 @@ func (a *API) End(ctx context.Context, in Ending) (Info, error) {
 		}
 		return end, nil
 	}
-	return a.do(ctx, func() (cluster.Command, error) {
+	info, err := a.do(ctx, func() (cluster.Command, error) {
 		cmd, err := build()
 		if in.DryRun {
 			return nil, err
@@ -153,6 +158,13 @@ func (a *API) End(ctx context.Context, in Ending) (Info, error) {
 		}
 		return cmd, err
 	})
+	if err != nil || a.Billed == nil {
+		return info, err
+	}
+	if info.Billed, err = a.Billed(ctx); err != nil {
+		info.BilledError = cluster.MessageOf(err) // the course has ended all the same
+	}
+	return info, nil
 }
 
 func (a *API) skipMissing() error {

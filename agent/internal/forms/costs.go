@@ -40,7 +40,8 @@ func budgetText(b operations.Budget) string {
 	if !b.IsSet() {
 		return ""
 	}
-	return moneyText(b.Amount)
+	amount, _ := b.Entered()
+	return moneyText(amount)
 }
 
 // money reads the fields "amount" and "currency" for an order. A currency in the amount itself
@@ -53,13 +54,53 @@ func money(in *input, read func(string, typed.Currencies) (typed.Money, error)) 
 	})
 }
 
+// billingCurrency is the best guess at the currency that machines are billed in.
+func (s *session) billingCurrency(c status.Costs) string {
+	for _, stored := range []string{c.Budget.Currency, c.Display.From} {
+		if slices.Contains(c.Currencies, stored) {
+			return stored
+		}
+	}
+	if c.Budget.EnteredCurrency != "" {
+		return cmp.Or(slices.Concat(c.Currencies, []string{c.Budget.Currency})...)
+	}
+	return cmp.Or(slices.Concat(c.Currencies, []string{c.Display.From, s.machineCurrency(), "EUR"})...)
+}
+
+// budgetRate is the stored exchange rate, unless it is for another currency than the budget's.
+func budgetRate(c status.Costs, billing, entered string) string {
+	if c.Display.From != billing || c.Display.Currency != entered {
+		return ""
+	}
+	return unlessZero(c.Display.Rate, micros)
+}
+
+// editedRate reads the field "rate". An unedited one isn't sent, so that it can't be applied to
+// another currency.
+func editedRate(in *input) string {
+	if in.text["rate"] == in.current.Fields["rate"] {
+		return ""
+	}
+	return optional(in, "rate", func(text string) (string, error) {
+		_, err := typed.Rate(text, typed.Currencies{Default: "USD"}) // the leader knows the currency
+		return text, err
+	})
+}
+
 func (s *session) budget(ctx context.Context) (form, error) {
 	plan, err := s.Order(ctx, status.Order{})
-	was := plan.Costs.Budget
-	values := fields{"amount": budgetText(was), "currency": cmp.Or(was.Currency, s.machineCurrency(), "EUR"), "since": s.date(cmp.Or(was.From, s.view.Now))}
-	return form{Values{values, was.IsSet()}, func(in *input) (string, error) {
-		o := status.Order{Verb: "cost/budget", Amount: money(in, typed.Amount)}
-		if in.edited("since") {
+	c := plan.Costs
+	was, billing := c.Budget, s.billingCurrency(c)
+	_, currency := was.Entered()
+	currency = cmp.Or(currency, c.Display.Currency, billing)
+	if was.IsSet() && len(c.Currencies) == 0 { // nothing suggests that it should be counted in another
+		billing = was.Currency
+	}
+	values := fields{"amount": budgetText(was), "currency": currency, "from": billing, "rate": budgetRate(c, billing, currency), "since": s.date(cmp.Or(was.From, s.view.Now))}
+	// A budget that counts nothing is only a suggestion, so that saving it unchanged converts it.
+	return form{Values{values, was.IsSet() && was.Currency == billing}, func(in *input) (string, error) {
+		o := status.Order{Verb: "cost/budget", Amount: money(in, typed.Amount), Name: required(in, "from", typed.Currency), Rate: editedRate(in)}
+		if in.text["since"] != values["since"] || !was.IsSet() {
 			since, err := typed.Date(in.text["since"], s.zone, s.now)
 			in.note(err)
 			o.At = since.UnixMilli()
@@ -71,8 +112,10 @@ func (s *session) budget(ctx context.Context) (form, error) {
 func (s *session) rate(ctx context.Context) (form, error) {
 	plan, err := s.Order(ctx, status.Order{})
 	was := plan.Costs.Display
-	from := cmp.Or(was.From, plan.Costs.Budget.Currency, firstCurrency(plan.Costs.Spent), s.machineCurrency(), "EUR")
-	values := fields{"from": from, "currency": cmp.Or(was.Currency, "AUD"), "amount": unlessZero(was.Rate, micros)}
+	from := cmp.Or(was.From, s.billingCurrency(plan.Costs))
+	_, entered := plan.Costs.Budget.Entered()
+	others := slices.DeleteFunc([]string{was.Currency, entered, "AUD", "EUR"}, func(currency string) bool { return currency == from })
+	values := fields{"from": from, "currency": cmp.Or(others...), "amount": unlessZero(was.Rate, micros)}
 	return form{Values{values, was.Rate > 0}, func(in *input) (string, error) {
 		return s.order(ctx, in, status.Order{Verb: "cost/rate", Name: required(in, "from", typed.Currency), Amount: money(in, typed.Rate)})
 	}}, err

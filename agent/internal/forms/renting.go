@@ -24,11 +24,13 @@ func typeField(i int) string { return fmt.Sprint("type", i+1) }
 func (s *session) renting(ctx context.Context) (form, error) {
 	plan, err := s.Order(ctx, status.Order{})
 	was, budget := plan.Renting, plan.Costs.Budget
-	currency := cmp.Or(firstCurrency(was.Balance), budget.Currency, "EUR")
-	values := fields{"budget": "", "max": unlessZero(max(1, was.MaxMachines), 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume}
-	values["disk"], values["image"] = unlessZero(was.DiskGB, 1), was.Image
-	if budget.Currency == currency {
-		values["budget"] = budgetText(budget)
+	billing := cmp.Or(firstCurrency(was.Balance), budget.Currency, "EUR")
+	_, currency := budget.Entered()
+	currency = cmp.Or(currency, billing)
+	values := fields{
+		"budget": budgetText(budget), "rate": budgetRate(plan.Costs, billing, currency),
+		"max": unlessZero(max(1, was.MaxMachines), 1), "spot": strconv.FormatBool(was.Spot), "volume": was.Volume,
+		"disk": unlessZero(was.DiskGB, 1), "image": was.Image,
 	}
 	shares := slices.DeleteFunc(slices.Clone(was.Account), func(item status.AccountItem) bool { return item.Kind != "shared-volume" })
 	if was.MaxMachines == 0 && len(shares) == 1 {
@@ -54,8 +56,8 @@ func (s *session) renting(ctx context.Context) (form, error) {
 		if next.Image != "" && s.view.Head.Level < state.RentalDetailsLevel { // an older leader would ignore it
 			in.note(cluster.Errorf(cluster.Conflict, "%s", cure.UpgradeForImage.Say()))
 		}
-		o := status.Order{Verb: "renting/on", Renting: &next}
-		if in.edited("budget") {
+		o := status.Order{Verb: "renting/on", Renting: &next, Rate: editedRate(in)}
+		if in.edited("budget", "rate") {
 			amount, err := typed.Amount(in.text["budget"], typed.Currencies{Default: currency})
 			in.note(err)
 			o.Amount = amount.String()

@@ -50,7 +50,8 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 		}
 		t.Ledger.Enter(chargeRental(t, charge, until))
 	}
-	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: t.Ledger.Budget, Used: t.Ledger.Used(), Display: t.Ledger.Display}
+	c := status.Costs{Spent: status.Sums{}, Hour: status.Sums{}, Budget: storedBudget(t.Ledger), Used: t.Ledger.Used(), Display: t.Ledger.Display}
+	c.Billed, c.Currencies = d.billed(t, b), slices.Compact(d.billingCurrencies(t, b))
 	machines, days, users := lines{}, lines{}, lines{}
 	zone := d.zoneOfDays(o)
 	began := d.Course().Since
@@ -82,30 +83,18 @@ func (d *Money) Show(p *status.Plan, o status.Order) {
 	p.Costs = c
 }
 
-// lateReport is how long a silent machine stays in the hourly cost. One that is busy installing
-// may report late, and its rental continues meanwhile.
-const lateReport = minute
-
 // outlook adds everything that is billed now to hourly, and works out which of it will stay.
 func (d *Money) outlook(hourly status.Sums, t operations.Table, b bills) outlook {
 	o := outlook{standing: status.Sums{}, unit: lastMachinePrice(t.Ledger)}
-	for _, m := range b.machines {
-		price := t.Ledger.Last(m.ID).Price
-		running := m.Here || world.Now()-m.Seen < lateReport
-		if price.Hour == 0 || b.listsReplica(m) || !running && b.byMachine[m.ID].Price.Hour == 0 {
+	machines := d.billedMachines(t, b)
+	for i, item := range append(machines, billedCharges(t, b)...) {
+		hourly[item.Price.Currency] += item.Price.Hour
+		if item.Automatic {
 			continue
 		}
-		hourly[price.Currency] += price.Hour
-		if !isRented(t.Renting, m.Name) {
-			o.standing[price.Currency] += price.Hour
+		o.standing[item.Price.Currency] += item.Price.Hour
+		if i < len(machines) {
 			o.standingMachines++
-		}
-	}
-	for _, c := range b.other {
-		hourly[c.Price.Currency] += c.Price.Hour
-		scaled := c.Kind == capacity.ReplicaCharge && t.Renting.Scaled != ""
-		if !scaled && !isRented(t.Renting, c.Name) {
-			o.standing[c.Price.Currency] += c.Price.Hour
 		}
 	}
 	if d.Capacity == nil || !t.Renting.Settings.On {

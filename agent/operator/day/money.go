@@ -60,6 +60,9 @@ func (d *Money) Round(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := d.convertUncountedBudget(ctx, d.Operations(), b); err != nil {
+		return err
+	}
 	if d.Capacity == nil {
 		return capacity.UpdateDrains(ctx, d.World, false)
 	}
@@ -147,16 +150,16 @@ func (d *Money) zoneOfDays(o status.Order) cluster.TimeZone {
 func (d *Money) Concerns() (out []status.Problem) {
 	t, bills := d.Operations(), d.bills()
 	l := t.Ledger
-	b, used := l.Budget, l.Used()
+	b, used := storedBudget(l), l.Used()
 	for _, mark := range []int64{100, 80, 50} {
 		if !b.IsSet() || used*100 < b.Amount*mark {
 			continue
 		}
 		p := status.Problem{Level: status.Warn, Cause: fmt.Sprint("budget#", mark), Short: fmt.Sprintf("%d%% of budget spent", mark), Cure: cure.RaiseBudget.Say()}
-		if p.What = fmt.Sprintf("%d%% of the %s budget has been spent", mark, status.Money(b.Amount, b.Currency)); mark == 100 {
+		if p.What = fmt.Sprintf("%d%% of the %s budget has been spent", mark, status.Money(b.Entered())); mark == 100 {
 			p.Level, p.What = status.Fail, p.What+". Rented machines will finish their current jobs, accept no new ones, and run their shutdown command (if set) after 10 minutes"
 			if t.Renting.Settings.On {
-				p.What = fmt.Sprintf("the %s budget has been spent. Rented machines will finish their current jobs and then be deleted", status.Money(b.Amount, b.Currency))
+				p.What = fmt.Sprintf("the %s budget has been spent. Rented machines will finish their current jobs and then be deleted", status.Money(b.Entered()))
 			}
 		}
 		out = append(out, p)
@@ -174,12 +177,8 @@ func (d *Money) Concerns() (out []status.Problem) {
 			what := fmt.Sprintf("machine %s is still running and being billed, even though %s has stopped it from accepting jobs", m.Name, d.Actor)
 			out = append(out, status.Problem{Level: status.Warn, Cause: "still on " + m.Name, Short: m.Name + " is still being billed", What: what, Cure: cure.DeleteMachine.Say()})
 		}
-		if p := l.Last(m.ID).Price; m.Here && b.Amount > 0 && p.Hour > 0 && p.Currency != b.Currency {
-			what := fmt.Sprintf("machine %s is billed in %s, so it isn't counted in the %s budget", m.Name, p.Currency, b.Currency)
-			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " isn't counted in the budget", What: what, Cure: cure.BudgetCurrency.Say(p.Currency, b.Currency)})
-		}
 	}
-	out = append(out, d.idleMachines(t, bills)...)
+	out = slices.Concat(out, d.uncountedCosts(t, bills), d.billedAfterCourse(t, bills), d.idleMachines(t, bills))
 	if b.IsSet() && slices.ContainsFunc(bills.machines, func(m world.Machine) bool {
 		return m.Here && m.Replica && m.Bill == nil && l.Last(m.ID).Node == "" && !bills.listsReplica(m)
 	}) {

@@ -16,5 +16,5 @@ func PriceCurrencies(l operations.Ledger) typed.Currencies {
 
 // BudgetCurrencies adds the display currency, in which a budget can also be entered.
 func BudgetCurrencies(l operations.Ledger) typed.Currencies {
-	return typed.Currencies{InUse: append(PriceCurrencies(l).InUse, l.Display.Currency)}
+	return typed.Currencies{InUse: append(PriceCurrencies(l).InUse, l.Display.Currency, l.Budget.EnteredCurrency)}
 }

@@ -29,13 +29,13 @@ type editDialog struct {
 
 var editDialogs = []editDialog{
 	{"Workshop settings", "config set disk 2,5", "plan", []string{"^Settings$", "^Workshop settings"}, `^Australia/Sydney\|.*\|2\.5\|`},
-	{"budget", "cost budget 200,50€ --since 18.01.2020", "plan", []string{"^Set budget$"}, `^200\.50\|EUR\|2020-01-18$`},
+	{"budget", "cost budget 200,50€ --since 18.01.2020", "plan", []string{"^Set budget$"}, `^200\.50\|EUR\|2020-01-18\|EUR\|$`},
 	{"rate", "cost rate 1,65 NZD", "plan", []string{"^Currency$"}, `^EUR\|NZD\|1\.65$`},
 	{"step", "timetable add 18.01.2099 9am demo", "plan", []string{"^Actions for the step", "^Reschedule"}, `^2099-01-18\|09:00$`},
 	{"price", "cost price mello 0,70_€/h", "machines", []string{"^Actions for mello$", "^Set price"}, `^0\.70\|EUR$`},
 	{"downloads", "model settings --country=AU --purpose=commercial --limit=2,5", "machines", []string{"^Download settings$"}, `^AU\|true\|2\.5$`},
 	{"template-title", "config set time-zone Australia/Sydney", "machines", []string{"^Actions for first_picture$", "^Edit title"}, `^First Picture$`},
-	{"renting", "rent on --max=2 --spot --disk=90GB --types=" + rentedType, "machines", []string{"^Actions for renting$", "^Renting settings"}, `^200\.50\|2\|1H100\.80S\.30V\|\|\|true\|$`},
+	{"renting", "rent on --max=2 --spot --disk=90GB --types=" + rentedType, "machines", []string{"^Actions for renting$", "^Renting settings"}, `^200\.50\|\|2\|1H100\.80S\.30V\|\|\|true\|\|90\|$`},
 	{"overnight", "class overnight --from=11pm --until=6.30 --budget=90_min", "queue", []string{"^Change schedule$"}, `^23:00\|06:30\|90\|$`},
 	{"job-limit", "queue class job-limit 7", "class", []string{"^More class actions$", "^Job limit"}, `^7$`},
 	{"wind-down", "queue class wind-down 5.30pm", "class", []string{"^More class actions$", "^Wind down"}, `^17:30$`},

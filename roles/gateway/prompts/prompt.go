@@ -52,6 +52,7 @@ type Config struct {
 	GPUs         func() int                                      // counts the workers that are there now; nil: each that was ever seen
 	Turns        func(cluster.User) map[jobs.ID]jobs.Turn        // what is expected of a user's waiting jobs
 	Held         func(cluster.User) string                       // why people let nothing of a user's begin now, a clause for them
+	Stopped      func() string                                   // why no GPU may start a job, as a clause; may be nil
 	Explain      func(*comfy.PromptError, *comfy.PromptRequest)  // may add to a refusal
 	Logger       *slog.Logger
 	Now          func() time.Time

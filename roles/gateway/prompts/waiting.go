@@ -1,6 +1,7 @@
 package prompts
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -28,7 +29,8 @@ type waitingJob struct {
 type waitingList struct {
 	Waiting int          `json:"waiting"` // everybody's
 	Running int          `json:"running"`
-	GPU     bool         `json:"gpu"` // one is there that can take jobs
+	GPU     bool         `json:"gpu"`               // one is there that can take jobs
+	Stopped string       `json:"stopped,omitempty"` // why no GPU may start a job
 	Jobs    []waitingJob `json:"jobs"`
 }
 
@@ -39,8 +41,8 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 	if p.cfg.Turns != nil {
 		turns = p.cfg.Turns(c.User)
 	}
-	held := p.held(c.User)
-	out := waitingList{GPU: p.gpuThere(), Jobs: []waitingJob{}}
+	out := waitingList{GPU: p.gpuThere(), Stopped: p.stopped(), Jobs: []waitingJob{}}
+	held := cmp.Or(p.held(c.User), out.Stopped)
 	p.cfg.Tables.Jobs(func(t *jobs.Table) {
 		n := t.Count()
 		out.Waiting, out.Running = n.Waiting, n.Running
@@ -118,10 +120,11 @@ const waitsForGPU = "Queued. This job will start when a GPU comes online. You ca
 // HoldsUp is what keeps every job of a user from beginning, in words for their page: no
 // GPU, or a pause with its reason.
 func (p *Queue) HoldsUp(u cluster.User) string {
-	if !p.gpuThere() {
+	stopped := p.stopped()
+	if stopped == "" && !p.gpuThere() {
 		return waitsForGPU
 	}
-	if why := p.held(u); why != "" {
+	if why := cmp.Or(p.held(u), stopped); why != "" {
 		return "Queued, but on hold: " + why + "."
 	}
 	return ""
@@ -132,6 +135,13 @@ func (p *Queue) held(u cluster.User) string {
 		return ""
 	}
 	return p.cfg.Held(u)
+}
+
+func (p *Queue) stopped() string {
+	if p.cfg.Stopped == nil {
+		return ""
+	}
+	return p.cfg.Stopped()
 }
 
 // gpuThere reports whether a worker can be expected to take jobs now.

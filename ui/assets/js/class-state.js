@@ -1,5 +1,5 @@
 // What holds for everybody, for the bar on every page.
-import { isThere, participants, pauseOf, waits } from "./status.js";
+import { isThere, participants, pauseOf, runs, sentence, waits } from "./status.js";
 import { clock, count, list, since, span, upper } from "./words.js";
 import { calendarDay } from "./zone.js";
 
@@ -18,14 +18,20 @@ const looks = {
   guest: { tone: "none", icon: "eye" },
   empty: { tone: "none" },
   ended: { tone: "none", icon: "clock" },
+  billing: { tone: "hold", loud: true, icon: "alert" },
   running: { tone: "go", icon: "play" },
   class: { tone: "call", loud: true },
   paused: { tone: "hold", loud: true, icon: "pause" },
+  stopped: { tone: "bad", loud: true, icon: "alert" },
+  standby: { tone: "none", icon: "clock" },
   "no-gpu": { tone: "hold", loud: true, icon: "alert" },
   "read-only": { tone: "bad", loud: true, icon: "alert" },
   lost: { tone: "bad", loud: true, icon: "alert" },
   offline: { tone: "bad", loud: true, icon: "alert" },
 };
+
+/** The causes of a stop that someone chose or planned. They aren't shown as faults. */
+const deliberate = ["gpus-paused", "class-ended"];
 
 /**
  * classState is the state with its looks, a word or two and one line. Worst first: one bar shows one thing.
@@ -40,25 +46,38 @@ export function classState(view, now, quiet) {
 
   if (quiet) return is("offline", "No connection", `Last updated ${span(quiet)} ago. Reconnecting…`);
   if (h.via && h.leader) return is("guest", "View only", h.readonly);
+  const stop = h.stopped;
+  const stopped = () => {
+    const running = view.queue.filter(runs).length;
+    const line = `${sentence(view, stop.what).replace(/[.!]$/, "")}.${waiting ? ` ${kept}.` : ""}${running ? ` ${upper(count(running, "job"))} still running.` : ""}`;
+    return { ...is("stopped", `Stopped: ${stop.short}`, line), ...(deliberate.includes(stop.cause) && { tone: "hold", icon: "pause" }) };
+  };
+  if (stop?.cause === "disk-full") return stopped();
   const sinceWhen = h.alone ? ` since ${clock(h.alone)}` : "";
   if (h.readonly && h.lost?.length && h.voters === h.lost.length) {
-    return is("lost", `${list(h.lost)} ${h.lost.length === 1 ? "is" : "are"} offline`, `No response${sinceWhen}. You're viewing a read-only copy on ${h.node}.`);
+    return is("lost", `Stopped: ${list(h.lost)} ${h.lost.length === 1 ? "is" : "are"} offline`, `No response${sinceWhen}. You're viewing a read-only copy on ${h.node}.`);
   }
-  if (h.readonly) return is("read-only", "Read-only", h.leader ? h.readonly : `The workshop has ${h.alone ? "had " : ""}no leader${sinceWhen}. Running jobs will continue.`);
+  if (h.readonly) return is("read-only", h.leader ? "Read-only" : "Stopped: no leader", h.leader ? h.readonly : `The workshop has ${h.alone ? "had " : ""}no leader${sinceWhen}. Running jobs will continue.`);
   if (h.course?.ended) {
     const archiving = h.course.problem ? "It can't be archived yet, so participants can still download their work." : "Verifying a backup before archiving the course…";
-    return is("ended", "Course ended", h.course.due ? archiving : `Participants can download their work until ${calendarDay(h.course.last_day)}.`);
+    const line = h.course.due ? archiving : `Participants can download their work until ${calendarDay(h.course.last_day)}.`;
+    const bill = view.attention.find((a) => a.cause === "course-billing");
+    return is(bill ? "billing" : "ended", "Stopped: course ended", bill ? `${bill.short}. ${line}` : line);
   }
   const pause = pauseOf(view, "all");
   if (pause) {
     const why = pause.why ? `${pause.why.replace(/[.!]$/, "")}. ` : "";
-    return is("paused", "Paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
+    return is("paused", "Stopped: queue paused", `${why}Paused by ${pause.actor} ${since(now - pause.at)}. ${kept}. No work is lost.`);
   }
+  if (stop && stop.cause !== "no-gpu") return stopped();
   if (!participants(view).length) return is("empty", "Almost ready", "Add participants to get started.");
-  if (!view.workers.some(isThere)) {
-    const renting = h.renting ? " Renting is on, so a machine will be rented when needed." : "";
-    return is("no-gpu", "No GPU", `Participants can edit workflows. ${waiting ? kept : "New jobs will wait"} for a GPU machine.${renting}`);
+  if (h.standby === "starting") return is("standby", "GPU starting", `${waiting ? `${kept}. ` : ""}Jobs will start as soon as it's ready.`);
+  const noGpu = !view.workers.some(isThere);
+  if (h.standby || (!stop && noGpu && h.renting)) {
+    const plan = h.renting ? "Renting is on, so a GPU will be rented" : "A GPU will be started";
+    return is("standby", "Standing by", waiting ? `${kept}. ${plan} for the first one that can run.` : `${plan} when a job is queued.`);
   }
+  if (stop || noGpu) return is("no-gpu", "Stopped: no GPU", `Participants can edit workflows. ${waiting ? kept : "New jobs will wait"} for a GPU machine.`);
   if (h.doing && h.doing !== "free") {
     const { words, hint, icon } = classModes[h.doing] ?? { words: upper(h.doing), hint: "", icon: "play" };
     const until = h.until ? ` until ${clock(h.until)}` : "";

@@ -32,3 +32,18 @@ export function machineCost(node, costs) {
   if (!costs?.machines) return money(node.spent ?? 0, node.currency);
   return showSums(costs.machines.find((line) => line.name === node.name)?.cost ?? { [node.currency]: 0 }, costs.display);
 }
+
+/**
+ * Describes the budget in the currency that it was entered in.
+ * @param {{ budget: { amount: number, currency: string, zero?: boolean, entered_amount?: number, entered_currency?: string }, used: number, currencies?: string[], display?: DisplayRate }} costs
+ * @returns {{ total: string, used: string, uncounted: string }} uncounted is the billing currency if the budget counts nothing, else "".
+ */
+export function showBudget({ budget: b, used, currencies = [], display }) {
+  const uncounted = b.amount && !currencies.includes(b.currency) ? currencies[0] ?? "" : "";
+  /** @type {(micro: number) => string} */
+  const show = (micro) => (b.entered_amount
+    ? `${money((micro * b.entered_amount) / b.amount, b.entered_currency)} (${money(micro, b.currency)})`
+    : showMoney(micro, b.currency, display));
+  if (!b.currency) return { total: "", used: "", uncounted };
+  return { total: show(b.amount), used: show(used), uncounted };
+}

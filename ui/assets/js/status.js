@@ -153,6 +153,20 @@ const gpuLabels = {
 /** isThere reports whether a GPU works or will in a moment. */
 export const isThere = (w) => !gone.includes(w.state) && w.state !== "stopped";
 
+/**
+ * Describes a working GPU that has no job. It is only idle if it would start one.
+ * @param {{ head: { paused: boolean, stopped?: { short: string } }, nodes: { name: string, drained?: string }[] }} view
+ * @param {{ node: string }} w
+ * @returns {{ tone: string, words: string }}
+ */
+function idleState({ head, nodes }, w) {
+  const drainedBy = nodes.find((n) => n.name === w.node)?.drained;
+  if (head.paused) return { tone: "none", words: "Paused" };
+  if (drainedBy === "the budget") return { tone: "hold", words: "Stopped: budget spent" };
+  if (drainedBy) return { tone: "hold", words: "Not accepting new jobs" };
+  return head.stopped ? { tone: "hold", words: `Stopped: ${head.stopped.short}` } : { tone: "none", words: "Idle" };
+}
+
 /** gpuState is a GPU in words: what it does, and when that ends. */
 export function gpuState(view, w) {
   const job = w.job && view.queue.find((j) => j.user === w.job.user && j.prompt_id === w.job.prompt_id);
@@ -162,7 +176,7 @@ export function gpuState(view, w) {
     return { tone: "go", words, job: job.id, until: job.expected_end };
   }
   if (pauseOf(view, `worker/${w.id}`)) return { tone: "hold", words: "Not accepting new jobs" };
-  if (w.state === "idle" || w.state === "done") return { tone: "none", words: view.head.paused ? "Paused" : "Idle" };
+  if (w.state === "idle" || w.state === "done") return idleState(view, w);
   if (w.state === "takes no jobs") return { tone: "bad", words: `Out of service${detail}` };
   if (w.state === "waiting for the queue") return { tone: "hold", words: "Waiting for the queue" };
   if (w.state === "silent") return { tone: "bad", words: "Not responding" };

@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // Commands of the noun.
@@ -51,7 +52,25 @@ func ask(ctx context.Context, a people.Agent, path string, in any) error {
 			rows = append(rows, []any{"problem", "the course can't be archived: " + info.Problem})
 		}
 		table(w, rows)
+		printBilled(w, info)
 	})
+}
+
+// printBilled lists what is still being paid for.
+func printBilled(w io.Writer, info courses.Info) {
+	if info.BilledError != "" {
+		_, _ = fmt.Fprintln(w, "\ncould not check what is still being billed:", info.BilledError)
+	}
+	if len(info.Billed) == 0 {
+		return
+	}
+	rows := [][]any{{"STILL BILLING", "TYPE", "PER HOUR", "PER DAY", "NOTE"}}
+	for _, item := range info.Billed {
+		p := item.Price
+		rows = append(rows, []any{item.Name, item.Kind, status.Money(p.Hour, p.Currency), status.Money(24*p.Hour, p.Currency), item.Advice})
+	}
+	_, _ = fmt.Fprintln(w)
+	table(w, rows)
 }
 
 func table(w io.Writer, rows [][]any) {

@@ -2,36 +2,42 @@ package capacity
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ahelme/comfyume/agent/internal/typed"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// setRentingBudget sets the budget that came with a renting/on order, if any. It fails unless the
-// budget is then in the currency of the Verda account.
+// setRentingBudget sets the budget or exchange rate that came with a renting/on order, if any. It
+// fails unless the budget is then counted in the currency of the Verda account.
 func (c *Controller) setRentingBudget(ctx context.Context, o status.Order) error {
 	ledger, currency := c.Operations().Ledger, c.account.balance.Currency
-	given := ledger.Budget.Currency
-	if o.Amount != "" {
+	var amount typed.Money
+	switch {
+	case o.Amount != "":
 		known := world.BudgetCurrencies(ledger)
 		known.InUse = append(known.InUse, currency)
-		amount, err := typed.Amount(o.Amount, known)
-		if err != nil {
+		var err error
+		if amount, err = typed.Amount(o.Amount, known); err != nil {
 			return err
 		}
-		o.Amount, given = amount.String(), amount.Currency
-		if given == ledger.Display.Currency {
-			given = ledger.Display.From
-		}
-	}
-	if given != currency {
+	case !ledger.Budget.IsSet():
 		return invalid("Renting requires a budget in %s, the currency of your Verda account.", currency)
+	case ledger.Budget.Currency == currency && o.Rate == "":
+		return nil
+	default:
+		amount.Micros, amount.Currency = ledger.Budget.Entered()
 	}
-	if o.Amount != "" {
-		if _, err := c.SetBudget(ctx, status.Order{Verb: "cost/budget", Amount: o.Amount, At: o.At, Zone: o.Zone}); err != nil {
-			return err
-		}
+	_, err := c.SetBudget(ctx, status.Order{Verb: "cost/budget", Amount: amount.String(), Rate: o.Rate, Name: currency, Renting: o.Renting, At: o.At, Zone: o.Zone})
+	return err
+}
+
+// Currencies returns the currencies of the Verda account and of its price list, once the account has been read.
+func (c *Controller) Currencies() []string {
+	a := &c.snapshot().account
+	if a.balance.Currency == "" {
+		return nil
 	}
-	return nil
+	return slices.DeleteFunc([]string{a.balance.Currency, a.currency}, func(currency string) bool { return currency == "" })
 }

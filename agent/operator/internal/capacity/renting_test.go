@@ -581,6 +581,9 @@ func TestIdleMachineWithVerdasPriceIsReported(t *testing.T) {
 		}
 		w.until("08:36")
 		w.wantProblem("idle verda-1", "3.00 EUR per hour")
+		w.connect("london", 0)
+		w.tick(0)
+		w.order(status.Order{Verb: "cost/price", Name: "london", Amount: "1 GBP"})
 		w.order(status.Order{Verb: "cost/budget", Amount: "100 GBP"})
 		w.wantProblem("", "is billed in EUR, so it isn't counted in the GBP budget")
 		if !slices.ContainsFunc(w.problems(), func(p status.Problem) bool { return strings.Contains(p.Cure, "enter its price in GBP") }) {

@@ -1,5 +1,7 @@
 // Describing, ending and reopening the course, and restoring archived participants.
 import { el } from "../dom.js";
+import { get } from "../feed.js";
+import { billedList } from "../parts/billed.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { participants } from "../status.js";
@@ -62,8 +64,29 @@ const lastDayField = (value) => el("input", { name: "last_day", type: "date", va
 const noBackupWarning = () => !view.backups.length && el("div.trouble", { "data-tone": "hold" },
   el("b", "No backup target is set up"), "Until there is one, the course won't be archived, and participants will keep download access.");
 
+/**
+ * Returns a list of what is being billed, which is filled in when the leader answers.
+ * @param {() => number} [until] The time up to which to add up the cost.
+ * @returns {HTMLElement & { redraw?: () => void }}
+ */
+function billedSection(until) {
+  const box = el("div.billed", el("p.quiet", "Checking what you're still paying for…"));
+  get("api/plan").then(([why, plan]) => {
+    box.redraw = () => box.replaceChildren(why
+      ? el("div.trouble", { "data-tone": "hold" }, el("b", "Couldn't check what you're still paying for"), `${why} Check your provider's console.`)
+      : billedList(plan.costs, until && until() - now()));
+    box.redraw();
+  });
+  return box;
+}
+
+/** Shows what is still being billed, and how to stop each bill. */
+export const showBilled = instructorOnly(() => dialog({ title: "What you're still paying for", body: billedSection() }));
+
 export const endCourse = instructorOnly(() => {
   const lastDay = lastDayField(addDays(isoDate(now()), defaultAccessDays));
+  const billed = billedSection(() => now() + Date.parse(lastDay.value) - Date.parse(isoDate(now())));
+  lastDay.addEventListener("change", () => billed.redraw?.());
   const jobs = participants(view).reduce((sum, p) => sum + p.waiting + p.running, 0);
   dialog({
     title: "End the course?", yes: "End course", danger: true,
@@ -73,6 +96,7 @@ export const endCourse = instructorOnly(() => {
       el("label", "Last day of download access", lastDay),
       el("p.quiet", "Until then, you can reopen the course or change the date. Afterwards, participants and their work are archived to a verified backup. "
         + "Machines, models, templates, settings and your own workspace stay."),
+      billed,
       noBackupWarning(),
     ],
     do: async () => {

@@ -48,6 +48,7 @@ export const setBudget = can(() => formDialog({
   form: "budget", title: "Set budget",
   body: () => [
     field("Amount (leave blank for no budget)", "amount", focused), field("Currency", "currency", required), date("Start date", "since"),
+    field("Billing currency of your machines", "from", required), field("Exchange rate (if the two currencies differ)", "rate", { placeholder: "For example, 1.65 if 1 EUR costs you 1.65 AUD" }),
     hint("You'll be warned at 50% and 80%. At 100%, rented machines finish their running jobs and stop accepting new ones. ",
       "Machines rented through ComfyuME are then deleted. You'll keep paying for any others until you delete them. A budget of 0 is treated as fully spent."),
   ],
@@ -58,7 +59,7 @@ export const setRate = can(() => formDialog({
   body: () => [
     field("Billing currency", "from", required), field("Your currency", "currency", required),
     field("Exchange rate (leave blank for no conversion)", "amount", focused),
-    hint("For example, enter 1.65 if 1 EUR costs you 1.65 AUD. The rate isn't updated automatically, and doesn't change what you are billed."),
+    hint("For example, enter 1.65 if 1 EUR costs you 1.65 AUD. The rate isn't updated automatically, and doesn't change what you are billed. A budget in your currency keeps its amount."),
   ],
 }));
 

@@ -92,13 +92,18 @@ export const rentingSettings = can(async () => {
       shares.map((/** @type {any} */ share) => el("option", { value: share.id }, `${share.name} (${share.location})`)));
     if (fields.volume && !shares.some((/** @type {any} */ share) => share.id === fields.volume)) volume.append(el("option", { value: fields.volume }, `${fields.volume} (not found)`));
     const amount = el("input", { name: "budget", type: "text", autocomplete: "off", required: true, autofocus: true }), converted = el("span.sub");
+    const entered = budget.entered_currency || budget.currency || currency;
+    const rate = field(`Exchange rate (the value of 1 ${currency} in your budget's currency)`, "rate", { placeholder: "For example, 1.65" });
     // Only a preview, and only for a number that can't be misread. The server reads the text.
-    amount.oninput = amount.onchange = () =>
-      (converted.textContent = display?.from === currency && /^\d+(\.\d\d?)?$/.test(amount.value) ? showMoney(Number(amount.value) * 1e6, currency, display) : "");
+    amount.oninput = amount.onchange = () => {
+      const plain = entered === currency && /^\d+(\.\d\d?)?$/.test(amount.value);
+      converted.textContent = plain && display?.from === currency ? showMoney(Number(amount.value) * 1e6, currency, display) : "To use another currency, type it after the amount, such as 300 AUD.";
+      rate.hidden = entered === currency && /^[\d., ]*$/.test(amount.value);
+    };
     return [
       el("p", "Machines are rented automatically for scheduled classes, queued jobs and overnight renders, and deleted afterwards."),
       was.deployment && el("p", `Renting is currently set to scale the container deployment ${was.deployment}. Choose a GPU type to rent machines instead.`),
-      el("label", `Budget (${currency})`, amount, converted), field("Maximum number of machines", "max", { type: "number", min: 1, required: true }),
+      el("label", `Budget (${entered})`, amount, converted), rate, field("Maximum number of machines", "max", { type: "number", min: 1, required: true }),
       choices.map((select, i) => el("label", ["GPU type", "Fallback GPU type (optional)"][i] ?? "Next fallback GPU type (optional)", select)),
       el("label.inline", spot, spotLabel), el("label", "Shared volume", volume),
       field("Disk size in GB (optional)", "disk", { placeholder: "Automatic" }), field("Verda image (optional)", "image", { placeholder: "Automatic (Ubuntu with CUDA)" }),

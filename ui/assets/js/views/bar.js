@@ -8,8 +8,10 @@ import { now, quietFor, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "../verbs/class.js";
 import { handouts, lesson, push } from "../verbs/handouts.js";
+import { showBilled } from "../verbs/course.js";
 import { addMachine, recover } from "../verbs/machines.js";
 import { addPeople } from "../verbs/add-people.js";
+import { stopButton } from "./stop.js";
 
 const bar = document.getElementById("bar");
 
@@ -40,7 +42,10 @@ const wayOut = {
   running: () => ["Pause", "pause", pause],
   paused: () => ["Resume", "play", resume],
   class: () => ["Back to Normal", "close", () => setClass("free")],
-  "no-gpu": () => (view.head.renting ? [] : ["Add a GPU machine", "plus", addMachine]),
+  "no-gpu": () => ["Add a GPU machine", "plus", addMachine],
+  stopped: () => (assistant ? [] : stopButton()),
+  standby: () => ["Pause", "pause", pause],
+  billing: () => (assistant ? [] : ["Review costs", "next", showBilled]),
   empty: () => ["Add people", "plus", addPeople],
   ended: () => (assistant ? [] : ["Manage course", "next", () => (location.hash = "plan")]),
   lost: () => ["Recovery steps", "next", recover],
@@ -61,7 +66,7 @@ const classMode = (mode) => {
 export function drawBar() {
   const s = classState(view, now(), quietFor());
   const [words, name, press] = wayOut[s.kind]?.() ?? [];
-  const acts = ["running", "paused", "class", "no-gpu"].includes(s.kind);
+  const acts = ["running", "paused", "class", "no-gpu", "stopped", "standby"].includes(s.kind);
   // On phones two buttons of the top line stand on the bar, so that line takes its colours too.
   for (const e of [bar, document.querySelector("header")]) {
     e.dataset.tone = s.tone;
@@ -74,6 +79,6 @@ export function drawBar() {
     ["deeds", acts && deedsOf(s.kind), (list) => el("div.deeds", list.map(deed))],
     ["mode", s.kind === "running" && (view.head.doing || "free"), classMode],
     ["more", acts, () => button("", { icon: "more", label: "More class actions", press: more })],
-    ["out", words, () => button(words, { icon: name, press, look: "main" })],
+    ["out", words && [words, view.head.stopped?.node, view.head.stopped?.worker], () => button(words, { icon: name, press, look: "main" })],
   ]);
 }

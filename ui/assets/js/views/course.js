@@ -39,6 +39,9 @@ function describe(c) {
   return row(name, [access, c.problem && el("span.sub.tone", { "data-tone": "bad" }, `Can't archive the course: ${c.problem}`)], state);
 }
 
+/** @type {(warning: {short: string}) => HTMLElement} */
+const billingWarning = (warning) => row(warning.short, "Ending a course doesn't delete machines or volumes that you set up yourself.", act("Review costs", verbs.showBilled));
+
 /** @type {(c: import("../verbs/course.js").Course) => HTMLElement} */
 const buttons = (c) => el("span.line.wrap", act("Edit details", verbs.editCourse, "plain"), c.ended
   ? [
@@ -96,7 +99,8 @@ showChecklist.instructorOnly = true; // see instructorOnly in verbs/do.js
 
 export function drawCourse() {
   const c = verbs.course();
-  fill(details, [{ ...c, key: "course" }], "key", describe);
+  const bills = view.attention.filter((a) => a.cause === "course-billing").map(({ short }) => ({ short, key: "bill" }));
+  fill(details, [{ ...c, key: "course" }, ...bills], "key", (item) => (item.key === "bill" ? billingWarning(item) : describe(item)));
   parts(controls, [["buttons", { ended: c.ended, due: c.due, problem: c.problem }, buttons]]);
   setup.hidden = Boolean(c.ended);
   setup.querySelector("summary .quiet").textContent = checklistProgress() || "All done";

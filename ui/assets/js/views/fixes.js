@@ -3,7 +3,7 @@ import { button } from "../parts/button.js";
 import { pauseOf } from "../status.js";
 import { view } from "../store.js";
 import { resume } from "../verbs/class.js";
-import { editCourse, endCourse } from "../verbs/course.js";
+import { editCourse, endCourse, showBilled } from "../verbs/course.js";
 import { addMachine, begin, drain, holdGpu, recover, release, restart, showLog } from "../verbs/machines.js";
 import { prefetch } from "../verbs/models.js";
 import { pausePerson } from "../verbs/people.js";
@@ -94,6 +94,8 @@ const fixesByAdvice = [
   [/agent worker /, fixWorker],
   [/agent raft (promote|recover)/, () => button("Recovery options", { press: () => recover() })],
   [/agent node invite/, addGpu],
+  [/For the list, see Plan > Course/, () => action("Review costs", showBilled)],
+  [/agent timetable`/, cardLink("View timetable", "Timetable", "plan")],
   [/agent cost budget/, () => action("Set budget", setBudget)],
   [/Set price/, fixPrice],
   [/agent pack allow/, cardLink("Review scripts", "Node pack scripts")],

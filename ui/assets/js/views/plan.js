@@ -1,5 +1,5 @@
 // Plan, for the evening before: can the class begin, what happens when, what will it cost.
-import { showMoney, showSums } from "../costs.js";
+import { showBudget, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";
@@ -96,13 +96,14 @@ const step = (s) => row(when(s.at), s.words, (s.skipped || s.done) && pill(s.ski
 
 function totalsOf(c) {
   const b = c.budget, lasts = c.runs_out ? `. Expected to run out around ${when(Math.round(c.runs_out / 3e5) * 3e5)}` : "";
-  const show = (cost) => showSums(cost, c.display), money = (micro, currency) => showMoney(micro, currency, c.display);
+  const show = (cost) => showSums(cost, c.display), budget = showBudget(c);
   return [
     sums(c.spent) && { name: `${show(c.spent)} spent`, line: `Includes ${show(c.idle)} for idle time` },
     sums(c.hour) && { name: `Currently ${show(c.hour)} per hour` },
     sums(c.forecast) && { name: `About ${show(c.forecast)} in total`, line: `Projected cost by the end of the timetable (${when(c.until)})` },
-    (b.amount || b.zero) && {
-      name: `Budget of ${money(b.amount, b.currency)}`, line: `${money(c.used, b.currency)} spent since ${day(b.from)}${lasts}`,
+    budget.uncounted && { name: `Budget of ${budget.total}`, line: `It isn't counting your costs in ${budget.uncounted}. Choose Set budget and enter an exchange rate.` },
+    !budget.uncounted && (b.amount || b.zero) && {
+      name: `Budget of ${budget.total}`, line: `${budget.used} spent since ${day(b.from)}${lasts}`,
       percent: b.zero ? 100 : Math.min(100, Math.floor((100 * c.used) / b.amount)),
     },
   ].filter(Boolean);

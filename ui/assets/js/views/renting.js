@@ -1,5 +1,5 @@
 // The Rented GPUs card on the Machines page: what is rented and why, and what else Verda bills for.
-import { showHourly, showMoney, showSums } from "../costs.js";
+import { showBudget, showHourly, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { button } from "../parts/button.js";
 import { fill, more, row, section } from "../parts/card.js";
@@ -34,13 +34,14 @@ const kinds = { instance: "Instance", volume: "Volume", "shared-volume": "Shared
 const joined = (pieces) => pieces.filter(Boolean).join(" · ");
 
 /** @type {(renting: any, costs: any) => string} */
-function summarise(renting, { budget, used, display }) {
+function summarise(renting, costs) {
+  const { total, used } = showBudget(costs);
   if (!renting.connected) return "To rent Verda GPUs from the dashboard, set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server.";
-  const balance = showSums(renting.balance, display);
+  const balance = showSums(renting.balance, costs.display);
   const prepaid = balance && ` Prepaid balance: ${balance}.`;
   if (!renting.on) return `Renting is off.${prepaid}`;
   const limit = renting.deployment ? `${count(renting.replicas, "serverless replica")} running (maximum ${renting.max_machines})` : `up to ${count(renting.max_machines, "machine")}`;
-  const spent = budget.currency ? ` ${showMoney(used, budget.currency, display)} of ${showMoney(budget.amount, budget.currency, display)} spent.` : "";
+  const spent = costs.budget.currency ? ` ${used} of ${total} spent.` : "";
   return `Renting is on: ${limit}.${spent}${prepaid}`;
 }
 

@@ -1,0 +1,25 @@
+package dashboard
+
+import (
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/consensus"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+func TestADiskStopsTheWorkshopOnlyIfNoJobCanRun(t *testing.T) {
+	for _, tc := range []struct {
+		disks   []int
+		waiting int
+		stops   bool
+	}{{[]int{84}, 0, false}, {[]int{85}, 0, true}, {[]int{85}, 1, false}, {[]int{90}, 1, true}, {[]int{95, 40}, 0, false}, {[]int{-1}, 0, false}} {
+		view := status.View{Head: status.Head{Leader: "server"}, Counts: status.Counts{Waiting: tc.waiting}}
+		for _, used := range tc.disks {
+			view.Nodes = append(view.Nodes, status.Node{Name: "server", State: "alive", Roles: []cluster.Role{cluster.Gateway}, Disk: used})
+		}
+		if got := fullDisk(&view, consensus.Status{}); (got != "") != tc.stops {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package day
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/people"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// lateReport is how long a silent machine stays in the hourly cost. One that is busy installing
+// may report late, and its rental continues meanwhile.
+const lateReport = minute
+
+const verdaConsole = "https://console.verda.com"
+
+// billed lists everything that is being paid for now.
+func (d *Money) billed(t operations.Table, b bills) []status.Billed {
+	return slices.Concat([]status.Billed{}, d.billedMachines(t, b), billedCharges(t, b))
+}
+
+func (d *Money) billedMachines(t operations.Table, b bills) (out []status.Billed) {
+	for _, m := range b.machines {
+		price, atVerda := d.rental(t.Ledger, m, b).Price, b.byMachine[m.ID].Price.Hour > 0
+		running := m.Here || world.Now()-m.Seen < lateReport
+		if price.Hour == 0 || b.listsReplica(m) || !running && !atVerda {
+			continue
+		}
+		item := status.Billed{Name: m.Name, Kind: status.BilledMachine, Price: price, Automatic: isRented(t.Renting, m.Name)}
+		if atVerda {
+			item.Console = verdaConsole
+		}
+		if !m.HasRole(cluster.GPU) {
+			item.Kind = status.BilledServer
+		} else if m.Replica {
+			item.Kind = status.BilledContainer
+		}
+		out = append(out, withAdvice(item))
+	}
+	return out
+}
+
+func billedCharges(t operations.Table, b bills) (out []status.Billed) {
+	for _, c := range b.other {
+		item := status.Billed{Name: c.Name, Kind: status.BilledMachine, Price: c.Price, Console: verdaConsole, Automatic: isRented(t.Renting, c.Name)}
+		switch c.Kind {
+		case capacity.ReplicaCharge:
+			item.Kind, item.Automatic = status.BilledContainer, t.Renting.Scaled != ""
+		case capacity.VolumeCharge:
+			item.Kind, item.Automatic = status.BilledVolume, slices.ContainsFunc(t.Renting.Machines, func(r operations.Rented) bool {
+				return r.Stage != operations.StageDeleted && r.OSVolume == c.ID
+			})
+		case capacity.InstanceCharge:
+		}
+		out = append(out, withAdvice(item))
+	}
+	return out
+}
+
+func withAdvice(item status.Billed) status.Billed {
+	console := "your provider's console"
+	if item.Console != "" {
+		console = "the Verda console"
+	}
+	switch {
+	case item.Automatic && item.Kind == status.BilledVolume:
+		item.Advice = "Deleted automatically with its machine."
+	case item.Automatic:
+		item.Advice = "Deleted automatically once it's idle and any minimum rental time is over."
+	case item.Kind == status.BilledServer:
+		item.Advice = "This server runs the workshop. Keep it while participants need their downloads."
+	case item.Kind == status.BilledContainer:
+		item.Advice = "Billed until its deployment scales to zero. Check it in " + console + "."
+	case item.Kind == status.BilledVolume:
+		item.Advice = "Billed until you delete it in " + console + "."
+	default:
+		item.Advice = "Billed until you delete it in " + console + ", unless it has a shutdown command that does so."
+	}
+	return item
+}
+
+// billingCurrencies returns the currencies in which the workshop is billed or last was, the usual one first.
+func (d *Money) billingCurrencies(t operations.Table, b bills) (out []string) {
+	if t.Renting.Settings.On && t.Ledger.Budget.IsSet() {
+		return []string{t.Ledger.Budget.Currency} // renting checks it against the account
+	}
+	for _, item := range d.billed(t, b) {
+		out = append(out, item.Price.Currency)
+	}
+	if d.Capacity != nil {
+		out = append(out, d.Capacity.Currencies()...)
+	}
+	if last := lastMachinePrice(t.Ledger); len(out) == 0 && last.Hour > 0 {
+		return []string{last.Currency}
+	}
+	return out
+}
+
+// billedAfterCourse warns of bills from the end of a course until the next one has participants.
+func (d *Money) billedAfterCourse(t operations.Table, b bills) []status.Problem {
+	course, accounts := d.Course(), 0
+	d.People(func(t *people.Table) { accounts = len(t.People()) })
+	if betweenCourses := len(course.Archives) > 0 && accounts <= 1; !course.HasEnded() && !betweenCourses { // one is the instructor's workspace
+		return nil
+	}
+	hourly := status.Sums{}
+	var names []string
+	for _, item := range d.billed(t, b) {
+		if item.Kind != status.BilledServer {
+			hourly[item.Price.Currency] += item.Price.Hour
+			names = append(names, fmt.Sprint(item.Kind, " ", item.Name))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	daily := status.Sums{}
+	for currency, price := range hourly {
+		daily[currency] = 24 * price
+	}
+	return []status.Problem{{
+		Level: status.Warn, Cause: "course-billing", Since: cmp.Or(course.Ending.At, course.Since), Short: fmt.Sprintf("Still paying %s a day", daily), Cure: cure.StopBilling.Say(),
+		What: fmt.Sprintf("the course has ended, but you are still paying %s a day for: %s", daily, strings.Join(slices.Compact(names), ", ")),
+	}}
+}

@@ -1,0 +1,50 @@
+package capacity_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+func TestRentingTakesABudgetInAnotherCurrency(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		settings := &operations.RentingSettings{MaxMachines: 1, Types: []string{h200}}
+		for _, step := range []struct{ amount, rate, entered, counted string }{
+			{"300 AUD", "1.5", "300.00 AUD", "200.00 EUR"},
+			{"", "", "300.00 AUD", "200.00 EUR"},
+			{"", "2", "300.00 AUD", "150.00 EUR"},
+			{"100 AUD", "", "100.00 AUD", "50.00 EUR"},
+			{"80 EUR", "", "80.00 EUR", "80.00 EUR"},
+		} {
+			w.order(status.Order{Verb: "renting/on", Renting: settings, Amount: step.amount, Rate: step.rate})
+			if b := w.plan().Costs.Budget; status.Money(b.Entered()) != step.entered || status.Money(b.Amount, b.Currency) != step.counted {
+				w.t.Errorf("%+v: got %+v", step, b)
+			}
+		}
+	})
+}
+
+func TestBilledItemsSayWhetherTheWorkshopDeletesThem(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.mock.AddForeign("forgotten", h200, 0)
+		w.mock.AddSharedVolume("models", "FIN-02", 200)
+		w.order(status.Order{Verb: "renting/on", Renting: &operations.RentingSettings{MaxMachines: 1, Types: []string{h200}}, Amount: "100 EUR"})
+		w.order(status.Order{Verb: "renting/rent"})
+		w.until("08:15")
+		billed, rented := w.plan().Costs.Billed, w.plan().Renting.Machines[0].Name
+		for _, want := range []status.Billed{
+			{Name: "forgotten", Kind: status.BilledMachine},
+			{Name: "models", Kind: status.BilledVolume},
+			{Name: rented, Kind: status.BilledMachine, Automatic: true},
+			{Name: rented + "-os", Kind: status.BilledVolume, Automatic: true},
+		} {
+			if !slices.ContainsFunc(billed, func(b status.Billed) bool {
+				return b.Name == want.Name && b.Kind == want.Kind && b.Automatic == want.Automatic && b.Price.Hour > 0
+			}) {
+				w.t.Errorf("%+v is not in %+v", want, billed)
+			}
+		}
+	})
+}
