@@ -137,6 +137,8 @@ func jobCure(f *jobs.Failure) string {
 		return cure.LostWorker.Say()
 	case "out_of_system_memory":
 		return cure.MoreRAM.Say()
+	case "gpu_error":
+		return cure.GPUError.Say()
 	case "model_permissions":
 		return cure.ModelPermissions.Say()
 	case "not_retried":

@@ -58,6 +58,9 @@ type attempt struct {
 	over     bool      // ComfyUI has it no more
 	deaf     bool      // ComfyUI was asked to stop it and did not
 
+	waitedInComfyUI bool        // behind a prompt that someone sent to ComfyUI directly
+	staging         atomic.Bool // its inputs are being transferred
+
 	at  string // the one that pages show as running
 	bar bar    // its progress
 
@@ -228,6 +231,9 @@ func (a *attempt) run(ctx context.Context) error {
 	if l.Dead() || l.Doomed.Load() {
 		// Nobody would hear the prompt's events.
 		return outcome.GiveUp(false, jobs.WhyUnsent)
+	}
+	if err := a.checkBeforeSending(ctx); err != nil {
+		return err
 	}
 	if l != a.link { // what was uploaded may be gone
 		a.link = l

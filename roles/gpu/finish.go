@@ -35,6 +35,9 @@ func (a *attempt) report(ctx context.Context) error {
 	}
 	a.busy.Store(true)
 	a.recall(past)
+	if err := a.checkDeviceError(); err != nil {
+		return err
+	}
 	end := a.explainUnreadableModel(a.Ending(past, false, a.w.memory()))
 	if end.Unread != nil {
 		a.w.log.Warn("could not parse ComfyUI's error report", "err", end.Unread)

@@ -25,6 +25,7 @@ func (a *attempt) keep(ctx context.Context, lost context.CancelCauseFunc) {
 	}
 	tick := time.NewTicker(a.w.cfg.RenewEvery)
 	defer tick.Stop()
+	clock := transferClock{last: time.Now()}
 	for {
 		select {
 		case <-ctx.Done():
@@ -36,6 +37,9 @@ func (a *attempt) keep(ctx context.Context, lost context.CancelCauseFunc) {
 		}
 		v, err := a.w.cfg.Queue.Renew(ctx, a.Lease)
 		a.judge(v, err, lost)
+		if overdue := clock.advance(a, err == nil); overdue != nil {
+			lost(overdue)
+		}
 	}
 }
 
@@ -113,7 +117,7 @@ func (a *attempt) interrupt() {
 func (a *attempt) vacate(ctx context.Context) {
 	pause := a.w.backoff()
 	began := time.Now()
-	for a.sent && !a.over && !a.done.Load() && ctx.Err() == nil && !a.w.connection().Dead() {
+	for a.sent && !a.over && !a.done.Load() && ctx.Err() == nil && !a.w.connection().Dead() && !a.w.connection().Doomed.Load() {
 		where, err := a.locate(ctx)
 		if err == nil && where != wire.Waits && where != wire.Runs {
 			break
@@ -123,6 +127,9 @@ func (a *attempt) vacate(ctx context.Context) {
 			// The next step of the ladder: SIGTERM, then SIGKILL.
 			a.w.endProcess("restarting ComfyUI: it failed to stop a job owned by " + string(a.Row.ID.User))
 			break
+		}
+		if time.Since(began) > a.w.cfg.Patience.Stop {
+			a.requeueFollowers()
 		}
 		if err == nil {
 			a.note(func(s *Status) {

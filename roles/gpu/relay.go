@@ -56,7 +56,7 @@ func (a *attempt) message(ctx context.Context, m events.Message) error {
 	case m.Terminal():
 		a.remember(m)
 		if !blocked {
-			return nil
+			return a.checkDeviceError()
 		}
 	}
 	if err := a.begin(ctx, a.ownStart()); err != nil { // its start was missed

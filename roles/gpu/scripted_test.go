@@ -32,6 +32,8 @@ type scripted struct {
 	reading func()                           // is called before they are answered
 	files   map[string]string                // other answers, by escaped path and query
 
+	unhealthy func() bool // whether /system_stats fails
+
 	mu          sync.Mutex
 	conns       map[net.Conn]bool
 	hears       map[string]net.Conn // by client id: the newest socket, until any of that id ends
@@ -57,10 +59,13 @@ func newScripted(t *testing.T) *scripted {
 func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 	s := &scripted{t: t, conns: map[net.Conn]bool{}, hears: map[string]net.Conn{}, history: map[string]string{}, queue: `{"queue_running":[],"queue_pending":[]}`}
 	mux := http.NewServeMux()
-	answer := func(path, body string) {
-		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, body) })
-	}
-	answer("/system_stats", `{"system":{"comfyui_version":"9.9"},"devices":[{"name":"none","vram_total":1,"vram_free":1}]}`)
+	mux.HandleFunc("GET /system_stats", func(w http.ResponseWriter, _ *http.Request) {
+		if s.unhealthy != nil && s.unhealthy() {
+			w.WriteHeader(http.StatusInternalServerError)
+			return
+		}
+		io.WriteString(w, `{"system":{"comfyui_version":"9.9"},"devices":[{"name":"none","vram_total":1,"vram_free":1}]}`)
+	})
 	s.info = `{"Thing":{"input":{},"output":[],"output_node":true},"SaveImageWebsocket":{"input":{},"output":[],"output_node":true}}`
 	mux.HandleFunc("GET /object_info", func(w http.ResponseWriter, _ *http.Request) {
 		if s.reading != nil {

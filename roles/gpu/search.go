@@ -32,12 +32,16 @@ type search struct {
 	last    wire.Whereabouts // what the look before found
 	absent  int              // looks in a row at which ComfyUI did not know a prompt that had begun
 	renewed time.Duration    // how long it had been silent when the connection was made anew last
+	symptoms
 }
 
 // sighting is what a look found.
 type sighting struct {
 	where wire.Whereabouts
 	err   error
+
+	idle, behindAnother bool // the prompt waits, while nothing or another one runs
+	checked, unhealthy  bool // a health check was made, and it failed
 }
 
 // patience is how long silence lasts before ComfyUI is asked: soon at first, then
@@ -61,6 +65,7 @@ func (v *vigil) look(ctx context.Context) {
 	}
 	if v.spoke.After(v.asked) {
 		v.looks, v.last, v.renewed = 0, wire.Nowhere, 0
+		v.failedInARow, v.idleSince = 0, time.Time{}
 		if rest := v.patience() - time.Since(v.spoke); rest > 0 && v.grace == nil {
 			v.quiet.Reset(rest)
 			return
@@ -68,9 +73,12 @@ func (v *vigil) look(ctx context.Context) {
 	}
 	v.away, v.asked = true, time.Now()
 	v.looks++
+	checkHealth := v.healthCheckDue()
 	v.spawn(func() {
-		where, err := v.locate(ctx)
-		v.seen <- sighting{where, err}
+		var s sighting
+		s.where, s.err = v.locate(ctx)
+		v.examine(ctx, &s, checkHealth)
+		v.seen <- s
 	})
 }
 
@@ -95,6 +103,11 @@ func (v *vigil) saw(ctx context.Context, s sighting) error {
 		return v.unknown()
 	}
 	v.absent = 0
+	if !v.spoke.After(v.asked) {
+		if err := v.checkSymptoms(s); err != nil {
+			return err
+		}
+	}
 	silent := time.Since(v.spoke)
 	switch {
 	case v.spoke.After(v.asked):

@@ -16,6 +16,8 @@ var errNoSecrets = errors.New("the user's API credentials are no longer availabl
 // prepare brings everything to ComfyUI that the job needs and makes the body of
 // its prompt.
 func (a *attempt) prepare(ctx context.Context) (json.RawMessage, error) {
+	a.staging.Store(true)
+	defer a.staging.Store(false)
 	req, err := comfy.UnpackRequest(a.Row.Body)
 	if err != nil {
 		return nil, outcome.Unusable(err)

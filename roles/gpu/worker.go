@@ -26,6 +26,7 @@
 //	proxying.go    posters and proxies, which never hold up the next job
 //	status.go      what a worker does, for pages        probe.go     when it is looked at what ComfyUI can do
 //	vram.go        a job's share of the GPU's memory    render.go    the running job, for reading ahead
+//	broken.go      GPU errors, and a ComfyUI that runs nothing any more     deadlines.go  limits on staging and storing
 //
 // What needs no worker is in packages beside: names (what files are called there), transfer
 // (files up and down), wire (events), outcome (how a try ends) and survey (what a ComfyUI
@@ -161,7 +162,7 @@ type Config struct {
 // field has the standard value.
 type Patience struct {
 	Lost    time.Duration // ComfyUI silent on all ways while it has a job: 20 s
-	Start   time.Duration // a prompt was accepted, not begun, and is not queued: 2 min
+	Start   time.Duration // a prompt was accepted, not begun, and is not queued, or queued behind nothing: 2 min
 	Stop    time.Duration // an interrupted job ends: 5 s
 	Stuck   time.Duration // a running job shows no progress: 10 min; four times as long while ComfyUI is seen working
 	Silence time.Duration // no event of a job before ComfyUI is asked, at first: 1 s
@@ -185,6 +186,7 @@ type Worker struct {
 
 	// Used by whoever has the turn.
 	probed bool        // what is known is of the ComfyUI at the other end
+	wasCut bool        // the connection was lost since the last probe, so ComfyUI may have been restarted
 	run    int         // generation of the process at the other end, 0 = not ours
 	inbox  *wire.Inbox // of the job that has the turn, on this connection and on the next
 
@@ -348,8 +350,12 @@ func (w *Worker) ready(ctx context.Context) error {
 		}
 	}
 	defer w.pass()
+	if l := w.connection(); l.Doomed.Load() && !l.Dead() {
+		return errAgain // Any job would only be returned to the queue.
+	}
 	if l := w.connection(); l.Dead() || l.Worn {
 		if l.Dead() {
+			w.wasCut = true
 			w.note(func(s *Status) { s.Phase, s.Job = Waiting, nil })
 		}
 		if err := w.dial(ctx, "", !l.Dead()); err != nil {
@@ -364,6 +370,10 @@ func (w *Worker) ready(ctx context.Context) error {
 			return err
 		}
 		w.probed = true
+	}
+	if w.wasCut {
+		w.wasCut = false
+		w.Uncordon(NeedsRestart)
 	}
 	w.note(func(s *Status) {
 		s.Job, s.NodeID, s.Value, s.Max = nil, "", 0, 0

@@ -91,6 +91,9 @@ func (r *Record) errored(m events.Message, on jobs.Memory) Ending {
 	}
 	e.Timestamp = cmp.Or(e.Timestamp, time.Now().UnixMilli()) // that a node was blocked is told without
 	f := &jobs.Failure{Type: e.ExceptionType, Message: jobs.Said(strings.TrimSpace(e.ExceptionMessage)), NodeID: e.NodeID, NodeType: e.NodeType}
+	if libraryOutOfMemory(e) {
+		e.ExceptionType = "torch.OutOfMemoryError" // The advice is chosen by type.
+	}
 	if e.OutOfMemory() {
 		return r.tooLarge(e, on)
 	}
