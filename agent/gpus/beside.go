@@ -59,7 +59,14 @@ const glance = 200 * time.Millisecond
 // Up reports whether a worker has answered, and why none does if ComfyUI keeps ending.
 func (m machine) Up() (up bool, err error) {
 	for _, w := range m.workers() {
-		if up = up || w.gpu.Status().Phase.Takes(); w.process != nil && w.process.State().Phase == comfyui.Looping {
+		var state comfyui.State
+		if w.process != nil {
+			state = w.process.State()
+		}
+		if up = up || w.gpu.Status().Phase.Takes(); state.GPUCheck.GPUAtFault {
+			continue // The GPU check reports it. The installation has not failed.
+		}
+		if state.Phase == comfyui.Looping {
 			err = &install.Failure{Lines: install.Last(w.printed())}
 		} else if why := w.gpu.CordonedBy(gpu.FailedSelfCheck); why != "" {
 			err = &install.Failure{Lines: []string{why}}
@@ -110,12 +117,14 @@ func (m machine) Move(ctx context.Context, dir string) error {
 func (m machine) Beside(ctx context.Context, x software.Extra, ready func()) error {
 	hosts := slices.DeleteFunc(m.workers(), func(w *worker) bool { return w.process == nil })
 	hosts = slices.CompactFunc(hosts, func(a, b *worker) bool { return a.card.index == b.card.index })
+	// A broken GPU's ComfyUI keeps trying, but the others do not wait for it.
+	needed := max(1, len(slices.DeleteFunc(slices.Clone(hosts), (*worker).gpuAtFault)))
 	var up atomic.Int64
 	all, ctx := errgroup.WithContext(ctx)
 	for _, h := range hosts {
 		all.Go(func() error {
-			return m.run(ctx, &worker{id: h.id, card: h.card, turns: h.turns, extra: &x}, func() {
-				if up.Add(1) == int64(len(hosts)) {
+			return m.run(ctx, h, &worker{id: h.id, card: h.card, turns: h.turns, extra: &x}, func() {
+				if up.Add(1) == int64(needed) {
 					ready()
 				}
 			})
@@ -125,7 +134,7 @@ func (m machine) Beside(ctx context.Context, x software.Extra, ready func()) err
 }
 
 // run is the life of one of them. It gets a driver only when all its packs were imported.
-func (m machine) run(ctx context.Context, w *worker, ready func()) error {
+func (m machine) run(ctx context.Context, host, w *worker, ready func()) error {
 	room := software.Passing + rand.Text()[:8]
 	if err := m.launch(w, w.extra.Base, w.extra.Packs, room); err != nil {
 		return err
@@ -133,7 +142,8 @@ func (m machine) run(ctx context.Context, w *worker, ready func()) error {
 	defer software.Sweep(m.rooms(), room)
 	defer background(w.process.Run)()
 	for s := w.process.State(); ; s = w.process.State() {
-		if err := w.extra.Judge(s, w.printed); err != nil {
+		brokenGPU := s.GPUCheck.GPUAtFault && host.gpuAtFault() // which says nothing about this software
+		if err := w.extra.Judge(s, w.printed); err != nil && !brokenGPU {
 			return err
 		} else if s.Phase == comfyui.Ready {
 			break

@@ -131,6 +131,7 @@ func (w *worker) obey(ctx context.Context, in command) error {
 		return nil
 	case status.ReleaseWorker:
 		w.gpu.Uncordon(gpu.Quarantine)
+		w.gpu.Uncordon(gpu.NeedsRestart)
 		return nil
 	}
 	if w.process == nil {
@@ -278,7 +279,9 @@ func (f *Fleet) row(w *worker, row *status.Worker) {
 	row.Ours = true
 	row.Starts = s.Starts
 	var notes []string
-	if s.Phase != comfyui.Ready {
+	if c := s.GPUCheck; c.Failed && s.Phase != comfyui.Stopped { // Its retries must not look like a GPU that is about to be ready.
+		row.State, row.Since, row.Detail = string(comfyui.Looping), s.Since.UnixMilli(), c.Cause+" "+c.Fix
+	} else if s.Phase != comfyui.Ready {
 		row.State, row.Since = string(s.Phase), s.Since.UnixMilli()
 		row.Detail = s.Problem
 	} else {
@@ -309,6 +312,7 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	if leave != nil {
 		out = append(out, reports.Wrong{Kind: reports.WrongLeaves, Text: leave.why})
 	}
+	out = append(out, f.gpuCheckProblems()...)
 	out = append(out, f.stallProblems()...)
 	out = append(out, f.localModelsProblems()...)
 	out = append(out, f.secondCopyProblems()...)
@@ -316,7 +320,7 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 	out = append(out, f.dog.idleFor(f.meter)...)
 	for _, w := range f.everyone() {
 		if w.process != nil {
-			if s := w.process.State(); s.Phase == comfyui.Looping {
+			if s := w.process.State(); s.Phase == comfyui.Looping && (!s.GPUCheck.Failed || w.extra != nil) {
 				out = append(out, reports.Wrong{Kind: reports.WrongLoops, Worker: w.id, Text: w.label() + s.Problem, Since: s.Since.UnixMilli()})
 			} else if s.Unlisted != "" {
 				out = append(out, reports.Wrong{Kind: reports.WrongUnlisted, Worker: w.id, Text: s.Unlisted})

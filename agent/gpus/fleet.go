@@ -29,6 +29,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/models"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
@@ -74,6 +75,8 @@ type Fleet struct {
 	users   *sandbox.Users // as which its ComfyUIs run; nil before any is started
 
 	writable []string // shared folders that workflows can change
+
+	plannedChecks []operations.GPUCheck // see gpuChecks
 }
 
 // worker is one ComfyUI of this node and its driver.
@@ -232,6 +235,7 @@ func (f *Fleet) supervise(ctx context.Context) error {
 	f.mu.Lock()
 	f.users, f.trouble = &users, ""
 	f.mu.Unlock()
+	f.planChecks(cards)
 	f.keeper.Check = f.checkRelease(cards)
 	base, err := f.keeper.SetUp(ctx)
 	if err != nil {

@@ -87,7 +87,10 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 	// Starting a program closes its copy of every open download, which also blocks on a stalled volume.
 	stack.Run("GPU sensors", f.abandonIfStalled(f.sense))
 	if cfg.Starts() {
-		f.keeper = software.New(cfg, leader.Report)
+		f.keeper = software.New(cfg, func(ctx context.Context, r operations.Report) (operations.Orders, error) {
+			r.GPUChecks = f.gpuChecks()
+			return leader.Report(ctx, r)
+		})
 		stack.Run("software", f.keeper.Run)
 		stack.Run("ComfyUI", f.abandonIfStalled(f.supervise))
 	}

@@ -182,6 +182,8 @@ const (
 	WrongOutOfRAM      wrongKind = "out-of-ram"
 	WrongLocalModels   wrongKind = "local-models"
 	WrongOneCopy       wrongKind = "one-copy"
+	WrongGPUCheck      wrongKind = "gpu-check"
+	WrongGPUWarning    wrongKind = "gpu-warning"
 )
 
 // Problem is w for people; false for a kind that this build does not know. b is what
@@ -197,6 +199,10 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		p.What = "the machine is not accepting new jobs"
 	case WrongLoops:
 		p.Level, p.What, p.Cure = status.Fail, fmt.Sprintf("ComfyUI on GPU %s keeps crashing", w.Worker), cure.WorkerLog.Say(w.Worker)
+	case WrongGPUCheck:
+		p.Level, p.What, p.Cure = status.Fail, fmt.Sprintf("GPU %s failed its check and takes no jobs", w.Worker), cure.GPUCheckFailed.Say()
+	case WrongGPUWarning:
+		p.What, p.Cure = fmt.Sprintf("GPU %s passed its check with a warning", w.Worker), cure.GPUCheckWarns.Say()
 	case WrongUnlisted:
 		p.What = fmt.Sprintf("GPU %s has model files that do not appear in ComfyUI", w.Worker)
 	case WrongPointers:

@@ -13,10 +13,10 @@ import (
 // Say is what a node says is not well, for people. Its checks of health send their names as
 // Short. gpu is how people call a worker.
 func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []status.Problem) {
-	// A stalled volume also fails the ComfyUI check, whose advice would mislead.
-	stalled := slices.ContainsFunc(r.Wrong, func(w Wrong) bool { return w.Kind == WrongStalledVolume })
+	// A stalled volume or a broken GPU also fails the ComfyUI check, whose advice would mislead.
+	explained := slices.ContainsFunc(r.Wrong, func(w Wrong) bool { return w.Kind == WrongStalledVolume || w.Kind == WrongGPUCheck })
 	for _, p := range r.Problems {
-		if stalled && p.Short == NameComfyUI {
+		if explained && p.Short == NameComfyUI {
 			continue
 		}
 		p.Cause, p.Short = r.cause(p.Short), r.short(p.Short, r.Member.Name)
@@ -27,7 +27,7 @@ func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []st
 		if !known || w.Kind == NameComfyUI && len(r.Workers) == 1 && r.Workers[0].State == WorkerSetUp { // the leader tells how far it is
 			continue
 		}
-		if stalled && w.Kind == NameComfyUI {
+		if explained && w.Kind == NameComfyUI {
 			continue
 		}
 		whose := r.Member.Name
@@ -43,7 +43,7 @@ func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []st
 // cause is "" for what is not worth a message.
 func (r *Report) cause(kind string) string {
 	switch wrongKind(kind) {
-	case "backup", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops, WrongStalledVolume:
+	case "backup", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops, WrongGPUCheck, WrongStalledVolume:
 		return kind + "@" + r.Member.Name
 	case WrongIdle: // it is over when the machine has gone
 		return kind + " " + r.Member.Name
@@ -95,6 +95,8 @@ func (r *Report) short(kind, whose string) string {
 		string(WrongStalledVolume): "Shared volume not responding on %s",
 		string(WrongLocalModels):   "%s can't store models on the shared volume",
 		string(WrongOutOfRAM):      "%s ran out of system memory",
+		string(WrongGPUCheck):      "%s failed its GPU check",
+		string(WrongGPUWarning):    "Some workflows may fail on %s",
 	}[kind]
 	if !known && kind != "" {
 		words = "%s: " + kind

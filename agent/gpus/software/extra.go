@@ -39,6 +39,11 @@ var errTestStarted = errors.New("the test start succeeded")
 // Judge returns an error when a ComfyUI that is starting should be stopped: it is missing a pack, or
 // it keeps exiting. One exit may be bad luck, so it takes two, unless an import timed out.
 func (x *Extra) Judge(s comfyui.State, printed func() string) error {
+	if check := s.GPUCheck; check.GPUAtFault && check.Failed {
+		return &install.Failure{Lines: []string{check.Cause, check.Fix}} // No pack is blamed.
+	} else if check.GPUAtFault {
+		return nil // It may clear.
+	}
 	switch s.Phase {
 	case comfyui.Ready:
 		return x.judgeImports(s, printed)

@@ -154,6 +154,10 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 				t.Words = other[1] + ": " + t.Words
 			}
 		}
+		if check, failed := m.Report.FailedGPUCheck(); failed {
+			t = world.Task(m.Name, operations.Progress{Phase: operations.Starting, Failed: true, Lines: check.Lines})
+			t.Words, t.Cure = fmt.Sprintf("failed its GPU check: %q", check.Cause), cure.OutOfService.Say()
+		}
 		p.Machines = append(p.Machines, status.SetUp{Task: t, Version: m.Report.Version})
 	}
 }
@@ -167,13 +171,17 @@ func (d *Desk) GetsOn(name string) bool {
 	})
 }
 
-// Concerns are the machines that do not get on. A missing GPU, model, and a ComfyUI of the owner's that keeps
-// ending have their own lines.
+// Concerns are the machines that do not get on. A missing GPU, model, a failed GPU check and a ComfyUI of
+// the owner's that keeps ending have their own lines.
 func (d *Desk) Concerns() (out []status.Problem) {
 	var p status.Plan
 	d.Show(&p, status.Order{})
+	failedCheck := map[string]bool{}
+	for _, m := range d.Machines() {
+		_, failedCheck[m.Name] = m.Report.FailedGPUCheck()
+	}
 	for _, m := range p.Machines {
-		if m.Failed && m.Phase != operations.Driver && m.Phase != operations.Models && (m.Phase != operations.Starting || m.Version != "") {
+		if m.Failed && !failedCheck[m.Node] && m.Phase != operations.Driver && m.Phase != operations.Models && (m.Phase != operations.Starting || m.Version != "") {
 			out = append(out, status.Problem{Level: status.Fail, Cause: "set-up@" + m.Node, Short: m.Node + " setup failed", What: "machine " + m.Node + ": " + m.Words, Cure: cure.LastLines.Say(m.Cure)})
 		}
 	}

@@ -13,6 +13,8 @@
 //	arguments.go   the workshop's default arguments
 //	paths.go       folders of models, and what is in them
 //	cause.go       why it ended, from its last lines
+//	gpucheck.go    the computation that proves the GPU, with gpucheck.py
+//	gpuerrors.go   causes and fixes of its failures
 //	ring.go        what it printed last
 //	neighbours.go  those of one machine kept apart, with neighbours.py
 //	sys_linux.go   processor time that it used

@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/http"
 	"net/url"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 )
 
@@ -29,11 +31,9 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 		end(&asked{"stopped"})
 	}
 	p.mu.Unlock()
-	defer func() {
-		p.mu.Lock()
-		p.end = nil
-		p.mu.Unlock()
-	}()
+	defer p.setEnd(nil)
+	startup := &checkOutput{}
+	p.checker.output, p.checker.command, p.checker.ready = startup, sandbox.Config{}, false
 	p.note(func(s *State) { s.Phase, s.Problem, s.Lacks, s.Unlisted = Booting, "", nil, "" })
 	folders, err := p.lay()
 	if err != nil {
@@ -46,7 +46,12 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 		return false, err
 	}
 	cfg := p.command(folders)
-	lines := &splitter{line: p.printed}
+	lines := &splitter{line: func(text string) {
+		if p.host != nil && !p.host.Checked() { // No job can begin before the self-check has passed.
+			startup.add(text)
+		}
+		p.printed(text)
+	}}
 	cfg.Out = lines
 	if pool := p.cfg.Memory; pool != nil && pool.group != nil {
 		cfg.Group = pool.group.Dir
@@ -57,6 +62,7 @@ func (p *Process) once(parent context.Context) (steady bool, err error) {
 	if err != nil {
 		return false, p.notStarted(err)
 	}
+	p.checker.command = cfg
 	if p.host != nil {
 		p.host.Started(program)
 	}
@@ -166,22 +172,38 @@ func (p *Process) terminate(ctx context.Context, program *sandbox.Program, ended
 // calm is how often a ready ComfyUI is asked, at most.
 const calm = 5 * time.Second
 
+// brokenAtFailures is how many internal errors in a row mean that ComfyUI is broken, as it is after
+// losing its CUDA context.
+const brokenAtFailures = 3
+
 // watch asks ComfyUI again and again whether it is there, and ends a run that
 // comes to nothing. It returns when it was ready first, zero if never.
 func (p *Process) watch(ctx context.Context, end context.CancelCauseFunc) (ready time.Time) {
 	good := time.Now()
-	every := p.cfg.Pace.Probe
+	every, failures := p.cfg.Pace.Probe, 0
 	for {
 		select {
 		case <-ctx.Done():
 			return ready
 		case <-time.After(every):
 		}
+		if failures >= brokenAtFailures && p.cfg.Busy() {
+			continue // The job's own watch decides. More checks would only fill the log with tracebacks.
+		}
 		err := p.answers(ctx)
 		now := time.Now()
+		if status, ok := errors.AsType[*client.StatusError](err); ok && status.Status == http.StatusInternalServerError {
+			failures++
+		} else if err == nil {
+			failures = 0
+		}
 		switch {
+		case failures >= brokenAtFailures && !p.cfg.Busy():
+			end(errors.New("ComfyUI was restarted because its health checks were failing: check its log"))
+			return ready
 		case err == nil && ready.IsZero():
 			ready, good, every = now, now, max(every, min(calm, p.cfg.Pace.Deaf/4))
+			p.recordReady()
 			p.note(func(s *State) { s.Phase, s.Problem = Ready, "" })
 			p.log.Info("ComfyUI is ready")
 			p.check(ctx)

@@ -46,6 +46,7 @@ type State struct {
 	Lacks []string
 	// Unlisted says that model files are not found by ComfyUI.
 	Unlisted string
+	GPUCheck GPUCheck
 }
 
 // Config of a Process.
@@ -78,6 +79,7 @@ type Pace struct {
 	Polite   time.Duration // between SIGTERM and SIGKILL: 5 s
 	Backoff  time.Duration // the first pause before a start: 0.5 s, doubled up to 1 min
 	Steady   time.Duration // ready for so long, it counts as well: 1 min
+	Settle   time.Duration // a GPU error that is common after booting may last for so long: 90 s
 }
 
 func (p *Pace) fill() {
@@ -91,6 +93,7 @@ func (p *Pace) fill() {
 		{&p.Polite, 5 * time.Second},
 		{&p.Backoff, 500 * time.Millisecond},
 		{&p.Steady, time.Minute},
+		{&p.Settle, 90 * time.Second},
 	} {
 		if *f.value == 0 {
 			*f.value = f.standard
@@ -114,6 +117,8 @@ type Process struct {
 	out    ring
 	public publicOutput
 	user   atomic.Pointer[sandbox.User] // nil = this agent's own, or not chosen yet
+
+	checker gpuChecker
 
 	mu     sync.Mutex
 	state  State
@@ -268,10 +273,13 @@ func (p *Process) Run(ctx context.Context) error {
 			continue
 		}
 		steady, err := p.once(ctx)
+		var by *asked
+		if ctx.Err() == nil && !errors.As(err, &by) {
+			err = p.reviewFailedStart(ctx, err)
+		}
 		if ctx.Err() != nil {
 			break
 		}
-		var by *asked
 		if errors.As(err, &by) {
 			pause = p.cfg.Pace.Backoff
 			p.log.Info("stopped ComfyUI", "why", by.why)

@@ -51,6 +51,9 @@ func leaveHolder(ln net.Listener) error {
 
 // act is what a ComfyUI does as seen from outside.
 func act(how string, args []string) int {
+	if len(args) > 1 && filepath.Base(args[1]) == "comfyume_gpu_check.py" {
+		return actStandaloneCheck(how)
+	}
 	flags := flag.NewFlagSet("comfyui", flag.ContinueOnError)
 	port, listen, paths := flags.Int("port", 0, ""), flags.String("listen", "", ""), flags.String("extra-model-paths-config", "", "")
 	for _, d := range []string{"input", "temp", "user"} {
@@ -65,6 +68,9 @@ func act(how string, args []string) int {
 	if len(args) < 2 || args[0] != "-u" || flags.Parse(args[2:]) != nil {
 		fmt.Fprintln(os.Stderr, "main.py: error: unrecognized arguments")
 		return 2
+	}
+	if !startsGPU(how) {
+		return 1
 	}
 	switch how {
 	case "no package":
@@ -114,6 +120,11 @@ func act(how string, args []string) int {
 		}
 	}
 	http.HandleFunc("/system_stats", func(w http.ResponseWriter, _ *http.Request) {
+		if contextLost() {
+			fmt.Println(traceback)
+			w.WriteHeader(http.StatusInternalServerError)
+			return
+		}
 		_ = json.NewEncoder(w).Encode(map[string]any{"system": map[string]any{"comfyui_version": "9.9"}, "devices": []any{}})
 	})
 	http.HandleFunc("/models", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `["checkpoints","loras"]`) })

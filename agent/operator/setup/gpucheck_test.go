@@ -1,0 +1,24 @@
+package setup_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+func TestMachineWhoseGPUCheckFailedIsNeitherReadyNorStarting(t *testing.T) {
+	for _, phase := range []operations.Phase{operations.Starting, operations.Ready} {
+		w := newWorkshop(t, 1)
+		w.reports = []operations.Report{{
+			Version: "1.0.0", Tasks: map[string]operations.Progress{operations.SetUp: {Phase: phase}},
+			GPUChecks: []operations.GPUCheck{{State: operations.GPUCheckFailed, Cause: "CUDA error 304", Lines: []string{"a line"}}},
+		}}
+		var p status.Plan
+		w.leader().Show(&p, status.Order{})
+		if m := p.Machines[0]; !m.Failed || !strings.Contains(m.Words, "CUDA error 304") || len(m.Lines) != 1 || strings.Contains(m.Cure, "Roll back") || w.leader().GetsOn("") {
+			t.Errorf("%s: %+v", phase, m)
+		}
+	}
+}
