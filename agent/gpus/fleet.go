@@ -187,6 +187,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		cfg.Await = f.await
 	}
 	cfg.Depot = f.depotFor(w, blobs)
+	cfg.AwaitsSecondCopy = w.depot.AwaitsSecondCopy
 	if w.gpu, err = gpu.New(cfg); err != nil {
 		return err
 	}

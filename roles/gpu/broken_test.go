@@ -266,6 +266,16 @@ func (d *crawlingDepot) Keep(ctx context.Context, l jobs.Lease, ref cluster.Ref)
 	return d.Fetch(ctx, l, ref)
 }
 
+func TestResultWaitsOvernightForASecondServer(t *testing.T) {
+	withCUDA(t, func(c *cudaComfyUI, cfg *gpu.Config) {
+		cfg.Process, cfg.Depot, cfg.AwaitsSecondCopy = c, &crawlingDepot{}, func() bool { return true }
+	}, func(t *testing.T, _ *cudaComfyUI, b *bench) {
+		if row := b.after(12*time.Hour, b.submit("p-1", thing, nil)); row.Epoch != 1 || !row.State.Active() {
+			t.Errorf("the result was given up: %q", b.queue.said())
+		}
+	})
+}
+
 func TestStagingAndStoringHaveDeadlines(t *testing.T) {
 	const load = `{"1":{"class_type":"LoadImage","inputs":{"image":"a.png"}}}`
 	for want, c := range map[string]struct {

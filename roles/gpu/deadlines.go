@@ -9,15 +9,16 @@ import (
 
 // A transfer that stalls is ended sooner. These limits catch one that is retried or crawls forever.
 const (
-	stagingLimit = 15 * time.Minute // plus the time that the inputs take at slowestLink
-	slowestLink  = 128 << 10        // bytes per second
-	storingLimit = 3 * time.Hour
+	stagingLimit    = 15 * time.Minute // plus the time that the inputs take at slowestLink
+	slowestLink     = 128 << 10        // bytes per second
+	storingLimit    = 3 * time.Hour
+	secondCopyLimit = 24 * time.Hour // The second server may be asleep for the night.
 )
 
 // transferClock measures how long an attempt has spent staging inputs and storing results.
 type transferClock struct {
-	last             time.Time
-	staging, storing time.Duration
+	last                         time.Time
+	staging, storing, secondCopy time.Duration
 }
 
 // advance returns an error once the attempt is overdue. It does not count time without a leader, so
@@ -36,7 +37,12 @@ func (c *transferClock) advance(a *attempt, leaderAnswered bool) error {
 			return &outcome.GivenUp{Strike: true, Reason: jobs.Said("the job's input files took too long to reach the GPU machine")}
 		}
 	case closed(a.sentOff) && (a.busy.Load() || a.done.Load()):
-		if c.storing += elapsed; c.storing > storingLimit {
+		if awaits := a.w.cfg.AwaitsSecondCopy; awaits != nil && awaits() {
+			c.secondCopy += elapsed
+		} else {
+			c.storing += elapsed
+		}
+		if c.storing > storingLimit || c.secondCopy > secondCopyLimit {
 			return &outcome.GivenUp{Strike: true, Reason: jobs.Said("the job's results took too long to reach a storage server")}
 		}
 	}

@@ -100,6 +100,8 @@ type Config struct {
 	Depot   transfer.Depot
 	Proxies transfer.MakeProxies // nil: results get none
 	Footage transfer.Footage     // the zero value uploads large inputs and leaves them there
+	// AwaitsSecondCopy reports whether Depot has stored a result and is waiting for a second server. Nil = never.
+	AwaitsSecondCopy func() bool
 	// LateProxies reports whether the queue accepts proxies after their job has ended. Nil = never.
 	LateProxies func() bool
 	// Deliver offers and records the files of a job's workspace, like peer.Work.Deliver. With nil,
