@@ -29,7 +29,7 @@ def report(event: str, text: str = "") -> None:
 def wrong_results(device: Any, dtype: Any) -> list[str]:
     """Names the operations whose results differ from the CPU's in double precision."""
     generator = torch.Generator("cpu").manual_seed(1)
-    operations = {
+    operations: dict[str, tuple[Any, list[tuple[int, ...]]]] = {
         "matrix product": (torch.matmul, [(128, 128), (128, 128)]),
         "convolution": (torch.conv2d, [(1, 8, 32, 32), (8, 8, 3, 3)]),
         # Node packs replace the function of this name in torch.nn.functional.
