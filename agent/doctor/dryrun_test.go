@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/operator"
+	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -30,5 +31,14 @@ func TestDryRunReplacesTheDashboardsOlderWarning(t *testing.T) {
 				t.Errorf("%s:\n%s", name, lines(w.found))
 			}
 		}
+	}
+}
+
+func TestNoRentedGPUIsPromisedAfterAFailedDryRun(t *testing.T) {
+	w := ward{View: status.View{Head: status.Head{Renting: true}}}
+	w.workers()
+	w.noteDryRun("The dry run failed.", []status.Problem{{Level: status.Fail, What: "no usable image"}}, nil)
+	if got, want := w.found[0].Cure, cure.AddGPU.Say(); got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -41,6 +41,12 @@ func (w *ward) noteDryRun(summary string, problems []status.Problem, err error) 
 	for _, p := range problems {
 		w.note(p.Level, checkRenting, "", p.What, p.Cure)
 	}
+	cannotRent := slices.ContainsFunc(problems, func(p status.Problem) bool { return p.Level == status.Fail })
+	for i, f := range w.found {
+		if cannotRent && f.Cure == cure.RentsItself.Say() {
+			w.found[i].Cure = cure.AddGPU.Say()
+		}
+	}
 	if len(problems) == 0 && summary != "" {
 		w.note(status.OK, checkRenting, "", summary, "")
 	}

@@ -36,16 +36,16 @@ func rentsMachines(s operations.RentingSettings) bool { return s.On && s.Deploym
 func (c *Controller) tryOrders(ctx context.Context, s operations.RentingSettings) (result dryRunResult, err error) {
 	result.at = world.Now()
 	note := func(level status.Level, subject string, failure error) {
-		advice := cure.FixRenting
+		what, advice := "renting "+subject, cure.FixRenting
 		switch {
 		case verda.Temporary(failure) || cluster.CodeOf(failure) == cluster.Unavailable || ctx.Err() != nil:
 			err = failure
 		case errors.Is(failure, verda.ErrNoImage):
-			advice = cure.NameImage
+			what, advice = "renting", cure.NameImage // the error names the type
 		}
 		result.problems = append(result.problems, status.Problem{
 			Level: level, Cause: CauseDryRun + " " + subject, Short: "Can't rent " + subject,
-			What: fmt.Sprintf("renting %s would fail: %s", subject, strings.TrimSuffix(failure.Error(), ".")), Cure: advice.Say(),
+			What: fmt.Sprintf("%s would fail: %s", what, strings.TrimSuffix(failure.Error(), ".")), Cure: advice.Say(),
 		})
 	}
 	if failure := c.tryAnyOrder(ctx, s); failure != nil {
