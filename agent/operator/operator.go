@@ -102,7 +102,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 		return gpus.Command(ctx, n.Client, at, id, status.FreeWorker, rehearsal.Actor)
 	}}
 	clock := &day.Clock{
-		World: w, Warm: stage.Warm,
+		World: w, Warm: stage.Warm, UnitPrice: o.capacity.UnitPrice,
 		Prefetch: func(ctx context.Context) { _, _ = models(ctx, status.ModelAction{Verb: "prefetch"}) }, // what does not come has its own line
 	}
 	o.setup = &setup.Desk{World: w, Rehearsals: rehearsals, Newest: (&install.Installer{Source: cfg.ComfyUISource}).Newest, Models: models}

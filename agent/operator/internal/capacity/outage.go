@@ -32,8 +32,11 @@ func (c *Controller) followConnectivity(now int64) {
 	if n.unreachableSince != 0 && now-n.unreachableSince >= outageAfter {
 		n.outageEnded, c.replicasWorked = now, now
 	}
-	if c.TailnetProblem != nil && c.TailnetProblem() != nil {
+	switch {
+	case c.TailnetProblem != nil && c.TailnetProblem() != nil:
 		n.offTailnetAt = now
+	case n.offTailnetAt > c.replicasWorked, n.offTailnetAt >= c.replicasFailed && c.replicasFailed != 0:
+		c.replicasWorked, c.replicasFailed = now, 0 // no replica could have joined
 	}
 }
 

@@ -42,15 +42,19 @@ func TestServerOutageDoesNotEndTheClass(t *testing.T) {
 }
 
 func TestOutageDoesNotPauseContainers(t *testing.T) {
-	inWorkshop(t, func(w *workshop) {
-		w.mock.AddDeployment(verdamock.Deployment{Name: "class"})
-		w.turnOn(operations.RentingSettings{Deployment: "class"})
-		w.planClass("09:00", "17:00", 2)
-		w.until("09:00")
-		w.offlineUntil = at("10:00")
-		w.until("10:00")
-		w.wantJobRuns("10:06")
-	})
+	for _, onlyTailnet := range []bool{false, true} {
+		inWorkshop(t, func(w *workshop) {
+			w.mock.AddDeployment(verdamock.Deployment{Name: "class"})
+			w.turnOn(operations.RentingSettings{Deployment: "class"})
+			w.planClass("09:00", "17:00", 2)
+			w.until("09:00")
+			if w.offTailnetUntil = at("10:00"); !onlyTailnet {
+				w.offlineUntil = at("10:00")
+			}
+			w.until("10:00")
+			w.wantJobRuns("10:10")
+		})
+	}
 }
 
 func TestMachinesAreReplacedWhenTheTailnetReturns(t *testing.T) {

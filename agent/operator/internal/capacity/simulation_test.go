@@ -123,7 +123,13 @@ func (d *classDay) setUp() {
 	}
 	d.setUpSurprises(settings)
 	d.jobTime, d.joinTime = d.minutes(2, 12), d.minutes(1, 8)
-	d.neverJoins = func() bool { return d.chance(0.04) }
+	d.neverJoins = func() bool {
+		never := d.chance(0.04)
+		if never {
+			d.lastNeverJoined = time.Now()
+		}
+		return never
+	}
 
 	p := 0.02 * d.random.Float64()
 	d.mock.SetFaults(verdamock.Faults{LostReply: p, LostRequest: p, ServerError: p, LateError: p, RateLimit: p, EmptyList: 2 * p, NoCapacity: 0.1, ActionFails: 0.1})
@@ -203,18 +209,24 @@ func (d *classDay) checkNow() {
 		}
 	}
 	// An instance may overlap with its replacement only if it failed, never joined, or is drained.
-	usable := 0
+	usable, planned := 0, 1
 	if d.own != nil {
 		usable++
 	}
+	for _, step := range d.tables.Operations().Timetable.Steps {
+		if step.Do == operations.WarmUp && step.At <= now.UnixMilli() {
+			planned = max(planned, int(step.N))
+		}
+	}
+	d.mostPlanned = max(d.mostPlanned, planned)
 	for _, in := range d.mock.Live() {
 		n, member := d.tables.Node(cluster.NodeID(in.Hostname))
 		if d.adopted[in.ID].IsZero() && in.Status != "installation_failed" && n.Drain == nil && (member || now.Sub(in.Created) < 20*time.Minute) {
 			usable++
 		}
 	}
-	if usable > d.mostShown || len(d.mock.Live()) > int(d.settings.MaxMachines) {
-		d.fail(rentedTwice, "%d usable instances for a class of %d: %q", usable, d.mostShown, d.mock.Leftovers())
+	if usable > d.mostPlanned || len(d.mock.Live()) > int(d.settings.MaxMachines) {
+		d.fail(rentedTwice, "%d usable instances for a class of %d: %q", usable, d.mostPlanned, d.mock.Leftovers())
 	}
 }
 
@@ -271,7 +283,7 @@ func (d *classDay) checkAfterwards() {
 	if paused || ledger.Budget.Amount-ledger.Used() < 1e6 { // renting has rightly stopped
 		return
 	}
-	if unrendered > 0 && !d.heldBack {
+	if unrendered > 0 && !d.heldBack && d.lastJob.Before(d.night.Add(7*time.Hour)) { // other jobs go first, and can fill a night
 		d.fail(nightMissed, "%d overnight renders never started", unrendered)
 	}
 	if d.counts().Done == 0 && !d.heldBack {

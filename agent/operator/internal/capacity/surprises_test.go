@@ -19,18 +19,19 @@ type surprises struct {
 	heldBack       bool      // a class mode may have kept jobs from running
 	outages, edits int
 
-	shown     []status.RentedPeriod // by the reply to the last change
-	mostShown int
-	lastShown map[int]time.Time // when more than so many machines were last within the shown hours
+	shown       []status.RentedPeriod // by the reply to the last change
+	mostPlanned int                   // by any warm-up so far
+	lastShown   map[int]time.Time     // when more than so many machines were last within the shown hours
 
-	adopted     map[string]time.Time // the promised time, by instance
-	budgetSpent bool
-	brokenSince map[string]time.Time // when a leader could first know, by instance
-	lastWanted  time.Time            // when jobs last waited for a machine
-	lastCutOff  time.Time            // when no leader could reach Verda
-	longestIdle time.Duration
-	recovery    *recovery
-	unobserved  [][2]time.Time // the outages in which Verda could not be reached
+	adopted         map[string]time.Time // the promised time, by instance
+	budgetSpent     bool
+	brokenSince     map[string]time.Time // when a leader could first know, by instance
+	lastWanted      time.Time            // when jobs last waited for a machine
+	lastCutOff      time.Time            // when no leader could reach Verda
+	longestIdle     time.Duration
+	recovery        *recovery
+	lastNeverJoined time.Time      // when a machine last booted that will never join
+	unobserved      [][2]time.Time // the outages in which Verda could not be reached
 }
 
 // recovery follows a class from the start of an outage.
@@ -41,7 +42,7 @@ type recovery struct {
 
 func (d *classDay) setUpSurprises(settings operations.RentingSettings) {
 	d.settings = d.tables.Operations().Renting.Settings
-	d.adopted, d.brokenSince, d.lastShown, d.mostShown = map[string]time.Time{}, map[string]time.Time{}, map[int]time.Time{}, 1
+	d.adopted, d.brokenSince, d.lastShown = map[string]time.Time{}, map[string]time.Time{}, map[int]time.Time{}
 	if d.chance(0.5) {
 		d.planClass("+09:00", "+11:00", int64(d.machines))
 	}
@@ -129,18 +130,19 @@ func (d *classDay) beginOutage() {
 	}
 }
 
-// meteringError compares the costs with the bill, less the last part of each instance that Verda ended
-// during an outage: Verda does not say afterwards when that was.
+// meteringError compares the costs with the bill. They may lack the last part of an instance that ended
+// during an outage, because Verda does not say afterwards when that was.
 func (d *classDay) meteringError() float64 {
-	bill := d.mock.Bill().Total()
+	bill, unknowable := d.mock.Bill().Total(), 0.0
 	for _, in := range d.mock.Instances() {
 		for _, outage := range d.unobserved {
 			if !in.Ended.Before(outage[0]) && in.Ended.Before(outage[1].Add(time.Minute)) {
-				bill -= in.Price * in.Ended.Sub(outage[0]).Hours()
+				unknowable += in.Price * in.Ended.Sub(outage[0]).Hours()
 			}
 		}
 	}
-	return float64(d.plan().Costs.Spent["EUR"])/1e6/bill - 1
+	excess := float64(d.plan().Costs.Spent["EUR"])/1e6 - bill
+	return max(excess, min(0, excess+unknowable)) / bill
 }
 
 func (d *classDay) editTimetable() {
@@ -185,7 +187,7 @@ func (d *classDay) checkSurprises() {
 		d.lastWanted = now
 	}
 	shown := d.shownMachines(now)
-	d.mostShown, d.budgetSpent = max(d.mostShown, shown), d.budgetSpent || d.tables.Operations().Ledger.Spent()
+	d.budgetSpent = d.budgetSpent || d.tables.Operations().Ledger.Spent()
 	for n := range shown {
 		d.lastShown[n] = now
 	}
@@ -261,9 +263,7 @@ func (d *classDay) checkRecovery(now time.Time, shown int) {
 // hadBadLuck reports whether a machine that was rented after a time failed for a reason of its own, or
 // the only permitted machine is an adopted one that the admin has been asked to release.
 func (d *classDay) hadBadLuck(after time.Time) bool {
-	if slices.ContainsFunc(d.problems(), func(p status.Problem) bool {
-		return p.Short == "Containers are paused" && p.Since > after.Add(19*time.Minute).UnixMilli()
-	}) {
+	if d.lastNeverJoined.After(after.Add(-time.Minute)) {
 		return true
 	}
 	return slices.ContainsFunc(d.tables.Operations().Renting.Machines, func(row operations.Rented) bool {
