@@ -9,6 +9,7 @@ import { now, view } from "../store.js";
 import { count } from "../words.js";
 import { addDays, calendarDay, isoDate } from "../zone.js";
 import { ask, instructorOnly } from "./do.js";
+import { openDialog } from "./form.js";
 
 /**
  * @typedef {object} Course status.Course in cluster/status. Dates are written as 2027-01-18.
@@ -81,7 +82,7 @@ function billedSection(until) {
 }
 
 /** Shows what is still being billed, and how to stop each bill. */
-export const showBilled = instructorOnly(() => dialog({ title: "What you're still paying for", body: billedSection() }));
+export const showBilled = instructorOnly(() => openDialog({ title: "What you're still paying for", body: billedSection() }));
 
 export const endCourse = instructorOnly(() => {
   const lastDay = lastDayField(addDays(isoDate(now()), defaultAccessDays));
