@@ -20,11 +20,11 @@ type Rent struct {
 	Ls      rentList    `cmd:"" default:"1" help:"Show the rental settings, needed and rented machines, and other resources in the Verda account."`
 	Types   rentTypes   `cmd:"" help:"List Verda's GPU types with their hourly price and stock."`
 	On      rentOn      `cmd:"" help:"Turn on automatic renting and deletion of machines, or change the rental settings. Omitted settings are unchanged."`
-	Off     rentOff     `cmd:"" help:"Stop renting. Rented and adopted machines finish their jobs and are then deleted."`
+	Off     rentOff     `cmd:"" help:"Stop renting. Rented machines finish their jobs and are then deleted. Adopted machines are kept until the time you chose."`
 	Machine rentMachine `cmd:"" help:"Rent one machine now."`
 	Release rentRelease `cmd:"" help:"Let a rented machine finish its jobs, then delete it and its OS volume."`
 	Adopt   rentAdopt   `cmd:"" help:"Let the workshop manage an instance that you rented yourself. The instance and its OS volume are permanently deleted when no longer needed."`
-	Check   rentCheck   `cmd:"" help:"Rent the cheapest GPU machine, run a test job, then delete the machine and confirm that no resources remain. This incurs charges."`
+	Check   rentCheck   `cmd:"" help:"Rent one machine of the type that the class will use, check its GPU, run a test job, then delete the machine and confirm that no resources remain. This incurs charges."`
 }
 
 type (
@@ -186,6 +186,10 @@ func (*rentList) Run(ctx context.Context, a Agent, v status.View) error {
 		section(w, "NEEDED\tREASON", r.Wanted, func(m status.WantedMachine) string { return cmp.Or(m.Name, "(not rented yet)") + "\t" + m.Words })
 		section(w, "MACHINE\tTYPE\tPER HOUR\tRENTED\tSTATE", r.Machines, func(m status.RentedMachine) string {
 			return fmt.Sprintf("%s\t%s\t%s\t%s\t%s", m.Name, m.Type, show.price(m.Price), clock(v.TimeZone(), m.Requested), m.Words)
+		})
+		failed := slices.DeleteFunc(slices.Clone(r.Machines), func(m status.RentedMachine) bool { return m.Failure == "" })
+		section(w, "FAILURES", failed, func(m status.RentedMachine) string {
+			return strings.ReplaceAll(strings.TrimSpace(m.Name+": "+m.Failure+"\n"+m.Log), "\n", "\n  ")
 		})
 		others := slices.DeleteFunc(slices.Clone(r.Account), func(item status.AccountItem) bool { return item.Machine != "" })
 		section(w, "NOT MANAGED BY THE WORKSHOP\tKIND\tSTATE\tPER HOUR", others, func(item status.AccountItem) string {

@@ -275,6 +275,8 @@ func (d *classDay) checkAfterwards() {
 	}
 	d.mock.SetFaults(verdamock.Faults{})
 	d.tick(0)
+	_, _ = d.try(status.Order{Verb: "renting/refresh"}) // the last list of volumes may have been wrongly empty; a failure shows in the costs
+	d.tick(0)
 	if d.costError = d.meteringError(); math.Abs(d.costError) > 0.02 {
 		d.fail(costWrong, "costs are off by %.1f%% of %+v", 100*d.costError, d.mock.Bill())
 	}

@@ -116,7 +116,7 @@ export const rentingSettings = can(async () => {
 /** Stops renting, after asking. */
 export const turnOffRenting = can(() => openDialog({
   title: "Turn off renting?", yes: "Turn off", danger: true, do: () => order("renting/off"),
-  body: el("p", "Rented and adopted machines will finish their current jobs and then be deleted. Nothing will be rented for scheduled classes or overnight renders."),
+  body: el("p", "Rented machines will finish their current jobs and then be deleted. Adopted machines are kept, and billed, until the time you chose for them. Nothing will be rented for scheduled classes or overnight renders."),
 }));
 
 /** Rents one machine, or shows the calls that would. */
@@ -162,7 +162,7 @@ export const adoptMachine = can((/** @type {{ name: string }} */ instance) => {
   openDialog({
     title: `Adopt ${instance.name}?`, yes: "Adopt", danger: true,
     body: [
-      el("p", "This instance and everything on its OS volume will be permanently deleted when it's no longer needed, when the budget runs out, or if it fails to join the workshop. Other volumes are kept."),
+      el("p", "This instance is kept for the time you choose, unless the budget runs out. After that, it will be permanently deleted with everything on its OS volume once it's no longer needed. Other volumes are kept."),
       hoursField(),
     ],
     do: async (/** @type {HTMLElement} */ box) => reportSaved(await submit(box, { form: "adopt", target: instance.name })),
