@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/reports"
@@ -30,7 +31,9 @@ func Stopped(seen status.View, s Supply) (*status.Stop, status.Standby) {
 	g := surveyGPUs(seen)
 	rentingFault := slices.IndexFunc(seen.Attention, func(p status.Problem) bool { return p.Cause == "renting paused" })
 	if rentingFault < 0 {
-		rentingFault = slices.IndexFunc(seen.Attention, func(p status.Problem) bool { return p.Cause == "renting" || p.Cause == "replicas" })
+		rentingFault = slices.IndexFunc(seen.Attention, func(p status.Problem) bool {
+			return p.Cause == "renting" || p.Cause == "replicas" || p.Level == status.Fail && strings.HasPrefix(p.Cause, "dry run")
+		})
 	}
 	canAdd := s.OnDemand && !s.AtLimit
 	switch {

@@ -28,6 +28,8 @@ func TestEveryReasonWhyNoJobCanStart(t *testing.T) {
 		v.Attention = []status.Problem{{Cause: cause, What: "the details", Cure: "the problem's fix"}}
 		return v
 	}
+	noImage := withProblem("dry run 1H100")
+	noImage.Attention[0].Level = status.Fail
 	for name, tc := range map[string]struct {
 		view         status.View
 		supply       supply
@@ -55,6 +57,8 @@ func TestEveryReasonWhyNoJobCanStart(t *testing.T) {
 		"given back":                       {workshopWith("silent, admin"), supply{}, "no-gpu", "node invite"},
 		"renting refused":                  {withProblem("renting"), supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
 		"renting paused":                   {withProblem("renting paused"), supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
+		"no type passes the dry run":       {noImage, supply{OnDemand: true}, "cannot-rent", "the problem's fix"},
+		"only one type fails it":           {withProblem("dry run 1H100"), supply{OnDemand: true}, "on-demand", ""},
 		"a second machine refused":         {withProblem("renting", "idle"), supply{OnDemand: true}, "", ""},
 		"booting":                          {workshopWith("booting", "crash loop"), supply{}, "starting", ""},
 		"rented, not joined":               {workshopWith(), supply{OnDemand: true, Arriving: true, AtLimit: true}, "starting", ""},
