@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
+	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/verda"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
@@ -47,7 +48,8 @@ func (o *Operator) newCapacity(cfg *config.Config, w *world.World) *capacity.Con
 			if n.Core.Scheduler == nil {
 				return nil
 			}
-			return n.Core.Scheduler.Runnable()
+			renting := w.Operations().Renting
+			return rehearsal.WithoutStranded(w, n.Core.Scheduler.Runnable(), func(machine string) bool { return capacity.IsBeingDeleted(renting, machine) })
 		},
 		Expected: func(id jobs.ID) bool { return n.Turns(id.User)[id].Start > 0 },
 		Invite: func(ctx context.Context, in capacity.Invitation) (string, error) {

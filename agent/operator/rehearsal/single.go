@@ -45,11 +45,7 @@ func (d *Desk) CancelJobs(ctx context.Context, machine string) error {
 func (d *Desk) cancel(ctx context.Context, match func(*jobs.Job, cluster.WorkerID) bool) error {
 	var ids []jobs.ID
 	look := func(j *jobs.Job) bool {
-		if len(j.Classes) == 0 || j.Priority != jobs.Instructor || j.ClientID != client || j.State == jobs.Cancelling {
-			return true
-		}
-		address := j.Classes[len(j.Classes)-1]
-		if match(j, cluster.WorkerID(address[strings.LastIndex(address, " ")+1:])) {
+		if worker := addressee(j); worker != "" && j.State != jobs.Cancelling && match(j, worker) {
 			ids = append(ids, j.ID)
 		}
 		return true
@@ -59,4 +55,27 @@ func (d *Desk) cancel(ctx context.Context, match func(*jobs.Job, cluster.WorkerI
 		return nil
 	}
 	return d.Commit(ctx, &jobs.Cancel{IDs: ids, Reason: jobs.Because(jobs.WhyCancelled, Actor)})
+}
+
+// addressee returns the only worker that can run one of this package's jobs, or "" for any other job.
+func addressee(j *jobs.Job) cluster.WorkerID {
+	if len(j.Classes) == 0 || j.Priority != jobs.Instructor || j.ClientID != client {
+		return ""
+	}
+	address := j.Classes[len(j.Classes)-1]
+	return cluster.WorkerID(address[strings.LastIndex(address, " ")+1:])
+}
+
+// WithoutStranded leaves out the jobs that only a machine which is leaving can run. Renting another
+// machine would not help them.
+func WithoutStranded(w *world.World, ids []jobs.ID, leaving func(machine string) bool) (out []jobs.ID) {
+	w.Jobs(func(t *jobs.Table) {
+		for _, id := range ids {
+			j, _ := t.Job(id) // one that has just gone has no addressee
+			if worker := addressee(&j); worker == "" || !leaving(path.Dir(string(worker))) {
+				out = append(out, id)
+			}
+		}
+	})
+	return out
 }

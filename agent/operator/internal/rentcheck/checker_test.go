@@ -141,7 +141,10 @@ func (w *workshop) report() status.RentCheck {
 func (w *workshop) round() {
 	time.Sleep(time.Second)
 	w.mock.Advance()
-	w.must(errors.Join(w.checker.Round(w.t.Context()), w.renting.Round(w.t.Context())))
+	w.must(w.checker.Round(w.t.Context()))
+	if err := w.renting.Round(w.t.Context()); cluster.CodeOf(err) != cluster.NotFound { // the simulated machine can't be drained
+		w.must(err)
+	}
 }
 
 // runUntil runs rounds until a step is running or, for "", the check is over.
@@ -221,7 +224,7 @@ func TestCheckReportsEachOutcomeAndDeletesTheMachine(t *testing.T) {
 		"warning":          {func(w *workshop) { w.gpuChecks = []operations.GPUCheck{goodGPU, slowGPU} }, status.CheckPassed, []string{"Triton failed."}, 5},
 		"no GPU check":     {func(w *workshop) { w.gpuChecks = nil }, status.CheckIncomplete, []string{"GPU was not checked"}, 5},
 		"one bad GPU":      {func(w *workshop) { w.gpuChecks = []operations.GPUCheck{goodGPU, badGPU} }, status.CheckFailed, []string{"CUDA did not start.", "Log:Error 304"}, 5},
-		"only a bad GPU":   {func(w *workshop) { w.gpuChecks = []operations.GPUCheck{badGPU} }, status.CheckFailed, []string{"CUDA did not start.", "Error 304"}, 5},
+		"only a bad GPU":   {func(w *workshop) { w.gpuChecks = []operations.GPUCheck{badGPU} }, status.CheckFailed, []string{"CUDA did not start.", "Error 304", `step "Test the GPU"`}, 5},
 		"pending GPU":      {func(w *workshop) { w.gpuChecks = []operations.GPUCheck{goodGPU, {State: operations.GPUCheckPending}} }, status.CheckFailed, []string{"time limit"}, 42},
 		"never joins":      {func(w *workshop) { w.neverJoins = true }, status.CheckFailed, []string{"didn't join"}, 22},
 		"failed boot":      {func(w *workshop) { w.mock.FailNextBoot("error") }, status.CheckFailed, []string{"Verda couldn't start it"}, 5},
@@ -251,11 +254,18 @@ func TestCheckEndsWithTheCauseOfItsMachinesRelease(t *testing.T) {
 		row := w.rental()
 		row.Stage, row.Reason, row.Released, row.Failure, row.Log = operations.StageDraining, operations.ReleasedGPUCheck, world.Now(), "No kernel for sm_70.", "a\nb"
 		w.must(cluster.Commit(w.t.Context(), w, &operations.PutRented{Rented: row}))
-		w.round()
-		if r := w.report(); r.Steps[1].Result != operations.Failed {
-			w.t.Errorf("one round later, got %+v", r)
+		for range 3 {
+			w.round()
+		}
+		if r := w.report(); r.Steps[3].Step != operations.CheckGPU || r.Steps[3].Result != operations.Failed {
+			w.t.Errorf("three rounds later, got %+v", r)
 		}
 		w.finish(status.CheckFailed, row.Failure, row.Log)
+
+		w.start("b", status.Order{})
+		if got := w.report().Type; got != h100 {
+			w.t.Errorf("the next check rents %s, but a class would now get the fallback", got)
+		}
 	})
 }
 

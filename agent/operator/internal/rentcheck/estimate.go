@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/operator/internal/capacity"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
@@ -32,7 +33,7 @@ func (c *Checker) freshEstimate(ctx context.Context, o status.Order) (status.Che
 // any types have been set, which allows only a dry run, it chooses the cheapest.
 func (c *Checker) estimate(o status.Order) (status.CheckEstimate, error) {
 	r := c.renting()
-	types, spot := r.Types, r.Spot
+	types, spot := capacity.PreferredTypes(c.Operations().Renting), r.Spot
 	if o.Name != "" {
 		types, spot = []string{o.Name}, o.Spot
 	}

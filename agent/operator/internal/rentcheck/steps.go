@@ -108,6 +108,9 @@ func (r *round) advance(ctx context.Context, step operations.RentCheckStep, sinc
 		}
 		return out, err
 	}
+	if r.rental.Reason == operations.ReleasedGPUCheck && (step == operations.CheckJoin || step == operations.CheckInstall) {
+		return passed(""), nil // the machine was released before a round saw it reach its GPU check
+	}
 	if r.rental.Name != "" && !r.rental.Stage.Active() {
 		return failed(cmp.Or(r.rental.Failure, r.rental.Words, "The machine was deleted.")), nil
 	}
