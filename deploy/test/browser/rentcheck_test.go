@@ -43,5 +43,27 @@ func TestRentalCheckFromTheDashboard(t *testing.T) {
 	look(t, board, "rent-check-report")
 	board.Screen(390, 2600, true)
 	look(t, board, "rent-check-phone")
+	board.Screen(1440, 1500, false)
+
+	board.Text(withFailedGPU)
+	board.WaitText("The machine's <b>failure</b>")
+	unfoldAll(board)
+	board.WaitText("<i>the machine's log</i>")
+	board.WaitText("<i>the check's log</i>")
+	look(t, board, "rent-check-failed")
 	quiet(t, board)
 }
+
+// withFailedGPU adds failures, which sketch can't produce, to the plan that the page reads.
+const withFailedGPU = `((original) => {
+	window.fetch = async (url, ...rest) => {
+		const answer = await original(url, ...rest);
+		if (!String(url).includes("api/plan")) return answer;
+		const plan = await answer.json();
+		Object.assign(plan.renting.machines[0], { failure: "The machine's <b>failure</b>", log: "<i>the machine's log</i>", released: 1 });
+		Object.assign(plan.rent_check, { result: "failed", log: "Traceback\n<i>the check's log</i>" });
+		Object.assign(plan.rent_check.steps[3], { result: "failed", detail: "CUDA error 304.", warning: "Triton failed." });
+		return Response.json(plan);
+	};
+	return "";
+})(window.fetch)`

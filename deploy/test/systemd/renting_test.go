@@ -50,7 +50,7 @@ func TestSystemdRentedMachineRunsItsStartupScript(t *testing.T) {
 			if len(n.Verda.Live()) == 0 {
 				gpu.PowerCut(t)
 			}
-			result := server.Try("comfyume-agent rent check --last --json")
+			result := server.Try("sleep 3; comfyume-agent rent check --last --json") // each call costs CPU time
 			if err := json.Unmarshal([]byte(result.Stdout), &report); err != nil || report.Result == status.CheckRunning {
 				return errors.New(result.Output)
 			}
