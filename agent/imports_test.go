@@ -179,6 +179,7 @@ func arrows() map[string][]string {
 		"cluster/policy/sim/policysim":   {"cluster/policy", "cluster/policy/sim"},
 		"cluster/policy/sim/policycheck": {},
 		"deploy/test/browser":            {"deploy/test/e2e", "deploy/test/slowlink"},
+		"deploy/test/diagnosticfile":     {"agent/operator/verda", "roles/comfy/validation", "roles/comfy/workflow"},
 		"deploy/test/slowlink":           {},
 		"deploy/test/race":               {},
 		"deploy/test/smoke":              {},

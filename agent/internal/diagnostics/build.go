@@ -131,6 +131,9 @@ func (s *Service) addWorkshop(ctx context.Context, f *File, heard map[string][]E
 	for _, r := range newest(core.Machine.Operations().Renting.Machines, maxRented) {
 		f.Rented = append(f.Rented, describeRented(r))
 	}
+	for _, o := range core.Machine.Operations().Renting.Check.Finished {
+		f.RentalCheck = append(f.RentalCheck, Step{Step: string(o.Step), Result: string(o.Result), Ended: stampMillis(o.Ended), Detail: o.Detail, Warning: o.Warning})
+	}
 	failed, checks := recentJobs(core.Machine)
 	history := jobview.NewReader(core.Mirror)
 	for _, j := range checks {

@@ -49,6 +49,7 @@ type File struct {
 	Checks      []Check       `json:"checks,omitempty"`
 	Machines    []Machine     `json:"machines,omitempty"` // the one that made the file is first
 	Rented      []Rented      `json:"rented,omitempty"`
+	RentalCheck []Step        `json:"rental_check,omitempty"`
 	FailedJobs  []Job         `json:"failed_jobs,omitempty"`
 	CheckJobs   []Job         `json:"check_jobs,omitempty"`
 	Verda       []Reply       `json:"verda,omitempty"`
@@ -147,6 +148,15 @@ type Rented struct {
 	Released  string   `json:"released,omitempty"`
 	Failure   string   `json:"failure,omitempty"`
 	Log       []string `json:"log,omitempty"`
+}
+
+// Step is a finished step of the latest rental check.
+type Step struct {
+	Step    string `json:"step"`
+	Result  string `json:"result"`
+	Ended   string `json:"ended"`
+	Detail  string `json:"detail,omitempty"`
+	Warning string `json:"warning,omitempty"`
 }
 
 // Job is a failed job or a check job. Only check jobs have a title and events.

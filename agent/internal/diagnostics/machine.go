@@ -84,7 +84,8 @@ func describeRented(r operations.Rented) Rented {
 		Requested: stampMillis(r.Requested), Joined: stampMillis(r.Joined), Ready: stampMillis(r.Ready), Released: stampMillis(r.Released),
 		Failure: r.Failure,
 	}
-	if r.Log != "" {
+	// Once a machine has run jobs, only the lines of a GPU check are known not to come from one.
+	if r.Log != "" && (r.Ready == 0 || r.Reason == operations.ReleasedGPUCheck) {
 		out.Log = strings.Split(r.Log, "\n")
 	}
 	return out

@@ -103,6 +103,7 @@ func TestJobsFindingsAndEventsQuoteNobody(t *testing.T) {
 	})
 	requireOnly(t, m, "no wheel for torch", "no kernel", "error 304")
 	requireOnly(t, describeRented(operations.Rented{Script: "canary", Failure: "no CUDA", Log: "one\ntwo"}), "no CUDA", `["one","two"]`)
+	requireOnly(t, describeRented(operations.Rented{Ready: 1, Failure: "Setup failed.", Log: "canary"}), "Setup failed.")
 }
 
 func TestDefinitionsListNoPrivateFiles(t *testing.T) {

@@ -9,6 +9,7 @@ import { allCards } from "./verbs/cards.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "./verbs/class.js";
 import { course, editCourse, endCourse, reopenCourse } from "./verbs/course.js";
 import { planDailies } from "./verbs/dailies.js";
+import { downloadDiagnostics } from "./verbs/diagnostics.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
 import { addMachine } from "./verbs/machines.js";
 import { planDay, rehearse } from "./verbs/plan.js";
@@ -56,6 +57,7 @@ export const commands = () => [
     ["eye", view.classroom.told ? "Ask before viewing workspaces" : "View workspaces without asking", toldOfLooks,
       view.classroom.told ? "" : "Let the class know before you turn this on", "the class was told that you may look into"],
     ["settings", "Workshop settings", settings],
+    ["alert", "Download a diagnostic file", downloadDiagnostics, "For a bug report", "diagnostics problem help support logs"],
     ["settings", "Dark theme", () => theme("dark"), "", "colours"],
     ["settings", "Light theme", () => theme("light"), "", "colours"],
   ]),

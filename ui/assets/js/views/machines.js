@@ -12,6 +12,7 @@ import { until } from "../parts/until.js";
 import { followPlan, plan } from "../plan.js";
 import { gpuState, pauseOf, priceOf, sentence, short, withGpuNames } from "../status.js";
 import { now, view } from "../store.js";
+import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import * as verbs from "../verbs/machines.js";
 import { prefetch } from "../verbs/models.js";
 import { setPrice } from "../verbs/plan.js";
@@ -83,7 +84,8 @@ function gpuActs(w, held) {
 const meter = (percent, name, tone, words) => el("div.when", progress(percent, name, tone), el("span.small", words));
 
 const scripts = section("Node pack scripts", lists.packs);
-const problems = section("Needs attention", lists.problems);
+const diagnosticsButton = () => button("Diagnostic file", { look: "plain", press: downloadDiagnostics });
+const problems = section("Needs attention", lists.problems, diagnosticsButton());
 const survives = el("p.quiet");
 const expert = el("p.quiet.small.pad");
 
@@ -94,7 +96,7 @@ export function mount(main) {
     section("GPUs", lists.gpus, add),
     rentingCard,
     softwareCard,
-    section("All machines", [nodes, el("div.pad", survives)]),
+    section("All machines", [nodes, el("div.pad", survives)], diagnosticsButton()),
     el("div.halves", section("Templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
     packsCard,
     modelsCard,
