@@ -17,6 +17,10 @@ const (
 	joinLimit    = 20 * minute
 	readyLimit   = hour
 	silenceLimit = 10 * minute
+	// Outside a class, a machine that is offline is deleted once it has had no job for
+	// offlineIdleLimit, provided that this leader has missed it for offlineGrace.
+	offlineIdleLimit = 7 * minute
+	offlineGrace     = 3 * minute
 	// driverLimit allows for a GPU driver that is still loading after the first boot.
 	driverLimit = 4 * minute
 
@@ -38,13 +42,17 @@ func (c *Controller) failure(o *observation, row operations.Rented, member world
 	// Time during an outage of the server does not count.
 	elapsed := func(since int64) int64 { return o.Now - max(since, c.connectivity.outageEnded) }
 	resumedSetup := o.Now-c.began < readyLimit && c.began > row.Requested && c.SettingUp != nil && c.SettingUp(member.Name)
+	silence := elapsed(c.lastWorked[row.Name])
+	unneeded := !o.InClass && row.KeepUntil <= o.Now && !member.Here && slices.ContainsFunc(o.Machines, func(m Machine) bool {
+		return m.Name == row.Name && elapsed(m.IdleSince) >= offlineIdleLimit
+	})
 	why, since := operations.Reason(""), row.Requested
 	switch {
 	case row.Joined == 0 && elapsed(since) >= joinLimit:
 		why = operations.ReleasedNotJoined
 	case row.Ready == 0 && elapsed(since) >= readyLimit && !resumedSetup:
 		why = operations.ReleasedNotReady
-	case row.Ready != 0 && elapsed(c.lastWorked[row.Name]) >= silenceLimit:
+	case row.Ready != 0 && (silence >= silenceLimit || unneeded && silence >= offlineGrace):
 		why, since = operations.ReleasedSilent, c.lastWorked[row.Name]
 	}
 	if why != "" && !member.Here && c.interrupted(since) {

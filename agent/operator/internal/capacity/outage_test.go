@@ -70,6 +70,21 @@ func TestMachinesAreReplacedWhenTheTailnetReturns(t *testing.T) {
 	})
 }
 
+func TestOfflineMachineIsNotKeptForWaitingJobsBeyondTenMinutes(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.jobTime = time.Hour
+		w.turnOn(operations.RentingSettings{})
+		w.submit()
+		w.until("08:20")
+		w.offTailnetUntil = at("09:00")
+		w.until("08:25")
+		w.wantMachines(1, 1)
+		w.leader.dead = true
+		w.until("08:30")
+		w.wantMachines(1, 0)
+	})
+}
+
 // The server cannot tell this outage from the machines' own failure.
 func TestClassKeepsTryingOneMachineAfterFailures(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
