@@ -16,8 +16,15 @@ func (f *Fleet) gpuChecks() (out []operations.GPUCheck) {
 	defer f.mu.Unlock()
 	out = append(out, f.plannedChecks...)
 	for _, w := range f.all {
-		if i := slices.IndexFunc(out, func(c operations.GPUCheck) bool { return c.Worker == string(w.id) }); i >= 0 {
-			out[i] = reportedCheck(w.id, w.process.State())
+		i := slices.IndexFunc(out, func(c operations.GPUCheck) bool { return c.Worker == string(w.id) })
+		if i < 0 {
+			continue
+		}
+		if state := w.process.State(); state.Phase == comfyui.Ready && !state.GPUCheck.Passed {
+			// Only a simulator starts without running the check. Like an attached ComfyUI, it has no result.
+			out = slices.Delete(out, i, i+1)
+		} else {
+			out[i] = reportedCheck(w.id, state)
 		}
 	}
 	return out
@@ -51,8 +58,6 @@ func reportedCheck(id cluster.WorkerID, state comfyui.State) operations.GPUCheck
 		out.State, out.Cause, out.Fix, out.Lines = operations.GPUCheckFailed, c.Cause, c.Fix, c.Lines
 	case c.Passed:
 		out.State = operations.GPUCheckPassed
-	case state.Phase == comfyui.Ready: // Only a simulator passes the workspace self-check without loading the agent's nodes.
-		out.Warning = "This ComfyUI did not run the GPU check."
 	}
 	return out
 }
