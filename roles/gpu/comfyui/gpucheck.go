@@ -147,7 +147,8 @@ func (p *Process) reviewFailedStart(ctx context.Context, exit error) error {
 	check, lasted := GPUCheck{GPUAtFault: atFault, Lines: slices.Clone(c.output.lines)}, time.Since(c.since)
 	if atFault {
 		c.gpuFaults++
-		check.Failed = c.gpuFaults > 1 && (!fault.transient || lasted >= p.cfg.Pace.Settle)
+		// A GPU that hangs takes minutes for each try, so it gets no second start.
+		check.Failed = c.gpuFaults > 1 && (!fault.transient || lasted >= p.cfg.Pace.Settle) || lasted >= 4*p.cfg.Pace.Settle/3
 		check.Cause, check.Fix = fault.cause, fault.fix
 		exit = errors.New(fault.cause + " " + fault.fix)
 	} else {

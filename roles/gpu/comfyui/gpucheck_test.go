@@ -98,6 +98,13 @@ func TestFailedGPUCheckNamesItsCause(t *testing.T) {
 	}
 }
 
+func TestSlowlyFailingGPUNeedsNoSecondStart(t *testing.T) {
+	p, _ := startWithGPU(t, hasGPU, "no result after 120 seconds", func(c *comfyui.Config) { c.Pace.Backoff = time.Hour })
+	if s := until(t, p, "a failed check", checkFailed); s.Starts != 1 {
+		t.Errorf("it failed after %d starts", s.Starts)
+	}
+}
+
 func TestTransientGPUErrorIsGivenTimeToClear(t *testing.T) {
 	p, _ := startWithGPU(t, hasGPU, "Error 802: system not yet initialized", func(c *comfyui.Config) { c.Pace.Settle = time.Hour })
 	if c := until(t, p, "several starts", func(s comfyui.State) bool { return s.Starts > 3 }).GPUCheck; c.Failed || !c.GPUAtFault {
