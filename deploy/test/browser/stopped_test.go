@@ -48,7 +48,7 @@ func TestABudgetInAnotherCurrencyStopsTheClass(t *testing.T) {
 	board.Screen(390, 844, true)
 	look(t, board, "stopped-budget-phone")
 	board.Screen(1440, 1000, false)
-	desk := deskPage(t, a, "")
+	desk := deskPage(t, a, "desk")
 	desk.WaitText("the workshop's GPU budget has been spent")
 	keep(desk, "desk-stopped-budget")
 

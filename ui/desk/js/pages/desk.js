@@ -72,7 +72,7 @@ async function load(what) {
 function arrange({ jobs, gpu }) {
   for (const j of jobs) j.at = j.wait_s ? clock(Date.now() + 1000 * j.wait_s) : "";
   const waits = jobs.filter((j) => j.state !== "running");
-  if (waits.length || !gpu) soon("queue", waits.some((j) => !j.reason) ? aMoment : awhile);
+  if (waits.length || !gpu || now.queue.stopped) soon("queue", waits.some((j) => !j.reason) ? aMoment : awhile);
 }
 
 const named = (j) => now.made.shots?.[j.workflow_id] || j.title || "Untitled";
