@@ -28,7 +28,7 @@ const (
 func (s *Service) build(ctx context.Context) (File, error) {
 	s.building.Lock()
 	defer s.building.Unlock()
-	f, scrub := newFile(), s.fullScrubber()
+	f, scrub := newFile(), s.fullScrubber(s.from.View().Templates)
 	own, err := s.ownReport(s.localScrubber())
 	if err != nil {
 		return f, err

@@ -21,7 +21,7 @@ const savedFile = "last-diagnostics.json"
 
 // Save writes this machine's report to the state folder.
 func (s *Service) Save() error {
-	m, err := s.ownMachine(s.fullScrubber())
+	m, err := s.ownMachine(s.fullScrubber(nil))
 	if err != nil {
 		return err
 	}

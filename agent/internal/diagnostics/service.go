@@ -93,20 +93,21 @@ func (s *Service) localScrubber() *scrubber {
 	return &scrub
 }
 
-// fullScrubber also knows the workshop's people and files, as far as this machine does.
-func (s *Service) fullScrubber() *scrubber {
+// fullScrubber also knows the workshop's people and files, as far as this machine does. It
+// also works if the node failed to start.
+func (s *Service) fullScrubber(templates []status.Template) *scrubber {
 	scrub := s.localScrubber()
 	if s.node == nil {
 		return scrub
 	}
-	view := s.from.View()
-	for _, t := range view.Templates {
+	for _, t := range templates {
 		scrub.addPublic(t.Name)
 	}
 	if s.node.Core != nil {
 		scrub.addWorkshop(s.node.Core.Machine)
 		return scrub
 	}
+	view, _, _ := s.node.GPUOnly.Last()
 	for _, p := range view.People {
 		scrub.addPerson(p.Name, "")
 	}
