@@ -23,7 +23,7 @@ const verdaConsole = "https://console.verda.com"
 
 // billed lists everything that is being paid for now.
 func (d *Money) billed(t operations.Table, b bills) []status.Billed {
-	return slices.Concat([]status.Billed{}, d.billedMachines(t, b), billedCharges(t, b))
+	return append(append([]status.Billed{}, d.billedMachines(t, b)...), billedCharges(t, b)...) // never null in JSON
 }
 
 func (d *Money) billedMachines(t operations.Table, b bills) (out []status.Billed) {

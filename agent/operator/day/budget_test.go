@@ -147,7 +147,7 @@ func TestBillsAreReportedAfterTheCourseUntilTheyStop(t *testing.T) {
 			t.Error("archiving hid the bill")
 		}
 		delete(s.on, "gpu1")
-		if s.meter(2 * time.Minute); s.concern("course-billing").What != "" || len(s.costs().Billed) > 0 {
+		if s.meter(2 * time.Minute); s.concern("course-billing").What != "" || len(s.costs().Billed) > 0 || s.costs().Billed == nil {
 			t.Errorf("after the machine has gone: %+v", s.money.Concerns())
 		}
 	})
