@@ -42,7 +42,11 @@ func (d *Money) billedMachines(t operations.Table, b bills) (out []status.Billed
 		} else if m.Replica {
 			item.Kind = status.BilledContainer
 		}
-		out = append(out, withAdvice(item))
+		item = withAdvice(item)
+		if m.Core() && item.Kind != status.BilledServer {
+			item.Advice = "This machine also stores the workshop's data. Move the workshop to another server before you delete it."
+		}
+		out = append(out, item)
 	}
 	return out
 }

@@ -79,7 +79,7 @@ func TestABudgetInAnotherCurrencyStopsTheClass(t *testing.T) {
 	board.WaitText("Still paying 16.80 EUR a day")
 	look(t, board, "ended-billing")
 	board.ClickOn(`#bar [data-look="main"]`, 1)
-	board.WaitText("Billed until you delete it")
+	board.WaitText("also stores the workshop's data")
 	closeDialog(t, board)
 }
 
