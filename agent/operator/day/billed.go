@@ -127,7 +127,7 @@ func (d *Money) billedAfterCourse(t operations.Table, b bills) []status.Problem 
 	}
 	daily := status.Sums{}
 	for currency, price := range hourly {
-		daily[currency] = 24 * price
+		daily[currency] = (24*price + 5_000) / 10_000 * 10_000 // to the nearest cent, as the dashboard's list of bills shows it
 	}
 	return []status.Problem{{
 		Level: status.Warn, Cause: "course-billing", Since: cmp.Or(course.Ending.At, course.Since), Short: fmt.Sprintf("Still paying %s a day", daily), Cure: cure.StopBilling.Say(),

@@ -141,6 +141,10 @@ func TestBillsAreReportedAfterTheCourseUntilTheyStop(t *testing.T) {
 		if p := s.concern("course-billing"); !strings.HasSuffix(p.What, "48.00 EUR a day for: machine gpu1") {
 			t.Errorf("after the course: %+v", p)
 		}
+		s.order(status.Order{Verb: "cost/price", Name: "gpu1", Amount: "0.0548 EUR"})
+		if p := s.concern("course-billing"); p.Short != "Still paying 1.32 EUR a day" {
+			t.Errorf("1.3152 EUR a day is shown as %q", p.Short)
+		}
 		_, fingerprint := s.CourseRecords()
 		s.must("", s.Commit(ctx, &course.Archive{Course: course.Archived{Backup: "b", Key: "k"}, Fingerprint: fingerprint}))
 		if s.concern("course-billing").What == "" {

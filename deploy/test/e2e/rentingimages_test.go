@@ -13,7 +13,7 @@ func TestRentOnAndDoctorFindRenamedImages(t *testing.T) {
 		s.check(cmd, string(out), cmd.ProcessState.ExitCode(), want...)
 	}
 	s.SetStock("", "", false, false)
-	s.run("rent|on|--budget=5 EUR|--max=1|--types=1H100.80S.30V|--volume=models", 0, "with the image 24.04.cuda13.0", "The shared volume has 200 GB")
+	s.run("rent|on|--budget=5 EUR|--max=1|--types=1H100.80S.30V|--volume=models", 0, "with the image 24.04.cuda13.0", "The shared volume has 200 GB", "including software and free space")
 	doctor("OK renting", "The dry run passed")
 
 	s.SetImages("gpu-standard", "cpu-standard")

@@ -2,6 +2,7 @@ package capacity_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster/operations"
@@ -18,7 +19,10 @@ func TestRentingTakesABudgetInAnotherCurrency(t *testing.T) {
 			{"100 AUD", "", "100.00 AUD", "50.00 EUR"},
 			{"80 EUR", "", "80.00 EUR", "80.00 EUR"},
 		} {
-			w.order(status.Order{Verb: "renting/on", Renting: settings, Amount: step.amount, Rate: step.rate})
+			words := w.order(status.Order{Verb: "renting/on", Renting: settings, Amount: step.amount, Rate: step.rate})
+			if !strings.Contains(words, "a budget of "+step.entered) {
+				w.t.Errorf("%+v: the confirmation is %q", step, words)
+			}
 			if b := w.plan().Costs.Budget; status.Money(b.Entered()) != step.entered || status.Money(b.Amount, b.Currency) != step.counted {
 				w.t.Errorf("%+v: got %+v", step, b)
 			}

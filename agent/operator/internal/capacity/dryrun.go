@@ -153,7 +153,7 @@ func (c *Controller) describeOrders(s operations.RentingSettings, result dryRunR
 	space := c.Catalogue().Space()
 	storage := fmt.Sprintf("Each machine gets a %d GB disk for %s.", c.diskGB(s), space)
 	if share, ok := c.account.volume(s.Volume); ok {
-		storage = fmt.Sprintf("The shared volume has %d GB, and %s need %d GB.", share.GB, space, space.VolumeGB())
+		storage = fmt.Sprintf("The shared volume has %d GB, and %s need %d GB, including software and free space.", share.GB, space, space.VolumeGB())
 	}
 	return fmt.Sprintf("The dry run passed for %s. %s", strings.Join(result.orders, " and "), storage)
 }

@@ -67,7 +67,7 @@ func describeTotal(table operations.Table, hours status.RentedHours, currency st
 	case !priced:
 		sentences = append(sentences, "Verda's price isn't available yet.")
 	case budget.IsSet() && budget.Currency == currency && cost > left:
-		sentences = append(sentences, "That is more than the "+status.Money(left, currency)+" left in the budget.")
+		sentences = append(sentences, "That is more than the "+status.Money(budget.AsEntered(left))+" left in the budget.")
 	}
 	return sentences
 }

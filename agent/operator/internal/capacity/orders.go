@@ -112,7 +112,7 @@ func (c *Controller) turnOn(ctx context.Context, o status.Order) (string, error)
 	}
 	budget := c.Operations().Ledger.Budget
 	c.replicasFailed, c.replicasWorked = 0, 0
-	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Amount, budget.Currency))
+	words := fmt.Sprintf("Renting is on, with a limit of %s and a budget of %s.", english.Plural(int(s.MaxMachines), "machine", ""), status.Money(budget.Entered()))
 	if err := c.Commit(ctx, &operations.SetRenting{RentingSettings: s}); err != nil {
 		return "", err
 	}
