@@ -9,9 +9,13 @@ import (
 	"net/http/httptest"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/internal/rented"
 	"github.com/chromedp/chromedp/kb"
 )
 
@@ -79,6 +83,7 @@ func TestTheEveningBefore(t *testing.T) {
 	press("Plan a day")
 	board.Click("^Add to timetable$")
 	board.WaitText("Wind down: only jobs")
+	board.WaitText("Renting is off, so the workshop won't rent them.")
 	press("Set budget")
 	wait(board, `dialog [name="amount"]`)
 	board.Type("200" + kb.Enter)
@@ -90,5 +95,46 @@ func TestTheEveningBefore(t *testing.T) {
 	look(t, board, "plan")
 	board.Screen(390, 3400, true)
 	look(t, board, "plan-phone")
+	quiet(t, board)
+}
+
+// Each timetable change shows the rented hours and their cost, and an evening step adds none.
+func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	account := rented.NewAccount(t)
+	_, board := startWithoutGPU(t, account)
+	turnOnRenting(t, board)
+	board.ClickOn(`a[href="#plan"]`, 1)
+	date := func(days int) string { return time.Now().AddDate(0, 0, days).Format(time.DateOnly) }
+	save := func(name, want string) {
+		t.Helper()
+		board.Text(`document.getElementById("toasts").replaceChildren(), ""`)
+		confirm(t, board)
+		wait(board, ".toast")
+		if toast := board.Text(`document.querySelector(".toast").textContent`); !strings.Contains(toast, want) {
+			t.Errorf("%s: the toast says %q, want %q", name, toast, want)
+		}
+		board.When(fmt.Sprintf(`[...document.querySelectorAll("main .verdict")].some((p) => p.textContent.includes(%q))`, want))
+		look(t, board, name)
+	}
+	const total = "The timetable rents up to 8.5 machine-hours, about 19.55 EUR."
+
+	press(board, "Plan a day")
+	for label, value := range map[string]string{"Date": date(3), "Start time": "09:00", "End time": "17:00", "GPU machines": "1"} {
+		setField(board, label, value)
+	}
+	save("timetable-day", total)
+
+	press(board, "Add a step")
+	for label, value := range map[string]string{"Step": "hands-off", "Date": date(2), "Time": "19:00"} {
+		setField(board, label, value)
+	}
+	save("timetable-evening", total)
+	board.WaitText("Instructor only: only your jobs will start")
+	board.When(`/1 GPU machine from .*08:30 to 17:00$/.test([...document.querySelectorAll("main .verdict .sub")].map((e) => e.textContent).join("\n"))`)
+	board.Screen(390, 2600, true)
+	look(t, board, "timetable-phone")
+	account.RequireClean(t)
 	quiet(t, board)
 }

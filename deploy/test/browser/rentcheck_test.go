@@ -24,6 +24,7 @@ func TestRentalCheckFromTheDashboard(t *testing.T) {
 	}
 	confirm(t, board)
 	board.WaitText("Cancel check")
+	board.WaitText("Will be deleted after the rental check")
 	look(t, board, "rent-check-running")
 	press(board, "Cancel check")
 	confirm(t, board)

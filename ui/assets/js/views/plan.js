@@ -19,7 +19,7 @@ import { titleOf } from "./templates.js";
 
 export const title = "Plan";
 
-const [faults, sound, runs, steps, periods, totals] = Array.from({ length: 6 }, () => el("ul.list"));
+const [faults, sound, runs, steps, totals] = Array.from({ length: 5 }, () => el("ul.list"));
 const [verdict, rehearsed, replayed, rented] = Array.from({ length: 4 }, () => el("p.verdict"));
 const begin = el("div.line");
 const when = (at) => `${day(at)}, ${clock(at)}`;
@@ -44,7 +44,7 @@ const page = el("div.page", courseCards,
   folded("Checks passed", "", sound),
   section("Rehearsal", [rehearsed, runs], begin), sizing,
   el("div.halves",
-    section("Timetable", [rented, periods, steps], act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
+    section("Timetable", [rented, steps], act("Add a step", verbs.addStep, { look: "plain" }), act("Plan a day", verbs.planDay, { icon: "plus" })),
     section("Costs", totals, act("Currency", verbs.setRate, { look: "plain" }), act("Set budget", verbs.setBudget))),
   folded("Cost breakdown", "By machine, day and person", el("div", costs.map(([, rows]) => rows))), archiveCards);
 
@@ -127,9 +127,9 @@ export function draw() {
   replayed.textContent = `Based on a simulation of ${r?.class}. About 95% of jobs would start within the “Long wait” time.`;
   sizes.fill(keyed(r?.sizes));
   const hours = plan?.steps.length ? plan.rented_hours : null;
-  [rented.hidden, rented.textContent] = [!hours?.words, hours?.words ?? ""];
-  periods.hidden = !hours?.periods?.length;
-  fill(periods, keyed(hours?.periods ?? []), "key", (p) => row(count(p.machines, "GPU machine"), `${when(p.from)} to ${day(p.from) === day(p.until) ? clock(p.until) : when(p.until)}`));
+  rented.hidden = !hours?.words;
+  rented.replaceChildren(hours?.words ?? "", ...(hours?.periods ?? []).map((p) =>
+    el("span.sub", `${count(p.machines, "GPU machine")} from ${when(p.from)} to ${day(p.from) === day(p.until) ? clock(p.until) : when(p.until)}`)));
   fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing scheduled.");
   fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No costs yet. Set a machine's price on the Machines page to track spending.");
   for (const [key, rows] of costs) rows.fill(keyed(plan?.costs[key]).map((l) => ({ ...l, shown: showSums(l.cost, plan.costs.display) })));

@@ -52,12 +52,13 @@ function machineRows(renting, { display }) {
   const recent = (renting.machines ?? []).filter((/** @type {any} */ m) => m.stage !== "deleted" || m.failure || now() - m.released < deletedShownFor);
   const rented = recent.reverse().map((/** @type {any} */ m) => {
     const active = m.stage === "requested" || m.stage === "running";
-    const reason = wanted.find((w) => w.name && [m.name, m.node].includes(w.name))?.words;
+    const checking = plan?.rent_check?.result === "running" && plan.rent_check.machine === m.name;
+    const reason = checking ? "Will be deleted after the rental check" : wanted.find((w) => w.name && [m.name, m.node].includes(w.name))?.words;
     const offer = renting.offers?.find((/** @type {any} */ o) => o.type === m.type);
     const line = joined([
       offer ? `${offer.gpus} × ${offer.gpu}` : m.type, m.spot && "Spot", m.stage !== "deleted" && showHourly(m.price, display),
       m.words !== "Ready" && m.words, active && reason,
-      active && m.keep_until > now() && `Kept until at least ${clock(m.keep_until)}`,
+      active && !checking && m.keep_until > now() && `Kept until at least ${clock(m.keep_until)}`,
     ]);
     return { key: m.name, name: m.name, line, failure: m.failure, log: m.log, state: m.stage === "running" && m.ready ? ["Ready", "go"] : stages[m.stage], act: active ? "release" : undefined };
   });
