@@ -6,10 +6,14 @@ therefore kills the thread that runs jobs. After a shorter one, the next jobs st
 """
 
 import time
+from pathlib import Path
 from typing import Any, NoReturn
 
 import comfy.model_management
 import execution
+
+# A test creates this file to keep the job running until other jobs are queued behind it.
+HOLD = Path(__file__).with_name("hold")
 
 
 def illegal_access(*_: Any, **__: Any) -> NoReturn:
@@ -31,6 +35,8 @@ class CorruptCudaContext:
     def corrupt(self, seconds: int, silently: bool = False) -> tuple[()]:
         """With silently, this job succeeds: CUDA can report a kernel's error at any later call."""
         time.sleep(seconds)
+        while HOLD.exists():
+            time.sleep(0.1)
         for name in ("get_free_memory", "get_total_memory", "soft_empty_cache"):
             setattr(comfy.model_management, name, illegal_access)
         execution.get_output_data = illegal_access

@@ -1,0 +1,163 @@
+//go:build real
+
+package browser_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/deploy/test/internal/rented"
+)
+
+const distilledTemplate = "ltx2_text_to_video_distilled"
+
+// firstDay is a workshop whose only GPU machine is rented from the mock and runs a real ComfyUI.
+type firstDay struct {
+	*realClass
+	account *rented.Account
+	machine string
+	hold    string // CorruptCudaContext waits while this file exists
+}
+
+// TestRealFirstDay goes from no machine to a video that plays, and back to no machine. Midway, one
+// participant's job loses the CUDA context.
+func TestRealFirstDay(t *testing.T) {
+	d := &firstDay{realClass: &realClass{classFixture: newClassFixture(t)}}
+	packs := d.folder(t, "ComfyUI/custom_nodes")
+	runTool(t, "cp", "-R", "../e2e/testdata/packs/cuda_fault_nodes", packs)
+	runTool(t, "chmod", "-R", "a+rX", packs)
+	d.hold = filepath.Join(packs, "cuda_fault_nodes/hold")
+	lay(t, d.hold, nil)
+	d.account = rented.NewAccount(t, "--comfyui-dir", d.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t), "--models-dir", d.models)
+	d.agent, d.board = startWithoutGPU(t, d.account, "--templates", d.templates)
+	d.api, d.browser = d.agent.Client("user001"), browser.NewBrowser(t)
+
+	d.rent(t)
+	p := d.open(t, card(t, d.agent, "user001"))
+	p.Click("^Open my ComfyUI$")
+	p.WaitAppReady()
+	p.CloseDialogs()
+	p.OpenWorkflow(distilledTemplate + ".json")
+	p.WaitQuiet()
+	d.runDraft(t, p, classTemplate{name: distilledTemplate, video: true})
+	keep(p, "first-day-3-video")
+	d.requireGPUCheckBeforeJobs(t)
+	d.loseCUDAContext(t, p)
+	p.Goto("about:blank") // the stock page keeps a processor busy
+	d.release(t)
+
+	p.Goto(d.api.Base + "/workshop/takes")
+	p.ClickOn(`.cell[title^="Take 2"]`, 1)
+	waitFor(t, p, "the video plays with audio after its machine was deleted",
+		`((v) => v?.currentTime > 0 && v.videoWidth > 0 && v.webkitAudioDecodedByteCount > 0)(document.querySelector(".player video"))`)
+	keep(p, "first-day-8-playing")
+	d.account.RequireClean(t)
+	quiet(t, d.board)
+}
+
+func (d *firstDay) rent(t *testing.T) {
+	turnOnRenting(t, d.board)
+	d.account.RequireClean(t)
+	d.machine = rentOnDashboard(t, d.board, d.account)
+	if image := d.account.Live()[0].Image; image != "24.04.cuda13.0" {
+		t.Errorf("ordered the image %q, want Ubuntu 24.04 with CUDA 13.0 under its current name", image)
+	}
+	keep(d.board, "first-day-1-ordered")
+	e2e.Until(t, classTimeout, "the video template can run", func() bool {
+		type template struct {
+			Name string
+			Runs []string
+		}
+		var view struct{ Templates []template }
+		d.admin(t, "/api/status", &view)
+		return slices.ContainsFunc(view.Templates, func(one template) bool { return one.Name == distilledTemplate && len(one.Runs) > 0 })
+	})
+	keep(d.board, "first-day-2-ready")
+}
+
+func (d *firstDay) requireGPUCheckBeforeJobs(t *testing.T) {
+	log := runTool(t, e2e.Binary(t), "worker", "log", d.machine+"/0", "--lines=2000", "--state-dir", d.agent.StateDir)
+	if before, _, ran := strings.Cut(log, "got prompt"); !ran || !strings.Contains(before, "GPU check passed: CPU, PyTorch") {
+		t.Errorf("the log does not show a passed GPU check before the first job:\n%s", log)
+	}
+}
+
+// loseCUDAContext lets user002's job break ComfyUI while the page's video and two other jobs are queued behind it.
+func (d *firstDay) loseCUDAContext(t *testing.T, p *browser.Page) {
+	culprit := submitGraph(t, d.agent, "user002", e2e.Graph{"1": {Class: "CorruptCudaContext", Inputs: map[string]any{"seconds": 0}}})
+	d.board.ClickOn(`a[href="#class"]`, 1)
+	d.board.WaitText("user002: API workflow")
+	p.Text(fmt.Sprintf(editScript, "The last ferry leaves at dusk", "8000"))
+	p.QueueByButton()
+	d.board.WaitText("1 job waiting")
+	others := map[string]string{}
+	for colour, user := range []string{"user003", "user004"} {
+		others[user] = submitGraph(t, d.agent, user, e2e.Inverted(colour, 8, "other"))
+	}
+	d.board.WaitText("3 jobs waiting")
+	keep(d.board, "first-day-4-queued")
+	if err := os.Remove(d.hold); err != nil {
+		t.Fatal(err)
+	}
+
+	if result, told := awaitResult(t, d.agent, "user002", culprit); result != "error" || !strings.Contains(told, "The GPU failed during this job") {
+		t.Errorf("the job that broke ComfyUI ended with %s: %s", result, told)
+	}
+	keep(d.board, "first-day-5-failed")
+	for user, id := range others {
+		if result, told := awaitResult(t, d.agent, user, id); result != "success" {
+			t.Errorf("%s's job ended with %s: %s", user, result, told)
+		}
+	}
+	e2e.Until(t, classTimeout, "the second video has finished in the page", func() bool {
+		frames := p.Frames().Types
+		if frames["execution_error"] > 0 {
+			t.Fatalf("a bystander was shown an error: %s", p.DialogText())
+		}
+		return frames["execution_success"] == 2 && len(d.takes(t)) == 2
+	})
+	keep(p, "first-day-6-second-video")
+}
+
+func (d *firstDay) release(t *testing.T) {
+	d.board.ClickOn(`a[href="#machines"]`, 1)
+	press(d.board, "Release "+d.machine)
+	confirm(t, d.board)
+	d.board.WaitText("Deleted because it was released")
+	d.board.WaitText("No GPU machines yet")
+	if all := d.account.Instances(); len(all) != 1 {
+		t.Errorf("got %d instances, want one machine for the whole day", len(all))
+	}
+	keep(d.board, "first-day-7-deleted")
+}
+
+func submitGraph(t *testing.T, a *e2e.Agent, user string, graph e2e.Graph) (id string) {
+	t.Helper()
+	var accepted struct {
+		ID string `json:"prompt_id"`
+	}
+	a.Client(user).JSON(t, "POST", "/prompt", map[string]any{"prompt": graph}, &accepted)
+	return accepted.ID
+}
+
+// awaitResult waits for a job to end, and returns its status and the messages for its owner.
+func awaitResult(t *testing.T, a *e2e.Agent, user, id string) (result, told string) {
+	t.Helper()
+	var history map[string]struct {
+		Status struct {
+			Result   string `json:"status_str"`
+			Messages []any
+		}
+	}
+	e2e.Until(t, classTimeout, user+"'s job has ended", func() bool {
+		a.Client(user).JSON(t, "GET", "/history/"+id, nil, &history)
+		return len(history) > 0
+	})
+	return history[id].Status.Result, fmt.Sprint(history[id].Status.Messages)
+}
