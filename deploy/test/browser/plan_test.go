@@ -105,6 +105,7 @@ func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
 	account := rented.NewAccount(t)
 	_, board := startWithoutGPU(t, account)
 	turnOnRenting(t, board)
+	board.Screen(1440, 2200, false)
 	board.ClickOn(`a[href="#plan"]`, 1)
 	date := func(days int) string { return time.Now().AddDate(0, 0, days).Format(time.DateOnly) }
 	save := func(name, want string) {
@@ -133,7 +134,7 @@ func TestTheTimetableShowsRentedHoursAndCost(t *testing.T) {
 	save("timetable-evening", total)
 	board.WaitText("Instructor only: only your jobs will start")
 	board.When(`/1 GPU machine from .*08:30 to 17:00$/.test([...document.querySelectorAll("main .verdict .sub")].map((e) => e.textContent).join("\n"))`)
-	board.Screen(390, 2600, true)
+	board.Screen(390, 3400, true)
 	look(t, board, "timetable-phone")
 	account.RequireClean(t)
 	quiet(t, board)

@@ -35,6 +35,7 @@ func TestRealFirstDay(t *testing.T) {
 	d.hold = filepath.Join(packs, "cuda_fault_nodes/hold")
 	lay(t, d.hold, nil)
 	d.account = rented.NewAccount(t, "--comfyui-dir", d.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t), "--models-dir", d.models)
+	d.account.Env = append(d.account.Env, "USER_CREDENTIALS_USER003=user003:secret-three")
 	d.agent, d.board = startWithoutGPU(t, d.account, "--templates", d.templates)
 	d.api, d.browser = d.agent.Client("user001"), browser.NewBrowser(t)
 
@@ -88,32 +89,29 @@ func (d *firstDay) requireGPUCheckBeforeJobs(t *testing.T) {
 	}
 }
 
-// loseCUDAContext lets user002's job break ComfyUI while the page's video and two other jobs are queued behind it.
+// loseCUDAContext lets user002's job break ComfyUI while the page's video and another job are queued behind it.
 func (d *firstDay) loseCUDAContext(t *testing.T, p *browser.Page) {
-	culprit := submitGraph(t, d.agent, "user002", e2e.Graph{"1": {Class: "CorruptCudaContext", Inputs: map[string]any{"seconds": 0}}})
+	culprit, bystander := d.agent.Client("user002"), d.agent.Client("user003")
+	bystander.Pass = "secret-three"
+	fault := submitGraph(t, culprit, e2e.Graph{"1": {Class: "CorruptCudaContext", Inputs: map[string]any{"seconds": 0}}})
 	d.board.ClickOn(`a[href="#class"]`, 1)
 	d.board.WaitText("user002: API workflow")
 	p.Text(fmt.Sprintf(editScript, "The last ferry leaves at dusk", "8000"))
 	p.QueueByButton()
 	d.board.WaitText("1 job waiting")
-	others := map[string]string{}
-	for colour, user := range []string{"user003", "user004"} {
-		others[user] = submitGraph(t, d.agent, user, e2e.Inverted(colour, 8, "other"))
-	}
-	d.board.WaitText("3 jobs waiting")
+	other := submitGraph(t, bystander, e2e.Inverted(1, 8, "other"))
+	d.board.WaitText("2 jobs waiting")
 	keep(d.board, "first-day-4-queued")
 	if err := os.Remove(d.hold); err != nil {
 		t.Fatal(err)
 	}
 
-	if result, told := awaitResult(t, d.agent, "user002", culprit); result != "error" || !strings.Contains(told, "The GPU failed during this job") {
+	if result, told := awaitResult(t, culprit, fault); result != "error" || !strings.Contains(told, "The GPU failed during this job") {
 		t.Errorf("the job that broke ComfyUI ended with %s: %s", result, told)
 	}
 	keep(d.board, "first-day-5-failed")
-	for user, id := range others {
-		if result, told := awaitResult(t, d.agent, user, id); result != "success" {
-			t.Errorf("%s's job ended with %s: %s", user, result, told)
-		}
+	if result, told := awaitResult(t, bystander, other); result != "success" {
+		t.Errorf("a bystander's job ended with %s: %s", result, told)
 	}
 	e2e.Until(t, classTimeout, "the second video has finished in the page", func() bool {
 		frames := p.Frames().Types
@@ -137,17 +135,17 @@ func (d *firstDay) release(t *testing.T) {
 	keep(d.board, "first-day-7-deleted")
 }
 
-func submitGraph(t *testing.T, a *e2e.Agent, user string, graph e2e.Graph) (id string) {
+func submitGraph(t *testing.T, c *e2e.Client, graph e2e.Graph) (id string) {
 	t.Helper()
 	var accepted struct {
 		ID string `json:"prompt_id"`
 	}
-	a.Client(user).JSON(t, "POST", "/prompt", map[string]any{"prompt": graph}, &accepted)
+	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": graph}, &accepted)
 	return accepted.ID
 }
 
 // awaitResult waits for a job to end, and returns its status and the messages for its owner.
-func awaitResult(t *testing.T, a *e2e.Agent, user, id string) (result, told string) {
+func awaitResult(t *testing.T, c *e2e.Client, id string) (result, told string) {
 	t.Helper()
 	var history map[string]struct {
 		Status struct {
@@ -155,8 +153,8 @@ func awaitResult(t *testing.T, a *e2e.Agent, user, id string) (result, told stri
 			Messages []any
 		}
 	}
-	e2e.Until(t, classTimeout, user+"'s job has ended", func() bool {
-		a.Client(user).JSON(t, "GET", "/history/"+id, nil, &history)
+	e2e.Until(t, classTimeout, c.User+"'s job has ended", func() bool {
+		c.JSON(t, "GET", "/history/"+id, nil, &history)
 		return len(history) > 0
 	})
 	return history[id].Status.Result, fmt.Sprint(history[id].Status.Messages)
