@@ -90,7 +90,8 @@ func surveyGPUs(seen status.View) (g gpuSurvey) {
 		if i := slices.IndexFunc(seen.Nodes, func(n status.Node) bool { return n.Name == w.Node }); i >= 0 {
 			drainedBy = seen.Nodes[i].Drained
 		}
-		paused := slices.ContainsFunc(seen.Head.Pauses, func(p status.Pause) bool { return p.Scope == "worker/"+string(w.ID) })
+		scope := "worker/" + string(w.ID)
+		paused := slices.ContainsFunc(seen.Head.Pauses, func(p status.Pause) bool { return p.Scope == scope })
 		setup := slices.IndexFunc(seen.Attention, func(p status.Problem) bool { return p.Cause == "set-up@"+w.Node })
 		stop := &status.Stop{Node: w.Node, Worker: string(w.ID)}
 		switch offline := w.State == reports.WorkerGone || w.State == reports.WorkerSilent; {
@@ -106,7 +107,7 @@ func surveyGPUs(seen status.View) (g gpuSurvey) {
 		case drainedBy != "":
 			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUsPaused, "GPUs paused", drainedBy+" paused new jobs on "+w.Node, cure.Undrain.Say(w.Node)
 		case paused:
-			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUsPaused, "GPUs paused", "new jobs are paused on GPU "+string(w.ID), cure.ResumeScope.Say("worker/"+string(w.ID))
+			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUsPaused, "GPUs paused", "new jobs are paused on GPU "+string(w.ID), cure.ResumeScope.Say(scope)
 		case reports.Answers(w):
 			g.accepting = true
 			continue
