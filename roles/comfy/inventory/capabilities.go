@@ -33,6 +33,8 @@ type Capabilities struct {
 	Workspaces bool `json:"workspaces,omitempty"`
 	// FileLists identifies the lists that choose from the user's files. Sift derives it from the markers.
 	FileLists FileLists `json:"file_lists,omitempty"`
+	// Withheld are the classes that Sift left out because it could not remove a private name from them.
+	Withheld []string `json:"-"`
 }
 
 // Saved is what people have saved at a server for later jobs of theirs, datasets

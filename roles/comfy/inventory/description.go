@@ -127,8 +127,8 @@ func (d *Description) check() error {
 	inputs, choices := 0, 0
 	for _, name := range d.Info.Names() {
 		class, _ := d.Info.Class(name)
-		inputs += len(class.Inputs)
-		for _, in := range class.Inputs {
+		for _, in := range class.AllInputs() {
+			inputs++
 			choices = max(choices, len(in.Options))
 		}
 	}

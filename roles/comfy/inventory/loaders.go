@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 
@@ -12,7 +13,7 @@ import (
 type Loaders map[string]Loader
 
 // Of returns what is known about one input.
-func (l Loaders) Of(class, input string) Loader { return l[class+"."+input] }
+func (l Loaders) Of(class, input string) Loader { return ForInput(l, class, input) }
 
 // Loader describes one input that chooses a model.
 type Loader struct {
@@ -75,18 +76,18 @@ func InferLoaders(docs []*Description) Loaders {
 		index := indexFolders(d)
 		for _, name := range d.Info.Names() {
 			class, _ := d.Info.Class(name)
-			for _, in := range class.Inputs {
+			for _, in := range class.AllInputs() {
 				if in.Type != workflow.TypeCombo || in.Upload != "" {
 					continue
 				}
-				e := inputs[name+"."+in.Name]
+				e := inputs[name+"."+in.Key]
 				e.lists, e.usual = append(e.lists, modelList{index, modelSet(in.OptionNames())}), workflow.Loads(name, in.Name)
-				for _, source := range d.FileLists.Of(name, in.Name) {
+				for _, source := range d.FileLists.Of(name, in.Key) {
 					if source.ModelFolder != "" {
 						e.marked = append(e.marked, workflow.ModelKind(source.ModelFolder))
 					}
 				}
-				inputs[name+"."+in.Name] = e
+				inputs[name+"."+in.Key] = e
 			}
 		}
 	}
@@ -172,4 +173,24 @@ func explains(folders []string, lists []modelList) bool {
 // common returns the elements of a that are also in b, which must be sorted.
 func common(a, b []string) []string {
 	return slices.DeleteFunc(slices.Clone(a), func(s string) bool { _, found := slices.BinarySearch(b, s); return !found })
+}
+
+// JoinNestedModels adds the models in every machine's nested lists to the agreed classes.
+func JoinNestedModels(agreed *workflow.ObjectInfo, voices []Voice) *workflow.ObjectInfo {
+	var changed []*workflow.Class
+	for _, name := range agreed.Names() {
+		class, _ := agreed.Class(name)
+		joined := class
+		for _, v := range voices {
+			for _, d := range v.Says {
+				if other, ok := d.Info.Class(name); ok && !bytes.Equal(other.Raw, class.Raw) {
+					joined = joined.WithNestedModels(other.Slashed())
+				}
+			}
+		}
+		if joined != class {
+			changed = append(changed, joined)
+		}
+	}
+	return agreed.With(changed...)
 }

@@ -1,13 +1,11 @@
 package inventory
 
 import (
-	"encoding/json"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/private"
-	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
@@ -22,6 +20,10 @@ const markerExtensions = anyExtension + ` png jpg jpeg webp gif bmp tif tiff exr
 	mp4 mov mkv webm avi m4v mxf mpg mpeg wav mp3 flac ogg opus m4a aac aif aiff
 	txt json csv srt vtt md yaml yml xml pdf cube ttf otf zip
 	glb gltf obj fbx stl ply bvh latent safetensors npy npz pt pkl`
+
+// LUTMarker is one more marker, in the workspace's folder of LUTs. Its name makes a list of LUTs offer the
+// user's uploaded .cube files.
+const LUTMarker = "models/" + workflow.LUTFolder + "/" + markerPrefix + "input.cube"
 
 // markerFolder is the subfolder that shows which lists offer folders of an area.
 func markerFolder(area string) string {
@@ -56,7 +58,15 @@ func Markers() []string {
 type FileLists map[string][]FileSource
 
 // Of returns the sources of one input's list.
-func (l FileLists) Of(class, input string) []FileSource { return l[class+"."+input] }
+func (l FileLists) Of(class, input string) []FileSource { return ForInput(l, class, input) }
+
+// ForInput looks up an input, as a prompt names it, in a map whose keys are "Class.input".
+func ForInput[V any](lists map[string]V, class, input string) V {
+	if v, ok := lists[class+"."+input]; ok {
+		return v
+	}
+	return lists[class+"."+workflow.InputKey(input)]
+}
 
 // FileSource is a folder that a list is filled from.
 type FileSource struct {
@@ -104,9 +114,9 @@ func fileListsOf(info *workflow.ObjectInfo) FileLists {
 			continue
 		}
 		marked = marked || strings.Contains(string(class.Raw), markerPrefix)
-		for _, in := range class.Inputs {
+		for _, in := range class.AllInputs() {
 			if sources := sourcesOf(in.OptionNames()); len(sources) > 0 {
-				lists[name+"."+in.Name] = sources
+				lists[name+"."+in.Key] = sources
 			}
 		}
 	}
@@ -159,41 +169,4 @@ func parseMarker(option string) (FileSource, bool) {
 	dir, s.Prefixed = strings.CutPrefix(dir, place+"/")
 	s.Recursive = dir == markerFolder(place)+"/"
 	return s, dir == "" || s.Recursive
-}
-
-// withoutMarkers removes the markers that are outside the top-level lists: in defaults, and in the
-// lists of dynamic inputs.
-func withoutMarkers(info *workflow.ObjectInfo) *workflow.ObjectInfo {
-	var changed []*workflow.Class
-	for _, name := range info.Names() {
-		if class, _ := info.Class(name); strings.Contains(string(class.Raw), markerPrefix) {
-			changed = append(changed, workflow.ParseClass(name, stripMarkers(class.Raw)))
-		}
-	}
-	if len(changed) == 0 {
-		return info
-	}
-	return info.With(changed...)
-}
-
-func stripMarkers(raw json.RawMessage) json.RawMessage {
-	hasMarker := func(v json.RawMessage) bool { return strings.Contains(string(v), markerPrefix) }
-	if !hasMarker(raw) {
-		return raw
-	}
-	if fields, err := rawjson.ParseObject(raw); err == nil {
-		fields = slices.DeleteFunc(fields, func(f rawjson.Field) bool { return strings.Contains(f.Key, markerPrefix) })
-		for i := range fields {
-			fields[i].Value = stripMarkers(fields[i].Value)
-		}
-		return fields.Bytes()
-	}
-	if items, err := rawjson.ParseArray(raw); err == nil {
-		items = slices.DeleteFunc(items, func(v json.RawMessage) bool { return rawjson.Begins(v) == '"' && hasMarker(v) })
-		for i := range items {
-			items[i] = stripMarkers(items[i])
-		}
-		return rawjson.List(items)
-	}
-	return rawjson.Quote("")
 }

@@ -17,8 +17,22 @@ func StoredName(savedFolder, kind, name string) string {
 	return secretPrefix(savedFolder) + name
 }
 
-// PlainName is the inverse of StoredName.
+const placeholderPrefix = Folder + "-own-"
+
+// PlaceholderName returns the name of the empty file that stands for a user's model while ComfyUI is
+// asked for its nodes. Named recognises it even if a node lists it without its folder or extension.
+func PlaceholderName(stored string) string {
+	const maxFileName = 255
+	dir, base := path.Split(stored)
+	if len(placeholderPrefix+base) > maxFileName {
+		return stored
+	}
+	return dir + placeholderPrefix + base
+}
+
+// PlainName is the inverse of StoredName and PlaceholderName.
 func PlainName(savedFolder, stored string) string {
+	stored = strings.Replace(stored, placeholderPrefix, "", 1)
 	return strings.TrimPrefix(stored, secretPrefix(savedFolder))
 }
 

@@ -34,14 +34,15 @@ type graph struct {
 }
 
 type node struct {
-	ID         id
-	Type       string
-	Title      id
-	Mode       float64 // a script may write 0.0
-	Inputs     []slot
-	Outputs    []slot
-	Values     json.RawMessage `json:"widgets_values"`
-	Properties struct {
+	ID          id
+	Type        string
+	Title       id
+	Mode        float64 // a script may write 0.0
+	Inputs      []slot
+	Outputs     []slot
+	Values      json.RawMessage `json:"widgets_values"`
+	NamedValues json.RawMessage `json:"widgets_values_named"`
+	Properties  struct {
 		ProxyWidgets proxyList
 		Quarantine   json.RawMessage `json:"proxyWidgetErrorQuarantine"`
 		ServerClass  json.RawMessage `json:"Node name for S&R"`
@@ -123,7 +124,8 @@ type maker struct {
 	info      *workflow.ObjectInfo
 	subgraphs map[string]*graph
 	out       map[string]Node
-	fuel      int // a file may have loops
+	fuel      int   // a file may have loops
+	err       error // the first node whose values could not be read
 }
 
 var errLoop = errors.New("the workflow has a loop, or is too large")
@@ -163,6 +165,9 @@ func Prompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error) {
 	m := newMaker(doc, info)
 	if m.walk(&scope{graph: &doc.graph}); m.fuel <= 0 {
 		return nil, errLoop
+	}
+	if m.err != nil {
+		return nil, m.err
 	}
 	return m.out, nil
 }

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
@@ -19,44 +22,111 @@ func isWidget(kind string) bool {
 	return slices.Contains([]string{"INT", "FLOAT", "STRING", "BOOLEAN", workflow.TypeCombo, "COMFY_DYNAMICCOMBO_V3", "COLOR"}, kind)
 }
 
+// maxRows bounds the rows of a group. ComfyUI allows 20.
+const maxRows = 100
+
 // widgets are a node's values by input. They are saved without names, in the order of its class's inputs.
+// If they cannot be matched to the inputs, the conversion fails.
 func (m *maker) widgets(n *node) map[string]json.RawMessage {
-	out, named, values := map[string]json.RawMessage{}, map[string]json.RawMessage{}, n.list()
-	_ = json.Unmarshal(n.Values, &named) // as some packs save them
-	var take func(prefix string, inputs []workflow.InputSpec)
-	take = func(prefix string, inputs []workflow.InputSpec) {
-		for _, in := range inputs {
-			var c struct {
-				ForceInput, Socketless bool
-				WidgetType             string
-			}
-			_ = json.Unmarshal(in.Config, &c) // it may have none
-			if in.Section == workflow.Hidden || c.ForceInput || !c.Socketless && !isWidget(cmp.Or(c.WidgetType, in.Type)) {
-				continue
-			}
-			v := named[prefix+in.Name]
-			if len(values) > 0 {
-				v, values = values[0], values[1:]
-			}
-			if in.Type == "INT" && len(values) > 0 && isControl(values[0]) {
-				values = values[1:]
-			}
+	r := widgetReader{node: n, values: n.list(), out: map[string]json.RawMessage{}}
+	_ = json.Unmarshal(n.Values, &r.named) // as some packs save them
+	if class, ok := m.info.Class(n.Type); ok {
+		r.read("", class.Inputs)
+	}
+	if r.unmatched != "" && m.err == nil {
+		m.err = fmt.Errorf("can't match the saved values of node %s (%s) to its input %q; open the workflow in ComfyUI and save it again",
+			cluster.Plain(string(n.ID), 100), cluster.Plain(n.Type, 100), cluster.Plain(r.unmatched, 100))
+	}
+	return r.out
+}
+
+// widgetReader matches one node's saved values to its inputs.
+type widgetReader struct {
+	node      *node
+	values    []json.RawMessage          // those not yet read
+	named     map[string]json.RawMessage // used when values is empty
+	out       map[string]json.RawMessage
+	unmatched string // the first input whose values could not be found
+}
+
+func (r *widgetReader) read(prefix string, inputs []workflow.InputSpec) {
+	for _, in := range inputs {
+		var c struct {
+			ForceInput, Socketless bool
+			WidgetType             string
+		}
+		_ = json.Unmarshal(in.Config, &c) // it may have none
+		switch name := prefix + in.Name; {
+		case in.Section == workflow.Hidden, c.ForceInput:
+		case in.Type == workflow.TypeGroup:
+			r.readRows(name, in)
+		case in.UnknownKind():
+			r.readUnknown(name)
+		case c.Socketless || isWidget(cmp.Or(c.WidgetType, in.Type)):
+			v := r.next(name, in)
 			if v == nil {
 				v = in.Initial()
 			}
-			if bytes.HasPrefix(v, []byte("[")) { // it would be taken for a wire
-				v = rawjson.Encode(map[string]any{"__value__": v})
-			}
-			if v != nil {
-				out[prefix+in.Name] = v
-			}
-			take(prefix+in.Name+".", in.Brings(v))
+			r.set(name, v)
+			r.read(name+".", in.Brings(v))
 		}
 	}
-	if class, ok := m.info.Class(n.Type); ok {
-		take("", class.Inputs)
+}
+
+// next consumes an input's value. It returns nil if none was saved.
+func (r *widgetReader) next(name string, in workflow.InputSpec) json.RawMessage {
+	v := r.named[name]
+	if len(r.values) > 0 {
+		v, r.values = r.values[0], r.values[1:]
 	}
-	return out
+	if in.Type == "INT" && len(r.values) > 0 && isControl(r.values[0]) {
+		r.values = r.values[1:]
+	}
+	return v
+}
+
+func (r *widgetReader) set(name string, v json.RawMessage) {
+	if bytes.HasPrefix(v, []byte("[")) { // it would be taken for a wire
+		v = rawjson.Encode(map[string]any{"__value__": v})
+	}
+	if v != nil {
+		r.out[name] = v
+	}
+}
+
+// readRows reads a group, which is saved as its number of rows followed by each row's fields.
+func (r *widgetReader) readRows(name string, group workflow.InputSpec) {
+	count, rows := r.next(name, group), 0
+	if count != nil && json.Unmarshal(count, &rows) != nil || rows < 0 || rows > maxRows {
+		r.unmatched = cmp.Or(r.unmatched, name)
+		return
+	}
+	for row := range rows {
+		for _, field := range group.RowFields() {
+			key := fmt.Sprintf("%s.%d.%s", name, row, field.Name)
+			v := r.next(key, field)
+			if v == nil {
+				r.unmatched = cmp.Or(r.unmatched, key)
+			}
+			r.set(key, v)
+		}
+	}
+}
+
+// readUnknown keeps the values of an input of an unknown kind. There is no telling how many it has, so
+// the rest of the node is read from the copy by name that recent frontends save.
+func (r *widgetReader) readUnknown(name string) {
+	if len(r.values) > 0 {
+		if json.Unmarshal(r.node.NamedValues, &r.named) != nil || len(r.named) == 0 {
+			r.unmatched = cmp.Or(r.unmatched, name)
+		}
+		r.values = nil
+	}
+	for key, v := range r.named {
+		if key == name || strings.HasPrefix(key, name+".") {
+			r.set(key, v)
+		}
+	}
 }
 
 // isControl reports whether a value says what becomes of the number before it after each run.

@@ -3,7 +3,10 @@ package workflow
 import (
 	"cmp"
 	"encoding/json"
+	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 )
@@ -16,6 +19,18 @@ const (
 	typeDynamicSlot  = "COMFY_DYNAMICSLOT_V3"
 )
 
+// TypeGroup is the Type of an input that repeats a row of fields. A prompt has "loras.0.strength", but no "loras".
+const TypeGroup = "COMFY_DYNAMICGROUP_V3"
+
+// specialType matches the types that ComfyUI gives special treatment.
+var specialType = regexp.MustCompile(`^COMFY_\w+_V\d+$`)
+
+// UnknownKind reports whether only ComfyUI knows which values a prompt has for this input.
+func (in InputSpec) UnknownKind() bool {
+	known := []string{typeAutogrow, typeDynamicCombo, typeDynamicSlot, TypeGroup, "COMFY_MATCHTYPE_V3", "COMFY_MULTITYPED_V3"}
+	return strings.HasPrefix(in.Type, "COMFY_") && !slices.Contains(known, in.Type) && specialType.MatchString(in.Type)
+}
+
 // maxGrown is how many inputs one that grows can have; ComfyUI's own bound.
 const maxGrown = 100
 
@@ -25,14 +40,25 @@ type dynamic struct {
 	choices  map[string][]InputSpec // what each choice of a combo brings; "" of a slot
 	first    string                 // of the choices
 	grows    []InputSpec            // the first is what one that grows has more of
+	fields   []InputSpec            // of each row of a group
 	names    []string               // theirs, if not prefix and a number
 	prefix   string
 	min, max int
 }
 
-func parseDynamic(typ string, config rawjson.Object) *dynamic {
+func parseDynamic(in InputSpec) *dynamic {
+	if in.Config == nil || !strings.HasPrefix(in.Type, "COMFY_") {
+		return nil
+	}
+	config, _ := rawjson.ParseObject(in.Config) // parseInputSpec only keeps an object
 	d := &dynamic{}
-	switch typ {
+	switch in.Type {
+	case TypeGroup:
+		template, _ := config.Lookup("template")
+		d.fields = sectionsOf(template)
+		if in.Min != nil {
+			d.min, _ = strconv.Atoi(in.Min.String()) // else no row is required
+		}
 	case typeAutogrow:
 		raw, _ := config.Lookup("template")
 		var t struct {
@@ -69,7 +95,8 @@ func parseDynamic(typ string, config rawjson.Object) *dynamic {
 }
 
 // Live are the inputs that a node has with the values it was given, as ComfyUI counts them when
-// it checks a prompt: what dynamic ones stand for in place of them, and no hidden ones.
+// it checks a prompt: what dynamic ones stand for in place of them, and no hidden ones. Inputs of
+// an unknown kind are left out.
 func (c *Class) Live(n *Node) []InputSpec {
 	if c == nil {
 		return nil
@@ -85,8 +112,12 @@ func (c *Class) Live(n *Node) []InputSpec {
 
 func (in InputSpec) live(n *Node, out []InputSpec) []InputSpec {
 	switch {
+	case in.UnknownKind():
+		return out
 	case in.dynamic == nil:
 		return append(out, in)
+	case in.Type == TypeGroup:
+		return in.liveRows(n, out)
 	case in.Type == typeAutogrow:
 		return in.grown(out)
 	}
@@ -107,6 +138,42 @@ func (in InputSpec) live(n *Node, out []InputSpec) []InputSpec {
 		out = spec.live(n, out)
 	}
 	return append(out, in)
+}
+
+// liveRows adds the fields of each row that a node has, and of the first missing rows if it has too few.
+// ComfyUI allows gaps between rows. It is left to ComfyUI to reject surplus rows and malformed names.
+func (in InputSpec) liveRows(n *Node, out []InputSpec) []InputSpec {
+	var present [maxGrown]bool
+	missing := in.dynamic.min
+	for _, given := range n.Inputs {
+		rest, ok := strings.CutPrefix(given.Name, in.Name+".")
+		index, _, _ := strings.Cut(rest, ".")
+		if row, err := strconv.Atoi(index); ok && err == nil && row >= 0 && row < maxGrown && !present[row] {
+			present[row] = true
+			missing--
+		}
+	}
+	for row, given := range present {
+		if !given {
+			if missing <= 0 {
+				continue
+			}
+			missing--
+		}
+		for _, field := range in.dynamic.fields {
+			field.Name = in.Name + "." + strconv.Itoa(row) + "." + field.Name
+			out = append(out, field)
+		}
+	}
+	return out
+}
+
+// RowFields are the inputs in each row of a group.
+func (in InputSpec) RowFields() []InputSpec {
+	if in.dynamic == nil {
+		return nil
+	}
+	return in.dynamic.fields
 }
 
 // grown are all inputs that one can grow to. The first ones may be required.

@@ -66,7 +66,7 @@ func (o *ObjectInfo) Models() map[string]bool {
 	out := map[string]bool{}
 	for _, name := range o.Names() {
 		class, _ := o.Class(name)
-		for _, in := range class.Inputs {
+		for _, in := range class.AllInputs() {
 			for _, option := range in.OptionNames() {
 				if IsModel(option) {
 					out[SlashedName(option)] = true

@@ -12,26 +12,38 @@ import (
 
 // Joined has the options of both.
 func (c *Class) Joined(o *Class) *Class {
-	for _, in := range o.Inputs {
-		mine, ok := c.Input(in.Name)
-		if !ok || in.Type != TypeCombo || in.Options == nil || mine.Options == nil {
-			continue
+	return c.joined(o.AllInputs(), func(json.RawMessage) bool { return true })
+}
+
+// WithNestedModels returns the class with the models of o's nested lists added to its own.
+func (c *Class) WithNestedModels(o *Class) *Class {
+	if len(o.nested) == 0 {
+		return c
+	}
+	return c.joined(o.nested, IsModelOption)
+}
+
+func (c *Class) joined(inputs []InputSpec, accept func(json.RawMessage) bool) *Class {
+	theirs := make(map[string][]json.RawMessage, len(inputs))
+	for _, in := range inputs {
+		theirs[in.Key] = in.Options
+	}
+	return c.MapOptions(func(in InputSpec) ([]json.RawMessage, bool) {
+		if in.Options == nil || len(theirs[in.Key]) == 0 {
+			return nil, false
 		}
-		have := make(map[string]bool, len(mine.Options))
-		for _, v := range mine.Options {
+		have := make(map[string]bool, len(in.Options))
+		for _, v := range in.Options {
 			have[string(v)] = true
 		}
-		all := slices.Clone(mine.Options)
-		for _, v := range in.Options {
-			if !have[string(v)] {
+		all := slices.Clone(in.Options)
+		for _, v := range theirs[in.Key] {
+			if !have[string(v)] && accept(v) {
 				all = append(all, v)
 			}
 		}
-		if len(all) > len(mine.Options) {
-			c = c.WithRawOptions(in.Name, all)
-		}
-	}
-	return c
+		return all, len(all) > len(in.Options)
+	})
 }
 
 // Slashed is the class with slashes in the file names that it offers.
@@ -39,19 +51,15 @@ func (c *Class) Slashed() *Class {
 	if !bytes.Contains(c.Raw, []byte(`\\`)) {
 		return c
 	}
-	for _, in := range c.Inputs {
-		changed := false
-		all := slices.Clone(in.Options)
+	return c.MapOptions(func(in InputSpec) (all []json.RawMessage, changed bool) {
+		all = slices.Clone(in.Options)
 		for i, v := range all {
 			if s, ok := rawjson.Text(v); ok && SlashedName(s) != s {
 				all[i], changed = rawjson.Quote(SlashedName(s)), true
 			}
 		}
-		if changed {
-			c = c.WithRawOptions(in.Name, all)
-		}
-	}
-	return c
+		return all, changed
+	})
 }
 
 // WithRawOptions is the class in which one combo lists options; a class without such a
@@ -86,25 +94,27 @@ func (c *Class) Shape() string {
 			edits = append(edits, rawjson.Edit{Start: at.Start, End: at.End, Value: nil})
 		}
 	}
-	sum := sha256.Sum256(rawjson.Splice(c.Raw, edits))
+	for _, in := range c.nested { // Only their models are merged, so their other options count.
+		if in.Type == TypeCombo && in.list.End > 0 {
+			edits = append(edits, rawjson.Edit{Start: in.list.Start, End: in.list.End, Value: rawjson.List(slices.DeleteFunc(slices.Clone(in.Options), IsModelOption))})
+		}
+	}
+	sum := sha256.Sum256(rawjson.Splice(c.Raw, disjoint(edits)))
 	return string(sum[:])
 }
 
-// Sift leaves options out of the lists of all combos.
+// Sift leaves options out of the lists of all combos, including nested ones. keep receives an input's Key.
 func (o *ObjectInfo) Sift(keep func(class, input, option string) bool) *ObjectInfo {
 	var changed []*Class
 	for _, name := range o.Names() {
 		c, _ := o.Class(name)
-		now := c
-		for _, in := range c.Inputs {
+		now := c.MapOptions(func(in InputSpec) ([]json.RawMessage, bool) {
 			left := slices.DeleteFunc(slices.Clone(in.Options), func(raw json.RawMessage) bool {
 				option, ok := rawjson.Text(raw)
-				return ok && !keep(name, in.Name, option)
+				return ok && !keep(name, in.Key, option)
 			})
-			if len(left) < len(in.Options) {
-				now = now.WithRawOptions(in.Name, left)
-			}
-		}
+			return left, len(left) < len(in.Options)
+		})
 		if now != c {
 			changed = append(changed, now)
 		}

@@ -2,6 +2,7 @@ package workflow
 
 import (
 	"cmp"
+	"path"
 	"strings"
 )
 
@@ -21,6 +22,13 @@ func OutputModelFolders() []string {
 
 // DatasetFolder is the folder of output that holds the training datasets in a job's workspace.
 const DatasetFolder = "datasets"
+
+// LUTFolder is the model folder in which node packs look for colour lookup tables.
+const LUTFolder = "luts"
+
+// IsLUT reports whether a name is that of a colour lookup table. A user's own LUT is an ordinary
+// upload, which a job's workspace also shows in LUTFolder.
+func IsLUT(name string) bool { return strings.EqualFold(path.Ext(name), ".cube") }
 
 // ModelKind is what ComfyUI calls a folder of models: two old names mean newer ones (its folder_paths.py).
 func ModelKind(folder string) string {
@@ -45,5 +53,6 @@ var loaded = map[string]string{
 
 // Loads is the kind of model folder that an input chooses from, "" if none is known.
 func Loads(class, input string) string {
-	return cmp.Or(loaded[class+"."+input], loaded[strings.TrimRight(input, "1234")])
+	field := input[strings.LastIndexByte(input, '.')+1:] // of a nested input
+	return cmp.Or(loaded[class+"."+input], loaded[strings.TrimRight(field, "1234")])
 }

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -30,6 +31,8 @@ type Class struct {
 	OutputNode   bool
 	APINode      bool // calls a paid service
 	Aliases      bool // it has other names to be searched by, or could: a ComfyUI of 2026 or later describes it
+
+	nested []InputSpec // see AllInputs
 }
 
 // Section says whether an input must be given.
@@ -48,6 +51,7 @@ const TypeCombo = "COMBO"
 // InputSpec describes one input of a class.
 type InputSpec struct {
 	Name        string
+	Key         string // distinguishes it from the class's other inputs; see InputKey
 	Section     Section
 	Type        string            // "INT", "IMAGE", TypeCombo; may be "*" or "A,B"
 	RawType     json.RawMessage   // as the server wrote it: a string, or the list of a combo in the older syntax
@@ -61,7 +65,8 @@ type InputSpec struct {
 	Remote      bool
 	dynamic     *dynamic // nil for one that stands for itself
 
-	listsFolders bool // the server filled the list with the folders of input
+	listsFolders bool         // the server filled the list with the folders of input
+	list         rawjson.Span // where a nested input's options are in Class.Raw
 }
 
 // NewObjectInfo gathers classes in the order given; a later one of the same name wins.
@@ -163,6 +168,9 @@ func ParseClass(name string, raw json.RawMessage) *Class {
 		c.Outputs, _ = rawjson.ParseArray(outputs) // null or odd: no outputs known
 	}
 	c.Inputs = classInputs(fields)
+	if slices.ContainsFunc(c.Inputs, InputSpec.mayNest) {
+		c.nested = nestedInputs(raw)
+	}
 	return c
 }
 
@@ -186,7 +194,7 @@ func sectionsOf(raw json.RawMessage) []InputSpec {
 		}
 		for _, in := range inputs {
 			spec := parseInputSpec(in.Key, section, in.Value)
-			spec.listsFolders = slices.ContainsFunc(spec.Options, func(o json.RawMessage) bool { return string(o) == `"`+private.Folder+`"` })
+			spec.dynamic = parseDynamic(spec)
 			out = append(out, spec)
 		}
 	}
@@ -194,7 +202,7 @@ func sectionsOf(raw json.RawMessage) []InputSpec {
 }
 
 func parseInputSpec(name string, section Section, raw json.RawMessage) InputSpec {
-	in := InputSpec{Name: name, Section: section}
+	in := InputSpec{Name: name, Key: name, Section: section}
 	parts, err := rawjson.ParseArray(raw)
 	if err != nil || len(parts) == 0 { // hidden inputs are plain strings
 		in.Type = typeName(raw)
@@ -203,6 +211,7 @@ func parseInputSpec(name string, section Section, raw json.RawMessage) InputSpec
 	in.Type, in.RawType = typeName(parts[0]), parts[0]
 	if in.Type == TypeCombo {
 		in.Options, _ = rawjson.ParseArray(parts[0]) // the newer syntax has them in the config
+		in.listsFolders = hasPrivateFolder(in.Options)
 	}
 	if len(parts) < 2 {
 		return in
@@ -211,7 +220,7 @@ func parseInputSpec(name string, section Section, raw json.RawMessage) InputSpec
 	if err != nil {
 		return in
 	}
-	in.Config, in.dynamic = parts[1], parseDynamic(in.Type, config)
+	in.Config = parts[1]
 	in.Default, _ = config.Lookup("default")
 	in.Min, in.Max = lookupNumber(config, "min"), lookupNumber(config, "max")
 	in.Folder = config.Text("image_folder")
@@ -219,6 +228,7 @@ func parseInputSpec(name string, section Section, raw json.RawMessage) InputSpec
 	in.Remote = lookupObject(config, "remote")
 	if options, ok := config.Lookup("options"); ok && in.Type == TypeCombo && in.Options == nil {
 		in.Options, _ = rawjson.ParseArray(options)
+		in.listsFolders = hasPrivateFolder(in.Options)
 	}
 	for _, f := range config {
 		if strings.HasSuffix(f.Key, "_upload") && string(f.Value) == "true" {
@@ -229,7 +239,16 @@ func parseInputSpec(name string, section Section, raw json.RawMessage) InputSpec
 	return in
 }
 
-// Input returns the input called name. A nil class has none.
+func hasPrivateFolder(options []json.RawMessage) bool {
+	return slices.ContainsFunc(options, func(o json.RawMessage) bool { return string(o) == `"`+private.Folder+`"` })
+}
+
+// mayNest is a quick test for whether an input may declare others.
+func (in InputSpec) mayNest() bool {
+	return bytes.Contains(in.Config, []byte(`"required"`)) || bytes.Contains(in.Config, []byte(`"optional"`))
+}
+
+// Input returns the input that a prompt calls name, which may be a nested one. A nil class has none.
 func (c *Class) Input(name string) (InputSpec, bool) {
 	if c == nil {
 		return InputSpec{}, false
@@ -239,7 +258,7 @@ func (c *Class) Input(name string) (InputSpec, bool) {
 			return in, true
 		}
 	}
-	return InputSpec{}, false
+	return c.nestedInput(name)
 }
 
 // OptionNames lists the options that are strings, as model and file names are.
@@ -285,19 +304,21 @@ func (c *Class) optionsSpan(input string) (rawjson.Span, bool) {
 			continue
 		}
 		parts, _ := rawjson.ArraySpans(c.Raw, spec.Start)
-		if len(parts) == 0 {
-			return rawjson.Span{}, false
-		}
-		if c.Raw[parts[0].Start] == '[' {
-			return parts[0], true
-		}
-		if len(parts) < 2 {
-			return rawjson.Span{}, false
-		}
-		config, _ := rawjson.ObjectSpans(c.Raw, parts[1].Start)
-		return rawjson.Find(config, "options")
+		return listSpan(c.Raw, parts)
 	}
 	return rawjson.Span{}, false
+}
+
+// listSpan finds the list among the parts of one input's declaration.
+func listSpan(raw []byte, parts []rawjson.Span) (rawjson.Span, bool) {
+	if len(parts) > 0 && raw[parts[0].Start] == '[' {
+		return parts[0], true
+	}
+	if len(parts) < 2 {
+		return rawjson.Span{}, false
+	}
+	config, _ := rawjson.ObjectSpans(raw, parts[1].Start)
+	return rawjson.Find(config, "options")
 }
 
 func typeName(raw json.RawMessage) string {

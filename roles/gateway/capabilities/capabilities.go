@@ -274,7 +274,7 @@ func (k *Known) describe(ctx context.Context, all []machine) {
 	merged, each := &inventory.Description{Capabilities: &inventory.Capabilities{}}, map[cluster.Ref][]templates.WorkerLacks{}
 	if len(voices) > 0 { // else the last machine was forgotten, with all that it said
 		merged = inventory.Agree(voices)
-		merged.Info = mended(merged.Info)
+		merged.Info = mended(inventory.JoinNestedModels(merged.Info, voices))
 	}
 	for ref, doc := range docs {
 		each[ref] = given.Compare(doc.Info, doc.Capabilities)

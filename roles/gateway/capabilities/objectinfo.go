@@ -2,6 +2,7 @@ package capabilities
 
 import (
 	"crypto/sha256"
+	"encoding/json"
 	"maps"
 	"path"
 	"slices"
@@ -203,18 +204,17 @@ func (o offer) Apply(info *workflow.ObjectInfo, names []string) (*workflow.Objec
 		if !ok {
 			continue
 		}
-		now := class
-		for _, in := range class.Inputs {
+		now := class.MapOptions(func(in workflow.InputSpec) ([]json.RawMessage, bool) {
 			own, ok := o.choices(class, in)
 			if !ok {
-				continue
+				return nil, false
 			}
-			next, err := now.WithOptions(in.Name, own)
-			if err != nil {
-				continue // an input whose list comes from elsewhere
+			options := make([]json.RawMessage, len(own))
+			for i, name := range own {
+				options[i] = rawjson.Quote(name)
 			}
-			now = next
-		}
+			return options, true
+		})
 		if now != class {
 			changed = append(changed, now)
 		}
@@ -227,7 +227,7 @@ func (o offer) Apply(info *workflow.ObjectInfo, names []string) (*workflow.Objec
 
 // choices are those of one input; false if they are the same for everybody.
 func (o offer) choices(class *workflow.Class, in workflow.InputSpec) ([]string, bool) {
-	sources := o.lists.Of(class.Name, in.Name)
+	sources := o.lists.Of(class.Name, in.Key)
 	var listed []string
 	switch class.Takes(class.Name, in.Name) {
 	case workflow.File:
@@ -257,13 +257,10 @@ func (o offer) choices(class *workflow.Class, in workflow.InputSpec) ([]string, 
 	default:
 		listed = o.listed(sources)
 	}
-	if in.Type != workflow.TypeCombo {
-		return nil, false
-	}
-	if loader := o.loaders.Of(class.Name, in.Name); !class.Core() && loader.Unfiltered && len(loader.Folders) == 1 {
+	if loader := o.loaders.Of(class.Name, in.Key); !class.Core() && loader.Unfiltered && len(loader.Folders) == 1 {
 		listed = slices.Concat(listed, o.wanted[loader.Folders[0]])
 	}
-	own := beyond(in.OptionNames(), listed, o.saved[class.Name+"."+in.Name], o.wanted[workflow.Loads(class.Name, in.Name)])
+	own := beyond(in.OptionNames(), listed, o.saved[class.Name+"."+in.Key], o.wanted[workflow.Loads(class.Name, in.Name)])
 	return append(in.OptionNames(), own...), len(own) > 0
 }
 

@@ -299,7 +299,7 @@ func (p *Queue) needs(user cluster.User, graph *workflow.Graph) ([]string, error
 	for _, n := range graph.Nodes {
 		for _, in := range n.Inputs {
 			name, ok := n.Text(in.Name)
-			if name = workflow.SlashedName(name); !ok || !slices.Contains(saved[n.ClassType+"."+in.Name], name) || p.cfg.Known.IsResult(user, name) {
+			if name = workflow.SlashedName(name); !ok || !slices.Contains(inventory.ForInput(saved, n.ClassType, in.Name), name) || p.cfg.Known.IsResult(user, name) {
 				continue
 			}
 			if class, _ := info.Class(n.ClassType); !capabilities.Offers(class, in.Name, name) {

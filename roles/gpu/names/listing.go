@@ -81,7 +81,7 @@ func backslashed(info *workflow.ObjectInfo) map[string]string {
 	out := map[string]string{}
 	for _, name := range info.Names() {
 		class, _ := info.Class(name)
-		for _, in := range class.Inputs {
+		for _, in := range class.AllInputs() {
 			for _, option := range in.OptionNames() {
 				if slashed := workflow.SlashedName(option); slashed != option {
 					out[slashed] = option

@@ -49,6 +49,9 @@ func (r *Registry) Register(ctx context.Context, stats comfy.SystemStats, caps *
 	if digest == r.digest && time.Since(r.entered) < enterAgain {
 		return nil
 	}
+	if len(caps.Withheld) > 0 {
+		r.Log.Warn("hiding node types whose definitions reveal participants' private models", "nodes", caps.Withheld)
+	}
 	packed, err := caps.Encode()
 	if errors.Is(err, rawjson.ErrTooLarge) { // jobs need its nodes and models; pages do without the rest
 		r.Log.Warn("ComfyUI's list of nodes and models is too large; omitting model previews and frontend scripts", "err", err)

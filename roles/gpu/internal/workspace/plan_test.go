@@ -89,7 +89,7 @@ func TestOwnModelsAreStagedForTheirOwnerWhenNamed(t *testing.T) {
 		}
 	})
 	must(t, m.Ready(t.Context()))
-	if got := read(m.job("models/loras/" + savedFolder("alice") + "/actor.safetensors")); !strings.HasSuffix(got, "{}") {
+	if got := read(m.job("models/loras/" + savedFolder("alice") + "/gw-files-own-actor.safetensors")); !strings.HasSuffix(got, "{}") {
 		t.Errorf("the idle workspace's placeholder holds %q, want a header without tensors", got)
 	}
 }

@@ -162,6 +162,9 @@ func (h *Host) addPlaceholders(t tree) error {
 	}
 	for _, root := range h.privateRoots() {
 		err := root.each(private.Folder+"/*/saved", func(_, saved, name string, _ fs.FileInfo) error {
+			if workflow.IsModel(name) && !strings.HasSuffix(root.target, workflow.DatasetFolder) { // ComfyUI recognises a dataset by its file names.
+				name = private.PlaceholderName(name)
+			}
 			return add(path.Join(root.target, saved, name))
 		})
 		if err != nil {
