@@ -81,3 +81,32 @@ func TestRowsOfferAndAcceptOnlyTheUsersOwnFiles(t *testing.T) {
 	}
 	w.post(bob, "/prompt", oneNodePrompt("next", "Next", `"x.a": 1`)).want(t, 200)
 }
+
+func TestUploadFoldersComeFromComfyUI(t *testing.T) {
+	w := openWithRows(t)
+	var list struct{ Folders []string }
+	w.get(ann, "/workshop/models").json(t, &list)
+	for folder, allowed := range map[string]bool{
+		"animatediff_motion_lora": true, "sams": true, "vae": true,
+		"custom_nodes": false, "configs": false, "datasets": false, "video_formats": false, "../up": false, "unknown": false,
+	} {
+		got := uploadToFolder(t, w, folder, "in-"+path.Base(folder)+".safetensors")
+		if strings.Contains(got, "has no model folder") == allowed || slices.Contains(list.Folders, folder) != allowed {
+			t.Errorf("%s: got %s; the page offers %q", folder, got, list.Folders)
+		}
+	}
+}
+
+func TestUploadedLUTTravelsWithItsOwnersJob(t *testing.T) {
+	w := openWithRows(t)
+	uploadToFolder(t, w, "luts", "look.cube")
+	if own, other := w.get(ann, "/object_info/Grade").body, w.get(bob, "/object_info/Grade").body; !strings.Contains(own, `["shared.cube","look.cube"]`) || !strings.Contains(other, `["shared.cube"]`) {
+		t.Errorf("the owner gets %s, another user %s", own, other)
+	}
+	prompt := oneNodePrompt("p", "Grade", `"lut": "look.cube"`)
+	w.post(bob, "/prompt", prompt).want(t, 400)
+	w.post(ann, "/prompt", prompt).want(t, 200)
+	if job := w.job(ann, "p"); len(job.Inputs) != 1 || job.Inputs[0].Value != "look.cube" || len(job.Models) != 0 {
+		t.Errorf("the job needs %v and %v", job.Inputs, job.Models)
+	}
+}

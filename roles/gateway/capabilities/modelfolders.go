@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -36,6 +39,31 @@ func (k *Known) modelNames() map[string][]string {
 		}
 	}
 	return out
+}
+
+// UploadFolders are the model folders to which participants may add models: ComfyUI's standard ones, and those
+// that a GPU's ComfyUI or its node packs report, unless they are for something other than models.
+func (k *Known) UploadFolders() []string {
+	out := workflow.ModelKinds()
+	for folder, names := range k.Doc().Models {
+		if folder == workflow.ModelKind(folder) && holdsModels(folder, names) && (catalogue.ID{Folder: folder, Name: "a.safetensors"}).Check() == nil {
+			out = append(out, folder)
+		}
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// holdsModels is false for folders of code, configuration and other data. Node packs register those too.
+func holdsModels(folder string, names []string) bool {
+	folder = strings.ToLower(folder)
+	if slices.Contains([]string{"custom_nodes", workflow.DatasetFolder, workflow.LUTFolder}, folder) || strings.Contains(folder, "config") {
+		return false
+	}
+	isSource := func(name string) bool {
+		return slices.Contains([]string{".py", ".js", ".sh", ".json", ".yaml", ".yml", ".toml", ".ini", ".ttf", ".otf"}, strings.ToLower(path.Ext(name)))
+	}
+	return slices.ContainsFunc(names, workflow.IsModel) || !slices.ContainsFunc(names, isSource)
 }
 
 // ModelFolders is GET /models.

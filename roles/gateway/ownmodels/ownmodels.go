@@ -68,7 +68,7 @@ func (d *Desk) List(c *web.Call) {
 		own = append(own, one)
 	}
 	slices.SortFunc(own, func(a, b model) int { return strings.Compare(a.Name, b.Name) })
-	c.Answer(map[string]any{"models": own, "folders": workflow.ModelKinds()})
+	c.Answer(map[string]any{"models": own, "folders": d.Known.UploadFolders()})
 }
 
 // Licences is GET /workshop/models/licences: a sentence by file name, for models whose page names a limit
@@ -85,7 +85,7 @@ func (d *Desk) Licences(c *web.Call) {
 
 // Fits refuses a model that somebody cannot have, before its bytes travel.
 func (d *Desk) Fits(id catalogue.ID, size int64) error {
-	if err := plain(id); err != nil {
+	if err := d.checkName(id); err != nil {
 		return err
 	}
 	switch t := d.Catalogue(); {
@@ -101,11 +101,17 @@ func (d *Desk) Fits(id catalogue.ID, size int64) error {
 	return d.Quotas.Of(id.Owner).Room(size)
 }
 
-func plain(id catalogue.ID) error {
+// StoredAsInput reports whether a file for a model folder is kept as an ordinary upload, and travels with each job.
+func StoredAsInput(name string) bool { return workflow.IsLUT(name) }
+
+func (d *Desk) checkName(id catalogue.ID) error {
+	if StoredAsInput(id.Name) {
+		return cluster.Errorf(cluster.Invalid, "To use a LUT, download it to your computer, then drop it on the Uploads page.")
+	}
 	if !strings.HasSuffix(id.Name, ".safetensors") {
 		return cluster.Errorf(cluster.Invalid, "Models must be .safetensors files, because other formats can run code on the GPU machines. Ask your instructor if you need this model.")
 	}
-	if !slices.Contains(workflow.ModelKinds(), id.Folder) {
+	if !slices.Contains(d.Known.UploadFolders(), id.Folder) {
 		return cluster.Errorf(cluster.Invalid, "ComfyUI has no model folder called %.60q. Choose a standard folder, such as loras or checkpoints.", id.Folder)
 	}
 	if private.Named(id.Name) || strings.Contains(id.Name, "/") {
@@ -189,7 +195,7 @@ func (d *Desk) Ask(c *web.Call) {
 	d.with(c, func(m catalogue.Model) (_ string, err error) {
 		m.Owner = ""
 		if m, err = d.resolve(c.Life, m); err == nil {
-			err = plain(m.ID)
+			err = d.checkName(m.ID)
 		}
 		switch was := d.Catalogue().Model(m.ID); {
 		case err != nil:

@@ -88,6 +88,9 @@ func (d *Desk) begin(user cluster.User, s source) (u upload, err error) {
 	if s.Name, err = media.PlainName(s.Name); err != nil {
 		return u, err
 	}
+	if ownmodels.StoredAsInput(s.Name) {
+		s.Folder = ""
+	}
 	s.Since = d.since(user)
 	all, coming := d.unfinished(user), s.Size
 	for _, u := range all {

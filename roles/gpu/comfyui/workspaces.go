@@ -91,7 +91,7 @@ func (p *Process) workspaceLayout(user *sandbox.User) (layout, error) {
 		// By default torch.compile caches in TMPDIR, which lasts for one job.
 		env: []string{"TORCHINDUCTOR_CACHE_DIR=" + filepath.Join(h.HomeDir(), ".cache", "torchinductor")},
 	}
-	if err := p.installGPUCheck(&l); err != nil {
+	if err := errors.Join(p.installGPUCheck(&l), p.installModelFoldersNode(&l)); err != nil {
 		return layout{}, err
 	}
 	if c.Memory != nil {

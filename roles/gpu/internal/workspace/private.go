@@ -90,6 +90,9 @@ func (r privateRoot) each(savedPattern string, visit func(kind, saved, name stri
 
 // addPrivateFiles links the user's private models that the graph names into the workspace.
 func (j *Job) addPrivateFiles(savedFolder string, mentions []mention) error {
+	if err := j.addLUTs(); err != nil {
+		return err
+	}
 	for _, root := range j.host.privateRoots() {
 		err := root.each(savedFolder, func(kind, saved, stored string, info fs.FileInfo) error {
 			name := private.PlainName(saved, stored)
@@ -104,6 +107,21 @@ func (j *Job) addPrivateFiles(savedFolder string, mentions []mention) error {
 			return j.added(f, j.link(f.path, filepath.Join(root.dir, saved, stored)))
 		})
 		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addLUTs links the LUTs among the job's inputs into the model folder in which node packs look for them.
+func (j *Job) addLUTs() error {
+	for _, input := range slices.Clone(j.staged) {
+		name, ok := strings.CutPrefix(input.path, "input/")
+		if !ok || !workflow.IsLUT(name) {
+			continue
+		}
+		f := stagedFile{path: path.Join("models", workflow.LUTFolder, name), version: input.version, model: true}
+		if err := j.added(f, j.link(f.path, filepath.Join(j.dir, input.path))); err != nil {
 			return err
 		}
 	}
@@ -155,7 +173,7 @@ func (h *Host) addPlaceholders(t tree) error {
 		}
 		return nil
 	}
-	for _, name := range inventory.Markers() {
+	for _, name := range append(inventory.Markers(), inventory.LUTMarker) {
 		if err := add(name); err != nil {
 			return err
 		}
