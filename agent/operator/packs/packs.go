@@ -29,6 +29,8 @@ type Desk struct {
 	// Loaded reports whether every gateway includes a worker description in /object_info. Nil: they do.
 	Loaded func(cluster.Ref) bool
 
+	editing sync.Mutex // see editSoftware
+
 	offeredKeys sync.Map // environment number to Environment.Key; see offered
 
 	worked [models.MaxEnvironments]int64 // the revision of each that has run somewhere; Round's own
@@ -37,10 +39,17 @@ type Desk struct {
 // common is the environment of packs that get along.
 const common = "common"
 
+// editSoftware makes one edit at a time. Concurrent edits conflict, and EditSoftware retries only a few times.
+func (d *Desk) editSoftware(ctx context.Context, deed operations.Deed, name string, change func(*operations.Software) error) error {
+	d.editing.Lock()
+	defer d.editing.Unlock()
+	return d.EditSoftware(ctx, deed, name, change)
+}
+
 // Do does what a participant or the instructor asks.
 func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error) {
 	edit := func(deed operations.Deed, change func(*operations.Software, *operations.Pack) (string, error)) (string, error) {
-		err = d.EditSoftware(ctx, deed, o.Name, func(s *operations.Software) (err error) {
+		err = d.editSoftware(ctx, deed, o.Name, func(s *operations.Software) (err error) {
 			p := s.Pack(o.Name)
 			if p == nil {
 				return cluster.Errorf(cluster.NotFound, "No node pack named %.60q has been requested: %s", o.Name, cure.SeePacks.Say())
@@ -58,7 +67,7 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error)
 	case "pack/remove":
 		return edit(operations.DidRemove, remove)
 	case "pack/rollback":
-		return "Rolling back the last change to the " + o.Name + " environment…", d.EditSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
+		return "Rolling back the last change to the " + o.Name + " environment…", d.editSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
 			e := s.Environment(o.Name)
 			if e == nil {
 				return cluster.Errorf(cluster.NotFound, "There is no environment %.60q: %s", o.Name, cure.SeePacks.Say())
@@ -80,7 +89,7 @@ func (d *Desk) ask(ctx context.Context, o status.Order) (words string, err error
 	if o.Commit != "" && !operations.ValidName(o.Commit) {
 		return "", cluster.Errorf(cluster.Invalid, "Enter a tag, a branch or a full commit hash. If the name contains a slash or another special character, use the commit hash.")
 	}
-	err = d.EditSoftware(ctx, operations.DidAsk, pin.Name, func(s *operations.Software) error {
+	err = d.editSoftware(ctx, operations.DidAsk, pin.Name, func(s *operations.Software) error {
 		p := s.Pack(pin.Name)
 		switch {
 		case p == nil:

@@ -35,7 +35,7 @@ var signs = sync.OnceValue(func() []sign {
 		{"network", "uses the network", nil, re(`(import|from) +(requests|urllib|httpx|socket|huggingface_hub)\b|ClientSession`)},
 		{"pickle", "loads files that can run code (pickle)", nil, re(`pickle\.load|torch\.load|marshal\.load`)},
 		{"pip", "tries to install its own libraries, which will fail in ComfyuME", nil, re(`['"]pip['"], *['"]install`)},
-		{"routes", "adds web routes that the scan couldn't identify; they probably won't work", nil, nil},
+		{"routes", "has more web routes than this report lists; they probably won't work", nil, nil},
 		{"scripts", "includes browser scripts, which need separate approval", re(`\.js$`), nil},
 		{"binaries", "includes compiled code, which can't be reviewed", re(`\.(so|pyc|pyd|dll|exe|whl)$`), nil},
 		{"install", "includes an install.py, which won't be run", re(`^install\.py$`), nil},
@@ -71,7 +71,7 @@ func (d *Desk) Read(ctx context.Context) error {
 		read = all[i]
 		read.State, read.Said = operations.Unreadable, cluster.Plain(err.Error(), 300)
 	}
-	return d.EditSoftware(ctx, operations.DidAsk, read.Name, func(s *operations.Software) error {
+	return d.editSoftware(ctx, operations.DidAsk, read.Name, func(s *operations.Software) error {
 		if e := s.Home(read.Name); e != nil && slices.Contains(e.Packs, read.Pin) {
 			read.State = operations.Approved // nothing is new
 		}

@@ -131,7 +131,7 @@ func (d *Desk) takeOut(ctx context.Context, was operations.Environment, faults [
 	for _, f := range faults {
 		names = append(names, f.Pack)
 	}
-	return d.EditSoftware(cluster.ActedBy(ctx, "the workshop"), operations.DidRemove, cluster.Clip(strings.Join(names, ", "), 400), func(s *operations.Software) error {
+	return d.editSoftware(cluster.ActedBy(ctx, "the workshop"), operations.DidRemove, cluster.Clip(strings.Join(names, ", "), 400), func(s *operations.Software) error {
 		e := s.Environment(was.Name)
 		if e == nil || e.Revision != was.Revision {
 			return nil

@@ -14,11 +14,17 @@ import (
 const (
 	routeSign     = "route "
 	maxRouteBytes = 2000 // of all the routes of one pack
+	maxRouteCalls = 500  // in one file
+	maxArguments  = 100  // of one helper function
 )
 
 var (
 	// The ways to register an aiohttp route. Groups: the function, an explicit method, the arguments.
 	routeCall = regexp.MustCompile(`(?:routes\.|\bweb\.|\.add_)(get|post|put|patch|delete|head|static|route)\(\s*(?:["']([A-Za-z*]+)["']\s*,\s*)?([^,)\n]*)`)
+	// A row of a table of routes, such as RouteDefinition("GET", "/path", handler) or a plain tuple.
+	routeRow = regexp.MustCompile(`(?:Route\w*|\W)\(\s*["'](GET|POST|PUT|PATCH|DELETE)["']\s*,\s*["']([^"']*)["']\s*[,)]`)
+	// A registration whose method is chosen at run time.
+	indirectCall = regexp.MustCompile(`getattr\([\w.]*\b(router|routes)\s*,`)
 	// A string or a variable, in a path that is joined with plus signs.
 	pathTerm       = regexp.MustCompile(`^\s*(?:([fr]{0,2})["']([^"']*)["']|([A-Za-z_]\w*))\s*$`)
 	formatField    = regexp.MustCompile(`\{\{|\}\}|\{[^{}]*\}`)
@@ -42,7 +48,7 @@ func findRoutes(sources map[string]string) (routes []string, incomplete bool) {
 		}
 		code[name] = commentLine.ReplaceAllString(strings.ReplaceAll(sources[name], "\r\n", "\n"), "")
 		for _, call := range literalCall.FindAllStringSubmatch(code[name], -1) {
-			if known := arguments[call[1]]; len(known) < 20 && !slices.Contains(known, call[2]) {
+			if known := arguments[call[1]]; len(known) < maxArguments && !slices.Contains(known, call[2]) {
 				arguments[call[1]] = append(known, call[2])
 			}
 		}
@@ -66,13 +72,19 @@ func findRoutes(sources map[string]string) (routes []string, incomplete bool) {
 }
 
 func routesInFile(code string, arguments map[string][]string) (routes []string, computed bool) {
-	const maxCalls = 500
 	constants := map[string]string{}
-	for _, m := range stringConstant.FindAllStringSubmatch(code, maxCalls) {
+	for _, m := range stringConstant.FindAllStringSubmatch(code, maxRouteCalls) {
 		constants[m[1]] = m[2]
 	}
 	functions := functionHeader.FindAllStringSubmatchIndex(code, -1)
-	for _, at := range routeCall.FindAllStringSubmatchIndex(code, maxCalls) {
+	registrations, rows := routeCall.FindAllStringSubmatchIndex(code, maxRouteCalls), routeRow.FindAllStringSubmatch(code, maxRouteCalls)
+	computed = len(registrations) == maxRouteCalls || len(rows) == maxRouteCalls || indirectCall.MatchString(code)
+	for _, row := range rows {
+		if routePath.MatchString(row[2]) {
+			routes = append(routes, row[1]+" "+row[2])
+		}
+	}
+	for _, at := range registrations {
 		method, expression := strings.ToUpper(code[at[2]:at[3]]), code[at[6]:at[7]]
 		switch {
 		case method == "STATIC":
@@ -100,6 +112,7 @@ func routesInFile(code string, arguments map[string][]string) (routes []string, 
 		for _, value := range values {
 			path, ok := evaluatePath(expression, func(variable string) (string, bool) {
 				if variable == parameter {
+					computed = computed || len(values) == maxArguments
 					return value, true
 				}
 				constant, ok := constants[variable]

@@ -1,6 +1,7 @@
 package packs
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -57,7 +58,7 @@ func TestComputedRoutesAreReportedAsUnknown(t *testing.T) {
 }
 
 func TestRoutesAreBoundedAndPrintable(t *testing.T) {
-	parts := []string{"routes.get(", "web.static(", "routes.route(", `"GET", `, `"/a"`, `f"/{`, "{", "}", `"`, "+", ")", "\n", "\x1b", "def f(", "f(", "x", `x = "/b"`}
+	parts := []string{"routes.get(", "web.static(", "routes.route(", `"GET", `, `"/a"`, `f"/{`, "{", "}", `"`, "+", ")", "\n", "\x1b", "def f(", "f(", "x", `x = "/b"`, "Route("}
 	for seed := range uint64(2000) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		source := "import aiohttp\n"
@@ -67,6 +68,31 @@ func TestRoutesAreBoundedAndPrintable(t *testing.T) {
 		routes, _ := findRoutes(map[string]string{"a.py": source})
 		if all := strings.Join(routes, ""); len(all) > maxRouteBytes || strings.ContainsAny(all, "\x1b\n") {
 			t.Fatalf("seed %d: %q", seed, routes)
+		}
+	}
+}
+
+func TestLongRouteListsAreCompleteOrSayThatTheyAreNot(t *testing.T) {
+	const helper = "import aiohttp\ndef add_page(page):\n    routes.get(f\"/{page}\")\n"
+	for _, tt := range []struct {
+		name, header, line string
+		count              int
+		complete           bool
+	}{
+		{"table", "import aiohttp\n", `RouteDefinition("GET", "/grain/%d", "handler"),`, 30, true},
+		{"tuples", "import aiohttp\n", `    ("POST", "/grain/%d", handler),`, 30, true},
+		{"long table", "import aiohttp\n", `RouteDefinition("GET", "/grain/presets/%d", "handler"),`, 150, false},
+		{"helper", helper, `add_page("p%d")`, 30, true},
+		{"helper called very often", helper, `add_page("p%d")`, 150, false},
+		{"method chosen at run time", "import aiohttp\nadd = getattr(self.app.router, name)\n", `routes.get("/%d")`, 3, false},
+	} {
+		source := tt.header + "connection.request(\"GET\", \"/outgoing\")\n"
+		for i := range tt.count {
+			source += fmt.Sprintf(tt.line, i) + "\n"
+		}
+		routes, incomplete := findRoutes(map[string]string{"a.py": source})
+		if incomplete == tt.complete || tt.complete && len(routes) != tt.count || len(routes) < min(tt.count, 80) {
+			t.Errorf("%s: %d of %d routes, incomplete = %v", tt.name, len(routes), tt.count, incomplete)
 		}
 	}
 }
