@@ -67,6 +67,8 @@ type Given struct {
 	Missing []string `cbor:"2,keyasint" json:"missing"` // files that the workflow loads and the instructor does not have
 	// Problems name the nodes that open with values in the wrong fields and could not be repaired.
 	Problems []string `cbor:"3,keyasint,omitempty" json:"problems,omitempty"`
+	// KeysRemoved reports that the workflow had API keys, which the recipients do not get.
+	KeysRemoved bool `cbor:"4,keyasint,omitempty" json:"keys_removed,omitempty"`
 }
 
 // ask is a workflow that somebody wants to hand out: one of the instructor's, or its text.
@@ -105,7 +107,7 @@ func (d *Desk) give(ctx context.Context, in ask) (out Given, err error) {
 	if err != nil {
 		return out, err
 	}
-	out.Missing = append([]string{}, p.missing...)
+	out.Missing, out.KeysRemoved = append([]string{}, p.missing...), p.keysRemoved
 	_, out.Problems = saved.Repair(p.workflow)
 	return out, done.Decode(&out.Number)
 }
@@ -130,12 +132,14 @@ func (d *Desk) known(all []cluster.User) (err error) {
 	return err
 }
 
-// pack makes a parcel of a workflow of the instructor's.
-func (d *Desk) pack(raw []byte) (parcel, error) {
+// pack makes a parcel of a workflow of the instructor's, without API keys. prompts are those it was queued with.
+func (d *Desk) pack(raw []byte, prompts ...[]byte) (parcel, error) {
+	raw, hadKeys := d.Documents.RemoveKeys(raw, prompts...)
 	p, err := pack(raw, func(value string) (files.File, bool) { return d.UserFile(d.Own, value) })
 	if err != nil {
 		return p, err
 	}
+	p.keysRemoved = hadKeys
 	if p.packed = comfy.Pack(p.workflow); len(p.packed) > classroom.MaxData {
 		return p, cluster.Errorf(cluster.TooLarge, "This workflow is too large to send (%d kB compressed; the limit is %d kB). This is usually caused by images pasted into nodes. Upload those images as files instead.", len(p.packed)>>10, classroom.MaxData>>10)
 	}

@@ -23,6 +23,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
 )
 
 // own are the instructor's files, by what a workflow calls them.
@@ -140,6 +141,7 @@ func (l *log) Propose(_ context.Context, cmds ...[]byte) ([][]byte, uint64, erro
 // that look, while nobody leads, and with the seeds that pages draw.
 func TestRunsBecomeSteps(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		checkStoredWithoutKeys(t)
 		m := state.New(slog.New(slog.DiscardHandler))
 		l := &log{machine: m}
 		propose := peer.Proposals{Log: l, Actor: "mia"}
@@ -155,7 +157,7 @@ func TestRunsBecomeSteps(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		begin := func() {
-			d := &Desk{Own: "instructor", Tables: m, Propose: propose, UserFile: func(_ cluster.User, v string) (files.File, bool) { return own(v) }, Runs: jobview.NewReader(nil), Watch: func() Changes { return m.Watch() }, Logger: slog.New(slog.DiscardHandler)}
+			d := &Desk{Own: "instructor", Tables: m, Propose: propose, Documents: userdata.New(userdata.Config{}), UserFile: func(_ cluster.User, v string) (files.File, bool) { return own(v) }, Runs: jobview.NewReader(nil), Watch: func() Changes { return m.Watch() }, Logger: slog.New(slog.DiscardHandler)}
 			go func() {
 				if err := d.Run(ctx); err != nil {
 					t.Error(err)
@@ -217,4 +219,44 @@ func TestRunsBecomeSteps(t *testing.T) {
 			t.Error(d)
 		}
 	})
+}
+
+// checkStoredWithoutKeys shares the bubble of TestRunsBecomeSteps, because comfy.Pack's pooled encoders cannot leave it.
+func checkStoredWithoutKeys(t *testing.T) {
+	const key = "not-a-real-key"
+	m := state.New(slog.New(slog.DiscardHandler))
+	d := &Desk{
+		Own: "instructor", Tables: m, Propose: peer.Proposals{Log: &log{machine: m}, Actor: "mia"}, Documents: userdata.New(userdata.Config{}),
+		UserFile: func(_ cluster.User, v string) (files.File, bool) { return own(v) }, Runs: jobview.NewReader(nil), Logger: slog.New(slog.DiscardHandler),
+	}
+	body, hash, err := comfy.PackRequest(&comfy.PromptRequest{
+		Prompt:    json.RawMessage(`{"1":{"class_type":"Paid","inputs":{"api_key":"` + key + `"}}}`),
+		ExtraData: json.RawMessage(`{"extra_pnginfo":{"workflow":{"nodes":[{"type":"Paid","widgets_values":["rain","` + key + `"]}]}}}`),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, cmd := range []cluster.Command{
+		&state.SetLevel{Level: state.Level}, &classroom.SetLesson{Name: "Light"},
+		&jobs.Submit{ID: jobs.ID{User: d.Own, Prompt: "p"}, Body: body, BodyHash: hash, Priority: jobs.Normal},
+	} {
+		if err := cluster.Commit(t.Context(), d.Propose, cmd); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d.steps(t.Context(), map[jobs.ID]bool{})
+	given, err := d.give(t.Context(), ask{Actor: "mia", Workflow: comfy.Pack([]byte(`{"nodes":[{"widgets_values":{"text":"rain","api_key":"` + key + `"}}]}`))})
+	if err != nil || !given.KeysRemoved {
+		t.Errorf("the sender is told %+v, %v", given, err)
+	}
+	var stored []classroom.Handout
+	m.Classroom(func(tab *classroom.Table) { stored = tab.Handouts() })
+	if len(stored) != 2 || !strings.Contains(stored[0].Note, "API keys were removed") {
+		t.Fatalf("stored %+v", stored)
+	}
+	for _, h := range stored {
+		if raw, err := comfy.Unpack(h.Data); err != nil || bytes.Contains(raw, []byte(key)) || !bytes.Contains(raw, []byte("rain")) {
+			t.Errorf("handout %d is %s, %v", h.Number, raw, err)
+		}
+	}
 }

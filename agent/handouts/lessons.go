@@ -113,11 +113,13 @@ func (d *Desk) step(ctx context.Context, l *classroom.Lesson, j *jobs.Job) error
 	if slices.Contains(l.Forms, form) {
 		return nil
 	}
-	p, err := d.pack(extra.Info.Workflow)
+	p, err := d.pack(extra.Info.Workflow, e.Prompt.Prompt)
 	if err != nil {
 		return err
 	}
-	return cluster.Commit(ctx, d.Propose.As(string(d.Own)), &classroom.HandOut{
-		Handout: classroom.Handout{Name: l.Name, Data: p.packed, Size: p.size, Inputs: p.inputs}, Lesson: l.Since, Form: form,
-	})
+	h := classroom.Handout{Name: l.Name, Data: p.packed, Size: p.size, Inputs: p.inputs}
+	if p.keysRemoved { // The instructor and the participants both see the note.
+		h.Note = "API keys were removed from this step."
+	}
+	return cluster.Commit(ctx, d.Propose.As(string(d.Own)), &classroom.HandOut{Handout: h, Lesson: l.Since, Form: form})
 }

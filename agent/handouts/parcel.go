@@ -21,6 +21,8 @@ type parcel struct {
 	size     int64
 	inputs   []classroom.Input
 	missing  []string
+
+	keysRemoved bool
 }
 
 // pack finds the files that a workflow loads, by how it names them, and gives each a name made

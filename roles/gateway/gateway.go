@@ -253,6 +253,7 @@ func New(cfg Config) *Gateway {
 	g.assets = &assets.Server{Files: cfg.Frontend, Templates: cfg.OfficialTemplates, Docs: cfg.NodeDocs, Online: cfg.Online, Log: g.log}
 	keeps := userdata.Config{
 		Files: cfg.Tables.Files, Classroom: cfg.Tables.Classroom, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Templates: g.templates.Now, Asset: g.assets.Serve, Logger: g.log,
+		Classes: g.caps.Info,
 	}
 	if cfg.Replica != nil {
 		keeps.Newest = cfg.Replica.Newest
@@ -397,7 +398,13 @@ func (g *Gateway) TemplateSet() *templates.Set { return g.templates.Now() }
 
 // TemplatesProblem is what is wrong with the templates folder, "" if nothing is; file says
 // that it is a file in it.
-func (g *Gateway) TemplatesProblem() (what string, file bool) { return g.templates.Problem() }
+func (g *Gateway) TemplatesProblem() (what string, file bool) {
+	if what, file = g.templates.Problem(); what != "" {
+		return what, file
+	}
+	what = g.templates.Now().KeysProblem(g.caps.Info())
+	return what, what != ""
+}
 
 // LackingAt compares each template with each worker: what one lacks another may
 // have. Known are the workers that could be compared.

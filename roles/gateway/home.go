@@ -109,7 +109,8 @@ func (g *Gateway) lastTemplate(c *web.Call) {
 func (g *Gateway) defaultWorkflow(c *web.Call) {
 	all := g.templates.Now()
 	if first := all.ByName[all.First+".json"]; first != nil {
-		c.JSON(first.Data)
+		data, _ := first.WithoutKeys(g.caps.Info())
+		c.JSON(data)
 		return
 	}
 	c.Plain(fasthttp.StatusNotFound, "404: Not Found")
@@ -147,7 +148,8 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 			g.log.Warn("could not record a user's first visit; the default template will open again next time", "user", c.User, "err", err)
 		}
 	}
-	c.JSON(t.Data)
+	data, _ := t.WithoutKeys(g.caps.Info())
+	c.JSON(data)
 }
 
 // officialTemplate serves a file of ComfyUI's template catalogue, and notes a workflow so that its jobs get its name.

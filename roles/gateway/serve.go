@@ -155,6 +155,9 @@ func (g *Gateway) route(c *web.Call) {
 	}
 	abreast := g.lately.catchUp(c)
 	r.handle(c)
+	if c.ID.LooksAt() != "" {
+		looks.RemoveKeys(c, r.pattern, g.caps.Info())
+	}
 	if !abreast {
 		c.Fair()
 	}

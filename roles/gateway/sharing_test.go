@@ -256,7 +256,11 @@ func TestCopiedWorkflowIsTheRecipientsOwn(t *testing.T) {
 		prompt: `{"1":{"class_type":"LoadImage","inputs":{"image":"sky.png","api_key":"plain-secret"}},"2":{"class_type":"CheckpointLoaderSimple","inputs":{"ckpt_name":"face.safetensors"}},"9":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"a"}}}`,
 		flow:   `{"nodes":[{"type":"LoadImage","widgets_values":["sky.png","plain-secret",18446744073709551615]},{"type":"LoadImage","mode":4,"widgets_values":["unused.png","` + key + `"]}]}`,
 	})
-	id := w.share(bob, take, `{"class":true,"workflow":true,"title":"Rain"}`).ID
+	share := w.share(bob, take, `{"class":true,"workflow":true,"title":"Rain"}`)
+	if !share.KeysRemoved {
+		t.Error("the owner is not told that keys were removed")
+	}
+	id := share.ID
 
 	w.do(&state.SetDisk{User: cat, Bytes: 30})
 	if a := w.post(cat, "/workshop/shared/"+id+"/copy", ""); !strings.Contains(a.body, "Not enough storage") {

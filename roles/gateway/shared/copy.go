@@ -60,8 +60,8 @@ func (h *Handler) source(ctx context.Context, e *entry) (out workflowSource, err
 	for value, ref := range job.Used.Inputs {
 		out.inputs[files.PlaceOfValue(value)] = cluster.Ref(ref)
 	}
-	out.flow, out.hadSecrets, err = withoutSecrets(widgets.Reopenable(flow), job.Prompt.Prompt, graph)
-	return out, err
+	out.flow, out.hadSecrets = h.Documents.RemoveKeys(widgets.Reopenable(flow), job.Prompt.Prompt)
+	return out, nil
 }
 
 // copied is the response of Copy.

@@ -47,7 +47,15 @@ func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
 	default:
 		cmd.Title = "Untitled"
 	}
-	if err := h.checkShareable(c, &entry{Share: sharing.Share{Owner: c.User, Workflow: in.Workflow}, file: take.File}); err != nil {
+	candidate := &entry{Share: sharing.Share{Owner: c.User, Workflow: in.Workflow}, file: take.File}
+	var source workflowSource
+	if in.Workflow {
+		var err error
+		if source, err = h.source(c, candidate); err != nil {
+			return View{}, err
+		}
+	}
+	if err := h.checkShareable(c, candidate, source.hadSecrets); err != nil {
 		return View{}, err
 	}
 	done, err := web.Commit(c, h.Propose, cmd)
@@ -59,18 +67,13 @@ func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
 		return View{}, err
 	}
 	e, err := h.Store.find(sharing.Participant(c.User), id)
-	return withRoute(h.Store.view(&e)), err
+	view := withRoute(h.Store.view(&e))
+	view.KeysRemoved = source.hadSecrets
+	return view, err
 }
 
 // checkShareable refuses a share that recipients could not open, or whose file would give away too much.
-func (h *Handler) checkShareable(ctx context.Context, e *entry) error {
-	var source workflowSource
-	if e.Workflow {
-		var err error
-		if source, err = h.source(ctx, e); err != nil {
-			return err
-		}
-	}
+func (h *Handler) checkShareable(ctx context.Context, e *entry, hasKeys bool) error {
 	if ref, _ := e.content(Original); ref != "" {
 		file, _, err := h.Store.openClean(ctx, ref)
 		if err == nil {
@@ -83,7 +86,7 @@ func (h *Handler) checkShareable(ctx context.Context, e *entry) error {
 	switch {
 	case !e.Workflow:
 		return cluster.Errorf(cluster.Invalid, "This file may contain its workflow, which can't be removed from this type of file. Include the workflow, or save the take as MP4, WebM or PNG.")
-	case source.hadSecrets:
+	case hasKeys:
 		return cluster.Errorf(cluster.Invalid, "This take's workflow contains an API key, which can't be removed from this type of file. Save the take as MP4, WebM or PNG.")
 	}
 	return nil

@@ -3,8 +3,6 @@ package shared
 import (
 	"strings"
 	"testing"
-
-	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
 func TestCommentStaysOnItsFrameAtEveryRate(t *testing.T) {
@@ -26,25 +24,5 @@ func TestEDLHasOneMarkerPerFrameAndKeepsTextInItsField(t *testing.T) {
 	const want = "01:00:00:23 01:00:01:00  \r\n@Ann: cut 002 here /D:99 @Instructor: yes |C:ResolveColorRed |M:Ann |D:1\r\n"
 	if !strings.HasSuffix(edl, want) || strings.Count(edl, "|D:") != 1 {
 		t.Errorf("got %q", edl)
-	}
-}
-
-func TestKeysAreRemovedAndOrdinaryValuesKept(t *testing.T) {
-	for _, tt := range []struct{ input, value, want string }{
-		{"api_key", "not-a-real-key", ""},
-		{"url", "https://example.net/a.mp4?token=abc", "https://example.net/a.mp4"},
-		{"trigger_token", "ohwx woman", "ohwx woman"},
-		{"image", "key_light_reference_from_the_left_01.png", "key_light_reference_from_the_left_01.png"},
-	} {
-		prompt := []byte(`{"1":{"class_type":"Node","inputs":{"` + tt.input + `":"` + tt.value + `"}}}`)
-		graph, err := workflow.ParseGraph(prompt)
-		if err != nil {
-			t.Fatal(err)
-		}
-		saved := func(value string) string { return `{"nodes":[{"widgets_values":["` + value + `"]}]}` }
-		got, found, err := withoutSecrets([]byte(saved(tt.value)), prompt, graph)
-		if err != nil || string(got) != saved(tt.want) || found != (tt.value != tt.want) {
-			t.Errorf("%s: got %s, found=%t, %v", tt.input, got, found, err)
-		}
 	}
 }

@@ -98,6 +98,8 @@ type View struct {
 	Take   string   `json:"take,omitempty"`
 	Unread int      `json:"unread,omitempty"`
 	Latest *Comment `json:"latest,omitempty"` // the newest unread comment
+
+	KeysRemoved bool `json:"keys_removed,omitempty"` // from the workflow; set only in the response to Share
 }
 
 // Audience is who a take is shared with. Only the owner sees the list of people.

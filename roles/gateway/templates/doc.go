@@ -9,6 +9,7 @@
 //	declared.go   the links and checksums that it gives for them
 //	notes.go      links to models in a workflow's notes
 //	served.go     the copy of a template that is served
+//	keys.go       that copy without API keys
 //	listing.go    titles and thumbnails
 //	live.go       the workflows as they are now
 //	folder.go     a folder, looked at again and again

@@ -35,13 +35,14 @@ type Set struct {
 
 // Template is one of them. It never changes.
 type Template struct {
-	Data    []byte // the copy that is served
+	Data    []byte // repaired, but with any API keys; see WithoutKeys
 	ModTime time.Time
 
 	problems []string    // stored values that open in the wrong fields and could not be repaired
 	source   []byte      // the file's content, which gateways exchange
 	version  cluster.Ref // the checksum of source
 	needs    needs
+	keyless  *keylessCopy
 }
 
 // Model is a file that a workflow loads.

@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -38,12 +39,15 @@ func (ud *Store) lent(u cluster.User) []lent {
 	out := make([]lent, 0, len(templates)+len(given))
 	ud.cfg.Files(func(ft *files.Table) {
 		for name, t := range templates {
-			l := lent{path: workflowsDir + "/" + name, size: int64(len(t.Data)), modified: t.ModTime.UnixMilli(), read: func() ([]byte, error) { return t.Data, nil }}
+			l := lent{path: workflowsDir + "/" + name, size: int64(len(t.Data)), modified: t.ModTime.UnixMilli(), read: func() ([]byte, error) {
+				data, _ := t.WithoutKeys(ud.classes())
+				return data, nil
+			}}
 			_, l.theirs = ft.Doc(u, l.path)
 			out = append(out, l)
 		}
 		for _, h := range given {
-			l := lent{size: h.Size, modified: h.At, read: func() ([]byte, error) { return servedHandout(&h) }, handout: &h}
+			l := lent{size: h.Size, modified: h.At, read: func() ([]byte, error) { return ud.servedHandout(&h) }, handout: &h}
 			l.path, l.theirs = placeOf(ft, u, &h)
 			out = append(out, l)
 		}
@@ -51,14 +55,27 @@ func (ud *Store) lent(u cluster.User) []lent {
 	return out
 }
 
-// servedHandout returns a handout's workflow, repaired like a template. What is stored stays as it was given.
-func servedHandout(h *classroom.Handout) ([]byte, error) {
+// servedHandout returns a handout's workflow, repaired like a template. Earlier releases stored it with its API keys.
+func (ud *Store) servedHandout(h *classroom.Handout) ([]byte, error) {
 	raw, err := comfy.Unpack(h.Data)
 	if err != nil {
 		return nil, err
 	}
+	raw, _ = ud.RemoveKeys(raw)
 	repaired, _ := saved.Repair(raw) // the instructor was told of the problems when handing it out
 	return repaired, nil
+}
+
+// RemoveKeys is saved.RemoveKeys with the workshop's node definitions.
+func (ud *Store) RemoveKeys(flow []byte, related ...[]byte) (clean []byte, found bool) {
+	return saved.RemoveKeys(flow, ud.classes(), related...)
+}
+
+func (ud *Store) classes() *workflow.ObjectInfo {
+	if ud.cfg.Classes == nil {
+		return nil
+	}
+	return ud.cfg.Classes()
 }
 
 // lentAt is what stands at a path of a person's documents, also if they have put something

@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -36,6 +37,7 @@ type Config struct {
 	Templates func() *templates.Set
 	Newest    func(context.Context) error                      // returns when all is known here that was committed before; nil: it always is
 	Asset     func(ctx *fasthttp.RequestCtx, path string) bool // answers with a file of the frontend, if there is one
+	Classes   func() *workflow.ObjectInfo                      // names the fields that hold API keys; nil: no node definitions are known
 	Logger    *slog.Logger
 }
 

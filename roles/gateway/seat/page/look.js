@@ -6,7 +6,7 @@ const upper = (s) => `${s[0].toUpperCase()}${s.slice(1)}`;
 /** look is the question whether the instructor may look into this ComfyUI, and who did of late. */
 export function look({ look: { asked_by: by, asked, until, told, last } }, ask) {
   const answer = (minutes) => () => ask("/workshop/look", { minutes });
-  const nothing = "They can't change anything.";
+  const nothing = "They can't change anything. Recognised API keys are hidden, except inside your files.";
   const cards = [];
   if (by) {
     cards.push({

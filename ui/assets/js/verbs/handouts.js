@@ -11,6 +11,7 @@ import { clock, count, since } from "../words.js";
 import { act, ask, call, can, everybody } from "./do.js";
 
 const maxShown = 30;
+const keysNotice = "Recognised API keys are removed. Input files are sent unchanged, so a take that was made with a key still contains it.";
 
 /** flows are the workflows that can be sent: the instructor's own, the newest first, and the workshop's templates. */
 async function flows() {
@@ -53,7 +54,8 @@ export const push = can(async (names) => {
   dialog({
     title: `Send a workflow to ${everybody(names)}`, yes: "Send",
     body: [flow, el("label", "Or choose a file", file), el("label", "Note (optional)", note),
-      el("p.quiet.small", "The workflow and its input files appear in each recipient's ComfyUI immediately. Their existing work won't be overwritten.")],
+      el("p.quiet.small", "The workflow and its input files appear in each recipient's ComfyUI immediately. Their existing work won't be overwritten."),
+      el("p.quiet.small", keysNotice)],
     do: async (box) => {
       const chosen = flow.querySelector(":checked");
       const handout = { note: note.value.trim(), users: names ?? [] };
@@ -66,7 +68,8 @@ export const push = can(async (names) => {
       box.close(); // A warning would otherwise be shown inside the dialog, and close with it.
       const lacks = answer.missing?.length ? ` These input files couldn't be found and weren't sent: ${answer.missing.join(", ")}.` : "";
       const misplaced = answer.problems?.length ? ` The workflow will open with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and send it again.` : "";
-      return toast(`“${handout.name}” sent to ${everybody(names)}.${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
+      const keys = answer.keys_removed ? " API keys were removed, so participants need their own to run it." : "";
+      return toast(`“${handout.name}” sent to ${everybody(names)}.${keys}${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
     },
   });
 });
@@ -104,6 +107,7 @@ export const lesson = can(() => {
     body: [
       el("label", "Lesson name", el("input", { autofocus: true, maxlength: 60, placeholder: "For example: Light and shadow" })),
       el("p", "Until you end the lesson, each workflow you run in your ComfyUI is shared with everyone as a numbered step. Changing only the seed doesn't add a step. Latecomers can catch up by opening the steps in order."),
+      el("p.quiet.small", keysNotice),
     ],
     do: (box) => {
       const name = box.querySelector("input").value.trim();

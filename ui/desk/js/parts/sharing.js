@@ -126,16 +126,17 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
     return post(`takes/${encodeURIComponent(take)}/share`, settings);
   };
 
-  /** @type {(request: () => Promise<unknown>, done: string) => Promise<boolean>} */
+  /** @type {(request: () => Promise<any>, done: string) => Promise<boolean>} */
   const send = async (request, done) => {
+    let answer;
     try {
-      await request();
+      answer = await request();
     } catch (error) {
       toast(error.message, null, "bad");
       return false;
     }
     box.close();
-    toast(done);
+    toast(answer?.keys_removed ? `${done} API keys were removed from the shared workflow.` : done);
     await changed().catch(() => {}); // the change is announced over the socket too
     return true;
   };
