@@ -41,7 +41,8 @@ export function review(p) {
     body: [
       el("dl.stack.model", rows.map(([name, words]) => el("div", el("dt", el("b", name)), el("dd", words)))),
       open && [el("label", "Environment (node packs used together in a workflow must share an environment)", into),
-        el("p.quiet", "A node pack has the same access to the GPU machines as ComfyUI, and can see every job in its environment.")],
+        el("p.quiet", "A node pack has the same access to the GPU machines as ComfyUI, and can see every job in its environment."),
+        el("p.quiet", "Even a trustworthy node pack can accidentally use one participant's private model, or save their prompt, in another's result.")],
     ],
     do: () => order("pack/approve", { name: p.name, commit: p.commit, into: into.value }),
   });
