@@ -50,6 +50,7 @@ func (c *Carrier) deliverer(d *names.Draft) *delivery.Deliverer {
 // in Placed. It returns the output with its references to other delivered files updated.
 func (c *Carrier) bringListed(ctx context.Context, d *names.Draft, node string, output json.RawMessage, listed []comfy.OutputFile, jobEnded bool) (json.RawMessage, error) {
 	deliverer := c.deliverer(d)
+	listed = append(listed, deliverer.BareFiles(output)...)
 	if err := deliverer.Output(ctx, node, listed, jobEnded); err != nil {
 		return nil, deliveryError(d, node, err)
 	}
@@ -61,7 +62,7 @@ func (c *Carrier) bringListed(ctx context.Context, d *names.Draft, node string, 
 			c.Placed[f.Item] = Place{at, deliverer.StoredRef(f.Item)}
 		}
 	}
-	return deliverer.RenameMembers(output), nil
+	return deliverer.RenameBareFiles(deliverer.RenameMembers(output)), nil
 }
 
 // BringUnreported delivers the files that a job wrote in its workspace and no node reported.

@@ -257,10 +257,11 @@ func (j *job) tryReport(node, output string, ended bool) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	listed = append(listed, j.BareFiles(json.RawMessage(output))...)
 	if err := j.Output(j.w.t.Context(), node, listed, ended); err != nil {
 		return "", err
 	}
-	renamed, err := comfy.RewriteOutputFiles(j.RenameMembers(json.RawMessage(output)), func(_ string, _ int, item comfy.FileItem) (comfy.FileItem, error) {
+	renamed, err := comfy.RewriteOutputFiles(j.RenameBareFiles(j.RenameMembers(json.RawMessage(output))), func(_ string, _ int, item comfy.FileItem) (comfy.FileItem, error) {
 		if p, ok := j.Lookup(item); ok {
 			return comfy.FileItem{Filename: p.Name, Subfolder: p.Subfolder, Type: string(p.Area)}, nil
 		}
