@@ -52,6 +52,8 @@ func TestRealWorkspaces(t *testing.T) {
 			t.Run("same names", func(t *testing.T) { w.checkSameNames(t, w.first, w.second, w.first) })
 			t.Run("caches", w.checkCaches)
 			t.Run("unchanged saver", w.checkUnchangedSaver)
+			t.Run("3D preview", w.check3DPreview)
+			t.Run("personal weights", func(t *testing.T) { w.checkPersonalWeights(t, fixture) })
 			t.Run("follow-on prompts", w.checkFollowOnPrompts)
 			t.Run("cancelled follow-on prompts", w.checkCancelledFollowOnPrompts)
 			t.Run("after saving to computed paths", func(t *testing.T) {

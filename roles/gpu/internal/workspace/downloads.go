@@ -23,9 +23,9 @@ import (
 // downloadStore keeps the weights that node packs download, so that they are fetched once for all
 // users and, with a shared volume, for all machines. Files are stored under their path in a home.
 //
-// A file counts as a download only if it appeared while a node that takes no free text was using
-// the network, and is a model file or a configuration file that came with one. Everything else
-// stays in its user's home.
+// A file counts as a download only if it appeared while a node was using the network, and is a
+// model file or a configuration file that came with one. Neither that node nor any node upstream
+// may take free text or one of the user's files. Everything else stays in its user's home.
 type downloadStore struct {
 	local, share string
 	log          *slog.Logger

@@ -21,6 +21,8 @@ type beginRequest struct {
 	Keys      map[string]string `json:"keys"`
 	Other     string            `json:"other"`
 	SelfCheck bool              `json:"self_check,omitempty"`
+	// NoFiles is the key of the user's nodes that can name none of the user's files.
+	NoFiles string `json:"no_files"`
 }
 
 // report is the hook's summary of a finished job.
@@ -29,7 +31,7 @@ type report struct {
 	History *comfy.HistoryEntry `json:"history"`
 	// Written lists the new files by the node that wrote them.
 	Written map[string][]string `json:"written"`
-	// Downloads are the periods in which a node used the network on nothing but its own initiative.
+	// Downloads are the periods in which a node used the network with nothing of the user's as input.
 	Downloads []period `json:"downloads"`
 }
 

@@ -52,6 +52,7 @@ class Job:
     dir: str
     keys: dict[str, str]  # by node ID; "" lets users share the node
     other: str  # the key of nodes that are created while the job runs
+    no_files: str | None = None  # the key of nodes that can name none of the user's files
     client_id: str | None = None
     prompts: int = 0
     closed: bool = False  # it failed, was interrupted or has reported its end
@@ -179,6 +180,19 @@ def takes_free_text(prompt: Any, node_id: str) -> bool:
     return False
 
 
+def receives_user_content(current: Job, prompt: Any, node_id: str) -> bool:
+    """Reports whether the user's text, media or models reach the node, directly or through other nodes."""
+    pending, seen = [node_id], {node_id}
+    while pending:
+        upstream = pending.pop()
+        if cache_key(upstream) not in ("", current.no_files) or takes_free_text(prompt, upstream):
+            return True
+        sources = {value[0] for value in prompt.get_node(upstream)["inputs"].values() if is_link(value)}
+        pending += sources - seen
+        seen |= sources
+    return False
+
+
 async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *args: Any, **kwargs: Any) -> Any:
     current, calls, started = job, network_calls, time.time_ns()
     result = await plain_execute(prompt_server, prompt, caches, node_id, *args, **kwargs)
@@ -190,7 +204,7 @@ async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *a
         current.written.setdefault(prompt.get_display_node_id(node_id), []).extend(sorted(new_files))
     if new_files or inherits_transient(current, prompt, node_id):
         current.transient.add(node_id)
-    if network_calls != calls and result[0] == execution.ExecutionResult.SUCCESS and not takes_free_text(prompt, node_id):
+    if network_calls != calls and result[0] == execution.ExecutionResult.SUCCESS and not receives_user_content(current, prompt, node_id):
         current.downloads.append((started, time.time_ns()))
         await asyncio.sleep(FILE_CLOCK_TICK)  # The next node's files must have later times.
     return result
@@ -424,7 +438,7 @@ async def begin(request: Any) -> Any:
     if asked.get("self_check"):
         nodes.NODE_CLASS_MAPPINGS.update(SELF_CHECK_NODES)
         freeze_startup_objects()
-    job = Job(asked["id"], asked["dir"], asked["keys"], asked["other"])
+    job = Job(asked["id"], asked["dir"], asked["keys"], asked["other"], asked.get("no_files"))
     job.files = workspace_files(job)
     return web.json_response({})
 

@@ -127,7 +127,7 @@ func (j *Job) mount(home *home) (beginRequest, error) {
 		return beginRequest{}, fmt.Errorf("could not activate the job's workspace: %w", err)
 	}
 	keys, other := j.keys.forUser(home.cacheKey)
-	return beginRequest{ID: j.id, Dir: h.JobDir(), Keys: keys, Other: other, SelfCheck: j.selfCheck}, nil
+	return beginRequest{ID: j.id, Dir: h.JobDir(), Keys: keys, Other: other, NoFiles: keyWithoutFiles(home.cacheKey), SelfCheck: j.selfCheck}, nil
 }
 
 // End kills what the job left running and puts the idle workspace back. It fails while ComfyUI is

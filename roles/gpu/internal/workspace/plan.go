@@ -127,6 +127,9 @@ func (k cacheKeys) forUser(userKey string) (keys map[string]string, other string
 	return keys, userKey + "/" + k.all
 }
 
+// keyWithoutFiles is the key that forUser gives to a private node that names no file.
+func keyWithoutFiles(userKey string) string { return userKey + "/" + digest(nil) }
+
 func planKeys(graph *workflow.Graph, info *workflow.ObjectInfo, mentions map[string][]mention, staged []stagedFile) cacheKeys {
 	staged = slices.SortedFunc(slices.Values(staged), func(a, b stagedFile) int { return cmp.Compare(a.path, b.path) })
 	keys := cacheKeys{private: map[string]string{}, all: digest(staged)}

@@ -2,6 +2,7 @@
 
 import hashlib
 from pathlib import Path
+from typing import Any
 
 import folder_paths
 import torch.hub
@@ -36,4 +37,40 @@ class DownloadWeights:
         return (f"{SETTINGS.read_text()} {hashlib.sha256(path.read_bytes()).hexdigest()}",)
 
 
-NODE_CLASS_MAPPINGS = {"DownloadWeights": DownloadWeights}
+def trained_folder() -> Path:
+    return Path(folder_paths.models_dir, "trained")
+
+
+class TrainWeights:
+    """Downloads on first use, like a trainer or a frame interpolator. The agent can't tell which it is."""
+
+    CATEGORY = "test"
+    FUNCTION = "run"
+    RETURN_TYPES = ("STRING",)
+
+    @classmethod
+    def INPUT_TYPES(cls) -> dict[str, Any]:
+        return {"required": {"number": ("INT", {}), "attempt": ("INT", {})}, "optional": {"image": ("IMAGE",), "model": ("MODEL",)}}
+
+    def run(self, number: int, **_: Any) -> tuple[str]:
+        path = trained_folder() / f"trained-{number}.pth"
+        if not path.exists():
+            path.parent.mkdir(parents=True, exist_ok=True)
+            torch.hub.download_url_to_file(f"{SERVER}/downloads/base.pth", str(path), progress=False)
+        return (path.name,)
+
+
+class ListTrainedWeights:
+    CATEGORY = "test"
+    FUNCTION = "run"
+    RETURN_TYPES = ("STRING",)
+
+    @classmethod
+    def INPUT_TYPES(cls) -> dict[str, Any]:
+        return {"required": {"attempt": ("INT", {})}}
+
+    def run(self, attempt: int) -> tuple[str]:
+        return (" ".join(sorted(path.name for path in trained_folder().glob("*"))),)
+
+
+NODE_CLASS_MAPPINGS = {node.__name__: node for node in (DownloadWeights, TrainWeights, ListTrainedWeights)}
