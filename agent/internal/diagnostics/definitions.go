@@ -94,7 +94,8 @@ func (f classFilter) input(name string, raw json.RawMessage) json.RawMessage {
 	if err != nil || len(parts) == 0 {
 		return f.inputType(raw, false)
 	}
-	listsFiles := f.lists.Of(f.name, name) != nil || isFolderList(parts[0])
+	// A list of models is filtered by name instead, so that its shared models remain.
+	listsFiles := slices.ContainsFunc(f.lists.Of(f.name, name), func(s inventory.FileSource) bool { return s.ModelFolder == "" }) || isFolderList(parts[0])
 	if len(parts) == 1 {
 		return rawjson.List([]json.RawMessage{f.inputType(parts[0], listsFiles)})
 	}

@@ -125,7 +125,7 @@ func TestDefinitionsListNoPrivateFiles(t *testing.T) {
 	var s scrubber
 	s.addSharedModel("shared.safetensors")
 	s.addFile("known canary.json")
-	requireOnly(t, filterDefinitions(info, inventory.FileLists{"Pack.marked": {{Area: "input"}}}, &s),
+	requireOnly(t, filterDefinitions(info, inventory.FileLists{"Pack.marked": {{Area: "input"}}, "Load.model": {{Area: "output", ModelFolder: "vae"}}}, &s),
 		`{"z":[[],{"image_upload":true}],"folder":["COMBO",{"options":["gw-files"]}],"model":[["shared.safetensors"],{}]`,
 		`[["euler","v1.5",2],{"default":"euler"}]`, `{"key":"file","inputs":{"required":{"f"`, `"prefix":"p","max":3`,
 		`[["fast"]]`, `{"default":"","multiline":true}`, `"output_node":true`)
