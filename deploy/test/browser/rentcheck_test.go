@@ -16,6 +16,7 @@ func TestRentalCheckFromTheDashboard(t *testing.T) {
 	_, board := startWithoutGPU(t, account)
 	turnOnRenting(t, board)
 
+	account.SetStalling(true)
 	press(board, "Run a rental check")
 	board.WaitText("Expected cost: about €")
 	look(t, board, "rent-check-estimate")
@@ -31,12 +32,17 @@ func TestRentalCheckFromTheDashboard(t *testing.T) {
 	board.WaitText("The check was interrupted")
 	account.RequireClean(t)
 
+	account.SetStalling(false)
 	press(board, "Run a rental check")
 	board.WaitText("Expected cost")
+	board.Text(`document.querySelector("dialog[open] [name=render]").click(), ""`)
+	board.WaitText("for 30 minutes")
 	confirm(t, board)
 	board.ClickOn(`a[href="#plan"]`, 1)
 	board.ClickOn(`a[href="#machines"]`, 1)
 	board.WaitText("The machine ran a job, but its GPU was not checked") // sketch has none
+	board.WaitText("2 files received and verified")
+	wait(board, ".rent-check .thumbnail img")
 	account.RequireClean(t)
 	if all := account.Instances(); len(all) != 2 || all[1].Type != rentedType {
 		t.Errorf("got %+v, want two machines of the class's type", all)

@@ -31,6 +31,7 @@ type Account struct {
 
 	mu       sync.Mutex
 	machines map[string]*machine // by instance id; nil once the test has ended
+	stalls   bool                // instances that boot now start no agent
 }
 
 type machine struct {
@@ -88,7 +89,7 @@ func (a *Account) boot(in verdamock.Instance) {
 	if strings.Contains(in.Script, verdamock.ClientSecret) {
 		a.t.Error("the startup script contains the Verda secret")
 	}
-	if a.machines == nil || len(a.comfyUI) == 0 {
+	if a.machines == nil || len(a.comfyUI) == 0 || a.stalls {
 		return
 	}
 	flags, err := scriptFlags(in.Script, filepath.Join(a.dir, in.Hostname))
@@ -104,6 +105,13 @@ func (a *Account) boot(in verdamock.Instance) {
 		return
 	}
 	a.machines[in.ID] = m
+}
+
+// SetStalling decides whether instances that boot from now on never join the workshop.
+func (a *Account) SetStalling(stalls bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.stalls = stalls
 }
 
 // end kills the agent without warning, as deleting an instance does.
