@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/cure"
-	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
@@ -234,14 +233,4 @@ func describeRenting(r status.Renting) string {
 		words += ", with the shared volume " + r.Account[i].Name
 	}
 	return words
-}
-
-// findRental returns the newest row that matches.
-func findRental(p status.Plan, match func(operations.Rented) bool) (status.RentedMachine, bool) {
-	for _, m := range slices.Backward(p.Renting.Machines) {
-		if match(m.Rented) {
-			return m, true
-		}
-	}
-	return status.RentedMachine{}, false
 }
