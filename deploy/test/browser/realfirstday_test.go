@@ -29,11 +29,7 @@ type firstDay struct {
 // participant's job loses the CUDA context.
 func TestRealFirstDay(t *testing.T) {
 	d := &firstDay{realClass: &realClass{classFixture: newClassFixture(t)}}
-	packs := d.folder(t, "ComfyUI/custom_nodes")
-	runTool(t, "cp", "-R", "../e2e/testdata/packs/cuda_fault_nodes", packs)
-	runTool(t, "chmod", "-R", "a+rX", packs)
-	d.hold = filepath.Join(packs, "cuda_fault_nodes/hold")
-	lay(t, d.hold, nil)
+	d.addFaultyPack(t)
 	d.account = rented.NewAccount(t, "--comfyui-dir", d.comfyUI, "--comfyui-args=--cpu", "--comfyui-port", e2e.FreePort(t), "--models-dir", d.models)
 	d.account.Env = append(d.account.Env, "USER_CREDENTIALS_USER003=user003:secret-three")
 	d.agent, d.board = startWithoutGPU(t, d.account, "--templates", d.templates)
@@ -60,6 +56,18 @@ func TestRealFirstDay(t *testing.T) {
 	keep(p, "first-day-8-playing")
 	d.account.RequireClean(t)
 	quiet(t, d.board)
+}
+
+func (d *firstDay) addFaultyPack(t *testing.T) {
+	source, err := os.ReadFile("../e2e/testdata/packs/cuda_fault_nodes/__init__.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.hold = filepath.Join(d.models, "hold") // not in the pack, because jobs run from a copy of it
+	lay(t, d.hold, nil)
+	pack := d.folder(t, "ComfyUI/custom_nodes/cuda_fault_nodes")
+	lay(t, filepath.Join(pack, "__init__.py"), fmt.Appendf(source, "HOLD = %q\n", d.hold))
+	runTool(t, "chmod", "-R", "a+rX", pack)
 }
 
 func (d *firstDay) rent(t *testing.T) {
@@ -144,7 +152,7 @@ func submitGraph(t *testing.T, c *e2e.Client, graph e2e.Graph) (id string) {
 	return accepted.ID
 }
 
-// awaitResult waits for a job to end, and returns its status and the messages for its owner.
+// awaitResult waits through up to two restarts of ComfyUI, and returns a job's status and messages.
 func awaitResult(t *testing.T, c *e2e.Client, id string) (result, told string) {
 	t.Helper()
 	var history map[string]struct {
@@ -153,7 +161,7 @@ func awaitResult(t *testing.T, c *e2e.Client, id string) (result, told string) {
 			Messages []any
 		}
 	}
-	e2e.Until(t, classTimeout, c.User+"'s job has ended", func() bool {
+	e2e.Until(t, 2*classTimeout, c.User+"'s job has ended", func() bool {
 		c.JSON(t, "GET", "/history/"+id, nil, &history)
 		return len(history) > 0
 	})

@@ -5,15 +5,15 @@ jobs. ComfyUI cleans up at most every ten seconds. After a job that took longer,
 therefore kills the thread that runs jobs. After a shorter one, the next jobs start and fail.
 """
 
+import os
 import time
-from pathlib import Path
 from typing import Any, NoReturn
 
 import comfy.model_management
 import execution
 
-# A test creates this file to keep the job running until other jobs are queued behind it.
-HOLD = Path(__file__).with_name("hold")
+# The job waits while this file exists. A test sets the path in its copy of the pack.
+HOLD = ""
 
 
 def illegal_access(*_: Any, **__: Any) -> NoReturn:
@@ -35,7 +35,7 @@ class CorruptCudaContext:
     def corrupt(self, seconds: int, silently: bool = False) -> tuple[()]:
         """With silently, this job succeeds: CUDA can report a kernel's error at any later call."""
         time.sleep(seconds)
-        while HOLD.exists():
+        while os.path.exists(HOLD):
             time.sleep(0.1)
         for name in ("get_free_memory", "get_total_memory", "soft_empty_cache"):
             setattr(comfy.model_management, name, illegal_access)
