@@ -32,11 +32,12 @@ func saveDiagnostics(ctx context.Context, t *terminal, g *grammar, d *doctorComm
 	if err := errors.Join(json.NewEncoder(out).Encode(file), out.Close()); err != nil {
 		return fmt.Errorf("could not save the diagnostic file: %w", errors.Join(err, os.Remove(d.Diagnostics)))
 	}
-	fmt.Fprintf(t.err, "\nSaved %s. Attach it to your bug report.\nIt includes %s.\nIt doesn't include %s.\n", d.Diagnostics, diagnostics.Includes, diagnostics.Excludes)
+	saved := fmt.Sprintf("\nSaved %s. Attach it to your bug report.\nIt includes %s.\nIt doesn't include %s.\n", d.Diagnostics, diagnostics.Includes, diagnostics.Excludes)
 	for _, note := range file.Notes {
-		fmt.Fprintln(t.err, note)
+		saved += note + "\n"
 	}
-	return nil
+	_, err = fmt.Fprint(t.err, saved)
+	return err
 }
 
 // fetchDiagnostics asks the agent. If that fails, it makes a file about this machine alone.

@@ -240,7 +240,7 @@ func TestStagedJobLeavesAnAttachedComfyUIThatHangs(t *testing.T) {
 func TestJobDoesNotWaitForeverBehindSomeoneElsesPrompt(t *testing.T) {
 	withCUDA(t, func(c *cudaComfyUI, _ *gpu.Config) {
 		c.prompt = func(w http.ResponseWriter, id string) { c.setQueue("theirs", id); c.accept(w, id) }
-	}, func(t *testing.T, c *cudaComfyUI, b *bench) {
+	}, func(t *testing.T, _ *cudaComfyUI, b *bench) {
 		id := b.submit("p-1", thing, nil)
 		if row := b.after(39*time.Minute, id); row.Epoch != 1 || row.State != jobs.Assigned {
 			t.Errorf("it was given up early: %q", b.queue.said())
