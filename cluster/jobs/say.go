@@ -74,6 +74,10 @@ const (
 	WhySays           Code = "says"
 	WhyOutOfRAM       Code = "out-of-ram"
 	WhyVolumeStalled  Code = "volume-stalled"
+	WhyNeededRestart  Code = "needed-restart"
+	WhyGPUError       Code = "gpu-error"
+	WhyInputsSlow     Code = "inputs-slow"
+	WhyResultsSlow    Code = "results-slow"
 )
 
 // And these are why a job failed.
@@ -97,6 +101,7 @@ const (
 
 	WhyTooLargeForRAM Code = "too-large-for-ram"
 	WhyModelDenied    Code = "model-denied"
+	WhyGPUFailed      Code = "gpu-failed"
 )
 
 // sentences is how they read: the one place where they are worded. A code that was
@@ -139,6 +144,10 @@ var sentences = map[Code]string{
 	WhySays:           "%s says: %s",
 	WhyOutOfRAM:       "ComfyUI ran out of system memory (RAM) and was restarted",
 	WhyVolumeStalled:  "the GPU machine's shared volume stopped responding; the job keeps its position in the queue",
+	WhyNeededRestart:  "ComfyUI needed a restart; the job keeps its position in the queue",
+	WhyGPUError:       "the GPU failed during this job (%s); it will be retried once",
+	WhyInputsSlow:     "the job's input files took too long to reach the GPU machine",
+	WhyResultsSlow:    "the job's results took too long to reach a storage server",
 
 	WhyThrice:        "Failed after three attempts. Last error: %s",
 	WhyNoRerun:       "The job was interrupted (%s). It uses paid API nodes, so it wasn't retried automatically.",
@@ -159,6 +168,7 @@ var sentences = map[Code]string{
 
 	WhyTooLargeForRAM: "This job ran out of system memory (RAM). Use fewer frames, a lower resolution or a smaller model, then try again.",
 	WhyModelDenied:    "ComfyUI doesn't have permission to read the model %q. Ask your instructor to run chmod -R a+rX on the models folder, then try again.",
+	WhyGPUFailed:      "The GPU failed during this job. Try fewer frames, a lower resolution or another model, and tell your instructor. Error: %s",
 }
 
 // Say is the reason as people read it.

@@ -41,9 +41,8 @@ func (w *Worker) markBroken(why string) {
 }
 
 // requeueBystander returns a job that a broken ComfyUI never started to the queue, without a strike.
-// The reasons in this file are sentences, because older servers could not word a new code.
 func requeueBystander() error {
-	return &outcome.GivenUp{Reason: jobs.Said("ComfyUI needed a restart; the job keeps its position in the queue")}
+	return &outcome.GivenUp{Reason: jobs.Because(jobs.WhyNeededRestart)}
 }
 
 // failsHealthCheck reports whether ComfyUI answers with an internal error, as it does once its CUDA
@@ -91,10 +90,9 @@ func (a *attempt) blame(detail string) error {
 	case a.stopping():
 		return outcome.ErrStopped
 	case a.Row.Strikes == 0 && (a.w.cfg.Process != nil || a.waitedInComfyUI):
-		return &outcome.GivenUp{Strike: true, Reason: jobs.Said("the GPU failed during this job (" + detail + "); it will be retried once")}
+		return &outcome.GivenUp{Strike: true, Reason: jobs.Because(jobs.WhyGPUError, jobs.Said(detail))}
 	}
-	failure := jobs.Failure{Type: "gpu_error", NodeID: a.at, NodeType: a.Class, Message: jobs.Said(
-		"The GPU failed during this job. Try fewer frames, a lower resolution or another model, and tell your instructor. Error: " + detail)}
+	failure := jobs.Failure{Type: "gpu_error", NodeID: a.at, NodeType: a.Class, Message: jobs.Because(jobs.WhyGPUFailed, jobs.Said(detail))}
 	var e events.ExecutionErrorData
 	if m, ok := a.Told[events.TypeExecutionError]; ok && m.Decode(&e) == nil {
 		failure.NodeID, failure.NodeType = e.NodeID, e.NodeType

@@ -34,7 +34,7 @@ func (c *transferClock) advance(a *attempt, leaderAnswered bool) error {
 			size += in.Size
 		}
 		if c.staging += elapsed; c.staging > stagingLimit+time.Duration(size/slowestLink)*time.Second {
-			return &outcome.GivenUp{Strike: true, Reason: jobs.Said("the job's input files took too long to reach the GPU machine")}
+			return &outcome.GivenUp{Strike: true, Reason: jobs.Because(jobs.WhyInputsSlow)}
 		}
 	case closed(a.sentOff) && (a.busy.Load() || a.done.Load()):
 		if awaits := a.w.cfg.AwaitsSecondCopy; awaits != nil && awaits() {
@@ -43,7 +43,7 @@ func (c *transferClock) advance(a *attempt, leaderAnswered bool) error {
 			c.storing += elapsed
 		}
 		if c.storing > storingLimit || c.secondCopy > secondCopyLimit {
-			return &outcome.GivenUp{Strike: true, Reason: jobs.Said("the job's results took too long to reach a storage server")}
+			return &outcome.GivenUp{Strike: true, Reason: jobs.Because(jobs.WhyResultsSlow)}
 		}
 	}
 	return nil
