@@ -3,12 +3,13 @@ import { showHourly, showSums } from "../costs.js";
 import { el } from "../dom.js";
 import { order } from "../plan.js";
 import { view } from "../store.js";
-import { ask, can, instructorOnly } from "./do.js";
+import { can, instructorOnly } from "./do.js";
 import { openDialog } from "./form.js";
+import { enquire } from "./renting.js";
 
 /** Shows what the check would rent and cost, and then starts it. */
 export const startCheck = instructorOnly(async () => {
-  const answer = await ask({ verb: "rent-check/estimate" }, "api/plan");
+  const answer = await enquire("rent-check/estimate");
   const estimate = answer?.check_estimate;
   if (!estimate || document.querySelector("dialog[open]")) return;
   const { display } = answer.costs;

@@ -14,7 +14,7 @@ import { field, formDialog, openDialog, reportSaved, submit } from "./form.js";
 /** @typedef {import("../costs.js").DisplayRate} DisplayRate */
 
 /** @type {(verb: string) => Promise<any>} Gives an order that changes nothing, so it needs no confirmation message. */
-const enquire = (verb) => ask({ verb }, "api/plan");
+export const enquire = (verb) => ask({ verb }, "api/plan");
 
 /** @type {() => Promise<any>} Reads the Verda account and returns the plan, or null after showing why it failed. */
 const refresh = () => enquire("renting/refresh");
