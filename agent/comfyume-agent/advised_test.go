@@ -128,6 +128,7 @@ func situations() []situation {
 		{line: `model (show tint|(fetch|download) tint$|accept tint)`, first: undrain + " && comfyume-agent model fetch loras/tint.safetensors --link $LINK"},
 		{line: `model (fetch|download)`, first: undrain},
 		{line: `pack (show|approve|rm) `, first: "comfyume-agent pack add file://$HOME/grain"},
+		{line: `doctor --diagnostics`, first: "rm -f diagnostics.json", says: "Saved diagnostics.json", reason: "its exit code tells of what the checks find"},
 		{line: `doctor$`, says: "(?s)OK +disk.*(Ready|Not ready) for class", reason: "its exit code tells of what it finds: here ComfyUI has no user of its own"},
 		{line: `rehearse( first_picture)?$`, first: undrain + " && comfyume-agent queue resume && comfyume-agent queue class free && " + idle, says: "first_picture +verda-1/0 +passed", reason: "the doctor has the last word, also on this machine's disk"},
 		{line: `rehearse --last`, says: "(?s)TEMPLATE +GPU.*(Ready|Not ready) for class", reason: "it exits with 1 unless the last rehearsal passed and the doctor finds no fault"},
