@@ -54,7 +54,11 @@ type command struct {
 
 var (
 	commandLine = regexp.MustCompile(`(?m)^  ([a-z][a-z0-9 -]*?)(?: \(([a-z,-]+)\))?  +\S`)
-	flagLine    = regexp.MustCompile(`(?m)^  (?:(-\w), |    )?(--[a-z0-9-]+)(=\S+)?  `)
+	// overviewEntry is a command in the two columns that later releases print instead of a full list.
+	overviewEntry = regexp.MustCompile(`  ([a-z]+) +[A-Z]`)
+	wrappedLine   = regexp.MustCompile(`\n   +`)
+	aliasNote     = regexp.MustCompile(`Alias(?:es)?: ([a-z, -]+)\.`)
+	flagLine      = regexp.MustCompile(`(?m)^  (?:(-\w), |    )?(--[a-z0-9-]+)(=\S+)?  `)
 )
 
 // readCommands walks a release's help pages. Aliases count as commands.
@@ -63,8 +67,15 @@ func readCommands(page func(command string) ([]byte, error)) (map[string]command
 	if err != nil {
 		return nil, err
 	}
-	_, list, _ := strings.Cut(string(root), "\nCommands:\n")
+	_, list, listed := strings.Cut(string(root), "\nCommands:\n")
 	commands := map[string]command{}
+	if !listed {
+		for _, entry := range overviewEntry.FindAllStringSubmatch(string(root), -1) {
+			if err := readGroup(page, entry[1], commands); err != nil {
+				return nil, err
+			}
+		}
+	}
 	for _, line := range commandLine.FindAllStringSubmatch(list, -1) {
 		name, aliases := line[1], line[2]
 		help, err := page(name)
@@ -77,6 +88,32 @@ func readCommands(page func(command string) ([]byte, error)) (map[string]command
 		}
 	}
 	return commands, nil
+}
+
+// readGroup adds a command or, if its page lists subcommands, each of those.
+func readGroup(page func(command string) ([]byte, error), name string, commands map[string]command) error {
+	help, err := page(name)
+	if err != nil {
+		return err
+	}
+	_, list, isGroup := strings.Cut(string(help), "\nCommands:\n")
+	if !isGroup {
+		commands[name] = parseHelp(string(help))
+		return nil
+	}
+	list, _, _ = strings.Cut(list, "\n\n")
+	for line := range strings.Lines(wrappedLine.ReplaceAllString(list, " ")) {
+		subcommand := name + " " + strings.Fields(line)[0]
+		if err := readGroup(page, subcommand, commands); err != nil {
+			return err
+		}
+		if note := aliasNote.FindStringSubmatch(line); note != nil {
+			for alias := range strings.SplitSeq(note[1], ", ") {
+				commands[name+" "+alias] = commands[subcommand]
+			}
+		}
+	}
+	return nil
 }
 
 func parseHelp(help string) (c command) {

@@ -54,6 +54,20 @@ var commandsNotRun = map[string]string{
 	"connect":        "it serves until interrupted and prints no JSON",
 	"comfyui update": "it installs ComfyUI",
 	"user reset":     "it is an alias of user card",
+	"user block":     "it is an alias of user disable",
+	"course list":    "it is an alias of course ls",
+	"install":        "it needs systemd, as in deploy/test/systemd",
+	"upgrade":        "the upgrade tests run it",
+
+	"class announce":     "the scenario runs its alias, class say",
+	"class overnight":    "the scenario runs its alias, class dailies",
+	"class retract":      "the scenario runs its alias, class unsay",
+	"class view":         "the scenario runs its alias, class look",
+	"class view-consent": "the scenario runs its alias, class looks",
+	"model backup":       "the scenario runs its alias, model keep",
+	"model download":     "the scenario runs its alias, model fetch",
+	"node remove":        "the scenario runs its alias, node forget",
+	"pack block":         "the scenario runs its alias, pack forbid",
 }
 
 // checkCoverage fails if the scenario omits one of the release's commands.

@@ -51,7 +51,38 @@ func (w *workshop) runScenario() {
 	w.probeRoutes(true)
 	w.useMachines()
 	w.probeRoutes(false)
+	if w.has("course show") {
+		w.useCoursesAndRenting()
+	}
 	w.run("raft snapshot restore state.snapshot --yes")
+}
+
+// useCoursesAndRenting comes last because it ends the course. There is no Verda account to rent from.
+func (w *workshop) useCoursesAndRenting() {
+	w.t.Helper()
+	w.tryAll(`
+		completion bash
+		cost rate 1.65 AUD
+		rent ls
+		rent types
+		rent on --max=1 --types=1H100.80S.30V
+		rent machine
+		rent adopt unknown
+		rent release unknown
+		rent check
+		rent off
+		user assistant add robin
+		user assistant ls
+		user assistant reset robin
+		user assistant remove robin
+		course set --title=Lighting
+		course show
+		course end {date} --yes
+		course extend {date}
+		course reopen
+		course archive --yes
+		course restore 1 kim
+		course ls`)
 }
 
 // runAll runs commands, one per line, that must succeed.
