@@ -51,8 +51,10 @@ func TestRealFirstDay(t *testing.T) {
 
 	p.Goto(d.api.Base + "/workshop/takes")
 	p.ClickOn(`.cell[title^="Take 2"]`, 1)
+	waitFor(t, p, "the video has loaded", `document.querySelector(".player video")?.readyState >= 2`)
+	p.ClickOn(`.player [aria-label="Play"]`, 1)
 	waitFor(t, p, "the video plays with audio after its machine was deleted",
-		`((v) => v?.currentTime > 0 && v.videoWidth > 0 && v.webkitAudioDecodedByteCount > 0)(document.querySelector(".player video"))`)
+		`((v) => v.played.length && v.played.end(0) - v.played.start(0) > 0.5 && v.videoWidth > 0 && v.webkitAudioDecodedByteCount > 0)(document.querySelector(".player video"))`)
 	keep(p, "first-day-8-playing")
 	d.account.RequireClean(t)
 	quiet(t, d.board)
