@@ -13,7 +13,7 @@ import (
 // network and not as a lost request.
 const outageAfter = minute
 
-// connectivity is what a leader knows about its own network. Machines are not judged by their silence
+// connectivity tracks outages of the leader's own network. Machines are not judged by their silence
 // while the leader may be the one that is cut off.
 type connectivity struct {
 	unreachableSince int64 // since when Verda has not replied; 0 = it does

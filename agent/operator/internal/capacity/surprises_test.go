@@ -15,7 +15,7 @@ import (
 type surprises struct {
 	settings       operations.RentingSettings
 	restoreAt      time.Time // when changed renting settings are put back
-	busyUntil      time.Time // the day goes on at least until then
+	busyUntil      time.Time // the earliest end of the simulated day
 	heldBack       bool      // a class mode may have kept jobs from running
 	outages, edits int
 
