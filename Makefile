@@ -221,7 +221,7 @@ real-software: all
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-software COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
 	@$(REAL) '^(rehearsal|packs|update) ' $(TEST) -count=1 -timeout 60m -parallel 1 -run '^Test(RehearsalNames|PacksAre|ComfyUIIs)' -v ./deploy/test/e2e
 
-# As root: an invitation's script in a blank Debian, three times. COMFYUI_DIR is a clone with the tag v0.29.0.
+# As root: an invitation's script in a blank Debian, three times. COMFYUI_DIR is a clone with a release tag.
 REAL    = OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES)
 ## make from-nothing COMFYUI_DIR=DIR: Turn a blank Debian into a GPU machine (as root)
 from-nothing: all $(DEBIAN)

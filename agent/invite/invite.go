@@ -130,7 +130,7 @@ func (d *Desk) invite(ctx context.Context, w Wish) (out Invitation, err error) {
 	}
 	version := d.Node.Core.Machine.Operations().Software.Version // "" leaves the choice to the workshop
 	if version == "" && cluster.CodeOf(d.Node.Core.Machine.Permits(operations.KindPinRelease)) == cluster.Conflict {
-		version = install.Tested // an older gateway's binary needs one
+		version = install.LegacyDefault // an older gateway's binary needs one
 	}
 	reach := map[string]string{"control-url": cfg.ControlURL}
 	if cfg.Network == config.NetLoopback {

@@ -32,7 +32,7 @@ func (k *Keeper) target() operations.Pinned {
 	o := cmp.Or(k.orders, &operations.Orders{MayChoose: true})
 	version := cmp.Or(o.Version, k.cfg.FixedComfyUIVersion(), o.Default)
 	if version == "" && !o.MayChoose {
-		version = install.Tested
+		version = install.LegacyDefault
 	}
 	return operations.FindPin(o.Pins, version)
 }

@@ -74,7 +74,8 @@ func TestWhichVersionAMachineInstalls(t *testing.T) {
 		{"an explicit version", "v1.0.0", pinned, nil, "1.0.0", "1.0.0", ""},
 		{"the pinned version, explicitly", "2.0.0", pinned, nil, "2.0.0@c", "2.0.0@c", ""},
 		{"an updated workshop", "1.0.0", &operations.Orders{Version: "3.0.0", Default: "2.0.0"}, nil, "3.0.0", "3.0.0", ""},
-		{"a leader that cannot pin", "latest", &operations.Orders{}, nil, "tested", "tested", ""},
+		{"a leader that cannot pin", "latest", &operations.Orders{}, nil, "0.29.0", "0.29.0", ""},
+		{"a workshop pinned to the previous tested version", "latest", &operations.Orders{MayChoose: true, Default: "0.29.0"}, nil, "0.29.0", "0.29.0", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

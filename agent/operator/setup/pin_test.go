@@ -131,11 +131,23 @@ func TestAFallbackWaitsForOthersAndIsExplained(t *testing.T) {
 	}
 }
 
+func TestAPinnedVersionOutlastsANewerTestedVersion(t *testing.T) {
+	for _, fallback := range []operations.Fallback{{}, {Step: operations.CheckStep, Version: "9.0.0"}} {
+		w := newWorkshop(t, state.Level)
+		first := running("0.29.0", "linux", "x==1")
+		w.commit(&operations.PinRelease{Installation: first.Installed, Fallback: fallback})
+		got := w.round(running(install.Tested, "linux", "x==2"), running("9.0.0", "linux", "x==3"))
+		if o := w.AddPins(operations.Orders{}); !got.Matches(first.Installed) || o.Default != "0.29.0" || len(o.Pins) != 1 {
+			t.Errorf("with the fallback %+v: pinned %+v and ordered %+v", fallback, got, o)
+		}
+	}
+}
+
 func TestAnExistingWorkshopKeepsItsVersion(t *testing.T) {
 	for _, c := range []struct {
 		level     uint32
 		ran, want string
-	}{{8, "0.29.0", install.Tested}, {8, "8.0.0", "8.0.0"}, {8, "sketch-0.1", ""}, {9, "0.29.0", ""}} {
+	}{{8, "0.29.0", "0.29.0"}, {8, "0.12.0", "0.29.0"}, {8, "8.0.0", "8.0.0"}, {8, "sketch-0.1", ""}, {9, "0.29.0", ""}} {
 		w := newWorkshop(t, state.Level)
 		w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "n1", Name: "gpu", Roles: []cluster.Role{cluster.GPU}, Level: c.level}}})
 		w.commit(&models.PutWorker{Worker: models.Worker{ID: "gpu/0", Node: "n1", Version: c.ran, Caps: cluster.Ref(strings.Repeat("a", 64))}})
@@ -146,7 +158,7 @@ func TestAnExistingWorkshopKeepsItsVersion(t *testing.T) {
 }
 
 func TestAnExistingWorkshopKeepsItsVersionAfterItsGPUsHaveLeft(t *testing.T) {
-	for level, want := range map[uint32]string{7: install.Tested, 9: ""} {
+	for level, want := range map[uint32]string{7: "0.29.0", 9: ""} {
 		w := newWorkshop(t, state.Level)
 		w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: "n1", Name: "gpu", Roles: []cluster.Role{cluster.GPU}, Level: level}}})
 		w.commit(&state.LeaveNode{ID: "n1"})

@@ -27,20 +27,20 @@ func (w *World) AddPins(o operations.Orders) operations.Orders {
 }
 
 // InheritedVersion is the version of a workshop that ran ComfyUI before versions were pinned, and ""
-// for any other. It is at least the tested version, which that workshop's setup scripts installed.
+// for any other. It is at least the legacy default, which that workshop's setup scripts installed.
 func (w *World) InheritedVersion() (version string) {
 	var workers []models.Worker
 	w.Models(func(t *models.Table) { workers = t.Workers() })
 	for _, node := range w.Nodes() { // a machine's row outlives the descriptions of its workers
 		described := slices.ContainsFunc(workers, func(worker models.Worker) bool { return worker.Node == node.ID })
 		if node.Left > 0 && !described && node.HasRole(cluster.GPU) && node.Level < state.Since(operations.KindPinRelease) {
-			version = install.Tested
+			version = install.LegacyDefault
 		}
 	}
 	for _, worker := range workers {
 		ran, err := operations.ParseVersion(worker.Version)
 		if node, _ := w.Node(worker.Node); err == nil && node.Level < state.Since(operations.KindPinRelease) {
-			version = slices.MaxFunc([]string{version, ran, install.Tested}, operations.CompareVersions)
+			version = slices.MaxFunc([]string{version, ran, install.LegacyDefault}, operations.CompareVersions)
 		}
 	}
 	return version

@@ -8,8 +8,11 @@ import (
 	"testing"
 )
 
-// exceptions are the differences from a23c8c2 that 43d700e introduced on purpose. Undoing one would
-// break programs written for 43d700e. The newest release has no exceptions.
+// testedVersion matches a change of the tested ComfyUI version, which follows ComfyUI's releases.
+var testedVersion = regexp.MustCompile(`^Go name roles/gpu/install\.Tested \(value\) was "0\.29\.0" `)
+
+// exceptions are the intended differences. Undoing one of those from a23c8c2 would break programs
+// written for 43d700e.
 var exceptions = []struct {
 	release string
 	finding *regexp.Regexp
@@ -31,6 +34,8 @@ var exceptions = []struct {
 		"a23c8c2", regexp.MustCompile(`^invalid prompt: field \.error\.type was "invalid_prompt" and is now \["missing_node_type" `),
 		"an unknown node type is rejected with the error type that current ComfyUI uses",
 	},
+	{"43d700e", testedVersion, "a newer ComfyUI has been tested; existing workshops keep their version"},
+	{"33311a8", testedVersion, "a newer ComfyUI has been tested; existing workshops keep their version"},
 }
 
 // renamedSettings are listed by config show under a new name since 43d700e. The old flags and

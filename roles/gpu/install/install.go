@@ -29,7 +29,10 @@ import (
 )
 
 // Tested is the newest release of ComfyUI that this agent was tested with.
-const Tested = "0.29.0"
+const Tested = "0.33.0"
+
+// LegacyDefault is the ComfyUI that workshops installed before versions were pinned. They keep it.
+const LegacyDefault = "0.29.0"
 
 // Installer works in one folder. It is safe for concurrent use and does one thing at a time.
 type Installer struct {
