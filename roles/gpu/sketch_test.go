@@ -267,19 +267,22 @@ func TestCachedRunTellsEverything(t *testing.T) {
 
 func TestProgressIsThinnedAndPreviewsAreTheUsers(t *testing.T) {
 	b := newBench(t, startSketch(t).url, nil)
+	began := time.Now()
 	id := b.submit("p-1", slow("0.4"), nil)
 	b.ends(id)
+	took := time.Since(began)
+	limit := 5 + int(took/(95*time.Millisecond)) // A slow machine stretches the job, but not the rate.
 	progress := b.queue.told(id, events.TypeProgress)
-	if n := len(progress); n == 0 || n > 20 {
-		t.Errorf("%d progress messages of 100 in 0.4 s", n)
+	if n := len(progress); n == 0 || n > limit {
+		t.Fatalf("%d progress messages of 100 in %v", n, took)
 	}
 	last := progress[len(progress)-1]
 	if !strings.Contains(string(last.Text), `"value":100`) || !last.Droppable {
 		t.Errorf("the last progress is %s", last.Text)
 	}
 	previews := b.queue.told(id, "preview")
-	if len(previews) == 0 || len(previews) > 20 {
-		t.Fatalf("%d previews", len(previews))
+	if len(previews) == 0 || len(previews) > limit {
+		t.Fatalf("%d previews in %v", len(previews), took)
 	}
 	f, err := events.ParseFrame(previews[0].Binary)
 	if err != nil || f.Event != events.EventPreviewMetadata {
