@@ -34,6 +34,9 @@ type Report struct {
 	Fallback  Fallback     `cbor:",omitzero"`  // why it chose the tested version instead
 
 	GPUChecks []GPUCheck `cbor:",omitempty"` // one for each worker whose ComfyUI the agent starts
+
+	// FetchesSources is false for machines of earlier releases, which would ignore Pin.Sources.
+	FetchesSources bool `cbor:",omitempty" json:",omitempty"`
 }
 
 // SetUp is the key of a machine's first installation.
@@ -58,6 +61,8 @@ type Progress struct {
 	// Faults are all the packs that are to blame. Blames and Lines repeat the first, for leaders of
 	// earlier releases, whose machines do not send Faults either.
 	Faults []Fault `cbor:",omitempty" json:",omitempty"`
+	// Warnings name the packs of a running environment whose install.py did not do all of its work.
+	Warnings []Fault `cbor:",omitempty" json:",omitempty"`
 	// Unwritable says that it failed because the agent cannot write to the shared volume.
 	Unwritable bool `cbor:",omitempty" json:",omitempty"`
 }
@@ -99,8 +104,8 @@ const MaxLines = 20
 
 // Bounded is the report made anew, within bounds and with plain texts.
 func (r Report) Bounded() Report {
-	out := Report{Installs: r.Installs, Share: cluster.Plain(r.Share, 32), Tasks: map[string]Progress{}}
-	faults := 0
+	out := Report{Installs: r.Installs, FetchesSources: r.FetchesSources, Share: cluster.Plain(r.Share, 32), Tasks: map[string]Progress{}}
+	faults, warnings := 0, 0
 	out.Version, _ = ParseVersion(r.Version)     // else it has none
 	out.Candidate, _ = ParseVersion(r.Candidate) // likewise
 	out.Installed, out.Fallback = r.Installed.Bounded(), r.Fallback.Bounded()
@@ -113,15 +118,21 @@ func (r Report) Bounded() Report {
 		for _, line := range p.Lines[:min(len(p.Lines), MaxLines)] {
 			q.Lines = append(q.Lines, strings.Clone(cluster.Plain(line, 240)))
 		}
-		for _, fault := range p.Faults[:min(len(p.Faults), MaxPacks-faults)] {
-			bounded := Fault{Pack: strings.Clone(cluster.Plain(fault.Pack, 100))}
-			for _, line := range fault.Lines[:min(len(fault.Lines), MaxFaultLines)] {
-				bounded.Lines = append(bounded.Lines, strings.Clone(cluster.Plain(line, 240)))
-			}
-			q.Faults = append(q.Faults, bounded)
-		}
-		faults += len(q.Faults)
+		q.Faults = boundedFaults(p.Faults, MaxPacks-faults)
+		q.Warnings = boundedFaults(p.Warnings, MaxPacks-warnings)
+		faults, warnings = faults+len(q.Faults), warnings+len(q.Warnings)
 		out.Tasks[key] = q
+	}
+	return out
+}
+
+func boundedFaults(faults []Fault, limit int) (out []Fault) {
+	for _, fault := range faults[:min(len(faults), limit)] {
+		bounded := Fault{Pack: strings.Clone(cluster.Plain(fault.Pack, 100))}
+		for _, line := range fault.Lines[:min(len(fault.Lines), MaxFaultLines)] {
+			bounded.Lines = append(bounded.Lines, strings.Clone(cluster.Plain(line, 240)))
+		}
+		out = append(out, bounded)
 	}
 	return out
 }

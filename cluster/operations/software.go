@@ -32,6 +32,13 @@ type Pin struct {
 	Name   string `cbor:"1,keyasint" json:"name"` // of its folder
 	Link   string `cbor:"2,keyasint" json:"link"` // of its Git repository
 	Commit string `cbor:"3,keyasint,omitempty" json:"commit"`
+
+	// Pack embeds Pin, so their keys must differ.
+
+	// Build means that the approval covers building libraries from source and running install.py.
+	// Packs that were checked before data format 13 were approved without that.
+	Build   bool    `cbor:"20,keyasint,omitempty" json:"build,omitempty"`
+	Sources Sources `cbor:"21,keyasint,omitempty" json:"sources,omitempty"`
 }
 
 // Pack is one that somebody asked for, with what was read in it.
