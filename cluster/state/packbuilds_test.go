@@ -14,7 +14,7 @@ func TestPackSourcesWaitForTheirLevel(t *testing.T) {
 			Packs: []operations.Pack{{Pin: p}}, Environments: []operations.Environment{{Packs: []operations.Pin{p}, Before: []operations.Pin{p}}},
 		}}
 	}
-	full := operations.Pin{Name: "a", Build: true, Sources: operations.EncodeSources([]operations.Source{{Folder: "lib"}})}
+	full := operations.Pin{Name: "a", Build: true, Sources: operations.EncodeSources([]operations.GitSource{{Folder: "lib"}})}
 	for level, want := range map[uint32]operations.Pin{state.PackBuildsLevel - 1: {Name: "a"}, state.PackBuildsLevel: full} {
 		m, command := state.New(quiet()), with(full)
 		if _, err := apply(t, m, &state.SetLevel{Level: level}, ""); err != nil {
