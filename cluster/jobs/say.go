@@ -49,6 +49,7 @@ const (
 	WhySignIn        Code = "sign-in"
 	WhySalvaged      Code = "salvaged"
 	WhyDailyYields   Code = "daily-yields"
+	WhyMissingRoute  Code = "missing-route"
 )
 
 // These are what a worker says when it gives a job back.
@@ -122,6 +123,7 @@ var sentences = map[Code]string{
 	WhySignIn:        "to resume this job, sign in to Comfy.org again and run any workflow",
 	WhySalvaged:      "recovered from an earlier copy of the workshop data",
 	WhyDailyYields:   "this overnight render was interrupted and will run again later",
+	WhyMissingRoute:  "This job was stopped because its %s node made no progress for a minute. The node seems to be waiting for a control of the node pack %s that doesn't work in this workshop. Remove or bypass the node, then run the workflow again.",
 
 	WhyUnsent:         "ComfyUI stopped before it received this job",
 	WhyStoppedHere:    "ComfyUI stopped while running this job",
