@@ -36,6 +36,7 @@ type home struct {
 	cacheKey string // separates this user's entries in ComfyUI's caches
 	used     time.Time
 	linked   map[string]bool // the shared downloads that it has been given
+	models   sharedModels    // the shared models that it has been given
 }
 
 // createIdleHome builds the home in which ComfyUI starts. It holds a copy of ComfyUI's folder in
@@ -57,13 +58,14 @@ func (h *Host) createIdleHome(r *run) (err error) {
 	for _, step := range []func() error{
 		func() error { return copyPacks(t, r.PackDir) },
 		func() error { return copyPacks(t, filepath.Join(r.Dir, "custom_nodes")) },
-		func() error { return copyModelFolders(t, filepath.Join(r.Dir, "models")) },
+		func() error { return createModelFolders(t) },
 		func() error { return copyTopLevel(t, r.Dir) },
 	} {
 		if err := step(); err != nil {
 			return fmt.Errorf("could not copy ComfyUI's folder: %w", err)
 		}
 	}
+	r.idleModels = h.linkSharedModels(t, nil, r.listSharedModels())
 	h.downloads.linkInto(t, h.downloads.list(true), map[string]bool{})
 	return nil
 }
@@ -104,21 +106,14 @@ func copyPacks(t tree, dir string) error {
 	})
 }
 
-// copyModelFolders leaves ComfyUI's own kinds of model empty: it finds those through its list of
-// model folders, which stays current. Node packs read the other folders directly.
-func copyModelFolders(t tree, dir string) error {
-	const models = comfyUIFolder + "/models"
+// createModelFolders creates the folders that node packs expect in every ComfyUI.
+func createModelFolders(t tree) error {
 	for _, kind := range ModelFolders() {
-		if err := t.mkdirAll(path.Join(models, kind)); err != nil {
+		if err := t.mkdirAll(path.Join(modelsFolder, kind)); err != nil {
 			return err
 		}
 	}
-	return eachEntry(t, models, dir, func(to, from string, info fs.FileInfo) error {
-		if !info.IsDir() {
-			return t.symlink(to, from)
-		}
-		return t.mirror(to, from, 0)
-	})
+	return nil
 }
 
 // ModelFolders lists the folders in which ComfyUI itself looks for models.
@@ -159,6 +154,7 @@ func (h *Host) saveTemplate(r *run) error {
 	if err := errors.Join(t.mirror(".", h.HomeDir(), 1<<62), t.Close()); err != nil {
 		return fmt.Errorf("could not copy the node packs: %w", err)
 	}
+	r.templateModels = r.idleModels
 	r.template, r.folders, r.helpers = dir, subfolders(h.JobDir()), r.process.Children()
 	return nil
 }
@@ -180,7 +176,7 @@ func subfolders(dir string) (found []string) {
 func (h *Host) homeOf(r *run, user cluster.User, account string) (*home, error) {
 	h.removeHomes(r, func(u cluster.User, home *home) bool { return u == user && home.account != account })
 	h.mu.Lock()
-	existing, template := r.homes[user], r.template
+	existing, template, models := r.homes[user], r.template, r.templateModels
 	if existing != nil {
 		existing.used = time.Now()
 	}
@@ -191,7 +187,7 @@ func (h *Host) homeOf(r *run, user cluster.User, account string) (*home, error) 
 	if template == "" {
 		return nil, ErrNotReady
 	}
-	created := &home{dir: h.newPath("home"), account: account, cacheKey: rand.Text(), used: time.Now(), linked: map[string]bool{}}
+	created := &home{dir: h.newPath("home"), account: account, cacheKey: rand.Text(), used: time.Now(), linked: map[string]bool{}, models: models}
 	t, err := createTree(created.dir, r.owner())
 	if err == nil {
 		err = errors.Join(t.mirror(".", template, maxUserCopy), t.Close())

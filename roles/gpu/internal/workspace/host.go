@@ -40,7 +40,7 @@ type Launch struct {
 	ExclusiveUser bool
 	// Landlock reports that the process can write nowhere but in Live and /dev/shm.
 	Landlock bool
-	// ModelDirs are folders that workflows may name by an absolute path.
+	// ModelDirs hold the shared models. Workflows may name them by an absolute path.
 	ModelDirs []string
 }
 
@@ -78,6 +78,8 @@ type run struct {
 	folders  []string // that node packs created in the idle workspace while loading
 	helpers  []int    // processes that node packs started while loading
 	homes    map[cluster.User]*home
+
+	idleModels, templateModels sharedModels // that are linked into the idle home, and into the template
 }
 
 func (r *run) owner() owner { return owner{r.UID, r.GID} }
@@ -219,7 +221,7 @@ func (h *Host) Ready(ctx context.Context) error {
 			return asCheckError(ctx, err)
 		}
 	}
-	if err := h.refreshIdle(r); err != nil {
+	if err := errors.Join(h.refreshIdle(r), h.refreshIdleModels(r)); err != nil {
 		return fmt.Errorf("could not prepare the idle workspace: %w", err)
 	}
 	_, err := h.callEnd(ctx, "") // clears ComfyUI's cached file lists

@@ -45,8 +45,9 @@ type Job struct {
 
 	account   string // the user's saved folder, which changes when the username passes to someone else
 	keys      cacheKeys
-	downloads []download // on the shared volume when the job was planned
-	usesShm   bool       // its prompt names /dev/shm
+	downloads []download   // on the shared volume when the job was planned
+	models    sharedModels // when the job was planned; nil for the self-check
+	usesShm   bool         // its prompt names /dev/shm
 	selfCheck bool
 	ending    sync.Mutex // held during End
 
@@ -117,6 +118,9 @@ func (j *Job) mount(home *home) (beginRequest, error) {
 	if err != nil {
 		delete(j.run.homes, j.user) // The user's last job removed it; their next attempt gets a new one.
 		return beginRequest{}, err
+	}
+	if j.models != nil {
+		home.models = h.linkSharedModels(t, home.models, j.models)
 	}
 	h.downloads.linkInto(t, append(h.downloads.list(false), j.downloads...), home.linked)
 	if err := t.Close(); err != nil {
