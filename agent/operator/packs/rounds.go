@@ -1,9 +1,7 @@
 package packs
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,22 +16,6 @@ import (
 	"github.com/dustin/go-humanize/english"
 )
 
-// previews returns what machines resolve for a pack that waits: its own requirements, which show
-// the libraries that it changes, and those together with its neighbours', which show conflicts.
-func previews(s operations.Software, p operations.Pack) (own, together []string) {
-	together = slices.Clone(p.Requirements)
-	if e := cmp.Or(s.Home(p.Name), s.Environment(common)); e != nil {
-		for _, pin := range operations.Without(e.Packs, p.Name) {
-			together = append(together, cmp.Or(s.Pack(pin.Name), &operations.Pack{}).Requirements...)
-		}
-	}
-	return p.Requirements, together
-}
-
-func previewKey(needs []string) string {
-	return fmt.Sprintf("preview %.8x", sha256.Sum256(fmt.Append(nil, needs)))
-}
-
 // Orders are the same for all machines.
 func (d *Desk) Orders() operations.Orders {
 	s := d.Operations().Software
@@ -45,8 +27,9 @@ func (d *Desk) Orders() operations.Orders {
 	}
 	for _, p := range s.Packs {
 		if p.State == operations.Asked && len(p.Requirements) > 0 {
-			own, together := previews(s, p)
-			o.Previews[previewKey(own)], o.Previews[previewKey(together)] = own, together
+			for _, needs := range d.place(s, p).previews {
+				o.Previews[previewKey(needs)] = needs
+			}
 		}
 	}
 	return d.AddPins(o)
@@ -186,42 +169,13 @@ func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack 
 		}
 	}
 	if p.State == operations.Asked && len(p.Requirements) > 0 {
-		var separate bool
-		out.Changes, separate = d.libraryChanges(s, p)
-		if separate {
-			out.Into = p.Name
-		}
+		placed := d.place(s, p)
+		out.Into, out.Changes = placed.into, placed.changes
 	}
 	if e := s.Home(p.Name); e != nil {
 		out.Into = e.Name
 	}
 	return out
-}
-
-// libraryChanges describes what a waiting pack would do to the libraries, and reports whether it
-// needs its own environment. Changes that its neighbours have made are not held against it.
-func (d *Desk) libraryChanges(s operations.Software, p operations.Pack) (lines []string, separate bool) {
-	own, together := previews(s, p)
-	lines = []string{"waiting for a GPU machine to check which Python libraries would change"}
-	for _, m := range d.builders() {
-		alone, ok := m.Report.Tasks[previewKey(own)]
-		shared := m.Report.Tasks[previewKey(together)]
-		switch {
-		case !ok:
-		case alone.Blames != "":
-			return append([]string{m.Name + " reports that this node pack's requirements can't be installed:"}, alone.Lines...), true
-		case shared.Blames != "":
-			return append([]string{m.Name + " reports that this node pack's requirements conflict with other node packs:"}, shared.Lines...), true
-		case len(alone.Lines) == 0:
-			lines = nil
-		default:
-			lines = append([]string{m.Name + " reports:"}, alone.Lines...)
-			if strings.HasPrefix(alone.Lines[0], "changes") {
-				return lines, true
-			}
-		}
-	}
-	return lines, false
 }
 
 // Show adds the packs and the environments.

@@ -47,26 +47,3 @@ func TestLeaderRemovesThePacksThatMachinesAgreeOn(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyAPacksOwnChangesSeparateIt(t *testing.T) {
-	neighbour := operations.Pack{Pin: operations.Pin{Name: "old"}, Requirements: []string{"numpy<2"}}
-	pack := operations.Pack{Pin: operations.Pin{Name: "new"}, State: operations.Asked, Requirements: []string{"mss"}}
-	s := operations.Software{Packs: []operations.Pack{neighbour, pack}, Environments: []operations.Environment{{Name: common, Packs: []operations.Pin{neighbour.Pin}}}}
-	own, together := previews(s, pack)
-	adds := operations.Progress{Phase: operations.Ready, Lines: []string{"adds mss 10"}}
-	changes := operations.Progress{Phase: operations.Ready, Lines: []string{"changes numpy 2 to 1"}}
-	conflict := operations.Progress{Phase: operations.Libraries, Failed: true, Blames: "its requirements"}
-	for name, c := range map[string]struct {
-		own, together operations.Progress
-		into          string
-	}{
-		"the neighbour changes a library":       {adds, changes, common},
-		"it changes one, the rest is not known": {changes, operations.Progress{}, "new"},
-		"it conflicts with the neighbour":       {adds, conflict, "new"},
-	} {
-		d := deskWith(map[string]operations.Progress{previewKey(own): c.own, previewKey(together): c.together})
-		if got := d.shown(s, pack).Into; got != c.into {
-			t.Errorf("%s: proposed %s, want %s", name, got, c.into)
-		}
-	}
-}

@@ -304,7 +304,10 @@ func TestPacksAreAskedForApprovedAndRolledBack(t *testing.T) {
 	if _, _, list, _ := bob.Do("GET", "/workshop/packs", nil); !bytes.Contains(list, []byte(`"packs":[]`)) {
 		t.Errorf("he reads her wishes: %s", list)
 	}
-	s.says(t, " to 4.66.1", "pack", "show", "old")
+	s.says(t, " to 4.66.1 (used by ComfyUI)", "pack", "show", "old")
+	if shown := strings.Join(strings.Fields(does(t, s.Agent, "pack", "show", "old")), " "); !strings.Contains(shown, "environment common") {
+		t.Errorf("its requirements resolve with the others, but it is kept apart: %s", shown)
+	}
 	s.says(t, "starts other programs", "pack", "show", "old")
 	t.Log(does(t, s.Agent, "pack", "show", "old"))
 	others := meanwhile(t, bob)
@@ -312,7 +315,7 @@ func TestPacksAreAskedForApprovedAndRolledBack(t *testing.T) {
 	next := release(t, repos+"/good", "v2", pack("Good", "", "5")) // after it was read
 	s.fails(t, "commit doesn't match", "pack", "approve", "good", next)
 	s.says(t, "in the common environment", "pack", "approve", "good", commits["good"])
-	s.says(t, "in the old environment", "pack", "approve", "old", commits["old"])
+	s.says(t, "in the old environment", "pack", "approve", "old", commits["old"], "--into=old")
 	ready("good", "Good", 0x111111)
 	ready("old", "Old", 0x121212)
 	s.says(t, "in the common environment", "pack", "approve", "crash", commits["crash"])
