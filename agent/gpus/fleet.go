@@ -84,7 +84,8 @@ type worker struct {
 	id      cluster.WorkerID
 	gpu     *gpu.Worker
 	depot   *copies.Depot
-	process *comfyui.Process // nil when others started it
+	process *comfyui.Process   // nil when others started it
+	sketch  *comfyui.InProcess // nil unless it runs in place of ComfyUI
 	card    card
 	turns   *turns.Worker
 	member  *turns.Member
@@ -118,9 +119,12 @@ func (f *Fleet) find(id cluster.WorkerID) (*worker, error) {
 	return nil, cluster.Errorf(cluster.NotFound, "there is no GPU %q on this machine: %s", id, cure.SeeWorkers.Say())
 }
 
-// attach builds a worker for a ComfyUI that is there already.
-func (f *Fleet) attach(url string) (*worker, error) {
-	w := &worker{id: f.nextID(), card: card{index: -1}, remote: !onThisMachine(url)}
+// attach builds a worker for a ComfyUI that is there already: sketch, or else the one at url.
+func (f *Fleet) attach(url string, sketch *comfyui.InProcess) (*worker, error) {
+	if sketch != nil {
+		url = sketch.URL()
+	}
+	w := &worker{id: f.nextID(), card: card{index: -1}, remote: !onThisMachine(url), sketch: sketch}
 	return w, f.enlist(w, url, 1)
 }
 
@@ -182,6 +186,9 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 		cfg.Process, cfg.Dial, cfg.Workspaces = w.process, w.process.Dial, w.process.Workspaces()
 		cfg.KilledForMemory = w.process.KilledForMemory
 		cfg.Queue = privateOutputQueue{cfg.Queue, w.process}
+	}
+	if w.sketch != nil {
+		cfg.Process, cfg.Workspaces = w.sketch, w.sketch.Workspaces()
 	}
 	if n.Core != nil {
 		cfg.Await = f.await

@@ -2,11 +2,9 @@ package gpus
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -15,13 +13,11 @@ import (
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/cluster/jobs"
-	"github.com/ahelme/comfyume/cluster/listener"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/gpu/comfyui"
 	"github.com/ahelme/comfyume/roles/gpu/proxies"
 	"github.com/ahelme/comfyume/roles/gpu/transfer"
 	"github.com/ahelme/comfyume/roles/library"
-	"github.com/ahelme/comfyume/roles/sketch"
 )
 
 // Leader is what a machine asks of the node that leads, beside jobs.
@@ -63,22 +59,18 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		stack.Run("model files", f.abandonIfStalled(f.library.Run))
 		stack.Run("model read-ahead", f.readAhead().Run)
 	}
-	urls := slices.Clone(cfg.ComfyUIURLs)
+	urls := cfg.ComfyUIURLs
 	if len(urls) == 0 && !cfg.Starts() {
 		urls = []string{config.SketchURL}
 	}
-	for i, url := range urls {
-		if url == config.SketchURL {
-			var err error
-			if urls[i], err = startSketch(cfg, stack); err != nil {
-				return nil, err
-			}
-		}
+	sketches, err := startSketches(cfg, stack, urls)
+	if err != nil {
+		return nil, err
 	}
-	// The cache stops after the workers have released their footage, and while sketch still answers.
+	// The cache stops after the workers have released their footage.
 	stack.Run("footage cache", f.footage.Run)
-	for _, url := range urls {
-		w, err := f.attach(url)
+	for i, url := range urls {
+		w, err := f.attach(url, sketches[i])
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +86,6 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		stack.Run("software", f.keeper.Run)
 		stack.Run("ComfyUI", f.abandonIfStalled(f.supervise))
 	}
-	var err error
 	if f.meter, err = newMeter(cfg.StateDir, cfg.Price, time.Now); err != nil {
 		return nil, err
 	}
@@ -136,51 +127,6 @@ func (f *Fleet) verdict(l jobs.Lease) (v jobs.Verdict) {
 	})
 	return v
 }
-
-// startSketch runs our own small ComfyUI on a free port of the loopback. When
-// a SketchFail node ends it, as a real one may end, it comes back at the same
-// address, empty.
-func startSketch(cfg *config.Config, stack *life.Stack) (url string, err error) {
-	open := func(addr string) (*sketch.Server, error) {
-		ln, err := listener.Open(cfg.Logger, "sketch", addr, listener.Usual())
-		if err != nil {
-			return nil, err
-		}
-		s, err := sketch.New(sketch.Config{
-			Dir: filepath.Join(cfg.StateDir, "sketch"), Listener: ln, Logger: cfg.Logger.With("component", "sketch"),
-			Args: comfyui.Arguments(strings.Fields(cfg.ComfyUIArgs)),
-		})
-		if err != nil {
-			return nil, errors.Join(err, ln.Close())
-		}
-		return s, nil
-	}
-	s, err := open("127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	url = s.URL()
-	stack.Run("sketch", func(ctx context.Context) error {
-		for {
-			err := s.Run(ctx)
-			if ctx.Err() != nil || !errors.Is(err, sketch.ErrExited) {
-				return err
-			}
-			for s, err = open(url[len("http://"):]); err != nil; s, err = open(url[len("http://"):]) {
-				cfg.Logger.Warn("could not restart the Sketch simulator; retrying", "err", err)
-				select {
-				case <-time.After(sketchPause):
-				case <-ctx.Done():
-					return nil
-				}
-			}
-		}
-	})
-	return url, nil
-}
-
-// sketchPause is how long sketch stays away before it tries to come back.
-const sketchPause = 500 * time.Millisecond
 
 func ffmpegInstallCommand(goos string) string {
 	if goos == "darwin" {

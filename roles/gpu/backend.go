@@ -2,6 +2,7 @@ package gpu
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -11,7 +12,7 @@ import (
 )
 
 // backend keeps users' files apart at one ComfyUI. A worker chooses it once: workspaceBackend for
-// a ComfyUI that the agent started, attachedBackend for any other.
+// a ComfyUI or sketch that the agent started, attachedBackend for any other.
 type backend interface {
 	newJob(*attempt) jobFiles
 	// listsNeedTurn reports whether ComfyUI's lists may only be read between jobs.
@@ -23,7 +24,8 @@ type backend interface {
 }
 
 // jobFiles brings one attempt's files to ComfyUI and collects its results. The methods are called
-// in this order; check and stage are repeated if the connection changes before the job begins.
+// in this order, except that output is also called after history. If the connection changes before
+// the job begins, check and stage are repeated.
 type jobFiles interface {
 	// check refuses a prompt that could reach other users' files.
 	check(*comfy.PromptRequest) error
@@ -31,6 +33,9 @@ type jobFiles interface {
 	stage(context.Context) error
 	// begin is called with the turn, just before the prompt is posted.
 	begin(context.Context) error
+	// output stores the files that a node reported, and returns its output with the user's names for
+	// them. Before the job has ended, it may fail with transfer.ErrPostponed.
+	output(ctx context.Context, node string, output json.RawMessage, jobEnded bool) (json.RawMessage, error)
 	// end calls pass once the next job may begin. It does not block.
 	end(pass func())
 	history(context.Context) (entry comfy.HistoryEntry, ok bool, err error)
@@ -68,6 +73,10 @@ func (attachedJob) end(pass func())                   { pass() }
 func (attachedJob) close()                            {}
 
 func (attachedJob) collect(context.Context, bool) (*jobs.Failure, error) { return nil, nil }
+
+func (j attachedJob) output(ctx context.Context, node string, output json.RawMessage, _ bool) (json.RawMessage, error) {
+	return j.a.Bring(ctx, &j.a.Draft, node, output)
+}
 
 func (j attachedJob) history(ctx context.Context) (comfy.HistoryEntry, bool, error) {
 	return j.a.w.client.History(ctx, j.a.ID)

@@ -126,7 +126,7 @@ func (a *attempt) recall(past *comfy.HistoryEntry) {
 func (a *attempt) complete(ctx context.Context, past *comfy.HistoryEntry) error {
 	var all rawjson.Object
 	for _, f := range past.Outputs {
-		own, err := a.Bring(ctx, &a.Draft, f.Key, f.Value)
+		own, err := a.files.output(ctx, f.Key, f.Value, true)
 		if err != nil {
 			return err
 		}

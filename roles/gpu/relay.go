@@ -222,7 +222,7 @@ func (a *attempt) executed(ctx context.Context, m events.Message) error {
 	}
 	a.busy.Store(true) // ComfyUI may be done before this is
 	defer a.busy.Store(false)
-	output, err := a.BringEarly(ctx, &a.Draft, e.Node, e.Output)
+	output, err := a.files.output(ctx, e.Node, e.Output, false)
 	if errors.Is(err, transfer.ErrPostponed) {
 		return nil // complete finds the output in history
 	}

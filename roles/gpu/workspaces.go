@@ -2,6 +2,7 @@ package gpu
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"path"
@@ -149,6 +150,13 @@ func retryable(err error) error {
 		return outcome.GiveUp(false, jobs.WhyUnsent)
 	}
 	return err
+}
+
+func (j *workspaceJob) output(ctx context.Context, node string, output json.RawMessage, jobEnded bool) (json.RawMessage, error) {
+	if jobEnded {
+		return j.a.BringAfterEnd(ctx, &j.a.Draft, node, output)
+	}
+	return j.a.BringEarly(ctx, &j.a.Draft, node, output)
 }
 
 func (j *workspaceJob) end(pass func()) {

@@ -33,7 +33,8 @@ type execution struct {
 	server context.Context
 
 	previews bool
-	sigs     map[string]signature
+	sigs     map[string]signature // which the nodes after each one inherit
+	results  map[string]signature // under which each node's result is cached
 	values   map[string]nodes.Result
 	progress map[string]events.NodeProgress
 	executed []string
@@ -49,13 +50,14 @@ func (x *execution) run() comfy.HistoryEntry {
 	x.sigs, x.values, x.progress = map[string]signature{}, map[string]nodes.Result{}, map[string]events.NodeProgress{}
 	x.tell(events.ExecutionStart(id, x.now()))
 	order := x.order()
-	x.e.keep(x.sigs)
+	x.results = x.resultSignatures(order)
+	x.e.keep(x.results)
 	var cached []string
 	for _, n := range x.job.graph.Nodes {
 		if _, needed := x.sigs[n.ID]; !needed {
 			continue
 		}
-		if r, ok := x.e.cached(x.sigs[n.ID]); ok {
+		if r, ok := x.e.cached(x.results[n.ID]); ok {
 			x.values[n.ID] = r
 			cached = append(cached, n.ID)
 		}
@@ -68,7 +70,11 @@ func (x *execution) run() comfy.HistoryEntry {
 			x.fail(failed, err)
 		}
 	} else {
-		x.tell(events.ExecutionSuccess(id, x.now()))
+		success := events.ExecutionSuccess(id, x.now())
+		x.messages = append(x.messages, comfy.HistoryMessage(success))
+		if !x.s.hasLaterPrompts(x.job) {
+			x.send(success)
+		}
 	}
 	status.Messages = x.messages
 	return comfy.HistoryEntry{Prompt: x.job.item, Outputs: x.outputs, Status: status, Meta: x.meta}
@@ -114,10 +120,26 @@ func (x *execution) sign(n *workflow.Node) signature {
 		}
 		fmt.Fprintf(h, "%q=%q", in.Name, in.Raw)
 	}
-	if c := x.s.classes.ByName[n.ClassType]; c != nil && c.Volatile != nil {
+	if c := x.job.classes.ByName[n.ClassType]; c != nil && c.Volatile != nil {
 		fmt.Fprintf(h, "+%s", c.Volatile(&x.s.studio.Folders, n))
 	}
+	if w := x.job.workspace; w != nil {
+		fmt.Fprintf(h, "@%q", w.cacheKey(n.ID))
+	}
 	return signature(h.Sum(nil))
+}
+
+// resultSignatures makes output nodes run again in each job, because their files were removed with
+// the earlier job's workspace. Sketch's other nodes write no files.
+func (x *execution) resultSignatures(order []*workflow.Node) map[string]signature {
+	results := maps.Clone(x.sigs)
+	for _, n := range order {
+		if class, ok := x.job.classes.Info.Class(n.ClassType); ok && class.OutputNode && x.job.workspace != nil {
+			inherited := x.sigs[n.ID]
+			results[n.ID] = sha256.Sum256(append(inherited[:], x.job.workspace.ID...))
+		}
+	}
+	return results
 }
 
 // runNodes runs what is not cached; failed is the node at which it stopped.
@@ -135,7 +157,7 @@ func (x *execution) runNodes(order []*workflow.Node) (failed *workflow.Node, err
 				return n, err
 			}
 			x.values[n.ID] = r
-			x.e.store(x.sigs[n.ID], r)
+			x.e.store(x.results[n.ID], r)
 		}
 		if r.UI != nil {
 			x.outputs.Set(n.ID, r.UI)
@@ -156,13 +178,16 @@ func (x *execution) runNode(n *workflow.Node) (r nodes.Result, err error) {
 	x.state(n.ID, events.StateRunning, 0, 1)
 	x.send(events.Executing(n.ID, n.ID, x.job.item.PromptID))
 	x.e.setNode(n.ID)
+	if w := x.job.workspace; w != nil {
+		defer x.s.recordWritten(w, n.ID)
+	}
 	defer func() {
 		if p := recover(); p != nil {
 			x.s.log.Error("a node panicked", "prompt_id", x.job.item.PromptID, "class", n.ClassType, "panic", p)
 			err = nodes.Raise("RuntimeError", "%s crashed", n.ClassType)
 		}
 	}()
-	class := x.s.classes.ByName[n.ClassType]
+	class := x.job.classes.ByName[n.ClassType]
 	return class.Run(&nodes.Call{
 		Ctx: x.ctx, Server: x.server, Studio: &x.s.studio, Item: x.job.item, Args: x.args(n, class),
 		Progress: func(v, maximum float64) {
@@ -177,7 +202,7 @@ func (x *execution) runNode(n *workflow.Node) (r nodes.Result, err error) {
 // defaults of what is not given.
 func (x *execution) args(n *workflow.Node, c *nodes.Class) map[string]any {
 	args := map[string]any{}
-	info, _ := x.s.classes.Info.Class(c.Name)
+	info, _ := x.job.classes.Info.Class(c.Name)
 	for _, spec := range info.Inputs {
 		in, given := n.Input(spec.Name)
 		switch {
@@ -252,7 +277,7 @@ func (x *execution) fail(n *workflow.Node, err error) {
 
 // currentInputs lists the values of the node that failed; pictures by their size.
 func (x *execution) currentInputs(n *workflow.Node) json.RawMessage {
-	c := x.s.classes.ByName[n.ClassType]
+	c := x.job.classes.ByName[n.ClassType]
 	out := map[string][]any{}
 	for name, v := range x.args(n, c) {
 		switch v := v.(type) {

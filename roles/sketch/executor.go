@@ -9,8 +9,8 @@ import (
 	"github.com/ahelme/comfyume/roles/sketch/nodes"
 )
 
-// signature names a result: equal signatures give equal values. It knows nothing
-// of node ids or of who asks, as ComfyUI's does not.
+// signature names a result: equal signatures give equal values. Like ComfyUI's, it
+// only separates users through the workspace hook's cache keys.
 type signature [sha256.Size]byte
 
 // executor runs one job after the other and keeps the results of the last one.
@@ -41,9 +41,8 @@ func (e *executor) run(ctx context.Context) {
 		}
 		// Success has been told already; history follows, and only then the last
 		// message, on which clients come to read it.
-		e.s.history.add(past{entry: entry, created: j.created})
-		e.s.queue.done()
-		if j.clientID != "" {
+		last := e.s.finishPrompt(j, entry)
+		if last && j.clientID != "" {
 			e.s.hub.send(j.clientID, events.ExecutingDone(j.item.PromptID))
 		}
 		e.s.note("prompt finished", "prompt_id", j.item.PromptID, "status", entry.Status.StatusStr)

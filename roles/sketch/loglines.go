@@ -38,6 +38,12 @@ func (l *logLines) add(at time.Time, line string, args ...any) {
 	}
 }
 
+func (l *logLines) clear() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.lines = nil
+}
+
 func (l *logLines) copy() []logLine {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -47,7 +47,8 @@ func (s *Server) accept(body []byte) (comfy.PromptResponse, error) {
 	if err != nil {
 		return comfy.PromptResponse{}, comfy.InvalidJSON(err)
 	}
-	outputs, nodeErrors, refused := validation.Check(graph, s.objectInfo(), validation.Options{
+	classes := s.library()
+	outputs, nodeErrors, refused := validation.Check(graph, s.objectInfo(classes), validation.Options{
 		PartialTargets: req.PartialExecutionTargets, FileExists: s.studio.Folders.Exists, Strict: true,
 	})
 	if refused != nil {
@@ -64,10 +65,12 @@ func (s *Server) accept(body []byte) (comfy.PromptResponse, error) {
 	}
 	j := &job{
 		item:  comfy.QueueItem{Number: s.queue.number(req), PromptID: id, Prompt: req.Prompt, ExtraData: extra, Outputs: outputs},
-		graph: graph, clientID: req.ClientID, created: now,
+		graph: graph, clientID: req.ClientID, created: now, classes: classes,
 	}
 	s.note("got prompt", "prompt_id", id)
-	s.queue.put(j)
+	if err := s.enqueue(j); err != nil {
+		return comfy.PromptResponse{}, err
+	}
 	return comfy.PromptResponse{PromptID: id, Number: j.item.Number, NodeErrors: nodeErrors}, nil
 }
 
@@ -177,6 +180,7 @@ func (s *Server) postInterrupt(w http.ResponseWriter, r *http.Request) {
 	if json.Unmarshal(body, &ask) != nil {
 		ask.PromptID = "" // an empty body, or one that cannot be read
 	}
+	s.interruptJob(ask.PromptID)
 	s.queue.interrupt(ask.PromptID)
 }
 

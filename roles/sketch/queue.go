@@ -17,6 +17,9 @@ type job struct {
 	clientID string
 	created  int64 // ms
 	seq      int   // order of arrival, breaks ties of Number
+
+	classes   *nodes.Library // that it was validated with
+	workspace *workspaceJob  // nil without workspaces
 }
 
 // queue holds what waits and the one job that runs. updated is called after each

@@ -15,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/events"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/sketch/nodes"
 )
 
 // routes is the one table of the server. As in ComfyUI each path is also served
@@ -63,6 +64,11 @@ func (s *Server) routes() http.Handler {
 		"GET /api/jobs/{id}":              s.getJob,
 		"POST /api/jobs/{id}/cancel":      s.postCancel,
 		"POST /api/jobs/cancel":           s.postCancelMany,
+	}
+	if s.cfg.Workspaces {
+		table["POST /comfyume/begin"] = s.postBegin
+		table["POST /comfyume/end"] = s.postEnd
+		table["GET /comfyume/web"] = constant(`{"files":[]}`)
 	}
 	for pattern, h := range table {
 		method, path, _ := strings.Cut(pattern, " ")
@@ -206,25 +212,25 @@ func (s *Server) getSocket(w http.ResponseWriter, r *http.Request) {
 }
 
 // objectInfo is what object_info says now.
-func (s *Server) objectInfo() *workflow.ObjectInfo {
+func (s *Server) objectInfo(classes *nodes.Library) *workflow.ObjectInfo {
 	files, err := s.studio.Folders.List("input")
 	if err != nil {
 		s.log.Warn("could not list the input folder", "err", err)
 	}
-	info, err := s.classes.Offering(files)
+	info, err := classes.Offering(files)
 	if err != nil { // LoadImage is in the library, so this cannot be
 		s.log.Error("could not add input files to the node definitions", "err", err)
-		return s.classes.Info
+		return classes.Info
 	}
 	return info
 }
 
 func (s *Server) getObjectInfo(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, s.objectInfo().Marshal())
+	writeJSON(w, http.StatusOK, s.objectInfo(s.library()).Marshal())
 }
 
 func (s *Server) getClassInfo(w http.ResponseWriter, r *http.Request) {
-	class, ok := s.objectInfo().Class(r.PathValue("class"))
+	class, ok := s.objectInfo(s.library()).Class(r.PathValue("class"))
 	if !ok {
 		writeJSON(w, http.StatusOK, []byte("{}"))
 		return

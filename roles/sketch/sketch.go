@@ -16,7 +16,7 @@
 //	hub.go        the sockets of pages                      transfer.go   GET /view, POST /upload
 //	stats.go      GET /system_stats                         models.go     folders of models, all empty
 //	loglines.go   the log for pages; their settings
-//	arguments.go  ComfyUI's command-line options
+//	arguments.go  ComfyUI's command-line options            hook.go       the workspace hook's routes
 //
 // Package nodes has the classes of nodes and what they do to pictures, package disk the
 // folders for files.
@@ -54,6 +54,9 @@ type Config struct {
 	// Dir holds input, output and temp; missing ones are made. Required. temp is
 	// emptied at the start.
 	Dir string
+	// Workspaces makes sketch behave like a ComfyUI that has loaded the agent's workspace hook.
+	// Dir is then the path at which the agent puts each job's workspace.
+	Workspaces bool
 	// Listener is used when it is set; the server closes it. Else Addr is listened
 	// on; "" means a free port of 127.0.0.1.
 	Listener net.Listener
@@ -95,6 +98,9 @@ type Server struct {
 	requests gate
 	exited   chan struct{}
 	exitOnce sync.Once
+
+	hook             hook
+	selfCheckClasses *nodes.Library // nil without workspaces
 }
 
 // New makes the folders and listens; requests wait until Run.
@@ -128,6 +134,9 @@ func New(cfg Config) (*Server, error) {
 		studio: nodes.Studio{Folders: disk.Folders{Root: dir}, MaxPixels: cfg.MaxPixels, Speed: cmp.Or(cfg.Speed, 1), Letters: letters(), Now: cfg.Now},
 	}
 	s.studio.Exit = s.exit
+	if cfg.Workspaces {
+		s.selfCheckClasses = nodes.NewSelfCheckLibrary()
+	}
 	s.queue = newQueue(func(remaining int) { s.hub.broadcast(events.Status(remaining, "")) })
 	s.exec = newExecutor(s)
 	if err := os.RemoveAll(s.studio.Folders.Path("temp")); err != nil {

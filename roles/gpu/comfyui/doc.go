@@ -10,6 +10,7 @@
 //	once.go        runs it once
 //	room.go        its command and working folder
 //	workspaces.go  the folders, arguments and Landlock rules of private workspaces
+//	inprocess.go   a substitute that runs inside the agent, supervised in the same way
 //	arguments.go   the workshop's default arguments
 //	paths.go       folders of models, and what is in them
 //	cause.go       why it ended, from its last lines

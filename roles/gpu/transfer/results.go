@@ -24,30 +24,28 @@ type Place struct {
 	Ref cluster.Ref // "" for a frame pattern, and for the file of an earlier run
 }
 
-// Bring fetches the files of a node's output, keeps them, and returns the output
-// with the user's own names.
+// Bring downloads the files of a node's output from an attached ComfyUI, keeps them, and returns
+// the output with the user's own names.
 func (c *Carrier) Bring(ctx context.Context, d *names.Draft, node string, output json.RawMessage) (json.RawMessage, error) {
-	return c.bring(ctx, d, node, output, true)
+	output, found, err := outputFiles(node, output)
+	if err != nil {
+		return nil, err
+	}
+	return c.download(ctx, d, node, output, found)
 }
 
-// BringEarly is Bring for a job that is still running. It may fail with ErrPostponed.
-func (c *Carrier) BringEarly(ctx context.Context, d *names.Draft, node string, output json.RawMessage) (json.RawMessage, error) {
-	return c.bring(ctx, d, node, output, false)
-}
-
-func (c *Carrier) bring(ctx context.Context, d *names.Draft, node string, output json.RawMessage, jobEnded bool) (json.RawMessage, error) {
+// outputFiles lists the files of a node's output, after naming the images that are in ComfyUI's memory.
+func outputFiles(node string, output json.RawMessage) (json.RawMessage, []comfy.OutputFile, error) {
 	output = comfy.NameHeld(output)
 	found, err := comfy.OutputFiles(output)
 	if err != nil {
-		return nil, fmt.Errorf("could not read the output of node %s: %w", node, err)
+		return nil, nil, fmt.Errorf("could not read the output of node %s: %w", node, err)
 	}
-	if c.Workspace != nil { // only the images in ComfyUI's memory have to be downloaded
-		inMemory := func(f comfy.OutputFile) bool { return f.Item.Subfolder == comfy.Held }
-		if output, err = c.bringListed(ctx, d, node, output, slices.DeleteFunc(slices.Clone(found), inMemory), jobEnded); err != nil {
-			return nil, fmt.Errorf("could not deliver the outputs of node %s: %w", node, err)
-		}
-		found = slices.DeleteFunc(found, func(f comfy.OutputFile) bool { return !inMemory(f) })
-	}
+	return output, found, nil
+}
+
+// download stores some files of an output over HTTP, and returns the output with the user's own names.
+func (c *Carrier) download(ctx context.Context, d *names.Draft, node string, output json.RawMessage, found []comfy.OutputFile) (json.RawMessage, error) {
 	var fresh []files.NewOutput
 	var items []comfy.FileItem
 	for _, f := range found {

@@ -46,6 +46,36 @@ func (c *Carrier) deliverer(d *names.Draft) *delivery.Deliverer {
 	return c.delivery
 }
 
+// BringEarly is BringAfterEnd for a job that is still running. It may fail with ErrPostponed.
+func (c *Carrier) BringEarly(ctx context.Context, d *names.Draft, node string, output json.RawMessage) (json.RawMessage, error) {
+	return c.bringFromWorkspace(ctx, d, node, output, false)
+}
+
+// BringAfterEnd delivers the files of a node's output from the job's workspace, and returns the
+// output with the user's own names.
+func (c *Carrier) BringAfterEnd(ctx context.Context, d *names.Draft, node string, output json.RawMessage) (json.RawMessage, error) {
+	return c.bringFromWorkspace(ctx, d, node, output, true)
+}
+
+func (c *Carrier) bringFromWorkspace(ctx context.Context, d *names.Draft, node string, output json.RawMessage, jobEnded bool) (json.RawMessage, error) {
+	output, found, err := outputFiles(node, output)
+	if err != nil {
+		return nil, err
+	}
+	var onDisk, inMemory []comfy.OutputFile
+	for _, f := range found {
+		if f.Item.Subfolder == comfy.Held {
+			inMemory = append(inMemory, f)
+		} else {
+			onDisk = append(onDisk, f)
+		}
+	}
+	if output, err = c.bringListed(ctx, d, node, output, onDisk, jobEnded); err != nil {
+		return nil, fmt.Errorf("could not deliver the outputs of node %s: %w", node, err)
+	}
+	return c.download(ctx, d, node, output, inMemory)
+}
+
 // bringListed delivers the workspace's files among those that a node lists, and notes their names
 // in Placed. It returns the output with its references to other delivered files updated.
 func (c *Carrier) bringListed(ctx context.Context, d *names.Draft, node string, output json.RawMessage, listed []comfy.OutputFile, jobEnded bool) (json.RawMessage, error) {

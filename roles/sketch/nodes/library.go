@@ -43,8 +43,10 @@ type Library struct {
 const maxSide = 16384
 
 // NewLibrary has them all.
-func NewLibrary() *Library {
-	l := &Library{classes: slices.Concat(coreClasses(), videoClasses(), sketchClasses()), ByName: map[string]*Class{}}
+func NewLibrary() *Library { return newLibrary() }
+
+func newLibrary(extra ...Class) *Library {
+	l := &Library{classes: slices.Concat(coreClasses(), videoClasses(), sketchClasses(), extra), ByName: map[string]*Class{}}
 	described := make([]*workflow.Class, len(l.classes))
 	for i := range l.classes {
 		c := &l.classes[i]

@@ -1,0 +1,37 @@
+package nodes
+
+import (
+	"io/fs"
+	"os"
+
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/sketch/disk"
+)
+
+// NewSelfCheckLibrary returns NewLibrary's classes and the two that the workspace self-check runs.
+func NewSelfCheckLibrary() *Library {
+	text := func(name string) input { return input{name: name, section: workflow.Required, typ: "STRING"} }
+	const module = "custom_nodes.comfyume_workspace"
+	return newLibrary(
+		Class{Name: "ComfyumeSelfCheckLoader", module: module, inputs: []input{text("name"), text("outside")}, outputs: []string{"STRING"}, Run: selfCheckLoad},
+		Class{Name: "ComfyumeSelfCheckSaver", module: module, inputs: []input{text("name"), text("text")}, outputs: []string{}, output: true, Run: selfCheckSave},
+	)
+}
+
+// selfCheckLoad ignores the input "outside", because sketch never opens a file outside its folder.
+// The file is not part of the node's signature, so only a cache key separates two users' results.
+func selfCheckLoad(c *Call) (Result, error) {
+	content, err := fs.ReadFile(os.DirFS(c.Studio.Folders.Root), c.text("name"))
+	if err != nil {
+		return Result{}, Raise("FileNotFoundError", "the file cannot be read")
+	}
+	return Result{Outputs: []any{string(content)}}, nil
+}
+
+func selfCheckSave(c *Call) (Result, error) {
+	name, err := c.Studio.Folders.Resolve("output", "", c.text("name"))
+	if err != nil || disk.WriteFile(name, []byte(c.text("text"))) != nil {
+		return Result{}, Raise("OSError", "the file cannot be saved")
+	}
+	return Result{}, nil
+}
