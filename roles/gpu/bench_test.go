@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"testing"
@@ -42,6 +43,7 @@ func newBench(t *testing.T, url string, edit func(*gpu.Config)) *bench {
 	b := &bench{t: t, blobs: blobs, queue: newQueue(), ended: make(chan error, 1)}
 	cfg := gpu.Config{
 		ID: "node/0", Node: "node", URL: url, Queue: b.queue, Blobs: blobs, Await: b.queue.await, Publish: b.queue.publish, Register: b.queue.register,
+		Deliver:    b.queue.deliver,
 		RenewEvery: 20 * time.Millisecond, Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
 		Patience: gpu.Patience{Backoff: 10 * time.Millisecond, Silence: 2 * time.Second},
 	}
@@ -174,29 +176,35 @@ func (b *bench) outputOf(u cluster.User, at files.Place) []byte {
 
 // server is a sketch that can be stopped and started anew at the same address.
 type server struct {
-	t    *testing.T
+	endpoint
 	cfg  sketch.Config
-	addr string
-	url  string
 	stop func()
 }
 
-func startSketch(t *testing.T) *server {
+func startSketch(t *testing.T, be backend) *server {
 	t.Helper()
-	s := &server{t: t, cfg: sketch.Config{Dir: t.TempDir()}}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	addr := ln.Addr().String()
+	s := &server{endpoint: endpoint{t: t, url: "http://" + addr}, cfg: sketch.Config{Dir: t.TempDir(), Listener: ln, Addr: addr}}
+	s.use(be)
+	if s.host != nil {
+		s.cfg.Dir, s.cfg.Workspaces = s.host.JobDir(), true
+	}
 	s.start()
 	return s
 }
 
 func (s *server) start() {
 	s.t.Helper()
-	s.cfg.Addr = s.addr
+	s.resetWorkspaces()
 	run, err := sketch.New(s.cfg)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.url = run.URL()
-	s.addr = strings.TrimPrefix(s.url, "http://")
+	s.cfg.Listener = nil
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- run.Run(ctx) }()

@@ -95,9 +95,9 @@ func (c *cudaComfyUI) answer(w http.ResponseWriter, id string) {
 	})
 }
 
-func withCUDA(t *testing.T, edit func(*cudaComfyUI, *gpu.Config), test func(*testing.T, *cudaComfyUI, *bench)) {
+func withCUDA(t *testing.T, be backend, edit func(*cudaComfyUI, *gpu.Config), test func(*testing.T, *cudaComfyUI, *bench)) {
 	var c *cudaComfyUI
-	withVirtualComfyUI(t, func(v *virtualComfyUI, cfg *gpu.Config) {
+	withVirtualComfyUI(t, be, func(v *virtualComfyUI, cfg *gpu.Config) {
 		c = &cudaComfyUI{virtualComfyUI: v}
 		v.prompt = c.answer
 		v.unhealthy = func() bool { return c.lost() && c.tracebacks.Add(1) > 0 }
@@ -131,86 +131,94 @@ func (b *bench) expectUnharmed(ids []jobs.ID, want jobs.State) {
 }
 
 func TestLostCUDAContextFailsOnlyTheJobThatCausedIt(t *testing.T) {
-	for name, breaks := range map[string]func(*cudaComfyUI, string){
-		"a short job, so that later ones would fail":  func(c *cudaComfyUI, id string) { c.fail(id, illegalAccess) },
-		"a long job, whose clean-up kills the thread": func(c *cudaComfyUI, id string) { c.killThread(); c.fail(id, illegalAccess) },
-		"the thread dies before the job has ended":    func(c *cudaComfyUI, id string) { c.killThread(); c.sayError(id, illegalAccess) },
-		"the thread dies without a word":              func(c *cudaComfyUI, _ string) { c.killThread() },
-		"only history has the error":                  func(c *cudaComfyUI, id string) { c.keepError(id, illegalAccess) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withCUDA(t, restartable, func(t *testing.T, c *cudaComfyUI, b *bench) {
-				c.breaks = func(id string) { c.loseContext(); breaks(c, id) }
-				culprit, others := b.submit("p-1", crasher, nil), submitBystanders(b)
-				row := b.after(3*time.Minute, culprit)
-				if row.State != jobs.Failed || row.Failure.Type != "gpu_error" || row.Failure.NodeID != "1" || !strings.Contains(row.Failure.Message.Say(), "The GPU failed") {
-					t.Errorf("the job that caused it is %s: %+v", row.State, row.Failure)
-				}
-				if c.crashes.Load() != 2 || c.restarts.Load() != 2 || c.tracebacks.Load() > 10 {
-					t.Errorf("%d crashes, %d restarts and %d tracebacks", c.crashes.Load(), c.restarts.Load(), c.tracebacks.Load())
-				}
-				b.expectUnharmed(others, jobs.Done)
+	onEachBackend(t, func(t *testing.T, be backend) {
+		for name, breaks := range map[string]func(*cudaComfyUI, string){
+			"a short job, so that later ones would fail":  func(c *cudaComfyUI, id string) { c.fail(id, illegalAccess) },
+			"a long job, whose clean-up kills the thread": func(c *cudaComfyUI, id string) { c.killThread(); c.fail(id, illegalAccess) },
+			"the thread dies before the job has ended":    func(c *cudaComfyUI, id string) { c.killThread(); c.sayError(id, illegalAccess) },
+			"the thread dies without a word":              func(c *cudaComfyUI, _ string) { c.killThread() },
+			"only history has the error":                  func(c *cudaComfyUI, id string) { c.keepError(id, illegalAccess) },
+		} {
+			t.Run(name, func(t *testing.T) {
+				withCUDA(t, be, restartable, func(t *testing.T, c *cudaComfyUI, b *bench) {
+					c.breaks = func(id string) { c.loseContext(); breaks(c, id) }
+					culprit, others := b.submit("p-1", crasher, nil), submitBystanders(b)
+					row := b.after(3*time.Minute, culprit)
+					if row.State != jobs.Failed || row.Failure.Type != "gpu_error" || row.Failure.NodeID != "1" || !strings.Contains(row.Failure.Message.Say(), "The GPU failed") {
+						t.Errorf("the job that caused it is %s: %+v", row.State, row.Failure)
+					}
+					if c.crashes.Load() != 2 || c.restarts.Load() != 2 || c.tracebacks.Load() > 10 {
+						t.Errorf("%d crashes, %d restarts and %d tracebacks", c.crashes.Load(), c.restarts.Load(), c.tracebacks.Load())
+					}
+					b.expectUnharmed(others, jobs.Done)
+				})
 			})
-		})
-	}
+		}
+	})
 }
 
 func TestComfyUIThatBreaksAfterASuccessfulJobHarmsNobody(t *testing.T) {
-	for name, breaks := range map[string]func(*cudaComfyUI){"lost context": (*cudaComfyUI).loseContext, "dead thread": (*cudaComfyUI).killThread} {
-		t.Run(name, func(t *testing.T) {
-			withCUDA(t, restartable, func(t *testing.T, c *cudaComfyUI, b *bench) {
-				c.breaks = func(id string) { breaks(c); c.succeed(id) }
-				first, others := b.submit("p-1", crasher, nil), submitBystanders(b)
-				b.after(3*time.Minute, first)
-				b.expectUnharmed(append(others, first), jobs.Done)
-				if c.restarts.Load() != 1 {
-					t.Errorf("%d restarts, want 1", c.restarts.Load())
-				}
+	onEachBackend(t, func(t *testing.T, be backend) {
+		for name, breaks := range map[string]func(*cudaComfyUI){"lost context": (*cudaComfyUI).loseContext, "dead thread": (*cudaComfyUI).killThread} {
+			t.Run(name, func(t *testing.T) {
+				withCUDA(t, be, restartable, func(t *testing.T, c *cudaComfyUI, b *bench) {
+					c.breaks = func(id string) { breaks(c); c.succeed(id) }
+					first, others := b.submit("p-1", crasher, nil), submitBystanders(b)
+					b.after(3*time.Minute, first)
+					b.expectUnharmed(append(others, first), jobs.Done)
+					if c.restarts.Load() != 1 {
+						t.Errorf("%d restarts, want 1", c.restarts.Load())
+					}
+				})
 			})
-		})
-	}
+		}
+	})
 }
 
 func TestOtherErrorsDoNotRestartComfyUI(t *testing.T) {
-	for message, advice := range map[string]string{"CUDA error: out of memory": "ran out of memory", "CUDA error: CUBLAS_STATUS_ALLOC_FAILED": "ran out of memory", "bad size": "bad size"} {
-		withCUDA(t, restartable, func(t *testing.T, c *cudaComfyUI, b *bench) {
-			c.breaks = func(id string) { c.fail(id, message) }
-			row := b.after(time.Minute, b.submit("p-1", crasher, nil))
-			if row.State != jobs.Failed || !strings.Contains(row.Failure.Message.Say(), advice) || c.restarts.Load() != 0 {
-				t.Errorf("%s: %s after %d restarts: %+v", message, row.State, c.restarts.Load(), row.Failure)
-			}
-		})
-	}
+	onEachBackend(t, func(t *testing.T, be backend) {
+		for message, advice := range map[string]string{"CUDA error: out of memory": "ran out of memory", "CUDA error: CUBLAS_STATUS_ALLOC_FAILED": "ran out of memory", "bad size": "bad size"} {
+			withCUDA(t, be, restartable, func(t *testing.T, c *cudaComfyUI, b *bench) {
+				c.breaks = func(id string) { c.fail(id, message) }
+				row := b.after(time.Minute, b.submit("p-1", crasher, nil))
+				if row.State != jobs.Failed || !strings.Contains(row.Failure.Message.Say(), advice) || c.restarts.Load() != 0 {
+					t.Errorf("%s: %s after %d restarts: %+v", message, row.State, c.restarts.Load(), row.Failure)
+				}
+			})
+		}
+	})
 }
 
 func TestLongJobSurvivesFailingHealthChecksWhileItWorks(t *testing.T) {
-	for name, silent := range map[string]bool{"it reports progress": false, "the GPU is busy": true} {
-		t.Run(name, func(t *testing.T) {
-			withCUDA(t, func(c *cudaComfyUI, cfg *gpu.Config) {
-				cfg.Process, cfg.Working = c, func() bool { return silent }
-			}, func(t *testing.T, c *cudaComfyUI, b *bench) {
-				c.breaks = func(id string) {
-					c.loseContext()
-					for range 90 {
-						if time.Sleep(20 * time.Second); !silent {
-							c.say(id, `{"type":"progress","data":{"value":1,"max":2,"prompt_id":"ID","node":"1"}}`)
+	onEachBackend(t, func(t *testing.T, be backend) {
+		for name, silent := range map[string]bool{"it reports progress": false, "the GPU is busy": true} {
+			t.Run(name, func(t *testing.T) {
+				withCUDA(t, be, func(c *cudaComfyUI, cfg *gpu.Config) {
+					cfg.Process, cfg.Working = c, func() bool { return silent }
+				}, func(t *testing.T, c *cudaComfyUI, b *bench) {
+					c.breaks = func(id string) {
+						c.loseContext()
+						for range 90 {
+							if time.Sleep(20 * time.Second); !silent {
+								c.say(id, `{"type":"progress","data":{"value":1,"max":2,"prompt_id":"ID","node":"1"}}`)
+							}
 						}
+						if n := c.tracebacks.Load(); n > 15 {
+							t.Errorf("%d tracebacks were added to the log", n)
+						}
+						c.succeed(id)
 					}
-					c.succeed(id)
-				}
-				id := b.submit("p-1", crasher, nil)
-				b.after(31*time.Minute, id)
-				b.expectUnharmed([]jobs.ID{id}, jobs.Done)
-				if n := c.tracebacks.Load(); n > 15 {
-					t.Errorf("%d tracebacks were added to the log", n)
-				}
+					id := b.submit("p-1", crasher, nil)
+					b.after(31*time.Minute, id)
+					b.expectUnharmed([]jobs.ID{id}, jobs.Done)
+				})
 			})
-		})
-	}
+		}
+	})
 }
 
 func TestBrokenAttachedComfyUIIsOutOfServiceUntilRestarted(t *testing.T) {
-	withCUDA(t, func(*cudaComfyUI, *gpu.Config) {}, func(t *testing.T, c *cudaComfyUI, b *bench) {
+	withCUDA(t, attachedBackend, func(*cudaComfyUI, *gpu.Config) {}, func(t *testing.T, c *cudaComfyUI, b *bench) {
 		c.breaks = func(id string) { c.loseContext(); c.fail(id, illegalAccess) }
 		culprit, others := b.submit("p-1", crasher, nil), submitBystanders(b)
 		if row := b.after(time.Hour, culprit); row.State != jobs.Failed || !strings.Contains(row.Failure.Message.Say(), illegalAccess) {
@@ -229,7 +237,7 @@ func TestBrokenAttachedComfyUIIsOutOfServiceUntilRestarted(t *testing.T) {
 }
 
 func TestStagedJobLeavesAnAttachedComfyUIThatHangs(t *testing.T) {
-	withCUDA(t, func(*cudaComfyUI, *gpu.Config) {}, func(_ *testing.T, c *cudaComfyUI, b *bench) {
+	withCUDA(t, attachedBackend, func(*cudaComfyUI, *gpu.Config) {}, func(_ *testing.T, c *cudaComfyUI, b *bench) {
 		c.breaks = func(string) {}
 		first, others := b.submit("p-1", crasher, nil), submitBystanders(b)
 		b.after(12*time.Minute, first)
@@ -238,7 +246,7 @@ func TestStagedJobLeavesAnAttachedComfyUIThatHangs(t *testing.T) {
 }
 
 func TestJobDoesNotWaitForeverBehindSomeoneElsesPrompt(t *testing.T) {
-	withCUDA(t, func(c *cudaComfyUI, _ *gpu.Config) {
+	withCUDA(t, attachedBackend, func(c *cudaComfyUI, _ *gpu.Config) {
 		c.prompt = func(w http.ResponseWriter, id string) { c.setQueue("theirs", id); c.accept(w, id) }
 	}, func(t *testing.T, _ *cudaComfyUI, b *bench) {
 		id := b.submit("p-1", thing, nil)
@@ -267,35 +275,39 @@ func (d *crawlingDepot) Keep(ctx context.Context, l jobs.Lease, ref cluster.Ref)
 }
 
 func TestResultWaitsOvernightForASecondServer(t *testing.T) {
-	withCUDA(t, func(c *cudaComfyUI, cfg *gpu.Config) {
-		cfg.Process, cfg.Depot, cfg.AwaitsSecondCopy = c, &crawlingDepot{}, func() bool { return true }
-	}, func(t *testing.T, _ *cudaComfyUI, b *bench) {
-		if row := b.after(12*time.Hour, b.submit("p-1", thing, nil)); row.Epoch != 1 || !row.State.Active() {
-			t.Errorf("the result was given up: %q", b.queue.said())
-		}
+	onEachBackend(t, func(t *testing.T, be backend) {
+		withCUDA(t, be, func(c *cudaComfyUI, cfg *gpu.Config) {
+			cfg.Process, cfg.Depot, cfg.AwaitsSecondCopy = c, &crawlingDepot{}, func() bool { return true }
+		}, func(t *testing.T, _ *cudaComfyUI, b *bench) {
+			if row := b.after(12*time.Hour, b.submit("p-1", thing, nil)); row.Epoch != 1 || !row.State.Active() {
+				t.Errorf("the result was given up: %q", b.queue.said())
+			}
+		})
 	})
 }
 
 func TestStagingAndStoringHaveDeadlines(t *testing.T) {
-	const load = `{"1":{"class_type":"LoadImage","inputs":{"image":"a.png"}}}`
-	for want, c := range map[string]struct {
-		graph string
-		limit time.Duration
-	}{"input files took too long": {load, 15 * time.Minute}, "results took too long": {thing, 3 * time.Hour}} {
-		withCUDA(t, func(c *cudaComfyUI, cfg *gpu.Config) { cfg.Process, cfg.Depot = c, &crawlingDepot{} }, func(t *testing.T, _ *cudaComfyUI, b *bench) {
-			ref, size := b.put("pixels")
-			id := b.submit("p-1", c.graph, func(s *jobs.Submit) {
-				if c.graph == load {
-					s.Inputs = []jobs.Input{{Value: "a.png", Name: "a.png", Ref: ref, Size: size}}
+	onEachBackend(t, func(t *testing.T, be backend) {
+		const load = `{"1":{"class_type":"LoadImage","inputs":{"image":"a.png"}}}`
+		for want, c := range map[string]struct {
+			graph string
+			limit time.Duration
+		}{"input files took too long": {load, 15 * time.Minute}, "results took too long": {thing, 3 * time.Hour}} {
+			withCUDA(t, be, func(c *cudaComfyUI, cfg *gpu.Config) { cfg.Process, cfg.Depot = c, &crawlingDepot{} }, func(t *testing.T, _ *cudaComfyUI, b *bench) {
+				ref, size := b.put("pixels")
+				id := b.submit("p-1", c.graph, func(s *jobs.Submit) {
+					if c.graph == load {
+						s.Inputs = []jobs.Input{{Value: "a.png", Name: "a.png", Ref: ref, Size: size}}
+					}
+				})
+				requeued := func(d time.Duration) bool {
+					b.after(d, id)
+					return slices.ContainsFunc(b.queue.said(), func(verb string) bool { return strings.Contains(verb, want) })
+				}
+				if requeued(c.limit-time.Minute) || !requeued(2*time.Minute) {
+					t.Errorf("%q was not reported after %s: %q", want, c.limit, b.queue.said())
 				}
 			})
-			requeued := func(d time.Duration) bool {
-				b.after(d, id)
-				return slices.ContainsFunc(b.queue.said(), func(verb string) bool { return strings.Contains(verb, want) })
-			}
-			if requeued(c.limit-time.Minute) || !requeued(2*time.Minute) {
-				t.Errorf("%q was not reported after %s: %q", want, c.limit, b.queue.said())
-			}
-		})
-	}
+		}
+	})
 }

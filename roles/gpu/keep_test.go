@@ -40,7 +40,13 @@ func (c *virtualComfyUI) Accept() (net.Conn, error) {
 
 func (c *virtualComfyUI) Close() error   { close(c.closed); return nil }
 func (c *virtualComfyUI) Addr() net.Addr { return &net.TCPAddr{} }
-func (c *virtualComfyUI) Restart(string) { c.restarts.Add(1); c.frozen.Store(false); c.cut() }
+
+func (c *virtualComfyUI) Restart(string) {
+	c.restarts.Add(1)
+	c.frozen.Store(false)
+	c.resetWorkspaces()
+	c.cut()
+}
 
 func (c *virtualComfyUI) Generation() int {
 	if c.exited.Load() {
@@ -62,7 +68,7 @@ func (c *virtualComfyUI) dial(ctx context.Context, _, _ string) (net.Conn, error
 	}
 }
 
-func withVirtualComfyUI(t *testing.T, edit func(*virtualComfyUI, *gpu.Config), test func(*virtualComfyUI, *bench)) {
+func withVirtualComfyUI(t *testing.T, be backend, edit func(*virtualComfyUI, *gpu.Config), test func(*virtualComfyUI, *bench)) {
 	emptyPools()
 	defer emptyPools()
 	synctest.Test(t, func(t *testing.T) {
@@ -90,8 +96,10 @@ func withVirtualComfyUI(t *testing.T, edit func(*virtualComfyUI, *gpu.Config), t
 			serving.Wait()
 			time.Sleep(time.Minute)
 		})
-		test(c, newBench(t, "http://comfyui.invalid:8188", func(cfg *gpu.Config) {
-			cfg.Dial, cfg.RenewEvery, cfg.Patience, cfg.Logger = c.dial, 0, gpu.Patience{}, nil
+		s.url, s.endpoint.dial = "http://comfyui.invalid:8188", c.dial
+		s.use(be)
+		test(c, s.bench(func(cfg *gpu.Config) {
+			cfg.RenewEvery, cfg.Patience, cfg.Logger = 0, gpu.Patience{}, nil
 			edit(c, cfg)
 		}))
 	})
@@ -122,68 +130,76 @@ func (b *bench) renewedWithin(d time.Duration) bool {
 }
 
 func TestUnresponsiveComfyUIKeepsItsJob(t *testing.T) {
-	for name, kind := range map[string]struct {
-		edit    func(*virtualComfyUI, *gpu.Config)
-		silence time.Duration
-	}{"supervised": {supervised, 9 * time.Minute}, "attached": {attached, 4 * time.Minute}} {
-		t.Run(name, func(t *testing.T) {
-			withVirtualComfyUI(t, kind.edit, func(c *virtualComfyUI, b *bench) {
-				job, prompt := c.freeze(b)
-				for began := time.Now(); time.Since(began) < kind.silence; {
-					if !b.renewedWithin(7 * time.Second) {
-						b.t.Fatalf("the lease was no longer renewed after %s", time.Since(began))
+	onEachBackend(t, func(t *testing.T, be backend) {
+		for name, kind := range map[string]struct {
+			edit    func(*virtualComfyUI, *gpu.Config)
+			silence time.Duration
+		}{"supervised": {supervised, 9 * time.Minute}, "attached": {attached, 4 * time.Minute}} {
+			t.Run(name, func(t *testing.T) {
+				withVirtualComfyUI(t, be, kind.edit, func(c *virtualComfyUI, b *bench) {
+					job, prompt := c.freeze(b)
+					for began := time.Now(); time.Since(began) < kind.silence; {
+						if !b.renewedWithin(7 * time.Second) {
+							b.t.Fatalf("the lease was no longer renewed after %s", time.Since(began))
+						}
 					}
-				}
-				c.finish(prompt, sayPicture, saySuccess, sayOver)
-				c.frozen.Store(false)
-				if row := b.ends(job); row.State != jobs.Done || row.Epoch != 1 || row.GpuDone-row.Started < kind.silence.Milliseconds() {
-					b.t.Errorf("row %+v", row)
-				}
+					c.finish(prompt, sayPicture, saySuccess, sayOver)
+					c.frozen.Store(false)
+					if row := b.ends(job); row.State != jobs.Done || row.Epoch != 1 || row.GpuDone-row.Started < kind.silence.Milliseconds() {
+						b.t.Errorf("row %+v", row)
+					}
+				})
 			})
-		})
-	}
+		}
+	})
 }
 
 func TestFrozenComfyUILosesItsJobAfterTheLimitOnProgress(t *testing.T) {
-	withVirtualComfyUI(t, supervised, func(c *virtualComfyUI, b *bench) {
-		job, _ := c.freeze(b)
-		time.Sleep(10 * time.Minute)
-		row := b.row(job, "the job to be requeued", func(j jobs.Job) bool { return j.Strikes == 1 })
-		if said := row.Reason.Say(); !strings.HasPrefix(said, "no progress for 10m") {
-			b.t.Errorf("reason %q", said)
-		}
-		time.Sleep(30 * time.Second)
-		if n := c.restarts.Load(); n != 1 {
-			b.t.Errorf("ComfyUI was restarted %d times", n)
-		}
+	onEachBackend(t, func(t *testing.T, be backend) {
+		withVirtualComfyUI(t, be, supervised, func(c *virtualComfyUI, b *bench) {
+			job, _ := c.freeze(b)
+			time.Sleep(10 * time.Minute)
+			row := b.row(job, "the job to be requeued", func(j jobs.Job) bool { return j.Strikes == 1 })
+			if said := row.Reason.Say(); !strings.HasPrefix(said, "no progress for 10m") {
+				b.t.Errorf("reason %q", said)
+			}
+			time.Sleep(30 * time.Second)
+			if n := c.restarts.Load(); n != 1 {
+				b.t.Errorf("ComfyUI was restarted %d times", n)
+			}
+		})
 	})
 }
 
 func TestCancellingRestartsAFrozenComfyUI(t *testing.T) {
-	withVirtualComfyUI(t, supervised, func(c *virtualComfyUI, b *bench) {
-		job, _ := c.freeze(b)
-		if _, err := b.queue.apply(&jobs.Cancel{IDs: []jobs.ID{job}}); err != nil {
-			b.t.Fatal(err)
-		}
-		b.ends(job)
-		time.Sleep(30 * time.Second)
-		if n := c.restarts.Load(); n != 1 {
-			b.t.Errorf("ComfyUI was restarted %d times", n)
-		}
+	onEachBackend(t, func(t *testing.T, be backend) {
+		withVirtualComfyUI(t, be, supervised, func(c *virtualComfyUI, b *bench) {
+			job, _ := c.freeze(b)
+			if _, err := b.queue.apply(&jobs.Cancel{IDs: []jobs.ID{job}}); err != nil {
+				b.t.Fatal(err)
+			}
+			b.ends(job)
+			time.Sleep(30 * time.Second)
+			if n := c.restarts.Load(); n != 1 {
+				b.t.Errorf("ComfyUI was restarted %d times", n)
+			}
+		})
 	})
 }
 
 func TestOpenSocketAloneDoesNotKeepAJob(t *testing.T) {
-	for name, edit := range map[string]func(*virtualComfyUI, *gpu.Config){"supervised": supervised, "attached": attached} {
-		t.Run(name, func(t *testing.T) {
-			withVirtualComfyUI(t, edit, func(c *virtualComfyUI, b *bench) {
-				c.freeze(b)
-				c.exited.Store(true)
-				c.vanished.Store(name == "attached")
-				if b.renewedWithin(time.Minute) {
-					b.t.Error("the lease of a dead ComfyUI was renewed")
-				}
+	onEachBackend(t, func(t *testing.T, be backend) {
+		for name, edit := range map[string]func(*virtualComfyUI, *gpu.Config){"supervised": supervised, "attached": attached} {
+			t.Run(name, func(t *testing.T) {
+				withVirtualComfyUI(t, be, edit, func(c *virtualComfyUI, b *bench) {
+					c.freeze(b)
+					c.exited.Store(true)
+					c.vanished.Store(name == "attached")
+					if b.renewedWithin(time.Minute) {
+						b.t.Error("the lease of a dead ComfyUI was renewed")
+					}
+				})
 			})
-		})
-	}
+		}
+	})
 }

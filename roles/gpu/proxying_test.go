@@ -14,10 +14,10 @@ import (
 )
 
 // slowProxies returns a worker whose posters of redPicture are not ready until finish is closed.
-func slowProxies(t *testing.T, late bool) (b *bench, began, finish chan struct{}) {
+func slowProxies(t *testing.T, be backend, late bool) (b *bench, began, finish chan struct{}) {
 	t.Helper()
 	began, finish = make(chan struct{}, 2), make(chan struct{})
-	return newBench(t, startSketch(t).url, func(c *gpu.Config) {
+	return startSketch(t, be).bench(func(c *gpu.Config) {
 		c.LateProxies = func() bool { return late }
 		c.Proxies = func(ctx context.Context, _ blob.Store, of files.NewOutput) (files.Proxies, error) {
 			if strings.HasPrefix(of.Name, "red") {
@@ -42,61 +42,67 @@ func (b *bench) awaitPoster() {
 }
 
 func TestProxyDoesNotDelayTheNextJob(t *testing.T) {
-	b, began, finish := slowProxies(t, true)
-	first := b.submit("p-1", redPicture, nil)
-	<-began
-	b.row(first, "the first job to wait for its poster", func(j jobs.Job) bool { return j.State.Active() })
-	second := b.submit("p-2", slow("0.01"), nil)
-	if one, two := b.ends(first), b.ends(second); one.State != jobs.Done || two.State != jobs.Done || one.EndNumber > two.EndNumber {
-		t.Errorf("the jobs ended %s as number %d and %s as number %d", one.State, one.EndNumber, two.State, two.EndNumber)
-	}
-	if told := b.queue.types(second); !slices.Contains(told, "executed") {
-		t.Errorf("the second job's page was told %v", told)
-	}
-	if !b.worker.Busy() {
-		t.Error("the worker is idle while it makes a poster")
-	}
-	close(finish)
-	b.awaitPoster()
-	waitFor(t, "the worker to be idle", func() bool { return !b.worker.Busy() })
+	onBothBackends(t, func(t *testing.T, be backend) {
+		b, began, finish := slowProxies(t, be, true)
+		first := b.submit("p-1", redPicture, nil)
+		<-began
+		b.row(first, "the first job to wait for its poster", func(j jobs.Job) bool { return j.State.Active() })
+		second := b.submit("p-2", slow("0.01"), nil)
+		if one, two := b.ends(first), b.ends(second); one.State != jobs.Done || two.State != jobs.Done || one.EndNumber > two.EndNumber {
+			t.Errorf("the jobs ended %s as number %d and %s as number %d", one.State, one.EndNumber, two.State, two.EndNumber)
+		}
+		if told := b.queue.types(second); !slices.Contains(told, "executed") {
+			t.Errorf("the second job's page was told %v", told)
+		}
+		if !b.worker.Busy() {
+			t.Error("the worker is idle while it makes a poster")
+		}
+		close(finish)
+		b.awaitPoster()
+		waitFor(t, "the worker to be idle", func() bool { return !b.worker.Busy() })
+	})
 }
 
 func TestJobWaitsForItsProxiesWhileAServerIsTooOld(t *testing.T) {
-	b, began, finish := slowProxies(t, false)
-	first := b.submit("p-1", redPicture, nil)
-	<-began
-	b.row(b.submit("p-2", slow("0.01"), nil), "the second job to leave the GPU", func(j jobs.Job) bool { return j.GpuDone != 0 })
-	if row := b.row(first, "the first job", func(jobs.Job) bool { return true }); row.State.Ended() {
-		t.Error("the first job ended before its poster could be attached")
-	}
-	close(finish)
-	b.awaitPoster()
+	onBothBackends(t, func(t *testing.T, be backend) {
+		b, began, finish := slowProxies(t, be, false)
+		first := b.submit("p-1", redPicture, nil)
+		<-began
+		b.row(b.submit("p-2", slow("0.01"), nil), "the second job to leave the GPU", func(j jobs.Job) bool { return j.GpuDone != 0 })
+		if row := b.row(first, "the first job", func(jobs.Job) bool { return true }); row.State.Ended() {
+			t.Error("the first job ended before its poster could be attached")
+		}
+		close(finish)
+		b.awaitPoster()
+	})
 }
 
 func TestFailedJobDoesNotHoldTheGPUForItsProxies(t *testing.T) {
-	var g sharedGPU
-	finish := make(chan struct{}, 1)
-	configure := func(c *virtualComfyUI, cfg *gpu.Config) {
-		g.configure(c, cfg)
-		cfg.LateProxies = func() bool { return true }
-		cfg.Proxies = func(_ context.Context, _ blob.Store, of files.NewOutput) (files.Proxies, error) {
-			for len(finish) == 0 {
-				time.Sleep(time.Second)
+	onEachBackend(t, func(t *testing.T, be backend) {
+		var g sharedGPU
+		finish := make(chan struct{}, 1)
+		configure := func(c *virtualComfyUI, cfg *gpu.Config) {
+			g.configure(c, cfg)
+			cfg.LateProxies = func() bool { return true }
+			cfg.Proxies = func(_ context.Context, _ blob.Store, of files.NewOutput) (files.Proxies, error) {
+				for len(finish) == 0 {
+					time.Sleep(time.Second)
+				}
+				return files.Proxies{Poster: of.Ref}, nil
 			}
-			return files.Proxies{Poster: of.Ref}, nil
 		}
-	}
-	withVirtualComfyUI(t, configure, func(c *virtualComfyUI, b *bench) {
-		defer func() { finish <- struct{}{} }()
-		b.submit("p-1", thing, nil)
-		g.admit <- struct{}{}
-		prompt := <-c.prompts
-		const failure = `{"prompt_id":"ID","node_id":"1","node_type":"Thing","exception_type":"ValueError","exception_message":"bad","traceback":[],"executed":[],"timestamp":3}`
-		c.keep(prompt, `{"prompt":[0,"ID",{},{},["1"]],"outputs":{"1":`+picture+`},"status":{"status_str":"error","completed":false,"messages":[["execution_error",`+failure+`]]}}`)
-		c.say(prompt, sayPicture, `{"type":"execution_error","data":`+failure+`}`, sayOver)
-		time.Sleep(5 * time.Second)
-		if released, converting := len(g.released) > 0, b.worker.Busy(); !released || !converting {
-			b.t.Errorf("GPU released = %v, still making the poster = %v", released, converting)
-		}
+		withVirtualComfyUI(t, be, configure, func(c *virtualComfyUI, b *bench) {
+			defer func() { finish <- struct{}{} }()
+			b.submit("p-1", thing, nil)
+			g.admit <- struct{}{}
+			prompt := <-c.prompts
+			const failure = `{"prompt_id":"ID","node_id":"1","node_type":"Thing","exception_type":"ValueError","exception_message":"bad","traceback":[],"executed":[],"timestamp":3}`
+			c.keep(prompt, `{"prompt":[0,"ID",{},{},["1"]],"outputs":{"1":`+picture+`},"status":{"status_str":"error","completed":false,"messages":[["execution_error",`+failure+`]]}}`)
+			c.say(prompt, sayPicture, `{"type":"execution_error","data":`+failure+`}`, sayOver)
+			time.Sleep(5 * time.Second)
+			if released, converting := len(g.released) > 0, b.worker.Busy(); !released || !converting {
+				b.t.Errorf("GPU released = %v, still making the poster = %v", released, converting)
+			}
+		})
 	})
 }

@@ -2,6 +2,7 @@ package gpu_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -16,6 +17,7 @@ import (
 // queue is the tables and a claim that waits, all in one lock. What a worker
 // says is noted.
 type queue struct {
+	naming  sync.Mutex // held from choosing file names until they are recorded
 	mu      sync.Mutex
 	changed chan struct{} // closed and made anew with each change
 	jobs    *jobs.Table
@@ -74,6 +76,9 @@ func (q *queue) applyLocked(c cluster.Command) (any, error) {
 		if err := q.jobs.CheckLease(lease); err != nil && (!out.OnlyProxies() || !q.jobs.JustFinished(lease, now)) {
 			return nil, err
 		}
+		mutate, _, err = q.files.Plan(c, now)
+	}
+	if _, ok := c.(*files.PutResults); ok {
 		mutate, _, err = q.files.Plan(c, now)
 	}
 	if err != nil {
@@ -184,6 +189,22 @@ func (q *queue) Outputs(_ context.Context, l jobs.Lease, out []files.NewOutput) 
 		return nil, 0, err
 	}
 	return answer.([]files.Place), index, nil
+}
+
+// deliver is Outputs for the files of a workspace.
+func (q *queue) deliver(_ context.Context, l jobs.Lease, batch []files.Series) ([]files.Delivery, uint64, error) {
+	q.naming.Lock()
+	defer q.naming.Unlock()
+	q.mu.Lock()
+	answers, c := q.files.PlanDelivery(files.DeliveryRequest{User: l.Job.User, Prompt: l.Job.Prompt, Batch: batch, Now: time.Now()})
+	err := errors.Join(files.CheckBatch(batch), q.jobs.CheckLease(l))
+	q.mu.Unlock()
+	if err != nil || len(c.Files) == 0 {
+		return answers, 0, err
+	}
+	c.Worker, c.Epoch = l.Worker, l.Epoch
+	_, index, err := q.say("outputs", c)
+	return answers, index, err
 }
 
 func (q *queue) Finish(_ context.Context, f jobs.Finish) error {

@@ -22,8 +22,7 @@ import (
 
 // scripted is a ComfyUI that says what a test tells it to.
 type scripted struct {
-	t   *testing.T
-	url string
+	endpoint
 	// prompt answers POST /prompt; id is the prompt's.
 	prompt  func(w http.ResponseWriter, id string)
 	view    http.HandlerFunc
@@ -44,20 +43,23 @@ type scripted struct {
 	history     map[string]string // by prompt id
 	interrupted []string
 	last        []byte // body of the last prompt
+	saidOver    bool   // it has sent that prompt's last event
+	selfCheck   bool   // the current job is the self-check
 }
 
-func newScripted(t *testing.T) *scripted {
+func newScripted(t *testing.T, be backend) *scripted {
 	t.Helper()
 	s, handler := scriptedHandler(t)
 	server := httptest.NewServer(handler)
 	s.url = server.URL
+	s.use(be)
 	t.Cleanup(server.Close)
 	t.Cleanup(s.cut)
 	return s
 }
 
 func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
-	s := &scripted{t: t, conns: map[net.Conn]bool{}, hears: map[string]net.Conn{}, history: map[string]string{}, queue: `{"queue_running":[],"queue_pending":[]}`}
+	s := &scripted{endpoint: endpoint{t: t}, conns: map[net.Conn]bool{}, hears: map[string]net.Conn{}, history: map[string]string{}, queue: `{"queue_running":[],"queue_pending":[]}`}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /system_stats", func(w http.ResponseWriter, _ *http.Request) {
 		if s.unhealthy != nil && s.unhealthy() {
@@ -107,6 +109,7 @@ func scriptedHandler(t *testing.T) (*scripted, http.Handler) {
 		io.WriteString(w, "{}")
 	})
 	s.posts(mux)
+	s.hookRoutes(mux)
 	return s, mux
 }
 
@@ -125,8 +128,14 @@ func (s *scripted) posts(mux *http.ServeMux) {
 		}
 		raw, _ := io.ReadAll(r.Body)
 		s.mu.Lock()
-		s.last = raw
+		selfCheck := s.selfCheck
+		s.last, s.saidOver = raw, false
 		s.mu.Unlock()
+		if selfCheck {
+			s.passSelfCheck()
+			s.accept(w, "self-check")
+			return
+		}
 		if err := json.Unmarshal(raw, &body); err != nil || uuid.Validate(body.Client) != nil {
 			t.Errorf("prompt %+v, %v", body, err)
 		}
@@ -230,6 +239,7 @@ func (s *scripted) send(opcode byte, payload []byte) {
 
 // write sends; the lock is held.
 func (s *scripted) write(opcode byte, payload []byte) {
+	s.saidOver = s.saidOver || strings.Contains(string(payload), `"node":null`)
 	head := []byte{0x80 | opcode, 126}
 	head = binary.BigEndian.AppendUint16(head, uint16(len(payload)))
 	for _, c := range s.hears {
@@ -260,7 +270,9 @@ var folders = regexp.MustCompile(`gw-files/[0-9a-f-]{36}/out`)
 
 // fill puts the id of a prompt, and the folder that it was sent with, into what a test says.
 func (s *scripted) fill(text, id string) string {
-	if there := folders.FindString(s.body()); there != "" {
+	if s.host != nil {
+		text = s.inWorkspace(text)
+	} else if there := folders.FindString(s.body()); there != "" {
 		text = strings.ReplaceAll(text, "gw-files/ID/out", there)
 	}
 	return strings.ReplaceAll(text, "ID", id)

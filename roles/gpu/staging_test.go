@@ -19,7 +19,7 @@ import (
 // and 3D views name theirs inside an object. The name that ComfyUI gives a file
 // counts, not the one that was asked for.
 func TestFilesGoWhereTheirNodesLook(t *testing.T) {
-	s := newScripted(t)
+	s := newScripted(t, attachedBackend)
 	s.info = `{"Load3D":{"input":{},"output":[],"output_node":true},"OpenAIInputFiles":{"input":{},"output":[]},"LoadImage":{"input":{},"output":[]}}`
 	s.view = viewing("")
 	var mu sync.Mutex
@@ -35,7 +35,7 @@ func TestFilesGoWhereTheirNodesLook(t *testing.T) {
 		s.accept(w, id)
 		s.say(id, sayStart, sayCached, saySuccess, sayOver)
 	}
-	b := newBench(t, s.url, nil)
+	b := s.bench(nil)
 	graph := `{"1":{"class_type":"Load3D","inputs":{"model_file":"3d/head.glb","image":{"image":"threed/scene.png [temp]","camera_info":{"fov":35.0}}}},` +
 		`"2":{"class_type":"OpenAIInputFiles","inputs":{"file":"brief.pdf"}},"3":{"class_type":"LoadImage","inputs":{"image":"é ü.png [output]","batch":{"__value__":["a.png","b.png"]}}}}`
 	row := b.ends(b.submit("p-1", graph, func(c *jobs.Submit) {
@@ -72,7 +72,7 @@ func TestFilesGoWhereTheirNodesLook(t *testing.T) {
 // pair pictures with texts; one that changed is another folder there. A dataset
 // that one job leaves for the next lies with its user.
 func TestFoldersGoAsAWhole(t *testing.T) {
-	s := newScripted(t)
+	s := newScripted(t, attachedBackend)
 	s.view = viewing("")
 	s.info = `{"LoadImageTextDataSetFromFolder":{"input":{},"output":[],"output_node":true},"SaveTrainingDataset":{"input":{},"output":[],"output_node":true}}`
 	var mu sync.Mutex
@@ -88,7 +88,7 @@ func TestFoldersGoAsAWhole(t *testing.T) {
 		s.accept(w, id)
 		s.say(id, sayStart, sayCached, saySuccess, sayOver)
 	}
-	b := newBench(t, s.url, nil)
+	b := s.bench(nil)
 	graph := `{"1":{"class_type":"LoadImageTextDataSetFromFolder","inputs":{"folder":"faces"}},"2":{"class_type":"SaveTrainingDataset","inputs":{"folder_name":"set","other":"faces"}}}`
 	run := func(prompt string, files ...string) (folder string, sent string) {
 		mu.Lock()
@@ -131,7 +131,7 @@ func TestFoldersGoAsAWhole(t *testing.T) {
 // What a job writes lies in folders of its own or of its user: another's is never
 // met, nor a model of everybody's. A prefix that another node gives stays a link.
 func TestNothingIsWrittenElsewhere(t *testing.T) {
-	s := newScripted(t)
+	s := newScripted(t, attachedBackend)
 	s.view = viewing("")
 	s.info = `{"Thing":{"input":{},"output":[],"output_node":true},"SaveLoRA":{"input":{},"output":[],"output_node":true},"SaveImageDataSetToFolder":{"input":{},"output":[],"output_node":true},` +
 		`"CheckpointSave":{"input":{"required":{"model":["MODEL"],"filename_prefix":["STRING"]}},"output":[],"output_node":true},"PrimitiveString":{"input":{},"output":["STRING"]},"Joined":{"input":{},"output":["STRING"]}}`
@@ -140,7 +140,7 @@ func TestNothingIsWrittenElsewhere(t *testing.T) {
 		s.accept(w, id)
 		s.say(id, sayStart, sayCached, saySuccess, sayOver)
 	}
-	b := newBench(t, s.url, nil)
+	b := s.bench(nil)
 	id := b.submit("p-1", `{"1":{"class_type":"Thing","inputs":{"filename_prefix":"film/%year%-%batch_num%"}},"2":{"class_type":"Thing","inputs":{"filename_prefix":"../../x/../y"}},
 		"3":{"class_type":"Thing","inputs":{"filename_prefix":["j",0]}},"j":{"class_type":"Joined","inputs":{"a":"..","b":"/x"}},
 		"4":{"class_type":"SaveLoRA","inputs":{"prefix":"loras/mine"}},"5":{"class_type":"CheckpointSave","inputs":{"filename_prefix":["p",0]}},"p":{"class_type":"PrimitiveString","inputs":{"value":"checkpoints/a/b"}},

@@ -190,7 +190,7 @@ type target struct {
 
 // saveTarget resolves a filename prefix below a folder and creates its directory.
 func (c *Call) saveTarget(folder, prefix string, m *Images) (target, error) {
-	prefix = path.Clean(strings.ReplaceAll(fillPrefix(prefix, m, c.Studio.Now()), `\`, "/"))
+	prefix = path.Clean(fillPrefix(prefix, m, c.Studio.Now()))
 	subfolder, base := path.Split(prefix)
 	subfolder = strings.TrimSuffix(subfolder, "/")
 	first, err := c.Studio.Folders.Resolve(folder, subfolder, base)
