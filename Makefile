@@ -1,4 +1,4 @@
-# `make help` lists the targets: it prints the lines that begin with two hashes.
+# `make help` prints the lines that begin with two hashes. deploy/guide/testing.md lists the other targets.
 SHELL       := /bin/sh
 GO          ?= go
 PYTHON      ?= python3
@@ -15,6 +15,11 @@ FRONTENDS   := 1.58.1
 NODE_DOCS   := 0.5.20
 STATE       ?= $(CACHE)/run
 RUN_ARGS    ?=
+# The test runner. Its stages are defined in deploy/check/stages.go.
+CHECK       := env CGO_ENABLED=0 $(GO) run $(COMPILE) -tags nodynamic ./deploy/check
+# Linux's batch scheduling saves context switches on a busy machine. test-real and the benchmarks
+# keep the default that agents and ComfyUI have in production.
+BATCH        = $(shell chrt --batch 0 true 2>/dev/null && echo chrt --batch 0)
 
 export COMFYUME_WHEEL_DIR := $(WHEELS)
 
@@ -22,9 +27,9 @@ export COMFYUME_WHEEL_DIR := $(WHEELS)
 ## make: Build bin/comfyume-agent and download the ComfyUI frontend
 all: bin/comfyume-agent wheels
 
-## make help: List these targets
 help:
 	@awk -F ': ' '/^## / { sub(/^## /, ""); printf (length($$1) > 30 ? "%s\n%32s%s\n" : "%-30s%2s%s\n"), $$1, "", $$2 }' Makefile
+	@echo "More targets: deploy/guide/testing.md"
 
 bin/comfyume-agent: FORCE
 	@mkdir -p bin
@@ -49,23 +54,23 @@ run:
 	@mkdir -p $(STATE)
 	@exec bin/comfyume-agent --dev --state-dir $(STATE) $(RUN_ARGS)
 
-# The S3 server that tests of backups use; its versions and digests stand in deploy/s3test.
+# The S3 server that the s3, race and e2e stages use. deploy/s3test pins its version.
 bin/versitygw: deploy/s3test/go.mod deploy/s3test/go.sum
 	@mkdir -p bin
 	@cd deploy/s3test && $(BUILD) -o $(CURDIR)/$@ github.com/versity/versitygw/cmd/versitygw
 
 ## make test: Unit, virtual-time and isolation tests, and one whole-process job
-test: all bin/versitygw
-	@sh deploy/check.sh unit smoke
+test: all
+	@$(BATCH) $(CHECK) unit smoke
 
 ## make test-all: make test, then make test-extra
 test-all: test
 	@$(MAKE) --no-print-directory test-extra
 
-## make test-extra [STAGES=e2e]: Lint, race detector, processes, browsers, fuzzing, chaos, earlier releases
-STAGES ?= e2e browser chaos compat lint-scripts race arm64 fuzz lint
+## make test-extra [STAGES=e2e]: Processes, browsers, race detector, S3, earlier releases, lint and more
+STAGES ?= e2e browser chaos compat lint-scripts race arm64 s3 http2 fuzz lint
 test-extra: all browser-wheels bin/versitygw
-	@PYTHON='$(PYTHON)' sh deploy/check.sh $(STAGES)
+	@PYTHON='$(PYTHON)' $(BATCH) $(CHECK) $(STAGES)
 
 # Every test with the build tag real. deploy/guide/testing.md explains the variables.
 TEST_PYTHON := $(CACHE)/test-python
@@ -78,7 +83,7 @@ test-real: require-comfyui all browser-wheels $(TEST_PYTHON)/installed
 	@mkdir -p '$(PROMPTS)' '$(SCREENSHOTS)'
 	@OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_TEMPLATES='$(abspath $(TEMPLATES))' \
 	  COMFYUME_TEST_PYTHON=$(TEST_PYTHON)/bin/python COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' COMFYUME_PACKS_DIR='$(abspath $(PACKS_DIR))' \
-	  COMFYUME_PROMPTS='$(abspath $(PROMPTS))' COMFYUME_TEST_DEBIAN='$(abspath $(wildcard $(DEBIAN)))' ONLY='$(ONLY)' sh deploy/check.sh real
+	  COMFYUME_PROMPTS='$(abspath $(PROMPTS))' COMFYUME_TEST_DEBIAN='$(abspath $(wildcard $(DEBIAN)))' ONLY='$(ONLY)' $(CHECK) real $(if $(ONLY),,upgrades)
 	@echo "screenshots: $(SCREENSHOTS)"
 .PHONY: require-comfyui
 require-comfyui:
@@ -93,12 +98,12 @@ $(TEST_PYTHON)/installed: deploy/test/requirements.txt
 
 ## make lint: Run the Go linters
 lint:
-	@sh deploy/check.sh lint
+	@$(BATCH) $(CHECK) lint
 
-## make lint-scripts: Run ESLint, tsc, ruff and mypy (needs Node.js and npm)
+# make lint-scripts: Run ESLint, tsc, ruff and mypy (needs Node.js and npm)
 .PHONY: lint-scripts
 lint-scripts:
-	@PYTHON='$(PYTHON)' sh deploy/check.sh lint-scripts
+	@PYTHON='$(PYTHON)' $(BATCH) $(CHECK) lint-scripts
 
 ## make docs: Regenerate the command, settings and metrics references
 .PHONY: docs
@@ -107,20 +112,20 @@ docs:
 
 ## make dist: Build static binaries for three platforms, with checksums
 dist:
-	@VERSION='$(VERSION)' sh deploy/check.sh dist
+	@VERSION='$(VERSION)' $(BATCH) $(CHECK) dist
 
-## make drill [DRILL_GIB=10]: Back up a workshop, wipe it, restore it and compare
+# make drill [DRILL_GIB=10]: Back up a workshop, wipe it, restore it and compare
 drill: all bin/versitygw
 	@DRILL_GIB=$(DRILL_GIB) COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(TEST) -count=1 -timeout 90m -run '^TestDrill$$' -v ./deploy/test/e2e | grep -E '^(drill|drill_in_place|--- FAIL|FAIL)'
 
 # A participant's day and all that we ask of the page, with each of the frontends; `make test-all` has it with one, and short visits in the others.
-## make browser-matrix: Play a participant's day in all three frontend versions
+# make browser-matrix: Play a participant's day in all three frontend versions
 browser-matrix: all browser-wheels
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(TEST) -count=1 -timeout 30m -v -run '^Test(Matrix|App|WhoWaits|Handout)' ./deploy/test/browser
 
 # With SHORT=short each measurement only shows that it works.
 SHORT   ?=
-FIGURES := COMFYUME_BENCH=$(or $(SHORT),1) sh deploy/check.sh figures
+FIGURES := COMFYUME_BENCH=$(or $(SHORT),1) $(CHECK) figures
 ## make bench [SHORT=short]: Run every benchmark
 bench: all
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^[a-z0-9_]+ [a-z_0-9]+=' $(TEST) -count=1 -timeout 20m -run '^TestBench' -v ./deploy/test/e2e
@@ -128,7 +133,7 @@ bench: all
 
 # The page of takes with 2,000 of them, in the browser.
 bench: bench-takes
-## make bench-takes: Measure the Takes page with 2,000 takes
+# make bench-takes: Measure the Takes page with 2,000 takes
 bench-takes: all browser-wheels
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(FIGURES) '^takes ' $(TEST) -count=1 -timeout 10m -run '^TestBenchTakes$$' -v ./deploy/test/browser
 
@@ -137,7 +142,7 @@ RUNS ?= 3
 PEER ?= 1
 LOCKSTEP ?= 0
 PACKETS ?= 0
-## make bench-classroom COMFYUI_DIR=DIR [ROWS=canvas,takes] [RUNS=3] [PEER=0] [LOCKSTEP=1] [PACKETS=1] [WATERFALLS=DIR]: Measure pages over a 300 ms link, beside ComfyUI behind Caddy
+# make bench-classroom COMFYUI_DIR=DIR [ROWS=canvas,takes] [RUNS=3] [PEER=0] [LOCKSTEP=1] [PACKETS=1] [WATERFALLS=DIR]: Measure pages over a 300 ms link, beside ComfyUI behind Caddy
 .PHONY: bench-classroom
 bench-classroom: require-comfyui all
 	@OMP_NUM_THREADS=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' COMFYUME_SCREENSHOTS='$(abspath $(SCREENSHOTS))' \
@@ -145,13 +150,13 @@ bench-classroom: require-comfyui all
 	  -classroom.rows='$(ROWS)' -classroom.runs=$(RUNS) -classroom.peer=$(PEER) -classroom.lockstep=$(LOCKSTEP) -classroom.packets=$(PACKETS) -classroom.waterfalls='$(abspath $(WATERFALLS))' -classroom.cache='$(CACHE)/classroom'
 	@test -n '$(ROWS)' || $(MAKE) --no-print-directory bench-gpu-time
 
-## make bench-screening: Play twenty clips in the projector window over the same link
+# make bench-screening: Play twenty clips in the projector window over the same link
 .PHONY: bench-screening
 bench-screening: all
 	@COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent \
 	  $(FIGURES) '^classroom ' $(TEST) -vet=off -ldflags=-s -run '^$$' -bench '^BenchmarkScreening$$' -benchtime 1x -v ./deploy/test/browser -args -classroom.cache='$(CACHE)/classroom'
 
-## make bench-gpu-time COMFYUI_DIR=DIR: Measure a distant server's delay, cache reuse and model read-ahead (as root)
+# make bench-gpu-time COMFYUI_DIR=DIR: Measure a distant server's delay, cache reuse and model read-ahead (as root)
 .PHONY: bench-gpu-time
 bench-gpu-time: require-comfyui all
 	@OMP_NUM_THREADS=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_TEST_COMFYUI='$(abspath $(COMFYUI_DIR))' CGO_ENABLED=0 \
@@ -160,7 +165,7 @@ bench-gpu-time: require-comfyui all
 
 # Large files between nodes: 2 GB over a test tailnet beside scp (SSHD=path if it is not /usr/sbin/sshd), and processes killed 20 times in 2 GB each.
 bench: bench-transfer
-## make bench-transfer: Measure a 2 GB transfer beside scp
+# make bench-transfer: Measure a 2 GB transfer beside scp
 bench-transfer:
 	@$(FIGURES) '^(transfer|killed) ' $(TEST) -count=1 -timeout 40m -run '^(TestBenchTransfer|TestKilled)' -v ./cluster/copies
 
@@ -177,13 +182,13 @@ PROFILE  ?= wan
 BUG      ?=
 SCENARIO ?=
 KEEP     ?= 0
-## make chaos [SEEDS=3] [JOBS=200] [BUG=all] [SCENARIO=NAME]: Inject faults into a workshop of six processes
+# make chaos [SEEDS=3] [JOBS=200] [BUG=all] [SCENARIO=NAME]: Inject faults into a workshop of six processes
 chaos: all
 	@$(BUILD) -o bin/chaos ./deploy/test/chaos
 	@$(if $(BUG),,COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent) bin/chaos -seeds=$(SEEDS) -seed=$(SEED) -jobs=$(JOBS) -minutes=$(MINUTES) -net=$(NET) -profile=$(PROFILE) -bug=$(BUG) -scenario=$(SCENARIO) -keep=$(KEEP)
 
 bench: bench-queue
-## make bench-queue: Measure the queue beside NATS JetStream, etcd and Redis
+# make bench-queue: Measure the queue beside NATS JetStream, etcd and Redis
 bench-queue:
 	@mkdir -p bin $(CACHE)
 	@$(BUILD) -o bin/benchnode ./deploy/bench/benchnode
@@ -192,38 +197,38 @@ bench-queue:
 
 # The same package that the agent links, in virtual time. The check shares no code with it.
 DAYS ?= 1000
-## make sim-renting [DAYS=1000] [SEED=1]: Simulate class days with rented GPUs, leader changes and API faults
+# make sim-renting [DAYS=1000] [SEED=1]: Simulate class days with rented GPUs, leader changes and API faults
 sim-renting:
 	@$(FIGURES) '^renting ' $(TEST) -count=1 -timeout 60m -run 'TestSimulatedClassDays|TestEightHourClass' -v ./agent/operator/internal/capacity -days=$(DAYS) -seed=$(SEED)
 
 TRACE ?=
-## make sim [TRACE=FILE] [SEED=1]: Simulate the queue's modes in virtual time
+# make sim [TRACE=FILE] [SEED=1]: Simulate the queue's modes in virtual time
 sim:
 	@mkdir -p bin
 	@$(BUILD) -o bin/policysim ./cluster/policy/sim/policysim
 	@$(if $(TRACE),$(BUILD) -o bin/policycheck ./cluster/policy/sim/policycheck)
 	@$(if $(TRACE),bin/policysim -trace $(TRACE) -seed $(SEED) > $(TRACE).figures && cat $(TRACE).figures && bin/policycheck $(TRACE) $(TRACE).figures,bin/policysim)
 
-## make conformance COMFYUI_URL=URL: Compare the gateway's answers with a running ComfyUI's
+# make conformance COMFYUI_URL=URL: Compare the gateway's answers with a running ComfyUI's
 conformance: all
 	@test -n "$(COMFYUI_URL)" || { echo "name the ComfyUI: make conformance COMFYUI_URL=http://127.0.0.1:8188"; exit 2; }
 	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(TEST) -count=1 -timeout 20m -run '^(TestConformance|TestClients)' -v ./deploy/test/e2e
 
 # A model travels to three real ComfyUIs on the CPU, which make the right pixels with it. COMFYUI_DIR has main.py and .venv.
-## make real-models COMFYUI_DIR=DIR: Download a model and render with it on real ComfyUIs
+# make real-models COMFYUI_DIR=DIR: Download a model and render with it on real ComfyUIs
 real-models: all browser-wheels
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-models COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
 	@COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES) '^models ' $(TEST) -count=1 -timeout 20m -p 1 -run 'InARealComfyUI$$' -v ./deploy/test/e2e ./deploy/test/browser
 
 # Rehearsal, packs and an update on real ComfyUIs. COMFYUI_DIR is a Git clone with a .venv that everybody may read.
-## make real-software COMFYUI_DIR=DIR: Rehearse, install node packs and update real ComfyUIs
+# make real-software COMFYUI_DIR=DIR: Rehearse, install node packs and update real ComfyUIs
 real-software: all
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make real-software COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
 	@$(REAL) '^(rehearsal|packs|update) ' $(TEST) -count=1 -timeout 60m -parallel 1 -run '^Test(RehearsalNames|PacksAre|ComfyUIIs)' -v ./deploy/test/e2e
 
 # As root: an invitation's script in a blank Debian, three times. COMFYUI_DIR is a clone with a release tag.
 REAL    = OMP_NUM_THREADS=1 COMFYUME_TEST_COMFYUI=$(COMFYUI_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(FIGURES)
-## make from-nothing COMFYUI_DIR=DIR: Turn a blank Debian into a GPU machine (as root)
+# make from-nothing COMFYUI_DIR=DIR: Turn a blank Debian into a GPU machine (as root)
 from-nothing: all $(DEBIAN)
 	@test -n "$(COMFYUI_DIR)" || { echo "name its folder: make from-nothing COMFYUI_DIR=/opt/ComfyUI"; exit 2; }
 	@COMFYUME_TEST_DEBIAN=$(DEBIAN) $(REAL) '^from_nothing ' $(TEST) -count=1 -timeout 60m -run '^TestFromNothing$$' -v ./deploy/test/e2e
@@ -235,7 +240,7 @@ image: wheels
 	@VERSION='$(VERSION)' DEBIAN='$(DEBIAN)' COMFYUI_DIR='$(COMFYUI_DIR)' bash deploy/image.sh
 
 # Work that is carried home opens in another ComfyUI, with its own page: HOME_DIR is its folder (--base-directory).
-## make take-home COMFYUI_URL=URL HOME_URL=URL HOME_DIR=DIR: Reproduce exported work in a plain ComfyUI
+# make take-home COMFYUI_URL=URL HOME_URL=URL HOME_DIR=DIR: Reproduce exported work in a plain ComfyUI
 take-home: all browser-wheels
 	@test -n "$(COMFYUI_URL)" -a -n "$(HOME_URL)" -a -n "$(HOME_DIR)" || { echo "name both, and the second one's folder: make take-home COMFYUI_URL=http://127.0.0.1:8188 HOME_URL=http://127.0.0.1:8189 HOME_DIR=/home/me/ComfyUI"; exit 2; }
 	@COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_HOME_URL=$(HOME_URL) COMFYUME_HOME_DIR=$(HOME_DIR) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent CGO_ENABLED=0 $(TEST) -count=1 -timeout 30m -v -run '^TestWorkOpensAtHome$$' ./deploy/test/browser | grep -E '^(home|--- FAIL|FAIL| +home_test)'
@@ -243,7 +248,7 @@ take-home: all browser-wheels
 # Its own page makes prompts of its official templates, which takes ten minutes and is done once. Where the models lie that they
 # name (empty files do) most are accepted, and more can be told apart. Nothing runs: use a ComfyUI that nobody works with.
 VERDICTS = @COMFYUME_CONFORMANCE_URL=$(COMFYUI_URL) COMFYUME_PROMPTS=$(PROMPTS) CGO_ENABLED=0 $(TEST) -count=1 -timeout 60m -v
-## make verdicts COMFYUI_URL=URL: Compare workflow validation with a running ComfyUI's
+# make verdicts COMFYUI_URL=URL: Compare workflow validation with a running ComfyUI's
 verdicts: $(PROMPTS)
 	$(VERDICTS) -run '^TestConformance$$' ./roles/comfy/validation ./roles/comfy/saved
 $(PROMPTS):
@@ -252,7 +257,7 @@ $(PROMPTS):
 	$(VERDICTS) -run '^TestTemplatesBecomePrompts$$' ./deploy/test/browser || { rm -r $@; exit 1; }
 
 # A participant attacks for ten minutes, in every way that deploy/guide/limits.md has a bound for; `make test-all` has a short form.
-## make attack [MINUTES=10]: Push every per-participant limit of a local agent
+# make attack [MINUTES=10]: Push every per-participant limit of a local agent
 attack: all
 	@COMFYUME_ATTACK_MINUTES=$(MINUTES) COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent $(TEST) -count=1 -timeout 90m -run '^TestAttack$$' -v ./deploy/test/e2e | grep -E '^(attack|--- FAIL|FAIL)'
 

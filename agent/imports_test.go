@@ -181,6 +181,7 @@ func arrows() map[string][]string {
 		"deploy/test/browser":            {"deploy/test/e2e", "deploy/test/slowlink"},
 		"deploy/test/diagnosticfile":     {"agent/operator/verda", "roles/comfy/validation", "roles/comfy/workflow"},
 		"deploy/test/slowlink":           {},
+		"deploy/check":                   {},
 		"deploy/test/race":               {},
 		"deploy/test/smoke":              {},
 		"deploy/test/e2e":                {},

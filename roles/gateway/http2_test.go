@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"reflect"
 	"runtime"
 	"strings"
@@ -17,7 +18,9 @@ import (
 // TestOverHTTP2 repeats the limit and isolation tests, and those of streamed responses, over HTTP/2.
 // Add a test here if its result could depend on the protocol.
 func TestOverHTTP2(t *testing.T) {
-	race.SkipSlow(t)
+	if race.Enabled || os.Getenv("COMFYUME_TEST_QUICK") != "" {
+		t.Skip("repeats other tests over HTTP/2; the http2 stage of `make test-all` runs it")
+	}
 	for _, test := range []func(*testing.T){
 		// Isolation.
 		TestNobodyReachesAnothersThings, TestWhoIsRefused, TestPathsThatClimb, TestShutOut, TestHeaders,

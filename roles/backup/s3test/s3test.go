@@ -69,9 +69,13 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// Start runs a server until the test ends.
+// Start runs a server until the test ends. Under `make test`, which does not build the server, it
+// skips the test.
 func Start(t testing.TB) *Server {
 	t.Helper()
+	if os.Getenv("COMFYUME_TEST_QUICK") != "" {
+		t.Skip("needs an S3 server; the s3 stage of `make test-all` runs it")
+	}
 	s := &Server{ID: "workshop", Secret: rand.Text(), t: t, root: t.TempDir()}
 	s.Bucket = filepath.Join(s.root, "films")
 	if err := os.Mkdir(s.Bucket, 0o700); err != nil {
