@@ -68,22 +68,53 @@ func TestArchitecturePathsExist(t *testing.T) {
 	}
 }
 
+// isMapped reports whether the page names a package or a folder above it. Top-level folders and
+// their internal folders hold unrelated features, so naming one does not cover its subfolders.
+func isMapped(name string, paths []string) bool {
+	if slices.Contains(paths, name) {
+		return true
+	}
+	for folder := path.Dir(name); strings.Contains(strings.TrimSuffix(folder, "/internal"), "/"); folder = path.Dir(folder) {
+		if slices.Contains(paths, folder) {
+			return true
+		}
+	}
+	return false
+}
+
+func TestOnlyAFeaturesFolderCoversItsPackages(t *testing.T) {
+	paths := []string{"agent", "agent/internal", "roles/gpu"}
+	for name, want := range map[string]bool{
+		"agent": true, "roles/gpu/internal/workspace": true,
+		"agent/new": false, "agent/internal/new": false, "roles/gpus": false,
+	} {
+		if got := isMapped(name, paths); got != want {
+			t.Errorf("%s: got %t, want %t", name, got, want)
+		}
+	}
+}
+
+// A newcomer finds a feature's folder on the architecture page, and the package by its comment.
 func TestArchitectureCoversShippedPackages(t *testing.T) {
-	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "./comfyume-agent", "./comfyume-agent/local/comfyume-connect")
+	list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{.ImportPath}} {{.Doc}}", "./comfyume-agent", "./comfyume-agent/local/comfyume-connect")
 	list.Stderr = t.Output()
 	out, err := list.Output()
 	if err != nil {
 		t.Fatalf("list the shipped packages: %v", err)
 	}
 	paths, shipped := architecturePaths(t), 0
-	for importPath := range strings.FieldsSeq(string(out)) {
+	for line := range strings.Lines(string(out)) {
+		importPath, comment, _ := strings.Cut(line, " ")
 		name, ours := strings.CutPrefix(importPath, module)
 		if !ours {
 			continue
 		}
 		shipped++
-		if !slices.Contains(paths, name) {
+		if !isMapped(name, paths) {
 			t.Errorf("package %s is missing from %s: add it to the row of its feature", name, architecturePage)
+		}
+		if strings.TrimSpace(comment) == "" {
+			t.Errorf("package %s has no package comment", name)
 		}
 	}
 	if shipped == 0 {
