@@ -55,6 +55,9 @@ func ofGuides(t *testing.T) (out []advised) {
 	short := regexp.MustCompile(`^(status|submit|connect|queue|job|class|course|errors|node|worker|disk|backup|import|raft|user|config|unit|model|pack|rehearse|timetable|cost|rent|comfyui|notify) [a-zA-Z-]`)
 	within := regexp.MustCompile("`([^`]+)`")
 	for _, path := range slices.Concat(paths, reference, []string{"../../README.md"}) {
+		if filepath.Base(path) == "commands.md" {
+			out = append(out, helpExamples(t)...)
+		}
 		raw, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
@@ -76,6 +79,22 @@ func ofGuides(t *testing.T) (out []advised) {
 					out = append(out, advised{m[1], where})
 				case short.MatchString(m[1]) && !strings.Contains(m[1], ": "):
 					out = append(out, advised{"comfyume-agent " + m[1], where})
+				}
+			}
+		}
+	}
+	return out
+}
+
+// helpExamples returns the examples that --help prints, in the order of the command reference.
+func helpExamples(t *testing.T) (out []advised) {
+	t.Helper()
+	root := testParser(t).Model.Node
+	for _, task := range tasks() {
+		for _, c := range task.commands {
+			for _, leaf := range leafCommands(topLevelCommand(t, root, c.name)) {
+				for _, e := range examplesFor(commandPath(leaf)) {
+					out = append(out, advised{program + " " + e.args, "--help: " + commandPath(leaf)})
 				}
 			}
 		}

@@ -18,7 +18,7 @@ const referenceDir = "../../deploy/guide/reference/"
 
 const commandsIntro = `# Command reference
 
-Run 'comfyume-agent' with one of the commands below. Add '--help' to any command to see the same information in the terminal.
+Run 'comfyume-agent' with one of the commands below. Add '--help' to any command to see its arguments, flags and examples.
 Aliases are interchangeable with the names shown. For the agent's own flags, see the [settings reference](settings.md).
 
 Most commands talk to the agent on the same machine. They find it through its state folder and read its token there,
@@ -57,7 +57,7 @@ func TestReferenceCommands(t *testing.T) {
 		contents = append(contents, []string{task.title, strings.Join(links, ", ")})
 	}
 	b.WriteString(reference.Table([]string{"Task", "Commands"}, contents))
-	b.WriteString("## Global flags\n\n" + parameterTable(root))
+	b.WriteString("## Global flags\n\n" + flagTable(root))
 	var codes [][]string
 	for entry := range strings.SplitSeq(exitCodes, ",") {
 		codes = append(codes, strings.SplitN(strings.TrimSpace(entry), " ", 2))
@@ -66,11 +66,7 @@ func TestReferenceCommands(t *testing.T) {
 	for _, task := range tasks() {
 		b.WriteString("## " + task.title + "\n\n")
 		for _, c := range task.commands {
-			i := slices.IndexFunc(root.Children, func(n *kong.Node) bool { return n.Name == c.name })
-			if i < 0 {
-				t.Fatalf("the overview lists %q, which is not a command", c.name)
-			}
-			writeCommand(&b, root.Children[i], "###")
+			writeCommand(&b, topLevelCommand(t, root, c.name))
 		}
 	}
 	if err := reference.Check(referenceDir+"commands.md", strings.TrimSpace(b.String())+"\n"); err != nil {
@@ -78,48 +74,60 @@ func TestReferenceCommands(t *testing.T) {
 	}
 }
 
-func writeCommand(b *strings.Builder, node *kong.Node, heading string) {
-	fmt.Fprintf(b, "%s %s\n\n%s", heading, commandPath(node), reference.Text(node.Help))
-	if len(node.Aliases) > 0 {
-		fmt.Fprintf(b, " Alias: %s.", reference.Code(node.Aliases...))
+func topLevelCommand(t *testing.T, root *kong.Node, name string) *kong.Node {
+	t.Helper()
+	i := slices.IndexFunc(root.Children, func(n *kong.Node) bool { return n.Name == name })
+	if i < 0 {
+		t.Fatalf("the overview lists %q, which is not a command", name)
 	}
-	if node.DefaultCmd != nil {
-		fmt.Fprintf(b, " Without a subcommand, runs %s.", reference.Code(node.DefaultCmd.Name))
-	}
-	b.WriteString("\n\n")
-	if !node.Leaf() {
-		for _, child := range subcommands(node) {
-			writeCommand(b, child, "####")
-		}
-		return
-	}
-	fmt.Fprintf(b, "Usage: %s\n\n%s", reference.Code(usage(node)), parameterTable(node))
-	if slices.ContainsFunc(node.Flags, isSetting) {
-		b.WriteString("Accepts every [setting](settings.md) that has a flag.\n\n")
-	}
-	for _, e := range examplesFor(commandPath(node)) {
-		fmt.Fprintf(b, "%s:\n\n    %s %s\n\n", reference.Text(e.purpose), program, e.args)
-	}
+	return root.Children[i]
 }
 
-func parameterTable(node *kong.Node) string {
+// leafCommands returns a group's visible commands, or the node itself if it is not a group.
+func leafCommands(node *kong.Node) (leaves []*kong.Node) {
+	if node.Leaf() {
+		return []*kong.Node{node}
+	}
+	for _, child := range subcommands(node) {
+		leaves = append(leaves, leafCommands(child)...)
+	}
+	return leaves
+}
+
+func commandSummary(node *kong.Node) string {
+	text := reference.Text(node.Help)
+	if len(node.Aliases) > 0 {
+		text += " Alias: " + reference.Code(node.Aliases...) + "."
+	}
+	if node.DefaultCmd != nil {
+		text += " Without a subcommand, runs " + reference.Code(node.DefaultCmd.Name) + "."
+	}
+	if slices.ContainsFunc(node.Flags, isSetting) {
+		text += " Accepts every [setting](settings.md) that has a flag."
+	}
+	return text
+}
+
+func writeCommand(b *strings.Builder, node *kong.Node) {
+	fmt.Fprintf(b, "### %s\n\n%s\n\n", node.Name, commandSummary(node))
+	if node.Leaf() {
+		return
+	}
 	var rows [][]string
-	add := func(name string, v *kong.Value) {
-		text := reference.Text(v.Help)
-		if v.Default != "" && !strings.Contains(text, "Default:") {
-			text += " Default: " + reference.Code(v.Default) + "."
-		}
-		rows = append(rows, []string{reference.Code(name), text})
+	for _, leaf := range leafCommands(node) {
+		rows = append(rows, []string{reference.Code(commandPath(leaf)), commandSummary(leaf)})
 	}
-	for _, p := range node.Positional {
-		add(p.Summary(), p)
-	}
+	b.WriteString(reference.Table([]string{"Command", "Description"}, rows))
+}
+
+func flagTable(node *kong.Node) string {
+	var rows [][]string
 	for _, f := range node.Flags {
 		if !f.Hidden && !isSetting(f) {
-			add(f.String(), f.Value)
+			rows = append(rows, []string{reference.Code(f.String()), reference.Text(f.Help)})
 		}
 	}
-	return reference.Table([]string{"Argument or flag", "Description"}, rows)
+	return reference.Table([]string{"Flag", "Description"}, rows)
 }
 
 const settingsIntro = `# Settings reference
