@@ -55,6 +55,7 @@ const (
 // These are what a worker says when it gives a job back.
 const (
 	WhyUnsent         Code = "unsent"
+	WhyFreshStart     Code = "fresh_start"
 	WhyStoppedHere    Code = "stopped-here"
 	WhyTrouble        Code = "trouble"
 	WhyNodeStopped    Code = "node-stopped"
@@ -126,6 +127,7 @@ var sentences = map[Code]string{
 	WhyMissingRoute:  "This job was stopped because its %s node made no progress for a minute. The node seems to be waiting for a control of the node pack %s that doesn't work in this workshop. Remove or bypass the node, then run the workflow again.",
 
 	WhyUnsent:         "ComfyUI stopped before it received this job",
+	WhyFreshStart:     "ComfyUI is restarting, so that this job can't receive data from an earlier one",
 	WhyStoppedHere:    "ComfyUI stopped while running this job",
 	WhyTrouble:        "an unexpected error occurred on the GPU machine",
 	WhyNodeStopped:    "the GPU machine was stopped",

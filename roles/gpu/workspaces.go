@@ -137,6 +137,10 @@ func (j *workspaceJob) begin(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, swapWithin)
 	defer cancel()
 	err := j.job.Begin(ctx)
+	if w := j.a.w; errors.Is(err, workspace.ErrNeedsRestart) && w.cfg.Process != nil {
+		w.endProcess(err.Error())
+		return outcome.GiveUp(false, jobs.WhyFreshStart)
+	}
 	j.backend.restartIfStuck(ctx, err)
 	if err != nil && (j.a.w.replaced() || j.a.w.connection().Dead()) {
 		err = workspace.ErrNotReady

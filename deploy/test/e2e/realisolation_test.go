@@ -51,6 +51,9 @@ func TestRealWorkspaces(t *testing.T) {
 
 			t.Run("same names", func(t *testing.T) { w.checkSameNames(t, w.first, w.second, w.first) })
 			t.Run("caches", w.checkCaches)
+			t.Run("a pack's model cache", w.checkPackModelCache)
+			t.Run("a pack's memory of nodes", w.checkPackNodeMemory)
+			t.Run("node IDs", w.checkNodeIDs)
 			t.Run("unchanged saver", w.checkUnchangedSaver)
 			t.Run("3D preview", w.check3DPreview)
 			t.Run("personal weights", func(t *testing.T) { w.checkPersonalWeights(t, fixture) })

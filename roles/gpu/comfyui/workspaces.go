@@ -26,6 +26,8 @@ type Workspaces struct {
 	PrivateModels []string
 	// Share is the folder on the shared volume for node packs' downloads; "" if there is none.
 	Share string
+	// Strict restarts ComfyUI between users.
+	Strict bool
 	// Memory is the machine's RAM in bytes, and MemoryLimit the part of it that the agent's container
 	// or service may use. Zero means unknown and unlimited.
 	Memory, MemoryLimit int64
@@ -41,7 +43,8 @@ func RemoveCachedInputs(dir string) error { return os.RemoveAll(workspace.InputC
 func (p *Process) newHost() *workspace.Host {
 	c := p.cfg
 	return workspace.New(workspace.Config{
-		Work: c.Work, Machine: filepath.Dir(c.Work), Share: c.Workspaces.Share, PrivateModels: c.Workspaces.PrivateModels, Client: p.client, Logger: p.log,
+		Work: c.Work, Machine: filepath.Dir(c.Work), Share: c.Workspaces.Share, PrivateModels: c.Workspaces.PrivateModels,
+		Strict: c.Workspaces.Strict, Client: p.client, Logger: p.log,
 	})
 }
 

@@ -46,6 +46,8 @@ type machine struct {
 	mu        sync.Mutex
 	keys      map[string]string // of the job that began last
 	report    map[string]any    // for the next job that ends
+	bypassed  []string          // in every report
+	clearing  bool              // the job that began last has ComfyUI's caches cleared
 	busy      bool
 	noHook    bool
 	checkJob  func(input string) (output string, saves bool)
@@ -53,17 +55,21 @@ type machine struct {
 	liveAtEnd bool // input/marker was still in place at the last of them
 }
 
-func newMachine(t *testing.T, share string) *machine {
+func newMachine(t *testing.T, share string, options ...func(*workspace.Config)) *machine {
 	t.Helper()
 	m := &machine{t: t, dir: t.TempDir(), checkJob: func(input string) (string, bool) { return input, true }}
 	server := httptest.NewServer(m)
 	t.Cleanup(server.Close)
 	comfyUI, err := client.New(client.Config{BaseURL: server.URL})
 	must(t, err)
-	m.Host = workspace.New(workspace.Config{
+	cfg := workspace.Config{
 		Work: m.path("rooms/0"), Machine: m.path("rooms"), Share: share, PrivateModels: []string{m.path("rooms/models")},
 		Client: comfyUI, Logger: slog.New(slog.DiscardHandler),
-	})
+	}
+	for _, option := range options {
+		option(&cfg)
+	}
+	m.Host = workspace.New(cfg)
 	t.Cleanup(func() { must(t, m.Close()) })
 	for _, name := range []string{"ComfyUI/main.py", "ComfyUI/comfy/sd.py", "ComfyUI/models/LLM/words.bin", "packs/Interpolate/__init__.py"} {
 		write(t, m.path(name), name)
@@ -116,13 +122,18 @@ func (m *machine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "A job is running.", http.StatusConflict)
 		return
 	case r.URL.Path == "/comfyume/begin":
-		var asked struct{ Keys map[string]string }
+		var asked struct {
+			Keys        map[string]string
+			ClearCaches bool `json:"clear_caches"`
+		}
 		if err := json.NewDecoder(r.Body).Decode(&asked); err != nil {
 			m.t.Error(err)
 		}
-		m.keys = asked.Keys
+		m.keys, m.clearing = asked.Keys, asked.ClearCaches
 	case r.URL.Path == "/comfyume/end" && m.report != nil:
 		answer, m.report = m.report, nil
+	case r.URL.Path == "/comfyume/end":
+		answer = map[string]any{"bypassed": m.bypassed}
 	case r.URL.Path == "/prompt":
 		const name = "comfyume-self-check.txt"
 		if text, saves := m.checkJob(read(m.job(name))); saves {

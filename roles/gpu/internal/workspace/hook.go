@@ -4,13 +4,19 @@ import (
 	"context"
 	_ "embed" // for hook.py
 	"encoding/json"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 
 	"github.com/ahelme/comfyume/roles/comfy"
 )
 
 //go:embed hook.py
 var hookSource []byte
+
+//go:embed comfyume_node_ids.py
+var nodeIDsSource []byte
 
 // HookName is the file name of the custom node that works with the Host.
 const HookName = "comfyume_workspace.py"
@@ -23,6 +29,8 @@ type beginRequest struct {
 	SelfCheck bool              `json:"self_check,omitempty"`
 	// NoFiles is the key of the user's nodes that can name none of the user's files.
 	NoFiles string `json:"no_files"`
+	// ClearCaches has ComfyUI drop its cached results, node objects and models after the job.
+	ClearCaches bool `json:"clear_caches,omitempty"`
 }
 
 // report is the hook's summary of a finished job.
@@ -33,10 +41,26 @@ type report struct {
 	Written map[string][]string `json:"written"`
 	// Downloads are the periods in which a node used the network with nothing of the user's as input.
 	Downloads []period `json:"downloads"`
+	// Bypassed names the hook's patches that the job did not call.
+	Bypassed []string `json:"bypassed"`
 }
 
 // period is a start and an end in Unix nanoseconds.
 type period [2]int64
+
+// installHook writes the hook, and the module that it imports. ComfyUI would load that as a custom
+// node if they shared a folder.
+func (h *Host) installHook() error {
+	for name, source := range map[string][]byte{
+		filepath.Join(h.HookDir(), HookName):                    hookSource,
+		filepath.Join(h.runtime, "lib", "comfyume_node_ids.py"): nodeIDsSource,
+	} {
+		if err := errors.Join(makeDir(filepath.Dir(name), 0o755), os.WriteFile(name, source, 0o600), os.Chmod(name, 0o644)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func (h *Host) callBegin(ctx context.Context, request beginRequest) error {
 	_, err := h.cfg.Client.PostJSON(ctx, "/comfyume/begin", request)

@@ -1,8 +1,9 @@
 """A custom node, written by comfyume-agent at every start, that separates the jobs of one ComfyUI.
 
 The agent swaps the job's folders, then calls POST /comfyume/begin. It calls POST /comfyume/end
-before it swaps them again. In between, this module keys ComfyUI's caches by user, runs prompts that
-a node pack queues under the job's own ID, and notes what each node wrote or downloaded.
+before it swaps them again. In between, this module keys ComfyUI's caches by user, gives the user's
+nodes their own IDs, runs prompts that a node pack queues under the job's own ID, and notes what each
+node wrote or downloaded.
 
 It replaces several internal functions of ComfyUI, so the agent tests it at every start.
 """
@@ -12,6 +13,7 @@ import contextlib
 import dataclasses
 import functools
 import gc
+import importlib
 import json
 import multiprocessing.resource_sharer
 import os
@@ -32,9 +34,12 @@ import execution
 import folder_paths
 import nodes
 from aiohttp import web
-from comfy_execution.caching import CacheKeySetID, CacheKeySetInputSignature
+from comfy.cli_args import args as command_line
 from comfy_execution.graph_utils import is_link
 from server import PromptServer
+
+sys.path.append(os.path.join(os.path.dirname(os.path.dirname(__file__)), "lib"))
+from comfyume_node_ids import NodeIDs
 
 # Values of these types hold their data in memory. Any other may be the path of a temporary file.
 IN_MEMORY_TYPES = {"IMAGE", "MASK", "LATENT", "CONDITIONING", "AUDIO", "MODEL", "CLIP", "VAE", "INT", "FLOAT", "BOOLEAN"}
@@ -44,6 +49,8 @@ FILE_CLOCK_TICK = 0.02
 MAX_SOCKET_FOLDER = 70
 # Tells the agent to clean /dev/shm after the job. It is a file so that it survives a crash.
 SHARED_MEMORY_MARKER = "tmp/.comfyume-shm"
+# The type of ComfyUI's binary messages that show text on a node.
+PROGRESS_TEXT = 3
 
 
 @dataclasses.dataclass
@@ -52,7 +59,10 @@ class Job:
     dir: str
     keys: dict[str, str]  # by node ID; "" lets users share the node
     other: str  # the key of nodes that are created while the job runs
-    no_files: str | None = None  # the key of nodes that can name none of the user's files
+    no_files: str  # the key of nodes that can name none of the user's files
+    ids: NodeIDs
+    clear_caches: bool  # the cache patches do not work in this ComfyUI
+    called: set[str] = dataclasses.field(default_factory=set)  # patches
     client_id: str | None = None
     prompts: int = 0
     closed: bool = False  # it failed, was interrupted or has reported its end
@@ -84,29 +94,45 @@ def after_call(owner: Any, name: str, action: Callable[[Any], None]) -> None:
     setattr(owner, name, wrapper)
 
 
-# Caches
+patches: list[str] = []  # every job that succeeds should call each of these
 
-plain_node_signature = CacheKeySetInputSignature.get_immediate_node_signature
-plain_result_signature = CacheKeySetInputSignature.get_node_signature
-plain_instance_key = CacheKeySetID.get_data_key
+
+def patch(label: str, owner: Any, replacement: Callable[..., Any]) -> Any:
+    """Replaces the function that the label ends with, and returns the original. If there is none,
+    the patch is never called, which the job's report shows."""
+    patches.append(label)
+    name = label.rpartition(".")[2]
+
+    def counted(*args: Any, **kwargs: Any) -> Any:
+        if (current := job) is not None:
+            current.called.add(label)
+        return replacement(*args, **kwargs)
+
+    original = getattr(owner, name, None)
+    if original is not None:
+        setattr(owner, name, counted)
+    return original
+
+
+# Caches
 
 
 def cache_key(node_id: str) -> str | None:
-    return job.keys.get(node_id, job.other) if job else None
+    return job.keys.get(job.ids.restore(node_id), job.other) if job else None
 
 
 def node_class(prompt: Any, node_id: str) -> Any:
     return nodes.NODE_CLASS_MAPPINGS[prompt.get_node(node_id)["class_type"]]
 
 
-async def node_signature(self: Any, prompt: Any, node_id: str, order: Any) -> list[Any]:
+async def node_signature(self: Any, prompt: Any, node_id: str, *args: Any, **kwargs: Any) -> list[Any]:
     """Adds the node's key, which every node after it inherits."""
-    return [*await plain_node_signature(self, prompt, node_id, order), cache_key(node_id)]
+    return [*await plain_node_signature(self, prompt, node_id, *args, **kwargs), cache_key(node_id)]
 
 
-async def result_signature(self: Any, prompt: Any, node_id: str) -> tuple[Any, str | None]:
+async def result_signature(self: Any, prompt: Any, node_id: str, *args: Any, **kwargs: Any) -> tuple[Any, str | None]:
     """Makes a node run again if its files went away with an earlier workspace. This is not inherited."""
-    signature = await plain_result_signature(self, prompt, node_id)
+    signature = await plain_result_signature(self, prompt, node_id, *args, **kwargs)
     if job is None:
         return signature, None
     job.signatures[node_id] = hash(signature)
@@ -116,22 +142,27 @@ async def result_signature(self: Any, prompt: Any, node_id: str) -> tuple[Any, s
 
 
 def instance_key(self: Any, node_id: str) -> tuple[Any, str | None]:
-    """Separates node objects too, because loaders remember what they loaded by its path."""
-    return plain_instance_key(self, node_id), cache_key(node_id)
+    """Separates node objects too, because loaders remember what they loaded by its path. A shared
+    loader keeps its object when a setting, and with it its internal ID, changes."""
+    key = plain_instance_key(self, node_id)
+    return job.ids.restore(key) if job else key, cache_key(node_id)
 
 
 def used_instance_keys(self: Any) -> list[Any]:
     return [self.get_data_key(node_id) for node_id in self.keys]
 
 
-CacheKeySetInputSignature.get_immediate_node_signature = node_signature
-CacheKeySetInputSignature.get_node_signature = result_signature
-CacheKeySetID.get_data_key = instance_key
-CacheKeySetID.get_used_keys = used_instance_keys
+caching = None
+with contextlib.suppress(ImportError):
+    caching = importlib.import_module("comfy_execution.caching")
+if not getattr(command_line, "cache_none", False):
+    results, instances = getattr(caching, "CacheKeySetInputSignature", None), getattr(caching, "CacheKeySetID", None)
+    plain_node_signature = patch("caching.get_immediate_node_signature", results, node_signature)
+    plain_result_signature = patch("caching.get_node_signature", results, result_signature)
+    plain_instance_key = patch("caching.get_data_key", instances, instance_key)
+    patch("caching.get_used_keys", instances, used_instance_keys)
 
 # What each node writes and downloads
-
-plain_execute, plain_get_output_data = execution.execute, execution.get_output_data
 
 
 def list_files(root: str, below: str = "", skip: tuple[str, ...] = ()) -> Iterator[str]:
@@ -201,7 +232,7 @@ async def execute(prompt_server: Any, prompt: Any, caches: Any, node_id: str, *a
     new_files = workspace_files(current) - current.files
     if new_files:
         current.files |= new_files
-        current.written.setdefault(prompt.get_display_node_id(node_id), []).extend(sorted(new_files))
+        current.written.setdefault(current.ids.restore(prompt.get_display_node_id(node_id)), []).extend(sorted(new_files))
     if new_files or inherits_transient(current, prompt, node_id):
         current.transient.add(node_id)
     if network_calls != calls and result[0] == execution.ExecutionResult.SUCCESS and not receives_user_content(current, prompt, node_id):
@@ -247,19 +278,18 @@ def count_network_call(connection: socket.socket) -> None:
         network_calls += 1
 
 
-execution.execute, execution.get_output_data = execute, get_output_data
+plain_execute = patch("execution.execute", execution, execute)
+plain_get_output_data = patch("execution.get_output_data", execution, get_output_data)
 sys.addaudithook(watch_shared_memory)
 after_call(socket.socket, "connect", count_network_call)
 after_call(ssl.SSLSocket, "send", count_network_call)  # for a connection that is reused
 
 # Prompts that a node pack queues
 
-plain_put, plain_task_done, plain_send = queue.put, queue.task_done, server.send_sync
-
 
 def put(item: tuple[Any, ...]) -> None:
     """Queues every prompt under the job's ID, so that the agent sees one job."""
-    number, prompt_id, prompt, extra_data, *rest = item
+    number, prompt_id, prompt, extra_data, outputs, *rest = item
     with queue.mutex:
         if job is None or prompt_id in ended_jobs:
             raise RuntimeError("This ComfyUI only runs jobs from the workshop's queue.")
@@ -270,7 +300,7 @@ def put(item: tuple[Any, ...]) -> None:
         elif job.client_id is not None:
             extra_data = {**extra_data, "client_id": job.client_id}
         job.prompts += 1
-        plain_put((number, job.id, prompt, extra_data, *rest))
+        plain_put((number, job.id, *job.ids.renumber(prompt, extra_data, outputs), *rest))
 
 
 def close_job(current: Job) -> None:
@@ -287,10 +317,14 @@ def task_done(*args: Any, **kwargs: Any) -> None:
         entry = queue.history.get(job.id) if job else None
         if job is None or entry is None:
             return
+        entry["outputs"] = {job.ids.restore(node): job.ids.restore(output, within_text=False) for node, output in entry["outputs"].items()}
+        entry.update({section: job.ids.restore(entry[section]) for section in ("meta", "status") if section in entry})
         for section in ("outputs", "meta") if earlier else ():
             entry[section] = {**(earlier or {}).get(section, {}), **entry.get(section, {})}
         if not (entry.get("status") or {}).get("completed"):
             close_job(job)
+        if job.clear_caches and not queue.queue:
+            queue.set_flag("free_memory", True)  # ComfyUI acts on it before it takes the next prompt.
 
 
 def send_sync(event: Any, data: Any, *args: Any, **kwargs: Any) -> None:
@@ -302,6 +336,10 @@ def send_sync(event: Any, data: Any, *args: Any, **kwargs: Any) -> None:
                 return
             if last and job:
                 job.closed = True
+    if (current := job) is not None:
+        data = current.ids.restore_progress_text(bytes(data)) if event == PROGRESS_TEXT else current.ids.restore(data)
+        if event == "executing":  # Packs put it into binary previews, and ComfyUI greets a new socket with it.
+            server.last_node_id = current.ids.restore(server.last_node_id)
     plain_send(event, data, *args, **kwargs)
 
 
@@ -315,7 +353,9 @@ async def stop_whole_job(request: Any, handler: Any) -> Any:
     return await handler(request)
 
 
-queue.put, queue.task_done, server.send_sync = put, task_done, send_sync
+plain_put = patch("queue.put", queue, put)
+plain_task_done = patch("queue.task_done", queue, task_done)
+plain_send = patch("server.send_sync", server, send_sync)
 server.app.middlewares.append(stop_whole_job)
 
 # The self-check's nodes, which exist only while it runs
@@ -438,7 +478,8 @@ async def begin(request: Any) -> Any:
     if asked.get("self_check"):
         nodes.NODE_CLASS_MAPPINGS.update(SELF_CHECK_NODES)
         freeze_startup_objects()
-    job = Job(asked["id"], asked["dir"], asked["keys"], asked["other"], asked.get("no_files"))
+    ids = NodeIDs(asked["no_files"], {node_id for node_id, key in asked["keys"].items() if key == ""})
+    job = Job(asked["id"], asked["dir"], asked["keys"], asked["other"], asked["no_files"], ids, asked.get("clear_caches", False))
     job.files = workspace_files(job)
     return web.json_response({})
 
@@ -468,9 +509,10 @@ async def end(request: Any) -> Any:
         ended_jobs.append(ended.id)
         expired.update({ended.signatures[node_id]: ended.id for node_id in ended.transient if node_id in ended.signatures})
         report = {"prompts": ended.prompts, "written": ended.written, "downloads": ended.downloads}
+        report["bypassed"] = [label for label in patches if label not in ended.called]
         if entry := queue.history.get(ended.id):
             number, prompt_id, _, _, outputs = entry["prompt"][:5]
-            report["history"] = {**entry, "prompt": [number, prompt_id, {}, {}, outputs]}  # The agent has the workflow.
+            report["history"] = {**entry, "prompt": [number, prompt_id, {}, {}, ended.ids.restore(outputs)]}  # The agent has the workflow.
     forget_job_state()
     os.chdir(asked["dir"])
     return web.Response(text=json.dumps(report, default=str), content_type="application/json")

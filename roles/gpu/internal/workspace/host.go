@@ -27,8 +27,10 @@ type Config struct {
 	Share string
 	// PrivateModels are the model folders that hold users' own models.
 	PrivateModels []string
-	Client        *client.Client // required
-	Logger        *slog.Logger   // required
+	// Strict asks for a restart of ComfyUI between users.
+	Strict bool
+	Client *client.Client // required
+	Logger *slog.Logger   // required
 }
 
 // Launch describes the ComfyUI process that is about to start.
@@ -59,6 +61,8 @@ type Host struct {
 	downloads            *downloadStore
 
 	checked atomic.Bool // mirrors run.checked for status reports, which must not wait for the disk
+	// cacheFault says why the last self-check found that the cache patches do not work; nil if they do.
+	cacheFault atomic.Pointer[string]
 
 	mu      sync.Mutex
 	run     *run // nil before the first Reset
@@ -78,6 +82,7 @@ type run struct {
 	folders  []string // that node packs created in the idle workspace while loading
 	helpers  []int    // processes that node packs started while loading
 	homes    map[cluster.User]*home
+	exposure exposure
 
 	idleModels, templateModels sharedModels // that are linked into the idle home, and into the template
 }
@@ -155,12 +160,8 @@ func (h *Host) Reset(l Launch) error {
 		}
 	}
 	err := errors.Join(makeDir(h.store, 0o700), makeDir(h.InputCache(), 0o700), makeDir(h.live, 0o755), makeDir(h.runtime, 0o755),
-		makeDir(h.HookDir(), 0o755), makeDir(h.downloads.local, 0o755))
+		makeDir(h.downloads.local, 0o755), h.installHook())
 	if err != nil {
-		return err
-	}
-	hook := filepath.Join(h.HookDir(), HookName)
-	if err := errors.Join(os.WriteFile(hook, hookSource, 0o600), os.Chmod(hook, 0o644)); err != nil {
 		return err
 	}
 	idle, err := createWorkspace(h.JobDir(), h.run.owner(), nil)

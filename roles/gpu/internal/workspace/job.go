@@ -45,6 +45,7 @@ type Job struct {
 
 	account   string // the user's saved folder, which changes when the username passes to someone else
 	keys      cacheKeys
+	packUse   packUse
 	downloads []download   // on the shared volume when the job was planned
 	models    sharedModels // when the job was planned; nil for the self-check
 	usesShm   bool         // its prompt names /dev/shm
@@ -87,7 +88,8 @@ func (h *Host) NewJob(id string, user cluster.User) (*Job, error) {
 // InputCache is the folder for the copies that LinkInput links to.
 func (j *Job) InputCache() string { return j.host.InputCache() }
 
-// Begin puts the job's workspace and its user's home in place. ComfyUI must be idle.
+// Begin puts the job's workspace and its user's home in place. ComfyUI must be idle. After
+// ErrNeedsRestart, the job has to be prepared again for the next process.
 func (j *Job) Begin(ctx context.Context) error {
 	h := j.host
 	if err := h.endMounted(ctx); err != nil {
@@ -114,6 +116,11 @@ func (j *Job) mount(home *home) (beginRequest, error) {
 	if h.run != j.run || !j.run.checked && !j.selfCheck {
 		return beginRequest{}, ErrNotReady
 	}
+	if !j.selfCheck {
+		if err := j.run.exposure.admit(j, h.Strict()); err != nil {
+			return beginRequest{}, err
+		}
+	}
 	t, err := openTree(home.dir, j.run.owner())
 	if err != nil {
 		delete(j.run.homes, j.user) // The user's last job removed it; their next attempt gets a new one.
@@ -131,7 +138,9 @@ func (j *Job) mount(home *home) (beginRequest, error) {
 		return beginRequest{}, fmt.Errorf("could not activate the job's workspace: %w", err)
 	}
 	keys, other := j.keys.forUser(home.cacheKey)
-	return beginRequest{ID: j.id, Dir: h.JobDir(), Keys: keys, Other: other, NoFiles: keyWithoutFiles(home.cacheKey), SelfCheck: j.selfCheck}, nil
+	return beginRequest{
+		ID: j.id, Dir: h.JobDir(), Keys: keys, Other: other, NoFiles: keyWithoutFiles(home.cacheKey), SelfCheck: j.selfCheck, ClearCaches: h.CacheFault() != "",
+	}, nil
 }
 
 // End kills what the job left running and puts the idle workspace back. It fails while ComfyUI is

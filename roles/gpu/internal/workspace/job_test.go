@@ -173,15 +173,22 @@ func TestResultsAreNewAndChangedRegularFiles(t *testing.T) {
 }
 
 func TestSelfCheckCatchesEachFault(t *testing.T) {
-	first, runs := "", 0
+	first, last := "", ""
 	for want, fault := range map[string]func(*machine){
-		"custom node":   func(m *machine) { m.noHook = true },
-		"was not saved": func(m *machine) { m.checkJob = func(string) (string, bool) { return "", false } },
-		"outside":       func(m *machine) { m.checkJob = func(string) (string, bool) { return "outside", true } },
-		"repeated job":  func(m *machine) { m.checkJob = func(in string) (string, bool) { runs++; return in, runs != 2 } },
+		"custom node":                func(m *machine) { m.noHook = true },
+		"was not saved":              func(m *machine) { m.checkJob = func(string) (string, bool) { return "", false } },
+		"outside":                    func(m *machine) { m.checkJob = func(string) (string, bool) { return "outside", true } },
+		"patch of execution.execute": func(m *machine) { m.bypassed = []string{"caching.get_data_key", "execution.execute"} },
+		"repeated job": func(m *machine) {
+			m.checkJob = func(in string) (string, bool) {
+				fresh := in != last
+				last = in
+				return in, fresh
+			}
+		},
 		"cached data": func(m *machine) {
 			m.checkJob = func(in string) (string, bool) {
-				if first == "" {
+				if first == "" || in == "" { // An empty file begins the check of strict mode.
 					first = in
 				}
 				return first, true

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,8 +32,12 @@ const (
 	outsideText = "outside"
 )
 
-// selfCheck runs one prompt three times: for one user, for the same user again, and for another
-// whose file has the same name. Each job must save its own user's content.
+// cacheError is a failed self-check that clearing ComfyUI's caches after each job may cure.
+type cacheError struct{ *CheckError }
+
+func (e cacheError) Unwrap() error { return e.CheckError }
+
+// selfCheck tests the hook. If only the cache patches fail, it tests strict mode instead.
 func (h *Host) selfCheck(ctx context.Context, r *run) error {
 	var status *client.StatusError
 	if _, err := h.callEnd(ctx, ""); errors.As(err, &status) && status.Status != http.StatusConflict {
@@ -51,8 +56,29 @@ func (h *Host) selfCheck(ctx context.Context, r *run) error {
 			return err
 		}
 	}
+	h.cacheFault.Store(nil)
+	err := h.checkTwoUsers(ctx, outside)
+	if failed, ok := errors.AsType[cacheError](err); ok {
+		h.cacheFault.Store(&failed.Reason)
+		if _, err = h.runCheckJob(ctx, "self-check-1", "", outside); err == nil { // It leaves the caches empty.
+			err = h.checkTwoUsers(ctx, outside)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r.checked = true
+	h.checked.Store(h.run == r)
+	return nil
+}
+
+// checkTwoUsers runs one prompt three times: for one user, for the same user again, and for another
+// whose file has the same name. Each job must call every patch and save its own user's content.
+func (h *Host) checkTwoUsers(ctx context.Context, outside string) error {
 	first, second := rand.Text(), rand.Text()
-	for _, step := range []struct {
+	for i, step := range []struct {
 		user          cluster.User
 		text, failure string
 	}{
@@ -60,23 +86,38 @@ func (h *Host) selfCheck(ctx context.Context, r *run) error {
 		{"self-check-1", first, "a repeated job did not save its result again"},
 		{"self-check-2", second, "one user's job received another user's cached data"},
 	} {
-		saved, err := h.runCheckJob(ctx, step.user, step.text, outside)
+		result, err := h.runCheckJob(ctx, step.user, step.text, outside)
 		var rejected *comfy.PromptError
 		switch {
 		case errors.As(err, &rejected):
 			return &CheckError{"ComfyUI rejected the test job: " + rejected.Error()}
 		case err != nil:
 			return err
-		case saved == outsideText:
+		case result.saved == outsideText:
 			return &CheckError{"a job could read a file outside its workspace"}
-		case saved != step.text:
+		case result.saved != step.text && i == 0:
 			return &CheckError{step.failure}
+		case result.saved != step.text:
+			return cacheError{&CheckError{step.failure}}
+		}
+		if err := h.checkPatches(result.bypassed); err != nil {
+			return err
 		}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	r.checked = true
-	h.checked.Store(h.run == r)
+	return nil
+}
+
+// checkPatches fails if a job bypassed a patch that is needed. Strict mode needs no cache patch.
+func (h *Host) checkPatches(bypassed []string) error {
+	failure := func(patch string) *CheckError {
+		return &CheckError{fmt.Sprintf("ComfyUI bypassed the agent's patch of %.60s", patch)}
+	}
+	if i := slices.IndexFunc(bypassed, func(patch string) bool { return !strings.HasPrefix(patch, "caching.") }); i >= 0 {
+		return failure(bypassed[i])
+	}
+	if len(bypassed) > 0 && h.CacheFault() == "" {
+		return cacheError{failure(bypassed[0])}
+	}
 	return nil
 }
 
@@ -100,19 +141,24 @@ func writeOutsideFile(dir string) error {
 	return errors.Join(t.RemoveAll(checkFile), t.write(checkFile, strings.NewReader(outsideText), 0o644, time.Now()), t.Close())
 }
 
-// runCheckJob returns the text that the job saved, or "" if it saved none.
-func (h *Host) runCheckJob(ctx context.Context, user cluster.User, text, outside string) (string, error) {
+// checkResult is the outcome of one of the self-check's jobs.
+type checkResult struct {
+	saved    string // "" if it saved nothing
+	bypassed []string
+}
+
+func (h *Host) runCheckJob(ctx context.Context, user cluster.User, text, outside string) (result checkResult, err error) {
 	j, err := h.NewJob(uuid.NewString(), user)
 	if err != nil {
-		return "", err
+		return result, err
 	}
 	defer j.Close()
 	j.selfCheck = true
 	if err := errors.Join(j.CopyInput(jobs.Input{Value: checkFile}, strings.NewReader(text)), j.linkTopLevel()); err != nil {
-		return "", err
+		return result, err
 	}
 	if err := j.Begin(ctx); err != nil {
-		return "", err
+		return result, err
 	}
 	node := func(class string, inputs map[string]any) any {
 		return map[string]any{"class_type": class, "inputs": inputs}
@@ -122,17 +168,23 @@ func (h *Host) runCheckJob(ctx context.Context, user cluster.User, text, outside
 		"2": node("ComfyumeSelfCheckSaver", map[string]any{"name": checkFile, "text": []any{"1", 0}}),
 	}}))
 	if err := errors.Join(postErr, j.endWhenIdle(ctx)); err != nil {
-		return "", err
+		return result, err
 	}
+	h.mu.Lock()
+	if j.report != nil { // nil if ComfyUI was restarted meanwhile
+		result.bypassed = j.report.Bypassed
+	}
+	h.mu.Unlock()
 	file, _, err := j.Open("output/" + checkFile)
 	if errors.Is(err, ErrNoResult) {
-		return "", nil
+		return result, nil
 	}
 	if err != nil {
-		return "", err
+		return result, err
 	}
 	saved, err := io.ReadAll(io.LimitReader(file, 100))
-	return string(saved), errors.Join(err, file.Close())
+	result.saved = string(saved)
+	return result, errors.Join(err, file.Close())
 }
 
 // endWhenIdle is End, repeated while ComfyUI is still running the job.

@@ -1,0 +1,23 @@
+package workspace_test
+
+import (
+	"os"
+	"os/exec"
+	"testing"
+)
+
+func TestNodeIDs(t *testing.T) {
+	python, err := exec.LookPath("python3")
+	if err != nil || exec.Command(python, "-c", "import sys; sys.exit(sys.version_info < (3, 10))").Run() != nil {
+		t.Skip("needs Python 3.10 or later, as ComfyUI does")
+	}
+	const script = "testdata/test_node_ids.py"
+	if read(script) == "" { // Reading it also makes go test rerun this when it changes.
+		t.Fatal("missing " + script)
+	}
+	cmd := exec.Command(python, "-B", script)
+	cmd.Env = append(os.Environ(), "PYTHONPATH=.")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
