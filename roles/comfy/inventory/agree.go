@@ -227,7 +227,7 @@ func (e *election) class(name string) *workflow.Class {
 		if in.Type != workflow.TypeCombo || in.Options == nil {
 			continue
 		}
-		agreed := e.choices(all, in.Name)
+		agreed := e.withPackOptions(e.choices(all, in.Name), name, in.Name)
 		if !slices.EqualFunc(agreed, in.Options, func(a, b json.RawMessage) bool { return string(a) == string(b) }) {
 			out = out.WithRawOptions(in.Name, agreed)
 		}
@@ -305,6 +305,38 @@ func (e *election) choices(all []*workflow.Class, input string) []json.RawMessag
 		}
 	}
 	return out
+}
+
+// maxPackOptions bounds the options that one machine's packs add to one list of a core class.
+const maxPackOptions = 500
+
+// withPackOptions adds the options that only some of a machine's ComfyUIs have, such as a pack's samplers.
+// Like the pack's nodes, they are offered even if most machines do not have it.
+func (e *election) withPackOptions(agreed []json.RawMessage, class, input string) []json.RawMessage {
+	have := map[string]bool{}
+	for _, option := range agreed {
+		have[string(option)] = true
+	}
+	for _, v := range e.believed() {
+		var options []string
+		count, lists := map[string]int{}, 0
+		for _, d := range v.Says {
+			c, _ := d.Info.Class(class)
+			if in, ok := c.Input(input); ok {
+				lists++
+				for _, option := range fixedOptions(in) {
+					options, count[option] = append(options, option), count[option]+1
+				}
+			}
+		}
+		limit := len(agreed) + maxPackOptions
+		for _, option := range options {
+			if raw := rawjson.Encode(option); count[option] < lists && !have[string(raw)] && len(agreed) < limit {
+				agreed, have[string(raw)] = append(agreed, raw), true
+			}
+		}
+	}
+	return agreed
 }
 
 // maxExtras is how many choices stand in a list of models that are none, "None" and

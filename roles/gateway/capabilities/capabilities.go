@@ -52,6 +52,8 @@ type Known struct {
 	packs   packs
 	unfit   map[saying]string // documents that are not asked for again, and why
 
+	comfyUIs comfyUIs // guarded by mu
+
 	news chan struct{} // one token when the catalogue has changed
 
 	attempted atomic.Bool // see Loading
@@ -280,9 +282,10 @@ func (k *Known) describe(ctx context.Context, all []machine) {
 		each[ref] = given.Compare(doc.Info, doc.Capabilities)
 	}
 	prints, loaders := printsOf(merged), inventory.InferLoaders(slices.Collect(maps.Values(docs)))
+	compared := compareComfyUIs(all, docs)
 	k.mu.Lock()
 	k.merged, k.renamed, k.each = merged, inventory.OldNames(merged.NodeReplacements), each
-	k.prints, k.loaders = prints, loaders
+	k.prints, k.loaders, k.comfyUIs = prints, loaders, compared
 	k.version++
 	k.mu.Unlock()
 	k.cfg.Logger.Info("capabilities updated", "machines", len(voices), "classes", merged.Info.Len())

@@ -159,6 +159,13 @@ func (k *Known) ExperimentModelsIn(c *web.Call) {
 		}
 		out, names = []json.RawMessage{}, slices.Concat(shared, names)
 	}
+	seen := map[string]bool{}
+	out = slices.DeleteFunc(out, func(raw json.RawMessage) bool { // ComfyUI finds a model both in its folder and through its link.
+		var model struct{ Name string }
+		repeated := json.Unmarshal(raw, &model) == nil && seen[model.Name]
+		seen[model.Name] = true
+		return repeated
+	})
 	for _, n := range names {
 		out = append(out, rawjson.Encode(map[string]any{"name": n, "pathIndex": 0}))
 	}

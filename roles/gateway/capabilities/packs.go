@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -32,6 +33,7 @@ type packs struct {
 type given struct {
 	files cluster.Ref
 	*inventory.NodePack
+	paths func() []string // ScriptPaths, computed on first use
 }
 
 // Pack is a pack of custom nodes that brings files for pages.
@@ -158,7 +160,7 @@ func (k *Known) settlePacks(ctx context.Context) {
 				}
 				continue
 			}
-			now.given[name] = &given{row.Files, p}
+			now.given[name] = &given{row.Files, p, sync.OnceValue(p.ScriptPaths)}
 		}
 	}
 	now.static = staticFiles(now.given, said)

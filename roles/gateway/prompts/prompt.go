@@ -257,6 +257,10 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 	if err != nil {
 		return nil, err
 	}
+	routing, err := p.cfg.Known.RoutingClasses(graph)
+	if err != nil {
+		return nil, err
+	}
 	facts := graph.Facts(w.outputs...)
 	cmd := &jobs.Submit{
 		ID: jobs.ID{User: user, Prompt: req.PromptID}, ClientID: req.ClientID, BodyHash: hash, Body: packed,
@@ -275,6 +279,7 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 			cmd.APINodes = true
 		}
 	}
+	cmd.Classes = slices.Sorted(slices.Values(append(cmd.Classes, routing...)))
 	if user == p.cfg.PriorityUser {
 		cmd.Priority = jobs.Instructor
 	}

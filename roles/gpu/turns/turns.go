@@ -45,6 +45,7 @@ type Member struct {
 type Role struct {
 	Plain   bool   // it comes first, and others' classes are claimed only while it asks
 	Address string // a class that it alone has. If it is not Plain, it gets no jobs but those
+	Class   string // a class that stands for its environment, and is claimed with its real ones; "" for none
 	Busy    func() bool
 	Free    func(context.Context) error // gives the GPU's memory back
 }
@@ -97,6 +98,10 @@ func (w *Worker) change(do func()) {
 // Claim waits for a job for this ComfyUI. Whichever member finds no claim out makes it, for all.
 func (m *Member) Claim(ctx context.Context, c jobs.Claim) (jobs.Assignment, error) {
 	w := m.of
+	if m.Class != "" && c.Classes != nil {
+		c.Classes = maps.Clone(c.Classes)
+		c.Classes[m.Class] = true
+	}
 	w.change(func() { m.asks, m.holds, m.took = &c, c.Holds, time.Time{} })
 	for {
 		asked, err := w.claim(ctx)
@@ -198,8 +203,8 @@ func (w *Worker) together() (all jobs.Claim, due bool) {
 	return all, due
 }
 
-// runner is who gets a job. One that needs two environments at once goes to the plain ComfyUI, which refuses
-// it by a node's name; so it does not come again and again.
+// runner is who gets a job. The gateway adds classes that stand for a job's option values, and refuses one that
+// needs two environments. If such a job was queued earlier, the plain ComfyUI refuses it, so it does not come again and again.
 func (w *Worker) runner(j *jobs.Job) *Member {
 	needs := slices.DeleteFunc(slices.Clone(j.Classes), func(class string) bool { return class == w.members[0].Address })
 	for _, m := range w.members {
