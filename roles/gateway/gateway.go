@@ -38,6 +38,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
 	"github.com/ahelme/comfyume/roles/gateway/internal/minversion"
+	"github.com/ahelme/comfyume/roles/gateway/internal/missingroutes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/internal/vhs"
@@ -198,6 +199,7 @@ type Gateway struct {
 	krita     *krita.Desk
 	vhs       *vhs.Handler
 	rgthree   *rgthree.Handler
+	missing   *missingroutes.Monitor
 	seats     *seat.Seats
 	takes     *takes.Desk
 	shared    *shared.Handler
@@ -259,7 +261,7 @@ func New(cfg Config) *Gateway {
 		keeps.Newest = cfg.Replica.Newest
 	}
 	g.userdata = userdata.New(keeps)
-	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Shares: func(u cluster.User) string { return g.shared.Version(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, Now: cfg.Now})
+	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Shares: func(u cluster.User) string { return g.shared.Version(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, MissingRoutes: g.missingRouteNotices, Now: cfg.Now})
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: g.neverExpires, Logger: g.log, Now: cfg.Now,
@@ -291,6 +293,9 @@ func New(cfg Config) *Gateway {
 	g.krita = &krita.Desk{Media: g.media, Known: g.caps}
 	g.vhs = vhs.New(vhs.Config{Files: cfg.Tables.Files, Blobs: cfg.Blobs, ServeFile: g.media.Whole, Converter: ffmpeg.New(cfg.Blobs), Logger: g.log})
 	g.rgthree = &rgthree.Handler{Workshop: g.caps}
+	g.missing = missingroutes.New(missingroutes.Config{
+		Jobs: cfg.Tables.Jobs, Request: g.reader.Item, Classes: g.caps.Info, Owners: g.caps.RouteOwners, Propose: cfg.Propose, Changed: func(u cluster.User) { g.hub.Refresh(u) }, Logger: g.log,
+	})
 	g.life, g.end = context.WithCancel(context.Background())
 	g.lately = lately{cfg.Replica, g.life}
 	g.login = login.New(g.life, cfg.SignIn, g.log)
@@ -299,7 +304,7 @@ func New(cfg Config) *Gateway {
 	g.looks = &looks.Desk{Life: g.life, TimeZone: g.timeZone, SignIn: cfg.SignIn, Tables: cfg.Tables, Last: g.last, Memory: g.memory, Files: cfg.Frontend, Online: cfg.Online}
 	g.admin = adminproxy.New(adminproxy.Config{Handler: cfg.Admin, File: cfg.AdminFile, Login: g.login, Logger: g.log})
 	g.hub = live.New(live.Config{
-		Tables: cfg.Tables, Watch: cfg.Watch, Subscribe: cfg.Subscribe, Tell: cfg.Tell, Jobs: g.reader, Flags: g.caps.Flags(),
+		Tables: cfg.Tables, Watch: cfg.Watch, Subscribe: g.subscribeWithMonitor, Tell: cfg.Tell, Jobs: g.reader, Flags: g.caps.Flags(),
 		Holds: cfg.SignIn.Holds, Dismissed: func() { g.admin.Dismiss(cfg.SignIn.Holds) },
 		HeldUp: g.prompts.HoldsUp, Class: g.seats.Message, Ended: g.prompts.Ended, Catalogue: g.caps.Changed, Logger: g.log, Now: cfg.Now,
 	})

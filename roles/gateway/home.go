@@ -18,7 +18,7 @@ import (
 // does not have is ComfyUI's 404.
 func (g *Gateway) static(c *web.Call) {
 	if !c.IsGet() && !c.IsHead() {
-		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
+		g.refuse(c, fasthttp.StatusNotFound)
 		return
 	}
 	path, err := url.PathUnescape(strings.TrimPrefix(c.Path, "/"))
@@ -27,7 +27,7 @@ func (g *Gateway) static(c *web.Call) {
 	}
 	// A pack's files outside /extensions/ come last, so that they can shadow nothing.
 	if err != nil || !g.assets.Serve(c.RequestCtx, path) && !g.caps.ServeStatic(c, "/"+path) {
-		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
+		g.refuse(c, fasthttp.StatusNotFound)
 	}
 }
 

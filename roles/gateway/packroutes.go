@@ -1,6 +1,16 @@
 package gateway
 
-import "github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
+import (
+	"fmt"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gateway/internal/missingroutes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
 
 // packRoutes are the routes of node packs that the gateway implements itself. A pack's own
 // handlers are never called, because they would answer from a GPU that all users share.
@@ -24,4 +34,45 @@ func (g *Gateway) packRoutes() []route {
 		{"GET", "/rgthree/api/{folder}/info/refresh", reads, 0, g.rgthree.Refresh},
 		{"GET", "/rgthree/api/{folder}/img", reads, 0, g.rgthree.Image},
 	}
+}
+
+// refuse answers a request that has no route. If it is a node pack's, the answer and the user's pages explain that.
+func (g *Gateway) refuse(c *web.Call, status int) {
+	text := fmt.Sprintf("%d: %s", status, fasthttp.StatusMessage(status))
+	var notice missingroutes.Notice
+	var ofPack bool
+	if method := string(c.Method()); c.ID.LooksAt() != "" { // A viewer's request must not affect the participant.
+		notice, ofPack = g.missing.Explain(method, c.Path)
+	} else {
+		notice, ofPack = g.missing.Refused(g.life, c.User, method, c.Path)
+	}
+	if ofPack {
+		text += fmt.Sprintf("\n\nThis address belongs to the node pack %s, and isn't available in this workshop. %s", notice.Pack, notice.Text)
+	}
+	c.Plain(status, text)
+}
+
+// view is GET /view. A missing file may be one that a running node asks its user about.
+func (g *Gateway) view(c *web.Call) {
+	g.media.View(c)
+	if c.Response.StatusCode() == fasthttp.StatusNotFound && c.ID.LooksAt() == "" {
+		g.missing.FileMissing(c.User, string(c.QueryArgs().Peek("filename")))
+	}
+}
+
+// subscribeWithMonitor subscribes to jobs' events. The monitor gets each one first, so it knows the
+// running node before a page can react to it.
+func (g *Gateway) subscribeWithMonitor(deliver func(jobs.Event)) (cancel func()) {
+	return g.cfg.Subscribe(func(ev jobs.Event) {
+		g.missing.Observe(ev)
+		deliver(ev)
+	})
+}
+
+// missingRouteNotices returns a user's notices for their pages, or nil if there are none.
+func (g *Gateway) missingRouteNotices(u cluster.User) any {
+	if notices := g.missing.Notices(u); len(notices) > 0 {
+		return notices
+	}
+	return nil
 }

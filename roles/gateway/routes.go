@@ -96,7 +96,7 @@ func (g *Gateway) userRoutes(body int64) []route {
 		{"GET", "/jobs/{id}", reads, 0, g.prompts.Job},
 		{"POST", "/jobs/{id}/cancel", writes, body, g.prompts.CancelJob},
 
-		{"GET", "/view", reads, 0, g.media.View},
+		{"GET", "/view", reads, 0, g.view},
 		{"HEAD", "/view", reads, 0, g.media.View},
 		{"POST", "/upload/image", writes, g.cfg.MaxUpload, g.media.UploadImage},
 		{"POST", "/upload/mask", writes, g.cfg.MaxUpload, g.media.UploadMask},

@@ -113,7 +113,7 @@ func (g *Gateway) route(c *web.Call) {
 	}
 	if r == nil {
 		if allowed {
-			c.Plain(fasthttp.StatusMethodNotAllowed, "405: Method Not Allowed")
+			g.refuse(c, fasthttp.StatusMethodNotAllowed)
 			return
 		}
 		g.static(c)

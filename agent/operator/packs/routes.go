@@ -12,7 +12,7 @@ import (
 // A pack's routes are stored among its signs, as "route GET /path". Earlier releases ignore signs
 // that they do not know.
 const (
-	routeSign     = "route "
+	routeSign     = inventory.RouteSign
 	maxRouteBytes = 2000 // of all the routes of one pack
 	maxRouteCalls = 500  // in one file
 	maxArguments  = 100  // of one helper function

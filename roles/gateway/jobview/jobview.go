@@ -55,8 +55,8 @@ func (r *Reader) Entry(ctx context.Context, j *jobs.Job) (comfy.HistoryEntry, er
 	e.Prompt.Number = float64(j.EndNumber)
 	e.Prompt.PromptID = j.ID.Prompt
 	e.Used = comfy.Used{}
-	if e.Status.Completed && j.State != jobs.Done {
-		// It was cancelled before its result came: the row was committed first.
+	if e.Status.Completed && j.State != jobs.Done || j.State == jobs.Cancelled && Failed(j) {
+		// It was cancelled before its result came, or for a reason that its worker does not know.
 		end := comfy.HistoryMessage(Terminal(j, nil))
 		e.Status = comfy.HistoryStatus{StatusStr: comfy.HistoryError, Messages: []comfy.HistoryMessage{comfy.HistoryMessage(events.ExecutionStart(j.ID.Prompt, j.Started)), end}}
 	}
@@ -161,17 +161,31 @@ func Terminal(j *jobs.Job, e *comfy.HistoryEntry) events.Message {
 			}
 		}
 	}
-	switch j.State {
-	case jobs.Done:
+	switch {
+	case j.State == jobs.Done:
 		return events.ExecutionSuccess(j.ID.Prompt, j.Ended)
-	case jobs.Cancelled:
+	case j.State == jobs.Cancelled && !Failed(j):
 		return events.ExecutionInterrupted(events.InterruptedData{PromptID: j.ID.Prompt, Timestamp: j.Ended})
 	}
 	d := events.ExecutionErrorData{PromptID: j.ID.Prompt, ExceptionType: "worker_lost", ExceptionMessage: "The job failed.", Timestamp: j.Ended}
-	if f := j.Failure; f != nil {
+	if f := Failure(j); f != nil {
 		d.NodeID, d.NodeType, d.ExceptionType, d.ExceptionMessage = f.NodeID, f.NodeType, f.Type, f.Message.Say()
 	}
 	return events.ExecutionError(d.WithErrorID())
+}
+
+// Failed reports whether a job's user is shown an error: it failed, or the workshop stopped it because
+// of a fault in the workflow.
+func Failed(j *jobs.Job) bool {
+	return j.State == jobs.Failed || j.State == jobs.Cancelled && strings.HasPrefix(string(j.Reason), string(jobs.Because(jobs.WhyMissingRoute)))
+}
+
+// Failure returns that error, or nil if it is not known.
+func Failure(j *jobs.Job) *jobs.Failure {
+	if j.State == jobs.Cancelled && Failed(j) {
+		return &jobs.Failure{Type: "missing_pack_route", Message: j.Reason}
+	}
+	return j.Failure
 }
 
 func endsAs(j *jobs.Job, typ string) bool {
@@ -179,7 +193,7 @@ func endsAs(j *jobs.Job, typ string) bool {
 	case events.TypeExecutionSuccess:
 		return j.State == jobs.Done
 	case events.TypeExecutionInterrupted:
-		return j.State == jobs.Cancelled
+		return j.State == jobs.Cancelled && !Failed(j)
 	}
 	return j.State == jobs.Failed
 }

@@ -123,6 +123,9 @@ func (h *Hub) attend(s *sock, all bool) {
 	}
 }
 
+// Refresh sends a user's pages the result of Config.Class, after a change that is not in the tables.
+func (h *Hub) Refresh(u cluster.User) { h.reteach(false, map[cluster.User]bool{u: true}) }
+
 // reteach tells pages what the class is to their users now; all of them, or those named.
 func (h *Hub) reteach(all bool, named map[cluster.User]bool) {
 	h.mu.Lock()

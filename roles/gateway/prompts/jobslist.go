@@ -105,7 +105,7 @@ func statusOfJob(j *jobs.Job) comfy.JobStatus {
 	switch {
 	case j.State == jobs.Done:
 		return comfy.JobCompleted
-	case j.State == jobs.Failed:
+	case jobview.Failed(j):
 		return comfy.JobFailed
 	case j.State == jobs.Cancelled:
 		return comfy.JobCancelled
@@ -127,7 +127,7 @@ func jobOf(j *jobs.Job) comfy.Job {
 	if len(j.Preview) > 0 && json.Valid(j.Preview) {
 		out.PreviewOutput = j.Preview
 	}
-	if j.State == jobs.Failed {
+	if jobview.Failed(j) {
 		var d events.ExecutionErrorData
 		if jobview.Terminal(j, nil).Decode(&d) == nil {
 			out.ExecutionError = &d

@@ -28,6 +28,9 @@ type Config struct {
 	TimeZone  func() cluster.TimeZone   // the workshop's. Nil: not set
 	Course    func() course.Table       // nil: untitled and running
 	Now       func() time.Time
+
+	// MissingRoutes returns the notices about node packs' refused requests, or nil. It may be nil.
+	MissingRoutes func(cluster.User) any
 }
 
 // Queue is how the queue stands for one person.
@@ -83,6 +86,8 @@ type now struct {
 	Look     look               `json:"look"`
 	TimeZone string             `json:"time_zone,omitempty"` // IANA name, "" = not set
 	Course   courseState        `json:"course,omitzero"`
+
+	MissingRoutes any `json:"missing_routes,omitempty"`
 }
 
 // courseState is the course as one participant sees it.
@@ -124,6 +129,9 @@ func (s *Seats) of(u cluster.User) now {
 	n.TimeZone = s.cfg.TimeZone().Name()
 	if s.cfg.Shares != nil {
 		n.Shares = s.cfg.Shares(u)
+	}
+	if s.cfg.MissingRoutes != nil {
+		n.MissingRoutes = s.cfg.MissingRoutes(u)
 	}
 	current := s.cfg.Course()
 	if n.Course.Title = current.Title; current.ReadOnly(u) {

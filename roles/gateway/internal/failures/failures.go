@@ -55,7 +55,7 @@ func (h *Handler) List(c *web.Call) {
 	list := []failure{}
 	for _, j := range h.failed(c.User) {
 		if !slices.Contains(dismissed, j.EndNumber) {
-			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, explain(j.Failure, j.Classes)})
+			list = append(list, failure{j.ID.Prompt, j.Title, j.WorkflowID, j.Ended, explain(jobview.Failure(&j), j.Classes)})
 		}
 	}
 	c.Answer(map[string]any{"failures": list})
@@ -131,7 +131,7 @@ func (h *Handler) request(ctx context.Context, j *jobs.Job) ([]byte, error) {
 func (h *Handler) failed(u cluster.User) (out []jobs.Job) {
 	h.Tables.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {
-			if j.State != jobs.Failed || j.Hidden || j.Priority == jobs.Overnight {
+			if !jobview.Failed(j) || j.Hidden || j.Priority == jobs.Overnight {
 				continue
 			}
 			if row, ok := t.Job(j.ID); ok {

@@ -17,6 +17,7 @@ import { draw } from "./cards.js";
 import { hand } from "./hand.js";
 import { handouts } from "./handouts.js";
 import { look } from "./look.js";
+import { followMissingRoutes, missingRoutes } from "./missingroutes.js";
 import { followModels, models } from "./models.js";
 import { nameJobs, nameLastWork } from "./names.js";
 import { openAsked } from "./open.js";
@@ -28,7 +29,7 @@ import { followVersions, versions } from "./versions.js";
 import { follow, waiting } from "./waiting.js";
 import { pages } from "./ways.js";
 
-const parts = [ended, said, queue, look, handouts, models, versions, packs, waiting, pages, hand];
+const parts = [ended, said, queue, look, handouts, models, versions, packs, missingRoutes, waiting, pages, hand];
 
 let now = null;
 
@@ -56,6 +57,7 @@ function close(card) {
 follow(show);
 followModels(show);
 followPacks(show);
+followMissingRoutes(show);
 followVersions(show);
 followTitles();
 followPosters();
