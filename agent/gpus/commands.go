@@ -325,6 +325,9 @@ func (f *Fleet) Wrong() (out []reports.Wrong) {
 			} else if s.Unlisted != "" {
 				out = append(out, reports.Wrong{Kind: reports.WrongUnlisted, Worker: w.id, Text: s.Unlisted})
 			}
+			if fault := w.process.Workspaces().CacheFault(); fault != "" {
+				out = append(out, reports.Wrong{Kind: reports.WrongCacheFault, Worker: w.id, Text: w.label() + fault})
+			}
 			if n := w.process.MemoryKills(time.Now().Add(-10 * time.Minute)); n > 0 {
 				out = append(out, reports.Wrong{Kind: reports.WrongOutOfRAM, Worker: w.id, Times: n})
 			}

@@ -346,9 +346,11 @@ func (f *Fleet) launch(w *worker, from install.Base, packs, room string) (err er
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.port = freePort(max(f.port+1, f.cfg.ComfyUIPort))
+	workspaces := f.workspaces()
+	workspaces.Strict = w.extra != nil && w.extra.Environment.Strict
 	w.process, err = comfyui.New(comfyui.Config{
 		Name: string(w.id), Dir: from.Dir, Python: from.Python, PackDir: packs, Args: strings.Fields(f.cfg.ComfyUIArgs), Port: f.port,
-		Work: filepath.Join(f.rooms(), room), ModelDirs: f.cfg.ModelDirs, Workspaces: f.workspaces(), Memory: f.memory,
+		Work: filepath.Join(f.rooms(), room), ModelDirs: f.cfg.ModelDirs, Workspaces: workspaces, Memory: f.memory,
 		Env: append(sandbox.Environment(os.Environ(), f.cfg.ComfyUIEnv), w.card.env...), Users: *f.users, Logger: f.cfg.Logger,
 		Busy: func() bool { return slices.Contains(f.everyone(), w) && w.gpu.Busy() },
 	})

@@ -184,6 +184,7 @@ const (
 	WrongOneCopy       wrongKind = "one-copy"
 	WrongGPUCheck      wrongKind = "gpu-check"
 	WrongGPUWarning    wrongKind = "gpu-warning"
+	WrongCacheFault    wrongKind = "cache-fault"
 )
 
 // Problem is w for people; false for a kind that this build does not know. b is what
@@ -203,6 +204,8 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		p.Level, p.What, p.Cure = status.Fail, fmt.Sprintf("GPU %s failed its check and takes no jobs", w.Worker), cure.GPUCheckFailed.Say()
 	case WrongGPUWarning:
 		p.What, p.Cure = fmt.Sprintf("GPU %s passed its check with a warning", w.Worker), cure.GPUCheckWarns.Say()
+	case WrongCacheFault:
+		p.What, p.Cure = fmt.Sprintf("GPU %s restarts ComfyUI between participants, because it can't keep their cached results apart", w.Worker), cure.AvoidStrictMode.Say()
 	case WrongUnlisted:
 		p.What = fmt.Sprintf("GPU %s has model files that do not appear in ComfyUI", w.Worker)
 	case WrongPointers:

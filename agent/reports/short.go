@@ -97,6 +97,7 @@ func (r *Report) short(kind, whose string) string {
 		string(WrongOutOfRAM):      "%s ran out of system memory",
 		string(WrongGPUCheck):      "%s failed its GPU check",
 		string(WrongGPUWarning):    "Some workflows may fail on %s",
+		string(WrongCacheFault):    "Jobs are slower on %s",
 	}[kind]
 	if !known && kind != "" {
 		words = "%s: " + kind

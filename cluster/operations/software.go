@@ -75,6 +75,8 @@ type Environment struct {
 	Revision int64  `cbor:"3,keyasint" json:"-"`
 	Packs    []Pin  `cbor:"4,keyasint,omitempty" json:"packs"`  // the newest last
 	Before   []Pin  `cbor:"5,keyasint,omitempty" json:"before"` // what rolling back gives
+	// Strict restarts its ComfyUI between users, which clears everything that its packs remember.
+	Strict bool `cbor:"6,keyasint,omitempty" json:"strict"`
 }
 
 // Clone can be changed.
@@ -160,6 +162,8 @@ const (
 	DidApprove
 	DidRemove
 	DidRollBack
+	DidEnableStrict
+	DidDisableStrict
 )
 
 // Deeds are their words in the audit.
@@ -167,5 +171,6 @@ func Deeds() []string {
 	return []string{
 		"started a trial of ComfyUI %s", "switched to ComfyUI %s", "ended the trial of ComfyUI %s", "requested the node pack %s", "approved the node pack %s",
 		"removed the node pack %s", "rolled back the environment %s",
+		"turned on strict mode for the environment %s", "turned off strict mode for the environment %s",
 	}
 }

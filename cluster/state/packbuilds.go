@@ -7,7 +7,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
-// PackBuildsLevel is the level from which every server stores Pin.Build and Pin.Sources.
+// PackBuildsLevel is the level from which every server stores Pin.Build, Pin.Sources and Environment.Strict.
 const PackBuildsLevel = 13
 
 func withoutPackBuilds(c *operations.SetSoftware) cluster.Command {
@@ -19,7 +19,7 @@ func withoutPackBuilds(c *operations.SetSoftware) cluster.Command {
 	}
 	for i := range older.Software.Environments {
 		e := &older.Software.Environments[i]
-		e.Packs, e.Before = slices.Clone(e.Packs), slices.Clone(e.Before)
+		e.Packs, e.Before, e.Strict = slices.Clone(e.Packs), slices.Clone(e.Before), false
 		for _, pins := range [][]operations.Pin{e.Packs, e.Before} {
 			for j := range pins {
 				strip(&pins[j])
