@@ -61,8 +61,8 @@ func TestFootageOver100MiBReachesTheJob(t *testing.T) {
 		t.Errorf("the job saved %d bytes, want %d", len(saved), size)
 	}
 	a.Stop(t)
-	if left := largeFiles(t, filepath.Join(a.StateDir, "sketch", "input")); len(left) > 0 {
-		t.Errorf("left in ComfyUI's input folder: %v", left)
+	if left := largeFiles(t, filepath.Join(a.StateDir, "sketch")); len(left) > 0 {
+		t.Errorf("left in sketch's folder: %v", left)
 	}
 }
 
@@ -95,8 +95,8 @@ func TestFootageOfAnInterruptedJobLeavesTheGPUMachine(t *testing.T) {
 		}
 	}
 	awaitStart()
-	if staged := largeFiles(t, gpu.StateDir); len(staged) != 2 {
-		t.Fatalf("want the download and ComfyUI's copy, got %v", staged)
+	if staged := largeFiles(t, gpu.StateDir); len(staged) != 3 {
+		t.Fatalf("want the download, the cached copy and the workspace's link to it, got %v", staged)
 	}
 	gpu.Kill()
 	gpu.Launch(t)
