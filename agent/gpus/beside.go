@@ -133,7 +133,8 @@ func (m machine) Beside(ctx context.Context, x software.Extra, ready func()) err
 	return all.Wait()
 }
 
-// run is the life of one of them. It gets a driver only when all its packs were imported.
+// run is the life of one of them. It gets a driver only when all its packs were imported, and a version on
+// trial only when it has passed the release check.
 func (m machine) run(ctx context.Context, host, w *worker, ready func()) error {
 	room := software.Passing + rand.Text()[:8]
 	if err := m.launch(w, w.extra.Base, w.extra.Packs, room); err != nil {
@@ -150,6 +151,13 @@ func (m machine) run(ctx context.Context, host, w *worker, ready func()) error {
 		}
 		if !software.Rest(ctx, glance) {
 			return nil
+		}
+	}
+	if w.extra.Trial != "" {
+		if err := w.checkStartedRelease(ctx); ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			return &install.Failure{Lines: []string{"ComfyUI " + w.extra.Trial + " failed its self-check:", err.Error()}}
 		}
 	}
 	if err := m.enlist(w, w.process.URL(), m.cfg.WorkersPerGPU); err != nil {

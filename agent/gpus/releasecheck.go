@@ -60,6 +60,14 @@ func (f *Fleet) checkReleaseOn(ctx context.Context, base install.Base, cards []c
 		}
 		return err
 	}
+	return w.checkStartedRelease(ctx)
+}
+
+// checkStartedRelease tests a ComfyUI that is ready and has not been given any jobs.
+func (w *worker) checkStartedRelease(ctx context.Context) error {
+	if err := software.CheckCoreImports(w.printed()); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, checkJobsLimit)
 	defer cancel()
 	return w.process.Workspaces().CheckRelease(ctx)

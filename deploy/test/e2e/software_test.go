@@ -28,10 +28,11 @@ import (
 	"github.com/ahelme/comfyume/deploy/test/standin"
 )
 
-// standIn is what testdata/main.py becomes. A release with a file called broken starts, and refuses every job.
+// standIn is what testdata/main.py becomes. A release with a file called broken starts, and refuses every job
+// that contains the file's text.
 func standIn(port, dir string) {
-	_, err := os.Stat("broken")
-	panic(standin.Serve("127.0.0.1:"+port, dir, standin.Options{Broken: err == nil}))
+	text, err := os.ReadFile("broken")
+	panic(standin.Serve("127.0.0.1:"+port, dir, standin.Options{Broken: err == nil, BrokenBy: text}))
 }
 
 func write(t *testing.T, dir string, files map[string]string) string {
@@ -157,9 +158,12 @@ func TestComfyUIIsInstalledUpdatedAndRolledBack(t *testing.T) {
 	s.fails(t, "couldn't find remote ref", "comfyui", "update", "9.9.9")
 	s.says(t, "Nothing was changed", "comfyui", "rollback")
 	release(t, source, "v1.0.1", nil)
-	shell(t, source, `printf '\ndef refuse(*a, **k): raise Exception("this release is broken")\nImageInvert.invert = refuse\n' >>nodes.py`)
-	release(t, source, "v1.0.2", map[string]string{"broken": ""})
-	s.fails(t, "this release is broken", "comfyui", "update", "1.0.2")
+	// This release passes the self-check, and only fails with the template's colour.
+	shell(t, source, `printf '\ndef refuse(self, color, generate=EmptyImage.generate, **k):\n  assert color != 99, "this release is broken"\n  return generate(self, color=color, **k)\nEmptyImage.generate = refuse\n' >>nodes.py`)
+	release(t, source, "v1.0.2", map[string]string{"broken": `"color":99`})
+	if out := s.fails(t, "this release is broken", "comfyui", "update", "1.0.2"); !strings.Contains(out, "did not pass the rehearsal") {
+		t.Fatalf("the update failed before its rehearsal:\n%s", out)
+	}
 	runs := func(version string) {
 		t.Helper()
 		s.says(t, version+"    ready", "comfyui", "ls")

@@ -23,6 +23,8 @@ import (
 type Options struct {
 	Args   []string // ComfyUI's command line
 	Broken bool     // refuse every job except the self-check
+	// BrokenBy limits Broken to the jobs that contain this text.
+	BrokenBy []byte
 }
 
 // Serve answers at addr until it fails. jobDir is the folder that holds input and output.
@@ -86,7 +88,7 @@ func (s *standIn) prompt(w http.ResponseWriter, r *http.Request) {
 		const name = "comfyume-self-check.txt"
 		text, err := os.ReadFile(filepath.Join(s.jobDir, name))
 		answer(w, map[string]any{"prompt_id": "self-check", "number": 0}, errors.Join(err, os.WriteFile(filepath.Join(s.jobDir, "output", name), text, 0o600)))
-	case s.Broken:
+	case s.Broken && bytes.Contains(body, s.BrokenBy):
 		http.Error(w, `{"error":{"type":"invalid_prompt","message":"this release is broken"},"node_errors":{}}`, http.StatusBadRequest)
 	default:
 		r.Body = io.NopCloser(bytes.NewReader(body))

@@ -26,6 +26,7 @@ func (h *Host) savedDir() string { return h.cfg.Work + "-saved" }
 
 func (h *Host) privateRoots() []privateRoot {
 	roots := []privateRoot{{filepath.Join(h.savedDir(), "output"), "output"}, {filepath.Join(h.savedDir(), "datasets"), "output/datasets"}}
+	roots = append(roots, privateRoot{filepath.Join(h.plantedDir(), "models"), "models"}, privateRoot{filepath.Join(h.plantedDir(), "datasets"), "output/datasets"})
 	for _, dir := range h.cfg.PrivateModels {
 		roots = append(roots, privateRoot{dir, "models"})
 	}
