@@ -19,11 +19,11 @@ type Releases struct {
 	Pins     []Pinned `cbor:"4,keyasint,omitempty" json:"pins,omitempty"`   // oldest first
 }
 
-// Fallback explains why a machine installed the tested version instead of the newest.
+// Fallback explains why a machine installed an earlier version instead of the newest.
 type Fallback struct {
 	Step    FallbackStep `cbor:"1,keyasint,omitempty" json:"step"`    // "" if there was no fallback
 	Version string       `cbor:"2,keyasint,omitempty" json:"version"` // the newest; "" if it is unknown
-	Lines   []string     `cbor:"3,keyasint,omitempty" json:"lines"`   // the machine's output
+	Lines   []string     `cbor:"3,keyasint,omitempty" json:"lines"`   // each failure's output, with the newest version's last
 }
 
 // FallbackStep is the step at which the newest version failed.

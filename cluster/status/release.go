@@ -9,4 +9,6 @@ type Release struct {
 	Fallback string   `json:"fallback,omitempty"`
 	Lines    []string `json:"lines,omitempty"` // the output of the machine that tried it
 	Cure     string   `json:"cure,omitempty"`
+	// Templates are the titles of those that need a newer version because of the fallback, most important first.
+	Templates []string `json:"templates,omitempty"`
 }

@@ -19,6 +19,13 @@ func (g *Gateway) listings() (all []classroom.Listing) {
 	return all
 }
 
+// TemplatesTooNew returns the titles of the templates that need a newer ComfyUI than the workshop
+// runs, most important first. It omits those that need one after upTo, unless that is "".
+func (g *Gateway) TemplatesTooNew(upTo string) []string {
+	listings := g.listings()
+	return g.versions.Titles(upTo, func(name string) string { return templates.Title(listings, name) })
+}
+
 // Templates returns each template's title and thumbnail, and what the workers lack for it.
 func (g *Gateway) Templates() []templates.Status {
 	all, set, listings := g.caps.Templates(), g.templates.Now(), g.listings()

@@ -98,6 +98,9 @@ func printRelease(w io.Writer, r status.Release) {
 	if r.Fallback != "" {
 		fmt.Fprintf(w, "\n%s\n  | %s\n-> %s\n", r.Fallback, strings.Join(r.Lines, "\n  | "), r.Cure)
 	}
+	if len(r.Templates) > 0 {
+		fmt.Fprintf(w, "\nTemplates that need a newer version:\n  %s\n", strings.Join(r.Templates, "\n  "))
+	}
 }
 
 // Run lists them.
@@ -141,7 +144,7 @@ func (u *update) Run(ctx context.Context, a Agent, t Talk) error {
 	case err != nil:
 		return err
 	case p.Software.Trial != "":
-		return errors.Join(machines(a, p), errors.New("the installation failed, so the current version is still in use. The machines will keep retrying. "+cure.EndTrial.Say()))
+		return errors.Join(machines(a, p), errors.New("the installation or its self-check failed, so the current version is still in use. The machines will keep retrying. "+cure.EndTrial.Say()))
 	case p.Software.Version != version:
 		return errors.Join(a.Show(p, func(w io.Writer) { report(w, p.Rehearsal) }), errors.New(version+" did not pass the rehearsal, so the current version is still in use"))
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
@@ -17,7 +16,7 @@ type Check func(context.Context, install.Base) error
 
 // releases is the part of an install.Installer that installs ComfyUI itself.
 type releases interface {
-	Newest(context.Context) (string, error)
+	Releases(context.Context) ([]string, error)
 	Release(context.Context, operations.Pinned, install.Tell) (install.Installed, error)
 	HasRelease() bool
 }
@@ -70,54 +69,6 @@ func (k *Keeper) installFirst(ctx context.Context, tell install.Tell) (install.I
 		}
 	}
 	return k.releases.Release(ctx, k.currentTarget(), tell)
-}
-
-// choose installs the newest release if it passes the check, and otherwise the tested one.
-func (k *Keeper) choose(ctx context.Context, tell install.Tell) (install.Installed, operations.Fallback, error) {
-	newest, fallback := k.tryNewest(ctx, tell)
-	if fallback.Step == "" || ctx.Err() != nil || k.currentTarget().Version != "" {
-		return newest, operations.Fallback{}, ctx.Err()
-	}
-	tested, err := k.releases.Release(ctx, operations.Pinned{Version: install.Tested}, tell)
-	if err != nil { // The machine or its network is at fault. The next attempt begins with the newest again.
-		if fallback.Step != operations.ListStep && fallback.Version != install.Tested {
-			err = fmt.Errorf("%w\nComfyUI %s was tried first: %s", err, fallback.Version, fallback.Lines[len(fallback.Lines)-1])
-		}
-		return tested, operations.Fallback{}, err
-	}
-	if fallback.Step != operations.CheckStep { // Downloads work now, so the failure may have been temporary.
-		if newest, fallback = k.tryNewest(ctx, tell); fallback.Step == "" {
-			return newest, fallback, nil
-		}
-	}
-	k.log.Warn("could not use the newest ComfyUI release; falling back to the tested version", "newest", fallback.Version, "step", fallback.Step, "tested", install.Tested, "output", fallback.Lines)
-	return tested, fallback, ctx.Err()
-}
-
-// tryNewest installs and checks the newest release. If that fails, the fallback says why in at least one line.
-func (k *Keeper) tryNewest(ctx context.Context, tell install.Tell) (install.Installed, operations.Fallback) {
-	version := ""
-	failed := func(step operations.FallbackStep, err error) (install.Installed, operations.Fallback) {
-		k.locked(func() { k.report.Candidate = "" })
-		return install.Installed{}, operations.Fallback{Step: step, Version: version, Lines: install.Last(cmp.Or(strings.TrimSpace(err.Error()), "no output"))}
-	}
-	tell(operations.Download)
-	version, err := k.releases.Newest(ctx)
-	if err != nil {
-		return failed(operations.ListStep, err)
-	}
-	k.locked(func() { k.report.Candidate = version })
-	installed, err := k.releases.Release(ctx, operations.Pinned{Version: version}, tell)
-	if err != nil {
-		return failed(operations.InstallStep, err)
-	}
-	if version != install.Tested && k.Check != nil && k.currentTarget().Version == "" {
-		tell(operations.Starting)
-		if err := k.Check(ctx, baseOf(installed)); err != nil {
-			return failed(operations.CheckStep, err)
-		}
-	}
-	return installed, operations.Fallback{}
 }
 
 func baseOf(i install.Installed) install.Base {

@@ -1,6 +1,7 @@
 package software
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -17,6 +18,7 @@ import (
 // fakeReleases records its steps, and fails each one as often as failures says.
 type fakeReleases struct {
 	failures  map[string]int
+	tags      string // newest first
 	steps     []string
 	installed bool
 }
@@ -30,11 +32,11 @@ func (f *fakeReleases) step(name string) error {
 	return errors.New(name + " failed")
 }
 
-func (f *fakeReleases) Newest(context.Context) (string, error) {
+func (f *fakeReleases) Releases(context.Context) ([]string, error) {
 	if err := f.step("list"); err != nil {
-		return "", err
+		return nil, err
 	}
-	return "9.0.0", nil
+	return strings.Fields(cmp.Or(f.tags, "9.0.0 "+install.Tested+" 0.29.0")), nil
 }
 
 func (f *fakeReleases) Release(_ context.Context, pin operations.Pinned, _ install.Tell) (install.Installed, error) {
@@ -66,7 +68,7 @@ func TestWhichVersionAMachineInstalls(t *testing.T) {
 		{"a new workshop", "latest", fresh, nil, "list 9.0.0 check", "9.0.0", ""},
 		{"no leader yet", "latest", nil, nil, "list 9.0.0 check", "9.0.0", ""},
 		{"the check fails", "latest", fresh, map[string]int{"check": 9}, "list 9.0.0 check tested", "tested", operations.CheckStep},
-		{"installing fails", "latest", fresh, map[string]int{"9.0.0": 9}, "list 9.0.0 tested list 9.0.0", "tested", operations.InstallStep},
+		{"installing fails", "latest", fresh, map[string]int{"9.0.0": 9}, "list 9.0.0 tested 9.0.0", "tested", operations.InstallStep},
 		{"listing fails", "latest", fresh, map[string]int{"list": 9}, "list tested list", "tested", operations.ListStep},
 		{"listing fails once", "latest", fresh, map[string]int{"list": 1}, "list tested list 9.0.0 check", "9.0.0", ""},
 		{"the network is down at first", "latest", fresh, map[string]int{"list": 1, "tested": 1}, "list tested list 9.0.0 check", "9.0.0", ""},
@@ -90,6 +92,68 @@ func TestWhichVersionAMachineInstalls(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+func TestEarlierReleasesAreTriedBeforeTheTestedOne(t *testing.T) {
+	const tags = "9.0.0 8.0.0 7.0.0 6.0.0"
+	for _, c := range []struct {
+		name, tags  string
+		failures    map[string]int
+		steps, runs string
+		lines       string
+	}{
+		{
+			"the newest fails", tags,
+			map[string]int{"check": 1},
+			"list 9.0.0 check 8.0.0 check", "8.0.0",
+			"ComfyUI 9.0.0 failed its self-check:|check failed",
+		},
+		{
+			"three fail", tags,
+			map[string]int{"check": 9},
+			"list 9.0.0 check 8.0.0 check 7.0.0 check tested", "tested",
+			"ComfyUI 7.0.0 failed its self-check:|check failed|ComfyUI 8.0.0 failed its self-check:|check failed|ComfyUI 9.0.0 failed its self-check:|check failed",
+		},
+		{
+			"only older ones than the tested version remain", "9.0.0 0.32.0 0.31.0",
+			map[string]int{"check": 9},
+			"list 9.0.0 check tested", "tested",
+			"ComfyUI 9.0.0 failed its self-check:|check failed",
+		},
+		{
+			"an earlier one cannot be installed", tags,
+			map[string]int{"check": 1, "8.0.0": 9},
+			"list 9.0.0 check 8.0.0 7.0.0 check 8.0.0", "7.0.0",
+			"ComfyUI 8.0.0 could not be installed:|8.0.0 failed|ComfyUI 9.0.0 failed its self-check:|check failed",
+		},
+		{"a download fails once", tags, map[string]int{"9.0.0": 1}, "list 9.0.0 8.0.0 check 9.0.0 check", "9.0.0", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			fake := &fakeReleases{failures: c.failures, tags: c.tags}
+			k := newKeeper(t, "latest", fake, &operations.Orders{MayChoose: true})
+			base, err := k.SetUp(t.Context())
+			if steps := strings.Join(fake.steps, " "); err != nil || steps != c.steps || base.Dir != c.runs {
+				t.Errorf("ran %s after %q (%v), want %s after %q", base.Dir, steps, err, c.runs, c.steps)
+			}
+			if got := k.report.Fallback; strings.Join(got.Lines, "|") != c.lines || (got.Version == "9.0.0") != (c.lines != "") {
+				t.Errorf("reported the fallback %+v, want %q", got, c.lines)
+			}
+		})
+	}
+}
+
+func TestLongOutputLeavesRoomForEveryFailedRelease(t *testing.T) {
+	k := newKeeper(t, "latest", &fakeReleases{tags: "9.0.0 8.0.0 7.0.0"}, &operations.Orders{MayChoose: true})
+	k.Check = func(_ context.Context, base install.Base) error {
+		return errors.New(strings.Repeat("traceback\n", 50) + "cause in " + base.Dir)
+	}
+	if _, err := k.SetUp(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	got := strings.Join(k.report.Fallback.Bounded().Lines, "\n")
+	if !strings.HasPrefix(got, "ComfyUI 7.0.0 failed") || !strings.Contains(got, "cause in 8.0.0") || !strings.HasSuffix(got, "cause in 9.0.0") {
+		t.Errorf("got:\n%s", got)
 	}
 }
 

@@ -4,7 +4,8 @@
 //
 //	keeper.go  reports and orders      setup.go  from a blank machine to a ComfyUI that can be started
 //	tasks.go   orders, carried out     extra.go  a further ComfyUI, and whether it started
-//	choose.go  the first version: the workshop's, the newest or the tested one
+//	choose.go  the first version: the workshop's, or else the result of
+//	fallback.go  the search for the newest release that passes its check (also coreimports.go)
 //	models.go  the models folder, on the share or else on the local disk
 //	environment.go  running an environment     diagnose.go  which packs keep it from starting
 package software

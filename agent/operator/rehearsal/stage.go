@@ -34,6 +34,7 @@ const (
 	verbTemplates peer.Verb = "rehearsal/templates"
 	verbQueue     peer.Verb = "rehearsal/queue"
 	verbLook      peer.Verb = "rehearsal/look"
+	verbTooNew    peer.Verb = "rehearsal/too-new"
 
 	client = "rehearsal" // of all jobs that are queued here
 )
@@ -63,6 +64,12 @@ func (r Remote) Warm(ctx context.Context, w cluster.WorkerID, class int64) error
 	return r(ctx, verbQueue, cue{Run: operations.Run{Worker: w}, ID: fmt.Sprint("warm-up-", class, "-", crc32.ChecksumIEEE([]byte(w)))}, nil)
 }
 
+// TooNew returns the titles of the templates that need a newer ComfyUI, but none after upTo unless that is "".
+func (r Remote) TooNew(ctx context.Context, upTo string) (titles []string, err error) {
+	err = r(ctx, verbTooNew, upTo, &titles)
+	return titles, err
+}
+
 // Stage is a gateway's part: only it knows templates, nodes and files.
 type Stage struct {
 	Gateway *gateway.Gateway
@@ -80,6 +87,9 @@ func (s *Stage) Serve(at *peer.Server) {
 	peer.Handle(at, verbTemplates, peer.CoreOnly, s.templates)
 	peer.Handle(at, verbQueue, peer.CoreOnly, s.queue)
 	peer.Handle(at, verbLook, peer.CoreOnly, s.look)
+	peer.Handle(at, verbTooNew, peer.CoreOnly, func(_ context.Context, _ peer.Who, upTo string) ([]string, error) {
+		return s.Gateway.TemplatesTooNew(upTo), nil
+	})
 }
 
 func (s *Stage) templates(_ context.Context, _ peer.Who, only []string) (all []string, _ error) {

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -80,36 +79,10 @@ func (d *Desk) resolveVersion(ctx context.Context, name string) (string, error) 
 	return version, nil
 }
 
-// describeRelease returns the workshop's version and what is pinned for it.
-func describeRelease(t operations.Table) status.Release {
-	pin := operations.FindPin(t.Releases.Pins, t.Version())
-	r := status.Release{Pinned: pin}
-	if r.Locks == nil {
-		r.Locks = []operations.Lock{}
-	}
-	fallback := t.Releases.Fallback
-	if fallback.Step == "" || t.Software.Version != "" {
-		return r
-	}
-	newest := "the newest release, " + fallback.Version + ","
-	reason := map[operations.FallbackStep]string{
-		operations.ListStep:    "the list of releases couldn't be downloaded",
-		operations.InstallStep: newest + " couldn't be installed",
-		operations.CheckStep:   newest + " failed its self-check",
-	}[fallback.Step]
-	r.Fallback = fmt.Sprintf("This workshop uses ComfyUI %s, the tested version, because %s.", pin.Version, reason)
-	r.Lines, r.Cure = fallback.Lines, cure.TryNewest.Say()
-	return r
-}
-
-// fallbackWarning is how long a fallback needs attention. The Machines page explains it until the next update.
-const fallbackWarning = 24 * time.Hour
-
-// releaseConcerns warn of a recent fallback, and of machines that do not run what is pinned.
+// releaseConcerns warn of a fallback, and of machines that do not run what is pinned.
 func (d *Desk) releaseConcerns() (out []status.Problem) {
-	t := d.Operations()
-	r := describeRelease(t)
-	if r.Fallback != "" && world.Now()-t.Releases.Chosen < fallbackWarning.Milliseconds() {
+	r := d.describeRelease(d.Operations())
+	if r.Fallback != "" {
 		out = append(out, status.Problem{Level: status.Warn, Cause: "comfyui-fallback", Short: "Using an older ComfyUI version", What: r.Fallback, Cure: cure.LastLines.Say(r.Cure)})
 	}
 	for _, m := range d.Machines() {

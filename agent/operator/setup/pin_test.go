@@ -2,15 +2,18 @@ package setup_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/operator/setup"
 	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/models"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu/install"
@@ -22,6 +25,7 @@ type workshop struct {
 	t       *testing.T
 	index   uint64
 	reports []operations.Report
+	tooNew  []string // a gateway's list of templates that need a newer ComfyUI
 }
 
 func newWorkshop(t *testing.T, level uint32) *workshop {
@@ -55,7 +59,14 @@ func (w *workshop) commit(cmd cluster.Command) {
 
 // leader returns a new desk each time, as if the leader had changed.
 func (w *workshop) leader() *setup.Desk {
-	return &setup.Desk{World: w.World, Newest: func(context.Context) (string, error) { return "9.0.0", nil }}
+	gateway := func(_ context.Context, _ peer.Verb, _, out any) error {
+		if w.tooNew == nil {
+			return errors.New("no gateway is online")
+		}
+		*out.(*[]string) = w.tooNew
+		return nil
+	}
+	return &setup.Desk{World: w.World, Rehearsals: &rehearsal.Desk{Stage: gateway}, Newest: func(context.Context) (string, error) { return "9.0.0", nil }}
 }
 
 // round gives the leader some reports, and returns what is pinned afterwards.
@@ -128,6 +139,38 @@ func TestAFallbackWaitsForOthersAndIsExplained(t *testing.T) {
 	w.order("comfyui/switch", install.Tested)
 	if got := w.round(running(install.Tested, "linux", "x==5")); got.Libraries("linux")[0] != "x==5" {
 		t.Errorf("after switching to the same version: %+v", got)
+	}
+}
+
+func TestTheWarningLastsWhileTheWorkshopIsBehind(t *testing.T) {
+	w := newWorkshop(t, state.Level)
+	w.tooNew = []string{"A", "B", "C", "D"}
+	fallback := operations.Fallback{Step: operations.CheckStep, Version: "9.0.0", Lines: []string{"ComfyUI 9.0.0 failed its self-check:", "no audio"}}
+	w.commit(&operations.PinRelease{Installation: operations.Installation{Version: "7.0.0"}, Fallback: fallback, At: 1}) // long ago
+	warning := func() string {
+		t.Helper()
+		leader := w.leader()
+		if err := leader.Round(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		var all []string
+		for _, p := range leader.Concerns() {
+			all = append(all, p.What)
+		}
+		return strings.Join(all, "|")
+	}
+	const reason = ` because the newest release, 9.0.0, failed its self-check: "no audio".`
+	if got, want := warning(), "This workshop uses ComfyUI 7.0.0"+reason+` 4 templates need a newer version, including "A", "B" and "C".`; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	w.order("comfyui/switch", "8.0.0")
+	w.tooNew = []string{"D"}
+	if got, want := warning(), "This workshop uses ComfyUI 8.0.0"+reason+` The template "D" needs a newer version.`; got != want {
+		t.Errorf("after a partial update: got %q, want %q", got, want)
+	}
+	w.order("comfyui/switch", "9.0.1")
+	if got := warning(); got != "" {
+		t.Errorf("after catching up: got %q", got)
 	}
 }
 

@@ -4,6 +4,7 @@
 //
 //	setup.go  a machine's phases      version.go  trial, switch, rollback
 //	pin.go    a new workshop's version; pinning commits and libraries
+//	fallback.go  why the workshop is behind the newest release
 package setup
 
 import (
@@ -15,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
@@ -36,6 +38,9 @@ type Desk struct {
 
 	mu    sync.Mutex
 	after map[string]status.Task // how far machines are whose ComfyUI runs, by the id of their first job
+
+	lostTemplates []string  // that need a newer version than a fallback
+	lostListed    time.Time // when Round last asked a gateway for them
 }
 
 // firstJob begins its prompt id: a new leader finds the same job.
@@ -62,7 +67,9 @@ func (d *Desk) Round(ctx context.Context) error {
 	d.mu.Lock()
 	d.after = after
 	d.mu.Unlock()
-	return errors.Join(d.pin(ctx), d.try(ctx))
+	err := errors.Join(d.pin(ctx), d.try(ctx))
+	d.listLostTemplates(ctx)
+	return err
 }
 
 func (d *Desk) beyond(m world.Machine) status.Task {
@@ -136,7 +143,7 @@ func (d *Desk) prove(ctx context.Context, m world.Machine) status.Task {
 func (d *Desk) Show(p *status.Plan, _ status.Order) {
 	table := d.Operations()
 	s, version := table.Software, table.Version()
-	p.Software, p.Release = s, describeRelease(table)
+	p.Software, p.Release = s, d.describeRelease(table)
 	for _, m := range d.Machines() {
 		first, starts := m.Report.Tasks[operations.SetUp]
 		if !starts {
@@ -146,7 +153,7 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 		if first.Phase == operations.Ready && m.Report.Installs {
 			t = d.beyond(m)
 		} else if m.Report.Candidate != "" && m.Report.Version == "" && first.Phase == operations.Starting && !first.Failed {
-			t.Words = "checking the newest release, " + m.Report.Candidate
+			t.Words = "checking release " + m.Report.Candidate
 		}
 		for _, other := range [][2]string{{operations.TrialKey(s.Trial), s.Trial + " (trial)"}, {operations.VersionKey(version), "switching to " + version}} {
 			if its, ok := m.Report.Tasks[other[0]]; ok {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
-	"github.com/ahelme/comfyume/roles/gpu/install"
 )
 
 // installLimit is reached only by an installation that hangs. A real ComfyUI has to download PyTorch.
@@ -90,26 +89,4 @@ func TestANewWorkshopPinsTheNewestComfyUI(t *testing.T) {
 	}
 	s.says(t, "Pinned: ComfyUI 1.10.0 at commit "+commit[:12], "comfyui", "ls")
 	fmt.Printf("newest real=%t pinned=%s libraries=%d same_on_second_machine=%t\n", realComfyUI() != "", pinned.Version, len(pinned.Locks[0].Libraries), !t.Failed())
-}
-
-func TestABrokenNewestComfyUIFallsBack(t *testing.T) {
-	t.Parallel()
-	s, source := shopWith(t, nil), releases(t)
-	shell(t, source, "git tag -f v"+install.Tested)
-	want := "this release is broken"
-	if realComfyUI() != "" { // It runs jobs and keeps them apart, but no longer announces their results.
-		shell(t, source, `sed -i 's/send_sync("executed"/send_sync("node_output"/' execution.py`)
-		want = "did not send the test job's executed event"
-	}
-	release(t, source, "v1.1.0", map[string]string{"broken": ""})
-	machineWithoutSettings(t, s, "verda", source, t.TempDir())
-	if pinned := awaitPin(t, s); pinned.Version != install.Tested {
-		t.Fatalf("pinned %+v", pinned)
-	}
-	s.says(t, want, "comfyui", "ls")
-	s.says(t, "the newest release, 1.1.0, failed its self-check", "status", "--json")
-	entry, _ := run(t, s.Client("user001"), e2e.Inverted(0x102030, 8, "fallback"), "tab")
-	s.Client("user001").Fetch(t, entry, "9")
-	t.Log(does(t, s.Agent, "comfyui", "ls"))
-	fmt.Printf("fallback real=%t rejected=1.1.0 pinned=%s\n", realComfyUI() != "", install.Tested)
 }

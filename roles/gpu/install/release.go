@@ -204,10 +204,19 @@ var (
 
 // Newest returns the version of the source's newest stable release.
 func (in *Installer) Newest(ctx context.Context) (string, error) {
+	versions, err := in.Releases(ctx)
+	if err != nil {
+		return "", err
+	}
+	return versions[0], nil
+}
+
+// Releases returns the versions of the source's stable releases, newest first. It fails if there are none.
+func (in *Installer) Releases(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	if _, err := exec.LookPath("git"); err != nil {
-		return "", errors.New("git is not installed on this machine")
+		return nil, errors.New("git is not installed on this machine")
 	}
 	// Servers also call this, so it needs no folder.
 	git := exec.CommandContext(ctx, "git", "ls-remote", "--tags", "--refs", "--", in.Source, "v*")
@@ -217,20 +226,19 @@ func (in *Installer) Newest(ctx context.Context) (string, error) {
 	refs := string(output)
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return "", errors.New("ComfyUI's repository did not respond")
+		return nil, errors.New("ComfyUI's repository did not respond")
 	case err != nil:
-		return "", &Failure{Lines: Last(cmp.Or(signIn.ReplaceAllString(refs, "//"), err.Error()))}
+		return nil, &Failure{Lines: Last(cmp.Or(signIn.ReplaceAllString(refs, "//"), err.Error()))}
 	}
-	newest := ""
+	var versions []string
 	for _, tag := range releaseTag.FindAllStringSubmatch(refs, -1) {
-		if operations.CompareVersions(tag[1], newest) > 0 {
-			newest = tag[1]
-		}
+		versions = append(versions, tag[1])
 	}
-	if newest == "" {
-		return "", errors.New("ComfyUI's repository has no release tags")
+	if len(versions) == 0 {
+		return nil, errors.New("ComfyUI's repository has no release tags")
 	}
-	return newest, nil
+	slices.SortFunc(versions, func(a, b string) int { return operations.CompareVersions(b, a) })
+	return versions, nil
 }
 
 // HasRelease reports whether any version of ComfyUI is installed.

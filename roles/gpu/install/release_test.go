@@ -101,6 +101,9 @@ func TestNewestIsTheHighestStableTag(t *testing.T) {
 	if got, err := in.Newest(t.Context()); got != "0.10.10" || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
+	if got, err := in.Releases(t.Context()); !slices.Equal(got, []string{"0.10.10", "0.10.2", "0.9.0", "0.3.76"}) || err != nil {
+		t.Errorf("got the releases %q, %v", got, err)
+	}
 }
 
 func TestLaterMachinesInstallWhatWasPinned(t *testing.T) {

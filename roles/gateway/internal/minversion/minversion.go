@@ -9,6 +9,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 
@@ -34,7 +36,19 @@ type Checker struct {
 }
 
 // catalogue holds the minimum versions of the official templates and of the classes that they use.
-type catalogue struct{ templates, classes map[string]string }
+type catalogue struct {
+	templates, classes map[string]string
+	entries            []indexEntry
+}
+
+// indexEntry describes an official template.
+type indexEntry struct {
+	Name       string  `json:"name"`
+	Title      string  `json:"title"`
+	MinVersion string  `json:"minComfyUIVersion"`
+	Usage      float64 `json:"usage"`
+	OpenSource bool    `json:"openSource"` // false if it calls a paid service
+}
 
 // Report lists what needs a newer ComfyUI. Each value is the version needed, or "" if that is unknown.
 type Report struct {
@@ -104,15 +118,13 @@ func (c *Checker) catalogue() *catalogue {
 	}
 	found := &catalogue{templates: map[string]string{}, classes: map[string]string{}}
 	var index []struct {
-		Templates []struct {
-			Name       string `json:"name"`
-			MinVersion string `json:"minComfyUIVersion"`
-		} `json:"templates"`
+		Templates []indexEntry `json:"templates"`
 	}
 	if raw, ok, err := c.ReadOfficial("index.json"); !ok || err != nil || json.Unmarshal(raw, &index) != nil {
 		return found
 	}
 	for _, group := range index {
+		found.entries = append(found.entries, group.Templates...)
 		for _, t := range group.Templates {
 			version := release(t.MinVersion)
 			raw, _, err := c.ReadOfficial(t.Name + ".json")
@@ -204,6 +216,31 @@ func (c *Checker) Report() Report {
 		}
 	}
 	return r
+}
+
+// Titles names the templates in Report that need no version after upTo, or all of them if that is "".
+// The workshop's own come first, then the official ones that run locally, with the most used first.
+func (c *Checker) Titles(upTo string, workshopTitle func(name string) string) (titles []string) {
+	needs := c.Report().Templates
+	add := func(name, title string) {
+		if version, ok := needs[name]; ok && (upTo == "" || operations.CompareVersions(version, upTo) <= 0) {
+			titles = append(titles, title)
+		}
+		delete(needs, name) // A template can be in several groups, and in the workshop too.
+	}
+	for _, file := range slices.Sorted(maps.Keys(c.Workshop().ByName)) {
+		name := strings.TrimSuffix(file, ".json")
+		add(name, workshopTitle(name))
+	}
+	byUsage := slices.SortedStableFunc(slices.Values(c.catalogue().entries), func(a, b indexEntry) int { return cmp.Compare(b.Usage, a.Usage) })
+	for _, local := range []bool{true, false} {
+		for _, t := range byUsage {
+			if t.OpenSource == local {
+				add(t.Name, cmp.Or(t.Title, t.Name))
+			}
+		}
+	}
+	return titles
 }
 
 // Explain rewrites the refusal of a workflow whose missing node is part of a newer ComfyUI, and

@@ -85,3 +85,20 @@ func TestARefusalNamesTheVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestTitlesPutTheMostMissedTemplatesFirst(t *testing.T) {
+	c := checker(t, "0.29.0", map[string]string{"index.json": `[
+		{"templates":[{"name":"paid","title":"Paid","minComfyUIVersion":"0.30.0","usage":900,"openSource":false},
+			{"name":"rare","minComfyUIVersion":"0.31.0","usage":1,"openSource":true},
+			{"name":"old","title":"Old","minComfyUIVersion":"0.9.0","usage":999,"openSource":true},
+			{"name":"popular","title":"Popular","minComfyUIVersion":"0.32.0","usage":50,"openSource":true}]},
+		{"templates":[{"name":"popular","title":"Popular","minComfyUIVersion":"0.32.0","usage":50,"openSource":true}]}]`})
+	for upTo, want := range map[string][]string{
+		"":       {"Built in", "Declared", "Popular", "rare", "Paid"},
+		"0.31.0": {"Built in", "rare", "Paid"},
+	} {
+		if d := cmp.Diff(want, c.Titles(upTo, templates.DefaultTitle)); d != "" {
+			t.Errorf("up to %q: %s", upTo, d)
+		}
+	}
+}

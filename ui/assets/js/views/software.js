@@ -35,11 +35,12 @@ function machine(m) {
 
 /**
  * Shows the workshop's version, and why it isn't the newest.
- * @param {{version: string, commit: string, locks: object[], fallback?: string, lines?: string[], cure?: string}} r
+ * @param {{version: string, commit: string, locks: object[], fallback?: string, lines?: string[], cure?: string, templates?: string[]}} r
  */
 function pinned(r) {
   const facts = [r.commit && `Commit ${r.commit.slice(0, 12)}`, r.locks.length && "Python libraries pinned"];
-  const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), el("span.sub.wrap", r.cure)];
+  const lost = r.templates && el("details", el("summary", "Templates that need a newer version"), el("pre.printed", r.templates.join("\n")));
+  const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), lost, el("span.sub.wrap", r.cure)];
   return el("li", el("div.grow", el("b", `Workshop version: ComfyUI ${r.version}`), el("span.sub", facts.filter(Boolean).join(" · ")), why),
     r.fallback && pill("Not the latest version", "hold"));
 }
