@@ -125,11 +125,23 @@ func (c *packShow) Run(ctx context.Context, a Agent) error {
 		row("commit", p.Commit)
 		row("size", humanize.Bytes(uint64(p.Bytes)))
 		row("requires", strings.Join(p.Requirements, ", "))
+		var sources []string
+		for _, s := range p.Sources.List() {
+			kind := "requirement"
+			if s.Folder != "" {
+				kind = "submodule " + cluster.Plain(s.Folder, 200)
+			}
+			sources = append(sources, fmt.Sprintf("%s: %s at %s", kind, s.Link, s.Commit))
+		}
+		row("other repositories", sources...)
 		row("library changes", p.Changes...)
 		row("scan findings", p.Does...)
 		row("unsupported routes", p.UnsupportedRoutes...)
 		row("hosts mentioned", strings.Join(p.Hosts, ", "))
 		row("environment", p.Into)
+		if p.State == operations.Asked && p.Build {
+			fmt.Fprint(w, "\nNothing has been built or run yet. Approving lets GPU machines build its libraries from source and run its install.py, if needed, without network access.")
+		}
 		if p.State == operations.Asked {
 			fmt.Fprintf(w, "\n%s\n", cure.ApprovePack.Say(p.Name, p.Commit[:10]))
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/gpu/install"
@@ -17,11 +18,18 @@ func (k *Keeper) runEnvironment(ctx context.Context, m Machine, base install.Bas
 	if err != nil {
 		return err
 	}
+	warnings := install.Warnings(dir)
 	tell(operations.Starting)
 	k.locked(func() { k.folders[e.Key()] = dir })
 	err = m.Beside(ctx, environmentExtra(base, dir, e), func() {
 		k.recordWorking(base, e.Packs)
 		tell(operations.Ready)
+		k.locked(func() {
+			if p, ok := k.report.Tasks[e.Key()]; ok {
+				p.Warnings = warnings
+				k.report.Tasks[e.Key()] = p
+			}
+		})
 	})
 	failure, ok := errors.AsType[*startFailure](err)
 	if !ok {
@@ -46,7 +54,21 @@ func (k *Keeper) runEnvironment(ctx context.Context, m Machine, base install.Bas
 	case len(faults) == 0:
 		return failure
 	}
-	return install.Blame(faults)
+	return install.Blame(withWarnings(faults, warnings))
+}
+
+// withWarnings starts each fault with what the pack's install.py left undone, which often explains it.
+func withWarnings(faults, warnings []operations.Fault) []operations.Fault {
+	for i, fault := range faults {
+		for _, w := range warnings {
+			if w.Pack == fault.Pack {
+				summary := slices.DeleteFunc(slices.Clone(w.Lines), func(line string) bool { return !strings.HasPrefix(line, "install.py ") })
+				room := max(0, operations.MaxFaultLines-len(summary))
+				faults[i].Lines = append(summary, fault.Lines[max(0, len(fault.Lines)-room):]...)
+			}
+		}
+	}
+	return faults
 }
 
 // testStart builds an environment and stops it as soon as it has started.

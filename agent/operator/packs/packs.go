@@ -4,7 +4,8 @@
 //
 //	packs.go     asking, approving, rolling back     rounds.go  what machines are told, and what they found
 //	registry.go  from a name to a repository         read.go    what is in a commit
-//	routes.go    the web routes in its source
+//	routes.go    the web routes in its source       sources.go its submodules and Git requirements
+//	machines.go  older machines; install.py's warnings
 package packs
 
 import (
@@ -147,6 +148,11 @@ func (d *Desk) approve(s *operations.Software, p *operations.Pack, o status.Orde
 		return "", cluster.Errorf(cluster.Conflict, "That commit doesn't match the version of %s that was checked. %s", p.Name, cure.AnswerPack.Say(p.Name))
 	case !operations.ValidName(into):
 		return "", cluster.Errorf(cluster.Invalid, "Environment names must start with a letter or digit, and can have up to 80 letters, digits, hyphens, underscores and dots.")
+	}
+	for _, m := range d.builders() {
+		if tooOld(m.Report, p.Pin) { // It would lose the environment's other packs too.
+			return "", cluster.Errorf(cluster.Conflict, "%s has submodules or Git requirements, which the agent on %s is too old to install. %s", p.Name, m.Name, cure.UpgradeOlder.Say())
+		}
 	}
 	if s.Environment(into) == nil {
 		n := len(s.Environments)

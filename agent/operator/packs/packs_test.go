@@ -20,7 +20,7 @@ func TestFromANameToARepository(t *testing.T) {
 	r := Registry{URL: s.URL}
 	for asked, want := range map[string]string{
 		"soft": "github.com/a/Blur", "Grain": "{grain ", "Both": "Several node packs", "Evil": "No node pack found", "": "No node pack found",
-		"https://github.com/c/d.git/tree/main?token=x": "https://github.com/c/d }", "https://github.com.evil.net/a/b": "or a link to it on", "http://169.254.169.254/a/b": "or a link to it on",
+		"https://github.com/c/d.git/tree/main?token=x": "https://github.com/c/d ", "https://github.com.evil.net/a/b": "or a link to it on", "http://169.254.169.254/a/b": "or a link to it on",
 	} {
 		if got := fmt.Sprint(r.Find(t.Context(), asked, nil, false)); !strings.Contains(got, want) {
 			t.Errorf("%q: %s", asked, got)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gpu/install"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
 )
@@ -34,13 +35,13 @@ var signs = sync.OnceValue(func() []sign {
 		{"eval", "executes dynamically generated code", nil, re(`(^|[^.\w])(eval|exec)\(`)},
 		{"network", "uses the network", nil, re(`(import|from) +(requests|urllib|httpx|socket|huggingface_hub)\b|ClientSession`)},
 		{"pickle", "loads files that can run code (pickle)", nil, re(`pickle\.load|torch\.load|marshal\.load`)},
-		{"pip", "tries to install its own libraries, which will fail in ComfyuME", nil, re(`['"]pip['"], *['"]install`)},
+		{"pip", "tries to install its own libraries with pip; only its listed requirements will be installed", nil, re(`['"]pip['"], *['"]install`)},
 		{"routes", "has more web routes than this report lists; they probably won't work", nil, nil},
 		{"scripts", "includes browser scripts, which need separate approval", re(`\.js$`), nil},
 		{"binaries", "includes compiled code, which can't be reviewed", re(`\.(so|pyc|pyd|dll|exe|whl)$`), nil},
 		{"install", "includes an install.py, which won't be run", re(`^install\.py$`), nil},
 		{"modules", "uses Git submodules, which won't be downloaded", re(`^\.gitmodules$`), nil},
-		{"links", "has URLs or pip options in its requirements; those lines will be skipped", nil, nil},
+		{"links", "has links or pip options in its requirements that will be skipped", nil, nil},
 		{"pyproject", "lists requirements in pyproject.toml, which will be installed", nil, nil},
 		{"installer-requirements", "has a requirements file for install.py; those requirements will be installed", nil, nil},
 		{"cupy", "imports CuPy, which isn't in its requirements, so nodes that need it will fail", nil, nil},
@@ -66,7 +67,7 @@ func (d *Desk) Read(ctx context.Context) error {
 		return nil
 	}
 	read := all[i]
-	read.State = operations.Asked
+	read.State, read.Build = operations.Asked, d.Level() >= state.PackBuildsLevel
 	if err := inspect(ctx, &read); err != nil {
 		read = all[i]
 		read.State, read.Said = operations.Unreadable, cluster.Plain(err.Error(), 300)
@@ -112,7 +113,7 @@ func inspect(ctx context.Context, p *operations.Pack) error {
 	if _, err := exec.LookPath("git"); err != nil {
 		return errors.New("git is not installed on the leader; install it with apt-get install git")
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	dir, err := os.MkdirTemp("", "comfyume-pack-")
 	if err != nil {
@@ -126,24 +127,31 @@ func inspect(ctx context.Context, p *operations.Pack) error {
 		return out
 	}
 	git("", "init", "--quiet", "--bare")
-	git("", "fetch", "--quiet", "--depth=1", "--", p.Link, cmp.Or(p.Ref, "HEAD"))
-	p.Commit = strings.TrimSpace(git("", "rev-parse", "FETCH_HEAD^{commit}"))
+	if err == nil {
+		p.Commit, err = repository(dir).fetch(ctx, p.Link, p.Ref)
+	}
+	if err != nil {
+		return err
+	}
+	reader := sourceReader{repository: repository(dir), pack: p}
+	files, err := reader.files(ctx, operations.GitSource{Link: p.Link, Commit: p.Commit})
 	var names, pythonFiles, objects []string
-	for line := range strings.SplitSeq(git("", "ls-tree", "-rlz", "FETCH_HEAD"), "\x00") {
-		about, name, _ := strings.Cut(line, "\t")
-		if f := strings.Fields(about); len(f) == 4 && f[1] == "blob" {
-			size, _ := strconv.ParseInt(f[3], 10, 48)
-			if names, p.Bytes = append(names, name), p.Bytes+size; strings.HasSuffix(name, ".py") {
-				pythonFiles, objects = append(pythonFiles, name), append(objects, f[2]+"\n")
-			}
+	for _, f := range files {
+		if names, p.Bytes = append(names, f.name), p.Bytes+f.size; strings.HasSuffix(f.name, ".py") {
+			pythonFiles, objects = append(pythonFiles, f.name), append(objects, f.object+"\n")
 		}
 	}
-	requirements := install.ReadRequirements(func(name string) string {
-		if !slices.Contains(names, name) {
-			return ""
+	read := func(name string) string {
+		if i := slices.Index(names, name); i >= 0 {
+			return git("", "cat-file", "blob", files[i].object)
 		}
-		return git("", "cat-file", "blob", "FETCH_HEAD:"+name)
-	})
+		return ""
+	}
+	requirements := install.ReadRequirements(read)
+	var fromGit []install.GitRequirement
+	if p.Build {
+		fromGit, requirements.Skipped = install.ReadGitRequirements(read)
+	}
 	batch := git(strings.Join(objects, ""), "cat-file", "--batch=%(objectsize)")
 	if err != nil {
 		return err
@@ -157,7 +165,10 @@ func inspect(ctx context.Context, p *operations.Pack) error {
 		}
 		sources[name], batch = rest[:size], rest[size+1:]
 	}
-	return describe(p, names, sources, requirements)
+	if err := describe(p, names, sources, requirements); err != nil {
+		return err
+	}
+	return reader.finish(ctx, fromGit)
 }
 
 // describe notes what a pack's file names, Python sources and requirements show.

@@ -68,6 +68,9 @@ func (d *Desk) broken(e operations.Environment) []operations.Fault {
 	var reports [][]operations.Fault
 	var guess []operations.Fault // by a machine of an earlier release, which always blames the newest pack
 	for _, m := range d.builders() {
+		if tooOld(m.Report, e.Packs...) {
+			continue
+		}
 		p := m.Report.Tasks[e.Key()]
 		if p.Blames == "" || len(e.Packs) == 0 {
 			return nil
@@ -163,10 +166,9 @@ func (d *Desk) standing(s operations.Software, p operations.Pack) string {
 
 func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack {
 	out := status.AskedPack{Pack: p, Words: d.standing(s, p), Into: common, UnsupportedRoutes: unsupportedRoutes(p.Signs)}
-	for _, sign := range signs() {
-		if slices.Contains(p.Signs, sign.code) {
-			out.Does = append(out.Does, sign.words)
-		}
+	out.Does = findings(p)
+	if e := s.Home(p.Name); e != nil && p.State == operations.Approved {
+		out.Said = d.installWarning(*e, p.Name)
 	}
 	if p.State == operations.Asked && len(p.Requirements) > 0 {
 		placed := d.place(s, p)
@@ -188,7 +190,7 @@ func (d *Desk) Show(p *status.Plan, _ status.Order) {
 		line := status.Environment{Environment: e, On: []status.Task{}}
 		for _, m := range d.builders() {
 			if len(e.Packs) > 0 {
-				line.On = append(line.On, world.Task(m.Name, m.Report.Tasks[e.Key()]))
+				line.On = append(line.On, installTask(m, e))
 			}
 		}
 		if len(e.Packs)+len(e.Before) > 0 {
@@ -215,7 +217,7 @@ func (d *Desk) Concerns() (out []status.Problem) {
 		out = append(out, status.Problem{Level: status.Warn, Short: english.Plural(len(asked), "node pack", "") + " requested", What: what, Cure: cure.AnswerPack.Say(asked[0])})
 	}
 	for _, m := range d.builders() {
-		if i := slices.IndexFunc(s.Environments, func(e operations.Environment) bool { return m.Report.Tasks[e.Key()].Failed }); i >= 0 {
+		if i := slices.IndexFunc(s.Environments, func(e operations.Environment) bool { return installTask(m, e).Failed }); i >= 0 {
 			what := fmt.Sprintf("machine %s could not install the node packs in the %s environment", m.Name, s.Environments[i].Name)
 			out = append(out, status.Problem{Level: status.Warn, Short: m.Name + " is missing node packs", What: what, Cure: cure.CheckPacks.Say()})
 		}

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/ahelme/comfyume/cluster/operations"
 )
@@ -22,7 +21,7 @@ type Base struct{ Dir, Python string }
 func PacksOf(dir string) string { return filepath.Join(dir, "custom_nodes") }
 
 // recipe is increased when environments are built differently, so that existing ones are rebuilt.
-const recipe = 2
+const recipe = 3
 
 // Environment installs packs, and returns the folder. Its venv has what they need otherwise than ComfyUI
 // has it, and finds the rest in ComfyUI's own, which stays as it is: that saves 6 GB each.
@@ -42,10 +41,11 @@ func (in *Installer) Environment(ctx context.Context, base Base, packs []operati
 		if len(missing) == 0 {
 			tell(operations.Libraries)
 		}
-		more, err := in.resolve(ctx, base, in.preferredVersions(base, have, packs), requirementsOf(dir, fetched))
+		r := in.newResolver(base, have)
+		more, err := r.resolvePacks(ctx, in.preferredVersions(base, have, packs), dir, fetched)
 		var conflicts []operations.Fault
 		if unsatisfiable(err) {
-			conflicts, err = in.findConflicts(ctx, base, have, dir, fetched)
+			conflicts, err = r.findConflicts(ctx, dir, fetched)
 			if err == nil && len(conflicts) == 0 {
 				err = errors.New("the package index returned inconsistent results")
 			}
@@ -57,7 +57,13 @@ func (in *Installer) Environment(ctx context.Context, base Base, packs []operati
 			return nil, err
 		}
 		more = without(more, have)
-		return more, in.overlay(ctx, dir, base, packs, more)
+		if err := in.overlay(ctx, dir, base, have, more); err != nil {
+			return nil, err
+		}
+		if err := in.runInstallScripts(ctx, base, dir, packs); err != nil {
+			return nil, err
+		}
+		return more, addStartup(dir, packs)
 	})
 }
 
@@ -69,16 +75,24 @@ func (in *Installer) environmentDir(base Base, have []string, packs []operations
 // error. Hosts ask for a username when a repository was deleted or made private.
 var commitGone = regexp.MustCompile(`not our ref|couldn't find remote ref|unadvertised object|does not appear to be a git repository|repository '.*' not found|could not read Username`)
 
+// CommitGone reports whether an error of git means that trying again will not help.
+func CommitGone(err error) bool { return commitGone.MatchString(err.Error()) }
+
 // fetchPacks checks out packs, and returns separately those whose commit no longer exists.
 func (in *Installer) fetchPacks(ctx context.Context, dir string, packs []operations.Pin) (fetched []operations.Pin, missing []operations.Fault, err error) {
 	if err := errors.Join(os.MkdirAll(PacksOf(dir), 0o755), os.Chmod(PacksOf(dir), 0o755)); err != nil {
 		return nil, nil, err
 	}
 	for _, p := range packs {
-		switch err := in.checkOut(ctx, filepath.Join(PacksOf(dir), p.Name), p.Link, p.Commit); {
+		folder := filepath.Join(PacksOf(dir), p.Name)
+		err := in.checkOut(ctx, folder, p.Link, p.Commit)
+		if err == nil {
+			err = in.checkOutSubmodules(ctx, folder, p.Sources, "")
+		}
+		switch {
 		case err == nil:
 			fetched = append(fetched, p)
-		case commitGone.MatchString(err.Error()):
+		case CommitGone(err):
 			missing = append(missing, newFault(p, "The approved commit is no longer available:", err))
 		default:
 			return nil, nil, err
@@ -108,23 +122,25 @@ func requirementsOf(dir string, packs []operations.Pin) (needs []string) {
 
 // findConflicts adds packs in order, and blames each one whose requirements cannot be satisfied
 // together with those before it. Nothing is installed.
-func (in *Installer) findConflicts(ctx context.Context, base Base, have []string, dir string, packs []operations.Pin) (faults []operations.Fault, err error) {
-	if _, err := in.compile(ctx, base, have, nil, nil); err != nil {
+func (r *resolver) findConflicts(ctx context.Context, dir string, packs []operations.Pin) (faults []operations.Fault, err error) {
+	if _, err := r.compile(ctx, request{preferred: r.have}); err != nil {
 		return nil, errors.New(err.Error()) // ComfyUI's own requirements fail, so no pack is to blame
 	}
-	var accepted []string
+	var accepted []operations.Pin
 	for _, p := range packs {
-		needs := slices.Concat(accepted, requirementsOf(dir, []operations.Pin{p}))
-		if len(needs) == len(accepted) {
+		if len(requirementsOf(dir, []operations.Pin{p})) == 0 && p.Sources == "" {
 			continue
 		}
-		switch _, err := in.resolve(ctx, base, have, needs); {
+		with := append(slices.Clone(accepted), p)
+		switch _, err := r.resolvePacks(ctx, r.have, dir, with); {
 		case err == nil:
-			accepted = needs
-		case unsatisfiable(err):
-			faults = append(faults, newFault(p, "Its requirements can't be installed in this environment:", err))
-		default:
+			accepted = with
+		case !unsatisfiable(err):
 			return nil, err
+		case !p.Build && wheelMissing.MatchString(err.Error()):
+			faults = append(faults, newFault(p, "Its approval doesn't cover building libraries. Once all servers are upgraded, add and approve it again.", err))
+		default:
+			faults = append(faults, newFault(p, "Its requirements can't be installed in this environment:", err))
 		}
 	}
 	return faults, nil
@@ -133,8 +149,8 @@ func (in *Installer) findConflicts(ctx context.Context, base Base, have []string
 // SameLibraries reports whether two lists of packs, which are both part of the environment in dir,
 // would be installed with the same libraries.
 func (in *Installer) SameLibraries(ctx context.Context, base Base, dir string, a, b []operations.Pin) (bool, error) {
-	needsA, needsB := requirementsOf(dir, a), requirementsOf(dir, b)
-	if slices.Equal(needsA, needsB) {
+	hasSources := func(p operations.Pin) bool { return p.Sources != "" }
+	if slices.Equal(requirementsOf(dir, a), requirementsOf(dir, b)) && !slices.ContainsFunc(slices.Concat(a, b), hasSources) {
 		return true, nil
 	}
 	same := false
@@ -143,8 +159,9 @@ func (in *Installer) SameLibraries(ctx context.Context, base Base, dir string, a
 		if err != nil {
 			return nil, err
 		}
-		forA, errA := in.resolve(ctx, base, have, needsA)
-		forB, errB := in.resolve(ctx, base, have, needsB)
+		r := in.newResolver(base, have)
+		forA, errA := r.resolvePacks(ctx, have, dir, a)
+		forB, errB := r.resolvePacks(ctx, have, dir, b)
 		same = slices.Equal(without(forA, have), without(forB, have))
 		return nil, errors.Join(errA, errB)
 	})
@@ -166,19 +183,23 @@ with open(glob.glob(".venv/lib/python*/site-packages")[0] + "/zz_comfyui.pth", "
     for path in site.getsitepackages():
         print("import site; site.addsitedir(%r)" % path, file=f)`
 
-// overlay makes the venv. Its Python must not run here once libraries are in it, not even to compile them:
-// their .pth files are code.
-func (in *Installer) overlay(ctx context.Context, dir string, base Base, packs []operations.Pin, libraries []string) error {
+// overlay makes the venv. Its Python must not run unconfined once libraries are in it, not even to compile
+// them: their .pth files are code.
+func (in *Installer) overlay(ctx context.Context, dir string, base Base, have, libraries []string) error {
 	_, err := in.uv(ctx, dir, "venv", "--no-project", "--python", base.Python, ".venv")
 	if err == nil && len(libraries) > 0 {
 		_, err = in.uv(ctx, dir, append([]string{"pip", "install", "--python", PythonOf(dir), "--no-deps", "--only-binary=:all:", "--no-compile-bytecode"}, libraries...)...)
 	}
 	if err == nil {
+		err = in.addTorchaudio(ctx, dir, have)
+	}
+	if err == nil {
 		_, err = in.run(ctx, dir, base.Python, "-I", "-c", linkBase)
 	}
-	if err != nil {
-		return err
-	}
+	return err
+}
+
+func addStartup(dir string, packs []operations.Pin) error {
 	sites, err := fs.Glob(os.DirFS(dir), ".venv/lib/python*/site-packages")
 	if err != nil || len(sites) == 0 {
 		return fmt.Errorf("%s has no site-packages folder", dir)
@@ -188,84 +209,4 @@ func (in *Installer) overlay(ctx context.Context, dir string, base Base, packs [
 		return err
 	}
 	return writeStartup(filepath.Join(dir, sites[0]), packs, usesEXR)
-}
-
-// resolve lists the libraries of ComfyUI and needs, changing as few preferred versions as it can. PyTorch stays
-// the one that fits the driver. Only wheels count: building a package would run its code.
-func (in *Installer) resolve(ctx context.Context, base Base, preferred, needs []string) ([]string, error) {
-	if len(needs) == 0 {
-		return nil, nil
-	}
-	needs = renameOpenCV(needs)
-	pins, err := in.compile(ctx, base, preferred, needs, openCV4())
-	if unsatisfiable(err) { // a pack may require OpenCV 5
-		pins, err = in.compile(ctx, base, preferred, needs, nil)
-	}
-	return mergeOpenCV(pins), err
-}
-
-func without(pins, installed []string) []string {
-	return slices.DeleteFunc(pins, func(pin string) bool { return slices.Contains(installed, pin) })
-}
-
-// compile returns a version of every library that ComfyUI and needs require, preferring those in have.
-func (in *Installer) compile(ctx context.Context, base Base, have, needs, constraints []string) ([]string, error) {
-	dir := filepath.Join(in.Dir, "resolving")
-	defer os.RemoveAll(dir)
-	err := empty(dir)
-	for name, lines := range map[string][]string{"packs.txt": needs, "lock.txt": have, "constraints.txt": constraints, "fixed.txt": {"torch", "torchvision", "torchaudio", "triton"}} {
-		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), []byte(strings.Join(lines, "\n")), 0o600))
-	}
-	if err != nil {
-		return nil, err
-	}
-	out, err := in.uv(ctx, dir, "pip", "compile", "--python", base.Python, "--only-binary=:all:", "--no-header", "--no-annotate",
-		"--excludes=fixed.txt", "--constraints=constraints.txt", "--output-file=lock.txt", filepath.Join(base.Dir, "requirements.txt"), "packs.txt")
-	if f, ok := errors.AsType[*Failure](err); ok && hopeless.MatchString(f.Error()) {
-		f.Blames = "its requirements"
-	}
-	return pinned.FindAllString(out, -1), err
-}
-
-// unsatisfiable reports whether an error of compile means that the requirements are at fault.
-func unsatisfiable(err error) bool {
-	f, ok := errors.AsType[*Failure](err)
-	return ok && f.Blames != ""
-}
-
-// hopeless is how uv says that the requirements are at fault, not the network.
-var hopeless = regexp.MustCompile(`No solution found|unsatisfiable|parse requirement`)
-
-// Preview says what some requirements would do to ComfyUI's libraries: "changes numpy 2.3.1 to 1.26.4" first,
-// then "adds piexif 1.1.3".
-func (in *Installer) Preview(ctx context.Context, base Base, needs []string) ([]string, error) {
-	return in.locked(func() (changed []string, err error) {
-		have, err := in.libraries(ctx, base.Python)
-		if err != nil {
-			return nil, err
-		}
-		more, err := in.resolve(ctx, base, have, needs)
-		more = without(more, have)
-		if err != nil || len(more) == 0 {
-			return nil, err
-		}
-		// An installation may already differ from ComfyUI's requirements. That is not the pack's doing.
-		baseline, err := in.compile(ctx, base, have, nil, nil)
-		if err != nil {
-			return nil, err
-		}
-		var added []string
-		for _, line := range without(more, baseline) {
-			name, version, _ := strings.Cut(line, "==")
-			if i := slices.IndexFunc(have, func(l string) bool { return strings.HasPrefix(l, name+"==") }); i >= 0 && !openCVName.MatchString(name) { // ComfyUI itself does not use OpenCV
-				changed = append(changed, fmt.Sprintf("changes %s to %s", strings.Replace(have[i], "==", " ", 1), version))
-			} else {
-				added = append(added, name+" "+version)
-			}
-		}
-		for some := range slices.Chunk(added, 6) {
-			changed = append(changed, "adds "+strings.Join(some, ", "))
-		}
-		return changed, err
-	})
 }

@@ -1,7 +1,7 @@
 // Package install puts ComfyUI and environments of custom nodes onto this machine, with git and uv. It
 // promises that a folder is whole or counts as not there, whenever the machine is killed; that what one
-// machine made is unpacked from the share by the next; and that no code of a pack or of its libraries runs
-// here, where the agent may be root. It refuses to start ComfyUI.
+// machine made is unpacked from the share by the next; and that code of a pack or of its libraries only runs
+// after approval, confined and offline. It refuses to start ComfyUI.
 //
 //	install.go      ComfyUI, and what makes a folder whole     tools.go  running git and uv; uv itself
 //	environment.go  packs, and their libraries over ComfyUI's  share.go  is it mounted; archives on it
@@ -10,6 +10,9 @@
 //	startup.go, startup.py  logging each pack's import, and reading that log
 //	release.go  finding the newest release; installing a pinned one
 //	previous.go  keeping library versions when a pack is added
+//	resolve.go  choosing library versions                      torch.go  PyTorch stays ComfyUI's; torchaudio
+//	wheels.go, build_wheel.py  building missing wheels         gitrequirement.go  parsing git+ lines
+//	installscript.go, offline_pip.py  running install.py       confine.go  isolating both
 package install
 
 import (
@@ -43,6 +46,11 @@ type Installer struct {
 	Share  string // "" = none
 	// Torch names the GPU and its driver; with it uv chooses PyTorch's build by them. "" = the index's own.
 	Torch string
+	// User is the OS user that was named for ComfyUI; see sandbox.FindUsers. Builds and install.py
+	// run as that user unless it is root.
+	User string
+	// Hidden are folders with users' data, which Landlock hides from builds and install.py.
+	Hidden []string
 	// Logger receives warnings about archives that cannot be used. Nil discards them.
 	Logger *slog.Logger
 

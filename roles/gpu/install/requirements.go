@@ -32,7 +32,26 @@ const maxRequirementsFiles = 10
 // that declares any: requirements.txt, pyproject.toml, and a requirements file that install.py names.
 // read returns a file of the pack, or "" if it is missing; it is only given paths inside the pack.
 func ReadRequirements(read func(name string) string) Requirements {
-	var r Requirements
+	r := readDeclared(read)
+	r.Skipped = r.Skipped || len(r.git) > 0
+	return r.Requirements
+}
+
+// ReadGitRequirements returns the Git requirements among the lines that ReadRequirements skips, and
+// reports whether it skips any others.
+func ReadGitRequirements(read func(name string) string) (git []GitRequirement, others bool) {
+	r := readDeclared(read)
+	return r.git, r.Skipped
+}
+
+// declared is Requirements, except that Git requirements are listed instead of skipped.
+type declared struct {
+	Requirements
+	git []GitRequirement
+}
+
+func readDeclared(read func(name string) string) declared {
+	var r declared
 	var seen []string
 	var addFile func(name string)
 	addFile = func(name string) {
@@ -57,7 +76,7 @@ func ReadRequirements(read func(name string) string) Requirements {
 		}
 	}
 	found := func(file string) bool {
-		if len(r.Lines) > 0 || r.Skipped {
+		if len(r.Lines)+len(r.git) > 0 || r.Skipped {
 			r.File = file
 		}
 		return r.File != ""
@@ -88,7 +107,13 @@ func ReadRequirements(read func(name string) string) Requirements {
 	return r
 }
 
-func (r *Requirements) add(line string) {
+func (r *declared) add(line string) {
+	if git, ok := parseGitRequirement(line); ok {
+		if !slices.Contains(r.git, git) {
+			r.git = append(r.git, git)
+		}
+		return
+	}
 	lines, skipped := operations.Requirements(line)
 	r.Lines = append(r.Lines, lines...)
 	r.Skipped = r.Skipped || skipped

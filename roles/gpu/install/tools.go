@@ -75,7 +75,7 @@ func (in *Installer) run(ctx context.Context, dir string, args ...string) (strin
 	}
 	var out tail
 	p, err := sandbox.Start(sandbox.Config{
-		Name: "install", Args: append([]string{"/bin/sh", "-c", `umask 022 && exec "$@"`, "sh"}, args...),
+		Name: "install", Args: withUmask(args),
 		Dir: dir, Home: in.Dir, Env: append(sandbox.Environment(os.Environ(), nil), env...), Out: &out,
 	})
 	if err != nil {
@@ -86,6 +86,27 @@ func (in *Installer) run(ctx context.Context, dir string, args ...string) (strin
 		return "", &Failure{Lines: Last(cmp.Or(signIn.ReplaceAllString(string(out.kept), "//"), err.Error()))}
 	}
 	return string(out.kept), nil
+}
+
+// withUmask makes a program create files that ComfyUI's user can read.
+func withUmask(args []string) []string {
+	return append([]string{"/bin/sh", "-c", `umask 022 && exec "$@"`, "sh"}, args...)
+}
+
+// checkOutSubmodules adds the submodules of a pack, or of one of its Git requirements, to its folder.
+func (in *Installer) checkOutSubmodules(ctx context.Context, dir string, sources operations.Sources, requirement string) error {
+	for _, s := range sources.List() {
+		if s.Requirement != requirement || s.Folder == "" {
+			continue
+		}
+		if !filepath.IsLocal(s.Folder) {
+			return fmt.Errorf("the submodule %q is outside its repository", s.Folder)
+		}
+		if err := in.checkOut(ctx, filepath.Join(dir, s.Folder), s.Link, s.Commit); err != nil {
+			return fmt.Errorf("submodule %s: %w", s.Folder, err)
+		}
+	}
+	return nil
 }
 
 // checkOut makes a folder of one commit. Links become plain files: they could lead to the agent's secrets.

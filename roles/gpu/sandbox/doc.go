@@ -5,7 +5,7 @@
 // environment; and, where this agent may, that it has an OS user of its own, so
 // that it can read, change and end nobody else's things. It can say whose program
 // listens at a port (ports.go). With an Access, Landlock limits the files that the
-// program can open. The network is not restricted.
+// program can open. Only Config.Offline restricts the network.
 //
 //	agent --pipe--> guard --------> program ---> whatever it starts,
 //	sandbox.go      guard.go           |         in sessions of its own if it likes

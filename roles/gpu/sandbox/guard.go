@@ -138,6 +138,9 @@ func (o *order) startRestricted(cmd *exec.Cmd) error {
 			return err
 		}
 	}
+	if o.Offline && !blockSockets() {
+		return ErrOfflineUnsupported
+	}
 	return cmd.Start()
 }
 

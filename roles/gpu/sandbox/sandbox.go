@@ -33,7 +33,13 @@ type Config struct {
 	Group string
 	// LowPriority makes the program yield the CPU to others.
 	LowPriority bool
+	// Offline keeps the program from opening any connection, even to this machine. Where that
+	// cannot be enforced, Start returns ErrOfflineUnsupported.
+	Offline bool
 }
+
+// ErrOfflineUnsupported means that Config.Offline cannot be enforced, so the program was not started.
+var ErrOfflineUnsupported = errors.New("blocking network access requires Linux with seccomp filters")
 
 // Program is one that runs, with all that it has started.
 type Program struct {
@@ -56,6 +62,7 @@ type order struct {
 	Group  string
 
 	LowPriority bool
+	Offline     bool
 }
 
 // answer is what a guard says once: which process is the program, or why none is.
@@ -83,7 +90,7 @@ func Start(cfg Config) (*Program, error) {
 	if !prepared.Load() {
 		return nil, errUnprepared
 	}
-	o := order{Args: cfg.Args, Home: cfg.Home, Access: cfg.Access, Group: cfg.Group, LowPriority: cfg.LowPriority}
+	o := order{Args: cfg.Args, Home: cfg.Home, Access: cfg.Access, Group: cfg.Group, LowPriority: cfg.LowPriority, Offline: cfg.Offline}
 	cfg.User.enter(&o)
 	told, err := json.Marshal(o)
 	if err != nil {
@@ -116,7 +123,9 @@ func Start(cfg Config) (*Program, error) {
 	a, err := p.hear(append(told, '\n'), says)
 	if err == nil && a.PID == 0 {
 		err = &fs.PathError{Op: "start", Path: cfg.Args[0], Err: a.Errno}
-		if a.Errno == 0 {
+		if a.Text == ErrOfflineUnsupported.Error() {
+			err = ErrOfflineUnsupported
+		} else if a.Errno == 0 {
 			err = errors.New(a.Text)
 		}
 	}

@@ -31,6 +31,7 @@ export function review(p) {
     ["Requested by", list((p.asked_by ?? []).map(call)) || "You"],
     ["Source", `${p.link}, commit ${p.commit.slice(0, 10)}, ${bytes(p.bytes)}`],
     ["Requires", p.requirements?.join(", ") || "No Python libraries"],
+    p.sources && ["Other repositories", p.sources.map((s) => el("div", `${s.folder ? `Submodule ${s.folder}` : "Requirement"}: ${s.link}, commit ${s.commit.slice(0, 10)}`))],
     p.state === "asked" && ["Library changes", p.changes?.map((line) => el("div", line)) ?? "None"],
     ["Code scan", p.does?.map((line) => el("div", upper(line))) ?? "No risky code found. This scan is not a guarantee."],
     p.unsupported_routes && ["Unsupported web routes", p.unsupported_routes.map((route) => el("div", route))],
@@ -41,6 +42,7 @@ export function review(p) {
     body: [
       el("dl.stack.model", rows.map(([name, words]) => el("div", el("dt", el("b", name)), el("dd", words)))),
       open && [el("label", "Environment (node packs used together in a workflow must share an environment)", into),
+        p.build && el("p.quiet", "Approving lets GPU machines build its libraries from source and run its install.py, if needed, without network access."),
         el("p.quiet", "A node pack has the same access to the GPU machines as ComfyUI, and can see every job in its environment."),
         el("p.quiet", "Even a trustworthy node pack can accidentally use one participant's private model, or save their prompt, in another's result.")],
     ],

@@ -1,0 +1,48 @@
+package packs
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/status"
+)
+
+// tooOld reports whether a machine would install some packs without their approved Git sources. A
+// pack may then download code that nobody approved.
+func tooOld(r operations.Report, packs ...operations.Pin) bool {
+	return !r.FetchesSources && slices.ContainsFunc(packs, func(p operations.Pin) bool { return p.Sources != "" })
+}
+
+// OrdersFor leaves out the environments that a machine is too old to install.
+func (d *Desk) OrdersFor(r operations.Report) operations.Orders {
+	o := d.Orders()
+	o.Environments = installable(o.Environments, r)
+	return o
+}
+
+func installable(all []operations.Environment, r operations.Report) []operations.Environment {
+	return slices.DeleteFunc(all, func(e operations.Environment) bool { return tooOld(r, e.Packs...) })
+}
+
+// installTask describes how far a machine has got with an environment.
+func installTask(m world.Machine, e operations.Environment) status.Task {
+	if tooOld(m.Report, e.Packs...) {
+		return status.Task{Node: m.Name, Phase: operations.Download, Failed: true, Words: "its agent is too old to install submodules and Git requirements", Cure: cure.UpgradeOlder.Say()}
+	}
+	return world.Task(m.Name, m.Report.Tasks[e.Key()])
+}
+
+// installWarning returns what one machine says that a pack's install.py left undone, or "".
+func (d *Desk) installWarning(e operations.Environment, pack string) string {
+	for _, m := range d.builders() {
+		for _, w := range m.Report.Tasks[e.Key()].Warnings {
+			if w.Pack == pack {
+				return strings.Join(reportedBy(m, pack, w.Lines).Lines, "\n")
+			}
+		}
+	}
+	return ""
+}
