@@ -28,6 +28,8 @@ func TestEveryReasonWhyNoJobCanStart(t *testing.T) {
 		v.Attention = []status.Problem{{Cause: cause, What: "the details", Cure: "the problem's fix"}}
 		return v
 	}
+	restarting := workshopWith("stopping")
+	restarting.Workers[0].Since = restarting.Now - 5000
 	noImage := withProblem("dry run 1H100")
 	noImage.Attention[0].Level = status.Fail
 	for name, tc := range map[string]struct {
@@ -61,6 +63,8 @@ func TestEveryReasonWhyNoJobCanStart(t *testing.T) {
 		"only one type fails it":           {withProblem("dry run 1H100"), supply{OnDemand: true}, "on-demand", ""},
 		"a second machine refused":         {withProblem("renting", "idle"), supply{OnDemand: true}, "", ""},
 		"booting":                          {workshopWith("booting", "crash loop"), supply{}, "starting", ""},
+		"restarting after a CUDA error":    {restarting, supply{}, "starting", ""},
+		"a process that never exits":       {workshopWith("stopping"), supply{}, "gpu-failed", "worker log"},
 		"rented, not joined":               {workshopWith(), supply{OnDemand: true, Arriving: true, AtLimit: true}, "starting", ""},
 		"will be rented":                   {workshopWith("idle, automatic renting"), supply{OnDemand: true}, "on-demand", ""},
 	} {

@@ -76,7 +76,7 @@ func AtHand(w status.Worker, now time.Time) bool {
 	switch s := w.State; {
 	case comfyui.Phase(s) == comfyui.Booting, comfyui.Phase(s) == comfyui.Importing, comfyui.Phase(s) == comfyui.Again, gpu.Phase(s) == gpu.Probing:
 		return true
-	case gpu.Phase(s) == gpu.Waiting: // for one that others start
+	case gpu.Phase(s) == gpu.Waiting, comfyui.Phase(s) == comfyui.Stopping: // for one that others start; the first step of a restart
 		return now.Sub(time.UnixMilli(w.Since)) < time.Minute
 	}
 	return Answers(w)
