@@ -22,6 +22,18 @@ func keepUntil(o status.Order) (int64, error) {
 	return cmp.Or(o.Until, now+defaultKeep), nil
 }
 
+// keepsOSVolume reports whether an adopted instance has gone while its OS volume is still promised.
+func keepsOSVolume(row operations.Rented, now int64) bool {
+	return row.Adopted && row.Stage == operations.StageCleaning && row.Reason == operations.ReleasedReclaimed && row.KeepUntil > now
+}
+
+// hasReplacement reports whether another instance has a row's hostname or OS volume.
+func (a *account) hasReplacement(row operations.Rented) bool {
+	return slices.ContainsFunc(a.instances, func(in seenInstance) bool {
+		return in.ID != row.Instance && in.Billed() && (in.Hostname == row.Name || in.OSVolume != "" && in.OSVolume == row.OSVolume)
+	})
+}
+
 func (c *Controller) turnOff(ctx context.Context) (string, error) {
 	settings := c.Operations().Renting.Settings
 	settings.On = false
@@ -65,6 +77,10 @@ func (c *Controller) releaseByHand(ctx context.Context, name string) (string, er
 		return "", cluster.Errorf(cluster.NotFound, "This workshop has no rented or adopted machine named %.60q.", name)
 	}
 	row := rows[i]
+	if now := world.Now(); keepsOSVolume(row, now) {
+		row.KeepUntil = now
+		return "The OS volume of " + row.Name + " will be deleted.", c.put(ctx, &row)
+	}
 	if !row.Stage.Active() {
 		return row.Name + " is already being deleted.", nil
 	}

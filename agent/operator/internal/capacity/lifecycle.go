@@ -184,6 +184,11 @@ func (c *Controller) hostsServer(hostname string) bool {
 
 // clean removes what a machine leaves behind: its place in the workshop, its OS volume and its script.
 func (c *Controller) clean(ctx context.Context, o *observation, row operations.Rented) error {
+	if keepsOSVolume(row, o.Now) && c.account.hasReplacement(row) {
+		// The admin has started the machine again. Its name and disk are no longer ours to remove.
+		row.Stage = operations.StageDeleted
+		return c.put(ctx, &row)
+	}
 	for _, member := range o.members {
 		if !IsHost(member.Name, row.Name) || member.Core() {
 			continue
@@ -192,8 +197,8 @@ func (c *Controller) clean(ctx context.Context, o *observation, row operations.R
 			return err
 		}
 	}
-	if row.Adopted && row.Reason == operations.ReleasedReclaimed && row.KeepUntil > o.Now {
-		return nil // the instance has gone, but its OS volume was promised too
+	if keepsOSVolume(row, o.Now) {
+		return nil
 	}
 	task, done := deleteTask(row.Name), false
 	if c.attempts[task].err == nil {

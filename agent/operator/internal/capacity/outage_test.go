@@ -179,6 +179,45 @@ func TestAdoptedMachineIsKeptUntilThePromisedTime(t *testing.T) {
 	}
 }
 
+func TestReclaimedAdoptedMachineCanBeStartedAndAdoptedAgain(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		first := w.adoptUntil("16:00")
+		w.until("08:10")
+		w.reclaim(first.id)
+		w.until("08:20")
+		second := w.mock.AddForeign("verda-1", h100, 0)
+		w.connect("verda-1", 0).id = second
+		w.until("08:30")
+		if n, _ := w.tables.Node("verda-1"); n.Joined == 0 || n.Left != 0 {
+			w.t.Errorf("the new machine was removed from the workshop: %+v", n)
+		}
+		w.wantWords(w.order(status.Order{Verb: "renting/adopt", Name: "verda-1", Until: at("09:00").UnixMilli()}), "Adopted verda-1")
+		w.mock.Adopt(second)
+		w.until("09:10")
+		if live := w.mock.Live(); len(live) != 0 {
+			w.t.Errorf("still billed: %+v", live)
+		}
+	})
+}
+
+func TestReclaimedAdoptedMachineKeepsItsDiskUntilItIsReleased(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		adopted := w.adoptUntil("16:00")
+		w.until("08:10")
+		w.reclaim(adopted.id)
+		w.until("08:30")
+		if len(w.mock.Leftovers()) != 1 {
+			w.t.Fatalf("its OS volume should be left: %q", w.mock.Leftovers())
+		}
+		w.wantWords(w.plan().Renting.Machines[0].Words, "Its OS volume is kept")
+		w.order(status.Order{Verb: "renting/release", Name: "verda-1"})
+		w.until("08:32")
+		w.wantNothingLeft()
+	})
+}
+
 func TestAdminIsAskedAboutAnAdoptedMachineThatFailsItsGPUCheck(t *testing.T) {
 	inWorkshop(t, func(w *workshop) {
 		w.turnOn(operations.RentingSettings{})

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ahelme/comfyume/agent/operator/verda"
+	"github.com/ahelme/comfyume/agent/operator/world"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
@@ -70,6 +71,8 @@ func describe(row operations.Rented) string {
 		return "Ready"
 	case row.Stage == operations.StageDraining:
 		return "Finishing its jobs. It will then be deleted because " + cause(row.Reason)
+	case keepsOSVolume(row, world.Now()):
+		return cause(row.Reason) + ". Its OS volume is kept, and billed, until the time you chose"
 	case row.Instance == "":
 		return "Not rented because " + cause(row.Reason)
 	case row.Stage == operations.StageDeleted:
