@@ -26,7 +26,11 @@ func (u *Used) Add(gpu, cost int64, currency string) {
 	u.Cost[currency] += cost
 }
 
-// Money is an amount of micro-units for people: 0.70 EUR.
+// Money is an amount of micro-units for people, rounded to the nearest cent: 0.70 EUR.
 func Money(micro int64, currency string) string {
-	return fmt.Sprintf("%d.%02d %s", micro/1_000_000, micro%1_000_000/10_000, currency)
+	cents := micro/10_000 + micro%10_000/5_000
+	return fmt.Sprintf("%d.%02d %s", cents/100, cents%100, currency)
 }
+
+// RateNeeded ends the refusal of a budget that cannot be counted without an exchange rate.
+const RateNeeded = "as the exchange rate."

@@ -49,3 +49,11 @@ func TestEmptyListsAreNotNull(t *testing.T) {
 		t.Error("only the returned copy of a template should be filled")
 	}
 }
+
+func TestMoneyIsRoundedAsOnThePage(t *testing.T) {
+	for micro, want := range map[int64]string{0: "0.00 EUR", 1_004_999: "1.00 EUR", 1_005_000: "1.01 EUR", 999_999: "1.00 EUR", math.MaxInt64: "9223372036854.78 EUR"} {
+		if got := Money(micro, "EUR"); got != want {
+			t.Errorf("%d: got %q, want %q", micro, got, want)
+		}
+	}
+}

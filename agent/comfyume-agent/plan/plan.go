@@ -40,6 +40,9 @@ func (Exit) Error() string { return "" }
 func order(ctx context.Context, a Agent, o status.Order) (p status.Plan, err error) {
 	_, o.Zone = time.Now().Zone()
 	err = a.Ask(ctx, "/api/plan", o, &p)
+	if err != nil && strings.HasSuffix(err.Error(), status.RateNeeded) {
+		err = fmt.Errorf("%w (Use --rate.)", err)
+	}
 	return p, err
 }
 

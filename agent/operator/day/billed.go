@@ -114,20 +114,16 @@ func (d *Money) billedAfterCourse(t operations.Table, b bills) []status.Problem 
 	if betweenCourses := len(course.Archives) > 0 && accounts <= 1; !course.HasEnded() && !betweenCourses { // one is the instructor's workspace
 		return nil
 	}
-	hourly := status.Sums{}
+	daily := status.Sums{}
 	var names []string
 	for _, item := range d.billed(t, b) {
 		if item.Kind != status.BilledServer {
-			hourly[item.Price.Currency] += item.Price.Hour
+			daily[item.Price.Currency] += 24 * item.Price.Hour
 			names = append(names, fmt.Sprint(item.Kind, " ", item.Name))
 		}
 	}
 	if len(names) == 0 {
 		return nil
-	}
-	daily := status.Sums{}
-	for currency, price := range hourly {
-		daily[currency] = (24*price + 5_000) / 10_000 * 10_000 // to the nearest cent, as the dashboard's list of bills shows it
 	}
 	return []status.Problem{{
 		Level: status.Warn, Cause: "course-billing", Since: cmp.Or(course.Ending.At, course.Since), Short: fmt.Sprintf("Still paying %s a day", daily), Cure: cure.StopBilling.Say(),

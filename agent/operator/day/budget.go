@@ -112,7 +112,7 @@ func rateNeeded(renting bool, billed, entered string) error {
 	if renting {
 		why = fmt.Sprintf("Renting requires a budget in %s, the currency of your Verda account, or an exchange rate.", billed)
 	}
-	return cluster.Errorf(cluster.Invalid, "%s Enter the value of 1 %s in %s (--rate on the command line).", why, billed, entered)
+	return cluster.Errorf(cluster.Invalid, "%s Enter the value of 1 %s in %s %s", why, billed, entered, status.RateNeeded)
 }
 
 // converted returns a budget with its entered amount converted to the rate's billing currency.

@@ -62,6 +62,7 @@ func TestABudgetThatWouldCountNothingIsRefused(t *testing.T) {
 		s.order(status.Order{Verb: "cost/budget", Amount: "50 EUR"})
 		for want, o := range map[string]status.Order{
 			"needs an exchange rate":        {Amount: "300 AUD"},
+			"AUD " + status.RateNeeded:      {Amount: "300 AUD"},
 			"billed in EUR, not AUD":        {Amount: "300 AUD", Name: "AUD"},
 			"the value of 1 EUR in AUD":     {Amount: "300 AUD", Rate: "0"},
 			"as the value of 1 EUR in AUD.": {Amount: "300 AUD", Rate: "1.8 NZD"},
