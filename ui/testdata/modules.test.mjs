@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 
 const load = (name) => import(pathToFileURL(`${process.env.ASSETS}/js/${name}`));
 const words = await load("words.js");
-const { gpuState, needs, sentence, statusOf } = await load("status.js");
+const { gpuState, listGpus, needs, sentence, statusOf } = await load("status.js");
 const { classModes, classState } = await load("class-state.js");
 const { machineCost, showBudget, showSums } = await load("costs.js");
 const { facts } = await load("facts.js");
@@ -59,6 +59,23 @@ test("questions come first, and what a tile or the bar shows is not said twice",
     attention: [{ level: "warn", what: "last job failed: x", user: "user001" }, { level: "warn", what: "the queue is paused by admin" }, { level: "fail", what: "the disk of mac is full", short: "Disk of mac full", cure: "Make room." }],
   });
   assert.deepEqual(needs(view, now).map((n) => `${n.who} ${n.short}`.trim()), ["Bo has a question", "Ann is stuck", "Disk of mac full"]);
+});
+
+test("having no GPU needs no attention while one will start by itself", () => {
+  const attention = [{ level: "warn", cause: "no-gpu", what: "no GPUs are connected" }, { level: "fail", cause: "disk@a", what: "full" }];
+  const causes = (head) => needs(workshop({ attention }, head), now).map((n) => n.cause);
+  assert.deepEqual(causes({}), ["no-gpu", "disk@a"]);
+  assert.deepEqual(causes({ standby: "on-demand" }), ["disk@a"]);
+});
+
+test("a deleted machine's GPU is not named", () => {
+  const view = workshop({ workers: [{ id: "a/0", name: "GPU 1" }, { id: "b/0" }, { id: "c/0" }] });
+  assert.equal(listGpus(view, ["a/0", "deleted/0", "b/0"]), "GPU 1, b/0");
+  assert.equal(listGpus(view, ["deleted/0"]), "");
+});
+
+test("money is rounded as on the command line", () => {
+  assert.deepEqual([1_004_999, 1_005_000, 999_999].map((micro) => words.money(micro, "EUR")), ["€1.00", "€1.01", "€1.00"]);
 });
 
 test("the bar says the worst thing", () => {

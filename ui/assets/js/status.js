@@ -132,8 +132,23 @@ export function needs(view, now) {
   const people = view.people.map(person).filter((n) => n.tone);
   const asks = (n) => n.tone === "call";
   // What concerns one person stands at their tile; what the bar says already is not said twice.
-  const rest = view.attention.filter((a) => !a.user && a.what !== view.head.readonly && !a.what.startsWith("the queue is paused"));
+  const rest = workshopProblems(view).filter((a) => a.what !== view.head.readonly && !a.what.startsWith("the queue is paused"));
   return [...people.filter(asks), ...people.filter((n) => !asks(n)), ...rest.map(problem)];
+}
+
+/**
+ * Returns the problems that concern no single person. Having no GPU is not one while a GPU will start by itself.
+ * @type {(view: any) => any[]}
+ */
+export const workshopProblems = (view) => view.attention.filter((a) => !a.user && !(a.cause === "no-gpu" && view.head.standby));
+
+/**
+ * Lists GPUs by name, without those of deleted machines.
+ * @type {(view: any, ids: string[]) => string}
+ */
+export function listGpus(view, ids) {
+  const present = view.workers.filter((/** @type {any} */ w) => ids.includes(w.id));
+  return present.map((/** @type {any} */ w) => w.name || w.id).join(", ");
 }
 
 /** priceOf is what a GPU's machine costs an hour, null if nobody said. */

@@ -10,7 +10,7 @@ import { jobProgress, progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
 import { followPlan, plan } from "../plan.js";
-import { gpuState, pauseOf, priceOf, sentence, short, withGpuNames } from "../status.js";
+import { gpuState, listGpus, pauseOf, priceOf, sentence, short, withGpuNames, workshopProblems } from "../status.js";
 import { now, view } from "../store.js";
 import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import * as verbs from "../verbs/machines.js";
@@ -113,14 +113,14 @@ export function draw() {
   const at = now();
   const ago = (time) => (time ? since(at - time) : "");
   const gpus = view.workers.map((w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) }));
-  const wrong = view.attention.filter((a) => !a.user).map((a) => ({ ...a, text: sentence(view, a.what) }));
+  const wrong = workshopProblems(view).map((a) => ({ ...a, text: sentence(view, a.what) }));
   drawSoftware();
   drawRenting();
   fill("facts", facts(view, at, plan?.costs), "name", fact);
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
   fill("gpus", gpus, "id", gpuCard, "No GPU machines yet. Participants can edit workflows, but their jobs stay queued.");
-  fill("templates", view.templates.map((t) => ({ ...t, ...gapOf(t.name), names: t.runs.map(nameOf) })), "name", template, "No templates.");
+  fill("templates", view.templates.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs) })), "name", template, "No templates.");
   fill("packs", view.packs, "name", pack, "");
   scripts.hidden = !view.packs.length;
   fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "No backups yet. To back up everyone's work, start a server with --backup-to.");
@@ -131,8 +131,6 @@ export function draw() {
   const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "replication to a second machine not confirmed";
   expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;
 }
-
-const nameOf = (id) => view.workers.find((w) => w.id === id)?.name || id;
 
 /** still is a worker without what moves all the while: its card is drawn when something happened. */
 const still = ({ percent, at, ...w }) => ({ ...w, load: w.load < 0 ? -1 : Math.round(w.load / 10) * 10, vram_free: Math.round(w.vram_free / 1e9) });
@@ -173,12 +171,13 @@ function template(t) {
   if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet", pill("Can't run", "hold"));
   if (t.damaged) return line(`A copy of ${t.damaged} is corrupt`, pill("Corrupt", "bad"));
   const state = t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" });
-  return line(`Runs on ${t.names.join(", ")}${t.lacks ? `. Other GPUs are missing ${t.lacks}` : ""}`, state);
+  const where = t.names ? `Runs on ${t.names}` : "A previous GPU had everything it needs";
+  return line(`${where}${t.lacks ? `. Other GPUs are missing ${t.lacks}` : ""}`, state);
 }
 
 function pack(p) {
   const state = p.since ? pill(p.given ? "Allowed" : "Blocked", p.given ? "go" : "none") : pill("Needs review", "hold");
-  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Different version, not yet allowed: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${f.workers.map(nameOf).join(", ")}`,
+  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Different version, not yet allowed: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${listGpus(view, f.workers) || "a previous GPU"}`,
     !f.given && button("Allow", { label: `Allow ${p.name}`, acts: true, press: () => verbs.allowPack(p, f) }));
   return el("li", el("div.grow", el("b", p.name), p.forms.map(form)), state,
     (p.given || !p.since) && button("Block", { label: `Block ${p.name}`, acts: true, press: () => verbs.forbidPack(p) }));
