@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 
+	"github.com/ahelme/comfyume/agent/doctor"
 	"github.com/ahelme/comfyume/agent/internal/diagnostics"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -19,10 +20,10 @@ func (a *Agent) openDiagnostics(log *diagnostics.Log) {
 	})
 }
 
-func (a *Agent) diagnosticsRoutes(source ui.Source, checkup ui.Room) ui.Room {
+func (a *Agent) diagnosticsRoutes(source ui.Source, checkup doctor.Checker) ui.Room {
 	a.operator.SetVerdaTransport(&a.diagnostics.Verda)
 	return a.diagnostics.Attach(diagnostics.Sources{
 		Node: a.node, SiteToken: a.site.Token, View: source.View, Fleet: a.roles.fleet.Load, Report: a.operator.LastReport,
-		Checkup: checkup["GET /api/doctor"],
+		Checkup: checkup,
 	})
 }

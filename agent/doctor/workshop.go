@@ -37,13 +37,26 @@ func Room(cfg *config.Config, n *node.Node, view func() status.View) ui.Room {
 
 // RoomWithGateway is Room for an agent that knows more about its gateway than the settings say.
 func RoomWithGateway(cfg *config.Config, n *node.Node, view func() status.View, gateway Gateway) ui.Room {
+	return NewChecker(cfg, n, view, gateway).Room()
+}
+
+// Checker runs doctor's checks: those of the whole workshop on a server, and otherwise this machine's.
+type Checker func(context.Context) status.Checkup
+
+// Room returns the route that runs the checks.
+func (check Checker) Room() ui.Room {
+	return ui.Room{"GET /api/doctor": site.Asked(func(ctx context.Context, _ struct{}) (status.Checkup, error) { return check(ctx), nil })}
+}
+
+// NewChecker returns a running agent's Checker, and lets servers examine this machine.
+func NewChecker(cfg *config.Config, n *node.Node, view func() status.View, gateway Gateway) Checker {
 	local := func(ctx context.Context) chart {
 		return examine(ctx, &patient{Config: cfg, agent: Running, gateway: gateway})
 	}
 	peer.Handle(n.Server, verbExamine, peer.CoreOnly, func(ctx context.Context, _ peer.Who, _ struct{}) (chart, error) {
 		return local(ctx), nil
 	})
-	return ui.Room{"GET /api/doctor": site.Asked(func(ctx context.Context, _ struct{}) (status.Checkup, error) {
+	return func(ctx context.Context) status.Checkup {
 		w := &ward{View: view(), node: n}
 		if n.Core == nil {
 			server := make(chan status.Finding, 1)
@@ -51,20 +64,20 @@ func RoomWithGateway(cfg *config.Config, n *node.Node, view func() status.View, 
 			w.found = append(local(ctx).findings(n.Self.Name, true), <-server)
 			if w.found[len(w.found)-1].Level != status.OK { // What the server last said about the GPUs is out of date.
 				w.attention()
-				return sum(w.found, machineReady, gpuMachineNotReady), nil
+				return sum(w.found, machineReady, gpuMachineNotReady)
 			}
 			w.workers()
 			w.isolation()
 			w.attention()
-			return sum(w.found, machineReady, gpuMachineNotReady), nil
+			return sum(w.found, machineReady, gpuMachineNotReady)
 		}
 		dryRun := w.startDryRun(ctx)
 		w.machines(ctx)
 		for _, look := range []func(){w.workers, dryRun, w.isolation, w.templates, w.gatedModels, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
 			look()
 		}
-		return sum(w.found, workshopReady, workshopNotReady), nil
-	})}
+		return sum(w.found, workshopReady, workshopNotReady)
+	}
 }
 
 // serverFinding asks a server now. The last heartbeat can be from before it failed.

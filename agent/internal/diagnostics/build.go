@@ -6,8 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"sync"
 
@@ -34,14 +32,11 @@ func (s *Service) build(ctx context.Context) (File, error) {
 		return f, err
 	}
 	var checkup status.Checkup
-	var checkErr error
 	var checking sync.WaitGroup
-	checking.Go(func() { checkup, checkErr = s.checkup(ctx) })
+	checking.Go(func() { checkup = s.from.Checkup(ctx) })
 	all := append([]report{own}, s.otherReports(ctx, &f)...)
 	checking.Wait()
-	if f.Checks = describeFindings(checkup.Findings); checkErr != nil {
-		f.Notes = append(f.Notes, "The checks could not be run: "+summarise(checkErr.Error()))
-	}
+	f.Checks = describeFindings(checkup.Findings)
 
 	var replies []Reply
 	heard := map[string][]Event{}
@@ -74,13 +69,6 @@ func (s *Service) build(ctx context.Context) (File, error) {
 	}
 	out.fit()
 	return out, nil
-}
-
-func (s *Service) checkup(ctx context.Context) (c status.Checkup, err error) {
-	answer := httptest.NewRecorder()
-	s.from.Checkup.ServeHTTP(answer, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))
-	err = json.Unmarshal(answer.Body.Bytes(), &c)
-	return c, err
 }
 
 func isOnline(n status.Node) bool { return n.State == reports.StateAlive }

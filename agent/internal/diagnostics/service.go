@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -34,7 +33,7 @@ type Sources struct {
 	Node      *node.Node
 	SiteToken string
 	View      func() status.View
-	Checkup   http.Handler             // doctor's route
+	Checkup   func(context.Context) status.Checkup
 	Fleet     func() *gpus.Fleet       // returns nil without the gpu role
 	Report    func() operations.Report // what this machine last told the leader about its software
 }
