@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Space is what the models that a new machine downloads add up to.
+// Space holds the total size of the models that a new machine downloads.
 type Space struct {
 	Bytes   int64
 	Unsized int // models whose links haven't given a size

@@ -61,7 +61,7 @@ type Budget struct {
 	From     int64  `cbor:"3,keyasint,omitempty" json:"from"`
 	// Zero means that nothing may be spent. Below data format 13, only SetZeroBudget sets it.
 	Zero bool `cbor:"4,keyasint,omitempty" json:"zero"`
-	// EnteredAmount and EnteredCurrency are what the admin typed, if Amount was converted from that.
+	// EnteredAmount and EnteredCurrency hold the budget as the admin typed it, if Amount was converted from that.
 	EnteredAmount   int64  `cbor:"5,keyasint,omitempty" json:"entered_amount,omitempty"`
 	EnteredCurrency string `cbor:"6,keyasint,omitempty" json:"entered_currency,omitempty"`
 }

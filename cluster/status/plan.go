@@ -152,7 +152,7 @@ type Costs struct {
 	Days     []CostLine        `json:"days"`
 	// Display is the rate at which amounts are also shown in another currency. Its Rate is 0 if there is none.
 	Display operations.DisplayRate `json:"display"`
-	// Billed is what Hour pays for.
+	// Billed lists the items that add up to Hour.
 	Billed []Billed `json:"billed"`
 	// Currencies are those in which the workshop is billed, the usual one first. It is empty if none is known yet.
 	Currencies []string `json:"currencies,omitempty"`

@@ -16,7 +16,7 @@ const (
 	VerbCancelCheck = "rent-check/cancel"
 )
 
-// CheckEstimate is what a rental check would rent and cost, without volumes.
+// CheckEstimate describes the machine that a rental check would rent, and its cost without volumes.
 type CheckEstimate struct {
 	Type       string     `json:"type"`
 	GPU        string     `json:"gpu"` // such as "1 x H100"

@@ -39,7 +39,7 @@ type Info struct {
 	status.Course
 	Archived []Archived           `json:"archived"` // oldest first
 	Restores []course.Restoration `json:"restores"`
-	// Billed is what is still being paid for. Only End sets it, or else BilledError.
+	// Billed lists everything that is still being paid for. Only End sets it, or else BilledError.
 	Billed      []status.Billed `json:"billed,omitempty"`
 	BilledError string          `json:"billed_error,omitempty"`
 }

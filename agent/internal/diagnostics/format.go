@@ -64,7 +64,7 @@ type Check struct {
 	Text    string `json:"text,omitempty"`
 }
 
-// Machine is what one machine reports about itself.
+// Machine holds one machine's report on itself.
 type Machine struct {
 	Name      string            `json:"name"`
 	Roles     []cluster.Role    `json:"roles,omitempty"`
@@ -80,7 +80,7 @@ type Machine struct {
 	ComfyUI   []Output          `json:"comfyui_output,omitempty"`
 }
 
-// Software is what a GPU machine has installed, or is installing.
+// Software describes a GPU machine's installed software and its installation tasks.
 type Software struct {
 	ComfyUI   string   `json:"comfyui,omitempty"`
 	Commit    string   `json:"commit,omitempty"`
@@ -127,7 +127,7 @@ type Entry struct {
 	Fields  map[string]string `json:"fields,omitempty"`
 }
 
-// Output is what one ComfyUI printed between each start and the first participant's job after it.
+// Output holds the lines that one ComfyUI printed between each start and the first participant's job after it.
 type Output struct {
 	Worker string   `json:"worker"`
 	Lines  []string `json:"lines"`

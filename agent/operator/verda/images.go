@@ -77,7 +77,7 @@ func noImage(typeName, why string, names []string) error {
 	return fmt.Errorf("%w for %s: %s. Verda lists %.1500s", ErrNoImage, typeName, why, listed)
 }
 
-// image is what an image's name says about it. A version is 0 if the name has none.
+// image holds the parts of an image's name. A version is 0 if the name has none.
 type image struct {
 	ubuntu          int // the release's year, such as 24
 	cuda, cudaMinor int

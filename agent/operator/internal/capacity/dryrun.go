@@ -22,7 +22,7 @@ const (
 	CauseDryRun = "dry run"
 )
 
-// dryRunResult is what would happen if each chosen type were ordered now, whether or not it is in stock.
+// dryRunResult records whether each chosen type could be ordered now, regardless of stock.
 type dryRunResult struct {
 	at       int64
 	orders   []string // the types that could be ordered, each with its image

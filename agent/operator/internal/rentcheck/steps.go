@@ -27,7 +27,7 @@ const (
 	termGap = 2 * minute
 )
 
-// attempt is what this leader remembers of the running step.
+// attempt holds this leader's in-memory state for the running step.
 type attempt struct {
 	revision         int64 // of the check
 	began, lastRound int64
