@@ -30,6 +30,7 @@ func (w *worker) join(cfg *gpu.Config, machine string) {
 	case w.extra.Trial != "": // pages are not to offer its nodes yet
 		role.Address, cfg.Register = operations.Address(w.id, w.extra.Trial), func(context.Context, models.Worker) error { return nil }
 	default:
+		role.Class = w.extra.Environment.Class()
 		cfg.Register = func(ctx context.Context, row models.Worker) error {
 			row.ID = models.EnvironmentID(machine, w.extra.Environment.Number)
 			return register(ctx, row)

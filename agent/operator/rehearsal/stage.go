@@ -152,8 +152,12 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 // ofPacks are the classes by which a job finds its environment.
 func (s *Stage) ofPacks(classes []string) []string {
 	return slices.DeleteFunc(classes, func(name string) bool {
+		software := s.Tables.Operations().Software
+		if slices.ContainsFunc(software.Environments, func(e operations.Environment) bool { return e.Class() == name }) {
+			return false
+		}
 		c, ok := s.Gateway.Classes().Class(name)
-		return !ok || s.Tables.Operations().Software.Home(strings.TrimPrefix(c.PythonModule, "custom_nodes.")) == nil
+		return !ok || software.Home(strings.TrimPrefix(c.PythonModule, "custom_nodes.")) == nil
 	})
 }
 
