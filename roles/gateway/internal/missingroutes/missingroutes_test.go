@@ -42,7 +42,7 @@ func (u unreliable) Propose(ctx context.Context, cmds ...cluster.Command) (clust
 
 func start(t *testing.T) *workshop {
 	w := &workshop{Workshop: handlertest.New(t), t: t, lease: jobs.Lease{Job: jobs.ID{User: "ann", Prompt: "p"}, Worker: "gpu/0"}}
-	info, err := workflow.ParseObjectInfo([]byte(`{"Choose": {"python_module": "custom_nodes.Chooser"}, "Save": {"python_module": "nodes"}}`))
+	info, err := workflow.ParseObjectInfo([]byte(`{"Choose": {"python_module": "custom_nodes.Chooser", "display_name": "Image Chooser"}, "Save": {"python_module": "nodes"}}`))
 	handlertest.Check(t, err)
 	w.Monitor = missingroutes.New(missingroutes.Config{
 		Jobs: w.Tables.Jobs, Classes: func() *workflow.ObjectInfo { return info }, Propose: unreliable{w}, Logger: w.Logger,
@@ -102,7 +102,7 @@ func TestWaitingNodeIsStoppedAMinuteAfterTheRefusedRequest(t *testing.T) {
 		w.wantAfter(29*time.Second, jobs.Running)
 		w.wantAfter(time.Second, jobs.Cancelling)
 		why, notices := w.job().Reason.Say(), w.Notices("ann")
-		if !strings.Contains(why, "its Choose node") || !strings.Contains(why, "node pack Chooser") || len(notices) != 1 || notices[0].Text != why {
+		if !strings.Contains(why, "its Image Chooser node") || !strings.Contains(why, "node pack Chooser") || len(notices) != 1 || notices[0].Text != why {
 			t.Errorf("the reason is %q, and pages get %+v", why, notices)
 		}
 	})
@@ -123,7 +123,8 @@ func TestStoppingSurvivesAChangeOfLeader(t *testing.T) {
 func TestOtherJobsAreNotStopped(t *testing.T) {
 	for name, story := range map[string]func(*workshop){
 		"another user calls":     func(w *workshop) { w.post("bob", "/api/chooser/message") },
-		"another pack is called": func(w *workshop) { w.post("ann", "/footage/settings") },
+		"another pack is called": func(w *workshop) { w.post("ann", "/footage/info/1") },
+		"the page is reloaded":   func(w *workshop) { w.post("ann", "/chooser/settings"); w.post("ann", "/api/chooser/version") },
 		"no pack is called":      func(w *workshop) { w.post("ann", "/nothing") },
 		"a core node is running": func(w *workshop) { w.say(events.Executing("9", "9", "p")); w.choose() },
 		"the node counts a step": func(w *workshop) { w.choose(); w.say(events.Progress(1, 2, "p", "7")) },
@@ -157,7 +158,7 @@ func TestMissingPreviewOfARunningNodeIsExplainedButStopsNothing(t *testing.T) {
 		}
 		w.FileMissing("ann", "temp_1.png")
 		w.FileMissing("ann", "temp_1.png")
-		if got := w.Notices("ann"); w.changes.Load() != 1 || len(got) != 1 || got[0].Pack != "Chooser" || !strings.Contains(got[0].Text, "Choose node") {
+		if got := w.Notices("ann"); w.changes.Load() != 1 || len(got) != 1 || got[0].Pack != "Chooser" || !strings.Contains(got[0].Text, "Image Chooser node") {
 			t.Errorf("pages were told %d times, of %+v", w.changes.Load(), got)
 		}
 		w.wantAfter(time.Hour, jobs.Running)

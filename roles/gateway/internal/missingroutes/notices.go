@@ -80,6 +80,8 @@ const withoutChooser = "To choose between images, remove the node, save them all
 
 var (
 	uploadRoute = regexp.MustCompile(`(?i)upload|chunk`)
+	// Packs request these whenever a page loads, and no node waits for them. Reloading must not stop a slow render.
+	startupRoute = regexp.MustCompile(`(?i)/(settings?|config|version(-info)?|logs?)/?$`)
 	// The advice for other routes, by the words in their paths. The first match counts.
 	alternatives = []struct {
 		words  *regexp.Regexp
@@ -105,7 +107,7 @@ func explain(method string, owners inventory.RouteOwners) (Notice, bool) {
 	n := Notice{Kind: Control, Pack: owners.Packs[0], Route: owners.Route}
 	if method != "GET" && method != "HEAD" && uploadRoute.MatchString(owners.Path) {
 		n.Kind = Upload
-		n.Text = "Your file wasn't uploaded, because this pack's uploader doesn't work in the workshop. Add the file on the Uploads page and then select it in the node, or use ComfyUI's Load Video node."
+		n.Text = "Your file wasn't uploaded: this pack's uploader doesn't work here. Use the Uploads page or a Load Video node instead."
 		return n, true
 	}
 	for _, a := range alternatives {
@@ -125,10 +127,14 @@ func (m *Monitor) Refused(ctx context.Context, user cluster.User, method, path s
 	if !ok {
 		return n, false
 	}
+	if startupRoute.MatchString(owners.Path) {
+		m.add(user, n)
+		return n, true
+	}
 	started, watched := m.watch(ctx, user, owners.Packs)
 	for _, node := range started {
 		m.add(user, Notice{Kind: Job, Pack: node.pack, Text: fmt.Sprintf(
-			"The %s node can't receive input from this page in the workshop. Your job will be stopped unless the node makes progress within a minute. %s", node.class, withoutChooser)})
+			"The %s node can't receive input from this page in the workshop. Your job will be stopped unless the node makes progress within a minute. %s", node.title, withoutChooser)})
 	}
 	if !watched || n.Kind == Upload {
 		m.add(user, n)
@@ -149,7 +155,7 @@ func (m *Monitor) FileMissing(user cluster.User, filename string) {
 		}
 		if node := m.identify(j, n); node.pack != "" {
 			m.add(user, Notice{Kind: Job, Pack: node.pack, Text: fmt.Sprintf(
-				"The %s node can't show images while it's running in the workshop. If it's waiting for your choice, cancel the job to free the GPU. %s", node.class, withoutChooser)})
+				"The %s node can't show images while it's running in the workshop. If it's waiting for your choice, cancel the job to free the GPU. %s", node.title, withoutChooser)})
 		}
 	}
 }

@@ -2,6 +2,7 @@ package missingroutes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -89,7 +90,7 @@ func (m *Monitor) startNode(ev jobs.Event, before *runningNode) {
 }
 
 // packNode is a node of a pack.
-type packNode struct{ pack, class string }
+type packNode struct{ pack, title string }
 
 // watch starts to watch the user's jobs that are running a node of one of packs. It returns those nodes,
 // except the ones that it was watching already, and whether there are any of either kind.
@@ -139,8 +140,9 @@ func (m *Monitor) identify(j *jobs.Job, running *runningNode) packNode {
 	}
 	for _, id := range []string{running.id, running.display} {
 		if n, ok := graph.Node(id); ok {
-			class, _ := m.cfg.Classes().Class(n.ClassType)
-			return packNode{capabilities.PackOfClass(class), cluster.Plain(n.ClassType, 100)}
+			if class, known := m.cfg.Classes().Class(n.ClassType); known {
+				return packNode{capabilities.PackOfClass(class), cluster.Plain(cmp.Or(class.DisplayName, class.Name), 100)}
+			}
 		}
 	}
 	return packNode{}
@@ -148,7 +150,7 @@ func (m *Monitor) identify(j *jobs.Job, running *runningNode) packNode {
 
 // stopLater cancels an attempt at a job once its patience is used up, unless ctx ends first.
 func (m *Monitor) stopLater(ctx context.Context, attempt jobs.Lease, node packNode) {
-	reason := jobs.Because(jobs.WhyMissingRoute, node.class, node.pack)
+	reason := jobs.Because(jobs.WhyMissingRoute, node.title, node.pack)
 	for pause := patience; ; pause = retryEvery {
 		select {
 		case <-ctx.Done():
