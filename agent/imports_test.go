@@ -165,7 +165,7 @@ func arrows() map[string][]string {
 		"agent/operator":            {"roles/gpu/install", "agent/config", "agent/gpus", "agent/node", "agent/operator/day", "agent/operator/packs", "agent/operator/rehearsal", "agent/operator/setup", "agent/operator/verda", "agent/operator/world", "agent/reports", "agent/site", "ui", "cluster", "cluster/..."},
 		"agent/operator/day":        {"agent/config", "agent/operator/world", "agent/reports", "cluster", "cluster/..."},
 		"agent/operator/packs":      {"agent/operator/world", "roles/comfy/inventory", "roles/gpu/install", "roles/gpu/sandbox", "cluster", "cluster/..."},
-		"deploy/test/standin":       {"roles/comfy/client", "roles/sketch"},
+		"deploy/test/standin":       {"roles/sketch"},
 		"agent/operator/rehearsal":  {"agent/life", "agent/operator/world", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow", "roles/gateway", "roles/gateway/jobview", "roles/picture", "cluster", "cluster/..."},
 		"agent/operator/setup":      {"agent/life", "agent/reports", "agent/operator/rehearsal", "agent/operator/world", "cluster", "cluster/..."},
 		"agent/operator/verda":      {"cluster", "cluster/..."},

@@ -1,21 +1,15 @@
 // Package standin lets sketch take the place of a ComfyUI that the agent starts, for tests of what
-// surrounds it. It answers the workspace hook's routes and isolates nothing: the real hook is
-// tested with a real ComfyUI.
+// surrounds it.
 package standin
 
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"io"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
-	"os"
-	"path/filepath"
 
-	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/sketch"
 )
 
@@ -25,96 +19,44 @@ type Options struct {
 	Broken bool     // refuse every job except the self-check
 	// BrokenBy limits Broken to the jobs that contain this text.
 	BrokenBy []byte
+	// OnPrompt is called with the body of each prompt, unless it is nil.
+	OnPrompt func(body []byte)
 }
 
 // Serve answers at addr until it fails. jobDir is the folder that holds input and output.
 func Serve(addr, jobDir string, o Options) error {
-	s, err := sketch.New(sketch.Config{Dir: jobDir, Addr: "127.0.0.1:0", Args: o.Args})
+	s, err := sketch.New(sketch.Config{Dir: jobDir, Workspaces: true, Args: o.Args})
 	if err != nil {
 		return err
 	}
-	handler, err := Handler(s.URL(), jobDir, o)
+	target, err := url.Parse(s.URL())
 	if err != nil {
 		return err
 	}
+	proxy, mux := httputil.NewSingleHostReverseProxy(target), http.NewServeMux()
+	mux.Handle("/", proxy)
+	mux.Handle("POST /prompt", o.inspectPrompts(proxy))
 	failed := make(chan error, 2)
 	go func() { failed <- s.Run(context.Background()) }()
-	go func() { failed <- http.ListenAndServe(addr, handler) }()
+	go func() { failed <- http.ListenAndServe(addr, mux) }()
 	return <-failed
 }
 
-// Handler adds the hook's routes to the sketch at sketchURL.
-func Handler(sketchURL, jobDir string, o Options) (http.Handler, error) {
-	target, err := url.Parse(sketchURL)
-	if err != nil {
-		return nil, err
-	}
-	comfyUI, err := client.New(client.Config{BaseURL: sketchURL})
-	if err != nil {
-		return nil, err
-	}
-	s := &standIn{Options: o, jobDir: jobDir, comfyUI: comfyUI, proxy: httputil.NewSingleHostReverseProxy(target)}
-	mux := http.NewServeMux()
-	mux.Handle("/", s.proxy)
-	mux.HandleFunc("POST /prompt", s.prompt)
-	mux.HandleFunc("POST /comfyume/begin", func(w http.ResponseWriter, r *http.Request) {
-		answer(w, struct{}{}, comfyUI.Free(r.Context())) // Sketch's cache has no keys for users.
-	})
-	mux.HandleFunc("POST /comfyume/end", s.end)
-	return mux, nil
-}
-
-type standIn struct {
-	Options
-	jobDir  string
-	comfyUI *client.Client
-	proxy   http.Handler
-}
-
-func answer(w http.ResponseWriter, value any, err error) {
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	_ = json.NewEncoder(w).Encode(value) // The caller may have gone.
-}
-
-func (s *standIn) prompt(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(r.Body)
-	switch {
-	case err != nil:
-		answer(w, nil, err)
-	case bytes.Contains(body, []byte("ComfyumeSelfCheckSaver")):
-		const name = "comfyume-self-check.txt"
-		text, err := os.ReadFile(filepath.Join(s.jobDir, name))
-		answer(w, map[string]any{"prompt_id": "self-check", "number": 0}, errors.Join(err, os.WriteFile(filepath.Join(s.jobDir, "output", name), text, 0o600)))
-	case s.Broken && bytes.Contains(body, s.BrokenBy):
-		http.Error(w, `{"error":{"type":"invalid_prompt","message":"this release is broken"},"node_errors":{}}`, http.StatusBadRequest)
-	default:
+func (o Options) inspectPrompts(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		if o.OnPrompt != nil {
+			o.OnPrompt(body)
+		}
+		if o.Broken && bytes.Contains(body, o.BrokenBy) && !bytes.Contains(body, []byte("ComfyumeSelfCheckSaver")) {
+			http.Error(w, `{"error":{"type":"invalid_prompt","message":"this release is broken"},"node_errors":{}}`, http.StatusBadRequest)
+			return
+		}
 		r.Body = io.NopCloser(bytes.NewReader(body))
-		s.proxy.ServeHTTP(w, r)
+		next.ServeHTTP(w, r)
 	}
-}
-
-func (s *standIn) end(w http.ResponseWriter, r *http.Request) {
-	var asked struct{ ID string }
-	if err := json.NewDecoder(r.Body).Decode(&asked); err != nil {
-		answer(w, nil, err)
-		return
-	}
-	queue, err := s.comfyUI.Queue(r.Context())
-	if err != nil || asked.ID == "" {
-		answer(w, struct{}{}, err)
-		return
-	}
-	if queue.IsRunning(asked.ID) || queue.IsPending(asked.ID) {
-		http.Error(w, "A job is running.", http.StatusConflict)
-		return
-	}
-	var history map[string]json.RawMessage
-	raw, err := s.comfyUI.GetJSON(r.Context(), "/history/"+url.PathEscape(asked.ID))
-	if err == nil {
-		err = errors.Join(json.Unmarshal(raw, &history), s.comfyUI.DeleteHistory(r.Context(), asked.ID))
-	}
-	answer(w, map[string]any{"prompts": 1, "history": history[asked.ID]}, err)
 }

@@ -4,16 +4,12 @@ package systemd
 
 import (
 	"bytes"
-	"context"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/standin"
-	"github.com/ahelme/comfyume/roles/sketch"
 )
 
 // ExhaustMemory is a text that makes the stub ComfyUI allocate memory without limit when a prompt
@@ -35,35 +31,13 @@ func installStub(t testing.TB, root string) {
 func serveStub(args []string) error {
 	value := func(flag string) string { return args[slices.Index(args, flag)+1] }
 	jobDir := filepath.Dir(value("--output-directory"))
-	s, err := sketch.New(sketch.Config{Dir: jobDir, Args: args})
-	if err != nil {
-		return err
-	}
-	comfyUI, err := standin.Handler(s.URL(), jobDir, standin.Options{})
-	if err != nil {
-		return err
-	}
-	failed := make(chan error, 2)
-	go func() { failed <- s.Run(context.Background()) }()
-	go func() { failed <- http.ListenAndServe("127.0.0.1:"+value("--port"), exhaustMemoryOnRequest(comfyUI)) }()
-	return <-failed
+	return standin.Serve("127.0.0.1:"+value("--port"), jobDir, standin.Options{Args: args, OnPrompt: exhaustMemoryOnRequest})
 }
 
-func exhaustMemoryOnRequest(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPost && r.URL.Path == "/prompt" {
-			body, err := io.ReadAll(r.Body)
-			if err != nil {
-				http.Error(w, err.Error(), http.StatusBadRequest)
-				return
-			}
-			r.Body = io.NopCloser(bytes.NewReader(body))
-			if _, err := os.Stat(vmMarker); err == nil && bytes.Contains(body, []byte(ExhaustMemory)) {
-				go allocateForever()
-			}
-		}
-		next.ServeHTTP(w, r)
-	})
+func exhaustMemoryOnRequest(prompt []byte) {
+	if _, err := os.Stat(vmMarker); err == nil && bytes.Contains(prompt, []byte(ExhaustMemory)) {
+		go allocateForever()
+	}
 }
 
 func allocateForever() {
