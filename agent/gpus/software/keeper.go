@@ -49,7 +49,10 @@ type Keeper struct {
 
 // Installer is that of a machine with these settings.
 func Installer(cfg *config.Config) *install.Installer {
-	return &install.Installer{Dir: filepath.Join(cfg.Rooms(), "software"), Source: cfg.ComfyUISource, Python: cfg.ComfyUIPython, Index: cfg.PackageIndex, Share: cfg.Share, Logger: cfg.Logger}
+	return &install.Installer{
+		Dir: filepath.Join(cfg.Rooms(), "software"), Source: cfg.ComfyUISource, Python: cfg.ComfyUIPython, Index: cfg.PackageIndex, Share: cfg.Share, Logger: cfg.Logger,
+		User: cfg.ComfyUIUser, Hidden: append(cfg.KeepFolders(), cfg.StateDir),
+	}
 }
 
 // New does nothing yet. Run must run while SetUp and then Keep are called.
@@ -58,7 +61,7 @@ func New(cfg *config.Config, leader func(context.Context, operations.Report) (op
 	return &Keeper{
 		cfg: cfg, log: cfg.Logger.With("component", "software"), in: in, releases: in, leader: leader, since: map[string]time.Time{}, folders: map[string]string{},
 		working: map[install.Base][][]operations.Pin{},
-		report:  operations.Report{Installs: cfg.Installs(), Tasks: map[string]operations.Progress{}},
+		report:  operations.Report{Installs: cfg.Installs(), FetchesSources: true, Tasks: map[string]operations.Progress{}},
 	}
 }
 

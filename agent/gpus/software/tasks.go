@@ -32,8 +32,7 @@ type task struct {
 // Keep carries out orders until ctx ends. It begins when ComfyUI itself has started, or has failed to: else
 // a pack would be blamed for that.
 func (k *Keeper) Keep(ctx context.Context, base install.Base, m Machine) {
-	k.locked(func() { k.base, k.report.FetchesSources = base, true })
-	k.in.User, k.in.Hidden = k.cfg.ComfyUIUser, append(k.cfg.KeepFolders(), k.cfg.StateDir)
+	k.locked(func() { k.base = base })
 	k.tell(operations.SetUp)(operations.Starting)
 	var all sync.WaitGroup
 	defer all.Wait()

@@ -129,6 +129,8 @@ assert not (here / "link").exists()`, "1")
 	files[".gitmodules"] = "[submodule \"part\"]\npath = vendor/part\nurl = ../part\n"
 	files["install.py"] = x.trace("install.py") + `import outer, subprocess, sys
 subprocess.check_call([sys.executable, "-m", "pip", "install", "-r", "requirements.txt", "optional-extra"])
+import folder_paths
+os.makedirs(folder_paths.models_dir + "/grain")
 open("generated.txt", "w").write(RAN)
 os.chmod("generated.txt", 0o666)
 os.symlink("/etc/passwd", "link")
@@ -136,7 +138,10 @@ raise SystemExit("could not download the model")`
 	shell(t, write(t, repo, files), "git init -q; mkdir -p vendor/part; git update-index --add --cacheinfo 160000,"+partCommit+",vendor/part")
 	commit := release(t, repo, "v1", nil)
 
-	gpu := x.startGPU(t, s, releases(t))
+	comfyUI := releases(t)
+	shell(t, comfyUI, "git tag -d v1.0.0")
+	release(t, comfyUI, "v1.0.0", map[string]string{"folder_paths.py": "import os\nmodels_dir = os.path.dirname(os.path.realpath(__file__)) + '/models'"})
+	gpu := x.startGPU(t, s, comfyUI)
 	does(t, s.Agent, "pack", "add", "file://"+repo)
 	s.says(t, "builds outer 1.0 from source after approval", "pack", "show", "grain")
 	report := does(t, s.Agent, "pack", "show", "grain")
@@ -195,17 +200,14 @@ func TestFailedBuildsAreBlamedAndTorchaudioIsProvided(t *testing.T) {
 	s.approve(t, "audio", "import torchaudio, triton\nassert torchaudio.VERSION == '2.9.0'", map[string]string{"requirements.txt": "torch>=99\ntriton"})
 	s.approve(t, "online", "", map[string]string{"requirements.txt": "downloader"})
 	s.approve(t, "linked", "", map[string]string{"requirements.txt": "indirect"})
-	s.approve(t, "scripted", "import cloned", map[string]string{"install.py": "raise SystemExit(1)"})
+	s.approve(t, "scripted", "import cloned", map[string]string{"install.py": "import os\nos.system('git clone " + x.url + "/call cloned')"})
 	x.startGPU(t, s, source)
 	e2e.Until(t, installLimit(), "the last pack is disabled", func() bool { return planOf(t, s.Agent).Packs[3].Said != "" })
 	if audio := planOf(t, s.Agent).Packs[0]; audio.State != operations.Approved {
 		t.Fatalf("audio is %s: %s", audio.State, audio.Said)
 	}
-	s.expect(t, []string{"audio"}, map[string]string{"online": "downloader 1.0 couldn't be built", "linked": "unapproved", "scripted": "install.py failed"})
+	s.expect(t, []string{"audio"}, map[string]string{"online": "downloader 1.0 couldn't be built", "linked": "unapproved", "scripted": "install.py tried to use the network"})
 	if _, err := os.Stat(filepath.Join(x.traces, "unapproved")); err == nil || x.calls.Load() != 0 {
 		t.Errorf("code ran unconfined: %d calls, %v", x.calls.Load(), err)
-	}
-	for _, p := range planOf(t, s.Agent).Packs {
-		t.Log(p.Name, p.Said)
 	}
 }

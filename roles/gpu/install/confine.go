@@ -25,6 +25,7 @@ type confinement struct {
 	work   string // the code's own folder
 	user   *sandbox.User
 	access *sandbox.Access // nil without Landlock
+	output tail            // of the last program
 }
 
 // confinementError is why a machine cannot run a build or an install.py.
@@ -122,8 +123,8 @@ func (c *confinement) run(ctx context.Context, limit time.Duration, dir string, 
 		access.Write = []string{c.work, dir}
 		cfg.Access = &access
 	}
-	var out tail
-	cfg.Out = &out
+	c.output = tail{}
+	cfg.Out = &c.output
 	p, err := sandbox.Start(cfg)
 	if err != nil {
 		return err
@@ -132,7 +133,7 @@ func (c *confinement) run(ctx context.Context, limit time.Duration, dir string, 
 	defer cancel()
 	defer context.AfterFunc(limited, p.Kill)()
 	err = p.Wait()
-	output := strings.Join(shorten(Last(string(out.kept))), "\n")
+	output := strings.Join(shorten(Last(string(c.output.kept))), "\n")
 	ended, _ := errors.AsType[*sandbox.Ended](err)
 	switch {
 	case ctx.Err() != nil:

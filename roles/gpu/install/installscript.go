@@ -8,6 +8,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +23,9 @@ const (
 	installScriptTimeLimit = 10 * time.Minute
 	warningsFile           = "comfyume-warnings.json"
 )
+
+// networkError matches a line in which Python, git or curl reports a blocked connection.
+var networkError = regexp.MustCompile(`(?i).*(network is unreachable|failure in name resolution|could(n't| not) (resolve|connect)|getaddrinfo).*`)
 
 // Warnings returns what the install.py scripts of a finished environment left undone. Summary lines
 // start with "install.py ", and the others are details.
@@ -98,9 +102,13 @@ func (in *Installer) runInstallScript(ctx context.Context, base Base, dir string
 	if len(omitted) > 0 {
 		warning = append(warning, "install.py created links or special files that weren't kept: "+strings.Join(omitted[:min(len(omitted), 5)], ", "))
 	}
-	if failure != nil {
+	offline := networkError.Find(c.output.kept) // Many scripts catch the error and exit normally.
+	switch {
+	case offline != nil:
+		warning = append(warning, "install.py tried to use the network, which isn't allowed.", strings.TrimSpace(string(offline)))
+	case failure != nil:
 		output := Last(failure.Error())
-		warning = slices.Concat(warning, []string{"install.py failed (it has no network access)."}, output[max(0, len(output)-6):])
+		warning = slices.Concat(warning, []string{"install.py failed."}, output[max(0, len(output)-6):])
 	}
 	return warning, nil
 }
