@@ -134,7 +134,9 @@ os.makedirs(folder_paths.models_dir + "/grain")
 open("generated.txt", "w").write(RAN)
 os.chmod("generated.txt", 0o666)
 os.symlink("/etc/passwd", "link")
-raise SystemExit("could not download the model")`
+import traceback
+try: raise ValueError("could not download the model")
+except ValueError: traceback.print_exc()`
 	shell(t, write(t, repo, files), "git init -q; mkdir -p vendor/part; git update-index --add --cacheinfo 160000,"+partCommit+",vendor/part")
 	commit := release(t, repo, "v1", nil)
 

@@ -102,7 +102,10 @@ func (in *Installer) runInstallScript(ctx context.Context, base Base, dir string
 	if len(omitted) > 0 {
 		warning = append(warning, "install.py created links or special files that weren't kept: "+strings.Join(omitted[:min(len(omitted), 5)], ", "))
 	}
-	offline := networkError.Find(c.output.kept) // Many scripts catch the error and exit normally.
+	if failure == nil && bytes.Contains(c.output.kept, []byte("Traceback (most recent call last)")) {
+		failure = errors.New(string(c.output.kept)) // Many scripts print an error and exit normally.
+	}
+	offline := networkError.Find(c.output.kept)
 	switch {
 	case offline != nil:
 		warning = append(warning, "install.py tried to use the network, which isn't allowed.", strings.TrimSpace(string(offline)))
