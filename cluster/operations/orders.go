@@ -35,7 +35,7 @@ type Report struct {
 
 	GPUChecks []GPUCheck `cbor:",omitempty"` // one for each worker whose ComfyUI the agent starts
 
-	// FetchesSources is false for machines of earlier releases, which would ignore Pin.Sources.
+	// FetchesSources is false for machines of earlier releases, which would ignore Pin.Sources and Environment.Strict.
 	FetchesSources bool `cbor:",omitempty" json:",omitempty"`
 }
 
@@ -49,7 +49,13 @@ func VersionKey(v string) string { return "version " + v }
 func TrialKey(v string) string { return "trial " + v }
 
 // Key is that of an environment as it is now.
-func (e Environment) Key() string { return fmt.Sprint("environment ", e.Name, " ", e.Revision) }
+func (e Environment) Key() string {
+	key := fmt.Sprint("environment ", e.Name, " ", e.Revision)
+	if e.Strict {
+		key += " strict"
+	}
+	return key
+}
 
 // Progress is that of one task. What failed is tried again.
 type Progress struct {

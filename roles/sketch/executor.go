@@ -42,6 +42,9 @@ func (e *executor) run(ctx context.Context) {
 		// Success has been told already; history follows, and only then the last
 		// message, on which clients come to read it.
 		last := e.s.finishPrompt(j, entry)
+		if last && j.workspace != nil && j.workspace.ClearCaches {
+			e.free()
+		}
 		if last && j.clientID != "" {
 			e.s.hub.send(j.clientID, events.ExecutingDone(j.item.PromptID))
 		}

@@ -33,6 +33,8 @@ type workspaceJob struct {
 	// Other is the key of any other node.
 	Other     string `json:"other"`
 	SelfCheck bool   `json:"self_check"`
+	// ClearCaches drops all cached results after the job.
+	ClearCaches bool `json:"clear_caches"`
 
 	// Guarded by hook.mu.
 	clientID string

@@ -24,6 +24,7 @@ type Pack struct {
 	Approve  packApprove  `cmd:"" help:"Approve the scanned commit of a node pack and install it on every GPU machine."`
 	Rm       packRemove   `cmd:"" help:"Decline a request or uninstall a node pack."`
 	Rollback packRollback `cmd:"" help:"Undo the last change to a node pack environment."`
+	Strict   packStrict   `cmd:"" help:"Restart an environment between participants, so that its node packs remember nothing. Jobs take longer."`
 	Allow    packAllow    `cmd:"" help:"Allow the current version of a node pack's scripts to run in participants' browsers. If the scripts change, you must allow them again."`
 	Forbid   packForbid   `cmd:"" name:"block" aliases:"forbid" help:"Block a node pack's browser scripts. Its nodes keep working."`
 }
@@ -50,6 +51,10 @@ type (
 	packRollback struct {
 		Environment string `arg:"" help:"Environment name from 'pack ls'."`
 	}
+	packStrict struct {
+		Environment string `arg:"" help:"Environment name from 'pack ls'."`
+		State       string `arg:"" enum:"on,off" help:"on or off."`
+	}
 	packAllow struct {
 		Named
 		Form string `arg:"" optional:"" name:"version" help:"Script version from 'pack ls', if machines have different versions."`
@@ -68,6 +73,9 @@ func (*packList) Run(ctx context.Context, a Agent, t Talk, v status.View) error 
 		}
 		for _, e := range p.Environments {
 			fmt.Fprintf(w, "\nenvironment %s\n", e.Name)
+			if e.Strict {
+				fmt.Fprintln(w, "  strict mode\ton")
+			}
 			for _, pin := range e.Packs {
 				fmt.Fprintf(w, "  pack %s\t%.10s\n", pin.Name, pin.Commit)
 			}
@@ -161,6 +169,15 @@ func (c *packRemove) Run(ctx context.Context, a Agent) error {
 // Run rolls it back.
 func (c *packRollback) Run(ctx context.Context, a Agent) error {
 	return tell(ctx, a, status.Order{Verb: "pack/rollback", Name: c.Environment})
+}
+
+// Run turns strict mode on or off.
+func (c *packStrict) Run(ctx context.Context, a Agent) error {
+	o := status.Order{Verb: "pack/strict", Name: c.Environment}
+	if c.State == "on" {
+		o.N = 1
+	}
+	return tell(ctx, a, o)
 }
 
 // Run allows its scripts.

@@ -24,13 +24,13 @@ func (d *Desk) OrdersFor(r operations.Report) operations.Orders {
 }
 
 func installable(all []operations.Environment, r operations.Report) []operations.Environment {
-	return slices.DeleteFunc(all, func(e operations.Environment) bool { return tooOld(r, e.Packs...) })
+	return slices.DeleteFunc(all, func(e operations.Environment) bool { return missingFeature(r, e) != "" })
 }
 
 // installTask describes how far a machine has got with an environment.
 func installTask(m world.Machine, e operations.Environment) status.Task {
-	if tooOld(m.Report, e.Packs...) {
-		return status.Task{Node: m.Name, Phase: operations.Download, Failed: true, Words: "its agent is too old to install submodules and Git requirements", Cure: cure.UpgradeOlder.Say()}
+	if feature := missingFeature(m.Report, e); feature != "" {
+		return status.Task{Node: m.Name, Phase: operations.Download, Failed: true, Words: "its agent is too old for " + feature, Cure: cure.UpgradeOlder.Say()}
 	}
 	return world.Task(m.Name, m.Report.Tasks[e.Key()])
 }
@@ -43,6 +43,17 @@ func (d *Desk) installWarning(e operations.Environment, pack string) string {
 				return strings.Join(reportedBy(m, pack, w.Lines).Lines, "\n")
 			}
 		}
+	}
+	return ""
+}
+
+// missingFeature names what an environment needs and a machine's agent lacks, or returns "".
+func missingFeature(r operations.Report, e operations.Environment) string {
+	switch {
+	case tooOld(r, e.Packs...):
+		return "submodules and Git requirements"
+	case e.Strict && !r.FetchesSources:
+		return "strict mode"
 	}
 	return ""
 }

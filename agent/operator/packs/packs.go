@@ -67,6 +67,8 @@ func (d *Desk) Do(ctx context.Context, o status.Order) (words string, err error)
 		return edit(operations.DidApprove, func(s *operations.Software, p *operations.Pack) (string, error) { return d.approve(s, p, o) })
 	case "pack/remove":
 		return edit(operations.DidRemove, remove)
+	case "pack/strict":
+		return d.setStrict(ctx, o.Name, o.N != 0)
 	case "pack/rollback":
 		return "Rolling back the last change to the " + o.Name + " environment…", d.editSoftware(ctx, operations.DidRollBack, o.Name, func(s *operations.Software) error {
 			e := s.Environment(o.Name)

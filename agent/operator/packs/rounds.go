@@ -68,7 +68,7 @@ func (d *Desk) broken(e operations.Environment) []operations.Fault {
 	var reports [][]operations.Fault
 	var guess []operations.Fault // by a machine of an earlier release, which always blames the newest pack
 	for _, m := range d.builders() {
-		if tooOld(m.Report, e.Packs...) {
+		if missingFeature(m.Report, e) != "" {
 			continue
 		}
 		p := m.Report.Tasks[e.Key()]

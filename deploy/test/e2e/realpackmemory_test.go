@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
 )
@@ -64,5 +65,29 @@ func (w *workspaceTest) checkNodeIDs(t *testing.T) {
 	}
 	if got, want := string(viewFile(t, w.first.Client, files[0].Image)), `{"prompt":`+prompt+`,"workflow":`+workflow+`}`; got != want {
 		t.Errorf("the saved metadata is %s, want %s", got, want)
+	}
+}
+
+func TestRealStrictMode(t *testing.T) {
+	fixture, _ := newProbeFixture(t)
+	workshop := fixture.StartWorkshop(t, e2e.PackWorkshopOptions{})
+	recall := func(user, text string) string {
+		return runSuccessfully(t, workshop.Client(user), probeGraph(e2e.Graph{}, "ProbeLastText", nodeInputs{"text": text})).text("show")
+	}
+	recall("user001", "one")
+	if got := recall("user002", "two"); got != "one two" {
+		t.Fatalf("without strict mode, the probe should leak, but it returned %q", got)
+	}
+	workshop.Command(t, "pack", "strict", "common", "on")
+	attempt := 0
+	e2e.Until(t, 2*jobDeadline, "the strict environment has taken over", func() bool {
+		time.Sleep(time.Second)
+		attempt++
+		return !strings.HasPrefix(recall("user002", fmt.Sprint(attempt)), "one two")
+	})
+	for _, step := range [][3]string{{"user001", "red", "red"}, {"user001", "rose", "red rose"}, {"user002", "blue", "blue"}} {
+		if got := recall(step[0], step[1]); got != step[2] {
+			t.Errorf("%s got %q, want %q", step[0], got, step[2])
+		}
 	}
 }

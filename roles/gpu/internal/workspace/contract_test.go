@@ -257,6 +257,7 @@ func checkReport(c hookClient) {
 }
 
 func checkCacheKeys(c hookClient) {
+	const clearing = "a job that clears the caches still uses them"
 	for _, step := range []struct {
 		what, user string
 		keys       map[string]string
@@ -267,8 +268,10 @@ func checkCacheKeys(c hookClient) {
 		{"another user only gets the shared node", "bob", map[string]string{"1": "", "2": "bob", "3": "bob"}, "1"},
 		{"a node without a key gets the job's", "bob", map[string]string{"1": ""}, "1 2"},
 		{"later nodes inherit a key", "bob", map[string]string{"1": "bob/file", "2": "bob", "3": "bob"}, ""},
+		{clearing, "bob", map[string]string{"1": "bob/file"}, "1 2"},
+		{"nothing is cached after that", "bob", map[string]string{"1": "bob/file"}, ""},
 	} {
-		id := c.begin(map[string]any{"keys": step.keys, "other": step.user, "no_files": step.user})
+		id := c.begin(map[string]any{"keys": step.keys, "other": step.user, "no_files": step.user, "clear_caches": step.what == clearing})
 		c.prompt(id, "tab", savedImage("3"))
 		report := c.end(id)
 		var cached struct{ Nodes []string }

@@ -24,6 +24,16 @@ export const readAgain = can((p) => order("pack/ask", { name: p.name }));
 export const removePack = can((p) => order("pack/remove", { name: p.name }));
 export const rollBackPacks = can((e) => order("pack/rollback", { name: e.name }, () => rollBackPacks(e)));
 
+/** Turns an environment's strict mode on or off, after explaining the trade. */
+export const strictMode = can((e) => dialog({
+  title: `Strict mode for ${e.name}`, yes: e.strict ? "Turn off" : "Turn on",
+  body: [
+    el("p", "Strict mode restarts ComfyUI whenever the next job is another participant's, so these node packs can't carry anything over in memory."),
+    el("p", "Each restart reloads the models. Jobs that use these node packs wait longer, and you pay for that GPU time."),
+  ],
+  do: () => order("pack/strict", { name: e.name, n: e.strict ? 0 : 1 }),
+}));
+
 /** review shows what a pack brings, and approves that very commit. */
 export function review(p) {
   const into = el("input", { value: p.into, required: true }), open = p.state !== "approved";
@@ -44,7 +54,7 @@ export function review(p) {
       open && [el("label", "Environment (node packs used together in a workflow must share an environment)", into),
         p.build && el("p.quiet", "Approving lets GPU machines build its libraries from source and run its install.py, if needed, without network access."),
         el("p.quiet", "A node pack has the same access to the GPU machines as ComfyUI, and can see every job in its environment."),
-        el("p.quiet", "Even a trustworthy node pack can accidentally use one participant's private model, or save their prompt, in another's result.")],
+        el("p.quiet", "Even a trustworthy node pack can keep a result in memory and give it to the next participant. Turn on strict mode for its environment to prevent that.")],
     ],
     do: () => order("pack/approve", { name: p.name, commit: p.commit, into: into.value }),
   });

@@ -73,8 +73,9 @@ const pins = (all) => all?.map((p) => `${p.name} ${p.commit.slice(0, 7)}`).join(
 
 function environment(e) {
   const changed = pins(e.packs) !== pins(e.before);
-  const words = `Node packs: ${pins(e.packs)}.${changed ? ` Previously: ${pins(e.before)}.` : ""}`;
+  const words = `Node packs: ${pins(e.packs)}.${changed ? ` Previously: ${pins(e.before)}.` : ""}${e.strict ? " Restarts between participants." : ""}`;
   return row(`Environment: ${e.name}`, [words, e.on.map((t) => [el("span.sub", `On ${t.node}: ${t.words}`), printed(t)])],
+    e.packs && button(`Strict mode: ${e.strict ? "on" : "off"}`, { label: `Strict mode for ${e.name}`, look: "plain", acts: true, press: () => verbs.strictMode(e) }),
     changed && button("Roll back", { label: `Roll back ${e.name}`, acts: true, press: () => verbs.rollBackPacks(e) }));
 }
 

@@ -56,3 +56,14 @@ class ProbeFindSelf(Node):
         with open(os.path.join(folder_paths.get_output_directory(), "metadata.json"), "w") as file:
             json.dump({"prompt": prompt, **info}, file, separators=(",", ":"))
         return {"ui": {"text": [f"{title} {prompt[node]['class_type']}"]}, "result": (title,)}
+
+
+class ProbeLastText(Node):
+    """Returns every text that it has been given. Only a restart keeps users apart here."""
+
+    REQUIRED = {"text": TEXT}
+    texts = []
+
+    def run(self, text):
+        self.texts.append(text)
+        return (" ".join(self.texts),)
