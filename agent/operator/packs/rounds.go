@@ -177,6 +177,9 @@ func (d *Desk) shown(s operations.Software, p operations.Pack) status.AskedPack 
 	if e := s.Home(p.Name); e != nil {
 		out.Into = e.Name
 	}
+	if p.State == operations.Asked && slices.ContainsFunc(p.Sources.List(), func(s operations.GitSource) bool { return s.Requirement != "" }) {
+		out.Changes = append(out.Changes, "builds its Git requirements from source after approval, which may add or change further libraries")
+	}
 	return out
 }
 

@@ -40,7 +40,7 @@ export function review(p) {
   const rows = [
     ["Requested by", list((p.asked_by ?? []).map(call)) || "You"],
     ["Source", `${p.link}, commit ${p.commit.slice(0, 10)}, ${bytes(p.bytes)}`],
-    ["Requires", p.requirements?.join(", ") || "No Python libraries"],
+    ["Requires", [...(p.requirements ?? []), ...new Set(p.sources?.map((s) => s.requirement).filter(Boolean))].join(", ") || "No Python libraries"],
     p.sources && ["Other repositories", p.sources.map((s) => el("div", `${s.folder ? `Submodule ${s.folder}` : "Requirement"}: ${s.link}, commit ${s.commit.slice(0, 10)}`))],
     p.state === "asked" && ["Library changes", p.changes?.map((line) => el("div", line)) ?? "None"],
     ["Code scan", p.does?.map((line) => el("div", upper(line))) ?? "No risky code found. This scan is not a guarantee."],
