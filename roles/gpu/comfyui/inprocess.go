@@ -60,7 +60,7 @@ func NewInProcess(cfg InProcessConfig) (*InProcess, error) {
 
 func (p *InProcess) open() error {
 	noCode := filepath.Join(p.cfg.Work, "code") // never created: there are no Python files or node packs to copy
-	err := p.host.Reset(workspace.Launch{Dir: noCode, UID: os.Geteuid(), GID: os.Getegid()})
+	err := p.host.Reset(workspace.Launch{Dir: noCode, UID: os.Geteuid(), GID: os.Getegid(), InProcess: true})
 	if err != nil {
 		return fmt.Errorf("could not prepare the workspaces: %w", err)
 	}

@@ -42,6 +42,8 @@ type Launch struct {
 	ExclusiveUser bool
 	// Landlock reports that the process can write nowhere but in Live and /dev/shm.
 	Landlock bool
+	// InProcess reports that it is a substitute inside the agent, which writes only to its workspace.
+	InProcess bool
 	// ModelDirs hold the shared models. Workflows may name them by an absolute path.
 	ModelDirs []string
 }

@@ -20,7 +20,7 @@ type scratch struct {
 // scratchFolders chooses the folders to clean after a job. If other programs run as ComfyUI's user,
 // a new file may be theirs, so /dev/shm is only cleaned after a job that names it.
 func scratchFolders(l Launch, namesSharedMemory bool) (folders []string) {
-	if l.ExclusiveUser || namesSharedMemory {
+	if l.ExclusiveUser || namesSharedMemory && !l.InProcess {
 		folders = append(folders, sharedMemory)
 	}
 	if l.ExclusiveUser && !l.Landlock {

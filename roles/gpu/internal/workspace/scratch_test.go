@@ -37,6 +37,7 @@ func TestSharedFoldersAreCleanedOnlyWhereThatIsSafe(t *testing.T) {
 		{Launch{ExclusiveUser: true, Landlock: true}, false, []string{"/dev/shm"}},
 		{Launch{ExclusiveUser: true}, false, []string{"/dev/shm", "/tmp", "/var/tmp"}},
 		{Launch{}, false, nil},
+		{Launch{InProcess: true}, true, nil},
 		{Launch{}, true, []string{"/dev/shm"}},
 	} {
 		if got := scratchFolders(c.launch, c.named); !slices.Equal(got, c.want) {
