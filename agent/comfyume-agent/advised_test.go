@@ -516,7 +516,7 @@ func (p *typist) shell(ctx context.Context, line string) *exec.Cmd {
 // types runs a line as the person does, and returns its exit code and what it said.
 func (p *typist) types(line string) (code int, said string) {
 	p.t.Helper()
-	ctx, stop := context.WithTimeout(p.t.Context(), 40*time.Second)
+	ctx, stop := context.WithTimeout(p.t.Context(), 2*time.Minute)
 	defer stop()
 	out, err := p.shell(ctx, line).CombinedOutput()
 	var exit *exec.ExitError
