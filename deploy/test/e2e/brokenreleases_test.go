@@ -129,7 +129,7 @@ func TestThreeBrokenReleasesLeadToTheTestedVersion(t *testing.T) {
 	entry, _ := run(t, s.Client("user001"), e2e.Inverted(0x102030, 8, "fallback"), "tab")
 	s.Client("user001").Fetch(t, entry, "9")
 	if realComfyUI() != "" { // The stand-in has no release number to compare with.
-		s.says(t, `The template "New model" needs a newer version.`, "comfyui", "ls")
+		s.says(t, `The template "New Model" needs a newer version.`, "comfyui", "ls")
 	}
 	t.Log(does(t, s.Agent, "comfyui", "ls"))
 	fmt.Printf("fallback real=%t rejected=%d pinned=%s\n", realComfyUI() != "", len(reasons), pinned.Version)
@@ -150,15 +150,19 @@ func TestABrokenNewestReleaseLeadsToTheOneBefore(t *testing.T) {
 	starts := func() int {
 		return strings.Count(does(t, s.Agent, "worker", "log", "verda/0", "--lines=2000"), "[comfyume] starting ")
 	}
-	var after []int
-	for _, user := range []string{"user001", "user002"} {
-		entry, _ := run(t, s.Client(user), e2e.Inverted(0x102030, 8, "fallback"), "tab")
-		s.Client(user).Fetch(t, entry, "9")
-		after = append(after, starts())
+	s.says(t, "1.1.0    ready", "comfyui", "ls") // The machine's first job was the instructor's.
+	before, participant := starts(), s.Client("user001")
+	events := participant.Socket(t, "tab")
+	var accepted struct {
+		PromptID string `json:"prompt_id"`
 	}
-	strict := after[1] > after[0]
+	participant.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(0x102030, 8, "fallback"), "client_id": "tab"}, &accepted)
+	if seen := e2e.Types(events.UntilEnd(t, accepted.PromptID, installLimit())); !strings.Contains(seen, "execution_success") {
+		t.Errorf("the participant's job ended with %s", seen)
+	}
+	strict := starts() > before
 	if strict != (realComfyUI() != "") {
-		t.Errorf("ComfyUI had started %v times after each user's job", after)
+		t.Errorf("ComfyUI restarted between users: %t", strict)
 	}
 
 	s.fails(t, reason, "comfyui", "update", "1.2.0")
