@@ -27,7 +27,7 @@ func TestPackReviewShowsWhatWillBeFetchedAndRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	source := "file://" + dir + "/noise, commit " + strings.TrimSpace(string(out))[:10]
-	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", SharedFrontend: true})
+	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello"})
 	if out, err := exec.Command(e2e.Binary(t), "pack", "add", "file://"+dir+"/grain", "--state-dir", a.StateDir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
@@ -38,6 +38,8 @@ func TestPackReviewShowsWhatWillBeFetchedAndRun(t *testing.T) {
 	board.Text(`String(document.querySelector('[aria-label="Review grain"]').click())`)
 	board.WaitText("Submodule vendor: " + source)
 	board.WaitText("Requirement: " + source)
+	board.WaitText("git+file://" + dir + "/noise")
+	board.WaitText("builds its Git requirements from source")
 	board.WaitText("build its libraries from source and run its install.py")
 	look(t, board, "pack-sources")
 }
