@@ -16,6 +16,9 @@ from typing import Any
 # Values under these keys may be file names, in which a pack can have used its internal ID.
 FILE_KEYS = ("output", "filename", "subfolder", "fullpath")
 
+# An ID within a printed link, such as ['12:5', 0].
+PRINTED_LINK = re.compile(r"(?<=\[')[^']+(?=', \d+\])")
+
 Convert = Callable[[Any], Any]
 
 
@@ -125,7 +128,14 @@ class Prompt(Renumbered):
         return convert_prompt(dict(self), self.ids.restore)
 
     def key(self, node_id: Any) -> Any:
-        return self.ids.internal(node_id) if isinstance(node_id, str) else node_id
+        if not isinstance(node_id, str):
+            return node_id
+        internal = self.ids.internal(node_id)
+        if super().__contains__(internal):
+            return internal
+        # A pack's own table of subgraphs has internal IDs, so it can't expand a typed "5" to "12:5".
+        nested = [key for key, original in self.ids.originals.items() if original.endswith(f":{node_id}")]
+        return nested[0] if len(nested) == 1 else internal
 
     def __missing__(self, node_id: Any) -> Any:
         if node_id not in self:
@@ -198,7 +208,9 @@ class NodeIDs:
     def restore(self, value: Any, within_text: bool = True) -> Any:
         """Returns a copy of an event or a history entry with the original IDs."""
         if isinstance(value, str):
-            return self.prefixes.sub("", value) if within_text else self.originals.get(value, value)
+            if within_text:
+                return self.prefixes.sub("", value)
+            return self.originals.get(value, PRINTED_LINK.sub(lambda found: self.originals.get(found[0], found[0]), value))
         if isinstance(value, int):
             original = self.originals.get(int.__repr__(value), "")
             return int(original) if original.isdecimal() else value

@@ -67,8 +67,21 @@ class TestNodeIDs(unittest.TestCase):
             self.assertEqual(job.prompt[str(node["id"])]["class_type"], "Checkpoint")
         self.assertIn("12:5", job.prompt)
         self.assertEqual(job.prompt.get("12:5")["class_type"], "Encode")
-        self.assertIsNone(job.prompt.get("5"))
-        self.assertRaises(KeyError, lambda: job.prompt["5"])
+        self.assertIsNone(job.prompt.get("7"))
+        self.assertRaises(KeyError, lambda: job.prompt["7"])
+
+    def test_a_typed_id_finds_a_node_in_a_subgraph_unless_it_is_ambiguous(self):
+        job = Job("alice")
+        self.assertEqual(job.prompt["5"]["class_type"], "Encode")
+        self.assertNotIn(job.id["12:5"].split(":")[-1], job.prompt)
+        self.assertNotIn("5", Job("alice", {**PROMPT, "13:5": PROMPT["12:5"]}).prompt)
+        self.assertEqual(Job("alice", {**PROMPT, "5": PROMPT["9"]}).prompt["5"]["class_type"], "Save")
+
+    def test_a_node_that_prints_its_inputs_shows_the_original_links(self):
+        job = Job("alice")
+        for node in PROMPT:
+            event = {"output": {"text": [str(job.prompt[node]["inputs"])]}}
+            self.assertEqual(job.ids.restore(event), {"output": {"text": [str(PROMPT[node]["inputs"])]}})
 
     def test_saved_metadata_has_the_original_ids(self):
         job = Job("alice")
