@@ -39,11 +39,25 @@ def inputs_of(node: Any) -> dict[str, Any]:
 
 
 def convert_prompt(prompt: dict[str, Any], convert: Convert) -> dict[str, Any]:
-    converted = {}
-    for node_id, node in prompt.items():
-        links = {name: [convert(value[0]), value[1]] for name, value in inputs_of(node).items() if source_of(value, prompt) is not None}
-        converted[convert(node_id)] = {**node, "inputs": {**node["inputs"], **links}} if links else node
-    return converted
+    """Converts the nodes' IDs, their links, and the IDs that ComfyUI notes on them while validating, such as a loop's body."""
+
+    def note(value: Any) -> Any:
+        if isinstance(value, list):
+            return [note(item) for item in value]
+        return convert(value) if isinstance(value, str) and value in prompt else value
+
+    def link(value: Any) -> Any:
+        return value if source_of(value, prompt) is None else [convert(value[0]), value[1]]
+
+    def node(fields: Any) -> Any:
+        if not isinstance(fields, dict):
+            return fields
+        converted = {name: value if name in ("class_type", "inputs") else note(value) for name, value in fields.items()}
+        if inputs := inputs_of(fields):
+            converted["inputs"] = {name: link(value) for name, value in inputs.items()}
+        return converted
+
+    return {convert(node_id): node(fields) for node_id, fields in prompt.items()}
 
 
 def convert_workflow(workflow: Any, convert: Convert) -> Any:
@@ -225,3 +239,13 @@ class NodeIDs:
         end = 4 + int.from_bytes(frame[:4], "big")
         original = self.restore(frame[4:end].decode(errors="replace")).encode()
         return len(original).to_bytes(4, "big") + original + frame[end:]
+
+
+class UnchangedIDs(NodeIDs):
+    """For a ComfyUI without node packs. Its own nodes remember nothing by ID."""
+
+    def renumber(self, prompt: dict[str, Any], extra_data: dict[str, Any], outputs: list[str]) -> tuple[Any, Any, list[str]]:
+        return prompt, extra_data, outputs
+
+    def restore(self, value: Any, within_text: bool = True) -> Any:
+        return value

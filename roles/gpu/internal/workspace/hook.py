@@ -39,7 +39,7 @@ from comfy_execution.graph_utils import is_link
 from server import PromptServer
 
 sys.path.append(os.path.join(os.path.dirname(os.path.dirname(__file__)), "lib"))
-from comfyume_node_ids import NodeIDs
+from comfyume_node_ids import NodeIDs, UnchangedIDs
 
 # Values of these types hold their data in memory. Any other may be the path of a temporary file.
 IN_MEMORY_TYPES = {"IMAGE", "MASK", "LATENT", "CONDITIONING", "AUDIO", "MODEL", "CLIP", "VAE", "INT", "FLOAT", "BOOLEAN"}
@@ -478,7 +478,8 @@ async def begin(request: Any) -> Any:
     if asked.get("self_check"):
         nodes.NODE_CLASS_MAPPINGS.update(SELF_CHECK_NODES)
         freeze_startup_objects()
-    ids = NodeIDs(asked["no_files"], {node_id for node_id, key in asked["keys"].items() if key == ""})
+    has_packs = any(str(getattr(node, "RELATIVE_PYTHON_MODULE", "")).startswith("custom_nodes") for node in nodes.NODE_CLASS_MAPPINGS.values())
+    ids = (NodeIDs if has_packs else UnchangedIDs)(asked["no_files"], {node_id for node_id, key in asked["keys"].items() if key == ""})
     job = Job(asked["id"], asked["dir"], asked["keys"], asked["other"], asked["no_files"], ids, asked.get("clear_caches", False))
     job.files = workspace_files(job)
     return web.json_response({})

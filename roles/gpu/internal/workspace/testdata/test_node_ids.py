@@ -83,6 +83,13 @@ class TestNodeIDs(unittest.TestCase):
             event = {"output": {"text": [str(job.prompt[node]["inputs"])]}}
             self.assertEqual(job.ids.restore(event), {"output": {"text": [str(PROMPT[node]["inputs"])]}})
 
+    def test_a_loop_finds_the_body_that_validation_noted(self):
+        prompt = {**PROMPT, "1": {"class_type": "StartLoop", "inputs": {}, "_loop_body": ["12:5", "12:6"], "_loop_end": "9"}}
+        job = Job("alice", prompt)
+        loop = job.prompt[job.id["1"]]
+        self.assertEqual((loop["_loop_body"], loop["_loop_end"]), ([job.id["12:5"], job.id["12:6"]], job.id["9"]))
+        self.assertEqual(json.dumps(job.prompt), json.dumps(prompt))
+
     def test_saved_metadata_has_the_original_ids(self):
         job = Job("alice")
         for duplicate in (lambda x: x, lambda x: x.copy(), copy.deepcopy):
@@ -122,7 +129,7 @@ class TestNodeIDs(unittest.TestCase):
             return [rng.choice(names), rng.choice([0, 7, -10, 2**64, 1.5, True, None]), [rng.choice(names), 0]][kind]
 
         for _ in range(2000):
-            prompt = {name: {"class_type": "X", "inputs": value(2)} for name in rng.sample(names, 4)}
+            prompt = {name: {"class_type": "X", "inputs": value(2), "note": value(1)} for name in rng.sample(names, 4)}
             workflow = {name: value(3) for name in ("nodes", "links", "definitions")}
             job = Job("alice", prompt, workflow, rng.sample(names, 5))
             self.assertEqual(json.dumps([job.prompt, job.workflow]), json.dumps([prompt, workflow]))
