@@ -100,7 +100,7 @@ func (a *attempt) blame(detail string) error {
 	return &outcome.Refusal{Failure: failure}
 }
 
-// symptoms are what the looks for a silent job have found out about ComfyUI itself.
+// symptoms records the signs of a faulty ComfyUI that were seen while checking on a silent job.
 type symptoms struct {
 	failedInARow, failedChecks int
 	idleSince                  time.Time // from when the prompt has waited with nothing running; else zero
