@@ -156,7 +156,7 @@ func (c *confinement) readResult(name string) string {
 	if err != nil {
 		return ""
 	}
-	defer root.Close()
+	defer func() { _ = root.Close() }() // It is only read.
 	if info, err := root.Stat(name); err != nil || !c.wrote(info) || info.Size() > 1<<20 {
 		return ""
 	}
@@ -178,7 +178,7 @@ func (c *confinement) freeze(from, to string) (omitted []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer root.Close()
+	defer func() { _ = root.Close() }() // It is only read.
 	err = fs.WalkDir(root.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -196,7 +196,7 @@ func (c *confinement) freeze(from, to string) (omitted []string, err error) {
 		if err != nil {
 			return err
 		}
-		defer file.Close()
+		defer func() { _ = file.Close() }() // It is only read.
 		if info.Mode()&0o111 != 0 {
 			return writeFile(target, file, 0o755)
 		}

@@ -159,7 +159,7 @@ func (r *resolver) compile(ctx context.Context, q request) ([]string, error) {
 // runCompile runs uv's resolver, and returns the file that it wrote. The file's name sets the format.
 func (r *resolver) runCompile(ctx context.Context, q request, output string, args ...string) (string, error) {
 	dir := filepath.Join(r.in.Dir, "resolving")
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }() // The next resolution empties it anyway.
 	args = append([]string{
 		"pip", "compile", "--python", r.base.Python, "--only-binary=:all:", "--no-header", "--no-annotate", "--config-file=uv.toml",
 		"--excludes=fixed.txt", "--constraints=constraints.txt", "--output-file=" + output, "packs.txt",

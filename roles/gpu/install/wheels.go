@@ -234,7 +234,7 @@ func (in *Installer) download(ctx context.Context, a sourceArchive, dir string) 
 	if err != nil {
 		return "", err
 	}
-	defer body.Close()
+	defer func() { _ = body.Close() }() // It is only read.
 	name, sum := path.Base(link.Path), sha256.New()
 	file := filepath.Join(dir, "archive-"+name)
 	if err := writeFile(file, io.TeeReader(io.LimitReader(body, maxArchiveSize), sum), 0o644); err != nil {
