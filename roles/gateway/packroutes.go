@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/missingroutes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
+	"github.com/ahelme/comfyume/roles/gateway/problems"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -47,6 +48,7 @@ func (g *Gateway) refuse(c *web.Call, status int) {
 		notice, ofPack = g.missing.Refused(g.life, c.User, method, c.Path)
 	}
 	if ofPack {
+		c.SetUserValue(web.ProblemKey, problems.PackRoute(notice.Pack))
 		text += fmt.Sprintf("\n\nThis address belongs to the node pack %s, and isn't available in this workshop. %s", notice.Pack, notice.Text)
 	}
 	c.Plain(status, text)

@@ -36,9 +36,19 @@ func codeCures(u cluster.User) map[cluster.Code]string {
 	}
 }
 
+var errPackRoute = errors.New("unsupported node pack route")
+
+// PackRoute describes a refused request to a node pack's web route, which the instructor can't fix.
+func PackRoute(pack string) error {
+	return errors.Join(cluster.Errorf(cluster.NotFound, "This feature of the node pack %s isn't available in the workshop.", pack), errPackRoute)
+}
+
 // cureOf is what the instructor can tell a person whose request was answered with
 // a status >= 400; "" when the text says all.
 func cureOf(u cluster.User, status int, err error) string {
+	if errors.Is(err, errPackRoute) {
+		return ""
+	}
 	var p *comfy.PromptError
 	if errors.As(err, &p) {
 		return promptCure(u, p)
