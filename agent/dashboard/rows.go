@@ -52,7 +52,9 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 		r := Row(j)
 		r.Position, r.Start, r.Load, r.Run = turn.Position, turn.Start, turn.Load, turn.Run
 		r.Blocked = turn.Worker == "" && turn.Reason != ""
-		if !up && turn.Reason != status.LeftOverReason {
+		if j.Reason == jobs.Because(jobs.WhyFreshStart) && turn.Reason == r.Reason {
+			r.Blocked = false
+		} else if !up && turn.Reason != status.LeftOverReason {
 			r.Reason, r.Start = "No GPU is online. This job will start when one connects.", 0
 		} else if r.Reason == "" {
 			r.Reason = turn.Reason

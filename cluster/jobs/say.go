@@ -127,7 +127,7 @@ var sentences = map[Code]string{
 	WhyMissingRoute:  "This job was stopped because its %s node made no progress for a minute. The node seems to be waiting for a control of the node pack %s that doesn't work in this workshop. Remove or bypass the node, then run the workflow again.",
 
 	WhyUnsent:         "ComfyUI stopped before it received this job",
-	WhyFreshStart:     "ComfyUI is restarting, so that this job can't receive data from an earlier one",
+	WhyFreshStart:     "waiting for ComfyUI to restart, which keeps earlier jobs' data out of this one",
 	WhyStoppedHere:    "ComfyUI stopped while running this job",
 	WhyTrouble:        "an unexpected error occurred on the GPU machine",
 	WhyNodeStopped:    "the GPU machine was stopped",

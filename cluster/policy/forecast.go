@@ -300,6 +300,8 @@ func (r *round) held(j *jobs.Job, all []jobs.Claim) string {
 		return "the queue is paused"
 	case r.keeps(r.person(j.ID.User), j) != "":
 		return r.keeps(r.person(j.ID.User), j)
+	case j.Reason == jobs.Because(jobs.WhyFreshStart) && (len(all) == 0 || missing(j.Classes, all) != ""):
+		return j.Reason.Say()
 	case len(all) == 0:
 		return "No GPU is online. This job will start when one connects."
 	case !slices.ContainsFunc(all, r.view.takes):

@@ -95,6 +95,14 @@ func TestWhatHoldsAJobUpIsSaid(t *testing.T) {
 	}
 }
 
+func TestAJobThatNeedsARestartIsNotToldThatNoGPUIsOnline(t *testing.T) {
+	reason := jobs.Because(jobs.WhyFreshStart)
+	job := with(waiting(1), func(j *jobs.Job) { j.Reason = reason })
+	if f := policy.Look(policy.View{Jobs: queue(job), Now: now}); len(f.Told) != 1 || f.Told[0].Reason != reason.Say() {
+		t.Errorf("got %+v, want %q", f.Told, reason.Say())
+	}
+}
+
 // Whatever is held up, and by what: everybody keeps the place that they will have when it
 // goes on.
 func TestPlacesDoNotChangeWhileSomethingIsHeldUp(t *testing.T) {
