@@ -130,7 +130,11 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	board.WaitText("Deleted because it was released")
 	account.RequireClean(t)
 	board.WaitText("No GPU machines yet")
-	board.WaitText("GPUs are connected") // and not that the deleted machine isn't responding
+	board.WaitText("Standing by")
+	e2e.Until(t, time.Minute, "the page doesn't warn about the deleted machine, or about having no GPU", func() bool {
+		text := board.Text("document.body.innerText")
+		return !strings.Contains(text, "responding") && !strings.Contains(text, "GPUs are connected")
+	})
 	look(t, board, "renting-deleted")
 	if n := len(account.Instances()); n != 2 {
 		t.Errorf("the account has had %d instances, want the foreign one and one more", n)
