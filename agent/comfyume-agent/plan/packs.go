@@ -46,7 +46,7 @@ type (
 	packApprove struct {
 		Named
 		Commit string `arg:"" help:"Commit hash from 'pack show'."`
-		Into   string `placeholder:"ENVIRONMENT" help:"Environment to install into. Default: common, or a separate environment if the node pack changes Python libraries."`
+		Into   string `placeholder:"ENVIRONMENT" help:"Environment to install into. Default: common, or another environment if the requirements conflict with those in common."`
 	}
 	packRollback struct {
 		Environment string `arg:"" help:"Environment name from 'pack ls'."`

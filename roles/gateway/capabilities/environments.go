@@ -33,7 +33,7 @@ func compareComfyUIs(machines []machine, docs map[cluster.Ref]*inventory.Descrip
 }
 
 // RoutingClasses returns the further classes that a job must require so that it runs in a ComfyUI
-// that offers its option values. It refuses a workflow that needs more than one environment.
+// that offers its option values. It returns an error if the workflow needs more than one environment.
 func (k *Known) RoutingClasses(graph *workflow.Graph) ([]string, error) {
 	k.mu.RLock()
 	known := k.comfyUIs

@@ -1,7 +1,7 @@
 // Package install puts ComfyUI and environments of custom nodes onto this machine, with git and uv. It
 // promises that a folder is whole or counts as not there, whenever the machine is killed; that what one
-// machine made is unpacked from the share by the next; and that code of a pack or of its libraries only runs
-// after approval, confined and offline. It refuses to start ComfyUI.
+// machine made is unpacked from the share by the next; and that builds and install.py scripts run only
+// after approval, confined and offline. It does not start ComfyUI.
 //
 //	install.go      ComfyUI, and what makes a folder whole     tools.go  running git and uv; uv itself
 //	environment.go  packs, and their libraries over ComfyUI's  share.go  is it mounted; archives on it
