@@ -132,6 +132,8 @@ type Config struct {
 	Given       Secret         // what was set, as KEY=value lines; goes into backups, encrypted
 	Shown       []ShownSetting // all settings with their origins, for people; nil: they came otherwise
 
+	OffloadFiles bool // move older files to the backup bucket when the disk is short
+
 	RetainOutputs, RetainTemp, RetainTrash, RetainDamaged time.Duration // 0: results for ever, others as they are by default
 
 	Wake         string // address or command, "" = none
@@ -196,6 +198,7 @@ func (v *Values) Config() (Config, error) {
 		IdleAfter: must(parseDuration(v.Text("idle-after"))), IdleHook: v.Text("idle-hook"), DeadManAfter: must(parseDuration(v.Text("dead-man-after"))),
 		DeadManHook: v.Text("dead-man-hook"), SpotNotice: v.Text("spot-notice"),
 		BackupEvery: must(parseDuration(v.Text("backup-every"))), DrillEvery: must(parseDuration(v.Text("drill-every"))), Given: Secret(v.Lines()), Shown: v.Shown(),
+		OffloadFiles:  must(parseSwitch(v.Text("offload-files"))),
 		VerifyEvery:   must(optionalDuration(v.Text("verify-every"))),
 		RetainOutputs: must(optionalDuration(v.Text("retain-outputs"))), RetainTemp: must(parseDuration(v.Text("retain-temp"))),
 		RetainTrash: must(parseDuration(v.Text("retain-trash"))), RetainDamaged: must(parseDuration(v.Text("retain-damaged"))),

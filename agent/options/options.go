@@ -6,11 +6,12 @@
 //	options.go  what holds now          list.go   the settings, with their words
 //	values.go   what people may type    room.go   what the page and the command line ask
 //	gateways.go what the gateways have and can read
-//	timezone.go time zone names
+//	timezone.go time zone names         offload.go moving older files to the backup bucket
 package options
 
 import (
 	"cmp"
+	"context"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -37,6 +38,8 @@ type Options struct {
 	cfg    *config.Config
 	covers func(name string) error
 	node   atomic.Pointer[node.Node] // nil until Join
+
+	checkOffload atomic.Pointer[func(context.Context) error]
 }
 
 // New knows what the node was started with. covers refuses a web address for which this

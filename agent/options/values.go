@@ -29,6 +29,8 @@ func readable(key, v string) bool {
 		return sitename.Valid(v)
 	case keyTimeZone:
 		return cluster.TimeZoneNamed(v).IsSet()
+	case KeyOffload:
+		return v == "true" || v == "false"
 	case keyTemplates:
 		return filepath.IsAbs(v)
 	}

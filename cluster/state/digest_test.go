@@ -61,6 +61,7 @@ func everything() snapshot {
 			Ending:   course.Ending{At: 1, Staff: []cluster.User{"ann"}, Steps: []operations.Step{{}}},
 			Archives: []course.Archived{{People: []course.Participant{{}}}}, Restores: []course.Restoration{{}},
 		},
+		Offloaded: []OffloadedFile{{Ref: "r"}},
 		Sharing: sharing.Snapshot{Playlist: []int64{1}, LastID: 2, Shares: []sharing.Share{{
 			ID: 1, To: sharing.Audience{People: []cluster.User{"bob"}}, Comments: []sharing.Comment{{ID: 2}},
 		}}},
@@ -75,7 +76,7 @@ func digestOf(s snapshot) uint64 {
 	m.class, m.takes = classroom.Restore(s.Classroom), takes.Restore(s.Takes)
 	m.dailies, m.catalogue = dailies.Restore(s.Dailies), catalogue.Restore(s.Catalogue)
 	m.operations, m.course = s.Operations, s.Course
-	m.sharing = sharing.Restore(s.Sharing)
+	m.sharing, m.offloaded = sharing.Restore(s.Sharing), restoreOffloaded(s.Offloaded)
 	return m.digest()
 }
 

@@ -18,4 +18,5 @@
 //	watch.go await.go refs.go   what others read here
 //	dailies.go  a daily and its job change together      catalogue.go  model files
 //	operations.go  software, rehearsal, timetable and money
+//	offloaded.go   files that may be stored only in the backup bucket
 package state

@@ -41,6 +41,7 @@ type Machine struct {
 	catalogue  *catalogue.Table
 	operations operations.Table
 	course     course.Table
+	offloaded  offloadedTable
 	seen       remembered
 	audit      []Audit
 	halted     error // why nothing more is applied: reads go on, marked stale
@@ -72,7 +73,7 @@ func (m *Machine) clear() {
 	m.takes, m.dailies, m.seen, m.audit, m.settings = takes.New(), &dailies.Table{}, newRemembered(), nil, Settings{}
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
 	m.touched, m.catalogue, m.operations = map[jobs.ID]uint64{}, &catalogue.Table{}, operations.Table{}
-	m.sharing, m.course = &sharing.Table{}, course.Table{}
+	m.sharing, m.course, m.offloaded = &sharing.Table{}, course.Table{}, offloadedTable{}
 	m.jobs.Spelled(m.level < codes)
 }
 
@@ -352,6 +353,7 @@ func (m *Machine) digest() uint64 {
 	m.catalogue.Digest(&d)
 	m.operations.Digest(&d)
 	m.course.Digest(&d)
+	m.offloaded.digest(&d)
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
 	m.seen.digest(&d)
@@ -385,6 +387,7 @@ type snapshot struct {
 	Operations operations.Table   `cbor:"18,keyasint,omitzero"`
 	Sharing    sharing.Snapshot   `cbor:"19,keyasint,omitzero"`
 	Course     course.Table       `cbor:"25,keyasint,omitzero"`
+	Offloaded  []OffloadedFile    `cbor:"26,keyasint,omitempty"`
 }
 
 const snapshotVersion = 1
@@ -399,7 +402,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
 		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(), Operations: m.operations,
-		Sharing: m.sharing.Snapshot(), Course: m.course,
+		Sharing: m.sharing.Snapshot(), Course: m.course, Offloaded: m.offloaded.sorted(),
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -419,7 +422,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.jobs, m.files, m.people, m.models, m.class = jobs.Restore(s.Jobs), files.Restore(s.Files), people.Restore(s.People), models.Restore(s.Models), classroom.Restore(s.Classroom)
 	m.jobs.Spelled(m.level < codes)
 	m.takes, m.dailies, m.seen, m.audit, m.halted = takes.Restore(s.Takes), dailies.Restore(s.Dailies), restoreRemembered(s.Seen), s.Audit, nil
-	m.sharing, m.course = sharing.Restore(s.Sharing), s.Course
+	m.sharing, m.course, m.offloaded = sharing.Restore(s.Sharing), s.Course, restoreOffloaded(s.Offloaded)
 	m.mu.Unlock()
 	m.notifyAll(s.Index)
 	m.waits.reached(s.Index)

@@ -10,6 +10,11 @@ import (
 func (m *Machine) Refs(ch cluster.Change) (out []cluster.Ref) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	return m.refs(ch)
+}
+
+// refs is Refs with the lock held. SweepOffloaded depends on it, so a change needs a new level.
+func (m *Machine) refs(ch cluster.Change) (out []cluster.Ref) {
 	of := func(j *jobs.Job) {
 		if j.History != "" {
 			out = append(out, j.History)

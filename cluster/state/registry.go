@@ -34,7 +34,7 @@ import (
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
-//	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check
+//	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files
 const baseLevel = 13
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -77,6 +77,10 @@ func rows() []command {
 		row[SetBoost](2, planSettings, Instructor, audited(func(m *Machine, c *SetBoost) note { return names(string(c.User)).or(c.Until <= m.now) }, "prioritised %s's jobs", "stopped prioritising %s's jobs")),
 		row[SetDisk](3, planSettings, Instructor, audited(func(_ *Machine, c *SetDisk) note { return person(c.User).with(c.Bytes / 1e6) }, "set the storage quota for %s to %d MB", "set the storage quota for everyone to %d MB")),
 		row[SetOption](6, planSettings, Instructor, audited(noteOption, "set %s to %s", "reset the setting %s")),
+
+		row[PutOffloaded](13, planOffloaded, Core, harmless),
+		row[ForgetOffloaded](13, planOffloaded, Core, harmless),
+		row[SweepOffloaded](13, planOffloaded, Core, harmless),
 
 		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
 		row[jobs.Assign](1, planJobs, Core, harmless),

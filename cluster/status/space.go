@@ -22,6 +22,12 @@ type Space struct {
 	Here    int   `json:"here"`    // that the table names
 	Missing int   `json:"missing"` // likewise, that are not here
 
+	// Files in use that this server streams from the backup bucket instead of storing. They are not Missing.
+	Offloaded      int   `json:"offloaded,omitempty"`
+	OffloadedBytes int64 `json:"offloaded_bytes,omitempty"`
+	// OffloadProblem explains why files can't be moved to or from the bucket at the moment.
+	OffloadProblem string `json:"offload_problem,omitempty"`
+
 	Scrubbed int64 `json:"scrubbed"`     // when every file had been read again last, milliseconds since 1970; 0 = never
 	Found    int64 `json:"damage_found"` // how many were found damaged, ever
 }
