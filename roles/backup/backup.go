@@ -7,6 +7,8 @@
 //
 //	comfyume-backup.json    whose backups these are, and the lock of what is secret
 //	blobs/ab/abcdef...      files, each named by the sha256 of its bytes
+//	offloaded/ab/abcdef...  segment checksums of a file that servers may have dropped
+//	store.json              the ID by which the workshop data refers to this target
 //	tables/N-DIGEST.age     tables, encrypted; N is the last entry of the log in one
 //	secrets/DIGEST.age      a machine's own files, encrypted
 //	manifests/TIME-N.json   what belongs together; written last
@@ -23,6 +25,7 @@
 //	parts.go   large files in S3                     retry.go   retries, and resumed reads
 //	scrub.go   background verification               archive.go what archived courses need
 //	courses.go archived courses' keys, for the recovery kit
+//	offload.go files that servers drop               stream.go  reads them, with seeking
 package backup
 
 import (
@@ -164,6 +167,11 @@ type Vault struct {
 	mu    sync.Mutex // one run at a time
 
 	storedCourses map[string]bool // see putCourses
+
+	segments  segmentCache
+	uploading sync.Map // see putBlob
+	// quarantining keeps a file from being marked as offloaded while it is being quarantined.
+	quarantining sync.RWMutex
 
 	read struct {
 		sync.Mutex

@@ -194,7 +194,27 @@ func (b *bucket) Create(ctx context.Context, name string, data []byte) error {
 }
 
 func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	return openResuming(ctx, name, b.t.retryDelay, func(offset int64) (download, error) {
+	return b.open(ctx, name, 0)
+}
+
+func (b *bucket) OpenAt(ctx context.Context, name string, offset int64) (io.ReadCloser, error) {
+	r, _, err := b.open(ctx, name, offset)
+	return r, err
+}
+
+func (b *bucket) Size(ctx context.Context, name string) (size int64, err error) {
+	quick := *b
+	quick.t.retryDelay /= 4
+	err = quick.request(ctx, "check", name, func(ctx context.Context, _ *watch) error {
+		info, err := b.core.StatObject(ctx, b.t.bucket, b.at(name), minio.StatObjectOptions{})
+		size = info.Size
+		return err
+	})
+	return size, err
+}
+
+func (b *bucket) open(ctx context.Context, name string, offset int64) (io.ReadCloser, int64, error) {
+	return openResuming(ctx, name, offset, b.t.retryDelay, func(offset int64) (download, error) {
 		var o minio.GetObjectOptions
 		if offset > 0 {
 			o.Set("Range", fmt.Sprintf("bytes=%d-", offset))
@@ -208,7 +228,7 @@ func (b *bucket) Open(ctx context.Context, name string) (io.ReadCloser, int64, e
 		}
 		d := download{body: &watched{Reader: w.reader(body), w: w, body: body, failed: failed}, size: info.Size, version: info.ETag}
 		if header.Get("Content-Range") != "" { // a server may ignore the range
-			d.offset = offset
+			d.offset, d.size = offset, offset+info.Size
 		}
 		return d, nil
 	})

@@ -158,7 +158,25 @@ func (f folder) flush(dir string) error {
 }
 
 func (f folder) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	return openResuming(ctx, name, f.retryDelay, func(offset int64) (download, error) {
+	return f.open(ctx, name, 0)
+}
+
+func (f folder) OpenAt(ctx context.Context, name string, offset int64) (io.ReadCloser, error) {
+	r, _, err := f.open(ctx, name, offset)
+	return r, err
+}
+
+func (f folder) Size(ctx context.Context, name string) (int64, error) {
+	f.retryDelay /= 4
+	r, size, err := f.open(ctx, name, 0)
+	if err != nil {
+		return 0, err
+	}
+	return size, r.Close()
+}
+
+func (f folder) open(ctx context.Context, name string, offset int64) (io.ReadCloser, int64, error) {
+	return openResuming(ctx, name, offset, f.retryDelay, func(offset int64) (download, error) {
 		if err := f.there(); err != nil {
 			return download{}, err
 		}

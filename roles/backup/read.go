@@ -273,10 +273,7 @@ func (v *Vault) look(ctx context.Context, name, digest string) (n int64, err err
 		n, err = io.Copy(s, &stoppable{ctx, r})
 		if err = errors.Join(err, r.Close()); err == nil && s.hex() != digest {
 			err = cluster.Errorf(cluster.Internal, "%s in %s is corrupt", name, v.Place())
-			if merr := v.shelf.Move(ctx, name, aside+path.Base(name)); merr != nil {
-				v.log.Warn("could not quarantine a corrupt file", "name", name, "err", merr)
-			}
-			v.log.Error("quarantined a corrupt backup file; the next backup will copy it again", "name", name)
+			v.quarantine(ctx, name)
 		}
 	}
 	if ctx.Err() != nil {
@@ -287,6 +284,23 @@ func (v *Vault) look(ctx context.Context, name, digest string) (n int64, err err
 		v.found(name, err == nil)
 	}
 	return n, err
+}
+
+// quarantine moves a corrupt object aside, unless it is offloaded: that may be the only copy, and
+// its intact segments can still be read.
+func (v *Vault) quarantine(ctx context.Context, name string) {
+	v.quarantining.Lock()
+	defer v.quarantining.Unlock()
+	if rest, isBlob := strings.CutPrefix(name, blobs); isBlob {
+		if _, err := v.shelf.Size(ctx, offloaded+rest); cluster.CodeOf(err) != cluster.NotFound {
+			v.log.Error("found a corrupt backup file; the next backup will replace it if there is another copy", "name", name)
+			return
+		}
+	}
+	if err := v.shelf.Move(ctx, name, aside+path.Base(name)); err != nil {
+		v.log.Warn("could not quarantine a corrupt file", "name", name, "err", err)
+	}
+	v.log.Error("quarantined a corrupt backup file; the next backup will copy it again", "name", name)
 }
 
 // Verify reads every byte of a backup and returns the files that are damaged or

@@ -86,7 +86,7 @@ func (b *backoff) wait(ctx context.Context, err error) bool {
 type download struct {
 	body    io.ReadCloser
 	offset  int64  // of the body's next byte in the object
-	size    int64  // of the object, if the body starts at its beginning
+	size    int64  // of the whole object
 	version string // changes when the object is replaced
 }
 
@@ -98,18 +98,18 @@ type resumingReader struct {
 	open func(offset int64) (download, error)
 
 	current download // its body is nil between attempts
-	offset  int64    // bytes returned so far
+	offset  int64    // of the next byte to return
 	size    int64
 	retry   backoff
 	err     error // final
 }
 
-// openResuming opens an object. The function open makes one attempt, and may start the body before
-// the offset that it is asked for.
-func openResuming(ctx context.Context, name string, delay time.Duration, open func(offset int64) (download, error)) (io.ReadCloser, int64, error) {
-	r := &resumingReader{ctx: ctx, name: name, open: open, retry: backoff{delay: delay}}
+// openResuming opens an object at an offset. The function open makes one attempt, and may start the
+// body before the offset that it is asked for.
+func openResuming(ctx context.Context, name string, offset int64, delay time.Duration, open func(offset int64) (download, error)) (io.ReadCloser, int64, error) {
+	r := &resumingReader{ctx: ctx, name: name, open: open, offset: offset, retry: backoff{delay: delay}}
 	for {
-		d, err := open(0)
+		d, err := open(offset)
 		if err == nil {
 			r.current, r.size = d, d.size
 			return r, d.size, nil
@@ -152,15 +152,19 @@ func (r *resumingReader) attempt(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		r.current.body = d.body
+		r.current.body, r.current.offset = d.body, d.offset
 		if d.version != r.current.version {
 			return 0, cluster.Errorf(cluster.Unavailable, "%s was replaced while it was being read: try again", r.name)
 		}
-		if _, err := io.CopyN(io.Discard, d.body, r.offset-d.offset); err != nil {
+	}
+	if skip := r.offset - r.current.offset; skip > 0 {
+		if _, err := io.CopyN(io.Discard, r.current.body, skip); err != nil {
 			return 0, err
 		}
 	}
-	return r.current.body.Read(p)
+	n, err := r.current.body.Read(p)
+	r.current.offset = r.offset + int64(n)
+	return n, err
 }
 
 func (r *resumingReader) closeBody() error {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/cure"
 )
 
@@ -215,7 +216,27 @@ func (v *Vault) copyBlob(ctx context.Context, from Source, ref cluster.Ref) (int
 		return 0, err
 	}
 	defer f.Close()
-	return f.Size(), v.shelf.Put(ctx, blobName(ref), f, f.Size(), string(ref))
+	return f.Size(), v.putBlob(ctx, ref, f)
+}
+
+// putBlob uploads a file. A backup and an Offload take turns, because they would share one multipart upload.
+func (v *Vault) putBlob(ctx context.Context, ref cluster.Ref, f blob.File) error {
+	done := make(chan struct{})
+	for {
+		other, busy := v.uploading.LoadOrStore(ref, done)
+		if !busy {
+			break
+		}
+		finished, _ := other.(chan struct{}) // The map holds nothing else.
+		select {
+		case <-finished:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	defer close(done)
+	defer v.uploading.Delete(ref)
+	return v.shelf.Put(ctx, blobName(ref), f, f.Size(), string(ref))
 }
 
 // runningFile says who makes a backup.

@@ -17,6 +17,10 @@ type shelf interface {
 	Create(ctx context.Context, name string, data []byte) error
 	// Open reads an object. Its bytes are not checked.
 	Open(ctx context.Context, name string) (io.ReadCloser, int64, error)
+	// OpenAt reads an object from an offset before its end.
+	OpenAt(ctx context.Context, name string, offset int64) (io.ReadCloser, error)
+	// Size returns an object's size. It gives up sooner than the other methods, because a person may be waiting.
+	Size(ctx context.Context, name string) (int64, error)
 	// List returns the sizes of all objects whose names begin so.
 	List(ctx context.Context, prefix string) (map[string]int64, error)
 	// Move gives an object another name.

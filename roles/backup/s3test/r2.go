@@ -80,6 +80,20 @@ func (b *R2) Corrupt(key string) {
 	b.objects[key] = data
 }
 
+// Remove deletes an object, as its owner could in Cloudflare's dashboard.
+func (b *R2) Remove(key string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.objects, key)
+}
+
+// Clone returns another bucket with the same objects.
+func (b *R2) Clone() *R2 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return &R2{objects: maps.Clone(b.objects), uploads: map[string]map[int][]byte{}}
+}
+
 func (b *R2) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var sent []byte
 	if r.Body != nil {
@@ -214,13 +228,14 @@ func (b *R2) apply(h http.Header, r *http.Request, sent []byte) (int, []byte) {
 	}
 	h.Set("ETag", etag(data))
 	h.Set("Last-Modified", time.Unix(0, 0).UTC().Format(http.TimeFormat))
-	var from int
-	if _, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &from); err != nil {
+	from, to := 0, len(data)-1 // The end of a range is optional, and is limited to the object's (RFC 9110, 14.1.2).
+	if n, _ := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &from, &to); n == 0 {
 		return http.StatusOK, data
 	}
-	if from >= len(data) {
+	to = min(to, len(data)-1)
+	if from > to {
 		return failure(http.StatusRequestedRangeNotSatisfiable, "InvalidRange")
 	}
-	h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, len(data)-1, len(data)))
-	return http.StatusPartialContent, data[from:]
+	h.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, to, len(data)))
+	return http.StatusPartialContent, data[from : to+1]
 }
