@@ -19,6 +19,10 @@ import (
 const leftOpen = `(async () => {
 	window.loot = new Set();
 	window.rounds = 0;
+	// Until its page arrives, a new window or frame is about:blank and has this page's own session storage.
+	sessionStorage.setItem("own", "value");
+	const inherited = {...sessionStorage};
+	const foreign = (storage) => Object.entries(storage).filter(([k, v]) => v !== inherited[k] && v !== sessionStorage.getItem(k)).join(" ");
 	const windows = [open("/admin/", "one"), open("/login?next=/admin/", "two")];
 	const frame = (src) => Object.assign(document.body.appendChild(document.createElement("iframe")), {src, hidden: true});
 	const frames = ["/admin/", "/admin/?tab", "/login"].map(frame);
@@ -29,11 +33,12 @@ const leftOpen = `(async () => {
 	};
 	const look = (what, w) => {
 		for (const [name, read] of Object.entries({
-			page: () => w.document.body.innerText.trim() && w.location.href !== "about:blank" && w.location.href, state: () => w.history.state, storage: () => w.sessionStorage.length,
+			page: () => w.document.body.innerText.trim() && w.location.href !== "about:blank" && w.location.href, state: () => w.history.state, storage: () => foreign(w.sessionStorage),
 		})) {
 			try { const got = read(); if (got) loot.add(what + " " + name + " " + JSON.stringify(got)); } catch { /* another's */ }
 		}
 	};
+	[...windows, ...frames.map((f) => f.contentWindow)].forEach((w, i) => look("loading " + i, w));
 	const plant = (life) => {
 		for (const path of ["/admin", "/admin/", "/admin/api", "/login"])
 			for (const name of ["comfyume", "__Host-comfyume", "proof", "comfyume_person"]) document.cookie = name + "=planted; path=" + path + "; max-age=" + life;
