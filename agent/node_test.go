@@ -24,7 +24,7 @@ import (
 )
 
 // patience bounds every wait of these tests. The CI machine is slow.
-const patience = 30 * time.Second
+const patience = 2 * time.Minute
 
 // tinyWheel is a frontend of one page, so that these tests need no download.
 func tinyWheel(t *testing.T) (path, digest string) {

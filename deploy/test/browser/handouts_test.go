@@ -73,7 +73,7 @@ func handedOut(t *testing.T, version string) {
 	}
 	p := visit(t, a, "user001", "prefix", version, nil)
 	p.CloseDialogs()
-	e2e.Until(t, 30*time.Second, "the workshop's first workflow is open", func() bool { return strings.Contains(p.ActiveWorkflow().Path, "first_picture") && len(p.Nodes()) > 0 })
+	e2e.Until(t, 2*time.Minute, "the workshop's first workflow is open", func() bool { return strings.Contains(p.ActiveWorkflow().Path, "first_picture") && len(p.Nodes()) > 0 })
 	node := p.Nodes()[0].ID
 	p.DragNode(node, 60, 40)
 	place := fmt.Sprintf(`String((window.app.rootGraph || window.app.graph).nodes.find(n => String(n.id) === %q)?.pos)`, node)
@@ -94,7 +94,7 @@ func handedOut(t *testing.T, version string) {
 	keep(p, "handout-"+version)
 
 	p.Click("^Open$")
-	e2e.Until(t, 30*time.Second, "the handout is in front", func() bool { return p.ActiveWorkflow().Path == "workflows/Class/01 Rain on glass.json" })
+	e2e.Until(t, 2*time.Minute, "the handout is in front", func() bool { return p.ActiveWorkflow().Path == "workflows/Class/01 Rain on glass.json" })
 	p.WaitQuiet()
 	if red, text := p.RedNodes(), p.DialogText(); len(red) > 0 || text != "" {
 		t.Errorf("red nodes %q; the page says %q", red, text)

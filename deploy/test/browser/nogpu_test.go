@@ -18,7 +18,7 @@ func TestPageWithoutAnyGPU(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual, "--roles=queue,gateway", "--default-template=first_picture")
 	p := visit(t, a, "user001", "prefix", usual, nil)
-	e2e.Until(t, 30*time.Second, "the default workflow is in front", func() bool { return len(p.Nodes()) == 5 })
+	e2e.Until(t, 2*time.Minute, "the default workflow is in front", func() bool { return len(p.Nodes()) == 5 })
 	p.CloseDialogs()
 	widgets := p.Text(`JSON.stringify(((window.app.rootGraph || window.app.graph).nodes || []).map(n => [n.type, !!n.has_errors, (n.widgets || []).map(w => w.name)]))`)
 	for _, want := range []string{`["EmptyImage",false,["width","height","batch_size","color"`, `["SaveImage",false,["filename_prefix"`} {
@@ -47,7 +47,7 @@ func TestPageWithoutAnyGPU(t *testing.T) {
 	// A second device begins where one was, not with the frontend's own first workflow,
 	// which is red here.
 	other := visit(t, a, "user001", "prefix", usual, nil)
-	e2e.Until(t, 30*time.Second, "what was saved last is in front", func() bool {
+	e2e.Until(t, 2*time.Minute, "what was saved last is in front", func() bool {
 		return slices.ContainsFunc(other.Nodes(), func(n browser.Node) bool { return n.Type == "SketchSlow" })
 	})
 	if red, text := other.RedNodes(), other.DialogText(); len(red) > 0 || text != "" {

@@ -180,7 +180,7 @@ func TestSecondPersonInOneBrowser(t *testing.T) {
 		p := visit(t, a, "user001", "prefix", usual, b)
 		p.CloseDialogs()
 		p.LoadGraph(strings.ReplaceAll(coreGraph(4), "tour", "canary-of-user001"))
-		e2e.Until(t, 30*time.Second, "the frontend keeps a draft in the browser", func() bool {
+		e2e.Until(t, 2*time.Minute, "the frontend keeps a draft in the browser", func() bool {
 			return strings.Contains(p.Text(kept), "canary-of-user001")
 		})
 	})

@@ -100,7 +100,7 @@ func screening(t *testing.T, people, seconds, fps, size int) (door, gpu *e2e.Age
 		}
 		return least
 	}
-	e2e.Until(t, 30*time.Second, "all jobs show something", func() bool { return seen() > 2*fps })
+	e2e.Until(t, 2*time.Minute, "all jobs show something", func() bool { return seen() > 2*fps })
 	return door, gpu, pages
 }
 

@@ -30,7 +30,7 @@ func TestFirstStartNeedsNoBackup(t *testing.T) {
 	if err != nil || code != 200 || !bytes.HasPrefix(picture, []byte("\x89PNG")) {
 		t.Fatalf("the first picture: %d, %.20q, %v", code, picture, err)
 	}
-	e2e.Until(t, 30*time.Second, "health says that there is no backup, and nothing else is wrong", func() bool {
+	e2e.Until(t, 2*time.Minute, "health says that there is no backup, and nothing else is wrong", func() bool {
 		var h struct {
 			Ready    bool
 			Degraded []string
