@@ -314,6 +314,8 @@ func history(level uint32) (all []cluster.Command) {
 	do(&state.PutOffloaded{Files: []state.OffloadedFile{{Ref: ref, Size: 5, Store: "s"}, {Ref: unused, Size: 6, Store: "s"}}})
 	forget := &state.ForgetOffloaded{Files: []state.OffloadedFile{{Ref: ref, Version: uint64(len(all) + 1)}}}
 	do(&state.PutOffloaded{Files: []state.OffloadedFile{{Ref: ref, Size: 5, Store: "t"}}}, &state.PutOffloaded{Files: []state.OffloadedFile{{}}}, &state.SweepOffloaded{}, forget)
+
+	do(&state.FreeSpace{Files: 2}, &state.FreeSpace{User: "ann", Files: 1})
 	return all
 }
 

@@ -19,6 +19,9 @@ func (m *Machine) refs(ch cluster.Change) (out []cluster.Ref) {
 		if j.History != "" {
 			out = append(out, j.History)
 		}
+		if j.State.Ended() { // a retry looks its inputs up again, so they don't keep a deleted file
+			return
+		}
 		for _, in := range j.Inputs {
 			out = append(out, in.Ref)
 		}

@@ -77,6 +77,7 @@ func rows() []command {
 		row[SetBoost](2, planSettings, Instructor, audited(func(m *Machine, c *SetBoost) note { return names(string(c.User)).or(c.Until <= m.now) }, "prioritised %s's jobs", "stopped prioritising %s's jobs")),
 		row[SetDisk](3, planSettings, Instructor, audited(func(_ *Machine, c *SetDisk) note { return person(c.User).with(c.Bytes / 1e6) }, "set the storage quota for %s to %d MB", "set the storage quota for everyone to %d MB")),
 		row[SetOption](6, planSettings, Instructor, audited(noteOption, "set %s to %s", "reset the setting %s")),
+		row[FreeSpace](13, planSettings, Instructor, audited(noteFreeSpace, "permanently deleted some of %s's files (%d in total)", "freed disk space, ending Undo for deleted takes (%d in total)")),
 
 		row[PutOffloaded](13, planOffloaded, Core, harmless),
 		row[ForgetOffloaded](13, planOffloaded, Core, harmless),

@@ -88,12 +88,16 @@ type Settings struct {
 	Boosts []Boost `cbor:"6,keyasint,omitempty" json:"boosts,omitempty"` // those whose time is over may stand here still
 
 	Options []Option `cbor:"7,keyasint,omitempty" json:"options,omitempty"` // by key
+
+	FreedAt int64 `cbor:"8,keyasint,omitempty" json:"-"` // table milliseconds of the last FreeSpace
 }
 
 func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() any, error) {
 	switch c := cmd.(type) {
 	case *SetOption:
 		return s.planOption(c, now, actor)
+	case *FreeSpace:
+		return func() any { s.FreedAt = now; return nil }, nil
 	case *SetMode:
 		if c.Mode == "" || len(c.Mode) > maxNodeText {
 			return nil, cluster.Errorf(cluster.Invalid, "a queue mode is required")
@@ -140,6 +144,9 @@ func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() an
 func (s *Settings) digest(d *cluster.Digest) {
 	d.Row("settings").Text(s.Mode).Text(s.Instructor)
 	s.digestClass(d)
+	if s.FreedAt != 0 {
+		d.Row("freed").Int(s.FreedAt)
+	}
 	for _, o := range s.Options {
 		d.Row("option").Text(o.Key).Text(o.Value).Int(o.At).Text(o.Actor)
 	}
