@@ -131,6 +131,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if err != nil {
 		return nil, err
 	}
+	consensus.ReleaseForStartup(filepath.Join(cfg.StateDir, "raft"))
 	doctor.Remember(&a.cfg)
 	a.openDiagnostics(recentLog)
 	a.options = options.New(&a.cfg, func(name string) error { return a.certificate.Fits(name) })
@@ -285,7 +286,9 @@ func (a *Agent) Run(ctx context.Context) error {
 func (a *Agent) announce() error {
 	path := filepath.Join(a.cfg.StateDir, site.AddressFile)
 	address := a.site.Ln.Addr().String() + "\n"
-	if err := folder.Write(path, []byte(address)); err != nil {
+	write := func() error { return folder.Write(path, []byte(address)) }
+	err := write()
+	if err != nil && !folder.IsFull(err) {
 		return err
 	}
 	a.stack.Push("site address file", func(context.Context) error {
@@ -294,12 +297,29 @@ func (a *Agent) announce() error {
 		}
 		return os.Remove(path)
 	})
+	if err != nil {
+		a.log.Warn("the disk is full, so commands may not find this agent until there is space; use the dashboard", "err", err)
+		a.stack.Run("site address", func(ctx context.Context) error { return retryWrite(ctx, write) })
+	}
 	forget, err := site.Register(a.cfg.StateDir)
 	if err != nil {
 		a.log.Warn("could not register this agent; commands will need --state-dir to find it", "err", err)
 		return nil
 	}
 	a.stack.Push("agent registration", func(context.Context) error { return forget() })
+	return nil
+}
+
+// retryWrite calls write every second until it succeeds. It returns when ctx ends.
+func retryWrite(ctx context.Context, write func() error) error {
+	for write() != nil {
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	<-ctx.Done()
 	return nil
 }
 

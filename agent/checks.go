@@ -94,7 +94,10 @@ func checkCommit(p cluster.Proposer, waits func() string) life.Check {
 				return "", cluster.Errorf(cluster.NoLeader, "%s", why)
 			}
 			begin := time.Now()
-			out, err := p.Propose(ctx, &state.Noop{})
+			out, err := p.Propose(cluster.ActedBy(ctx, state.SaveProbe), &state.Noop{})
+			if cluster.CodeOf(err) == cluster.NoSpace { // the service has to count as started, or nobody could free space
+				return "the leader's disk is full: files can be deleted, but nothing can be saved", nil
+			}
 			if err != nil {
 				return "", err
 			}

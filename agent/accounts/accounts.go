@@ -471,7 +471,12 @@ func (a *Accounts) writeSeen(seen map[cluster.User]string) error {
 	if err != nil {
 		return fmt.Errorf("could not save the account setup record: %w", err)
 	}
-	return folder.Write(filepath.Join(a.dir, AppliedFile), raw)
+	err = folder.Write(filepath.Join(a.dir, AppliedFile), raw)
+	if folder.IsFull(err) { // people must be able to sign in and free space
+		a.log.Warn("the disk is full, so the configured passwords may be applied again at the next start", "err", err)
+		return nil
+	}
+	return err
 }
 
 func (a *Accounts) readSeen() (map[cluster.User]string, error) {

@@ -71,7 +71,15 @@ func OpenDir(cfg DirConfig) (*Dir, error) {
 		cfg.Space = Space
 	}
 	d := &Dir{cfg: cfg, verified: map[Ref]stamp{}, listed: map[Ref]listed{}, partials: map[Ref]*Partial{}, shelves: map[string]bool{}}
-	if err := os.RemoveAll(d.tmp()); err != nil {
+	// The folder itself stays: a full disk may have no block to create it again.
+	leftovers, err := os.ReadDir(d.tmp())
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	for _, e := range leftovers {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(d.tmp(), e.Name())))
+	}
+	if err != nil {
 		return nil, fmt.Errorf("could not remove partial files: %w", err)
 	}
 	for _, dir := range []string{cfg.Path, d.tmp(), d.partial(""), filepath.Join(cfg.Path, "blobs"), filepath.Join(cfg.Path, "quarantine")} {
@@ -79,7 +87,7 @@ func OpenDir(cfg DirConfig) (*Dir, error) {
 			return nil, fmt.Errorf("could not create the file store: %w", err)
 		}
 	}
-	err := filepath.WalkDir(filepath.Join(cfg.Path, "blobs"), func(_ string, e fs.DirEntry, err error) error {
+	err = filepath.WalkDir(filepath.Join(cfg.Path, "blobs"), func(_ string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}

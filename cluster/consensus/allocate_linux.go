@@ -14,3 +14,9 @@ func allocateBlocks(f *os.File, size int64) bool {
 	fd := int(f.Fd())
 	return unix.Fallocate(fd, 0, 0, size) == nil && unix.Fstat(fd, &stat) == nil && stat.Blocks*statBlockSize >= size
 }
+
+// allocateAhead reserves disk space for the first size bytes of a file, without changing its
+// content or length.
+func allocateAhead(f *os.File, size int64) error {
+	return unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, size)
+}

@@ -16,14 +16,14 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/folder"
 )
 
-// ballastFile holds space that is given back when the disk is full: raft has
-// to write a few more things to hand over, and panics when it cannot.
+// ballastFile holds space that is released, a step at a time, when the disk is full.
 const ballastFile = "ballast"
 
-// guard is the store as raft sees it. When the disk is full it gives the
-// ballast back, tries once more and says so: the node then hands over and
+// guard is the store as raft sees it. When the disk is full it releases ballast and
+// tries again. Once none is left it reports that: the node then hands over and
 // stops its raft, which never sees an error that it would panic at.
 type guard struct {
 	*store
@@ -64,17 +64,18 @@ func (g *guard) SetUint64(k []byte, v uint64) error {
 	return nil
 }
 
-// retry does f, and again with the ballast's space when the disk was full.
+// retry calls f until it no longer fails for lack of space, or the ballast is used up.
 func (g *guard) retry(f func() error) error {
-	err := f()
-	if err == nil || !isFull(err) {
-		return err
+	for {
+		err := f()
+		if err == nil || !isFull(err) {
+			return err
+		}
+		if !releaseBallast(g.ballast, 0) {
+			g.full()
+			return err
+		}
 	}
-	g.full()
-	if os.Remove(g.ballast) == nil {
-		return f()
-	}
-	return err
 }
 
 // persist does what raft may not go on without: terms and votes. It panics
@@ -109,8 +110,7 @@ func (g *guard) release() {
 
 // isFull looks at the words as well: bolt keeps no more of some errors.
 func isFull(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) ||
-		strings.Contains(err.Error(), syscall.ENOSPC.Error()) || strings.Contains(err.Error(), syscall.EDQUOT.Error())
+	return folder.IsFull(err) || strings.Contains(err.Error(), syscall.ENOSPC.Error()) || strings.Contains(err.Error(), syscall.EDQUOT.Error())
 }
 
 // fillBallast makes the ballast if it is not there. A sparse file would hold no
@@ -154,7 +154,7 @@ func exists(path string) bool {
 
 // LockFolder makes a folder this process's own until the lock is closed.
 func LockFolder(dir string) (lock io.Closer, err error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	f, err := os.OpenFile(filepath.Join(dir, folder.LockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("could not lock the folder %s: %w", dir, err)
 	}

@@ -38,6 +38,8 @@ type engine struct {
 	notify chan bool     // raft's own: it waits for its reader
 	done   chan struct{} // closed by stop
 	read   chan struct{} // closed when notify's reader has ended
+
+	allocatedAt int64 // size of the store's file when space was last allocated for it; Log.mu guards it
 }
 
 // serverID names one incarnation of a node. It is the server's address as well:
@@ -276,7 +278,7 @@ func (l *Log) noteFull() {
 // lookEvery is how often the disk and the machine are looked at.
 const lookEvery = time.Second
 
-// watchOver stops raft when the disk is full or the machine has halted, and
+// watchOver stops raft when a write finds no space or the machine has halted, and
 // starts it again when there is space.
 func (l *Log) watchOver(ctx context.Context) {
 	tick := time.NewTicker(lookEvery)
@@ -310,19 +312,17 @@ func (l *Log) look(full bool) {
 		halted := l.cfg.Machine.Halted()
 		l.log.Error("replication stopped: this server can no longer apply changes", "err", halted)
 		l.halt(cluster.Errorf(cluster.Unavailable, "%v", halted))
-	case running && (full || free < l.cfg.Reserve):
-		l.log.Error("the disk is full: transferring leadership and stopping replication; workshop data is still readable on this server", "free_bytes", free)
+	case running && full:
+		l.log.Error("the disk is full and the reserve is used up: transferring leadership and stopping replication; workshop data is still readable on this server", "free_bytes", free)
 		l.halt(cluster.Errorf(cluster.NoSpace, "The disk that holds this server's state folder is full, so the server cannot accept changes. No saved changes were lost. Free up space and the server will resume automatically."))
-	case !running && why != nil && why.Code == cluster.NoSpace && free >= 2*l.cfg.Reserve+l.cfg.Ballast:
+	case !running && why != nil && why.Code == cluster.NoSpace && free >= ballastStep:
 		l.log.Info("disk space is available again; resuming replication", "free_bytes", free)
 		if err := l.start(); err != nil {
 			l.log.Error("could not resume replication", "err", err)
 		}
 	}
-	if l.engine.Load() != nil && free >= l.cfg.Reserve+2*l.cfg.Ballast {
-		if err := fillBallast(l.cfg.Dir, l.cfg.Ballast); err != nil {
-			l.log.Warn("could not create the emergency disk space reserve; will retry", "err", err)
-		}
+	if l.engine.Load() != nil {
+		l.manageReserve(free)
 	}
 }
 

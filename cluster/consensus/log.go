@@ -1,8 +1,8 @@
 // Package consensus keeps the one log that the table is built from. It
 // promises that an entry it acknowledged is on this disk (and, with more
 // voters, on a majority of disks), that entries are applied in order, that
-// several commands of one call stand in one entry, and that a full disk stops
-// it without a panic and without a lost entry. It refuses to know what a
+// several commands of one call stand in one entry, and that a full disk causes
+// no panic, loses no entry and leaves room for deletions. It refuses to know what a
 // command means and who should be a member. It alone imports raft and its store.
 //
 //	log.go        what others see                       batch.go      proposals into entries
@@ -14,7 +14,7 @@
 //	fork.go       recover, rejoin                       image.go      snapshots, in and out
 //	written.go    a snapshot as a file                  alone.go      a node without a network
 //	hclog.go      what raft logs                        format.go     format versions
-//	migrate.go    from the legacy format, and back
+//	migrate.go    from the legacy format, and back                     reserve.go    space for deletions
 package consensus
 
 import (
@@ -89,8 +89,8 @@ type Config struct {
 	// answer waits for one of those. Nil: none does.
 	Holder   func(cluster.NodeID) bool
 	CopyWait time.Duration // how long it waits at most; 0 = 250 ms
-	// Reserve is the free space, in bytes, below which the log hands over and
-	// stops; 0 = 64 MiB. Ballast is what it gives back then; 0 = 16 MiB.
+	// Reserve is the free space, in bytes, below which the log hands over and refuses
+	// saves; 0 = 64 MiB. Ballast is the space it keeps for other entries; 0 = 16 MiB.
 	Reserve, Ballast int64
 	Free             func(dir string) (int64, error) // free bytes; nil asks the system
 }
@@ -105,6 +105,7 @@ type Log struct {
 
 	mu   sync.Mutex // held while raft starts, stops or becomes another
 	shut bool       // Run has ended
+	low  lowSpace
 
 	who    atomic.Pointer[identity]
 	engine atomic.Pointer[engine]        // nil while raft does not run
@@ -272,8 +273,12 @@ func (l *Log) Run(ctx context.Context) error {
 // second holder it waits a moment for that one, see Status.Copied. Code
 // NoLeader means that nothing was committed;
 // Unavailable that it is not known whether it was: the same command id may be
-// proposed again. NoSpace: the disk of this node is full.
+// proposed again. NoSpace: the disk of this node is full, and the commands include a
+// save or the reserve is used up.
 func (l *Log) Propose(ctx context.Context, cmds ...[]byte) (answers [][]byte, index uint64, err error) {
+	if err := l.admit(cmds); err != nil {
+		return nil, 0, err
+	}
 	return l.batcher.propose(ctx, cmds)
 }
 

@@ -445,8 +445,8 @@ func TestAnswersWaitForALivingStandByOnly(t *testing.T) {
 	})
 }
 
-// A full disk hands over, stops, says so, and goes on by itself.
-func TestFullDiskHandsOverAndComesBack(t *testing.T) {
+// A server with a full disk hands over and keeps following, so that it can still free space.
+func TestFullDiskHandsOverAndFollows(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var mu sync.Mutex
 		full := map[string]bool{}
@@ -466,12 +466,10 @@ func TestFullDiskHandsOverAndComesBack(t *testing.T) {
 		if _, err := put(old, "before"); err != nil {
 			t.Fatal(err)
 		}
-		set := func(v bool) { mu.Lock(); full[old.name] = v; mu.Unlock() }
-		set(true)
-		s.until("it to stop", func() bool { return old.log.Status().Full })
-		if _, err := put(old, "refused"); cluster.CodeOf(err) != cluster.NoSpace {
-			t.Errorf("a full node answers %v", err)
-		}
+		mu.Lock()
+		full[old.name] = true
+		mu.Unlock()
+		s.until("it to hand over", func() bool { return !old.log.Leads() })
 		if !old.knows("before") {
 			t.Error("a full node cannot be read")
 		}
@@ -479,8 +477,7 @@ func TestFullDiskHandsOverAndComesBack(t *testing.T) {
 		if _, err := put(next, "meanwhile"); err != nil {
 			t.Fatal(err)
 		}
-		set(false)
-		s.until("it to go on", func() bool { return old.knows("meanwhile") })
+		s.until("it to follow", func() bool { return old.knows("meanwhile") })
 	})
 }
 

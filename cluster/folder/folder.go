@@ -13,17 +13,29 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
+// LockFile is the file that an agent locks while it uses a folder. It stays when the agent stops.
+const LockFile = "lock"
+
+// IsFull reports whether err was caused by a full disk or an exhausted disk quota.
+func IsFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
 // Open makes the state folder ours, 0700, and proves that it can be
-// written to: better one sentence now than a failed upload in class.
+// written to: better one sentence now than a failed upload in class. A full disk is
+// accepted if an agent has used the folder before, so that people can sign in and free space.
 func Open(dir string) error {
 	cure := func(err error) error {
+		if _, unused := os.Stat(filepath.Join(dir, LockFile)); IsFull(err) && unused == nil {
+			return nil
+		}
 		reason := "cannot be used: fix the underlying error"
 		switch {
 		case errors.Is(err, fs.ErrPermission):
 			reason = "is not writable: give this user write access (chown)"
 		case errors.Is(err, syscall.EROFS):
 			reason = "is on a read-only disk: remount the disk as writable"
-		case errors.Is(err, syscall.ENOSPC):
+		case IsFull(err):
 			reason = "is on a full disk: free up space"
 		case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
 			reason = "cannot be created because a file is in the way: move that file"
@@ -57,6 +69,7 @@ func Write(path string, data []byte) error {
 	}
 	_, err = f.Write(data)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		_ = os.Remove(tmp) // the next Write replaces it otherwise
 		return fmt.Errorf("could not write %s: %w", filepath.Base(path), err)
 	}
 	if err := os.Rename(tmp, path); err != nil {

@@ -140,10 +140,10 @@ func (f *faults) diskFull(ctx context.Context, rnd *rand.Rand) error {
 	n.Full(true)
 	defer n.Full(false)
 	err := n.Fill(leave)
-	full := world.Until(ctx, 15*time.Second, n.Name+" says that its disk is full", func(ctx context.Context) error {
+	full := world.Until(ctx, 15*time.Second, n.Name+" leaves leading to another voter", func(ctx context.Context) error {
 		v, err := n.Status(ctx)
-		if err == nil && !strings.Contains(v.Head.ReadOnly, "full") {
-			err = fmt.Errorf("it says %q", v.Head.ReadOnly)
+		if err == nil && v.Head.Voters > 1 && v.Head.Leader == n.Name {
+			err = errors.New("it still leads")
 		}
 		return err
 	})
