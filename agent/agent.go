@@ -299,7 +299,12 @@ func (a *Agent) announce() error {
 	})
 	if err != nil {
 		a.log.Warn("the disk is full, so commands may not find this agent until there is space; use the dashboard", "err", err)
-		a.stack.Run("site address", func(ctx context.Context) error { return retryWrite(ctx, write) })
+		a.stack.Run("site address", func(ctx context.Context) error {
+			if pollUntil(ctx, func() bool { return write() == nil }) {
+				<-ctx.Done()
+			}
+			return nil
+		})
 	}
 	forget, err := site.Register(a.cfg.StateDir)
 	if err != nil {
@@ -307,19 +312,6 @@ func (a *Agent) announce() error {
 		return nil
 	}
 	a.stack.Push("agent registration", func(context.Context) error { return forget() })
-	return nil
-}
-
-// retryWrite calls write every second until it succeeds. It returns when ctx ends.
-func retryWrite(ctx context.Context, write func() error) error {
-	for write() != nil {
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-			return nil
-		}
-	}
-	<-ctx.Done()
 	return nil
 }
 

@@ -80,13 +80,21 @@ func (a *Agent) startRoles() (err error) {
 			return err
 		}
 	}
-	if a.cfg.Has(cluster.GPU) {
-		cfg := a.cfg // a copy, because setup may change its models folders
-		f, err := gpus.Start(&cfg, a.node, a.stack, a.models.Library, a.operator)
-		a.roles.fleet.Store(f)
-		return err
+	switch {
+	case !a.cfg.Has(cluster.GPU):
+	case a.node.Core != nil && a.diskExhausted():
+		a.stack.Run("GPUs", a.runGPUsOnceThereIsSpace)
+	default:
+		return a.startGPUs(a.stack)
 	}
 	return nil
+}
+
+func (a *Agent) startGPUs(stack *life.Stack) error {
+	cfg := a.cfg // a copy, because setup may change its models folders
+	f, err := gpus.Start(&cfg, a.node, stack, a.models.Library, a.operator)
+	a.roles.fleet.Store(f)
+	return err
 }
 
 func (a *Agent) startGateway() error {

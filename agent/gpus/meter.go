@@ -70,7 +70,10 @@ func (m *meter) run(ctx context.Context) error {
 		case <-ctx.Done():
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			return m.write()
+			if err := m.write(); !folder.IsFull(err) { // a full disk must not fail the shutdown
+				return err
+			}
+			return nil
 		case <-tick.C:
 		}
 	}

@@ -92,4 +92,13 @@ func TestAgentStartsOnAFullDisk(t *testing.T) {
 	}
 	e2e.Until(t, 2*time.Minute, "the ballast is back", hasBallast)
 	e2e.Until(t, 2*time.Minute, "commands find the agent", func() bool { _, err := cli(t, a, "raft", "ls"); return err == nil })
+	ws := c.Socket(t, "after")
+	var accepted struct {
+		PromptID string `json:"prompt_id"`
+	}
+	c.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(0x654321, 32, "after"), "client_id": "after"}, &accepted)
+	ws.UntilEnd(t, accepted.PromptID, 2*time.Minute)
+	if code, _, _, err := c.Do("GET", "/view?filename=after_00001_.png&type=output", nil); err != nil || code != 200 {
+		t.Errorf("a job's result once there is space: %d, %v", code, err)
+	}
 }
