@@ -17,7 +17,7 @@ const (
 	TakeBack      Cure = "if no other server has the newer data, make this server the leader again, using its archived data: `comfyume-agent raft recover`"
 	Transfer      Cure = "To change the leader, run `comfyume-agent raft transfer`. To make a server a voter, start it with --voter=always"
 	LeaderSoon    Cure = "This usually clears within a few seconds. If it doesn't, check the log."
-	FreeDisk      Cure = "Free up space on that disk. The server will then resume automatically."
+	FreeDisk      Cure = "Free up space on the dashboard's Storage page or on the server itself. The server will then resume automatically."
 	WhoVotes      Cure = "Check the log for disk errors. To see which voting servers are offline: `comfyume-agent raft ls`"
 	SeeLog        Cure = "see `comfyume-agent raft ls`"
 	CheckReplicas Cure = "For replication status, see `comfyume-agent raft ls`"
@@ -42,8 +42,9 @@ const (
 // Files and disks.
 const (
 	SeeDisks    Cure = "Files are copied as soon as another server is online. For details: `comfyume-agent disk`"
-	LargerDisk  Cure = "Free up space on the disk that holds the state folder, or move the folder to a larger disk. For details: `comfyume-agent disk`"
-	GatewayDisk Cure = "Free up space on the disk that holds the gateway's state folder (see `comfyume-agent disk`), then ask the participant to try again."
+	LargerDisk  Cure = "Free up space on the dashboard's Storage page, or move the state folder to a larger disk."
+	GPUDisk     Cure = "Free up space on that machine, or give it a larger disk. To list unused models: `comfyume-agent model ls --unused`"
+	GatewayDisk Cure = "Free up space on the dashboard's Storage page, then ask the participant to try again."
 	ReadDisk    Cure = "Check the log for disk errors, and leave the agent running for a few hours each week so that it can verify its files."
 )
 

@@ -15,6 +15,8 @@ const (
 	ActivityDecoding   Activity = "decoding"
 	ActivityProcessing Activity = "processing"
 	ActivitySaving     Activity = "saving"
+	// ActivityAwaitingSpace means that a result is rendered, and a disk is too full to store it.
+	ActivityAwaitingSpace Activity = "awaiting-space"
 )
 
 // label returns the text that people read, or "" for an unknown activity.
@@ -36,6 +38,8 @@ func (a Activity) label() string {
 		return "Processing"
 	case ActivitySaving:
 		return "Saving"
+	case ActivityAwaitingSpace:
+		return "Waiting for disk space"
 	}
 	return ""
 }

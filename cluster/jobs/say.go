@@ -80,6 +80,8 @@ const (
 	WhyGPUError       Code = "gpu-error"
 	WhyInputsSlow     Code = "inputs-slow"
 	WhyResultsSlow    Code = "results-slow"
+	WhyServerDiskFull Code = "server-disk-full"
+	WhyGPUDiskFull    Code = "gpu-disk-full"
 )
 
 // And these are why a job failed.
@@ -104,6 +106,7 @@ const (
 	WhyTooLargeForRAM Code = "too-large-for-ram"
 	WhyModelDenied    Code = "model-denied"
 	WhyGPUFailed      Code = "gpu-failed"
+	WhyFillsGPUDisk   Code = "fills-gpu-disk"
 )
 
 // sentences is how they read: the one place where they are worded. A code that was
@@ -152,6 +155,8 @@ var sentences = map[Code]string{
 	WhyGPUError:       "the GPU failed during this job (%s); it will be retried once",
 	WhyInputsSlow:     "the job's input files took too long to reach the GPU machine",
 	WhyResultsSlow:    "the job's results took too long to reach a storage server",
+	WhyServerDiskFull: "the workshop's disk was too full to store the job's results",
+	WhyGPUDiskFull:    "the disk on the GPU machine %s is full; the job keeps its position in the queue",
 
 	WhyThrice:        "Failed after three attempts. Last error: %s",
 	WhyNoRerun:       "The job was interrupted (%s). It uses paid API nodes, so it wasn't retried automatically.",
@@ -173,6 +178,7 @@ var sentences = map[Code]string{
 	WhyTooLargeForRAM: "This job ran out of system memory (RAM). Use fewer frames, a lower resolution or a smaller model, then try again.",
 	WhyModelDenied:    "ComfyUI doesn't have permission to read the model %q. Ask your instructor to run chmod -R a+rX on the models folder, then try again.",
 	WhyGPUFailed:      "The GPU failed during this job. Try fewer frames, a lower resolution or another model, and tell your instructor. Error: %s",
+	WhyFillsGPUDisk:   "The GPU machine %s ran out of disk space twice during this job. Use smaller inputs or fewer frames, or ask your instructor to free up space on that machine.",
 }
 
 // Say is the reason as people read it.

@@ -121,6 +121,7 @@ const (
 	ReleasedReclaimed    Reason = "reclaimed"     // the provider ended it, or somebody deleted it there
 	ReleasedFewerPlanned Reason = "fewer-planned" // the timetable now asks for fewer machines
 	ReleasedInterrupted  Reason = "interrupted"   // it timed out after an outage of the server
+	ReleasedDiskFull     Reason = "disk-full"     // the queue is held, or its results waited too long for space
 	ReleasedNoStock      Reason = "no-stock"
 	ReleasedRefused      Reason = "refused"
 	ReleasedNotCreated   Reason = "not-created" // the request's outcome was unknown, and no machine appeared

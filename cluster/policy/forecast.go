@@ -297,7 +297,7 @@ func (r *round) stuck(f *Forecast) {
 func (r *round) held(j *jobs.Job, all []jobs.Claim) string {
 	switch {
 	case r.view.Paused.All:
-		return "the queue is paused"
+		return cmp.Or(r.view.Paused.Why, "the queue is paused")
 	case r.keeps(r.person(j.ID.User), j) != "":
 		return r.keeps(r.person(j.ID.User), j)
 	case j.Reason == jobs.Because(jobs.WhyFreshStart) && (len(all) == 0 || missing(j.Classes, all) != ""):

@@ -79,6 +79,7 @@ func (v *View) WorkerName(w cluster.WorkerID) string { return cmp.Or(v.Names[w],
 // Pause is what a person has held up. What runs goes on to its end.
 type Pause struct {
 	All     bool
+	Why     string // the reason that waiting jobs show, if no person set All
 	Users   map[cluster.User]bool
 	Workers map[cluster.WorkerID]bool
 }
