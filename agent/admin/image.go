@@ -89,8 +89,11 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 		if body, _, err = backups.AddArchives(bytes.NewReader(body), archives); err != nil {
 			return "", err
 		}
-		im.Size = int64(len(body))
 	}
+	if body, _, err = backups.AddOffloaded(body, c.Machine.OffloadedFiles()); err != nil {
+		return "", err
+	}
+	im.Size = int64(len(body))
 	if err := c.Raft.Restore(ctx, im, bytes.NewReader(body)); err != nil {
 		return "", err
 	}

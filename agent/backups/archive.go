@@ -97,9 +97,12 @@ func (b *Backups) Record(ctx context.Context, ref cluster.Ref, key backup.Key) (
 	return data, err
 }
 
-// CopyFile stores a file from the first target that has it intact. It returns NotFound only if every
-// target's copy is missing or corrupt.
+// CopyFile stores a file from the first target that has it intact, unless it is offloaded and can stay
+// in the bucket. It returns NotFound only if every target's copy is missing or corrupt.
 func (b *Backups) CopyFile(ctx context.Context, ref cluster.Ref, to blob.Store) error {
+	if b.relink(ctx, ref) {
+		return nil
+	}
 	result := error(cluster.Errorf(cluster.NotFound, "file %s is missing or corrupt in the backups", ref.Short()))
 	for _, p := range b.places {
 		r, size, err := p.vault.OpenBlob(ctx, ref)

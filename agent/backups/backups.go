@@ -35,6 +35,11 @@ type Workshop struct {
 	Newest func(context.Context) error
 	// Open returns a file of the workshop's, from wherever it is.
 	Open func(context.Context, cluster.Ref) (blob.File, error)
+
+	// The rest concerns offloaded files.
+	Local   blob.Store // this server's own disk; may be nil
+	Propose cluster.Proposer
+	Targets func() []status.Backup // of all servers; may be nil
 }
 
 // Backups makes backups when something has moved, proves them, and says how the
@@ -47,8 +52,9 @@ type Backups struct {
 	places []*backupPlace
 
 	missing missingFiles
+	copies  onlyCopies
 
-	drilling sync.Mutex // one drill at a time: they share a folder
+	drilling sync.Mutex // one drill at a time
 
 	mu      sync.Mutex
 	changed time.Time // when the workshop last did
@@ -56,7 +62,8 @@ type Backups struct {
 
 // backupPlace is one place of --backup-to.
 type backupPlace struct {
-	vault *backup.Vault
+	vault   *backup.Vault
+	repairs repairAttempts
 
 	mu      sync.Mutex
 	behind  time.Time    // since when something is in no backup here; zero = nothing
@@ -64,6 +71,8 @@ type backupPlace struct {
 	err     error        // of the last try
 	damaged int          // files found damaged by the last reading
 	drill   *backup.Drill
+
+	missing []cluster.Ref // from this machine's last backup, sorted
 
 	verifyErr error // why background verification cannot read the target
 
@@ -226,7 +235,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	p.mu.Unlock()
 	// Read first, so that a change during the backup triggers another one. Run reports read errors.
 	identity, _ := identityFiles(b.cfg)
-	m, err := p.vault.Run(ctx, b)
+	m, err := p.vault.Run(ctx, repairSource{b, p})
 	if cluster.CodeOf(err) == cluster.Conflict {
 		if all, lerr := p.vault.List(ctx); lerr == nil && len(all) > 0 && time.Since(all[0].Made) < 2*b.cfg.BackupEvery {
 			p.mu.Lock()
@@ -240,7 +249,7 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	p.err = err
 	if m != nil {
 		h := m.Head()
-		p.last, p.identity = &h, identity
+		p.last, p.identity, p.missing = &h, identity, m.Missing
 	}
 	if err == nil {
 		p.damaged = max(0, p.damaged-repaired)
@@ -308,6 +317,10 @@ func (b *Backups) Write(ctx context.Context, w io.Writer) (backup.Image, error) 
 		c := t.Count()
 		out.Jobs = c.Waiting + c.Running + c.Done + c.Failed + c.Cancelled
 	})
+	out.Offloaded = map[cluster.Ref]int64{}
+	for _, f := range b.core.Machine.OffloadedFiles() {
+		out.Offloaded[f.Ref] = f.Size
+	}
 	out.Courses, err = describeArchives(b.core.Machine.Course().Archives)
 	return out, err
 }

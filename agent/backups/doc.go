@@ -3,6 +3,9 @@
 // person's files come back (restored.go, restoring.go, restorefiles.go). It promises that what
 // is wrong with a place is said, and that a restore replaces nothing that somebody has now.
 //
+// offload.go moves files to the bucket and streams them back. onlycopies.go and bucketnote.go protect a
+// bucket that holds their only copy, and restoreoffloaded.go leaves them there during a restore.
+//
 // verbs.go answers the command line; ownfiles.go is what makes a machine itself. How a backup
 // lies in its place is roles/backup.
 package backups

@@ -3,8 +3,6 @@ package backups
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -14,13 +12,10 @@ import (
 
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/consensus"
-	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/backup"
-	"github.com/dustin/go-humanize"
 )
 
 // drillRetry is how long a drill that could not be begun waits.
@@ -122,8 +117,7 @@ func (b *Backups) drillIfDue(ctx context.Context, p *backupPlace, key backup.Key
 	return err
 }
 
-// drill restores the newest backup of a place into a folder that is empty before and
-// removed afterwards, with the key alone, and keeps how that went.
+// drill tests a restore of a place's newest backup, with the key alone, and records the result.
 func (b *Backups) drill(ctx context.Context, p *backupPlace, key backup.Key) (*backup.Drill, error) {
 	b.drilling.Lock()
 	defer b.drilling.Unlock()
@@ -131,8 +125,8 @@ func (b *Backups) drill(ctx context.Context, p *backupPlace, key backup.Key) (*b
 	if err != nil {
 		return nil, err
 	}
-	scratch := filepath.Join(b.cfg.StateDir, "drill")
-	d, err := drillPlace(ctx, p.vault.Target(), logger(b.cfg), key, scratch)
+	_ = os.RemoveAll(filepath.Join(b.cfg.StateDir, "drill")) // An earlier release may have left its scratch folder.
+	d, err := drillPlace(ctx, p.vault.Target(), logger(b.cfg), key)
 	if err != nil {
 		return nil, err
 	}
@@ -159,10 +153,9 @@ type drilled struct {
 	own    map[string][]byte
 }
 
-// drillPlace restores the newest backup with the key and an empty folder only: every
-// byte of every file under its own name, the table into a machine of its own, what
-// the old machine needs to be itself.
-func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key backup.Key, scratch string) (_ *drilled, err error) {
+// drillPlace reads the newest backup with nothing but the key. It streams and verifies every file,
+// loads the workshop data into empty tables, and decrypts the machine's identity files.
+func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key backup.Key) (*drilled, error) {
 	begin := time.Now()
 	v, err := backup.New(backup.Config{Target: t, Logger: log})
 	if err != nil {
@@ -172,14 +165,7 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 	if err != nil {
 		return nil, err
 	}
-	if err := drillFits(filepath.Dir(scratch), m); err != nil {
-		return nil, err
-	}
-	if err := errors.Join(os.RemoveAll(scratch), os.MkdirAll(scratch, 0o700)); err != nil {
-		return nil, cluster.Errorf(cluster.Unavailable, "cannot create the temporary folder %s for the restore drill: %v", scratch, err)
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
-	tally, err := v.Plain(ctx, m, everything(m), scratch)
+	tally, err := v.Rehearse(ctx, m, everything(m))
 	if err != nil {
 		return nil, err
 	}
@@ -209,18 +195,6 @@ func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key back
 	}
 	d.Seconds = time.Since(begin).Seconds()
 	return d, nil
-}
-
-// drillFits refuses a drill that would fill the disk up to where it takes nothing new.
-func drillFits(dir string, m *backup.Manifest) error {
-	free, total, err := blob.Space(dir)
-	if err != nil {
-		return fmt.Errorf("could not check free space in %s: %w", dir, err)
-	}
-	if keep := total / 100 * (100 - blob.NewUntil); free-m.Bytes() < keep {
-		return cluster.Errorf(cluster.NoSpace, "a restore drill needs %s of temporary space, but the disk holding %s has only %s available; %s", humanize.Bytes(uint64(m.Bytes())), dir, humanize.Bytes(uint64(max(0, free-keep))), cure.RestorePlain.Say("FOLDER")) //nolint:gosec // not negative
-	}
-	return nil
 }
 
 // everything are all files of a backup: those that people have names for, and what

@@ -49,6 +49,8 @@ type Prepared struct {
 	Jobs   int       `json:"jobs"`
 	Env    string    `json:"settings,omitempty"` // file with the settings that the machine had
 
+	Offloaded int `json:"offloaded,omitempty"` // files that stay in the backup bucket
+
 	Warning string `json:"warning,omitempty"` // about missing files, and archived courses that were left out
 }
 
@@ -68,7 +70,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 	if err != nil {
 		return Prepared{}, err
 	}
-	table, warning, err := openForRestore(ctx, v, m, key, nil)
+	table, offloaded, warning, err := openForRestore(ctx, cfg, v, m, key, nil)
 	if err != nil {
 		return Prepared{}, err
 	}
@@ -82,7 +84,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 	if err := folder.Open(cfg.StateDir); err != nil {
 		return Prepared{}, err
 	}
-	out := Prepared{Backup: m.Name, Made: m.Made, Node: m.Node, Jobs: m.Jobs, Warning: warning}
+	out := Prepared{Backup: m.Name, Made: m.Made, Node: m.Node, Jobs: m.Jobs, Offloaded: offloaded, Warning: warning}
 	own[lockFile] = []byte(key.Lock() + "\n")
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		rel, ok := ownTarget(name)
@@ -96,6 +98,9 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 		data := own[name]
 		if name == ownSettings {
 			data, out.Env = restoredSettings(data, own, cfg.StateDir), to
+			if offloaded > 0 {
+				data = withTargets(data, cfg, v.Target())
+			}
 		}
 		if err := folder.Write(to, data); err != nil {
 			return out, err

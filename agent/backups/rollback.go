@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 	"github.com/fxamacker/cbor/v2"
 
+	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/course"
@@ -38,13 +39,18 @@ func describeArchives(archives []course.Archived) (map[string][]byte, error) {
 	return byBackup, nil
 }
 
-// openForRestore returns the snapshot file to restore, and a warning about anything that it lacks.
-func openForRestore(ctx context.Context, v *backup.Vault, m *backup.Manifest, key backup.Key, known []course.Archived) (table []byte, warning string, err error) {
+// openForRestore returns the snapshot file to restore, the number of files that stay in the bucket,
+// and a warning about anything that is lacking.
+func openForRestore(ctx context.Context, cfg *config.Config, v *backup.Vault, m *backup.Manifest, key backup.Key, known []course.Archived) (table []byte, offloaded int, warning string, err error) {
 	table, warning, err = openTable(ctx, v, m, key, known)
+	if err != nil {
+		return nil, 0, "", err
+	}
 	if n := len(m.Missing); n > 0 {
 		warning = strings.TrimSpace(fmt.Sprintf("%s missing from that backup. %s", english.Plural(n, "file is", "files are"), warning))
 	}
-	return table, warning, err
+	table, offloaded, absent, err := leaveOffloaded(ctx, cfg, v, m, table)
+	return table, offloaded, strings.TrimSpace(warning + " " + absent), err
 }
 
 // openTable returns a backup's snapshot file, with the known archives and those in the target added.

@@ -73,6 +73,9 @@ type Asked struct {
 	NewKit  bool   `json:"new_kit,omitempty"`
 	Confirm bool   `json:"confirm,omitempty"`
 
+	// AbandonFiles confirms the number of files that are given up with a disconnected bucket.
+	AbandonFiles int `json:"abandon_files,omitempty"`
+
 	User cluster.User `json:"user,omitempty"`
 	Path string       `json:"path,omitempty"`
 }
@@ -129,6 +132,9 @@ func Status(_ context.Context, b *Backups, _ Asked) (any, error) {
 // Prepare makes the places those of this workshop, all under one lock. The key
 // of a new lock is shown once and kept nowhere.
 func Prepare(ctx context.Context, b *Backups, in Asked) (any, error) {
+	if err := b.refuseStranded(ctx, in.AbandonFiles); err != nil {
+		return nil, err
+	}
 	lock, err := readOwn(b.cfg.StateDir, lockFile)
 	if err != nil {
 		return nil, err
@@ -189,17 +195,7 @@ func recoveryKit(cfg *config.Config, key backup.Key, node string) string {
 	s.WriteString("# Do not store this file on a workshop machine. Anyone who has it can read all the backups.\n")
 	s.WriteString("# To restore on a new machine: comfyume-agent backup restore --env-file=THIS-FILE\n")
 	s.WriteString("RECOVERY_KIT_FORMAT=1\n") // without the COMFYUME_ prefix, so that earlier releases ignore it
-	var specs []string
-	for _, t := range cfg.BackupTo {
-		specs = append(specs, t.Spec)
-	}
-	fmt.Fprintf(&s, "COMFYUME_BACKUP_TO=%s\nCOMFYUME_RECOVERY_KEY=%s\n", envfile.Quoted(strings.Join(specs, ",")), envfile.Quoted(key.Text()))
-	if cfg.KeepKeys.ID != "" {
-		fmt.Fprintf(&s, "R2_ACCESS_KEY_ID=%s\nR2_SECRET_ACCESS_KEY=%s\n", envfile.Quoted(cfg.KeepKeys.ID), envfile.Quoted(cfg.KeepKeys.Secret))
-	}
-	if cfg.KeepKeys.CA != "" {
-		fmt.Fprintf(&s, "COMFYUME_BACKUP_CA=%s\n", envfile.Quoted(cfg.KeepKeys.CA))
-	}
+	fmt.Fprintf(&s, "%sCOMFYUME_RECOVERY_KEY=%s\n%s", targetsLine(cfg), envfile.Quoted(key.Text()), accessLines(cfg))
 	return s.String()
 }
 
@@ -208,6 +204,7 @@ func Make(ctx context.Context, b *Backups, _ Asked) (any, error) {
 	var out []Backup
 	var failed []error
 	for _, p := range b.places { // one that is away takes nothing from the others
+		p.repairs.reset()
 		m, err := b.make(ctx, p)
 		if err != nil {
 			failed = append(failed, err)
@@ -288,7 +285,7 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	if err != nil {
 		return nil, err
 	}
-	table, warning, err := openForRestore(ctx, p.vault, m, key, b.core.Machine.Course().Archives)
+	table, _, warning, err := openForRestore(ctx, b.cfg, p.vault, m, key, b.core.Machine.Course().Archives)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ type backupCommands struct {
 	Ls      backupList    `cmd:"" help:"List backups, newest first."`
 	Status  backupStatus  `cmd:"" help:"Show the status of each backup target and its last restore drill."`
 	Verify  backupVerify  `cmd:"" help:"Verify every file in a backup against its checksum."`
-	Drill   backupDrill   `cmd:"" help:"Test a backup by restoring it to an empty folder, using only the recovery kit, and verifying the result."`
+	Drill   backupDrill   `cmd:"" help:"Test a restore: read and verify the whole latest backup, using only the recovery kit."`
 	Restore backupRestore `cmd:"" help:"Restore the workshop from a backup, rebuild a lost server on a new machine, or extract files to a folder."`
 }
 
@@ -36,11 +36,14 @@ type backupAsked struct {
 	Confirm bool   `json:"confirm,omitempty"`
 	User    string `json:"user,omitempty"`
 	Path    string `json:"path,omitempty"`
+
+	AbandonFiles int `json:"abandon_files,omitempty"`
 }
 
 type backupInit struct {
-	Kit    string `placeholder:"FILE" help:"Save the recovery kit to this new file instead of printing it."`
-	NewKit bool   `help:"Replace the existing recovery key. Future backups will need the new recovery kit."`
+	Kit          string `placeholder:"FILE" help:"Save the recovery kit to this new file instead of printing it."`
+	NewKit       bool   `help:"Replace the existing recovery key. Future backups will need the new recovery kit."`
+	AbandonFiles int    `placeholder:"COUNT" help:"Give up the files whose only copy is in a backup bucket that is no longer connected. COUNT must be their number."`
 }
 
 func (i *backupInit) Run(ctx context.Context, c *client) error {
@@ -53,7 +56,7 @@ func (i *backupInit) Run(ctx context.Context, c *client) error {
 		defer file.Close()
 	}
 	var out backups.BackupInit
-	if err := c.patient().post(ctx, "/api/backup/init", nil, backupAsked{NewKit: i.NewKit}, &out); err != nil {
+	if err := c.patient().post(ctx, "/api/backup/init", nil, backupAsked{NewKit: i.NewKit, AbandonFiles: i.AbandonFiles}, &out); err != nil {
 		if file != nil {
 			err = errors.Join(err, os.Remove(i.Kit))
 		}

@@ -26,6 +26,7 @@ type installCommand struct {
 	OSUser       string `name:"os-user" placeholder:"NAME" help:"OS user to run the agent as. It is created if needed. Default: root if the agent starts ComfyUI or runs a hook command, otherwise comfyume."`
 	Memory       string `name:"memory-max" placeholder:"SIZE" help:"Memory limit for the service, e.g. 2GiB, or none. Default: based on this machine's total memory."`
 	Reset        bool   `help:"Discard the installed service's flags and use only the ones you pass now. Secrets and the state folder are kept."`
+	AbandonFiles int    `placeholder:"COUNT" help:"Give up the files whose only copy is in a backup bucket that the new settings disconnect. COUNT must be their number."`
 }
 
 // Run succeeds once the service is healthy, whatever else doctor finds: a new workshop has no GPU yet.
@@ -38,7 +39,7 @@ func (c *installCommand) Run(ctx context.Context, t *terminal, g *grammar) error
 		return fmt.Errorf("could not locate the agent binary: %w", err)
 	}
 	in := &installer.Installer{
-		System: t.systemd, Binary: binary, Flags: c.given(g), Environ: t.env, User: c.OSUser, Memory: c.Memory, Reset: c.Reset,
+		System: t.systemd, Binary: binary, Flags: c.given(g), Environ: t.env, User: c.OSUser, Memory: c.Memory, Reset: c.Reset, AbandonFiles: c.AbandonFiles,
 		AskSecret: t.secretPrompt(), Progress: t.err,
 	}
 	var result installer.Result

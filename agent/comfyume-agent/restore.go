@@ -111,6 +111,9 @@ func (r *backupRestore) machine(ctx context.Context, t *terminal, v *config.Valu
 	if out.Warning != "" {
 		fmt.Fprintln(t.err, out.Warning)
 	}
+	if out.Offloaded > 0 {
+		fmt.Fprintf(t.err, "%s in the backup bucket and will be streamed from there. Keep the bucket connected.\n", english.Plural(out.Offloaded, "older file stays", "older files stay"))
+	}
 	text := fmt.Sprintf("Restored this machine as %s, with data from %s (backup %s, %s). Start the agent with its original settings", out.Node, humanize.Time(out.Made), out.Backup, english.Plural(out.Jobs, "job", "jobs"))
 	if out.Env != "" {
 		text += ": " + cure.StartWithEnv.Say(out.Env)

@@ -79,7 +79,7 @@ func Settings() []Setting {
 		{Name: "backup-ca", Was: "keep-ca", Shape: Path, Group: groupKeep, Help: "PEM file with the certificate authority for the S3 server, if the system does not already trust it."},
 		{Name: "backup-legacy", Was: "keep-legacy", Shape: List, Default: strings.Join(backup.LegacyBuckets(), ","), Group: groupKeep, Help: "Buckets used by an earlier installation. Backups are never written to them."},
 		{Name: "verify-every", Shape: Duration, Default: "168h", Group: groupKeep, Help: "How often each backed-up file is verified in the background. 0 turns this off."},
-		{Name: "drill-every", Shape: Duration, Default: "144h", Group: groupKeep, Help: "How often to test a restore into an empty folder. Requires the recovery key."},
+		{Name: "drill-every", Shape: Duration, Default: "144h", Group: groupKeep, Help: "How often to test a restore by reading the whole backup. Requires the recovery key."},
 		{Name: "recovery-key", Shape: Text, Secret: true, Group: groupKeep, Help: "The key from the recovery kit, used for restores and scheduled restore drills."},
 		{Name: "offload-files", Shape: Switch, Default: "false", Group: groupKeep, Help: "When the disk is 75% full, move the least recently used large files to the backup bucket, which then holds their only copy. Use the same value on every server."},
 		{Name: "retain-outputs", Shape: Duration, Group: groupNode, Help: "How long gateways keep results, e.g. 720h. Use the same value on every gateway. Default: forever."},

@@ -43,7 +43,7 @@ func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []st
 // cause is "" for what is not worth a message.
 func (r *Report) cause(kind string) string {
 	switch wrongKind(kind) {
-	case "backup", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops, WrongGPUCheck, WrongStalledVolume:
+	case "backup", "offloaded files", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops, WrongGPUCheck, WrongStalledVolume:
 		return kind + "@" + r.Member.Name
 	case WrongIdle: // it is over when the machine has gone
 		return kind + " " + r.Member.Name
@@ -70,6 +70,7 @@ func (r *Report) short(kind, whose string) string {
 		"certificate":        "Invalid certificate on %s",
 		"renewal":            "Certificate on %s expires soon",
 		"backup":             "Backup problem on %s",
+		"offloaded files":    "%s can't read files in the backup bucket",
 		"notify":             "%s can't send notifications",
 		"scrub":              "Files on %s not verified",
 		"templates":          "A template on %s can't be read",

@@ -8,6 +8,7 @@
 //	comfyume-backup.json    whose backups these are, and the lock of what is secret
 //	blobs/ab/abcdef...      files, each named by the sha256 of its bytes
 //	offloaded/ab/abcdef...  segment checksums of a file that servers may have dropped
+//	damaged/abcdef...       marks an offloaded file as corrupt, until it is repaired
 //	store.json              the ID by which the workshop data refers to this target
 //	tables/N-DIGEST.age     tables, encrypted; N is the last entry of the log in one
 //	secrets/DIGEST.age      a machine's own files, encrypted
@@ -122,9 +123,11 @@ type Image struct {
 	Made     time.Time
 	Jobs     int
 	Refs     []cluster.Ref
-	Files    []File
-	Docs     []Doc
-	Courses  map[string][]byte // descriptions of the archived courses, by the name of their backup
+	// Offloaded has the sizes of the files that servers may have dropped.
+	Offloaded map[cluster.Ref]int64
+	Files     []File
+	Docs      []Doc
+	Courses   map[string][]byte // descriptions of the archived courses, by the name of their backup
 }
 
 // marker says whose backups a place holds.

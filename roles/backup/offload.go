@@ -23,6 +23,7 @@ import (
 // segment list marks it as one that servers may have dropped, and lets a reader check any part of it.
 const (
 	offloaded   = "offloaded/"
+	damageMarks = "damaged/"
 	storeFile   = "store.json" // not part of the marker, which earlier releases rewrite without unknown fields
 	segmentSize = 1 << 20
 )
@@ -99,8 +100,10 @@ func (v *Vault) Offload(ctx context.Context, ref cluster.Ref, from blob.File) er
 	if err := v.putBlob(ctx, ref, from); err != nil {
 		return err
 	}
-	_, err = v.scanStored(ctx, ref)
-	return err
+	if _, err = v.scanStored(ctx, ref); err != nil {
+		return err
+	}
+	return v.shelf.Remove(ctx, damageMarks+string(ref))
 }
 
 // Offloaded returns the files that Offload has been called for, by any machine at any time.
@@ -111,6 +114,66 @@ func (v *Vault) Offloaded(ctx context.Context) (map[cluster.Ref]bool, error) {
 		refs[cluster.Ref(path.Base(name))] = true
 	}
 	return refs, err
+}
+
+// Sizes lists the target's files without reading them.
+func (v *Vault) Sizes(ctx context.Context) (map[cluster.Ref]int64, error) {
+	objects, err := v.shelf.List(ctx, blobs)
+	sizes := map[cluster.Ref]int64{}
+	for name, size := range objects {
+		if ref := cluster.Ref(path.Base(name)); ref.Valid() && name == blobName(ref) {
+			sizes[ref] = size
+		}
+	}
+	return sizes, err
+}
+
+// VerifyOffloaded reads all of an offloaded file, and returns its size if it is intact. It fails
+// with NotFound for a file that has never been offloaded.
+func (v *Vault) VerifyOffloaded(ctx context.Context, ref cluster.Ref) (int64, error) {
+	if !ref.Valid() {
+		return 0, cluster.Errorf(cluster.NotFound, "no such file")
+	}
+	if _, err := v.shelf.Size(ctx, segmentsName(ref)); err != nil {
+		return 0, err
+	}
+	list, err := v.scanStored(ctx, ref)
+	return list.size, err
+}
+
+// loadDamage records as damaged the offloaded files that have a damage mark or the wrong size in the
+// listing, and returns the marks. A corrupt offloaded file stays in place, so without its mark it
+// would look intact after a restart.
+func (v *Vault) loadDamage(ctx context.Context, sizes map[cluster.Ref]int64, listing map[string]int64) (map[string]int64, error) {
+	if len(sizes) == 0 {
+		return nil, nil
+	}
+	marks, err := v.shelf.List(ctx, damageMarks)
+	for ref, want := range sizes {
+		_, marked := marks[damageMarks+string(ref)]
+		if size, listed := listing[blobName(ref)]; marked || listed && size != want {
+			v.found(blobName(ref), false)
+		}
+	}
+	return marks, err
+}
+
+// saveDamage updates the damage marks after a backup has repaired what it could.
+func (v *Vault) saveDamage(ctx context.Context, sizes map[cluster.Ref]int64, marks map[string]int64) {
+	for ref := range sizes {
+		var err error
+		name := damageMarks + string(ref)
+		switch _, marked := marks[name]; {
+		case marked == v.Damaged(ref):
+		case marked:
+			err = v.shelf.Remove(ctx, name)
+		default:
+			err = v.putVerified(ctx, name, []byte("corrupt or missing\n"))
+		}
+		if err != nil {
+			v.log.Warn("could not update a file's damage mark", "ref", ref.Short(), "err", err)
+		}
+	}
 }
 
 // segments describes a file that matched its name.

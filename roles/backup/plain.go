@@ -128,6 +128,35 @@ func (v *Vault) plainFile(ctx context.Context, to folder, f File, size int64) er
 	return nil
 }
 
+// Rehearse is like Plain, but discards each file once it has been verified, so it needs no disk space.
+func (v *Vault) Rehearse(ctx context.Context, m *Manifest, list []File) (Tally, error) {
+	size := map[cluster.Ref]int64{}
+	for _, b := range m.Blobs {
+		size[b.Ref] = b.Bytes
+	}
+	t := Tally{Files: len(list), Mismatched: []string{}}
+	intact := map[cluster.Ref]bool{}
+	for _, f := range list {
+		t.Bytes += size[f.Ref]
+		if _, read := intact[f.Ref]; !read {
+			s, err := v.scanStored(ctx, f.Ref)
+			if err = v.diagnose(ctx, err); ctx.Err() != nil {
+				return t, context.Cause(ctx)
+			} else if Unreachable(err) {
+				return t, err
+			}
+			intact[f.Ref] = err == nil && (s.size == size[f.Ref] || size[f.Ref] == 0)
+		}
+		if intact[f.Ref] {
+			t.Restored++
+		} else {
+			v.log.Warn("could not restore a file", "path", f.Path)
+			t.Mismatched = append(t.Mismatched, f.Path)
+		}
+	}
+	return t, nil
+}
+
 // What a drill says of the machine's own files.
 const (
 	SameIdentity  = "same" // they would make this machine again

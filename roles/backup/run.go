@@ -150,6 +150,10 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 	if err != nil {
 		return err
 	}
+	marks, err := v.loadDamage(ctx, im.Offloaded, have)
+	if err != nil {
+		return err
+	}
 	v.read.Lock()
 	for name := range v.read.damaged { // are copied anew, in their place
 		delete(have, name)
@@ -204,6 +208,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 	if err := group.Wait(); err != nil {
 		return err
 	}
+	v.saveDamage(ctx, im.Offloaded, marks)
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	slices.SortFunc(m.Blobs, func(a, b Blob) int { return strings.Compare(string(a.Ref), string(b.Ref)) })
 	slices.Sort(m.Missing)

@@ -208,6 +208,18 @@ func TestChangedFlagsAreAppliedAndOthersKept(t *testing.T) {
 	}
 }
 
+func TestBucketWithTheOnlyCopyIsNotDisconnected(t *testing.T) {
+	m := newMachine(t)
+	m.mustRun(m.installer(server, "ADMIN_PASSWORD=secret"))
+	write(t, filepath.Join(m.state, "offloaded.json"), `{"buckets":{"id":"https://bucket.test/films/"},"files":{"`+strings.Repeat("ab", 32)+`":5}}`)
+	before, in := m.files(), m.installer("--backup-to=dir:"+t.TempDir())
+	if _, err := in.Systemd(t.Context()); cluster.CodeOf(err) != cluster.Invalid || !strings.Contains(err.Error(), "the only copy of 1 file") || !maps.Equal(before, m.files()) {
+		t.Fatalf("got %v", err)
+	}
+	in.AbandonFiles = 1
+	m.mustRun(in)
+}
+
 func TestLoopbackFolderIsPrivate(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "hall")
 	m := newMachine(t)

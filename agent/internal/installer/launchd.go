@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/config/service"
 	"github.com/ahelme/comfyume/agent/internal/systemd"
@@ -132,7 +133,9 @@ func (in *Installer) planLaunchd(ctx context.Context, flags map[string]string, s
 	if err := in.askForSecrets(s, &cfg, healthy); err != nil {
 		return nil, cfg, false, err
 	}
-	_, cfg, err = s.load(nil)
+	if _, cfg, err = s.load(nil); err == nil {
+		err = backups.CheckTargets(ctx, &cfg, in.AbandonFiles)
+	}
 	return s, cfg, healthy, err
 }
 

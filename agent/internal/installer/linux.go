@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/config/service"
 	"github.com/ahelme/comfyume/agent/internal/systemd"
@@ -134,6 +135,9 @@ func (in *Installer) plan(ctx context.Context) (*plan, error) {
 		return nil, err
 	}
 	if err := generate(); err != nil {
+		return nil, err
+	}
+	if err := backups.CheckTargets(ctx, &p.config, in.AbandonFiles); err != nil {
 		return nil, err
 	}
 	if cfg := p.config; cfg.Has(cluster.Gateway) && cfg.TLSCert != "" && (!in.mayAccess(ctx, p.tester, "-r", cfg.TLSCert) || !in.mayAccess(ctx, p.tester, "-r", cfg.TLSKey)) {
