@@ -162,6 +162,8 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	blobs := blob.Store(n.Blobs)
 	if !n.Alone {
 		blobs = n.Store() // an input may have come in at another gateway
+	} else if n.Core.Mirror != nil {
+		blobs = n.Core.Mirror.Direct() // or be offloaded
 	}
 	key, err := node.KeptKey(f.cfg.StateDir, roomsFile)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ahelme/comfyume/agent/internal/offload"
 	"github.com/ahelme/comfyume/agent/internal/trial"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/membership"
@@ -38,13 +39,18 @@ type Core struct {
 	Forming    *membership.Forming
 	Membership *membership.Member
 	Scheduler  *queue.Scheduler
-	Mirror     *copies.Mirror // nil on a node that keeps no blobs
-	Sweep      *upkeep.Sweep  // nil likewise
-	Scrub      *upkeep.Scrub  // nil likewise
+	Mirror     *copies.Mirror   // nil on a node that keeps no blobs
+	Sweep      *upkeep.Sweep    // nil likewise
+	Scrub      *upkeep.Scrub    // nil likewise
+	Offload    *offload.Service // only its Check works on a node that keeps no blobs
 	receiver   *peer.Receiver
 	Arrival    atomic.Pointer[func(model string) (string, time.Time)] // see queue.Config; set by package models
 	Secrets    atomic.Pointer[GatewaySecrets]                         // nil without a gateway
 	Signing    ed25519.PrivateKey                                     // of sessions and sign-in links that this node gives
+
+	OffloadEnabled func() bool // the setting; set before Start
+	bucket         atomic.Pointer[Bucket]
+	inputs         *offload.Gate
 }
 
 // GatewaySecrets is where this node's gateway keeps users' tokens.
@@ -124,8 +130,11 @@ func (c *Core) arrival(model string) (words string, at time.Time) {
 // start runs the table and what belongs to it, and answers other nodes.
 func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	stack.Run("log", c.Raft.Run)
+	offloaded := c.offloadedReader(s)
+	c.inputs = &offload.Gate{Machine: c.Machine, Leads: c.Raft.Leads, Local: s.Blobs, Open: offloaded.Open}
+	stack.Run("offloaded inputs", c.inputs.Run)
 	c.Scheduler, err = queue.New(queue.Config{
-		Jobs: c.Machine, Propose: c.Propose, Watch: func() queue.Watcher { return c.Machine.Watch() },
+		Jobs: c.Machine, Propose: c.inputs.Excusing(c.Propose), Watch: func() queue.Watcher { return c.Machine.Watch() },
 		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Again: c.again, Arrival: c.arrival, Names: s.WorkerNames, Logger: s.cfg.Logger,
 		Storage: c.Machine, Quota: c.storageQuota,
 	})
@@ -144,12 +153,14 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	})
 	if s.cfg.Keeps() {
 		c.Mirror = copies.NewMirror(copies.MirrorConfig{
-			Client: s.Client, Local: s.Blobs, Others: s.Holders, Last: s.Last, Refs: c.Machine.Refs, Watch: func() copies.Changes { return c.Machine.Watch() }, Logger: s.cfg.Logger,
+			Client: s.Client, Local: s.Blobs, Others: s.Holders, Last: s.Last, Offloaded: offloaded, Refs: c.Machine.Refs, Watch: func() copies.Changes { return c.Machine.Watch() }, Logger: s.cfg.Logger,
 		})
-		copies.Serve(s.Server, s.Blobs, c.Machine, c.Mirror.Holds)
+		c.Mirror.Serve(s.Server, c.Machine)
 		stack.Run("mirror", c.Mirror.Run)
 		c.startRetention(s, stack)
 	}
+	c.Offload = c.newOffloader(s)
+	c.Offload.Serve(s.Server)
 	if s.Alone {
 		return nil
 	}
@@ -233,7 +244,7 @@ func (c *Core) rules() queue.Rules {
 	r := queue.Rules{
 		Models:   *c.Machine.Catalogue(),
 		Mode:     cmp.Or(policy.Mode(set.Mode), policy.Default),
-		Paused:   policy.Pause{Users: map[cluster.User]bool{}, Workers: map[cluster.WorkerID]bool{}},
+		Paused:   policy.Pause{Users: map[cluster.User]bool{}, Workers: map[cluster.WorkerID]bool{}, Inputs: c.inputs.Unreachable()},
 		Draining: map[cluster.NodeID]bool{}, Kinds: map[cluster.WorkerID]string{}, Boosted: map[cluster.User]bool{},
 	}
 	for _, p := range set.Pauses {

@@ -286,7 +286,7 @@ func (s *Node) Store() blob.Store {
 // kept is the size of a file as a node that keeps files has it.
 func (s *Node) kept(ctx context.Context, ref cluster.Ref) (int64, bool) {
 	if s.cfg.Keeps() {
-		if size, ok := s.Blobs.Has(ctx, ref); ok {
+		if size, ok := s.Store().Has(ctx, ref); ok {
 			return size, true
 		}
 	}

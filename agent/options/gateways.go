@@ -19,6 +19,7 @@ func (o *Options) Join(n *node.Node) {
 	if n.Core == nil {
 		return
 	}
+	n.Core.OffloadEnabled = o.OffloadFiles
 	peer.Handle(n.Server, verbFolder, peer.CoreOnly, func(_ context.Context, _ peer.Who, path string) (struct{}, error) {
 		if _, err := os.ReadDir(path); err != nil {
 			return struct{}{}, invalid("No gateway can read the folder %s (%v). Create it on a gateway server, or check the path.", path, err)

@@ -20,9 +20,6 @@ func (o *Options) OffloadFiles() bool {
 	return o.cfg.OffloadFiles
 }
 
-// CheckOffloadWith sets the check that must pass before offloading can be turned on.
-func (o *Options) CheckOffloadWith(check func(context.Context) error) { o.checkOffload.Store(&check) }
-
 func (o *Options) offloadRow() row {
 	value := "off"
 	if o.OffloadFiles() {
@@ -44,13 +41,12 @@ func (o *Options) changeOffload(ctx context.Context, text string) (cluster.Comma
 		return nil, invalid("%q is not a valid choice. Enter on or off.", text)
 	}
 	if on {
-		if err := o.node.Load().Core.Machine.Agreed(ctx, state.KindPutOffloaded); err != nil {
+		core := o.node.Load().Core
+		if err := core.Machine.Agreed(ctx, state.KindPutOffloaded); err != nil {
 			return nil, err
 		}
-		if check := o.checkOffload.Load(); check != nil {
-			if err := (*check)(ctx); err != nil {
-				return nil, err
-			}
+		if err := core.Offload.Check(ctx); err != nil {
+			return nil, err
 		}
 	}
 	return &state.SetOption{Key: KeyOffload, Value: strconv.FormatBool(on)}, nil

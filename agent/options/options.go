@@ -11,7 +11,6 @@ package options
 
 import (
 	"cmp"
-	"context"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -38,8 +37,6 @@ type Options struct {
 	cfg    *config.Config
 	covers func(name string) error
 	node   atomic.Pointer[node.Node] // nil until Join
-
-	checkOffload atomic.Pointer[func(context.Context) error]
 }
 
 // New knows what the node was started with. covers refuses a web address for which this

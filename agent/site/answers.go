@@ -46,6 +46,9 @@ func Answer(w http.ResponseWriter, status int, v any) {
 // Refuse answers with an error in one sentence, and the status of its code.
 func Refuse(w http.ResponseWriter, err error) {
 	code := cluster.CodeOf(err)
+	if code.Status() == http.StatusServiceUnavailable {
+		w.Header().Set("Retry-After", "30")
+	}
 	Answer(w, code.Status(), cluster.Error{Code: code, Message: life.Sentence(err)})
 }
 

@@ -7,6 +7,7 @@
 //	depot.go            a node that keeps none: its results go to holders, its inputs come from them
 //	hedge.go            trying the next holder while one is slow or silent
 //	mirror.go           a holder: what the table names is copied here, also in place of what is damaged
+//	offloaded.go        streaming the blobs that were moved to the backup bucket
 //	serve.go lent.go    how a holder answers, and how much a machine that only runs jobs may bring
 //	parts.go            the same of large files, which travel in chunks
 //	carrier.go fetch.go the other end of both: asking, sending; fetching from several holders

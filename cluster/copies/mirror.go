@@ -32,6 +32,8 @@ type MirrorConfig struct {
 	// Last is asked for what no other node has, as after the loss of all of them.
 	// Nil: there is nobody.
 	Last func(ctx context.Context, ref cluster.Ref) (io.ReadCloser, int64, error)
+	// Offloaded reads the blobs that may stay in the backup bucket. Nil: there are none.
+	Offloaded *Offloaded
 	// Refs lists what rows that moved refer to; all rows when Tables["all"] is set.
 	Refs   func(cluster.Change) []cluster.Ref
 	Watch  func() Changes
@@ -40,7 +42,7 @@ type MirrorConfig struct {
 
 // Mirror is the blob store of a node that keeps blobs: everything that the
 // table refers to is copied here as soon as another holder has it, and what is
-// asked for before that is fetched then.
+// asked for before that is fetched then. Offloaded blobs are streamed instead.
 type Mirror struct {
 	cfg    MirrorConfig
 	log    *slog.Logger
@@ -49,13 +51,19 @@ type Mirror struct {
 	mu      sync.Mutex
 	missing map[cluster.Ref]bool
 	here    map[cluster.Ref]bool // seen here since the start: not looked for again
+	// inBucket has the blobs that the table refers to, and that are offloaded and not here.
+	inBucket map[cluster.Ref]bool
+	lastRead map[cluster.Ref]time.Time // since the start
 }
 
 var _ blob.Store = (*Mirror)(nil)
 
 // NewMirror returns one.
 func NewMirror(cfg MirrorConfig) *Mirror {
-	return &Mirror{cfg: cfg, log: cfg.Logger.With("component", "mirror"), missing: map[cluster.Ref]bool{}, here: map[cluster.Ref]bool{}}
+	return &Mirror{
+		cfg: cfg, log: cfg.Logger.With("component", "mirror"),
+		missing: map[cluster.Ref]bool{}, here: map[cluster.Ref]bool{}, inBucket: map[cluster.Ref]bool{}, lastRead: map[cluster.Ref]time.Time{},
+	}
 }
 
 // Put keeps a blob here; the other holders fetch it once a row names it.
@@ -63,17 +71,23 @@ func (m *Mirror) Put(ctx context.Context, r io.Reader, size int64) (blob.Ref, in
 	return m.cfg.Local.Put(ctx, r, size)
 }
 
-// Has reports a blob that is here.
+// Has reports a blob that is here or offloaded. It must not be called while a table is being read.
 func (m *Mirror) Has(ctx context.Context, ref blob.Ref) (int64, bool) {
-	return m.cfg.Local.Has(ctx, ref)
+	if size, here := m.cfg.Local.Has(ctx, ref); here {
+		return size, true
+	}
+	return m.cfg.Offloaded.size(ref)
 }
 
 // Open returns a verified blob, fetched from another holder if it is not here
-// or damaged.
+// or damaged. An offloaded one is streamed.
 func (m *Mirror) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
-	f, err := m.cfg.Local.Open(ctx, ref)
-	if code := cluster.CodeOf(err); err == nil || !ref.Valid() || code != cluster.NotFound && code != cluster.Internal {
+	f, err := m.openLocal(ctx, ref)
+	if !ref.Valid() || !absentOrCorrupt(err) {
 		return f, err
+	}
+	if _, offloaded := m.cfg.Offloaded.size(ref); offloaded {
+		return m.cfg.Offloaded.Open(ctx, ref)
 	}
 	if ferr := m.fetch(ctx, ref); ferr != nil {
 		if cluster.CodeOf(err) == cluster.Internal {
@@ -82,6 +96,34 @@ func (m *Mirror) Open(ctx context.Context, ref blob.Ref) (blob.File, error) {
 		return nil, ferr
 	}
 	return m.cfg.Local.Open(ctx, ref)
+}
+
+func absentOrCorrupt(err error) bool {
+	code := cluster.CodeOf(err)
+	return code == cluster.NotFound || code == cluster.Internal
+}
+
+// openLocal opens this server's own copy, and records the time for LastRead.
+func (m *Mirror) openLocal(ctx context.Context, ref blob.Ref) (blob.File, error) {
+	f, err := m.cfg.Local.Open(ctx, ref)
+	if err == nil {
+		m.noteRead(ref)
+	}
+	return f, err
+}
+
+func (m *Mirror) noteRead(ref cluster.Ref) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.lastRead[ref] = time.Now()
+}
+
+// LastRead returns when this server's copy of a blob was last opened. It is zero if that was
+// before the agent started.
+func (m *Mirror) LastRead(ref cluster.Ref) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.lastRead[ref]
 }
 
 // fetch copies one blob here, once however many ask.
@@ -124,14 +166,33 @@ func (m *Mirror) Missing() int {
 }
 
 // Lost notes that files which the table names are not here any more: they are had
-// from elsewhere.
+// from elsewhere, unless they are offloaded.
 func (m *Mirror) Lost(refs ...cluster.Ref) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, ref := range refs {
-		delete(m.here, ref)
-		m.missing[ref] = true
+		delete(m.lastRead, ref)
+		m.noteAbsent(ref)
 	}
+}
+
+// noteAbsent records a blob that the table refers to and that is not here. The lock is held.
+func (m *Mirror) noteAbsent(ref cluster.Ref) {
+	delete(m.here, ref)
+	if _, offloaded := m.cfg.Offloaded.size(ref); offloaded {
+		m.inBucket[ref] = true
+		delete(m.missing, ref)
+	} else {
+		m.missing[ref] = true
+		delete(m.inBucket, ref)
+	}
+}
+
+// noteHere is the opposite of noteAbsent.
+func (m *Mirror) noteHere(ref cluster.Ref) {
+	m.here[ref] = true
+	delete(m.missing, ref)
+	delete(m.inBucket, ref)
 }
 
 // Named tells what the table names: nothing else is missing. What was discarded is
@@ -145,6 +206,8 @@ func (m *Mirror) Named(named map[cluster.Ref]bool, discarded ...cluster.Ref) {
 	unnamed := func(ref cluster.Ref, _ bool) bool { return !named[ref] }
 	maps.DeleteFunc(m.missing, unnamed)
 	maps.DeleteFunc(m.here, unnamed)
+	maps.DeleteFunc(m.inBucket, unnamed)
+	maps.DeleteFunc(m.lastRead, func(ref cluster.Ref, _ time.Time) bool { return !named[ref] })
 }
 
 // Here counts what the table names and is here.
@@ -154,11 +217,11 @@ func (m *Mirror) Here() int {
 	return len(m.here)
 }
 
-// Holds reports whether the table names a file that is here.
+// Holds reports whether the table names a file that is here or offloaded.
 func (m *Mirror) Holds(ref cluster.Ref) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.here[ref]
+	return m.here[ref] || m.inBucket[ref]
 }
 
 // MissingRefs are some of what Missing counts, at most n, each by its beginning.
@@ -207,23 +270,44 @@ func (m *Mirror) Run(ctx context.Context) error {
 
 // want notes what is not here of what moved.
 func (m *Mirror) want(ctx context.Context, ch cluster.Change) bool {
+	if ch.Tables["offloaded"] > 0 && m.recordsChanged() {
+		ch = cluster.Change{Tables: map[string]uint64{"all": 1}}
+	}
 	refs := m.cfg.Refs(ch)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if ch.Tables["all"] > 0 {
 		clear(m.missing)
+		clear(m.inBucket)
 	}
 	for _, ref := range refs {
 		if m.here[ref] || !ref.Valid() {
 			continue
 		}
 		if _, here := m.cfg.Local.Has(ctx, ref); here {
-			m.here[ref] = true
-			continue
+			m.noteHere(ref)
+		} else {
+			m.noteAbsent(ref)
 		}
-		m.missing[ref] = true
 	}
 	return len(m.missing) > 0
+}
+
+// recordsChanged reports whether a blob that is not here has become offloaded, or ceased to be.
+func (m *Mirror) recordsChanged() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for ref := range m.missing {
+		if _, offloaded := m.cfg.Offloaded.size(ref); offloaded {
+			return true
+		}
+	}
+	for ref := range m.inBucket {
+		if _, offloaded := m.cfg.Offloaded.size(ref); !offloaded {
+			return true
+		}
+	}
+	return false
 }
 
 // backAtOnce is how many files are brought back from backups at the same time: with a
@@ -241,15 +325,19 @@ func (m *Mirror) atOnce() int {
 
 func (m *Mirror) copyOne(ctx context.Context, ref cluster.Ref) {
 	if _, here := m.cfg.Local.Has(ctx, ref); !here {
+		if _, offloaded := m.cfg.Offloaded.size(ref); offloaded {
+			return // want moves it to inBucket
+		}
 		if err := m.fetch(ctx, ref); err != nil {
 			m.log.Debug("could not replicate a file to this machine; will retry", "ref", ref.Short(), "err", err)
 			return
 		}
 	}
 	m.mu.Lock()
-	delete(m.missing, ref)
-	m.here[ref] = true
-	m.mu.Unlock()
+	defer m.mu.Unlock()
+	if _, here := m.cfg.Local.Has(ctx, ref); here { // It may already have been offloaded again.
+		m.noteHere(ref)
+	}
 }
 
 // copy fetches what is missing.

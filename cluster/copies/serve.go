@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +31,15 @@ type Table interface {
 // and may keep results of such a job, or its own description. named reports whether a
 // row of the table names a file.
 func Serve(s *peer.Server, store *blob.Dir, table Table, named func(cluster.Ref) bool) {
-	h := &holder{store: store, table: table, lent: lent{named: named}}
+	serve(s, &holder{store: store, readable: store, table: table, lent: lent{named: named}})
+}
+
+// Serve is like the function Serve, but also streams offloaded blobs from this server's bucket.
+func (m *Mirror) Serve(s *peer.Server, table Table) {
+	serve(s, &holder{store: m.cfg.Local, readable: m.Direct(), table: table, lent: lent{named: m.Holds}})
+}
+
+func serve(s *peer.Server, h *holder) {
 	peer.HandleStream(s, verbBlob, peer.Workers, func(w http.ResponseWriter, r *http.Request, who peer.Who) error {
 		switch r.Method {
 		case http.MethodGet, http.MethodHead:
@@ -43,9 +52,10 @@ func Serve(s *peer.Server, store *blob.Dir, table Table, named func(cluster.Ref)
 }
 
 type holder struct {
-	store *blob.Dir
-	table Table
-	lent  lent
+	store    *blob.Dir
+	readable blob.Store // store, and the offloaded blobs
+	table    Table
+	lent     lent
 }
 
 // leaseOf reads the lease in a request's query; the zero one if there is none.
@@ -109,24 +119,26 @@ func (h *holder) get(w http.ResponseWriter, r *http.Request, who peer.Who) error
 	if err := h.mayRead(who, l, ref, !asks); err != nil {
 		return err
 	}
-	switch size, _ := h.store.Has(r.Context(), ref); {
+	switch size, here := h.store.Has(r.Context(), ref); {
 	case r.Method == http.MethodHead:
 	case q.Has("part"):
 		return h.part(r.Context(), w, ref, q)
+	case q.Has("from") && (!here || q.Has("verified")):
+		return h.stream(r.Context(), w, ref, q)
 	case q.Has("from"):
 		return h.rest(w, ref, q)
 	case q.Has("list") && blob.SumBytes(size) > 0:
 		return h.list(w, r, ref, size)
 	}
 	if r.Method == http.MethodHead {
-		size, ok := h.store.Has(r.Context(), ref)
+		size, ok := h.readable.Has(r.Context(), ref)
 		if !ok {
 			return cluster.Errorf(cluster.NotFound, "the file is not stored on this machine")
 		}
 		w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 		return nil
 	}
-	f, err := h.store.Open(r.Context(), ref)
+	f, err := h.readable.Open(r.Context(), ref)
 	if err != nil {
 		return err
 	}
@@ -134,6 +146,29 @@ func (h *holder) get(w http.ResponseWriter, r *http.Request, who peer.Who) error
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Length", strconv.FormatInt(f.Size(), 10))
 	_, _ = io.Copy(w, f) // the reader checks the digest: a break is its to find
+	return nil
+}
+
+// stream answers with verified bytes from some offset on, from the disk or the bucket. An offloaded
+// blob has no chunk list, so it is sent whole unless the reader already has a list.
+func (h *holder) stream(ctx context.Context, w http.ResponseWriter, ref cluster.Ref, q url.Values) error {
+	from, err := number(q, "from")
+	if err != nil {
+		return err
+	}
+	// Verifying a large local file may outlast this request. The next one then finds it verified.
+	f, err := h.readable.Open(context.WithoutCancel(ctx), ref)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if from > f.Size() {
+		return cluster.Errorf(cluster.Invalid, "file %s has no data at offset %d", ref.Short(), from)
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Length", strconv.FormatInt(f.Size()-from, 10))
+	w.WriteHeader(http.StatusPartialContent)
+	_, _ = io.Copy(w, io.NewSectionReader(f, from, f.Size()-from)) // The reader notices a short body.
 	return nil
 }
 

@@ -82,6 +82,7 @@ type Pause struct {
 	Why     string // the reason that waiting jobs show, if no person set All
 	Users   map[cluster.User]bool
 	Workers map[cluster.WorkerID]bool
+	Inputs  map[cluster.Ref]bool // files in a backup bucket that can't be reached; jobs that need one wait
 }
 
 // takes reports whether the worker may be given jobs at all.

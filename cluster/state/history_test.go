@@ -309,7 +309,7 @@ func history(level uint32) (all []cluster.Command) {
 	check.Revision, check.Finished = 1, []operations.CheckOutcome{{Step: operations.CheckRent, Result: operations.Stopped, Ended: 6}}
 	do(&operations.SetRentCheck{RentCheck: check})
 
-	// Two files are offloaded, one of them unused. A second store is refused, and one file is brought back.
+	// Two files are offloaded, one of them unused. One moves to a second store, so a delayed command to forget it changes nothing.
 	unused := cluster.Ref(strings.Repeat("e", 64))
 	do(&state.PutOffloaded{Files: []state.OffloadedFile{{Ref: ref, Size: 5, Store: "s"}, {Ref: unused, Size: 6, Store: "s"}}})
 	forget := &state.ForgetOffloaded{Files: []state.OffloadedFile{{Ref: ref, Version: uint64(len(all) + 1)}}}

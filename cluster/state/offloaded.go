@@ -144,10 +144,6 @@ func planOffloaded(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change
 			if !f.Ref.Valid() || f.Size < 0 || f.Store == "" || len(f.Store) > maxStoreIdentity {
 				return nil, cluster.Errorf(cluster.Invalid, "an offloaded file needs a checksum, a size and a backup store")
 			}
-			// Other servers may have deleted their copies because of the existing record.
-			if old, ok := m.offloaded[f.Ref]; ok && old.Store != f.Store && old.UnusedSince == 0 {
-				return nil, cluster.Errorf(cluster.Conflict, "file %s is already stored in a different backup bucket", f.Ref.Short())
-			}
 		}
 		change = func() {
 			for _, f := range c.Files {

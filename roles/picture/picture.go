@@ -107,7 +107,7 @@ func (r *Readers) Pixels(ctx context.Context, who string, from Source) (*image.N
 }
 
 // read starts a process for it when its turn has come.
-func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []string, from ...Source) error {
+func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []string, from ...Source) (err error) {
 	if !prepared.Load() {
 		return errUnprepared
 	}
@@ -125,11 +125,16 @@ func (r *Readers) read(ctx context.Context, who string, out io.Writer, args []st
 	defer leave()
 	in := make([]io.Reader, len(from))
 	for i, s := range from {
-		f, err := s.Open()
-		if err != nil {
-			return err
+		f, openErr := s.Open()
+		if openErr != nil {
+			return openErr
 		}
-		defer f.Close()
+		defer func() {
+			// A streamed file reports a failed read here. The process took it for a truncated image.
+			if closeErr := f.Close(); closeErr != nil && err != nil {
+				err = closeErr
+			}
+		}()
 		in[i] = io.LimitReader(f, s.Size)
 	}
 	ctx, cancel := context.WithTimeout(ctx, Within)

@@ -80,6 +80,10 @@ func (k *Carrier) Home(c *web.Call) {
 		c.Fail(cluster.Errorf(cluster.NotFound, "The selected takes could not be found. Reload the page and try again."))
 		return
 	}
+	if err := k.checkReachable(c, chosen, all); err != nil {
+		c.Fail(err)
+		return
+	}
 	if c.QueryArgs().GetBool("check") {
 		c.Response.Header.Set("Cache-Control", "no-store")
 		c.JSON([]byte("{}"))
@@ -97,6 +101,28 @@ func (k *Carrier) Home(c *web.Call) {
 		c.SetBodyStream(slotBody{p.Read(c.Life, start, end), release}, int(end-start+1))
 		streaming = true
 	}
+}
+
+// checkReachable refuses an export that would break off because the backup bucket is unreachable.
+func (k *Carrier) checkReachable(c *web.Call, chosen []takes.Take, all bool) error {
+	store, ok := k.cfg.Blobs.(interface {
+		CheckReachable(context.Context, []cluster.Ref) error
+	})
+	if !ok {
+		return nil
+	}
+	var refs []cluster.Ref
+	for _, t := range chosen {
+		for _, f := range slices.Concat([]files.File{t.File}, t.Frames(), t.Companions()) {
+			refs = append(refs, f.Ref)
+		}
+	}
+	if all {
+		for _, f := range k.cfg.Uploads(c.User) {
+			refs = append(refs, f.Ref)
+		}
+	}
+	return store.CheckReachable(c, refs)
 }
 
 // prepare waits for its turn and lays out the ZIP. It gives up if the client disconnects.

@@ -122,6 +122,10 @@ const smallPreview = 256 << 10
 // Whole serves a file as it is. Only a video player gets the playback copy instead.
 func (m *Store) Whole(c *web.Call, f files.File) {
 	b, err := m.cfg.Blobs.Open(c, f.Ref)
+	if cluster.CodeOf(err) == cluster.Unavailable {
+		c.Fail(err)
+		return
+	}
 	if err != nil {
 		// The row says that it exists: this is no 404.
 		c.Fail(fmt.Errorf("the file's contents are missing from storage: %s", err.Error())) // its code, NotFound, must not get out

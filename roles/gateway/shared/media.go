@@ -140,6 +140,9 @@ func mediaHeader(name string, v Variant) map[string]string {
 // open does not pass on NotFound, which would mean that the take is not shared.
 func (s *Store) open(ctx context.Context, ref cluster.Ref) (blob.File, error) {
 	file, err := s.blobs.Open(ctx, ref)
+	if cluster.CodeOf(err) == cluster.Unavailable {
+		return nil, err
+	}
 	if err != nil {
 		return nil, errors.Join(cluster.Errorf(cluster.Unavailable, "This file can't be read right now. The machine that stores it may be offline. Try again in a minute."), err)
 	}

@@ -34,6 +34,9 @@ func Fail(ctx *fasthttp.RequestCtx, err error) {
 		ctx.SetUserValue(CorrelationKey, id)
 		p = p.WithErrorID(id)
 	}
+	if h := &ctx.Response.Header; p.HTTPStatus() == fasthttp.StatusServiceUnavailable && len(h.Peek(fasthttp.HeaderRetryAfter)) == 0 {
+		h.Set(fasthttp.HeaderRetryAfter, "30")
+	}
 	ctx.SetUserValue(ProblemKey, err)
 	JSON(ctx, p.HTTPStatus(), p.Encode())
 }

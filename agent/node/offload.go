@@ -1,0 +1,57 @@
+package node
+
+import (
+	"context"
+
+	"github.com/ahelme/comfyume/agent/internal/offload"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/copies"
+)
+
+// Bucket is this server's backup bucket. backups.Backups implements it.
+type Bucket interface {
+	offload.Bucket
+	OpenOffloaded(context.Context, cluster.Ref) (blob.File, error)
+}
+
+// UseBucket lets this server store and read offloaded files in its own bucket.
+func (c *Core) UseBucket(b Bucket) { c.bucket.Store(&b) }
+
+// offloadedReader returns the reader of the files in the bucket.
+func (c *Core) offloadedReader(s *Node) *copies.Offloaded {
+	return &copies.Offloaded{
+		Client: s.Client, Others: s.Holders,
+		Size: func(ref cluster.Ref) (int64, bool) {
+			f, ok := c.Machine.Offloaded(ref)
+			return f.Size, ok
+		},
+		OpenBucket: func(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+			if b := c.bucket.Load(); b != nil {
+				return (*b).OpenOffloaded(ctx, ref)
+			}
+			return nil, copies.ErrNoBucket
+		},
+	}
+}
+
+// newOffloader returns the service that moves this server's files. The agent runs it once the
+// bucket is known.
+func (c *Core) newOffloader(s *Node) *offload.Service {
+	return offload.New(offload.Config{
+		Machine: c.Machine, Propose: c.Propose, Local: s.Blobs, Mirror: c.Mirror, Logger: s.cfg.Logger,
+		Enabled: func() bool { return c.OffloadEnabled != nil && c.OffloadEnabled() },
+		Bucket: func() offload.Bucket {
+			if b := c.bucket.Load(); b != nil {
+				return *b
+			}
+			return nil
+		},
+		Others: func() (others []offload.Server) {
+			for _, id := range s.Holders() {
+				others = append(others, offload.Peer{Client: s.Client, Node: id})
+			}
+			return others
+		},
+	})
+}
