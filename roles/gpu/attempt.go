@@ -61,6 +61,9 @@ type attempt struct {
 	waitedInComfyUI bool        // behind a prompt that someone sent to ComfyUI directly
 	staging         atomic.Bool // its inputs are being transferred
 
+	spaceWait    SpaceWait     // guarded by the worker's lock
+	pollingSpace chan struct{} // held by the transfer that polls for disk space
+
 	at  string // the one that pages show as running
 	bar bar    // its progress
 
@@ -79,7 +82,7 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 		w:    w,
 		link: w.connection(), sentOff: make(chan struct{}), started: make(chan struct{}), left: make(chan struct{}), stopped: make(chan struct{}),
 		Record: outcome.Record{Row: as.Row, Req: &comfy.PromptRequest{}, Told: map[string]events.Message{}},
-		shown:  map[string]bool{},
+		shown:  map[string]bool{}, pollingSpace: make(chan struct{}, 1),
 	}
 	a.Draft = names.NewDraft(id, as.Row.ID.User, as.Row.Inputs, w.rooms, w.reader.last.Load().Listing, w.log)
 	a.Deliver = func(ctx context.Context, in jobs.Input, folder, name string) (string, error) {
@@ -91,6 +94,7 @@ func (w *Worker) newAttempt(as jobs.Assignment) *attempt {
 		SendSeries: a.sendSeries, JobInputs: as.Row.Inputs, ShotID: as.Row.WorkflowID,
 		Stopping: a.stopping, Enter: a.enter, Attach: a.attachProxies, Log: w.log.With("user", as.Row.ID.User, "job", as.Row.ID.Prompt),
 	}
+	a.WaitForSpace(a.awaitSpace(true), a.awaitSpace(false))
 	a.files = w.backend.newJob(a)
 	a.in = wire.NewInbox(id, a.lastHeard)
 	a.tell = wire.NewTeller(jobs.Event{Job: as.Row.ID, ClientID: as.Row.ClientID, Epoch: as.Lease.Epoch}, w.cfg.Publish)
@@ -120,7 +124,7 @@ func (a *attempt) work(ctx context.Context) {
 	defer a.leave()
 	var keeper sync.WaitGroup
 	keeper.Go(func() { a.keep(jobCtx, cancel) })
-	err := a.run(jobCtx)
+	err := a.explainFullDisk(jobCtx, a.run(jobCtx))
 	var refused *outcome.Refusal
 	switch {
 	case err == nil || !a.holds.Load():
@@ -280,8 +284,12 @@ func (a *attempt) letGo(ctx context.Context, why error) {
 		return
 	}
 	give := outcome.GiveUp(true, jobs.WhyTrouble)
-	if !errors.As(why, &give) && ctx.Err() != nil {
+	switch {
+	case errors.As(why, &give):
+	case ctx.Err() != nil:
 		give = outcome.GiveUp(false, jobs.WhyNodeStopped)
+	case errors.Is(why, outcome.ErrStopped): // It was cancelled, and its history found no room.
+		give = outcome.GiveUp(false, jobs.WhyServerDiskFull)
 	}
 	requeue := func(ctx context.Context) error {
 		return a.w.cfg.Queue.Requeue(ctx, a.Lease, give.Strike, give.Reason)

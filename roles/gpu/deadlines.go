@@ -22,12 +22,12 @@ type transferClock struct {
 }
 
 // advance returns an error once the attempt is overdue. It does not count time without a leader, so
-// that a finished render survives a server outage, or staging while an earlier job has the GPU.
+// that a finished render survives a server outage, nor waiting for disk space, nor staging while an earlier job has the GPU.
 func (c *transferClock) advance(a *attempt, leaderAnswered bool) error {
 	elapsed := min(time.Since(c.last), callTimeout+a.w.cfg.RenewEvery)
 	c.last = time.Now()
 	switch {
-	case !leaderAnswered || a.closing.Load():
+	case !leaderAnswered || a.closing.Load() || !a.w.AwaitsSpace().Since.IsZero():
 	case a.staging.Load() && len(a.earlier(func(*attempt) bool { return true })) == 0:
 		var size int64
 		for _, in := range a.Row.Inputs {

@@ -42,6 +42,9 @@ func (a *attempt) report(ctx context.Context) error {
 	if end.Unread != nil {
 		a.w.log.Warn("could not parse ComfyUI's error report", "err", end.Unread)
 	}
+	if end.OutOfSpace() && !a.stopping() {
+		return errDiskFull
+	}
 	if end.OutOfMemory && !a.stopping() {
 		if moved, err := a.elsewhere(ctx); moved || err != nil {
 			return err
@@ -146,10 +149,10 @@ func (a *attempt) finish(ctx context.Context, e outcome.Ending, past *comfy.Hist
 	packed := comfy.Pack(a.Entry(e, past).Encode())
 	var ref cluster.Ref
 	err := a.w.insist(ctx, func(ctx context.Context) (err error) {
-		if ref, _, err = a.w.cfg.Blobs.Put(ctx, bytes.NewReader(packed), int64(len(packed))); err != nil {
+		if ref, _, err = a.Blobs.Put(ctx, bytes.NewReader(packed), int64(len(packed))); err != nil {
 			return err
 		}
-		return a.w.cfg.Depot.Keep(ctx, a.Lease, ref)
+		return a.Depot.Keep(ctx, a.Lease, ref)
 	})
 	if err != nil {
 		return fmt.Errorf("could not store the job history: %w", err)

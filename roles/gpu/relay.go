@@ -223,6 +223,7 @@ func (a *attempt) executed(ctx context.Context, m events.Message) error {
 	a.busy.Store(true) // ComfyUI may be done before this is
 	defer a.busy.Store(false)
 	output, err := a.files.output(ctx, e.Node, e.Output, false)
+	a.hear() // Time spent storing is not a lack of progress.
 	if errors.Is(err, transfer.ErrPostponed) {
 		return nil // complete finds the output in history
 	}

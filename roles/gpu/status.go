@@ -53,6 +53,10 @@ func (w *Worker) Status() Status {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := w.status
+	if a := w.longestWaiting(); a != nil && (s.Phase != Running || a == w.shown) {
+		s.Phase, s.Since, s.Job, s.Problem = Storing, a.spaceWait.Since, &a.Row.ID, "A finished result is waiting for disk space."
+		s.Progress = jobs.Progress{Percent: jobs.MaxRunningPercent, Stage: jobs.Stage{Activity: jobs.ActivityAwaitingSpace}}
+	}
 	if s.Job != nil {
 		id := *s.Job
 		s.Job = &id

@@ -27,6 +27,7 @@
 //	status.go      what a worker does, for pages        probe.go     when it is looked at what ComfyUI can do
 //	vram.go        a job's share of the GPU's memory    render.go    the running job, for reading ahead
 //	broken.go      GPU errors, and a ComfyUI that runs nothing any more     deadlines.go  limits on staging and storing
+//	awaitspace.go  results that wait for disk space     owndisk.go   this machine's own full disk
 //
 // What needs no worker is in packages beside: names (what files are called there), transfer
 // (files up and down), wire (events), outcome (how a try ends) and survey (what a ComfyUI
@@ -102,6 +103,8 @@ type Config struct {
 	Footage transfer.Footage     // the zero value uploads large inputs and leaves them there
 	// AwaitsSecondCopy reports whether Depot has stored a result and is waiting for a second server. Nil = never.
 	AwaitsSecondCopy func() bool
+	// DiskFull reports whether this machine has no room for another job. Nil = unknown.
+	DiskFull func() bool
 	// LateProxies reports whether the queue accepts proxies after their job has ended. Nil = never.
 	LateProxies func() bool
 	// Deliver offers and records the files of a job's workspace, like peer.Work.Deliver. With nil,
@@ -171,6 +174,8 @@ type Patience struct {
 	Refresh time.Duration // between two looks at what ComfyUI can do: 5 min
 	Bye     time.Duration // for giving a job back when this node is stopped: 5 s
 	Backoff time.Duration // the first pause before another try: 0.2 s
+
+	DiskFull time.Duration // without new jobs after one has run out of disk space here: 30 s
 }
 
 // Worker drives one ComfyUI.
@@ -205,7 +210,8 @@ type Worker struct {
 
 	recheckPending atomic.Bool // recheck found no claim to withdraw, so the next one must not start
 
-	aside cordon
+	aside     cordon
+	overflows overflows
 }
 
 // New checks the configuration; it makes no call.
@@ -280,6 +286,7 @@ func (p *Patience) fill() {
 		{&p.Silence, time.Second},
 		{&p.Refresh, 5 * time.Minute},
 		{&p.Bye, 5 * time.Second},
+		{&p.DiskFull, 30 * time.Second},
 		{&p.Backoff, 200 * time.Millisecond},
 	} {
 		if *f.value == 0 {
@@ -298,6 +305,8 @@ func (w *Worker) Run(ctx context.Context) error {
 	var working sync.WaitGroup
 	defer working.Wait()
 	working.Go(func() { w.keepReading(ctx) })
+	w.checkDisk(ctx)
+	working.Go(func() { w.watchDisk(ctx) })
 	pause := w.backoff()
 	for ctx.Err() == nil {
 		if err := w.ready(ctx); err != nil {
@@ -309,6 +318,10 @@ func (w *Worker) Run(ctx context.Context) error {
 		}
 		if why, changed := w.aside.reason(); why != "" {
 			w.wait(ctx, changed)
+			continue
+		}
+		if !w.AwaitsSpace().Since.IsZero() { // Another result would only have to wait too.
+			w.idle(ctx, pause)
 			continue
 		}
 		asked := time.Now()

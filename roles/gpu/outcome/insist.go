@@ -49,7 +49,7 @@ func Insist(ctx context.Context, pause *Pause, report func(context.Context) erro
 			return nil
 		case code == cluster.Stale, code == cluster.NotFound:
 			return fmt.Errorf("%w: %w", ErrLost, err)
-		case code == cluster.NoLeader, code == cluster.Unavailable:
+		case code == cluster.NoLeader, code == cluster.Unavailable, code == cluster.NoSpace:
 		case code == cluster.Internal && n < maxDefects:
 		default:
 			return err

@@ -125,6 +125,8 @@ func (c *Carrier) retryInput(ctx context.Context, in jobs.Input, transfer func()
 			return context.Cause(ctx)
 		case c.Stopping():
 			return outcome.ErrStopped
+		case outcome.OutOfSpace(err):
+			return err
 		case code == cluster.NotFound:
 			return outcome.Refuse("input_missing", jobs.WhyInputMissing, in.Name)
 		case errors.As(err, &status) && status.Status == http.StatusRequestEntityTooLarge:
@@ -218,11 +220,12 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 func (c *Carrier) Kept(ctx context.Context, ref cluster.Ref) bool {
 	limit := time.Now().Add(c.Lost)
 	pause := outcome.NewPause(c.Backoff)
+	_, depot := c.direct()
 	for {
-		if _, ok := c.Depot.Kept(ctx, c.Lease, ref); ok {
+		if _, ok := depot.Kept(ctx, c.Lease, ref); ok {
 			return true
 		}
-		if _, local := c.Depot.(Here); local || time.Now().After(limit) || !pause.Wait(ctx) {
+		if _, local := depot.(Here); local || time.Now().After(limit) || !pause.Wait(ctx) {
 			return false
 		}
 	}
@@ -232,19 +235,22 @@ func (c *Carrier) Kept(ctx context.Context, ref cluster.Ref) bool {
 const tries = 4
 
 // fetch keeps one file of ComfyUI's, with the user's names in it. What cannot be had is
-// outcome.GivenUp: the job may do better another time. That no space is left is cluster.NoSpace; a name
+// outcome.GivenUp: the job may do better another time. A name
 // that ComfyUI's /view does not take is a client.StatusError.
 func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.FileItem) (ref cluster.Ref, size int64, err error) {
 	pause := outcome.NewPause(c.Backoff)
 	for n := 1; ; n++ {
-		ref, size, err = c.fetchOnce(ctx, names, item)
+		err = c.awaitLocalSpace(ctx, func() (err error) {
+			ref, size, err = c.fetchOnce(ctx, names, item)
+			return err
+		})
 		var status *client.StatusError
 		switch {
 		case err == nil:
 			return ref, size, nil
 		case context.Cause(ctx) != nil:
 			return "", 0, context.Cause(ctx)
-		case cluster.CodeOf(err) == cluster.NoSpace, errors.As(err, &status) && status.Status == http.StatusBadRequest:
+		case errors.Is(err, outcome.ErrStopped), errors.As(err, &status) && status.Status == http.StatusBadRequest:
 			return "", 0, err
 		case n < tries:
 			c.Log.Warn("could not download an output from ComfyUI; retrying", "try", n, "err", err)

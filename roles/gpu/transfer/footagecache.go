@@ -102,7 +102,7 @@ func (c *FootageCache) Run(ctx context.Context) error {
 			c.evictWhile(ctx, func(e *footageEntry) bool { return time.Since(e.lastUsed) >= footageIdle })
 		case <-ctx.Done():
 			last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
-			c.evictWhile(last, func(*footageEntry) bool { return true })
+			c.EvictUnused(last)
 			cancel()
 			return nil
 		}
@@ -132,6 +132,11 @@ func (c *FootageCache) addCopy(ref blob.Ref, location string, remove func(contex
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entries[ref].copies[location] = remove
+}
+
+// EvictUnused evicts all footage that no job is using.
+func (c *FootageCache) EvictUnused(ctx context.Context) {
+	c.evictWhile(ctx, func(*footageEntry) bool { return true })
 }
 
 // makeRoom evicts unused footage until n more bytes fit, or none is left.

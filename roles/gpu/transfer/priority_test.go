@@ -54,7 +54,7 @@ func postersOf(t *testing.T, each time.Duration, results []string) (got []string
 			t.Fatal(err)
 		}
 		o := files.NewOutput{Item: result, Name: filepath.Base(result), Area: files.Output, Ref: ref}
-		if err := c.secure(t.Context(), nil, "", o); err != nil {
+		if err := c.secure(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
 		c.entered = append(c.entered, o)

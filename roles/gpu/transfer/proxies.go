@@ -77,14 +77,15 @@ func (c *Carrier) AddProxies(ctx context.Context, maker MakeProxies) {
 func (c *Carrier) makeProxies(ctx context.Context, maker MakeProxies, o files.NewOutput, within time.Duration) files.Proxies {
 	making, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	made, err := maker(making, heldStore{c.Blobs, c.held}, o)
+	blobs, depot := c.direct()
+	made, err := maker(making, heldStore{blobs, c.held}, o)
 	if err != nil {
 		c.Log.Info("could not create a poster or proxy for a result", "item", o.Item, "err", err)
 	}
 	keeping, cancel := context.WithTimeout(ctx, keepWithin)
 	defer cancel()
 	for _, ref := range made.Refs() {
-		if err := c.Depot.Keep(keeping, c.Lease, ref); err != nil {
+		if err := depot.Keep(keeping, c.Lease, ref); err != nil {
 			c.Log.Info("could not store a poster or proxy", "item", o.Item, "err", err)
 			if ref == made.Poster {
 				return files.Proxies{}

@@ -39,7 +39,7 @@ func TestProxiesAreMadeOfWhatHasLeftTheMachine(t *testing.T) {
 	c := Carrier{Blobs: r, Depot: r, Log: slog.Default(), Stopping: func() bool { return false }, entered: make([]files.NewOutput, 1)}
 	defer c.LetGo()
 	c.entered[0].Area = files.Output
-	if err := c.secure(t.Context(), nil, "1", c.entered[0]); err != nil {
+	if err := c.secure(t.Context(), c.entered[0]); err != nil {
 		t.Fatal(err)
 	}
 	var read []byte

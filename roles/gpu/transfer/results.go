@@ -56,16 +56,14 @@ func (c *Carrier) download(ctx context.Context, d *names.Draft, node string, out
 		}
 		ref, size, err := c.fetch(ctx, d.Names, f.Item)
 		var status *client.StatusError
-		if cluster.CodeOf(err) == cluster.NoSpace {
-			err = noSpace(d, node)
-		} else if errors.As(err, &status) { // the same would come of it again
+		if errors.As(err, &status) { // the same would come of it again
 			err = &outcome.Refusal{Failure: jobs.Failure{Type: "result_name", Message: jobs.Because(jobs.WhyResultName, baseName(f.Item.Filename)), NodeID: node, NodeType: d.ClassOf(node)}}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("could not download an output of node %s: %w", node, err)
 		}
 		result := files.NewOutput{Item: c.key(node, f), Area: area, Sub: cleanSub(d.Undo.Sub(f.Item.Subfolder)), Name: baseName(f.Item.Filename), Ref: ref, Size: size}
-		if err := c.secure(ctx, d, node, result); err != nil {
+		if err := c.secure(ctx, result); err != nil {
 			return nil, fmt.Errorf("could not store an output of node %s: %w", node, err)
 		}
 		items = append(items, f.Item)
@@ -92,13 +90,9 @@ func (c *Carrier) download(ctx context.Context, d *names.Draft, node string, out
 
 // secure has a result kept by a machine that counts, with patience for one that
 // is away.
-func (c *Carrier) secure(ctx context.Context, d *names.Draft, node string, result files.NewOutput) error {
+func (c *Carrier) secure(ctx context.Context, result files.NewOutput) error {
 	c.hold(ctx, result)
-	err := outcome.Insist(ctx, outcome.NewPause(c.Backoff), func(ctx context.Context) error { return c.Depot.Keep(ctx, c.Lease, result.Ref) })
-	if cluster.CodeOf(err) == cluster.NoSpace {
-		return noSpace(d, node)
-	}
-	return err
+	return outcome.Insist(ctx, outcome.NewPause(c.Backoff), func(ctx context.Context) error { return c.Depot.Keep(ctx, c.Lease, result.Ref) })
 }
 
 func noSpace(d *names.Draft, node string) error {

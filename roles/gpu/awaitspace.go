@@ -1,0 +1,92 @@
+package gpu
+
+import (
+	"context"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gpu/outcome"
+	"github.com/ahelme/comfyume/roles/gpu/transfer"
+)
+
+// ResultWaitLimit is how long a machine that costs money is kept for results that are waiting for
+// disk space. A machine that costs nothing waits indefinitely.
+const ResultWaitLimit = 30 * time.Minute
+
+// SpaceWait describes a worker's rendered results that no disk has room for.
+type SpaceWait struct {
+	Since time.Time // zero if none is waiting
+	Local bool      // the full disk is this machine's own
+}
+
+// AwaitsSpace returns the worker's longest wait.
+func (w *Worker) AwaitsSpace() SpaceWait {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if a := w.longestWaiting(); a != nil {
+		return a.spaceWait
+	}
+	return SpaceWait{}
+}
+
+// longestWaiting must be called with the lock held.
+func (w *Worker) longestWaiting() (longest *attempt) {
+	for _, a := range w.attempts {
+		if since := a.spaceWait.Since; !since.IsZero() && (longest == nil || since.Before(longest.spaceWait.Since)) {
+			longest = a
+		}
+	}
+	return longest
+}
+
+func (a *attempt) setSpaceWait(wait SpaceWait) {
+	a.w.mu.Lock()
+	defer a.w.mu.Unlock()
+	a.spaceWait = wait
+}
+
+// awaitSpace keeps the job and its results until they fit, or the job is cancelled or lost.
+func (a *attempt) awaitSpace(local bool) transfer.AwaitSpace {
+	return func(ctx context.Context, store func() error) error {
+		err := store()
+		if cluster.CodeOf(err) != cluster.NoSpace {
+			return err
+		}
+		select { // Only one of a job's files polls, so that a full server is not flooded.
+		case a.pollingSpace <- struct{}{}:
+			defer func() { <-a.pollingSpace }()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		if local {
+			a.w.evictCaches(ctx)
+		}
+		if err = store(); cluster.CodeOf(err) != cluster.NoSpace {
+			return err
+		}
+		a.Log.Warn("a result is waiting for disk space", "own_disk", local)
+		a.setSpaceWait(SpaceWait{Since: time.Now(), Local: local})
+		defer a.setSpaceWait(SpaceWait{})
+		a.w.recheck() // withdraws the request for another job
+		return a.pollSpace(ctx, store)
+	}
+}
+
+func (a *attempt) pollSpace(ctx context.Context, store func() error) error {
+	pause, freed := a.w.backoff(), false
+	for !a.stopping() {
+		if !freed && a.done.Load() { // so that the wait is not charged, even after a later node has failed
+			freed = true
+			go func() { _ = a.freed() }()
+		}
+		if !pause.Wait(ctx) {
+			return context.Cause(ctx)
+		}
+		// A server that is restarted meanwhile does not end the wait.
+		err := store()
+		if code := cluster.CodeOf(err); code != cluster.NoSpace && code != cluster.Unavailable && code != cluster.NoLeader {
+			return err
+		}
+	}
+	return outcome.ErrStopped
+}
