@@ -59,6 +59,9 @@ func (s *Scheduler) Outputs(ctx context.Context, l jobs.Lease, outs []files.NewO
 
 // Finish ends an attempt. The same report again is answered as the first time.
 func (s *Scheduler) Finish(ctx context.Context, f jobs.Finish) error {
+	if s.failedForSpace(f) {
+		return s.Requeue(ctx, f.Lease, false, jobs.Because(jobs.WhyServerDiskFull))
+	}
 	if _, err := s.report(ctx, f.Lease, &f); err != nil {
 		return fmt.Errorf("could not mark the job as finished: %w", err)
 	}
@@ -67,6 +70,9 @@ func (s *Scheduler) Finish(ctx context.Context, f jobs.Finish) error {
 
 // Requeue gives a job back. With strike it counts against the job.
 func (s *Scheduler) Requeue(ctx context.Context, l jobs.Lease, strike bool, reason jobs.Reason) error {
+	if s.gaveUpForSpace(reason) {
+		strike, reason = false, jobs.Because(jobs.WhyServerDiskFull)
+	}
 	reason = reason.WithWorkerName(l.Worker, s.names()[l.Worker]) // a worker does not know its display name
 	if _, err := s.report(ctx, l, &jobs.Requeue{Lease: l, Strike: strike, Reason: reason}); err != nil {
 		return fmt.Errorf("could not requeue the job: %w", err)

@@ -11,6 +11,7 @@
 //	forecast.go  when waiting jobs will begin     workers.go   what is known of each worker
 //	night.go     dailies, when a GPU has nothing else to do
 //	next.go      the models that a worker will probably need next
+//	fulldisk.go  the hold while no server has room for results
 package queue
 
 import (
@@ -109,7 +110,6 @@ type Scheduler struct {
 	news    <-chan bool
 	log     *slog.Logger
 	ttl     time.Duration
-	rules   func() Rules
 	gone    func(cluster.NodeID) bool
 	price   func(cluster.WorkerID) jobs.Price
 	arrival func(string) (string, time.Time)
@@ -117,6 +117,9 @@ type Scheduler struct {
 	again   func(jobs.ID, []files.NewOutput) map[string]files.Place
 	storage Storage
 	quota   func(cluster.User) (limit, models int64)
+
+	peoplesRules func() Rules
+	hold         atomic.Pointer[func() string] // see HoldWhile
 
 	nameLocks sync.Map // see lockNames
 
@@ -182,7 +185,7 @@ func New(c Config) (*Scheduler, error) {
 	}
 	return &Scheduler{
 		jobs: c.Jobs, propose: c.Propose, watch: c.Watch, leads: c.Leads, news: c.Leading, storage: c.Storage, quota: c.Quota,
-		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, rules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again, arrival: c.Arrival, names: c.Names,
+		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, peoplesRules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again, arrival: c.Arrival, names: c.Names,
 		kick:   make(chan struct{}, 1),
 		clocks: map[jobs.ID]clock{}, lost: map[jobs.Lease]jobs.Reason{}, workers: map[cluster.WorkerID]*worker{},
 		emptied: map[cluster.WorkerID]time.Time{}, stubborn: map[cluster.WorkerID]bool{}, recalled: map[jobs.Lease]time.Time{},

@@ -1,0 +1,38 @@
+package queue
+
+import (
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+)
+
+// HoldWhile stops jobs from being assigned while why returns a reason, which waiting jobs then show.
+// It is meant for full disks. why is called often, and without the scheduler's lock.
+func (s *Scheduler) HoldWhile(why func() string) { s.hold.Store(&why) }
+
+func (s *Scheduler) holdReason() string {
+	if why := s.hold.Load(); why != nil {
+		return (*why)()
+	}
+	return ""
+}
+
+// rules returns what people have set, with the queue paused during a hold.
+func (s *Scheduler) rules() Rules {
+	rules := s.peoplesRules()
+	if why := s.holdReason(); why != "" {
+		rules.Paused.All, rules.Paused.Why = true, why
+	}
+	return rules
+}
+
+// Workers of earlier releases do not wait for space. They fail the job if a result is refused, and
+// report an unexpected error if its history is. During a hold, neither counts against the job.
+
+func (s *Scheduler) failedForSpace(f jobs.Finish) bool {
+	return f.State == jobs.Failed && f.Failure != nil && f.Failure.Type == "no_space" && s.holdReason() != ""
+}
+
+func (s *Scheduler) gaveUpForSpace(reason jobs.Reason) bool {
+	return strings.HasSuffix(reason.Say(), jobs.Because(jobs.WhyTrouble).Say()) && s.holdReason() != ""
+}
