@@ -121,6 +121,9 @@ func (r *Runner) run(ctx context.Context, user cluster.User, cmd command) (_ []b
 	if err := execute(ctx, cfg, cmd.timeout); err != nil {
 		return nil, fmt.Errorf("%s: %w", cmd.program, err)
 	}
+	if failure := source.failure.Load(); failure != nil {
+		return nil, *failure
+	}
 	return readOutput(dir)
 }
 

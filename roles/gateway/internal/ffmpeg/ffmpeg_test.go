@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -121,5 +122,33 @@ func TestIsolatedProgramCannotReadTheAgentsFiles(t *testing.T) {
 	}
 	if out, err := readOutput(cfg.Dir); err != nil || string(out) != "ran\n" {
 		t.Errorf("got %q, %v", out, err)
+	}
+}
+
+// brokenStore has one file, whose download breaks off.
+type brokenStore struct{ blob.Store }
+
+type brokenFile struct{ *io.SectionReader }
+
+var errBrokenOff = errors.New("the bucket is unreachable")
+
+func (brokenStore) Open(context.Context, blob.Ref) (blob.File, error) {
+	return brokenFile{io.NewSectionReader(strings.NewReader("foot"), 0, int64(len("footage")))}, nil
+}
+
+func (brokenFile) Close() error { return errBrokenOff }
+
+// Otherwise a preview of the first half would be cached as the whole.
+func TestInputThatBreaksOffIsReported(t *testing.T) {
+	source, err := serveInput(t.Context(), brokenStore{}, []blob.Ref{"ref"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer source.close()
+	request := httptest.NewRequest(http.MethodGet, inputURL+"0.mp4", nil)
+	request.Header.Set("Proxy-Authorization", source.authorization)
+	source.ServeHTTP(httptest.NewRecorder(), request)
+	if failure := source.failure.Load(); failure == nil || !errors.Is(*failure, errBrokenOff) {
+		t.Errorf("the failure is %v", failure)
 	}
 }

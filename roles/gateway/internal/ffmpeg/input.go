@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/blob"
@@ -79,6 +80,8 @@ type inputServer struct {
 	proxyURL      string
 	authorization string
 	close         func()
+	// failure is set if an input could not be read. ffmpeg may take that for the end of the file.
+	failure atomic.Pointer[error]
 }
 
 func serveInput(ctx context.Context, blobs blob.Store, files []blob.Ref) (*inputServer, error) {
@@ -116,10 +119,15 @@ func (s *inputServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	f, err := s.blobs.Open(r.Context(), s.files[i])
 	if err != nil {
+		s.failure.Store(&err)
 		w.WriteHeader(http.StatusBadGateway)
 		return
 	}
-	defer func() { _ = f.Close() }() // It was only read.
+	defer func() {
+		if err := f.Close(); err != nil { // A streamed file reports a failed read here.
+			s.failure.Store(&err)
+		}
+	}()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	http.ServeContent(w, r, "", time.Time{}, f)
 }
