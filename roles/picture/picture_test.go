@@ -338,3 +338,18 @@ func FuzzCheck(f *testing.F) {
 		}
 	})
 }
+
+type brokenDownload struct{ io.Reader }
+
+var errBrokenOff = errors.New("the bucket is unreachable")
+
+func (brokenDownload) Close() error { return errBrokenOff }
+
+// ErrUnreadable would be cached, and answered with 404.
+func TestBrokenDownloadIsNotAnUnreadableImage(t *testing.T) {
+	raw := encoded(t, "png", dots())
+	from := picture.Source{Size: int64(len(raw)), Open: func() (io.ReadCloser, error) { return brokenDownload{bytes.NewReader(raw[:40])}, nil }}
+	if err := new(picture.Readers).Small(t.Context(), "ann", 8, io.Discard, from); !errors.Is(err, errBrokenOff) {
+		t.Errorf("the error is %v", err)
+	}
+}
