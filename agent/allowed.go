@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
 )
@@ -32,23 +33,35 @@ func quota(c *node.Core, u cluster.User) (err error) {
 // room refuses new work of a user for which there is no room on this node's disk,
 // or within what they may have. The table itself bounds uploads that come at once.
 func room(c *node.Core, store *blob.Dir) func(u cluster.User, n int64) error {
-	return func(u cluster.User, n int64) (err error) {
+	return func(u cluster.User, n int64) error {
 		if err := store.Room(n); err != nil {
 			return err
 		}
-		bound := c.Machine.Settings().Quota(u).Bytes
-		if bound == 0 {
-			return nil
-		}
-		models := c.Machine.Catalogue().Owned(u)
-		c.Machine.Files(func(t *files.Table) {
-			used := t.Used(u)
-			if used.Inputs += models; used.Total()+n > bound || used.Total() == bound {
-				err = used.Over(u, n, bound)
-			}
-		})
-		return err
+		return withinQuota(c.Machine, u, n)
 	}
+}
+
+// withinQuota refuses n more bytes that would exceed a user's storage quota.
+func withinQuota(tables *state.Machine, u cluster.User, n int64) (err error) {
+	bound := tables.Settings().Quota(u).Bytes
+	if bound == 0 {
+		return nil
+	}
+	models := tables.Catalogue().Owned(u)
+	tables.Files(func(t *files.Table) {
+		used := t.Used(u)
+		if used.Inputs += models; used.Total()+n > bound || used.Total() == bound {
+			err = used.Over(u, n, bound)
+		}
+	})
+	return err
+}
+
+// uploadGuard returns the guard for this gateway's disk.
+func (a *Agent) uploadGuard() uploadGuard {
+	return uploadGuard{tables: a.node.Core.Machine, store: a.node.Blobs, offloading: func() bool {
+		return a.options.OffloadFiles() && a.space().OffloadProblem == ""
+	}}
 }
 
 // machineOf is what gateways believe a worker's machine by.

@@ -146,6 +146,8 @@ type Config struct {
 	// Room refuses, with NoSpace or Quota, a user's new work that may store n bytes
 	// more. Nil: there is room.
 	Room func(u cluster.User, n int64) error
+	// Admit replaces Room for uploads. Nil: Room decides.
+	Admit func(cluster.User, quota.Upload) error
 	// Bound is how many bytes a user's files may take, 0 = as many as there is room
 	// for. Nil: 0.
 	Bound func(cluster.User) int64
@@ -247,7 +249,7 @@ func New(cfg Config) *Gateway {
 	g.templates = templates.New(given)
 	g.reader = jobview.NewReader(cfg.Blobs)
 	g.memory = web.NewMemory(2 * int64(cfg.MaxBody))
-	g.quotas = quota.New(quota.Config{Files: cfg.Tables.Files, Catalogue: cfg.Tables.Catalogue, Room: cfg.Room, MaxReplaced: cfg.MaxReplaced, Now: cfg.Now})
+	g.quotas = quota.New(quota.Config{Files: cfg.Tables.Files, Catalogue: cfg.Tables.Catalogue, Room: cfg.Room, Admit: cfg.Admit, MaxReplaced: cfg.MaxReplaced, Now: cfg.Now})
 	g.caps = capabilities.New(capabilities.Config{
 		Tables: cfg.Tables, Blobs: cfg.Blobs, Propose: cfg.Propose, Templates: g.templates.Now, Frontend: cfg.Frontend,
 		Machine: cfg.Machine, NodeWeb: cfg.NodeWeb, Scripts: []string{seat.VersionedScript}, Online: cfg.Online, MaxUpload: cfg.MaxUpload, Logger: g.log,

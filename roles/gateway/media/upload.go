@@ -3,6 +3,7 @@ package media
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -75,12 +76,21 @@ func (m *Store) readForm(c *web.Call, part string, fits func(*form) error) (*for
 		}
 		return fits(f)
 	})
-	if f.ref, f.size, err = m.cfg.Take(c, f.file, -1); err != nil {
+	if f.ref, f.size, err = m.storeFor(int64(c.Request.Header.ContentLength()))(c, f.file, -1); err != nil {
 		f.close()
 		return nil, uploadError(err)
 	}
 	own.Lately(f.size)
 	return f, nil
+}
+
+// storeFor returns the function that stores an admitted upload of a size, which is negative if
+// unknown. A small one may cross the limit for new work, so that it succeeds whenever a job would.
+func (m *Store) storeFor(size int64) func(context.Context, io.Reader, int64) (cluster.Ref, int64, error) {
+	if size >= 0 && size <= quota.SmallUpload {
+		return m.cfg.Blobs.Put
+	}
+	return m.cfg.Take
 }
 
 func (f *form) close() { f.file.Entered() }
@@ -239,7 +249,7 @@ func (m *Store) Enter(c *web.Call, cmd files.PutInput, from io.Reader) (p files.
 	if m.cfg.Files(func(t *files.Table) { err = t.Fits(&cmd) }); err != nil {
 		return p, err
 	}
-	if cmd.Ref, cmd.Size, err = m.cfg.Take(c, from, cmd.Size); err != nil {
+	if cmd.Ref, cmd.Size, err = m.storeFor(cmd.Size)(c, from, cmd.Size); err != nil {
 		return p, err
 	}
 	own.Lately(cmd.Size)
@@ -301,7 +311,7 @@ func (m *Store) UploadMask(c *web.Call) {
 		c.Fail(err)
 		return
 	}
-	if f.ref, f.size, err = m.cfg.Take(c, bytes.NewReader(raw), int64(len(raw))); err != nil {
+	if f.ref, f.size, err = m.storeFor(int64(len(raw)))(c, bytes.NewReader(raw), int64(len(raw))); err != nil {
 		c.Fail(err)
 		return
 	}

@@ -37,12 +37,36 @@ type Config struct {
 	Room        func(u cluster.User, n int64) error // refuses, with NoSpace or Quota, n bytes more
 	MaxReplaced int64                               // bytes more than they have now that one person may have stored lately; 0 = 10 GiB
 	Now         func() time.Time
+	// Admit replaces Room if it is set. It is asked before an upload starts, and as it arrives.
+	Admit func(cluster.User, Upload) error
+}
+
+// SmallUpload is the largest file, such as a start frame, that may use the space kept for results.
+const SmallUpload = 32 << 20
+
+// smallDocument is the largest saved workflow or document that is not treated as an upload.
+const smallDocument = 4 << 20
+
+// Upload describes what a person is about to store, including their other uploads in progress.
+type Upload struct {
+	Bytes    int64 // 0 if the size is unknown and nothing has arrived
+	Written  int64 // how many of them are on the disk already
+	Copied   bool  // it is copied into the store when it is complete, so it briefly needs twice the space
+	Document bool  // a storage quota does not refuse it
 }
 
 // New makes a Book in which nothing stands.
 func New(cfg Config) *Book {
 	if cfg.MaxReplaced == 0 {
 		cfg.MaxReplaced = maxReplaced
+	}
+	if cfg.Admit == nil {
+		cfg.Admit = func(u cluster.User, up Upload) error {
+			if up.Document {
+				return nil
+			}
+			return cfg.Room(u, up.Bytes)
+		}
 	}
 	return &Book{cfg: cfg}
 }
@@ -56,6 +80,7 @@ type Person struct {
 
 	mu          sync.Mutex
 	coming      int64 // bytes of uploads that are on their way
+	spooled     int64 // bytes of the resumable upload that is being stored
 	day         time.Time
 	today, last int64 // bytes that were stored in this day of theirs and the one before
 	logged      float64
@@ -100,18 +125,45 @@ func (s *Person) Log(n int) bool {
 }
 
 // Room refuses n bytes more of somebody, with those that are on their way.
-func (s *Person) Room(n int64) error {
+func (s *Person) Room(n int64) error { return s.Admit(Upload{Bytes: n}) }
+
+// Admit is Room for an upload that may have started.
+func (s *Person) Admit(up Upload) error {
 	s.mu.Lock()
-	n += s.coming
+	up.Written = max(up.Written, min(s.spooled, up.Bytes)) + s.coming
+	up.Bytes += s.coming
 	s.mu.Unlock()
-	if err := s.all.cfg.Room(s.user, n); err != nil {
+	if err := s.all.cfg.Admit(s.user, up); err != nil {
 		return err
 	}
-	return s.NotReplaced(n)
+	return s.NotReplaced(up.Bytes)
+}
+
+// RoomForDocument refuses a document of n bytes. Workflows of ordinary size can be saved even when
+// uploads are refused.
+func (s *Person) RoomForDocument(n int64) error {
+	if n <= smallDocument {
+		return s.NotReplaced(n)
+	}
+	return s.Admit(Upload{Bytes: n, Document: true})
+}
+
+// Spooled tells Room, until done is called, that n bytes of the next file are on the disk already.
+func (s *Person) Spooled(n int64) (done func()) {
+	add := func(n int64) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.spooled += n
+	}
+	add(n)
+	return func() { add(-n) }
 }
 
 // Space is Room without the limit on what was replaced.
-func (s *Person) Space(n int64) error { return s.all.cfg.Room(s.user, n) }
+func (s *Person) Space(n int64) error { return s.SpaceFor(Upload{Bytes: n}) }
+
+// SpaceFor is Admit without the limit on what was replaced.
+func (s *Person) SpaceFor(up Upload) error { return s.all.cfg.Admit(s.user, up) }
 
 // NotReplaced refuses bytes of somebody who has replaced or removed too many.
 func (s *Person) NotReplaced(n int64) error {

@@ -92,12 +92,13 @@ func (d *Desk) begin(user cluster.User, s source) (u upload, err error) {
 		s.Folder = ""
 	}
 	s.Since = d.since(user)
-	all, coming := d.unfinished(user), s.Size
+	all, coming := d.unfinished(user), quota.Upload{Bytes: s.Size, Copied: true}
 	for _, u := range all {
 		if u.source == s {
 			return u, nil
 		}
-		coming += u.Size
+		coming.Bytes += u.Size
+		coming.Written += u.Have
 	}
 	switch {
 	case s.Size <= 0:
@@ -107,7 +108,7 @@ func (d *Desk) begin(user cluster.User, s source) (u upload, err error) {
 	case len(all) >= MaxUnfinished:
 		return u, cluster.Errorf(cluster.Quota, "You have %d unfinished uploads. Finish or cancel one of them first.", len(all))
 	}
-	if err := cmp.Or(d.Quotas.Of(user).Space(coming), d.Quotas.Of(user).NotReplaced(s.Size)); err != nil {
+	if err := cmp.Or(d.Quotas.Of(user).SpaceFor(coming), d.Quotas.Of(user).NotReplaced(s.Size)); err != nil {
 		return u, err
 	}
 	if s.Folder != "" {
@@ -128,7 +129,7 @@ func (d *Desk) Put(c *web.Call) {
 		if want := min(Part, u.Size-u.Have); int64(len(c.Body)) != want {
 			return nil, cluster.Errorf(cluster.Invalid, "This upload chunk must be %d bytes.", want)
 		}
-		if err := d.Quotas.Of(c.User).Room(u.Size); err != nil { // at its end it is copied into the store
+		if err := d.Quotas.Of(c.User).Admit(quota.Upload{Bytes: u.Size, Written: u.Have, Copied: true}); err != nil {
 			return nil, err
 		}
 		err := u.add(c.Body)
@@ -148,6 +149,7 @@ func (d *Desk) Finish(c *web.Call) {
 			return nil, err
 		}
 		defer f.Close()
+		defer d.Quotas.Of(c.User).Spooled(u.Size)()
 		place := files.Place{Area: files.Input, Name: u.Name}
 		if u.Folder == "" {
 			place, err = d.Media.Enter(c, files.PutInput{Place: place, Size: u.Size}, io.LimitReader(f, u.Size))

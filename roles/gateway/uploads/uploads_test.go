@@ -23,7 +23,7 @@ type progress struct {
 func newDesk(w *handlertest.Workshop, dir string) *uploads.Desk {
 	return &uploads.Desk{
 		Dir: dir, Most: 2 * uploads.Part, People: w.Tables.People, Quotas: w.Quotas,
-		Media: media.New(media.Config{Files: w.Tables.Files, Take: w.Blobs.Put, Propose: w.Propose, Quotas: w.Quotas}),
+		Media: media.New(media.Config{Files: w.Tables.Files, Blobs: w.Blobs, Take: w.Blobs.Put, Propose: w.Propose, Quotas: w.Quotas}),
 	}
 }
 

@@ -357,7 +357,7 @@ func (ud *Store) putDoc(c *web.Call, cmd *files.PutDoc, raw []byte) (*files.PutD
 		cmd.Data = raw
 		return cmd, nil
 	}
-	if err := own.NotReplaced(cmd.Size); err != nil {
+	if err := own.RoomForDocument(cmd.Size); err != nil {
 		return nil, err
 	}
 	cmd.Ref, cmd.Size, err = ud.cfg.Blobs.Put(c, bytes.NewReader(raw), cmd.Size)
