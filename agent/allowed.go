@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"context"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/node"
@@ -11,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/prompts"
+	gatewayquota "github.com/ahelme/comfyume/roles/gateway/quota"
 )
 
 // quota refuses a submit of a user who has had, or has queued, what they may.
@@ -34,7 +36,7 @@ func quota(c *node.Core, u cluster.User) (err error) {
 // or within what they may have. The table itself bounds uploads that come at once.
 func room(c *node.Core, store *blob.Dir) func(u cluster.User, n int64) error {
 	return func(u cluster.User, n int64) error {
-		if err := store.Room(n); err != nil {
+		if err := c.Offload.MakeRoom(context.Background(), n, func() error { return store.Room(n) }); err != nil {
 			return err
 		}
 		return withinQuota(c.Machine, u, n)
@@ -57,11 +59,17 @@ func withinQuota(tables *state.Machine, u cluster.User, n int64) (err error) {
 	return err
 }
 
-// uploadGuard returns the guard for this gateway's disk.
-func (a *Agent) uploadGuard() uploadGuard {
-	return uploadGuard{tables: a.node.Core.Machine, store: a.node.Blobs, offloading: func() bool {
+// admitUpload refuses an upload that can't be stored. If older files may be moved to the backup
+// bucket, it first waits briefly for that.
+func (a *Agent) admitUpload(u cluster.User, up gatewayquota.Upload) error {
+	guard := uploadGuard{tables: a.node.Core.Machine, store: a.node.Blobs, offloading: func() bool {
 		return a.options.OffloadFiles() && a.space().OffloadProblem == ""
 	}}
+	needed := up.Bytes - up.Written
+	if up.Copied {
+		needed += up.Bytes
+	}
+	return a.node.Core.Offload.MakeRoom(context.Background(), needed, func() error { return guard.admit(u, up) })
 }
 
 // machineOf is what gateways believe a worker's machine by.

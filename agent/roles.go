@@ -132,7 +132,7 @@ func (a *Agent) startGateway() error {
 		Stopped:  a.whyGPUsStopped,
 		Standing: func(u cluster.User) seat.Queue { return held.Queue(core.Machine.Settings(), u, instructor) },
 		Called:   func(actor string) string { return held.By(actor, instructor) },
-		Room:     room(core, a.node.Blobs), Take: a.node.Blobs.Take, Admit: a.uploadGuard().admit,
+		Room:     room(core, a.node.Blobs), Take: a.node.Blobs.Take, Admit: a.admitUpload,
 		Bound:    func(u cluster.User) int64 { return core.Machine.Settings().Quota(u).Bytes },
 		KeepTemp: a.options.KeepTemp, KeepOutputs: a.options.KeepOutputs,
 		MaxWaiting: a.options.MaxWaiting, MaxBody: int(a.cfg.MaxBody), UploadDir: filepath.Join(a.cfg.StateDir, "uploads"), Logger: a.cfg.Logger,

@@ -49,27 +49,28 @@ func (g uploadGuard) admit(u cluster.User, up gatewayquota.Upload) error {
 	case !short && (small || fits):
 		return nil
 	}
-	share, err := g.share(u, forUploads, startFrame)
+	disk, err := g.store.Usage()
 	if err != nil {
 		return err
 	}
-	used := g.used(u)
+	used, share := g.used(u), g.share(u, disk.Bytes+forUploads, startFrame)
 	usage := fmt.Sprintf("You're using %s, and your share is %s.", inBytes(used), inBytes(share))
 	switch {
 	case short && used >= share:
-		return g.refusal(u, "The workshop's disk is nearly full, and you've used your share of it. "+usage, short)
+		return g.refusal(u, "The workshop's disk is nearly full, and you've used your share of it. "+usage, true)
 	case small:
 		return nil
 	case short && used+up.Bytes > share:
-		return g.refusal(u, "The workshop's disk is nearly full, and this upload would take you over your share of it. "+usage, short)
+		return g.refusal(u, "The workshop's disk is nearly full, and this upload would take you over your share of it. "+usage, true)
 	case !fits:
-		return g.refusal(u, "The workshop's disk doesn't have room for this upload, because the remaining space is kept for everyone's results. "+usage, short)
+		return g.refusal(u, "The workshop's disk doesn't have room for this upload, because the remaining space is kept for everyone's results. "+usage, short || 2*up.Bytes <= disk.Bytes+forUploads)
 	}
 	return nil
 }
 
-func (g uploadGuard) refusal(u cluster.User, reason string, short bool) error {
-	if short && g.offloading() {
+// refusal adds what to do. curable reports whether moving files to the bucket would help.
+func (g uploadGuard) refusal(u cluster.User, reason string, curable bool) error {
+	if curable && g.offloading() {
 		return cluster.Errorf(cluster.NoSpace, "%s This is temporary: older files are being moved to the backup bucket. Try again in a few minutes.", reason)
 	}
 	return cluster.Errorf(cluster.NoSpace, "%s Delete files you no longer need at /%s/workshop/files, or ask your instructor to free up space.", reason, u)
@@ -77,13 +78,9 @@ func (g uploadGuard) refusal(u cluster.User, reason string, short bool) error {
 
 // share returns the user's storage quota or, without one, an equal part of the space that stored
 // files may use, but no less than least.
-func (g uploadGuard) share(u cluster.User, headroom, least int64) (int64, error) {
+func (g uploadGuard) share(u cluster.User, space, least int64) int64 {
 	if limit := g.tables.Settings().Quota(u).Bytes; limit > 0 {
-		return limit, nil
-	}
-	usage, err := g.store.Usage()
-	if err != nil {
-		return 0, err
+		return limit
 	}
 	active := int64(0)
 	g.tables.People(func(t *people.Table) {
@@ -93,7 +90,7 @@ func (g uploadGuard) share(u cluster.User, headroom, least int64) (int64, error)
 			}
 		}
 	})
-	return max(least, (usage.Bytes+headroom)/max(1, active)), nil
+	return max(least, space/max(1, active))
 }
 
 // used returns the bytes of a user's files, without handouts, previews, deleted takes and files
