@@ -1,6 +1,10 @@
 package agent
 
-import "github.com/ahelme/comfyume/agent/internal/access"
+import (
+	"github.com/ahelme/comfyume/agent/backups"
+	"github.com/ahelme/comfyume/agent/internal/access"
+	"github.com/ahelme/comfyume/agent/node"
+)
 
 // What the tests of this package look into.
 
@@ -11,6 +15,9 @@ var (
 	CheckDisk     = checkDisk
 	CheckComfyUI  = checkComfyUI
 )
+
+// Storage returns the node and its backups.
+func (a *Agent) Storage() (*node.Node, *backups.Backups) { return a.node, a.backups.Load() }
 
 // Routes are the gateway's.
 func (a *Agent) Routes() []string { return a.roles.gateway.Load().Routes() }

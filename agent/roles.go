@@ -170,6 +170,7 @@ func (a *Agent) startBackups(source ui.Source) error {
 		if a.cfg.Has(cluster.Backup) {
 			a.cfg.Logger.Warn("this machine stores copies of the workshop's files, but writes no backups until --backup-to is set")
 		}
+		a.startOffloading()
 		return nil
 	}
 	b, err := backups.New(&a.cfg, a.self.Name, a.self.ID, *workshopOf(a.node.Core))
@@ -178,6 +179,7 @@ func (a *Agent) startBackups(source ui.Source) error {
 	}
 	a.backups.Store(b)
 	a.stack.Run("backups", b.Run)
+	a.startOffloading()
 	core := a.node.Core
 	archiver := &courses.Archiver{
 		Machine: core.Machine, Propose: core.Propose, Newest: core.CaughtUp, Backups: b, Targets: func() []status.Backup { return source.View().Backups },
