@@ -52,7 +52,7 @@ func (a *Agent) checks() []life.Check {
 	if len(a.cfg.NotifyTo) > 0 {
 		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Cure: cure.Notify.Say(), Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})
 	}
-	out = append(out, checkDisk(a.disk.look))
+	out = append(out, checkDisk(a.disk.look, a.cfg.Keeps()))
 	out = append(out, a.upgradeChecks()...)
 	loading := func() bool { g := a.roles.gateway.Load(); return g != nil && g.LoadingDefinitions() }
 	switch {

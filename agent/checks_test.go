@@ -57,7 +57,7 @@ func (n *node) health() *life.Health {
 			n.mu.Lock()
 			defer n.mu.Unlock()
 			return status.Space{Used: n.disk, Free: 1 << 30, Full: status.FullUnknown}, nil
-		}),
+		}, true),
 		agent.CheckComfyUI(n.workers, time.Now),
 	)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // Disk use in per cent of the state folder's disk. From diskNew on nothing new is
-// taken, so that what runs has room until DiskFull.
+// taken, so that queued jobs have room. At DiskFull the queue is held.
 const (
 	diskWarn = 70
 	diskNew  = blob.NewUntil
@@ -113,10 +113,15 @@ func (g *gauge) kept(store *blob.Dir) blob.Usage {
 	return g.usage
 }
 
-func checkDisk(look func() (status.Space, error)) life.Check {
+// checkDisk warns of a disk that is filling up. stores is set on a machine that keeps participants' files.
+func checkDisk(look func() (status.Space, error), stores bool) life.Check {
+	advice := cure.GPUDisk
+	if stores {
+		advice = cure.LargerDisk
+	}
 	return life.Check{
 		Name: reports.NameDisk, Every: 5 * time.Second, Fresh: 30 * time.Second,
-		Cure: cure.LargerDisk.Say(),
+		Cure: advice.Say(),
 		Do: func(context.Context) (string, error) {
 			s, err := look()
 			if err != nil {
@@ -131,10 +136,10 @@ func checkDisk(look func() (status.Space, error)) life.Check {
 			}
 			detail := fmt.Sprintf("%d%% used, %s free (%s)", s.Used, humanize.Bytes(uint64(s.Free)), forecast)
 			switch {
-			case s.Used >= DiskFull:
-				return detail + "; new jobs, uploads and results are being rejected", cluster.Errorf(cluster.NoSpace, "the disk is full")
-			case s.Used >= diskNew:
-				return detail + "; new jobs and uploads are being rejected, but running jobs will finish", cluster.Errorf(cluster.NoSpace, "the disk is nearly full")
+			case stores && s.Used >= DiskFull:
+				return detail + "; new jobs and uploads are being rejected, and queued jobs start only if another server has room", cluster.Errorf(cluster.NoSpace, "the disk is full")
+			case stores && s.Used >= diskNew:
+				return detail + fmt.Sprintf("; new jobs and uploads are being rejected, and queued jobs continue until %d%%", DiskFull), cluster.Errorf(cluster.NoSpace, "the disk is nearly full")
 			case s.Used >= diskWarn:
 				return detail, cluster.Errorf(cluster.NoSpace, "the disk is filling up")
 			}

@@ -68,9 +68,9 @@ func TestDiskCheckSaysWhatIsRefused(t *testing.T) {
 		used float64
 		bad  bool
 		says string
-	}{{69, false, "69% used, 310 GB free (time to reach 90% is unknown)"}, {70, true, "70%"}, {84, true, "90%"}, {85, true, "new jobs and uploads are being rejected"}, {90, true, "results are being rejected"}} {
+	}{{69, false, "69% used, 310 GB free (time to reach 90% is unknown)"}, {70, true, "70%"}, {84, true, "90%"}, {85, true, "new jobs and uploads are being rejected"}, {90, true, "queued jobs start only if another server has room"}} {
 		d := &fakeDisk{used: 10 * c.used, now: time.Unix(1_800_000_000, 0)}
-		detail, err := checkDisk(d.gauge().look).Do(t.Context())
+		detail, err := checkDisk(d.gauge().look, true).Do(t.Context())
 		if (err != nil) != c.bad || !strings.Contains(detail, c.says) {
 			t.Errorf("at %.0f %%: %q, %v", c.used, detail, err)
 		}

@@ -10,6 +10,9 @@ import (
 
 // whyGPUsStopped tells participants why no GPU may start a job, or returns "".
 func (a *Agent) whyGPUsStopped() string {
+	if why := a.node.WhyQueueHeld(); why != "" {
+		return why
+	}
 	m, now := a.node.Core.Machine, time.Now()
 	settings := m.Settings()
 	var all []held.GPU

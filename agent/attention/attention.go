@@ -46,6 +46,7 @@ func List(f Facts, seen status.View) (out []status.Problem) {
 	if seen.Head.ReadOnly != "" {
 		out = append(out, status.Problem{Level: status.Fail, What: seen.Head.ReadOnly, Cause: "read-only", Short: "Workshop is read-only", Cure: f.readOnlyCure(seen), Since: seen.Head.Alone})
 	}
+	out = append(out, f.queueHeld(seen)...)
 	out = append(out, f.machines(seen)...)
 	out = append(out, heldUp(seen)...)
 	out = append(out, f.refused()...)

@@ -183,7 +183,7 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	}
 	w.shareVRAM(&cfg)
 	w.join(&cfg, n.Self.Name)
-	cfg.Footage.Cache = f.footage
+	cfg.Footage.Cache, cfg.DiskFull = f.footage, f.diskFull
 	if w.process != nil {
 		cfg.Process, cfg.Dial, cfg.Workspaces = w.process, w.process.Dial, w.process.Workspaces()
 		cfg.KilledForMemory = w.process.KilledForMemory

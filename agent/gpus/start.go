@@ -90,7 +90,7 @@ func Start(cfg *config.Config, n *node.Node, stack *life.Stack, open func(librar
 		return nil, err
 	}
 	stack.Run("meter", f.meter.run)
-	f.dog = &watchdog{f: f, contact: n.Contact, now: time.Now, run: runHook, needed: leader.Needed}
+	f.dog = &watchdog{f: f, results: f, contact: n.Contact, now: time.Now, run: runHook, needed: leader.Needed}
 	stack.Run("watchdog", f.abandonIfStalled(f.dog.watch))
 	standing := f.standing
 	n.Standing.Store(&standing)

@@ -29,6 +29,9 @@ type watchdog struct {
 	failed   time.Time   // the idle hook, last
 	owed     bool        // the idle hook has not succeeded since the machine was released
 
+	results   waitingResults // may be nil
+	discarded bool           // results that waited for disk space were given up, so that the idle hook can run
+
 	deadManFailed time.Time
 	pendingNotice chan string // the result of a spot notice check that has not returned yet
 
@@ -70,6 +73,7 @@ func (w *watchdog) look(ctx context.Context) {
 		w.idle, w.owed = false, false
 	}
 	released := w.released.Swap(false)
+	w.limitResultWait(now, released)
 	w.owed = w.owed || released
 	idle := now.Sub(w.lastJob())
 	if !w.idle && cfg.IdleHook != "" && now.Sub(w.failed) >= hookAgain && (released || (w.owed || idle >= cfg.IdleAfter) && w.spare(ctx, now)) {

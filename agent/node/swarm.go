@@ -319,6 +319,7 @@ func (s *Node) Start(stack *life.Stack, people http.Handler) error {
 		if err := s.Core.start(s, stack); err != nil {
 			return err
 		}
+		s.Core.Scheduler.HoldWhile(s.WhyQueueHeld)
 	} else {
 		stack.Run("guest", s.GPUOnly.run)
 	}

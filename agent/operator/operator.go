@@ -90,7 +90,7 @@ func New(cfg *config.Config, n *node.Node, models func(context.Context, status.M
 	if n.Core == nil {
 		return o
 	}
-	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines, WakeDeployment: verda.DeploymentAt(cfg.Wake)}
+	w := &world.World{Machine: n.Core.Machine, Propose: n.Core.Propose, Machines: o.machines, FullDisks: n.FullDisks, WakeDeployment: verda.DeploymentAt(cfg.Wake)}
 	stage := rehearsal.Remote(n.AtGateway)
 	o.capacity = o.newCapacity(cfg, w)
 	money := &day.Money{World: w, Capacity: o.capacity}

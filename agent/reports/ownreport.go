@@ -185,6 +185,10 @@ const (
 	WrongGPUCheck      wrongKind = "gpu-check"
 	WrongGPUWarning    wrongKind = "gpu-warning"
 	WrongCacheFault    wrongKind = "cache-fault"
+
+	WrongDiskFull        wrongKind = "disk-full"
+	WrongResultsWaiting  wrongKind = "results-waiting"
+	WrongResultsExpiring wrongKind = "results-expiring" // likewise, on a machine with a shutdown command
 )
 
 // Problem is w for people; false for a kind that this build does not know. b is what
@@ -234,6 +238,13 @@ func (w Wrong) Problem(node string, b *Bill, now time.Time) (status.Problem, boo
 		p.Cure = cure.LocalModels.Say()
 	case WrongOneCopy:
 		p.What = "results are waiting for a second storage server to accept a copy, because --blob-ack=2 is set"
+	case WrongDiskFull:
+		p.Level, p.What, p.Cure = status.Fail, "this GPU machine's own disk is full, so it is not accepting jobs until there is room", cure.GPUDisk.Say()
+	case WrongResultsWaiting:
+		p.What = "finished results are waiting for disk space and will be delivered automatically. If the agent on this machine is restarted first, those jobs will have to render again"
+	case WrongResultsExpiring:
+		p.Level, p.Cure = status.Fail, cure.LargerDisk.Say()
+		p.What = fmt.Sprintf("finished results are waiting for disk space. After %s of waiting, or when the budget runs out, the machine will discard them and run its shutdown command, and those jobs will have to render again", roundly(gpu.ResultWaitLimit))
 	case WrongOutOfRAM:
 		p.What = fmt.Sprintf("ComfyUI on GPU %s ran out of system memory and was restarted (%s in 10 minutes)", w.Worker, english.Plural(w.Times, "time", ""))
 		p.Cure = cure.MoreRAM.Say()
@@ -269,5 +280,5 @@ const (
 
 // checkCures says what to do when one of them fails.
 func checkCures() map[string]cure.Cure {
-	return map[string]cure.Cure{NameJoined: cure.StartQueue, NameDisk: cure.LargerDisk, NameComfyUI: cure.StartComfyUI}
+	return map[string]cure.Cure{NameJoined: cure.StartQueue, NameDisk: cure.GPUDisk, NameComfyUI: cure.StartComfyUI}
 }

@@ -43,7 +43,7 @@ func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []st
 // cause is "" for what is not worth a message.
 func (r *Report) cause(kind string) string {
 	switch wrongKind(kind) {
-	case "backup", "offloaded files", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops, WrongGPUCheck, WrongStalledVolume:
+	case "backup", "offloaded files", "certificate", "renewal", NameDisk, WrongNoGPU, WrongLoops, WrongGPUCheck, WrongStalledVolume, WrongDiskFull, WrongResultsExpiring:
 		return kind + "@" + r.Member.Name
 	case WrongIdle: // it is over when the machine has gone
 		return kind + " " + r.Member.Name
@@ -99,6 +99,10 @@ func (r *Report) short(kind, whose string) string {
 		string(WrongGPUCheck):      "%s failed its GPU check",
 		string(WrongGPUWarning):    "Some workflows may fail on %s",
 		string(WrongCacheFault):    "Jobs are slower on %s",
+
+		string(WrongDiskFull):        "Disk full on GPU machine %s",
+		string(WrongResultsWaiting):  "Results on %s are waiting for disk space",
+		string(WrongResultsExpiring): "Results on %s will be discarded soon",
 	}[kind]
 	if !known && kind != "" {
 		words = "%s: " + kind

@@ -33,6 +33,12 @@ func (d *Dir) keep(total, until int64) int64 {
 	return total / 100 * (100 - until)
 }
 
+// Full reports whether the volume has reached RefuseAt. It is false if the use is unknown.
+func (d *Dir) Full() bool {
+	free, total, err := d.cfg.Space(d.cfg.Path)
+	return err == nil && free < d.keep(total, RefuseAt)
+}
+
 // Room refuses, with NoSpace, what is new and may need n more bytes. What is
 // under way is not asked for: its room is what this keeps free.
 func (d *Dir) Room(n int64) error {
@@ -51,7 +57,7 @@ func (d *Dir) Room(n int64) error {
 }
 
 func errNothingNew(free, total int64) error {
-	return cluster.Errorf(cluster.NoSpace, "The workshop's disk is %d%% full, so new jobs and uploads are paused. Nothing has been lost: running jobs will finish, and you can still edit and download. Tell your instructor.", Percent(free, total))
+	return cluster.Errorf(cluster.NoSpace, "The workshop's disk is %d%% full, so new jobs and uploads are paused. Nothing has been lost: queued jobs are kept, and you can still edit and download. Tell your instructor, and delete any files that you no longer need.", Percent(free, total))
 }
 
 // Percent is how much of a volume is used.

@@ -26,6 +26,8 @@ type World struct {
 	// WakeDeployment is the Verda deployment that --wake starts, if any. Its replicas are metered
 	// from Verda's list, and its minimum replica count is raised while they have jobs.
 	WakeDeployment string
+	// FullDisks names the servers whose full disks hold the queue, or returns "". It may be nil.
+	FullDisks func() string
 }
 
 // Machine is one as the leader knows it.
@@ -37,6 +39,8 @@ type Machine struct {
 	Bill    *reports.Bill
 	Report  operations.Report // without Tasks unless it is here and starts ComfyUI itself
 	Replica bool              // it is a serverless container
+	// ResultsWaiting is since when its finished results have waited for disk space, or 0.
+	ResultsWaiting int64
 }
 
 // Ready are its workers that take jobs.

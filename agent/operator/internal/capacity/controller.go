@@ -6,7 +6,8 @@
 //  1. A machine's row is committed before Verda is asked for it, and only the call that committed
 //     the row sends the order, once. Everyone else can only look for the result (rent.go).
 //  2. An instance is deleted only by the ID in a row, and only after its jobs have ended, which
-//     happens once their results are stored, or after drainLimit (lifecycle.go).
+//     happens once their results are stored, or after drainLimit (lifecycle.go), or when a full
+//     disk has kept the results waiting for too long (fulldisk.go).
 //  3. An instance is gone only when Verda says so for its ID (account.go).
 //  4. Rows outlive their machines, so anything of theirs that appears late is still deleted.
 package capacity

@@ -28,6 +28,7 @@ type Situation struct {
 	OvernightDue  bool // overnight renders could run now
 	OvernightSoon bool // or within 12 hours
 	BudgetSpent   bool
+	QueueHeld     bool // no server has room for results
 
 	Renting  operations.RentingSettings
 	Scaled   bool // a deployment other than --wake's was raised and has not been scaled down yet
@@ -60,6 +61,7 @@ type Machine struct {
 	Adopted   bool
 	ForClass  bool // rented because the timetable asked for it
 	Unusable  bool // adopted and kept, although it cannot run jobs
+	Overdue   bool // its results have waited too long for disk space
 	Requested int64
 	IdleSince int64
 	KeepUntil int64
@@ -94,7 +96,7 @@ const idleLimit = 5 * minute
 
 // Decide returns the machines that the workshop should have. It is a pure function.
 func Decide(s Situation) Decision {
-	d := Decision{Hold: !s.BudgetSpent && (s.InClass || s.InUnwarmedClass || s.OvernightSoon)}
+	d := Decision{Hold: !s.BudgetSpent && !s.QueueHeld && (s.InClass || s.InUnwarmedClass || s.OvernightSoon)}
 	count, reason := s.demand()
 	d.decideRented(s, count, reason)
 	d.decideDrains(s, count)
@@ -118,7 +120,7 @@ func Decide(s Situation) Decision {
 // a long queue cannot multiply the bill.
 func (s Situation) demand() (int, operations.Reason) {
 	switch {
-	case s.BudgetSpent:
+	case s.BudgetSpent, s.QueueHeld:
 		return 0, ""
 	case s.InClass:
 		return max(1, s.ClassMachines), operations.ForClass
@@ -132,7 +134,7 @@ func (s Situation) demand() (int, operations.Reason) {
 
 // wake is the number for --wake: one machine for each job, which --wake-replicas limits.
 func (s Situation) wake() int {
-	if s.BudgetSpent {
+	if s.BudgetSpent || s.QueueHeld {
 		return 0
 	}
 	n := s.ClassMachines
@@ -200,6 +202,8 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 			release(operations.ReleasedRentingOff)
 		case len(d.Wanted) >= limit:
 			release(operations.ReleasedOverLimit)
+		case m.Overdue, s.QueueHeld && !m.Busy && s.Now-m.IdleSince >= idleLimit:
+			release(operations.ReleasedDiskFull)
 		case m.KeepUntil > s.Now:
 			keep(operations.ForAdmin)
 		case serving < count && (s.InClass || !paused):
@@ -207,7 +211,7 @@ func (d *Decision) decideRented(s Situation, count int, reason operations.Reason
 			keep(reason)
 		case max(m.Requested, m.KeepUntil) < s.EndedAt:
 			release(operations.ReleasedClassEnded)
-		case m.ForClass && forClass > max(1, count): // or a busy queue would keep it beyond the planned hours
+		case m.ForClass && !s.QueueHeld && forClass > max(1, count): // or a busy queue would keep it beyond the planned hours
 			release(operations.ReleasedFewerPlanned)
 		case m.Busy || s.Now-m.IdleSince < idleLimit:
 			keep(operations.ForJobs)

@@ -22,6 +22,8 @@ type memory struct {
 	refused  map[jobs.ID]bool
 	software int64 // the revision of ComfyUI and the node packs with which they were refused
 
+	heldSince int64 // since when a full disk has held the queue
+
 	night        nightState
 	nightSince   int64 // since when overnight renders have been due in that state
 	nightRefused bool
@@ -56,6 +58,7 @@ func (c *Controller) complete(o *observation) {
 		clear(c.memory.refused)
 	}
 	freeSince := c.followMachines(o)
+	c.followHold(o)
 	c.followJobs(o, runnable, leftOver, freeSince)
 	c.followNight(o, freeSince)
 }
@@ -121,7 +124,7 @@ func (c *Controller) followJobs(o *observation, runnable []jobs.ID, leftOver map
 
 func (c *Controller) followNight(o *observation, freeSince int64) {
 	m := &c.memory
-	if o.OvernightDue && slices.ContainsFunc(c.Settings().Pauses, func(p state.Pause) bool { return p.Scope == state.PauseAll }) {
+	if o.QueueHeld || o.OvernightDue && slices.ContainsFunc(c.Settings().Pauses, func(p state.Pause) bool { return p.Scope == state.PauseAll }) {
 		o.OvernightDue = false
 	}
 	if !o.OvernightDue || m.night != o.night {

@@ -17,7 +17,7 @@ type observation struct {
 	Situation
 	table   operations.Table
 	members []world.Machine
-	held    map[string]int // jobs by machine name, until their results are stored
+	held    map[string]int // jobs by machine name, until their results are stored or overdue
 	night   nightState
 }
 
@@ -32,13 +32,16 @@ func observe(w *world.World) *observation {
 	now := world.Now()
 	o := &observation{table: w.Operations(), members: w.Machines(), held: map[string]int{}}
 	o.Now, o.Renting, o.BudgetSpent = now, o.table.Renting.Settings, o.table.Ledger.Spent()
+	o.QueueHeld = w.FullDisks != nil && w.FullDisks() != ""
 	scaled, _ := o.table.Renting.ScaledDeployment()
 	o.Scaled = scaled != "" && scaled != w.WakeDeployment
 	o.readTimetable()
 	w.Dailies(func(d *dailies.Table, t *jobs.Table) {
 		t.Held(func(j *jobs.Job) bool {
 			name := path.Dir(string(j.Worker))
-			o.held[name]++
+			if j.GpuDone == 0 || !o.resultsOverdue(name) {
+				o.held[name]++
+			}
 			// A job that is finishing on a drained machine needs no other.
 			drained := slices.ContainsFunc(o.members, func(m world.Machine) bool { return m.Name == name && m.Drain != nil })
 			if j.Priority != jobs.Overnight && !drained && !o.isLeaving(name) {
@@ -60,6 +63,7 @@ func observe(w *world.World) *observation {
 		}
 		if member, ok := o.member(row.Name); ok {
 			m.Available, m.Busy = len(member.Ready()) > 0, o.holdsJobs(row.Name)
+			m.Overdue = o.resultsOverdue(member.Name)
 			if member.Drain != nil && !m.Leaving {
 				m.DrainedBy = member.Drain.Actor
 			}

@@ -24,7 +24,7 @@ const (
 // Concerns lists what could cost money or leave the class without GPUs.
 func (c *Controller) Concerns() []status.Problem {
 	o, s := observe(c.World), c.snapshot()
-	return append(c.problems(o, s), c.wakeProblems(o, s)...)
+	return slices.Concat(c.problems(o, s), c.wakeProblems(o, s), o.deadlineProblems(c.TimeZone()))
 }
 
 func (c *Controller) problems(o *observation, s *snapshot) []status.Problem {

@@ -94,6 +94,7 @@ func cause(why operations.Reason) string {
 		operations.ReleasedGPUCheck:     "its GPU check failed",
 		operations.ReleasedInterrupted:  "it didn't respond after the server was offline or restarted",
 		operations.ReleasedFewerPlanned: "the timetable asks for fewer machines",
+		operations.ReleasedDiskFull:     "a full disk kept it from working",
 		operations.ReleasedSilent:       "it stopped responding",
 		operations.ReleasedFailed:       "Verda couldn't start it",
 		operations.ReleasedReclaimed:    "Verda reclaimed it or it was removed from your Verda account",

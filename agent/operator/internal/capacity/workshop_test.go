@@ -62,6 +62,8 @@ type workshop struct {
 	downUntil, offlineUntil, offTailnetUntil time.Time
 	failsCheck                               func() bool // asked once for each machine that boots
 
+	fullDisk string // the server whose disk holds the queue and keeps results waiting
+
 	submitted int
 	lastJob   time.Time // when a machine at Verda last held one
 	cutOff    []string  // jobs that were on a machine when the workshop had it stopped
@@ -159,6 +161,7 @@ func at(clock string) time.Time {
 func (w *workshop) newLeader() *leader {
 	l := &leader{w: w}
 	view := &world.World{Machine: w.tables, Propose: l, Machines: w.machines, WakeDeployment: w.wakeDeployment}
+	view.FullDisks = func() string { return w.fullDisk }
 	l.controller = &capacity.Controller{
 		World: view, Runnable: w.runnable, WakeLimit: w.wakeLimit,
 		Verda: &verda.Client{URL: verdamock.URL, ID: verdamock.ClientID, Secret: verdamock.ClientSecret, HTTP: &http.Client{Transport: l}},
@@ -322,6 +325,9 @@ func (w *workshop) machines() (out []world.Machine) {
 		if n, known := w.tables.Node(cluster.NodeID(g.name)); known && n.Left == 0 {
 			workers := []status.Worker{{ID: cluster.WorkerID(g.name + "/0"), State: "idle"}}
 			m := world.Machine{Node: n, Here: !g.off && !time.Now().Before(g.lateUntil) && !w.inOutage(), Seen: g.seen, Workers: workers, Bill: g.bill, Replica: g.replica}
+			if w.fullDisk != "" && g.busy && !time.Now().Before(g.ends) {
+				m.ResultsWaiting = g.ends.UnixMilli()
+			}
 			if g.broken {
 				workers[0].State = reports.WorkerSetUp
 			}
@@ -345,7 +351,7 @@ func (w *workshop) inOutage() bool {
 
 func (w *workshop) view() policy.View {
 	settings := w.tables.Settings()
-	v := policy.View{Now: world.Now(), Paused: policy.Pause{All: len(settings.Pauses) > 0}}
+	v := policy.View{Now: world.Now(), Paused: policy.Pause{All: len(settings.Pauses) > 0 || w.fullDisk != ""}}
 	if c := settings.Class; c != nil {
 		v.Class = policy.Class{Mode: policy.ClassMode(c.Mode), N: int(c.N), Since: c.Since, Until: c.Until}
 	}
@@ -378,7 +384,7 @@ func (w *workshop) work() {
 		case !g.joined:
 			g.joined = true
 			w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: cluster.NodeID(g.name), Name: g.name, Roles: []cluster.Role{cluster.GPU}}}})
-		case g.busy && !now.Before(g.ends):
+		case g.busy && !now.Before(g.ends) && w.fullDisk == "":
 			g.busy = false
 			w.commit(&jobs.Finish{Lease: g.lease, State: jobs.Done, History: cluster.Ref(strings.Repeat("a", 64))})
 		case g.busy && !now.Add(step).Before(g.ends) && !g.storing:
