@@ -146,6 +146,7 @@ func (t Target) atOnce() int {
 
 // files copies what is not there yet.
 func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) error {
+	listed := time.Now()
 	have, err := v.shelf.List(ctx, blobs)
 	if err != nil {
 		return err
@@ -203,7 +204,7 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 		})
 	}
 	for _, ref := range im.Refs {
-		add(ref, func(ctx context.Context) (int64, error) { return v.copyBlob(ctx, from, ref) })
+		add(ref, func(ctx context.Context) (int64, error) { return v.copyBlob(ctx, from, ref, listed) })
 	}
 	if err := group.Wait(); err != nil {
 		return err
@@ -215,7 +216,14 @@ func (v *Vault) files(ctx context.Context, m *Manifest, im *Image, from Source) 
 	return nil
 }
 
-func (v *Vault) copyBlob(ctx context.Context, from Source, ref cluster.Ref) (int64, error) {
+// copyBlob uploads a file, unless it has been offloaded since the target was listed.
+func (v *Vault) copyBlob(ctx context.Context, from Source, ref cluster.Ref, listed time.Time) (int64, error) {
+	v.read.Lock()
+	verified := v.read.at[blobName(ref)]
+	v.read.Unlock()
+	if verified.After(listed) {
+		return v.shelf.Size(ctx, blobName(ref))
+	}
 	f, err := from.Open(ctx, ref)
 	if err != nil {
 		return 0, err
