@@ -43,6 +43,9 @@ func (a *Agent) checks() []life.Check {
 	if b := a.backups.Load(); b != nil {
 		out = append(out, backups.Check(b))
 	}
+	if b := a.roles.offloaded; b != nil {
+		out = append(out, backups.OffloadedCheck(b))
+	}
 	if s.Core != nil && s.Core.Scrub != nil {
 		out = append(out, node.CheckScrub(s.Core.Scrub.Status, time.Now))
 	}

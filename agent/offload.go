@@ -8,7 +8,7 @@ func (a *Agent) startOffloading() {
 	if core == nil || core.Mirror == nil {
 		return
 	}
-	if b := a.backups.Load(); b != nil && b.HasBucket() {
+	if b := a.backups.Load(); b != nil {
 		core.UseBucket(b)
 	}
 	a.stack.Run("offloading", core.Offload.Run)

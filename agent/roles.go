@@ -43,6 +43,8 @@ type roles struct {
 	shelves []shelf
 	fleet   atomic.Pointer[gpus.Fleet] // nil without the role gpu
 
+	offloaded *backups.Backups // watches the files in the backup bucket; nil on a server that stores no files
+
 	// Set by open: the gateway is built before what is shown behind it.
 	dashboard atomic.Pointer[http.Handler]
 	health    atomic.Pointer[life.Health]
@@ -166,16 +168,29 @@ func (p place) Newest(ctx context.Context) error { return p.CaughtUp(ctx) }
 
 // startBackups begins to keep backups if this node shall.
 func (a *Agent) startBackups(source ui.Source) error {
+	if !a.cfg.Keeps() {
+		return nil
+	}
+	workshop := workshopOf(a.node.Core)
+	workshop.Local, workshop.Propose = a.node.Blobs, a.node.Core.Propose
+	workshop.Targets = func() []status.Backup {
+		if a.roles.health.Load() == nil { // The view isn't available yet.
+			return nil
+		}
+		return source.View().Backups
+	}
+	b, err := backups.New(&a.cfg, a.self.Name, a.self.ID, *workshop)
+	if err != nil {
+		return err
+	}
+	a.roles.offloaded = b
+	a.stack.Run("offloaded files", b.WatchOffloaded)
 	if len(a.cfg.BackupTo) == 0 {
 		if a.cfg.Has(cluster.Backup) {
 			a.cfg.Logger.Warn("this machine stores copies of the workshop's files, but writes no backups until --backup-to is set")
 		}
 		a.startOffloading()
 		return nil
-	}
-	b, err := backups.New(&a.cfg, a.self.Name, a.self.ID, *workshopOf(a.node.Core))
-	if err != nil {
-		return err
 	}
 	a.backups.Store(b)
 	a.stack.Run("backups", b.Run)

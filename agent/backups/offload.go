@@ -101,7 +101,7 @@ func (b *Backups) OpenOffloaded(ctx context.Context, ref cluster.Ref) (blob.File
 		if err == nil {
 			return f, nil
 		}
-		if i == 0 || cluster.CodeOf(err) == cluster.Unavailable {
+		if i == 0 && b.HasBucket() || cluster.CodeOf(err) == cluster.Unavailable {
 			failure = err
 		}
 	}

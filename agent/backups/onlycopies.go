@@ -89,13 +89,18 @@ func OffloadedCheck(b *Backups) life.Check {
 func (b *Backups) WatchOffloaded(ctx context.Context) error {
 	w := b.core.Machine.Watch()
 	defer w.Close()
-	for ctx.Err() == nil {
-		if _, err := b.audit(ctx, inventoryAge); err != nil {
-			b.log.Debug("could not check the offloaded files; will retry", "err", err)
-		}
+	for {
 		select {
 		case <-ctx.Done():
-		case <-time.After(auditEvery):
+			return nil
+		case <-time.After(auditEvery): // also before the first audit, so that other servers have reported their targets
+		}
+		a, err := b.audit(ctx, inventoryAge)
+		if err != nil {
+			b.log.Debug("could not check the offloaded files; will retry", "err", err)
+		}
+		if err != nil || a.problem() != nil {
+			continue
 		}
 		idle, cancel := context.WithTimeout(ctx, auditIdle)
 		for {
@@ -106,7 +111,6 @@ func (b *Backups) WatchOffloaded(ctx context.Context) error {
 		}
 		cancel()
 	}
-	return nil
 }
 
 // audit looks for each offloaded file's bucket, and updates the health check and the bucket note.

@@ -9,9 +9,11 @@ import (
 	"github.com/ahelme/comfyume/cluster/copies"
 )
 
-// Bucket is this server's backup bucket. backups.Backups implements it.
+// Bucket is this server's backup targets. A folder, such as a copy of the bucket, is only read.
+// backups.Backups implements it.
 type Bucket interface {
 	offload.Bucket
+	HasBucket() bool
 	OpenOffloaded(context.Context, cluster.Ref) (blob.File, error)
 }
 
@@ -42,7 +44,7 @@ func (c *Core) newOffloader(s *Node) *offload.Service {
 		Machine: c.Machine, Propose: c.Propose, Local: s.Blobs, Mirror: c.Mirror, Logger: s.cfg.Logger,
 		Enabled: func() bool { return c.OffloadEnabled != nil && c.OffloadEnabled() },
 		Bucket: func() offload.Bucket {
-			if b := c.bucket.Load(); b != nil {
+			if b := c.bucket.Load(); b != nil && (*b).HasBucket() {
 				return *b
 			}
 			return nil
