@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -357,4 +358,46 @@ func contents(t *testing.T, path string) []byte {
 		t.Fatal(err)
 	}
 	return data
+}
+
+// offloadingShop offloads and drops a file when a backup opens another one.
+type offloadingShop struct {
+	*shop
+	vault   *backup.Vault
+	dropped cluster.Ref
+	once    sync.Once
+}
+
+func (s *offloadingShop) Open(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+	s.once.Do(func() {
+		if err := errors.Join(s.offload(s.vault, s.dropped), s.store.Remove(s.dropped)); err != nil {
+			s.t.Error(err)
+		}
+	})
+	return s.shop.Open(ctx, ref)
+}
+
+func TestFileOffloadedDuringABackupIsNotReadAgain(t *testing.T) {
+	path := t.TempDir()
+	v, _ := prepared(t, place{target: target(t, "dir:"+path), path: path})
+	s := &offloadingShop{shop: newShop(t), vault: v}
+	s.add("one") // A folder takes two files at a time, so these two hold back the third.
+	s.add("two")
+	s.dropped = s.add("three")
+	if m, err := v.Run(t.Context(), s); err != nil || len(m.Blobs) != 3 {
+		t.Errorf("%+v, %v", m, err)
+	}
+}
+
+func TestBackupReplacesATruncatedOffloadedFile(t *testing.T) {
+	path := t.TempDir()
+	p := place{target: target(t, "dir:"+path), path: path}
+	v, _ := prepared(t, p)
+	s, ref := offloadOne(t, v, []byte("a take"))
+	s.image.Offloaded = map[cluster.Ref]int64{ref: int64(len("a take"))}
+	overwrite(t, p.file(objectKey("blobs", ref)), []byte("a t"))
+	if _, err := p.vault(t).Run(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+	readsBack(t, p.vault(t), ref, []byte("a take"))
 }
