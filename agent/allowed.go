@@ -63,7 +63,7 @@ func withinQuota(tables *state.Machine, u cluster.User, n int64) (err error) {
 // bucket, it first waits briefly for that.
 func (a *Agent) admitUpload(u cluster.User, up gatewayquota.Upload) error {
 	guard := uploadGuard{tables: a.node.Core.Machine, store: a.node.Blobs, offloading: func() bool {
-		return a.options.OffloadFiles() && a.space().OffloadProblem == ""
+		return a.options.OffloadFiles() && a.node.Core.Offload.Status().Problem == ""
 	}}
 	needed := up.Bytes - up.Written
 	if up.Copied {

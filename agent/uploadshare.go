@@ -71,7 +71,7 @@ func (g uploadGuard) admit(u cluster.User, up gatewayquota.Upload) error {
 // refusal adds what to do. curable reports whether moving files to the bucket would help.
 func (g uploadGuard) refusal(u cluster.User, reason string, curable bool) error {
 	if curable && g.offloading() {
-		return cluster.Errorf(cluster.NoSpace, "%s This is temporary: older files are being moved to the backup bucket. Try again in a few minutes.", reason)
+		return cluster.Errorf(cluster.NoSpace, "%s This is temporary: older files are being moved to the backup bucket. Try again in a few minutes, or delete files you no longer need at /%s/workshop/files.", reason, u)
 	}
 	return cluster.Errorf(cluster.NoSpace, "%s Delete files you no longer need at /%s/workshop/files, or ask your instructor to free up space.", reason, u)
 }

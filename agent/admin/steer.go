@@ -1,10 +1,12 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,7 +38,11 @@ func (a *API) forgetNode(r *http.Request, word string) error {
 		return err
 	}
 	if c.Raft.Lineage().Cluster != "" {
-		return a.source.Do(r.Context(), site.Actor(r), status.Action{Verb: status.ForgetNode, Node: word})
+		files, err := abandonedFiles(r)
+		if err != nil {
+			return err
+		}
+		return a.source.Do(r.Context(), site.Actor(r), status.Action{Verb: status.ForgetNode, Node: word, N: files})
 	}
 	peers, err := a.node.Reach.Peers(r.Context())
 	if err != nil {
@@ -50,10 +56,38 @@ func (a *API) forgetNode(r *http.Request, word string) error {
 	return nil
 }
 
+// abandonedFiles reads how many files may be lost with a departing server.
+func abandonedFiles(r *http.Request) (int64, error) {
+	files, err := strconv.ParseInt(cmp.Or(r.URL.Query().Get("abandon_files"), "0"), 10, 64)
+	if err != nil || files < 0 {
+		return 0, cluster.Errorf(cluster.Invalid, "the number of files to abandon must be a whole number, 0 or more")
+	}
+	return files, nil
+}
+
+// onlyCopies answers with the files that removing the machine with an ID would lose.
+func (a *API) onlyCopies(w http.ResponseWriter, r *http.Request) {
+	c, err := a.core()
+	var only node.OnlyCopies
+	if err == nil {
+		server, _ := c.Machine.Node(cluster.NodeID(r.URL.Query().Get("node"))) // an unknown one has none
+		only, err = a.node.OnlyCopies(r.Context(), server)
+	}
+	if err != nil {
+		site.Refuse(w, err)
+		return
+	}
+	site.Answer(w, http.StatusOK, only)
+}
+
 // leave takes this node out of the workshop for good and ends it: its workers
 // get nothing new, its vote is taken, the others are told.
 func (a *API) leave(w http.ResponseWriter, r *http.Request) {
-	if err := a.node.Leave(r.Context(), site.Actor(r)); err != nil {
+	files, err := abandonedFiles(r)
+	if err == nil {
+		err = a.node.LeaveAbandoning(r.Context(), site.Actor(r), files)
+	}
+	if err != nil {
 		site.Refuse(w, err)
 		return
 	}

@@ -64,8 +64,18 @@ func (s *nodeShow) Run(c *client, v status.View) error {
 	})
 }
 
+// abandoning is part of the commands that remove a server.
+type abandoning struct {
+	AbandonFiles uint32 `placeholder:"COUNT" help:"Continue even if the machine has the only copy of up to this many files."`
+}
+
+func (a abandoning) query() url.Values {
+	return url.Values{"abandon_files": {fmt.Sprint(a.AbandonFiles)}}
+}
+
 type nodeForget struct {
 	asking
+	abandoning
 	Name string `arg:"" help:"Machine name or ID."`
 }
 
@@ -83,7 +93,9 @@ func (f *nodeForget) Run(ctx context.Context, c *client, v status.View) error {
 	if err := f.confirm(c.terminal, fmt.Sprintf("Remove %s?", f.Name)); err != nil {
 		return err
 	}
-	if err := c.post(ctx, "/api/node/forget", url.Values{"node": {word}}, struct{}{}, nil); err != nil {
+	query := f.query()
+	query.Set("node", word)
+	if err := c.patient().post(ctx, "/api/node/forget", query, struct{}{}, nil); err != nil {
 		return err
 	}
 	return c.told(map[string]string{"forgotten": f.Name}, "removed %s", f.Name)
@@ -99,7 +111,10 @@ func takesAway(n status.Node, core string) string {
 	return "It is a GPU-only machine and stores no workshop data; its running jobs will restart elsewhere."
 }
 
-type nodeLeave struct{ asking }
+type nodeLeave struct {
+	asking
+	abandoning
+}
 
 func (l *nodeLeave) Run(ctx context.Context, c *client, v status.View) error {
 	what := "Its running jobs will restart on another machine, and files stored only on this machine will be unavailable. Its state folder will stay on disk."
@@ -110,7 +125,7 @@ func (l *nodeLeave) Run(ctx context.Context, c *client, v status.View) error {
 	if err := l.confirm(c.terminal, fmt.Sprintf("Remove %s?", v.Head.Node)); err != nil {
 		return err
 	}
-	if err := c.patient().post(ctx, "/api/node/leave", nil, struct{}{}, nil); err != nil {
+	if err := c.patient().post(ctx, "/api/node/leave", l.query(), struct{}{}, nil); err != nil {
 		return err
 	}
 	return c.told(map[string]string{"left": v.Head.Node}, "%s has left the workshop; its agent is stopping", v.Head.Node)

@@ -99,7 +99,7 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 			return err
 		}
 		if a.Verb == status.ForgetNode {
-			return v.forget(ctx, p, n)
+			return v.forget(ctx, p, n, a.N)
 		}
 		if err := cluster.Commit(ctx, p, &state.DrainNode{ID: n.ID, Undo: a.Verb == status.UndrainNode}); err != nil || a.Verb == status.DrainNode && a.Within <= 0 {
 			return err
@@ -211,10 +211,13 @@ func (v *Core) node(word string) (state.Node, error) {
 }
 
 // forget takes a node out of the workshop for good. One that is alive would
-// only come back.
-func (v *Core) forget(ctx context.Context, p cluster.Proposer, n state.Node) error {
+// only come back. abandoned is how many files may be lost with it.
+func (v *Core) forget(ctx context.Context, p cluster.Proposer, n state.Node, abandoned int64) error {
 	if n.ID == v.Node.Self.ID || v.Node.Gossip.Load() != nil && !v.Node.Gone(n.ID) && v.heard(n.ID) {
 		return cluster.Errorf(cluster.Conflict, "machine %s is still online: %s", n.Name, cure.LeaveThere.Say())
+	}
+	if err := v.Node.CheckOnlyCopies(ctx, n, abandoned); err != nil {
+		return err
 	}
 	if err := cluster.Commit(ctx, p, &state.LeaveNode{ID: n.ID}); err != nil {
 		return err

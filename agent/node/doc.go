@@ -12,4 +12,5 @@
 //	catalogue.go  forgets workers that have left        forecast.go  GPUs, their price, whose turn it is
 //	retention.go    this node's files, swept and read again
 //	archived.go   which usernames belonged to archived courses
+//	lastcopy.go   which files would be lost with a server
 package node

@@ -18,7 +18,13 @@ import (
 const leaveWithin = 20 * time.Second
 
 // Leave takes this node out of the workshop for good, once the others can go on without it.
+// It refuses if this server has the only copy of a file.
 func (s *Node) Leave(ctx context.Context, actor string) error {
+	return s.LeaveAbandoning(ctx, actor, 0)
+}
+
+// LeaveAbandoning is Leave for an administrator who has agreed to give up a number of files.
+func (s *Node) LeaveAbandoning(ctx context.Context, actor string, files int64) error {
 	if s.Core == nil {
 		s.GPUOnly.setLeaving(true)
 		if err := s.Work().Leave(ctx); err != nil {
@@ -33,6 +39,9 @@ func (s *Node) Leave(ctx context.Context, actor string) error {
 	}
 	if others := slices.DeleteFunc(status.Servers, func(v consensus.Server) bool { return v.Node == s.Self.ID }); len(others) == 0 {
 		return cluster.Errorf(cluster.Conflict, "this server has the only copy of the workshop data; stop the agent instead, or add another server before leaving")
+	}
+	if err := s.CheckOnlyCopies(ctx, s.row(), files); err != nil {
+		return err
 	}
 	s.Core.Membership.Leave(true)
 	out := s.Core.Propose.As(actor).Parting()

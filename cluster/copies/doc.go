@@ -11,4 +11,5 @@
 //	serve.go lent.go    how a holder answers, and how much a machine that only runs jobs may bring
 //	parts.go            the same of large files, which travel in chunks
 //	carrier.go fetch.go the other end of both: asking, sending; fetching from several holders
+//	lacking.go          which files another holder does not have
 package copies

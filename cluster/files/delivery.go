@@ -29,6 +29,9 @@ type Delivery struct {
 	Start   int64   `cbor:"2,keyasint,omitempty"` // for Series.Place; set once files are recorded or Repeated
 	// Places has the names of Series.Files. For a repeat it has the name of the only file, or nothing.
 	Places []Place `cbor:"3,keyasint,omitempty"`
+	// Refs has the contents of a repeat's earlier files. If one is no longer stored, the worker
+	// offers the series again with NoRepeat.
+	Refs []cluster.Ref `cbor:"4,keyasint,omitempty"`
 }
 
 // DeliveryRequest is a batch that passed CheckBatch, with what other tables say about its job.
@@ -66,11 +69,13 @@ func (t *Table) PlanDelivery(req DeliveryRequest) ([]Delivery, *PutResults) {
 type storedSeries struct {
 	count, bytes int64
 	newest       *File
+	refs         []cluster.Ref
 }
 
 func (s *storedSeries) add(f *File) {
 	s.count++
 	s.bytes += f.Size
+	s.refs = append(s.refs, f.Ref)
 	if s.newest == nil || f.Created > s.newest.Created {
 		s.newest = f
 	}
@@ -133,7 +138,7 @@ func newPlanner(t *Table, req DeliveryRequest) *planner {
 
 func (p *planner) decide(s *Series) Delivery {
 	own := cmp.Or(p.own[s.ID], &storedSeries{})
-	if own.count == 0 {
+	if own.count == 0 && !s.NoRepeat {
 		if d, found := p.findRepeat(s); found {
 			return d
 		}
@@ -172,6 +177,7 @@ func (p *planner) findRepeat(s *Series) (d Delivery, found bool) {
 	}
 	if best != nil {
 		d = Delivery{Verdict: Repeated, Start: best.Origin.Start}
+		d.Refs = slices.Compact(slices.Sorted(slices.Values(p.earlier[s.Fingerprint][best.Prompt].refs)))
 		if s.Count == 1 {
 			d.Places = []Place{best.Place}
 		}

@@ -55,6 +55,8 @@ type Series struct {
 	Ranges []NameRange `cbor:"9,keyasint,omitempty"`
 	// Files are stored and ready to be recorded. A series without any only asks what would happen.
 	Files []SeriesFile `cbor:"10,keyasint,omitempty"`
+	// NoRepeat asks for the series to be stored even if an earlier run has the same fingerprint.
+	NoRepeat bool `cbor:"11,keyasint,omitempty"`
 }
 
 // NameRange describes the names that differ only in one number.

@@ -41,9 +41,39 @@ func (c *Carrier) deliverer(d *names.Draft) *delivery.Deliverer {
 	}
 	c.delivery = delivery.New(delivery.Config{
 		Workspace: workspaceFiles{c.Workspace}, Graph: d.Graph, Given: given, Shot: c.ShotID,
-		Store: c.storeBatch, Send: c.SendSeries, Enter: c.Enter, Pause: outcome.NewPause(c.Backoff).Wait,
+		Store: c.storeBatch, Send: c.sendCheckingRepeats, Enter: c.Enter, Pause: outcome.NewPause(c.Backoff).Wait,
 	})
 	return c.delivery
+}
+
+// sendCheckingRepeats is SendSeries, but accepts a repeat only if its earlier files are still stored.
+func (c *Carrier) sendCheckingRepeats(ctx context.Context, batch []files.Series) ([]files.Delivery, error) {
+	answers, err := c.SendSeries(ctx, batch)
+	if err != nil || len(answers) != len(batch) {
+		return answers, err
+	}
+	for i, answer := range answers {
+		missing := inParallel(ctx, uploadsAtOnce, answer.Refs, func(ctx context.Context, ref cluster.Ref) error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if _, stored := c.Depot.Kept(ctx, c.Lease, ref); !stored {
+				return fs.ErrNotExist
+			}
+			return nil
+		})
+		if missing == nil {
+			continue
+		}
+		series := batch[i]
+		series.NoRepeat = true
+		again, err := c.SendSeries(ctx, []files.Series{series})
+		if err != nil {
+			return nil, err
+		}
+		copy(answers[i:i+1], again)
+	}
+	return answers, nil
 }
 
 // BringEarly is BringAfterEnd for a job that is still running. It may fail with ErrPostponed.

@@ -113,11 +113,31 @@ export const drain = can((n) => {
   return act(hold, `New jobs paused on ${n.name}. Running jobs will finish.`, back);
 });
 
-export const forget = can((n) =>
-  dialog({
-    title: `Remove ${n.name} permanently?`, yes: "Remove", danger: true, do: () => act({ verb: "forget", node: n.id }, `Removed ${n.name}.`),
-    body: [el("p", `Any data stored only on this machine will be lost${n.voter ? ", and it will no longer vote in leader elections" : ""}. If it reconnects, it will join as a new machine.`), n.price > 0 && el("p", "Delete it in your provider's console too, or you will keep being charged.")],
-  }));
+/** forget removes an offline machine. If files would be lost with it, their count has to be confirmed. */
+export const forget = can((n) => {
+  const agreed = el("input", { type: "checkbox" });
+  const loss = el("div.stack", { role: "status" });
+  let files = 0;
+  const counted = get(`api/node/only-copies?node=${encodeURIComponent(n.id)}`).then(([, only]) => {
+    files = only.files ?? 0; // If the count failed, the server still refuses to lose any.
+    loss.replaceChildren(...(files ? [el("p", only.text), el("label.inline", agreed, `Remove it without ${files === 1 ? "this file" : `these ${files} files`}`)] : []));
+  });
+  loss.append(el("p.quiet", "Checking for files that are stored only on this machine…"));
+  return dialog({
+    title: `Remove ${n.name} permanently?`, yes: "Remove", danger: true,
+    body: [el("p", `Any data stored only on this machine will be lost${n.voter ? ", and it will no longer vote in leader elections" : ""}. If it reconnects, it will join as a new machine.`), loss, n.price > 0 && el("p", "Delete it in your provider's console too, or you will keep being charged.")],
+    do: async (box) => {
+      await counted;
+      if (!box.open) return false;
+      if (files && !agreed.checked) {
+        toast("Tick the box to confirm that these files may be lost.", { bad: true });
+        agreed.focus();
+        return false;
+      }
+      return act({ verb: "forget", node: n.id, ...(files && { n: files }) }, `Removed ${n.name}.`);
+    },
+  });
+});
 
 export const allowPack = can((p, f) =>
   dialog({
