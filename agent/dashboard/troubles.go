@@ -147,6 +147,8 @@ func jobCure(f *jobs.Failure) string {
 		return cure.UploadAgain.Say()
 	case "no_space":
 		return cure.FreeKeepers.Say()
+	case "gpu_disk_full":
+		return cure.GPUDisk.Say()
 	case "comfyui_too_old":
 		return cure.UpgradeComfyUI.Say()
 	case "invalid_prompt", "prompt_refused", "prompt_outputs_failed_validation", "missing_node_type":
