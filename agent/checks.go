@@ -225,6 +225,8 @@ func checkComfyUI(workers func() []status.Worker, now func() time.Time) life.Che
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "GPU %s is still being set up", all[0].ID), "For setup progress, "+cure.SeeSoftware.Say())
 			case coming != "":
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "ComfyUI is starting: %s", strings.Join(down, "; ")), cure.WaitComfyUI.Say(coming))
+			case slices.ContainsFunc(all, reports.DiskIsFull):
+				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "no GPU is accepting jobs: %s", strings.Join(down, "; ")), cure.GPUDisk.Say())
 			case !slices.ContainsFunc(all, func(w status.Worker) bool { return w.State != string(gpu.Cordoned) }):
 				return "", life.Advise(cluster.Errorf(cluster.Unavailable, "no GPU is accepting jobs: %s", strings.Join(down, "; ")), cure.OutOfService.Say())
 			}

@@ -117,6 +117,9 @@ func surveyGPUs(seen status.View) (g gpuSurvey) {
 		case reports.Starts(w) || reports.AtHand(w, now):
 			g.starting = true
 			continue
+		case reports.DiskIsFull(w):
+			stop.Worker = "" // The fix applies to the machine.
+			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopGPUFailed, "GPU machine's disk full", "the disk on the GPU machine "+w.Node+" is full", cure.GPUDisk.Say()
 		case w.State == workerOutOfService:
 			stop.Cause, stop.Short, stop.What, stop.Cure = status.StopOutOfService, "GPU out of service", describeFault(w), workerCure(w)
 		default:

@@ -76,6 +76,9 @@ func remedies() map[fault]remedy {
 		"comfyui":   {status.Fail, cure.StartComfyUI},
 		"no-main":   {status.Fail, cure.RightComfyUI},
 
+		"storage-filling": {status.Warn, cure.LargerDisk},
+		"storage-full":    {status.Fail, cure.LargerDisk},
+
 		faultUnchecked:   {status.Warn, ""},
 		faultUnreached:   {status.Warn, cure.OpenAddress},
 		faultSlowDriver:  {status.Warn, cure.PersistenceMode},

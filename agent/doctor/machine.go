@@ -49,6 +49,9 @@ func (p *patient) disks(ctx context.Context) (out []sign) {
 		} else if i == 0 && u.UsedPercent >= 70 || u.UsedPercent >= 90 {
 			f = "filling"
 		}
+		if f != "" && i == 0 && p.Keeps() {
+			f = "storage-" + f
+		}
 		out = append(out, ill(f, "the disk holding %s is %.0f%% full (%s free)", dir, u.UsedPercent, humanize.Bytes(u.Free))...)
 	}
 	if p.agent != Running && errors.Is(p.checkRead(p.StateDir), fs.ErrPermission) {

@@ -163,6 +163,7 @@ func (w *ward) workers() {
 		case w.drained(k) || k.State == reports.WorkerGone || k.State == reports.WorkerSilent:
 		case slices.ContainsFunc(w.Head.Pauses, func(p status.Pause) bool { return p.Scope == "worker/"+string(k.ID) }) && reports.Answers(k):
 		case k.Isolation == status.IsolationFailed: // The isolation check has the fix.
+		case reports.DiskIsFull(k): // The dashboard's warning has the fix.
 		case reports.Answers(k):
 			up++
 			w.note(status.OK, "ComfyUI", k.Node, fmt.Sprintf("GPU %s is accepting jobs (ComfyUI %s on %s)", k.ID, k.ComfyUI, k.Device), "")

@@ -1,11 +1,14 @@
 package reports
 
 import (
+	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gpu"
 )
 
 // FullDisks names the online servers that store files, if all of them are too full for another job's
@@ -33,4 +36,9 @@ func (r *Report) ResultsWaitingSince() int64 {
 		}
 	}
 	return 0
+}
+
+// DiskIsFull reports whether a worker is out of service because its machine's disk is full.
+func DiskIsFull(w status.Worker) bool {
+	return w.State == string(gpu.Cordoned) && strings.Contains(w.Detail, gpu.DiskFullReason)
 }

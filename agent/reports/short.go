@@ -13,8 +13,10 @@ import (
 // Say is what a node says is not well, for people. Its checks of health send their names as
 // Short. gpu is how people call a worker.
 func (r *Report) Say(gpu func(cluster.WorkerID) string, now time.Time) (out []status.Problem) {
-	// A stalled volume or a broken GPU also fails the ComfyUI check, whose advice would mislead.
-	explained := slices.ContainsFunc(r.Wrong, func(w Wrong) bool { return w.Kind == WrongStalledVolume || w.Kind == WrongGPUCheck })
+	// A stalled volume, a full disk or a broken GPU also fails the ComfyUI check, whose advice would mislead.
+	explained := slices.ContainsFunc(r.Wrong, func(w Wrong) bool {
+		return w.Kind == WrongStalledVolume || w.Kind == WrongGPUCheck || w.Kind == WrongDiskFull
+	})
 	for _, p := range r.Problems {
 		if explained && p.Short == NameComfyUI {
 			continue

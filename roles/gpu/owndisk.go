@@ -15,8 +15,10 @@ import (
 // DiskFull is the key under which a worker is cordoned while its machine's disk is full.
 const DiskFull = "disk full"
 
+// DiskFullReason is the problem that such a worker reports.
+const DiskFullReason = "This machine's disk is full. Jobs will resume when there is room."
+
 const (
-	diskFullReason = "This machine's disk is full. Jobs will resume when there is room."
 	diskCheckEvery = 2 * time.Second
 	overflowsKept  = 24 * time.Hour
 )
@@ -81,7 +83,7 @@ func (w *Worker) checkDisk(ctx context.Context) {
 		clear(o.jobs)
 	}
 	if full || time.Since(o.last) < w.cfg.Patience.DiskFull {
-		w.Cordon(DiskFull, diskFullReason)
+		w.Cordon(DiskFull, DiskFullReason)
 	} else {
 		w.Uncordon(DiskFull)
 	}
