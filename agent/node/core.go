@@ -9,6 +9,7 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -51,6 +52,11 @@ type Core struct {
 	OffloadEnabled func() bool // the setting; set before Start
 	bucket         atomic.Pointer[Bucket]
 	inputs         *offload.Gate
+
+	catchUp struct { // see catchUpWithLease
+		sync.Mutex
+		last time.Time
+	}
 }
 
 // GatewaySecrets is where this node's gateway keeps users' tokens.
@@ -136,7 +142,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	c.Scheduler, err = queue.New(queue.Config{
 		Jobs: c.Machine, Propose: c.inputs.Excusing(c.Propose), Watch: func() queue.Watcher { return c.Machine.Watch() },
 		Leads: c.Raft.Leads, Leading: c.Raft.Leading(), Rules: c.rules, Gone: s.Gone, Price: s.Price, Again: c.again, Arrival: c.arrival, Names: s.WorkerNames, Logger: s.cfg.Logger,
-		Storage: c.Machine, Quota: c.storageQuota,
+		Storage: c.Machine, Quota: c.storageQuota, CatchUp: c.catchUpWithLease,
 	})
 	if err != nil {
 		return err
@@ -153,7 +159,7 @@ func (c *Core) start(s *Node, stack *life.Stack) (err error) {
 	})
 	if s.cfg.Keeps() {
 		c.Mirror = copies.NewMirror(copies.MirrorConfig{
-			Client: s.Client, Local: s.Blobs, Others: s.Holders, Last: s.Last, Offloaded: offloaded, Refs: c.Machine.Refs, Watch: func() copies.Changes { return c.Machine.Watch() }, Logger: s.cfg.Logger,
+			Client: s.Client, Local: s.Blobs, Others: s.Holders, Last: s.Last, Offloaded: offloaded, CatchUp: c.catchUpWithLease, Refs: c.Machine.Refs, Watch: func() copies.Changes { return c.Machine.Watch() }, Logger: s.cfg.Logger,
 		})
 		c.Mirror.Serve(s.Server, c.Machine)
 		stack.Run("mirror", c.Mirror.Run)

@@ -12,5 +12,6 @@
 //	catalogue.go  forgets workers that have left        forecast.go  GPUs, their price, whose turn it is
 //	retention.go    this node's files, swept and read again
 //	archived.go   which usernames belonged to archived courses
+//	leases.go     waits for the tables before a lease is refused
 //	lastcopy.go   which files would be lost with a server
 package node

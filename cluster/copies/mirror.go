@@ -34,6 +34,9 @@ type MirrorConfig struct {
 	Last func(ctx context.Context, ref cluster.Ref) (io.ReadCloser, int64, error)
 	// Offloaded reads the blobs that may stay in the backup bucket. Nil: there are none.
 	Offloaded *Offloaded
+	// CatchUp runs before a lease is checked against the table, and fails if the table may be too old
+	// to contain it. Nil: the table is always current.
+	CatchUp func(context.Context, jobs.Lease) error
 	// Refs lists what rows that moved refer to; all rows when Tables["all"] is set.
 	Refs   func(cluster.Change) []cluster.Ref
 	Watch  func() Changes

@@ -36,11 +36,16 @@ func Serve(s *peer.Server, store *blob.Dir, table Table, named func(cluster.Ref)
 
 // Serve is like the function Serve, but also streams offloaded blobs from this server's bucket.
 func (m *Mirror) Serve(s *peer.Server, table Table) {
-	serve(s, &holder{store: m.cfg.Local, readable: m.Direct(), table: table, lent: lent{named: m.Holds}})
+	serve(s, &holder{store: m.cfg.Local, readable: m.Direct(), table: table, catchUp: m.cfg.CatchUp, lent: lent{named: m.Holds}})
 }
 
 func serve(s *peer.Server, h *holder) {
 	peer.HandleStream(s, verbBlob, peer.Workers, func(w http.ResponseWriter, r *http.Request, who peer.Who) error {
+		if l, err := leaseOf(r.URL.Query()); err == nil && h.catchUp != nil {
+			if err := h.catchUp(r.Context(), l); err != nil {
+				return err
+			}
+		}
 		switch r.Method {
 		case http.MethodGet, http.MethodHead:
 			return h.get(w, r, who)
@@ -55,6 +60,7 @@ type holder struct {
 	store    *blob.Dir
 	readable blob.Store // store, and the offloaded blobs
 	table    Table
+	catchUp  func(context.Context, jobs.Lease) error // may be nil
 	lent     lent
 }
 

@@ -28,6 +28,9 @@ func (s *Scheduler) Deliver(ctx context.Context, l jobs.Lease, batch []files.Ser
 	if err := files.CheckBatch(batch); err != nil {
 		return nil, 0, err
 	}
+	if err := s.catchUp(ctx, l); err != nil {
+		return nil, 0, err
+	}
 	req, err := s.deliveryRequest(l, batch)
 	if err != nil {
 		return nil, 0, err

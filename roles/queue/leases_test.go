@@ -1,6 +1,7 @@
 package queue_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -296,6 +297,21 @@ func TestFollowerSendsWorkersAway(t *testing.T) {
 			t.Errorf("Renew: %v, want no leader", err)
 		}
 		p.is("p1", "pending  0")
+	})
+}
+
+func TestRenewAtALeaderThatHasNotAppliedTheJobIsNotALoss(t *testing.T) {
+	play(t, func(p *stage) {
+		l := jobs.Lease{Job: id("p1"), Worker: "a", Epoch: 1}
+		p.stop()
+		p.catchUp = func(context.Context, jobs.Lease) error {
+			p.do(submit("p1"), &jobs.Assign{Lease: l})
+			return nil
+		}
+		p.start()
+		if v, err := p.s.Renew(t.Context(), l); v != jobs.Go || err != nil {
+			t.Errorf("Renew = %q, %v, want go", v, err)
+		}
 	})
 }
 

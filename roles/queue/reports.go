@@ -117,9 +117,12 @@ func (s *Scheduler) report(ctx context.Context, l jobs.Lease, cmd cluster.Comman
 // (staging inputs may take longer than a lease). Stop: the user cancelled it.
 // Lost: it is not the worker's any more. A cancel reaches the worker with its
 // next renewal and in no other way, so a worker renews at least every 2 s.
-func (s *Scheduler) Renew(_ context.Context, l jobs.Lease) (jobs.Verdict, error) {
+func (s *Scheduler) Renew(ctx context.Context, l jobs.Lease) (jobs.Verdict, error) {
 	if !s.leads() {
 		return "", cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")
+	}
+	if err := s.catchUp(ctx, l); err != nil {
+		return "", err
 	}
 	var row jobs.Job
 	var found, late bool

@@ -81,6 +81,9 @@ type Config struct {
 	// Again finds results that the job's user has already, by item: an unchanged workflow gives
 	// the same file, not a copy. Nil: none.
 	Again func(id jobs.ID, outs []files.NewOutput) map[string]files.Place
+	// CatchUp runs before a lease is checked against the table, and fails if the table may be too old
+	// to contain it. Nil: the table is always current.
+	CatchUp func(context.Context, jobs.Lease) error
 	// Storage lets the scheduler name files from workspaces. Nil: Deliver is not supported.
 	Storage Storage
 	// Quota returns a user's storage quota (0 = no limit) and how much of it their own models use. Nil: no limit.
@@ -116,6 +119,7 @@ type Scheduler struct {
 	names   func() map[cluster.WorkerID]string
 	again   func(jobs.ID, []files.NewOutput) map[string]files.Place
 	storage Storage
+	catchUp func(context.Context, jobs.Lease) error
 	quota   func(cluster.User) (limit, models int64)
 
 	peoplesRules func() Rules
@@ -177,6 +181,9 @@ func New(c Config) (*Scheduler, error) {
 	if c.Names == nil {
 		c.Names = func() map[cluster.WorkerID]string { return nil }
 	}
+	if c.CatchUp == nil {
+		c.CatchUp = func(context.Context, jobs.Lease) error { return nil }
+	}
 	if c.Gone == nil {
 		c.Gone = func(cluster.NodeID) bool { return false }
 	}
@@ -184,7 +191,7 @@ func New(c Config) (*Scheduler, error) {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Scheduler{
-		jobs: c.Jobs, propose: c.Propose, watch: c.Watch, leads: c.Leads, news: c.Leading, storage: c.Storage, quota: c.Quota,
+		jobs: c.Jobs, propose: c.Propose, watch: c.Watch, leads: c.Leads, news: c.Leading, storage: c.Storage, quota: c.Quota, catchUp: c.CatchUp,
 		log: c.Logger.With("component", "queue"), ttl: c.LeaseTTL, peoplesRules: c.Rules, gone: c.Gone, price: c.Price, again: c.Again, arrival: c.Arrival, names: c.Names,
 		kick:   make(chan struct{}, 1),
 		clocks: map[jobs.ID]clock{}, lost: map[jobs.Lease]jobs.Reason{}, workers: map[cluster.WorkerID]*worker{},

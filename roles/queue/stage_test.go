@@ -94,6 +94,7 @@ type stage struct {
 	leads   atomic.Bool
 	news    chan bool
 	stop    func()
+	catchUp func(context.Context, jobs.Lease) error
 
 	set   sync.Mutex
 	rules queue.Rules
@@ -136,6 +137,7 @@ func (p *stage) start() {
 			return had
 		},
 		Storage: p.machine,
+		CatchUp: p.catchUp,
 		Quota:   func(u cluster.User) (limit, models int64) { return p.machine.Settings().Quota(u).Bytes, 0 },
 	})
 	if err != nil {
