@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/internal/storage"
 	modelfiles "github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
@@ -485,7 +486,7 @@ const (
 // peerLaw is what every verb must be. A verb that stands not in it fails the
 // test: who adds one says here whose it is.
 var peerLaw = map[peer.Verb]whose{
-	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "tokens": coreNodes, "troubles": coreNodes,
+	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes,
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/deliver": itsJobs, "work/finish": itsJobs,
@@ -502,6 +503,7 @@ func TestVerbsAreRefusedToStrangers(t *testing.T) {
 		a := s.start("a", "queue,gateway")
 		s.settled(1, 1)
 		admin.ServeSubmits(a.Server, nil)
+		storage.Meter{}.Serve(a.Server)
 		modelfiles.New(&a.cfg, a.Node)
 		gpus.Serve(a.Server, func() *gpus.Fleet { return nil })
 		dashboard.ServeTroubles(a.Server, func() *gateway.Gateway { return nil })

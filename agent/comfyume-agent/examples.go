@@ -70,6 +70,7 @@ func examples() []example {
 		{"Send a test notification", "notify test"},
 		{"Show disk usage on all machines", "disk"},
 		{"In a script, fail if the disk is nearly full", "disk --block /var/lib/comfyume"},
+		{"Remove deleted files from every server now", "free-space"},
 		{"Set up backups and save the recovery kit", "backup init --kit=kit.env"},
 		{"Test that the latest backup can be restored", "backup drill --env-file=kit.env"},
 		{"Restore one participant's files", "backup restore --user=user007"},

@@ -28,36 +28,37 @@ type grammar struct {
 	Timeout  time.Duration `default:"30s" placeholder:"DURATION" help:"How long to wait for the agent to respond. Default: 30s."`
 	JSON     bool          `name:"json" help:"Print the output as JSON."`
 
-	Run       runCommand      `cmd:"" default:"withargs" help:"Start the agent. This is the default command. Each setting can be a flag or an environment variable. Secrets, such as ADMIN_PASSWORD and USER_CREDENTIALS_USER001=NAME:PASSWORD, can only be set in the environment or a file."`
-	Status    statusCommand   `cmd:"" help:"Show an overview of the machines, GPUs, queue and problems. Exits with code 3 if the workshop is degraded, or 5 if there is no leader."`
-	Submit    submitCommand   `cmd:"" help:"Queue a workflow on behalf of a user."`
-	Connect   local.Command   `cmd:"" help:"Connect apps on this computer to your ComfyUI in the workshop, as if it were running locally."`
-	Queue     queueCommands   `cmd:"" help:"View, pause and limit the job queue."`
-	Job       jobCommands     `cmd:"" help:"Inspect, cancel, retry and reorder jobs."`
-	Class     teach.Commands  `cmd:"" help:"Run a class: announcements, handouts, lessons, raised hands and overnight renders."`
-	Course    course.Commands `cmd:"" help:"Name the course, end and archive it, and restore archived participants."`
-	Errors    errorsCommand   `cmd:"" help:"Show a user's recent errors, or look up an error ID, with suggested fixes."`
-	Node      nodeCommands    `cmd:"" aliases:"machine" help:"List, add, drain and remove machines."`
-	Worker    workerCommands  `cmd:"" aliases:"gpu" help:"Manage GPUs and the ComfyUI process that runs on each one."`
-	Model     model.Commands  `cmd:"" help:"List, download, verify and delete models."`
-	Pack      plan.Pack       `cmd:"" help:"Review, install and remove node packs (custom nodes), and control their browser scripts."`
-	ComfyUI   comfyCommands   `cmd:"" name:"comfyui" help:"Update or roll back ComfyUI on the GPU machines."`
-	Doctor    doctorCommand   `cmd:"" help:"Check this machine and the workshop for problems, and suggest fixes. Exits with code 1 if a check fails, or 3 if there are warnings."`
-	Rehearse  plan.Rehearse   `cmd:"" help:"Run every template on every GPU machine, and report whether the workshop is ready for class."`
-	Timetable plan.Timetable  `cmd:"" help:"Schedule warm-up, class modes and the end of class. Times are in the workshop's time zone."`
-	Cost      plan.Cost       `cmd:"" help:"Show costs, and set the budget and machine prices."`
-	Rent      plan.Rent       `cmd:"" help:"Rent GPU machines from Verda and delete them."`
-	Notify    plan.Notify     `cmd:"" help:"Test notifications."`
-	Disk      diskCommand     `cmd:"" help:"Show each machine's disk usage and when its disk is expected to fill up."`
-	Backup    backupCommands  `cmd:"" help:"Back up and restore the workshop. Run these commands on the server that was started with --backup-to."`
-	Import    importCommands  `cmd:"" help:"Import data from another installation."`
-	Raft      raftCommands    `cmd:"" aliases:"replication" help:"Inspect and recover the replicated log that stores the workshop's data."`
-	User      userCommands    `cmd:"" help:"Manage accounts, sign-in cards and API tokens."`
-	Config    configCommands  `cmd:"" help:"Show and change settings."`
-	Install   installCommand  `cmd:"" help:"Install the agent as a service (systemd or launchd), start it and check it. Run it again to change settings; any you omit keep their current values. Secrets are read from the environment, a file or a hidden prompt."`
-	Unit      unitCommand     `cmd:"" help:"Generate a systemd unit that runs the agent with the given settings."`
-	Upgrade   upgradeCommand  `cmd:"" help:"Upgrade this machine's systemd service. Checks the new version first, and rolls back if the service doesn't become healthy. Requires root. If the upgrade is interrupted, run the command again."`
-	Version   versionCommand  `cmd:"" help:"Print the version."`
+	Run       runCommand       `cmd:"" default:"withargs" help:"Start the agent. This is the default command. Each setting can be a flag or an environment variable. Secrets, such as ADMIN_PASSWORD and USER_CREDENTIALS_USER001=NAME:PASSWORD, can only be set in the environment or a file."`
+	Status    statusCommand    `cmd:"" help:"Show an overview of the machines, GPUs, queue and problems. Exits with code 3 if the workshop is degraded, or 5 if there is no leader."`
+	Submit    submitCommand    `cmd:"" help:"Queue a workflow on behalf of a user."`
+	Connect   local.Command    `cmd:"" help:"Connect apps on this computer to your ComfyUI in the workshop, as if it were running locally."`
+	Queue     queueCommands    `cmd:"" help:"View, pause and limit the job queue."`
+	Job       jobCommands      `cmd:"" help:"Inspect, cancel, retry and reorder jobs."`
+	Class     teach.Commands   `cmd:"" help:"Run a class: announcements, handouts, lessons, raised hands and overnight renders."`
+	Course    course.Commands  `cmd:"" help:"Name the course, end and archive it, and restore archived participants."`
+	Errors    errorsCommand    `cmd:"" help:"Show a user's recent errors, or look up an error ID, with suggested fixes."`
+	Node      nodeCommands     `cmd:"" aliases:"machine" help:"List, add, drain and remove machines."`
+	Worker    workerCommands   `cmd:"" aliases:"gpu" help:"Manage GPUs and the ComfyUI process that runs on each one."`
+	Model     model.Commands   `cmd:"" help:"List, download, verify and delete models."`
+	Pack      plan.Pack        `cmd:"" help:"Review, install and remove node packs (custom nodes), and control their browser scripts."`
+	ComfyUI   comfyCommands    `cmd:"" name:"comfyui" help:"Update or roll back ComfyUI on the GPU machines."`
+	Doctor    doctorCommand    `cmd:"" help:"Check this machine and the workshop for problems, and suggest fixes. Exits with code 1 if a check fails, or 3 if there are warnings."`
+	Rehearse  plan.Rehearse    `cmd:"" help:"Run every template on every GPU machine, and report whether the workshop is ready for class."`
+	Timetable plan.Timetable   `cmd:"" help:"Schedule warm-up, class modes and the end of class. Times are in the workshop's time zone."`
+	Cost      plan.Cost        `cmd:"" help:"Show costs, and set the budget and machine prices."`
+	Rent      plan.Rent        `cmd:"" help:"Rent GPU machines from Verda and delete them."`
+	Notify    plan.Notify      `cmd:"" help:"Test notifications."`
+	Disk      diskCommand      `cmd:"" help:"Show each machine's disk usage and when its disk is expected to fill up."`
+	FreeSpace freeSpaceCommand `cmd:"" help:"Remove deleted files from every server now, including deleted takes that Undo could still restore."`
+	Backup    backupCommands   `cmd:"" help:"Back up and restore the workshop. Run these commands on the server that was started with --backup-to."`
+	Import    importCommands   `cmd:"" help:"Import data from another installation."`
+	Raft      raftCommands     `cmd:"" aliases:"replication" help:"Inspect and recover the replicated log that stores the workshop's data."`
+	User      userCommands     `cmd:"" help:"Manage accounts, sign-in cards and API tokens."`
+	Config    configCommands   `cmd:"" help:"Show and change settings."`
+	Install   installCommand   `cmd:"" help:"Install the agent as a service (systemd or launchd), start it and check it. Run it again to change settings; any you omit keep their current values. Secrets are read from the environment, a file or a hidden prompt."`
+	Unit      unitCommand      `cmd:"" help:"Generate a systemd unit that runs the agent with the given settings."`
+	Upgrade   upgradeCommand   `cmd:"" help:"Upgrade this machine's systemd service. Checks the new version first, and rolls back if the service doesn't become healthy. Requires root. If the upgrade is interrupted, run the command again."`
+	Version   versionCommand   `cmd:"" help:"Print the version."`
 
 	Completion completionCommand `cmd:"" help:"Set up tab completion for bash, zsh or fish."`
 

@@ -54,6 +54,7 @@ func tasks() []task {
 			{"doctor", "Diagnose problems"},
 			{"errors", "Look up a user's errors"},
 			{"disk", "Disk usage"},
+			{"free-space", "Remove deleted files now"},
 			{"notify", "Test notifications"},
 			{"version", "Print the version"},
 		}},

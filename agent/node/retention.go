@@ -32,6 +32,7 @@ func (c *Core) startRetention(s *Node, stack *life.Stack) {
 	})
 	stack.Run("sweep", c.Sweep.Run)
 	stack.Run("scrub", c.Scrub.Run)
+	c.startPurger(s, stack, dir)
 }
 
 // named is what this node's table names.
@@ -102,7 +103,9 @@ func (c *Core) AgainstSweeping(dir string) (string, error) {
 	raw, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), err == nil && len(raw) == 0: // a power cut could leave an earlier release's file empty
-		return "", folder.Write(path, []byte(id+"\n"))
+		if err := folder.Write(path, []byte(id+"\n")); !folder.IsFull(err) {
+			return "", err
+		} // a full disk must not prevent deleting; the next call writes the file
 	case err != nil:
 		return "", err
 	case strings.TrimSpace(string(raw)) != id:

@@ -50,6 +50,8 @@ type Dir struct {
 	partials map[Ref]*Partial // those that are worked on or remembered; mu guards it
 	names    sync.Mutex       // held while a blob's file gets or loses its name
 	shelves  map[string]bool  // folders whose names are on the disk; names guards it
+
+	storedOnce map[Ref]bool // see StoredOnce; names guards it
 }
 
 // stamp is what a file looked like when it was verified.
@@ -70,7 +72,7 @@ func OpenDir(cfg DirConfig) (*Dir, error) {
 	if cfg.Space == nil {
 		cfg.Space = Space
 	}
-	d := &Dir{cfg: cfg, verified: map[Ref]stamp{}, listed: map[Ref]listed{}, partials: map[Ref]*Partial{}, shelves: map[string]bool{}}
+	d := &Dir{cfg: cfg, verified: map[Ref]stamp{}, listed: map[Ref]listed{}, partials: map[Ref]*Partial{}, shelves: map[string]bool{}, storedOnce: map[Ref]bool{}}
 	// The folder itself stays: a full disk may have no block to create it again.
 	leftovers, err := os.ReadDir(d.tmp())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -244,6 +246,7 @@ func (d *Dir) rename(tmp, path string, ref Ref, n int64, list Chunks) error {
 	if err := os.Rename(tmp, path); err != nil {
 		return err
 	}
+	d.noteStored(ref, blobs == 0)
 	d.blobs.Add(blobs)
 	d.bytes.Add(bytes)
 	if info, err := os.Stat(path); err == nil {

@@ -107,7 +107,7 @@ func (h *holder) whole(ctx context.Context, ref cluster.Ref) (int64, bool) {
 		return 0, false
 	}
 	defer f.Close()
-	return f.Size(), true
+	return f.Size(), h.store.Renew(ref) // or it could be purged before the sender refers to it
 }
 
 // putRest keeps the rest of a large blob.

@@ -4,5 +4,6 @@
 // what that is.
 //
 //	sweep.go   what nothing names is deleted, in two steps a day apart
+//	purge.go   deleted files go within a minute when the disk is short
 //	scrub.go   every file is read again; copies.Mirror replaces what is found damaged
 package upkeep

@@ -32,6 +32,8 @@ type SweepConfig struct {
 // the file lies in the trash. It never deletes what a row names; one that appears
 // while it looks brings the file back.
 type Sweep struct {
+	Purger *Purger // skips the waiting when space is short; nil = none
+
 	cfg SweepConfig
 	log *slog.Logger
 }

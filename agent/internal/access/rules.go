@@ -24,6 +24,7 @@ var (
 	spending  = instructorOnly("manage the timetable, costs, renting, rehearsals or software")
 	overnight = instructorOnly("schedule or stop overnight renders")
 	course    = instructorOnly("manage the course")
+	storage   = instructorOnly("manage storage")
 )
 
 // routes has a rule for every route of the dashboard.
@@ -75,6 +76,10 @@ var routes = map[string]rule{
 	"POST /api/course/end":     course,
 	"POST /api/course/reopen":  course,
 	"POST /api/course/restore": course,
+
+	"GET /api/storage":         storage,
+	"POST /api/storage/free":   storage,
+	"POST /api/storage/delete": storage,
 
 	"GET /api/settings":     settings,
 	"POST /api/settings":    settings,

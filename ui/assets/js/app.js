@@ -18,9 +18,10 @@ import * as plan from "./views/plan.js";
 import * as queue from "./views/queue.js";
 import * as restricted from "./views/restricted.js";
 import * as screening from "./views/screening.js";
+import * as storage from "./views/storage.js";
 import { clock } from "./words.js";
 
-const views = { class: classView, queue, machines, people, plan, screening };
+const views = { class: classView, queue, machines, people, plan, screening, storage };
 const main = document.getElementById("main");
 
 const page = () => (location.hash.slice(1) in views ? location.hash.slice(1) : "class");

@@ -18,6 +18,7 @@ import { addPack } from "./verbs/software.js";
 import { addPeople } from "./verbs/add-people.js";
 import { toldOfLooks } from "./verbs/people.js";
 import { settings } from "./verbs/settings.js";
+import { showStorage } from "./verbs/storage.js";
 import { showChecklist } from "./views/course.js";
 import { openPerson } from "./views/person.js";
 import { isErrorId, showError } from "./views/refused.js";
@@ -57,6 +58,7 @@ export const commands = () => [
     ["eye", view.classroom.told ? "Ask before viewing workspaces" : "View workspaces without asking", toldOfLooks,
       view.classroom.told ? "" : "Let the class know before you turn this on", "the class was told that you may look into"],
     ["settings", "Workshop settings", settings],
+    ["save", "Storage", showStorage, "See what uses the disk", "free space now full delete files"],
     ["alert", "Download a diagnostic file", downloadDiagnostics, "For a bug report", "diagnostics problem help support logs"],
     ["settings", "Dark theme", () => theme("dark"), "", "colours"],
     ["settings", "Light theme", () => theme("light"), "", "colours"],

@@ -143,6 +143,13 @@ export function needs(view, now) {
 export const workshopProblems = (view) => view.attention.filter((a) => !a.user && !(a.cause === "no-gpu" && view.head.standby));
 
 /**
+ * Reports whether a problem is about the disk of a server that stores files.
+ * @type {(view: any, problem: {cause?: string}) => boolean}
+ */
+export const isStorageProblem = (view, { cause = "" }) =>
+  cause.startsWith("disk-full") || view.nodes.some((/** @type {any} */ n) => n.space?.keeper && cause === `disk@${n.name}`);
+
+/**
  * Lists GPUs by name, without those of deleted machines.
  * @type {(view: any, ids: string[]) => string}
  */

@@ -7,7 +7,7 @@ import { jobProgress } from "../parts/progress.js";
 import { tile } from "../parts/tile.js";
 import { until } from "../parts/until.js";
 import { placeholderOf } from "../pictures.js";
-import { gpuState, needs, participants, priceOf, short, statusOf } from "../status.js";
+import { gpuState, isStorageProblem, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { money } from "../words.js";
@@ -69,6 +69,7 @@ const canOpen = (need) => Boolean(need.user) || !assistant;
 
 function show(need) {
   if (!canOpen(need)) unfold();
+  else if (isStorageProblem(view, need)) location.hash = "storage";
   else if (!need.user) location.hash = need.cause?.startsWith("course-") ? "plan" : "machines";
   else if (shownPerson() !== need.user) openPerson(need.user);
 }

@@ -10,6 +10,7 @@ import { pausePerson } from "../verbs/people.js";
 import { rehearse, setBudget, setPrice } from "../verbs/plan.js";
 import { settings } from "../verbs/settings.js";
 import { addPack } from "../verbs/software.js";
+import { showStorage } from "../verbs/storage.js";
 import { addLinkButton } from "./models.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
@@ -90,6 +91,7 @@ function fixPrice(finding) {
 /** @type {[RegExp, Fix][]} By the command or place that the advice names. The first match applies. */
 const fixesByAdvice = [
   [/agent queue resume/, fixPause],
+  [/Storage page/, () => button("Free up space", { press: showStorage })],
   [/agent node drain --undo/, fixDrain],
   [/agent worker /, fixWorker],
   [/agent raft (promote|recover)/, () => button("Recovery options", { press: () => recover() })],

@@ -8,6 +8,7 @@ import { quietFor, view } from "../store.js";
 import { assistant, signedIn, signOut } from "../tab.js";
 import { theme, themeNow } from "../theme.js";
 import { settings } from "../verbs/settings.js";
+import { showStorage } from "../verbs/storage.js";
 import { drawZone } from "./zone.js";
 
 const $ = (id) => document.getElementById(id);
@@ -19,13 +20,15 @@ const pages = [
   { key: "people", words: "People", icon: "people" },
   { key: "plan", words: "Plan", icon: "clock", instructorOnly: true },
   { key: "screening", words: "Screening", icon: "film" },
+  { key: "storage", instructorOnly: true, under: "machines" }, // has no tab of its own
 ];
 
 /** mayOpen is false for the pages that an assistant can't use. */
 export const mayOpen = (key) => !(assistant && pages.find((p) => p.key === key)?.instructorOnly);
 
 export function drawHeader(page) {
-  const list = pages.filter((p) => mayOpen(p.key)).map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
+  const tab = pages.find((p) => p.key === page)?.under ?? page;
+  const list = pages.filter((p) => mayOpen(p.key) && !p.under).map((p) => ({ ...p, here: p.key === tab, count: p.key === "queue" && view.counts.waiting }));
   keep($("nav"), list, "key", link);
   const name = view.head?.course?.title || "ComfyuME";
   if ($("brand").textContent !== name) $("brand").textContent = $("brand").title = name;
@@ -53,6 +56,7 @@ const colours = [["", "System default"], ["light", "Light"], ["dark", "Dark"]];
 const choices = (e) =>
   menu(e.currentTarget, [
     { icon: "settings", words: "Workshop settings", hint: "Time zone, templates, limits and file retention.", acts: false, run: settings },
+    { icon: "save", words: "Storage", hint: "See what uses the disk, and free up space.", acts: false, run: showStorage },
     "-",
     "Theme",
     ...colours.map(([key, words]) => ({ words, acts: false, checked: key === themeNow(), run: () => theme(key) })),

@@ -10,12 +10,13 @@ import { jobProgress, progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
 import { followPlan, plan } from "../plan.js";
-import { gpuState, listGpus, pauseOf, priceOf, sentence, short, withGpuNames, workshopProblems } from "../status.js";
+import { gpuState, isStorageProblem, listGpus, pauseOf, priceOf, sentence, short, withGpuNames, workshopProblems } from "../status.js";
 import { now, view } from "../store.js";
 import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import * as verbs from "../verbs/machines.js";
 import { prefetch } from "../verbs/models.js";
 import { setPrice } from "../verbs/plan.js";
+import { showStorage } from "../verbs/storage.js";
 import { bytes, clock, count, money, since, span, upper } from "../words.js";
 import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
 import { drawRenting, rentingCard } from "./renting.js";
@@ -96,7 +97,7 @@ export function mount(main) {
     section("GPUs", lists.gpus, add),
     rentingCard,
     softwareCard,
-    section("All machines", [nodes, el("div.pad", survives)], diagnosticsButton()),
+    section("All machines", [nodes, el("div.pad", survives)], button("Storage", { press: showStorage }), diagnosticsButton()),
     el("div.halves", section("Templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
     packsCard,
     modelsCard,
@@ -139,7 +140,8 @@ const still = ({ percent, at, ...w }) => ({ ...w, load: w.load < 0 ? -1 : Math.r
 const fact = (f) => el("li.card", { "data-tone": f.tone }, el("h2", f.name), el("b", { class: f.tone && "tone" }, f.words), el("span.quiet.small", f.line));
 
 const problem = (a) =>
-  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", a.text), a.cure && el("span.sub", upper(a.cure))));
+  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", a.text), a.cure && el("span.sub", upper(a.cure))),
+    isStorageProblem(view, a) && el("span.fixes", button("Free up space", { press: showStorage })));
 
 function gpuCard({ w, s, held, price }) {
   const rows = [

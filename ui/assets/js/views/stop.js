@@ -3,6 +3,7 @@ import { view } from "../store.js";
 import { addMachine, begin, drain, holdGpu, release, showLog } from "../verbs/machines.js";
 import { setBudget } from "../verbs/plan.js";
 import { rentMachine } from "../verbs/renting.js";
+import { showStorage } from "../verbs/storage.js";
 import { revealCard, revealMachine } from "./reveal.js";
 
 /** @typedef {[words: string, icon: string, press: () => unknown]} Fix */
@@ -14,6 +15,8 @@ export function stopButton() {
   /** @type {Fix} */
   const viewMachine = ["View machine", "next", () => (machine ? revealMachine(machine.id) : revealCard("machines", "All machines"))];
   switch (stop.cause) {
+    case "disk-full":
+      return ["Free up space", "next", showStorage];
     case "budget-spent":
       return ["Raise budget", "plus", () => setBudget()];
     case "cannot-rent":
