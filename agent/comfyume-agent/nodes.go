@@ -66,7 +66,7 @@ func (s *nodeShow) Run(c *client, v status.View) error {
 
 // abandoning is part of the commands that remove a server.
 type abandoning struct {
-	AbandonFiles uint32 `placeholder:"COUNT" help:"Continue even if the machine has the only copy of up to this many files."`
+	AbandonFiles int `placeholder:"COUNT" help:"Continue even if the machine has the only copy of up to this many files."`
 }
 
 func (a abandoning) query() url.Values {
