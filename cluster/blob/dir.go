@@ -25,16 +25,18 @@ type DirConfig struct {
 	// MinFree is how many bytes of the volume stay free; 0 = a tenth of it. Half as
 	// many more stay free of what is new.
 	MinFree int64
+	// Transit is set on a machine that only passes files on. Put then keeps only minReserve free.
+	Transit bool
 	Logger  *slog.Logger
 	// Space reports the free and total bytes of the volume; nil asks the system.
 	Space func(path string) (free, total int64, err error)
 }
 
-// The use of the volume, in per cent, at which blobs are refused. What is new is
-// refused earlier: the room between the two is for what is under way.
+// Limits on the use of the volume, in per cent. Work that is further along may use more.
 const (
-	NewUntil = 85 // Take and Room
-	RefuseAt = 90 // Put
+	NewUntil = 85 // Take and Room refuse new jobs and uploads
+	RefuseAt = 90 // the queue is held; Put refuses only if MinFree is set or the volume is small
+	putUntil = 95 // Put refuses results that are already rendered
 )
 
 // Dir is a Store in a local folder: blobs/ab/abcdef..., tmp/, partial/, quarantine/, trash/.
@@ -150,7 +152,7 @@ func (d *Dir) Has(_ context.Context, ref Ref) (int64, bool) {
 
 // Put stores a blob: hash while writing, fsync, rename, fsync the folder.
 func (d *Dir) Put(ctx context.Context, r io.Reader, size int64) (ref Ref, n int64, err error) {
-	return d.put(ctx, r, size, RefuseAt)
+	return d.put(ctx, r, size, putUntil)
 }
 
 // Take is Put for what is new: it leaves the room that work under way needs.

@@ -251,7 +251,7 @@ func (p *Partial) Take(ctx context.Context, r io.Reader) (err error) {
 	if p.f == nil || !p.list.valid() {
 		return cluster.Errorf(cluster.Invalid, "no chunk list has been received for file %s", p.ref.Short())
 	}
-	space := &reservation{d: p.d, until: RefuseAt}
+	space := &reservation{d: p.d, until: putUntil}
 	defer space.release()
 	if err := space.want(p.list.Size - p.n); err != nil {
 		return err

@@ -21,16 +21,26 @@ const step = 16 << 20
 // bytes that are on the disk are missing from the volume's free space already.
 type reservation struct {
 	d     *Dir
-	until int64 // NewUntil or RefuseAt
+	until int64 // NewUntil or putUntil
 	held  int64
 }
+
+// minReserve is more than the replicated log needs to resume after a full disk.
+const minReserve = 256 << 20
 
 // keep is how many bytes of the volume stay free below a use of it.
 func (d *Dir) keep(total, until int64) int64 {
 	if d.cfg.MinFree > 0 {
-		return d.cfg.MinFree * (100 - until) / (100 - RefuseAt)
+		return d.cfg.MinFree * (100 - min(until, RefuseAt)) / (100 - RefuseAt)
 	}
-	return total / 100 * (100 - until)
+	keep := total / 100 * (100 - until)
+	if until != putUntil {
+		return keep
+	}
+	if d.cfg.Transit {
+		keep = 0
+	}
+	return min(max(keep, minReserve), d.keep(total, RefuseAt))
 }
 
 // Full reports whether the volume has reached RefuseAt. It is false if the use is unknown.
@@ -87,7 +97,7 @@ func (r *reservation) want(n int64) error {
 
 // Fits says NoSpace if n bytes of what is under way have no room now.
 func (d *Dir) Fits(n int64) error {
-	r := reservation{d: d, until: RefuseAt}
+	r := reservation{d: d, until: putUntil}
 	defer r.release()
 	return r.want(n)
 }
