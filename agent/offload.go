@@ -1,7 +1,5 @@
 package agent
 
-import "github.com/ahelme/comfyume/cluster/status"
-
 // startOffloading runs the service that moves files to and from the backup bucket.
 func (a *Agent) startOffloading() {
 	core := a.node.Core
@@ -12,13 +10,4 @@ func (a *Agent) startOffloading() {
 		core.UseBucket(b)
 	}
 	a.stack.Run("offloading", core.Offload.Run)
-}
-
-// withOffloaded adds the files that this server streams from the bucket.
-func (a *Agent) withOffloaded(s *status.Space) *status.Space {
-	if core := a.node.Core; core != nil && core.Mirror != nil {
-		now := core.Offload.Status()
-		s.Offloaded, s.OffloadedBytes, s.OffloadProblem = now.Files, now.Bytes, now.Problem
-	}
-	return s
 }

@@ -3,6 +3,7 @@ package agent_test
 import (
 	"archive/zip"
 	"bytes"
+	"encoding/json"
 	"image"
 	"image/png"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/agent/backups"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -102,6 +104,11 @@ func TestOffloadedFileIsViewedRenderedAndExported(t *testing.T) {
 	if got, err := io.ReadAll(exported); err != nil || !bytes.Equal(got, still.Bytes()) {
 		t.Errorf("the export has %d of %d bytes: %v", len(got), size, err)
 	}
+	until(t, "the server to report one offloaded file and none missing", func() bool {
+		var report reports.Report
+		check(json.Unmarshal(n.Said(), &report))
+		return report.Space.Offloaded == 1 && report.Space.OffloadedBytes == size && report.Missing == 0
+	})
 	if _, stored := n.Blobs.Has(t.Context(), ref); stored {
 		t.Error("reading the file stored it on the disk")
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/copies"
+	"github.com/ahelme/comfyume/cluster/status"
 )
 
 // Bucket is this server's backup targets. A folder, such as a copy of the bucket, is only read.
@@ -56,4 +57,12 @@ func (c *Core) newOffloader(s *Node) *offload.Service {
 			return others
 		},
 	})
+}
+
+// addOffloaded adds the files that this server streams from the bucket to its report.
+func (s *Node) addOffloaded(space *status.Space) {
+	if space != nil && space.Keeper {
+		now := s.Core.Offload.Status()
+		space.Offloaded, space.OffloadedBytes, space.OffloadProblem = now.Files, now.Bytes, now.Problem
+	}
 }

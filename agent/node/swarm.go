@@ -261,6 +261,7 @@ func (s *Node) isOtherHolder(n state.Node) bool {
 // Said is this node's report, for the others and for its own page.
 func (s *Node) Said() []byte {
 	r := s.Report()
+	s.addOffloaded(r.Space)
 	s.Reports.Put(peer.Who{Node: s.Self.ID, Name: s.Self.Name, Core: s.Core != nil, GPU: true}, r, time.Now())
 	raw, err := []byte(nil), error(nil)
 	if s.Core == nil {
