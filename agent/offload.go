@@ -6,8 +6,10 @@ func (a *Agent) startOffloading() {
 	if core == nil || core.Mirror == nil {
 		return
 	}
-	if b := a.backups.Load(); b != nil {
+	if b := a.backups.Load(); b != nil && b.HasBucket() {
 		core.UseBucket(b)
+	} else if b != nil {
+		core.UseFolders(b)
 	}
 	a.stack.Run("offloading", core.Offload.Run)
 }

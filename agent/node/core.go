@@ -49,8 +49,9 @@ type Core struct {
 	Secrets    atomic.Pointer[GatewaySecrets]                         // nil without a gateway
 	Signing    ed25519.PrivateKey                                     // of sessions and sign-in links that this node gives
 
-	OffloadEnabled func() bool // the setting; set before Start
-	bucket         atomic.Pointer[Bucket]
+	OffloadEnabled func() bool            // the setting; set before Start
+	bucket         atomic.Pointer[Bucket] // where files are offloaded to
+	readable       atomic.Pointer[Bucket] // where they are read from
 	inputs         *offload.Gate
 
 	catchUp struct { // see catchUpWithLease

@@ -10,16 +10,20 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// Bucket is this server's backup targets. A folder, such as a copy of the bucket, is only read.
-// backups.Backups implements it.
+// Bucket is this server's backup targets. backups.Backups implements it.
 type Bucket interface {
 	offload.Bucket
-	HasBucket() bool
 	OpenOffloaded(context.Context, cluster.Ref) (blob.File, error)
 }
 
 // UseBucket lets this server store and read offloaded files in its own bucket.
-func (c *Core) UseBucket(b Bucket) { c.bucket.Store(&b) }
+func (c *Core) UseBucket(b Bucket) {
+	c.readable.Store(&b)
+	c.bucket.Store(&b)
+}
+
+// UseFolders lets this server only read offloaded files, from backup folders such as a copy of the bucket.
+func (c *Core) UseFolders(b Bucket) { c.readable.Store(&b) }
 
 // offloadedReader returns the reader of the files in the bucket.
 func (c *Core) offloadedReader(s *Node) *copies.Offloaded {
@@ -30,7 +34,7 @@ func (c *Core) offloadedReader(s *Node) *copies.Offloaded {
 			return f.Size, ok
 		},
 		OpenBucket: func(ctx context.Context, ref cluster.Ref) (blob.File, error) {
-			if b := c.bucket.Load(); b != nil {
+			if b := c.readable.Load(); b != nil {
 				return (*b).OpenOffloaded(ctx, ref)
 			}
 			return nil, copies.ErrNoBucket
@@ -45,7 +49,7 @@ func (c *Core) newOffloader(s *Node) *offload.Service {
 		Machine: c.Machine, Propose: c.Propose, Local: s.Blobs, Mirror: c.Mirror, Logger: s.cfg.Logger,
 		Enabled: func() bool { return c.OffloadEnabled != nil && c.OffloadEnabled() },
 		Bucket: func() offload.Bucket {
-			if b := c.bucket.Load(); b != nil && (*b).HasBucket() {
+			if b := c.bucket.Load(); b != nil {
 				return *b
 			}
 			return nil
