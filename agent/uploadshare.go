@@ -23,6 +23,10 @@ type uploadGuard struct {
 	offloading func() bool
 }
 
+// maxResultReserve bounds the space that uploads leave for results, in bytes. Five per cent of a
+// large disk is far more than a class renders.
+const maxResultReserve = 10e9
+
 // admit returns a Quota or NoSpace error if an upload can't be stored.
 func (g uploadGuard) admit(u cluster.User, up gatewayquota.Upload) error {
 	if !up.Document {
@@ -36,6 +40,7 @@ func (g uploadGuard) admit(u cluster.User, up gatewayquota.Upload) error {
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
+	forUploads, beforeShort = max(forUploads, forJobs-maxResultReserve), max(beforeShort, forJobs-2*maxResultReserve)
 	// Ignore the upload's own bytes, so that it is judged the same way from start to finish.
 	beforeShort, forUploads, forJobs = beforeShort+up.Written, forUploads+up.Written, forJobs+up.Written
 	startFrame := min(gatewayquota.SmallUpload, (forJobs-forUploads)/5) // a small disk keeps little for results

@@ -84,3 +84,17 @@ func TestUploadsGiveWayBeforeJobs(t *testing.T) {
 		})
 	}
 }
+
+func TestLargeDiskFilledByOtherProgramsAcceptsUploads(t *testing.T) {
+	quiet := slog.New(slog.DiscardHandler)
+	for free, accepted := range map[int64]bool{380e9: true, 305e9: false} { // Jobs stop at 300 GB.
+		store, err := blob.OpenDir(blob.DirConfig{Path: t.TempDir(), Logger: quiet, Space: func(string) (int64, int64, error) { return free, 2e12, nil }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		guard := uploadGuard{tables: state.New(quiet), store: store, offloading: func() bool { return false }}
+		if err := guard.admit("ann", gatewayquota.Upload{Bytes: 2e9}); (err == nil) != accepted {
+			t.Errorf("2 GB with %d bytes free: %v", free, err)
+		}
+	}
+}
