@@ -18,6 +18,8 @@ type namedBucket struct {
 	id string
 }
 
+func (namedBucket) HasBucket() bool { return true }
+
 func (b namedBucket) StoreID(context.Context) (string, error) { return b.id, nil }
 
 func TestOffloadedFilesNeedAServerThatReachesTheirBucket(t *testing.T) {
