@@ -80,7 +80,7 @@ func New(cfg *config.Config, network tailnet.Network, self cluster.Member) (*Nod
 	}
 	s.Report = func() reports.Report { return reports.Report{Member: s.Self, Disk: -1} }
 	var err error
-	if s.Blobs, err = blob.OpenDir(blob.DirConfig{Path: filepath.Join(cfg.StateDir, "blobs"), Logger: cfg.Logger}); err != nil {
+	if s.Blobs, err = blob.OpenDir(blob.DirConfig{Path: filepath.Join(cfg.StateDir, "blobs"), Transit: !cfg.Core(), Logger: cfg.Logger}); err != nil {
 		return nil, err
 	}
 	if s.Key, err = signingKey(cfg.StateDir); err != nil {
