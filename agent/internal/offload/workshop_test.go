@@ -167,16 +167,17 @@ func content(n, size int) ([]byte, cluster.Ref) {
 	return raw, cluster.Ref(hex.EncodeToString(sum[:]))
 }
 
-// store stores blob number n. Higher numbers are newer, and all are older than the virtual clock.
+// store stores blob number n, and dates it by the virtual clock. No two blobs get the same time.
 func (s *server) store(n, size int) cluster.Ref {
 	s.t.Helper()
 	raw, _ := content(n, size)
 	ref, _, err := s.Blobs.Put(s.t.Context(), bytes.NewReader(raw), int64(size))
 	s.check(err)
-	stored := time.Date(1999, 1, 1, 0, n, 0, 0, time.UTC)
+	stored := time.Now()
 	if err := os.Chtimes(filepath.Join(s.dir, "blobs", string(ref[:2]), string(ref)), stored, stored); !os.IsNotExist(err) {
 		s.check(err)
 	}
+	time.Sleep(time.Millisecond)
 	return ref
 }
 
@@ -205,8 +206,8 @@ func (s *server) layout(refs []cluster.Ref) (out string) {
 	return out
 }
 
-// settle lets a minute of virtual time pass, after which the service has nothing left to do.
-func settle() { time.Sleep(time.Minute) }
+// settle lets 30 seconds of virtual time pass, after which the service has nothing left to do.
+func settle() { time.Sleep(30 * time.Second) }
 
 func (s *server) expectLayout(refs []cluster.Ref, want string) {
 	s.t.Helper()
