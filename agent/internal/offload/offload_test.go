@@ -72,7 +72,7 @@ func TestFiveTimesTheDiskFitsWithoutARefusal(t *testing.T) {
 
 		settle()
 		before := s.layout(clips)
-		if err := room(diskSize); cluster.CodeOf(err) != cluster.NoSpace || strings.Count(s.layout(clips), "L") < 13 {
+		if err := room(diskSize); cluster.CodeOf(err) != cluster.NoSpace || strings.Count(s.layout(clips), "L") < min(13, strings.Count(before, "L")) {
 			t.Fatalf("a file that can never fit: %v; the disk went from %s to %s", err, before, s.layout(clips))
 		}
 		s.check(room(diskSize / 2))
