@@ -183,7 +183,10 @@ func (f *Fleet) enlist(w *worker, url string, share int) error {
 	}
 	w.shareVRAM(&cfg)
 	w.join(&cfg, n.Self.Name)
-	cfg.Footage.Cache, cfg.DiskFull = f.footage, f.diskFull
+	cfg.Footage.Cache, cfg.DiskFull, cfg.ExpectsSpace = f.footage, f.diskFull, f.expectsSpace
+	if w.process != nil || w.sketch != nil { // An attached ComfyUI may write to any disk.
+		cfg.ComfyUIDiskLow = f.diskLow
+	}
 	if w.process != nil {
 		cfg.Process, cfg.Dial, cfg.Workspaces = w.process, w.process.Dial, w.process.Workspaces()
 		cfg.KilledForMemory = w.process.KilledForMemory

@@ -18,12 +18,23 @@ const (
 
 // diskFull reports whether this machine has no room for another job. On a server whose disk holds
 // the whole queue it is false, so that the GPU is not reported as a second problem.
-func (f *Fleet) diskFull() bool {
+func (f *Fleet) diskFull() bool { return f.diskLow() && f.node.FullDisks() == "" }
+
+func (f *Fleet) diskLow() bool {
 	full := f.node.Blobs.Full() && f.node.Blobs.Fits(resultsHeadroom) != nil
 	if free, total, err := blob.Space(f.rooms()); err == nil && free < min(workspaceHeadroom, total/20) {
 		full = true
 	}
-	return full && f.node.FullDisks() == ""
+	return full
+}
+
+// expectsSpace reports whether this machine's disk can gain room while a result waits for it. People
+// can free space on a server. A GPU-only machine gains room when the servers accept its other results.
+func (f *Fleet) expectsSpace() bool {
+	return f.cfg.Keeps() || slices.ContainsFunc(f.everyone(), func(w *worker) bool {
+		wait := w.gpu.AwaitsSpace()
+		return !wait.Since.IsZero() && !wait.Local
+	})
 }
 
 // resultsWaitingSince is zero unless a result is waiting for disk space.

@@ -45,7 +45,8 @@ func (a *attempt) setSpaceWait(wait SpaceWait) {
 	a.spaceWait = wait
 }
 
-// awaitSpace keeps the job and its results until they fit, or the job is cancelled or lost.
+// awaitSpace keeps the job and its results until they fit, or the job is cancelled or lost. A
+// local wait is limited unless room is expected, because the job's own files may be what fills the disk.
 func (a *attempt) awaitSpace(local bool) transfer.AwaitSpace {
 	return func(ctx context.Context, store func() error) error {
 		err := store()
@@ -58,6 +59,9 @@ func (a *attempt) awaitSpace(local bool) transfer.AwaitSpace {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
+		if a.overflowed.Load() {
+			return errDiskFull
+		}
 		if local {
 			a.w.evictCaches(ctx)
 		}
@@ -68,13 +72,19 @@ func (a *attempt) awaitSpace(local bool) transfer.AwaitSpace {
 		a.setSpaceWait(SpaceWait{Since: time.Now(), Local: local})
 		defer a.setSpaceWait(SpaceWait{})
 		a.w.recheck() // withdraws the request for another job
-		return a.pollSpace(ctx, store)
+		return a.pollSpace(ctx, local, store)
 	}
 }
 
-func (a *attempt) pollSpace(ctx context.Context, store func() error) error {
-	pause, freed := a.w.backoff(), false
+func (a *attempt) pollSpace(ctx context.Context, local bool, store func() error) error {
+	pause, freed, expected := a.w.backoff(), false, time.Now()
 	for !a.stopping() {
+		if !local || a.w.cfg.ExpectsSpace == nil || a.w.cfg.ExpectsSpace() {
+			expected = time.Now()
+		} else if time.Since(expected) >= a.w.cfg.Patience.OwnSpace {
+			a.overflowed.Store(true)
+			return errDiskFull
+		}
 		if !freed && a.done.Load() { // so that the wait is not charged, even after a later node has failed
 			freed = true
 			go func() { _ = a.freed() }()

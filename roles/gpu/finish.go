@@ -42,7 +42,8 @@ func (a *attempt) report(ctx context.Context) error {
 	if end.Unread != nil {
 		a.w.log.Warn("could not parse ComfyUI's error report", "err", end.Unread)
 	}
-	if end.OutOfSpace() && !a.stopping() {
+	if end.OutOfSpace() && !a.stopping() && a.w.diskMayBeLow() {
+		a.overflowed.Store(true)
 		return errDiskFull
 	}
 	if end.OutOfMemory && !a.stopping() {

@@ -1,6 +1,7 @@
 package gpu_test
 
 import (
+	"bytes"
 	"context"
 	"io"
 	"net/http"
@@ -139,16 +140,21 @@ func TestReportsAreRepeatedWhileTheLogsDiskIsFull(t *testing.T) {
 
 const requeuedForDisk = "requeue strike=false the disk on the GPU machine node is full"
 
+// failingForSpace is a ComfyUI in which every job reports a full disk.
+func failingForSpace(t *testing.T, be backend) *scripted {
+	s := newScripted(t, be)
+	const failure = `{"prompt_id":"ID","node_id":"1","node_type":"Thing","executed":[],"exception_message":"[Errno 28] No space left on device","exception_type":"OSError","traceback":[],"timestamp":3}`
+	s.prompt = func(w http.ResponseWriter, id string) {
+		s.accept(w, id)
+		s.keep(id, `{"prompt":[0,"ID",{},{},["1"]],"outputs":{},"status":{"status_str":"error","completed":false,"messages":[["execution_error",`+failure+`]]},"meta":{}}`)
+		s.say(id, sayStart, sayRuns, `{"type":"execution_error","data":`+failure+`}`, sayOver)
+	}
+	return s
+}
+
 func TestJobThatFillsTheGPUMachinesDiskIsRetriedOnceWithoutAStrike(t *testing.T) {
 	onBothBackends(t, func(t *testing.T, be backend) {
-		s := newScripted(t, be)
-		const failure = `{"prompt_id":"ID","node_id":"1","node_type":"Thing","executed":[],"exception_message":"[Errno 28] No space left on device","exception_type":"OSError","traceback":[],"timestamp":3}`
-		s.prompt = func(w http.ResponseWriter, id string) {
-			s.accept(w, id)
-			s.keep(id, `{"prompt":[0,"ID",{},{},["1"]],"outputs":{},"status":{"status_str":"error","completed":false,"messages":[["execution_error",`+failure+`]]},"meta":{}}`)
-			s.say(id, sayStart, sayRuns, `{"type":"execution_error","data":`+failure+`}`, sayOver)
-		}
-		b := s.bench(func(c *gpu.Config) { c.Patience.DiskFull = time.Nanosecond })
+		b := failingForSpace(t, be).bench(func(c *gpu.Config) { c.Patience.DiskFull = time.Nanosecond })
 		row := b.ends(b.submit("p-1", thing, nil))
 		if row.State != jobs.Failed || row.Strikes != 0 || !strings.Contains(row.Failure.Message.Say(), "machine node ran out of disk space twice") {
 			t.Errorf("the job ended as %+v", row)
@@ -222,5 +228,45 @@ func TestWaitingForSpaceHasNoTimeLimitAndTakesNoFurtherJobs(t *testing.T) {
 				t.Errorf("once there is room: %q", b.queue.said())
 			}
 		})
+	})
+}
+
+func TestResultThatNeverFitsOnAGPUOnlyMachineEndsItsJob(t *testing.T) {
+	onBothBackends(t, func(t *testing.T, be backend) {
+		disk := &faultyDisk{}
+		b := startSketch(t, be).bench(func(c *gpu.Config) {
+			never := func() bool { return false }
+			c.Blobs, c.ExpectsSpace, c.ComfyUIDiskLow = historyFits{faultyStore{c.Blobs, disk}, c.Blobs}, never, never
+			c.Patience.DiskFull, c.Patience.OwnSpace = time.Nanosecond, time.Millisecond
+		})
+		eventually(t, "the worker to register", func() bool { return b.worker.Status().Phase == gpu.Idle })
+		disk.code.Store(cluster.NoSpace)
+		row := b.ends(b.submit("p-1", redPicture, nil))
+		if row.State != jobs.Failed || row.Epoch != 2 || !strings.Contains(row.Failure.Message.Say(), "ran out of disk space twice") {
+			t.Errorf("the job ended as %+v after %q", row, b.queue.said())
+		}
+	})
+}
+
+// historyFits has room for a job's history, which is written from memory, but not for its results.
+type historyFits struct {
+	blob.Store
+	roomy blob.Store
+}
+
+func (s historyFits) Put(ctx context.Context, r io.Reader, size int64) (blob.Ref, int64, error) {
+	if _, small := r.(*bytes.Reader); small {
+		return s.roomy.Put(ctx, r, size)
+	}
+	return s.Store.Put(ctx, r, size)
+}
+
+func TestErrorTextAloneDoesNotTakeAGPUOutOfService(t *testing.T) {
+	onBothBackends(t, func(t *testing.T, be backend) {
+		b := failingForSpace(t, be).bench(func(c *gpu.Config) { c.ComfyUIDiskLow = func() bool { return false } })
+		row := b.ends(b.submit("p-1", thing, nil))
+		if row.State != jobs.Failed || row.Epoch != 1 || row.Failure.Type != "OSError" || b.worker.CordonedBy(gpu.DiskFull) != "" {
+			t.Errorf("the worker is cordoned for %q, and the job ended as %+v", b.worker.CordonedFor(), row)
+		}
 	})
 }

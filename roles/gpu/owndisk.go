@@ -6,8 +6,10 @@ import (
 	"maps"
 	"path"
 	"sync"
+	"syscall"
 	"time"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gpu/outcome"
 )
@@ -23,8 +25,8 @@ const (
 	overflowsKept  = 24 * time.Hour
 )
 
-// errDiskFull ends an attempt in which ComfyUI ran out of disk space.
-var errDiskFull = errors.New("ComfyUI could not write a file: no space left on device")
+// errDiskFull ends an attempt that ran out of disk space on this machine.
+var errDiskFull = errors.New("could not write a file: no space left on device")
 
 // overflows records when jobs ran out of space on this machine.
 type overflows struct {
@@ -48,6 +50,15 @@ func (o *overflows) add(id jobs.ID) (again bool) {
 }
 
 func (w *Worker) diskIsFull() bool { return w.cfg.DiskFull != nil && w.cfg.DiskFull() }
+
+// diskMayBeLow checks an error's text, which a participant can choose, against the disk.
+func (w *Worker) diskMayBeLow() bool { return w.cfg.ComfyUIDiskLow == nil || w.cfg.ComfyUIDiskLow() }
+
+// ranOutOfSpace reports whether a full disk on this machine caused the attempt's error.
+func (a *attempt) ranOutOfSpace(err error) bool {
+	certain := a.overflowed.Load() || cluster.CodeOf(err) == cluster.NoSpace || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	return outcome.OutOfSpace(err) && (certain || a.w.diskMayBeLow())
+}
 
 func (w *Worker) evictCaches(ctx context.Context) {
 	if cache := w.cfg.Footage.Cache; cache != nil {
@@ -96,7 +107,7 @@ func (a *attempt) explainFullDisk(ctx context.Context, err error) error {
 	// ComfyUI answers an upload to a full disk with a bare error 500.
 	refusedInputs := gaveUp && given.Reason == jobs.Because(jobs.WhyInputsRefused) && a.w.diskIsFull()
 	_, refused := errors.AsType[*outcome.Refusal](err)
-	if refused || a.stopping() || !refusedInputs && !outcome.OutOfSpace(err) {
+	if refused || a.stopping() || !refusedInputs && !a.ranOutOfSpace(err) {
 		return err
 	}
 	a.Log.Warn("a job ran out of disk space on this machine", "err", err)

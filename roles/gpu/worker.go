@@ -105,6 +105,10 @@ type Config struct {
 	AwaitsSecondCopy func() bool
 	// DiskFull reports whether this machine has no room for another job. Nil = unknown.
 	DiskFull func() bool
+	// ComfyUIDiskLow reports whether ComfyUI's disk has little free space. Nil = it cannot be measured.
+	ComfyUIDiskLow func() bool
+	// ExpectsSpace reports whether a result should keep waiting for room on this machine's disk. Nil = always.
+	ExpectsSpace func() bool
 	// LateProxies reports whether the queue accepts proxies after their job has ended. Nil = never.
 	LateProxies func() bool
 	// Deliver offers and records the files of a job's workspace, like peer.Work.Deliver. With nil,
@@ -176,6 +180,7 @@ type Patience struct {
 	Backoff time.Duration // the first pause before another try: 0.2 s
 
 	DiskFull time.Duration // without new jobs after one has run out of disk space here: 30 s
+	OwnSpace time.Duration // for room on this machine's disk while none is expected: 2 min
 }
 
 // Worker drives one ComfyUI.
@@ -287,6 +292,7 @@ func (p *Patience) fill() {
 		{&p.Refresh, 5 * time.Minute},
 		{&p.Bye, 5 * time.Second},
 		{&p.DiskFull, 30 * time.Second},
+		{&p.OwnSpace, 2 * time.Minute},
 		{&p.Backoff, 200 * time.Millisecond},
 	} {
 		if *f.value == 0 {

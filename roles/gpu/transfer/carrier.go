@@ -250,7 +250,7 @@ func (c *Carrier) fetch(ctx context.Context, names *embedded.Names, item comfy.F
 			return ref, size, nil
 		case context.Cause(ctx) != nil:
 			return "", 0, context.Cause(ctx)
-		case errors.Is(err, outcome.ErrStopped), errors.As(err, &status) && status.Status == http.StatusBadRequest:
+		case errors.Is(err, outcome.ErrStopped), outcome.OutOfSpace(err), errors.As(err, &status) && status.Status == http.StatusBadRequest:
 			return "", 0, err
 		case n < tries:
 			c.Log.Warn("could not download an output from ComfyUI; retrying", "try", n, "err", err)
