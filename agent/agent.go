@@ -360,6 +360,7 @@ func (a *Agent) report() reports.Report {
 	}
 	if f := a.roles.fleet.Load(); f != nil {
 		r.Wrong, r.Bill, r.Replica = f.Wrong(), f.Bill(), a.cfg.ProbeListen != ""
+		r.BlobAck = a.cfg.BlobAck
 	}
 	if c := a.node.Core; c != nil {
 		r.Hears = a.node.Reports.Hears(time.Now())

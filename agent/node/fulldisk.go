@@ -9,16 +9,23 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// FullDisks names the servers whose full disks hold the queue. It returns "" if one of them has room,
+// FullDisks names the servers whose full disks hold the queue. It returns "" if enough have room,
 // and always on a GPU-only machine.
 func (s *Node) FullDisks() string {
-	if s.Core == nil || s.cfg.Keeps() && !s.Blobs.Full() {
+	if s.Core == nil {
 		return ""
 	}
 	now := time.Now()
-	all := slices.DeleteFunc(s.Reports.List(), func(h reports.Heard) bool { return h.Member.ID == s.Self.ID })
+	all := s.Reports.List()
 	if s.cfg.Keeps() { // Its own report may be seconds old.
-		all = append(all, reports.Heard{Report: reports.Report{Member: s.Self, Space: &status.Space{Keeper: true, Used: 100}}, At: now})
+		i := slices.IndexFunc(all, func(h reports.Heard) bool { return h.Member.ID == s.Self.ID })
+		if i < 0 {
+			i, all = len(all), append(all, reports.Heard{Report: reports.Report{Member: s.Self}})
+		}
+		all[i].Space, all[i].At = &status.Space{Keeper: true}, now
+		if s.Blobs.Full() {
+			all[i].Space.Used = 100
+		}
 		slices.SortFunc(all, func(a, b reports.Heard) int { return cmp.Compare(a.Member.Name, b.Member.Name) })
 	}
 	return reports.FullDisks(all, now)

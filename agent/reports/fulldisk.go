@@ -1,6 +1,7 @@
 package reports
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -11,21 +12,39 @@ import (
 	"github.com/ahelme/comfyume/roles/gpu"
 )
 
-// FullDisks names the online servers that store files, if all of them are too full for another job's
-// results. It returns "" if one has room.
+// FullDisks names the online servers that store files and are too full for another job's results.
+// It returns "" if enough others have room.
 func FullDisks(all []Heard, now time.Time) string {
 	var names []string
+	missing := copiesRequired(all, now)
 	for i := range all {
 		h := &all[i]
 		if h.Space == nil || !h.Space.Keeper || now.Sub(h.At) > Fresh {
 			continue
 		}
-		if h.Space.Used < blob.RefuseAt {
+		if h.Space.Used >= blob.RefuseAt {
+			names = append(names, h.Member.Name)
+		} else if missing--; missing == 0 {
 			return ""
 		}
-		names = append(names, h.Member.Name)
 	}
 	return english.WordSeries(names, "and")
+}
+
+// copiesRequired is the highest --blob-ack of the online GPU machines. While none is online, the
+// offline ones count, so that a machine which stopped because of the hold is not started again.
+func copiesRequired(all []Heard, now time.Time) int {
+	online, offline := 0, 1
+	for i := range all {
+		switch h := &all[i]; {
+		case len(h.Workers) == 0:
+		case now.Sub(h.At) > Fresh:
+			offline = max(offline, h.BlobAck)
+		default:
+			online = max(online, h.BlobAck, 1)
+		}
+	}
+	return cmp.Or(online, offline)
 }
 
 // ResultsWaitingSince returns since when a machine's results have waited for disk space, or 0.

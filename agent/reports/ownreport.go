@@ -33,6 +33,7 @@ type ownReport struct {
 	Space   *ownSpace         `json:"space,omitempty"`
 	Bill    *Bill             `json:"bill,omitempty"`
 	Replica bool              `json:"replica,omitempty"`
+	BlobAck int               `json:"blob_ack,omitempty"`
 }
 
 type ownSpace struct {
@@ -54,7 +55,7 @@ const (
 func OfWorker(r *Report) ([]byte, error) {
 	var out ownReport
 	out.Member.Version, out.Member.Level, out.Disk, out.Bill = r.Member.Version, r.Member.Level, r.Disk, r.Bill
-	out.Replica = r.Replica
+	out.Replica, out.BlobAck = r.Replica, r.BlobAck
 	if s := r.Space; s != nil {
 		out.Space = &ownSpace{s.Used, s.Free, s.Total, s.Full}
 	}
@@ -92,7 +93,7 @@ func readOfWorker(who peer.Who, raw []byte, now time.Time) (r Report, ok bool) {
 		return r, false
 	}
 	r.Member = cluster.Member{Roles: []cluster.Role{cluster.GPU}, Version: peer.Version(in.Member.Version), Level: min(in.Member.Level, 1<<16)}
-	r.Disk, r.Replica = within(in.Disk, -1, 100), in.Replica
+	r.Disk, r.Replica, r.BlobAck = within(in.Disk, -1, 100), in.Replica, within(in.BlobAck, 0, 2)
 	if s := in.Space; s != nil {
 		r.Space = &status.Space{Used: within(s.Used, -1, 100), Free: within(s.Free, 0, maxBytes), Total: within(s.Total, 0, maxBytes), Full: within(s.Full, status.FullNever, 1<<32)}
 	}

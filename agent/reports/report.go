@@ -30,9 +30,10 @@ type Report struct {
 	Log       *consensus.Status               `json:"log,omitempty"`      // of core nodes
 	Disk      int                             `json:"disk"`               // per cent used, -1 = unknown
 	Space     *status.Space                   `json:"space,omitempty"`
-	Lost      []string                        `json:"lost,omitempty"`    // some of Missing, by the beginning of their names
-	Missing   int                             `json:"missing"`           // blobs that it should hold and does not
-	Backups   []status.Backup                 `json:"backups,omitempty"` // of the places that this node keeps
+	Lost      []string                        `json:"lost,omitempty"`     // some of Missing, by the beginning of their names
+	Missing   int                             `json:"missing"`            // blobs that it should hold and does not
+	Backups   []status.Backup                 `json:"backups,omitempty"`  // of the places that this node keeps
+	BlobAck   int                             `json:"blob_ack,omitempty"` // how many servers must store its results
 	Waits     string                          `json:"waits,omitempty"`
 	Bill      *Bill                           `json:"bill,omitempty"`     // what the machine costs, if that was said
 	Forecast  *policy.Forecast                `json:"forecast,omitempty"` // of the node that leads

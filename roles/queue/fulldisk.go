@@ -26,6 +26,12 @@ func (s *Scheduler) rules() Rules {
 	return rules
 }
 
+// discardedWithoutHold reports whether a result was given up for lack of space although the queue is
+// running. The job would start again at once, so only a strike limits how often it renders.
+func (s *Scheduler) discardedWithoutHold(reason jobs.Reason) bool {
+	return strings.HasSuffix(reason.Say(), jobs.Because(jobs.WhyServerDiskFull).Say()) && s.holdReason() == ""
+}
+
 // Workers of earlier releases do not wait for space. They fail the job if a result is refused, and
 // report an unexpected error if its history is. During a hold, neither counts against the job.
 

@@ -46,14 +46,19 @@ func TestFullDiskHoldsTheQueueUntilThereIsRoom(t *testing.T) {
 	})
 }
 
-func TestOldWorkersReportsOfAFullDiskDoNotCountAgainstTheJob(t *testing.T) {
+func TestFullDiskCountsAgainstAJobOnlyWithoutAHold(t *testing.T) {
 	trouble := jobs.Because(jobs.WhySays, "rented", jobs.Because(jobs.WhyTrouble))
+	discard := func(p *stage, l jobs.Lease) error {
+		return p.s.Requeue(p.t.Context(), l, false, jobs.Because(jobs.WhySays, "rented", jobs.Because(jobs.WhyServerDiskFull)))
+	}
 	for name, c := range map[string]struct {
 		report  func(*stage, jobs.Lease) error
 		full    bool
 		strikes uint8
 	}{
-		"history refused": {func(p *stage, l jobs.Lease) error { return p.s.Requeue(p.t.Context(), l, true, trouble) }, true, 0},
+		"discarded during the hold": {discard, true, 0},
+		"discarded without a hold":  {discard, false, 1},
+		"history refused":           {func(p *stage, l jobs.Lease) error { return p.s.Requeue(p.t.Context(), l, true, trouble) }, true, 0},
 		"result refused": {func(p *stage, l jobs.Lease) error {
 			failure := &jobs.Failure{Type: "no_space", Message: jobs.Because(jobs.WhyNoSpace)}
 			return p.s.Finish(p.t.Context(), jobs.Finish{Lease: l, State: jobs.Failed, Failure: failure, History: cluster.Ref(strings.Repeat("a", 64))})

@@ -72,6 +72,8 @@ func (s *Scheduler) Finish(ctx context.Context, f jobs.Finish) error {
 func (s *Scheduler) Requeue(ctx context.Context, l jobs.Lease, strike bool, reason jobs.Reason) error {
 	if s.gaveUpForSpace(reason) {
 		strike, reason = false, jobs.Because(jobs.WhyServerDiskFull)
+	} else if s.discardedWithoutHold(reason) {
+		strike = true
 	}
 	reason = reason.WithWorkerName(l.Worker, s.names()[l.Worker]) // a worker does not know its display name
 	if _, err := s.report(ctx, l, &jobs.Requeue{Lease: l, Strike: strike, Reason: reason}); err != nil {

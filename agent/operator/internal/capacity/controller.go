@@ -123,7 +123,7 @@ func (c *Controller) Round(ctx context.Context) error {
 		c.followConnectivity(world.Now())
 	}
 	o, d := c.decide()
-	err := errors.Join(applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o))
+	err := errors.Join(applyDrains(ctx, c.World, o, d), c.runHooks(ctx, o), c.requeueOverdue(ctx, o))
 	if !c.connected() {
 		return err
 	}

@@ -28,7 +28,7 @@ type Situation struct {
 	OvernightDue  bool // overnight renders could run now
 	OvernightSoon bool // or within 12 hours
 	BudgetSpent   bool
-	QueueHeld     bool // no server has room for results
+	QueueHeld     bool // too few servers have room for results
 
 	Renting  operations.RentingSettings
 	Scaled   bool // a deployment other than --wake's was raised and has not been scaled down yet

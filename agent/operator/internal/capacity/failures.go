@@ -48,6 +48,8 @@ func (c *Controller) failure(o *observation, row operations.Rented, member world
 	})
 	why, since := operations.Reason(""), row.Requested
 	switch {
+	case ownDiskFull(member) && min(silence, elapsed(row.Joined)) >= idleLimit:
+		why = releasedOwnDiskFull
 	case row.Joined == 0 && elapsed(since) >= joinLimit:
 		why = operations.ReleasedNotJoined
 	case row.Ready == 0 && elapsed(since) >= readyLimit && !resumedSetup:
@@ -135,7 +137,7 @@ func keepsFailing(rows []operations.Rented, now int64) bool {
 // failed reports whether a machine was released through its own fault, or Verda's.
 func failed(row operations.Rented) bool {
 	switch row.Reason {
-	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed, operations.ReleasedGPUCheck:
+	case operations.ReleasedNotJoined, operations.ReleasedNotReady, operations.ReleasedSilent, operations.ReleasedFailed, operations.ReleasedGPUCheck, releasedOwnDiskFull:
 		return true
 	}
 	return row.Reason == operations.ReleasedReclaimed && row.Joined == 0

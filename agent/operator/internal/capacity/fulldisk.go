@@ -2,13 +2,19 @@ package capacity
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/operator/world"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/gpu"
 )
@@ -23,6 +29,44 @@ func (o *observation) resultsOverdue(member string) bool {
 	return slices.ContainsFunc(o.members, func(m world.Machine) bool {
 		return m.Name == member && m.ResultsWaiting != 0 && (o.BudgetSpent || o.Now >= resultsDeadline(m))
 	})
+}
+
+// requeueOverdue gives a strike to the jobs whose results are overdue although the queue is not held.
+// They will run again at once, so only strikes limit how often they are paid for.
+func (c *Controller) requeueOverdue(ctx context.Context, o *observation) (err error) {
+	for _, m := range o.members {
+		if o.QueueHeld || !o.hasDeadline(m) || o.Now < resultsDeadline(m) {
+			continue
+		}
+		var leases []jobs.Lease
+		c.Jobs(func(t *jobs.Table) {
+			t.Held(func(j *jobs.Job) bool {
+				// A job that has only just rendered is not the one that the machine reported.
+				if path.Dir(string(j.Worker)) == m.Name && j.GpuDone != 0 && o.Now-j.GpuDone >= idleLimit {
+					leases = append(leases, jobs.Lease{Job: j.ID, Worker: j.Worker, Epoch: j.Epoch})
+				}
+				return true
+			})
+		})
+		for _, l := range leases {
+			err = errors.Join(err, c.Commit(ctx, &jobs.Requeue{Lease: l, Strike: true, Reason: jobs.Because(jobs.WhyServerDiskFull)}))
+		}
+	}
+	return err
+}
+
+// hasDeadline reports whether a machine has waiting results for which it is kept only for a while.
+func (o *observation) hasDeadline(m world.Machine) bool {
+	promised := slices.ContainsFunc(o.Machines, func(own Machine) bool { return IsHost(m.Name, own.Name) && o.promised(own) })
+	return m.ResultsWaiting != 0 && !promised && (o.isRented(m) || o.isReplica(m))
+}
+
+// releasedOwnDiskFull is the failure of a machine whose own disk stays full.
+const releasedOwnDiskFull operations.Reason = "own-disk-full"
+
+// ownDiskFull reports whether all of a machine's workers are out of service because its disk is full.
+func ownDiskFull(m world.Machine) bool {
+	return m.Here && len(m.Workers) > 0 && !slices.ContainsFunc(m.Workers, func(w status.Worker) bool { return !reports.DiskIsFull(w) })
 }
 
 // followHold counts idle time from the start of a hold, since space is often freed within a minute.
@@ -40,8 +84,7 @@ func (c *Controller) followHold(o *observation) {
 // deadlineProblems tells the instructor when undelivered results will be discarded with their machine.
 func (o *observation) deadlineProblems(zone cluster.TimeZone) (out []status.Problem) {
 	for _, m := range o.members {
-		promised := slices.ContainsFunc(o.Machines, func(own Machine) bool { return IsHost(m.Name, own.Name) && o.promised(own) })
-		if m.ResultsWaiting == 0 || promised || !o.isRented(m) && !o.isReplica(m) {
+		if !o.hasDeadline(m) {
 			continue
 		}
 		at := zone.Stamp(time.UnixMilli(resultsDeadline(m)), "15:04")

@@ -99,3 +99,39 @@ func TestWaitingResultDoesNotKeepItsMachinePastTheBudget(t *testing.T) {
 		w.wantMachines(1, 0)
 	})
 }
+
+func TestResultThatNeverFitsIsPaidForThreeTimesAtMost(t *testing.T) {
+	for name, settings := range map[string]operations.RentingSettings{"instances": {}, "replicas": {Deployment: "class"}} {
+		t.Run(name, func(t *testing.T) {
+			inWorkshop(t, func(w *workshop) {
+				w.mock.AddDeployment(verdamock.Deployment{Name: "class"})
+				w.turnOn(settings)
+				w.tooLarge = true
+				w.submit()
+				w.until("10:30")
+				bill := w.mock.Bill().Total()
+				w.until("12:00")
+				if c, later := w.counts(), w.mock.Bill().Total(); c.Waiting+c.Running != 0 || bill == 0 || later > bill+0.01 {
+					w.t.Errorf("jobs: %+v; the bill grew from %.2f to %.2f", c, bill, later)
+				}
+			})
+		})
+	}
+}
+
+func TestMachineWhoseOwnDiskStaysFullCountsAsFailed(t *testing.T) {
+	inWorkshop(t, func(w *workshop) {
+		w.turnOn(operations.RentingSettings{})
+		w.submit()
+		w.until("08:09")
+		w.gpusFull = true
+		w.submit()
+		w.until("08:12")
+		w.wantMachines(1, 1)
+		w.until("08:16")
+		w.wantProblem("rental", "its own disk stayed full")
+		w.until("12:00")
+		w.wantMachines(3, 0)
+		w.wantProblem("renting paused", "3 rented machines in a row")
+	})
+}

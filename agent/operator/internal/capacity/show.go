@@ -95,6 +95,7 @@ func cause(why operations.Reason) string {
 		operations.ReleasedInterrupted:  "it didn't respond after the server was offline or restarted",
 		operations.ReleasedFewerPlanned: "the timetable asks for fewer machines",
 		operations.ReleasedDiskFull:     "a full disk kept it from working",
+		releasedOwnDiskFull:             "its own disk stayed full",
 		operations.ReleasedSilent:       "it stopped responding",
 		operations.ReleasedFailed:       "Verda couldn't start it",
 		operations.ReleasedReclaimed:    "Verda reclaimed it or it was removed from your Verda account",

@@ -28,6 +28,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/deploy/test/verdamock"
+	gpurole "github.com/ahelme/comfyume/roles/gpu"
 )
 
 const (
@@ -63,6 +64,8 @@ type workshop struct {
 	failsCheck                               func() bool // asked once for each machine that boots
 
 	fullDisk string // the server whose disk holds the queue and keeps results waiting
+	tooLarge bool   // results wait although the queue is not held
+	gpusFull bool   // every GPU machine's own disk is full
 
 	submitted int
 	lastJob   time.Time // when a machine at Verda last held one
@@ -325,8 +328,11 @@ func (w *workshop) machines() (out []world.Machine) {
 		if n, known := w.tables.Node(cluster.NodeID(g.name)); known && n.Left == 0 {
 			workers := []status.Worker{{ID: cluster.WorkerID(g.name + "/0"), State: "idle"}}
 			m := world.Machine{Node: n, Here: !g.off && !time.Now().Before(g.lateUntil) && !w.inOutage(), Seen: g.seen, Workers: workers, Bill: g.bill, Replica: g.replica}
-			if w.fullDisk != "" && g.busy && !time.Now().Before(g.ends) {
+			if (w.fullDisk != "" || w.tooLarge) && g.busy && !time.Now().Before(g.ends) {
 				m.ResultsWaiting = g.ends.UnixMilli()
+			}
+			if w.gpusFull {
+				workers[0].State, workers[0].Detail = string(gpurole.Cordoned), gpurole.DiskFullReason
 			}
 			if g.broken {
 				workers[0].State = reports.WorkerSetUp
@@ -371,6 +377,15 @@ func (w *workshop) runnable() (out []jobs.ID) {
 func (w *workshop) work() {
 	now := time.Now()
 	for _, g := range w.gpus {
+		if w.tooLarge && g.busy { // The leader may have taken the job back.
+			g.busy = false
+			w.tables.Jobs(func(t *jobs.Table) {
+				t.Held(func(j *jobs.Job) bool {
+					g.busy = g.busy || j.Worker == g.lease.Worker
+					return true
+				})
+			})
+		}
 		if g.busy && g.id != "" {
 			w.lastJob, g.lastJob = now, now
 		}
@@ -384,7 +399,7 @@ func (w *workshop) work() {
 		case !g.joined:
 			g.joined = true
 			w.commit(&state.PutNode{Node: state.Node{Member: cluster.Member{ID: cluster.NodeID(g.name), Name: g.name, Roles: []cluster.Role{cluster.GPU}}}})
-		case g.busy && !now.Before(g.ends) && w.fullDisk == "":
+		case g.busy && !now.Before(g.ends) && w.fullDisk == "" && !w.tooLarge:
 			g.busy = false
 			w.commit(&jobs.Finish{Lease: g.lease, State: jobs.Done, History: cluster.Ref(strings.Repeat("a", 64))})
 		case g.busy && !now.Add(step).Before(g.ends) && !g.storing:
@@ -392,7 +407,7 @@ func (w *workshop) work() {
 			w.commit(&jobs.GpuDone{Lease: g.lease})
 		}
 		g.seen = now.UnixMilli()
-		if n, _ := w.tables.Node(cluster.NodeID(g.name)); !g.busy && !g.broken && n.Drain == nil && n.Left == 0 {
+		if n, _ := w.tables.Node(cluster.NodeID(g.name)); !g.busy && !g.broken && !w.gpusFull && n.Drain == nil && n.Left == 0 {
 			w.assign(g)
 		}
 	}
