@@ -1,12 +1,17 @@
 package agent
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/state"
@@ -68,5 +73,64 @@ func TestFreeSpaceRemovesDeletedFilesOnEveryServer(t *testing.T) {
 		if _, ok := other.Blobs.Has(ctx, again.Ref); !ok {
 			s.t.Error("a server that was cut off removed a file")
 		}
+	})
+}
+
+func TestRollbackKeepsNewerFilesUntilSpaceIsFreed(t *testing.T) {
+	inVirtualTime(t, func(s *shop) {
+		s.start("a", "queue,gateway")
+		s.start("b", "gateway")
+		lead := s.settled(1, 2)
+		ctx := cluster.ActedBy(s.t.Context(), "admin")
+		commit := func(cmd cluster.Command) {
+			if err := cluster.Commit(ctx, lead.Core.Propose, cmd); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+		routes := admin.Routes(admin.New(&lead.cfg, lead.Node, nil), http.NotFoundHandler(), prometheus.NewRegistry())
+		snapshot := func(method, body string) string {
+			w := httptest.NewRecorder()
+			routes.ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, "/api/raft/snapshot?confirm=true", strings.NewReader(body)))
+			if w.Code != http.StatusOK {
+				s.t.Fatalf("%s: %d %s", method, w.Code, w.Body)
+			}
+			return w.Body.String()
+		}
+		s.until("the current data format", time.Minute, func() bool { return lead.Core.Machine.Level() == state.Level })
+		commit(&state.FreeSpace{}) // the restored tables ask for a purge, as a short disk would
+		older := snapshot("GET", "")
+
+		ref := lead.storeInput(s, "newer")
+		copies := func() (n int) {
+			for _, node := range s.nodes {
+				if _, ok := node.Blobs.Has(ctx, ref); ok {
+					n++
+				}
+			}
+			return n
+		}
+		s.until("both servers to have the file", time.Minute, func() bool { return copies() == 2 })
+		for _, node := range s.nodes { // files get the real time, not the test's
+			if err := os.Chtimes(filepath.Join(node.cfg.StateDir, "blobs", "blobs", string(ref[:2]), string(ref)), time.Now(), time.Now()); err != nil {
+				s.t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Second)
+		snapshot("POST", older)
+		commit(&state.FreeSpace{User: "bob", Files: 1}) // deleting someone's files confirms nothing about the rollback
+		for name, node := range s.nodes {
+			s.until(name+" to say why it keeps the file", 5*time.Minute, func() bool {
+				err := node.PurgeProblem()
+				return err != nil && strings.Contains(err.Error(), "rolled back")
+			})
+		}
+		if copies() != 2 {
+			s.t.Fatalf("%d copies are left after the rollback", copies())
+		}
+		if lead.Core.Machine.Settings().KeepsRolledBackFiles(time.Now().Add(24 * time.Hour)) {
+			s.t.Error("the file would be kept for more than a day")
+		}
+		commit(&state.FreeSpace{})
+		s.until("the file to go", 5*time.Minute, func() bool { return copies() == 0 })
 	})
 }

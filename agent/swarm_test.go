@@ -486,7 +486,7 @@ const (
 // peerLaw is what every verb must be. A verb that stands not in it fails the
 // test: who adds one says here whose it is.
 var peerLaw = map[peer.Verb]whose{
-	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes,
+	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "leaving": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes,
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/deliver": itsJobs, "work/finish": itsJobs,

@@ -93,6 +93,9 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	if body, _, err = backups.AddOffloaded(body, c.Machine.OffloadedFiles()); err != nil {
 		return "", err
 	}
+	if body, err = backups.MarkRestored(body, time.Now()); err != nil {
+		return "", err
+	}
 	im.Size = int64(len(body))
 	if err := c.Raft.Restore(ctx, im, bytes.NewReader(body)); err != nil {
 		return "", err

@@ -236,6 +236,10 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 	// Read first, so that a change during the backup triggers another one. Run reports read errors.
 	identity, _ := identityFiles(b.cfg)
 	m, err := p.vault.Run(ctx, repairSource{b, p})
+	for n := 0; n < maxReruns && m != nil && b.anyDeleted(m.Missing); n++ {
+		b.log.Info("files were deleted before the backup could copy them; backing up again", "place", p.vault.Place())
+		m, err = p.vault.Run(ctx, repairSource{b, p})
+	}
 	if cluster.CodeOf(err) == cluster.Conflict {
 		if all, lerr := p.vault.List(ctx); lerr == nil && len(all) > 0 && time.Since(all[0].Made) < 2*b.cfg.BackupEvery {
 			p.mu.Lock()
@@ -267,6 +271,23 @@ func (b *Backups) make(ctx context.Context, p *backupPlace) (*backup.Manifest, e
 		b.log.Warn("could not prune old backups", "place", p.vault.Place(), "err", err)
 	}
 	return m, err
+}
+
+// maxReruns limits how often a backup is repeated immediately. A repeat only copies what is new.
+const maxReruns = 3
+
+// anyDeleted reports whether the tables no longer refer to one of the files. A server that is short
+// of space removes such files without waiting for a backup.
+func (b *Backups) anyDeleted(refs []cluster.Ref) bool {
+	if len(refs) == 0 {
+		return false
+	}
+	used := b.core.Machine.Refs(cluster.Change{Tables: map[string]uint64{"all": 1}})
+	slices.Sort(used)
+	return slices.ContainsFunc(refs, func(ref cluster.Ref) bool {
+		_, found := slices.BinarySearch(used, ref)
+		return !found
+	})
 }
 
 // verifyInBackground checks the latest backup in p once in every period of --verify-every.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dustin/go-humanize/english"
 	"github.com/fxamacker/cbor/v2"
@@ -17,14 +18,18 @@ import (
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/course"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/backup"
 )
 
 // The list of archived courses holds their keys, so restoring older workshop data must not shorten
 // it. Each backup stores the list's entries separately, and a restore adds them to the snapshot.
 
-// snapshotCourseKey is the CBOR key of the course table in a snapshot of state.Machine.
-const snapshotCourseKey = 25
+// The CBOR keys of tables in a snapshot of state.Machine.
+const (
+	snapshotSettingsKey = 11
+	snapshotCourseKey   = 25
+)
 
 // describeArchives encodes each archived course, by the name of its backup.
 func describeArchives(archives []course.Archived) (map[string][]byte, error) {
@@ -124,6 +129,27 @@ func AddArchives(snapshot io.Reader, archives []course.Archived) ([]byte, []cour
 		return nil, nil, fmt.Errorf("could not add the archived courses to the snapshot: %w", err)
 	}
 	return body, t.Archives, nil
+}
+
+// MarkRestored returns a snapshot's state with state.Settings.RestoredAt set.
+func MarkRestored(snapshot []byte, at time.Time) ([]byte, error) {
+	var tables map[uint64]cbor.RawMessage
+	var settings state.Settings
+	err := cluster.NewDecoder(bytes.NewReader(snapshot)).Decode(&tables)
+	if raw := tables[snapshotSettingsKey]; err == nil && raw != nil {
+		err = cluster.Unmarshal(raw, &settings)
+	}
+	if err != nil || len(tables) == 0 {
+		return nil, cluster.Errorf(cluster.Invalid, "the snapshot is incomplete or corrupt")
+	}
+	settings.RestoredAt = at.UnixMilli()
+	if tables[snapshotSettingsKey], err = cluster.Marshal(settings); err == nil {
+		snapshot, err = cluster.Marshal(tables)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("could not record the time of the restore: %w", err)
+	}
+	return snapshot, nil
 }
 
 func hasArchive(archives []course.Archived, backupName string) bool {

@@ -28,7 +28,11 @@ func (c *freeSpaceCommand) Run(ctx context.Context, a people.Agent) error {
 	size := humanize.Bytes(uint64(max(0, deleted+report.Undoable.Bytes)))
 	if !c.Yes {
 		takes := english.Plural(int(report.Undoable.Takes), "deleted take", "")
-		if err := a.Sure(fmt.Sprintf("Free about %s on each server? Undo will end for %s.", size, takes)); err != nil {
+		question := fmt.Sprintf("Free about %s on each server? Undo will end for %s.", size, takes)
+		if report.RolledBack {
+			question += " The files that the recent rollback discarded will be removed too, so only a backup could bring them back."
+		}
+		if err := a.Sure(question); err != nil {
 			return err
 		}
 	}

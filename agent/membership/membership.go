@@ -153,6 +153,17 @@ func (m *Member) Leave(on bool) {
 	m.leaving = on
 }
 
+// Return undoes a leave that may have been committed. It asks the leader, because a server that has
+// been removed may never hear of it, and would still take itself for a member.
+func (m *Member) Return(ctx context.Context) {
+	m.Leave(false)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), TendWithin)
+	defer cancel()
+	for !m.Raft.Leads() && m.askToJoin(ctx, m.Node()) != nil && ctx.Err() == nil {
+		time.Sleep(tendEvery)
+	}
+}
+
 // isMember reports whether this incarnation is in the configuration, as far
 // as is known here.
 func (m *Member) isMember(node state.Node) bool {

@@ -36,6 +36,7 @@ type Core struct {
 	Machine    *state.Machine
 	Raft       *consensus.Log
 	opened     atomic.Bool // raft is set: others' streams may come before that
+	leaving    atomic.Bool // see LeaveAbandoning
 	Propose    peer.Proposals
 	Forming    *membership.Forming
 	Membership *membership.Member
@@ -193,6 +194,7 @@ func (c *Core) serve(s *Node) {
 	c.Forming.Serve(s.Server)
 	c.Membership.Serve(s.Server)
 	membership.ServeImage(s.Server, c.Raft)
+	peer.Handle(s.Server, verbLeaving, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (bool, error) { return c.leaving.Load(), nil })
 	peer.Handle(s.Server, VerbTransfer, peer.CoreOnly, func(ctx context.Context, _ peer.Who, to string) (struct{}, error) {
 		if !c.Raft.Leads() {
 			return struct{}{}, cluster.Errorf(cluster.NoLeader, "this server is not the leader; send the request to the leader")

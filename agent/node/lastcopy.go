@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/agent/internal/offload"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/copies"
+	"github.com/ahelme/comfyume/cluster/peer"
 	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/dustin/go-humanize/english"
 	"golang.org/x/sync/errgroup"
@@ -44,7 +45,7 @@ func (s *Node) OnlyCopies(ctx context.Context, server state.Node) (OnlyCopies, e
 	}
 	var remaining []cluster.NodeID
 	for _, n := range s.Core.Machine.Nodes() {
-		if n.ID != server.ID && s.isOtherHolder(n) && !s.Gone(n.ID) {
+		if n.ID != server.ID && s.isOtherHolder(n) && !s.Gone(n.ID) && !s.isLeaving(ctx, n.ID) {
 			remaining = append(remaining, n.ID)
 		}
 	}
@@ -77,6 +78,17 @@ func (s *Node) OnlyCopies(ctx context.Context, server state.Node) (OnlyCopies, e
 	}
 	out.Text += advice
 	return out, context.Cause(ctx)
+}
+
+// verbLeaving asks a server whether it has begun to leave the workshop.
+const verbLeaving peer.Verb = "leaving"
+
+// isLeaving reports whether another server says that it is leaving. Older builds don't know the
+// question, and a server that doesn't answer confirms no files either.
+func (s *Node) isLeaving(ctx context.Context, id cluster.NodeID) (leaving bool) {
+	ctx, cancel := context.WithTimeout(ctx, lookupWithin)
+	defer cancel()
+	return s.Client.Call(ctx, id, verbLeaving, struct{}{}, &leaving) == nil && leaving
 }
 
 // irreplaceable returns the blobs in use, except those that GPU machines send again.

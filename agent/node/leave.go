@@ -40,6 +40,28 @@ func (s *Node) LeaveAbandoning(ctx context.Context, actor string, files int64) e
 	if others := slices.DeleteFunc(status.Servers, func(v consensus.Server) bool { return v.Node == s.Self.ID }); len(others) == 0 {
 		return cluster.Errorf(cluster.Conflict, "this server has the only copy of the workshop data; stop the agent instead, or add another server before leaving")
 	}
+	// The usual refusal comes before any upload is interrupted.
+	if err := s.CheckOnlyCopies(ctx, s.row(), files); err != nil {
+		return err
+	}
+	if !s.Core.leaving.CompareAndSwap(false, true) {
+		return cluster.Errorf(cluster.Conflict, "this server is already leaving the workshop")
+	}
+	s.Blobs.Refuse(cluster.Errorf(cluster.Unavailable, "This server is leaving the workshop, so it can't store files. Try again in a minute."))
+	if err := s.leaveLog(ctx, actor, files); err != nil {
+		s.Blobs.Refuse(nil)
+		s.Core.leaving.Store(false)
+		return err
+	}
+	return s.sayGoodbye(ctx)
+}
+
+// leaveLog gives up this server's membership, or keeps it and fails. The server already says that it
+// is leaving, so two that leave together can't both count on the other's copies.
+func (s *Node) leaveLog(ctx context.Context, actor string, files int64) error {
+	if err := s.Core.CaughtUp(ctx); err != nil {
+		return err
+	}
 	if err := s.CheckOnlyCopies(ctx, s.row(), files); err != nil {
 		return err
 	}
@@ -53,14 +75,23 @@ func (s *Node) LeaveAbandoning(ctx context.Context, actor string, files int64) e
 			err = cluster.Commit(ctx, out, &state.LeaveNode{ID: s.Self.ID})
 		}
 	}
-	if err != nil {
-		s.Core.Membership.Leave(false)
-		return err
+	if err == nil {
+		err = s.awaitRemoval(ctx)
 	}
+	if err == nil { // a file that was stored earlier may have been recorded meanwhile
+		err = s.CheckOnlyCopies(ctx, s.row(), files)
+	}
+	if err != nil {
+		s.Core.Membership.Return(ctx)
+	}
+	return err
+}
+
+// awaitRemoval waits until the other servers have taken this one out of the log.
+func (s *Node) awaitRemoval(ctx context.Context) error {
 	limit := time.Now().Add(leaveWithin)
 	for slices.ContainsFunc(s.Core.Raft.Status().Servers, func(v consensus.Server) bool { return v.Node == s.Self.ID }) && s.stillIn() {
 		if time.Now().After(limit) {
-			s.Core.Membership.Leave(false) // it enters itself again
 			return cluster.Errorf(cluster.Conflict, "this server cannot leave yet because there is no other up-to-date server that can vote; %s", cure.SeeLog.Say())
 		}
 		select {
@@ -69,7 +100,7 @@ func (s *Node) LeaveAbandoning(ctx context.Context, actor string, files int64) e
 			return context.Cause(ctx)
 		}
 	}
-	return s.sayGoodbye(ctx)
+	return nil
 }
 
 // stillIn asks a node that leads now: one that was taken out hears no more.

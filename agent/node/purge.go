@@ -121,6 +121,9 @@ func (p *purging) confirm(ctx context.Context) (refs upkeep.References, err erro
 	if refs.Named, err = p.core.NamedNow(ctx); err != nil {
 		return refs, err
 	}
+	if m.Settings().KeepsRolledBackFiles(time.Now()) {
+		return refs, errors.New("the workshop was rolled back less than 24 hours ago, and files are being kept so that you can undo that. To remove them anyway, choose Free space now")
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, results := range p.results {

@@ -35,13 +35,13 @@ func (d *Dir) noteStored(ref Ref, existed bool) {
 }
 
 // Renew treats a blob as if it had just been stored again, for a sender that is told not to send
-// it. It reports whether the blob is here.
+// it. It reports whether the blob is here and the store accepts blobs.
 func (d *Dir) Renew(ref Ref) bool {
 	d.names.Lock()
 	defer d.names.Unlock()
 	old, ok := d.Stat(ref)
 	now := time.Now()
-	if !ok || os.Chtimes(d.path(ref), now, now) != nil {
+	if !ok || d.refusal != nil || os.Chtimes(d.path(ref), now, now) != nil {
 		return false
 	}
 	d.noteStored(ref, true)

@@ -54,6 +54,7 @@ type Dir struct {
 	shelves  map[string]bool  // folders whose names are on the disk; names guards it
 
 	storedOnce map[Ref]bool // see StoredOnce; names guards it
+	refusal    error        // see Refuse; names guards it
 }
 
 // stamp is what a file looked like when it was verified.
@@ -160,6 +161,13 @@ func (d *Dir) Take(ctx context.Context, r io.Reader, size int64) (ref Ref, n int
 	return d.put(ctx, r, size, NewUntil)
 }
 
+// Refuse makes storing a blob fail with err, even if the transfer has begun. Nil allows it again.
+func (d *Dir) Refuse(err error) {
+	d.names.Lock()
+	defer d.names.Unlock()
+	d.refusal = err
+}
+
 func (d *Dir) put(ctx context.Context, r io.Reader, size int64, until int64) (ref Ref, n int64, err error) {
 	space := &reservation{d: d, until: until}
 	defer space.release()
@@ -241,6 +249,9 @@ func (d *Dir) shelf(dir string) error {
 func (d *Dir) rename(tmp, path string, ref Ref, n int64, list Chunks) error {
 	d.names.Lock()
 	defer d.names.Unlock()
+	if d.refusal != nil {
+		return d.refusal
+	}
 	blobs, bytes := int64(1), n
 	if old, err := os.Stat(path); err == nil {
 		blobs, bytes = 0, n-old.Size()

@@ -122,6 +122,12 @@ func TestDigestNoticesEveryField(t *testing.T) {
 			t.Errorf("%s: a %s is not tried", path, v.Kind())
 		}
 		tried++
+		if path == ".Settings.RestoredAt" { // older builds drop it at any level
+			if digestOf(probe) != want {
+				t.Errorf("%s changes the digest", path)
+			}
+			return
+		}
 		if path != ".Version" && path != ".Checked" && digestOf(probe) == want { // they are of the file and of the comparing itself
 			t.Errorf("%s changes and the digest does not", path)
 		}

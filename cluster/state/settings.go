@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 )
@@ -90,6 +91,10 @@ type Settings struct {
 	Options []Option `cbor:"7,keyasint,omitempty" json:"options,omitempty"` // by key
 
 	FreedAt int64 `cbor:"8,keyasint,omitempty" json:"-"` // table milliseconds of the last FreeSpace
+	// RestoredAt is when these tables replaced newer ones, in milliseconds; 0 once the files of those
+	// have been given up. A restore writes it into a snapshot of any level. Older builds drop it, so it
+	// is not in the digest, and no command may depend on it.
+	RestoredAt int64 `cbor:"9,keyasint,omitempty" json:"-"`
 }
 
 func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() any, error) {
@@ -97,7 +102,12 @@ func (s *Settings) plan(cmd cluster.Command, now int64, actor string) (func() an
 	case *SetOption:
 		return s.planOption(c, now, actor)
 	case *FreeSpace:
-		return func() any { s.FreedAt = now; return nil }, nil
+		return func() any {
+			if s.FreedAt = now; c.User == "" {
+				s.RestoredAt = 0
+			}
+			return nil
+		}, nil
 	case *SetMode:
 		if c.Mode == "" || len(c.Mode) > maxNodeText {
 			return nil, cluster.Errorf(cluster.Invalid, "a queue mode is required")
@@ -153,6 +163,12 @@ func (s *Settings) digest(d *cluster.Digest) {
 	for _, p := range s.Pauses {
 		d.Row("pause").Text(string(p.Scope)).Int(p.At).Text(p.Actor).Text(p.Why)
 	}
+}
+
+// KeepsRolledBackFiles reports whether the files that a restore left unreferenced must stay, so that
+// the restore can be undone.
+func (s Settings) KeepsRolledBackFiles(now time.Time) bool {
+	return s.RestoredAt != 0 && now.Sub(time.UnixMilli(s.RestoredAt)) < 24*time.Hour
 }
 
 // Paused returns the pause of a scope.

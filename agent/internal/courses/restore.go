@@ -25,8 +25,18 @@ func (a *Archiver) restore(ctx context.Context, r course.Restoration) error {
 	if len(work.Jobs) > 0 && a.Machine.Level() < state.ArchivedJobsLevel {
 		return cluster.Errorf(cluster.Conflict, "the archive includes job history, which can't be restored until every server has been upgraded")
 	}
+	if r.Problem != "" { // servers keep unreferenced files only for a restore that has no problem
+		if err := cluster.Commit(ctx, a.Propose, &course.Report{As: r.As}); err != nil {
+			return err
+		}
+	}
 	lost := map[cluster.Ref]bool{}
-	for _, ref := range work.Refs() {
+	// The second pass replaces files that were removed just before the problem was cleared, or after
+	// another server reported one.
+	for _, ref := range slices.Repeat(work.Refs(), 2) {
+		if lost[ref] {
+			continue
+		}
 		switch err := a.fetch(ctx, ref); {
 		case errors.Is(err, errLost):
 			lost[ref] = true

@@ -6,6 +6,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
@@ -30,6 +31,8 @@ type Report struct {
 	Servers  []Disk   `json:"servers"`
 	People   []Person `json:"people"` // largest first
 	Undoable Undoable `json:"undoable"`
+	// RolledBack reports whether freeing space also removes the files that could undo a rollback.
+	RolledBack bool `json:"rolled_back,omitempty"`
 }
 
 // Undoable describes the deleted takes that Undo can still bring back.
@@ -78,7 +81,10 @@ func (a *API) Report(ctx context.Context) (Report, error) {
 		return Report{}, err
 	}
 	uses := referenceCounts(a.Machine)
-	return Report{Schema: 1, Servers: a.disks(ctx), People: a.people(uses), Undoable: a.undoable(uses)}, nil
+	return Report{
+		Schema: 1, Servers: a.disks(ctx), People: a.people(uses), Undoable: a.undoable(uses),
+		RolledBack: a.Machine.Settings().KeepsRolledBackFiles(time.Now()),
+	}, nil
 }
 
 // deletedTakes returns each person's takes that Undo can bring back.
