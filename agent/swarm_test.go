@@ -488,6 +488,7 @@ const (
 var peerLaw = map[peer.Verb]whose{
 	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "leaving": coreNodes,
 	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes,
+	"offload-describe": coreNodes, "offload-file": coreNodes, "offload-store-id": coreNodes,
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/deliver": itsJobs, "work/finish": itsJobs,
 	"work/requeue": itsJobs, "work/noroom": itsJobs, "work/hold": itsJobs, "work/secrets": itsJobs, "work/next": itsJobs,
