@@ -14,6 +14,7 @@ import (
 	"github.com/ahelme/comfyume/agent/admin"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
 )
 
@@ -37,6 +38,8 @@ func TestFreeSpaceRemovesDeletedFilesOnEveryServer(t *testing.T) {
 			return n
 		}
 		store := func(name string, named bool) files.Picked {
+			stored := time.Now()
+			time.Sleep(time.Millisecond)
 			ref, size, err := lead.Blobs.Put(ctx, strings.NewReader(name), -1)
 			if err != nil {
 				s.t.Fatal(err)
@@ -47,7 +50,7 @@ func TestFreeSpaceRemovesDeletedFilesOnEveryServer(t *testing.T) {
 				s.until("both servers to have "+name, time.Minute, func() bool { return copies(ref) == 2 })
 			}
 			for _, node := range s.nodes { // files get the real time, not the test's
-				err := os.Chtimes(filepath.Join(node.cfg.StateDir, "blobs", "blobs", string(ref[:2]), string(ref)), time.Now(), time.Now())
+				err := os.Chtimes(filepath.Join(node.cfg.StateDir, "blobs", "blobs", string(ref[:2]), string(ref)), stored, stored)
 				if err != nil && named {
 					s.t.Fatal(err)
 				}
@@ -62,6 +65,22 @@ func TestFreeSpaceRemovesDeletedFilesOnEveryServer(t *testing.T) {
 		if copies(kept.Ref) != 2 || copies(uploading.Ref) != 1 {
 			s.t.Errorf("copies of the kept file: %d; of the unfinished upload: %d", copies(kept.Ref), copies(uploading.Ref))
 		}
+
+		// An unfinished job keeps its input, and content that was stored again while it was running.
+		input := store("input", true)
+		lease := jobs.Lease{Job: jobs.ID{User: "ann", Prompt: "p"}, Worker: "gone/0", Epoch: 1}
+		commit(&jobs.Submit{ID: lease.Job, BodyHash: "h", Body: []byte("body"), Inputs: []jobs.Input{{Name: "input", Ref: input.Ref}}})
+		commit(&jobs.Assign{Lease: lease})
+		commit(&jobs.Started{Lease: lease})
+		store("result", false)
+		result, unrelated := store("result", true), store("unrelated", true)
+		commit(&files.Remove{User: "ann", Files: []files.Picked{input, result, unrelated}})
+		s.until("the unrelated file to go", time.Minute, func() bool { return copies(unrelated.Ref) == 0 })
+		if _, ok := lead.Blobs.Has(ctx, result.Ref); !ok || copies(input.Ref) != 2 {
+			s.t.Errorf("the job's result is stored: %v; copies of its input: %d", ok, copies(input.Ref))
+		}
+		commit(&jobs.Cancel{IDs: []jobs.ID{lease.Job}})
+		s.until("the job's files to go", 5*time.Minute, func() bool { return copies(input.Ref)+copies(result.Ref) == 0 })
 
 		// The same content is mirrored again, and a server without a leader keeps it.
 		again := store("deleted", true)

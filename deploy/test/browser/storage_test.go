@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/backup/s3test"
 )
 
 // fullClass is a workshop on a small disk of its own.
@@ -177,6 +178,15 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		e2e.Until(t, time.Minute, "the activity log has it", func() bool {
 			return strings.Contains(board.Text(`document.body.textContent`), "freed disk space, ending Undo for deleted takes (1 in total)")
 		})
+
+		c.fillTo(72) // the warning leads to the page too
+		press(board, "Free up space")
+		board.WaitText("System and other files")
+		board.ClickOn(`a[href="#class"]`, 1)
+		e2e.Until(t, time.Minute, "the Class page has the warning", func() bool {
+			return board.Text(`[...document.querySelectorAll("button.need")].find((b) => b.textContent.startsWith("Disk on"))?.click(), location.hash`) == "#storage"
+		})
+		board.WaitText("System and other files")
 	})
 	run("91% on a phone", func(t *testing.T, c *fullClass) {
 		c.upload("user001", "input", "interview.mov", footageBytes)
@@ -199,4 +209,28 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		deleteLargest(t, board, "storage-files")
 		c.runsAgain(board)
 	})
+}
+
+func TestStoragePageWarnsBeforeFilesMoveToTheBucket(t *testing.T) {
+	t.Parallel()
+	browser.Require(t)
+	bucket := s3test.Start(t)
+	a := e2e.Start(t, e2e.Options{Env: bucket.Env(), Args: []string{"--backup-to=" + bucket.Spec, "--backup-every=1h"}})
+	for _, command := range [][]string{{"backup", "init", "--kit=" + filepath.Join(t.TempDir(), "kit.env")}, {"backup", "run"}} {
+		if out, err := exec.CommandContext(t.Context(), e2e.Binary(t), append(command, "--state-dir", a.StateDir)...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", command, err, out)
+		}
+	}
+	board := instructor(t, a)
+	board.ClickOn(`a[href="#machines"]`, 1)
+	press(board, "Storage")
+	press(board, "Turn on")
+	board.WaitText("These files will then have only one copy, in the bucket.")
+	look(t, board, "storage-bucket")
+	confirm(t, board)
+	board.WaitText("No files stored only in the bucket")
+	press(board, "Turn off")
+	confirm(t, board)
+	board.WaitText("Requires a backup bucket")
+	quiet(t, board)
 }

@@ -97,6 +97,7 @@ const limitsRow = () => row("Quotas and retention", "Limit how much each person 
 /** @type {(p: verbs.Person) => HTMLElement} */
 function person(p) {
   const sizes = [[p.uploads, "uploads"], [p.results, "results"], [p.models, "own models"]].filter(([n]) => n).map(([n, what]) => `${bytes(n)} of ${what}`);
+  /** @type {object[]} */
   const menu = p.removed ? [{ icon: "bin", words: "Delete all their files", danger: true, run: () => verbs.deleteKeptFiles(p, load) }] : [
     { icon: "gauge", words: "Set quota", run: () => limits(p.user) },
     view.people.some((known) => known.name === p.user) && { icon: "close", words: "Remove from the course", danger: true, run: () => remove(p.user) },
