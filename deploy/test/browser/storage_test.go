@@ -127,6 +127,15 @@ func (c *fullClass) runsAgain(board *browser.Page) {
 	}
 }
 
+// lookWhenStill is look once dialogs have faded in, which would otherwise lower their contrast.
+func lookWhenStill(t *testing.T, board *browser.Page, name string) {
+	t.Helper()
+	e2e.Until(t, time.Minute, "dialogs have faded in", func() bool {
+		return board.Text(`String(document.querySelector("dialog[open]")?.getAnimations().length ?? 0)`) == "0"
+	})
+	look(t, board, name)
+}
+
 // deleteLargest deletes user001's largest file on the Storage page.
 func deleteLargest(t *testing.T, board *browser.Page, screenshot string) {
 	t.Helper()
@@ -136,7 +145,7 @@ func deleteLargest(t *testing.T, board *browser.Page, screenshot string) {
 		t.Error("a file's name is shown without permission to view the workspace")
 	}
 	board.ClickOn("dialog[open] li:first-child input", 1)
-	look(t, board, screenshot)
+	lookWhenStill(t, board, screenshot)
 	press(board, "Delete selected")
 	board.WaitText("This deletes 189 MB")
 	confirm(t, board)
@@ -164,11 +173,11 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		c.fillTo(86)
 		board := c.openStorage()
 		board.WaitText("1 deleted take (189 MB)")
-		look(t, board, "storage")
+		lookWhenStill(t, board, "storage")
 		press(board, "Free space now")
 		board.WaitText("Undo will end for 1 deleted take")
 		board.WaitText("frees about 189 MB")
-		look(t, board, "storage-free")
+		lookWhenStill(t, board, "storage-free")
 		confirm(t, board)
 		c.runsAgain(board)
 		if code, _, _, err := c.Client("user001").Do("POST", "/workshop/takes/restore", ids); err != nil || code != 404 {
@@ -193,7 +202,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		c.fillTo(91)
 		board := c.openStorage()
 		board.Screen(390, 1500, true)
-		look(t, board, "storage-phone")
+		lookWhenStill(t, board, "storage-phone")
 		deleteLargest(t, board, "storage-files-phone")
 		c.runsAgain(board)
 	})
@@ -205,7 +214,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		c.Launch(t)
 		c.Ready(t, 2*time.Minute)
 		board := c.openStorage()
-		look(t, board, "storage-full")
+		lookWhenStill(t, board, "storage-full")
 		deleteLargest(t, board, "storage-files")
 		c.runsAgain(board)
 	})
@@ -226,7 +235,7 @@ func TestStoragePageWarnsBeforeFilesMoveToTheBucket(t *testing.T) {
 	press(board, "Storage")
 	press(board, "Turn on")
 	board.WaitText("These files will then have only one copy, in the bucket.")
-	look(t, board, "storage-bucket")
+	lookWhenStill(t, board, "storage-bucket")
 	confirm(t, board)
 	board.WaitText("No files stored only in the bucket")
 	press(board, "Turn off")
