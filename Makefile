@@ -116,7 +116,7 @@ dist:
 
 # make drill [DRILL_GIB=10]: Back up a workshop, wipe it, restore it and compare
 drill: all bin/versitygw
-	@DRILL_GIB=$(DRILL_GIB) COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(TEST) -count=1 -timeout 90m -run '^TestDrill$$' -v ./deploy/test/e2e | grep -E '^(drill|drill_in_place|--- FAIL|FAIL)'
+	@DRILL_GIB=$(DRILL_GIB) COMFYUME_BENCH=1 COMFYUME_AGENT_BIN=$(CURDIR)/bin/comfyume-agent COMFYUME_WHEEL_DIR=$(WHEELS) $(TEST) -count=1 -timeout 90m -run '^TestDrill$$|^TestOffloadedFilesSurvive' -v ./deploy/test/e2e | grep -E '^(drill|drill_in_place|bucket_faults|--- FAIL|FAIL)'
 
 # A participant's day and all that we ask of the page, with each of the frontends; `make test-all` has it with one, and short visits in the others.
 # make browser-matrix: Play a participant's day in all three frontend versions
