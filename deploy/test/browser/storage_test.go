@@ -33,19 +33,20 @@ const (
 	footageBytes  = 180 << 20
 )
 
-func startFullClass(t *testing.T) *fullClass {
+func startFullClass(t *testing.T, o e2e.Options) *fullClass {
 	t.Helper()
 	browser.Require(t)
 	disk := t.TempDir()
 	if exec.CommandContext(t.Context(), "mount", "-t", "tmpfs", "-o", "size="+smallDiskSize, "none", disk).Run() != nil {
 		t.Skip("mounting a small disk needs root")
 	}
-	t.Cleanup(func() { _ = exec.Command("umount", "-l", disk).Run() }) //nolint:noctx // the test's context has ended
+	t.Cleanup(func() { _ = exec.Command("umount", "-l", disk).Run() }) // The test's context has ended
 	state := filepath.Join(disk, "state")
 	if err := os.Mkdir(state, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	return &fullClass{e2e.Start(t, e2e.Options{StateDir: state, SharedFrontend: true}), t, disk}
+	o.StateDir, o.SharedFrontend = state, true
+	return &fullClass{e2e.Start(t, o), t, disk}
 }
 
 // upload stores footage whose content depends on its name.
@@ -73,7 +74,7 @@ func (c *fullClass) fillTo(percent int) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	for chunk := make([]byte, 1<<20); ; {
 		free, total, err := blob.Space(c.disk)
 		if err == nil && percent < 100 && blob.Percent(free, total) >= percent {
@@ -120,7 +121,7 @@ func (c *fullClass) runsAgain(board *browser.Page) {
 	e2e.Until(c.t, 2*time.Minute, "a job is accepted", func() bool { code, _ := c.submit(); return code == 200 })
 	e2e.Until(c.t, 2*time.Minute, "the job's result can be downloaded", func() bool {
 		code, _, picture, err := c.Client("user002").Do("GET", "/view?filename=after_00001_.png&type=output", nil)
-		return err == nil && code == 200 && e2e.Uniform(picture, e2e.Invert(0x123456), 32) == nil
+		return err == nil && code == 200 && e2e.Near(picture, e2e.Invert(0x123456), 32, 1) == nil
 	})
 	if code, _, kept, err := c.Client("user001").Do("GET", "/view?filename=keep.mov&type=input", nil); err != nil || code != 200 || !bytes.HasPrefix(kept, []byte("keep.mov")) {
 		c.t.Errorf("the file that wasn't deleted: %d, %v", code, err)
@@ -156,7 +157,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	run := func(name string, scenario func(*testing.T, *fullClass)) {
 		t.Run(name, func(t *testing.T) {
-			c := startFullClass(t)
+			c := startFullClass(t, e2e.Options{})
 			c.upload("user001", "input", "keep.mov", 1<<20)
 			scenario(t, c)
 		})
