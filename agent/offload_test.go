@@ -84,7 +84,7 @@ func TestOffloadedFileIsViewedRenderedAndExported(t *testing.T) {
 	request.Header.Set("Range", "bytes=1000000-1199999")
 	response, err := http.DefaultClient.Do(request)
 	check(err)
-	defer response.Body.Close()
+	defer func() { _ = response.Body.Close() }()
 	if part, err := io.ReadAll(response.Body); err != nil || !bytes.Equal(part, still.Bytes()[1_000_000:1_200_000]) {
 		t.Errorf("the range: status %d, %d bytes, %v", response.StatusCode, len(part), err)
 	}

@@ -50,7 +50,7 @@ func readBucketNote(stateDir string) (note bucketNote, err error) {
 	var f *os.File
 	root, err := os.OpenRoot(stateDir)
 	if err == nil {
-		defer root.Close()
+		defer func() { _ = root.Close() }() // It is only read.
 		f, err = root.OpenFile(bucketNoteFile, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
@@ -59,7 +59,7 @@ func readBucketNote(stateDir string) (note bucketNote, err error) {
 	if err != nil {
 		return note, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // It is only read.
 	if err := json.NewDecoder(io.LimitReader(f, maxBucketNote)).Decode(&note); err != nil {
 		return bucketNote{}, err
 	}

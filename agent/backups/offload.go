@@ -74,7 +74,7 @@ func (b *Backups) Offload(ctx context.Context, ref cluster.Ref) (store string, e
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // It is only read.
 	if err := p.vault.Offload(ctx, ref, f); err != nil {
 		return "", err
 	}

@@ -185,7 +185,7 @@ func (s *server) expectContent(ref cluster.Ref, want string) {
 	s.t.Helper()
 	f, err := s.OpenOffloaded(s.t.Context(), ref)
 	s.check(err)
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	if got, err := io.ReadAll(f); err != nil || string(got) != want {
 		s.t.Errorf("read %q, want %q: %v", got, want, err)
 	}

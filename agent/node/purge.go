@@ -57,7 +57,7 @@ func (c *Core) startPurger(s *Node, stack *life.Stack, dir string) {
 			purger.Referenced(c.Machine.Refs(change))
 			var err error
 			if change, err = w.Next(ctx); err != nil {
-				return nil //nolint:nilerr // Next only fails when ctx ends
+				return nil // Next only fails when ctx ends
 			}
 		}
 	})

@@ -13,7 +13,7 @@ func takeFreeSpace(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	for err == nil {
 		_, err = f.Write(make([]byte, 1<<20))
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strconv"
+	"slices"
 	"sync"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -105,7 +106,7 @@ func (f *streamedFile) guard(read func() (int, error)) (int, error) {
 		return 0, err
 	}
 	n, err := read()
-	if err == nil || err == io.EOF { //nolint:errorlint // A wrapped EOF is a dropped connection.
+	if slices.Contains([]error{nil, io.EOF}, err) { // Not errors.Is: a wrapped EOF is a dropped connection.
 		return n, err
 	}
 	f.mu.Lock()

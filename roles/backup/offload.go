@@ -232,7 +232,7 @@ func (v *Vault) scanStored(ctx context.Context, ref cluster.Ref) (segments, erro
 	if err != nil {
 		return segments{}, v.diagnose(ctx, err)
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }() // It is only read.
 	s, err := scan(ctx, ref, r)
 	if ctx.Err() == nil && !Unreachable(err) {
 		v.found(blobName(ref), err == nil)

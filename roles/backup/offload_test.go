@@ -39,7 +39,7 @@ func (s *shop) offload(v *backup.Vault, ref cluster.Ref) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	return v.Offload(s.t.Context(), ref, f)
 }
 

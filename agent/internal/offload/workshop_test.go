@@ -95,7 +95,7 @@ func readBlob(ctx context.Context, from blob.Store, ref cluster.Ref) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	return io.ReadAll(f)
 }
 

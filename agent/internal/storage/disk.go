@@ -160,7 +160,7 @@ func folderSize(root string, counted map[string]bool) (size int64) {
 	root = filepath.Clean(root)
 	_ = fs.WalkDir(os.DirFS(root), ".", func(name string, e fs.DirEntry, err error) error { // the function only skips
 		if err != nil {
-			return nil //nolint:nilerr // files come and go during the walk
+			return nil // Files come and go during the walk
 		}
 		if e.IsDir() && counted[filepath.Join(root, name)] {
 			return fs.SkipDir

@@ -47,7 +47,7 @@ func diskFillingComfyUI(t *testing.T, filler string) (address string, renders *a
 		}
 		proxy.ServeHTTP(w, r)
 	}))
-	t.Cleanup(func() { stop(); <-stopped; server.Close() })
+	t.Cleanup(func() { stop(); <-stopped; _ = server.Close() })
 	return server.URL, renders
 }
 

@@ -27,7 +27,7 @@ func announceUpload(t *testing.T, a *e2e.Agent, c *e2e.Client, length, start str
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(2 * time.Minute)) // go test has its own limit
 	auth := base64.StdEncoding.EncodeToString([]byte(c.User + ":" + c.Pass))
 	if _, err := fmt.Fprintf(conn, "POST /%s/upload/image HTTP/1.1\r\nHost: %s\r\nAuthorization: Basic %s\r\nContent-Type: multipart/form-data; boundary=x\r\n%s\r\n\r\n%s", c.User, host, auth, length, start); err != nil {
@@ -37,7 +37,7 @@ func announceUpload(t *testing.T, a *e2e.Agent, c *e2e.Client, length, start str
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	raw, err := io.ReadAll(resp.Body)
 	if err != nil {
 		t.Fatal(err)
