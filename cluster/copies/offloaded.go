@@ -7,8 +7,8 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
-	"strconv"
 	"slices"
+	"strconv"
 	"sync"
 
 	"github.com/ahelme/comfyume/cluster"
