@@ -49,7 +49,7 @@ type grammar struct {
 	Rent      plan.Rent        `cmd:"" help:"Rent GPU machines from Verda and delete them."`
 	Notify    plan.Notify      `cmd:"" help:"Test notifications."`
 	Disk      diskCommand      `cmd:"" help:"Show each machine's disk usage and when its disk is expected to fill up."`
-	FreeSpace freeSpaceCommand `cmd:"" help:"Remove deleted files from every server now, including deleted takes that Undo could still restore."`
+	FreeSpace freeSpaceCommand `cmd:"" name:"free-space" help:"Remove deleted files from every server now, including deleted takes that Undo could still restore."`
 	Backup    backupCommands   `cmd:"" help:"Back up and restore the workshop. Run these commands on the server that was started with --backup-to."`
 	Import    importCommands   `cmd:"" help:"Import data from another installation."`
 	Raft      raftCommands     `cmd:"" aliases:"replication" help:"Inspect and recover the replicated log that stores the workshop's data."`

@@ -158,9 +158,9 @@ func TestTwoStagesRunAtATime(t *testing.T) {
 			time.Sleep(minutes[s.name] * time.Minute)
 		})
 		slices.Sort(got)
-		want := []string{"arm64 at 21", "browser at 5", "chaos at 0", "e2e at 0", "lint at 30", "race at 2"}
-		if !slices.Equal(got, want) || time.Since(began) != 33*time.Minute {
-			t.Errorf("got %q, ending after %v; want %q, ending after 33m", got, time.Since(began), want)
+		want := []string{"arm64 at 2", "browser at 5", "chaos at 0", "e2e at 0", "lint at 12", "race at 21"}
+		if !slices.Equal(got, want) || time.Since(began) != 49*time.Minute {
+			t.Errorf("got %q, ending after %v; want %q, ending after 49m", got, time.Since(began), want)
 		}
 	})
 }

@@ -47,7 +47,13 @@ func diskFillingComfyUI(t *testing.T, filler string) (address string, renders *a
 		}
 		proxy.ServeHTTP(w, r)
 	}))
-	t.Cleanup(func() { stop(); <-stopped; _ = server.Close() })
+	t.Cleanup(func() {
+		stop()
+		if err := <-stopped; err != nil {
+			t.Log("the stand-in stopped with", err)
+		}
+		server.Close()
+	})
 	return server.URL, renders
 }
 
