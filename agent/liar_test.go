@@ -198,7 +198,7 @@ func (c *class) ask() {
 					c.hold()
 				}
 				a, err := c.liar.Ask(context.Background(), n.Network.Self(), q)
-				if err == nil && bytes.Contains(a.Body, []byte(secret)) {
+				if err == nil && bytes.Contains(a.Body, []byte(secret)) && !c.assignedToLiar(a.Body) {
 					c.harm("%s (%s) is told what is ann's: %.300q", q.Verb, q.What, a.Body)
 				}
 				if err == nil && a.Status == 500 {
@@ -210,6 +210,17 @@ func (c *class) ask() {
 			}
 		}
 	}
+}
+
+// assignedToLiar reports whether an answer is a waiting job that the log has given to the liar. Any
+// GPU machine may claim one, and then needs its prompt.
+func (c *class) assignedToLiar(answer []byte) (assigned bool) {
+	var got jobs.Assignment
+	if cluster.Unmarshal(answer, &got) != nil || got.Row.ID != got.Job || got.Job == c.liar.Victim.Job || !strings.HasPrefix(string(got.Worker), "evil/") {
+		return false
+	}
+	c.leader().Core.Machine.Jobs(func(t *jobs.Table) { assigned = t.CheckLease(got.Lease) == nil })
+	return assigned
 }
 
 // answer has every core node ask the liar all that is asked of such machines, under
