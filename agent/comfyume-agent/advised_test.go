@@ -159,6 +159,8 @@ func situations() []situation {
 		{line: `pack allow`, says: "no machine has a node pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "must be restored on the leader", reason: "the other one leads here, and the guide says where it is done"},
 		{line: `node (forget|remove)`, says: "is still online: to remove it, run", reason: "it is not gone; tests of the swarm forget one that is"},
+		{line: `node leave`, says: "has the only copy of", reason: "the other server stores no files; TestServerWithTheOnlyCopyCannotLeave also lets one leave"},
+		{line: `config set offload-files on`, says: "needs a backup bucket", reason: "the backups here go to a folder; the browser tests turn it on with a bucket"},
 		{line: `user token user007 --end`, first: "comfyume-agent user token user007"},
 		{line: `user (token|link|passwd|card) user007`, first: "comfyume-agent user disable --undo user007"},
 		{line: `user add --file class.txt`, first: "echo '1. Ida Berg' >class.txt"},

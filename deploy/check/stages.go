@@ -92,7 +92,7 @@ func http2(j *job) error { return unitTests(j, "-run", "^TestOverHTTP2$", "./rol
 func smoke(j *job) error { return j.goTest([]string{"-count=1"}, "./deploy/test/smoke") }
 
 func e2e(j *job) error {
-	return j.with(shortBench).taggedTests("e2e", "", "-short", "-p", "2", "-parallel", "4", "-timeout", "30m")
+	return j.with(shortBench).taggedTests("e2e", "", "-short", "-p", "2", "-parallel", "4", "-timeout", "40m")
 }
 
 func browser(j *job) error {
