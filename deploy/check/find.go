@@ -77,21 +77,34 @@ func goList(args ...string) ([][]string, error) {
 	return rows, err
 }
 
-// packagesWhoseTestsImport lists the packages with untagged tests that import dependency, or all of
-// them if it is empty. The slowest come first, so that none is left running alone at the end.
-func packagesWhoseTestsImport(dependency string) ([]string, error) {
-	rows, err := goList("-f", `{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}} {{join .TestImports " "}} {{join .XTestImports " "}}{{end}}`,
+// unitPackages lists the packages with untagged tests. The slowest come first, so that none is left
+// running alone at the end.
+func unitPackages() ([]string, error) {
+	rows, err := goList("-f", `{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}`,
 		"./roles/gateway", "./agent", "./roles/gpu/...", "./roles/backup", "./cluster/tailnet", "./...")
 	var packages []string
 	for _, row := range rows {
-		if row[0] != module+"deploy/test/smoke" && (dependency == "" || slices.Contains(row, dependency)) {
+		if row[0] != module+"deploy/test/smoke" {
 			packages = append(packages, row[0])
 		}
 	}
 	return packages, err
 }
 
-func unitPackages() ([]string, error) { return packagesWhoseTestsImport("") }
+// s3Packages lists the unit packages with a test that starts the S3 server.
+func s3Packages() ([]string, error) {
+	starts := map[string]bool{}
+	err := walkSources(".", "_test.go", func(name string, text []byte) {
+		if strings.Contains(string(text), "s3test.Start(") {
+			starts[module+path.Dir(name)] = true
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	all, err := unitPackages()
+	return slices.DeleteFunc(all, func(name string) bool { return !starts[name] }), err
+}
 
 // concurrentPackages leaves out the unit packages that can have no race, because neither they,
 // their tests, nor any package of ours that they link can start a goroutine.

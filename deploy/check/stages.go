@@ -80,7 +80,7 @@ func unit(j *job) error {
 }
 
 func s3(j *job) error {
-	packages, err := packagesWhoseTestsImport(module + "roles/backup/s3test")
+	packages, err := s3Packages()
 	if err != nil {
 		return err
 	}
