@@ -28,7 +28,7 @@
 //	allowed.go  what one person may take         metrics.go  figures for Prometheus
 //	logger.go   the log                          sparse.go   lines that repeat themselves
 //	welcome.go  where to go, said at the start   apart.go    what else this binary is
-//	fulldisk.go what waits for free space        uploadshare.go  who may upload on a short disk
+//	fulldisk.go startup on a full disk           uploadshare.go  upload limits when space is low
 //
 // From a browser to a GPU:
 //

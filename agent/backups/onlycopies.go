@@ -64,7 +64,7 @@ type onlyCopies struct {
 	last audit
 }
 
-// inventory is what an audit has learnt from a target.
+// inventory holds the results of a target's last audit.
 type inventory struct {
 	at    time.Time
 	id    string

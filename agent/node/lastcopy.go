@@ -26,7 +26,7 @@ type OnlyCopies struct {
 	Text  string `json:"text"` // the count, what is known of backups, and how to keep the files
 }
 
-// CheckOnlyCopies refuses to go on without a server that has the only copy of more files than the
+// CheckOnlyCopies returns an error if a server has the only copy of more files than the
 // administrator has agreed to abandon.
 func (s *Node) CheckOnlyCopies(ctx context.Context, server state.Node, abandoned int64) error {
 	only, err := s.OnlyCopies(ctx, server)
