@@ -8,8 +8,10 @@ import { pointerReleased } from "./pointer.js";
 import { askForToken } from "./signin.js";
 import { listen, now, quietFor, start, view } from "./store.js";
 import { assistant } from "./tab.js";
+import * as activity from "./views/activity.js";
 import { drawBar } from "./views/bar.js";
 import * as classView from "./views/class.js";
+import * as connections from "./views/connections.js";
 import { drawHeader, mayOpen } from "./views/header.js";
 import * as machines from "./views/machines.js";
 import * as people from "./views/people.js";
@@ -18,10 +20,12 @@ import * as plan from "./views/plan.js";
 import * as queue from "./views/queue.js";
 import * as restricted from "./views/restricted.js";
 import * as screening from "./views/screening.js";
+import * as software from "./views/software.js";
 import * as storage from "./views/storage.js";
+import * as templates from "./views/templates.js";
 import { clock } from "./words.js";
 
-const views = { class: classView, queue, machines, people, plan, screening, storage };
+const views = { class: classView, queue, machines, people, plan, screening, storage, templates, software, connections, activity };
 const main = document.getElementById("main");
 
 const page = () => (location.hash.slice(1) in views ? location.hash.slice(1) : "class");

@@ -16,20 +16,27 @@ const $ = (id) => document.getElementById(id);
 const pages = [
   { key: "class", words: "Class", icon: "wall" },
   { key: "queue", words: "Queue", icon: "list" },
-  { key: "machines", words: "Machines", icon: "machine", instructorOnly: true },
   { key: "people", words: "People", icon: "people" },
   { key: "plan", words: "Plan", icon: "clock", instructorOnly: true },
   { key: "screening", words: "Screening", icon: "film" },
-  { key: "storage", instructorOnly: true, under: "machines" }, // has no tab of its own
+  { key: "templates", words: "Templates", icon: "flow", setup: true },
+  { key: "machines", words: "Machines", icon: "machine", setup: true },
+  { key: "software", words: "Software", icon: "settings", setup: true },
+  { key: "connections", words: "Connections", icon: "link", setup: true },
+  { key: "storage", words: "Storage", icon: "save", setup: true },
+  { key: "activity", words: "Activity", icon: "list", setup: true },
 ];
 
 /** mayOpen is false for the pages that an assistant can't use. */
-export const mayOpen = (key) => !(assistant && pages.find((p) => p.key === key)?.instructorOnly);
+export const mayOpen = (key) => !(assistant && pages.some((p) => p.key === key && (p.instructorOnly || p.setup)));
 
 export function drawHeader(page) {
-  const tab = pages.find((p) => p.key === page)?.under ?? page;
-  const list = pages.filter((p) => mayOpen(p.key) && !p.under).map((p) => ({ ...p, here: p.key === tab, count: p.key === "queue" && view.counts.waiting }));
-  keep($("nav"), list, "key", link);
+  const all = pages.filter((p) => mayOpen(p.key)).map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
+  const setup = all.filter((p) => p.setup), inSetup = setup.some((p) => p.here);
+  const setupTab = setup.slice(0, 1).map(({ key }) => ({ key, words: "Setup", icon: "machine", here: inSetup }));
+  keep($("nav"), [...all.filter((p) => !p.setup), ...setupTab], "key", link);
+  keep($("subnav"), setup, "key", link);
+  $("subnav").hidden = !inSetup;
   const name = view.head?.course?.title || "ComfyuME";
   if ($("brand").textContent !== name) $("brand").textContent = $("brand").title = name;
   drawZone();

@@ -1,31 +1,27 @@
-// Machines, for the same person on another day: is everything there, is it safe, what does it cost.
+// The Machines page: GPUs, rented machines and servers.
 import { machineCost, showMoney } from "../costs.js";
 import { el } from "../dom.js";
 import { facts } from "../facts.js";
 import { icon } from "../icons.js";
 import { button } from "../parts/button.js";
-import { fill as fillList, folded, more, row, section } from "../parts/card.js";
+import { fill as fillList, more, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { jobProgress, progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
 import { followPlan, plan } from "../plan.js";
-import { gpuState, isStorageProblem, listGpus, pauseOf, priceOf, sentence, short, withGpuNames, workshopProblems } from "../status.js";
+import { gpuState, isStorageProblem, pauseOf, priceOf, sentence, short, workshopProblems } from "../status.js";
 import { now, view } from "../store.js";
 import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import * as verbs from "../verbs/machines.js";
-import { prefetch } from "../verbs/models.js";
 import { setPrice } from "../verbs/plan.js";
 import { showStorage } from "../verbs/storage.js";
-import { bytes, clock, count, money, since, span, upper } from "../words.js";
-import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
+import { bytes, money, since, span, upper } from "../words.js";
 import { drawRenting, rentingCard } from "./renting.js";
-import { drawSoftware, packsCard, softwareCard } from "./software.js";
-import { editTitle, thumbnail } from "./templates.js";
 
 export const title = "Machines";
 
-const lists = Object.fromEntries(["facts", "problems", "gpus", "templates", "packs", "backups", "audit", "log"].map((name) => [name, el("ul.list")]));
+const lists = Object.fromEntries(["facts", "problems", "gpus"].map((name) => [name, el("ul.list")]));
 lists.facts.className = "facts";
 lists.gpus.className = "gpu-cards";
 
@@ -84,11 +80,9 @@ function gpuActs(w, held) {
 
 const meter = (percent, name, tone, words) => el("div.when", progress(percent, name, tone), el("span.small", words));
 
-const scripts = section("Node pack scripts", lists.packs);
 const diagnosticsButton = () => button("Diagnostic file", { look: "plain", press: downloadDiagnostics });
 const problems = section("Needs attention", lists.problems, diagnosticsButton());
 const survives = el("p.quiet");
-const expert = el("p.quiet.small.pad");
 
 export function mount(main) {
   const add = button("Add a GPU machine", { icon: "plus", acts: true, press: verbs.addMachine });
@@ -96,16 +90,9 @@ export function mount(main) {
     lists.facts, problems,
     section("GPUs", lists.gpus, add),
     rentingCard,
-    softwareCard,
-    section("All machines", [nodes, el("div.pad", survives)], button("Storage", { press: showStorage }), diagnosticsButton()),
-    el("div.halves", section("Templates", lists.templates), el("div.stack", section("Backups", lists.backups), scripts)),
-    packsCard,
-    modelsCard,
-    folded("Activity log", "Newest first", lists.audit),
-    folded("Replication", "Advanced", el("div", lists.log, expert))));
+    section("All machines", [nodes, el("div.pad", survives)], diagnosticsButton())));
   draw();
-  followModels(draw);
-  followPlan(packsCard, draw);
+  followPlan(rentingCard, draw);
 }
 
 const fill = (name, ...how) => fillList(lists[name], ...how);
@@ -115,22 +102,13 @@ export function draw() {
   const ago = (time) => (time ? since(at - time) : "");
   const gpus = view.workers.map((w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) }));
   const wrong = workshopProblems(view).map((a) => ({ ...a, text: sentence(view, a.what) }));
-  drawSoftware();
   drawRenting();
   fill("facts", facts(view, at, plan?.costs), "name", fact);
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
   fill("gpus", gpus, "id", gpuCard, "No GPU machines yet. Participants can edit workflows, but their jobs stay queued.");
-  fill("templates", view.templates.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs) })), "name", template, "No templates.");
-  fill("packs", view.packs, "name", pack, "");
-  scripts.hidden = !view.packs.length;
-  fill("backups", (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "No backups yet. To back up everyone's work, start a server with --backup-to.");
-  fill("audit", view.audit.map((a, i) => ({ ...a, what: withGpuNames(view, a.what), key: `${a.at} ${i}` })), "key", deed, "No activity yet.");
-  fill("log", view.log.servers, "node", server, "This machine has no copy of the workshop data.");
   nodes.fill(view.nodes.map((n) => ({ ...withCost(n), ago: ago(n.seen) })));
   survives.textContent = view.head.survives;
-  const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "replication to a second machine not confirmed";
-  expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;
 }
 
 /** still is a worker without what moves all the while: its card is drawn when something happened. */
@@ -158,45 +136,4 @@ function gpuCard({ w, s, held, price }) {
     el("div.line", el("span.cut.grow", s.words), s.until && until(s.until)),
     s.job ? jobProgress(s.job, w.name || w.id) : progress(0, w.name || w.id, s.tone),
     el("dl", rows.map(([name, value]) => el("div", el("dt", name), el("dd.cut", { title: value }, value)))));
-}
-
-function template(t) {
-  const lacks = !t.conflict && (t.lacks || t.damaged || !t.runs.length);
-  const optional = t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
-  const line = (words, state) => el("li.template", thumbnail(t),
-    el("div.grow", el("b", t.title || t.name), el("span.sub", t.name), el("span.sub", words, t.warning && `. ${t.warning}`, optional)),
-    el("div.line.wrap", t.no_link && addLinkButton(t.no_link[0]),
-      lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state,
-      more(t.name, [{ words: "Edit title", run: () => editTitle(t) }])));
-  if (t.conflict) return line(`${t.conflict.name}: ${t.conflict.conflict}`, pill("Conflict", "bad"));
-  if (t.no_link) return line(`No download link for ${t.no_link.map((id) => id.split("/").pop()).join(", ")}`, pill("Can't run", "hold"));
-  if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet", pill("Can't run", "hold"));
-  if (t.damaged) return line(`A copy of ${t.damaged} is corrupt`, pill("Corrupt", "bad"));
-  const state = t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" });
-  const where = t.names ? `Runs on ${t.names}` : "A previous GPU had everything it needs";
-  return line(`${where}${t.lacks ? `. Other GPUs are missing ${t.lacks}` : ""}`, state);
-}
-
-function pack(p) {
-  const state = p.since ? pill(p.given ? "Allowed" : "Blocked", p.given ? "go" : "none") : pill("Needs review", "hold");
-  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Different version, not yet allowed: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${listGpus(view, f.workers) || "a previous GPU"}`,
-    !f.given && button("Allow", { label: `Allow ${p.name}`, acts: true, press: () => verbs.allowPack(p, f) }));
-  return el("li", el("div.grow", el("b", p.name), p.forms.map(form)), state,
-    (p.given || !p.since) && button("Block", { label: `Block ${p.name}`, acts: true, press: () => verbs.forbidPack(p) }));
-}
-
-function backup(b) {
-  const line = b.made ? `${count(b.files, "file")}, ${bytes(b.bytes)}, backed up ${b.last}. ${b.tested ? `Test restore passed ${b.tested}` : "Restore not tested yet"}` : "No backups yet";
-  const state = b.problem ? pill("Problem", "bad", { icon: "alert" }) : pill(b.made ? "Complete" : "Pending", b.made ? "go" : "hold");
-  return row(b.place, b.problem || line, state);
-}
-
-const deed = (a) => el("li", el("span.quiet", clock(a.at)), el("span", el("b", a.actor), ` ${a.what}`));
-
-const replicaRoles = { "stand-by": "Standby", copy: "Read-only copy" };
-
-function server(s) {
-  const role = replicaRoles[s.part] ?? upper(s.part);
-  const behind = s.lag ? `${count(s.lag, "entry", "entries")} behind` : "up to date";
-  return row(s.node, s.index ? `${role}, entry ${s.index}, ${behind}` : role);
 }

@@ -1,4 +1,4 @@
-// The model files, on the page Machines. They are asked of the leader while that page is open.
+// The model files, on the Templates page. They are asked of the leader while that page is open.
 import { el } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";

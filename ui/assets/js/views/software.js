@@ -1,19 +1,25 @@
-// What GPU machines install, on the page Machines: ComfyUI, and packs of custom nodes.
+// The Software page: the ComfyUI version and node packs that GPU machines install.
 import { el, parts } from "../dom.js";
 import { button } from "../parts/button.js";
 import { fill, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
-import { plan, unknown } from "../plan.js";
+import { followPlan, plan, unknown } from "../plan.js";
+import { listGpus } from "../status.js";
+import { view } from "../store.js";
 import { call } from "../verbs/do.js";
+import { allowPack, forbidPack } from "../verbs/machines.js";
 import * as verbs from "../verbs/software.js";
-import { list, upper } from "../words.js";
+import { bytes, count, list, upper } from "../words.js";
+
+export const title = "Software";
 
 const machines = el("ul.list"), packs = el("ul.list"), environments = el("ul.list"), acts = el("div.line");
-const release = el("ul.list");
+const release = el("ul.list"), scripts = el("ul.list");
 
-export const softwareCard = section("ComfyUI installations", [release, machines], acts);
-export const packsCard = section("Node packs", [packs, environments],
+const softwareCard = section("ComfyUI installations", [release, machines], acts);
+const scriptsCard = section("Node pack scripts", scripts);
+const packsCard = section("Node packs", [packs, environments],
   button("Add a node pack", { icon: "plus", acts: true, press: verbs.addPack }));
 
 const phases = ["driver", "packages", "share", "download", "python", "unpack", "libraries", "starting", "models", "first job"];
@@ -82,18 +88,34 @@ function environment(e) {
 /** calm counts in minutes, so that a line is not drawn anew each second. */
 const calm = (t) => ({ ...t, left: Math.ceil(t.left / 60) });
 
-export function drawSoftware() {
+function script(p) {
+  const state = p.since ? pill(p.given ? "Allowed" : "Blocked", p.given ? "go" : "none") : pill("Needs review", "hold");
+  const form = (f) => el("span.sub.line.wrap", `${p.given && !f.given ? "Different version, not yet allowed: " : ""}${count(f.files, "file")}, ${bytes(f.bytes)}, on ${listGpus(view, f.workers) || "a previous GPU"}`,
+    !f.given && button("Allow", { label: `Allow ${p.name}`, acts: true, press: () => allowPack(p, f) }));
+  return el("li", el("div.grow", el("b", p.name), p.forms.map(form)), state,
+    (p.given || !p.since) && button("Block", { label: `Block ${p.name}`, acts: true, press: () => forbidPack(p) }));
+}
+
+/** @param {HTMLElement} main */
+export function mount(main) {
+  main.replaceChildren(el("div.page", softwareCard, packsCard, scriptsCard));
+  draw();
+  followPlan(packsCard, draw);
+}
+
+export function draw() {
+  fill(scripts, view.packs, "name", script, "");
+  scriptsCard.hidden = !view.packs.length;
   const { trial, previous } = plan?.software ?? {}, all = plan?.machines ?? [];
   const back = trial ? `Stop testing ${trial}` : previous && `Roll back to ${previous}`;
   const chosen = plan?.release?.version ? [plan.release] : [];
-  softwareCard.hidden = !all.length && !back && !chosen.length;
   release.hidden = !chosen.length;
   fill(release, chosen, "version", pinned);
   parts(acts, [
     ["back", back || null, () => button(back, { look: "plain", acts: true, press: verbs.rollBack })],
     ["update", all.some((m) => m.version) || null, () => button("Update", { acts: true, press: verbs.update })],
   ]);
-  fill(machines, all.map(calm), "node", machine, "No machines are online.");
+  fill(machines, all.map(calm), "node", machine, unknown || "No GPU machines are online.");
   const installed = new Set(plan?.environments.flatMap((e) => e.packs ?? []).map((p) => p.name));
   fill(packs, (plan?.packs ?? []).map((p) => ({ ...p, installed: installed.has(p.name) })), "name", pack, unknown || "No node packs requested yet.");
   fill(environments, plan?.environments.map((e) => ({ ...e, on: e.on.map(calm) })) ?? [], "name", environment);

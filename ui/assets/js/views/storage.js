@@ -81,7 +81,7 @@ function offloadRow(o) {
   const explanation = o.on ? "Large files are moved when the disk is 75% full." : "Files that are moved have only one copy, in the bucket. Requires a backup bucket, such as Cloudflare R2.";
   const change = o.on || o.backups
     ? button(o.on ? "Turn off" : "Turn on", { acts: true, press: () => verbs.setOffload(!o.on, load) })
-    : button("View backups", { press: () => revealCard("machines", "Backups") });
+    : button("View backups", { press: () => revealCard("connections", "Backups") });
   return row("Move older files to the backup bucket", [stored, explanation, o.problem && el("span.sub.tone", { "data-tone": "bad" }, upper(o.problem))],
     actions(pill(o.on ? "On" : "Off", o.on ? "go" : "none"), change));
 }
@@ -102,7 +102,7 @@ function person(p) {
     { icon: "gauge", words: "Set quota", run: () => limits(p.user) },
     view.people.some((known) => known.name === p.user) && { icon: "close", words: "Remove from the course", danger: true, run: () => remove(p.user) },
   ];
-  if (p.models) menu.unshift({ icon: "list", words: "View models", acts: false, run: () => revealCard("machines", "Models") });
+  if (p.models) menu.unshift({ icon: "list", words: "View models", acts: false, run: () => revealCard("templates", "Models") });
   return row(`${p.title}${p.removed ? " (removed)" : ""}: ${bytes(p.total)}`, sizes.join(" · "),
     actions(p.largest.length > 0 && button("Largest files", { acts: true, label: `Largest files of ${p.title}`, press: () => verbs.chooseFiles(p, load) }), more(p.title, menu)));
 }
