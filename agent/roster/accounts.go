@@ -22,8 +22,8 @@ type Removed struct {
 
 // accounts tracks existing accounts and those assigned to the current list.
 type accounts struct {
-	taken      map[string]cluster.User // by lower-case username
-	called     map[string]cluster.User // by classlist.Key of the display name
+	taken      map[string]cluster.User   // by lower-case username
+	called     map[string][]cluster.User // by classlist.Key of the display name
 	gone       map[string][]people.Person
 	archived   map[string]bool // lower-case usernames of past courses, which numbering skips
 	assistants map[string]bool // by lower-case username
@@ -40,11 +40,12 @@ func (r *Roster) accounts() *accounts {
 	if r.cfg.Generated != nil {
 		generated = r.cfg.Generated()
 	}
-	a := &accounts{taken: map[string]cluster.User{}, called: map[string]cluster.User{}, gone: map[string][]people.Person{}, archived: map[string]bool{}, assistants: map[string]bool{}}
+	a := &accounts{taken: map[string]cluster.User{}, called: map[string][]cluster.User{}, gone: map[string][]people.Person{}, archived: map[string]bool{}, assistants: map[string]bool{}}
 	for _, p := range table.Rows {
 		a.taken[lower(p.Name)] = p.Name
 		if p.Title != "" {
-			a.called[classlist.Key(p.Title)] = p.Name
+			key := classlist.Key(p.Title)
+			a.called[key] = append(a.called[key], p.Name)
 		}
 		// A card, link or token leaves a row of passes behind even after it has expired.
 		issued := slices.ContainsFunc(table.Passes, func(row people.Passes) bool { return row.User == p.Name })

@@ -17,6 +17,7 @@ const (
 	ChoiceRestore = "restore" // give them the removed account and its files
 	ChoiceNew     = "new"     // give them an empty account
 	ChoiceSkip    = "skip"    // leave them out
+	ChoiceAdd     = "add"     // add them although someone else has the same name
 )
 
 // Preview describes the result of adding a List, without changing anything.
@@ -36,6 +37,13 @@ type Planned struct {
 	Skipped  bool         `json:"skipped,omitempty"`
 	Removed  []Removed    `json:"removed,omitempty"` // accounts that may be theirs
 	Error    string       `json:"error,omitempty"`
+	Key      string       `json:"key,omitempty"` // in List.Choices
+	// SameName says that they are only added with ChoiceAdd, because the name is taken.
+	SameName bool `json:"same_name,omitempty"`
+
+	detail    string // see classlist.List.Details
+	namesakes int    // different people with this name earlier in the list
+	repeats   bool   // the same person is earlier in the list
 }
 
 // titled is the display name in one line of text.
@@ -59,8 +67,8 @@ func (r *Roster) preview(_ context.Context, in List) (Preview, error) {
 			out.People = append(out.People, p)
 		}
 	}
-	for _, e := range list.Names {
-		out.People = append(out.People, Planned{Line: e.Line, Title: e.Name})
+	for i, e := range list.Names {
+		out.People = append(out.People, Planned{Line: e.Line, Title: e.Name, detail: list.Details[i]})
 	}
 	if n := len(out.People) + min(max(in.Count, 0), 1<<30); n > most {
 		return Preview{}, tooMany(n)
@@ -68,7 +76,26 @@ func (r *Roster) preview(_ context.Context, in List) (Preview, error) {
 	out.People = append(out.People, make([]Planned, max(in.Count, 0))...)
 	a := r.accounts()
 	for i := range out.People {
-		r.plan(a, &out.People[i], in)
+		p := &out.People[i]
+		earlier := withSameName(out.People[:i], *p)
+		if p.Key = p.Title; len(earlier) > 0 {
+			p.Key = fmt.Sprintf("%s #%d", p.Title, len(earlier)+1)
+		}
+		repeated := slices.IndexFunc(earlier, func(other Planned) bool { return strings.EqualFold(other.detail, p.detail) })
+		if p.SameName = repeated >= 0 && p.User == ""; p.SameName && in.Choices[p.Key] != ChoiceAdd {
+			p.repeats = true
+			if first := earlier[repeated]; p.Line == 0 { // Each of List.People gets a card.
+				p.Error = fmt.Sprintf("%s is already on this list as %s.", p.Title, cmp.Or(string(first.User), first.Title))
+			} else {
+				p.Skipped, out.Notes = true, append(out.Notes, repeatNote(first, *p))
+			}
+			continue
+		}
+		earlier = slices.DeleteFunc(earlier, func(other Planned) bool { return other.Skipped || other.repeats })
+		p.namesakes = len(earlier)
+		if r.plan(a, p, in); len(earlier) > 0 && p.Error == "" && !p.Skipped {
+			out.Notes = append(out.Notes, namesakeNote(append(earlier, *p)))
+		}
 	}
 	out.Unused = a.unused
 	return out, nil
@@ -80,15 +107,19 @@ func tooMany(n int) error {
 
 // plan gives p a username and claims it in a, or says why they can't be added.
 func (r *Roster) plan(a *accounts, p *Planned, in List) {
-	key, choice := classlist.Key(p.Title), cmp.Or(in.Choices[p.Title], in.Returning)
-	switch u, there := a.called[key]; {
+	key, choice := classlist.Key(p.Title), cmp.Or(in.Choices[p.Key], in.Returning)
+	// The first person with a name is taken to own the first account with it, and so on.
+	exists := p.User == "" && p.namesakes < len(a.called[key])
+	p.SameName = p.SameName || exists
+	switch {
 	case choice == ChoiceSkip:
 		p.Skipped = true
 		return
 	case p.User != "":
 		p.Error = a.planUsername(p, choice)
-	case there:
-		p.Error = fmt.Sprintf("%s is already in the workshop as %s. If this is a different person, add an initial or change the name slightly.", p.Title, u)
+	case choice == ChoiceAdd && p.SameName:
+	case exists:
+		p.Error = fmt.Sprintf("%s is already in the workshop as %s. If this is a different person, select them in the Add people dialog.", p.Title, a.called[key][p.namesakes])
 	case p.Title != "":
 		p.Error = a.planReturn(p, choice)
 	}
@@ -113,9 +144,7 @@ func (r *Roster) plan(a *accounts, p *Planned, in List) {
 		p.Error = cluster.MessageOf(err)
 		return
 	}
-	if a.taken[lower(p.User)] = p.User; p.Title != "" {
-		a.called[key] = p.User
-	}
+	a.taken[lower(p.User)] = p.User
 	a.removed = slices.DeleteFunc(a.removed, func(old Removed) bool { return old.User == p.User })
 }
 

@@ -91,7 +91,8 @@ type List struct {
 	File    []byte `json:"file,omitempty"`
 	Columns []int  `json:"columns,omitempty"`
 	// Returning is ChoiceRestore or ChoiceNew for everyone who has a removed account's name.
-	// Choices overrides it by display name, and also takes ChoiceSkip and "restore:USERNAME".
+	// Choices overrides it by display name, and also takes ChoiceSkip, ChoiceAdd and
+	// "restore:USERNAME". For a name that is listed more than once, the key is Planned.Key.
 	Returning string            `json:"returning,omitempty"`
 	Choices   map[string]string `json:"choices,omitempty"`
 	// Named people take over unused default accounts, unless KeepUnused is set.

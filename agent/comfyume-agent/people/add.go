@@ -90,6 +90,8 @@ func (u *add) printPreview(w io.Writer, p roster.Preview) {
 		switch {
 		case one.Error != "":
 			result = "not added: " + one.Error
+		case one.Skipped:
+			result = "listed twice"
 		case one.Restored:
 			result = "restored with their files"
 		case one.Reused:

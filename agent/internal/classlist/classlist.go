@@ -60,9 +60,13 @@ type Report struct {
 type List struct {
 	Report
 	Names []Entry
+	// Details holds what else the list says about each of Names: the email address if there is one,
+	// or the row's other cells. It tells apart people who have the same name.
+	Details []string
 
-	lastFirst bool // some lines are plainly "Last, First"
-	unlisted  int  // skipped lines beyond maxSkipped
+	detail    string // for the next name
+	lastFirst bool   // some lines are plainly "Last, First"
+	unlisted  int    // skipped lines beyond maxSkipped
 	numbered  []numberedName
 }
 
@@ -100,7 +104,7 @@ func Read(raw []byte, columns []int) (List, error) {
 		l.note("%d more lines were skipped.", l.unlisted)
 	}
 	if l.Question != "" {
-		l.Names, l.Skipped, l.Notes, l.Chosen = nil, nil, nil, nil
+		l.Names, l.Details, l.Skipped, l.Notes, l.Chosen = nil, nil, nil, nil, nil
 	}
 	return l, err
 }
@@ -155,7 +159,12 @@ func (l *List) add(line int, text string) {
 	if number != "" {
 		l.numbered = append(l.numbered, numberedName{len(l.Names), number})
 	}
-	l.Names = append(l.Names, Entry{line, name})
+	l.Names, l.Details = append(l.Names, Entry{line, name}), append(l.Details, l.detail)
+}
+
+// emailIn returns the first email address in text, or "".
+func emailIn(text string) string {
+	return strings.ToLower(strings.Trim(address.FindString(text), "<>()[]"))
 }
 
 func (l *List) skip(line int, text, reason string) {

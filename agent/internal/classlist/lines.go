@@ -1,6 +1,7 @@
 package classlist
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ var (
 	address          = regexp.MustCompile(`<[^<>\s]+@[^<>\s]+>|[^\s,;<>"]+@[^\s,;<>"]+`)
 	labelled         = regexp.MustCompile(`(?m)^([^:\n]+ [^:\n]+): +(\S+@\S+ *)$`) // "Ida Berg: ida@example.org"
 	lastFirst        = regexp.MustCompile(`(?m)^[^\s,@]+, \pL[^,@\n]*$`)
+	parenthesised    = regexp.MustCompile(`\([^()]*\)`) // "Ida Berg (editor)"
 	// recipient is a display name and address, a bare address, or a bare name up to a semicolon.
 	recipient = regexp.MustCompile(`(?:"[^"]*"|[^;"<@]|")*?(?:<[^<>]*>|[^\s,;<>"]+@[^\s,;<>"]+|;|$)`)
 )
@@ -87,6 +89,7 @@ func (l *List) readLines(text string) {
 			if len(rows) > 2 && !isItem && (i == 0 && rows[1].afterGap && !rows[2].afterGap || i == len(rows)-1 && r.afterGap && !rows[i-1].afterGap) {
 				l.note("Line %d is separate from the rest of the list, but was read as a name: %s", r.line, Clean(line))
 			}
+			l.detail = cmp.Or(emailIn(line), strings.Join(parenthesised.FindAllString(line, -1), " "))
 			l.readLine(r.line, line)
 		}
 	}
@@ -112,6 +115,7 @@ func isWrapped(line, next string) bool {
 func (l *List) readRecipients(number int, line string) {
 	for _, one := range recipient.FindAllString(line, -1) {
 		one = strings.Trim(one, ",; ")
+		l.detail = emailIn(one)
 		if name := strings.TrimSpace(address.ReplaceAllString(one, "")); hasContent(name) {
 			l.readLine(number, name)
 		} else if hasContent(one) {

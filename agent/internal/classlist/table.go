@@ -1,6 +1,7 @@
 package classlist
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -182,6 +183,13 @@ func (l *List) readRow(t table, r row, use []int, apart bool) {
 	case name == "":
 		l.skip(r.line, r.text(), whyNoName)
 	default:
+		var others []string
+		for i, cell := range r.cells {
+			if !slices.Contains(use, i) {
+				others = append(others, strings.Fields(cell)...)
+			}
+		}
+		l.detail = cmp.Or(emailIn(r.text()), strings.Join(others, " "))
 		l.add(r.line, text)
 	}
 }

@@ -10,7 +10,7 @@ import { instructorOnly } from "./do.js";
 
 /**
  * @typedef {{user: string, at: number, bytes: number}} Removed
- * @typedef {{title: string, user: string, reused?: boolean, restored?: boolean, skipped?: boolean, removed?: Removed[], error?: string}} Planned
+ * @typedef {{title: string, key?: string, same_name?: boolean, user: string, reused?: boolean, restored?: boolean, skipped?: boolean, removed?: Removed[], error?: string}} Planned
  * @typedef {{number: number, heading: string, example: string}} Column
  * @typedef {{people: Planned[], unused?: string[], skipped?: {line: number, text: string, reason: string}[], notes?: string[], columns?: Column[], chosen?: number[], question?: string}} Preview
  * @typedef {{text?: string, file?: string, columns?: number[], choices: Record<string, string>, keep_unused?: boolean, remove_unused?: boolean}} List
@@ -78,8 +78,8 @@ function columnPicker(preview, chosen) {
  */
 function personRow(p, choice, choose) {
   const restore = (p.removed ?? []).map((old) => [`restore:${old.user}`, `Restore ${old.user} (${bytes(old.bytes)}, removed ${day(old.at)})`]);
-  const tick = checkbox(`Add ${p.title}`, !p.skipped && (!p.error || isUndecided(p)), (on) => choose(on ? "" : "skip"));
-  tick.disabled = Boolean(p.error) && !isUndecided(p);
+  const tick = checkbox(`Add ${p.title}`, !p.skipped && (!p.error || isUndecided(p)), (on) => choose(p.same_name ? (on ? "add" : "") : (on ? "" : "skip")));
+  tick.disabled = Boolean(p.error) && !isUndecided(p) && !p.same_name;
   return el("li",
     el("label", tick, el("b", p.title), el("span.quiet.small", p.user)),
     p.removed && el("p.small", "Someone with this name was removed, and their files were kept."),
@@ -102,14 +102,14 @@ function skippedLines({ skipped }) {
 function parts(preview, list, change) {
   const { people, unused = [], notes = [], columns, chosen, skipped, question } = preview;
   const reused = people.filter((p) => p.reused).length;
-  const choose = (/** @type {Planned} */ p) => (/** @type {string} */ choice) => change({ choices: { ...list.choices, [p.title]: choice } });
+  const choose = (/** @type {Planned} */ p) => (/** @type {string} */ choice) => change({ choices: { ...list.choices, [p.key ?? p.title]: choice } });
   const option = (/** @type {"keep_unused" | "remove_unused"} */ key, /** @type {string} */ words, /** @type {string} */ hint) =>
     el("label.choice", checkbox(words, Boolean(list[key]), (on) => change({ [key]: on })), words, el("small", hint));
   return [
     question && { key: "question", question, draw: () => el("p.trouble", { "data-tone": "hold" }, question) },
     columns && { key: "columns", columns, chosen, draw: () => columnPicker(preview, (numbers) => change({ columns: numbers })) },
     notes.length > 0 && { key: "notes", notes, draw: () => el("ul.trouble.small", { "data-tone": "hold" }, notes.map((note) => el("li", note))) },
-    people.length > 0 && { key: "people", people, draw: () => el("ul.people-choices", people.map((p) => personRow(p, list.choices[p.title] ?? "", choose(p)))) },
+    people.length > 0 && { key: "people", people, draw: () => el("ul.people-choices", people.map((p) => personRow(p, list.choices[p.key ?? p.title] ?? "", choose(p)))) },
     skipped && { key: "skipped", skipped, draw: () => skippedLines(preview) },
     people.length > 0 && (reused > 0 || list.keep_unused) && {
       key: "keep", draw: () => option("keep_unused", "Don't reuse the default accounts", "New people normally take over default accounts that have never been used. Select this if you've already handed out those passwords."),
