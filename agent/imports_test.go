@@ -36,7 +36,7 @@ func arrows() map[string][]string {
 		"agent/comfyume-agent/local/comfyume-connect": {"agent/comfyume-agent/local"},
 		"agent/comfyume-agent/people":                 {"agent/roster", "cluster", "cluster/status", "ui/screen"},
 		// The rest.
-		"agent/comfyume-agent":  {"cluster/written", "agent/comfyume-agent/plan", "agent/config/service", "agent/doctor", "agent/gpus/software", "cluster/operations", "agent/comfyume-agent/model", "agent", "agent/comfyume-agent/classroom", "agent/comfyume-agent/local", "agent/comfyume-agent/people", "agent/config", "agent/life", "agent/importv1", "agent/backups", "agent/admin", "agent/options", "agent/reports", "agent/site", "cluster", "cluster/cure", "cluster/status", "cluster/jobs", "ui/screen"},
+		"agent/comfyume-agent":  {"roles/comfy/rawjson", "cluster/written", "agent/comfyume-agent/plan", "agent/config/service", "agent/doctor", "agent/gpus/software", "cluster/operations", "agent/comfyume-agent/model", "agent", "agent/comfyume-agent/classroom", "agent/comfyume-agent/local", "agent/comfyume-agent/people", "agent/config", "agent/life", "agent/importv1", "agent/backups", "agent/admin", "agent/options", "agent/reports", "agent/site", "cluster", "cluster/cure", "cluster/status", "cluster/jobs", "ui/screen"},
 		"agent":                 {"ui", "roles/...", "cluster/...", "cluster", "agent/..."},
 		"agent/reports":         {"agent/life", "cluster", "cluster/...", "roles/gateway/templates", "roles/gpu", "roles/gpu/comfyui"},
 		"agent/membership":      {"agent/config", "agent/life", "cluster", "cluster/..."},

@@ -7,10 +7,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/cure"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/written"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/dustin/go-humanize/english"
 )
 
@@ -45,10 +48,15 @@ func (s *submitCommand) Run(ctx context.Context, t *terminal, g *grammar) error 
 		return promptRefusal(code, raw)
 	}
 	var accepted struct {
-		PromptID string `json:"prompt_id"`
+		PromptID   string     `json:"prompt_id"`
+		NodeErrors nodeErrors `json:"node_errors"`
 	}
+	raw = rawjson.Repair(raw) // An error can quote a NaN.
 	if err := decodeResponse(raw, &accepted); err != nil {
 		return err
+	}
+	if lines := accepted.NodeErrors.lines(); len(lines) > 0 {
+		_, _ = fmt.Fprintf(t.err, "warning: the outputs that depend on these nodes will be skipped:\n%s\n", strings.Join(lines, "\n"))
 	}
 	if !s.Wait {
 		if t.json {
@@ -77,7 +85,12 @@ func (s *submitCommand) body(t *terminal) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("could not read the workflow: %w", err)
 	}
-	if raw, err = written.JSON(raw); err != nil {
+	text, err := written.Text(raw)
+	if err == nil {
+		raw = rawjson.Repair([]byte(text)) // as the gateway does
+		err = written.CheckJSON(raw)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s: %s", s.File, cluster.MessageOf(err))
 	}
 	var top map[string]json.RawMessage
@@ -102,24 +115,31 @@ func promptRefusal(code int, raw []byte) error {
 			Message string `json:"message"`
 			Details string `json:"details"`
 		} `json:"error"`
-		NodeErrors map[string]struct {
-			Class  string `json:"class_type"`
-			Errors []struct {
-				Message string `json:"message"`
-				Details string `json:"details"`
-			} `json:"errors"`
-		} `json:"node_errors"`
+		NodeErrors nodeErrors `json:"node_errors"`
 	}
-	if json.Unmarshal(raw, &comfy) != nil || comfy.Error.Message == "" {
+	if json.Unmarshal(rawjson.Repair(raw), &comfy) != nil || comfy.Error.Message == "" {
 		return refusal(code, raw)
 	}
-	lines := []string{join(comfy.Error.Message, comfy.Error.Details)}
-	for id, n := range comfy.NodeErrors {
-		for _, e := range n.Errors {
-			lines = append(lines, fmt.Sprintf("  node %s (%s): %s", id, n.Class, join(e.Message, e.Details)))
+	lines := append([]string{join(comfy.Error.Message, comfy.Error.Details)}, comfy.NodeErrors.lines()...)
+	return &exit{exitFailed, strings.Join(lines, "\n")}
+}
+
+// nodeErrors lists validation errors by node ID. A reply that accepts a prompt can have them too.
+type nodeErrors map[string]struct {
+	Class  string `json:"class_type"`
+	Errors []struct {
+		Message string `json:"message"`
+		Details string `json:"details"`
+	} `json:"errors"`
+}
+
+func (all nodeErrors) lines() (out []string) {
+	for _, id := range slices.Sorted(maps.Keys(all)) {
+		for _, e := range all[id].Errors {
+			out = append(out, "  "+cluster.Plain(fmt.Sprintf("node %s (%s): %s", id, all[id].Class, join(e.Message, e.Details)), 2000))
 		}
 	}
-	return &exit{exitFailed, strings.Join(lines, "\n")}
+	return out
 }
 
 func join(message, details string) string {
