@@ -18,8 +18,8 @@ const referenceDir = "../../deploy/guide/reference/"
 
 const commandsIntro = `# Command reference
 
-Run 'comfyume-agent' with one of the commands below. Add '--help' to any command to see its arguments, flags and examples.
-Aliases are interchangeable with the names shown. For the agent's own flags, see the [settings reference](settings.md).
+Run 'comfyume-agent' with one of the commands below. Add '--help' to any command or subcommand to see what it does, with its flags, aliases and examples.
+For the agent's own flags, see the [settings reference](settings.md).
 
 Most commands talk to the agent on the same machine. They find it through its state folder and read its token there,
 so run them as the agent's OS user, or as root.
@@ -113,11 +113,11 @@ func writeCommand(b *strings.Builder, node *kong.Node) {
 	if node.Leaf() {
 		return
 	}
-	var rows [][]string
+	var names []string
 	for _, leaf := range leafCommands(node) {
-		rows = append(rows, []string{reference.Code(commandPath(leaf)), commandSummary(leaf)})
+		names = append(names, reference.Code(strings.TrimPrefix(commandPath(leaf), node.Name+" ")))
 	}
-	b.WriteString(reference.Table([]string{"Command", "Description"}, rows))
+	fmt.Fprintf(b, "Subcommands: %s.\n\n", strings.Join(names, ", "))
 }
 
 func flagTable(node *kong.Node) string {
