@@ -26,6 +26,7 @@
 //	parts.go   large files in S3                     retry.go   retries, and resumed reads
 //	scrub.go   background verification               archive.go what archived courses need
 //	courses.go archived courses' keys, for the recovery kit
+//	address.go targets that are entered in a form    probe.go   tests a target
 //	offload.go files that servers drop               stream.go  reads them, with seeking
 package backup
 
@@ -40,7 +41,6 @@ import (
 	"io"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -160,6 +160,8 @@ type Config struct {
 	// nothing. One process of a machine at a time uses a place.
 	Owner  string
 	Logger *slog.Logger
+	// Progress, if set, is called as Rehearse reaches each file.
+	Progress func(done, total int)
 }
 
 // Vault is a place of backups. All methods are safe for concurrent use.
@@ -218,14 +220,8 @@ func (v *Vault) Prepare(ctx context.Context, workshop, lock string) (string, err
 	case code != cluster.NotFound:
 		return "", err
 	default:
-		all, err := v.shelf.List(ctx, "")
-		if err != nil {
+		if err := v.checkEmpty(ctx); err != nil {
 			return "", err
-		}
-		for name := range all {
-			if !strings.HasPrefix(name, "lost+found") {
-				return "", cluster.Errorf(cluster.Conflict, "%s is not empty and is not a backup target (it contains %s): choose an existing backup target or an empty location", v.Place(), name)
-			}
 		}
 	}
 	fresh := m.Lock == ""
@@ -250,6 +246,9 @@ func (v *Vault) Prepare(ctx context.Context, workshop, lock string) (string, err
 // locked compares the lock of a place with the one that this machine knows.
 func (v *Vault) locked(m marker) error {
 	if v.cfg.Lock != "" && m.Lock != v.cfg.Lock {
+		if v.cfg.Target.fromForm {
+			return cluster.Errorf(cluster.Conflict, "%s is set up for a different recovery kit, so nothing was written. Create a new kit on the Connections page", v.Place())
+		}
 		return cluster.Errorf(cluster.Conflict, "%s is encrypted with a different key from the one this machine uses, so nothing was written. If you meant to change the key, %s", v.Place(), cure.BackupNewKit.Say())
 	}
 	return nil
@@ -304,6 +303,9 @@ func (v *Vault) marker(ctx context.Context) (marker, error) {
 	var m marker
 	raw, err := small(ctx, v.shelf, markerFile)
 	if cluster.CodeOf(err) == cluster.NotFound {
+		if v.cfg.Target.fromForm {
+			return m, cluster.Errorf(cluster.NotFound, "%s contains no backups. Check that its disk is connected. If it was emptied, create a new recovery kit on the Connections page", v.Place())
+		}
 		return m, cluster.Errorf(cluster.NotFound, "%s contains no backups. If it had backups before, check that it is mounted. If this is a new location, %s", v.Place(), cure.BackupInit.Say())
 	}
 	if err != nil {

@@ -65,6 +65,9 @@ func (t Target) carrier() (http.RoundTripper, error) {
 		return t.transport, nil
 	}
 	c, err := minio.DefaultTransport(!t.plain)
+	if host, _, _ := strings.Cut(t.host, ":"); err == nil && strings.HasSuffix(host, localR2Domain) {
+		c.Proxy, c.DialContext = nil, dialLocalhost
+	}
 	if err != nil || t.keys.CA == "" || t.plain {
 		return c, err
 	}
@@ -88,6 +91,11 @@ func (b *bucket) failed(do, name string, err error) error {
 	var known *cluster.Error
 	if errors.As(err, &known) {
 		return err
+	}
+	if b.t.fromForm {
+		if cause := b.explain(do, err); cause != nil {
+			return cause
+		}
 	}
 	r := minio.ToErrorResponse(err)
 	switch {

@@ -229,6 +229,8 @@ func (f folder) List(_ context.Context, prefix string) (map[string]int64, error)
 			return nil
 		case err != nil:
 			return err
+		case e.IsDir() && path == f.at("lost+found"): // Only root can read it.
+			return filepath.SkipDir
 		case e.IsDir(), strings.HasPrefix(e.Name(), unfinished):
 			return nil
 		}

@@ -136,7 +136,10 @@ func (v *Vault) Rehearse(ctx context.Context, m *Manifest, list []File) (Tally, 
 	}
 	t := Tally{Files: len(list), Mismatched: []string{}}
 	intact := map[cluster.Ref]bool{}
-	for _, f := range list {
+	for i, f := range list {
+		if v.cfg.Progress != nil {
+			v.cfg.Progress(i, len(list))
+		}
 		t.Bytes += size[f.Ref]
 		if _, read := intact[f.Ref]; !read {
 			s, err := v.scanStored(ctx, f.Ref)

@@ -21,6 +21,7 @@ type Target struct {
 	host, bucket string
 	prefix       string // "" or "name/"
 	plain        bool   // without TLS: loopback only
+	fromForm     bool   // errors are worded for the Connections page
 	region       string
 	keys         Keys
 	still        time.Duration     // how long a transfer may stand still
@@ -108,7 +109,7 @@ func (t Target) Bucket() bool { return t.bucket != "" }
 
 func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	return host == "localhost" || strings.HasSuffix(host, localR2Domain) || ip != nil && ip.IsLoopback()
 }
 
 const r2Domain = ".r2.cloudflarestorage.com"
