@@ -154,7 +154,7 @@ func situations() []situation {
 		{line: `comfyui (update|rollback)`, says: "no machine with an agent-installed ComfyUI is online|nothing to roll back", reason: "TestComfyUIIsInstalledUpdatedAndRolledBack has such a machine"},
 		{line: `agent install`, says: "requires root", reason: "a service is only installed inside the test machines of deploy/test/systemd"},
 		{line: `rent check --last`, says: "no rental check has been run", reason: "TestRentCheckRunsAJobAndLeavesNothing runs one"},
-		{line: `rent (types|on|machine|release|adopt|check)`, says: "no Verda credentials", reason: "TestRentCheckRunsAJobAndLeavesNothing has a mock account"},
+		{line: `rent (types|on|machine|release|adopt|check)`, says: "Verda isn't connected", reason: "TestRentCheckRunsAJobAndLeavesNothing has a mock account"},
 		{line: `unit --launchd`, first: "touch mac.env"},
 		{line: `pack allow`, says: "no machine has a node pack", reason: "the small ComfyUI has none"},
 		{line: `snapshot restore`, says: "must be restored on the leader", reason: "the other one leads here, and the guide says where it is done"},

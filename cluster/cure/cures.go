@@ -243,6 +243,6 @@ const (
 	RaiseBudget   Cure = "To raise the budget, choose *Set budget* under Plan > Costs, or run this with your own amount: `comfyume-agent cost budget 300 EUR`"
 	SetPrice      Cure = "Set the machine's price in the budget's currency, for example: `comfyume-agent cost price %s 0.70 EUR`"
 	DeleteMachine Cure = "Delete the machine in your provider's console. Verda keeps billing for machines that are only shut down."
-	VerdaClient   Cure = "Check COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET. Until Verda responds, costs are based on the last known prices."
-	Notify        Cure = "Check the address set in --notify, then send a test notification from that machine: `comfyume-agent notify test`"
+	VerdaClient   Cure = "Test Verda on the Connections page. Until Verda responds, costs are based on the last known prices."
+	Notify        Cure = "Test Notifications on the Connections page. If the server was started with --notify, check that address, then run this there: `comfyume-agent notify test`"
 )

@@ -2,7 +2,7 @@ package cure
 
 // Advice about renting GPUs, and about the leader's periodic tasks.
 const (
-	VerdaCredentials Cure = "Set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every server with the queue role, then restart those servers."
+	VerdaCredentials Cure = "Connect Verda on the Connections page."
 	CheckRenting     Cure = "The workshop will keep trying. Check your balance and quota in the Verda console, or add more GPU types in the renting settings."
 	CheckScaling     Cure = "The workshop will keep trying. Check the deployment's minimum replica count in the Verda console, and set it to 0 if nobody needs a GPU."
 	DeleteAtVerda    Cure = "The workshop will keep trying. If this continues, delete the machine, its OS volume and its startup script in the Verda console. Keep the shared volume."

@@ -216,7 +216,7 @@ func section[T any](w io.Writer, head string, rows []T, line func(T) string) {
 func describeRenting(r status.Renting) string {
 	switch {
 	case !r.Connected:
-		return "unavailable: set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server"
+		return "unavailable: connect Verda on the dashboard's Connections page, or set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server"
 	case !r.On:
 		return "off"
 	case r.Deployment != "":

@@ -40,6 +40,7 @@ const (
 type session struct {
 	mu        sync.Mutex
 	token     string
+	owner Credentials // of token
 	renewAt   time.Time
 	notBefore time.Time // set by a 429
 }
@@ -78,14 +79,14 @@ func (c *Client) call(ctx context.Context, route string, in any) ([]byte, error)
 
 // accessToken returns the cached token, or signs in if that has expired or is the rejected one.
 func (c *Client) accessToken(ctx context.Context, rejected string) (token string, fresh bool, err error) {
-	s := &c.session
+	s, credentials := &c.session, c.Credentials()
 	s.mu.Lock()
-	token, renewAt := s.token, s.renewAt
+	token, owner, renewAt := s.token, s.owner, s.renewAt
 	s.mu.Unlock()
-	if token != rejected && time.Now().Before(renewAt) {
+	if token != rejected && owner == credentials && time.Now().Before(renewAt) {
 		return token, false, nil
 	}
-	body, err := json.Marshal(map[string]string{"grant_type": "client_credentials", "client_id": c.ID, "client_secret": c.Secret})
+	body, err := json.Marshal(map[string]string{"grant_type": "client_credentials", "client_id": credentials.ID, "client_secret": credentials.Secret})
 	if err != nil {
 		return "", false, fmt.Errorf("could not encode the credentials: %w", err)
 	}
@@ -109,7 +110,7 @@ func (c *Client) accessToken(ctx context.Context, rejected string) (token string
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.token = grant.Token
+	s.token, s.owner = grant.Token, credentials
 	s.renewAt = time.Now().Add(time.Duration(min(grant.Seconds, 86400) * 0.9 * float64(time.Second)))
 	return grant.Token, true, nil
 }
@@ -174,7 +175,8 @@ func (c *Client) noReply(ctx context.Context, route string, err error) *Error {
 
 // sanitise makes a remote message one short line without credentials.
 func (c *Client) sanitise(message, token string) string {
-	for _, secret := range []string{c.Secret, token, c.ID} {
+	credentials := c.Credentials()
+	for _, secret := range []string{credentials.Secret, token, credentials.ID} {
 		if len(secret) >= 6 { // anything shorter would match ordinary words
 			message = strings.ReplaceAll(message, secret, "[hidden]")
 		}

@@ -23,6 +23,8 @@ const API = "https://api.verda.com/v1"
 // Client is safe for concurrent use. Without a URL and an ID, every call fails with ErrNotConfigured.
 type Client struct {
 	URL, ID, Secret string
+	// Stored, if set, supplies the credentials while ID is empty. They may change between calls.
+	Stored func() Credentials
 
 	// HTTP sends the requests; nil means http.DefaultClient. Redirects are never followed.
 	HTTP *http.Client
@@ -38,12 +40,23 @@ type Client struct {
 	err   error
 }
 
+// Credentials are a client ID and its secret.
+type Credentials struct{ ID, Secret string }
+
+// Credentials returns the ones that the next call will use.
+func (c *Client) Credentials() Credentials {
+	if c.ID == "" && c.Stored != nil {
+		return c.Stored()
+	}
+	return Credentials{c.ID, c.Secret}
+}
+
 // Configured reports whether the client has an address and credentials.
-func (c *Client) Configured() bool { return c.URL != "" && c.ID != "" }
+func (c *Client) Configured() bool { return c.URL != "" && c.Credentials().ID != "" }
 
 // WithDryRun returns a client for the same account whose DryRun is report.
 func (c *Client) WithDryRun(report func(call string)) *Client {
-	return &Client{URL: c.URL, ID: c.ID, Secret: c.Secret, HTTP: c.HTTP, DryRun: report}
+	return &Client{URL: c.URL, ID: c.ID, Secret: c.Secret, Stored: c.Stored, HTTP: c.HTTP, DryRun: report}
 }
 
 // account is what Refresh read last.
@@ -57,7 +70,7 @@ type account struct {
 // Refresh reads prices and instances for Billed and Offer, at most once a minute. If the API fails, the
 // last answer is kept for five minutes.
 func (c *Client) Refresh(ctx context.Context, currency string) error {
-	if c.ID == "" || time.Since(c.asked) < time.Minute {
+	if c.Credentials().ID == "" || time.Since(c.asked) < time.Minute {
 		return nil
 	}
 	c.asked = time.Now()

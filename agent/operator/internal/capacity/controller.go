@@ -84,6 +84,7 @@ type Controller struct {
 type term struct {
 	began, lastRound int64
 	connectivity     connectivity
+	credentials verda.Credentials // with which account was read
 	account          account
 	attempts         map[string]attempt
 	hooks            map[string]int64 // when shutdown commands were requested, and machines went off
@@ -142,6 +143,9 @@ func (c *Controller) lock() (unlock func()) {
 		c.mu.Lock()
 		c.memory = memory{}
 		c.mu.Unlock()
+	}
+	if c.Verda != nil && c.Verda.Credentials() != c.credentials { // They may be for another account.
+		c.credentials, c.account, c.attempts = c.Verda.Credentials(), account{}, map[string]attempt{}
 	}
 	return func() {
 		c.lastRound = world.Now()

@@ -51,7 +51,7 @@ func (c *Controller) Do(ctx context.Context, o status.Order) (string, error) {
 	case o.Verb == "renting/off":
 		return c.turnOff(ctx)
 	case !c.connected():
-		return "", cluster.Errorf(cluster.Conflict, "The leader (the server that rents machines) has no Verda credentials. %s", cure.VerdaCredentials.Say())
+		return "", cluster.Errorf(cluster.Conflict, "Verda isn't connected. %s", cure.VerdaCredentials.Say())
 	}
 	defer c.lock()()
 	switch o.Verb {

@@ -35,7 +35,7 @@ func (c *Controller) problems(o *observation, s *snapshot) []status.Problem {
 		}
 		return []status.Problem{{
 			Level: status.Fail, Cause: "renting", Short: "Can't rent or delete machines",
-			What: "the leader has no Verda credentials, so the workshop can't rent machines or delete the ones you're paying for", Cure: cure.VerdaCredentials.Say(),
+			What: "Verda isn't connected, so the workshop can't rent machines or delete the ones you're paying for", Cure: cure.VerdaCredentials.Say(),
 		}}
 	}
 	return slices.Concat(callProblems(o, s), machineProblems(o, s), c.strangers(o, &s.account), accountProblems(o, &s.account),
