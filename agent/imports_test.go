@@ -46,7 +46,7 @@ func arrows() map[string][]string {
 		"agent/attention":       {"agent/accounts", "agent/config", "agent/reports", "cluster", "cluster/consensus", "cluster/cure", "cluster/status"},
 		"agent/options":         {"agent/config", "agent/node", "agent/reports", "agent/site", "agent/sitename", "cluster", "cluster/...", "roles/gateway/templates", "ui"},
 		"agent/dashboard":       {"roles/gateway/templates", "roles/gateway/signin", "agent/models", "roles/library/dispatch", "agent/attention", "agent/gpus", "agent/life", "agent/node", "agent/reports", "cluster", "cluster/...", "roles/gateway", "roles/gpu", "roles/gpu/comfyui", "ui"},
-		"agent/pictures":        {"roles/gateway/shared", "agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy/events", "roles/gateway/web", "roles/picture", "ui"},
+		"agent/pictures":        {"roles/gateway/shared", "agent/node", "agent/site", "cluster", "cluster/...", "roles/comfy/events", "roles/comfy/saved", "roles/comfy/workflow", "roles/gateway/jobview", "roles/gateway/web", "roles/picture", "ui"},
 		"agent/admin":           {"agent/...", "cluster", "cluster/...", "roles/comfy", "roles/comfy/...", "roles/gateway", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},
 		"agent/accounts":        {"agent/config", "cluster", "cluster/course", "cluster/folder", "cluster/people", "cluster/state", "roles/gateway/passphrase", "roles/gateway/signin"},
 		"agent/roster":          {"agent/internal/classlist", "agent/config", "agent/site", "cluster", "cluster/...", "roles/gateway/passphrase", "roles/gateway/signin", "ui"},

@@ -20,6 +20,7 @@
 //	GET api/result?id=ID[&w=640]  the file, or a picture of it at most so many pixels wide and high
 //	GET api/result?id=ID&proxy=1  its proxy, for formats that browsers cannot show
 //	GET api/result?id=ID&play=1   a video with its index at the front
+//	GET api/result?facts=1&id=ID  its prompt and seed, if staff may see them (facts.go); share=ID instead for a shared take
 //	GET api/template/thumbnail?id=SUM  a template's thumbnail (thumbnail.go)
 //	POST api/playback             {"user"[,"ticket"]} issues or renews a {"ticket"}
 //	POST api/playback             {"shared":true[,"ticket"]} does so for takes shared with staff: playback?ticket=T&share=ID
@@ -88,7 +89,7 @@ func (p *Pictures) Room() ui.Room {
 
 var (
 	errGuest     = cluster.Errorf(cluster.Forbidden, "Previews and results aren't available on a GPU-only machine. Open the dashboard on a server.")
-	errNoGateway = cluster.Errorf(cluster.Unavailable, "Previews and results are unavailable until a gateway is back online.")
+	errNoGateway = cluster.Errorf(cluster.Unavailable, "Previews and results are unavailable until the workshop's web server is back online.")
 )
 
 func (p *Pictures) room(f func(w http.ResponseWriter, r *http.Request) error) http.HandlerFunc {
@@ -122,6 +123,8 @@ func (p *Pictures) answer(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case !p.node.Self.HasRole(cluster.Gateway):
 		return errNoGateway
+	case r.URL.Query().Has("facts"):
+		return p.facts(w, r)
 	case r.URL.Query().Has("share"):
 		return p.Shared.ServeFile(w, r)
 	case r.URL.Query().Has("id"):

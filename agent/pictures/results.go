@@ -7,6 +7,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,6 +48,8 @@ type File struct {
 	Proxy  bool  `json:"proxy,omitempty"`     // browsers cannot show the file itself
 	Millis int64 `json:"length_ms,omitempty"` // of a video
 	Images int   `json:"images,omitempty"`    // in the long series of which this is the first; the others are not listed
+
+	Share int64 `json:"share,omitempty,string"` // set if it is shared with staff, who can then comment on it
 }
 
 // results answers what somebody's jobs have made, newest first.
@@ -88,6 +91,7 @@ func (p *Pictures) of(u cluster.User) []Result {
 	shown := collapseSeries(made)
 	shown = shown[:min(maxFiles, len(shown))]
 
+	shares := p.sharedWithStaff(u)
 	out, at := []Result{}, map[string]int{}
 	p.node.Core.Machine.Jobs(func(t *jobs.Table) {
 		for _, f := range shown {
@@ -101,6 +105,7 @@ func (p *Pictures) of(u cluster.User) []Result {
 			out[i].Files = append(out[i].Files, File{
 				Name: f.Place.Name, Kind: fileKind(f.File), Bytes: f.Size, ID: idOf(u, f.Place),
 				Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis, Images: f.images,
+				Share: shares[files.Picked{Place: f.Place, Ref: f.Ref}].ID,
 			})
 		}
 	})
@@ -141,6 +146,9 @@ func (p *Pictures) find(id string) (u cluster.User, f files.File, err error) {
 
 // result answers one file.
 func (p *Pictures) result(w http.ResponseWriter, r *http.Request) error {
+	if r.URL.Query().Has("facts") && r.URL.Query().Has("share") {
+		return p.showShared(w, r, url.Values{"facts": {"1"}})
+	}
 	u, _, err := p.find(r.URL.Query().Get("id"))
 	if err != nil {
 		return err
