@@ -29,7 +29,7 @@ func heldUp(seen status.View) (out []status.Problem) {
 	}
 	for _, n := range seen.Nodes {
 		if n.Drained != "" && n.Drained != status.DrainedByBudget { // the budget has its own warning, and would drain it again
-			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("machine %s was drained by %s and is not accepting new jobs", n.Name, n.Drained), Short: "New jobs paused on " + n.Name, Cure: cure.Undrain.Say(n.Name)})
+			out = append(out, status.Problem{Level: status.Warn, What: fmt.Sprintf("machine %s was paused by %s and is not accepting new jobs", n.Name, n.Drained), Short: "New jobs paused on " + n.Name, Cure: cure.Undrain.Say(n.Name)})
 		}
 	}
 	single := 0

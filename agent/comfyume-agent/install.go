@@ -104,7 +104,7 @@ func nextSteps(cfg *config.Config, found status.Checkup) []string {
 		}
 	}
 	if lacks["GPUs"] && cfg.Core() && !cfg.Has(cluster.GPU) {
-		steps = append(steps, "Before you rent a GPU, add any missing model links under Machines > Models. Then add a GPU machine: "+cure.InviteGPU.Say())
+		steps = append(steps, "Before you rent a GPU, add any missing model links under Setup > Templates. Then add a GPU machine: "+cure.InviteGPU.Say())
 	}
 	switch {
 	case !lacks["backups"] || !cfg.Keeps():

@@ -141,6 +141,8 @@ func jobCure(f *jobs.Failure) string {
 		return cure.GPUError.Say()
 	case "model_permissions":
 		return cure.ModelPermissions.Say()
+	case "odd_frame_size":
+		return cure.EvenSize.Say()
 	case "not_retried":
 		return cure.PaidService.Say()
 	case "input_missing", "input_refused":

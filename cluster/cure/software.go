@@ -3,8 +3,8 @@ package cure
 // Installing and pinning ComfyUI.
 const (
 	InstallTool   Cure = "Install it (on Debian or Ubuntu: apt-get install %s), and setup will continue."
-	TryNewest     Cure = "To try the newest release again, choose *Update* on the Machines page and enter latest, or run: `comfyume-agent comfyui update latest`"
-	UpdateComfyUI Cure = "That node requires a newer version of ComfyUI. Choose *Update* under Machines > ComfyUI installations, or use another workflow."
+	TryNewest     Cure = "To try the newest release again, choose *Update* under Setup > Software and enter latest, or run: `comfyume-agent comfyui update latest`"
+	UpdateComfyUI Cure = "That node requires a newer version of ComfyUI. Choose *Update* under Setup > Software, or use another workflow."
 	Unpin         Cure = "To accept the tag's current commit, update ComfyUI to the same version with --force."
 	RehearseAgain Cure = "A pinned library is probably no longer available. Run a rehearsal on this machine before class."
 )

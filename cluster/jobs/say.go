@@ -107,6 +107,7 @@ const (
 	WhyModelDenied    Code = "model-denied"
 	WhyGPUFailed      Code = "gpu-failed"
 	WhyFillsGPUDisk   Code = "fills-gpu-disk"
+	WhyOddSize        Code = "odd-size"
 )
 
 // sentences is how they read: the one place where they are worded. A code that was
@@ -121,7 +122,7 @@ var sentences = map[Code]string{
 	WhyClassEnds:     "stopped because class is ending; the job keeps its position in the queue",
 	WhyOvertaken:     "another job was moved ahead of this one",
 	WhyFreeElsewhere: "moved to another GPU that became available",
-	WhyWorkerPaused:  "the assigned GPU is paused or drained",
+	WhyWorkerPaused:  "the assigned GPU is paused",
 	WhyHeldUp:        "returned to the queue before starting",
 	WhyMoreMemory:    "ran out of memory on %s; moving to a GPU with more memory",
 	WhySignIn:        "to resume this job, sign in to Comfy.org again and run any workflow",
@@ -146,7 +147,7 @@ var sentences = map[Code]string{
 	WhyAside:          "the GPU is no longer accepting jobs: %s",
 	WhyComfyRestarted: "ComfyUI was restarted by %s",
 	WhyComfyStopped:   "ComfyUI was stopped by %s",
-	WhyDrained:        "the GPU machine was drained by %s",
+	WhyDrained:        "the GPU machine was paused by %s",
 	WhyReclaimed:      "the cloud provider reclaimed the GPU; the job will restart on another one",
 	WhySays:           "%s says: %s",
 	WhyOutOfRAM:       "ComfyUI ran out of system memory (RAM) and was restarted",
@@ -179,6 +180,7 @@ var sentences = map[Code]string{
 	WhyModelDenied:    "ComfyUI doesn't have permission to read the model %q. Ask your instructor to run chmod -R a+rX on the models folder, then try again.",
 	WhyGPUFailed:      "The GPU failed during this job. Try fewer frames, a lower resolution or another model, and tell your instructor. Error: %s",
 	WhyFillsGPUDisk:   "The GPU machine %s ran out of disk space twice during this job. Use smaller inputs or fewer frames, or ask your instructor to free up space on that machine.",
+	WhyOddSize:        "Width and height must be even numbers to save this video. Change the size, then try again.",
 }
 
 // Say is the reason as people read it.

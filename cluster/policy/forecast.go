@@ -305,7 +305,7 @@ func (r *round) held(j *jobs.Job, all []jobs.Claim) string {
 	case len(all) == 0:
 		return "No GPU is online. This job will start when one connects."
 	case !slices.ContainsFunc(all, r.view.takes):
-		return "all GPUs are paused or drained"
+		return "all GPUs are paused"
 	}
 	return r.holds(j, all[0].Worker)
 }

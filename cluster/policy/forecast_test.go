@@ -80,7 +80,7 @@ func TestWhatHoldsAJobUpIsSaid(t *testing.T) {
 	}{
 		{policy.View{Idle: all, Paused: policy.Pause{All: true}}, "the queue is paused"},
 		{policy.View{Idle: all, Paused: policy.Pause{Users: map[cluster.User]bool{"user001": true}}}, "jobs are paused for this account"},
-		{policy.View{Idle: all, Paused: policy.Pause{Workers: map[cluster.WorkerID]bool{"a": true}}}, "all GPUs are paused or drained"},
+		{policy.View{Idle: all, Paused: policy.Pause{Workers: map[cluster.WorkerID]bool{"a": true}}}, "all GPUs are paused"},
 		{
 			policy.View{Idle: all, Class: policy.Class{Mode: policy.WindDown, Until: 42 * 60_000, TimeZone: cluster.TimeZoneNamed("Australia/Sydney")}},
 			"On hold: this won't finish before class ends at 10:42.",

@@ -42,3 +42,18 @@ func (a *attempt) explainUnreadableModel(end outcome.Ending) outcome.Ending {
 	}
 	return end
 }
+
+// explainOddSize replaces the error of a job whose video has an odd width or height. ComfyUI checks the
+// size only when it transcodes a file. For generated frames x264 refuses to open, and PyAV reports that
+// as FFmpeg's AVERROR_EXTERNAL without the reason.
+func (a *attempt) explainOddSize(end outcome.Ending) outcome.Ending {
+	if end.Failure == nil {
+		return end
+	}
+	message := string(end.Failure.Message)
+	refused := strings.Contains(message, "[Errno 542398533]") && strings.Contains(message, "avcodec_open2") && strings.Contains(message, "libx264")
+	if !refused && !strings.Contains(message, "output requires even dimensions") {
+		return end
+	}
+	return a.Failed(jobs.Failure{Type: "odd_frame_size", Message: jobs.Because(jobs.WhyOddSize), NodeID: end.Failure.NodeID, NodeType: end.Failure.NodeType})
+}

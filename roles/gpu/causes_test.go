@@ -53,12 +53,7 @@ func TestFailureNamesChmodWhenComfyUICannotReadAModel(t *testing.T) {
 		} {
 			s := newScripted(t, be)
 			s.info = `{"Thing":{"input":{"required":{"name":[["old.safetensors"]]}},"output":[],"output_node":true}}`
-			failure := fmt.Sprintf(`{"prompt_id":"ID","node_id":"1","node_type":"Thing","executed":[],"exception_message":%q,"exception_type":"OSError","traceback":[],"timestamp":3}`, c.message)
-			s.prompt = func(w http.ResponseWriter, id string) {
-				s.accept(w, id)
-				s.keep(id, `{"prompt":[0,"ID",{},{},["1"]],"outputs":{},"status":{"status_str":"error","completed":false,"messages":[["execution_error",`+failure+`]]},"meta":{}}`)
-				s.say(id, sayStart, sayRuns, `{"type":"execution_error","data":`+failure+`}`, sayOver)
-			}
+			s.failWith(c.message)
 			b := s.bench(func(cfg *gpu.Config) { cfg.ModelDenied = func(string) bool { return c.denied } })
 			row := b.ends(b.submit("p-1", thing, func(c *jobs.Submit) { c.Models = []string{"old.safetensors"} }))
 			if got := row.Failure.Message.Say(); strings.Contains(got, "chmod") != c.want || row.Failure.NodeID != "1" {
@@ -130,6 +125,36 @@ func TestRunningJobIsRequeuedInAStallOnlyIfSilentAndIdle(t *testing.T) {
 		// A claim that was open during the cordon can take the job and return it with another reason.
 		if log := b.queue.log(); row.Strikes != 0 || !slices.Contains(log, "requeue strike=false "+reason.Say()) {
 			t.Errorf("%d strikes; the queue was told %q", row.Strikes, log)
+		}
+	})
+}
+
+// failWith makes every job end with an exception in its only node.
+func (s *scripted) failWith(message string) {
+	failure := fmt.Sprintf(`{"prompt_id":"ID","node_id":"1","node_type":"Thing","executed":[],"exception_message":%q,"exception_type":"OSError","traceback":[],"timestamp":3}`, message)
+	s.prompt = func(w http.ResponseWriter, id string) {
+		s.accept(w, id)
+		s.keep(id, `{"prompt":[0,"ID",{},{},["1"]],"outputs":{},"status":{"status_str":"error","completed":false,"messages":[["execution_error",`+failure+`]]},"meta":{}}`)
+		s.say(id, sayStart, sayRuns, `{"type":"execution_error","data":`+failure+`}`, sayOver)
+	}
+}
+
+// The first message is PyAV 18's, and the second that of ComfyUI 0.29 and 0.33.
+func TestOddFrameSizeIsExplained(t *testing.T) {
+	onBothBackends(t, func(t *testing.T, be backend) {
+		for message, want := range map[string]bool{
+			`[Errno 542398533] Generic error in an external library: 'avcodec_open2("libx264", {})'`: true,
+			"H.264 output requires even dimensions, got 385x217":                                     true,
+			`[Errno 542398533] Generic error in an external library: 'avcodec_open2("libopus", {})'`: false,
+		} {
+			s := newScripted(t, be)
+			s.info = `{"Thing":{"input":{"required":{"name":[["old.safetensors"]]}},"output":[],"output_node":true}}`
+			s.failWith(message)
+			b := s.bench(func(*gpu.Config) {})
+			row := b.ends(b.submit("p-1", thing, nil))
+			if got := row.Failure.Message.Say(); strings.HasPrefix(got, "Width and height must be even") != want || row.Failure.NodeID != "1" {
+				t.Errorf("%s: got %q", message, got)
+			}
 		}
 	})
 }

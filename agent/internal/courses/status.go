@@ -21,7 +21,7 @@ func Status(m *state.Machine, backups []status.Backup, now time.Time) *status.Co
 	rehearsal := ops.Rehearsal
 	c := &status.Course{
 		Title: t.Title, Start: t.Start, End: t.End, Archives: len(t.Archives),
-		Scheduled: slices.ContainsFunc(ops.Timetable.Steps, func(s operations.Step) bool { return s.At > t.Since && !s.Skipped }),
+		Scheduled: slices.ContainsFunc(ops.Timetable.Classes(), func(c operations.Class) bool { return c.Until > t.Since }),
 		Rehearsed: rehearsal.Ended > t.Since && rehearsal.Count(operations.Passed) > 0 && rehearsal.Count(operations.Failed, operations.Refused, operations.Stopped) == 0,
 	}
 	if !t.HasEnded() {

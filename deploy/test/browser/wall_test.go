@@ -164,7 +164,7 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 		{"backups", "", "no backups are configured", cure.BackupTo.Say(), "View backups"},
 		{"tailnet", "unknown", "the machine is using a relay", cure.OpenOutgoing.Say(), "View machines"},
 		{"dashboard", "", "machine studio (gpu) is not responding", cure.StartNode.Say("studio"), "View machine"},
-		{"dashboard", "", "machine studio was drained by admin", cure.Undrain.Say("studio"), "Resume jobs"},
+		{"dashboard", "", "machine studio was paused by admin", cure.Undrain.Say("studio"), "Resume jobs"},
 		{"dashboard", "", "the queue is paused by admin", cure.Resume.Say(), "Resume"},
 		{"dashboard", "", "jobs from user001 are paused by admin", cure.ResumeScope.Say("user/user001"), "Resume jobs"},
 		{"dashboard", "", "GPU studio/1 is paused by admin", cure.ResumeScope.Say("worker/studio/1"), "Resume jobs"},

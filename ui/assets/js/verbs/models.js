@@ -31,10 +31,10 @@ const one = (verb, words, more) => can((m) => send(verb, { names: [m.id], ...mor
  */
 function outcome(models, subject) {
   const some = (...states) => models.some((m) => states.includes(m.state));
-  if (some("conflict")) return "Two different models have the same name. See Machines > Models for the fix.";
+  if (some("conflict")) return "Two different models have the same name. See Setup > Templates for the fix.";
   if (some("coming", "waiting")) return `Downloading ${subject}…`;
   if (models.some((m) => m.state === "missing" && m.wanted)) return `${upper(subject)} will be downloaded when a GPU machine connects.`;
-  if (some("missing", "failed", "damaged")) return `Couldn't download ${subject}. See Machines > Models for the reason.`;
+  if (some("missing", "failed", "damaged")) return `Couldn't download ${subject}. See Setup > Templates for the reason.`;
   if (some("checking")) return `Checking that every GPU machine has ${subject}…`;
   return `Every connected GPU machine already has ${subject}.`;
 }
