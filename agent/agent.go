@@ -25,6 +25,7 @@ import (
 	"github.com/ahelme/comfyume/agent/gpus"
 	"github.com/ahelme/comfyume/agent/gpus/serverless"
 	"github.com/ahelme/comfyume/agent/handouts"
+	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/diagnostics"
 	"github.com/ahelme/comfyume/agent/internal/forms"
 	"github.com/ahelme/comfyume/agent/internal/review"
@@ -86,6 +87,7 @@ type Agent struct {
 	disk     *gauge
 
 	diagnostics *diagnostics.Service
+	connections *connections.Service
 
 	startup    *startup.Gate // open once the node can answer ordinary requests
 	logStarted atomic.Bool   // false on a node without the replicated log
@@ -134,6 +136,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	consensus.ReleaseForStartup(filepath.Join(cfg.StateDir, "raft"))
 	doctor.Remember(&a.cfg)
 	a.openDiagnostics(recentLog)
+	a.connections = connections.New(cfg.StateDir, cfg.Logger)
 	a.options = options.New(&a.cfg, func(name string) error { return a.certificate.Fits(name) })
 	a.names = site.Names(&a.cfg)
 	a.names.Domain = a.options.Domain
@@ -168,6 +171,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.startup = startup.NewGate(a.hasLeader)
 	a.site.DelayRequests(a.startup.WaitForRoute)
 	a.options.Join(a.node)
+	a.connections.Join(a.node)
 	a.roles = &roles{began: time.Now(), files: files}
 	a.node.Report, a.node.Last = a.report, a.kept
 	source := a.source()
@@ -192,7 +196,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	checkup := doctor.NewChecker(&a.cfg, a.node, source.View, a.gatewayForDoctor())
 	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), a.review.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
-		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
+		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), a.connections.Room(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeViewWithArchives(a.node.Server, source, a.node.Archived)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
@@ -205,6 +209,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 		return nil, err
 	}
 	a.logStarted.Store(a.node.Core != nil)
+	a.stack.Run("connections", a.connections.Run)
 
 	// What a restore left, before anybody can queue into an empty workshop.
 	if err := backups.FinishRestore(ctx, &a.cfg, workshopOf(a.node.Core)); err != nil {
@@ -323,7 +328,7 @@ func (a *Agent) source() ui.Source {
 	}
 	instructor := config.OwnName(cluster.User(a.cfg.AdminUsername))
 	onDemand := func() (starts, afterClass bool) { return a.operator.OnDemand() }
-	return &dashboard.Core{Node: a.node, Now: time.Now, OnDemand: onDemand, Instructor: instructor, Retry: func(ctx context.Context, id jobs.ID) (jobs.ID, error) { return a.admin.QueueAgain(ctx, id) }, Give: func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error) {
+	return &dashboard.Core{Node: a.node, Now: time.Now, Connections: a.connections.Status, OnDemand: onDemand, Instructor: instructor, Retry: func(ctx context.Context, id jobs.ID) (jobs.ID, error) { return a.admin.QueueAgain(ctx, id) }, Give: func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error) {
 		p, err := a.admin.Pass(ctx, u, kind, admin.UsualLife(kind))
 		return status.Pass{User: p.Name, Kind: kind, Text: cmp.Or(p.URL, p.Token), Until: p.Until.UnixMilli()}, err
 	}}

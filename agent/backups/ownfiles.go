@@ -12,6 +12,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/accounts"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/cluster"
 )
 
@@ -26,7 +27,7 @@ const (
 // place in the network, what it made up itself. The table and the blobs are not
 // among them.
 func ownNames() []string {
-	return []string{accounts.CredentialsFile, accounts.AppliedFile, lockFile, "node-id", "signing-key", "meter.json", "hall-seat.json"}
+	return []string{accounts.CredentialsFile, accounts.AppliedFile, lockFile, "node-id", "signing-key", "meter.json", "hall-seat.json", connections.KeyFile}
 }
 
 // maxOwn bounds one of these files, in bytes.

@@ -31,6 +31,8 @@ type Core struct {
 	Retry func(ctx context.Context, id jobs.ID) (jobs.ID, error)
 	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
 	OnDemand func() (starts, afterClass bool)
+	// Connections returns the state of the connections to outside services. It may be nil.
+	Connections func() []status.Connection
 	// Give makes a sign-in link or a token.
 	Give func(ctx context.Context, u cluster.User, kind status.PassKind) (status.Pass, error)
 }
@@ -106,6 +108,7 @@ func (v *Core) View() status.View {
 	out.Attention = attention.List(attention.Facts{Self: v.Node.Self.ID, Now: now, Halted: m.Halted(), Log: log, Heard: all}, out)
 	out.Attention = append(out.Attention, dispatch.Attention(models.World(v.Node))...)
 	out.Attention = append(out.Attention, courses.Problems(m, out.Head.Course, now)...)
+	v.addConnections(&out)
 	v.addStop(&out, log)
 	out.Audit = v.audit()
 	return out

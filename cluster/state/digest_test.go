@@ -61,7 +61,8 @@ func everything() snapshot {
 			Ending:   course.Ending{At: 1, Staff: []cluster.User{"ann"}, Steps: []operations.Step{{}}},
 			Archives: []course.Archived{{People: []course.Participant{{}}}}, Restores: []course.Restoration{{}},
 		},
-		Offloaded: []OffloadedFile{{Ref: "r"}},
+		Connections: []Connection{{Name: "c", Public: []ConnectionValue{{}}, Sealed: []byte{1}}},
+		Offloaded:   []OffloadedFile{{Ref: "r"}},
 		Sharing: sharing.Snapshot{Playlist: []int64{1}, LastID: 2, Shares: []sharing.Share{{
 			ID: 1, To: sharing.Audience{People: []cluster.User{"bob"}}, Comments: []sharing.Comment{{ID: 2}},
 		}}},
@@ -77,6 +78,7 @@ func digestOf(s snapshot) uint64 {
 	m.dailies, m.catalogue = dailies.Restore(s.Dailies), catalogue.Restore(s.Catalogue)
 	m.operations, m.course = s.Operations, s.Course
 	m.sharing, m.offloaded = sharing.Restore(s.Sharing), restoreOffloaded(s.Offloaded)
+	m.connections = restoreConnections(s.Connections)
 	return m.digest()
 }
 

@@ -19,4 +19,5 @@
 //	dailies.go  a daily and its job change together      catalogue.go  model files
 //	operations.go  software, rehearsal, timetable and money
 //	offloaded.go   files that may be stored only in the backup bucket
+//	connections.go settings for outside services, with their secrets encrypted
 package state

@@ -316,6 +316,11 @@ func history(level uint32) (all []cluster.Command) {
 	do(&state.PutOffloaded{Files: []state.OffloadedFile{{Ref: ref, Size: 5, Store: "t"}}}, &state.PutOffloaded{Files: []state.OffloadedFile{{}}}, &state.SweepOffloaded{}, forget)
 
 	do(&state.FreeSpace{Files: 2}, &state.FreeSpace{User: "ann", Files: 1})
+
+	// Two connections are saved and one is removed. One without a name, and a second removal, are refused.
+	bucket := state.Connection{Name: "backups", Public: []state.ConnectionValue{{Field: "bucket", Value: "b"}}, KeyID: "k", Sealed: []byte{1}}
+	do(&state.PutConnection{Connection: bucket}, &state.PutConnection{Connection: state.Connection{Name: "verda"}}, &state.PutConnection{})
+	do(&state.RemoveConnection{Name: "verda"}, &state.RemoveConnection{Name: "verda"})
 	return all
 }
 

@@ -46,6 +46,8 @@ type Machine struct {
 	audit      []Audit
 	halted     error // why nothing more is applied: reads go on, marked stale
 
+	connections connectionTable
+
 	nodes    *nodes
 	settings Settings
 	level    uint32 // agreed on, at least 1
@@ -74,6 +76,7 @@ func (m *Machine) clear() {
 	m.index, m.now, m.level, m.checked, m.marked, m.halted = 0, 0, 1, 0, mark{}, nil
 	m.touched, m.catalogue, m.operations = map[jobs.ID]uint64{}, &catalogue.Table{}, operations.Table{}
 	m.sharing, m.course, m.offloaded = &sharing.Table{}, course.Table{}, offloadedTable{}
+	m.connections = connectionTable{}
 	m.jobs.Spelled(m.level < codes)
 }
 
@@ -354,6 +357,7 @@ func (m *Machine) digest() uint64 {
 	m.operations.Digest(&d)
 	m.course.Digest(&d)
 	m.offloaded.digest(&d)
+	m.connections.digest(&d)
 	m.nodes.digest(&d)
 	m.settings.digest(&d)
 	m.seen.digest(&d)
@@ -388,6 +392,8 @@ type snapshot struct {
 	Sharing    sharing.Snapshot   `cbor:"19,keyasint,omitzero"`
 	Course     course.Table       `cbor:"25,keyasint,omitzero"`
 	Offloaded  []OffloadedFile    `cbor:"26,keyasint,omitempty"`
+
+	Connections []Connection `cbor:"30,keyasint,omitempty"`
 }
 
 const snapshotVersion = 1
@@ -402,7 +408,7 @@ func (m *Machine) Snapshot() func(io.Writer) error {
 		Seen: m.seen.snapshot(), Audit: append([]Audit(nil), m.audit...),
 		Nodes: m.nodes.all(), Settings: m.settings, Level: m.level, Checked: m.checked, Classroom: m.class.Snapshot(), Takes: m.takes.Snapshot(),
 		Dailies: m.dailies.Snapshot(), Catalogue: m.catalogue.Snapshot(), Operations: m.operations,
-		Sharing: m.sharing.Snapshot(), Course: m.course, Offloaded: m.offloaded.sorted(),
+		Sharing: m.sharing.Snapshot(), Course: m.course, Offloaded: m.offloaded.sorted(), Connections: m.connections.sorted(),
 	}
 	return func(w io.Writer) error { return cluster.NewEncoder(w).Encode(s) }
 }
@@ -423,6 +429,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	m.jobs.Spelled(m.level < codes)
 	m.takes, m.dailies, m.seen, m.audit, m.halted = takes.Restore(s.Takes), dailies.Restore(s.Dailies), restoreRemembered(s.Seen), s.Audit, nil
 	m.sharing, m.course, m.offloaded = sharing.Restore(s.Sharing), s.Course, restoreOffloaded(s.Offloaded)
+	m.connections = restoreConnections(s.Connections)
 	m.mu.Unlock()
 	m.notifyAll(s.Index)
 	m.waits.reached(s.Index)

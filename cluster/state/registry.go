@@ -34,7 +34,7 @@ import (
 //	10 posters and proxies may follow the end of their job; costs exempt from a budget; the replica count to restore
 //	11 shared takes, comments and the screening playlist; the course and its archives; templates' sources for models, titles and thumbnails
 //	12 job history in course archives
-//	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files
+//	13 the image to rent; why a rented machine failed; a budget's entered currency; the rental check; offloaded files; connections
 const baseLevel = 13
 
 // RentalDetailsLevel is the level from which every server stores the image to rent, the cause of a
@@ -82,6 +82,9 @@ func rows() []command {
 		row[PutOffloaded](13, planOffloaded, Core, harmless),
 		row[ForgetOffloaded](13, planOffloaded, Core, harmless),
 		row[SweepOffloaded](13, planOffloaded, Core, harmless),
+
+		row[PutConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *PutConnection) note { return names(c.Connection.Name) }, "saved the %s connection")),
+		row[RemoveConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *RemoveConnection) note { return names(c.Name) }, "removed the %s connection")),
 
 		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
 		row[jobs.Assign](1, planJobs, Core, harmless),

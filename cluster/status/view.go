@@ -88,6 +88,8 @@ type View struct {
 	Classroom Classroom `json:"classroom"`
 	// Templates are the workshop's workflows, each with the workers that can run it.
 	Templates []Template `json:"templates"`
+	// Connections are the outside services that can be set up on the Connections page.
+	Connections []Connection `json:"connections,omitempty"`
 }
 
 // Template is one of the workshop's workflows.

@@ -25,6 +25,7 @@ var (
 	overnight = instructorOnly("schedule or stop overnight renders")
 	course    = instructorOnly("manage the course")
 	storage   = instructorOnly("manage storage")
+	services  = instructorOnly("view or change connections")
 )
 
 // routes has a rule for every route of the dashboard.
@@ -80,6 +81,11 @@ var routes = map[string]rule{
 	"GET /api/storage":         storage,
 	"POST /api/storage/free":   storage,
 	"POST /api/storage/delete": storage,
+
+	"GET /api/connections":             services,
+	"POST /api/connections/test":       services,
+	"POST /api/connections/save":       services,
+	"POST /api/connections/disconnect": services,
 
 	"GET /api/settings":         settings,
 	"POST /api/settings":        settings,

@@ -1,0 +1,188 @@
+package connections
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/ui"
+)
+
+const (
+	testTimeout = 45 * time.Second // below the 60 seconds after which reverse proxies usually give up
+	maxMessage  = 2000             // bytes
+)
+
+var errGPUOnly = cluster.Errorf(cluster.Forbidden, "This is a GPU-only machine. Use the dashboard on a server to manage connections.")
+
+// form is a kind with its stored values. For a secret, it only says that one is set.
+type form struct {
+	status.Connection
+	Help    string   `json:"help"`
+	Fields  []Field  `json:"fields"`
+	Values  Values   `json:"values"`
+	Secrets []string `json:"secrets"` // the names of the secret fields that are set
+}
+
+type listing struct {
+	Connections []form `json:"connections"`
+}
+
+type request struct {
+	Name   string `json:"name"`
+	Values Values `json:"values"` // a test without values uses the stored ones
+}
+
+type reply struct {
+	Code    cluster.Code `json:"code,omitempty"` // set if the request failed
+	Message string       `json:"message"`
+	Command string       `json:"command,omitempty"`
+}
+
+// change is one request in progress.
+type change struct {
+	node         *node.Node
+	kind         *Kind
+	entered      Values
+	stored, next Values
+}
+
+// Room returns the dashboard's routes. The caller must refuse them to assistants.
+func (s *Service) Room() ui.Room {
+	return ui.Room{
+		"GET /api/connections":             site.Asked(s.list),
+		"POST /api/connections/test":       s.handle(s.test),
+		"POST /api/connections/save":       s.handle(s.save),
+		"POST /api/connections/disconnect": s.handle(s.disconnect),
+	}
+}
+
+func (s *Service) list(context.Context, struct{}) (listing, error) {
+	out := listing{Connections: []form{}}
+	if s.node.Load() == nil {
+		return out, errGPUOnly
+	}
+	for _, k := range s.registered() {
+		f := form{Connection: s.status(k), Help: k.Help, Fields: k.Fields, Values: Values{}, Secrets: []string{}}
+		stored, _ := s.stored(k.Name)
+		for _, field := range k.Fields {
+			switch value := stored[field.Name]; {
+			case value == "":
+			case field.Secret:
+				f.Secrets = append(f.Secrets, field.Name)
+			default:
+				f.Values[field.Name] = value
+			}
+		}
+		out.Connections = append(out.Connections, f)
+	}
+	return out, nil
+}
+
+// handle serves one action. Every reply passes through here, so that no secret is returned.
+func (s *Service) handle(action func(context.Context, *change) (Result, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		c, err := s.decode(w, r)
+		if err != nil {
+			site.Refuse(w, err)
+			return
+		}
+		result, err := action(r.Context(), c)
+		if err != nil {
+			result.Message = life.Sentence(err)
+		}
+		scrub := func(text string) string {
+			return cluster.Clip(c.kind.scrub(text, c.stored, c.next, result.Values), maxMessage)
+		}
+		code := cluster.CodeOf(err)
+		site.Answer(w, code.Status(), reply{Code: code, Message: scrub(result.Message), Command: scrub(result.Command)})
+	}
+}
+
+func (s *Service) decode(w http.ResponseWriter, r *http.Request) (*change, error) {
+	n := s.node.Load()
+	if n == nil {
+		return nil, errGPUOnly
+	}
+	var in request
+	if site.Decode(w, r, &in) != nil { // Its error may quote the body.
+		return nil, cluster.Errorf(cluster.Invalid, "The request is too large, or is not a JSON object with a name and text values.")
+	}
+	for _, k := range s.registered() {
+		if k.Name == in.Name {
+			stored, _ := s.stored(k.Name)
+			return &change{node: n, kind: k, entered: in.Values, stored: stored}, nil
+		}
+	}
+	return nil, cluster.Errorf(cluster.NotFound, "This server has no connection with that name. Reload the page.")
+}
+
+func (s *Service) test(ctx context.Context, c *change) (result Result, err error) {
+	if c.entered != nil {
+		c.next, err = c.kind.resolve(c.entered, c.stored)
+	} else if v, ok := s.Values(c.kind.Name); ok {
+		c.next = v
+	} else {
+		err = cluster.Errorf(cluster.Conflict, "%s", cmp.Or(s.status(c.kind).Problem, "There is nothing to test yet. Enter the details first."))
+	}
+	if err != nil {
+		return result, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, testTimeout)
+	defer cancel()
+	result, err = c.kind.Test(ctx, maps.Clone(c.next))
+	switch {
+	case err == nil:
+		result.Message = cmp.Or(result.Message, "The connection works.")
+		return result, nil
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return result, cluster.Errorf(cluster.Invalid, "The test didn't finish within %.0f seconds: %s", testTimeout.Seconds(), life.Sentence(err))
+	}
+	// Another code would describe the outside service. Unauthorized would sign the instructor out.
+	return result, cluster.Errorf(cluster.Invalid, "%s", life.Sentence(err))
+}
+
+func (s *Service) save(ctx context.Context, c *change) (Result, error) {
+	if err := c.node.Core.Machine.Agreed(ctx, state.KindPutConnection); err != nil {
+		return Result{}, err
+	}
+	result, err := s.test(ctx, c)
+	if err != nil {
+		return result, err
+	}
+	maps.Copy(c.next, result.Values)
+	if err := c.allow(ctx); err != nil {
+		return result, err
+	}
+	row, err := s.keys.seal(c.kind, c.next)
+	if err == nil && row.KeyID != "" {
+		err = s.replicateKeys(ctx, c.node)
+	}
+	if err != nil {
+		return result, err
+	}
+	return result, cluster.Commit(ctx, c.node.Core.Propose, &state.PutConnection{Connection: row})
+}
+
+func (s *Service) disconnect(ctx context.Context, c *change) (Result, error) {
+	if err := c.allow(ctx); err != nil {
+		return Result{}, err
+	}
+	return Result{Message: "Disconnected."}, cluster.Commit(ctx, c.node.Core.Propose, &state.RemoveConnection{Name: c.kind.Name})
+}
+
+func (c *change) allow(ctx context.Context) error {
+	if c.kind.Allow == nil {
+		return nil
+	}
+	return c.kind.Allow(ctx, maps.Clone(c.stored), maps.Clone(c.next))
+}

@@ -1,0 +1,113 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+)
+
+// Connection holds the settings for one outside service, such as a backup bucket. Its secret
+// values are encrypted before they are proposed, and the key is never part of the state.
+type Connection struct {
+	Name   string            `cbor:"1,keyasint"`
+	Public []ConnectionValue `cbor:"2,keyasint,omitempty"` // the values that are not secret
+	KeyID  string            `cbor:"3,keyasint,omitempty"` // empty if there are no secret values
+	Sealed []byte            `cbor:"4,keyasint,omitempty"`
+}
+
+// ConnectionValue is the value of one field of a connection.
+type ConnectionValue struct {
+	Field string `cbor:"1,keyasint"`
+	Value string `cbor:"2,keyasint"`
+}
+
+// PutConnection adds or replaces a connection.
+type PutConnection struct {
+	Connection Connection `cbor:"1,keyasint"`
+}
+
+// RemoveConnection deletes a connection.
+type RemoveConnection struct {
+	Name string `cbor:"1,keyasint"`
+}
+
+// The kinds of the commands for connections.
+const (
+	KindPutConnection    cluster.Kind = 40
+	KindRemoveConnection cluster.Kind = 41
+)
+
+// Kind of PutConnection.
+func (PutConnection) Kind() cluster.Kind { return KindPutConnection }
+
+// Kind of RemoveConnection.
+func (RemoveConnection) Kind() cluster.Kind { return KindRemoveConnection }
+
+// TableConnections is the key in cluster.Change.Tables for changes to connections.
+const TableConnections = "connections"
+
+const (
+	maxConnections    = 32
+	maxConnectionName = 64       // bytes
+	maxConnectionSize = 64 << 10 // bytes, encoded
+)
+
+type connectionTable map[string]Connection
+
+func restoreConnections(rows []Connection) connectionTable {
+	t := connectionTable{}
+	for _, c := range rows {
+		t[c.Name] = c
+	}
+	return t
+}
+
+func (t connectionTable) sorted() (rows []Connection) {
+	for _, name := range slices.Sorted(maps.Keys(t)) {
+		rows = append(rows, t[name])
+	}
+	return rows
+}
+
+func (t connectionTable) digest(d *cluster.Digest) {
+	for _, c := range t.sorted() {
+		d.Row("connection").Value(c)
+	}
+}
+
+// Connection returns one connection. The caller must not modify its contents.
+func (m *Machine) Connection(name string) (Connection, bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	c, ok := m.connections[name]
+	return c, ok
+}
+
+// Connections returns every connection, sorted by name. The caller must not modify their contents.
+func (m *Machine) Connections() []Connection {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.connections.sorted()
+}
+
+func planConnections(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (func() any, error) {
+	switch c := cmd.(type) {
+	case *PutConnection:
+		row := c.Connection
+		_, exists := m.connections[row.Name]
+		switch {
+		case row.Name == "" || len(row.Name) > maxConnectionName || len(mustMarshal(row)) > maxConnectionSize:
+			return nil, cluster.Errorf(cluster.Invalid, "a connection needs a name, and can be at most %d KB", maxConnectionSize>>10)
+		case !exists && len(m.connections) >= maxConnections:
+			return nil, cluster.Errorf(cluster.Quota, "a workshop can have at most %d connections", maxConnections)
+		}
+		return m.moves(TableConnections, ch, func() any { m.connections[row.Name] = row; return nil }, nil)
+	case *RemoveConnection:
+		if _, exists := m.connections[c.Name]; !exists {
+			return nil, cluster.Errorf(cluster.NotFound, "This connection has already been removed.")
+		}
+		return m.moves(TableConnections, ch, func() any { delete(m.connections, c.Name); return nil }, nil)
+	}
+	return nil, nil
+}
