@@ -1,24 +1,114 @@
 // The Connections page: backups, Verda, model sites and notifications.
-import { el } from "../dom.js";
+import { el, keep } from "../dom.js";
+import { get } from "../feed.js";
+import { button } from "../parts/button.js";
 import { fill, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { now, view } from "../store.js";
+import { changes, disconnect, editConnection, outcomeNote, overrideNote, send, testing } from "../verbs/connections.js";
 import { bytes, count, since } from "../words.js";
+
+/** @typedef {import("../verbs/connections.js").Connection} Connection */
+/** @typedef {import("../verbs/connections.js").Outcome} Outcome */
 
 export const title = "Connections";
 
 const backups = el("ul.list");
 
+/** @type {Record<string, () => HTMLElement>} Extra content for a card. Each function is called at every draw, and updates and returns its own element. */
+const extras = { backups: backupList };
+
+const failure = el("p.note", { role: "alert", "data-tone": "bad", hidden: true });
+const cards = el("div.stack");
+const page = el("div.page", failure, cards, el("p.quiet.small", "Keys and tokens are stored encrypted and are never shown again. Assistants and GPU machines can't read them."));
+
+/** @type {Connection[]} */
+let connections = [];
+/** @type {Map<string, Outcome | undefined>} The result of each connection's last test in this tab. */
+const outcomes = new Map();
+let loadedFor = "", latest = 0;
+
+async function load() {
+  const request = ++latest;
+  const [why, answer] = await get("api/connections");
+  if (request !== latest) return;
+  failure.textContent = why;
+  failure.hidden = !why;
+  if (!why) connections = answer.connections;
+  if (page.isConnected) draw();
+}
+
+changes.addEventListener("change", (event) => {
+  const { name, outcome } = /** @type {CustomEvent} */ (event).detail;
+  outcomes.set(name, outcome);
+  load();
+});
+
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(el("div.page", section("Backups", backups)));
+  main.replaceChildren(page);
+  loadedFor = "";
+  outcomes.clear();
   draw();
 }
 
 export function draw() {
+  const state = JSON.stringify(view.connections ?? []);
+  if (state !== loadedFor) {
+    loadedFor = state;
+    load();
+  }
+  keep(cards, connections.map((c) => ({ ...c, outcome: outcomes.get(c.name) })), "name", card);
+  for (const shown of cards.children) {
+    const extra = extras[shown.dataset.connection]?.();
+    if (extra && extra.parentElement !== shown) shown.append(extra);
+  }
+}
+
+/** @param {string} name */
+async function test(name) {
+  if (outcomes.get(name) === testing) return;
+  outcomes.set(name, testing);
+  draw();
+  outcomes.set(name, await send("test", name));
+  draw();
+}
+
+/** @type {(c: Connection & { outcome?: Outcome }) => HTMLElement} */
+function statusPill({ override, problem, connected, outcome }) {
+  if (override) return pill("Set on the server", "go");
+  if (problem) return pill("Needs attention", "bad", { icon: "alert" });
+  if (outcome?.tone === "bad") return pill("Test failed", "bad", { icon: "alert" });
+  return connected ? pill("Connected", "go") : pill("Not connected");
+}
+
+/** @type {(c: Connection) => HTMLElement[]} */
+const savedValues = ({ fields, values, secrets }) => fields.flatMap(({ name, label, choices }) => {
+  const text = secrets.includes(name) ? "Saved" : choices?.find((choice) => choice.value === values[name])?.label ?? values[name];
+  return text ? el("div", { style: { "align-content": "start" } }, el("dt.quiet.small", label), el("dd", { style: { "overflow-wrap": "anywhere" } }, text)) : [];
+});
+
+/** @type {(c: Connection & { outcome?: Outcome }) => HTMLElement} */
+function card(c) {
+  const stored = c.connected || Boolean(c.problem);
+  const shown = section(c.title, el("div.pad.stack",
+    c.connected ? el("dl.usage", savedValues(c)) : el("p", c.problem || c.help),
+    c.override && overrideNote(c.override),
+    c.outcome && el("div", { role: "status" }, outcomeNote(c.outcome)),
+    el("div.line.wrap",
+      button(stored ? "Edit" : "Connect", { look: c.connected || c.override ? null : "main", acts: true, press: () => editConnection(c.name) }),
+      c.connected && button("Test", { acts: true, press: () => test(c.name) }),
+      stored && button("Disconnect", { look: "plain", acts: true, press: () => disconnect(c) }))),
+  statusPill(c));
+  shown.dataset.connection = c.name;
+  return shown;
+}
+
+function backupList() {
   /** @type {(time: number) => string} */
   const ago = (time) => (time ? since(now() - time) : "");
   fill(backups, (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "No backups yet.");
+  return backups;
 }
 
 /** @type {(b: any) => HTMLElement} */
