@@ -165,7 +165,7 @@ func TestPanicIsAnAnswer(t *testing.T) {
 // The instructor sees what went wrong for whom, without what they typed.
 func TestProblems(t *testing.T) {
 	w := open(t, options{visited: true})
-	w.get(ann, "/user001/api/userdata/comfy.templates.json").want(t, 404) // every page asks for it
+	w.get(ann, "/user001/api/userdata/workflows%2F.index.json").want(t, 404) // every page asks for it
 	if n := len(w.gw.Problems()[ann]); n != 0 {
 		t.Errorf("%d problems of a healthy page", n)
 	}

@@ -141,7 +141,7 @@ func TestSystemAndRefusals(t *testing.T) {
 	for target, status := range map[string]int{
 		"/api/models/none": 404, "/api/experiment/models/none": 404, "/api/view_metadata/checkpoints?filename=sd.safetensors": 404, "/internal/files/models": 400,
 		"/api/assets": 503, "/api/assets/x": 503, "/api/tags": 503, "/api/manager/queue/start": 403, "/v2/customnode/install": 403, "/api/global_subgraphs/x": 200,
-		"/api/userdata/comfy.templates.json": 404, "/api/experiment/models/preview/checkpoints/0/sd.safetensors": 404,
+		"/api/userdata/none.json": 404, "/api/experiment/models/preview/checkpoints/0/sd.safetensors": 404,
 	} {
 		w.get(ann, target).want(t, status)
 	}

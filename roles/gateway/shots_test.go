@@ -64,7 +64,7 @@ func TestTemplatesAndHandoutsWithOneIDAreSeparateShots(t *testing.T) {
 	w.renderShot("p4", full)
 	w.wantShots("Class/01 Rain #1", "ltx #1", "ltx #2", "ltx_distilled #1")
 
-	for prompt, want := range map[string]string{"p1": "ltx_distilled", "p2": "ltx", "p3": "Class/01 Rain"} {
+	for prompt, want := range map[string]string{"p1": "LTX Distilled", "p2": "LTX", "p3": "Class/01 Rain"} {
 		if got := w.job(ann, prompt).Title; got != want {
 			t.Errorf("job %s is named %q, want %q", prompt, got, want)
 		}

@@ -24,6 +24,7 @@ type setting struct {
 	Of      string          `json:"of"`   // the node's title
 	Main    bool            `json:"main"` // drafts are usually made cheap by it
 	Options []string        `json:"options,omitempty"`
+	Step    int             `json:"step,omitempty"` // a size that is not a multiple of it may be rounded
 }
 
 func (s setting) id() workflow.InputID { return workflow.InputID{Node: s.Node, Input: s.Input} }
@@ -55,6 +56,7 @@ func settingsOf(g *workflow.Graph, outputs []string, info *workflow.ObjectInfo) 
 			}
 			s.Name = nameOf(s.id(), usage)
 			s.Main = usage.Nodes[n.ID] && slices.Contains(costly, s.Name) && n.ClassType != "ImageFromBatch" // its length only trims
+			s.Step = sizeStep(s, g, usage, info)
 			if !strings.HasSuffix(s.Name, "seed") {
 				out = append(out, s)
 			}

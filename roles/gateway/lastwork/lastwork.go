@@ -33,6 +33,8 @@ type Finder struct {
 	Reader   *jobview.Reader
 	Document func(c *web.Call, path string) (io.ReadCloser, int64, error)
 	Shots    *shots.Index // nil: queued workflows have no names
+	// Titles returns a function that gives the name to show for a workflow. It may be nil.
+	Titles func() func(name string) string
 }
 
 // newest is a user's last job, or the workflow that they saved after it.
@@ -63,11 +65,16 @@ func (f *Finder) saved(u cluster.User) (doc files.Doc) {
 // ComfyUI's list has it, and when; "" if there is none. "last" names what Workflow returns.
 func (f *Finder) Saved(c *web.Call) {
 	doc := f.saved(c.User)
+	title := nameOf(doc)
+	if f.Titles != nil {
+		title = f.Titles()(title)
+	}
 	c.Answer(struct {
-		Shot string `json:"shot"`
-		At   int64  `json:"at"`
-		Last string `json:"last"`
-	}{nameOf(doc), doc.Modified, f.name(c)})
+		Shot  string `json:"shot"`
+		At    int64  `json:"at"`
+		Last  string `json:"last"`
+		Title string `json:"shot_title,omitempty"`
+	}{nameOf(doc), doc.Modified, f.name(c), title})
 }
 
 func nameOf(doc files.Doc) string {

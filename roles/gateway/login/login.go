@@ -28,6 +28,7 @@ type signInView struct {
 
 	NotUsername bool // Name can't be a username
 	ToDesk      bool // signing in opens the desk
+	ToDashboard bool // the link is for the instructor or an assistant
 }
 
 // Card is /s/TEXT, where the code on a sign-in card leads.
@@ -78,12 +79,16 @@ func (p *Pages) here(ctx *fasthttp.RequestCtx) cluster.User {
 	return id.User
 }
 
+// SignedIn reports whether the browser has a participant's session.
+func (p *Pages) SignedIn(ctx *fasthttp.RequestCtx) bool { return p.here(ctx) != "" }
+
 // show answers with the sign-in page, which also says if somebody else sits there already.
 func (p *Pages) show(ctx *fasthttp.RequestCtx, v signInView) {
 	if u := p.here(ctx); u != "" && string(u) != v.Name {
 		v.As = p.signIn.Called(u)
 	}
-	v.ToDesk = v.Next == "" && isPhone(ctx)
+	v.ToDashboard = v.Link != "" && p.signIn.OpensDashboard(cluster.User(v.Name))
+	v.ToDesk = v.Next == "" && isPhone(ctx) && !v.ToDashboard
 	if p.Title != nil {
 		v.Course = p.Title()
 	}

@@ -14,10 +14,11 @@ func (p *Queue) assignShot(ctx context.Context, user cluster.User, req *comfy.Pr
 	if p.cfg.Shots == nil || len(req.ExtraData) == 0 {
 		return
 	}
-	shot := p.cfg.Shots.Of(ctx, user).Assign(req.ExtraData, cmd.Recipe.Model)
+	list := p.cfg.Shots.Of(ctx, user)
+	shot := list.Assign(req.ExtraData, cmd.Recipe.Model)
 	cmd.WorkflowID = shot.Key
 	if shot.Name != "" {
-		cmd.Title = shot.Name
+		cmd.Title = list.Title(shot.Name)
 	}
 }
 

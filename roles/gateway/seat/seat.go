@@ -31,6 +31,8 @@ type Config struct {
 
 	// MissingRoutes returns the notices about node packs' refused requests, or nil. It may be nil.
 	MissingRoutes func(cluster.User) any
+	// Titles returns a function that gives the name to show for a workflow. Nil: names are shown unchanged.
+	Titles func() func(name string) string
 }
 
 // Queue is how the queue stands for one person.
@@ -67,25 +69,28 @@ func New(cfg Config) *Seats {
 	if cfg.Course == nil {
 		cfg.Course = func() course.Table { return course.Table{} }
 	}
+	if cfg.Titles == nil {
+		cfg.Titles = func() func(string) string { return func(name string) string { return name } }
+	}
 	return &Seats{cfg}
 }
 
 // now is what concerns one person now, as GET /workshop/class and their open pages have
 // it. Times are milliseconds since 1970 and name what they belong to.
 type now struct {
-	User     cluster.User       `json:"user"`
-	Name     string             `json:"name"`
-	Said     []said             `json:"said"` // the newest first
-	Hand     *hand              `json:"hand"`
-	Paused   *Pause             `json:"paused"`
-	Class    string             `json:"class"`
-	Since    int64              `json:"class_since,omitempty"`
-	Read     []int64            `json:"read"`     // times of what they have read
-	Handouts []userdata.Handout `json:"handouts"` // the newest first
-	Shares   string             `json:"shares_version,omitempty"`
-	Look     look               `json:"look"`
-	TimeZone string             `json:"time_zone,omitempty"` // IANA name, "" = not set
-	Course   courseState        `json:"course,omitzero"`
+	User     cluster.User `json:"user"`
+	Name     string       `json:"name"`
+	Said     []said       `json:"said"` // the newest first
+	Hand     *hand        `json:"hand"`
+	Paused   *Pause       `json:"paused"`
+	Class    string       `json:"class"`
+	Since    int64        `json:"class_since,omitempty"`
+	Read     []int64      `json:"read"`     // times of what they have read
+	Handouts []handout    `json:"handouts"` // the newest first
+	Shares   string       `json:"shares_version,omitempty"`
+	Look     look         `json:"look"`
+	TimeZone string       `json:"time_zone,omitempty"` // IANA name, "" = not set
+	Course   courseState  `json:"course,omitzero"`
 
 	MissingRoutes any `json:"missing_routes,omitempty"`
 }
@@ -95,6 +100,12 @@ type courseState struct {
 	Title    string `json:"title,omitempty"`
 	ReadOnly bool   `json:"read_only,omitempty"`
 	LastDay  string `json:"last_day,omitempty"` // of download-only access, such as 2027-01-18
+}
+
+// handout adds the name to show, which for a template is its title.
+type handout struct {
+	userdata.Handout
+	Title string `json:"title"`
 }
 
 // said is a sentence that was said to them.
@@ -125,7 +136,7 @@ const readKey = "Workshop.Read"
 // of is what concerns a user now.
 func (s *Seats) of(u cluster.User) now {
 	q := s.cfg.Queue(u)
-	n := now{User: u, Name: s.cfg.Name(u), Paused: q.Paused, Class: q.Class, Since: q.Since, Said: []said{}, Handouts: []userdata.Handout{}, Read: s.read(u)}
+	n := now{User: u, Name: s.cfg.Name(u), Paused: q.Paused, Class: q.Class, Since: q.Since, Said: []said{}, Handouts: []handout{}, Read: s.read(u)}
 	n.TimeZone = s.cfg.TimeZone().Name()
 	if s.cfg.Shares != nil {
 		n.Shares = s.cfg.Shares(u)
@@ -149,10 +160,10 @@ func (s *Seats) of(u cluster.User) now {
 		}
 		n.Look = s.look(t, u)
 	})
-	given := s.cfg.Handouts(u)
+	given, title := s.cfg.Handouts(u), s.cfg.Titles()
 	for _, h := range slices.Backward(given[max(0, len(given)-maxHandouts):]) {
 		h.Actor = s.cfg.Called(h.Actor)
-		n.Handouts = append(n.Handouts, h)
+		n.Handouts = append(n.Handouts, handout{h, title(h.Name)})
 	}
 	return n
 }

@@ -97,6 +97,12 @@ func (s *SignIn) LinkFor(text, remote string) (cluster.User, error) {
 
 var errLink = cluster.Errorf(cluster.Unauthorized, "This sign-in link no longer works. It has expired, has already been used or was replaced by a newer link. Sign in with your password, or ask your instructor for a new link.")
 
+// OpensDashboard reports whether signing in as u leads to the dashboard instead of a workspace.
+func (s *SignIn) OpensDashboard(u cluster.User) bool {
+	_, isAssistant := s.assistant(u)
+	return isAssistant || u != "" && u == s.cfg.Instructor
+}
+
 // Called is how people call somebody who signs in.
 func (s *SignIn) Called(u cluster.User) string {
 	if a, ok := s.assistant(u); ok {

@@ -96,6 +96,8 @@ type take struct {
 	Millis   int64       `json:"length_ms,omitempty"`
 	Job      string      `json:"job,omitempty"`
 
+	ShotTitle string `json:"shot_title,omitempty"` // the name to show for Shot
+
 	Item         string   `json:"item,omitempty"`  // output node and position in its batch; the same when a job is run again
 	Seeds        []string `json:"seeds,omitempty"` // of every pass, beginning with Seed
 	OtherPrompts []string `json:"other_prompts,omitempty"`
@@ -121,8 +123,10 @@ func (d *Desk) List(c *web.Call) {
 		Used  int64             `json:"used"`
 		Limit int64             `json:"limit,omitempty"`
 
+		ShotTitles map[string]string `json:"shot_titles"` // the names to show for Shots
+
 		FactsPending bool `json:"facts_pending,omitempty"` // request the list again for the older takes' full facts and grouping
-	}{Takes: []take{}, Shots: names.Names()}
+	}{Takes: []take{}, Shots: names.Names(), ShotTitles: names.Titles()}
 	gpus := d.gpus()
 	all, groupsPending := d.forPage(c, names)
 	for _, t := range all {
@@ -154,7 +158,7 @@ func shown(owner cluster.User, f *files.File, row *takes.Take, names *shots.List
 	shot := names.Lookup(row.Shot, row.Model)
 	t := take{
 		ID: idOf(f), File: f.Place, Kind: KindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
-		Shot: shot.Name, ShotID: shot.Key, Number: row.Number, Item: f.Item, history: row.History,
+		Shot: shot.Name, ShotTitle: names.Title(shot.Name), ShotID: shot.Key, Number: row.Number, Item: f.Item, history: row.History,
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
 		Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,

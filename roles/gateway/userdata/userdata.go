@@ -267,6 +267,10 @@ func (ud *Store) Read(c *web.Call) {
 			noCSS(c)
 			return
 		}
+		if path == nodeTemplates {
+			c.JSON([]byte("[]"))
+			return
+		}
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
 		return
 	default:
@@ -282,6 +286,10 @@ func (ud *Store) Read(c *web.Call) {
 	}
 	c.SetBodyStream(r, int(size))
 }
+
+// nodeTemplates holds the groups of nodes that a user has saved for reuse. Every page loads it, and a
+// 404 would appear as an error in the browser's console.
+const nodeTemplates = "comfy.templates.json"
 
 // userCSS is the one document that every page loads, whether there is one or
 // not.

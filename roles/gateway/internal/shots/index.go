@@ -31,6 +31,8 @@ type Config struct {
 	Takes   func(func(*takes.Table, *files.Table))
 	Jobs    func(func(*jobs.Table)) // nil: jobs are not considered
 	Sources func(cluster.User) []userdata.Source
+	// Titles returns a function that gives the name to show for a workflow. Nil: names are shown unchanged.
+	Titles func() func(name string) string
 }
 
 // Index caches what each user's workflows contain. It is safe for concurrent use.
@@ -59,6 +61,9 @@ func New(cfg Config) *Index {
 func (x *Index) Of(ctx context.Context, u cluster.User) *List {
 	x.forgetLastCourse()
 	l := newList(x.seed, x.workflows(ctx, u), x.usageOf(u))
+	if x.cfg.Titles != nil {
+		l.title = x.cfg.Titles()
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	l.opened = x.opened[u]

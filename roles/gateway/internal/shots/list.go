@@ -34,6 +34,8 @@ type List struct {
 	opened     []*workflow            // official templates that the user opened recently
 	used       map[string]usage
 	keysByName map[string]string // the key last used, by the nameKey of a workflow id and a job title
+
+	title func(name string) string // may be nil
 }
 
 func newList(seed maphash.Seed, workflows []*workflow, used map[string]usage) *List {
@@ -114,6 +116,23 @@ func (l *List) Names() map[string]string {
 	names := maps.Clone(l.names)
 	maps.DeleteFunc(names, func(key, _ string) bool { return len(l.templates[key]) > 1 })
 	return names
+}
+
+// Title returns the name to show for a shot, such as its template's title. Links and exports use the name itself.
+func (l *List) Title(name string) string {
+	if l.title == nil {
+		return name
+	}
+	return l.title(name)
+}
+
+// Titles returns the titles of the workflows in Names, by the same keys.
+func (l *List) Titles() map[string]string {
+	titles := l.Names()
+	for key, name := range titles {
+		titles[key] = l.Title(name)
+	}
+	return titles
 }
 
 // Lookup returns the shot of a stored take or job, given its stored key and its main model.
