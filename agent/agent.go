@@ -186,6 +186,8 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	if a.notifier, err = notify.New(&a.cfg, source.View); err != nil {
 		return nil, err
 	}
+	a.operator.ConnectVerda(&a.cfg, a.connections)
+	a.notifier.Connect(a.connections)
 	a.admin.Shown = a.options.Shown
 	dialogs := &forms.Service{View: source.View, Act: source.Do, Order: a.operator.Do, Models: a.models.Do}
 	if a.node.Core != nil {
@@ -235,7 +237,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	a.health = life.NewHealth(cfg.Version, time.Now, a.checks()...)
 	a.stack.Run("health", a.health.Run)
 	a.stack.Run("diagnostics", a.diagnostics.Run)
-	if len(cfg.NotifyTo) > 0 {
+	if len(cfg.NotifyTo) > 0 || a.node.Core != nil {
 		a.stack.Run("notifications", a.notifier.Run)
 	}
 	registry := prometheus.NewRegistry()

@@ -52,7 +52,7 @@ func (a *Agent) checks() []life.Check {
 	if a.certificate != nil {
 		out = append(out, checkCertificate(a.certificate), checkRenewal(a.certificate))
 	}
-	if len(a.cfg.NotifyTo) > 0 {
+	if len(a.cfg.NotifyTo) > 0 || s.Core != nil {
 		out = append(out, life.Check{Name: "notify", Every: 5 * time.Second, Fresh: time.Minute, Cure: cure.Notify.Say(), Do: func(context.Context) (string, error) { return "", a.notifier.Err() }})
 	}
 	out = append(out, checkDisk(a.disk.look, a.cfg.Keeps()))

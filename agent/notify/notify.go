@@ -4,6 +4,7 @@
 // a leader, and no job can notice it.
 //
 //	notify.go  what to say, and when      targets.go  webhook, ntfy      mail.go  email
+//	connection.go  the form on the Connections page
 package notify
 
 import (
@@ -21,6 +22,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/folder"
@@ -42,8 +44,11 @@ type Notifier struct {
 	cfg     *config.Config
 	view    func() status.View
 	targets []*target
+	stored  func() (connections.Values, bool) // the form's values; nil if they don't apply
 
 	mu      sync.Mutex
+	form    *target              // from stored, or nil
+	sender  bool                 // see isSender
 	open    map[string]Message   // by cause, without its stage
 	changed map[string]time.Time // since when the view says otherwise
 }
@@ -56,20 +61,33 @@ func New(cfg *config.Config, view func() status.View) (*Notifier, error) {
 		if err != nil {
 			return nil, cluster.Errorf(cluster.Invalid, "--notify, address %d: %v", i+1, err)
 		}
-		t.file = filepath.Join(cfg.StateDir, fmt.Sprintf("told-%.4x.json", sha256.Sum256([]byte(to))))
-		raw, _ := os.ReadFile(t.file)
-		if json.Unmarshal(raw, &t.told) != nil || t.told == nil {
-			t.told = map[string]Message{}
-		}
-		maps.Copy(n.open, t.told)
+		n.load(t, string(to))
 		n.targets = append(n.targets, t)
 	}
 	return n, nil
 }
 
+// load reads what a target has already been sent.
+func (n *Notifier) load(t *target, address string) {
+	t.file = filepath.Join(n.cfg.StateDir, fmt.Sprintf("told-%.4x.json", sha256.Sum256([]byte(address))))
+	raw, _ := os.ReadFile(t.file)
+	if json.Unmarshal(raw, &t.told) != nil || t.told == nil {
+		t.told = map[string]Message{}
+	}
+	maps.Copy(n.open, t.told)
+}
+
+// all returns the targets of --notify, or else the form's.
+func (n *Notifier) all() []*target {
+	if t := n.followForm(); t != nil {
+		return []*target{t}
+	}
+	return n.targets
+}
+
 // Run looks and tells until ctx ends.
 func (n *Notifier) Run(ctx context.Context) error {
-	pace := min(5*time.Second, n.cfg.NotifyAfter/2)
+	pace := min(5*time.Second, max(n.cfg.NotifyAfter/2, 10*time.Millisecond))
 	var all sync.WaitGroup
 	defer all.Wait()
 	repeat := func(do func() error) {
@@ -87,7 +105,20 @@ func (n *Notifier) Run(ctx context.Context) error {
 	for _, t := range n.targets {
 		all.Go(func() { repeat(func() error { return n.tell(ctx, t) }) })
 	}
-	repeat(func() error { n.look(n.view()); return nil })
+	all.Go(func() {
+		repeat(func() error {
+			if t := n.followForm(); t != nil {
+				return n.tell(ctx, t)
+			}
+			return nil
+		})
+	})
+	repeat(func() error {
+		if len(n.all()) > 0 {
+			n.look(n.view())
+		}
+		return nil
+	})
 	return nil
 }
 
@@ -116,7 +147,7 @@ func (n *Notifier) look(v status.View) {
 			delete(n.open, key)
 		}
 	}
-	n.changed = changed
+	n.changed, n.sender = changed, isSender(v)
 }
 
 // unseen reports whether who would know of a cause is silent: then it is not known to be over.
@@ -128,7 +159,7 @@ func unseen(v status.View, cause string) bool {
 // tell brings a target up to date.
 func (n *Notifier) tell(ctx context.Context, t *target) error {
 	n.mu.Lock()
-	due := maps.Clone(n.open)
+	due, standby := maps.Clone(n.open), t == n.form && !n.sender
 	n.mu.Unlock()
 	for key, m := range t.told {
 		if is, open := due[key]; !open {
@@ -138,6 +169,9 @@ func (n *Notifier) tell(ctx context.Context, t *target) error {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(due)) {
+		if standby && !due[key].Over { // A former sender still resolves its own messages.
+			continue
+		}
 		if err := t.send(ctx, due[key]); err != nil {
 			return err
 		}
@@ -155,21 +189,26 @@ func (n *Notifier) Test(ctx context.Context, _ struct{}) (sent struct {
 	To []string `json:"to"`
 }, err error,
 ) {
-	if len(n.targets) == 0 {
-		return sent, cluster.Errorf(cluster.Conflict, "Notifications are not set up on this machine. Restart the agent with --notify.")
+	targets := n.all()
+	if len(targets) == 0 {
+		return sent, cluster.Errorf(cluster.Conflict, "Notifications are not set up on this machine. Set them up on the Connections page, or restart the agent with --notify.")
 	}
-	head := n.view().Head
-	for _, t := range n.targets {
+	for _, t := range targets {
 		sent.To = append(sent.To, t.name)
-		_ = t.send(ctx, Message{Workshop: cmp.Or(head.Address, head.Node), Cause: "test", Level: status.OK, Title: "Test", Text: "This is a test. Workshop notifications will be sent here."}) // see Err
+		_ = t.send(ctx, n.testMessage()) // see Err
 	}
 	return sent, n.Err()
+}
+
+func (n *Notifier) testMessage() Message {
+	head := n.view().Head
+	return Message{Workshop: cmp.Or(head.Address, head.Node), Cause: "test", Level: status.OK, Title: "Test", Text: "This is a test. Workshop notifications will be sent here."}
 }
 
 // Err says which targets did not take their last message.
 func (n *Notifier) Err() error {
 	var all []string
-	for _, t := range n.targets {
+	for _, t := range n.all() {
 		if why := t.failed.Load(); why != nil {
 			all = append(all, t.name+": "+*why)
 		}

@@ -98,7 +98,12 @@ func (t *target) post(ctx context.Context, m Message) error {
 		return err
 	}
 	if _ = resp.Body.Close(); resp.StatusCode/100 != 2 {
-		return fmt.Errorf("the server returned HTTP %d", resp.StatusCode)
+		return statusError(resp.StatusCode)
 	}
 	return nil
 }
+
+// statusError is the HTTP status with which a message was refused.
+type statusError int
+
+func (e statusError) Error() string { return fmt.Sprintf("the server returned HTTP %d", int(e)) }

@@ -40,7 +40,7 @@ const (
 type session struct {
 	mu        sync.Mutex
 	token     string
-	owner Credentials // of token
+	owner     Credentials // of token
 	renewAt   time.Time
 	notBefore time.Time // set by a 429
 }

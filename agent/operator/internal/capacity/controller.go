@@ -84,7 +84,7 @@ type Controller struct {
 type term struct {
 	began, lastRound int64
 	connectivity     connectivity
-	credentials verda.Credentials // with which account was read
+	credentials      verda.Credentials // with which account was read
 	account          account
 	attempts         map[string]attempt
 	hooks            map[string]int64 // when shutdown commands were requested, and machines went off
