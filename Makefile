@@ -13,6 +13,7 @@ CACHE       := $(CURDIR)/.cache
 WHEELS      := $(CURDIR)/bin/wheels
 FRONTENDS   := 1.58.1
 NODE_DOCS   := 0.5.20
+CATALOGUE   := 0.1.123
 STATE       ?= $(CACHE)/run
 RUN_ARGS    ?=
 # The test runner. Its stages are defined in deploy/check/stages.go.
@@ -36,11 +37,11 @@ bin/comfyume-agent: FORCE
 	@$(BUILD) -o $@ ./agent/comfyume-agent
 FORCE:
 
-# The stock frontend and the node docs come from their packages, by the machine's own pip. The
+# The stock frontend, the node docs and the template catalogue come from their packages, by pip. The
 # agent checks a digest before it serves a byte of one.
 wheels:
 	@mkdir -p $(WHEELS)
-	@for w in $(addprefix comfyui-frontend-package==,$(FRONTENDS)) comfyui-embedded-docs==$(NODE_DOCS) $(AXE); do \
+	@for w in $(addprefix comfyui-frontend-package==,$(FRONTENDS)) comfyui-embedded-docs==$(NODE_DOCS) comfyui-workflow-templates-json==$(CATALOGUE) $(AXE); do \
 	  ls $(WHEELS)/$$(echo $$w | sed 's/==/-/; s/-\([a-z]\)/_\1/g')-*.whl >/dev/null 2>&1 || \
 	  $(PYTHON) -m pip download --quiet --disable-pip-version-check --no-deps --only-binary=:all: --dest $(WHEELS) $$w || \
 	  echo "could not fetch $$w with pip; put its wheel into $(WHEELS)" >&2; done

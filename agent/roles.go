@@ -99,13 +99,18 @@ func (a *Agent) startGPUs(stack *life.Stack) error {
 	return err
 }
 
+// wheelSource finds wheels in the search folders, or downloads them into the state folder.
+func (a *Agent) wheelSource(search []string) wheels.Source {
+	return wheels.Source{Dir: filepath.Join(a.cfg.StateDir, "frontend", "wheels"), Search: search, Index: a.cfg.PackageIndex, WithoutPip: wheels.PublicIndex(), Logger: a.cfg.Logger.With("component", "wheels")}
+}
+
 func (a *Agent) startGateway() error {
 	search, err := wheelFolders(&a.cfg)
 	if err != nil {
 		return err
 	}
 	r, core := a.roles, a.node.Core
-	from := wheels.Source{Dir: filepath.Join(a.cfg.StateDir, "frontend", "wheels"), Search: search, Index: a.cfg.PackageIndex, WithoutPip: wheels.PublicIndex(), Logger: a.cfg.Logger.With("component", "wheels")}
+	from := a.wheelSource(search)
 	var docs, official *wheels.Shelf
 	if a.cfg.NodeDocs {
 		docs = a.shelve(from, "node docs", "node-docs", wheels.Docs())

@@ -78,6 +78,10 @@ var routes = map[string]rule{
 	"POST /api/course/reopen":  course,
 	"POST /api/course/restore": course,
 
+	"POST /api/templates/preview":          software,
+	"GET /api/templates/official":          software,
+	"POST /api/templates/official/preview": software,
+
 	"GET /api/storage":         storage,
 	"POST /api/storage/free":   storage,
 	"POST /api/storage/delete": storage,

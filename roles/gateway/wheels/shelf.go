@@ -22,6 +22,9 @@ func Docs() []Wheel {
 	}}
 }
 
+// TemplateWorkflows is the part of Templates with the workflows and their index, but no media. 4 MB.
+func TemplateWorkflows() Wheel { return Templates()[0] }
+
 // Templates are ComfyUI's own templates with their pictures, for /templates: the parts that
 // comfyui-workflow-templates 0.11.97 names. 530 MB, of which the workflows and the catalogue
 // are 4.

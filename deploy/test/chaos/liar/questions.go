@@ -71,7 +71,7 @@ func rows() map[string]row {
 		"handouts/list": nothing, "gpu/release": nothing, "operator/needed": nothing, "doctor": nothing,
 		"leaving": nothing, "storage": nothing, "offload-describe": nothing, "offload-store-id": nothing,
 		"offload-file":        func(l *Liar) map[string]any { return map[string]any{"somebody's file": l.Blob} },
-		"rehearsal/templates": nothing, "rehearsal/queue": nothing, "rehearsal/look": nothing, "rehearsal/too-new": nothing,
+		"rehearsal/templates": nothing, "rehearsal/queue": nothing, "rehearsal/look": nothing, "rehearsal/too-new": nothing, "preview/installed": nothing,
 		"operator/order": func(*Liar) map[string]any {
 			return map[string]any{"as the instructor": map[string]any{"verb": "comfyui/switch", "name": "0.0.1", "ID": "x", "Actor": "admin"}}
 		},

@@ -71,6 +71,7 @@ type savedWorkflow struct {
 		Properties struct {
 			Pack       string `json:"cnr_id"`
 			Repository string `json:"aux_id"`
+			Version    string `json:"ver"`
 		} `json:"properties"`
 	} `json:"nodes"`
 	Definitions struct {

@@ -1,0 +1,51 @@
+package agent
+
+import (
+	"context"
+
+	"github.com/ahelme/comfyume/agent/internal/officialtemplates"
+	"github.com/ahelme/comfyume/agent/internal/preview"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/peer"
+	"github.com/ahelme/comfyume/roles/gateway"
+	"github.com/ahelme/comfyume/roles/gateway/wheels"
+	"github.com/ahelme/comfyume/ui"
+)
+
+const verbInstalled peer.Verb = "preview/installed"
+
+// templatePreviews returns the service that describes a workflow before it is added as a template.
+func (a *Agent) templatePreviews() *preview.Service {
+	return &preview.Service{Inspect: a.models.Inspect, Workshop: func(ctx context.Context) (w preview.Workshop, err error) {
+		if err := a.node.AtGateway(ctx, verbInstalled, struct{}{}, &w.Installed); err != nil {
+			return w, err
+		}
+		w.Library = a.node.Core.Machine.Catalogue()
+		return w, nil
+	}}
+}
+
+// catalogueRoutes serves template previews and the official catalogue.
+func (a *Agent) catalogueRoutes() ui.Room {
+	if a.cfg.Has(cluster.Gateway) {
+		peer.Handle(a.node.Server, verbInstalled, peer.CoreOnly, func(context.Context, peer.Who, struct{}) (gateway.Installed, error) {
+			if gw := a.roles.gateway.Load(); gw != nil {
+				return gw.Installed(), nil
+			}
+			return gateway.Installed{}, cluster.Errorf(cluster.Unavailable, "The server is still starting. Try again in a moment.")
+		})
+	}
+	search, _ := wheelFolders(&a.cfg) // without them the package is downloaded
+	official := &officialtemplates.Catalogue{Source: a.wheelSource(search), Wheel: wheels.TemplateWorkflows(), Preview: a.templatePreviews()}
+	type named struct {
+		Name string `json:"name"`
+	}
+	return ui.Room{
+		"POST /api/templates/preview": official.Preview.ServeHTTP,
+		"GET /api/templates/official": site.Asked(func(ctx context.Context, _ struct{}) (officialtemplates.Listing, error) { return official.List(ctx) }),
+		"POST /api/templates/official/preview": site.Asked(func(ctx context.Context, in named) (officialtemplates.Choice, error) {
+			return official.Describe(ctx, in.Name)
+		}),
+	}
+}

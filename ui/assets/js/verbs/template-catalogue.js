@@ -1,0 +1,114 @@
+// Browsing ComfyUI's official templates, and adding one.
+import { el } from "../dom.js";
+import { get, post } from "../feed.js";
+import { button } from "../parts/button.js";
+import { pill } from "../parts/pill.js";
+import { toast } from "../parts/toast.js";
+import { view } from "../store.js";
+import { templatePreview } from "../views/template-preview.js";
+import { bytes, count } from "../words.js";
+import { ask, instructorOnly } from "./do.js";
+import { openDialog } from "./form.js";
+
+/**
+ * @typedef {object} Entry A row of GET api/templates/official.
+ * @property {string} name
+ * @property {string} title
+ * @property {string} description
+ * @property {string} kind
+ * @property {string[]} tags
+ * @property {string[]} families
+ * @property {boolean} paid
+ * @property {boolean} suggested
+ * @property {number} size
+ */
+
+const PAGE = 24; // templates shown in a section until Show all is pressed
+
+/** @type {(entry: Entry) => boolean} */
+const isAdded = (entry) => view.templates.some((/** @type {{ name: string }} */ t) => t.name === entry.name);
+
+/**
+ * load shows a request's progress in place, and then its answer, or its failure with a Retry button.
+ * @param {HTMLElement} place
+ * @param {string} waiting
+ * @param {() => Promise<[string, any]>} request
+ * @param {(answer: any) => void} show
+ */
+async function load(place, waiting, request, show) {
+  place.replaceChildren(el("p.quiet", { role: "status" }, waiting));
+  const [why, answer] = await request();
+  if (!why) return show(answer);
+  const retry = button("Retry", { press: () => load(place, waiting, request, show) });
+  return place.replaceChildren(el("div.trouble", { "data-tone": "bad" }, el("p", { "aria-live": "polite" }, why), el("div.line", retry)));
+}
+
+/** @type {(entry: Entry, added: () => void) => void} */
+function choose(entry, added) {
+  const place = el("div"), { name, title } = entry;
+  let addition; // the body of POST api/templates/add, once the preview has loaded
+  const box = openDialog({
+    title, yes: isAdded(entry) ? undefined : "Add template", no: "Back", body: [el("p", entry.description), place],
+    do: async () => {
+      const answer = await ask(addition, "api/templates/add");
+      if (!answer) return false;
+      added();
+      toast(answer.duplicate ? `You already have this template, as ${answer.title}.` : `Added ${answer.title}.`);
+      return true;
+    },
+  });
+  const add = box.querySelector("[data-yes]");
+  add?.toggleAttribute("disabled", true);
+  load(place, "Checking its models and licences…", () => post({ name }, "api/templates/official/preview"), ({ preview, file }) => {
+    const licences = [...new Set(preview.licences.map((/** @type {{ name: string }} */ l) => l.name).filter(Boolean))];
+    addition = { name, title, file, origin: { catalogue: name, licences, min_comfyui: preview.comfyui.needed } };
+    place.replaceChildren(templatePreview(preview));
+    add?.toggleAttribute("disabled", false);
+  });
+}
+
+/** @type {(entry: Entry, press: () => void) => HTMLElement} */
+const card = (entry, press) => el("li", el("button", { type: "button", "data-official": entry.name, onclick: press },
+  el("b", entry.title), el("span.sub", entry.description),
+  el("span.line.wrap",
+    entry.paid ? pill("Paid service", "hold") : pill("Runs on your GPUs"),
+    isAdded(entry) ? pill("Added", "go") : !entry.suggested && entry.size > 0 && el("span.quiet.small", `${bytes(entry.size)} of models`))));
+
+/** @type {(text: string) => string} So that "ltx 2" finds LTX-2, and "image-to-video" finds Image to Video. */
+const searchable = (text) => text.toLowerCase().replace(/[-_:\s]+/g, " ");
+
+/** @type {(entries: Entry[], query: string, open: (entry: Entry) => void) => HTMLElement[]} */
+function sections(entries, query, open) {
+  const words = searchable(query).split(" ");
+  const found = entries.filter((e) => {
+    const text = searchable([e.name, e.title, e.description, ...e.tags, ...e.families].join(" "));
+    return words.every((word) => text.includes(word));
+  });
+  if (!found.length) return [el("p.quiet", "No templates match your search.")];
+  const sectionOf = (/** @type {Entry} */ e) => (e.suggested && !isAdded(e) ? "Suggested" : { video: "Video", image: "Image", audio: "Audio" }[e.kind] ?? "Other");
+  return ["Suggested", "Video", "Image", "Audio", "Other"].flatMap((name) => {
+    const all = found.filter((e) => sectionOf(e) === name), cards = (/** @type {Entry[]} */ some) => some.map((e) => card(e, () => open(e)));
+    const shown = el("ul", cards(all.slice(0, PAGE)));
+    const more = all.length > PAGE && el("div.line", button(`Show all ${all.length}`, { press: () => {
+      shown.append(...cards(all.slice(PAGE)));
+      shown.children[PAGE].firstChild.focus();
+      more.remove();
+    } }));
+    const hint = name === "Suggested" && el("p.quiet", "These use only models that you already have.");
+    return all.length ? [el("section.stack", { "aria-label": name }, el("div", el("h2", name), hint), shown, more)] : [];
+  });
+}
+
+/** browseCatalogue opens the official catalogue, which the server downloads on first use. */
+export const browseCatalogue = instructorOnly(() => {
+  const place = el("div.catalogue.stack");
+  const box = openDialog({ title: "Official templates", wide: true, body: place });
+  load(place, "Loading the catalogue… The first time can take a minute.", () => get("api/templates/official"), ({ templates, skipped }) => {
+    const results = el("div.stack");
+    const draw = () => results.replaceChildren(...sections(templates, search.value, (entry) => choose(entry, () => box.close())));
+    const search = el("input", { type: "search", "aria-label": "Search templates", placeholder: `Search ${count(templates.length, "template")}`, oninput: draw });
+    place.replaceChildren(search, results, skipped ? el("p.quiet.small", `${count(skipped, "entry", "entries")} in the catalogue couldn't be read.`) : "");
+    draw();
+    search.focus();
+  });
+});

@@ -1,0 +1,94 @@
+// What a workflow makes and needs, shown before it is added as a template.
+import { el } from "../dom.js";
+import { pill } from "../parts/pill.js";
+import { bytes, count, list, upper } from "../words.js";
+
+/**
+ * @typedef {{ name: string, optional: boolean, state: string, size: number, gated: boolean, conflict: boolean, problem: string }} Model
+ * @typedef {{ name: string, link: string, not_in_eu: boolean, models: string[] }} Licence
+ * @typedef {object} Preview The answer of POST api/templates/preview.
+ * @property {string[]} makes
+ * @property {boolean} prompt
+ * @property {Record<string, number>} files
+ * @property {Model[]} models
+ * @property {number} download
+ * @property {number} unknown_sizes
+ * @property {number} [listed_size]
+ * @property {Licence[]} licences
+ * @property {{ needed: string, saved_with: string, running: string, too_old: boolean }} comfyui
+ * @property {boolean} nodes_checked
+ * @property {string[]} missing_nodes
+ * @property {boolean} paid
+ */
+
+/** @type {Record<string, string>} */
+const fileNouns = { image: "image", video: "video clip", audio: "audio file", "3d": "3D model" };
+
+/** @type {(p: Preview) => string} */
+function inputs(p) {
+  const files = Object.entries(fileNouns).filter(([kind]) => p.files[kind]).map(([kind, noun]) => count(p.files[kind], noun));
+  return upper(list([...(p.prompt ? ["a text prompt"] : []), ...files])) || "No prompt or file";
+}
+
+/** @type {(p: Preview) => string} */
+function download(p) {
+  const unknown = `${count(p.unknown_sizes, "model")} of unknown size`;
+  if (p.unknown_sizes) {
+    const listed = p.listed_size ? ` The catalogue lists ${bytes(p.listed_size)} for all its models.` : "";
+    return `${p.download ? `${bytes(p.download)}, plus ${unknown}` : unknown}.${listed}`;
+  }
+  if (p.download) return `${bytes(p.download)} on each GPU machine`;
+  return p.models.some((m) => !m.optional && m.state === "no_link") ? "Unknown until every model has a link" : "Nothing more to download";
+}
+
+/** @type {(m: Model) => HTMLElement} */
+function modelRow(m) {
+  const size = m.size ? bytes(m.size) : "Size unknown";
+  const [words, tone] = m.conflict ? ["Name conflict", "bad"]
+    : m.state === "present" ? ["Already downloaded", "go"]
+      : m.state === "listed" ? ["Already in your models", "go"]
+        : m.optional ? ["Optional, not downloaded", "none"]
+          : m.state === "no_link" ? ["No download link", "bad"] : [size, "none"];
+  return el("li", el("span.grow", m.name, m.problem && el("span.sub", `${upper(m.problem)}.`)), m.gated && pill("Gated", "hold"), pill(words, tone));
+}
+
+/** @type {(l: Licence) => HTMLElement} */
+function licenceRow(l) {
+  const name = l.link.startsWith("https://") ? el("a", { href: l.link, target: "_blank", rel: "noreferrer" }, l.name || "See the model's page") : l.name || "Unknown";
+  return el("li", el("span.grow", name, el("span.sub", l.models.join(", "))), l.not_in_eu && pill("Not licensed in the EU", "bad"));
+}
+
+/** @type {(p: Preview) => string} */
+function version({ comfyui: v }) {
+  const needs = v.needed ? `Needs ${v.needed} or later.` : `No minimum version is stated.${v.saved_with && ` Made with ${v.saved_with}.`}`;
+  return `${needs} ${v.running ? `Your GPUs run ${v.running}.` : "No GPU has reported its version yet."}`;
+}
+
+/** @type {(p: Preview) => [string, string][]} Each warning with its tone. */
+function warnings(p) {
+  const required = p.models.filter((m) => !m.optional);
+  return [
+    p.comfyui.too_old && ["This template needs a newer ComfyUI than your GPUs run. Update ComfyUI before participants use it.", "bad"],
+    p.missing_nodes.length > 0 && [`Your GPUs don't have these node types: ${p.missing_nodes.join(", ")}.`, "bad"],
+    p.models.some((m) => m.conflict) && ["The workshop already has a different model with the same name. You'll need to choose which file to use.", "bad"],
+    required.some((m) => m.state === "no_link") && ["A model has no download link. You'll need to add one before this template can run.", "hold"],
+    required.some((m) => m.gated) && ["A model is gated. Accept its licence on the model's page, and add your Hugging Face or Civitai token under Connections.", "hold"],
+    p.paid && ["This template calls a paid service. Each participant needs Comfy credits, and their prompts and files are sent to that service.", "hold"],
+  ].filter(Boolean);
+}
+
+/** @type {(p: Preview) => HTMLElement} */
+export function templatePreview(p) {
+  const row = (/** @type {string} */ name, /** @type {unknown[]} */ ...content) => el("div", el("dt", name), el("dd", content));
+  return el("div.template-preview.stack",
+    warnings(p).map(([words, tone]) => el("p.trouble", { "data-tone": tone }, words)),
+    el("dl",
+      row("Makes", upper(list(p.makes.map((kind) => ({ image: "images", "3d": "3D models" })[kind] ?? kind))) || "Unknown"),
+      row("Input", inputs(p)),
+      row("Download", download(p)),
+      p.models.length > 0 && row("Models", el("ul", p.models.map(modelRow))),
+      p.licences.length > 0 && row("Licences", el("ul", p.licences.map(licenceRow)),
+        el("p.quiet.small", "Read each licence before class. Some exclude regions, such as the EU, or forbid commercial use.")),
+      row("ComfyUI", version(p),
+        !p.nodes_checked && el("p.quiet.small", "Missing node types and paid services can't be detected until a GPU has connected."))));
+}
