@@ -22,11 +22,17 @@ func withMissingLinks(all []status.Template, models *catalogue.Table) []status.T
 	return all
 }
 
-// addTitles reads the titles from the table, so that an edit appears before the gateway's next report.
+// addTitles reads the titles and licences from the table, so that an edit appears before the gateway's next report.
 func addTitles(all []status.Template, m *state.Machine) {
 	var listings []classroom.Listing
-	m.Classroom(func(t *classroom.Table) { listings = t.Listings() })
+	licences := map[string][]string{}
+	m.Classroom(func(t *classroom.Table) {
+		listings = t.Listings()
+		for _, s := range t.StoredTemplates() {
+			licences[s.Name] = s.Origin.Licences
+		}
+	})
 	for i := range all {
-		all[i].Title = templates.Title(listings, all[i].Name)
+		all[i].Title, all[i].Licences = templates.Title(listings, all[i].Name), licences[all[i].Name]
 	}
 }

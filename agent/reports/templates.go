@@ -21,17 +21,20 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 		}
 		known, each := withEnvironments(t.Name, known, each)
 		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known), Default: t.Default, Thumbnail: t.Thumbnail}, []string{}
+		one.Hidden, one.Source, one.Makes, one.Rehearsal = t.Hidden, t.Source, t.Makes, t.Rehearsal
 		for _, l := range each {
 			if l.Template == t.Name {
 				what := named(l.Models, l.Classes)
 				one.Runs = slices.DeleteFunc(one.Runs, func(w cluster.WorkerID) bool { return w == l.Worker })
 				some = append(some, what...)
-				lacks = append(lacks, Lack{Template: t.Name, What: inWords(what), Worker: l.Worker})
+				if !t.Hidden {
+					lacks = append(lacks, Lack{Template: t.Name, What: inWords(what), Worker: l.Worker})
+				}
 			}
 		}
 		nowhere := named(t.Models, t.Classes)
 		switch {
-		case len(known) == 0: // nothing is known of any
+		case len(known) == 0 || t.Hidden: // nothing is known of any, or nobody needs it
 		case len(one.Runs) > 0 || len(nowhere) == 0:
 			slices.Sort(some)
 			if one.Lacks = inWords(slices.Compact(some)); len(one.Runs) == 0 {

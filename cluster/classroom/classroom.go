@@ -8,6 +8,8 @@
 //	said.go       sentences, hands  looks.go     who may be looked at, and who was
 //	templates.go  what gateways' templates folders have
 //	listings.go   templates' titles and thumbnails
+//	stored.go     templates added from the dashboard
+//	arrangement.go  templates' order, visibility and rehearsal results
 //	digest.go     the table as a number
 package classroom
 
@@ -43,6 +45,8 @@ type Table struct {
 	looks    map[cluster.User]Looks
 	folders  []Folder  // by node; replaced, never changed
 	listings []Listing // by name; replaced, never changed
+
+	stored []StoredTemplate // by name; replaced, never changed
 }
 
 // New returns an empty table.
@@ -72,11 +76,13 @@ type Snapshot struct {
 	Looks    []Looks   `cbor:"7,keyasint,omitempty"`
 	Folders  []Folder  `cbor:"8,keyasint,omitempty"`
 	Listings []Listing `cbor:"9,keyasint,omitempty"`
+
+	Stored []StoredTemplate `cbor:"10,keyasint,omitempty"`
 }
 
 // Snapshot copies the table.
 func (t *Table) Snapshot() Snapshot {
-	s := Snapshot{Handouts: t.Handouts(), Number: t.number, Lesson: t.lesson, Said: t.Said(), Hands: t.Hands(), Told: t.told, Folders: t.folders, Listings: t.listings}
+	s := Snapshot{Handouts: t.Handouts(), Number: t.number, Lesson: t.lesson, Said: t.Said(), Hands: t.Hands(), Told: t.told, Folders: t.folders, Listings: t.listings, Stored: t.stored}
 	for _, u := range slices.Sorted(maps.Keys(t.looks)) {
 		l := t.looks[u]
 		l.Last = slices.Clone(l.Last)
@@ -89,7 +95,7 @@ func (t *Table) Snapshot() Snapshot {
 func Restore(s Snapshot) *Table {
 	t := New()
 	t.number, t.lesson, t.said, t.told, t.folders = s.Number, s.Lesson, s.Said, s.Told, s.Folders
-	t.listings = s.Listings
+	t.listings, t.stored = s.Listings, s.Stored
 	for _, h := range s.Handouts {
 		t.handouts = append(t.handouts, &h)
 	}

@@ -42,6 +42,15 @@ func (t *Table) Digest(d *cluster.Digest) {
 	}
 	for _, l := range t.listings {
 		d.Row("listing").Text(l.Name).Text(l.Title).Text(string(l.Thumbnail)).Text(string(l.Version))
+		if l.Position != 0 || l.Hidden || l.Result != (TemplateResult{}) { // absent below level 13
+			d.Int(l.Position).Bool(l.Hidden).Int(l.Result.Rehearsal).Text(string(l.Result.Version)).Bool(l.Result.Passed)
+		}
+	}
+	for _, s := range t.stored {
+		d.Row("stored template").Text(s.Name).Bytes(s.Data).Int(s.Added).Int(s.Changed).Bool(s.Queued).Text(s.Origin.Catalogue).Text(s.Origin.MinComfyUI)
+		for _, licence := range s.Origin.Licences {
+			d.Text(licence)
+		}
 	}
 	for _, f := range t.folders {
 		d.Row("folder").Text(string(f.Node)).Text(f.Dir)

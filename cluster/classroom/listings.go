@@ -26,6 +26,10 @@ type Listing struct {
 	Title     string      `cbor:"2,keyasint,omitempty"` // "" = derived from the name
 	Thumbnail cluster.Ref `cbor:"3,keyasint,omitempty"` // a JPEG
 	Version   cluster.Ref `cbor:"4,keyasint,omitempty"` // the checksum of the template that Thumbnail was rendered from
+
+	Position int64          `cbor:"5,keyasint,omitempty"` // from 1; 0 = after those that have one
+	Hidden   bool           `cbor:"6,keyasint,omitempty"`
+	Result   TemplateResult `cbor:"7,keyasint,omitzero"`
 }
 
 // SetTemplateTitle sets a template's title. An empty one restores the default.
@@ -50,9 +54,16 @@ func (SetTemplateThumbnail) Kind() cluster.Kind { return KindSetTemplateThumbnai
 // Listings returns all listings, by name. They must not be changed.
 func (t *Table) Listings() []Listing { return t.listings }
 
+func checkTitle(title string) error {
+	if utf8.RuneCountInString(title) > MaxTemplateTitle {
+		return cluster.Errorf(cluster.Invalid, "A template title can be up to %d characters long.", MaxTemplateTitle)
+	}
+	return nil
+}
+
 func (c *SetTemplateTitle) plan(t *Table, _ int64, _ string) (func() any, error) {
-	if utf8.RuneCountInString(c.Title) > MaxTemplateTitle {
-		return nil, cluster.Errorf(cluster.Invalid, "A template title can be up to %d characters long.", MaxTemplateTitle)
+	if err := checkTitle(c.Title); err != nil {
+		return nil, err
 	}
 	return t.planListing(c.Name, func(l *Listing) { l.Title = c.Title })
 }
@@ -71,7 +82,10 @@ func (t *Table) planListing(name string, edit func(*Listing)) (func() any, error
 	}
 	next := slices.Clone(t.listings)
 	if len(next) >= maxListings {
-		next = slices.DeleteFunc(next, func(l Listing) bool { return l.Name != name && !t.inFolder(l.Name+".json") })
+		next = slices.DeleteFunc(next, func(l Listing) bool {
+			_, stored := t.findStored(l.Name)
+			return l.Name != name && !stored && !t.inFolder(l.Name+".json")
+		})
 	}
 	at, known := slices.BinarySearchFunc(next, name, func(l Listing, name string) int { return cmp.Compare(l.Name, name) })
 	if !known {

@@ -183,7 +183,7 @@ func (m *Machine) dropRequests(leaves func(cluster.User) bool) {
 // dropClassroom removes what passed between the instructor and the class, and settings for single users.
 func (m *Machine) dropClassroom() {
 	class := m.class.Snapshot()
-	m.class = classroom.Restore(classroom.Snapshot{Number: class.Number, Folders: class.Folders, Listings: class.Listings})
+	m.class = classroom.Restore(classroom.Snapshot{Number: class.Number, Folders: class.Folders, Listings: class.Listings, Stored: class.Stored})
 	m.sharing = sharing.Restore(sharing.Snapshot{LastID: m.sharing.Snapshot().LastID})
 	m.audit = nil
 

@@ -3,6 +3,7 @@ package status
 import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/operations"
 )
 
 // Printed is the end of a ComfyUI's log.
@@ -99,10 +100,16 @@ type Template struct {
 	Lacks string             `json:"lacks,omitempty"` // what the others have not, in words
 
 	Title     string      `json:"title,omitempty"`
-	Thumbnail cluster.Ref `json:"thumbnail,omitempty"` // "" until this version of it passes a rehearsal
+	Thumbnail cluster.Ref `json:"thumbnail,omitempty"` // from its rehearsal, or from the official catalogue
 
 	Default bool     `json:"default,omitempty"` // it opens first
 	NoLink  []string `json:"no_link,omitempty"` // required models that have no download link, as FOLDER/FILE
+
+	Hidden    bool              `json:"hidden,omitempty"`
+	Source    string            `json:"source,omitempty"`    // added, replaced (added in place of a folder's file), folder or example
+	Makes     string            `json:"makes,omitempty"`     // video, image or audio
+	Rehearsal operations.Result `json:"rehearsal,omitempty"` // passed or failed, if this version was rehearsed
+	Licences  []string          `json:"licences,omitempty"`  // of one from the official catalogue
 }
 
 // Bounds of the lists.

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -118,11 +119,7 @@ func (g *Gateway) defaultWorkflow(c *web.Call) {
 
 // workflowTemplates is GET /workflow_templates: packs and their workflows.
 func (g *Gateway) workflowTemplates(c *web.Call) {
-	names := []string{}
-	for _, n := range g.templates.Now().Names {
-		names = append(names, strings.TrimSuffix(n, ".json"))
-	}
-	c.Answer(map[string][]string{templates.Pack: names})
+	c.Answer(map[string][]string{templates.Pack: g.templates.Now().Shown()})
 }
 
 // workflowTemplate is one workflow of a pack. That the first one was fetched is
@@ -139,7 +136,7 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 			return
 		}
 	}
-	if c.Params["pack"] != templates.Pack || t == nil {
+	if c.Params["pack"] != templates.Pack || t == nil || g.templates.Now().Hidden[c.Params["file"]] {
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
 		return
 	}
@@ -165,4 +162,6 @@ func (g *Gateway) officialTemplate(c *web.Call) {
 }
 
 // templateNeeds tells a participant what the workshop's templates lack.
-func (g *Gateway) templateNeeds(c *web.Call) { c.Answer(g.Templates()) }
+func (g *Gateway) templateNeeds(c *web.Call) {
+	c.Answer(slices.DeleteFunc(g.Templates(), func(s templates.Status) bool { return s.Hidden }))
+}

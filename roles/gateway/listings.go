@@ -7,9 +7,12 @@ import (
 	"image/color"
 	"image/jpeg"
 	"io"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/classroom"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
@@ -32,10 +35,27 @@ func (g *Gateway) Templates() []templates.Status {
 	for i, s := range all {
 		all[i].Title = templates.Title(listings, s.Name)
 		if t := set.ByName[s.Name+".json"]; t != nil {
-			all[i].Thumbnail = t.Thumbnail(listings, s.Name)
+			all[i].Thumbnail, all[i].Rehearsal = t.Thumbnail(listings, s.Name), t.Result(listings, s.Name)
 		}
 	}
 	return all
+}
+
+// templateReadiness ranks the templates by what the GPUs have, and else by what they can download.
+func (g *Gateway) templateReadiness() map[string]templates.Readiness {
+	ranks, table := map[string]templates.Readiness{}, g.cfg.Tables.Catalogue()
+	for _, s := range g.caps.Templates() {
+		blocked := func(m templates.Model) bool {
+			row := table.Model(catalogue.ID{Folder: workflow.ModelKind(m.Folder), Name: m.Name})
+			return row.NeedsLink(table.Holdings()) || row.NeedsToken(table.Holdings())
+		}
+		if s.Ready {
+			ranks[s.Name] = templates.Available
+		} else if !slices.ContainsFunc(s.Models, blocked) {
+			ranks[s.Name] = templates.Downloadable
+		}
+	}
+	return ranks
 }
 
 // thumbnail serves a template's result from the rehearsal, or a plain colour while there is none.

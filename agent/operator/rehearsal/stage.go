@@ -94,7 +94,7 @@ func (s *Stage) Serve(at *peer.Server) {
 
 func (s *Stage) templates(_ context.Context, _ peer.Who, only []string) (all []string, _ error) {
 	for _, t := range s.Gateway.Templates() {
-		if !t.Empty {
+		if !t.Empty && (!t.Hidden || len(only) > 0) {
 			all = append(all, t.Name)
 		}
 	}

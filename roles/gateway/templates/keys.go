@@ -33,7 +33,9 @@ func (t *Template) WithoutKeys(info *workflow.ObjectInfo) (data []byte, hadKeys 
 // KeysProblem names the first template that contains an API key, or returns "".
 func (t *Set) KeysProblem(info *workflow.ObjectInfo) string {
 	for _, name := range t.Names {
-		if _, hadKeys := t.ByName[name].WithoutKeys(info); hadKeys {
+		if _, hadKeys := t.ByName[name].WithoutKeys(info); hadKeys && t.ByName[name].added != 0 {
+			return name + " contains an API key, which is removed from participants' copies; add it again with Replace on the Templates page"
+		} else if hadKeys {
 			return name + " contains an API key, which is removed from participants' copies; delete it from the file"
 		}
 	}

@@ -35,7 +35,8 @@ func (t *Template) Thumbnail(listings []classroom.Listing, name string) (image c
 // Version returns the checksum of the template's content.
 func (t *Template) Version() cluster.Ref { return t.version }
 
-func checksum(source []byte) cluster.Ref {
+// Checksum returns the Version of a template with this content.
+func Checksum(source []byte) cluster.Ref {
 	sum := sha256.Sum256(source)
 	return cluster.Ref(hex.EncodeToString(sum[:]))
 }

@@ -19,6 +19,8 @@ import (
 type Config struct {
 	Dir   func() string // the templates folder, "" = none; nil: none
 	First func() string // name of the workflow that opens first, "" = the usual one; nil: that
+	// Readiness ranks the templates of the current Set by name, for the automatic default. It may be nil.
+	Readiness func() map[string]Readiness
 
 	// What the gateways share. Classroom nil: there is no other one.
 	Node      cluster.NodeID
@@ -40,6 +42,10 @@ type Live struct {
 	lost   error                // why it cannot be read
 	others map[string]*Template // of other gateways
 	first  string               // as it was asked for last
+
+	stored    map[string]*Template // added from the dashboard
+	listings  []classroom.Listing
+	readiness map[string]Readiness
 }
 
 // lookEvery is how often folders and the table are looked at; a look that takes longer than
@@ -71,6 +77,7 @@ func (l *Live) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { every(ctx, func() { l.look(time.Now()) }) })
+	wg.Go(func() { every(ctx, func() { l.Refresh() }) }) // apart: a disk may hang
 	if l.cfg.Classroom != nil {
 		s := shared{live: l, refs: map[*Template]cluster.Ref{}}
 		wg.Go(func() { every(ctx, func() { s.give(ctx); s.take(ctx) }) }) // apart: it may wait for other machines
@@ -117,7 +124,8 @@ func (l *Live) publish() {
 			all[name] = o
 		}
 	}
-	l.set.Store(newSet(all, l.first))
+	sources := l.withStored(all)
+	l.set.Store(newSet(all, sources).arranged(l.cfg.First(), l.listings, l.readiness))
 }
 
 // mostNamed bounds the files in a sentence.

@@ -1,6 +1,7 @@
 package templates
 
 import (
+	"cmp"
 	"embed"
 	"io/fs"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
@@ -31,6 +33,10 @@ type Set struct {
 	First    string               // opens on the first visit, without .json
 	Inferred *workflow.ObjectInfo // the classes that they use, as far as they show them
 	Files    map[string][]string  // the model files that they name, by folder
+	Order    []string             // Names in the instructor's order
+	Hidden   map[string]bool      // those that participants don't see
+
+	sources map[string]string // see Status.Source; examples have none
 }
 
 // Template is one of them. It never changes.
@@ -41,6 +47,7 @@ type Template struct {
 	problems []string    // stored values that open in the wrong fields and could not be repaired
 	source   []byte      // the file's content, which gateways exchange
 	version  cluster.Ref // the checksum of source
+	added    int64       // when it was added from the dashboard
 	needs    needs
 	keyless  *keylessCopy
 }
@@ -54,23 +61,21 @@ type Model struct {
 // templateName is what pages accept in their address: no space, no slash.
 var templateName = regexp.MustCompile(`^[a-zA-Z0-9_.-]+$`)
 
-// newSet makes a Set; of none it is the small ones of this package. first is the name of the
-// one that opens first, "" = the usual one.
-func newSet(all map[string]*Template, first string) *Set {
+// newSet makes a Set; of none it is the small ones of this package. It still has to be arranged.
+func newSet(all map[string]*Template, sources map[string]string) *Set {
 	if len(all) == 0 {
 		all = map[string]*Template{}
 		for name, template := range parsedOwn() {
 			all[name] = new(*template)
 		}
 	}
-	t := &Set{ByName: all, Names: slices.Sorted(maps.Keys(all)), Files: map[string][]string{}}
+	t := &Set{ByName: all, Names: slices.Sorted(maps.Keys(all)), Files: map[string][]string{}, sources: sources}
 	raw := make([][]byte, len(t.Names))
 	for i, name := range t.Names {
 		raw[i] = all[name].Data
 		all[name].needs.list(t.Files)
 	}
 	t.Inferred = inferClasses(raw)
-	t.First = t.choose(strings.TrimSuffix(first, ".json"))
 	return t
 }
 
@@ -94,20 +99,6 @@ func own() map[string]*Template {
 		panic("templates: " + err.Error()) // they are part of the program
 	}
 	return out
-}
-
-// choose is what opens on the first visit: what was asked for, else the workshop's usual
-// one, else the first that is not empty.
-func (t *Set) choose(first string) string {
-	if t.Opens(first) == nil {
-		return first
-	}
-	for _, name := range append([]string{"flux2_klein_9b_text_to_image.json", "first_picture.json"}, t.Names...) {
-		if one := t.ByName[name]; one != nil && len(one.needs.classes) > 0 && t.Opens(stem(name)) == nil {
-			return stem(name)
-		}
-	}
-	return ""
 }
 
 // Opens refuses what cannot open first: a name without .json.
@@ -142,6 +133,11 @@ type Status struct {
 
 	Title     string      `json:"title"`
 	Thumbnail cluster.Ref `json:"thumbnail,omitempty"` // changes when the image does
+
+	Hidden    bool              `json:"-"`
+	Source    string            `json:"-"` // SourceAdded, SourceReplaced, SourceFolder or SourceExample
+	Makes     string            `json:"makes,omitempty"`
+	Rehearsal operations.Result `json:"-"` // see Template.Result
 }
 
 // lacking is what a worker with these classes and models lacks.
@@ -163,9 +159,12 @@ func (n needs) lacking(has func(class string) bool, there map[string][]string) (
 }
 
 // Loads calls f for each model that a template loads when it runs, in the order of the templates' names.
-// link is "" if the template names none.
+// link is "" if the template names none. It leaves out hidden templates.
 func (t *Set) Loads(f func(template string, m Model, link string)) {
 	for _, name := range t.Names {
+		if t.Hidden[name] {
+			continue
+		}
 		n := t.ByName[name].needs
 		for _, m := range n.models {
 			f(stem(name), m.canonical(), n.link(m))
@@ -173,11 +172,16 @@ func (t *Set) Loads(f func(template string, m Model, link string)) {
 	}
 }
 
-// OptionalModels is like Loads, for the models that a template loads only in bypassed or muted nodes.
+// OptionalModels is like Loads, for the models that a template loads only in bypassed or muted nodes,
+// and for all models of hidden templates, so that they are not downloaded unasked.
 func (t *Set) OptionalModels(f func(template string, m Model, link string)) {
 	for _, name := range t.Names {
 		n := t.ByName[name].needs
-		for _, m := range n.optional {
+		optional := n.optional
+		if t.Hidden[name] {
+			optional = slices.Concat(n.models, optional)
+		}
+		for _, m := range optional {
 			f(stem(name), m.canonical(), n.link(m))
 		}
 	}
@@ -194,12 +198,12 @@ type WorkerLacks struct {
 	Classes  []string
 }
 
-// Status compares each template with the classes and models that workers have.
+// Status compares each template with the classes and models that workers have, in the instructor's order.
 func (t *Set) Status(has func(class string) bool, there map[string][]string) []Status {
 	out := make([]Status, 0, len(t.Names))
-	for _, name := range t.Names {
+	for _, name := range t.Order {
 		n := t.ByName[name].needs
-		s := Status{Name: stem(name), Empty: len(n.classes) == 0}
+		s := Status{Name: stem(name), Empty: len(n.classes) == 0, Hidden: t.Hidden[name], Source: cmp.Or(t.sources[name], SourceExample), Makes: t.ByName[name].Makes()}
 		s.Default = s.Name == t.First
 		s.Models, s.Classes = n.lacking(has, there)
 		s.Ready = !s.Empty && len(s.Models)+len(s.Classes) == 0

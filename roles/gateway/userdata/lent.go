@@ -26,7 +26,7 @@ type lent struct {
 	path     string
 	size     int64
 	modified int64
-	theirs   bool // what the person saved or deleted there has taken its place
+	theirs   bool // what the person saved or deleted there has taken its place, or the instructor has hidden it
 	read     func() ([]byte, error)
 	handout  *classroom.Handout // nil for a template
 }
@@ -35,15 +35,16 @@ type lent struct {
 func (ud *Store) lent(u cluster.User) []lent {
 	var given []classroom.Handout
 	ud.cfg.Classroom(func(t *classroom.Table) { given = t.HandoutsOf(u) })
-	templates := ud.cfg.Templates().ByName
-	out := make([]lent, 0, len(templates)+len(given))
+	templates := ud.cfg.Templates()
+	out := make([]lent, 0, len(templates.ByName)+len(given))
 	ud.cfg.Files(func(ft *files.Table) {
-		for name, t := range templates {
+		for name, t := range templates.ByName {
 			l := lent{path: workflowsDir + "/" + name, size: int64(len(t.Data)), modified: t.ModTime.UnixMilli(), read: func() ([]byte, error) {
 				data, _ := t.WithoutKeys(ud.classes())
 				return data, nil
 			}}
 			_, l.theirs = ft.Doc(u, l.path)
+			l.theirs = l.theirs || templates.Hidden[name]
 			out = append(out, l)
 		}
 		for _, h := range given {
@@ -155,15 +156,19 @@ type Workflow struct {
 	Path     string `json:"path"`
 	Name     string `json:"name"`
 	Modified int64  `json:"modified"`
+	Template bool   `json:"template,omitempty"` // the workshop's, not the person's own
 }
 
 // Workflows are a person's own and the workshop's templates, the newest first.
 func (ud *Store) Workflows(u cluster.User) []Workflow {
-	out := []Workflow{}
+	out, isLent := []Workflow{}, map[string]bool{}
+	for _, l := range ud.lent(u) {
+		isLent[l.path] = !l.theirs
+	}
 	for _, f := range ud.tree(u, workflowsDir) {
 		name, ok := strings.CutSuffix(strings.TrimPrefix(f.Path, workflowsDir+"/"), ".json")
 		if ok && !strings.HasPrefix(path.Base(name), ".") && !strings.HasPrefix(f.Path, classDir) {
-			out = append(out, Workflow{f.Path, name, f.Modified})
+			out = append(out, Workflow{f.Path, name, f.Modified, isLent[f.Path]})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b Workflow) int { return cmp.Compare(b.Modified, a.Modified) })

@@ -1,0 +1,19 @@
+package agent
+
+import (
+	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/templateadmin"
+	"github.com/ahelme/comfyume/cluster"
+)
+
+// newTemplateAdmin builds the service behind the Templates page. startGateway runs it.
+func (a *Agent) newTemplateAdmin() *templateadmin.Service {
+	s := &templateadmin.Service{
+		Gateway: a.roles.gateway.Load, Instructor: config.OwnName(cluster.User(a.cfg.AdminUsername)), Default: a.options.FirstTemplate,
+		Models: a.models.Do, Logger: a.cfg.Logger.With("component", "templates"),
+	}
+	if core := a.node.Core; core != nil {
+		s.Machine, s.Propose, s.Blobs = core.Machine, core.Propose, core.Mirror
+	}
+	return s
+}
