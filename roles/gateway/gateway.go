@@ -242,7 +242,7 @@ func New(cfg Config) *Gateway {
 		cfg.MaxUpload = 10_000_000_000
 	}
 	g := &Gateway{cfg: cfg, log: cfg.Logger.With("component", "gateway"), problems: problems.New(cfg.Logger.With("component", "gateway"), cfg.Now)}
-	given := templates.Config{Dir: cfg.TemplateDir, First: cfg.DefaultTemplate, Node: cfg.Node, Blobs: cfg.Blobs, Propose: cfg.Propose, Logger: g.log}
+	given := templates.Config{Dir: cfg.TemplateDir, First: cfg.DefaultTemplate, Readiness: g.templateReadiness, Node: cfg.Node, Blobs: cfg.Blobs, Propose: cfg.Propose, Logger: g.log}
 	if cfg.Replica != nil {
 		given.Classroom = cfg.Tables.Classroom
 	}
@@ -400,8 +400,9 @@ func (l fasthttpLog) Printf(format string, args ...any) { l.s.Debug(fmt.Sprintf(
 // Sockets counts the open pages of each user.
 func (g *Gateway) Sockets() map[cluster.User]int { return g.hub.Pages() }
 
-// TemplateSet is the workshop's workflows now.
-func (g *Gateway) TemplateSet() *templates.Set { return g.templates.Now() }
+// TemplateSet is the workshop's workflows now, with every change that this server has applied.
+// It must not be called while a table is being read.
+func (g *Gateway) TemplateSet() *templates.Set { return g.templates.Refresh() }
 
 // TemplatesProblem is what is wrong with the templates folder, "" if nothing is; file says
 // that it is a file in it.
