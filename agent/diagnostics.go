@@ -24,6 +24,6 @@ func (a *Agent) diagnosticsRoutes(source ui.Source, checkup doctor.Checker) ui.R
 	a.operator.SetVerdaTransport(&a.diagnostics.Verda)
 	return a.diagnostics.Attach(diagnostics.Sources{
 		Node: a.node, SiteToken: a.site.Token, View: source.View, Fleet: a.roles.fleet.Load, Report: a.operator.LastReport,
-		Checkup: checkup,
+		Checkup: checkup, Secrets: a.connections.Secrets,
 	})
 }

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/backup"
 )
 
 // What a backup has of a machine, beside files of its state folder.
@@ -100,6 +102,18 @@ func (b *Backups) identityChanged(p *backupPlace) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return err != nil || p.identity == nil || !maps.EqualFunc(files, p.identity, bytes.Equal)
+}
+
+// importConnectionKeys gives a running server the keys that decrypt a backup's connections. A server
+// that was reinstalled doesn't have them. If that fails, the Connections page asks for the details again.
+func (b *Backups) importConnectionKeys(ctx context.Context, v *backup.Vault, m *backup.Manifest, key backup.Key) {
+	own, err := v.OpenSecrets(ctx, m, key)
+	if text := own[connections.KeyFile]; len(text) > 0 {
+		err = connections.ImportKeys(b.cfg.StateDir, text)
+	}
+	if err != nil {
+		b.log.Warn("could not restore the keys for saved connections", "backup", m.Name, "err", err)
+	}
 }
 
 // tailnetFolder is where a node's place in the tailnet is kept.

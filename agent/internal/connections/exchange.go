@@ -28,14 +28,14 @@ func (s *Service) serveKeys(_ context.Context, who peer.Who, theirs []byte) ([]b
 	if !who.Believed(peer.OfTheTable) {
 		return nil, cluster.Errorf(cluster.Forbidden, "only this workshop's servers can exchange encryption keys")
 	}
-	if err := s.AddKeys(theirs); err != nil {
+	if err := s.addKeys(theirs); err != nil {
 		return nil, err
 	}
 	return s.keys.encoded(), nil
 }
 
-// AddKeys stores keys that are in the format of KeyFile, such as those of a backup.
-func (s *Service) AddKeys(text []byte) error {
+// addKeys stores the keys in text, and loads any that ImportKeys has added to the file.
+func (s *Service) addKeys(text []byte) error {
 	added, err := s.keys.merge(text)
 	if added {
 		s.notify()
@@ -55,7 +55,7 @@ func (s *Service) exchange(ctx context.Context, n *node.Node, servers []cluster.
 			err := n.Client.Call(ctx, id, VerbKeys, s.keys.encoded(), &theirs)
 			if err == nil {
 				stored.Store(true)
-				err = s.AddKeys(theirs)
+				err = s.addKeys(theirs)
 			}
 			if err != nil {
 				s.log.Debug("could not exchange encryption keys", "node", id, "err", err)
@@ -77,13 +77,16 @@ func (s *Service) replicateKeys(ctx context.Context, n *node.Node) error {
 	return cluster.Errorf(cluster.Unavailable, "Nothing was saved, because the encryption key couldn't be copied to a second server. Check that your other servers are online, then try again.")
 }
 
-// fetchMissingKeys asks the other servers whenever a stored connection needs a key that this one lacks.
+// fetchMissingKeys checks the file and asks the other servers whenever a stored connection needs a key that this one lacks.
 func (s *Service) fetchMissingKeys(ctx context.Context, n *node.Node) {
 	lacksKey := func(row state.Connection) bool { return row.KeyID != "" && s.keys.get(row.KeyID) == nil }
 	for ctx.Err() == nil {
 		changed := s.Changed()
 		var retry <-chan time.Time
 		if slices.ContainsFunc(n.Core.Machine.Connections(), lacksKey) {
+			if err := s.addKeys(nil); err != nil {
+				s.log.Debug("could not reload the encryption keys", "err", err)
+			}
 			s.exchange(ctx, n, n.OtherServers())
 			retry = time.After(retryInterval)
 		}

@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -79,6 +80,17 @@ func (r *keyring) merge(text []byte) (added bool, err error) {
 	defer r.mu.Unlock()
 	added, r.keys = len(keys) > len(r.keys), keys
 	return added, nil
+}
+
+// ImportKeys appends a backup's KeyFile to the one in a state folder. A running service loads the
+// keys when a connection needs them.
+func ImportKeys(stateDir string, text []byte) error {
+	f, err := os.OpenFile(filepath.Join(stateDir, KeyFile), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "\n%s", text)
+	return errors.Join(err, f.Sync(), f.Close())
 }
 
 func (r *keyring) get(id string) []byte {

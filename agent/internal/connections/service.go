@@ -107,6 +107,15 @@ func (s *Service) stored(name string) (v Values, readable bool) {
 	return v, err == nil
 }
 
+// Secrets returns every stored secret value, so that the diagnostic file can hide them.
+func (s *Service) Secrets() (all []string) {
+	for _, k := range s.registered() {
+		v, _ := s.stored(k.Name)
+		all = append(all, k.secrets(v)...)
+	}
+	return all
+}
+
 // Changed returns a channel that is closed at the next change of any connection or key, and
 // occasionally without one. To miss nothing, call it before Values.
 func (s *Service) Changed() <-chan struct{} {

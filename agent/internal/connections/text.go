@@ -35,35 +35,40 @@ func trim(s string) string {
 	return strings.TrimFunc(s, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(quotes, r) })
 }
 
-// minSecret is the shortest text that scrub hides. Anything shorter occurs in ordinary words.
+// minSecret is the shortest text that is hidden. Anything shorter occurs in ordinary words.
 const minSecret = 4
 
-// scrub hides the kind's secret values in a message, also when they are escaped. For a secret URL
-// it also hides the path, query and password, which an error may quote separately.
-func (k *Kind) scrub(message string, sets ...Values) string {
-	var secrets []string
-	for _, v := range sets {
-		for _, f := range k.Fields {
-			if !f.Secret {
-				continue
-			}
-			parts := []string{v[f.Name]}
-			if u, err := url.Parse(v[f.Name]); err == nil && u.Host != "" {
-				password, _ := u.User.Password()
-				parts = append(parts, strings.Trim(u.Path, "/"), strings.Trim(u.EscapedPath(), "/"), u.RawQuery, password)
-			}
-			for _, s := range parts {
+// secrets returns the texts that would reveal a secret value: the value, its escaped forms, and
+// for a URL also its path, query and password, which an error may quote separately.
+func (k *Kind) secrets(v Values) (texts []string) {
+	for _, f := range k.Fields {
+		if !f.Secret {
+			continue
+		}
+		parts := []string{v[f.Name]}
+		if u, err := url.Parse(v[f.Name]); err == nil && u.Host != "" {
+			password, _ := u.User.Password()
+			parts = append(parts, strings.Trim(u.Path, "/"), strings.Trim(u.EscapedPath(), "/"), u.RawQuery, password)
+		}
+		for _, s := range parts {
+			if len(s) >= minSecret {
 				quoted := strconv.Quote(s)
-				secrets = append(secrets, s, url.QueryEscape(s), url.PathEscape(s), quoted[1:len(quoted)-1])
+				texts = append(texts, s, url.QueryEscape(s), url.PathEscape(s), quoted[1:len(quoted)-1])
 			}
 		}
 	}
+	return texts
+}
+
+// scrub hides the secret values in a message.
+func (k *Kind) scrub(message string, sets ...Values) string {
+	var secrets, pairs []string
+	for _, v := range sets {
+		secrets = append(secrets, k.secrets(v)...)
+	}
 	slices.SortFunc(secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
-	var pairs []string
 	for _, s := range secrets {
-		if len(s) >= minSecret {
-			pairs = append(pairs, s, "[hidden]")
-		}
+		pairs = append(pairs, s, "[hidden]")
 	}
 	return strings.NewReplacer(pairs...).Replace(message)
 }

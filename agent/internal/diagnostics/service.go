@@ -36,6 +36,7 @@ type Sources struct {
 	Checkup   func(context.Context) status.Checkup
 	Fleet     func() *gpus.Fleet       // returns nil without the gpu role
 	Report    func() operations.Report // what this machine last told the leader about its software
+	Secrets   func() []string          // those saved on the Connections page; may be nil
 }
 
 // Service records what a diagnostic file needs while the agent runs, and builds the file.
@@ -89,6 +90,11 @@ func (s *Service) localScrubber() *scrubber {
 	var scrub scrubber
 	scrub.addSettings(s.cfg)
 	scrub.addSecret(s.from.SiteToken)
+	if s.from.Secrets != nil {
+		for _, secret := range s.from.Secrets() {
+			scrub.addSecret(secret)
+		}
+	}
 	return &scrub
 }
 
