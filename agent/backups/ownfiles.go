@@ -15,7 +15,6 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/roles/backup"
 )
 
 // What a backup has of a machine, beside files of its state folder.
@@ -104,16 +103,29 @@ func (b *Backups) identityChanged(p *backupPlace) bool {
 	return err != nil || p.identity == nil || !maps.EqualFunc(files, p.identity, bytes.Equal)
 }
 
-// importConnectionKeys gives a running server the keys that decrypt a backup's connections. A server
-// that was reinstalled doesn't have them. If that fails, the Connections page asks for the details again.
-func (b *Backups) importConnectionKeys(ctx context.Context, v *backup.Vault, m *backup.Manifest, key backup.Key) {
-	own, err := v.OpenSecrets(ctx, m, key)
-	if text := own[connections.KeyFile]; len(text) > 0 {
-		err = connections.ImportKeys(b.cfg.StateDir, text)
-	}
+// ImportConnectionKeys gives a running server the keys that decrypt a backup's connections, before
+// it rolls back to that backup. A server that was reinstalled doesn't have them.
+func (b *Backups) ImportConnectionKeys(ctx context.Context, in Asked) error {
+	p, err := b.place(in.Place)
 	if err != nil {
-		b.log.Warn("could not restore the keys for saved connections", "backup", m.Name, "err", err)
+		return err
 	}
+	m, err := p.vault.Find(ctx, in.Name)
+	if err != nil {
+		return err
+	}
+	key, err := b.keyOf(in)
+	if err != nil {
+		return err
+	}
+	own, err := p.vault.OpenSecrets(ctx, m, key)
+	if err != nil { // The rest of the backup is still worth restoring.
+		b.log.Warn("could not read the backup's connection keys; connections may have to be entered again", "backup", m.Name, "err", err)
+	}
+	if len(own[connections.KeyFile]) == 0 {
+		return nil
+	}
+	return connections.ImportKeys(b.cfg.StateDir, own[connections.KeyFile])
 }
 
 // tailnetFolder is where a node's place in the tailnet is kept.

@@ -14,7 +14,7 @@ func (v *Core) addConnections(out *status.View) {
 	for _, c := range out.Connections {
 		if c.Problem != "" && c.Override == "" {
 			out.Attention = append(out.Attention, status.Problem{
-				Level: status.Warn, Short: "Connection needs attention", Cure: cure.EnterConnection.Say(),
+				Level: status.Warn, Cause: "connection-" + c.Name + "@" + v.Node.Self.Name, Short: "Connection needs attention", Cure: cure.EnterConnection.Say(),
 				What: "the " + c.Title + " connection isn't working, because this server can't decrypt its saved details",
 			})
 		}

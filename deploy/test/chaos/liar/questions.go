@@ -69,7 +69,8 @@ func rows() map[string]row {
 			return map[string]any{"of another machine": holds("a.safetensors", "pointer"), "a name": holds(text+".safetensors", ""), "a trouble": holds("a.safetensors", text)}
 		},
 		"handouts/list": nothing, "gpu/release": nothing, "operator/needed": nothing, "doctor": nothing,
-		"leaving": nothing, "storage": nothing, "offload-describe": nothing, "offload-store-id": nothing,
+		"connection-keys": func(*Liar) map[string]any { return map[string]any{"the servers' keys": []byte{}} },
+		"leaving":         nothing, "storage": nothing, "offload-describe": nothing, "offload-store-id": nothing,
 		"offload-file":        func(l *Liar) map[string]any { return map[string]any{"somebody's file": l.Blob} },
 		"rehearsal/templates": nothing, "rehearsal/queue": nothing, "rehearsal/look": nothing, "rehearsal/too-new": nothing, "preview/installed": nothing,
 		"operator/order": func(*Liar) map[string]any {
