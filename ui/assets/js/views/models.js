@@ -101,6 +101,14 @@ function inAll(all) {
   return `${upper(count(all.length, "model"))}, ${total(all)}.${spare.length ? ` Unused: ${total(spare)}.` : ""}`;
 }
 
+/** @type {(models: any[]) => number | undefined} How much of a template's models has arrived: -1 if unknown, undefined unless one is downloading. */
+function percentOf(models) {
+  if (!models.some((m) => ["coming", "waiting"].includes(m.state))) return undefined;
+  const arrived = (m) => (m.state === "coming" ? Math.max(0, ...m.copies.map((c) => c.have ?? 0)) : ["waiting", "missing", "failed"].includes(m.state) ? 0 : m.size);
+  const add = (size) => models.reduce((n, m) => n + size(m), 0);
+  return models.every((m) => m.size) ? Math.floor((100 * add(arrived)) / add((m) => m.size)) : -1;
+}
+
 /** gapOf is what the catalogue says of a template: how much is yet to be asked for, and of its licences. */
 export function gapOf(template) {
   const its = known.models.filter((m) => m.templates?.includes(template));
@@ -108,7 +116,8 @@ export function gapOf(template) {
   return {
     fetch: gap.length > 0 && (absent.length && absent.every((m) => m.size) ? `Download ${total(absent)}` : "Download"),
     damaged: its.find((m) => m.state === "damaged")?.name, warning: its.find((m) => m.warning)?.warning,
-    conflict: its.find((m) => m.conflict),
+    conflict: its.find((m) => m.conflict), percent: percentOf(its),
+    gated: its.find((m) => m.needs_token)?.name, failed: its.find((m) => m.state === "failed")?.name,
     optional: known.models.filter((m) => m.optional_for?.includes(template) && m.state === "missing").map((m) => m.name),
   };
 }

@@ -3,14 +3,19 @@ import { el } from "../dom.js";
 import { button } from "../parts/button.js";
 import { fill, more, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
+import { progress } from "../parts/progress.js";
+import { order } from "../plan.js";
 import { listGpus } from "../status.js";
 import { view } from "../store.js";
 import { at, headers } from "../tab.js";
+import { can } from "../verbs/do.js";
 import { field, formDialog } from "../verbs/form.js";
 import { prefetch } from "../verbs/models.js";
+import { browseCatalogue } from "../verbs/template-catalogue.js";
+import * as verbs from "../verbs/templates.js";
 import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
 
-/** @typedef {{ name: string, title?: string, thumbnail?: string }} Template */
+/** @typedef {{ name: string, title?: string, thumbnail?: string, source?: string, hidden?: boolean, default?: boolean }} Template */
 
 /** @type {(name: string) => string} */
 export const titleOf = (name) => view.templates.find((/** @type {Template} */ t) => t.name === name)?.title || name;
@@ -45,32 +50,132 @@ export const editTitle = ({ name }) => formDialog({
 
 export const title = "Templates";
 
-const list = el("ul.list");
+const list = el("ul.list", { "aria-label": "Templates" });
+const footnote = el("p.quiet.pad");
+
+let replacing = ""; // the template that the chosen file replaces
+const picker = el("input#template-files", {
+  type: "file", hidden: true, accept: ".json,.txt,.png,.webp,.mp4,.mov,.webm,.mkv,.flac",
+  onchange: () => {
+    verbs.addTemplateFiles([...picker.files], replacing);
+    picker.value = replacing = "";
+  },
+});
+
+const chooseFiles = can((replace = "") => {
+  replacing = replace;
+  picker.multiple = !replace;
+  picker.click();
+});
+
+const dropZone = el("div.drop-zone",
+  el("b", "Drop workflow files here"),
+  el("span.quiet", "A workflow exported from ComfyUI, or an image or video that ComfyUI saved."),
+  el("div.line.wrap",
+    button("Choose files", { icon: "plus", look: "main", acts: true, press: () => chooseFiles() }),
+    button("From My ComfyUI", { icon: "flow", acts: true, press: () => verbs.addFromComfyUI() }),
+    button("Browse official templates", { icon: "search", acts: true, press: browseCatalogue })),
+  el("span.quiet.small", verbs.limits), picker);
+
+/** @type {(e: DragEvent) => void} The whole page accepts files, so that a near miss doesn't open one in the browser. */
+function drag(e) {
+  if (!e.dataTransfer?.types.includes("Files")) return;
+  e.preventDefault();
+  dropZone.toggleAttribute("data-over", e.type === "dragover");
+  if (e.type === "drop") verbs.addTemplateFiles([...e.dataTransfer.files]);
+}
 
 /** @param {HTMLElement} main */
 export function mount(main) {
-  main.replaceChildren(el("div.page", section("Templates", list), modelsCard));
+  main.replaceChildren(el("div.page", { ondragover: drag, ondragleave: drag, ondrop: drag }, section("Templates", [dropZone, list, footnote]), modelsCard));
   draw();
   followModels(draw);
 }
 
-export function draw() {
-  fill(list, view.templates.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs) })), "name", template, "No templates.");
+/** @type {string[] | null} The order that was last sent, until the server shows it. Quick moves build on it. */
+let sentOrder = null;
+let sending = Promise.resolve();
+
+/** @returns {Template[]} */
+function ordered() {
+  const names = view.templates.map((/** @type {Template} */ t) => t.name), sent = sentOrder;
+  if (!sent) return view.templates;
+  if (String(names) === String(sent) || String(names.toSorted()) !== String(sent.toSorted())) sentOrder = null;
+  return view.templates.toSorted((/** @type {Template} */ a, /** @type {Template} */ b) => sent.indexOf(a.name) - sent.indexOf(b.name));
 }
 
-function template(t) {
-  const lacks = !t.conflict && (t.lacks || t.damaged || !t.runs.length);
-  const optional = t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
-  const line = (words, state) => el("li.template", thumbnail(t),
-    el("div.grow", el("b", t.title || t.name), el("span.sub", t.name), el("span.sub", words, t.warning && `. ${t.warning}`, optional)),
-    el("div.line.wrap", t.no_link && addLinkButton(t.no_link[0]),
-      lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state,
-      more(t.name, [{ words: "Edit title", run: () => editTitle(t) }])));
-  if (t.conflict) return line(`${t.conflict.name}: ${t.conflict.conflict}`, pill("Conflict", "bad"));
-  if (t.no_link) return line(`No download link for ${t.no_link.map((id) => id.split("/").pop()).join(", ")}`, pill("Can't run", "hold"));
-  if (!t.runs.length) return line(t.lacks ? `Missing: ${t.lacks}` : "No GPU has connected yet", pill("Can't run", "hold"));
-  if (t.damaged) return line(`A copy of ${t.damaged} is corrupt`, pill("Corrupt", "bad"));
-  const state = t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" });
+const move = can((/** @type {string} */ name, /** @type {number} */ by) => {
+  const names = ordered().map((t) => t.name), from = names.indexOf(name), focused = document.activeElement;
+  if (!names[from + by]) return;
+  names.splice(from + by, 0, ...names.splice(from, 1));
+  sentOrder = names;
+  draw();
+  if (focused?.isConnected) focused.focus(); // moving a row takes its focus
+  sending = sending.then(async () => {
+    if (await verbs.setOrder(names)) return;
+    sentOrder = null;
+    draw();
+  });
+});
+
+export function draw() {
+  const all = ordered();
+  fill(list, all.map((t) => ({ ...t, ...gapOf(t.name), names: listGpus(view, t.runs) })), "name", template, "No templates.");
+  for (const arrow of list.querySelectorAll("[data-move]")) {
+    const at = all.findIndex((t) => t.name === arrow.closest("li").dataset.key);
+    arrow.setAttribute("aria-disabled", String(!all[at + Number(arrow.dataset.move)]));
+  }
+  footnote.textContent = all.some((t) => t.source === "example") ? "These built-in examples disappear when you add your first template."
+    : "Participants see templates in this order. The default opens on their first visit.";
+}
+
+/** @type {(t: any) => [string, HTMLElement]} A sentence and a pill. t is a Template with its gapOf. */
+function statusOf(t) {
+  const files = (/** @type {string[]} */ ids) => ids.map((id) => id.split("/").pop()).join(", ");
+  if (t.hidden) return ["Participants can't see this template", pill("Hidden")];
+  if (t.conflict) return [`${t.conflict.name}: ${t.conflict.conflict}`, pill("Conflict", "bad")];
+  if (t.no_link) return [`No download link for ${files(t.no_link)}`, pill("Missing link", "hold")];
+  if (t.percent !== undefined) return [t.percent < 0 ? "Downloading its models…" : `Downloading its models: ${t.percent}%`, pill("Downloading", "hold")];
+  if (t.gated && !t.runs.length) return [`${t.gated} is gated. Accept its licence, and add your token under Connections`, pill("Needs a token", "hold")];
+  if (t.failed && !t.runs.length) return [`Couldn't download ${t.failed}. See Models below`, pill("Download failed", "bad")];
+  if (t.damaged) return [`A copy of ${t.damaged} is corrupt`, pill("Corrupt", "bad")];
+  if (t.rehearsal === "failed") return [t.lacks ? `Missing: ${t.lacks}` : "See the rehearsal report under Plan", pill("Failed rehearsal", "bad")];
+  if (!t.runs.length) return t.lacks ? [`Missing: ${t.lacks}`, pill("Can't run", "hold")] : ["No GPU has connected yet", pill("Waiting for a GPU")];
   const where = t.names ? `Runs on ${t.names}` : "A previous GPU had everything it needs";
-  return line(`${where}${t.lacks ? `. Other GPUs are missing ${t.lacks}` : ""}`, state);
+  return [`${where}${t.lacks ? `. Other GPUs are missing ${t.lacks}` : ""}${t.rehearsal ? ". Passed its rehearsal" : ""}`,
+    t.warning ? pill("Check licence", "hold") : pill("Ready", "go", { icon: "check" })];
+}
+
+/** @type {Record<string, string>} */
+const sources = { added: "Added here", replaced: "Replaces a file in the templates folder", folder: "From the templates folder", example: "Built-in example" };
+
+/** @type {(t: Template) => unknown[]} */
+const actions = (t) => [
+  { words: "Edit title", run: () => editTitle(t) },
+  !t.hidden && { words: "Make default", run: () => verbs.setDefault(t) },
+  t.default && { words: "Choose default automatically", run: () => verbs.setDefault() },
+  { words: t.hidden ? "Show to participants" : "Hide from participants", run: () => verbs.setHidden(t, !t.hidden) },
+  { words: "Rehearse", run: () => order("rehearsal/begin", { names: [t.name] }) },
+  "-",
+  { words: "Replace with a file", run: () => chooseFiles(t.name) },
+  { words: "Replace from My ComfyUI", run: () => verbs.addFromComfyUI(t.name) },
+  ["added", "replaced"].includes(t.source ?? "") && { words: "Remove", danger: true, run: () => verbs.removeTemplate(t) },
+].filter(Boolean);
+
+/** @type {(t: any) => HTMLElement} t is a Template with its gapOf. */
+function template(t) {
+  const [words, state] = statusOf(t);
+  const lacks = !t.conflict && !t.no_link && (t.lacks || t.damaged || !t.runs.length);
+  const optional = !t.hidden && t.optional.length > 0 && el("span.sub", `Optional, not downloaded: ${t.optional.join(", ")}`);
+  const facts = [t.makes && `Makes ${t.makes === "image" ? "images" : t.makes}`, sources[t.source], t.name, ...(t.licences ?? [])];
+  const arrow = (/** @type {string} */ way, /** @type {number} */ by) =>
+    button("", { icon: "down", look: "plain", label: `Move ${t.title} ${way}`, acts: true, "data-move": String(by), press: () => move(t.name, by) });
+  return el("li.template", { "data-hidden": t.hidden }, thumbnail(t),
+    el("div.grow", el("div.line.wrap", el("b", t.title || t.name), t.default && pill("Default", "call", { icon: "star" })),
+      el("span.sub", facts.filter(Boolean).join(" · ")), el("span.sub", words, t.warning && `. ${t.warning}`, optional),
+      t.percent !== undefined && progress(t.percent, `Models for ${t.title}`, "go")),
+    el("div.line.wrap", t.no_link && addLinkButton(t.no_link[0]),
+      t.gated && !t.runs.length && t.percent === undefined && el("a.button", { href: "#connections" }, "Add token"),
+      lacks && t.fetch && button(t.fetch, { label: `${t.fetch} for ${t.name}`, acts: true, press: () => prefetch(t.name) }), state,
+      el("div.line.arrange", arrow("up", -1), arrow("down", 1), more(t.name, actions(t)))));
 }
