@@ -112,6 +112,8 @@ type Config struct {
 	LocalModels    string   // replaces the default models folder if that cannot be created on the share; "" = none does
 	HFToken        Secret
 	CivitaiToken   Secret
+	HuggingFaceURL string        // origin of a mirror, "" = none
+	CivitaiURL     string        // likewise
 	NoProgress     time.Duration // 0 = the worker's own
 	BlobAck        int           // how many servers must store a result before it is announced
 
@@ -207,6 +209,7 @@ func (v *Values) Config() (Config, error) {
 		Profile: consensus.Profile(v.Text("raft-profile")), ControlURL: v.Text("control-url"), AdminLogins: parseList(v.Text("admin-login")),
 		AuthKey: Secret(v.Text("ts-authkey")), ClientSecret: Secret(v.Text("ts-client-secret")), HFToken: Secret(v.Text("hf-token")), CivitaiToken: Secret(v.Text("civitai-token")),
 		TailnetAPI: v.Text("control-url"), ComfyUISource: v.Text("comfyui-source"), Share: Absolute(v.Text("share")), PackRegistry: v.Text("pack-registry"),
+		HuggingFaceURL: strings.TrimRight(v.Text("huggingface-url"), "/"), CivitaiURL: strings.TrimRight(v.Text("civitai-url"), "/"),
 		VerdaID: Secret(v.Text("verda-client-id")), VerdaSecret: Secret(v.Text("verda-client-secret")), VerdaURL: v.Text("verda-url"),
 		TailnetPort:  int(must(parseNumber(v.Text("tailnet-port")))),
 		NotifySecret: Secret(v.Text("notify-secret")), NotifyAfter: must(parseDuration(v.Text("notify-after"))),
@@ -313,6 +316,8 @@ func (c *Config) Validate() error {
 		return bad("--notify only works on a server that stores workshop data: set it on a gateway or queue server instead")
 	case c.VerdaURL != "" && !safeForCredentials(c.VerdaURL):
 		return bad("--verda-url: use an https address such as https://api.verda.com/v1; http is allowed only on this machine, e.g. http://127.0.0.1:9000/v1")
+	case !validMirror(c.HuggingFaceURL) || !validMirror(c.CivitaiURL):
+		return bad("--huggingface-url and --civitai-url: use an https address without a path; http is allowed only on this machine, e.g. http://127.0.0.1:9000")
 	case c.StateDir == "":
 		return bad("--state-dir is empty: specify a folder")
 	case c.AdminUsername == "" || !cluster.User(c.AdminUsername).Valid():

@@ -211,14 +211,14 @@ func (w *ward) templates() {
 	}
 }
 
-// gatedModels names the template models that a GPU machine can only download with a token.
+// gatedModels names the template models that need a token, or a licence that its account has not accepted.
 func (w *ward) gatedModels() {
-	table := w.node.Core.Machine.Catalogue()
+	table := models.World(w.node)
 	for _, m := range table.Models() {
 		required := m.RequiredBy()
 		cannotRun := func(t status.Template) bool { return len(t.Runs) == 0 && slices.Contains(required, t.Name) }
-		if m.NeedsToken(table.Holdings()) && slices.ContainsFunc(w.Templates, cannotRun) {
-			w.note(status.Warn, "templates", "", fmt.Sprintf("%s is gated and has not been downloaded yet", m.Name), cure.OpenGate.Say(m.Licence.Link, m.String()))
+		if table.NeedsToken(m, table.Holdings()) && slices.ContainsFunc(w.Templates, cannotRun) {
+			w.note(status.Warn, "templates", "", fmt.Sprintf("%s is gated and has not been downloaded yet", m.Name), table.GatedAdvice(m))
 		}
 	}
 }

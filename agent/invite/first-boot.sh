@@ -34,8 +34,8 @@ settings() { cat "$agent" /etc/comfyume/* /etc/systemd/system/comfyume.service 2
 before=$(settings)
 mkdir -p /etc/comfyume "$state"{{with .Share}} {{word .}}{{end}}
 chmod 700 /etc/comfyume "$state"
-# The key is single-use. For gated models, add HF_TOKEN=... on the line below it. Use a read-only token,
-# because at most providers every program on the machine can read this script.
+# The key is single-use. Don't add other secrets: at most providers every program on the machine
+# can read this script. Gated models download without a token here.
 cat >"$secrets.new" <<'END'
 COMFYUME_TS_AUTHKEY={{.Key}}
 END

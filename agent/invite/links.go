@@ -7,7 +7,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/status"
 )
 
-// missingLinkNotes names the models that a new machine could not download, or only with a token, before it is paid for.
+// missingLinkNotes names the models that a new machine could not download, before it is paid for.
 func missingLinkNotes(models []status.Model) (notes []string) {
 	for _, m := range models {
 		if m.State == status.ModelConflict {
@@ -15,7 +15,7 @@ func missingLinkNotes(models []status.Model) (notes []string) {
 		} else if m.NeedsLink {
 			notes = append(notes, fmt.Sprintf("Before you rent the machine, note that %s has no download link. Templates that need this model won't run unless it is already on the shared volume. %s", m.Name, cure.GiveLink.Say(m.Key)))
 		} else if m.NeedsToken {
-			notes = append(notes, fmt.Sprintf("Before you rent the machine, note that %s is gated. Unless it is already on the shared volume, accept its terms at %s and add that account's HF_TOKEN where the script's comment shows.", m.Name, m.Licence.Link))
+			notes = append(notes, fmt.Sprintf("Before you rent the machine, note that %s is gated, and can't be downloaded yet. %s", m.Name, m.Cure))
 		}
 	}
 	return notes

@@ -9,9 +9,9 @@ import (
 
 func TestGatedModelIsNamedBeforeRenting(t *testing.T) {
 	gated := status.Model{NeedsToken: true}
-	gated.Name, gated.Licence.Link = "main.safetensors", "https://hub.test/org/repo"
+	gated.Name, gated.Cure = "main.safetensors", "Accept the terms."
 	notes := missingLinkNotes([]status.Model{{}, gated})
-	if len(notes) != 1 || !strings.Contains(notes[0], gated.Licence.Link) || !strings.Contains(notes[0], "HF_TOKEN") {
+	if len(notes) != 1 || !strings.Contains(notes[0], gated.Name) || !strings.Contains(notes[0], gated.Cure) {
 		t.Errorf("got %q", notes)
 	}
 }

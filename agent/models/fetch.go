@@ -18,7 +18,8 @@ func (m *Models) prefetch(ctx context.Context, one status.Model, first bool) err
 	copies := m.dispatcher.Sound(World(m.node), one.ID)
 	m.dispatcher.Confirm(one.ID)
 	return m.edit(ctx, one.ID, catalogue.Fetched, func(row *catalogue.Model) {
-		other := one.Conflict != "" || slices.ContainsFunc(copies, func(c catalogue.Copy) bool { return row.Differs(c) && row.Judge(c) == "" })
+		// While other links are being compared, the model's own link is still the one to download.
+		other := one.Conflict != "" && row.Conflict(nil).Kind != catalogue.Unproven || slices.ContainsFunc(copies, func(c catalogue.Copy) bool { return row.Differs(c) && row.Judge(c) == "" })
 		if row.Wanted != 0 || !other && row.AskedBy == "" && (row.SHA256 != "" || row.Inert()) {
 			want(row, first)
 		}

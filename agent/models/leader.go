@@ -21,6 +21,9 @@ import (
 func World(n *node.Node) dispatch.World {
 	m := n.Core.Machine
 	w := dispatch.World{Table: m.Catalogue(), Names: map[cluster.NodeID]string{}, Drained: map[cluster.NodeID]bool{}, Offline: map[cluster.NodeID]bool{}, Awaited: map[string]bool{}, TimeZone: m.TimeZone()}
+	if hasToken := n.Core.HasHubToken.Load(); hasToken != nil {
+		w.HasToken = func(l hub.Link) bool { return l.Tokens && (*hasToken)(l.URL) }
+	}
 	for _, row := range m.Nodes() {
 		if w.Drained[row.ID] = row.Drain != nil || row.Left > 0; row.Left > 0 {
 			continue
@@ -58,12 +61,16 @@ func (m *Models) hear(_ context.Context, who peer.Who, r library.Report) (librar
 	if w.Names[who.Node] == "" {
 		return library.Orders{}, cluster.Errorf(cluster.Forbidden, "this machine is not part of the workshop")
 	}
-	return m.dispatcher.Hear(w, who.Node, r)
+	orders, err := m.dispatcher.Hear(w, who.Node, r)
+	for i, f := range orders.Fetch {
+		orders.Fetch[i].Link = m.settings.Mirrored(f.Link)
+	}
+	return orders, err
 }
 
 // Run keeps the catalogue up to date while this node leads, until ctx ends.
 func (m *Models) Run(ctx context.Context) error {
-	asked := map[hub.Link]time.Time{}
+	var looked, compared, retried backoff
 	m.rounds(ctx, func() {
 		if m.leads() != nil {
 			return
@@ -79,7 +86,7 @@ func (m *Models) Run(ctx context.Context) error {
 				m.log.Debug("could not update the model catalogue; will retry", "err", err)
 			}
 		}
-	}, func() { m.lookUp(ctx, asked) })
+	}, func() { m.lookUp(ctx, &looked) }, func() { m.compareLinks(ctx, &compared) }, func() { m.retryGated(ctx, &retried) })
 	return nil
 }
 
@@ -103,25 +110,29 @@ func (m *Models) rounds(ctx context.Context, all ...func()) {
 	}
 }
 
-// lookAgain is when a link is asked again that told nothing.
-const lookAgain = 10 * time.Minute
+const (
+	// lookAgain is when a link is asked again that told nothing.
+	lookAgain = 10 * time.Minute
+	// lookAgainSoon applies instead while a licence may be accepted at any moment, or a template is blocked.
+	lookAgainSoon = time.Minute
+)
 
 // lookUp asks the links of models whose size is not known.
-func (m *Models) lookUp(ctx context.Context, asked map[hub.Link]time.Time) {
-	for link, at := range asked {
-		if time.Since(at) > lookAgain {
-			delete(asked, link)
-		}
-	}
+func (m *Models) lookUp(ctx context.Context, asked *backoff) {
+	asked.refresh(m.accounts())
 	for _, row := range m.node.Core.Machine.Catalogue().Models() {
 		for _, link := range unanswered(row) {
-			if !asked[link].IsZero() || m.leads() != nil {
+			if asked.waits(link) || m.leads() != nil {
 				continue
 			}
 			facts := m.look(ctx, row, link)
 			err := m.edit(ctx, row.ID, catalogue.Noted, func(now *catalogue.Model) { learn(now, link, facts) })
 			if err != nil || slices.Contains(unanswered(m.node.Core.Machine.Catalogue().Model(row.ID)), link) {
-				asked[link] = time.Now()
+				wait := lookAgain
+				if m.hub.HasToken(link) || len(row.UnprovenSources()) > 0 {
+					wait = lookAgainSoon
+				}
+				asked.delay(link, wait)
 			}
 		}
 	}

@@ -9,6 +9,9 @@
 //	notes.go   download links from the templates' notes and page links
 //	resolve.go the file, name and folder that a pasted link means
 //	sources.go the links and checksums that templates give
+//	compare.go settling whether two links give the same file
+//	signing.go signed addresses for machines without a token
+//	tokens.go  the hubs' tokens: where they come from, testing them, and retrying when they change
 package models
 
 import (
@@ -47,6 +50,8 @@ const (
 type Models struct {
 	node       *node.Node
 	hub        *hub.Client
+	settings   hub.Accounts // its tokens take precedence over saved ones
+	saved      atomic.Pointer[func(hub.Service) string]
 	log        *slog.Logger
 	dispatcher dispatch.Dispatcher
 	called     atomic.Bool   // a machine has tried to report
@@ -54,18 +59,26 @@ type Models struct {
 
 	mu      sync.Mutex
 	library *library.Library // nil on a node without model folders
+	signed  map[hub.Link]*signedLink
 }
 
 // New adds the verbs to a node. On a core node Run must run too.
 func New(cfg *config.Config, n *node.Node) *Models {
-	tokens := hub.Tokens(string(cfg.HFToken), string(cfg.CivitaiToken))
-	m := &Models{node: n, hub: hub.New(tokens), log: cfg.Logger.With("component", "models")}
+	m := &Models{node: n, log: cfg.Logger.With("component", "models"), signed: map[hub.Link]*signedLink{}}
+	m.settings = hub.Accounts{
+		HuggingFace: hub.Account{Token: string(cfg.HFToken), Mirror: cfg.HuggingFaceURL},
+		Civitai:     hub.Account{Token: string(cfg.CivitaiToken), Mirror: cfg.CivitaiURL},
+	}
+	m.hub = hub.NewWithAccounts(m.accounts)
 	peer.HandleStream(n.Server, verbBytes, peer.Workers, m.serveBytes)
 	if n.Core == nil {
 		return m
 	}
 	n.Core.Arrival.Store(new(func(model string) (string, time.Time) { return m.dispatcher.Arrival(World(n), model) }))
+	n.Core.HasHubToken.Store(new(func(link string) bool { return m.hub.HasToken(hub.Link{URL: link, Tokens: true}) }))
 	peer.Handle(n.Server, verbReport, peer.Workers, m.hear)
+	peer.Handle(n.Server, verbSign, peer.Workers, m.serveAddress)
+	peer.HandleStream(n.Server, verbRelay, peer.Workers, m.serveRelay)
 	peer.Handle(n.Server, verbDo, peer.CoreOnly, func(ctx context.Context, _ peer.Who, in deed) (status.Models, error) {
 		if err := m.leads(); err != nil {
 			return status.Models{}, err
@@ -123,6 +136,7 @@ func (m *Models) Room() ui.Room {
 // Library makes this machine's, with the ways to other nodes filled in.
 func (m *Models) Library(cfg library.Config) *library.Library {
 	cfg.Node, cfg.Hub, cfg.Peer, cfg.Logger = m.node.Self.ID, m.hub, m.bytesOf, m.log
+	cfg.Sign, cfg.Relay = m.requestAddress, m.requestRelay
 	cfg.Leader = func(ctx context.Context, r library.Report) (o library.Orders, err error) {
 		err = m.atLeader(ctx, verbReport, r, &o)
 		return o, err

@@ -24,13 +24,17 @@ func setSources(row *catalogue.Model, sources []catalogue.Source) {
 	overruled := row.Sources == nil && row.Witness == catalogue.ByInstructor && len(row.Templates) > 0
 	var preferred catalogue.Source
 	was := row.Sources
+	// A template that is added later must not take the name from one whose file machines may already have.
+	established := row.AskedBy == "" && row.Link != "" && slices.ContainsFunc(sources, func(s catalogue.Source) bool { return fileLink(s.Link) == row.Link })
 	row.Sources = slices.Clone(sources)
 	for i, s := range sources {
 		row.Sources[i].Overruled = overruled
 		if j := slices.IndexFunc(was, s.SameAs); j >= 0 {
 			row.Sources[i].Size, row.Sources[i].Found, row.Sources[i].Overruled = was[j].Size, was[j].Found, was[j].Overruled
 		}
-		s.Link = fileLink(s.Link)
+		if s.Link = fileLink(s.Link); established && s.Link != "" && s.Link != row.Link {
+			continue
+		}
 		if preferred.Link == "" && s.Link != "" || preferred.Declared == "" && s.Declared != "" && s.Link != "" {
 			preferred.Link, preferred.Declared = s.Link, cmp.Or(s.Declared, preferred.Declared)
 		} else if preferred.Declared == "" {

@@ -33,10 +33,12 @@ func TestTemplatesConflictOnlyOverDifferentBytes(t *testing.T) {
 	}{
 		"mirrors":               {sources{{Link: "red"}, {Link: "mirror"}}, catalogue.NoConflict, red},
 		"different links":       {sources{{Link: "red"}, {Link: "blue"}}, catalogue.BetweenTemplates, red},
+		"no checksum":           {sources{{Link: "red"}, {Link: "plain"}}, catalogue.Unproven, red},
+		"no answer":             {sources{{Link: "red"}, {Link: "dead"}}, catalogue.Unproven, red},
 		"different sizes":       {sources{{Link: "plain"}, {Link: "larger"}}, catalogue.BetweenTemplates, ""},
 		"different hashes":      {sources{{Link: "plain", Declared: red}, {Link: "plain", Declared: blue}}, catalogue.BetweenTemplates, red},
 		"hash of a plain link":  {sources{{Link: "plain", Declared: red}}, catalogue.NoConflict, red},
-		"hash in a later one":   {sources{{Link: "plain"}, {Link: "mirror", Declared: red}}, catalogue.NoConflict, red},
+		"hash in a later one":   {sources{{Link: "plain"}, {Link: "mirror", Declared: red}}, catalogue.Unproven, red},
 		"hash against a link":   {sources{{Link: "blue"}, {Link: "plain", Declared: red}}, catalogue.BetweenTemplates, red},
 		"hash without a link":   {sources{{Link: "blue"}, {Declared: red}}, catalogue.BetweenTemplates, red},
 		"hash against its link": {sources{{Link: "blue", Declared: red}}, catalogue.WithinTemplate, red},

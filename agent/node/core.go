@@ -33,22 +33,23 @@ import (
 
 // Core is what a node that holds the table has.
 type Core struct {
-	Machine    *state.Machine
-	Raft       *consensus.Log
-	opened     atomic.Bool // raft is set: others' streams may come before that
-	leaving    atomic.Bool // see LeaveAbandoning
-	Propose    peer.Proposals
-	Forming    *membership.Forming
-	Membership *membership.Member
-	Scheduler  *queue.Scheduler
-	Mirror     *copies.Mirror   // nil on a node that keeps no blobs
-	Sweep      *upkeep.Sweep    // nil likewise
-	Scrub      *upkeep.Scrub    // nil likewise
-	Offload    *offload.Service // only its Check works on a node that keeps no blobs
-	receiver   *peer.Receiver
-	Arrival    atomic.Pointer[func(model string) (string, time.Time)] // see queue.Config; set by package models
-	Secrets    atomic.Pointer[GatewaySecrets]                         // nil without a gateway
-	Signing    ed25519.PrivateKey                                     // of sessions and sign-in links that this node gives
+	Machine     *state.Machine
+	Raft        *consensus.Log
+	opened      atomic.Bool // raft is set: others' streams may come before that
+	leaving     atomic.Bool // see LeaveAbandoning
+	Propose     peer.Proposals
+	Forming     *membership.Forming
+	Membership  *membership.Member
+	Scheduler   *queue.Scheduler
+	Mirror      *copies.Mirror   // nil on a node that keeps no blobs
+	Sweep       *upkeep.Sweep    // nil likewise
+	Scrub       *upkeep.Scrub    // nil likewise
+	Offload     *offload.Service // only its Check works on a node that keeps no blobs
+	receiver    *peer.Receiver
+	Arrival     atomic.Pointer[func(model string) (string, time.Time)] // see queue.Config; set by package models
+	HasHubToken atomic.Pointer[func(link string) bool]                 // see dispatch.World; set by package models
+	Secrets     atomic.Pointer[GatewaySecrets]                         // nil without a gateway
+	Signing     ed25519.PrivateKey                                     // of sessions and sign-in links that this node gives
 
 	OffloadEnabled func() bool            // the setting; set before Start
 	bucket         atomic.Pointer[Bucket] // where files are offloaded to

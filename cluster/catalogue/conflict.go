@@ -12,13 +12,13 @@ const MaxSources = 16
 
 // Source holds templates' description of a model file, and the details of the file at their link.
 type Source struct {
-	Template string      `cbor:"1,keyasint,omitempty"` // the first one that says so
-	Link     string      `cbor:"2,keyasint,omitempty"`
-	Declared cluster.Ref `cbor:"3,keyasint,omitempty"` // the template's own checksum
-	Size     int64       `cbor:"4,keyasint,omitempty"` // of the file at Link; 0 until it has answered
-	Found    cluster.Ref `cbor:"5,keyasint,omitempty"` // the checksum that Link gives, if any
+	Template string      `cbor:"1,keyasint,omitempty" json:"template"` // the first one that says so
+	Link     string      `cbor:"2,keyasint,omitempty" json:"link,omitempty"`
+	Declared cluster.Ref `cbor:"3,keyasint,omitempty" json:"declared_sha256,omitempty"` // the template's own checksum
+	Size     int64       `cbor:"4,keyasint,omitempty" json:"size,omitempty"`            // of the file at Link; 0 until it has answered
+	Found    cluster.Ref `cbor:"5,keyasint,omitempty" json:"found_sha256,omitempty"`    // the checksum that Link gives, or that of a download
 	// Overruled is set once the instructor has chosen the model's file, whatever this source says.
-	Overruled bool `cbor:"6,keyasint,omitempty"`
+	Overruled bool `cbor:"6,keyasint,omitempty" json:"overruled,omitempty"`
 }
 
 // SameAs reports whether two sources give the same link and checksum.
@@ -83,6 +83,7 @@ const (
 	WithCatalogue                 // a template means another file than the one that was chosen earlier
 	WithCopy                      // the copies on Nodes are not the expected file
 	BetweenMachines               // Nodes has two machines
+	Unproven                      // a template has another link, and no checksums show that it is the same file
 )
 
 // Conflict describes two different files that claim one name.
@@ -127,14 +128,12 @@ func (m *Model) sourceConflict() Conflict {
 	var templates []string
 	var files []content
 	for _, s := range m.Sources {
-		file := content{s.Size, cmp.Or(s.Declared, s.Found)}
+		file := m.fileOf(s)
 		switch {
 		case s.Overruled:
 			continue
-		case s.Found != "" && file.sha256 != s.Found:
+		case s.Found != "" && s.Declared != "" && s.Declared != s.Found:
 			return Conflict{Kind: WithinTemplate, Templates: []string{s.Template}}
-		case m.describes(s):
-			file = own
 		}
 		templates, files = append(templates, s.Template), append(files, file)
 	}
@@ -144,7 +143,48 @@ func (m *Model) sourceConflict() Conflict {
 	if i := slices.IndexFunc(files, own.differs); i >= 0 {
 		return Conflict{Kind: WithCatalogue, Templates: templates[i : i+1]}
 	}
+	if unproven := m.UnprovenSources(); len(unproven) > 0 {
+		return Conflict{Kind: Unproven, Templates: []string{unproven[0].Template}}
+	}
 	return Conflict{}
+}
+
+// fileOf returns what is known of the file that a source means.
+func (m *Model) fileOf(s Source) content {
+	if m.describes(s) {
+		return content{m.Size, m.SHA256}
+	}
+	return content{s.Size, cmp.Or(s.Declared, s.Found)}
+}
+
+// UnprovenSources lists the sources whose link competes with another, and whose checksum is not known to be the model's.
+func (m *Model) UnprovenSources() []Source {
+	return without(m.Sources, func(s Source) bool {
+		competes := m.Link != "" && m.SHA256 != "" || slices.ContainsFunc(m.Sources, func(o Source) bool { return o.Link != "" && o.Link != s.Link })
+		return s.Overruled || s.Link == "" || s.Link == m.Link || !competes || m.SHA256 != "" && m.fileOf(s).sha256 == m.SHA256
+	})
+}
+
+// Disputed lists the sources of a conflict whose workflows would, or might, load another file than they mean.
+func (m *Model) Disputed(holdings []Holding) []Source {
+	if m.sourceConflict().Kind == NoConflict {
+		return nil
+	}
+	var loaded []content
+	for _, h := range holdings {
+		if c, has := h.Copy(m.ID); has && m.Judge(c) == "" {
+			loaded = append(loaded, content{c.Size, c.SHA256})
+		}
+	}
+	if loaded == nil {
+		loaded = []content{{m.Size, m.SHA256}}
+	}
+	unproven := m.UnprovenSources()
+	return without(m.Sources, func(s Source) bool {
+		file := m.fileOf(s)
+		proven := file.sha256 != "" && !slices.ContainsFunc(loaded, func(c content) bool { return c.sha256 != file.sha256 })
+		return s.Overruled || proven || !slices.Contains(unproven, s) && !slices.ContainsFunc(loaded, file.differs)
+	})
 }
 
 func firstDifference(files []content) (i, j int, found bool) {

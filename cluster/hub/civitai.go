@@ -220,8 +220,8 @@ func (c *Client) lookOnCivitai(ctx context.Context, l Link, parts []string) (cat
 		return catalogue.Facts{}, err
 	}
 	if f, ok := v.selected(parts[3]); ok && f.exactSize() > 0 && f.digest().Valid() {
-		if (!l.Tokens || c.tokens[origin] == "") && c.needsAccount(ctx, l, origin, id) {
-			return catalogue.Facts{}, catalogue.Gated
+		if !c.HasToken(l) && (l.route == nil || l.route.sign == nil) && c.needsAccount(ctx, l, origin, id) {
+			return catalogue.Facts{Licence: catalogue.Licence{Link: LicencePage(l.URL), Gated: true}}, catalogue.Gated
 		}
 		return catalogue.Facts{Size: f.exactSize(), SHA256: f.digest(), Witness: catalogue.ByHub, Pinned: v.link(origin, f)}, nil
 	}

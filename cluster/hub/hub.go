@@ -7,6 +7,8 @@
 //	huggingface.go  repositories and their API       civitai.go   model versions and their API
 //	look.go         size, digest and licence         hub.go       requests, and the guards on them
 //	route.go        reusing a signed address         throttle.go  rate limits
+//	account.go      tokens and mirrors               sign.go      addresses for machines without a token
+//	checksum.go     hashing a file at its source
 package hub
 
 import (
@@ -30,13 +32,15 @@ import (
 // Client asks. It is safe for concurrent use.
 type Client struct {
 	tokens    map[string]string
+	accounts  func() Accounts
 	near, far *http.Transport
 	holds     holds
 }
 
 // New makes a Client with bearer tokens by origin, such as "https://huggingface.co".
 func New(tokens map[string]string) *Client {
-	return &Client{tokens: tokens, near: transport(true), far: transport(false), holds: holds{until: map[allowance]time.Time{}}}
+	none := func() Accounts { return Accounts{} }
+	return &Client{tokens: tokens, accounts: none, near: transport(true), far: transport(false), holds: holds{until: map[allowance]time.Time{}}}
 }
 
 var inward = []netip.Prefix{
@@ -98,6 +102,10 @@ func (c *Client) ask(ctx context.Context, q request) (*http.Response, *url.URL, 
 			return r, at, nil
 		}
 		_ = r.Body.Close()
+		if r.StatusCode == http.StatusUnauthorized && r.Header.Get("X-Error-Code") == "" && r.Request.Header.Get("Authorization") != "" {
+			q.link.Tokens = false // a revoked token must not block public files
+			continue
+		}
 		if r.StatusCode/100 != 3 {
 			return nil, at, c.refusal(r, at.String() != first.String())
 		}
@@ -108,17 +116,17 @@ func (c *Client) ask(ctx context.Context, q request) (*http.Response, *url.URL, 
 
 // send makes one request, to an address that the link first has led to. Every request passes through here.
 func (c *Client) send(ctx context.Context, q request, first, at *url.URL) (*http.Response, error) {
-	req := (&http.Request{Method: q.method, URL: at, Header: http.Header{"User-Agent": {"comfyume-agent"}}}).WithContext(ctx)
+	target, mirrored := c.accounts().mirrored(at)
+	req := (&http.Request{Method: q.method, URL: target, Header: http.Header{"User-Agent": {"comfyume-agent"}}}).WithContext(ctx)
 	if q.byteRange != "" {
 		req.Header.Set("Range", q.byteRange)
 	}
 	way := c.far
-	if q.link.Near && at.Host == first.Host {
+	if mirrored || q.link.Near && at.Host == first.Host {
 		way = c.near
 	}
 	// A service has one token for all its origins, and may redirect from one to another.
-	tokenOf := func(u *url.URL) string { return c.tokens[u.Scheme+"://"+u.Host] }
-	if token := tokenOf(at); token != "" && q.link.Tokens && (at.Host == first.Host || token == tokenOf(first)) {
+	if token := c.tokenAt(at); token != "" && q.link.Tokens && token == c.tokenAt(first) {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	if wait := c.holds.left(allowanceOf(req)); wait > 0 {
@@ -194,7 +202,7 @@ func sizeOf(r *http.Response) (int64, error) {
 		}
 	}
 	switch {
-	case strings.HasPrefix(r.Header.Get("Content-Type"), "text/html"):
+	case isHTML(r):
 		return 0, catalogue.WebPage
 	case size == 0:
 		return 0, catalogue.Empty

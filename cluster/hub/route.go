@@ -17,14 +17,16 @@ const renewals = 2
 
 // Route remembers, for one download, the address that its link redirects to. A hub counts each request
 // for the link, so all ranges share that address until it is refused. The address may be signed: it
-// never leaves this process. A Route is safe for concurrent use.
+// is never stored or logged. A Route is safe for concurrent use.
 type Route struct {
+	sign Signer        // may be nil
 	turn chan struct{} // holds a token while one request reads or renews the fields below
 
 	link    string
 	address *url.URL // nil: the link has to be followed
 	refused int      // new addresses in a row
 	resume  time.Time
+	relayed bool // no signed address works here
 }
 
 // NewRoute returns a Route that knows no address yet.
@@ -49,7 +51,7 @@ func (c *Client) open(ctx context.Context, req request, check func(*http.Respons
 	route := cmp.Or(req.link.route, NewRoute())
 	redirects := false // the link is known to, so it need not be told the range
 	send := func(address *url.URL) (*http.Response, *url.URL, error) {
-		req.start, req.reusable = address, redirects
+		req.start, req.reusable = address, redirects && address == nil
 		r, last, err := c.ask(ctx, req)
 		if err == nil {
 			if err = check(r); err != nil {
@@ -67,12 +69,12 @@ func (c *Client) open(ctx context.Context, req request, check func(*http.Respons
 			return nil, catalogue.NoAnswer
 		}
 		if route.link != req.link.URL {
-			route.link, route.address, route.refused, route.resume = req.link.URL, nil, 0, time.Time{}
+			route.link, route.address, route.refused, route.resume, route.relayed = req.link.URL, nil, 0, time.Time{}, false
 		}
 		address := route.address
 		if address == nil || address == expired || tried == renewals { // the last: an address may work only once
 			redirects = expired != nil || req.link.route != nil && strings.HasPrefix(req.link.URL, "https://"+huggingFaceHost+"/")
-			r, err := route.renew(send)
+			r, err := route.renew(ctx, send)
 			<-route.turn
 			return r, err
 		}
@@ -86,14 +88,30 @@ func (c *Client) open(ctx context.Context, req request, check func(*http.Respons
 }
 
 // renew follows the link, again if the storage refuses. The caller holds the turn.
-func (route *Route) renew(send func(*url.URL) (*http.Response, *url.URL, error)) (*http.Response, error) {
+func (route *Route) renew(ctx context.Context, send func(*url.URL) (*http.Response, *url.URL, error)) (*http.Response, error) {
 	route.address = nil
 	for {
 		if wait := time.Until(route.resume); wait > 0 {
 			return nil, Later(wait)
 		}
+		if route.relayed {
+			return nil, ErrNeedsRelay
+		}
 		r, last, err := send(nil)
 		status, refused := errors.AsType[storageRefusal](err)
+		signed := false
+		if !refused && route.sign != nil && MayNeedToken(catalogue.TroubleOf(err)) {
+			address, signErr := route.signedAddress(ctx)
+			switch {
+			case signErr == nil:
+				r, last, err = send(address)
+				status, refused = errors.AsType[storageRefusal](err)
+				signed = true
+			case !errors.Is(signErr, ErrNoToken):
+				route.relayed = errors.Is(signErr, ErrNeedsRelay)
+				return nil, signErr
+			}
+		}
 		if !refused {
 			if err == nil {
 				route.refused = 0
@@ -106,9 +124,25 @@ func (route *Route) renew(send func(*url.URL) (*http.Response, *url.URL, error))
 		if route.refused++; route.refused < renewals {
 			continue
 		}
+		if signed { // the address may be tied to the server that asked for it
+			route.relayed = true
+			continue
+		}
 		if status == http.StatusUnauthorized { // it wants a sign-in of its own
 			return nil, catalogue.Gated
 		}
 		route.resume = time.Now().Add(min(defaultWait<<min(route.refused-renewals, 10), maxWait))
 	}
+}
+
+func (route *Route) signedAddress(ctx context.Context) (*url.URL, error) {
+	address, err := route.sign(ctx)
+	if err != nil {
+		return nil, err
+	}
+	parsed, err := url.Parse(address)
+	if err != nil {
+		return nil, catalogue.NoFile // err would repeat the address
+	}
+	return parsed, nil
 }

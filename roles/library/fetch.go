@@ -79,12 +79,12 @@ func (l *Library) follow(ctx context.Context, running *sync.WaitGroup, o Orders)
 			delete(l.fetches, id)
 			running.Go(func() { download.Abandon(f.at, 0) })
 		case o.Fetch[i].Try != f.Try:
-			f.Try, f.trouble, f.route = o.Fetch[i].Try, "", hub.NewRoute()
+			f.Try, f.trouble, f.route = o.Fetch[i].Try, "", l.newRoute(id)
 			clear(f.refuses)
 		}
 	}
 	for _, order := range o.Fetch {
-		f := cmp.Or(l.fetches[order.ID], &fetch{route: hub.NewRoute(), refuses: map[cluster.NodeID]time.Time{}})
+		f := cmp.Or(l.fetches[order.ID], &fetch{route: l.newRoute(order.ID), refuses: map[cluster.NodeID]time.Time{}})
 		if order.From == "" || order.ID.Check() != nil || f.stop != nil || time.Now().Before(f.refuses[order.From]) || l.has(order) {
 			continue
 		}
@@ -96,6 +96,13 @@ func (l *Library) follow(ctx context.Context, running *sync.WaitGroup, o Orders)
 			l.ended(ctx, f, l.attempt(ctx, f, order))
 		})
 	}
+}
+
+func (l *Library) newRoute(id catalogue.ID) *hub.Route {
+	if l.cfg.Sign == nil || id.Owner != "" {
+		return hub.NewRoute()
+	}
+	return hub.NewSignedRoute(func(ctx context.Context) (string, error) { return l.cfg.Sign(ctx, id) })
 }
 
 // has reports whether what is ordered has come since the report. The lock is held.
@@ -236,7 +243,11 @@ func makeFolders(dir, below string) {
 func (l *Library) source(o Fetch) download.Source {
 	return func(ctx context.Context, from, to int64) (io.ReadCloser, bool, error) {
 		if o.From == Outside {
-			return l.cfg.Hub.Range(ctx, o.Link, o.Size, from, to)
+			body, whole, err := l.cfg.Hub.Range(ctx, o.Link, o.Size, from, to)
+			if errors.Is(err, hub.ErrNeedsRelay) {
+				return l.cfg.Relay(ctx, o.ID, from, to)
+			}
+			return body, whole, err
 		}
 		r, err := l.cfg.Peer(ctx, o.From, o.SHA256, from, to)
 		return r, false, err

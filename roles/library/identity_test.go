@@ -164,7 +164,7 @@ func TestModelThatTemplatesDisagreeOnIsNeverVerified(t *testing.T) {
 			}
 		}
 		s.edit(lora, linked(""))
-		s.reads("the template blue has a different link with no checksum to compare")
+		s.reads("the template blue has a different link for this name")
 		s.edit(lora, linked(cluster.Ref(weightstest.Sum(s.file))))
 		s.reads("a: verified")
 		s.edit(lora, linked(cluster.Ref(weightstest.Sum(nil))))

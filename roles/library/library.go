@@ -27,7 +27,7 @@ import (
 	"github.com/ahelme/comfyume/roles/library/download"
 )
 
-// Config of a Library. All but CheckRead and Unavailable is required.
+// Config of a Library. All but CheckRead, Unavailable, Sign and Relay is required.
 type Config struct {
 	Node   cluster.NodeID
 	Dirs   []string // as ComfyUI reads them; they may come and go
@@ -50,6 +50,11 @@ type Config struct {
 	// Unavailable reports, without blocking, that the folders are not mounted yet or not responding.
 	// Downloads wait meanwhile.
 	Unavailable func() bool
+
+	// Sign asks the leader for a signed address of an ordered model; see hub.Client.Sign. Relay opens a
+	// range of that model through the leader, if no address works. Set both or neither.
+	Sign  func(context.Context, catalogue.ID) (string, error)
+	Relay func(ctx context.Context, id catalogue.ID, from, to int64) (body io.ReadCloser, whole bool, err error)
 }
 
 // Rooms are the folders, below one of ComfyUI's, whose files only their owner is offered.

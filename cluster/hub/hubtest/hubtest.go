@@ -3,6 +3,7 @@
 // Hugging Face's documentation and client library (resolve, the model listing, error codes).
 //
 //	hubtest.go  the server and its storage     services.go  the routes of the two services
+//	account.go  the token's account, its access to gated repositories, and expiry
 package hubtest
 
 import (
@@ -25,6 +26,10 @@ type Server struct {
 	Repositories map[string]Repository // by ORG/REPO
 	Models       []Model
 	Token        string // opens gated repositories and versions that require a sign-in
+	User         string // whose token it is; "instructor" by default
+
+	// NoGatedAccess makes Token a fine-grained one without the permission to read gated repositories.
+	NoGatedAccess bool
 
 	// SignsRanges makes Hugging Face sign an address for the range that was requested, if there was one,
 	// as users of its Xet storage report.
@@ -38,6 +43,7 @@ type Server struct {
 	Reads     atomic.Int64 // requests to the storage
 
 	signed sync.Map // stored by signature
+	denied sync.Map // bool by repository
 }
 
 type stored struct {
@@ -63,6 +69,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /storage", s.read)
+	mux.HandleFunc("GET /api/whoami-v2", s.whoami)
+	mux.HandleFunc("GET /api/v1/me", s.me)
 	mux.HandleFunc("GET /api/models/{org}/{repo}", s.listRepository)
 	mux.HandleFunc("GET /api/models/{org}/{repo}/revision/{revision}", s.listRepository)
 	mux.HandleFunc("GET /api/v1/models/{id}", s.describeModel)

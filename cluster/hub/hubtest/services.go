@@ -1,6 +1,7 @@
 package hubtest
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Repository is one on Hugging Face.
@@ -19,6 +21,8 @@ type Repository struct {
 	Tags      []string
 	Gated     bool
 	Revisions map[string]map[string][]byte // files by revision and path
+	NoLFS     bool                         // its files are stored in Git, so the hub serves them itself, with no SHA-256 checksum
+	RenamedTo string                       // the repository that its links redirect to
 }
 
 // Model is one on Civitai. Its page shows the first version.
@@ -100,13 +104,25 @@ func (s *Server) fileOrPage(w http.ResponseWriter, r *http.Request) {
 		_, _ = w.Write([]byte("<!doctype html><title>A page</title>"))
 		return
 	}
+	repo := s.Repositories[parts[1]]
+	if s.refusesToken(w, r) {
+		return
+	}
+	if repo.RenamedTo != "" {
+		http.Redirect(w, r, strings.Replace(r.URL.Path, parts[1], repo.RenamedTo, 1), http.StatusTemporaryRedirect)
+		return
+	}
 	commit, files := s.revision(w, parts[1], parts[2])
 	switch data, ok := files[parts[3]]; {
 	case commit == "":
-	case s.Repositories[parts[1]].Gated && !s.signedIn(r):
-		refuse(w, http.StatusUnauthorized, "GatedRepo")
+	case repo.Gated && s.refusesGated(w, r, parts[1]):
 	case !ok:
 		refuse(w, http.StatusNotFound, "EntryNotFound")
+	case repo.NoLFS:
+		w.Header().Set("X-Repo-Commit", commit)
+		w.Header().Set("ETag", `"`+commitOf(string(data))+`"`)
+		w.Header().Set("Content-Type", "application/octet-stream")
+		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(data))
 	default:
 		w.Header().Set("X-Repo-Commit", commit)
 		w.Header().Set("X-Linked-Etag", fmt.Sprintf(`"%x"`, sha256.Sum256(data)))
@@ -178,7 +194,7 @@ func (s *Server) downloadVersion(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if v.RequireAuth && !s.signedIn(r) {
-		answer(w, http.StatusUnauthorized, object{"error": "Unauthorized"})
+		answer(w, http.StatusUnauthorized, object{"error": "Unauthorized", "message": "The creator of this asset requires you to be logged in to download it"})
 		return
 	}
 	for _, f := range v.Files {

@@ -2,6 +2,7 @@ package prompts
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -255,6 +256,9 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 	}
 	needed, err := p.needs(user, graph)
 	if err != nil {
+		return nil, err
+	}
+	if err := p.cfg.Known.CheckModelLinks(needed, func() json.RawMessage { return comfy.Workflow(req.ExtraData) }); err != nil {
 		return nil, err
 	}
 	routing, err := p.cfg.Known.RoutingClasses(graph)

@@ -32,6 +32,8 @@ func (w World) conflict(row catalogue.Model, holdings []catalogue.Holding) (word
 		return fmt.Sprintf("the checksum in the template %s doesn't match the file at its link", c.Templates[0]), cure.CorrectTemplate.Say(id)
 	case catalogue.WithCatalogue:
 		return fmt.Sprintf("the template %s expects a different file from the one the workshop uses", c.Templates[0]), cure.RenameOrChoose.Say(id)
+	case catalogue.Unproven:
+		return fmt.Sprintf("the template %s has a different link for this name, and no checksum shows yet that it is the same file", c.Templates[0]), cure.AwaitComparison.Say()
 	case catalogue.WithCopy:
 		if row.Link == "" && !row.Kept {
 			return "the copy on " + machines + " is not the expected file", cure.LinkOrAccept.Say(id, id)

@@ -39,7 +39,17 @@ type World struct {
 	Keepers []cluster.NodeID // have the workshop's files, and behind them its backups
 	Awaited map[string]bool  // models of jobs that wait, as jobs name them
 
-	TimeZone cluster.TimeZone // of times in messages
+	TimeZone cluster.TimeZone    // of times in messages
+	HasToken func(hub.Link) bool // whether this server has a token for a link; nil means that it has none
+}
+
+// NeedsToken reports whether a model's only source is gated, and the server's token has not opened it.
+func (w World) NeedsToken(row catalogue.Model, holdings []catalogue.Holding) bool {
+	return row.NeedsToken(holdings) && (row.Size == 0 || !w.hasToken(row))
+}
+
+func (w World) hasToken(row catalogue.Model) bool {
+	return w.HasToken != nil && w.HasToken(hub.LinkOf(row))
 }
 
 // Dispatcher is safe for concurrent use. The zero value knows no machine.
@@ -121,6 +131,14 @@ func (d *Dispatcher) Hear(w World, node cluster.NodeID, r library.Report) (libra
 		}
 	}
 	return o, nil
+}
+
+// OrderedFromLink reports whether a machine's current orders are to download a model from its link.
+func (d *Dispatcher) OrderedFromLink(node cluster.NodeID, id catalogue.ID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	m := d.machines[node]
+	return m != nil && time.Since(m.heard) <= goneAfter && m.ordered[id] == library.Outside
 }
 
 func unread(row catalogue.Model, c catalogue.Copy) bool {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/cure"
+	"github.com/ahelme/comfyume/cluster/hub"
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/ahelme/comfyume/roles/library"
 )
@@ -52,7 +53,7 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 	slices.SortStableFunc(m.Copies, func(a, b status.ModelCopy) int {
 		return cmp.Or(slices.Index(byWeight, a.State)-slices.Index(byWeight, b.State), cmp.Compare(a.Name, b.Name))
 	})
-	m.Backup, m.NeedsLink, m.NeedsToken = backup(row), row.NeedsLink(holdings), row.NeedsToken(holdings)
+	m.Backup, m.NeedsLink, m.NeedsToken = backup(row), row.NeedsLink(holdings), w.NeedsToken(row, holdings)
 	m.Templates, m.Optional = row.RequiredBy(), row.OptionalFor()
 	var alike []string
 	for _, c := range m.Copies {
@@ -74,7 +75,7 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 		m.Words = fmt.Sprintf("requested by %s", row.AskedBy)
 	}
 	if m.State == status.ModelMissing && m.NeedsToken && m.Cure == "" {
-		m.Words, m.Cure = m.Words+"; "+catalogue.Gated.Error(), cureOf(row, catalogue.Gated)
+		m.Words, m.Cure = m.Words+"; "+catalogue.Gated.Error(), w.cureOf(row, catalogue.Gated)
 	}
 	if words, advice := w.conflict(row, holdings); words != "" {
 		markConflict(&m, words, advice)
@@ -112,7 +113,7 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 	case m.removal(w, row, c) == removeNow:
 		out.State, out.Words = status.ModelRemoving, "being removed; if this takes too long, check that the agent can write to the models folder"
 	case wrong != "" && (!unread(row, c) || wrong == catalogue.Unreadable || wrong == catalogue.NoPermission):
-		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), cureOf(row, wrong)
+		out.State, out.Words, advice = status.ModelDamaged, wrong.Error(), w.cureOf(row, wrong)
 	case unread(row, c):
 		out.State, out.Words = status.ModelChecking, "available, verifying checksum"
 	case m.unconfirmed[row.ID]:
@@ -123,8 +124,6 @@ func (d *Dispatcher) copyAt(w World, row catalogue.Model, h catalogue.Holding) (
 		out.State, out.Words = status.ModelUnverified, "available, but differs from the file at its download link"
 	case row.Witness == catalogue.ByMachine:
 		out.State, out.Words = status.ModelUnverified, "matches the file on the first machine that had it (the source provides no checksum)"
-	case row.Unconfirmed() != "":
-		out.State, out.Words = status.ModelUnverified, "matches its checksum, but the template "+row.Unconfirmed()+" has a different link with no checksum to compare"
 	default:
 		out.State, out.Words = status.ModelVerified, "verified"
 	}
@@ -154,11 +153,11 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 			out.Words += fmt.Sprintf(", %s/s, %s left", humanize.Bytes(uint64(p.Speed)), time.Duration(out.Left)*time.Second)
 		}
 	case failure != "" && p.Try == row.Wanted && (m.ordered[row.ID] == "" || failure.Passes()):
-		out.Words, advice = failure.Error(), cureOf(row, failure)
+		out.Words, advice = failure.Error(), w.cureOf(row, failure)
 	case len(sums) > 1 && !sums[""]:
 		out.Words, advice = "other machines have conflicting files with this name", cure.GiveDigest.Say(row.String())
 	case len(sums) == 0 && row.Link == "" && !row.Kept && len(d.holders(w, m, row)) == 0:
-		out.Words, advice = "no download link for this model, and no online machine has a copy", cureOf(row, catalogue.NoFile)
+		out.Words, advice = "no download link for this model, and no online machine has a copy", w.cureOf(row, catalogue.NoFile)
 	default:
 		out.State, out.Words = status.ModelWaiting, "queued for download"
 	}
@@ -166,10 +165,10 @@ func (d *Dispatcher) coming(w World, row catalogue.Model, m *machine, out status
 }
 
 // cureOf is what to do about a trouble of a model.
-func cureOf(row catalogue.Model, t catalogue.Trouble) string {
+func (w World) cureOf(row catalogue.Model, t catalogue.Trouble) string {
 	switch id := row.String(); {
 	case t == catalogue.Gated:
-		return cure.OpenGate.Say(cmp.Or(row.Licence.Link, row.Link), id)
+		return w.GatedAdvice(row)
 	case t == catalogue.NoPermission:
 		return cure.ModelPermissions.Say()
 	case t == catalogue.DiskFull:
@@ -184,6 +183,18 @@ func cureOf(row catalogue.Model, t catalogue.Trouble) string {
 		return cure.FetchOrAccept.Say(id, id)
 	}
 	return cure.FetchAnew.Say(row.String())
+}
+
+// GatedAdvice says how to get access to a gated model.
+func (w World) GatedAdvice(row catalogue.Model) string {
+	page := cmp.Or(row.Licence.Link, hub.LicencePage(row.Link))
+	switch {
+	case row.Owner != "":
+		return cure.UploadGated.Say()
+	case w.hasToken(row):
+		return cure.AcceptLicence.Say(page)
+	}
+	return cure.ConnectHub.Say(page)
 }
 
 // Arrival is what somebody reads whose job waits for a model, and when the first machine should have it,
@@ -237,11 +248,11 @@ func Attention(w World) (out []status.Problem) {
 			switch t := row.Judge(c); {
 			case name == "" || t == "" || row.Owner != "" && !t.Passes(): // its owner reads that
 			case t == catalogue.NoPermission:
-				denied = append(denied, status.Problem{Level: status.Warn, Short: name + " cannot read a model", Cure: cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
+				denied = append(denied, status.Problem{Level: status.Warn, Short: name + " cannot read a model", Cure: w.cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
 			case row.Wanted == 0 && has(h, c.ID):
-				damaged = append(damaged, status.Problem{Level: status.Warn, Short: name + " has a corrupt model", Cure: cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
+				damaged = append(damaged, status.Problem{Level: status.Warn, Short: name + " has a corrupt model", Cure: w.cureOf(row, t), What: fmt.Sprintf("jobs cannot use %q on %s: %s", c.Name, name, t.Error())})
 			case row.Wanted != 0 && c.Trouble != "" && c.Trouble == h.Failure(c.ID):
-				failed = append(failed, status.Problem{Level: status.Warn, Short: name + " cannot download a model", Cure: cureOf(row, t), What: fmt.Sprintf("machine %s cannot download %q: %s", name, c.Name, t.Error())})
+				failed = append(failed, status.Problem{Level: status.Warn, Short: name + " cannot download a model", Cure: w.cureOf(row, t), What: fmt.Sprintf("machine %s cannot download %q: %s", name, c.Name, t.Error())})
 			}
 		}
 		add(damaged)
@@ -250,7 +261,7 @@ func Attention(w World) (out []status.Problem) {
 	}
 	conflicts := Conflicts(w)
 	for i := range conflicts {
-		conflicts[i].Level = status.Warn // jobs still run
+		conflicts[i].Level = status.Warn // other templates still run
 	}
 	add(conflicts)
 	var asked []status.Problem
