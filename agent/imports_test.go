@@ -103,7 +103,7 @@ func arrows() map[string][]string {
 		"roles/gateway/lastwork":      {"cluster/written", "cluster", "cluster/files", "cluster/jobs", "roles/comfy", "roles/gateway/web", "roles/gateway/jobview"},
 		"roles/gateway/looks":         {"cluster", "cluster/classroom", "cluster/people", "cluster/written", "roles/comfy/saved", "roles/comfy/workflow", "roles/gateway/frontend", "roles/gateway/lastwork", "roles/gateway/signin", "roles/gateway/web"},
 		"roles/gateway/adminproxy":    {"cluster", "roles/gateway/web", "roles/gateway/signin", "roles/gateway/login"},
-		"roles/gateway/templates":     {"cluster", "cluster/blob", "cluster/classroom", "cluster/written", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow"},
+		"roles/gateway/templates":     {"cluster/operations", "roles/comfy", "cluster", "cluster/blob", "cluster/classroom", "cluster/written", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow"},
 		"roles/gateway/capabilities":  all(role, []string{"cluster/hub", "roles/comfy", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/web", "roles/gateway/templates", "roles/gateway/frontend"}),
 		"roles/gateway/quota":         {"cluster/catalogue", "cluster", "cluster/files", "roles/gateway/web"},
 		"roles/gateway/seat":          {"cluster", "cluster/course", "cluster/classroom", "cluster/files", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/userdata", "ui/static"},
