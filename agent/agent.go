@@ -86,8 +86,9 @@ type Agent struct {
 	leave    chan struct{}                   // closed when the node has left the workshop for good
 	disk     *gauge
 
-	diagnostics *diagnostics.Service
-	connections *connections.Service
+	diagnostics   *diagnostics.Service
+	connections   *connections.Service
+	backupManager *backups.Manager
 
 	startup    *startup.Gate // open once the node can answer ordinary requests
 	logStarted atomic.Bool   // false on a node without the replicated log
@@ -137,6 +138,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	doctor.Remember(&a.cfg)
 	a.openDiagnostics(recentLog)
 	a.connections = connections.New(cfg.StateDir, cfg.Logger)
+	a.backupManager = backups.NewManager(&a.cfg, a.connections)
 	a.options = options.New(&a.cfg, func(name string) error { return a.certificate.Fits(name) })
 	a.names = site.Names(&a.cfg)
 	a.names.Domain = a.options.Domain
@@ -198,7 +200,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 	}
 	checkup := doctor.NewChecker(&a.cfg, a.node, source.View, a.gatewayForDoctor())
 	board := ui.Handler(source, dialogs.Room(), a.admin.Room(), a.pictures.Room(), a.review.Room(), handouts.Room(a.node.AtGateway), looks.Room(a.admin, a.node), a.options.Room(), a.models.Room(),
-		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), a.connections.Room(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
+		a.operator.Room(), a.courseRoutes(source), a.storageRoutes(), a.connections.Room(), a.backupManager.Room(), a.invites.Room(), checkup.Room(), a.diagnosticsRoutes(source, checkup), ui.Room{"POST /api/notify": site.Asked(a.notifier.Test)})
 	if a.node.Core != nil {
 		dashboard.ServeViewWithArchives(a.node.Server, source, a.node.Archived)
 		dashboard.ServeTroubles(a.node.Server, a.roles.gateway.Load)
@@ -380,7 +382,7 @@ func (a *Agent) report() reports.Report {
 		if c.Mirror != nil {
 			r.Lost = c.Mirror.MissingRefs(node.MaxLost)
 		}
-		if b := a.backups.Load(); b != nil {
+		if b := a.backups.Load(); b != nil && !b.Standby() {
 			r.Backups = b.States()
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/node"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -40,11 +39,8 @@ func (a *Agent) checks() []life.Check {
 	if network, ok := a.network.(tailnet.Reconnector); ok {
 		out = append(out, checkTailnet(network))
 	}
-	if b := a.backups.Load(); b != nil {
-		out = append(out, backups.Check(b))
-	}
-	if b := a.roles.offloaded; b != nil {
-		out = append(out, backups.OffloadedCheck(b))
+	if a.cfg.Keeps() {
+		out = append(out, a.backupManager.Checks()...)
 	}
 	if s.Core != nil && s.Core.Scrub != nil {
 		out = append(out, node.CheckScrub(s.Core.Scrub.Status, time.Now))

@@ -43,8 +43,6 @@ type roles struct {
 	shelves []shelf
 	fleet   atomic.Pointer[gpus.Fleet] // nil without the role gpu
 
-	offloaded *backups.Backups // watches the files in the backup bucket; nil on a server that stores no files
-
 	// Set by open: the gateway is built before what is shown behind it.
 	dashboard atomic.Pointer[http.Handler]
 	health    atomic.Pointer[life.Health]
@@ -170,44 +168,6 @@ func (p place) Await(ctx context.Context, index uint64) error { return p.Machine
 
 // Newest returns when everything that was committed before has been applied here.
 func (p place) Newest(ctx context.Context) error { return p.CaughtUp(ctx) }
-
-// startBackups begins to keep backups if this node shall.
-func (a *Agent) startBackups(source ui.Source) error {
-	if !a.cfg.Keeps() {
-		return nil
-	}
-	workshop := workshopOf(a.node.Core)
-	workshop.Local, workshop.Propose = a.node.Blobs, a.node.Core.Propose
-	workshop.Targets = func() []status.Backup {
-		if a.roles.health.Load() == nil { // The view isn't available yet.
-			return nil
-		}
-		return source.View().Backups
-	}
-	b, err := backups.New(&a.cfg, a.self.Name, a.self.ID, *workshop)
-	if err != nil {
-		return err
-	}
-	a.roles.offloaded = b
-	a.stack.Run("offloaded files", b.WatchOffloaded)
-	if len(a.cfg.BackupTo) == 0 {
-		if a.cfg.Has(cluster.Backup) {
-			a.cfg.Logger.Warn("this machine stores copies of the workshop's files, but writes no backups until --backup-to is set")
-		}
-		a.startOffloading()
-		return nil
-	}
-	a.backups.Store(b)
-	a.stack.Run("backups", b.Run)
-	a.startOffloading()
-	core := a.node.Core
-	archiver := &courses.Archiver{
-		Machine: core.Machine, Propose: core.Propose, Newest: core.CaughtUp, Backups: b, Targets: func() []status.Backup { return source.View().Backups },
-		Blobs: core.Mirror, Logger: a.cfg.Logger.With("component", "courses"),
-	}
-	a.stack.Run("course archive", archiver.Run)
-	return nil
-}
 
 // courseRoutes lets the instructor describe, end and restore courses.
 func (a *Agent) courseRoutes(source ui.Source) ui.Room {

@@ -19,7 +19,7 @@ func (a *API) ownBackups() (*backups.Backups, error) {
 	if b := a.Backups(); b != nil {
 		return b, nil
 	}
-	return nil, cluster.Errorf(cluster.NotFound, "this machine has no backup target; run this command on the server started with --backup-to, or restart this agent with --backup-to=dir:FOLDER")
+	return nil, cluster.Errorf(cluster.NotFound, "this machine has no backup target; set up backups on the Connections page and download the recovery kit, or run this command on the server started with --backup-to")
 }
 
 // backupVerb answers what a backup command asks.

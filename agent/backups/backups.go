@@ -51,6 +51,10 @@ type Backups struct {
 	log    *slog.Logger
 	places []*backupPlace
 
+	manager    *Manager // nil unless the target is the one on the Connections page
+	standby    bool
+	kitHasKeys bool // a new kit may contain that target's access keys
+
 	missing missingFiles
 	copies  onlyCopies
 
@@ -146,7 +150,7 @@ func (b *Backups) Run(ctx context.Context) error {
 	for _, p := range b.places {
 		aside.Go(func() { b.verifyInBackground(ctx, p) })
 	}
-	next := time.NewTimer(min(b.cfg.BackupEvery, time.Minute))
+	next := time.NewTimer(b.firstTurn(ctx))
 	defer next.Stop()
 	for {
 		select {
@@ -411,7 +415,7 @@ func (p *backupPlace) problem(every time.Duration) error {
 	case !p.behind.IsZero() && late > 3*every+time.Minute:
 		return cluster.Errorf(cluster.Unavailable, "changes have not been backed up to %s for %s", p.vault.Place(), late.Round(time.Second))
 	case p.drill != nil && !p.drill.Proven():
-		return cluster.Errorf(cluster.Internal, "the last restore drill could not recover everything from %s: %s", p.vault.Place(), p.drill)
+		return cluster.Errorf(cluster.Internal, "the last restore drill could not recover everything from %s: %s", p.vault.Place(), drillProblem(p.drill))
 	}
 	return nil
 }
@@ -420,7 +424,7 @@ func (p *backupPlace) problem(every time.Duration) error {
 func Check(b *Backups) life.Check {
 	return life.Check{
 		Name: "backup", Every: 5 * time.Second, Fresh: time.Minute, Grave: true,
-		Cure: cure.BackupAgain.Say(),
+		Cure: cure.BackUpNow.Say(),
 		Do: func(context.Context) (string, error) {
 			var all []error
 			for _, p := range b.places {

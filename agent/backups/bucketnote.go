@@ -33,6 +33,8 @@ type bucketNote struct {
 	Settings string                `json:"settings"` // see targetsDigest
 	Buckets  map[string]string     `json:"buckets"`  // last known address by identity
 	Files    map[cluster.Ref]int64 `json:"files"`    // sizes
+
+	FromPage bool `json:"from_page,omitempty"` // the target is the one on the Connections page
 }
 
 // targetsDigest changes with the targets or their access keys.
@@ -89,14 +91,26 @@ func (n *bucketNote) save(stateDir string, saved *[]byte) error {
 // Any targets that hold those files pass, such as a complete copy of the bucket. To proceed without
 // the files, pass their number as abandon. The agent need not be running.
 func CheckTargets(ctx context.Context, cfg *config.Config, abandon int) error {
-	note, err := readBucketNote(cfg.StateDir)
-	if err != nil {
-		return cluster.Errorf(cluster.Conflict, "cannot check which files are only in the backup bucket, because %s is unreadable (%v). Delete it and restart the agent, which writes a new one", filepath.Join(cfg.StateDir, bucketNoteFile), err)
+	note, failures, err := unreadableFiles(ctx, cfg)
+	if err != nil || len(note.Files) == 0 || len(note.Files) == abandon {
+		return err
 	}
-	if len(note.Files) == 0 || note.Settings == targetsDigest(cfg) {
+	if note.FromPage && len(cfg.BackupTo) == 0 && cfg.Keeps() { // That connection stays in use.
 		return nil
 	}
-	var failures []error
+	places := slices.DeleteFunc(slices.Compact(slices.Sorted(maps.Values(note.Buckets))), func(p string) bool { return p == "" })
+	return cluster.Errorf(cluster.Conflict, "%s", messages(append(failures, onlyCopyError(len(note.Files), places))))
+}
+
+// unreadableFiles returns the bucket note without the files that cfg's targets hold, and why any of
+// those targets couldn't be listed.
+func unreadableFiles(ctx context.Context, cfg *config.Config) (note bucketNote, failures []error, err error) {
+	if note, err = readBucketNote(cfg.StateDir); err != nil {
+		return note, nil, cluster.Errorf(cluster.Conflict, "cannot check which files are only in the backup bucket, because %s is unreadable (%v). Delete it and restart the agent, which writes a new one", filepath.Join(cfg.StateDir, bucketNoteFile), err)
+	}
+	if len(note.Files) == 0 || note.Settings == targetsDigest(cfg) {
+		return bucketNote{}, nil, nil
+	}
 	for _, t := range cfg.BackupTo {
 		var sizes map[cluster.Ref]int64
 		v, err := backup.New(backup.Config{Target: t, Logger: logger(cfg)})
@@ -106,9 +120,5 @@ func CheckTargets(ctx context.Context, cfg *config.Config, abandon int) error {
 		failures = append(failures, err)
 		maps.DeleteFunc(note.Files, func(ref cluster.Ref, want int64) bool { size, ok := sizes[ref]; return ok && size == want })
 	}
-	if len(note.Files) == 0 || len(note.Files) == abandon {
-		return nil
-	}
-	places := slices.DeleteFunc(slices.Compact(slices.Sorted(maps.Values(note.Buckets))), func(p string) bool { return p == "" })
-	return cluster.Errorf(cluster.Conflict, "%s", messages(append(failures, onlyCopyError(len(note.Files), places))))
+	return note, failures, nil
 }

@@ -119,6 +119,10 @@ func (b *Backups) drillIfDue(ctx context.Context, p *backupPlace, key backup.Key
 
 // drill tests a restore of a place's newest backup, with the key alone, and records the result.
 func (b *Backups) drill(ctx context.Context, p *backupPlace, key backup.Key) (*backup.Drill, error) {
+	return b.drillWithProgress(ctx, p, key, nil)
+}
+
+func (b *Backups) drillWithProgress(ctx context.Context, p *backupPlace, key backup.Key, progress func(done, total int)) (*backup.Drill, error) {
 	b.drilling.Lock()
 	defer b.drilling.Unlock()
 	own, err := identityFiles(b.cfg) // read first, because a certificate may be renewed during the download
@@ -126,7 +130,7 @@ func (b *Backups) drill(ctx context.Context, p *backupPlace, key backup.Key) (*b
 		return nil, err
 	}
 	_ = os.RemoveAll(filepath.Join(b.cfg.StateDir, "drill")) // An earlier release may have left its scratch folder.
-	d, err := drillPlace(ctx, p.vault.Target(), logger(b.cfg), key)
+	d, err := drillPlace(ctx, backup.Config{Target: p.vault.Target(), Logger: logger(b.cfg), Progress: progress}, key)
 	if err != nil {
 		return nil, err
 	}
@@ -155,9 +159,9 @@ type drilled struct {
 
 // drillPlace reads the newest backup with nothing but the key. It streams and verifies every file,
 // loads the workshop data into empty tables, and decrypts the machine's identity files.
-func drillPlace(ctx context.Context, t backup.Target, log *slog.Logger, key backup.Key) (*drilled, error) {
+func drillPlace(ctx context.Context, place backup.Config, key backup.Key) (*drilled, error) {
 	begin := time.Now()
-	v, err := backup.New(backup.Config{Target: t, Logger: log})
+	v, err := backup.New(place)
 	if err != nil {
 		return nil, err
 	}

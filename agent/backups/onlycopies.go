@@ -144,7 +144,7 @@ func (b *Backups) audit(ctx context.Context, maxAge time.Duration) (audit, error
 		}
 	}
 	var a audit
-	note := bucketNote{Schema: 1, Settings: targetsDigest(b.cfg), Buckets: map[string]string{}, Files: map[cluster.Ref]int64{}}
+	note := bucketNote{Schema: 1, Settings: targetsDigest(b.cfg), FromPage: b.manager != nil, Buckets: map[string]string{}, Files: map[cluster.Ref]int64{}}
 	for _, store := range slices.Sorted(maps.Keys(byStore)) {
 		files, place := byStore[store], c.note.Buckets[store]
 		if p := b.holder(ctx, store, place); p != nil {

@@ -98,7 +98,7 @@ func PrepareRestore(ctx context.Context, cfg *config.Config, key backup.Key, nam
 		data := own[name]
 		if name == ownSettings {
 			data, out.Env = restoredSettings(data, own, cfg.StateDir), to
-			if offloaded > 0 {
+			if offloaded > 0 && bytes.Contains(data, []byte("COMFYUME_BACKUP_TO=")) { // Otherwise, the target is in the workshop data.
 				data = withTargets(data, cfg, v.Target())
 			}
 		}

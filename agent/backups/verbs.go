@@ -135,32 +135,39 @@ func Prepare(ctx context.Context, b *Backups, in Asked) (any, error) {
 	if err := b.refuseStranded(ctx, in.AbandonFiles); err != nil {
 		return nil, err
 	}
+	return b.initialise(ctx, in.NewKit)
+}
+
+func (b *Backups) initialise(ctx context.Context, newKit bool) (BackupInit, error) {
 	lock, err := readOwn(b.cfg.StateDir, lockFile)
 	if err != nil {
-		return nil, err
+		return BackupInit{}, err
 	}
 	for _, p := range b.places {
-		if lock != "" || in.NewKit {
+		if lock != "" || newKit {
 			break
 		}
 		lock, _ = p.vault.Lock(ctx) // of another machine of this workshop; what is wrong with the place is said below
 	}
 	var key backup.Key
-	if lock == "" || in.NewKit {
+	if lock == "" || newKit {
 		if key, err = backup.NewKey(); err != nil {
-			return nil, fmt.Errorf("could not generate a recovery key: %w", err)
+			return BackupInit{}, fmt.Errorf("could not generate a recovery key: %w", err)
 		}
 		lock = key.Lock()
 	}
 	var failed []error
 	for _, p := range b.places {
-		failed = append(failed, b.prepare(ctx, p, lock, in.NewKit))
+		failed = append(failed, b.prepare(ctx, p, lock, newKit))
 	}
 	if text := messages(failed); text != "" && (len(b.places) == 1 || !slices.Contains(failed, nil)) {
-		return nil, cluster.Errorf(cluster.CodeOf(errors.Join(failed...)), "%s", text)
+		return BackupInit{}, cluster.Errorf(cluster.CodeOf(errors.Join(failed...)), "%s", text)
 	}
 	// A key that was made is shown whatever else goes wrong: it is kept nowhere.
 	kept := folder.Write(filepath.Join(b.cfg.StateDir, lockFile), []byte(lock+"\n"))
+	if kept == nil && b.manager != nil && !key.IsZero() {
+		kept = b.manager.recordKit(ctx, b, lock)
+	}
 	b.change()
 	out := BackupInit{Schema: 1, Places: []string{}, Problem: messages(append(slices.Clone(failed), kept))}
 	for i, p := range b.places {
@@ -169,9 +176,19 @@ func Prepare(ctx context.Context, b *Backups, in Asked) (any, error) {
 		}
 	}
 	if !key.IsZero() {
-		out.Kit = recoveryKit(b.cfg, key, b.node)
+		out.Kit = recoveryKit(b.kitConfig(), key, b.node)
 	}
 	return out, nil
+}
+
+// kitConfig returns the settings for a new kit. Access keys that were entered on the Connections
+// page are only in a kit that is downloaded from there.
+func (b *Backups) kitConfig() *config.Config {
+	cfg := *b.cfg
+	if b.manager != nil && !b.kitHasKeys {
+		cfg.KeepKeys.ID, cfg.KeepKeys.Secret = "", ""
+	}
+	return &cfg
 }
 
 // prepare makes one place ours.
@@ -194,6 +211,9 @@ func recoveryKit(cfg *config.Config, key backup.Key, node string) string {
 	fmt.Fprintf(&s, "# ComfyuME recovery kit, created on %s at %s.\n", node, time.Now().UTC().Format(time.RFC3339))
 	s.WriteString("# Do not store this file on a workshop machine. Anyone who has it can read all the backups.\n")
 	s.WriteString("# To restore on a new machine: comfyume-agent backup restore --env-file=THIS-FILE\n")
+	if cfg.KeepKeys.ID == "" && slices.ContainsFunc(cfg.BackupTo, backup.Target.Bucket) {
+		s.WriteString("# Before restoring, add lines for the bucket's R2_ACCESS_KEY_ID and R2_SECRET_ACCESS_KEY.\n")
+	}
 	s.WriteString("RECOVERY_KIT_FORMAT=1\n") // without the COMFYUME_ prefix, so that earlier releases ignore it
 	fmt.Fprintf(&s, "%sCOMFYUME_RECOVERY_KEY=%s\n%s", targetsLine(cfg), envfile.Quoted(key.Text()), accessLines(cfg))
 	return s.String()
@@ -289,6 +309,10 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	if err != nil {
 		return nil, err
 	}
+	keepConnection := func(context.Context) error { return nil }
+	if b.manager != nil {
+		keepConnection = b.manager.keepConnection()
+	}
 	text, err := back(ctx, bytes.NewReader(table), in.Confirm)
 	if err != nil {
 		return nil, err
@@ -299,6 +323,9 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	if in.Confirm { // this workshop goes on with that one's backups
 		if _, err = p.vault.Prepare(ctx, string(b.core.Log.Lineage().Cluster), key.Lock()); err == nil {
 			err = folder.Write(filepath.Join(b.cfg.StateDir, lockFile), []byte(key.Lock()+"\n"))
+		}
+		if err := keepConnection(ctx); err != nil {
+			text += " Check the backup settings on the Connections page, which were rolled back too."
 		}
 	}
 	return struct {

@@ -50,7 +50,7 @@ type grammar struct {
 	Notify    plan.Notify      `cmd:"" help:"Test notifications."`
 	Disk      diskCommand      `cmd:"" help:"Show each machine's disk usage and when its disk is expected to fill up."`
 	FreeSpace freeSpaceCommand `cmd:"" name:"free-space" help:"Remove deleted files from every server now, including deleted takes that Undo could still restore."`
-	Backup    backupCommands   `cmd:"" help:"Back up and restore the workshop. Run these commands on the server that was started with --backup-to."`
+	Backup    backupCommands   `cmd:"" help:"Back up and restore the workshop. Run these commands on the server that writes the backups."`
 	Import    importCommands   `cmd:"" help:"Import data from another installation."`
 	Raft      raftCommands     `cmd:"" aliases:"replication" help:"Inspect and recover the replicated log that stores the workshop's data."`
 	User      userCommands     `cmd:"" help:"Manage accounts, sign-in cards and API tokens."`

@@ -109,7 +109,7 @@ func nextSteps(cfg *config.Config, found status.Checkup) []string {
 	switch {
 	case !lacks["backups"] || !cfg.Keeps():
 	case len(cfg.BackupTo) == 0:
-		steps = append(steps, "Set up backups to another disk or an S3 bucket: "+cure.AddBackups.Say())
+		steps = append(steps, cure.SetUpBackups.Say())
 	default:
 		steps = append(steps, "If you haven't already, initialise backups and save the recovery kit: "+cure.InitBackups.Say())
 	}

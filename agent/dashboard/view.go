@@ -3,6 +3,7 @@ package dashboard
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/attention"
@@ -135,11 +136,20 @@ func (v *Core) logStatus(all []reports.Heard) consensus.Status {
 
 // backups are all places of backups, as the nodes that keep them there see them.
 func (v *Core) backups(all []reports.Heard) (out []status.Backup) {
-	had := map[string]bool{}
+	had, written := map[string]bool{}, map[string]bool{}
+	offline := func(h reports.Heard) bool { return v.Now().Sub(h.At) > reports.Fresh }
+	for _, h := range all {
+		for _, b := range h.Backups {
+			written[b.Place] = written[b.Place] || !offline(h)
+		}
+	}
 	for _, h := range all {
 		for _, b := range h.Backups {
 			b.Node = h.Member.Name
-			if v.Now().Sub(h.At) > reports.Fresh {
+			if offline(h) && written[b.Place] && strings.Contains(b.Place, "://") {
+				continue // Another server has taken over the bucket. Folders with one path may still differ.
+			}
+			if offline(h) {
 				b.Problem, b.Offline = "machine "+b.Node+" is not responding", true
 			}
 			if had[b.Place] { // two machines keep them there

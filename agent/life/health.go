@@ -24,6 +24,8 @@ type Check struct {
 	// Looks: Do only reads what this process knows. Each report then says what is so when it is
 	// made: else it would call a GPU silent that it lists as idle.
 	Looks bool
+	// When, if set, reports whether the check applies now. Otherwise it is left out of reports.
+	When func() bool
 	// Do does the thing. detail is shown either way; an error is a failure.
 	Do func(ctx context.Context) (detail string, err error)
 }
@@ -160,6 +162,9 @@ func (h *Health) Report() Report {
 	defer h.mu.Unlock()
 	r := Report{Ready: true, Degraded: []string{}, Version: h.version}
 	for i, c := range h.checks {
+		if c.When != nil && !c.When() {
+			continue
+		}
 		t := h.last[i]
 		out := Checked{Name: c.Name, Required: c.Required, OK: !t.failed, Age: -1, Detail: t.detail}
 		if !t.good.IsZero() {
@@ -249,7 +254,7 @@ func (h *Health) Problems() []status.Problem {
 	defer h.mu.Unlock()
 	for i, c := range h.checks {
 		t := h.last[i]
-		if !t.failed && h.now().Sub(t.good) <= c.Fresh {
+		if !t.failed && h.now().Sub(t.good) <= c.Fresh || c.When != nil && !c.When() {
 			continue
 		}
 		p := status.Problem{Level: status.Warn, What: c.Name + ": " + t.detail, Short: c.Name, Cure: t.cure}

@@ -23,7 +23,16 @@ func (c *Core) UseBucket(b Bucket) {
 }
 
 // UseFolders lets this server only read offloaded files, from backup folders such as a copy of the bucket.
-func (c *Core) UseFolders(b Bucket) { c.readable.Store(&b) }
+func (c *Core) UseFolders(b Bucket) {
+	c.bucket.Store(nil)
+	c.readable.Store(&b)
+}
+
+// UseNoTargets makes this server reach offloaded files through the other servers only.
+func (c *Core) UseNoTargets() {
+	c.bucket.Store(nil)
+	c.readable.Store(nil)
+}
 
 // offloadedReader returns the reader of the files in the bucket.
 func (c *Core) offloadedReader(s *Node) *copies.Offloaded {

@@ -53,6 +53,16 @@ const (
 	maxConnectionSize = 64 << 10 // bytes, encoded
 )
 
+// RecoveryKitRow names the row that describes the backups' latest recovery kit. It has no private key.
+const RecoveryKitRow = "recovery-kit"
+
+func noteConnection(_ *Machine, c *PutConnection) note {
+	if c.Connection.Name == RecoveryKitRow {
+		return names().or(true)
+	}
+	return names(c.Connection.Name)
+}
+
 type connectionTable map[string]Connection
 
 func restoreConnections(rows []Connection) connectionTable {

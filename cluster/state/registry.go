@@ -83,7 +83,7 @@ func rows() []command {
 		row[ForgetOffloaded](13, planOffloaded, Core, harmless),
 		row[SweepOffloaded](13, planOffloaded, Core, harmless),
 
-		row[PutConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *PutConnection) note { return names(c.Connection.Name) }, "saved the %s connection")),
+		row[PutConnection](13, planConnections, Instructor, audited(noteConnection, "saved the %s connection", "created and downloaded a new recovery kit")),
 		row[RemoveConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *RemoveConnection) note { return names(c.Name) }, "removed the %s connection")),
 
 		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),

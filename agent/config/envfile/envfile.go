@@ -28,6 +28,11 @@ func Read(path string, secret func(key string) bool) (map[string]string, error) 
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "the env file %s cannot be read: %v", path, err)
 	}
+	return Parse(raw, path, secret)
+}
+
+// Parse is like Read for a file's contents. The path is only used in errors.
+func Parse(raw []byte, path string, secret func(key string) bool) (map[string]string, error) {
 	decoded, err := written.Decode(raw)
 	if err != nil {
 		return nil, unreadable(path, err)

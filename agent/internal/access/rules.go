@@ -90,6 +90,10 @@ var routes = map[string]rule{
 	"POST /api/connections/test":       services,
 	"POST /api/connections/save":       services,
 	"POST /api/connections/disconnect": services,
+	"GET /api/backups":                 services,
+	"POST /api/backups/kit":            services,
+	"POST /api/backups/run":            services,
+	"POST /api/backups/drill":          services,
 
 	"GET /api/settings":         settings,
 	"POST /api/settings":        settings,

@@ -163,14 +163,18 @@ func (s *Service) save(ctx context.Context, c *change) (Result, error) {
 	if err := c.allow(ctx); err != nil {
 		return result, err
 	}
-	row, err := s.keys.seal(c.kind, c.next)
+	return result, s.put(ctx, c.node, c.kind, c.next)
+}
+
+func (s *Service) put(ctx context.Context, n *node.Node, k *Kind, v Values) error {
+	row, err := s.keys.seal(k, v)
 	if err == nil && row.KeyID != "" {
-		err = s.replicateKeys(ctx, c.node)
+		err = s.replicateKeys(ctx, n)
 	}
 	if err != nil {
-		return result, err
+		return err
 	}
-	return result, cluster.Commit(ctx, c.node.Core.Propose, &state.PutConnection{Connection: row})
+	return cluster.Commit(ctx, n.Core.Propose, &state.PutConnection{Connection: row})
 }
 
 func (s *Service) disconnect(ctx context.Context, c *change) (Result, error) {

@@ -193,7 +193,7 @@ func (a *API) Restore(ctx context.Context, in Restoring) (Info, error) {
 			return nil, err
 		}
 		if len(a.Backups()) == 0 {
-			return nil, cluster.Errorf(cluster.Conflict, "This course is archived in %s, but %s. %s", archived.Place, noBackupTarget, cure.BackupTo.Say())
+			return nil, cluster.Errorf(cluster.Conflict, "This course is archived in %s, but %s. %s", archived.Place, noBackupTarget, cure.SetUpBackups.Say())
 		}
 		if in.As == "" {
 			in.As = a.freeUsername(in)

@@ -47,7 +47,7 @@ func Problems(m *state.Machine, c *status.Course, now time.Time) (out []status.P
 	case c.Problem != "":
 		p := status.Problem{Level: status.Warn, Cause: "course-archive", Short: "Course can't be archived", What: "the course can't be archived: " + c.Problem, Cure: cure.ArchiveAgain.Say()}
 		if c.Problem == noBackupTarget {
-			p.Cure = cure.BackupTo.Say() + " " + p.Cure
+			p.Cure = cure.SetUpBackups.Say() + " " + p.Cure
 		}
 		out = append(out, p)
 	}

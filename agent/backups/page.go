@@ -1,0 +1,188 @@
+package backups
+
+import (
+	"context"
+	"sync"
+
+	"github.com/dustin/go-humanize/english"
+
+	"github.com/ahelme/comfyume/agent/life"
+	"github.com/ahelme/comfyume/agent/site"
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/backup"
+	"github.com/ahelme/comfyume/ui"
+)
+
+// Room returns the routes of the dashboard's Backups card. The caller must refuse them to assistants.
+func (m *Manager) Room() ui.Room {
+	return ui.Room{
+		"GET /api/backups":        site.Asked(m.describe),
+		"POST /api/backups/kit":   site.Asked(m.createKit),
+		"POST /api/backups/run":   site.Asked(m.backUpNow),
+		"POST /api/backups/drill": site.Asked(m.startDrill),
+	}
+}
+
+// pageState holds what the card needs beyond the dashboard's view.
+type pageState struct {
+	Active      bool  `json:"active"`       // this server has a target in use
+	NeedsKit    bool  `json:"needs_kit"`    // the page's target is waiting for its first kit
+	NeedsSecret bool  `json:"needs_secret"` // a kit requires the bucket's secret
+	KitMade     int64 `json:"kit_made"`     // 0 unless the page's target has a kit
+	KitOutdated bool  `json:"kit_outdated"` // it lacks the current address or access keys
+
+	Backup taskState `json:"backup"`
+	Drill  taskState `json:"drill"`
+}
+
+func (m *Manager) describe(context.Context, struct{}) (pageState, error) {
+	s, err := m.session()
+	if err != nil {
+		return pageState{}, err
+	}
+	out := pageState{Active: len(s.places) > 0, Backup: m.backingUp.get(), Drill: m.drilling.get()}
+	if target, keys, ok := m.storedTarget(); ok {
+		kit := m.storedKit()
+		out.NeedsSecret, out.NeedsKit = kit.needsSecret(keys), kit.spec != target.Spec && s.setup.spec != target.Spec
+		if !out.NeedsKit {
+			out.KitMade, out.KitOutdated = kit.made, kit.spec != target.Spec || kit.secret != secretDigest(keys.Secret)
+		}
+	}
+	return out, nil
+}
+
+// activeSession returns the current session if it has a target.
+func (m *Manager) activeSession() (*session, error) {
+	s, err := m.session()
+	if err == nil && len(s.places) == 0 {
+		err = cluster.Errorf(cluster.Conflict, "Backups aren't set up on this server. Connect a bucket or folder, then download the recovery kit.")
+	}
+	return s, err
+}
+
+func (m *Manager) backUpNow(ctx context.Context, _ struct{}) (pageState, error) {
+	s, err := m.activeSession()
+	if err == nil {
+		err = m.backingUp.start(s, func(ctx context.Context) (string, error) {
+			_, err := Make(ctx, s.Backups, Asked{})
+			return "Backup complete.", err
+		})
+	}
+	if err != nil {
+		return pageState{}, err
+	}
+	return m.describe(ctx, struct{}{})
+}
+
+type drillRequest struct {
+	Kit []byte `json:"kit"` // the file's bytes, which are only held in memory
+}
+
+func (m *Manager) startDrill(ctx context.Context, in drillRequest) (pageState, error) {
+	s, err := m.activeSession()
+	if err != nil {
+		return pageState{}, err
+	}
+	key, err := s.readKit(ctx, in.Kit)
+	if err == nil {
+		err = m.drilling.start(s, func(ctx context.Context) (string, error) { return s.backUpAndDrill(ctx, key, m.drilling.progress) })
+	}
+	if err != nil {
+		return pageState{}, err
+	}
+	return m.describe(ctx, struct{}{})
+}
+
+// backUpAndDrill backs up first, because the latest backup may be one for the previous kit.
+func (b *Backups) backUpAndDrill(ctx context.Context, key backup.Key, progress func(done, total int)) (string, error) {
+	files := 0
+	for _, p := range b.places {
+		if made, err := b.make(ctx, p); made == nil {
+			return "", err
+		}
+		d, err := b.drillWithProgress(ctx, p, key, progress)
+		switch {
+		case err != nil:
+			return "", err
+		case d.Restored < d.Files:
+			if _, err := b.verify(ctx, p, ""); err != nil { // marks them, so that the next backup replaces them
+				return "", err
+			}
+			return "", cluster.Errorf(cluster.Conflict, "%d of %s in the backup couldn't be restored. Test again, which replaces them first.", d.Files-d.Restored, english.Plural(d.Files, "file", ""))
+		case !d.Proven():
+			return "", cluster.Errorf(cluster.Conflict, "%s", drillProblem(d))
+		}
+		files = d.Files
+	}
+	return "Your recovery kit works. The workshop's data and " + english.Plural(files, "file", "") + " were read back and verified.", nil
+}
+
+// drillProblem describes a drill that failed.
+func drillProblem(d *backup.Drill) string {
+	if files := (backup.Drill{Identity: d.Identity}); files.Proven() {
+		return english.Plural(d.Mismatched, "file is", "files are") + " missing or corrupt"
+	}
+	return "the workshop's data or the server's identity couldn't be restored (" + d.Identity + ")"
+}
+
+// task is work that the page starts and then follows. It outlives the request, but not the session.
+type task struct {
+	mu    sync.Mutex
+	state taskState
+}
+
+type taskState struct {
+	Running bool   `json:"running"`
+	Done    int    `json:"done"`
+	Total   int    `json:"total"`
+	Message string `json:"message"` // the last result
+	Failed  bool   `json:"failed"`
+}
+
+var errSettingsChanged = cluster.Errorf(cluster.Conflict, "It was interrupted, because the backup settings changed. Try again.")
+
+func (t *task) start(s *session, work func(context.Context) (string, error)) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.state.Running {
+		return cluster.Errorf(cluster.Conflict, "This is already running. Wait for it to finish.")
+	}
+	run := func(ctx context.Context) {
+		message, err := work(ctx)
+		if err != nil && ctx.Err() != nil {
+			err = errSettingsChanged
+		}
+		if err != nil {
+			message = life.Sentence(err)
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.state = taskState{Message: message, Failed: err != nil}
+	}
+	select {
+	case s.tasks <- run:
+		t.state = taskState{Running: true}
+		return nil
+	case <-s.stopping:
+		return errSettingsChanged
+	}
+}
+
+func (t *task) progress(done, total int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.state.Done, t.state.Total = done, total
+}
+
+func (t *task) get() taskState {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.state
+}
+
+// forget clears the last result.
+func (t *task) forget() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.state.Message, t.state.Failed = "", false
+}
