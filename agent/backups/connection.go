@@ -64,7 +64,7 @@ func (m *Manager) target(v connections.Values) (t backup.Target, keys backup.Key
 		return t, keys, err
 	}
 	keys = backup.Keys{ID: v["key_id"], Secret: v["secret"], CA: m.cfg.KeepKeys.CA}
-	t, err = backup.BucketTarget(v["address"], v["bucket"], backup.LegacyBuckets())
+	t, err = backup.BucketTarget(v["address"], v["bucket"], m.cfg.LegacyBuckets)
 	return t.With(keys), keys, err
 }
 

@@ -1,13 +1,18 @@
 package config
 
-import "github.com/ahelme/comfyume/roles/backup"
+import (
+	"slices"
+
+	"github.com/ahelme/comfyume/roles/backup"
+)
 
 // backupTo reads where backups go, and the keys to them.
 func (v *Values) backupTo(c *Config) error {
 	c.KeepKeys = backup.Keys{ID: v.Text("backup-key-id"), Secret: v.Text("backup-key-secret"), CA: Absolute(v.Text("backup-ca"))}
 	c.RecoveryKey = Secret(v.Text("recovery-key"))
+	c.BackupFolder, c.LegacyBuckets = Absolute(v.Text("backup-folder")), parseList(v.Text("backup-legacy"))
 	for _, spec := range parseList(v.Text("backup-to")) {
-		t, err := backup.ParseTarget(spec, parseList(v.Text("backup-legacy")))
+		t, err := backup.ParseTarget(spec, c.LegacyBuckets)
 		if err != nil {
 			return err
 		}
@@ -29,6 +34,9 @@ func (c *Config) KeepFolders() (out []string) {
 		if f := t.Folder(); f != "" {
 			out = append(out, f)
 		}
+	}
+	if c.BackupFolder != "" && !slices.Contains(out, c.BackupFolder) {
+		out = append(out, c.BackupFolder)
 	}
 	return out
 }

@@ -134,6 +134,9 @@ type Config struct {
 	Given       Secret         // what was set, as KEY=value lines; goes into backups, encrypted
 	Shown       []ShownSetting // all settings with their origins, for people; nil: they came otherwise
 
+	BackupFolder  string   // that the service may write to, for a target on the Connections page
+	LegacyBuckets []string // never written to
+
 	OffloadFiles bool // move older files to the backup bucket when the disk is short
 
 	RetainOutputs, RetainTemp, RetainTrash, RetainDamaged time.Duration // 0: results for ever, others as they are by default

@@ -72,7 +72,8 @@ func Settings() []Setting {
 		{Name: "hostname", Shape: Text, Group: groupNode, Help: "Display name of this machine. Default: its host name."},
 		{Name: "site-listen", Shape: Text, Default: "127.0.0.1:7180", Group: groupNode, Help: "Address of this machine's local dashboard and admin API. If the default port is in use, the next free port is chosen."},
 		// Recovery kits of 2026 have COMFYUME_KEEP and COMFYUME_KEEP_CA: those old names stay.
-		{Name: "backup-to", Was: "keep", Shape: List, Group: groupKeep, Help: "One or more backup targets: dir:/mnt/backup (a folder on another disk or machine) or s3:https://ACCOUNT.eu.r2.cloudflarestorage.com/BUCKET. Initialise them once with 'comfyume-agent backup init'."},
+		{Name: "backup-to", Was: "keep", Shape: List, Group: groupKeep, Help: "One or more backup targets: dir:/mnt/backup (a folder on another disk or machine) or s3:https://ACCOUNT.eu.r2.cloudflarestorage.com/BUCKET. Initialise them once with 'comfyume-agent backup init'. Takes precedence over the Connections page."},
+		{Name: "backup-folder", Shape: Path, Group: groupKeep, Help: "Folder that the installed service is allowed to write to, so that you can choose it for backups on the Connections page."},
 		{Name: "backup-every", Was: "keep-every", Shape: Duration, Default: "5m", Group: groupKeep, Help: "How often to back up, if anything has changed."},
 		{Name: "backup-key-id", Env: "R2_ACCESS_KEY_ID", Shape: Text, Secret: true, Group: groupKeep, Help: "Access key ID for the backup buckets."},
 		{Name: "backup-key-secret", Env: "R2_SECRET_ACCESS_KEY", Shape: Text, Secret: true, Group: groupKeep, Help: "Secret access key for the backup buckets."},

@@ -271,7 +271,7 @@ func (w *ward) quotas() {
 
 func (w *ward) backups() {
 	if len(w.Backups) == 0 {
-		w.note(status.Warn, "backups", "", "no backups are configured", cure.BackupTo.Say())
+		w.note(status.Warn, "backups", "", "no backups are configured", cure.SetUpBackups.Say())
 	}
 	for _, b := range w.Backups {
 		last := b.Place + ": no backup yet"
@@ -280,11 +280,11 @@ func (w *ward) backups() {
 		}
 		switch {
 		case b.Problem != "":
-			w.note(status.Fail, "backups", b.Node, last+"; "+b.Problem, cure.BackupAgain.Say())
+			w.note(status.Fail, "backups", b.Node, last+"; "+b.Problem, cure.BackUpNow.Say())
 		case b.Made == 0:
-			w.note(status.Warn, "backups", b.Node, last, cure.BackupFirst.Say())
+			w.note(status.Warn, "backups", b.Node, last, cure.FirstBackup.Say())
 		case w.Now-b.Proven > 7*24*3_600_000:
-			w.note(status.Warn, "backups", b.Node, last+", but no successful restore test in the past week", cure.BackupDrill.Say())
+			w.note(status.Warn, "backups", b.Node, last+", but no successful restore test in the past week", cure.TestRestore.Say())
 		default:
 			w.note(status.OK, "backups", b.Node, last+", last successful restore test "+humanize.Time(time.UnixMilli(b.Proven)), "")
 		}

@@ -74,6 +74,13 @@ func TestUnitOfEachNode(t *testing.T) {
 			[]string{"SystemCallFilter=@system-service", "RestrictSUIDSGID=yes"},
 			[]string{"PrivateDevices", "OOMPolicy"},
 		},
+		"a folder for the page's backups": {
+			map[string]string{"roles": "gateway,queue", "backup-folder": "/home/ann/my backups"},
+			service.Unit{},
+			service.User,
+			[]string{`ReadWritePaths="/home/ann/my backups"`, `"--backup-folder=/home/ann/my backups"`, "ProtectHome=read-only"},
+			[]string{"--backup-to"},
+		},
 		"folders elsewhere": {
 			map[string]string{"roles": "gateway,queue", "state-dir": "/srv/work shop", "backup-to": "dir:/mnt/backup", "templates": "/home/ann/flows", "wheel-dir": "/tmp/wheels"},
 			service.Unit{},

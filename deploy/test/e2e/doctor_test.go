@@ -100,7 +100,7 @@ func TestDoctorNamesSixteenFaults(t *testing.T) {
 		{"models elsewhere", `b/models has no models, but \S+b/sfs/models has 1.*\n.*--models-dir`, do("mkdir b/sfs; mv b/models b/sfs; mkdir b/models")},
 		{"late share", `share +b .*nothing is mounted.*\n.*attach the shared volume`, do("mv b away")},
 		{"quota of nothing", `storage quota reached for user002\n.*queue quota user002`, func() { does(t, s.Agent, "queue", "quota", "user002", "--disk=1B") }},
-		{"stale backup", `FAIL +backups .*last backup.*\n.*backup run`, func() { do("mv keep gone")(); does(t, s.Agent, "queue", "mode", "fifo") }},
+		{"stale backup", `FAIL +backups .*last backup.*\n.*Back up now`, func() { do("mv keep gone")(); does(t, s.Agent, "queue", "mode", "fifo") }},
 		{"two agents", `a and c are connected to the same ComfyUI\n.*Stop one`, func() { gpu("c", "", "--comfyui-url", strings.Replace(comfy.URL(), "127.0.0.1", "localhost", 1)) }},
 		{"dead worker", `FAIL +ComfyUI +a .*\n.*Start ComfyUI`, kill},
 		{"no GPU", `no GPUs are accepting jobs\n.*node invite`, b.Kill},

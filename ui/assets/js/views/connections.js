@@ -2,21 +2,19 @@
 import { el, keep } from "../dom.js";
 import { get } from "../feed.js";
 import { button } from "../parts/button.js";
-import { fill, row, section } from "../parts/card.js";
+import { section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
-import { now, view } from "../store.js";
+import { view } from "../store.js";
 import { changes, disconnect, editConnection, outcomeNote, overrideNote, send, testing } from "../verbs/connections.js";
-import { bytes, count, since } from "../words.js";
+import { backupCard } from "./backup-card.js";
 
 /** @typedef {import("../verbs/connections.js").Connection} Connection */
 /** @typedef {import("../verbs/connections.js").Outcome} Outcome */
 
 export const title = "Connections";
 
-const backups = el("ul.list");
-
 /** @type {Record<string, () => HTMLElement>} Extra content for a card. Each function is called at every draw, and updates and returns its own element. */
-const extras = { backups: backupList };
+const extras = { backups: backupCard };
 
 const failure = el("p.note", { role: "alert", "data-tone": "bad", hidden: true });
 const cards = el("div.stack");
@@ -58,7 +56,7 @@ export function draw() {
     loadedFor = state;
     load();
   }
-  keep(cards, connections.map((c) => ({ ...c, outcome: outcomes.get(c.name) })), "name", card);
+  keep(cards, connections.map((c) => ({ ...c, outcome: outcomes.get(c.name), unfinished: c.name === "backups" && !view.backups?.length })), "name", card);
   for (const shown of cards.children) {
     const extra = extras[shown.dataset.connection]?.();
     if (extra && extra.parentElement !== shown) shown.append(extra);
@@ -74,11 +72,12 @@ async function test(name) {
   draw();
 }
 
-/** @type {(c: Connection & { outcome?: Outcome }) => HTMLElement} */
-function statusPill({ override, problem, connected, outcome }) {
+/** @type {(c: Connection & { outcome?: Outcome, unfinished?: boolean }) => HTMLElement} */
+function statusPill({ override, problem, connected, outcome, unfinished }) {
   if (override) return pill("Set on the server", "go");
   if (problem) return pill("Needs attention", "bad", { icon: "alert" });
   if (outcome?.tone === "bad") return pill("Test failed", "bad", { icon: "alert" });
+  if (connected && unfinished) return pill("Not backing up yet", "hold");
   return connected ? pill("Connected", "go") : pill("Not connected");
 }
 
@@ -102,18 +101,4 @@ function card(c) {
   statusPill(c));
   shown.dataset.connection = c.name;
   return shown;
-}
-
-function backupList() {
-  /** @type {(time: number) => string} */
-  const ago = (time) => (time ? since(now() - time) : "");
-  fill(backups, (view.backups ?? []).map((b) => ({ ...b, last: ago(b.made), tested: ago(b.proven) })), "place", backup, "No backups yet.");
-  return backups;
-}
-
-/** @type {(b: any) => HTMLElement} */
-function backup(b) {
-  const line = b.made ? `${count(b.files, "file")}, ${bytes(b.bytes)}, backed up ${b.last}. ${b.tested ? `Test restore passed ${b.tested}` : "Restore not tested yet"}` : "No backups yet";
-  const state = b.problem ? pill("Problem", "bad", { icon: "alert" }) : pill(b.made ? "Complete" : "Pending", b.made ? "go" : "hold");
-  return row(b.place, b.problem || line, state);
 }

@@ -1,0 +1,103 @@
+// The lower part of the Backups card: the recovery kit, the last backup and the last test restore.
+import { el, parts } from "../dom.js";
+import { get } from "../feed.js";
+import { button } from "../parts/button.js";
+import { row } from "../parts/card.js";
+import { progress } from "../parts/progress.js";
+import { now, view } from "../store.js";
+import { backUpNow, downloadKit, testRestore } from "../verbs/backups.js";
+import { changes } from "../verbs/connections.js";
+import { bytes, count, since, upper } from "../words.js";
+
+/** @typedef {{ running: boolean, done: number, total: number, message: string, failed: boolean }} Task */
+/** @typedef {{ active: boolean, needs_kit: boolean, needs_secret: boolean, kit_made: number, kit_outdated: boolean, backup: Task, drill: Task }} State */
+/** @typedef {{ place: string, made: number, files: number, bytes: number, proven: number, problem?: string }} Target */
+
+const list = el("ul.list");
+
+/** @type {State | null} */
+let state = null;
+let timer = 0, latest = 0, loadedFor = "";
+
+async function load() {
+  const request = ++latest;
+  clearTimeout(timer);
+  const [why, answer] = await get("api/backups");
+  if (request !== latest) return;
+  if (!why) state = answer;
+  if (!list.isConnected) {
+    loadedFor = "";
+    return;
+  }
+  draw();
+  timer = setTimeout(load, state?.backup.running || state?.drill.running ? 500 : 3000);
+}
+
+// The form also opens from other pages, but the next step, the recovery kit, is on this card.
+changes.addEventListener("change", (event) => {
+  if (/** @type {CustomEvent} */ (event).detail.name !== "backups") return;
+  location.hash = "connections";
+  load();
+});
+
+/** @type {(time: number) => string} */
+const ago = (time) => (time ? since(now() - time) : "");
+
+/** @type {(words: string, tone?: string) => HTMLElement} */
+const notice = (words, tone = "bad") => el("span.sub.tone", { "data-tone": tone, role: "status" }, upper(words));
+
+/** @type {(words: string, next: boolean, press: () => unknown) => HTMLElement} */
+const action = (words, next, press) => button(words, { acts: true, look: next ? "main" : null, press });
+
+/** @type {(k: { first: boolean, made: string, outdated: boolean, needsSecret: boolean }) => HTMLElement} */
+function kitRow({ first, made, outdated, needsSecret }) {
+  const text = first ? notice("Backups will start once you've downloaded the recovery kit.", "hold")
+    : [`Downloaded ${made}. If you can't find it, create a new one.`, outdated && notice("Your kit doesn't have the current address and access keys. Create a new one.", "hold")];
+  return row("Recovery kit", text, action(first ? "Download recovery kit" : "Create a new kit", first || outdated, () => downloadKit({ replace: !first, needsSecret }, load)));
+}
+
+/** @type {(b: { targets: (Target & { last: string })[], task?: Task | false }) => HTMLElement} */
+function backupRow({ targets, task }) {
+  const lines = targets.map((t) => [
+    el("span.sub", targets.length > 1 && `${t.place}: `, t.last ? `${upper(t.last)}: ${count(t.files, "file")}, ${bytes(t.bytes)}.` : "No backup has finished yet."),
+    t.problem && notice(t.problem),
+  ]);
+  const result = task && task.message && !targets.some((t) => t.problem) && notice(task.message, task.failed ? "bad" : "go");
+  return row("Last backup", [lines.flat(), task && task.running ? ["Backing up…", progress(-1, "Backup progress", "go")] : result],
+    task && !task.running && action("Back up now", false, () => backUpNow(load)));
+}
+
+/** @type {(d: { passed: string, task?: Task | false, next: boolean }) => HTMLElement} */
+function drillRow({ passed, task, next }) {
+  if (task && task.running) {
+    const words = task.total ? `Reading file ${task.done + 1} of ${task.total}…` : "Making a fresh backup to test…";
+    return row("Restore test", [words, progress(task.total ? (100 * task.done) / task.total : -1, "Restore test progress", "go")]);
+  }
+  const failed = task && task.failed;
+  const summary = passed ? `Last passed ${passed}.` : !failed && "Not tested yet. Check that your recovery kit works before you need it.";
+  return row("Restore test", [summary, task && task.message && notice(failed ? `The test failed: ${task.message}` : task.message, failed ? "bad" : "go")],
+    task && action("Test restore", next && !passed, () => testRestore(load)));
+}
+
+function draw() {
+  /** @type {Target[]} */
+  const targets = view.backups ?? [];
+  const here = state?.active && state, inUse = Boolean(here) || targets.length > 0;
+  const proven = targets.length ? Math.min(...targets.map((t) => t.proven)) : 0;
+  parts(list, [
+    ["kit", state && (state.needs_kit || state.kit_made > 0) && { first: state.needs_kit, made: ago(state.kit_made), outdated: state.kit_outdated, needsSecret: state.needs_secret }, kitRow],
+    ["backup", inUse && { targets: targets.map((t) => ({ ...t, last: ago(t.made) })), task: here && here.backup }, backupRow],
+    ["drill", inUse && { passed: proven > (state?.kit_made ?? 0) ? ago(proven) : "", task: here && here.drill, next: !state?.kit_outdated }, drillRow],
+  ]);
+}
+
+/** Updates and returns the card's list. It keeps itself up to date while it is on the page. */
+export function backupCard() {
+  const connections = JSON.stringify(view.connections ?? []);
+  if (connections !== loadedFor) {
+    loadedFor = connections;
+    load();
+  }
+  draw();
+  return list;
+}
