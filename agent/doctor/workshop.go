@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/agent/life"
 	"github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/node"
+	"github.com/ahelme/comfyume/agent/operator"
 	"github.com/ahelme/comfyume/agent/operator/rehearsal"
 	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/agent/site"
@@ -73,6 +74,10 @@ func NewChecker(cfg *config.Config, n *node.Node, view func() status.View, gatew
 		}
 		dryRun := w.startDryRun(ctx)
 		w.machines(ctx)
+		if slices.ContainsFunc(w.Connections, func(c status.Connection) bool { return c.Name == operator.VerdaConnection && c.Connected }) {
+			// A machine's own check only knows its environment.
+			w.found = slices.DeleteFunc(w.found, func(f status.Finding) bool { return f.Check == checkWake })
+		}
 		for _, look := range []func(){w.workers, dryRun, w.isolation, w.templates, w.gatedModels, w.digests, w.quotas, w.backups, w.rehearsed, w.attention} {
 			look()
 		}

@@ -6,6 +6,7 @@ import { fill, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { plan, unknown } from "../plan.js";
 import { now, view } from "../store.js";
+import { editConnection } from "../verbs/connections.js";
 import { startCheck } from "../verbs/rentcheck.js";
 import * as verbs from "../verbs/renting.js";
 import { clock, count, upper } from "../words.js";
@@ -36,7 +37,7 @@ const joined = (pieces) => pieces.filter(Boolean).join(" · ");
 /** @type {(renting: any, costs: any) => string} */
 function summarise(renting, costs) {
   const { total, used } = showBudget(costs);
-  if (!renting.connected) return "To rent Verda GPUs from the dashboard, set COMFYUME_VERDA_CLIENT_ID and COMFYUME_VERDA_CLIENT_SECRET on every queue server.";
+  if (!renting.connected) return "Connect your Verda account to rent GPUs from this page.";
   const balance = showSums(renting.balance, costs.display);
   const prepaid = balance && ` Prepaid balance: ${balance}.`;
   if (!renting.on) return `Renting is off.${prepaid}`;
@@ -91,6 +92,7 @@ export function drawRenting() {
   const off = renting?.connected && !renting.on, on = renting?.connected && renting.on;
   summary.textContent = renting ? summarise(renting, costs) : unknown;
   parts(actions, [
+    ["connect", (renting && !renting.connected) || null, () => action("Connect Verda", () => editConnection("verda"))],
     ["types", renting?.connected || null, () => action("GPU types", verbs.showTypes)],
     ["on", off || null, () => action("Turn on renting", verbs.rentingSettings)],
     ["check", (on && !renting.deployment && plan.rent_check?.result !== "running") || null, () => action("Run a rental check", startCheck)],
