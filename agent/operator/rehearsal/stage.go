@@ -1,6 +1,7 @@
 package rehearsal
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -129,6 +130,11 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 		if run.Result, run.Said = s.prompt(req, user, run.Template, c); run.Result != "" {
 			return run, nil
 		}
+		if bytes.Contains(req.Prompt, rawjson.Quote(placeholderName)) {
+			if err := s.storePlaceholder(ctx, user); err != nil {
+				return run, err
+			}
+		}
 	}
 	job, err := s.Gateway.Prepare(user, req)
 	switch {
@@ -162,7 +168,7 @@ func (s *Stage) ofPacks(classes []string) []string {
 }
 
 // prompt fills a request from a template, or says why it is not run. Seeds are new: ComfyUI would answer
-// from its cache.
+// from its cache. A sample image that the instructor hasn't uploaded is replaced by the placeholder.
 func (s *Stage) prompt(req *comfy.PromptRequest, user cluster.User, name string, c cue) (operations.Result, string) {
 	t, info := s.Gateway.TemplateSet().ByName[name+".json"], s.Gateway.Classes()
 	if t == nil || info == nil {
@@ -177,7 +183,10 @@ func (s *Stage) prompt(req *comfy.PromptRequest, user cluster.User, name string,
 		for input, raw := range n.Inputs {
 			spec, _ := class.Input(input)
 			if file, ok := rawjson.Text(raw); ok && spec.Upload != "" && !s.Gateway.Media().Owns(user, file) {
-				return operations.Skipped, fmt.Sprintf("it loads %q; upload a file of that name in My ComfyUI to have it rehearsed", file)
+				if spec.Upload != "image_upload" {
+					return operations.Skipped, fmt.Sprintf("it loads %q; upload a file of that name in My ComfyUI to have it rehearsed", file)
+				}
+				n.Inputs[input] = rawjson.Quote(placeholderName)
 			}
 			if spec.Type == "INT" && strings.HasSuffix(input, "seed") && workflow.ParseLink(raw) == nil {
 				n.Inputs[input] = rawjson.Encode(crc32.ChecksumIEEE([]byte(c.ID)) >> 2)

@@ -1,0 +1,105 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/hub/hubtest"
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// chooseOfficial opens the preview of a template in one section of the open catalogue.
+func chooseOfficial(p *browser.Page, section, name string) {
+	card := fmt.Sprintf(`section[aria-label=%q] [data-official=%q]`, section, name)
+	wait(p, card)
+	p.Text(fmt.Sprintf(`String(document.querySelector(%q).click())`, card))
+	wait(p, ".template-preview")
+}
+
+// The catalogue comes from the wheel in COMFYUME_WHEEL_DIR, and Hugging Face is a mock.
+func TestOfficialCatalogue(t *testing.T) {
+	t.Parallel()
+	repository := func(gated bool, files ...string) hubtest.Repository {
+		content := map[string][]byte{}
+		for _, name := range files {
+			content[name] = make([]byte, 2000)
+		}
+		return hubtest.Repository{Gated: gated, Revisions: map[string]map[string][]byte{"main": content}}
+	}
+	hub := hubtest.New(t)
+	hub.Repositories = map[string]hubtest.Repository{
+		"Lightricks/LTX-2": repository(false, "ltx-2-19b-distilled.safetensors", "ltx-2-spatial-upscaler-x2-1.0.safetensors"),
+		"Comfy-Org/ltx-2":  repository(true, "split_files/text_encoders/gemma_3_12B_it_fp4_mixed.safetensors"),
+	}
+	board := instructor(t, start(t, usual, "--huggingface-url", hub.URL))
+	board.Text(`location.hash = "templates"`)
+
+	board.Text(`{ const real = fetch; window.fetch = (to, options) => String(to).endsWith("/official") ? (window.fetch = real, Promise.reject()) : real(to, options) } ""`)
+	press(board, "Browse official templates")
+	board.WaitText("The server didn't respond.")
+	press(board, "Retry")
+	wait(board, ".catalogue input")
+	board.Type("ltx-2 distilled")
+	chooseOfficial(board, "Video", "video_ltx2_t2v_distilled")
+	for _, text := range []string{"A text prompt", "4.0 kB, plus 1 model of unknown size", "A model is gated.", "apache-2.0", "Needs 0.8.0 or later.", "Some exclude regions"} {
+		board.WaitText(text)
+	}
+	keepBoth(board, "catalogue-preview", ".template-preview")
+	press(board, "Add template")
+	board.WaitText("Added LTX-2")
+
+	e2e.Until(t, 2*time.Minute, "the new template's models are listed", func() bool {
+		return board.Text(`import("./js/feed.js").then((feed) => feed.get("api/models")).then(([, all]) => String(all.models?.filter((m) => m.templates && /ltx|gemma/.test(m.name) && !/camera/.test(m.name)).length))`) == "3"
+	})
+	press(board, "Browse official templates")
+	wait(board, `section[aria-label="Suggested"]`)
+	if barriers := board.Barriers(); len(barriers) > 0 {
+		t.Error(barriers)
+	}
+	keepBoth(board, "catalogue", ".catalogue input")
+	chooseOfficial(board, "Suggested", "video_ltx2_i2v_distilled")
+	board.WaitText("A text prompt and 1 image")
+	board.WaitText("Nothing more to download")
+	board.Screen(390, 844, false)
+	if overflow := board.Overflow(); overflow != "" {
+		t.Error(overflow)
+	}
+	keep(board, "catalogue-suggested-phone")
+}
+
+// Like the official image-to-video templates, this one names a sample image that the workshop doesn't have.
+func TestTemplateWithAMissingSampleImage(t *testing.T) {
+	t.Parallel()
+	const graph = `{"version":0.4,"last_node_id":2,"last_link_id":1,"links":[[1,1,0,2,0,"IMAGE"]],"nodes":[
+		{"id":1,"type":"LoadImage","pos":[100,200],"size":[300,320],"flags":{},"order":0,"mode":0,"properties":{},
+			"outputs":[{"name":"IMAGE","type":"IMAGE","links":[1]},{"name":"MASK","type":"MASK"}],"widgets_values":["sample.png","image"]},
+		{"id":2,"type":"SaveImage","pos":[500,200],"size":[300,320],"flags":{},"order":1,"mode":0,"properties":{},
+			"inputs":[{"name":"images","type":"IMAGE","link":1}],"widgets_values":["shot"]}]}`
+	dir := t.TempDir()
+	lay(t, filepath.Join(dir, "from_image.json"), []byte(graph))
+	a := start(t, usual, "--templates", dir)
+
+	// Its exit code also depends on the readiness check.
+	report, _ := exec.CommandContext(t.Context(), e2e.Binary(t), "rehearse", "--state-dir", a.StateDir).CombinedOutput()
+	if t.Logf("%s", report); !strings.Contains(strings.ToLower(string(report)), "passed") {
+		t.Errorf("the rehearsal didn't pass:\n%s", report)
+	}
+
+	p := visit(t, a, "user001", "prefix", usual, nil)
+	p.WaitSettled()
+	keep(p, "sample-opened")
+	p.QueueByButton()
+	p.WaitRed("1")
+	p.WaitSettled()
+	keep(p, "sample-run")
+	p.ShowErrors()
+	p.WaitSettled()
+	keep(p, "sample-errors")
+}
