@@ -16,7 +16,6 @@ import { setZone } from "../../workshop/ui/assets/js/zone.js";
 import { draw } from "./cards.js";
 import { hand } from "./hand.js";
 import { handouts } from "./handouts.js";
-import { followInputs, inputs } from "./inputs.js";
 import { look } from "./look.js";
 import { followMissingRoutes, missingRoutes } from "./missingroutes.js";
 import { followModels, models } from "./models.js";
@@ -30,7 +29,7 @@ import { followVersions, versions } from "./versions.js";
 import { follow, waiting } from "./waiting.js";
 import { pages } from "./ways.js";
 
-const parts = [ended, said, queue, look, handouts, models, inputs, versions, packs, missingRoutes, waiting, pages, hand];
+const parts = [ended, said, queue, look, handouts, models, versions, packs, missingRoutes, waiting, pages, hand];
 
 let now = null;
 
@@ -60,7 +59,6 @@ followModels(show);
 followPacks(show);
 followMissingRoutes(show);
 followVersions(show);
-followInputs(show);
 followTitles();
 followPosters();
 nameJobs();
