@@ -17,6 +17,7 @@ import (
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/dashboard"
 	"github.com/ahelme/comfyume/agent/gpus"
+	"github.com/ahelme/comfyume/agent/internal/connections"
 	"github.com/ahelme/comfyume/agent/internal/storage"
 	modelfiles "github.com/ahelme/comfyume/agent/models"
 	"github.com/ahelme/comfyume/agent/reports"
@@ -487,7 +488,7 @@ const (
 // test: who adds one says here whose it is.
 var peerLaw = map[peer.Verb]whose{
 	"join": coreNodes, "image": coreNodes, "transfer": coreNodes, "form": coreNodes, "submit": coreNodes, "retry": coreNodes, "propose": coreNodes, "options/folder": coreNodes, "tokens": coreNodes, "troubles": coreNodes, "storage": coreNodes, "leaving": coreNodes,
-	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes,
+	"gpu/care": coreNodes, "gpu/log": coreNodes, "gpu/leave": coreNodes, "connection-keys": coreNodes,
 	"offload-describe": coreNodes, "offload-file": coreNodes, "offload-store-id": coreNodes,
 	"enter": itsOwn, "twin": itsOwn, "stops": itsOwn, "work/register": itsOwn, "leave": itsOwn,
 	"work/claim": itsJobs, "work/ahead": itsJobs, "work/started": itsJobs, "work/renew": itsJobs, "work/gpudone": itsJobs, "work/outputs": itsJobs, "work/deliver": itsJobs, "work/finish": itsJobs,
@@ -505,6 +506,7 @@ func TestVerbsAreRefusedToStrangers(t *testing.T) {
 		s.settled(1, 1)
 		admin.ServeSubmits(a.Server, nil)
 		storage.Meter{}.Serve(a.Server)
+		connections.New(a.cfg.StateDir, a.cfg.Logger).Join(a.Node)
 		modelfiles.New(&a.cfg, a.Node)
 		gpus.Serve(a.Server, func() *gpus.Fleet { return nil })
 		dashboard.ServeTroubles(a.Server, func() *gateway.Gateway { return nil })
