@@ -27,6 +27,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/folder"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/state"
+	"github.com/ahelme/comfyume/cluster/tailnet"
 	"github.com/ahelme/comfyume/cluster/tailnet/tailnettest"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -41,6 +42,8 @@ type shop struct {
 	fabric *tailnettest.Fabric
 	root   string
 	nodes  map[string]*testNode
+
+	wrapNetwork func(tailnet.Network) tailnet.Network // of the nodes that start next; may be nil
 }
 
 // testNode is one running node.
@@ -96,6 +99,9 @@ func (s *shop) start(name, roles string, adjust ...func(*config.Config)) *testNo
 		f(&n.cfg)
 	}
 	n.cfg.Joined = s.fabric.Join("id-"+name, name, tagOf(rs))
+	if s.wrapNetwork != nil {
+		n.cfg.Joined = s.wrapNetwork(n.cfg.Joined)
+	}
 	if err := folder.Open(n.cfg.StateDir); err != nil {
 		s.t.Fatal(err)
 	}

@@ -137,6 +137,9 @@ func (s *Stage) queue(ctx context.Context, _ peer.Who, c cue) (operations.Run, e
 		}
 	}
 	job, err := s.Gateway.Prepare(user, req)
+	if t := s.Gateway.TemplateSet().ByName[run.Template+".json"]; err == nil && t != nil {
+		err = s.Gateway.CheckModelLinks(job.Models, t.Data)
+	}
 	switch {
 	case err != nil:
 		run.Result, run.Said = operations.Refused, refusal(err)

@@ -58,7 +58,10 @@ func rows() map[string]row {
 		"handouts/give": func(l *Liar) map[string]any {
 			return map[string]any{"to everybody": map[int]any{1: text, 2: text, 4: "workflows/first_picture.json", 6: "admin"}, "its own": map[int]any{1: "x", 3: []cluster.User{l.Victim.Job.User}, 5: []byte("x"), 6: "admin"}}
 		},
-		"models/bytes": nothing,
+		"models/bytes": nothing, "models/relay": nothing,
+		"models/sign": func(*Liar) map[string]any {
+			return map[string]any{"a model that it was not sent for": map[int]any{2: "loras", 3: text + ".safetensors"}}
+		},
 		"models/do": func(*Liar) map[string]any {
 			return map[string]any{"as the instructor": map[string]any{"verb": "terms", "Actor": "admin"}}
 		},
