@@ -67,8 +67,9 @@ const compareEvery = 5 * time.Second
 func (r *roles) templates() ([]status.Template, []reports.Lack) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.compared) >= compareEvery {
-		g := r.gateway.Load()
+	g := r.gateway.Load()
+	if set := g.TemplateSet(); set != r.comparedSet || time.Since(r.compared) >= compareEvery {
+		r.comparedSet = set
 		each, known := g.LackingAt()
 		r.compared = time.Now()
 		r.able, r.lacking = reports.Compare(g.Templates(), each, known)

@@ -31,6 +31,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
 	"github.com/ahelme/comfyume/roles/gateway/live"
 	"github.com/ahelme/comfyume/roles/gateway/seat"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 	"github.com/ahelme/comfyume/roles/gateway/wheels"
 	"github.com/ahelme/comfyume/ui"
 )
@@ -51,6 +52,8 @@ type roles struct {
 	compared time.Time // when the two below were worked out
 	able     []status.Template
 	lacking  []reports.Lack
+
+	comparedSet *templates.Set // that they were worked out for
 }
 
 // startRoles builds and starts the roles in the order in which they need each
@@ -150,6 +153,7 @@ func (a *Agent) startGateway() error {
 	(&rehearsal.Stage{Gateway: gw, Tables: core.Machine, Propose: core.Propose, Blobs: core.Mirror, Own: a.admin.Own, Logger: a.cfg.Logger}).Serve(a.node.Server)
 	a.stack.Run("gateway", gw.Run)
 	a.stack.Run("template models", a.models.AtGateway(gw.TemplateSet))
+	a.stack.Run("templates", a.newTemplateAdmin().Run)
 	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 )
 
-// newTemplateAdmin builds the service behind the Templates page. startGateway runs it.
+// newTemplateAdmin builds the service behind the Templates page. It keeps no state of its own.
 func (a *Agent) newTemplateAdmin() *templateadmin.Service {
 	s := &templateadmin.Service{
 		Gateway: a.roles.gateway.Load, Instructor: config.OwnName(cluster.User(a.cfg.AdminUsername)), Default: a.options.FirstTemplate,

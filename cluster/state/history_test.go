@@ -321,6 +321,13 @@ func history(level uint32) (all []cluster.Command) {
 	bucket := state.Connection{Name: "backups", Public: []state.ConnectionValue{{Field: "bucket", Value: "b"}}, KeyID: "k", Sealed: []byte{1}}
 	do(&state.PutConnection{Connection: bucket}, &state.PutConnection{Connection: state.Connection{Name: "verda"}}, &state.PutConnection{})
 	do(&state.RemoveConnection{Name: "verda"}, &state.RemoveConnection{Name: "verda"})
+
+	// Templates are added, replaced, arranged and rehearsed, and one is removed.
+	put := &classroom.PutTemplate{Name: "rain", Data: []byte{1}, Title: "Rain", Origin: classroom.TemplateOrigin{Catalogue: "c", Licences: []string{"l"}, MinComfyUI: "0.3"}}
+	do(put, put, &classroom.PutTemplate{Name: "sea", Data: []byte{2}}, &classroom.PutTemplate{Name: "rain", Data: []byte{3}, Replace: true})
+	do(&classroom.MarkTemplateQueued{Name: "rain", Changed: int64(len(all)+1) * 1000}, &classroom.OrderTemplates{Names: []string{"sea", "rain"}}, &classroom.OrderTemplates{Names: []string{""}})
+	do(&classroom.HideTemplate{Name: "rain", Hidden: true}, &classroom.HideTemplate{}, &classroom.SetTemplateResult{Name: "rain"})
+	do(&classroom.SetTemplateResult{Name: "rain", Result: classroom.TemplateResult{Rehearsal: 5, Version: ref, Passed: true}}, &classroom.RemoveTemplate{Name: "sea"}, &classroom.RemoveTemplate{Name: "sea"})
 	return all
 }
 

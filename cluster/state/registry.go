@@ -157,6 +157,12 @@ func rows() []command {
 		row[classroom.SetFolder](6, planClassroom, Core, harmless),
 		row[classroom.SetTemplateTitle](11, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetTemplateTitle) note { return names(c.Name) }, "changed the title of the template %s")),
 		row[classroom.SetTemplateThumbnail](11, planClassroom, Core, harmless),
+		row[classroom.PutTemplate](13, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.PutTemplate) note { return names(c.Name).or(c.Replace) }, "added the template %s", "replaced the template %s")),
+		row[classroom.RemoveTemplate](13, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.RemoveTemplate) note { return names(c.Name) }, "removed the template %s")),
+		row[classroom.MarkTemplateQueued](13, planClassroom, Core, harmless),
+		row[classroom.OrderTemplates](13, planClassroom, Instructor, audited(func(*Machine, *classroom.OrderTemplates) note { return note{} }, "changed the order of the templates")),
+		row[classroom.HideTemplate](13, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.HideTemplate) note { return names(c.Name).or(c.Hidden) }, "made the template %s visible", "hid the template %s")),
+		row[classroom.SetTemplateResult](13, planClassroom, Core, harmless),
 
 		row[takes.SetMark](6, planTakes, Core, harmless),
 		row[takes.SetNote](6, planTakes, Core, harmless),

@@ -25,6 +25,7 @@ var (
 	overnight = instructorOnly("schedule or stop overnight renders")
 	course    = instructorOnly("manage the course")
 	storage   = instructorOnly("manage storage")
+	templates = instructorOnly("manage templates")
 	services  = instructorOnly("view or change connections")
 )
 
@@ -81,6 +82,12 @@ var routes = map[string]rule{
 	"POST /api/templates/preview":          software,
 	"GET /api/templates/official":          software,
 	"POST /api/templates/official/preview": software,
+
+	"POST /api/templates/read":   templates,
+	"POST /api/templates/add":    templates,
+	"POST /api/templates/hide":   templates,
+	"POST /api/templates/order":  templates,
+	"POST /api/templates/remove": templates,
 
 	"GET /api/storage":         storage,
 	"POST /api/storage/free":   storage,
