@@ -104,7 +104,7 @@ test("the bar says Stopped whenever no job can start, and not while a GPU is on 
   assert.equal(words({ stopped }), "Stopped: budget spent");
   assert.equal(words({ stopped, doing: "demo" }), "Stopped: budget spent");
   assert.equal(words({ paused: true, pauses: [{ scope: "all", actor: "admin", at: now }] }), "Stopped: queue paused");
-  assert.equal(words({ leader: "", readonly: "no leader", voters: 3 }), "Stopped: no leader");
+  assert.equal(words({ leader: "", readonly: "no leader", voters: 3 }), "Stopped: servers offline");
   assert.equal(words({ leader: "", readonly: "full", stopped: { cause: "disk-full", short: "disk full", what: "full" } }), "Stopped: disk full");
   assert.equal(words({ course: { ended: now, last_day: "2027-01-18" } }), "Stopped: course ended");
   assert.equal(words({}, { workers: [] }), "Stopped: no GPU");

@@ -39,11 +39,18 @@ func TestAssistantIsAddedRunsTheClassAndIsRemoved(t *testing.T) {
 	wait(sam, ".menu:popover-open")
 	keep(sam, "assistant-people")
 	shown := sam.Text(`document.body.innerText`)
-	for _, hidden := range []string{"Machines", "Plan", "Add people", "Assistants", "Demo now", "Remove", "API token", "Sign-in card"} {
+	for _, hidden := range []string{"Setup", "Plan", "Add people", "Assistants", "Demo now", "Remove", "API token", "Sign-in card"} {
 		if strings.Contains(shown, hidden) {
 			t.Errorf("an assistant is offered %q", hidden)
 		}
 	}
+	showPage(sam, "help")
+	sam.WaitText("How do I hand out a workflow?")
+	if help := sam.Text(`document.getElementById("main").textContent`); strings.Contains(help, "budget") {
+		t.Errorf("an assistant gets the instructor's help: %s", help)
+	}
+	sam.Text(`location.hash = "connections"`)
+	sam.WaitText("Ask the instructor.")
 	sam.Screen(390, 844, false)
 	sam.Text(`document.querySelector(".menu")?.hidePopover(), location.hash = "class"`)
 	sam.WaitText("attention")

@@ -31,7 +31,7 @@ func TestEveryCellOfTheDashboard(t *testing.T) {
 			url := show(t, class{change}, pictures())
 			var cells []browser.Cell
 			var p *browser.Page
-			for page, wants := range map[string]string{"": "ComfyuME", "#queue": "In the queue", "#machines": "Activity log", "#people": "Add people"} {
+			for page, wants := range map[string]string{"": "ComfyuME", "#queue": "In the queue", "#machines": "All machines", "#activity": "Activity log", "#people": "Add people"} {
 				if p == nil {
 					p = browser.Open(t, browser.Options{URL: url + "/" + page, FrontendLabel: name})
 				} else {

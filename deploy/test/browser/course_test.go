@@ -39,9 +39,9 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 
 	admin := instructor(t, a)
 	admin.Screen(1440, 900, false)
-	admin.WaitText("Setup checklist:")
+	admin.WaitText("attention")
 	show(admin, "0-class")
-	admin.Click("^Setup checklist")
+	admin.Click("^Setup$")
 	press(admin, "Name the course")
 	fill(admin, "title", "AI Filmmaking, Summer 2027")
 	fill(admin, "start", "2020-01-18")
@@ -49,6 +49,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 	show(admin, "1-details")
 	confirm(admin)
 	wait(admin, `[data-step="course"][data-done]`)
+	showPage(admin, "plan")
 	admin.WaitText("18 January 2020 to 5 February 2020")
 	show(admin, "2-plan")
 
@@ -79,7 +80,7 @@ func TestCourseIsEndedArchivedAndRestored(t *testing.T) {
 		t.Errorf("an archived participant gets %d, %v", status, err)
 	}
 	admin.Click("^Class$")
-	admin.WaitText("Set up your course")
+	admin.WaitText("No participants yet")
 	show(admin, "8-empty")
 
 	admin.Click("^Plan$")

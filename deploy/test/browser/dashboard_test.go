@@ -25,7 +25,7 @@ func wait(p *browser.Page, selector string) {
 	p.When(fmt.Sprintf(`document.querySelector(%q)`, selector))
 }
 
-// unfold shows who did what, on the page Machines.
+// unfold shows who did what, on the Activity page.
 func unfold(p *browser.Page) {
 	p.WaitText("Activity log")
 	p.Text(`document.querySelectorAll("details").forEach((d) => { d.open = true }), ""`)
@@ -45,6 +45,7 @@ func instructor(t *testing.T, a *e2e.Agent) *browser.Page {
 	t.Helper()
 	p := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
 	wait(p, "#live .pill") // The first status can move the tabs.
+	showPage(p, "class")
 	return p
 }
 
@@ -66,7 +67,7 @@ func TestDashboardIsLiveAndCancels(t *testing.T) {
 	keep(p, "dashboard-2-asks")
 	p.Click("^Cancel job$")
 	p.WaitText("Cancelled “SketchSlow”.")
-	p.Click("^Machines$")
+	showPage(p, "activity")
 	unfold(p)
 	p.WaitText("cancelled job user001 #1")
 	keep(p, "dashboard-3-cancelled")
@@ -107,7 +108,7 @@ func TestDashboardSteers(t *testing.T) {
 	press(p, "Actions for SketchSlow by user001")
 	p.Click("^Run again$")
 	p.WaitText("is back in the queue.")
-	p.Click("^Machines$")
+	showPage(p, "machines")
 	p.WaitText("All machines") // Until then, the first table is still the queue's.
 	machine := p.Text(`document.querySelector(".table b").textContent`)
 	press(p, "Actions for "+machine)
@@ -162,7 +163,7 @@ func TestDashboardSaysWhatWentWrong(t *testing.T) {
 	p.WaitText("user001")
 	p.Text(`document.getElementById("tile-user001").click(), ""`)
 	p.WaitText("Node 'KSampler' not found. The custom node may not be installed.")
-	p.WaitText("Choose Add a node pack under Machines")
+	p.WaitText("Choose Add a node pack under Setup > Software")
 	p.WaitText(id)
 	refused(`{}`)
 	p.WaitText("The workflow is empty") // it came by itself

@@ -21,7 +21,7 @@ func TestOnlyTheInstructorDownloadsADiagnosticFile(t *testing.T) {
 	instructor := browser.Open(t, browser.Options{URL: a.URL + "/admin/", User: "admin", Password: "secret-admin", FrontendLabel: "dashboard"})
 	path := filepath.Join(instructor.SaveDownloads(), "comfyume-diagnostics.json")
 	instructor.WaitText("Live")
-	instructor.Click("^Machines$")
+	showPage(instructor, "machines")
 	instructor.WaitText("All machines")
 	keep(instructor, "diagnostics-button")
 	instructor.Click("^Diagnostic file$")

@@ -30,7 +30,7 @@ func TestRemovingAServerAsksAboutItsOnlyCopies(t *testing.T) {
 	}
 
 	p := instructor(t, a)
-	p.Click("^Machines")
+	showPage(p, "machines")
 	e2e.Until(t, 2*time.Minute, "annex can be removed", func() bool {
 		press(p, "Actions for annex")
 		return strings.Contains(p.Text(`document.body.innerText`), "Remove permanently")

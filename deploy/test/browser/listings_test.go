@@ -50,7 +50,7 @@ func TestTemplateTitlesAndThumbnails(t *testing.T) {
 
 	board := instructor(t, a)
 	board.WaitText("The queue is empty.")
-	board.Text(`location.hash = "templates"`)
+	showPage(board, "templates")
 	wait(board, ".template .thumbnail img")
 	pressMatching(board, "^Actions for first_picture$")
 	pressMatching(board, "^Edit title")

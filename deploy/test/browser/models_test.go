@@ -75,7 +75,7 @@ func TestModelsOnThePages(t *testing.T) {
 
 	board := instructor(t, a)
 	board.Screen(1440, 2000, false)
-	board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(board, "templates")
 	board.WaitText(`cannot use "flux2-vae.safetensors"`)
 	board.WaitText("Download 60 MB")
 	push := func(label string) {

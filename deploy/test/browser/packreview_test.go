@@ -33,7 +33,7 @@ func TestPackReviewShowsWhatWillBeFetchedAndRun(t *testing.T) {
 	}
 
 	board := instructor(t, a)
-	board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(board, "software")
 	wait(board, `[aria-label="Review grain"]`)
 	board.Text(`String(document.querySelector('[aria-label="Review grain"]').click())`)
 	board.WaitText("Submodule vendor: " + source)

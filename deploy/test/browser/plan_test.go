@@ -58,7 +58,7 @@ func TestTheEveningBefore(t *testing.T) {
 		board.Text(`String(document.querySelector('[aria-label="` + label + `"]').click())`)
 	}
 	board.Screen(1440, 1900, false)
-	board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(board, "software")
 	board.WaitText("nothing is mounted at /mnt/not-there")
 	push("Review Film-Grain")
 	board.WaitText("grain.example.net")
@@ -76,6 +76,7 @@ func TestTheEveningBefore(t *testing.T) {
 	press := func(words string) {
 		board.Text(`String([...document.querySelectorAll("main button")].find((b) => b.textContent === "` + words + `").click())`)
 	}
+	showPage(board, "machines")
 	press("Add a GPU machine")
 	look(t, board, "invite-1")
 	board.Click("^Generate setup script$")

@@ -40,7 +40,7 @@ func (c *realClass) requiredModels(t *testing.T) []classModel {
 
 func (c *realClass) downloadModels(t *testing.T) {
 	board := c.board.In(t)
-	board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(board, "templates")
 	board.Screen(1440, 3000, false)
 	defer board.Screen(1440, 900, false)
 	board.WaitText("(optional)")
@@ -100,7 +100,7 @@ func (c *realClass) rehearse(t *testing.T) {
 	waitFor(t, board, "the check is repeated", `/Ready for class/.test(document.body.innerText) && !/No rehearsal has been run yet/.test(document.body.innerText)`)
 	c.screenshot(board, "rehearsal")
 
-	board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(board, "templates")
 	waitFor(t, board, "every template has a thumbnail", fmt.Sprintf(
 		`[...document.querySelectorAll(".template .thumbnail img")].filter((img) => img.naturalWidth).length === %d`, len(c.list)))
 	c.screenshot(board, "template-thumbnails")

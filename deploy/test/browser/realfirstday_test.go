@@ -134,7 +134,7 @@ func (d *firstDay) loseCUDAContext(t *testing.T, p *browser.Page) {
 }
 
 func (d *firstDay) release(t *testing.T) {
-	d.board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(d.board, "machines")
 	press(d.board, "Release "+d.machine)
 	confirm(t, d.board)
 	d.board.WaitText("Deleted because it was released")

@@ -44,7 +44,7 @@ func TestMissingModelInARealComfyUI(t *testing.T) {
 			p.Click("^Ask instructor$")
 			p.Click("^OK$")
 			board := instructor(t, a)
-			board.ClickOn(`a[href="#machines"]`, 1)
+			showPage(board, "templates")
 			board.WaitText("grain.safetensors")
 			keep(board, "missing-3-"+version)
 		})

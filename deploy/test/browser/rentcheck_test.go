@@ -39,7 +39,7 @@ func TestRentalCheckFromTheDashboard(t *testing.T) {
 	board.WaitText("for 30 minutes")
 	confirm(t, board)
 	board.ClickOn(`a[href="#plan"]`, 1)
-	board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(board, "machines")
 	board.WaitText("The machine ran a job, but its GPU was not checked") // sketch has none
 	board.WaitText("2 files received and verified")
 	wait(board, ".rent-check .thumbnail img")

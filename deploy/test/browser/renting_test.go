@@ -52,7 +52,7 @@ func startWithoutGPU(t *testing.T, account *rented.Account, args ...string) (*e2
 	a := e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello", Env: account.Env, Args: args})
 	board := instructor(t, a)
 	board.Screen(1440, 1500, false)
-	board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(board, "machines")
 	board.WaitText("Renting is off")
 	return a, board
 }
@@ -96,7 +96,7 @@ func TestRentingFromTheDashboard(t *testing.T) {
 	press(board, "Currency")
 	setField(board, "Exchange rate", "1.65")
 	confirm(t, board)
-	board.ClickOn(`a[href="#machines"]`, 1)
+	showPage(board, "machines")
 	press(board, "GPU types")
 	board.WaitText("€1.35 (AUD 2.23)")
 	board.WaitText("Sold out")

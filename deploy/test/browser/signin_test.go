@@ -123,7 +123,7 @@ func TestPassesByButton(t *testing.T) {
 	p.Click("^Sign out everywhere$")
 	p.Text(`document.querySelector("dialog [data-yes]").click(), ""`)
 	p.WaitText("user002 is signed out everywhere.")
-	p.Click("^Machines$")
+	showPage(p, "activity")
 	unfold(p)
 	for _, line := range []string{"created a sign-in link for user002", "created an API token for user002", "signed user002 out everywhere"} {
 		p.WaitText(line)

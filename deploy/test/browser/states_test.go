@@ -206,7 +206,7 @@ func TestEveryStateOfTheDashboard(t *testing.T) {
 	browser.Require(t)
 	words := map[string]string{
 		"running": "Running", "paused": "Lunch until two", "demo": "Your jobs start first", "hands-off": "Only your jobs start", "sprint": "Job limit", "wind-down": "Back to Normal",
-		"no-gpu": "Add a GPU machine", "read-only": "no leader since", "lost": "mello is offline", "gpu-machine": "View only", "empty": "Set up your course",
+		"no-gpu": "Add a GPU machine", "read-only": "Too few servers have responded since", "lost": "mello is offline", "gpu-machine": "View only", "empty": "Set up your course",
 	}
 	screens := []struct {
 		name          string
@@ -253,7 +253,9 @@ func TestEveryPageOfTheDashboard(t *testing.T) {
 	url := show(t, lesson{}, pictures())
 	for n, c := range []struct{ name, page, press, wants string }{
 		{"queue", "#queue", "", "Waiting for a GPU that has LTX-2 loaded"},
-		{"machines", "#machines", "", "Templates"},
+		{"machines", "#machines", "", "All machines"},
+		{"software", "#software", "", "Node packs"},
+		{"activity", "#activity", "", "Activity log"},
 		{"people", "#people", "", "Mara Lindqvist"},
 		{"person", "", `document.getElementById("tile-user002")`, "Use a smaller image"},
 		{"needs", "", `document.querySelector(".needs [aria-expanded]")`, "In the Load Image box"},

@@ -184,7 +184,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		if code, _, _, err := c.Client("user001").Do("POST", "/workshop/takes/restore", ids); err != nil || code != 404 {
 			t.Errorf("Undo after freeing space: %d, %v", code, err)
 		}
-		board.ClickOn(`a[href="#machines"]`, 1)
+		showPage(board, "activity")
 		e2e.Until(t, time.Minute, "the activity log has it", func() bool {
 			return strings.Contains(board.Text(`document.body.textContent`), "freed disk space, ending Undo for deleted takes (1 in total)")
 		})
@@ -232,8 +232,7 @@ func TestStoragePageWarnsBeforeFilesMoveToTheBucket(t *testing.T) {
 		}
 	}
 	board := instructor(t, a)
-	board.ClickOn(`a[href="#machines"]`, 1)
-	press(board, "Storage")
+	showPage(board, "storage")
 	press(board, "Turn on")
 	board.WaitText("These files will then have only one copy, in the bucket.")
 	lookWhenStill(t, board, "storage-bucket")

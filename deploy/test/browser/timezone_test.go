@@ -82,7 +82,7 @@ func TestEveryPageShowsTheWorkshopsTime(t *testing.T) {
 	remote.Goto(a.URL + "/health") // ComfyUI's page keeps a core busy
 
 	// The instructor changes the zone in Settings; the open page follows without a reload.
-	admin.Click("^Machines")
+	showPage(admin, "activity")
 	unfold(admin)
 	admin.WaitText("set the class mode to Wind down until " + sydney)
 	press(admin, "Settings")

@@ -41,6 +41,8 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 	becomes("the video plays with audio", video+`?.webkitAudioDecodedByteCount > 0 && `+video+`.currentTime > 0 && !`+video+`.muted`)
 	p.Text(`(() => { const seek = document.querySelector(".transport input"); seek.value = 36; seek.dispatchEvent(new Event("input")); return ""; })()`)
 	p.WaitText("frame 37 of 48")
+	p.WaitText("To see the prompt and seed, ask to view")
+	p.WaitText("You can comment once user001 shares this take")
 	becomes("the video is at 1.5 s", `!`+video+`.seeking && Math.abs(`+video+`.currentTime - 1.52) < 0.02`)
 	keep(p, "dashboard-player")
 	if n := p.Text(`String(document.querySelectorAll(".player :is(textarea, .star, .reject, .drop)").length)`); n != "0" {
@@ -73,13 +75,13 @@ func TestInstructorPlaysAVideo(t *testing.T) {
 	becomes("the second result appears", `document.querySelectorAll("#panel .take").length === 2`)
 	p.ClickOn("#panel .take", 1)
 	p.ClickOn(".player .comparer", 1)
-	p.WaitText("Only the files are compared here") // the dashboard does not know their settings
+	p.WaitText("Only the files are compared here") // their settings are private
 	p.ClickOn(`.player [aria-label="Close"]`, 1)
 
 	p.ClickOn(`#panel [aria-label="Close"]`, 1)
 	e2e.Until(t, time.Minute, "closing the panel revokes the URL", func() bool { code, _ := fetch(); return code == http.StatusUnauthorized })
 
-	p.Click("^Machines$")
+	showPage(p, "activity")
 	unfold(p)
 	p.WaitText("viewed user001's results")
 	quiet(t, p)
@@ -211,7 +213,7 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 			t.Errorf("%s: got the button %q, want %q", f.what, buttons[i], f.button)
 		}
 	}
-	p.WaitText(cure.SetClock.Say())
+	p.WaitText(cure.OpenOutgoing.Say())
 	keep(p, "plan-fixes")
 	p.Screen(390, 844, false)
 	keep(p, "plan-fixes-390")
@@ -222,7 +224,7 @@ func TestPlanOffersAButtonForEachFix(t *testing.T) {
 	// Each target starts below the fold.
 	for _, link := range []struct{ button, target string }{
 		{"View machine studio", `document.activeElement.closest('tr[data-machine="studio-id"]')`},
-		{"View backups", `document.activeElement.matches("h2") && document.activeElement.textContent === "Backups"`},
+		{"View node packs", `document.activeElement.matches("h2") && document.activeElement.textContent === "Node packs"`},
 	} {
 		press(p, link.button)
 		e2e.Until(t, time.Minute, link.button+" shows its target", func() bool {

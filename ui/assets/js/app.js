@@ -1,18 +1,23 @@
 // The page: chooses the view that the address names, and draws again whatever a change touches.
+import { plainWords } from "./advice.js";
 import { el } from "./dom.js";
 import { listenToKeys } from "./keys.js";
+import { allowedPages } from "./pages.js";
 import { advance } from "./parts/progress.js";
 import { countdown } from "./parts/until.js";
 import { followPictures } from "./pictures.js";
 import { pointerReleased } from "./pointer.js";
 import { askForToken } from "./signin.js";
+import { classHasBegun } from "./status.js";
 import { listen, now, quietFor, start, view } from "./store.js";
 import { assistant } from "./tab.js";
 import * as activity from "./views/activity.js";
 import { drawBar } from "./views/bar.js";
+import * as checklist from "./views/checklist.js";
 import * as classView from "./views/class.js";
 import * as connections from "./views/connections.js";
-import { drawHeader, mayOpen } from "./views/header.js";
+import { drawHeader } from "./views/header.js";
+import * as help from "./views/help.js";
 import * as machines from "./views/machines.js";
 import * as people from "./views/people.js";
 import { drawPerson, onPerson } from "./views/person.js";
@@ -25,10 +30,12 @@ import * as storage from "./views/storage.js";
 import * as templates from "./views/templates.js";
 import { clock } from "./words.js";
 
-const views = { class: classView, queue, machines, people, plan, screening, storage, templates, software, connections, activity };
+const views = { class: classView, queue, people, plan, screening, checklist, templates, machines, software, connections, storage, activity, help };
 const main = document.getElementById("main");
 
-const page = () => (location.hash.slice(1) in views ? location.hash.slice(1) : "class");
+let home = ""; // The page for an address that names none. It is chosen once, so that it doesn't change under the reader.
+
+const page = () => (Object.hasOwn(views, location.hash.slice(1)) ? location.hash.slice(1) : home || "class");
 
 /** skeleton keeps the places of what comes, so that nothing jumps when it is there. */
 function skeleton() {
@@ -41,10 +48,11 @@ let mounted = ""; // the page that is shown
 function draw() {
   // The buttons read this, see parts/button.js and verbs/do.js.
   const why = quietFor() ? "You can't make changes while disconnected." : view.head?.readonly;
-  if (why) document.body.dataset.readonly = why;
+  if (why) document.body.dataset.readonly = plainWords(why);
   else delete document.body.dataset.readonly;
   document.body.toggleAttribute("data-assistant", Boolean(assistant));
-  const shown = mayOpen(page()) ? views[page()] : restricted;
+  if (view.head) home ||= assistant || view.head.readonly || view.head.course?.ended || classHasBegun(view) ? "class" : "checklist";
+  const shown = allowedPages().some((p) => p.key === page()) ? views[page()] : restricted;
   document.title = `${shown.title} · ComfyuME${view.head ? ` on ${view.head.node}` : ""}`;
   drawHeader(page());
   drawBar();
@@ -83,7 +91,7 @@ document.querySelector(".skip").addEventListener("click", (e) => {
 });
 onPerson(soon);
 listen((changed) => (changed.size ? soon() : advance()));
-listenToKeys(Object.keys(views));
+listenToKeys(Object.keys(views).slice(0, 6));
 addEventListener("hashchange", draw);
 main.replaceChildren(skeleton());
 draw();

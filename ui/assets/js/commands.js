@@ -1,5 +1,7 @@
 // What Ctrl-K finds: who needs you, everything that can be done, everybody by name.
 import { classModes } from "./class-state.js";
+import { get } from "./feed.js";
+import { allowedPages, opener } from "./pages.js";
 import { needs, statusOf } from "./status.js";
 import { now, view } from "./store.js";
 import { assistant } from "./tab.js";
@@ -7,19 +9,19 @@ import { theme } from "./theme.js";
 import { manageAssistants } from "./verbs/assistants.js";
 import { allCards } from "./verbs/cards.js";
 import { demoNow, myComfyUI, pause, resume, said, say, setClass } from "./verbs/class.js";
+import { editConnection } from "./verbs/connections.js";
 import { course, editCourse, endCourse, reopenCourse } from "./verbs/course.js";
 import { planDailies } from "./verbs/dailies.js";
 import { downloadDiagnostics } from "./verbs/diagnostics.js";
 import { handouts, lesson, push } from "./verbs/handouts.js";
 import { addMachine } from "./verbs/machines.js";
-import { planDay, rehearse } from "./verbs/plan.js";
+import { planDay, rehearse, setBudget, setRate } from "./verbs/plan.js";
 import { rentMachine } from "./verbs/renting.js";
 import { addPack } from "./verbs/software.js";
 import { addPeople } from "./verbs/add-people.js";
 import { toldOfLooks } from "./verbs/people.js";
 import { settings } from "./verbs/settings.js";
-import { showStorage } from "./verbs/storage.js";
-import { showChecklist } from "./views/course.js";
+import { showTopic, topics } from "./views/help.js";
 import { openPerson } from "./views/person.js";
 import { isErrorId, showError } from "./views/refused.js";
 
@@ -27,8 +29,15 @@ import { isErrorId, showError } from "./views/refused.js";
 const group = (name, list) =>
   list.map(([icon, words, run, hint, also]) => ({ group: name, icon, words, run, hint, also })).filter((c) => !(assistant && c.run.instructorOnly));
 
+/** onRequest is group for entries that are only listed once something is typed. */
+const onRequest = (name, list) => group(name, list).map((c) => ({ ...c, later: true }));
+
+const pageTerms = { checklist: "setup checklist", storage: "free space now full delete files" };
+const connectionTerms = { backups: "R2 bucket recovery kit restore", verda: "rent GPU keys", huggingface: "token gated", civitai: "token gated", notifications: "email ntfy alerts" };
+
 export const commands = () => [
   ...group("Needs attention", needs(view, now()).filter((n) => n.user).map((n) => [n.icon, `${n.who} ${n.short}`, () => openPerson(n.user)])),
+  ...onRequest("Pages", allowedPages().map((p) => [p.icon, p.words, opener(p.key), p.about, pageTerms[p.key]])),
   ...group("Class", [
     ["bolt", "Demo now", demoNow, "Your jobs start first and can interrupt running jobs"],
     ["wall", "My ComfyUI", myComfyUI],
@@ -43,7 +52,6 @@ export const commands = () => [
   ...group("Class mode", Object.entries(classModes).map(([mode, m]) => [m.icon, m.words, () => setClass(mode), m.hint, m.also])),
   ...group("Course", [
     ["settings", "Course details", editCourse, "Title and dates"],
-    ["check", "Setup checklist", showChecklist],
     course().ended ? ["retry", "Reopen course", reopenCourse] : ["leave", "End course", endCourse, "Download-only access, then archive"],
   ]),
   ...group("Workshop", [
@@ -58,13 +66,24 @@ export const commands = () => [
     ["eye", view.classroom.told ? "Ask before viewing workspaces" : "View workspaces without asking", toldOfLooks,
       view.classroom.told ? "" : "Let the class know before you turn this on", "the class was told that you may look into"],
     ["settings", "Workshop settings", settings],
-    ["save", "Storage", showStorage, "See what uses the disk", "free space now full delete files"],
-    ["alert", "Download a diagnostic file", downloadDiagnostics, "For a bug report", "diagnostics problem help support logs"],
+    ["alert", "Download a diagnostic file", downloadDiagnostics, "For a bug report", "diagnostics problem support logs"],
     ["settings", "Dark theme", () => theme("dark"), "", "colours"],
     ["settings", "Light theme", () => theme("light"), "", "colours"],
   ]),
   ...group("People", view.people.map((p) => ["people", p.title, () => openPerson(p.name), statusOf(view, p, now()).line])),
+  ...onRequest("Connections", assistant ? [] : (view.connections ?? []).map((c) =>
+    ["link", c.title, () => editConnection(c.name), c.connected || c.override ? "Connected" : "Not connected", `connect ${connectionTerms[c.name] ?? ""}`])),
+  ...onRequest("Costs", assistant ? [] : [["gauge", "Set budget", setBudget, "", "money spending limit"], ["gauge", "Show costs in your currency", setRate, "", "exchange rate"]]),
 ];
+
+/** slowCommands are the settings, which have to be loaded, and the help topics, which come after them. */
+export async function slowCommands() {
+  const [, { settings: all = [] }] = assistant ? ["", {}] : await get("api/settings");
+  return [
+    ...onRequest("Settings", all.map((s) => ["settings", s.title, () => settings(s.key), "", `setting ${s.key}`])),
+    ...onRequest("Help", topics().map((topic) => ["help", topic.question, () => showTopic(topic.question), "", `help ${topic.answer}`])),
+  ];
+}
 
 /** typed is what only makes sense with what was typed: an error id that somebody reads out. */
 export const typed = (text) => (isErrorId(text) ? group("Error", [["alert", `Look up error ID ${text.trim()}`, () => showError(text)]]) : []);

@@ -1,4 +1,5 @@
 // Is it paid for, is it safe: the four facts at the top of Machines. A tone says that something must be done.
+import { splitAdvice } from "./advice.js";
 import { showSums } from "./costs.js";
 import { count, day, list, money, since, span, upper } from "./words.js";
 
@@ -24,9 +25,9 @@ function cost({ nodes }, costs) {
 
 function backup({ backups }, now) {
   const name = "Last backup";
-  if (!backups?.length) return { name, words: "None", tone: "hold", line: "To enable backups, start a server with --backup-to" };
+  if (!backups?.length) return { name, words: "None", tone: "hold", line: "Set up backups on the Connections page" };
   const bad = backups.find((b) => b.problem);
-  if (bad) return { name, words: "Problem", tone: "bad", line: upper(bad.problem) };
+  if (bad) return { name, words: "Problem", tone: "bad", line: upper(splitAdvice(bad.problem).plain) || "See the Connections page" };
   const made = Math.max(...backups.map((b) => b.made));
   const proven = Math.max(...backups.map((b) => b.proven));
   const line = `${count(backups.length, "destination")}. ${proven ? `Test restore passed ${since(now - proven)}` : "Restore not tested yet"}`;
@@ -44,7 +45,7 @@ function copies({ log, head, counts }) {
 function address({ head }, now) {
   const name = "Web address";
   const host = head.address?.replace(/^https?:\/\//, "") ?? "";
-  if (!host) return { name, words: "None", tone: "hold", line: "No one can sign in until a gateway server is online" };
+  if (!host) return { name, words: "None", tone: "hold", line: "No one can sign in until a web server is online" };
   if (!head.certificate) return head.address.startsWith("https:") ? { name, words: host, line: "The certificate is managed externally" } : { name, words: host, tone: "hold", line: "Not encrypted. Only use this address on a local network" };
   const soon = head.certificate - now < 14 * 86_400_000;
   return { name, words: `Valid for ${span(head.certificate - now)}`, line: `The certificate for ${host} expires on ${day(head.certificate)}`, tone: soon ? "hold" : undefined };

@@ -1,12 +1,12 @@
 // The keyboard. Every key has a button that does the same; single letters rest while somebody types.
-import { commands, typed } from "./commands.js";
+import { commands, slowCommands, typed } from "./commands.js";
 import { palette } from "./parts/palette.js";
 import { closePanel } from "./parts/panel.js";
 import { view } from "./store.js";
 import { pause, resume } from "./verbs/class.js";
 import { shownPerson, stepPerson } from "./views/person.js";
 
-const findOrDo = () => view.head && !document.querySelector("dialog[open]") && palette(commands(), typed);
+const findOrDo = () => view.head && !document.querySelector("dialog[open]") && palette(commands(), typed, slowCommands());
 
 export function listenToKeys(pages) {
   const keys = {

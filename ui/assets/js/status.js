@@ -1,5 +1,6 @@
 // What the facts mean: how somebody is doing, who needs the instructor, what a GPU does.
 // Only this file decides; the views show what it says.
+import { plainWords } from "./advice.js";
 import { clock, count, first, place, since, span, upper } from "./words.js";
 
 const idleAfterError = 5 * 60_000;
@@ -64,8 +65,33 @@ export function sentence(view, text) {
   return view.nodes.some((n) => n.name === named.split(/[ :']/, 1)[0]) ? named : upper(named);
 }
 
+/**
+ * Rewords a problem of the workshop for the instructor, with GPUs' names and templates' titles.
+ * @type {(view: any, text: string) => string}
+ */
+export const plainProblem = (view, text) =>
+  withGpuNames(view, plainWords(text).replace(/(?<=["“])[^"“”]+(?=["”])|^\S+(?= can run on )/g, (name) => workflowTitle(view, name)));
+
+/** @type {(view: any, text: string) => string} Returns plainProblem as a sentence. */
+export const describeProblem = (view, text) => sentence(view, plainProblem(view, text));
+
+/**
+ * Replaces a template's file name with its title, also in names such as "Rehearsal: NAME" and "NAME (2)".
+ * @type {(view: any, name: string) => string}
+ */
+export function workflowTitle(view, name) {
+  const [, before = "", stem, after = ""] = /^(Rehearsal: |Daily: )?(.*?)( \(\d+\))?$/s.exec(name);
+  return `${before}${view.templates?.find((t) => t.name === stem)?.title || stem}${after}`;
+}
+
 /** titleOf is what a job is called: workflows need not have a name. */
-export const titleOf = (j) => j.title || `Workflow ${j.number}`;
+export const titleOf = (view, j) => (j.title ? workflowTitle(view, j.title) : `Workflow ${j.number}`);
+
+/**
+ * Reports whether any participant has signed in or run a job.
+ * @type {(view: any) => boolean}
+ */
+export const classHasBegun = (view) => participants(view).some((p) => p.visited || p.online || [...view.queue, ...view.recent].some((j) => j.user === p.name));
 
 // tone gives the whole tile a colour: only where the instructor is needed.
 const kinds = {
@@ -100,7 +126,7 @@ export function statusOf(view, p, now) {
     return is("stuck", p.failures > 1 ? `${p.failures} × ${p.error}` : `${p.error}, idle for ${span(now - p.failed_at)}`);
   }
   if (pauseOf(view, `user/${p.name}`)) return is("paused", `${upper(count(jobs.length, "job"))} on hold`);
-  if (run) return is("runs", titleOf(run));
+  if (run) return is("runs", titleOf(view, run));
   if (next) {
     const time = next.expected_start && !view.head.paused ? clock(next.expected_start) : "";
     const turn = next.position === 1 ? "Starts next" : `${place(next.position)} in the queue`;
@@ -127,7 +153,7 @@ export function needs(view, now) {
   };
   const problem = (a) => {
     const tone = a.level === "fail" ? "bad" : "hold";
-    return { key: a.what, cause: a.cause, tone, icon: "alert", who: a.short || a.what, short: "", what: sentence(view, a.what), cure: upper(a.cure ?? "") };
+    return { key: a.what, cause: a.cause, tone, icon: "alert", who: plainWords(a.short || a.what), short: "", what: describeProblem(view, a.what), cure: a.cure ?? "" };
   };
   const people = view.people.map(person).filter((n) => n.tone);
   const asks = (n) => n.tone === "call";
@@ -194,7 +220,7 @@ export function gpuState(view, w) {
   const job = w.job && view.queue.find((j) => j.user === w.job.user && j.prompt_id === w.job.prompt_id);
   const detail = w.detail ? `: ${w.detail}` : "";
   if (job) {
-    const words = `${shortName(view, job.user)}: ${titleOf(job)}`;
+    const words = `${shortName(view, job.user)}: ${titleOf(view, job)}`;
     return { tone: "go", words, job: job.id, until: job.expected_end };
   }
   if (pauseOf(view, `worker/${w.id}`)) return { tone: "hold", words: "Not accepting new jobs" };

@@ -4,8 +4,8 @@ import { get } from "../feed.js";
 import { button } from "../parts/button.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
+import { workflowTitle } from "../status.js";
 import { now, view } from "../store.js";
-import { titleOf } from "../views/templates.js";
 import { assistant } from "../tab.js";
 import { clock, count, since } from "../words.js";
 import { act, ask, call, can, everybody } from "./do.js";
@@ -23,7 +23,7 @@ async function flows() {
 const from = (f) => (f.modified ? `Your workflow, edited ${since(now() - f.modified)}` : "Workshop template");
 
 const choice = (f, i) =>
-  el("label.choice", el("input", { type: "radio", name: "flow", value: f.path, "data-name": f.name, checked: i === 0 }), f.modified ? f.name : titleOf(f.name), el("small", from(f)));
+  el("label.choice", el("input", { type: "radio", name: "flow", value: f.path, "data-name": f.name, checked: i === 0 }), f.modified ? f.name : workflowTitle(view, f.name), el("small", from(f)));
 
 /**
  * Reads a file as base64. The server decodes it, because File.text() only reads UTF-8.
@@ -69,12 +69,12 @@ export const push = can(async (names) => {
       const lacks = answer.missing?.length ? ` These input files couldn't be found and weren't sent: ${answer.missing.join(", ")}.` : "";
       const misplaced = answer.problems?.length ? ` The workflow will open with values in the wrong fields: ${answer.problems[0]}. Correct that node's fields and send it again.` : "";
       const keys = answer.keys_removed ? " API keys were removed, so participants need their own to run it." : "";
-      return toast(`“${handout.name}” sent to ${everybody(names)}.${keys}${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
+      return toast(`“${workflowTitle(view, handout.name)}” sent to ${everybody(names)}.${keys}${lacks}${misplaced}`, { undo: () => recall(answer.number, handout.name), bad: Boolean(lacks || misplaced) });
     },
   });
 });
 
-const recall = (number, name) => act({ verb: "recall", n: number }, `“${name}” retracted. Participants keep any copies they saved.`);
+const recall = (number, name) => act({ verb: "recall", n: number }, `“${workflowTitle(view, name)}” retracted. Participants keep any copies they saved.`);
 
 /** handouts lists what was sent, who opened it and who did not. */
 export const handouts = () => {
@@ -83,8 +83,8 @@ export const handouts = () => {
     const to = h.to.length ? h.to : view.people.map((p) => p.name);
     const not = to.filter((name) => !opened.has(name));
     const who = not.length && opened.size ? `Not opened by ${not.slice(0, 8).map(call).join(", ")}${not.length > 8 ? ` and ${not.length - 8} more` : ""}` : "";
-    const back = button("Retract", { label: `Retract ${h.name}`, acts: true, press: () => recall(h.number, h.name).then((ok) => ok && line.remove()) });
-    const line = el("li", el("div.grow", el("b", h.step ? `${h.lesson}, step ${h.step}` : h.name),
+    const back = button("Retract", { label: `Retract ${workflowTitle(view, h.name)}`, acts: true, press: () => recall(h.number, h.name).then((ok) => ok && line.remove()) });
+    const line = el("li", el("div.grow", el("b", h.step ? `${h.lesson}, step ${h.step}` : workflowTitle(view, h.name)),
       el("span.sub", `Sent to ${everybody(h.to)} at ${clock(h.at)}. Opened by ${opened.size} of ${to.length}. ${who}`), h.note && el("span.sub", `“${h.note}”`)), back);
     return line;
   };

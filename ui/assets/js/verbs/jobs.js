@@ -9,7 +9,7 @@ import { act, can } from "./do.js";
 const all = () => [...view.queue, ...view.recent];
 const find = (id) => all().find((j) => j.id === id);
 const refs = (ids) => ids.map(find).filter(Boolean).map(({ user, prompt_id }) => ({ user, prompt_id }));
-const about = (ids) => (ids.length === 1 ? `“${titleOf(find(ids[0]) ?? { number: "" })}”` : count(ids.length, "job"));
+const about = (ids) => (ids.length === 1 ? `“${titleOf(view, find(ids[0]) ?? { number: "" })}”` : count(ids.length, "job"));
 
 /** inLine are the ids among those that wait, in the order of the queue. */
 const inLine = (ids) => view.queue.filter((j) => waits(j) && ids.includes(j.id)).map((j) => j.id);
@@ -53,4 +53,4 @@ export const cancel = can((ids) => {
 });
 
 /** again queues a job that has ended, as its owner would. */
-export const again = can((j) => act({ verb: "retry", user: j.user, prompt_id: j.prompt_id }, `“${titleOf(j)}” is back in the queue.`));
+export const again = can((j) => act({ verb: "retry", user: j.user, prompt_id: j.prompt_id }, `“${titleOf(view, j)}” is back in the queue.`));

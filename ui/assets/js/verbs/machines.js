@@ -125,7 +125,7 @@ export const forget = can((n) => {
   loss.append(el("p.quiet", "Checking for files that are stored only on this machine…"));
   return dialog({
     title: `Remove ${n.name} permanently?`, yes: "Remove", danger: true,
-    body: [el("p", `Any data stored only on this machine will be lost${n.voter ? ", and it will no longer vote in leader elections" : ""}. If it reconnects, it will join as a new machine.`), loss, n.price > 0 && el("p", "Delete it in your provider's console too, or you will keep being charged.")],
+    body: [el("p", `Any data stored only on this machine will be lost${n.voter ? ", and it can no longer take over from another server" : ""}. If it reconnects, it will join as a new machine.`), loss, n.price > 0 && el("p", "Delete it in your provider's console too, or you will keep being charged.")],
     do: async (box) => {
       await counted;
       if (!box.open) return false;

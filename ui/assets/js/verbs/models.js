@@ -2,6 +2,8 @@
 import { el } from "../dom.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
+import { workflowTitle } from "../status.js";
+import { view } from "../store.js";
 import { bytes, upper } from "../words.js";
 import { ask, can } from "./do.js";
 import { field, formDialog } from "./form.js";
@@ -31,10 +33,10 @@ const one = (verb, words, more) => can((m) => send(verb, { names: [m.id], ...mor
  */
 function outcome(models, subject) {
   const some = (...states) => models.some((m) => states.includes(m.state));
-  if (some("conflict")) return "Two different models have the same name. See Setup > Templates for the fix.";
+  if (some("conflict")) return "Two different models have the same name. See Models on the Templates page for the fix.";
   if (some("coming", "waiting")) return `Downloading ${subject}…`;
   if (models.some((m) => m.state === "missing" && m.wanted)) return `${upper(subject)} will be downloaded when a GPU machine connects.`;
-  if (some("missing", "failed", "damaged")) return `Couldn't download ${subject}. See Setup > Templates for the reason.`;
+  if (some("missing", "failed", "damaged")) return `Couldn't download ${subject}. See Models on the Templates page for the reason.`;
   if (some("checking")) return `Checking that every GPU machine has ${subject}…`;
   return `Every connected GPU machine already has ${subject}.`;
 }
@@ -72,7 +74,7 @@ export const verify = one("verify", (name) => `Verifying ${name}…`);
 export const accept = one("accept", (name) => `Accepted ${name} as is.`);
 export const keep = one("keep", (name) => `${name} will be included in backups.`);
 export const share = one("share", (name) => `Shared ${name} with everyone.`);
-export const prefetch = can((name) => downloadOrAsk({ verb: "prefetch", names: [name] }, `the models for ${name}`));
+export const prefetch = can((name) => downloadOrAsk({ verb: "prefetch", names: [name] }, `the models for ${workflowTitle(view, name)}`));
 export const prefetchAll = can(() => downloadOrAsk({ verb: "prefetch" }, "the template models"));
 
 export const remove = can((m) => dialog({

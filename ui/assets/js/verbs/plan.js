@@ -19,7 +19,7 @@ export const planDay = instructorOnly(() => formDialog({
   body: () => [
     date("Date", "date"), time("Start time", "from"), time("End time", "until"), number("GPU machines", "machines"),
     hint("Warm-up begins 30 minutes before class. ", plan?.renting?.on ? "The machines are rented automatically and deleted after class."
-      : "Start the GPU machines before then, or go to Machines and turn on renting."),
+      : "Start the GPU machines before then, or turn on renting under Setup > Machines."),
   ],
 }));
 

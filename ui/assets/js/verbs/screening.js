@@ -30,6 +30,33 @@ export const commentsOn = (take) => ({
 });
 
 /**
+ * Opens the player with each take's prompt, seed and settings, where the server allows that.
+ * @param {Function} play The desk's player.
+ * @param {object} take
+ * @param {(take: any) => Record<string, string>} identify Returns a take's id or share, for the request.
+ * @param {{actions: (take: any, isPrivate: boolean) => unknown[]} & Record<string, any>} how The player's options.
+ */
+export function playWithFacts(play, take, identify, how) {
+  const hidden = new Set();
+  let player = null;
+  const load = async (one) => {
+    const [error, answer] = await get(`api/result?facts=1&${new URLSearchParams(identify(one))}`);
+    if (answer.private) hidden.add(one);
+    player.update();
+    return error || answer.private ? {} : answer;
+  };
+  player = play(take, null, {
+    ...how,
+    actions: (one) => how.actions(one, hidden.has(one)),
+    // Without a loader, Compare says that it has only compared the files.
+    get more() {
+      return hidden.has(player?.a) || hidden.has(player?.b) ? undefined : load;
+    },
+  });
+  return player;
+}
+
+/**
  * A link cannot send this tab's sign-in, so the file is fetched first.
  * @param {{id: string, title: string, owner_name: string}} take
  * @param {string} format

@@ -1,6 +1,8 @@
 // Settings of the whole workshop: a list that the node sends, each with where its value comes from.
+import { plainWords } from "../advice.js";
 import { el } from "../dom.js";
 import { get } from "../feed.js";
+import { advice } from "../parts/advice.js";
 import { dialog } from "../parts/dialog.js";
 import { toast } from "../parts/toast.js";
 import { titleOf } from "../views/templates.js";
@@ -43,16 +45,16 @@ function field(s) {
     : el("input", { name: s.key, type: "text", value: s.value, autocomplete: "off" });
   const off = !s.change;
   input.disabled = off;
-  const where = origins[s.from] ?? "";
-  return el("label", s.title, input, el("span.quiet.small", s.help, " ", off ? s.how : where));
+  const label = el("label", s.title, input, el("span.quiet.small", plainWords(s.help), " ", !off && origins[s.from]));
+  return off ? el("div", label, advice(s.how)) : label;
 }
 
-/** settings shows all of them and sends what was changed. */
-export const settings = instructorOnly(async () => {
+/** settings shows all of them and sends what was changed. Given a key, it focuses that setting. */
+export const settings = instructorOnly(async (key) => {
   const [why, answer] = await get("api/settings");
   if (why) return toast(why, { bad: true });
   const was = new Map(answer.settings.map((s) => [s.key, String(s.value)]));
-  return dialog({
+  const box = dialog({
     title: "Workshop settings", yes: "Save", body: answer.settings.map(field),
     do: async (box) => {
       for (const input of box.querySelectorAll("[name]:not(:disabled)")) {
@@ -63,4 +65,8 @@ export const settings = instructorOnly(async () => {
       return toast("Saved.");
     },
   });
+  const wanted = [...box.querySelectorAll("[name]")].find((input) => input.name === key);
+  wanted?.scrollIntoView({ block: "center" });
+  wanted?.focus();
+  return box;
 });

@@ -1,5 +1,6 @@
 // The Activity page: who changed what, and the state of the servers' data.
-import { el } from "../dom.js";
+import { el, parts } from "../dom.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { fill, folded, row, section } from "../parts/card.js";
 import { withGpuNames } from "../status.js";
@@ -10,7 +11,7 @@ import { clock, count, upper } from "../words.js";
 export const title = "Activity";
 
 const audit = el("ul.list"), servers = el("ul.list");
-const survives = el("p.verdict"), expert = el("p.quiet.small.pad");
+const survives = el("div.verdict"), expert = el("p.quiet.small.pad");
 
 /** @param {HTMLElement} main */
 export function mount(main) {
@@ -24,7 +25,7 @@ export function mount(main) {
 export function draw() {
   fill(audit, view.audit.map((a, i) => ({ ...a, what: withGpuNames(view, a.what), key: `${a.at} ${i}` })), "key", deed, "No activity yet.");
   fill(servers, view.log.servers, "node", server, "This machine has no copy of the workshop data.");
-  survives.textContent = view.head.survives;
+  parts(survives, [["survives", view.head.survives || null, advice]]);
   const copied = view.log.copied_index ? `replicated up to entry ${view.log.copied_index}` : "replication to a second machine not confirmed";
   expert.textContent = view.log.generation && `Generation ${view.log.generation}, term ${view.head.term}, data format ${view.head.level}, latest entry ${view.log.last_index}, ${copied}.`;
 }

@@ -1,71 +1,99 @@
 // The setup checklist. Each step is a button, and is ticked from the workshop's real state.
 import { el, keep } from "../dom.js";
+import { opener } from "../pages.js";
 import { button } from "../parts/button.js";
-import { dialog } from "../parts/dialog.js";
+import { section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
+import { followPlan, plan } from "../plan.js";
 import { isThere, participants } from "../status.js";
 import { view } from "../store.js";
 import { addPeople } from "../verbs/add-people.js";
+import { testRestore } from "../verbs/backups.js";
+import { editConnection } from "../verbs/connections.js";
 import { course, editCourse } from "../verbs/course.js";
 import { addMachine } from "../verbs/machines.js";
 import { prefetchAll } from "../verbs/models.js";
 import { planDay, rehearse } from "../verbs/plan.js";
+import { rentingSettings } from "../verbs/renting.js";
 import { settings } from "../verbs/settings.js";
 import { browserZone, zoneLabel } from "../zone.js";
+import { followModels, gatedSites } from "./models.js";
+import { revealCard } from "./reveal.js";
 import { useBrowserZone } from "./zone.js";
 
-/** @typedef {{key: string, label: string, hint: string, done: boolean}} Step */
+/** @typedef {[label: string, press: () => unknown]} Action */
+/** @typedef {{key: string, actions: Action[], hint: string, done: unknown, optional?: boolean}} Step */
 
-const backupHelp = () => dialog({
-  title: "Set up backups", yes: null,
-  body: [
-    el("p", "Backups are set up on the server, because you need to store their recovery kit somewhere else."),
-    el("ol.steps",
-      el("li", el("span", "Start the server with a backup folder or bucket, such as ", el("code", "--backup-to=dir:/mnt/backup"))),
-      el("li", el("span", "Run ", el("code", "comfyume-agent backup init"), " and keep the recovery kit that it prints."))),
-    view.backups.map((b) => b.problem && el("div.trouble", { "data-tone": "hold" }, el("b", b.place), b.problem)),
-  ],
-});
+export const title = "Checklist";
 
-/** @type {Record<string, () => unknown>} */
-const actions = {
-  course: editCourse, zone: () => (view.head.time_zone || !browserZone ? settings() : useBrowserZone()), people: addPeople, gpu: addMachine,
-  models: prefetchAll, rehearsal: rehearse, timetable: planDay, backups: backupHelp,
-};
+/** @type {(key: string, label: string, press: () => unknown, hint: string, done: unknown) => Step} */
+const step = (key, label, press, hint, done) => ({ key, actions: [[label, press]], hint, done });
+
+/** @type {(name: string) => boolean} */
+const isConnected = (name) => Boolean(view.connections?.some((c) => c.name === name && (c.connected || c.override) && !c.problem));
+
+/** @type {(person: {name: string, title: string}) => boolean} A new workshop has numbered accounts that belong to nobody yet. */
+const isNamed = ({ name, title }) => title !== name || !/^user\d+$/.test(name);
+
+const showBackups = opener("connections");
+
+/** @returns {Step} */
+function gpuStep() {
+  /** @type {Action} */
+  const rent = plan?.renting?.connected ? [view.head.renting ? "Renting settings" : "Turn on renting", rentingSettings] : ["Connect Verda", () => editConnection("verda")];
+  return {
+    key: "gpu", actions: [rent, ["Add a GPU machine", addMachine]], hint: "Rent GPUs from Verda automatically, or connect a machine of your own.",
+    done: view.head.renting || view.workers.some((w) => isThere(w) && w.state !== "being set up"),
+  };
+}
+
+/** @type {(template: {name: string, rehearsal?: string}) => boolean} A template that the rehearsal has to skip doesn't hold up the step. */
+const wasRehearsed = ({ name, rehearsal }) =>
+  rehearsal === "passed" || Boolean(plan?.rehearsal?.runs?.some((/** @type {any} */ run) => run.template === name && run.result === "skipped"));
 
 /** @returns {Step[]} */
 function steps() {
-  const { title, rehearsed, scheduled } = course(), zone = view.head.time_zone;
-  /** @type {[string, string, string, unknown][]} */
-  const rows = [
-    ["course", "Name the course", title || "The title appears on the sign-in page, cards and desks.", title],
-    ["zone", "Set the time zone", zone ? `Times are in ${zoneLabel(zone)}.` : `Uses your browser's time zone (${browserZone}).`, zone],
-    ["people", "Add people", "Paste their names to create a sign-in card for each person.", participants(view).length],
-    ["gpu", "Add a GPU machine", "Run a setup script on the machine to connect it.", view.workers.some(isThere) || view.head.renting],
-    ["models", "Download models", "Downloads the models that your templates need.", view.templates.length && view.templates.every((t) => t.runs?.length)],
-    ["rehearsal", "Rehearse", "Runs every template on every GPU machine.", rehearsed],
-    ["timetable", "Plan a day", "Warms up the GPUs before class, and releases them afterwards.", scheduled],
-    ["backups", "Set up backups", "Needed to archive the course when it ends.", view.backups.some((b) => b.made && !b.problem)],
+  const { title: name, rehearsed, scheduled } = course(), zone = view.head.time_zone;
+  const own = view.templates.filter((t) => t.source !== "example" && !t.hidden);
+  const backups = (view.backups ?? []).filter((b) => b.made && !b.problem);
+  return [
+    step("course", "Name the course", editCourse, name || "The title appears on the sign-in page, cards and desks.", name),
+    step("zone", "Set the time zone", () => (zone || !browserZone ? settings("time-zone") : useBrowserZone()),
+      zone ? `Times are in ${zoneLabel(zone)}.` : `Uses your browser's time zone (${browserZone}).`, zone),
+    step("people", "Add people", addPeople, "Paste their names to create a sign-in card for each person.", participants(view).some(isNamed)),
+    step("templates", "Add templates", opener("templates"), "Upload a workflow, or choose one from ComfyUI's catalogue.", own.length),
+    ...gatedSites().map((site) => step(site.name, "Add a token", () => editConnection(site.name),
+      `A template's model can only be downloaded with a ${site.title} token.`, isConnected(site.name))),
+    gpuStep(),
+    step("models", "Download models", prefetchAll, "Downloads your templates' models to the GPU machines.", own.length && own.every((t) => t.runs?.length)),
+    step("rehearsal", "Rehearse", async () => (await rehearse()) && revealCard("plan", "Rehearsal"), "Runs every template on every GPU machine.",
+      rehearsed && own.length && own.every(wasRehearsed)),
+    step("timetable", "Plan a day", planDay, "Warms up the GPUs before class, and releases them afterwards.", scheduled),
+    step("backups", "Set up backups", () => editConnection("backups"), "Ticked once the first backup has finished.", backups.length),
+    step("drill", "Test a restore", () => (backups.length ? testRestore(showBackups) : showBackups()), "Checks that your recovery kit can restore a backup.", backups.some((b) => b.proven)),
+    { ...step("notifications", "Get notifications", () => editConnection("notifications"), "Optional. Sends problems and budget warnings to your phone or email.", isConnected("notifications")), optional: true },
   ];
-  return rows.map(([key, label, hint, done]) => ({ key, label, hint, done: Boolean(done) }));
 }
 
-/** @returns {string} Such as "3 of 8 done", or "" once everything is. */
-export function checklistProgress() {
-  const all = steps(), done = all.filter((s) => s.done).length;
-  return done < all.length ? `${done} of ${all.length} done` : "";
-}
+const list = el("ol.checklist"), progress = el("span.quiet", { role: "status" });
+const page = el("div.page.welcome", section("Set up your course", list, progress));
 
 /** @type {(step: Step & {next: boolean}) => HTMLElement} */
-const row = ({ key, label, hint, done, next }) => el("li", { "data-step": key, "data-done": done },
-  button(label, { look: next ? "main" : null, acts: key !== "backups", press: () => actions[key]() }),
-  el("span.quiet", hint), done && pill("Done", "go", /** @type {object} */ ({ icon: "check" })));
+const row = ({ key, actions, hint, done, next }) => el("li", { "data-step": key, "data-done": Boolean(done) },
+  el("div.actions", actions.map(([label, press], i) => button(label, { look: next && !i ? "main" : null, acts: true, press: () => press() }))),
+  el("span.quiet", hint), Boolean(done) && pill("Done", "go", { icon: "check" }));
 
-const list = el("ol.checklist");
+/** @param {HTMLElement} main */
+export function mount(main) {
+  main.replaceChildren(page);
+  draw();
+  followPlan(page, draw);
+  followModels(draw, page);
+}
 
-/** Brings the checklist up to date, and returns it. */
-export function checklist() {
-  const all = steps(), next = all.find((s) => !s.done);
-  keep(list, all.map((s) => ({ ...s, next: s === next })), "key", row);
-  return list;
+export function draw() {
+  const all = steps(), required = all.filter((s) => !s.optional), left = required.filter((s) => !s.done);
+  const words = left.length ? `${required.length - left.length} of ${required.length} done` : "All done";
+  if (progress.textContent !== words) progress.textContent = words;
+  keep(list, all.map((s) => ({ ...s, next: s === left[0] })), "key", row);
 }

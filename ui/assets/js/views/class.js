@@ -2,17 +2,17 @@
 // of people and never move: after an hour you know where somebody sits.
 import { el, keep } from "../dom.js";
 import { icon } from "../icons.js";
+import { opener } from "../pages.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { jobProgress } from "../parts/progress.js";
 import { tile } from "../parts/tile.js";
 import { until } from "../parts/until.js";
 import { placeholderOf } from "../pictures.js";
-import { gpuState, isStorageProblem, needs, participants, priceOf, short, statusOf } from "../status.js";
+import { classHasBegun, gpuState, isStorageProblem, needs, participants, priceOf, short, statusOf } from "../status.js";
 import { now, view } from "../store.js";
 import { assistant } from "../tab.js";
 import { money } from "../words.js";
-import { checklist, checklistProgress } from "./checklist.js";
-import { showChecklist } from "./course.js";
 import { openPerson, shownPerson } from "./person.js";
 
 export const title = "Class";
@@ -23,7 +23,7 @@ const fold = button("", { icon: "down", look: "plain", label: "Show details", pr
 const cures = el("ul.needs-long", { hidden: true });
 const gpus = el("ul.gpus", { "aria-label": "GPUs" });
 const wall = el("ul.wall", { "aria-label": "People" });
-const setup = button("Setup checklist", { class: "button setup", look: "plain", press: showChecklist, hidden: true });
+const setup = button("Setup checklist", { class: "button setup", look: "plain", press: opener("checklist"), hidden: true });
 const strips = el("div.strips", el("div.needs", sum, chips, setup, fold), cures, gpus);
 
 fold.setAttribute("aria-expanded", "false");
@@ -41,10 +41,8 @@ export function mount(main) {
 export function draw() {
   const people = participants(view);
   if (people.length > 0 !== wall.isConnected) return mount(document.getElementById("main"));
-  if (!people.length) return assistant ? null : checklist();
-  const progress = !assistant && !view.head.course?.ended && !people.some((p) => p.visited) && checklistProgress(); // until the class has begun
-  setup.hidden = !progress;
-  if (progress && !setup.textContent.endsWith(progress)) setup.textContent = `Setup checklist: ${progress}`;
+  if (!people.length) return null;
+  setup.hidden = Boolean(assistant || view.head.course?.ended) || classHasBegun(view);
   const at = now();
   const all = needs(view, at);
   const many = all.length === 1 ? "1 needs attention" : `${all.length} need attention`;
@@ -82,7 +80,7 @@ const chip = (n) =>
 
 /** cure is the same need with what to do about it. */
 const cure = (n) =>
-  el("li", { "data-tone": n.tone }, icon(n.icon), el("div", el("b", n.what), el("span.quiet", n.cure)),
+  el("li", { "data-tone": n.tone }, icon(n.icon), el("div", el("b", n.what), advice(n.cure)),
     canOpen(n) && button("Open", { label: `Open: ${n.who}`, press: () => show(n) }));
 
 /** gpu is one cell of the strip: whom it works for, how long still, what is loaded, what it costs. */
@@ -97,4 +95,5 @@ function gpu({ id, name, device, models, price, s }) {
 }
 
 /** welcome is shown until the course has participants. */
-const welcome = () => el("div.welcome.card", assistant ? el("p", "No participants yet. Ask the instructor to add them.") : [el("h2", "Set up your course"), checklist()]);
+const welcome = () => el("div.welcome.card", el("div.nothing.stack", el("p", `No participants yet.${assistant ? " Ask the instructor to add them." : ""}`),
+  !assistant && el("div.line", button("Setup checklist", { press: opener("checklist") }))));

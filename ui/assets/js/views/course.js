@@ -9,15 +9,13 @@ import { cards } from "../verbs/cards.js";
 import * as verbs from "../verbs/course.js";
 import { bytes, count, day, upper } from "../words.js";
 import { calendarDay } from "../zone.js";
-import { checklist, checklistProgress } from "./checklist.js";
 
 /** @typedef {{number: number, title: string, start: string, end: string, at: number, people: object[]}} Archived */
 /** @typedef {{course: number, user: string, as: string, done: boolean, problem?: string, lost?: number}} Restoration */
 
 const details = el("ul.list"), controls = el("div.line.wrap"), archives = el("div.stack.archives");
-const setup = folded("Setup checklist", "", el("div"));
 
-export const courseCards = [section("Course", details, controls), setup];
+export const courseCards = section("Course", details, controls);
 export const archiveCards = archives;
 
 /** @type {(words: string, press: () => unknown, look?: string) => HTMLElement} */
@@ -90,22 +88,11 @@ function drawArchives() {
   }
 }
 
-/** Opens the Plan page at the checklist. */
-export function showChecklist() {
-  setup.open = true;
-  location.hash = "plan";
-}
-showChecklist.instructorOnly = true; // see instructorOnly in verbs/do.js
-
 export function drawCourse() {
   const c = verbs.course();
   const bills = view.attention.filter((a) => a.cause === "course-billing").map(({ short }) => ({ short, key: "bill" }));
   fill(details, [{ ...c, key: "course" }, ...bills], "key", (item) => (item.key === "bill" ? billingWarning(item) : describe(item)));
   parts(controls, [["buttons", { ended: c.ended, due: c.due, problem: c.problem }, buttons]]);
-  setup.hidden = Boolean(c.ended);
-  setup.querySelector("summary .quiet").textContent = checklistProgress() || "All done";
-  const steps = checklist();
-  if (steps.parentElement !== setup.lastElementChild) setup.lastElementChild.append(steps);
   archives.hidden = !c.archives;
   const wanted = c.archives ? JSON.stringify([c.archives, view.people.map((p) => p.name)]) : ""; // a restore adds an account, and removing that cancels it
   if (wanted !== loadedFor) {

@@ -1,4 +1,5 @@
 // The buttons beside a finding of the readiness check. Every fault has one: it applies the fix, or shows the place concerned.
+import { opener } from "../pages.js";
 import { button } from "../parts/button.js";
 import { pauseOf } from "../status.js";
 import { view } from "../store.js";
@@ -23,10 +24,10 @@ const action = (words, press) => button(words, { acts: true, press: () => press(
 /** @type {(words: string, heading: string, page?: string) => () => HTMLElement} */
 const cardLink = (words, heading, page = "machines") => () => button(words, { press: () => revealCard(page, heading) });
 
-const viewBackups = cardLink("View backups", "Backups");
+const viewBackups = () => button("View backups", { press: opener("connections") });
 const viewMachines = cardLink("View machines", "All machines");
-const viewModels = cardLink("View models", "Models");
-const viewTemplates = cardLink("View templates", "Templates");
+const viewModels = cardLink("View models", "Models", "templates");
+const viewTemplates = cardLink("View templates", "Templates", "templates");
 const addGpu = () => action("Add a GPU machine", addMachine);
 
 /** machineOf finds the machine that a finding is about. Dashboard warnings name it at the start of their text. */
@@ -59,7 +60,7 @@ function fixWorker(finding) {
 
 /** @type {Fix} */
 function fixTemplate({ what }) {
-  const unlinked = view.templates.flatMap((t) => t.no_link ?? []).find((id) => what.includes(` needs ${id.split("/").pop()},`));
+  const unlinked = view.templates.flatMap((t) => t.no_link ?? []).find((id) => what.includes(` ${id.split("/").pop()},`));
   if (unlinked) return addLinkButton(unlinked);
   const template = view.templates.find((t) => what.startsWith(`${t.name} can run on `));
   if (!template) return what.includes(" is gated ") ? viewModels() : viewTemplates();
@@ -100,12 +101,14 @@ const fixesByAdvice = [
   [/agent timetable`/, cardLink("View timetable", "Timetable", "plan")],
   [/agent cost budget/, () => action("Set budget", setBudget)],
   [/Set price/, fixPrice],
-  [/agent pack allow/, cardLink("Review scripts", "Node pack scripts")],
-  [/agent pack /, cardLink("View node packs", "Node packs")],
-  [/agent model (?!ls --unused)|Machines > Models/, viewModels],
-  [/agent comfyui /, cardLink("View installations", "ComfyUI installations")],
+  [/agent pack allow/, cardLink("Review scripts", "Node pack scripts", "software")],
+  [/agent pack /, cardLink("View node packs", "Node packs", "software")],
+  [/Add a download link/, fixTemplate],
+  [/agent model (?!ls --unused)|Setup > Templates/, viewModels],
+  [/agent comfyui /, cardLink("View installations", "ComfyUI installations", "software")],
   [/Run a rehearsal/, () => action("Rehearse", rehearse)],
   [/agent backup |--backup-to/, viewBackups],
+  [/Connections/, () => button("Open Connections", { press: opener("connections") })],
   [/End course/, () => [action("Change dates", editCourse), action("End course", endCourse)]],
   [/Archiving|agent course /, cardLink("View course", "Course", "plan")],
   [/People page/, () => button("View people", { press: () => (location.hash = "people") })],
@@ -115,7 +118,7 @@ const fixesByAdvice = [
 ];
 
 /** @type {Fix} */
-const fixByAdvice = (finding) => fixesByAdvice.find(([advice]) => advice.test(finding.cure ?? ""))?.[1](finding) ?? null;
+export const fixByAdvice = (finding) => fixesByAdvice.find(([advice]) => advice.test(finding.cure ?? ""))?.[1](finding) ?? null;
 
 /** @type {Record<string, Fix>} By the name of the check. */
 const fixesByCheck = {

@@ -1,6 +1,8 @@
 // The top line: pages, the time, find, and whether what you see is new.
+import { plainWords } from "../advice.js";
 import { el, keep, parts } from "../dom.js";
 import { icon } from "../icons.js";
+import { allowedPages } from "../pages.js";
 import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
 import { toast } from "../parts/toast.js";
@@ -8,33 +10,16 @@ import { quietFor, view } from "../store.js";
 import { assistant, signedIn, signOut } from "../tab.js";
 import { theme, themeNow } from "../theme.js";
 import { settings } from "../verbs/settings.js";
-import { showStorage } from "../verbs/storage.js";
 import { drawZone } from "./zone.js";
 
 const $ = (id) => document.getElementById(id);
 
-const pages = [
-  { key: "class", words: "Class", icon: "wall" },
-  { key: "queue", words: "Queue", icon: "list" },
-  { key: "people", words: "People", icon: "people" },
-  { key: "plan", words: "Plan", icon: "clock", instructorOnly: true },
-  { key: "screening", words: "Screening", icon: "film" },
-  { key: "templates", words: "Templates", icon: "flow", setup: true },
-  { key: "machines", words: "Machines", icon: "machine", setup: true },
-  { key: "software", words: "Software", icon: "settings", setup: true },
-  { key: "connections", words: "Connections", icon: "link", setup: true },
-  { key: "storage", words: "Storage", icon: "save", setup: true },
-  { key: "activity", words: "Activity", icon: "list", setup: true },
-];
-
-/** mayOpen is false for the pages that an assistant can't use. */
-export const mayOpen = (key) => !(assistant && pages.some((p) => p.key === key && (p.instructorOnly || p.setup)));
-
 export function drawHeader(page) {
-  const all = pages.filter((p) => mayOpen(p.key)).map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
-  const setup = all.filter((p) => p.setup), inSetup = setup.some((p) => p.here);
+  const all = allowedPages().map((p) => ({ ...p, here: p.key === page, count: p.key === "queue" && view.counts.waiting }));
+  const at = (place) => all.filter((p) => p.place === place);
+  const setup = at("setup"), inSetup = setup.some((p) => p.here);
   const setupTab = setup.slice(0, 1).map(({ key }) => ({ key, words: "Setup", icon: "machine", here: inSetup }));
-  keep($("nav"), [...all.filter((p) => !p.setup), ...setupTab], "key", link);
+  keep($("nav"), [...at("tab"), ...setupTab], "key", link);
   keep($("subnav"), setup, "key", link);
   $("subnav").hidden = !inSetup;
   const name = view.head?.course?.title || "ComfyuME";
@@ -50,7 +35,7 @@ const link = (p) =>
 function live(head) {
   if (quietFor()) return ["Disconnected", "bad", "The server isn't responding. Reconnecting…"];
   if (head.via) return [`Via ${head.via}`, "hold", `You're connected to a machine that only runs jobs. The data on this page comes from ${head.via}.`];
-  return head.ready ? ["Live", "go", `Connected to ${head.node}`] : ["Not ready", "hold", head.degraded.join("; ")];
+  return head.ready ? ["Live", "go", `Connected to ${head.node}`] : ["Not ready", "hold", plainWords(head.degraded.join("; "))];
 }
 
 async function leave() {
@@ -63,7 +48,6 @@ const colours = [["", "System default"], ["light", "Light"], ["dark", "Dark"]];
 const choices = (e) =>
   menu(e.currentTarget, [
     { icon: "settings", words: "Workshop settings", hint: "Time zone, templates, limits and file retention.", acts: false, run: settings },
-    { icon: "save", words: "Storage", hint: "See what uses the disk, and free up space.", acts: false, run: showStorage },
     "-",
     "Theme",
     ...colours.map(([key, words]) => ({ words, acts: false, checked: key === themeNow(), run: () => theme(key) })),
@@ -72,5 +56,6 @@ const choices = (e) =>
 
 $("find").setAttribute("aria-label", "Search or run a command Ctrl K");
 $("find").append(icon("search"), el("span", "Search or run a command"), " ", el("kbd", "Ctrl K"));
+$("help").append(icon("help"), el("span", "Help"));
 $("settings").append(icon("settings"));
 $("settings").addEventListener("click", choices);

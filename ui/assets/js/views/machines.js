@@ -3,6 +3,7 @@ import { machineCost, showMoney } from "../costs.js";
 import { el } from "../dom.js";
 import { facts } from "../facts.js";
 import { icon } from "../icons.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { fill as fillList, more, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
@@ -10,13 +11,14 @@ import { jobProgress, progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { until } from "../parts/until.js";
 import { followPlan, plan } from "../plan.js";
-import { gpuState, isStorageProblem, pauseOf, priceOf, sentence, short, workshopProblems } from "../status.js";
+import { gpuState, describeProblem, isStorageProblem, pauseOf, priceOf, short, workshopProblems } from "../status.js";
 import { now, view } from "../store.js";
 import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import * as verbs from "../verbs/machines.js";
 import { setPrice } from "../verbs/plan.js";
 import { showStorage } from "../verbs/storage.js";
 import { bytes, money, since, span, upper } from "../words.js";
+import { fixByAdvice } from "./fixes.js";
 import { drawRenting, rentingCard } from "./renting.js";
 
 export const title = "Machines";
@@ -26,7 +28,7 @@ lists.facts.className = "facts";
 lists.gpus.className = "gpu-cards";
 
 const dash = () => el("span.quiet", "–");
-const roles = { gateway: "gateway", queue: "queue", gpu: "GPU", backup: "backups" };
+const roles = { gateway: "web server", queue: "queue", gpu: "GPU", backup: "backups" };
 
 const nodes = table("Machines", [
   { head: "Machine", cell: (n) => [el("b", { title: n.id }, n.name), el("span.sub", upper(n.roles.map((r) => roles[r] ?? r).join(", "))), n.waits && el("span.sub", n.waits)] },
@@ -82,7 +84,6 @@ const meter = (percent, name, tone, words) => el("div.when", progress(percent, n
 
 const diagnosticsButton = () => button("Diagnostic file", { look: "plain", press: downloadDiagnostics });
 const problems = section("Needs attention", lists.problems, diagnosticsButton());
-const survives = el("p.quiet");
 
 export function mount(main) {
   const add = button("Add a GPU machine", { icon: "plus", acts: true, press: verbs.addMachine });
@@ -90,7 +91,7 @@ export function mount(main) {
     lists.facts, problems,
     section("GPUs", lists.gpus, add),
     rentingCard,
-    section("All machines", [nodes, el("div.pad", survives)], diagnosticsButton())));
+    section("All machines", nodes, diagnosticsButton())));
   draw();
   followPlan(rentingCard, draw);
 }
@@ -101,14 +102,13 @@ export function draw() {
   const at = now();
   const ago = (time) => (time ? since(at - time) : "");
   const gpus = view.workers.map((w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) }));
-  const wrong = workshopProblems(view).map((a) => ({ ...a, text: sentence(view, a.what) }));
+  const wrong = workshopProblems(view).map((a) => ({ ...a, text: describeProblem(view, a.what) }));
   drawRenting();
   fill("facts", facts(view, at, plan?.costs), "name", fact);
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
   fill("gpus", gpus, "id", gpuCard, "No GPU machines yet. Participants can edit workflows, but their jobs stay queued.");
   nodes.fill(view.nodes.map((n) => ({ ...withCost(n), ago: ago(n.seen) })));
-  survives.textContent = view.head.survives;
 }
 
 /** still is a worker without what moves all the while: its card is drawn when something happened. */
@@ -118,8 +118,8 @@ const still = ({ percent, at, ...w }) => ({ ...w, load: w.load < 0 ? -1 : Math.r
 const fact = (f) => el("li.card", { "data-tone": f.tone }, el("h2", f.name), el("b", { class: f.tone && "tone" }, f.words), el("span.quiet.small", f.line));
 
 const problem = (a) =>
-  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", a.text), a.cure && el("span.sub", upper(a.cure))),
-    isStorageProblem(view, a) && el("span.fixes", button("Free up space", { press: showStorage })));
+  el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", a.text), advice(a.cure)),
+    el("span.line.wrap.fixes", isStorageProblem(view, a) ? button("Free up space", { press: showStorage }) : fixByAdvice({ ...a, check: "dashboard", node: "" })));
 
 function gpuCard({ w, s, held, price }) {
   const rows = [

@@ -1,16 +1,26 @@
 // The model files, on the Templates page. They are asked of the leader while that page is open.
 import { el } from "../dom.js";
 import { get } from "../feed.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { view } from "../store.js";
+import { editConnection } from "../verbs/connections.js";
 import * as verbs from "../verbs/models.js";
 import { bytes, count, upper } from "../words.js";
 
-let known = { models: [], terms: {} }, asking = false;
+let known = { models: [], terms: {} }, turn = 0;
+
+const sites = [{ name: "huggingface", title: "Hugging Face" }, { name: "civitai", title: "Civitai" }];
+
+/** @type {(m: {link?: string}) => {name: string, title: string}} Only these two sites have gated links. */
+const siteOf = (m) => sites[m.link?.includes("civitai") ? 1 : 0];
+
+/** Returns the connections whose token a template's missing models need. */
+export const gatedSites = () => sites.filter((site) => known.models.some((m) => m.needs_token && m.templates && siteOf(m) === site));
 
 // In the order in which they are listed.
 const tones = {
@@ -29,7 +39,7 @@ function about(m) {
     coming.length ? coming.map((c) => [progress((100 * c.have) / c.size, `${m.name} on ${c.name}`, "go"),
       el("span.small", `${c.name}: ${c.words}`)]) : el("span.small", m.words),
     m.asked_by && !m.wanted && el("span.sub", m.link),
-    m.cure && (!m.needs_link || m.state === "conflict") && el("span.sub", m.cure), m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning),
+    (!m.needs_link || m.state === "conflict") && advice(m.cure), m.warning && el("span.small.tone", { "data-tone": "hold" }, m.warning),
     nextStep(m));
 }
 
@@ -57,6 +67,13 @@ export function addLinkButton(id) {
  */
 function nextStep(m) {
   if (m.needs_link) return el("div.line", addLinkButton(m.id));
+  const site = m.needs_token && siteOf(m);
+  const fixes = [
+    site && [`Add a ${site.title} token`, () => editConnection(site.name)],
+    m.state === "conflict" && ["Choose a link", () => verbs.byLink(m)],
+    ["failed", "damaged"].includes(m.state) && m.link && ["Download again", () => verbs.fetchModel(m)],
+  ].filter(Boolean);
+  if (fixes.length) return el("div.line.wrap", fixes.map(([words, press]) => button(words, { label: `${words} for ${m.name}`, acts: true, press })));
   return isSpare(m) && el("div.line", button("Download", { label: `Download ${m.name}`, acts: true, press: () => verbs.fetchModel(m) }));
 }
 
@@ -96,7 +113,7 @@ export const modelsCard = el("section.card",
 const total = (list) => bytes(list.reduce((n, m) => n + m.size, 0));
 
 function inAll(all) {
-  if (!all.length) return "No models yet. Template models and files in each machine's models folder (--models-dir) will appear here.";
+  if (!all.length) return "No models yet. Template models and files in each machine's models folder will appear here.";
   const spare = all.filter(unused);
   return `${upper(count(all.length, "model"))}, ${total(all)}.${spare.length ? ` Unused: ${total(spare)}.` : ""}`;
 }
@@ -122,10 +139,9 @@ export function gapOf(template) {
   };
 }
 
-/** followModels keeps the card up to date while it is in the page, and calls changed after each look. */
-export async function followModels(changed) {
-  if (asking) return;
-  for (asking = true; modelsCard.isConnected; await new Promise((done) => setTimeout(done, 1500))) {
+/** followModels keeps the models up to date while an element is in the page, and calls changed after each look. */
+export async function followModels(changed, element = modelsCard) {
+  for (const mine = ++turn; mine === turn && element.isConnected; await new Promise((done) => setTimeout(done, 1500))) {
     modelsCard.hidden = Boolean(view.head.via);
     if (document.hidden || modelsCard.hidden) continue;
     const [why, said] = await get("api/models"), place = (m) => (isSpare(m) ? Object.keys(tones).length : Object.keys(tones).indexOf(m.state));
@@ -135,5 +151,4 @@ export async function followModels(changed) {
     sum.textContent = why || inAll(known.models);
     changed();
   }
-  asking = false;
 }

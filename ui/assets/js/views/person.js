@@ -1,6 +1,8 @@
 // The side panel: one person, what they do, what went wrong and how to help, and everything you can do.
+import { splitAdvice } from "../advice.js";
 import { el } from "../dom.js";
 import { get } from "../feed.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
 import { closePanel, fillPanel } from "../parts/panel.js";
@@ -115,10 +117,10 @@ function help({ name, tone, what, cure, job }) {
     button("Lower hand", { icon: "check", acts: true, press: () => lowerHand(name) }),
   ];
   const failed = () => [
-    button(`Message ${who}`, { ...main, press: () => say([name], cure) }),
+    button(`Message ${who}`, { ...main, press: () => say([name], splitAdvice(cure).plain) }),
     job && button("Retry", { icon: "retry", acts: true, press: () => again(job) }),
   ];
-  return el("section", el("div.trouble", { "data-tone": tone }, el("b", what), cure && el("span", cure), el("span.line", tone === "call" ? asked() : failed())));
+  return el("section", el("div.trouble", { "data-tone": tone }, el("b", what), advice(cure), el("span.line", tone === "call" ? asked() : failed())));
 }
 
 /** deeds is everything you can do for somebody, always in the same place. */
@@ -147,11 +149,11 @@ function work({ jobs, paused }) {
     j.position > 1 && { icon: "front", words: "Move to front", run: () => toFront([j.id]) },
     { icon: "close", words: "Cancel", danger: true, run: () => cancel([j.id]) },
   ];
-  const stop = (j) => button("", { icon: "close", label: `Cancel ${titleOf(j)}`, look: "plain", acts: true, press: () => cancel([j.id]) });
-  const more = (j) => (j.position > 1 ? button("", { icon: "more", label: `Actions for ${titleOf(j)}`, look: "plain", press: (e) => menu(e.currentTarget, acts(j)) }) : stop(j));
+  const stop = (j) => button("", { icon: "close", label: `Cancel ${titleOf(view, j)}`, look: "plain", acts: true, press: () => cancel([j.id]) });
+  const more = (j) => (j.position > 1 ? button("", { icon: "more", label: `Actions for ${titleOf(view, j)}`, look: "plain", press: (e) => menu(e.currentTarget, acts(j)) }) : stop(j));
   const detail = (j) => j.stage ?? (cannotStart(j) && !paused ? sentence(view, j.reason) : "");
   const row = (j) =>
-    el("li", el("span.cut", titleOf(j)), el("span.quiet", when(j)), more(j), detail(j) && el("span.sub", detail(j)), runs(j) && jobProgress(j.id, titleOf(j)));
+    el("li", el("span.cut", titleOf(view, j)), el("span.quiet", when(j)), more(j), detail(j) && el("span.sub", detail(j)), runs(j) && jobProgress(j.id, titleOf(view, j)));
   return el("section", el("h3", upper(`${count(jobs.length, "job")} in the queue`)), el("ul.jobs", jobs.map(row)));
 }
 

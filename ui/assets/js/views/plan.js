@@ -1,14 +1,16 @@
 // Plan, for the evening before: can the class begin, what happens when, what will it cost.
+import { plainWords } from "../advice.js";
 import { showBudget, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
 import { get } from "../feed.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { fill, folded, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { progress } from "../parts/progress.js";
 import { table } from "../parts/table.js";
 import { followPlan, plan, unknown } from "../plan.js";
-import { withGpuNames } from "../status.js";
+import { plainProblem } from "../status.js";
 import { now, view } from "../store.js";
 import * as verbs from "../verbs/plan.js";
 import { bytes, clock, count, day, span, sums, upper } from "../words.js";
@@ -59,10 +61,10 @@ export function mount(main) {
 
 const levels = { fail: ["Problem", "bad"], warn: ["Warning", "hold"], ok: ["OK", "go"] };
 
-const checkLabels = { dashboard: "Workshop", quotas: "Limits", share: "Shared volume" };
+const checkLabels = { dashboard: "Workshop", quotas: "Limits", share: "Shared volume", tailnet: "Tailscale" };
 
 const finding = (f) => row(`${checkLabels[f.check] ?? upper(f.check)}${f.node && ` on ${f.node}`}`,
-  [withGpuNames(view, f.what), f.cure && el("span.sub", upper(f.cure))], el("span.line.wrap.fixes", fixButtons(f), f.unchecked ? pill("Not checked", "hold") : pill(...levels[f.level])));
+  [plainProblem(view, f.what), advice(f.cure)], el("span.line.wrap.fixes", fixButtons(f), f.unchecked ? pill("Not checked", "hold") : pill(...levels[f.level])));
 
 async function examine() {
   const began = (examined = now());
@@ -70,7 +72,7 @@ async function examine() {
   const [why, found] = await get("api/doctor");
   if (began !== examined) return;
   const all = (found.findings ?? []).map((f, key) => ({ ...f, key }));
-  const words = el("b.tone", { "data-tone": found.level === "ok" ? "go" : levels[found.level ?? "fail"][1] }, why || found.words);
+  const words = el("b.tone", { "data-tone": found.level === "ok" ? "go" : levels[found.level ?? "fail"][1] }, plainWords(why || found.words));
   verdict.replaceChildren(words, el("span.quiet", ` Checked at ${clock(began)}.`));
   fill(faults, all.filter((f) => f.level !== "ok"), "key", finding);
   fill(sound, all.filter((f) => f.level === "ok"), "key", finding, "None.");
@@ -83,7 +85,7 @@ const results = {
 
 function run(r) {
   const figures = r.result === "passed" && `${span(Math.max(1000, r.millis))}, peak GPU memory ${bytes(r.vram)}`;
-  return row(r.title, [[r.gpu, r.device, figures, r.words].filter(Boolean).join(" · "), r.cure && el("span.sub", r.cure)],
+  return row(r.title, [[r.gpu, r.device, figures, plainWords(r.words ?? "")].filter(Boolean).join(" · "), advice(r.cure)],
     pill(...(results[r.result] ?? [r.job ? "Running" : "Upcoming", "none"])));
 }
 
@@ -131,6 +133,6 @@ export function draw() {
   rented.replaceChildren(hours?.words ?? "", ...(hours?.periods ?? []).map((p) =>
     el("span.sub", `${count(p.machines, "GPU machine")} from ${when(p.from)} to ${day(p.from) === day(p.until) ? clock(p.until) : when(p.until)}`)));
   fill(steps, plan?.steps ?? [], "id", step, unknown || "Nothing scheduled.");
-  fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No costs yet. Set a machine's price on the Machines page to track spending.");
+  fill(totals, plan ? totalsOf(plan.costs) : [], "name", total, unknown || "No costs yet. Set a machine's price under Setup > Machines to track spending.");
   for (const [key, rows] of costs) rows.fill(keyed(plan?.costs[key]).map((l) => ({ ...l, shown: showSums(l.cost, plan.costs.display) })));
 }

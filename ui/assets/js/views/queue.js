@@ -1,6 +1,7 @@
 // The queue: who is next, when, and why somebody waits. One menu a row; marked rows get a bar of their own.
 import { el, keep, parts } from "../dom.js";
 import { icon } from "../icons.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { menu } from "../parts/menu.js";
 import { pill } from "../parts/pill.js";
@@ -39,11 +40,11 @@ const orders = {
 const rows = table("Jobs", [
   { head: "Select", class: "tight large", hide: true, cell: mark },
   { head: "Position", class: "tight", cell: placeOf },
-  { head: "Job", class: "wraps", cell: (j) => [el("b", titleOf(j)), el("span.sub.narrow", j.who)] },
+  { head: "Job", class: "wraps", cell: (j) => [el("b", titleOf(view, j)), el("span.sub.narrow", j.who)] },
   { head: "Owner", class: "tight wide", cell: who },
   { head: "Time", class: "tight", cell: when },
   { head: "Duration", class: "tight wide", cell: (j) => takes(j) || el("span.quiet", "–") },
-  { head: "Details", class: "wide", cell: (j) => [j.why ? el("span.quiet", j.why) : el("span.quiet", "–"), j.cure && el("span.sub", j.cure)] },
+  { head: "Details", class: "wide", cell: (j) => [j.why ? el("span.quiet", j.why) : el("span.quiet", "–"), advice(j.cure)] },
   { head: "Actions", class: "tight", hide: true, cell: more },
 ], {
   key: "id",
@@ -63,7 +64,7 @@ function mark(j) {
     if (!marked.delete(j.id)) marked.add(j.id);
     draw();
   };
-  const box = el("input", { type: "checkbox", checked: j.marked, "aria-label": `Select ${titleOf(j)} by ${j.who}`, onchange: flip });
+  const box = el("input", { type: "checkbox", checked: j.marked, "aria-label": `Select ${titleOf(view, j)} by ${j.who}`, onchange: flip });
   return el("span.line", el("span.grip", waits(j) && icon("grip")), box);
 }
 
@@ -81,7 +82,7 @@ function who(j) {
 
 function when(j) {
   if (runs(j)) {
-    return el("div.when", jobProgress(j.id, titleOf(j)), el("span.small", j.expected_end ? until(j.expected_end, "left") : `since ${clock(j.started || j.created)}`));
+    return el("div.when", jobProgress(j.id, titleOf(view, j)), el("span.small", j.expected_end ? until(j.expected_end, "left") : `since ${clock(j.started || j.created)}`));
   }
   if (j.ended) return clock(j.ended);
   return j.expected_start && waits(j) && !j.paused ? el("b", clock(j.expected_start)) : el("span.quiet", "–");
@@ -89,7 +90,7 @@ function when(j) {
 
 function more(j) {
   const press = (e) => menu(e.currentTarget, choices(j));
-  return button("", { icon: "more", look: "plain", label: `Actions for ${titleOf(j)} by ${j.who}`, press });
+  return button("", { icon: "more", look: "plain", label: `Actions for ${titleOf(view, j)} by ${j.who}`, press });
 }
 
 function choices(j) {
@@ -134,7 +135,7 @@ export function draw() {
   night.hidden = !dailies.waiting && dailies.until < now() - 12 * 3_600_000;
   parts(night, [["dailies", !night.hidden && { words: dailiesWords(dailies), planned }, dailiesLine]]);
 
-  const fits = (j) => `${titleOf(j)} ${j.who} ${j.user}`.toLowerCase().includes(typed);
+  const fits = (j) => `${titleOf(view, j)} ${j.who} ${j.user}`.toLowerCase().includes(typed);
   const list = filters[filter][1]().map(asRow).filter(fits);
   rows.fill(list);
   rows.hidden = !list.length;

@@ -1,6 +1,7 @@
 // The Rented GPUs card on the Machines page: what is rented and why, and what else Verda bills for.
 import { showBudget, showHourly, showSums } from "../costs.js";
 import { el, parts } from "../dom.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { fill, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
@@ -12,7 +13,7 @@ import * as verbs from "../verbs/renting.js";
 import { clock, count, upper } from "../words.js";
 import { checkReport, drawCheck, logLines } from "./rentcheck.js";
 
-/** @typedef {{ key: string, name: string, line: string, failure?: string, log?: string, state?: [string, string], act?: "release" | "adopt" }} Row */
+/** @typedef {{ key: string, name: string, line: string, cure?: string, failure?: string, log?: string, state?: [string, string], act?: "release" | "adopt" }} Row */
 
 const summary = el("p.verdict"), machines = el("ul.list"), others = el("ul.list"), actions = el("div.line.wrap");
 const othersHead = el("p.pad.quiet.small", "Other resources in your Verda account. These are never deleted automatically.");
@@ -37,7 +38,7 @@ const joined = (pieces) => pieces.filter(Boolean).join(" · ");
 /** @type {(renting: any, costs: any) => string} */
 function summarise(renting, costs) {
   const { total, used } = showBudget(costs);
-  if (!renting.connected) return "Connect your Verda account to rent GPUs from this page.";
+  if (!renting.connected) return "Connect your Verda account to rent GPUs automatically.";
   const balance = showSums(renting.balance, costs.display);
   const prepaid = balance && ` Prepaid balance: ${balance}.`;
   if (!renting.on) return `Renting is off.${prepaid}`;
@@ -66,7 +67,7 @@ function machineRows(renting, { display }) {
   const missing = wanted.filter((w) => !w.name).map((w, i) => ({ key: `wanted ${i}`, name: "Machine needed", line: upper(w.words), state: ["Not rented yet", "hold"] }));
   // Most problems are already under Needs attention, above this card.
   const problems = (renting.problems ?? []).filter((/** @type {any} */ p) => !view.attention.some((a) => a.what === p.what))
-    .map((/** @type {any} */ p) => ({ key: p.what, name: upper(p.what), line: upper(p.cure), state: ["Problem", p.level === "fail" ? "bad" : "hold"] }));
+    .map((/** @type {any} */ p) => ({ key: p.what, name: upper(p.what), line: "", cure: p.cure, state: ["Problem", p.level === "fail" ? "bad" : "hold"] }));
   return [...problems, ...missing, ...rented];
 }
 
@@ -78,7 +79,7 @@ const otherRows = (renting, { display }) => (renting.account ?? []).filter((/** 
   }));
 
 /** @type {(item: Row) => HTMLElement} */
-const drawRow = (item) => row(item.name, [item.line, item.failure && el("span.sub.tone", { "data-tone": "bad" }, item.failure), logLines(item.log)],
+const drawRow = (item) => row(item.name, [item.line, advice(item.cure), item.failure && el("span.sub.tone", { "data-tone": "bad" }, item.failure), logLines(item.log)],
   item.state && pill(...item.state),
   item.act === "release" && button("Release", { label: `Release ${item.name}`, acts: true, press: () => verbs.releaseMachine(item) }),
   item.act === "adopt" && button("Adopt", { label: `Adopt ${item.name}`, acts: true, press: () => verbs.adoptMachine(item) }));

@@ -1,9 +1,16 @@
 // A person's latest results in the side panel. The thumbnails and the player are those of the participants' desk.
 import { el } from "../dom.js";
 import { get } from "../feed.js";
+import { button } from "../parts/button.js";
 import { toast } from "../parts/toast.js";
+import { workflowTitle } from "../status.js";
+import { view } from "../store.js";
 import { at } from "../tab.js";
 import { Ticket } from "../ticket.js";
+import { say } from "../verbs/class.js";
+import { call } from "../verbs/do.js";
+import { workspace } from "../verbs/people.js";
+import { commentsOn, playWithFacts } from "../verbs/screening.js";
 
 const maxShown = 12;
 const takeKinds = { image: "picture", video: "film", audio: "sound" };
@@ -85,13 +92,13 @@ async function importDesk() {
 /**
  * Converts a file of GET api/results to a take, as the desk's modules expect it.
  * @param {{ title: string, ended: number }} job
- * @param {{ id: string, name: string, kind: string, bytes: number, poster?: boolean, proxy?: boolean, length_ms?: number, images?: number }} file
+ * @param {{ id: string, name: string, kind: string, bytes: number, poster?: boolean, proxy?: boolean, length_ms?: number, images?: number, share?: string }} file
  * @param {string} ticket
  * @returns {object}
  */
-const asTake = (job, { id, name, kind, bytes, poster, proxy, length_ms, images }, ticket) => ({
+const asTake = (job, { id, name, kind, bytes, poster, proxy, length_ms, images, share }, ticket) => ({
   id: `${id}@${job.ended}`, route: at("playback").href, file: { filename: name, id, ticket }, v: String(job.ended),
-  kind: takeKinds[kind] ?? "other", size: bytes, at: job.ended, shot: job.title, poster, proxy, length_ms, images,
+  kind: takeKinds[kind] ?? "other", size: bytes, at: job.ended, shot: workflowTitle(view, job.title), poster, proxy, length_ms, images, share,
 });
 
 /**
@@ -109,14 +116,37 @@ export const takes = (all) =>
   })));
 
 /**
- * Opens the player, without the controls that change a take.
+ * Opens the player, without the controls that change a take. Comments need a share, and the prompt needs permission.
  * @param {object} take
  * @param {object[]} all
  */
 async function open(take, all) {
   const results = current;
-  const error = await results.ticket.renew(); // it has expired if the computer was asleep
+  // The ticket has expired if the computer was asleep, and takes may have been shared since they were listed.
+  const [error, [listError, jobs]] = await Promise.all([results.ticket.renew(), get(`api/results?of=${encodeURIComponent(results.user)}`)]);
+  if (!listError) for (const one of all) one.share = jobs.flatMap((job) => job.files).find((file) => file.id === one.file.id)?.share;
   if (results !== current || document.querySelector("dialog.player")) return;
-  if (error) toast(error, { bad: true });
-  else play(take, null, { all: () => all, closed: () => {} });
+  if (error) {
+    toast(error, { bad: true });
+    return;
+  }
+  const { user } = results;
+  playWithFacts(play, take, (one) => ({ id: one.file.id }), {
+    all: () => all, closed: () => {}, actions: (one, isPrivate) => requests(user, one, isPrivate),
+    comments: (one) => (one.share ? commentsOn({ id: one.share, title: one.shot, owner_name: call(user) }) : null),
+  });
 }
+
+/**
+ * Explains what the player can't show of a take, with buttons that ask its owner.
+ * @param {string} user
+ * @param {{share?: string, file: {filename: string}}} take
+ * @param {boolean} isPrivate Whether its prompt is hidden.
+ * @returns {HTMLElement[]}
+ */
+const requests = (user, take, isPrivate) => [
+  isPrivate && el("div.request", el("p.quiet", `To see the prompt and seed, ask to view ${call(user)}'s workspace.`),
+    button("Ask to view", { icon: "eye", acts: true, press: () => workspace(user) })),
+  !take.share && el("div.request", el("p.quiet", `You can comment once ${call(user)} shares this take with you.`),
+    button("Ask to share", { icon: "say", acts: true, press: () => say([user], `Please share ${take.file.filename} with me, so that I can comment on it.`) })),
+];

@@ -5,7 +5,7 @@
  * @param {string} page
  * @param {() => HTMLElement | null | undefined} find
  */
-function reveal(page, find) {
+export function reveal(page, find) {
   const show = () => {
     const target = find(), main = document.getElementById("main");
     if (!target?.offsetParent) return;

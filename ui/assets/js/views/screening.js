@@ -10,7 +10,7 @@ import { toast } from "../parts/toast.js";
 import { at } from "../tab.js";
 import { Ticket } from "../ticket.js";
 import { ask, can } from "../verbs/do.js";
-import { commentsOn, openProjector, withdraw } from "../verbs/screening.js";
+import { commentsOn, openProjector, playWithFacts, withdraw } from "../verbs/screening.js";
 import { count, span } from "../words.js";
 import { dragRows } from "./drag.js";
 
@@ -207,5 +207,5 @@ async function watch(id, all) {
   const error = await ticket?.renew(); // it has expired if the computer was asleep
   if (error) toast(error, { bad: true });
   if (error || player || !takes.has(id)) return;
-  player = play(takes.get(id), null, { all, comments: commentsOn, actions: playerActions, closed: () => (player = null) });
+  player = playWithFacts(play, takes.get(id), (take) => ({ share: take.id }), { all, comments: commentsOn, actions: playerActions, closed: () => (player = null) });
 }

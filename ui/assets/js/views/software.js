@@ -1,5 +1,6 @@
 // The Software page: the ComfyUI version and node packs that GPU machines install.
 import { el, parts } from "../dom.js";
+import { advice } from "../parts/advice.js";
 import { button } from "../parts/button.js";
 import { fill, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
@@ -25,7 +26,7 @@ const packsCard = section("Node packs", [packs, environments],
 const phases = ["driver", "packages", "share", "download", "python", "unpack", "libraries", "starting", "models", "first job"];
 
 const printed = (t) => t.failed
-  && [el("span.sub", `Output from ${t.node}:`), el("pre.printed", t.lines?.join("\n")), el("span.sub", t.cure)];
+  && [el("span.sub", `Output from ${t.node}:`), el("pre.printed", t.lines?.join("\n")), advice(t.cure)];
 
 function state(t) {
   if (t.failed) return pill("Failed", "bad", { icon: "alert" });
@@ -46,7 +47,7 @@ function machine(m) {
 function pinned(r) {
   const facts = [r.commit && `Commit ${r.commit.slice(0, 12)}`, r.locks.length && "Python libraries pinned"];
   const lost = r.templates && el("details", el("summary", "Templates that need a newer version"), el("pre.printed", r.templates.join("\n")));
-  const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), lost, el("span.sub.wrap", r.cure)];
+  const why = r.fallback && [el("span.sub.wrap", r.fallback), el("pre.printed", r.lines?.join("\n")), lost, advice(r.cure)];
   return el("li", el("div.grow", el("b", `Workshop version: ComfyUI ${r.version}`), el("span.sub", facts.filter(Boolean).join(" · ")), why),
     r.fallback && pill("Not the latest version", "hold"));
 }
@@ -115,7 +116,7 @@ export function draw() {
     ["back", back || null, () => button(back, { look: "plain", acts: true, press: verbs.rollBack })],
     ["update", all.some((m) => m.version) || null, () => button("Update", { acts: true, press: verbs.update })],
   ]);
-  fill(machines, all.map(calm), "node", machine, unknown || "No GPU machines are online.");
+  fill(machines, all.map(calm), "node", machine, unknown || "GPU machines that install their own ComfyUI will appear here.");
   const installed = new Set(plan?.environments.flatMap((e) => e.packs ?? []).map((p) => p.name));
   fill(packs, (plan?.packs ?? []).map((p) => ({ ...p, installed: installed.has(p.name) })), "name", pack, unknown || "No node packs requested yet.");
   fill(environments, plan?.environments.map((e) => ({ ...e, on: e.on.map(calm) })) ?? [], "name", environment);

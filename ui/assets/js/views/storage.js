@@ -1,6 +1,7 @@
 // The Storage page: what uses each server's disk, who owns it, and how to free it.
 import { el, keep, parts } from "../dom.js";
 import { get } from "../feed.js";
+import { opener } from "../pages.js";
 import { button } from "../parts/button.js";
 import { fill, more, row, section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
@@ -81,7 +82,7 @@ function offloadRow(o) {
   const explanation = o.on ? "Large files are moved when the disk is 75% full." : "Files that are moved have only one copy, in the bucket. Requires a backup bucket, such as Cloudflare R2.";
   const change = o.on || o.backups
     ? button(o.on ? "Turn off" : "Turn on", { acts: true, press: () => verbs.setOffload(!o.on, load) })
-    : button("View backups", { press: () => revealCard("connections", "Backups") });
+    : button("View backups", { press: opener("connections") });
   return row("Move older files to the backup bucket", [stored, explanation, o.problem && el("span.sub.tone", { "data-tone": "bad" }, upper(o.problem))],
     actions(pill(o.on ? "On" : "Off", o.on ? "go" : "none"), change));
 }
