@@ -106,7 +106,7 @@ func arrows() map[string][]string {
 		"roles/gateway/templates":     {"cluster/operations", "roles/comfy", "cluster", "cluster/blob", "cluster/classroom", "cluster/written", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/saved", "roles/comfy/workflow"},
 		"roles/gateway/capabilities":  all(role, []string{"cluster/hub", "roles/comfy", "roles/comfy/inventory", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/web", "roles/gateway/templates", "roles/gateway/frontend"}),
 		"roles/gateway/quota":         {"cluster/catalogue", "cluster", "cluster/files", "roles/gateway/web"},
-		"roles/gateway/seat":          {"cluster", "cluster/course", "cluster/classroom", "cluster/files", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/userdata", "ui/static"},
+		"roles/gateway/seat":          {"cluster", "cluster/course", "cluster/classroom", "cluster/files", "roles/gateway/web", "roles/gateway/quota", "roles/gateway/userdata", "ui", "ui/static"},
 		"roles/gateway/problems":      {"cluster", "cluster/course", "cluster/cure", "cluster/status", "roles/comfy", "roles/gateway/prompts", "roles/gateway/web"},
 		"roles/gateway/takes":         {"cluster", "cluster/files", "cluster/models", "cluster/takes", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/jobview", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/userdata", "roles/gateway/web"},
 		"roles/gateway/parcel":        {"cluster"},

@@ -12,7 +12,7 @@ import (
 func TestOwnPages(t *testing.T) {
 	w := open(t, options{visited: true})
 	b := w.browser()
-	signedIn := []string{"/user001/workshop/help", "/user001/workshop/", "/user001/workshop/waiting", "/logout", "/login", "/health"}
+	signedIn := []string{"/user001/workshop/", "/user001/workshop/waiting", "/logout", "/login", "/health"}
 	for i, target := range append([]string{"/", "/login", "/login?link=old", "/workshop/help"}, signedIn...) {
 		if i == 4 {
 			b.as(t, ann)
@@ -35,8 +35,15 @@ func TestOwnPages(t *testing.T) {
 	if a := b.open("/user001/workshop/help"); !strings.Contains(a.body, `href="/user001/workshop/desk"`) || !strings.Contains(a.body, "red") {
 		t.Errorf("the help of somebody who is signed in: %d %.300s", a.status, a.body)
 	}
-	if !strings.Contains(b.open("/workshop/help").body, "Request node pack") {
-		t.Error("the help does not say how to request a missing node")
+	for _, want := range []string{"Request node pack", "Make your first video", "Who can see my work?", `workshop/shared">Shared<`} {
+		if !strings.Contains(w.browser().open("/workshop/help").body, want) {
+			t.Errorf("the help lacks %s", want)
+		}
+	}
+	for _, target := range []string{"/workshop/help", "/user001/workshop/help"} {
+		if page := b.open(target).want(t, 200).body; !strings.Contains(page, "desk/js/parts/frame.js") || !strings.Contains(page, "Make your first video") {
+			t.Errorf("%s lacks the desk's navigation or the topics", target)
+		}
 	}
 }
 

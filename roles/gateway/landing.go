@@ -58,6 +58,9 @@ func (g *Gateway) binary(ctx *fasthttp.RequestCtx) {
 
 // public answers the few paths that need no sign-in, and says whether it did.
 func (g *Gateway) public(ctx *fasthttp.RequestCtx, raw string) bool {
+	if raw == "/workshop/help" && g.login.SignedIn(ctx) {
+		return false // participants get Help with their navigation and inbox
+	}
 	read := ctx.IsGet() || ctx.IsHead()
 	for _, r := range g.routes.open {
 		if (r.path == raw || strings.HasSuffix(r.path, "/") && strings.HasPrefix(raw, r.path)) && (read || r.writes) {

@@ -136,7 +136,7 @@ func TestClassScript(t *testing.T) {
 	if !slices.Contains(all, seat.VersionedScript) {
 		t.Errorf("pages load %v", all)
 	}
-	for _, name := range []string{"class.js", "cards.js", "hand.js", "handouts.js", "open.js", "said.js", "waiting.js", "ways.js", "class.css"} {
+	for _, name := range []string{"class.js", "cards.js", "hand.js", "handouts.js", "open.js", "inbox.js", "messages.js", "inbox.css", "waiting.js", "ways.js", "class.css"} {
 		a := w.get(ann, "/user001/extensions/workshop/"+name).want(t, 200)
 		if kind := a.header.Get("Content-Type"); !strings.HasPrefix(kind, "text/") {
 			t.Errorf("%s is %s", name, kind)

@@ -8,7 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
@@ -63,8 +62,7 @@ func TestNoticesTakeOneCornerAndCoverNoDialog(t *testing.T) {
 
 			p := visit(t, a, "user001", "prefix", version, nil)
 			p.CloseDialogs()
-			p.WaitText("10 more waiting")
-			p.WaitText("Hide 10 notices")
+			inboxShows(t, p, "sent a workflow", "Paused", "12 waiting", "Hand raised", "Inbox 6")
 			check := func(state string) {
 				t.Helper()
 				for _, size := range [][2]int64{{1280, 800}, {1440, 900}} {
@@ -81,14 +79,11 @@ func TestNoticesTakeOneCornerAndCoverNoDialog(t *testing.T) {
 			check("templates")
 			p.CloseDialogs()
 
-			p.Click("^Hide 10 notices$")
-			p.WaitText("Show 10 notices")
-			keep(p, "corner-"+version+"-collapsed")
 			instruct(t, a, "class", "say", "Back at two.")
-			p.WaitText("Back at two.")
-			e2e.Until(t, time.Minute, "the new message is first in the list", func() bool {
-				return p.Text(`String(document.querySelector("#workshop .card").innerText.includes("Back at two."))`) == "true"
-			})
+			inboxShows(t, p, "Back at two.", "Inbox 7")
+			p.Click("^Inbox")
+			inboxShows(t, p, "10 more waiting", "Your hand is raised: My LoRA does not show up", "Revoke access")
+			keep(p, "corner-"+version+"-open")
 		})
 	}
 }

@@ -90,6 +90,8 @@ func TestDailies(t *testing.T) {
 
 	p.Reload()
 	p.WaitText("Download with contact sheet")
+	p.WaitText("Delivered at 112 × 64")
+	p.WaitText("Requested: Width 64 → 112")
 	everywhere(t, p, "dailies")
 	p.Click("^Compare$")
 	p.WaitText("A 112 × 64")

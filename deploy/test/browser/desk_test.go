@@ -64,13 +64,13 @@ func TestDeskOfTheDay(t *testing.T) {
 
 	steer("queue", "pause", "--why", "lunch until 13:00")
 	steer("class", "say", "Bring one take that you like.")
-	p.WaitText("Paused by the instructor. Lunch until 13:00.")
-	p.WaitText("Bring one take that you like.")
+	inboxShows(t, p, "Bring one take that you like.", "Paused")
 	e2e.Until(t, time.Minute, "a job that cannot start is not called next", func() bool {
 		return strings.HasPrefix(p.Text(`document.querySelector(".sheet .place").textContent`), "Waiting")
 	})
 	see("paused")
-	p.Text(`(document.querySelector(".notice [aria-label=Close]").click(), "")`)
+	p.Click("^OK$")
+	inboxShows(t, p, "Paused by the instructor. Lunch until 13:00.")
 	e2e.Until(t, time.Minute, "it is read", func() bool { return !strings.Contains(p.Text(`document.body.innerText`), "Bring one take") })
 	steer("queue", "resume")
 
@@ -117,9 +117,6 @@ func TestDeskOfTheDay(t *testing.T) {
 	ann.JSON(t, "GET", "/workshop/takes", nil, &room)
 	steer("queue", "quota", "user001", fmt.Sprintf("--disk=%dB", room.Used+1))
 	p.Goto(a.URL + "/user001/workshop/desk")
-	p.WaitText("Your storage is almost full")
-	if said := p.Text(`document.querySelector(".notice").innerText`); !strings.HasSuffix(strings.TrimSpace(said), "B.\n\nFree up space") {
-		t.Errorf("who has no space left reads %q", said)
-	}
+	inboxShows(t, p, "Your storage is almost full", "B. Free up space")
 	see("full")
 }

@@ -50,7 +50,7 @@ func TestPacksMissingRoutesAreExplainedOnce(t *testing.T) {
 		}
 	}
 	cards := func() string {
-		return p.Text(`[...document.querySelectorAll("#workshop .card > p:first-child")].map((e) => e.textContent).join("|")`)
+		return p.Text(`[...document.querySelectorAll("#workshop .inbox-text")].map((e) => e.textContent).join("|")`)
 	}
 	atEveryLoad := []string{"/footage/settings", "/footage/settings", "/footage/log", "/styles/settings"}
 

@@ -49,13 +49,13 @@ func TestTheInstructorIsHeardInsideComfyUI(t *testing.T) {
 		t.Errorf("the time until it was seen is %q", ms)
 	}
 	command("queue", "pause", "--why", "lunch until 13:00")
-	p.WaitText(": lunch until 13:00. Your jobs keep their position") // likewise
+	inboxShows(t, p, ". Lunch until 13:00. Your jobs keep their position") // likewise
 	keep(p, "said-1-pause")
 	command("queue", "resume")
 	p.Click("^OK$")
 
 	p.Click("^Raise hand$")
-	p.WaitText("Your instructor will see your raised hand")
+	p.WaitText("Your instructor and assistants will see your raised hand")
 	p.Text(`document.activeElement.value = "Where is the LoRA?"`)
 	keep(p, "said-2-hand")
 	p.Click("^Raise hand$")

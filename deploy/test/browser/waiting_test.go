@@ -49,8 +49,7 @@ func TestWhoWaitsReadsUntilWhen(t *testing.T) {
 				return said != nil && (said[1] == begins.Format("15:04") || said[1] == begins.Add(-15*time.Second).Format("15:04"))
 			})
 			keep(p, "waiting-1-"+version)
-			p.Click("^Hide 1 notice$")
-			p.Click("^Show 1 notice$")
+			p.Click("^Inbox$")
 			p.WaitText("Unsaved workflow: position 2")
 
 			other.JSON(t, "POST", "/interrupt", map[string]any{}, nil)

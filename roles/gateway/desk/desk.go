@@ -30,6 +30,7 @@ var pages = map[string]page{
 	"desk":    {title: "Desk", styles: []string{"still"}, data: []string{"queue", "failures", "desk", "takes?newest=6", "templates"}},
 	"dailies": {title: "Overnight renders", styles: []string{"still"}, data: []string{"dailies", "takes"}},
 	"files":   {title: "My files"},
+	"help":    {title: "Help"},
 	"shared":  {title: "Shared", styles: []string{"still", "player", "sharing"}, data: []string{"shared"}},
 	"uploads": {title: "Uploads", data: []string{"uploads"}},
 	"takes":   {title: "Takes", styles: []string{"still", "player", "sharing"}, data: []string{"takes"}},
@@ -46,7 +47,7 @@ type page struct {
 // shared are the styles that every page has.
 var shared = []string{
 	"assets/css/tokens.css", "assets/css/base.css", "assets/css/button.css", "assets/css/pill.css", "assets/css/progress.css", "assets/css/menu.css",
-	"assets/css/dialog.css", "assets/css/toast.css", "desk/css/frame.css",
+	"assets/css/dialog.css", "assets/css/toast.css", "desk/css/frame.css", "desk/css/inbox.css",
 }
 
 // Page answers with the page of a name; it is the same for everybody. A list that a page
@@ -118,9 +119,15 @@ func render(name string, view layoutData) []byte {
 
 // Help is GET /workshop/help for who is signed in: a script finds the answer to what they type.
 func Help(c *web.Call) {
-	web.Page(c.RequestCtx, "help", c.Prefix+"/")
-	web.Scripted(c.RequestCtx)
+	content, err := web.Fragment("deskhelp", c.Prefix+"/")
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	helpPage()(c, content)
 }
+
+var helpPage = sync.OnceValue(func() func(*web.Call, []byte) { return Filled("help") })
 
 // File is GET /workshop/ui/…: what the pages are made of. Who asks may have it in any case.
 func File(c *web.Call) { c.Static(ui.DeskFiles(), c.Params["file"], false) }

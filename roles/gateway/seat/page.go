@@ -8,11 +8,15 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/ui"
 	"github.com/ahelme/comfyume/ui/static"
 )
 
 //go:embed page
 var page embed.FS
+
+// deskFiles are shared with the desk. The panel serves them from its own folder, where browsers cache them permanently.
+var deskFiles = []string{"desk/js/parts/inbox.js", "desk/js/parts/messages.js", "desk/css/inbox.css"}
 
 // pageFiles are the scripts and styles of the workshop's panel.
 var pageFiles = func() *static.Set {
@@ -25,6 +29,9 @@ var pageFiles = func() *static.Set {
 		if all[entry.Name()], err = page.ReadFile("page/" + entry.Name()); err != nil {
 			panic(err)
 		}
+	}
+	for _, name := range deskFiles {
+		all[path.Base(name)], _ = ui.File(name)
 	}
 	return static.New(all)
 }()

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"bytes"
 	"embed"
 	"fmt"
 	htmltemplate "html/template"
@@ -15,7 +16,10 @@ import (
 var pageFiles embed.FS
 
 // look is how all pages of ours look; formPolicy has its digest.
-var look = ui.Style() + read("look.css")
+var look = func() string {
+	help, _ := ui.File("desk/css/help.css")
+	return ui.Style() + read("look.css") + string(help)
+}()
 
 func read(name string) string {
 	raw, err := pageFiles.ReadFile("pages/" + name)
@@ -26,8 +30,7 @@ func read(name string) string {
 }
 
 var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncMap{
-	"look":    func() htmltemplate.CSS { return htmltemplate.CSS(look) },
-	"deskDir": func() string { return ui.DeskFiles().Dir() },
+	"look": func() htmltemplate.CSS { return htmltemplate.CSS(look) },
 }).Parse(read("door.html") + read("help.html") + `{{define "head"}}{{template "top" .}}<body class="page">{{end}}
 {{define "zone"}}{{with .}}<p><small>Time zone: {{.}}</small></p>{{end}}{{end}}
 {{define "counts"}}{{.Waiting}} {{if eq .Waiting 1}}job{{else}}jobs{{end}} waiting, {{.Running}} running.{{end}}
@@ -37,8 +40,8 @@ var pages = htmltemplate.Must(htmltemplate.New("pages").Funcs(htmltemplate.FuncM
 {{with .Now.Paused}}<p class="wrong">Paused by {{.Actor}}{{with .Why}}: {{.}}{{end}}. Your jobs keep their position in the queue.</p>{{end}}{{with .Now.Class}}<p class="wrong">{{.}}</p>{{end}}
 {{range .Said}}<p>{{.Text}}<br><small>{{.Actor}}, {{.Ago}}</small></p>{{else}}<p>No recent announcements.</p>{{end}}
 <form method="post" action="{{.Home}}workshop/">{{with .Now.Hand}}<p>Your hand is raised{{with .Text}}: {{.}}{{else}}.{{end}}</p><p><button class="button" name="undo" value="1">Lower hand</button></p>{{else}}<label>What do you need help with? (optional) <input name="text" maxlength="200"></label><p><button class="button">Raise hand</button></p>{{end}}</form>
-<form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} is asking to view your workspace. They'll see your workflow, queue and results, but can't change anything.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">Decline</button></p>
-{{else if .Told}}<p>As announced in class, the instructor can view your workspace. They can't change anything.</p>{{else if .Until}}<p>The instructor can currently view your workspace. <button class="button" name="look" value="0">Revoke access</button></p>{{end}}{{end}}</form>
+<form method="post" action="{{.Home}}workshop/">{{with .Now.Look}}{{if .AskedBy}}<p class="wrong">{{.AskedBy}} is asking to view your workspace. They'll see your workflows, uploads, queue and results, but not your take notes, and can't change anything.</p><p><button class="button" name="look" value="60">Allow for an hour</button> <button class="button" name="look" value="0">Decline</button></p>
+{{else if .Told}}<p>Your instructor and assistants can view your workspace without asking. They can't change anything.</p>{{else if .Until}}<p>Your instructor and assistants can currently view your workspace. <button class="button" name="look" value="0">Revoke access</button></p>{{end}}{{end}}</form>
 {{with .Looks}}<h2>Access history</h2>{{range .}}<p>{{.Ago}}: {{.Actor}} viewed {{.Text}}</p>{{end}}{{end}}
 {{template "zone" .TimeZone}}</main></body></html>{{end}}
 {{define "misnamed"}}{{template "head" "Wrong address"}}<main><h1>This workshop uses a different address</h1><p>{{.}}</p>
@@ -67,6 +70,15 @@ func Page(ctx *fasthttp.RequestCtx, name string, data any) {
 	if err := pages.ExecuteTemplate(ctx, name, data); err != nil {
 		Fail(ctx, fmt.Errorf("could not render the %s page: %w", name, err))
 	}
+}
+
+// Fragment renders part of a page, for a caller that has its own layout.
+func Fragment(name string, data any) ([]byte, error) {
+	var out bytes.Buffer
+	if err := pages.ExecuteTemplate(&out, name, data); err != nil {
+		return nil, fmt.Errorf("could not render the %s page: %w", name, err)
+	}
+	return out.Bytes(), nil
 }
 
 // Scripted lets a page of ours run the workshop's own scripts too; it must do without.

@@ -1,57 +1,61 @@
 // What the instructor says, inside the stock ComfyUI page, which loads this as it loads the
 // scripts of custom nodes. Without it nothing is lost: the page workshop/ has all of it.
 //
-// A part turns how things stand for the participant (see GET workshop/class) into cards. To
-// add one, write a module beside this one and name it in parts. It is called as
-// part(now, ask): ask(path, body) posts to the gateway. A card has
-//   key      names it: it stays the same card while its part gives it
-//   text     a sentence; from, who said it, if a person did
-//   at       its time, if it can be closed: it was read then, in every browser of theirs
-//   field    what to type, if anything; given is what stands there already
-//   buttons  [{ words, press }], press(typed) may be async: what it throws is shown
-//   quiet    true: it is a button and no more, below the cards
-//   status   true: it stays below the other cards, and doesn't expand the list when it appears
+// The inbox and its messages are the desk's: inbox.js, messages.js and inbox.css come from ui/desk.
+// A part adds the cards that only ComfyUI has. It is called as part(now, ask), where now is the answer
+// to GET workshop/class and ask(path, body) posts to the gateway. A card is an Item of inbox.js, or
+// has quiet: true and is then only a button below the inbox.
 import { api } from "../../scripts/api.js";
-import { setZone } from "../../workshop/ui/assets/js/zone.js";
-import { draw } from "./cards.js";
+import { calendarDay, clockWithZone, setZone, textWithZone } from "../../workshop/ui/assets/js/zone.js";
+import { panel } from "./cards.js";
 import { hand } from "./hand.js";
-import { handouts } from "./handouts.js";
-import { look } from "./look.js";
+import { listHandouts, openHandout } from "./handouts.js";
+import { ClassMessages } from "./messages.js";
 import { followMissingRoutes, missingRoutes } from "./missingroutes.js";
 import { followModels, models } from "./models.js";
 import { nameJobs, nameLastWork } from "./names.js";
 import { openAsked } from "./open.js";
 import { followPacks, packs } from "./packs.js";
 import { followPosters } from "./posters.js";
-import { ended, queue, said } from "./said.js";
 import { followTitles } from "./titles.js";
 import { followVersions, versions } from "./versions.js";
 import { follow, waiting } from "./waiting.js";
-import { pages } from "./ways.js";
+import { pages, signOut } from "./ways.js";
 
-const parts = [ended, said, queue, look, handouts, models, versions, packs, missingRoutes, waiting, pages, hand];
+/** ended explains download-only access. */
+const ended = ({ course }) => (course?.read_only ? [{
+  key: "ended", blocking: true, label: "Course ended",
+  text: `This course has ended, so you can't run or save workflows. Download your work from your desk by ${calendarDay(course.last_day)}.`,
+}] : []);
+
+const parts = [ended, models, versions, packs, missingRoutes, waiting, pages, hand, signOut];
 
 let now = null;
+
+const draw = panel(clockWithZone, show);
+const messages = new ClassMessages({
+  request: ask, changed: show, clock: clockWithZone, withZone: textWithZone,
+  openHandout: (h) => ({ press: () => openHandout(h) }),
+  openPage: (page) => ({ href: `workshop/${page}`, target: "_blank" }),
+});
 
 function show() {
   if (!now) return; // the gateway has not said yet how things stand
   setZone(now.time_zone);
-  const cards = parts.flatMap((part) => part(now, ask));
-  draw(cards.filter((card) => !now.read.includes(card.at)), close, show);
+  messages.update(now);
+  listHandouts(now.handouts);
+  const cards = parts.flatMap((part) => part(now, ask)).map((card) => (card.at ? messages.readable(card) : card));
+  draw([...messages.items(), ...cards]);
 }
 
+/** ask posts body to the gateway, or without one reads from it. */
 async function ask(path, body) {
   const headers = { "Content-Type": "application/json" };
-  const r = await api.fetchApi(path, { method: "POST", headers, body: JSON.stringify(body) });
+  const r = await api.fetchApi(path, body === undefined ? {} : { method: "POST", headers, body: JSON.stringify(body) });
   const said = await r.json().catch(() => ({}));
   if (!r.ok) throw new Error(said.error?.message ?? `The request failed (HTTP ${r.status}).`);
   if (said.read) now = said; // it answered with how things stand
   return said;
-}
-
-function close(card) {
-  now.read = [...now.read, card.at].slice(-100);
-  ask("/settings/Workshop.Read", now.read).catch(() => {}); // else it is shown again after a reload
 }
 
 follow(show);

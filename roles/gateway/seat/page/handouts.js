@@ -3,31 +3,15 @@
 // frontends of 2025 forget then what is open and not saved.
 import { app } from "../../scripts/app.js";
 
-const cards = 3; // at a time
 let listed = [];
 let late = 0;
 
-/** handouts tells of those that this participant has not opened yet; of a lesson's steps, the newest. */
-export function handouts({ handouts: all }) {
-  list(all);
-  const steps = new Set();
-  const fresh = all.filter((h) => !h.opened && !(h.step && steps.size === steps.add(h.lesson).size));
-  return fresh.slice(0, cards).map((h) => ({
-    key: `handout ${h.number}`, at: h.at, text: words(h), buttons: [{ words: "Open", press: () => open(h) }],
-  }));
-}
-
-const words = (h) => {
-  const who = `${h.actor[0].toUpperCase()}${h.actor.slice(1)}`;
-  return `${h.step ? `${h.lesson}: step ${h.step} is ready.` : `${who} sent a workflow: ${h.name}.`} ${h.note ?? ""}`;
-};
-
-// list brings the page's list up to date. Before the first workflow is open there is nothing to make an entry of.
-function list(all) {
+// listHandouts brings the page's list up to date. Before the first workflow is open there is nothing to make an entry of.
+export function listHandouts(all) {
   const store = app.extensionManager?.workflow, Workflow = store?.activeWorkflow?.constructor;
   clearTimeout(late);
   if (!Workflow) {
-    late = setTimeout(() => list(all), 1000);
+    late = setTimeout(() => listHandouts(all), 1000);
     return;
   }
   for (const h of all) {
@@ -60,7 +44,7 @@ function withFiles(w) {
   };
 }
 
-async function open(h) {
+export async function openHandout(h) {
   const store = app.extensionManager.workflow, w = store.getWorkflowByPath(h.path);
   if (!w) throw new Error("Reload the page, then open this handout from the Class folder under Workflows.");
   if (store.isActive(w)) return;

@@ -30,7 +30,7 @@ export function followModels(changed) {
     for (const m of found) wanted.set(m.url, { name: m.name, folder: m.directory, link: m.url });
     changed();
     if (document.querySelector(".p-dialog-mask")) { // older frontends list missing models in a dialog, which covers our cards
-      const detail = "Close this dialog, then request the model using the notice in the lower left corner.";
+      const detail = "Close this dialog, then request the model from the inbox in the lower left corner.";
       app.extensionManager.toast.add({ severity: "info", summary: "Models must be downloaded to the workshop's GPU machines", detail, life: 8000 });
     }
   };
@@ -56,7 +56,7 @@ export function models(_, ask) {
     const way = (words, path) => ({ words, press: async () => (m.words = (await ask(path, m)).words) });
     const ways = m.words ? [] : [way("Ask instructor", "/workshop/models/ask"), way("Add to my models", "/workshop/models")];
     return {
-      key: `model ${m.link}`, text: m.words ?? `${m.name} needs to be downloaded to the workshop's GPU machines, not to your computer.`,
+      key: `model ${m.link}`, urgent: true, text: m.words ?? `${m.name} needs to be downloaded to the workshop's GPU machines, not to your computer.`,
       buttons: [...ways, { words: m.words ? "OK" : "Not now", press: () => wanted.delete(m.link) }],
     };
   };

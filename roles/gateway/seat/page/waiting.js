@@ -14,7 +14,7 @@ export function waiting() {
   const more = jobs.length - lines, rest = more > 0 ? [`${more} more waiting.`] : [];
   const all = { words: "View all my jobs", press: () => void open("workshop/waiting", "_blank") };
   return [{
-    key: "waiting", status: true, text: [...jobs.slice(0, lines).map(line), ...rest].join("\n"),
+    key: "waiting", status: true, label: `${jobs.length} waiting`, text: [...jobs.slice(0, lines).map(line), ...rest].join("\n"),
     buttons: more > 0 ? [all] : [],
   }];
 }

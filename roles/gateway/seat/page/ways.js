@@ -1,10 +1,7 @@
-const ways = [
-  ["My desk", "workshop/desk"], ["My takes", "workshop/takes"], ["Help", "workshop/help"],
-  ["Sign out", "/logout", "_self"],
-];
+/** link is a button of the panel that opens a page. */
+const link = (words, at, where = "_blank") => ({ key: at, quiet: true, buttons: [{ words, press: () => void open(at, where) }] });
 
 /** pages are the ways to the workshop's other pages. */
-export const pages = () => ways.map(([words, at, where = "_blank"]) => {
-  const go = { words, press: () => void open(at, where) };
-  return { key: at, quiet: true, buttons: [go] };
-});
+export const pages = () => [link("My desk", "workshop/desk"), link("My takes", "workshop/takes"), link("Help", "workshop/help")];
+
+export const signOut = () => [link("Sign out", "/logout", "_self")];

@@ -1,9 +1,9 @@
 // Dailies: starred drafts to ask for by day, and by morning each render beside its draft.
 import { setting } from "../parts/differ.js";
-import { $, button, el, icon, link, parts } from "../parts/dom.js";
+import { $, act, button, el, icon, link, parts } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, listen, post } from "../parts/gate.js";
-import { act } from "../parts/notices.js";
+import { head as fileHeader } from "../parts/head.js";
 import { called, shotOf, title } from "../parts/player.js";
 import { still } from "../parts/still.js";
 import { tonight } from "../parts/tonight.js";
@@ -57,6 +57,20 @@ function withBatches(dailies, takes) {
   return dailies.flatMap((d) => [d, ...(starredByJob.get(d.draft?.job) ?? []).map((draft) => ({ ...d, draft, sibling: true }))]);
 }
 
+/**
+ * Shows the size that a render's file really has, because models round the size that was requested.
+ * @param {object} result
+ * @returns {HTMLElement}
+ */
+function deliveredSize(result) {
+  const line = el("p", { hidden: true });
+  fileHeader(result).then(({ pixels }) => {
+    line.hidden = !pixels;
+    line.textContent = pixels ? `Delivered at ${pixels.join(" × ")}` : "";
+  });
+  return line;
+}
+
 function daily({ id, draft, name, made, changes, state, why, sibling }) {
   const result = renderOf(draft, made);
   const remove = () => act(post(`dailies/${id}/remove`, {}).then(read));
@@ -65,7 +79,8 @@ function daily({ id, draft, name, made, changes, state, why, sibling }) {
     el("figure", draft ? still(draft) : blank("bin", "Deleted"), el("figcaption", "Draft")),
     el("figure", result ? still(result) : blank(...states[state]), el("figcaption", result ? called(result) : "Final render")),
     el("h3", draft ? title(draft) : name),
-    el("p.quiet", changes.map((c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · ")),
+    result && deliveredSize(result),
+    el("p.quiet", result && "Requested: ", changes.map((c) => `${setting(c.name)} ${c.from} → ${c.to}`).join(" · ")),
     why && el("p", why),
     el("div.line",
       result && link(draft ? "Compare" : "View", `takes#${result.id}${draft ? `+${draft.id}` : ""}`, { icon: "compare" }),

@@ -1,10 +1,10 @@
 // The desk: where you were, what runs, what comes, what was made.
-import { $, el, link, parts } from "../parts/dom.js";
+import { $, act, el, link, parts, shot } from "../parts/dom.js";
 import { failures } from "../parts/failures.js";
 import { posterOf, shown, thumbnailOf, way } from "../parts/file.js";
-import { frame, stands } from "../parts/frame.js";
+import { frame } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
-import { act, notices, shot } from "../parts/notices.js";
+import { showConditions } from "../parts/page-inbox.js";
 import { PosterWait } from "../parts/posters.js";
 import { showProgress, updateProgress } from "../parts/progress.js";
 import { still } from "../parts/still.js";
@@ -12,7 +12,7 @@ import { clock, day } from "../parts/words.js";
 import { develop, running, sheet } from "../parts/work.js";
 
 // What the page is made of: each by what the gateway answers, or tells by itself.
-const now = { queue: null, seat: null, saved: null, made: null, failed: [], commented: [], templates: [], cut: false };
+const now = { queue: null, seat: null, saved: null, made: null, failed: [], templates: [], cut: false };
 const asks = {
   queue: () => get("queue"),
   failed: async () => (await get("failures")).failures,
@@ -20,20 +20,6 @@ const asks = {
   made: () => get("takes?newest=6"),
   templates: () => get("templates"),
 };
-
-let sharesVersion;
-
-/** Loads the takes with unread comments, which only someone who has shares can have. */
-async function readComments() {
-  if (now.seat.shares_version === sharesVersion) return;
-  sharesVersion = now.seat.shares_version;
-  try {
-    now.commented = (await get("shared")).mine.filter((share) => share.unread);
-    draw();
-  } catch {
-    sharesVersion = null; // the next message tries again
-  }
-}
 
 const timers = {}; // by what is asked for: when, and its timer
 
@@ -75,16 +61,16 @@ function arrange({ jobs, gpu }) {
   if (waits.length || !gpu || now.queue.stopped) soon("queue", waits.some((j) => !j.reason) ? aMoment : awhile);
 }
 
-const named = (j) => now.made.shots?.[j.workflow_id] || j.title || "Untitled";
+const named = (j) => now.made.shot_titles?.[j.workflow_id] || j.title || "Untitled";
 
 function draw() {
   const { queue, seat, saved, made, templates } = now;
   if (!queue || !seat || !saved || !made) return;
+  showConditions({ queue, storage: made });
   const takes = made.takes ?? [], job = queue.jobs.find((j) => j.state === "running");
   const begins = !seat.course?.read_only && !saved.shot && !takes.length && !queue.jobs.length && !now.failed.length;
   const failed = now.failed.map((j) => ({ ...j, title: named(j) }));
   parts($("#main"), [
-    ...notices({ ...now, room: made }, draw),
     ["failed", failed.length > 0 && failed, (list) => failures(list, () => load("failed"))],
     ["begin", begins && { name: seat.name, templates }, begin],
     ["where", !begins && saved, whereYouWere],
@@ -99,8 +85,8 @@ function draw() {
   if (!$(".now .progress[aria-valuenow]")) document.title = `${job ? named(job) : "Desk"} · ComfyuME`;
 }
 
-const whereYouWere = ({ shot: name, at }) => el("header.head",
-  el("div", el("p.quiet", name ? `Last saved: ${moment(at)}` : "No saved workflows yet"), el("h1.far", name || "Your workflow")),
+const whereYouWere = ({ shot: name, shot_title: title, at }) => el("header.head",
+  el("div", el("p.quiet", name ? `Last saved: ${moment(at)}` : "No saved workflows yet"), el("h1.far", title || name || "Your workflow")),
   link("Continue in ComfyUI", name ? shot(name) : "../", { icon: "out", look: "main", "data-acts": true }));
 
 const moment = (at) => (day(at) === "Today" ? clock(at) : `${day(at)}, ${clock(at)}`);
@@ -115,7 +101,7 @@ const begin = ({ name, templates }) => el("section.begin",
     el("span.screen", el("img", { src: `../api/workflow_templates/workshop/${encodeURIComponent(t.name)}.jpg`, alt: "" })),
     el("b", t.title)))));
 
-const about = (t) => `${t.shot || "Unsaved workflow"}${t.n ? `, take ${t.n}` : ""}`;
+const about = (t) => `${t.shot_title || t.shot || "Unsaved workflow"}${t.n ? `, take ${t.n}` : ""}`;
 
 const resting = (last) => el("section.now", { "aria-labelledby": "now" },
   el("div.screen", last.id ? large(last) : el("p.quiet", "A live preview appears here while your job is running.")),
@@ -141,8 +127,6 @@ for (const what of Object.keys(asks)) load(what);
 listen((type, data) => {
   if (type === "workshop") {
     now.seat = data;
-    stands(data);
-    readComments();
     soon("queue", atOnce); // a pause changes what waits, and until when
     draw();
   }
@@ -157,7 +141,6 @@ listen((type, data) => {
   now.cut = !open;
   if (open) for (const what of ["queue", "failed", "saved", "made"]) soon(what, atOnce);
   else soon("queue", awhile); // whose sign-in has ended is asked for it
-  draw();
 });
 document.addEventListener("visibilitychange", () => {
   if (document.hidden) return;

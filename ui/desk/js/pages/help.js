@@ -1,5 +1,8 @@
 // Help is found by what the page says: a word, a message or an error id. Without a script it is a page to read.
 import { $, el } from "../parts/dom.js";
+import { frame } from "../parts/frame.js";
+
+frame("Help");
 
 const answers = [...document.querySelectorAll("details")], heads = document.querySelectorAll("main h2");
 const find = el("input", { type: "search", autocomplete: "off", placeholder: "Keyword, error message or error ID" });

@@ -1,10 +1,9 @@
 // Shared: the takes that others have shared with this participant, and their own.
-import { $, button, dialog, el, keep, link, toast } from "../parts/dom.js";
+import { $, button, dialog, el, keep, link, shot, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, listen, post } from "../parts/gate.js";
-import { shot } from "../parts/notices.js";
 import { play } from "../parts/player.js";
-import { commentsOf, shareButton, shareDialog, sharedWith } from "../parts/sharing.js";
+import { commentsOf, shareButton, shareDialog, sharedWith, whoSeesTakes } from "../parts/sharing.js";
 import { still } from "../parts/still.js";
 import { clock, count, day } from "../parts/words.js";
 
@@ -101,14 +100,25 @@ const section = (id, heading, ...empty) => el("section.stack", { id, "aria-label
 
 frame("Shared");
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…")), link("Share a take", "takes", { icon: "people", "data-acts": true })),
+  el("header.head", el("div", el("h1.far", "Shared"), el("p#status.quiet", { role: "status" }, "Loading…"), el("p.quiet", whoSeesTakes)),
+    link("Share a take", "takes", { icon: "people", "data-acts": true })),
   section("shares", "Shared with you", "Nothing has been shared with you yet."),
-  section("mine", "Shared by you", "Your takes are private until you share them. Open one on the Takes page and select Share."));
+  section("mine", "Shared by you", "To share a take, open it on the Takes page and select Share."));
 
+/** Opens the share that the address names, such as from a comment in the inbox. */
+function showLinked() {
+  const [id, at] = location.hash.slice(1).split("@");
+  if (!id || id === "main") return;
+  const open = () => show(id, Number(at) >= 0 ? Number(at) : undefined);
+  if (!player) return open();
+  player.box.addEventListener("close", open, { once: true });
+  player.close();
+}
+
+addEventListener("hashchange", showLinked);
 try {
   await read();
-  const [id, at] = location.hash.slice(1).split("@");
-  if (id) show(id, Number(at) >= 0 ? Number(at) : undefined);
+  showLinked();
 } catch (error) {
   $("#status").textContent = error.message;
 }
@@ -116,4 +126,4 @@ listen((type, data) => {
   if (type !== "workshop" || data.shares_version === version) return;
   version = data.shares_version;
   read().catch(() => (version = null));
-});
+}, undefined, false);

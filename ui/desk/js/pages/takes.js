@@ -6,7 +6,7 @@ import { get, listen, post } from "../parts/gate.js";
 import { Grid } from "../parts/grid.js";
 import { called, play, shotOf, title } from "../parts/player.js";
 import { PosterWait, adoptPosters } from "../parts/posters.js";
-import { commentsOf, isActive, shareButton, shareDialog, sharedWith } from "../parts/sharing.js";
+import { commentsOf, isActive, shareButton, shareDialog, sharedWith, suggestedTitle, whoSeesTakes } from "../parts/sharing.js";
 import { skim, still, stillsLoaded } from "../parts/still.js";
 import { VideoPrefetch } from "../parts/video-prefetch.js";
 import { clock, count, day, size } from "../parts/words.js";
@@ -30,7 +30,7 @@ let takes = [], space = {}, last = null, player = null;
 
 const of = (t) => t.shot_id ?? t.shot; // one workflow, saved or not
 
-const text = (t) => [shotOf(t), called(t), t.prompt, t.other_prompts, t.note, t.model, t.seed, t.seeds, t.file.filename].join(" ").toLowerCase();
+const text = (t) => [shotOf(t), t.shot, called(t), t.prompt, t.other_prompts, t.note, t.model, t.seed, t.seeds, t.file.filename].join(" ").toLowerCase();
 
 function chosen() {
   const words = view.find.toLowerCase().split(/\s+/).filter(Boolean), [, fits] = kinds[view.kind];
@@ -124,7 +124,7 @@ function head({ head: words, items }) {
   const about = [count(items.length, "take"), view.order === "shot" && model && ` · ${model}`];
   return [el("div", { role: "gridcell" }, el("h2.cut", words), el("span.quiet.cut", about)),
     el("span.line", { role: "gridcell" },
-      open && link("Open shot", `../?${new URLSearchParams({ shot })}`, { icon: "flow", look: "plain", "aria-label": `Open shot ${shot} in ComfyUI` }),
+      open && link("Open shot", `../?${new URLSearchParams({ shot })}`, { icon: "flow", look: "plain", "aria-label": `Open shot ${words} in ComfyUI` }),
       button("Select all", { look: "plain", label: `Select all in ${words}`, press: () => pickAll(items) }))];
 }
 
@@ -285,7 +285,7 @@ async function readShares() {
 function share(t) {
   return attempt(async () => {
     await readShares();
-    shareDialog({ take: t.id, title: t.n ? called(t) : "", frames: t.sequence?.frames, share: shareOf(t), people: sharing.people, changed: readShares });
+    shareDialog({ take: t.id, title: suggestedTitle(t), frames: t.sequence?.frames, share: shareOf(t), people: sharing.people, changed: readShares });
   });
 }
 
@@ -340,7 +340,7 @@ function keys(e) {
 const byHand = (name, key, more) => el("select", { id: key, "aria-label": name, ...more });
 frame("Takes");
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.far", "Takes"), el("p#many.quiet", { role: "status" }, "Loading…")),
+  el("header.head", el("div", el("h1.far", "Takes"), el("p#many.quiet", { role: "status" }, "Loading…"), el("p.quiet", whoSeesTakes)),
     link("Download all", "takes/home.zip",
       { icon: "save", id: "home", download: true, hidden: true, title: "Download a ZIP of your takes, workflows and a contact sheet" }),
     el("div#space.space")),
@@ -373,7 +373,7 @@ const grid = new Grid($("#grid"), { cell, head, open: show, pick, above: (group)
 addEventListener("keydown", keys);
 
 // A list omits what is empty or unknown. That includes facts that an earlier list had wrong while they were pending.
-const absent = { mark: "", note: "", shot: "", seed: undefined, seeds: undefined, prompt: undefined, model: undefined, steps: undefined };
+const absent = { mark: "", note: "", shot: "", shot_title: "", seed: undefined, seeds: undefined, prompt: undefined, model: undefined, steps: undefined };
 let factsTimer = 0;
 
 /** read brings the list up to date. A take that stays is the same object: the player may show it. */

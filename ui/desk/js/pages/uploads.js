@@ -1,10 +1,9 @@
 // Uploads: footage of many gigabytes, which goes on where it broke off.
-import { $, button, el, keep, link, toast } from "../parts/dom.js";
+import { $, act, button, el, keep, link, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, post } from "../parts/gate.js";
 import { folderOf, myModels, readModels } from "../parts/models.js";
 import { myPacks, readPacks } from "../parts/packs.js";
-import { act } from "../parts/notices.js";
 import { send } from "../parts/send.js";
 import { clock, day, size } from "../parts/words.js";
 
@@ -81,7 +80,8 @@ const picker = el("input", { type: "file", multiple: true, hidden: true, onchang
 } });
 frame("Uploads");
 $("#main").replaceChildren(
-  el("header.head", el("div", el("h1.far", "Uploads"), el("p.quiet", "Interrupted uploads resume automatically while this page is open."))),
+  el("header.head", el("div", el("h1.far", "Uploads"), el("p.quiet", "Interrupted uploads resume automatically while this page is open."),
+    el("p.quiet", "Classmates get an upload only with a workflow that you share. Your instructor and assistants see uploads when they view your workspace, and in your takes."))),
   el("div.drop", { "data-acts": true }, el("p", "Drop footage, images, audio or models here."), picker,
     button("Choose files", { icon: "up", look: "main", press: () => picker.click() })),
   el("ul#coming.rows", { "aria-label": "Uploads in progress" }),

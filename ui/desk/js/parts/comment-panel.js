@@ -145,7 +145,7 @@ export class CommentPanel {
     this.exports.hidden = !rows.length || !film.lead || !this.#source?.markers;
     keep(this.list, rows, "id", ({ comment, frame, label }) => el("li", { "data-frame": frame },
       el("div.line", el("b.cut", comment.author_name),
-        el("time.quiet.small", `${day(comment.created)}, ${clock(comment.created)}${comment.private ? " · Private" : ""}`),
+        el("time.quiet.small", `${day(comment.created)}, ${clock(comment.created)}${comment.private ? " · Hidden from classmates" : ""}`),
         comment.removable && button("Delete comment", { square: true, icon: "bin", look: "plain", acts: true, press: () => this.#confirmRemoval(comment) })),
       el("p", label && el("button.timecode", { type: "button", "aria-label": `Go to ${label}`, onclick: () => film.cue(comment.at_ms) }, label), comment.text)));
     keep(marks, rows.filter((row) => row.label), "id", ({ comment, at }) =>

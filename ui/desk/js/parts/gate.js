@@ -23,36 +23,53 @@ export async function ask(path, options) {
 
 const first = 1000, longest = 15_000; // milliseconds until the next try, when the line is cut
 
+const listeners = [];
+let socket = null, wait = first, latestClass = null;
+
 /**
  * listen has the gateway tell what ComfyUI's page hears too: heard is called with the type and the data of each
  * message, and as heard("preview", { about, picture }) with each picture of a running job. line(open) says whether
- * the line stands.
+ * the line stands. All listeners of a page share one socket.
+ * @param {(type: string, data: any) => unknown} heard
+ * @param {(open: boolean) => unknown} [line]
+ * @param {boolean} [jobs] False if the listener needs no job events or previews.
  */
-export function listen(heard, line = () => {}) {
-  let wait = first;
-  const deliver = (type, data) => pointerReleased().then(() => heard(type, data));
-  const open = () => {
-    const socket = new WebSocket(new URL("../ws", location.href));
-    socket.binaryType = "arraybuffer";
-    const say = (type, data) => socket.send(JSON.stringify({ type, data }));
-    socket.onopen = () => {
-      wait = first;
-      say("feature_flags", { supports_preview_metadata: true });
-      say("workshop", { all: true });
-      pointerReleased().then(() => line(true));
-    };
-    socket.onmessage = ({ data }) => {
-      if (typeof data !== "string") return preview(data, deliver);
-      const said = JSON.parse(data);
-      deliver(said.type, said.data);
-    };
-    socket.onclose = () => {
-      pointerReleased().then(() => line(false));
-      setTimeout(open, wait);
-      wait = Math.min(longest, wait * 2);
-    };
+export function listen(heard, line = () => {}, jobs = true) {
+  listeners.push({ heard, line, jobs });
+  if (!socket) connect();
+  else if (socket.readyState === WebSocket.OPEN) subscribe();
+  if (latestClass) heard("workshop", latestClass);
+}
+
+const say = (type, data) => socket.send(JSON.stringify({ type, data }));
+const subscribe = () => say("workshop", { all: listeners.some((l) => l.jobs) });
+const tellLine = (open) => pointerReleased().then(() => listeners.forEach((l) => l.line(open)));
+
+async function deliver(type, data) {
+  await pointerReleased();
+  if (type === "workshop") latestClass = data;
+  for (const { heard } of listeners) heard(type, data);
+}
+
+function connect() {
+  socket = new WebSocket(new URL("../ws", location.href));
+  socket.binaryType = "arraybuffer";
+  socket.onopen = () => {
+    wait = first;
+    say("feature_flags", { supports_preview_metadata: true });
+    subscribe();
+    tellLine(true);
   };
-  open();
+  socket.onmessage = ({ data }) => {
+    if (typeof data !== "string") return preview(data, deliver);
+    const said = JSON.parse(data);
+    deliver(said.type, said.data);
+  };
+  socket.onclose = () => {
+    tellLine(false);
+    setTimeout(connect, wait);
+    wait = Math.min(longest, wait * 2);
+  };
 }
 
 const withMetadata = 4; // the kind of frame that says of which job it is

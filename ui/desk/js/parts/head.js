@@ -5,7 +5,7 @@ import { playbackOf } from "./file.js";
 const FIRST = 64 << 10, MOST = 4 << 20; // bytes
 const known = new Map();
 
-/** head is { fps, frames, codec, bits } of a take, as far as it says. */
+/** head is { fps, frames, codec, bits, pixels: [width, height] } of a take, as far as it says. */
 export function head(take) {
   if (!known.has(take.id)) known.set(take.id, read(take).catch(() => ({})));
   return known.get(take.id);
@@ -15,7 +15,7 @@ async function read(take) {
   const url = take.blob ?? playbackOf(take), first = await part(url, 0, FIRST);
   if (first.byteLength < 32) return {};
   const magic = first.getUint32(0);
-  if (magic === 0x89504e47) return { bits: first.getUint8(24) };
+  if (magic === 0x89504e47) return { bits: first.getUint8(24), pixels: [first.getUint32(16), first.getUint32(20)] };
   if (magic === 0x1a45dfa3) return matroska(first);
   return word(first, 4) === "ftyp" ? movie(await index(url, first)) : {};
 }
@@ -70,10 +70,11 @@ function movie(moov) {
     frames += many;
     spans += many * runs.getUint32(20 + 8 * i);
   }
-  return { codec: word(kind, 20), frames, fps: spans ? frames * scale / spans : undefined };
+  return { codec: word(kind, 20), pixels: [kind.getUint16(48), kind.getUint16(50)], frames, fps: spans ? frames * scale / spans : undefined };
 }
 
 const SEGMENT = 0x18538067, TRACKS = 0x1654ae6b, TRACK = 0xae, TYPE = 0x83, CODEC = 0x86, EACH = 0x23e383;
+const VIDEO = 0xe0, WIDTH = 0xb0, HEIGHT = 0xba;
 
 /** matroska reads the film's track out of a WebM or MKV. */
 function matroska(view) {
@@ -83,10 +84,11 @@ function matroska(view) {
     const id = number(view, at, false);
     const size = number(view, at + id.length, true);
     at += id.length + size.length;
-    if ([SEGMENT, TRACKS, TRACK].includes(id.value)) continue; // what it holds comes next
+    if ([SEGMENT, TRACKS, TRACK, VIDEO].includes(id.value)) continue; // what it holds comes next
     if (id.value === TYPE) film = view.getUint8(at) === 1;
     if (film && id.value === CODEC) found.codec = text(view, at, size.value);
     if (film && id.value === EACH) found.fps = 1e9 / unsigned(view, at, size.value);
+    if (film && [WIDTH, HEIGHT].includes(id.value)) (found.pixels ??= [])[id.value === WIDTH ? 0 : 1] = unsigned(view, at, size.value);
     at += size.value;
   }
   return found;

@@ -53,7 +53,7 @@ const row = (m) => el("li", el("b", m.name), button("Remove", { acts: true, labe
 
 export const myModels = el("section.stack",
   el("div.line", el("h2.grow", "My models"), button("Add from link", { icon: "link", acts: true, press: byLink })),
-  el("p.quiet", "Your own LoRAs and checkpoints (.safetensors files). Other participants can't see them."), list);
+  el("p.quiet", "Your own LoRAs and checkpoints (.safetensors files). Classmates can't see them, but your instructor can."), list);
 
 /** readModels brings the list up to date, and again as long as one is on its way. */
 export async function readModels() {

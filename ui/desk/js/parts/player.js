@@ -15,7 +15,7 @@ const calm = matchMedia("(prefers-reduced-motion: reduce)");
 
 /** called is a take within its shot; what no job of the workshop made has no number. title is it anywhere. */
 export const called = (take) => (take.n ? `Take ${take.n}` : take.file.filename);
-export const shotOf = (take) => take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");
+export const shotOf = (take) => take.shot_title || take.shot || (take.shot_id ? `Unsaved workflow (${day(take.at)})` : "No workflow");
 export const title = (take) => [take.title ?? called(take), take.owner_name ?? shotOf(take)].join(" · ");
 
 const together = (a, b) => (a.shot_id ?? a.shot) === (b.shot_id ?? b.shot);
@@ -53,6 +53,8 @@ class Player {
     document.body.append(this.box);
     this.toasts = $("#toasts");
     this.box.append(this.toasts); // beside an open dialog it could not be pressed
+    this.inbox = $("#inbox"); // only participants' pages have one
+    if (this.inbox) this.box.prepend(this.inbox);
     this.box.showModal();
     this.focusWatcher = new MutationObserver(() => this.restoreFocus());
     this.focusWatcher.observe(document.body, { childList: true, subtree: true });
@@ -76,6 +78,7 @@ class Player {
     this.comments?.show(null);
     for (const one of this.media.values()) one.drop();
     document.body.append(this.toasts);
+    if (this.inbox) $("#top").after(this.inbox);
     this.box.remove();
     this.how.closed(this.a);
   }
@@ -266,7 +269,7 @@ class Player {
   note(words, take) {
     if (!this.how.note) return null;
     const write = (e) => this.how.note(take, e.target.value);
-    return el("label", words, el("textarea", { name: "note", rows: 2, maxlength: 500, readonly: document.body.hasAttribute("data-download-only"), placeholder: "Only you can see this note", oninput: write }, take.note));
+    return el("label", words, el("textarea", { name: "note", rows: 2, maxlength: 500, readonly: document.body.hasAttribute("data-download-only"), placeholder: "Not shown to classmates or your instructor. Included in your exports.", oninput: write }, take.note));
   }
 
   drop() {
@@ -307,7 +310,7 @@ class Player {
   shortcuts() {
     return [
       ["↑ ↓", "Previous or next take"], this.comments?.take && ["A", "Add a comment"], this.how.mark && ["S X", "Star or reject"],
-      this.how.note && ["N", "Write a private note"], ["C", "Compare"], this.b && ["F", "Flip between A and B (Shift+F for full screen)"],
+      this.how.note && ["N", "Write a note"], ["C", "Compare"], this.b && ["F", "Flip between A and B (Shift+F for full screen)"],
     ].filter(Boolean);
   }
 

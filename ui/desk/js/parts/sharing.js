@@ -20,6 +20,19 @@ import { get, post } from "./gate.js";
 
 /** @typedef {{user: string, name: string}} Classmate */
 
+export const whoSeesTakes = "Classmates can't see your takes until you share them. Your instructor and assistants can.";
+
+/**
+ * Suggests a title that names the take's shot. The dialog shows it before anyone else sees it.
+ * @param {{n?: number, shot?: string, shot_title?: string}} take
+ * @returns {string}
+ */
+export function suggestedTitle({ n, shot, shot_title: title = shot }) {
+  const name = [...(title ?? "").replace(/^Class\/\d+ /, "")].slice(0, 80).join("");
+  if (!n) return name;
+  return name ? `${name}, take ${n}` : `Take ${n}`;
+}
+
 /** @type {(share?: Share) => boolean} False for a take that was never shared, or was withdrawn. */
 export const isActive = (share) => Boolean(share && (share.to.class || share.to.instructor || share.to.people?.length));
 
@@ -33,7 +46,7 @@ export const shareButton = (share, press) => button(isActive(share) ? "Change sh
  * @returns {string}
  */
 export function sharedWith(share, people) {
-  if (!isActive(share)) return "Withdrawn. Only you can see its comments.";
+  if (!isActive(share)) return "No longer shared. Only you can see its comments.";
   const named = (share.to.people ?? []).map((user) => people.find((p) => p.user === user)?.name ?? user);
   const who = share.to.class ? ["the class"] : [...(share.to.instructor ? ["the instructor"] : []), ...named];
   return `Shared with ${new Intl.ListFormat("en-GB").format(who)}${share.workflow ? ", including the workflow" : ""}.`;
@@ -140,14 +153,14 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
     await changed().catch(() => {}); // the change is announced over the socket too
     return true;
   };
-  const screening = "Your instructor and their assistants can play this take at a class screening.";
   const box = dialog({
     title: "Share take", yes: isActive(share) ? "Save" : "Share",
     body: [
       el("label", "Title", name),
+      el("p.quiet", "Your instructor and assistants can already watch and download all your takes, shared or not."),
       el("div.share-choices", { role: "group", "aria-label": "Share with" },
-        choice(instructor, "Instructor", screening),
-        choice(everyone, "Whole class", `Everyone in the workshop. ${screening}`),
+        choice(instructor, "Instructor, for feedback and screening", "They and their assistants can comment on this take and play it to the class."),
+        choice(everyone, "Whole class", "Everyone can watch, download and comment on it, and it can be screened."),
         classmates.length > 0 && el("details", { open: classmates.some((p) => p.box.checked) }, el("summary", "Choose classmates"),
           el("div.classmates", classmates.map((p) => el("label.inline", p.box, el("span.cut", p.name)))))),
       choice(workflow, "Include the workflow", "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, take notes and API key fields aren't included."),

@@ -5,6 +5,22 @@ import { get, post } from "./gate.js";
 import { called } from "./player.js";
 import { count } from "./words.js";
 
+/**
+ * Warns while a width or height isn't a multiple of its step. ComfyUI accepts such a size, and rounds it.
+ * @param {HTMLInputElement} input
+ * @param {number} step
+ * @returns {HTMLElement}
+ */
+function stepWarning(input, step) {
+  const warning = el("span.quiet.small", { role: "status" });
+  input.addEventListener("input", () => {
+    const size = Number(input.value), below = size - size % step;
+    const nearest = [below, below + step].filter((n) => n > 0).join(" or ");
+    warning.textContent = size > 0 && size !== below ? `This workflow uses multiples of ${step}, so ${size} will probably be rounded down. Use ${nearest} for an exact size.` : "";
+  });
+  return warning;
+}
+
 function field(s) {
   const input = s.options
     ? el("select", [...new Set([s.value, ...s.options])].map((value) => el("option", value)))
@@ -14,7 +30,7 @@ function field(s) {
     if (input.value === "" || input.value === s.value) return [];
     return { node: s.node, input: s.input, value: s.options ? input.value : Number(input.value) };
   };
-  const label = el("label", el("span", setting(s.name), el("span.quiet", ` · ${s.of}`)), input);
+  const label = el("label", el("span", setting(s.name), el("span.quiet", ` · ${s.of}`)), input, s.step && stepWarning(input, s.step));
   return { main: s.main, change, label };
 }
 

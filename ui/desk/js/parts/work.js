@@ -1,7 +1,6 @@
 // One's own jobs: the one that runs, drawn as it develops, and those that wait, as a call sheet: the time first.
-import { $, button, el, menu, toast } from "./dom.js";
+import { $, act, button, el, menu, shot, toast } from "./dom.js";
 import { get, post } from "./gate.js";
-import { act, shot } from "./notices.js";
 import { still } from "./still.js";
 import { about, count, place, upper } from "./words.js";
 

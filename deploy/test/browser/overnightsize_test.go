@@ -1,0 +1,58 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"testing"
+
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// withSizeStep makes the page's settings state a step, which none of Sketch's nodes has.
+const withSizeStep = `(() => {
+	const { fetch } = window;
+	window.fetch = async (url, options) => {
+		const answer = await fetch(url, options);
+		if (!url.endsWith("/settings")) return answer;
+		return Response.json({ settings: (await answer.json()).settings.map((s) => ({ ...s, step: 64 })) });
+	};
+	return "";
+})()`
+
+func TestOvernightSizeIsWarnedOfAndReadFromTheFile(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Slow(0x305070, 64, 0, 2)}, nil)
+	allEnded(t, ann)
+	var made struct{ Takes []struct{ ID string } }
+	ann.JSON(t, "GET", "/workshop/takes", nil, &made)
+	ann.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{made.Takes[0].ID}, "mark": "star"}, nil)
+
+	p := deskPage(t, a, "dailies")
+	p.Text(withSizeStep)
+	p.Click("^Render 1 take tonight$")
+	p.ClickOn("dialog [name=height]", 1)
+	p.Type("216")
+	p.WaitText("multiples of 64, so 216 will probably be rounded down. Use 192 or 256")
+	keep(p, "overnight-step")
+
+	for file, want := range map[string]string{
+		"testdata/frames.mp4": "96,32",
+		"../../../roles/gateway/internal/clipinfo/testdata/24-stereo.webm": "16,16",
+	} {
+		raw, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := p.Text(fmt.Sprintf(`import("./ui/desk/js/parts/head.js")
+			.then(({ head }) => head({ id: %q, blob: new Blob([Uint8Array.from(atob(%q), (c) => c.charCodeAt(0))]) }))
+			.then(({ pixels }) => String(pixels))`, file, base64.StdEncoding.EncodeToString(raw)))
+		if got != want {
+			t.Errorf("the size of %s is read as %s, want %s", file, got, want)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+// Connects the inbox to the desk's pages, and adds what the queue and the storage limit say.
+import { get, listen, post } from "./gate.js";
+import { Inbox } from "./inbox.js";
+import { ClassMessages } from "./messages.js";
+import { shot } from "./dom.js";
+import { clock, size } from "./words.js";
+
+/** @typedef {import("./inbox.js").Item} Item */
+/** @typedef {{queue?: {gpu: boolean, stopped?: string}, storage?: {used: number, limit?: number}, offline?: boolean}} Conditions */
+
+const nearlyFull = 0.9;
+const afterChange = 1000, whileBlocked = 30_000; // milliseconds until the queue is checked
+
+/** @type {Conditions} */
+const conditions = {};
+/** @type {import("./messages.js").ClassState | null} */
+let state = null;
+
+const inbox = new Inbox(clock, draw);
+const messages = new ClassMessages({
+  request: (path, body) => (body === undefined ? get(`..${path}`) : post(`..${path}`, body)),
+  changed: draw, clock,
+  withZone: (text) => text, // the page names the time zone
+  openHandout: ({ path }) => ({ href: shot(path.replace(/^workflows\//, "").replace(/\.json$/, "")) }),
+  openPage: (href) => ({ href }),
+});
+
+/** @returns {Item[]} */
+function conditionItems() {
+  const { queue, storage, offline } = conditions, stillWorks = "You can still edit, save and press Run.";
+  /** @type {Item[]} */
+  const items = [];
+  if (offline) items.push({ key: "offline", urgent: true, blocking: true, label: "Offline", lead: "Connection lost.", text: "Reconnecting… Your queued and running jobs aren't affected." });
+  if (state?.course?.read_only) return items;
+  if (queue?.stopped) {
+    items.push({ key: "stopped", blocking: true, label: "Jobs stopped", lead: "Jobs can't start right now:", text: `${queue.stopped}. ${stillWorks} Your jobs keep their position in the queue.` });
+  } else if (queue && !queue.gpu) {
+    items.push({ key: "gpu", blocking: true, label: "No GPU online", lead: "No GPU is online yet.", text: `${stillWorks} Your jobs will start when a GPU comes online.` });
+  }
+  if (storage?.limit && storage.used > nearlyFull * storage.limit) {
+    items.push({
+      key: "storage", blocking: true, label: "Storage low", lead: "Your storage is almost full:", text: `${size(storage.used)} of ${size(storage.limit)}.`,
+      buttons: [{ words: "Free up space", href: "files" }],
+    });
+  }
+  return items;
+}
+
+function draw() {
+  if (state) inbox.show([...messages.items(), ...conditionItems()]);
+}
+
+/** @param {import("./messages.js").ClassState} next */
+export function showMessages(next) {
+  state = next;
+  messages.update(next);
+  draw();
+}
+
+/** @param {Conditions} known */
+export function showConditions(known) {
+  Object.assign(conditions, known);
+  draw();
+}
+
+/**
+ * Returns the inbox's element, and keeps its height in --inbox-height for whatever sticks below it.
+ * @param {boolean} checkQueue False for a page that loads the queue itself and calls showConditions.
+ * @returns {HTMLElement}
+ */
+export function startInbox(checkQueue) {
+  let timer = 0;
+  const check = async () => {
+    timer = 0;
+    if (document.hidden) return;
+    const queue = await get("queue").catch(() => conditions.queue);
+    showConditions({ queue });
+    if (!timer && (queue?.stopped || !queue?.gpu)) timer = setTimeout(check, whileBlocked);
+  };
+  const checkSoon = () => {
+    clearTimeout(timer);
+    if (checkQueue) timer = setTimeout(check, afterChange);
+  };
+  listen((/** @type {string} */ type) => ["workshop", "status"].includes(type) && checkSoon(), (/** @type {boolean} */ open) => showConditions({ offline: !open }), false);
+  document.addEventListener("visibilitychange", checkSoon);
+  new ResizeObserver(() => document.body.style.setProperty("--inbox-height", `${inbox.node.offsetHeight}px`)).observe(inbox.node);
+  return inbox.node;
+}
