@@ -46,7 +46,7 @@ function showInvitation(made, kind) {
         el("span.quiet", "It needs the NVIDIA driver and 50 GB of disk space, plus room for the models. No open ports are required.")),
       step(el("b", invitations[kind][1]), copyable(made[kind], "Setup script", toast),
         made.key && el("span.quiet.small", `This script works for one machine and expires on ${day(until)} at ${clock(until)}.`)),
-      step(el("b", "Follow its progress on the Machines page"),
+      step(el("b", "Follow its progress under Setup > Software"),
         el("span.quiet", "If the machine hasn't appeared two minutes after booting, check its log in your provider's console.")))],
   });
 }

@@ -63,7 +63,7 @@ function steps() {
     step("people", "Add people", addPeople, "Paste their names to create a sign-in card for each person.", participants(view).some(isNamed)),
     step("templates", "Add templates", opener("templates"), "Upload a workflow, or choose one from ComfyUI's catalogue.", own.length),
     ...gatedSites().map((site) => step(site.name, "Add a token", () => editConnection(site.name),
-      `A template's model can only be downloaded with a ${site.title} token.`, isConnected(site.name))),
+      `Gated models can only be downloaded with a ${site.title} token.`, isConnected(site.name))),
     gpuStep(),
     step("models", "Download models", prefetchAll, "Downloads your templates' models to the GPU machines.", own.length && own.every((t) => t.runs?.length)),
     step("rehearsal", "Rehearse", async () => (await rehearse()) && revealCard("plan", "Rehearsal"), "Runs every template on every GPU machine.",
