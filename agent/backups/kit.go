@@ -54,9 +54,13 @@ func (m *Manager) recordKit(ctx context.Context, b *Backups, lock string) error 
 // keepConnection returns a function that stores the present target and kit again. After a rollback,
 // the older ones might have keys that were revoked since.
 func (m *Manager) keepConnection() func(context.Context) error {
-	target, _ := m.connections.Values(connectionName)
+	target, connected := m.connections.Values(connectionName)
 	kit, _ := m.connections.Values(state.RecoveryKitRow)
 	return func(ctx context.Context) error {
+		if !connected {
+			return nil
+		}
+		defer m.applied(ctx)
 		return cmp.Or(m.connections.Store(ctx, connectionName, target), m.connections.Store(ctx, state.RecoveryKitRow, kit))
 	}
 }

@@ -321,7 +321,7 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 		text += " " + warning
 	}
 	if in.Confirm { // this workshop goes on with that one's backups
-		if _, err = p.vault.Prepare(ctx, string(b.core.Log.Lineage().Cluster), key.Lock()); err == nil {
+		if _, err = p.vault.Prepare(ctx, string(b.core.Log.Lineage().Cluster), key.Lock()); err == nil && b.manager == nil {
 			err = folder.Write(filepath.Join(b.cfg.StateDir, lockFile), []byte(key.Lock()+"\n"))
 		}
 		if err := keepConnection(ctx); err != nil {

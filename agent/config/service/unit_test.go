@@ -78,7 +78,7 @@ func TestUnitOfEachNode(t *testing.T) {
 			map[string]string{"roles": "gateway,queue", "backup-folder": "/home/ann/my backups"},
 			service.Unit{},
 			service.User,
-			[]string{`ReadWritePaths="/home/ann/my backups"`, `"--backup-folder=/home/ann/my backups"`, "ProtectHome=read-only"},
+			[]string{`ReadWritePaths="/home/ann/my backups"`, `  "--backup-folder=/home/ann/my backups"`, "ProtectHome=read-only"},
 			[]string{"--backup-to"},
 		},
 		"folders elsewhere": {
