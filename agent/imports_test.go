@@ -55,7 +55,7 @@ func arrows() map[string][]string {
 		"agent/importv1":        {"agent/accounts", "agent/config", "cluster", "cluster/...", "roles/comfy/rawjson", "roles/gateway/signin"},
 		"agent/held":            {"agent/config", "cluster", "cluster/policy", "cluster/state", "cluster/status", "roles/gateway/seat"},
 		"agent/life":            {"agent/config", "cluster", "cluster/status"},
-		"agent/backups":         {"agent/accounts", "agent/config", "agent/config/envfile", "agent/importv1", "agent/life", "cluster", "cluster/...", "roles/backup"},
+		"agent/backups":         {"agent/accounts", "agent/config", "agent/config/envfile", "agent/importv1", "agent/life", "agent/site", "cluster", "cluster/...", "roles/backup", "ui"},
 		"agent/config":          {"cluster/operations", "agent/sitename", "agent/config/envfile", "roles/backup", "cluster/consensus", "cluster/tailnet", "cluster/jobs", "cluster/written", "cluster"},
 		"agent/config/envfile":  vocabulary,
 		"agent/sitename":        vocabulary,

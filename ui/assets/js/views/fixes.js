@@ -107,7 +107,7 @@ const fixesByAdvice = [
   [/agent model (?!ls --unused)|Setup > Templates/, viewModels],
   [/agent comfyui /, cardLink("View installations", "ComfyUI installations", "software")],
   [/Run a rehearsal/, () => action("Rehearse", rehearse)],
-  [/agent backup |--backup-to/, viewBackups],
+  [/agent backup |--backup-to|Set up backups|Back up now|Test restore/, viewBackups],
   [/Connections/, () => button("Open Connections", { press: opener("connections") })],
   [/End course/, () => [action("Change dates", editCourse), action("End course", endCourse)]],
   [/Archiving|agent course /, cardLink("View course", "Course", "plan")],
