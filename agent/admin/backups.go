@@ -49,6 +49,11 @@ func (a *API) backupVerb(do func(ctx context.Context, b *backups.Backups, in bac
 
 // restoreBackup puts the table back to a backup's.
 func (a *API) restoreBackup(ctx context.Context, b *backups.Backups, in backups.Asked) (any, error) {
+	if in.Confirm {
+		if err := b.ImportConnectionKeys(ctx, in); err != nil {
+			return nil, err
+		}
+	}
 	return b.Restore(ctx, in, a.restoreFrom)
 }
 
