@@ -28,6 +28,16 @@ func inboxShows(t *testing.T, p *browser.Page, texts ...string) {
 	}
 }
 
+// waitRead waits until the gateway has stored that n messages were read.
+func waitRead(t *testing.T, c *e2e.Client, n int) {
+	t.Helper()
+	e2e.Until(t, 2*time.Minute, fmt.Sprint(n, " messages are read"), func() bool {
+		var class struct{ Read []int64 }
+		c.JSON(t, "GET", "/workshop/class", nil, &class)
+		return len(class.Read) == n
+	})
+}
+
 // sendFiveMessages gives user001 a comment, a handout, a reply, a pause and an announcement, in that order.
 func sendFiveMessages(t *testing.T, a *e2e.Agent) {
 	t.Helper()
@@ -105,7 +115,7 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 
 	for page, text := range map[string]string{
 		"desk": "Latest take: First Picture", "takes": whoSeesTakes, "shared": whoSeesTakes, "dailies": "Draft by day",
-		"uploads": "Your instructor and assistants see uploads", "files": "Largest files first", "help": "Make your first video",
+		"uploads": "Your instructor and assistants can, in your takes", "files": "Largest files first", "help": "Make your first video",
 	} {
 		p.Goto("about:blank")
 		p.Goto(pages + page)
@@ -127,11 +137,16 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 	p.Goto(pages + "shared")
 	p.Click("^OK$")
 	inboxShows(t, p, "Paused by the instructor. Eyes on the projector.", "Inbox 3")
+	waitRead(t, ann, 1)
+	p.Click("^Inbox")
+	p.Click("^View$")
+	p.WaitText("Comments (1)")
+	inboxShows(t, p, "Inbox 2")
 	p.Goto(pages + "uploads")
-	inboxShows(t, p, "Paused by the instructor.", "Inbox 3")
+	inboxShows(t, p, "Paused by the instructor.", "Inbox 2")
 	staff := &e2e.Client{Base: a.URL + "/admin", User: "admin", Pass: "secret-admin"}
 	staff.JSON(t, "POST", "/api/look", map[string]string{"user": "user001"}, nil)
-	inboxShows(t, p, "is asking to view your workspace. They'll see your workflows, uploads,", "Paused", "Inbox 4")
+	inboxShows(t, p, "is asking to view your workspace. They'll see your workflows, uploads,", "Paused", "Inbox 3")
 	keep(p, "inbox-question-1440")
 	p.Screen(390, 844, false)
 	look(t, p, "inbox-question-390")
@@ -141,6 +156,7 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 	look(t, p, "inbox-list-1440")
 	p.Click("^Mark all as read$")
 	inboxShows(t, p, "is asking to view your workspace", "Inbox 1")
+	waitRead(t, ann, 3)
 	p.Click("^Decline$")
 	inboxShows(t, p, "Paused by the instructor.")
 	instruct(t, a, "queue", "resume")
@@ -196,6 +212,7 @@ func TestInboxInComfyUICoversNothingOfAnApp(t *testing.T) {
 			}
 			font := style("#workshop .bar button", "fontFamily")
 			p.Click("^Mark all as read$")
+			waitRead(t, a.Client("user001"), 3)
 			e2e.Until(t, 2*time.Minute, "nothing is unread", func() bool { return p.Text(`document.querySelector(".inbox-count").textContent`) == "" })
 			p.Goto(a.URL + "/user001/workshop/desk")
 			inboxShows(t, p, "Paused by the instructor.")

@@ -69,7 +69,7 @@ function show(id, at) {
 function card(share) {
   const about = [`${day(share.at)}, ${clock(share.at)}`, share.comments > 0 && count(share.comments, "comment"), !share.mine && share.workflow && "Workflow included"];
   return el("button.share", { type: "button", onclick: () => show(share.id) }, still(share),
-    el("span.line", el("b.cut", share.title), share.unread > 0 && el("span.pill", { "data-tone": "call" }, `${share.unread} new`)),
+    el("span.line", el("b", share.title), share.unread > 0 && el("span.pill", { "data-tone": "call" }, `${share.unread} new`)),
     el("span.small", share.mine ? sharedWith(share, listed.people) : share.owner_name),
     el("span.small.quiet", about.filter(Boolean).join(" · ")));
 }

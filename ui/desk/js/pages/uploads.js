@@ -81,7 +81,7 @@ const picker = el("input", { type: "file", multiple: true, hidden: true, onchang
 frame("Uploads");
 $("#main").replaceChildren(
   el("header.head", el("div", el("h1.far", "Uploads"), el("p.quiet", "Interrupted uploads resume automatically while this page is open."),
-    el("p.quiet", "Classmates get an upload only with a workflow that you share. Your instructor and assistants see uploads when they view your workspace, and in your takes."))),
+    el("p.quiet", "Classmates can't see an upload until you share a workflow that uses it. Your instructor and assistants can, in your takes or when they view your workspace."))),
   el("div.drop", { "data-acts": true }, el("p", "Drop footage, images, audio or models here."), picker,
     button("Choose files", { icon: "up", look: "main", press: () => picker.click() })),
   el("ul#coming.rows", { "aria-label": "Uploads in progress" }),

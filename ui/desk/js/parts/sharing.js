@@ -157,7 +157,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
     title: "Share take", yes: isActive(share) ? "Save" : "Share",
     body: [
       el("label", "Title", name),
-      el("p.quiet", "Your instructor and assistants can already watch and download all your takes, shared or not."),
+      el("p.quiet", "Your instructor and assistants can already watch and download all your takes, shared or not. The files that they get usually contain the prompt."),
       el("div.share-choices", { role: "group", "aria-label": "Share with" },
         choice(instructor, "Instructor, for feedback and screening", "They and their assistants can comment on this take and play it to the class."),
         choice(everyone, "Whole class", "Everyone can watch, download and comment on it, and it can be screened."),
