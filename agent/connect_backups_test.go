@@ -120,7 +120,7 @@ func TestBackupsFromFormToRestore(t *testing.T) {
 	cfg.BackupEvery = time.Second
 	p := openBackupsPage(t, cfg)
 	p.upload("first.mov", []byte("footage"))
-	p.save(bucketForm(account, map[string]string{"address": ` "s3:` + account.Address(false) + `/films/" `, "bucket": ""}), true, "found at "+account.Address(true))
+	p.save(bucketForm(account, map[string]string{"address": ` "s3:` + account.Address(false) + `/films/" `, "bucket": ""}), true, ".eu is added")
 	if !p.card().NeedsKit || len(p.view().Backups) > 0 || len(account.Keys("")) > 0 {
 		t.Fatalf("backups count as set up without a kit: %+v", p.card())
 	}

@@ -103,8 +103,11 @@ func (m *Manager) test(ctx context.Context, v connections.Values) (result connec
 	if found.Bucket() {
 		address, bucket := found.Address()
 		result.Values = connections.Values{"address": address, "bucket": bucket}
-		if found.Spec != entered.Spec {
-			notes = append(notes, "The bucket was found at "+address+", so that address is used instead.")
+		switch {
+		case len(found.Spec) > len(entered.Spec):
+			notes = append(notes, "The bucket is in the EU jurisdiction, so .eu is added to its address.")
+		case len(found.Spec) < len(entered.Spec):
+			notes = append(notes, "The bucket isn't in the EU jurisdiction, so .eu is removed from its address.")
 		}
 	}
 	if used {
