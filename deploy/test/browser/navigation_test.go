@@ -238,7 +238,7 @@ func TestTeachingPagesShowNoCommandsOrServerTerms(t *testing.T) {
 	p.WaitText(cure.PromoteHere.Say("studio"))
 
 	for _, state := range []string{"read-only", "lost"} {
-		p.Goto(serveLesson(t, states()[state], pictures()))
+		p := browser.Open(t, browser.Options{FrontendLabel: state, URL: serveLesson(t, states()[state], pictures())})
 		p.WaitText("Recovery steps")
 		wantPlainWords(t, p, state)
 	}
