@@ -93,6 +93,12 @@ function draw() {
   ]);
 }
 
+/** @returns {string} The card's status while backups aren't working, or "". */
+export function backupWarning() {
+  if (!view.backups?.length) return "Not backing up yet";
+  return view.backups.some((/** @type {Target} */ t) => t.problem) ? "Needs attention" : "";
+}
+
 /** Updates and returns the card's list. It keeps itself up to date while it is on the page. */
 export function backupCard() {
   const connections = JSON.stringify(view.connections ?? []);

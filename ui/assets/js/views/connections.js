@@ -6,7 +6,7 @@ import { section } from "../parts/card.js";
 import { pill } from "../parts/pill.js";
 import { view } from "../store.js";
 import { changes, disconnect, editConnection, outcomeNote, overrideNote, send, testing } from "../verbs/connections.js";
-import { backupCard } from "./backup-card.js";
+import { backupCard, backupWarning } from "./backup-card.js";
 
 /** @typedef {import("../verbs/connections.js").Connection} Connection */
 /** @typedef {import("../verbs/connections.js").Outcome} Outcome */
@@ -56,7 +56,7 @@ export function draw() {
     loadedFor = state;
     load();
   }
-  keep(cards, connections.map((c) => ({ ...c, outcome: outcomes.get(c.name), unfinished: c.name === "backups" && !view.backups?.length })), "name", card);
+  keep(cards, connections.map((c) => ({ ...c, outcome: outcomes.get(c.name), warning: c.name === "backups" && backupWarning() })), "name", card);
   for (const shown of cards.children) {
     const extra = extras[shown.dataset.connection]?.();
     if (extra && extra.parentElement !== shown) shown.append(extra);
@@ -72,12 +72,12 @@ async function test(name) {
   draw();
 }
 
-/** @type {(c: Connection & { outcome?: Outcome, unfinished?: boolean }) => HTMLElement} */
-function statusPill({ override, problem, connected, outcome, unfinished }) {
+/** @type {(c: Connection & { outcome?: Outcome, warning?: string | false }) => HTMLElement} */
+function statusPill({ override, problem, connected, outcome, warning }) {
+  if (warning && (connected || override)) return pill(warning, "hold");
   if (override) return pill("Set on the server", "go");
   if (problem) return pill("Needs attention", "bad", { icon: "alert" });
   if (outcome?.tone === "bad") return pill("Test failed", "bad", { icon: "alert" });
-  if (connected && unfinished) return pill("Not backing up yet", "hold");
   return connected ? pill("Connected", "go") : pill("Not connected");
 }
 
