@@ -17,5 +17,5 @@ func Single(workflow []byte) (*Set, error) {
 	if err != nil {
 		return nil, cluster.Errorf(cluster.Invalid, "Can't use this workflow: %v.", err)
 	}
-	return &Set{ByName: map[string]*Template{file: t}, Names: []string{file}}, nil
+	return &Set{ByName: map[string]*Template{file: t}, Names: []string{file}, Order: []string{file}}, nil
 }

@@ -38,7 +38,9 @@ function download(p) {
     return `${p.download ? `${bytes(p.download)}, plus ${unknown}` : unknown}.${listed}`;
   }
   if (p.download) return `${bytes(p.download)} on each GPU machine`;
-  return p.models.some((m) => !m.optional && m.state === "no_link") ? "Unknown until every model has a link" : "Nothing more to download";
+  const some = (/** @type {string} */ state) => p.models.some((m) => !m.optional && m.state === state);
+  if (some("no_link")) return "Unknown until every model has a link";
+  return some("listed") ? "Nothing beyond the models that your workshop already uses" : "Nothing to download";
 }
 
 /** @type {(m: Model) => HTMLElement} */
@@ -72,7 +74,7 @@ function warnings(p) {
     p.missing_nodes.length > 0 && [`Your GPUs don't have these node types: ${p.missing_nodes.join(", ")}.`, "bad"],
     p.models.some((m) => m.conflict) && ["The workshop already has a different model with the same name. You'll need to choose which file to use.", "bad"],
     required.some((m) => m.state === "no_link") && ["A model has no download link. You'll need to add one before this template can run.", "hold"],
-    required.some((m) => m.gated) && ["A model is gated. Accept its licence on the model's page, and add your Hugging Face or Civitai token under Connections.", "hold"],
+    required.some((m) => m.gated) && ["A model is gated. Accept its licence on the model's page, and check that Hugging Face or Civitai is connected under Connections.", "hold"],
     p.paid && ["This template calls a paid service. Each participant needs Comfy credits, and their prompts and files are sent to that service.", "hold"],
   ].filter(Boolean);
 }
