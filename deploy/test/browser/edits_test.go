@@ -123,7 +123,7 @@ func TestEveryEditDialogIsListed(t *testing.T) {
 	declared := regexp.MustCompile(`\bform: "([a-z-]+)"|title: ["` + "`" + `]([^"$` + "`" + `]+).*yes: .*"Save\b`)
 	sources := os.DirFS("../../../ui")
 	err := fs.WalkDir(sources, ".", func(name string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(name, ".js") || name == "assets/js/verbs/form.js" {
+		if err != nil || !strings.HasSuffix(name, ".js") || name == "assets/js/verbs/form.js" || name == "assets/js/verbs/connections.js" { // generic forms
 			return err
 		}
 		source, err := fs.ReadFile(sources, name)
