@@ -181,11 +181,13 @@ func (listed indexed) compare(t *testing.T, choice Choice, compared map[string]i
 	if err := json.Unmarshal(choice.Workflow, &workflow); err != nil {
 		t.Fatal(err)
 	}
-	files := map[string]int{}
-	for _, input := range listed.IO.Inputs { // it also lists bypassed and muted nodes
+	// The index also lists bypassed and muted nodes, sometimes instead of their enabled twins.
+	all, enabled := map[string]int{}, map[string]int{}
+	for _, input := range listed.IO.Inputs {
+		all[input.MediaType]++
 		if !slices.ContainsFunc(workflow.Nodes, func(n node) bool { return n.ID == input.NodeID && n.Mode != 0 }) {
-			files[input.MediaType]++
+			enabled[input.MediaType]++
 		}
 	}
-	check("inputs", maps.Equal(files, p.Files))
+	check("inputs", maps.Equal(all, p.Files) || maps.Equal(enabled, p.Files))
 }
