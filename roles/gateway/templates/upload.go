@@ -44,7 +44,7 @@ func ReadUpload(file []byte) ([]byte, error) {
 	case errors.Is(err, errOther):
 		return nil, errNotWorkflow
 	case err != nil:
-		return nil, refuse("This workflow can't be used (%s). Open it in ComfyUI and export it again.", cluster.MessageOf(err))
+		return nil, refuse("This workflow can't be used (%v). Open it in ComfyUI and export it again.", err)
 	case len(t.needs.classes) == 0:
 		return nil, refuse("This workflow has no nodes to run. Build it in ComfyUI, save it, and add it again.")
 	}
@@ -66,6 +66,9 @@ func uploadedText(file []byte) ([]byte, error) {
 	if err != nil {
 		return nil, refuse("This file can't be read (%s). Export the workflow from ComfyUI again.", cluster.MessageOf(err))
 	}
+	if fenced, ok := strings.CutPrefix(strings.TrimSpace(text), "```"); ok { // copied from a chat or a forum
+		text = strings.TrimSuffix(strings.TrimPrefix(fenced, "json"), "```")
+	}
 	switch start := strings.TrimSpace(text); {
 	case start == "":
 		return nil, refuse("This file is empty. Export or download the workflow again.")
@@ -73,7 +76,7 @@ func uploadedText(file []byte) ([]byte, error) {
 		return nil, refuse("This is a Git LFS pointer, not the workflow itself. On the file's web page, choose Download, and add that file.")
 	case start[0] == '<':
 		return nil, refuse("This is a web page, not a workflow. On GitHub, choose Download raw file, and add that file.")
-	case start[0] != '{':
+	case start[0] != '{' && !strings.Contains(start, `"nodes"`):
 		return nil, errNotWorkflow
 	}
 	return []byte(text), nil
