@@ -75,8 +75,9 @@ func TestModelsOnThePages(t *testing.T) {
 
 	board := instructor(t, a)
 	board.Screen(1440, 2000, false)
-	showPage(board, "templates")
+	showPage(board, "machines")
 	board.WaitText(`cannot use "flux2-vae.safetensors"`)
+	showPage(board, "templates")
 	board.WaitText("Download 60 MB")
 	push := func(label string) {
 		t.Helper()
