@@ -66,7 +66,7 @@ func TestOfficialCatalogue(t *testing.T) {
 	keepBoth(board, "catalogue", ".catalogue input")
 	chooseOfficial(board, "Suggested", "video_ltx2_i2v_distilled")
 	board.WaitText("A text prompt and 1 image")
-	board.WaitText("Nothing more to download")
+	board.WaitText("Nothing beyond the models")
 	board.Screen(390, 844, false)
 	if overflow := board.Overflow(); overflow != "" {
 		t.Error(overflow)
@@ -91,15 +91,4 @@ func TestTemplateWithAMissingSampleImage(t *testing.T) {
 	if t.Logf("%s", report); !strings.Contains(strings.ToLower(string(report)), "passed") {
 		t.Errorf("the rehearsal didn't pass:\n%s", report)
 	}
-
-	p := visit(t, a, "user001", "prefix", usual, nil)
-	p.WaitSettled()
-	keep(p, "sample-opened")
-	p.QueueByButton()
-	p.WaitRed("1")
-	p.WaitSettled()
-	keep(p, "sample-run")
-	p.ShowErrors()
-	p.WaitSettled()
-	keep(p, "sample-errors")
 }

@@ -71,7 +71,7 @@ function choose(entry, added) {
 const card = (entry, press) => el("li", el("button", { type: "button", "data-official": entry.name, onclick: press },
   el("b", entry.title), el("span.sub", entry.description),
   el("span.line.wrap",
-    entry.paid ? pill("Paid service", "hold") : pill("Runs on your GPUs"),
+    entry.paid ? pill("Paid service", "hold") : pill("Uses your GPUs"),
     isAdded(entry) ? pill("Added", "go") : !entry.suggested && entry.size > 0 && el("span.quiet.small", `${bytes(entry.size)} of models`))));
 
 /** @type {(text: string) => string} So that "ltx 2" finds LTX-2, and "image-to-video" finds Image to Video. */
@@ -94,7 +94,7 @@ function sections(entries, query, open) {
       shown.children[PAGE].firstChild.focus();
       more.remove();
     } }));
-    const hint = name === "Suggested" && el("p.quiet", "These use only models that you already have.");
+    const hint = name === "Suggested" && el("p.quiet", "These need only the models that your workshop already uses.");
     return all.length ? [el("section.stack", { "aria-label": name }, el("div", el("h2", name), hint), shown, more)] : [];
   });
 }

@@ -51,7 +51,8 @@ function modelRow(m) {
       : m.state === "listed" ? ["Already in your models", "go"]
         : m.optional ? ["Optional, not downloaded", "none"]
           : m.state === "no_link" ? ["No download link", "bad"] : [size, "none"];
-  return el("li", el("span.grow", m.name, m.problem && el("span.sub", `${upper(m.problem)}.`)), m.gated && pill("Gated", "hold"), pill(words, tone));
+  return el("li", el("span.grow", m.name, !m.optional && m.problem && el("span.sub", `${upper(m.problem)}.`)),
+    el("span.line", m.gated && pill("Gated", "hold"), pill(words, tone)));
 }
 
 /** @type {(l: Licence) => HTMLElement} */
@@ -69,14 +70,15 @@ function version({ comfyui: v }) {
 /** @type {(p: Preview) => [string, string][]} Each warning with its tone. */
 function warnings(p) {
   const required = p.models.filter((m) => !m.optional);
-  return [
+  const missing = p.missing_nodes.length > 6 ? [...p.missing_nodes.slice(0, 5), `${p.missing_nodes.length - 5} more`] : p.missing_nodes;
+  return /** @type {[string, string][]} */ ([
     p.comfyui.too_old && ["This template needs a newer ComfyUI than your GPUs run. Update ComfyUI before participants use it.", "bad"],
-    p.missing_nodes.length > 0 && [`Your GPUs don't have these node types: ${p.missing_nodes.join(", ")}.`, "bad"],
+    missing.length > 0 && [`Your GPUs don't have these node types: ${list(missing)}.`, "bad"],
     p.models.some((m) => m.conflict) && ["The workshop already has a different model with the same name. You'll need to choose which file to use.", "bad"],
     required.some((m) => m.state === "no_link") && ["A model has no download link. You'll need to add one before this template can run.", "hold"],
     required.some((m) => m.gated) && ["A model is gated. Accept its licence on the model's page, and check that Hugging Face or Civitai is connected under Connections.", "hold"],
     p.paid && ["This template calls a paid service. Each participant needs Comfy credits, and their prompts and files are sent to that service.", "hold"],
-  ].filter(Boolean);
+  ].filter(Boolean));
 }
 
 /** @type {(p: Preview) => HTMLElement} */
