@@ -32,7 +32,7 @@ const isAdded = (entry) => view.templates.some((/** @type {{ name: string }} */ 
  * load shows a request's progress in place, and then its answer, or its failure with a Retry button.
  * @param {HTMLElement} place
  * @param {string} waiting
- * @param {() => Promise<[string, any]>} request
+ * @param {() => Promise<any[]>} request Resolves to the reason for a failure, or "", and the answer.
  * @param {(answer: any) => void} show
  */
 async function load(place, waiting, request, show) {
