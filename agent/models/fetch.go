@@ -77,6 +77,11 @@ func (m *Models) relink(ctx context.Context, row *catalogue.Model, link string, 
 	}
 	row.AskedBy, row.Pinned = row.Owner, ""
 	facts, err := m.hub.Look(ctx, hub.LinkOf(*row))
+	for _, s := range row.Sources { // compareLinks may have downloaded it
+		if facts.SHA256 == "" && s.Link == row.Link && s.Found != "" && s.Size == facts.Size && row.Inert() {
+			facts.SHA256, facts.Witness = s.Found, catalogue.ByMachine
+		}
+	}
 	other := facts.SHA256 != "" && facts.SHA256 != row.SHA256 || facts.Size > 0 && row.Size > 0 && facts.Size != row.Size
 	switch t := catalogue.TroubleOf(err); {
 	case t == catalogue.WebPage:

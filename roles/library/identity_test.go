@@ -168,7 +168,8 @@ func TestModelThatTemplatesDisagreeOnIsNeverVerified(t *testing.T) {
 		s.edit(lora, linked(cluster.Ref(weightstest.Sum(s.file))))
 		s.reads("a: verified")
 		s.edit(lora, linked(cluster.Ref(weightstest.Sum(nil))))
-		s.reads("the templates red and blue use this name for different files. To keep both files")
+		s.reads("the templates red and blue use this name for different files")
+		s.reads("The template blue links to https://example.org/grain and can't run until this is resolved. To keep both files")
 		m, found := s.dispatcher.View(s.world())[0], dispatch.Conflicts(s.world())
 		if m.State != status.ModelConflict || m.Copies[0].State != status.ModelConflict || len(found) != 1 || found[0].Level != status.Fail {
 			s.t.Errorf("the model is %+v, and the doctor finds %+v", m, found)

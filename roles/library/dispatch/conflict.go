@@ -22,18 +22,19 @@ func (w World) conflict(row catalogue.Model, holdings []catalogue.Holding) (word
 	}
 	slices.Sort(names)
 	id, machines := row.String(), english.WordSeries(names, "and")
+	links := describeSources(row.Sources, row.Disputed(holdings))
 	switch c.Kind {
 	case catalogue.BetweenTemplates:
 		if c.Templates[0] == c.Templates[1] {
-			return fmt.Sprintf("the template %s uses this name for two different files", c.Templates[0]), cure.RenameOrChoose.Say(id)
+			return fmt.Sprintf("the template %s uses this name for two different files", c.Templates[0]), links + cure.RenameOrChoose.Say(id)
 		}
-		return fmt.Sprintf("the templates %s and %s use this name for different files", c.Templates[0], c.Templates[1]), cure.RenameOrChoose.Say(id)
+		return fmt.Sprintf("the templates %s and %s use this name for different files", c.Templates[0], c.Templates[1]), links + cure.RenameOrChoose.Say(id)
 	case catalogue.WithinTemplate:
 		return fmt.Sprintf("the checksum in the template %s doesn't match the file at its link", c.Templates[0]), cure.CorrectTemplate.Say(id)
 	case catalogue.WithCatalogue:
-		return fmt.Sprintf("the template %s expects a different file from the one the workshop uses", c.Templates[0]), cure.RenameOrChoose.Say(id)
+		return fmt.Sprintf("the template %s expects a different file from the one the workshop uses", c.Templates[0]), links + cure.RenameOrChoose.Say(id)
 	case catalogue.Unproven:
-		return fmt.Sprintf("the template %s has a different link for this name, and no checksum shows yet that it is the same file", c.Templates[0]), cure.AwaitComparison.Say()
+		return fmt.Sprintf("the template %s has a different link for this name, and no checksum shows yet that it is the same file", c.Templates[0]), links + cure.AwaitComparison.Say()
 	case catalogue.WithCopy:
 		if row.Link == "" && !row.Kept {
 			return "the copy on " + machines + " is not the expected file", cure.LinkOrAccept.Say(id, id)
@@ -43,6 +44,21 @@ func (w World) conflict(row catalogue.Model, holdings []catalogue.Holding) (word
 		return machines + " have different files with this name", cure.CompareCopies.Say(id, id)
 	}
 	return "", ""
+}
+
+// describeSources gives the links to choose from, and says which templates can't run.
+func describeSources(all, blocked []catalogue.Source) string {
+	var out strings.Builder
+	for _, s := range all {
+		switch {
+		case s.Link == "" || s.Overruled:
+		case slices.Contains(blocked, s):
+			fmt.Fprintf(&out, "The template %s links to %s and can't run until this is resolved. ", s.Template, s.Link)
+		default:
+			fmt.Fprintf(&out, "The template %s links to %s and can still run. ", s.Template, s.Link)
+		}
+	}
+	return out.String()
 }
 
 // markConflict makes sure that neither a model in conflict nor any of its copies is called verified.

@@ -1,0 +1,90 @@
+//go:build e2e
+
+package e2e_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/weights/weightstest"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// The links give files of one size and no checksums, so only a download tells them apart.
+func TestLaterTemplateDoesNotRenderWithAnotherTemplatesModel(t *testing.T) {
+	t.Parallel()
+	first, other := weightstest.Noise(1, 2000), weightstest.Noise(2, 2000)
+	files := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		content := first
+		if strings.Contains(r.URL.Path, "other") {
+			content = other
+		}
+		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
+	}))
+	defer files.Close()
+	dir, workflows := t.TempDir(), map[string]json.RawMessage{}
+	add := func(name string) {
+		entry := fmt.Sprintf(`[{"name":"tint.safetensors","directory":"upscale_models","url":"%s/%s.safetensors"}]`, files.URL, name)
+		const graph = `{"id":%q,"nodes":[{"id":1,"type":"UpscaleModelLoader","widgets_values":["tint.safetensors"],"properties":{"models":%s}}]%s}`
+		workflows[name] = fmt.Appendf(nil, graph, name, entry, "")
+		template := workflows[name]
+		if name == "another" { // its link is in the top-level list, which the page doesn't send back
+			template, workflows[name] = fmt.Appendf(nil, graph, name, "[]", `,"models":`+entry), fmt.Appendf(nil, graph, name, "[]", "")
+		}
+		if err := os.WriteFile(filepath.Join(dir, name+".json"), template, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add("first")
+	s := modelShop{hall: e2e.Hall(t)}
+	s.Agent = e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: s.hall, Name: "mello", Args: []string{"--templates", dir}})
+	s.says(t, files.URL, "model", "show", "tint")
+	_, path := s.gpu(t, "verda-1", "--comfyui-url", "sketch")
+	does(t, s.Agent, "model", "download", "tint")
+	s.says(t, weightstest.Sum(first), "model", "show", "tint", "--json")
+	blocked := func(name string) bool {
+		graph := e2e.Inverted(1, 8, "tint")
+		raw, _ := json.Marshal(graph)
+		prompt := strings.Replace(string(raw), "{", `{"99":{"class_type":"UpscaleModelLoader","inputs":{"model_name":"tint.safetensors"}},`, 1)
+		body := map[string]any{"prompt": json.RawMessage(prompt), "extra_data": map[string]any{"extra_pnginfo": map[string]any{"workflow": workflows[name]}}}
+		code, _, reply, err := s.Client("user001").Do("POST", "/api/prompt", body)
+		refused := bytes.Contains(reply, []byte("could render with the wrong model"))
+		if err != nil || code != http.StatusOK && !refused {
+			t.Fatalf("%s: %d %s, %v", name, code, reply, err)
+		}
+		return refused
+	}
+
+	for _, name := range []string{"other", "another", "copy"} {
+		add(name)
+		s.says(t, `"`+name+`"`, "model", "show", "tint", "--json")
+	}
+	if !blocked("other") {
+		t.Fatal("the later template renders with the first one's model")
+	}
+	e2e.Until(t, 2*time.Minute, "the three later links have been compared", func() bool {
+		out, _ := cli(t, s.Agent, "model", "show", "tint", "--json")
+		return strings.Count(out, "found_sha256") == 3
+	})
+	s.says(t, "/other.safetensors and can't run", "model", "show", "tint")
+	for name, want := range map[string]bool{"first": false, "copy": false, "other": true, "another": true} {
+		if got := blocked(name); got != want {
+			t.Errorf("%s: blocked is %v, want %v", name, got, want)
+		}
+	}
+	does(t, s.Agent, "model", "download", "tint", "--link", files.URL+"/other.safetensors")
+	if got, err := os.ReadFile(path); !bytes.Equal(got, other) {
+		t.Errorf("the machine doesn't have the chosen file: %v", err)
+	}
+	if blocked("other") {
+		t.Error("the template is still blocked after the instructor chose one file for all")
+	}
+}
