@@ -33,12 +33,12 @@ func (m *Models) compareLinks(ctx context.Context, tried *backoff) {
 
 // unhashed lists the links whose checksums would settle a row's conflict.
 func unhashed(row catalogue.Model) (links []hub.Link) {
-	unproven := row.UnprovenSources()
-	if len(unproven) == 0 || row.Size == 0 || row.Conflict(nil).Kind != catalogue.Unproven {
+	unproven := slices.DeleteFunc(row.UnprovenSources(), func(s catalogue.Source) bool { return s.Size != row.Size })
+	if len(unproven) == 0 || row.Size == 0 {
 		return nil
 	}
 	for _, s := range unproven {
-		if s.Size == row.Size && s.Declared == "" && s.Found == "" {
+		if s.Declared == "" && s.Found == "" {
 			links = append(links, sourceLink(s))
 		}
 	}

@@ -47,14 +47,12 @@ func TestLaterTemplateDoesNotRenderWithAnotherTemplatesModel(t *testing.T) {
 	s := modelShop{hall: e2e.Hall(t)}
 	s.Agent = e2e.Start(t, e2e.Options{Roles: "queue,gateway", Hall: s.hall, Name: "mello", Args: []string{"--templates", dir}})
 	s.says(t, files.URL, "model", "show", "tint")
+	does(t, s.Agent, "model", "download", "tint", "--no-wait")
 	_, path := s.gpu(t, "verda-1", "--comfyui-url", "sketch")
-	does(t, s.Agent, "model", "download", "tint")
-	s.says(t, weightstest.Sum(first), "model", "show", "tint", "--json")
+	s.says(t, "verda-1: matches the file", "model", "ls")
 	blocked := func(name string) bool {
-		graph := e2e.Inverted(1, 8, "tint")
-		raw, _ := json.Marshal(graph)
-		prompt := strings.Replace(string(raw), "{", `{"99":{"class_type":"UpscaleModelLoader","inputs":{"model_name":"tint.safetensors"}},`, 1)
-		body := map[string]any{"prompt": json.RawMessage(prompt), "extra_data": map[string]any{"extra_pnginfo": map[string]any{"workflow": workflows[name]}}}
+		graph := e2e.Inverted(1, 8, "tint.safetensors") // Sketch has no loaders, but a job needs every model that it names
+		body := map[string]any{"prompt": graph, "extra_data": map[string]any{"extra_pnginfo": map[string]any{"workflow": workflows[name]}}}
 		code, _, reply, err := s.Client("user001").Do("POST", "/api/prompt", body)
 		refused := bytes.Contains(reply, []byte("could render with the wrong model"))
 		if err != nil || code != http.StatusOK && !refused {
@@ -80,10 +78,11 @@ func TestLaterTemplateDoesNotRenderWithAnotherTemplatesModel(t *testing.T) {
 			t.Errorf("%s: blocked is %v, want %v", name, got, want)
 		}
 	}
-	does(t, s.Agent, "model", "download", "tint", "--link", files.URL+"/other.safetensors")
-	if got, err := os.ReadFile(path); !bytes.Equal(got, other) {
-		t.Errorf("the machine doesn't have the chosen file: %v", err)
-	}
+	does(t, s.Agent, "model", "download", "tint", "--link", files.URL+"/other.safetensors", "--no-wait")
+	e2e.Until(t, 2*time.Minute, "the machine has the chosen file", func() bool {
+		got, _ := os.ReadFile(path) // it is missing for a moment
+		return bytes.Equal(got, other)
+	})
 	if blocked("other") {
 		t.Error("the template is still blocked after the instructor chose one file for all")
 	}
