@@ -16,6 +16,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/weights/weightstest"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 // The links give files of one size and no checksums, so only a download tells them apart.
@@ -33,11 +34,12 @@ func TestLaterTemplateDoesNotRenderWithAnotherTemplatesModel(t *testing.T) {
 	dir, workflows := t.TempDir(), map[string]json.RawMessage{}
 	add := func(name string) {
 		entry := fmt.Sprintf(`[{"name":"tint.safetensors","directory":"upscale_models","url":"%s/%s.safetensors"}]`, files.URL, name)
+		id := templates.WorkflowID(name + ".json") // as it is served
 		const graph = `{"id":%q,"nodes":[{"id":1,"type":"UpscaleModelLoader","widgets_values":["tint.safetensors"],"properties":{"models":%s}}]%s}`
-		workflows[name] = fmt.Appendf(nil, graph, name, entry, "")
+		workflows[name] = fmt.Appendf(nil, graph, id, entry, "")
 		template := workflows[name]
 		if name == "another" { // its link is in the top-level list, which the page doesn't send back
-			template, workflows[name] = fmt.Appendf(nil, graph, name, "[]", `,"models":`+entry), fmt.Appendf(nil, graph, name, "[]", "")
+			template, workflows[name] = fmt.Appendf(nil, graph, id, "[]", `,"models":`+entry), fmt.Appendf(nil, graph, id, "[]", "")
 		}
 		if err := os.WriteFile(filepath.Join(dir, name+".json"), template, 0o600); err != nil {
 			t.Fatal(err)
