@@ -1,0 +1,118 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+// dropTemplateFiles drops files, given as pairs of name and content, on the Templates page.
+func dropTemplateFiles(t *testing.T, p *browser.Page, files ...[2]string) {
+	t.Helper()
+	list, err := json.Marshal(files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wait(p, ".drop-zone")
+	p.Text(fmt.Sprintf(`(() => {
+		const dataTransfer = new DataTransfer();
+		for (const [name, content] of %s) dataTransfer.items.add(new File([content], name));
+		return String(document.querySelector(".drop-zone").dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true, cancelable: true })));
+	})()`, list))
+}
+
+// confirmTemplate waits for the preview, which enables the dialog's button.
+func confirmTemplate(t *testing.T, p *browser.Page) {
+	t.Helper()
+	wait(p, "dialog[open] .template-preview")
+	confirm(t, p)
+}
+
+func TestInstructorManagesTemplatesOnThePage(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	board := instructor(t, a)
+	board.WaitText("The queue is empty.")
+	board.Text(`location.hash = "templates"`)
+	board.WaitText("built-in examples disappear")
+	until := func(what, condition string) {
+		t.Helper()
+		e2e.Until(t, 2*time.Minute, what, func() bool { return board.Text("String("+condition+")") == "true" })
+	}
+	listed := func(want string) {
+		t.Helper()
+		until("the list is "+want, fmt.Sprintf(`[...document.querySelectorAll(".template b")].map((b) => b.textContent).join() === %q`, want))
+	}
+
+	example, err := os.ReadFile("../../../roles/gateway/templates/workflows/first_picture.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	still := string(example)
+	dropTemplateFiles(t, board, [2]string{"page.json", "<!DOCTYPE html>"}, [2]string{"Colour field (1).json", still})
+	board.WaitText("Download raw file")
+	board.ClickOn("dialog[open] footer button", 1)
+	wait(board, "dialog[open] .template-preview")
+	keepBoth(board, "templates-preview", "dialog")
+	confirmTemplate(t, board)
+	listed("Colour field")
+
+	token, err := exec.CommandContext(t.Context(), e2e.Binary(t), "user", "token", "instructor", "--state-dir", a.StateDir).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	words := strings.Fields(string(token))
+	teacher := e2e.Client{Base: a.URL + "/instructor", Token: words[len(words)-1]}
+	teacher.JSON(t, "POST", "/userdata/workflows%2FNight.json", strings.Replace(still, `"first_picture"`, `"night"`, 1), nil)
+	pressMatching(board, "^From My ComfyUI$")
+	pressMatching(board, "^Continue$")
+	confirmTemplate(t, board)
+	listed("Colour field,Night")
+
+	// A template that passed its rehearsal becomes the default, until it is replaced.
+	pressMatching(board, "^Actions for Night$")
+	pressMatching(board, "^Rehearse$")
+	until("Night passed and is the default", `/Default.*Passed its rehearsal/.test(document.querySelector("[data-key=Night]").textContent)`)
+	wait(board, "[data-key=Night] .thumbnail img")
+	keepBoth(board, "templates-page", ".drop-zone")
+	teacher.JSON(t, "POST", "/userdata/workflows%2FNight.json", strings.Replace(still, `"first_picture"`, `"dusk"`, 1), nil)
+	pressMatching(board, "^Actions for Night$")
+	pressMatching(board, "^Replace from My ComfyUI$")
+	pressMatching(board, "^Continue$")
+	confirmTemplate(t, board)
+	until("Night has lost its pass and thumbnail", `!/Default|Passed/.test(document.querySelector("[data-key=Night]").textContent) && !document.querySelector("[data-key=Night] img")`)
+
+	board.Text(`String(document.querySelector('[aria-label="Move Colour field down"]').focus())`)
+	board.Type("\r")
+	listed("Night,Colour field")
+	until("the moved row keeps the focus", `document.activeElement.ariaLabel === "Move Colour field down"`)
+	pressMatching(board, "^Actions for Colour_field$")
+	pressMatching(board, "^Hide from participants$")
+	wait(board, "[data-key=Colour_field][data-hidden]")
+	var packs map[string][]string
+	a.Client("user001").JSON(t, "GET", "/api/workflow_templates", nil, &packs)
+	if got := strings.Join(packs["workshop"], ","); got != "Night" {
+		t.Errorf("participants see %q", got)
+	}
+
+	pressMatching(board, "^Actions for Colour_field$")
+	pressMatching(board, "^Remove$")
+	confirm(t, board)
+	listed("Night")
+	if barriers := board.Barriers(); len(barriers) > 0 {
+		t.Errorf("accessibility: %q", barriers)
+	}
+	board.AsPhone()
+	if overflow := board.Overflow(); overflow != "" {
+		t.Errorf("on a phone: %s", overflow)
+	}
+}
