@@ -13,6 +13,7 @@ import (
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	gatewaytemplates "github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 // The steps of TestRealClass during the class.
@@ -110,7 +111,7 @@ func checkTile(t *testing.T, template classTemplate, states []tileState) {
 			t.Errorf("%s: the tile never showed %s: %+v", template.name, what, states)
 		}
 	}
-	saw("the workflow's name", func(s tileState) bool { return strings.Contains(s.Text, template.name) })
+	saw("the template's title", func(s tileState) bool { return strings.Contains(s.Text, gatewaytemplates.DefaultTitle(template.name)) })
 	if template.video {
 		saw("a stage over the last poster", func(s tileState) bool { return s.Stage != "" && s.Drawn == "result" })
 	} else {

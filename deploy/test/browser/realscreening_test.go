@@ -107,7 +107,7 @@ func (s *realScreening) share(t *testing.T) {
 	p.Type("k")
 	atBothWidths(t, p, "player")
 	p.Click("^Share…$")
-	p.WaitText("class screening")
+	p.WaitText("for feedback and screening")
 	p.Text(`document.querySelector(".dialog [type=text]").select(), ""`)
 	p.Type(screenedTitle)
 	for _, choice := range []string{"Whole class", "Include the workflow"} {
