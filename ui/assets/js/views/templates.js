@@ -15,7 +15,7 @@ import { browseCatalogue } from "../verbs/template-catalogue.js";
 import * as verbs from "../verbs/templates.js";
 import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
 
-/** @typedef {{ name: string, title?: string, thumbnail?: string, source?: string, hidden?: boolean, default?: boolean }} Template */
+/** @typedef {{ name: string, runs?: string[], title?: string, thumbnail?: string, source?: string, hidden?: boolean, default?: boolean }} Template */
 
 /** @type {(name: string) => string} */
 export const titleOf = (name) => view.templates.find((/** @type {Template} */ t) => t.name === name)?.title || name;
@@ -110,7 +110,7 @@ const move = can((/** @type {string} */ name, /** @type {number} */ by) => {
   names.splice(from + by, 0, ...names.splice(from, 1));
   sentOrder = names;
   draw();
-  if (focused?.isConnected) focused.focus(); // moving a row takes its focus
+  if (focused instanceof HTMLElement && focused.isConnected) focused.focus(); // moving a row takes its focus
   sending = sending.then(async () => {
     if (await verbs.setOrder(names)) return;
     sentOrder = null;
