@@ -105,8 +105,15 @@ func TestInstructorFindsHerWayOnTheFirstVisit(t *testing.T) {
 
 	p.Screen(1440, 900, false)
 	for _, c := range [][2]string{
-		{"template", "Templates"}, {"template", "Default template"}, {"template", "How do I add a template?"}, {"backup", "Connections"}, {"help", "Help"},
-		{"Verda", "How do I get a GPU?"}, {"token", "Why won't a model download?"}, {"budget", "Set budget"}, {"time zone", "Time zone"},
+		{"template", "Templates"},
+		{"template", "Default template"},
+		{"template", "How do I add a template?"},
+		{"backup", "Connections"},
+		{"help", "Help"},
+		{"Verda", "How do I get a GPU?"},
+		{"token", "Why won't a model download?"},
+		{"budget", "Set budget"},
+		{"time zone", "Time zone"},
 	} {
 		search(p, c[0], c[1])
 		keep(p, "search-"+c[0])
@@ -158,7 +165,8 @@ func TestChecklistStepsAreTickedOnlyWhenTrue(t *testing.T) {
 	}{
 		"examples and an empty backup target": {[]status.Template{{Name: "first_picture", Source: "example", Runs: runs, Rehearsal: "passed"}}, status.Backup{}, "", "people gpu"},
 		"a gated template added after the rehearsal": {
-			[]status.Template{passed, {Name: "flux", Source: "added"}}, status.Backup{Made: 1},
+			[]status.Template{passed, {Name: "flux", Source: "added"}},
+			status.Backup{Made: 1},
 			`{"id":"a/b","name":"b","state":"missing","copies":[],"licence":{},"templates":["flux"],"needs_token":true}`, "people templates gpu backups",
 		},
 		"a failing backup": {[]status.Template{passed}, status.Backup{Made: 1, Proven: 1, Problem: "no access"}, "", "people templates gpu models rehearsal"},
