@@ -34,7 +34,7 @@ func Outline(raw []byte) ([]Instance, error) {
 	walk = func(s *scope, disabled bool) {
 		for i := range s.Nodes {
 			n := &s.Nodes[i]
-			if m.fuel--; m.fuel <= 0 {
+			if m.fuel -= 1 + n.weight(); m.fuel <= 0 {
 				return
 			}
 			if inside := m.into(s, n); inside != nil {

@@ -43,6 +43,7 @@ func (n *node) variable() string {
 
 // setter finds the Set node that a Get node reads, in the same graph or in one that encloses it.
 func (m *maker) setter(s *scope, get *node) (*scope, *node) {
+	m.fuel -= get.weight()
 	name, setterType := get.variable(), setterOf(get.Type)
 	for ; s != nil && name != ""; s = s.outer {
 		m.fuel -= len(s.Nodes) / 100

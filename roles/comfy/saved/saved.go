@@ -222,10 +222,12 @@ func (m *maker) follow(s *scope, wire, kind id) json.RawMessage {
 	from, out := s.node(l.From), l.FromSlot.index()
 	switch {
 	case l.From == inlet && s.outer != nil && out < len(s.Inputs):
+		m.fuel -= s.as.weight()
 		return m.given(s, s.Inputs[out].Name, kind)
 	case from == nil || from.Mode == muted:
 		return nil
 	case from.Type == "PrimitiveNode":
+		m.fuel -= from.weight()
 		return append(from.list(), nil)[0]
 	case from.Mode == bypassed || passesThrough(from.Type):
 		return m.follow(s, from.through(out, kind), kind)

@@ -18,6 +18,10 @@ func (n *node) list() (values []json.RawMessage) {
 	return values
 }
 
+// weight is the fuel that reading a node's values costs. They are copied for each use of the
+// subgraph around the node, so a small file could otherwise take gigabytes.
+func (n *node) weight() int { return (len(n.Values) + len(n.Properties.Models)) / 1024 }
+
 func isWidget(kind string) bool {
 	return slices.Contains([]string{"INT", "FLOAT", "STRING", "BOOLEAN", workflow.TypeCombo, "COMFY_DYNAMICCOMBO_V3", "COLOR"}, kind)
 }
@@ -28,6 +32,7 @@ const maxRows = 100
 // widgets are a node's values by input. They are saved without names, in the order of its class's inputs.
 // If they cannot be matched to the inputs, the conversion fails.
 func (m *maker) widgets(n *node) map[string]json.RawMessage {
+	m.fuel -= n.weight()
 	r := widgetReader{node: n, values: n.list(), out: map[string]json.RawMessage{}}
 	_ = json.Unmarshal(n.Values, &r.named) // as some packs save them
 	if class, ok := m.info.Class(n.Type); ok {
