@@ -190,7 +190,7 @@ func New(ctx context.Context, cfg config.Config) (_ *Agent, err error) {
 		return nil, err
 	}
 	a.operator.ConnectVerda(&a.cfg, a.connections)
-	a.notifier.Connect(a.connections)
+	a.notifier.Connect(a.connections, a.node.Reports.List)
 	a.admin.Shown = a.options.Shown
 	dialogs := &forms.Service{View: source.View, Act: source.Do, Order: a.operator.Do, Models: a.models.Do}
 	if a.node.Core != nil {
@@ -365,6 +365,7 @@ func (a *Agent) isAdmin(login string) bool {
 func (a *Agent) report() reports.Report {
 	r := reports.Report{Member: a.self, Space: a.space(), Workers: a.roles.fleet.Load().Rows()}
 	r.Disk, r.Member.Level = r.Space.Used, trial.Limit(a.cfg.StateDir, r.Member.Level)
+	r.NotifyFlag = len(a.cfg.NotifyTo) > 0
 	if h := a.roles.health.Load(); h != nil {
 		r.Health, r.Problems = h.Report(), h.Problems()
 	}

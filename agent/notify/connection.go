@@ -21,8 +21,9 @@ import (
 const Connection = "notifications"
 
 // Connect adds notifications to the Connections page. Without --notify, they go to the address
-// entered there. It must be called before Run.
-func (n *Notifier) Connect(service *connections.Service) {
+// entered there. others lists the machines' reports. Connect must be called before Run.
+func (n *Notifier) Connect(service *connections.Service, others func() []reports.Heard) {
+	n.others = others
 	when := func(method string) map[string]string { return map[string]string{"method": method} }
 	service.Register(connections.Kind{
 		Name: Connection, Title: "Notifications",
@@ -176,10 +177,15 @@ func (n *Notifier) followForm() *target {
 }
 
 // isSender reports whether this server sends new problems to the form's target. Every server knows
-// that target, so the first one that is online does, whether or not there is a leader.
-func isSender(v status.View) bool {
-	return !slices.ContainsFunc(v.Nodes, func(n status.Node) bool {
-		isServer := slices.ContainsFunc(n.Roles, func(r cluster.Role) bool { return r != cluster.GPU })
-		return isServer && n.State == reports.StateAlive && n.Name < v.Head.Node
+// that target, so the first one that is online and has no --notify does, with or without a leader.
+func (n *Notifier) isSender(v status.View) bool {
+	if n.stored == nil {
+		return false
+	}
+	heard := n.others()
+	return !slices.ContainsFunc(v.Nodes, func(other status.Node) bool {
+		isServer := slices.ContainsFunc(other.Roles, func(r cluster.Role) bool { return r != cluster.GPU })
+		hasFlag := slices.ContainsFunc(heard, func(h reports.Heard) bool { return h.Member.Name == other.Name && h.NotifyFlag })
+		return isServer && !hasFlag && other.State == reports.StateAlive && other.Name < v.Head.Node
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ahelme/comfyume/agent/config"
 	"github.com/ahelme/comfyume/agent/internal/connections"
+	"github.com/ahelme/comfyume/agent/reports"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
 )
@@ -82,13 +83,19 @@ func TestOneServerSendsToTheFormsAddress(t *testing.T) {
 				defer mu.Unlock()
 				server := []cluster.Role{cluster.Queue}
 				v := status.View{Head: status.Head{Node: name, Leader: "b"}, Nodes: []status.Node{
-					{Name: "0", State: "alive", Roles: []cluster.Role{cluster.GPU}}, {Name: "a", State: first, Roles: server}, {Name: "b", State: "alive", Roles: server},
+					{Name: "0", State: "alive", Roles: []cluster.Role{cluster.GPU}},
+					{Name: "1", State: "alive", Roles: server},
+					{Name: "a", State: first, Roles: server},
+					{Name: "b", State: "alive", Roles: server},
 				}}
 				if name == "b" || first == "alive" {
 					v.Attention = []status.Problem{{Cause: cause, Short: cause}}
 				}
 				return v
 			})
+			n.others = func() []reports.Heard {
+				return []reports.Heard{{Report: reports.Report{Member: cluster.Member{Name: "1"}, NotifyFlag: true}}}
+			}
 			n.stored = func() (connections.Values, bool) {
 				mu.Lock()
 				defer mu.Unlock()

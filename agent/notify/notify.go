@@ -45,6 +45,7 @@ type Notifier struct {
 	view    func() status.View
 	targets []*target
 	stored  func() (connections.Values, bool) // the form's values; nil if they don't apply
+	others  func() []reports.Heard
 
 	mu      sync.Mutex
 	form    *target              // from stored, or nil
@@ -147,7 +148,7 @@ func (n *Notifier) look(v status.View) {
 			delete(n.open, key)
 		}
 	}
-	n.changed, n.sender = changed, isSender(v)
+	n.changed, n.sender = changed, n.isSender(v)
 }
 
 // unseen reports whether who would know of a cause is silent: then it is not known to be over.

@@ -43,6 +43,8 @@ type Report struct {
 	Loaded []cluster.Ref `json:"loaded,omitzero"`
 	// Replica is set by a serverless container.
 	Replica bool `json:"replica,omitempty"`
+	// NotifyFlag is set by a machine with --notify, which ignores the address on the Connections page.
+	NotifyFlag bool `json:"notify_flag,omitempty"`
 }
 
 // Lack is what one worker has not of what a template names.
