@@ -24,10 +24,12 @@ type Account struct {
 	*verdamock.Mock
 	// Env holds the settings that connect a server to the account.
 	Env []string
+	// URL is the address of its API, and Dir holds the machines' state folders.
+	URL, Dir string
 
-	t           testing.TB
-	binary, dir string
-	comfyUI     []string
+	t       testing.TB
+	binary  string
+	comfyUI []string
 
 	mu       sync.Mutex
 	machines map[string]*machine // by instance id; nil once the test has ended
@@ -45,11 +47,12 @@ type machine struct {
 // whole machine, and is not run.
 func NewAccount(t testing.TB, comfyUI ...string) *Account {
 	t.Helper()
-	a := &Account{t: t, binary: e2e.Binary(t), dir: readableTempDir(t), comfyUI: comfyUI, machines: map[string]*machine{}}
+	a := &Account{t: t, binary: e2e.Binary(t), Dir: readableTempDir(t), comfyUI: comfyUI, machines: map[string]*machine{}}
 	t.Cleanup(a.close)
 	a.Mock = verdamock.New(verdamock.Config{Balance: 100, BootTime: 200 * time.Millisecond, OnBoot: a.boot, OnEnd: a.end})
+	a.URL = a.Serve(t)
 	a.Env = []string{
-		"COMFYUME_VERDA_URL=" + a.Serve(t),
+		"COMFYUME_VERDA_URL=" + a.URL,
 		"COMFYUME_VERDA_CLIENT_ID=" + verdamock.ClientID,
 		"COMFYUME_VERDA_CLIENT_SECRET=" + verdamock.ClientSecret,
 	}
@@ -92,7 +95,7 @@ func (a *Account) boot(in verdamock.Instance) {
 	if a.machines == nil || len(a.comfyUI) == 0 || a.stalls {
 		return
 	}
-	flags, err := scriptFlags(in.Script, filepath.Join(a.dir, in.Hostname))
+	flags, err := scriptFlags(in.Script, filepath.Join(a.Dir, in.Hostname))
 	if err != nil {
 		a.t.Error(err)
 		return
