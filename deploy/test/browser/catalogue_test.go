@@ -91,4 +91,13 @@ func TestTemplateWithAMissingSampleImage(t *testing.T) {
 	if t.Logf("%s", report); !strings.Contains(strings.ToLower(string(report)), "passed") {
 		t.Errorf("the rehearsal didn't pass:\n%s", report)
 	}
+
+	p := visit(t, a, "user001", "prefix", usual, nil)
+	p.When(`window.app.graph.getNodeById(1)?.type === "LoadImage"`)
+	p.QueueByButton()
+	p.WaitText("Choose an image in the Load Image node, then run the workflow again.")
+	keep(p, "sample-image")
+	p.Text(`HTMLInputElement.prototype.click = function () { window.picked = this.accept }, ""`)
+	p.Click("^Upload an image$")
+	p.When(`window.picked?.includes("image")`)
 }

@@ -11,6 +11,7 @@ import { panel } from "./cards.js";
 import { hand } from "./hand.js";
 import { listHandouts, openHandout } from "./handouts.js";
 import { ClassMessages } from "./messages.js";
+import { followInputs, inputs } from "./inputs.js";
 import { followMissingRoutes, missingRoutes } from "./missingroutes.js";
 import { followModels, models } from "./models.js";
 import { nameJobs, nameLastWork } from "./names.js";
@@ -28,7 +29,7 @@ const ended = ({ course }) => (course?.read_only ? [{
   text: `This course has ended, so you can't run or save workflows. Download your work from your desk by ${calendarDay(course.last_day)}.`,
 }] : []);
 
-const parts = [ended, models, versions, packs, missingRoutes, waiting, pages, hand, signOut];
+const parts = [ended, models, inputs, versions, packs, missingRoutes, waiting, pages, hand, signOut];
 
 let now = null;
 
@@ -63,6 +64,7 @@ followModels(show);
 followPacks(show);
 followMissingRoutes(show);
 followVersions(show);
+followInputs(show);
 followTitles();
 followPosters();
 nameJobs();

@@ -52,7 +52,7 @@ export function inputs() {
     upload.callback();
   };
   return [{
-    key: "missing input",
+    key: "missing input", urgent: true,
     text: `Choose ${nouns[kind]}${node ? ` in the ${node.title} node` : ""}, then run the workflow again. “${file}” isn't one of your files.`,
     buttons: [...(upload?.callback ? [{ words: `Upload ${nouns[kind]}`, press: choose }] : []), { words: "OK", press: dismiss }],
   }];
