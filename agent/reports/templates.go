@@ -21,7 +21,7 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 		}
 		known, each := withEnvironments(t.Name, known, each)
 		one, some := status.Template{Name: t.Name, Runs: slices.Clone(known), Default: t.Default, Thumbnail: t.Thumbnail}, []string{}
-		one.Hidden, one.Source, one.Makes, one.Rehearsal = t.Hidden, t.Source, t.Makes, t.Rehearsal
+		one.Hidden, one.Source, one.Makes, one.Rehearsal, one.Changed = t.Hidden, t.Source, t.Makes, t.Rehearsal, t.Changed
 		for _, l := range each {
 			if l.Template == t.Name {
 				what := named(l.Models, l.Classes)
@@ -31,6 +31,9 @@ func Compare(all []templates.Status, each []templates.WorkerLacks, known []clust
 					lacks = append(lacks, Lack{Template: t.Name, What: inWords(what), Worker: l.Worker})
 				}
 			}
+		}
+		if len(t.Models) > 0 && len(some) == 0 { // The template is newer than the comparison with each worker.
+			one.Runs = one.Runs[:0]
 		}
 		nowhere := named(t.Models, t.Classes)
 		switch {

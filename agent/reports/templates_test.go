@@ -46,3 +46,10 @@ func TestTemplatesSayWhereTheyRun(t *testing.T) {
 		t.Errorf("before a worker was seen something is said of templates: %+v", before)
 	}
 }
+
+func TestNewTemplateIsNotReadyBeforeItHasBeenCompared(t *testing.T) {
+	added := []templates.Status{{Name: "new", Models: []templates.Model{{Folder: "checkpoints", Name: "p.safetensors"}}}}
+	if got, _ := reports.Compare(added, nil, []cluster.WorkerID{"a/0"}); len(got[0].Runs) > 0 || got[0].Lacks != "p.safetensors" {
+		t.Errorf("got %+v", got)
+	}
+}

@@ -110,6 +110,7 @@ type Template struct {
 	Makes     string            `json:"makes,omitempty"`     // video, image or audio
 	Rehearsal operations.Result `json:"rehearsal,omitempty"` // passed or failed, if this version was rehearsed
 	Licences  []string          `json:"licences,omitempty"`  // of one from the official catalogue
+	Changed   int64             `json:"changed,omitempty"`   // when its workflow last changed
 }
 
 // Bounds of the lists.

@@ -138,6 +138,7 @@ type Status struct {
 	Source    string            `json:"-"` // SourceAdded, SourceReplaced, SourceFolder or SourceExample
 	Makes     string            `json:"makes,omitempty"`
 	Rehearsal operations.Result `json:"-"` // see Template.Result
+	Changed   int64             `json:"-"` // milliseconds since 1970
 }
 
 // lacking is what a worker with these classes and models lacks.

@@ -65,7 +65,7 @@ func (d *Dispatcher) shown(w World, row catalogue.Model, holdings []catalogue.Ho
 	if m.State == status.ModelMissing && m.NeedsLink {
 		m.Words, m.Cure = "not on any machine (no download link)", cure.GiveLink.Say(m.Key)
 	} else if m.State == status.ModelMissing && row.Wanted != 0 {
-		m.Words = "will be downloaded when a GPU machine with --models-dir connects"
+		m.Words = "will be downloaded when a GPU machine that stores models connects"
 		for _, o := range d.here() {
 			if w.Drained[o.Node] {
 				m.Words, m.Cure = w.Names[o.Node]+" is not accepting new jobs, so its downloads are paused", cure.Undrain.Say(w.Names[o.Node])

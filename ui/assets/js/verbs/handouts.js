@@ -20,10 +20,10 @@ async function flows() {
   return why ? [] : list;
 }
 
-const from = (f) => (f.modified ? `Your workflow, edited ${since(now() - f.modified)}` : "Workshop template");
+const from = (f) => (!f.template ? `Your workflow, edited ${since(now() - f.modified)}` : "Workshop template");
 
 const choice = (f, i) =>
-  el("label.choice", el("input", { type: "radio", name: "flow", value: f.path, "data-name": f.name, checked: i === 0 }), f.modified ? f.name : workflowTitle(view, f.name), el("small", from(f)));
+  el("label.choice", el("input", { type: "radio", name: "flow", value: f.path, "data-name": f.name, checked: i === 0 }), f.template ? workflowTitle(view, f.name) : f.name, el("small", from(f)));
 
 /**
  * Reads a file as base64. The server decodes it, because File.text() only reads UTF-8.

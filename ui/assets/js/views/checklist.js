@@ -33,7 +33,7 @@ const step = (key, label, press, hint, done) => ({ key, actions: [[label, press]
 const isConnected = (name) => Boolean(view.connections?.some((c) => c.name === name && (c.connected || c.override) && !c.problem));
 
 /** @type {(person: {name: string, title: string}) => boolean} A new workshop has numbered accounts that belong to nobody yet. */
-const isNamed = ({ name, title }) => title !== name || !/^user\d+$/.test(name);
+const isNamed = ({ name, title }) => title !== name || !/\d{3}$/.test(name);
 
 const showBackups = opener("connections");
 
@@ -47,9 +47,9 @@ function gpuStep() {
   };
 }
 
-/** @type {(template: {name: string, rehearsal?: string}) => boolean} A template that the rehearsal has to skip doesn't hold up the step. */
-const wasRehearsed = ({ name, rehearsal }) =>
-  rehearsal === "passed" || Boolean(plan?.rehearsal?.runs?.some((/** @type {any} */ run) => run.template === name && run.result === "skipped"));
+/** @type {(template: {name: string, rehearsal?: string, changed?: number}) => boolean} A template that the rehearsal has to skip doesn't hold up the step. */
+const wasRehearsed = ({ name, rehearsal, changed = 0 }) =>
+  rehearsal === "passed" || Boolean(changed <= plan?.rehearsal?.began && plan.rehearsal.runs?.some((/** @type {any} */ run) => run.template === name && run.result === "skipped"));
 
 /** @returns {Step[]} */
 function steps() {
