@@ -1,9 +1,6 @@
 package gateway
 
-import (
-	"github.com/ahelme/comfyume/roles/comfy/inventory"
-	"github.com/ahelme/comfyume/roles/gateway/internal/minversion"
-)
+import "github.com/ahelme/comfyume/roles/gateway/internal/minversion"
 
 // Installed describes the GPUs' ComfyUI. It is empty until a GPU has connected.
 type Installed struct {
@@ -19,7 +16,7 @@ func (g *Gateway) Installed() Installed {
 		return Installed{}
 	}
 	in := Installed{Version: g.versions.Running(), Nodes: map[string]bool{}, Models: doc.Models}
-	for name := range inventory.OldNames(doc.NodeReplacements) {
+	for name := range g.caps.OldNodeNames() {
 		in.Nodes[name] = false
 	}
 	for _, name := range doc.Info.Names() {

@@ -112,6 +112,9 @@ func (k *Known) Replaced(class string) bool {
 	return k.renamed[class]
 }
 
+// OldNodeNames returns the node types that workers replace with newer ones.
+func (k *Known) OldNodeNames() map[string]bool { return inventory.OldNames(k.Doc().NodeReplacements) }
+
 // Prints say of each of some models which file of that name the workers have, "" = none, or not
 // known. Nobody reads whole models for that: it is their size, and what they say of themselves.
 func (k *Known) Prints(names []string) []string {
