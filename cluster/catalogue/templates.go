@@ -58,3 +58,9 @@ func (m *Model) NeedsToken(holdings []Holding) bool {
 	unlinked.Link = ""
 	return m.Licence.Gated && m.Link != "" && unlinked.NeedsLink(holdings)
 }
+
+// IsBlocked reports whether a model lacks a link, or a token that opens it. A gated link gives its size
+// only to such a token.
+func (m *Model) IsBlocked(holdings []Holding) bool {
+	return m.NeedsLink(holdings) || m.NeedsToken(holdings) && m.Size == 0
+}

@@ -48,7 +48,7 @@ func (g *Gateway) templateReadiness() map[string]templates.Readiness {
 	for _, s := range g.caps.Templates() {
 		blocked := func(m templates.Model) bool {
 			row := table.Model(catalogue.ID{Folder: workflow.ModelKind(m.Folder), Name: m.Name})
-			return row.NeedsLink(table.Holdings()) || row.NeedsToken(table.Holdings())
+			return row.IsBlocked(table.Holdings())
 		}
 		if s.Ready {
 			ranks[s.Name] = templates.Available
