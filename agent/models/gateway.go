@@ -51,7 +51,7 @@ func (m *Models) enter(ctx context.Context, set *templates.Set) error {
 	})
 	for id, names := range users {
 		err := m.edit(ctx, id, catalogue.Noted, func(row *catalogue.Model) {
-			setSources(row, sources[id])
+			updateSources(row, sources[id], m.node.Core.Machine.Catalogue().Holdings())
 			row.Templates = names
 		})
 		if err != nil {

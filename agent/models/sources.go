@@ -17,20 +17,46 @@ func addSource(all []catalogue.Source, s catalogue.Source) []catalogue.Source {
 	return append(all, s)
 }
 
+// updateSources is setSources for a model that may already be queued. While nothing is known of its file,
+// it follows the templates' links, so that replacing a template repairs a missing or dead link.
+func updateSources(row *catalogue.Model, sources []catalogue.Source, holdings []catalogue.Holding) {
+	dropped := slices.ContainsFunc(row.Sources, func(s catalogue.Source) bool { return s.Link == row.Link && !s.Overruled }) &&
+		!slices.ContainsFunc(sources, func(s catalogue.Source) bool { return s.Link == row.Link })
+	next := *row
+	next.Link, next.Wanted, next.Keep = "", 0, false
+	if row.Link != "" && !dropped || row.Size > 0 || row.AskedBy != "" || row.Witness == catalogue.ByInstructor || !next.NeedsLink(holdings) {
+		setSources(row, sources)
+		return
+	}
+	if row.Link != "" {
+		next.Facts = catalogue.Facts{}
+	}
+	setSources(&next, sources)
+	next.Wanted, next.Keep = row.Wanted, row.Keep
+	if next.Link != row.Link && row.Wanted != 0 {
+		if next.Wanted = 0; next.Inert() || next.SHA256 != "" { // a file that can run code needs a checksum first
+			want(&next, row.Wanted < 0)
+		}
+	}
+	*row = next
+}
+
 // setSources brings a row up to date with the templates' links and checksums. A file that has already been
 // chosen stays; if a template means another, that shows as a conflict.
 func setSources(row *catalogue.Model, sources []catalogue.Source) {
 	// Earlier releases stored no sources, so a checksum that the instructor gave then overrules them all.
 	overruled := row.Sources == nil && row.Witness == catalogue.ByInstructor && len(row.Templates) > 0
+	upgraded := row.Sources == nil && row.Link != "" && len(row.Templates) > 0
 	var preferred catalogue.Source
 	was := row.Sources
 	// A template that is added later must not take the name from one whose file machines may already have.
 	established := row.AskedBy == "" && row.Link != "" && slices.ContainsFunc(sources, func(s catalogue.Source) bool { return fileLink(s.Link) == row.Link })
 	row.Sources = slices.Clone(sources)
 	for i, s := range sources {
-		row.Sources[i].Overruled = overruled
+		row.Sources[i].Overruled, row.Sources[i].NeedsProof = overruled, !upgraded
 		if j := slices.IndexFunc(was, s.SameAs); j >= 0 {
-			row.Sources[i].Size, row.Sources[i].Found, row.Sources[i].Overruled = was[j].Size, was[j].Found, was[j].Overruled
+			row.Sources[i] = was[j]
+			row.Sources[i].Template = s.Template
 		}
 		if s.Link = fileLink(s.Link); established && s.Link != "" && s.Link != row.Link {
 			continue
@@ -82,6 +108,9 @@ func (m *Models) look(ctx context.Context, row catalogue.Model, link hub.Link) c
 		}
 	}
 	facts, _ := m.hub.Look(ctx, link) // whoever fetches it is told why
+	if facts.Size == 0 && row.Size > 0 && link.URL == row.Link && row.Witness != catalogue.ByTemplate {
+		return row.Facts // a machine may have downloaded it with a token that this server lacks
+	}
 	return facts
 }
 

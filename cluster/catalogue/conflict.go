@@ -19,6 +19,9 @@ type Source struct {
 	Found    cluster.Ref `cbor:"5,keyasint,omitempty" json:"found_sha256,omitempty"`    // the checksum that Link gives, or that of a download
 	// Overruled is set once the instructor has chosen the model's file, whatever this source says.
 	Overruled bool `cbor:"6,keyasint,omitempty" json:"overruled,omitempty"`
+	// NeedsProof is set if Link must be shown to have the model's file. Sources from before level 13 lack it,
+	// so that an upgrade doesn't block templates whose links can't be compared.
+	NeedsProof bool `cbor:"7,keyasint,omitempty" json:"-"`
 }
 
 // SameAs reports whether two sources give the same link and checksum.
@@ -157,17 +160,18 @@ func (m *Model) fileOf(s Source) content {
 	return content{s.Size, cmp.Or(s.Declared, s.Found)}
 }
 
-// UnprovenSources lists the sources whose link competes with another, and whose checksum is not known to be the model's.
+// UnprovenSources lists the sources whose link competes with another source's, and whose checksum is not known to be the model's.
 func (m *Model) UnprovenSources() []Source {
 	return without(m.Sources, func(s Source) bool {
-		competes := m.Link != "" && m.SHA256 != "" || slices.ContainsFunc(m.Sources, func(o Source) bool { return o.Link != "" && o.Link != s.Link })
-		return s.Overruled || s.Link == "" || s.Link == m.Link || !competes || m.SHA256 != "" && m.fileOf(s).sha256 == m.SHA256
+		competes := slices.ContainsFunc(m.Sources, func(o Source) bool { return o.Link != "" && o.Link != s.Link })
+		return s.Overruled || !s.NeedsProof || s.Link == "" || s.Link == m.Link || !competes || m.SHA256 != "" && m.fileOf(s).sha256 == m.SHA256
 	})
 }
 
 // Disputed lists the sources of a conflict whose workflows would, or might, load another file than they mean.
+// A model's only source is never disputed.
 func (m *Model) Disputed(holdings []Holding) []Source {
-	if m.sourceConflict().Kind == NoConflict {
+	if len(m.Sources) < 2 || m.sourceConflict().Kind == NoConflict {
 		return nil
 	}
 	var loaded []content

@@ -1,7 +1,10 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
@@ -22,5 +25,14 @@ func withoutFailure(c *operations.PutRented) cluster.Command {
 func withoutEnteredAmount(c *operations.SetBudget) cluster.Command {
 	older := *c
 	older.EnteredAmount, older.EnteredCurrency = 0, ""
+	return &older
+}
+
+func withoutNeedsProof(c *catalogue.Put) cluster.Command {
+	older := *c
+	older.Model.Sources = slices.Clone(c.Model.Sources)
+	for i := range older.Model.Sources {
+		older.Model.Sources[i].NeedsProof = false
+	}
 	return &older
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/cluster/state"
 )
@@ -22,6 +23,10 @@ func TestRentalDetailsWaitForTheirLevel(t *testing.T) {
 		{
 			&operations.SetBudget{Budget: operations.Budget{Amount: 2, Currency: "EUR", EnteredAmount: 3, EnteredCurrency: "AUD"}},
 			&operations.SetBudget{Budget: operations.Budget{Amount: 2, Currency: "EUR"}},
+		},
+		{
+			&catalogue.Put{Model: catalogue.Model{Sources: []catalogue.Source{{Link: "l", NeedsProof: true}}}},
+			&catalogue.Put{Model: catalogue.Model{Sources: []catalogue.Source{{Link: "l"}}}},
 		},
 	} {
 		for level, want := range map[uint32]cluster.Command{state.RentalDetailsLevel - 1: c.older, state.RentalDetailsLevel: c.full} {

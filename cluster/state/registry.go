@@ -189,7 +189,7 @@ func rows() []command {
 		row[dailies.Yield](6, planDailies, Core),
 		row[dailies.SetNight](6, planDailies, Instructor, audited(func(_ *Machine, c *dailies.SetNight) note { return note{}.or(c.Until == 0) }, "scheduled overnight renders", "stopped overnight renders")),
 
-		row[catalogue.Put](6, planCatalogue, Core, below(ModelSourcesLevel, (*catalogue.Put).WithoutSources), audited(noteModel, catalogue.Deeds()...)),
+		row[catalogue.Put](6, planCatalogue, Core, below(ModelSourcesLevel, (*catalogue.Put).WithoutSources), below(RentalDetailsLevel, withoutNeedsProof), audited(noteModel, catalogue.Deeds()...)),
 		row[catalogue.Hold](6, planCatalogue, Core, harmless),
 		row[catalogue.SetTerms](6, planCatalogue, Instructor, audited(func(*Machine, *catalogue.SetTerms) note { return note{} }, "changed the model download settings")),
 

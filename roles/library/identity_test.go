@@ -160,7 +160,7 @@ func TestModelThatTemplatesDisagreeOnIsNeverVerified(t *testing.T) {
 		linked := func(found cluster.Ref) func(*catalogue.Model) {
 			return func(m *catalogue.Model) {
 				s.wanted(m)
-				m.Sources = []catalogue.Source{{Template: "red", Link: m.Link}, {Template: "blue", Link: "https://example.org/grain", Size: m.Size, Found: found}}
+				m.Sources = []catalogue.Source{{Template: "red", Link: m.Link}, {Template: "blue", Link: "https://example.org/grain", Size: m.Size, Found: found, NeedsProof: true}}
 			}
 		}
 		s.edit(lora, linked(""))

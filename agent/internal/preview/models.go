@@ -134,7 +134,7 @@ func (s *Service) describeModel(ctx context.Context, m *Model, from link, w Work
 	m.Size, m.licence = facts.Size, facts.Licence
 	switch {
 	case m.State != "":
-		row.Sources = append(slices.Clone(row.Sources), catalogue.Source{Template: templates.SingleName, Link: file, Declared: from.SHA256, Size: facts.Size, Found: facts.SHA256})
+		row.Sources = append(slices.Clone(row.Sources), catalogue.Source{Template: templates.SingleName, Link: file, Declared: from.SHA256, Size: facts.Size, Found: facts.SHA256, NeedsProof: true})
 		m.Conflict = file != "" && row.Conflict(nil).Kind != catalogue.NoConflict
 		m.Size, m.licence = cmp.Or(row.Size, m.Size), cmp.Or(m.licence, row.Licence)
 	case file == "":
