@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"net/http"
 	"os"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/ahelme/comfyume/agent/backups"
 	"github.com/ahelme/comfyume/agent/config"
+	"github.com/ahelme/comfyume/agent/internal/connections"
+	"github.com/ahelme/comfyume/agent/internal/courses"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/consensus"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -45,7 +48,7 @@ func (p backupsPage) must(err error) {
 }
 
 // post expects the request to succeed or fail, with a reply that contains want.
-func (p backupsPage) post(path string, body any, ok bool, want string) (reply struct{ Kit, Message string }) {
+func (p backupsPage) post(path string, body any, ok bool, want string) (reply struct{ Kit, Message, Warning string }) {
 	p.t.Helper()
 	raw, err := json.Marshal(body)
 	p.must(err)
@@ -112,6 +115,22 @@ func (p backupsPage) awaitBackupOf(a *s3test.Account, name string) {
 	until(p.t, "a backup of "+name, func() bool { return len(a.Keys("blobs/"+string(ref[:2])+"/"+string(ref))) == 1 })
 }
 
+// restore starts a replacement server in cfg's empty state folder.
+func (p backupsPage) restore(cfg config.Config, kit, name string) backupsPage {
+	p.t.Helper()
+	path := filepath.Join(p.t.TempDir(), "kit.env")
+	p.must(os.WriteFile(path, []byte(kit), 0o600))
+	values, err := config.Load(map[string]string{"env-file": path, "state-dir": cfg.StateDir}, nil)
+	p.must(err)
+	_, err = backups.RestoreMachine(p.t.Context(), values, name)
+	p.must(err)
+	return openBackupsPage(p.t, cfg)
+}
+
+func folderForm(dir string) map[string]string {
+	return map[string]string{"type": "folder", "folder": dir}
+}
+
 var kitKey = regexp.MustCompile(`AGE-SECRET-KEY-1\w+`)
 
 func TestBackupsFromFormToRestore(t *testing.T) {
@@ -155,13 +174,7 @@ func TestBackupsFromFormToRestore(t *testing.T) {
 	searchFolder(cfg.StateDir)
 
 	cfg.StateDir = t.TempDir()
-	path := filepath.Join(t.TempDir(), "kit.env")
-	p.must(os.WriteFile(path, []byte(kit), 0o600))
-	values, err := config.Load(map[string]string{"env-file": path, "state-dir": cfg.StateDir}, nil)
-	p.must(err)
-	_, err = backups.RestoreMachine(t.Context(), values, "")
-	p.must(err)
-	p = openBackupsPage(t, cfg)
+	p = p.restore(cfg, kit, "")
 	until(t, "the restored upload", func() bool {
 		_, body, _ := p.ask(http.MethodGet, p.door+"/view?type=input&filename=first.mov", "user001:secret", "")
 		return string(body) == "footage"
@@ -342,4 +355,108 @@ func TestAnotherServerTakesOverBackups(t *testing.T) {
 	first.stop()
 	until(t, "one other server's backup", writer(func(name string) bool { return name != "one" }))
 	second.awaitBackupOf(account, "after.mov")
+}
+
+func TestPageRepairsBackupsAfterARestore(t *testing.T) {
+	dir, moved := t.TempDir()+"/backups", t.TempDir()+"/moved"
+	p := openBackupsPage(t, dev(t, t.TempDir()))
+	p.save(folderForm(dir), true, "")
+	kit := p.post("backups/kit", nil, true, "").Kit
+	p.drill(kit)
+	p.stop()
+
+	// The disk is mounted at another path.
+	p.must(os.Rename(dir, moved))
+	cfg := dev(t, t.TempDir())
+	p = p.restore(cfg, strings.ReplaceAll(kit, dir, moved), "")
+	p.save(folderForm(moved), true, "already holds this workshop's backups")
+	until(t, "the restore to finish", func() bool {
+		_, err := os.Stat(filepath.Join(cfg.StateDir, "restore.json"))
+		return os.IsNotExist(err)
+	})
+	kit = strings.ReplaceAll(kit, dir, moved)
+	p.drill(kit)
+	name := p.view().Backups[0].Name
+
+	// The newest kit is lost with the server.
+	p.post("backups/kit", map[string]bool{"replace": true}, true, "")
+	p.stop()
+	p = p.restore(dev(t, t.TempDir()), kit, name)
+	p.drill(p.post("backups/kit", map[string]bool{"replace": true}, true, "").Kit)
+}
+
+func TestRollbackKeepsCurrentConnections(t *testing.T) {
+	p := openBackupsPage(t, dev(t, t.TempDir()))
+	n, _ := p.agent.Storage()
+	ctx := cluster.ActedBy(t.Context(), "admin")
+	put := func(name, value string) {
+		row := state.Connection{Name: name, Public: []state.ConnectionValue{{Field: "value", Value: value}}}
+		p.must(cluster.Commit(ctx, n.Core.Propose, &state.PutConnection{Connection: row}))
+	}
+	put("removed", "old")
+	put("changed", "old")
+	_, snapshot, _ := p.ask(http.MethodGet, p.site+"/api/raft/snapshot", "token", "")
+	p.must(cluster.Commit(ctx, n.Core.Propose, &state.RemoveConnection{Name: "removed"}))
+	put("changed", "new")
+	put("added", "new")
+	p.save(folderForm(t.TempDir()), true, "")
+	kit := p.post("backups/kit", nil, true, "").Kit
+
+	if code, answer, _ := p.ask(http.MethodPost, p.site+"/api/raft/snapshot?confirm=true", "token", string(snapshot)); code != http.StatusOK {
+		t.Fatalf("restoring the snapshot: %d %s", code, answer)
+	}
+	for name, want := range map[string]string{"removed": "old", "changed": "new", "added": "new"} {
+		if row, ok := n.Core.Machine.Connection(name); !ok || row.Public[0].Value != want {
+			t.Errorf("%s: got %+v, want the %s value", name, row, want)
+		}
+	}
+	p.drill(kit)
+}
+
+func TestKitIsReturnedEvenIfItCannotBeRecorded(t *testing.T) {
+	cfg, dir := dev(t, t.TempDir()), t.TempDir()
+	p := openBackupsPage(t, cfg)
+	p.save(folderForm(dir), true, "")
+	keyFile := filepath.Join(cfg.StateDir, connections.KeyFile)
+	p.must(os.Mkdir(keyFile, 0o700)) // The kit's record can't be encrypted now.
+	reply := p.post("backups/kit", nil, true, "")
+	key, err := backup.ParseKey(kitKey.FindString(reply.Kit))
+	p.must(err)
+	target, err := backup.FolderTarget(dir)
+	p.must(err)
+	vault, err := backup.New(backup.Config{Target: target, Logger: slog.New(slog.DiscardHandler)})
+	p.must(err)
+	if lock, err := vault.Lock(t.Context()); err != nil || lock != key.Lock() || !strings.Contains(reply.Warning, "Keep this recovery kit") {
+		t.Errorf("the target has the key %q (%v), the kit has %q, and the warning is %q", lock, err, key.Lock(), reply.Warning)
+	}
+
+	p.must(os.Remove(keyFile))
+	if reply = p.post("backups/kit", nil, true, ""); reply.Warning != "" {
+		t.Errorf("the next kit has the warning %q", reply.Warning)
+	}
+	p.drill(reply.Kit)
+}
+
+func TestCourseIsArchivedToThePagesTarget(t *testing.T) {
+	account := (&s3test.Account{}).Start(t)
+	p := openBackupsPage(t, dev(t, t.TempDir()))
+	p.save(bucketForm(account, nil), true, "")
+	p.drill(p.post("backups/kit", nil, true, "").Kit)
+	ref := string(p.upload("final.mov", []byte("footage")))
+	p.post("course/end", courses.Ending{LastDay: time.Now().AddDate(0, 0, 7).Format(time.DateOnly)}, true, "")
+	p.post("course/end", courses.Ending{Now: true, IfEnded: true}, true, "")
+	var info courses.Info
+	until(t, "the archive", func() bool {
+		p.get(p.site+"/api/course", "token", &info)
+		return len(info.Archived) == 1
+	})
+	if a := info.Archived[0]; !strings.Contains(a.Place, account.Bucket) || len(account.Keys("manifests/"+a.Backup)) != 1 || len(account.Keys("blobs/"+ref[:2]+"/"+ref)) != 1 {
+		t.Errorf("the bucket lacks the archive %+v", a)
+	}
+	p.post("course/restore", courses.Restoring{Course: 1, User: "user001", As: "returned"}, true, "")
+	n, _ := p.agent.Storage()
+	until(t, "the participant's file to return", func() (found bool) {
+		n.Core.Machine.Files(func(table *files.Table) { found = len(table.Files("returned", files.Input)) == 1 })
+		return found
+	})
 }

@@ -93,6 +93,9 @@ func (a *API) restoreFrom(ctx context.Context, from io.Reader, confirmed bool) (
 	if body, _, err = backups.AddOffloaded(body, c.Machine.OffloadedFiles()); err != nil {
 		return "", err
 	}
+	if body, err = backups.AddConnections(body, c.Machine.Connections()); err != nil {
+		return "", err
+	}
 	if body, err = backups.MarkRestored(body, time.Now()); err != nil {
 		return "", err
 	}

@@ -94,7 +94,7 @@ func (m *Manager) test(ctx context.Context, v connections.Values) (result connec
 			return explainFolder(dir, err)
 		}
 	}
-	found, used, err := backup.Probe(ctx, entered, string(s.core.Log.Lineage().Cluster))
+	found, used, err := backup.Probe(ctx, entered, s.workshopIDs()...)
 	if err != nil {
 		return result, err
 	}

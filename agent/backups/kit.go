@@ -51,20 +51,6 @@ func (m *Manager) recordKit(ctx context.Context, b *Backups, lock string) error 
 	})
 }
 
-// keepConnection returns a function that stores the present target and kit again. After a rollback,
-// the older ones might have keys that were revoked since.
-func (m *Manager) keepConnection() func(context.Context) error {
-	target, connected := m.connections.Values(connectionName)
-	kit, _ := m.connections.Values(state.RecoveryKitRow)
-	return func(ctx context.Context) error {
-		if !connected {
-			return nil
-		}
-		defer m.applied(ctx)
-		return cmp.Or(m.connections.Store(ctx, connectionName, target), m.connections.Store(ctx, state.RecoveryKitRow, kit))
-	}
-}
-
 // needsSecret reports whether the stored secret has been in a kit already. Another kit then
 // requires typing it, so that kits can't be used to read it back.
 func (k kitRecord) needsSecret(keys backup.Keys) bool {
@@ -78,7 +64,8 @@ type kitRequest struct {
 }
 
 type kitReply struct {
-	Kit string `json:"kit"`
+	Kit     string `json:"kit"`
+	Warning string `json:"warning,omitempty"`
 }
 
 // createKit initialises the page's target with a new key, and returns the only copy of the kit.
@@ -105,7 +92,7 @@ func (m *Manager) createKit(ctx context.Context, in kitRequest) (kitReply, error
 	case last.needsSecret(keys) && secretDigest(connections.Clean(in.Secret)) != last.disclosed:
 		return kitReply{}, cluster.Errorf(cluster.Invalid, "That isn't the secret access key that the backups use. If you no longer have it, create a new API token and enter it in the Backups connection first.")
 	}
-	if _, _, err := backup.Probe(ctx, target, string(s.core.Log.Lineage().Cluster)); err != nil {
+	if _, _, err := backup.Probe(ctx, target, s.workshopIDs()...); err != nil {
 		return kitReply{}, err
 	}
 	b, err := m.backupsFor(target, keys)
@@ -117,12 +104,13 @@ func (m *Manager) createKit(ctx context.Context, in kitRequest) (kitReply, error
 	if err != nil {
 		return kitReply{}, err
 	}
-	if out.Problem != "" {
-		return kitReply{}, cluster.Errorf(cluster.Unavailable, "The recovery kit couldn't be created: %s. Try again.", out.Problem)
+	reply := kitReply{Kit: out.Kit}
+	if out.Problem != "" { // The target has the new key already, and a commit that timed out may still apply.
+		reply.Warning = fmt.Sprintf("Keep this recovery kit, but backups may not be running: the server couldn't finish setting it up (%s). Test a restore with it. If you can't, or the test fails, get another kit.", strings.TrimSuffix(out.Problem, "."))
 	}
 	m.drilling.forget()
 	m.applied(ctx)
-	return kitReply{Kit: out.Kit}, nil
+	return reply, nil
 }
 
 // readKit returns the key of a kit, if the kit would restore b's backups as it is. It reads the file

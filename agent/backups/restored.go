@@ -257,12 +257,26 @@ func putBack(ctx context.Context, w *Workshop, path string) error {
 	return w.Log.Restore(ctx, im, bytes.NewReader(body))
 }
 
+// unfinishedRestore returns the note of a restore after which backups haven't resumed yet.
+func (b *Backups) unfinishedRestore() (what bringing, ok bool) {
+	note, err := readOwn(b.cfg.StateDir, bringNote)
+	ok = err == nil && json.Unmarshal([]byte(note), &what) == nil && what.Entered
+	return what, ok
+}
+
+// workshopIDs returns the IDs that a target may know this workshop by. A restored workshop has a new
+// one, which the target only learns once it can be written to.
+func (b *Backups) workshopIDs() []string {
+	ids := []string{string(b.core.Log.Lineage().Cluster)}
+	if what, ok := b.unfinishedRestore(); ok {
+		ids = append(ids, what.Workshop)
+	}
+	return ids
+}
+
 // goOn lets a workshop that was brought back go on with the backups of the old one.
 func (b *Backups) goOn(ctx context.Context) {
-	path := filepath.Join(b.cfg.StateDir, bringNote)
-	note, err := readOwn(b.cfg.StateDir, bringNote)
-	var what bringing
-	if err != nil || note == "" || json.Unmarshal([]byte(note), &what) != nil || !what.Entered {
+	if _, ok := b.unfinishedRestore(); !ok {
 		return
 	}
 	done := true
@@ -277,7 +291,7 @@ func (b *Backups) goOn(ctx context.Context) {
 		}
 	}
 	if done {
-		if err := os.Remove(path); err != nil {
+		if err := os.Remove(filepath.Join(b.cfg.StateDir, bringNote)); err != nil {
 			b.log.Warn("could not remove the restore marker file", "err", err)
 		}
 	}

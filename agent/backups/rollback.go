@@ -27,8 +27,9 @@ import (
 
 // The CBOR keys of tables in a snapshot of state.Machine.
 const (
-	snapshotSettingsKey = 11
-	snapshotCourseKey   = 25
+	snapshotSettingsKey    = 11
+	snapshotCourseKey      = 25
+	snapshotConnectionsKey = 30
 )
 
 // describeArchives encodes each archived course, by the name of its backup.
@@ -129,6 +130,33 @@ func AddArchives(snapshot io.Reader, archives []course.Archived) ([]byte, []cour
 		return nil, nil, fmt.Errorf("could not add the archived courses to the snapshot: %w", err)
 	}
 	return body, t.Archives, nil
+}
+
+// AddConnections returns a snapshot's state with the given connections in place of those with the same
+// names. Older keys may have been revoked, and without Verda's, rented machines would bill unnoticed.
+func AddConnections(snapshot []byte, current []state.Connection) ([]byte, error) {
+	if len(current) == 0 {
+		return snapshot, nil
+	}
+	var tables map[uint64]cbor.RawMessage
+	var rows []state.Connection
+	err := cluster.NewDecoder(bytes.NewReader(snapshot)).Decode(&tables)
+	if raw := tables[snapshotConnectionsKey]; err == nil && raw != nil {
+		err = cluster.Unmarshal(raw, &rows)
+	}
+	if err != nil || len(tables) == 0 {
+		return nil, cluster.Errorf(cluster.Invalid, "the snapshot is incomplete or corrupt")
+	}
+	rows = slices.DeleteFunc(rows, func(old state.Connection) bool {
+		return slices.ContainsFunc(current, func(c state.Connection) bool { return c.Name == old.Name })
+	})
+	if tables[snapshotConnectionsKey], err = cluster.Marshal(append(rows, current...)); err == nil {
+		snapshot, err = cluster.Marshal(tables)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("could not add the connections to the snapshot: %w", err)
+	}
+	return snapshot, nil
 }
 
 // MarkRestored returns a snapshot's state with state.Settings.RestoredAt set.

@@ -309,10 +309,6 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	if err != nil {
 		return nil, err
 	}
-	keepConnection := func(context.Context) error { return nil }
-	if b.manager != nil {
-		keepConnection = b.manager.keepConnection()
-	}
 	text, err := back(ctx, bytes.NewReader(table), in.Confirm)
 	if err != nil {
 		return nil, err
@@ -323,9 +319,6 @@ func (b *Backups) Restore(ctx context.Context, in Asked, back func(ctx context.C
 	if in.Confirm { // this workshop goes on with that one's backups
 		if _, err = p.vault.Prepare(ctx, string(b.core.Log.Lineage().Cluster), key.Lock()); err == nil && b.manager == nil {
 			err = folder.Write(filepath.Join(b.cfg.StateDir, lockFile), []byte(key.Lock()+"\n"))
-		}
-		if err := keepConnection(ctx); err != nil {
-			text += " Check the backup settings on the Connections page, which were rolled back too."
 		}
 	}
 	return struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/attention"
@@ -26,6 +27,8 @@ type Core struct {
 	Node   *node.Node
 	Now    func() time.Time
 	ledger Ledger
+	// backupsFine is when backups were last seen running or not connected, in Unix milliseconds.
+	backupsFine atomic.Int64
 	// Instructor is the user who owns the instructor's own workspace; "" marks nobody.
 	Instructor cluster.User
 	// Retry queues a job again at a gateway, as its user did.

@@ -153,7 +153,10 @@ func (n *Notifier) look(v status.View) {
 
 // unseen reports whether who would know of a cause is silent: then it is not known to be over.
 func unseen(v status.View, cause string) bool {
-	_, node, _ := strings.Cut(cause, "@")
+	kind, node, _ := strings.Cut(cause, "@")
+	if kind == "backup" && slices.ContainsFunc(v.Attention, func(p status.Problem) bool { return p.Cause == "backups-stopped" }) {
+		return true
+	}
 	return v.Head.Leader == "" || slices.ContainsFunc(v.Nodes, func(n status.Node) bool { return n.Name == node && n.State != reports.StateAlive })
 }
 

@@ -24,20 +24,20 @@ const probeTimeout = 25 * time.Second
 
 // Probe checks that the workshop can back up to t, by writing, reading and deleting a small object.
 // It returns the target that worked, which for R2 may be in the other jurisdiction, and whether that
-// already belongs to the workshop.
-func Probe(ctx context.Context, t Target, workshop string) (found Target, used bool, err error) {
+// already belongs to the workshop under one of the given IDs.
+func Probe(ctx context.Context, t Target, ids ...string) (found Target, used bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	used, err = probe(ctx, t, workshop)
+	used, err = probe(ctx, t, ids)
 	if other, ok := t.otherJurisdiction(); ok && isBucketMissing(err) {
-		if otherUsed, otherErr := probe(ctx, other, workshop); !isBucketMissing(otherErr) {
+		if otherUsed, otherErr := probe(ctx, other, ids); !isBucketMissing(otherErr) {
 			return other, otherUsed, otherErr
 		}
 	}
 	return t, used, err
 }
 
-func probe(ctx context.Context, t Target, workshop string) (used bool, err error) {
+func probe(ctx context.Context, t Target, ids []string) (used bool, err error) {
 	t.retryDelay /= 8
 	v, err := New(Config{Target: t, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -51,7 +51,7 @@ func probe(ctx context.Context, t Target, workshop string) (used bool, err error
 	if err != nil {
 		return false, err
 	}
-	if used && !slices.Contains(m.Workshops, workshop) {
+	if used && !slices.ContainsFunc(ids, func(id string) bool { return slices.Contains(m.Workshops, id) }) {
 		return false, cluster.Errorf(cluster.Conflict, "%s holds another workshop's backups. Choose an empty bucket or folder. If this server replaces a lost one, restore it with that workshop's recovery kit instead.", t)
 	}
 	name := unfinished + rand.Text()

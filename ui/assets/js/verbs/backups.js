@@ -31,8 +31,11 @@ export const downloadKit = instructorOnly((/** @type {{ replace: boolean, needsS
       if (input && !input.reportValidity()) return false;
       const answer = await ask({ replace, secret: input?.value }, "api/backups/kit");
       done();
-      if (answer) saveKit(answer.kit);
-      return Boolean(answer);
+      if (!answer) return false;
+      saveKit(answer.kit);
+      box.close(); // first, or the warning would appear inside the dialog and close with it
+      if (answer.warning) toast(answer.warning, { bad: true });
+      return true;
     },
   });
   input?.focus();
