@@ -34,13 +34,17 @@ func TestBackupsCardLeadsFromKitToRestoreTest(t *testing.T) {
 	press(board, "Download recovery kit")
 	wait(board, "dialog[open] [data-yes]")
 	confirm(t, board)
-	var kit []byte
-	e2e.Until(t, 2*time.Minute, "the kit is saved", func() bool {
-		if paths, _ := filepath.Glob(filepath.Join(downloads, "comfyume-recovery-kit-*.env")); len(paths) == 1 {
-			kit, _ = os.ReadFile(paths[0]) // It is read again if it is still empty.
-		}
-		return len(kit) > 0
-	})
+	awaitKit := func() (kit []byte) {
+		e2e.Until(t, 2*time.Minute, "the kit is saved", func() bool {
+			if paths, _ := filepath.Glob(filepath.Join(downloads, "comfyume-recovery-kit-*.env")); len(paths) == 1 {
+				kit, _ = os.ReadFile(paths[0]) // It is read again if it is still empty.
+				return len(kit) > 0 && os.Remove(paths[0]) == nil
+			}
+			return false
+		})
+		return kit
+	}
+	kit := awaitKit()
 
 	choose := func(content string) {
 		board.Text(fmt.Sprintf(`{ const chosen = new DataTransfer(); chosen.items.add(new File([%q], "kit.env")); document.querySelector("dialog [name=kit]").files = chosen.files; "" }`, content))
@@ -64,4 +68,12 @@ func TestBackupsCardLeadsFromKitToRestoreTest(t *testing.T) {
 	press(board, "Create a new kit")
 	wait(board, "dialog[open] [name=secret]")
 	lookWhenStill(t, board, "backups-new-kit")
+
+	// A warning that comes with a kit stays on the page after the dialog has closed.
+	board.Text(`{ const send = fetch; window.fetch = async (...request) => { const reply = await send(...request); return reply.url.endsWith("/backups/kit") ? Response.json({ ...await reply.json(), warning: "Keep this recovery kit" }) : reply; }; "" }`)
+	board.Text(fmt.Sprintf(`document.querySelector("dialog [name=secret]").value = %q`, account.Secret))
+	confirm(t, board)
+	wait(board, "#toasts [data-tone=bad]")
+	board.WaitText("Keep this recovery kit")
+	awaitKit()
 }
