@@ -206,13 +206,13 @@ func TestWhoIsLookedAtKnows(t *testing.T) {
 	if look() == 0 {
 		t.Error("it is not allowed")
 	}
-	shows("The instructor can currently view your workspace.", "<p>just now: teacher viewed your workspace</p>")
+	shows("can currently view your workspace.", "<p>just now: teacher viewed your workspace</p>")
 	b.send("POST", "/user002/workshop/", "look=0").want(t, 303)
 	if look() != 0 {
 		t.Error("it is allowed still")
 	}
 	w.do(&classroom.SetLooks{}, &classroom.LookAt{User: bob, Results: true})
-	shows("As announced in class", "<p>just now: teacher viewed your results</p>")
+	shows("Your instructor and assistants can view your workspace without asking.", "<p>just now: teacher viewed your results</p>")
 	var now struct {
 		Look struct {
 			AskedBy string `json:"asked_by"`

@@ -36,7 +36,7 @@ func readable(t *testing.T, a answer) string {
 
 // Every GET route is tried, so a route that is added later is covered too.
 func TestNoRouteShowsNotesToALook(t *testing.T) {
-	const note = "confidential"
+	const note = "planted-private-note"
 	w := open(t, options{visited: true})
 	w.do(&state.SetLevel{Level: state.Level})
 	b := w.settle(bob)

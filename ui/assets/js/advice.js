@@ -15,8 +15,8 @@ export const plainWords = (text) => terms.reduce((said, [term, plain]) => said.r
 
 /** @type {[RegExp, string][]} Commands that have a place on the dashboard, or that follow one as an alternative. */
 const shortcuts = [
-  [/(their (?:limit|storage quota)): comfyume-agent queue quota .*/, "$1, choose Limits in their panel."],
-  [/: comfyume-agent config set .*/, ", open Workshop settings."],
+  [/(their (?:limit|storage quota)): \S+ queue quota .*/, "$1, choose Limits in their panel."],
+  [/: \S+ config set .*/, ", open Workshop settings."],
   [/,? or run(?: this[^:]*)?:? comfyume-agent .*/, "."],
 ];
 

@@ -1,6 +1,7 @@
 // The actions on the Backups card. Each calls `done` once the server has accepted it.
 import { el } from "../dom.js";
 import { toast } from "../parts/toast.js";
+import { isoDate } from "../zone.js";
 import { ask, instructorOnly } from "./do.js";
 import { field, openDialog } from "./form.js";
 
@@ -9,7 +10,7 @@ const maxKitSize = 32 << 10; // bytes; a kit has less than 1 KB
 /** @param {string} kit */
 function saveKit(kit) {
   const href = URL.createObjectURL(new Blob([kit], { type: "application/octet-stream" }));
-  const name = `comfyume-recovery-kit-${new Date().toLocaleDateString("sv")}.env`;
+  const name = `comfyume-recovery-kit-${isoDate(Date.now())}.env`;
   el("a", { href, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
   toast(`Downloading ${name}. Next, use it to test a restore.`);
