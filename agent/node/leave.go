@@ -27,7 +27,11 @@ func (s *Node) Leave(ctx context.Context, actor string) error {
 func (s *Node) LeaveAbandoning(ctx context.Context, actor string, files int64) error {
 	if s.Core == nil {
 		s.GPUOnly.setLeaving(true)
-		if err := s.Work().Leave(ctx); err != nil {
+		err := s.Work().Leave(ctx)
+		if cluster.CodeOf(err) == cluster.Stale { // The refusal told this machine of a new generation.
+			err = s.Work().Leave(ctx)
+		}
+		if err != nil {
 			s.GPUOnly.setLeaving(false)
 			return err
 		}
