@@ -28,7 +28,8 @@ func (s *Node) LeaveAbandoning(ctx context.Context, actor string, files int64) e
 	if s.Core == nil {
 		s.GPUOnly.setLeaving(true)
 		err := s.Work().Leave(ctx)
-		if cluster.CodeOf(err) == cluster.Stale { // The refusal told this machine of a new generation.
+		// A standby was promoted before this machine had seen it among the servers.
+		if cluster.CodeOf(err) == cluster.Stale && s.GPUOnly.learn(ctx, s.otherCores()) == nil {
 			err = s.Work().Leave(ctx)
 		}
 		if err != nil {
