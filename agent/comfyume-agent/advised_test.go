@@ -136,6 +136,7 @@ func situations() []situation {
 		{line: `backup init --kit=kit.env`, says: "file exists", reason: "this test began with it"},
 		{line: `backup drill`, first: newKit},
 		{line: `course archive`, first: "comfyume-agent course end tomorrow --yes"},
+		{line: `submit .*--wait`, first: undrain + " && comfyume-agent queue class free"},
 		{line: `class lower`, says: "has not raised their hand", reason: "nobody here raises one; the browser tests do"},
 		{line: `class handout `, first: `echo '{"nodes":[{"id":1,"type":"EmptyImage"}],"links":[],"version":0.4}' >shot.json`},
 		{line: `class recall`, says: "Handout 3 not found", reason: "an invented number"},

@@ -190,6 +190,7 @@ func TestInstructorRestartsAClassOnAFullDisk(t *testing.T) {
 		})
 
 		c.fillTo(72) // the warning leads to the page too
+		showPage(board, "machines")
 		press(board, "Free up space")
 		board.WaitText("System and other files")
 		board.ClickOn(`a[href="#class"]`, 1)
