@@ -64,6 +64,7 @@ type attempt struct {
 	spaceWait    SpaceWait     // guarded by the worker's lock
 	pollingSpace chan struct{} // held by the transfer that polls for disk space
 	overflowed   atomic.Bool   // it has run out of room on this machine's disk
+	lackedSpace  atomic.Bool   // a disk has refused one of its results
 
 	at  string // the one that pages show as running
 	bar bar    // its progress

@@ -50,7 +50,7 @@ func (a *attempt) setSpaceWait(wait SpaceWait) {
 func (a *attempt) awaitSpace(local bool) transfer.AwaitSpace {
 	return func(ctx context.Context, store func() error) error {
 		err := store()
-		if cluster.CodeOf(err) != cluster.NoSpace {
+		if !a.worthWaiting(err) {
 			return err
 		}
 		select { // Only one of a job's files polls, so that a full server is not flooded.
@@ -65,7 +65,7 @@ func (a *attempt) awaitSpace(local bool) transfer.AwaitSpace {
 		if local {
 			a.w.evictCaches(ctx)
 		}
-		if err = store(); cluster.CodeOf(err) != cluster.NoSpace {
+		if err = store(); !a.worthWaiting(err) {
 			return err
 		}
 		a.Log.Warn("a result is waiting for disk space", "own_disk", local)
@@ -74,6 +74,17 @@ func (a *attempt) awaitSpace(local bool) transfer.AwaitSpace {
 		a.w.recheck() // withdraws the request for another job
 		return a.pollSpace(ctx, local, store)
 	}
+}
+
+// worthWaiting reports whether a file was refused for lack of space. Once that has happened to any of
+// the job's files, a server that restarts doesn't end the wait either.
+func (a *attempt) worthWaiting(err error) bool {
+	code := cluster.CodeOf(err)
+	if code == cluster.NoSpace {
+		a.lackedSpace.Store(true)
+		return true
+	}
+	return a.lackedSpace.Load() && (code == cluster.Unavailable || code == cluster.NoLeader)
 }
 
 func (a *attempt) pollSpace(ctx context.Context, local bool, store func() error) error {
@@ -92,9 +103,7 @@ func (a *attempt) pollSpace(ctx context.Context, local bool, store func() error)
 		if !pause.Wait(ctx) {
 			return context.Cause(ctx)
 		}
-		// A server that is restarted meanwhile does not end the wait.
-		err := store()
-		if code := cluster.CodeOf(err); code != cluster.NoSpace && code != cluster.Unavailable && code != cluster.NoLeader {
+		if err := store(); !a.worthWaiting(err) {
 			return err
 		}
 	}
