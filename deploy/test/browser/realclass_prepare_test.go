@@ -56,7 +56,7 @@ func (c *realClass) downloadModels(t *testing.T) {
 		}
 	}
 	for _, template := range c.list {
-		button := fmt.Sprintf(`document.querySelector('button[aria-label$=" for %s"]')`, template.name)
+		button := fmt.Sprintf(`document.querySelector('button[aria-label^=Download][aria-label$=" for %s"]')`, template.name)
 		waitFor(t, board, "the models of "+template.name+" can be downloaded", button+"?.click() ?? "+button)
 	}
 	e2e.Until(t, classTimeout, "every required model is verified", func() bool {
