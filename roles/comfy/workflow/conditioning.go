@@ -18,6 +18,7 @@ var generatorPromptInputs = []string{"prompt", "model.prompt", "prompt_text", "t
 type promptText struct {
 	text     string // "" if it is only known at run time
 	enhanced bool   // a language model rewrites it before it is encoded
+	typed    bool   // text is what was typed into text nodes whose result is not known
 }
 
 // promptTexts returns the positive or negative texts of a pass. It skips empty texts.
@@ -112,12 +113,17 @@ func (c *conditioningWalk) addText(in *Input) {
 	if value.kind == kindUnknown {
 		value, enhanced = c.constant(c.enhancerInput(in)), true
 	}
+	typed := value.kind == kindUnknown
+	if typed {
+		text := c.typedText(in)
+		value, enhanced = textConstant(text, text != ""), c.enhancerInput(in) != nil
+	}
 	text := strings.TrimSpace(value.text)
 	switch {
 	case value.kind != kindString || IsModel(text) && !strings.Contains(text, "embedding:"):
 		c.texts = append(c.texts, promptText{})
 	case text != "":
-		c.texts = append(c.texts, promptText{text, enhanced})
+		c.texts = append(c.texts, promptText{text, enhanced, typed})
 	}
 }
 

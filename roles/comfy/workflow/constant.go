@@ -146,6 +146,10 @@ func (t *tracer) evaluate(n *Node, slot int) constant {
 			return t.constantAt(n, names[slot-1])
 		}
 		return constant{}
+	case "CustomCombo":
+		if slot == 1 {
+			return t.constantAt(n, "index")
+		}
 	case "GetImageSize":
 		size := t.dimensions(t.upstream(n, "image"), false)
 		if sides := []float64{size.width, size.height}; slot >= 0 && slot < len(sides) && sides[slot] > 0 {
@@ -159,28 +163,11 @@ func (t *tracer) evaluate(n *Node, slot int) constant {
 	if in := t.forwarded(n); in != nil {
 		return t.constant(in)
 	}
-	switch n.ClassType {
-	case "ComfyNotNode":
-		if c := t.constantAt(n, "value"); c.kind == kindBool {
-			return constant{kindBool, strconv.FormatBool(c.text != "true")}
-		}
-	case "PreviewAny":
-		if s, ok := t.strings(n, "source"); ok {
-			return constant{kindString, s[0]}
-		}
-	case "CustomCombo":
-		if s, ok := t.strings(n, "choice"); ok {
-			return constant{kindString, s[0]}
-		}
-	case "StringConcatenate":
-		if s, ok := t.strings(n, "string_a", "delimiter", "string_b"); ok && t.reserveText(len(s[0])+len(s[1])+len(s[2])) {
-			return constant{kindString, strings.Join(s, "")}
-		}
-	case "StringReplace":
-		s, ok := t.strings(n, "string", "find", "replace")
-		if ok && t.reserveText(len(s[0])) && t.reserveText(strings.Count(s[0], s[1])*len(s[2])) {
-			return constant{kindString, strings.ReplaceAll(s[0], s[1], s[2])}
-		}
+	if n.ClassType != "ComfyNotNode" {
+		return t.evaluateText(n)
+	}
+	if c := t.constantAt(n, "value"); c.kind == kindBool {
+		return constant{kindBool, strconv.FormatBool(c.text != "true")}
 	}
 	return constant{}
 }

@@ -18,6 +18,10 @@ type Facts struct {
 	Model        string   `json:"model,omitempty"`
 	OtherModels  []string `json:"other_models,omitempty"` // LoRAs, encoders, VAEs and the models of other passes
 
+	// AsTyped names those of "prompt", "other_prompts" and "negative" that hold the words typed into
+	// text nodes, because the result of the nodes is not known.
+	AsTyped []string `json:"as_typed,omitempty"`
+
 	// Width, Height and Frames are what the graph requests. A model may round them: LTX-2 delivers
 	// 1280 x 704 for 1280 x 720.
 	Width  int64  `json:"width,omitempty"`
@@ -104,14 +108,17 @@ func (t *tracer) describePasses(f *Facts, passes []*Node) {
 	f.CFG = t.constantAt(t.guider(main), "cfg", "cfg_conds").decimal()
 	if texts := t.promptTexts(main, false); len(texts) > 0 {
 		f.Prompt, f.Enhanced = texts[0].text, texts[0].enhanced
+		f.markTyped("prompt", texts[0])
 	}
 	if texts := t.promptTexts(main, true); len(texts) > 0 && texts[0].text != f.Prompt {
 		f.Negative = texts[0].text
+		f.markTyped("negative", texts[0])
 	}
 	for _, pass := range passes[:min(len(passes), maxListed)] {
 		for _, p := range t.promptTexts(pass, false) {
 			if p.text != "" && p.text != f.Prompt {
 				f.OtherPrompts = appendDistinct(f.OtherPrompts, p.text)
+				f.markTyped("other_prompts", p)
 			}
 		}
 	}
@@ -124,6 +131,12 @@ func (t *tracer) describePasses(f *Facts, passes []*Node) {
 		if text := settingText(value); text != "" {
 			f.Settings[name] = text
 		}
+	}
+}
+
+func (f *Facts) markTyped(field string, p promptText) {
+	if p.typed {
+		f.AsTyped = appendDistinct(f.AsTyped, field)
 	}
 }
 
@@ -187,6 +200,11 @@ func (f Facts) intersect(other Facts) Facts {
 	f.Enhanced = f.Prompt != "" && f.Enhanced && other.Enhanced
 	f.OtherPrompts = commonPrefix(f.OtherPrompts, other.OtherPrompts)
 	f.Negative = ifEqual(f.Negative, other.Negative)
+	for _, field := range other.AsTyped {
+		f.AsTyped = appendDistinct(f.AsTyped, field)
+	}
+	shared := map[string]bool{"prompt": f.Prompt != "", "negative": f.Negative != "", "other_prompts": len(f.OtherPrompts) > 0}
+	f.AsTyped = slices.DeleteFunc(f.AsTyped, func(field string) bool { return !shared[field] })
 	f.Seeds = commonPrefix(f.Seeds, other.Seeds)
 	f.Steps = ifEqual(f.Steps, other.Steps)
 	f.CFG = ifEqual(f.CFG, other.CFG)

@@ -14,6 +14,9 @@ func (f Facts) Seed() string {
 	return f.Seeds[0]
 }
 
+// PromptAsTyped reports whether Prompt holds typed words instead of the text that they became.
+func (f Facts) PromptAsTyped() bool { return slices.Contains(f.AsTyped, "prompt") }
+
 // Prompts lists every known text: the prompt, the other prompts, then the negative prompt.
 func (f Facts) Prompts() []string {
 	all := slices.Concat([]string{f.Prompt}, f.OtherPrompts, []string{f.Negative})

@@ -16,22 +16,26 @@ const maxNameBytes = 256
 // tracer follows a graph's links upstream. Once its budget is spent every lookup fails, and callers
 // must discard what they found.
 type tracer struct {
-	graph     *Graph
-	steps     int // remaining
-	textBytes int // remaining for computed strings
-	inputs    map[*Node]map[string]*Input
-	constants map[Link]constant
-	sizes     map[*Node]dimensions
+	graph      *Graph
+	steps      int // remaining
+	textBytes  int // remaining for computed strings
+	typedBytes int // remaining for typed texts
+	regexWork  int // remaining for searches
+	inputs     map[*Node]map[string]*Input
+	constants  map[Link]constant
+	sizes      map[*Node]dimensions
 }
 
 func newTracer(g *Graph) *tracer {
 	t := &tracer{
-		graph:     g,
-		steps:     maxTraceSteps,
-		textBytes: maxComputedText,
-		inputs:    map[*Node]map[string]*Input{},
-		constants: map[Link]constant{},
-		sizes:     map[*Node]dimensions{},
+		graph:      g,
+		steps:      maxTraceSteps,
+		textBytes:  maxComputedText,
+		typedBytes: maxTypedBytes,
+		regexWork:  maxRegexWork,
+		inputs:     map[*Node]map[string]*Input{},
+		constants:  map[Link]constant{},
+		sizes:      map[*Node]dimensions{},
 	}
 	if slices.ContainsFunc(g.Nodes, hasOverlongName) {
 		t.steps = -1

@@ -45,6 +45,10 @@ func takesTable(list []packed, zone cluster.TimeZone) []byte {
 	for i := range list {
 		t := &list[i]
 		made := time.UnixMilli(t.File.Created)
+		prompt := t.Facts.Prompt
+		if t.Facts.PromptAsTyped() {
+			prompt = "As typed: " + prompt
+		}
 		var seconds, variable string
 		if t.video.Frames > 0 {
 			seconds = strconv.FormatFloat(t.video.Seconds, 'f', 3, 64)
@@ -56,7 +60,7 @@ func takesTable(list []packed, zone cluster.TimeZone) []byte {
 			t.Path, spreadsheet.Text(t.Shot), number(t.Number), string(t.Mark), spreadsheet.Text(t.Note), made.UTC().Format(time.DateTime),
 			spreadsheet.Seed(t.Facts.Seed()), number(t.Facts.Steps), spreadsheet.Text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames())))), formatRate(t.video.Rate),
 			seconds, variable, number(int64(t.video.Channels)), spreadsheet.Text(t.Clip), zone.Stamp(made, time.DateTime),
-			spreadsheet.Seed(strings.Join(t.Facts.Seeds, " ")), spreadsheet.Text(cluster.Plain(t.Facts.Prompt, maxPromptCell)),
+			spreadsheet.Seed(strings.Join(t.Facts.Seeds, " ")), spreadsheet.Text(cluster.Plain(prompt, maxPromptCell)),
 		})
 	}
 	return spreadsheet.CSV(rows)

@@ -146,12 +146,16 @@ func editsOf(have, wanted []setting) (out []edit, err error) {
 	}
 	for _, w := range wanted {
 		i := slices.IndexFunc(have, func(s setting) bool { return s.Node == w.Node && s.Input == w.Input })
+		text, isText := rawjson.Text(w.Value)
 		if i < 0 {
-			return nil, cluster.Errorf(cluster.Invalid, "This take's workflow has no %.60q setting in node %.20s. Schedule its overnight render separately.", w.Input, w.Node)
+			advice := "Schedule its overnight render separately."
+			if isText && !workflow.IsModel(text) && w.Input != "sampler_name" && w.Input != "scheduler" {
+				advice = "An overnight render keeps the prompt of its draft. To change any text, make a new draft in ComfyUI."
+			}
+			return nil, cluster.Errorf(cluster.Invalid, "This take's workflow has no %.60q setting in node %.20s. %s", w.Input, w.Node, advice)
 		}
 		s := have[i]
 		have = slices.Delete(have, i, i+1) // it is named once
-		text, _ := rawjson.Text(w.Value)
 		if _, ok := number(w.Value); !(ok && s.Options == nil) && !slices.Contains(s.Options, text) {
 			return nil, cluster.Errorf(cluster.Invalid, "%.60s is not a valid value for %s.", w.Value, s.Name)
 		}

@@ -108,7 +108,7 @@ func recordedFacts(row *takes.Take) workflow.Facts {
 // setFacts replaces the facts that the page gets about a take.
 func (t *take) setFacts(f workflow.Facts) {
 	t.Seed, t.Seeds, t.Model, t.Steps = f.Seed(), f.Seeds, f.Model, f.Steps
-	t.Words, t.OtherPrompts = f.Prompt, f.OtherPrompts
+	t.Words, t.OtherPrompts, t.AsTyped = f.Prompt, f.OtherPrompts, f.AsTyped
 }
 
 // addFacts replaces the recorded facts of listed takes with derived ones, in the list's order. It

@@ -101,6 +101,7 @@ type take struct {
 	Item         string   `json:"item,omitempty"`  // output node and position in its batch; the same when a job is run again
 	Seeds        []string `json:"seeds,omitempty"` // of every pass, beginning with Seed
 	OtherPrompts []string `json:"other_prompts,omitempty"`
+	AsTyped      []string `json:"as_typed,omitempty"` // see workflow.Facts
 
 	Sequence   *imageSequence `json:"sequence,omitempty"`   // File is then its first frame, and Size that of all frames
 	Companions []string       `json:"companions,omitempty"` // names of the files that were saved with it, in the subfolder of File

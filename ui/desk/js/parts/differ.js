@@ -30,10 +30,13 @@ export function facts(take, more = {}, seen = {}) {
   const actual = seen.width && `${seen.width} × ${seen.height}`;
   // These read the same before and after the file has loaded, so that Compare shows no false difference.
   const seconds = seen.seconds || take.length_ms / 1000, rate = Number(seen.fps || known.fps || modelRate);
+  /** @type {(name: string, field: string) => string} */
+  const label = (name, field) => (known.as_typed?.includes(field) ? `${name} (as typed)` : name);
   return [
-    ["Prompt", known.prompt],
-    ...(known.other_prompts ?? []).map((text, i) => [`Prompt ${i + 2}`, text]),
-    ["Negative prompt", known.negative],
+    [label("Prompt", "prompt"), known.prompt],
+    ...(known.other_prompts ?? []).map((text, i) => [label(`Prompt ${i + 2}`, "other_prompts"), text]),
+    [label("Negative prompt", "negative"), known.negative],
+    ["Final text", known.as_typed?.length && "Not known. The words typed into the text nodes are shown instead."],
     ["Enhancement", known.enhanced && "Prompt rewritten by a language model"],
     ["Seed", seed],
     [otherSeeds.length > 1 ? "Other seeds" : "Other seed", otherSeeds.join(", ")],
