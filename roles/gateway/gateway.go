@@ -275,14 +275,14 @@ func New(cfg Config) *Gateway {
 		Waits:        func(client string, id jobs.ID, nodes []string) { g.hub.Waits(client, id, nodes) },
 		HoldEvents:   func(client string, id jobs.ID) func() { return g.hub.HoldUntilReply(client, id) },
 		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped,
-		Explain: g.versions.Explain, Logger: g.log, Now: cfg.Now,
+		Explain: g.versions.Explain, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
 	})
-	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
+	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
 	g.shared = &shared.Handler{
 		Store: shared.NewStore(sharingTables(cfg.Tables), cfg.Blobs, cfg.Called), Instructor: cfg.PriorityUser, Takes: g.takes, TakeRows: cfg.Tables.Takes, History: g.reader.Made,
 		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Propose: cfg.Propose, Quotas: g.quotas,
 	}
-	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Submit, Propose: cfg.Propose, Quotas: g.quotas}
+	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now}
 	g.models = &ownmodels.Desk{Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil), Take: cfg.Take, Propose: cfg.Propose, Quotas: g.quotas}
 	g.packs = &ownpacks.Desk{Leader: cfg.Packs, Quotas: g.quotas}
@@ -459,6 +459,15 @@ func (g *Gateway) Prepare(user cluster.User, req *comfy.PromptRequest) (*jobs.Su
 	return g.prompts.Prepare(user, req)
 }
 
+// accountVersion changes when a username passes to someone else, or all its sessions end.
+func (g *Gateway) accountVersion(u cluster.User) (version string) {
+	g.cfg.Tables.People(func(t *people.Table) {
+		person, _ := t.Person(u)
+		version = fmt.Sprint(person.Created, t.Era(u), person.Hash)
+	})
+	return version
+}
+
 // Classes are those that workers have; nil while none is known.
 func (g *Gateway) Classes() *workflow.ObjectInfo { return g.caps.Info() }
 
@@ -468,8 +477,7 @@ func (g *Gateway) Secrets(ctx context.Context, id jobs.ID) (map[string]string, b
 }
 
 // Resubmission makes the POST /prompt body that queues an ended job's workflow
-// again, for the same pages. Tokens that came with it are gone: a workflow that
-// needs them is held until its user signs in again.
+// again, for the same pages. It refuses a workflow with a paid node.
 func (g *Gateway) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 	return g.prompts.Resubmission(ctx, id)
 }

@@ -120,7 +120,7 @@ func (a *API) Submit(c *web.Call) {
 	if !rawjson.IsNull(body.Extra) {
 		prompt["extra_data"] = body.Extra
 	}
-	if _, err := a.cfg.Prompts.Submit(c, c.User, rawjson.Encode(prompt)); err != nil {
+	if _, err := a.cfg.Prompts.SubmitOwn(c, rawjson.Encode(prompt)); err != nil {
 		fail(c, err)
 		return
 	}

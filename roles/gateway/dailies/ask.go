@@ -11,11 +11,17 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
+var errPaidNodes = cluster.Errorf(cluster.Invalid, "This workflow uses paid API nodes, which need your Comfy.org sign-in and can't run overnight. Run it from ComfyUI instead.")
+
 // Settings is GET /workshop/takes/{take}/settings: what a daily of it can have otherwise.
 func (d *Desk) Settings(c *web.Call) {
 	draft, err := d.Takes.Draft(c)
 	if err != nil {
 		c.Fail(err)
+		return
+	}
+	if d.Prompts.PaidNode(&draft.Request) != "" {
+		c.Fail(errPaidNodes)
 		return
 	}
 	settings := settingsOf(draft.Graph, draft.Outputs, d.Known.Info())
@@ -67,7 +73,7 @@ func (d *Desk) wish(c *web.Call, wanted []setting) (w dailies.Wish, err error) {
 		return w, inOneSentence(err)
 	}
 	if job.APINodes {
-		return w, cluster.Errorf(cluster.Invalid, "This workflow uses paid API nodes, which need your Comfy.org sign-in and can't run overnight. Run it from ComfyUI instead.")
+		return w, errPaidNodes
 	}
 	job.WorkflowID, job.Title = draft.Take.Shot, "Daily: "+job.Title
 	w.Job, w.Draft, w.Guess = *job, draft.Take.Path, guess(draft.Take.GPUTime, edits)

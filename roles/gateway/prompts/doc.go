@@ -11,4 +11,5 @@
 //	waiting.go   why nothing begins yet, and when it will
 //	word.go      what a ComfyUI refuses at once, in the answer
 //	secrets.go   tokens that came with a job, in memory alone
+//	paid.go      the credentials with which a user repeats a job that has paid nodes
 package prompts

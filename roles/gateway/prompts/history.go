@@ -7,6 +7,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/valyala/fasthttp"
@@ -97,8 +98,8 @@ func (p *Queue) ChangeHistory(c *web.Call) {
 }
 
 // Resubmission makes the POST /prompt body that queues an ended job's workflow
-// again, for the same pages. Tokens that came with it are gone: a workflow that
-// needs them is held until its user signs in again.
+// again, for the same pages. It refuses a workflow with a paid node: only
+// its own user may spend their credentials.
 func (p *Queue) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 	var row jobs.Job
 	var ok bool
@@ -114,6 +115,9 @@ func (p *Queue) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 	e, err := p.cfg.Jobs.Entry(ctx, &row)
 	if err != nil {
 		return nil, fmt.Errorf("could not read the history of job %s: %w", id, err)
+	}
+	if name := p.PaidNode(&comfy.PromptRequest{Prompt: e.Prompt.Prompt, PartialExecutionTargets: e.Prompt.Outputs}); name != "" {
+		return nil, cluster.Errorf(cluster.Conflict, "This job uses the paid %s node, which is charged to its owner's Comfy.org account. Ask %s to run it again from their Desk or ComfyUI.", name, id.User)
 	}
 	return json.Marshal(struct {
 		Prompt   json.RawMessage `json:"prompt"`

@@ -30,6 +30,8 @@ type Queue struct {
 	cfg     Config
 	secrets *secrets
 	words   *words
+
+	credentials *credentialCache
 }
 
 // Config of a Queue. Of the functions nil means: nothing is known, nobody is refused.
@@ -55,25 +57,35 @@ type Config struct {
 	Held         func(cluster.User) string                       // why people let nothing of a user's begin now, a clause for them
 	Stopped      func() string                                   // why no GPU may start a job, as a clause; may be nil
 	Explain      func(*comfy.PromptError, *comfy.PromptRequest)  // may add to a refusal
+	Account      func(cluster.User) string                       // changes when a username passes to someone else or its sessions end
 	Logger       *slog.Logger
 	Now          func() time.Time
 }
 
 // New makes a Queue.
 func New(cfg Config) *Queue {
-	return &Queue{cfg: cfg, secrets: newSecrets(cfg.Now), words: &words{cfg: cfg, to: map[jobs.ID]chan jobs.Failure{}}}
+	if cfg.Account == nil {
+		cfg.Account = func(cluster.User) string { return "" }
+	}
+	return &Queue{
+		cfg: cfg, secrets: newSecrets(cfg.Now), words: &words{cfg: cfg, to: map[jobs.ID]chan jobs.Failure{}},
+		credentials: &credentialCache{now: cfg.Now, account: cfg.Account, users: map[cluster.User]credentials{}},
+	}
 }
 
 // Ended forgets what was kept of a job for its worker. It reports whether its end is told by the
 // answer to whoever queued it: then pages hear as little of it as of any refused workflow.
 func (p *Queue) Ended(j *jobs.Job) (answered bool) {
+	if tokens, held := p.Secrets(context.Background(), j.ID); held && jobview.SignInRejected(j.Failure) {
+		p.credentials.forget(j.ID.User, tokens)
+	}
 	p.secrets.drop(j.ID)
 	return j.State == jobs.Failed && j.Started == 0 && j.Failure != nil && p.words.say(j.ID, *j.Failure)
 }
 
 // Prompt is POST /prompt.
 func (p *Queue) Prompt(c *web.Call) {
-	resp, err := p.Submit(c, c.User, c.Body)
+	resp, err := p.SubmitOwn(c, c.Body)
 	if err != nil {
 		c.Fail(err)
 		return
@@ -89,6 +101,18 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
+	return p.submit(ctx, user, req, anyRequest)
+}
+
+// sender says whether a request's credentials are known to be those of the job's user.
+type sender bool
+
+const (
+	ownRequest sender = true
+	anyRequest sender = false
+)
+
+func (p *Queue) submit(ctx context.Context, user cluster.User, req *comfy.PromptRequest, from sender) (comfy.PromptResponse, error) {
 	if len(req.ClientID) > jobview.MaxClientID {
 		// It stands in the row; a page's own is a UUID.
 		return comfy.PromptResponse{}, comfy.NewPromptError("invalid_client_id", "Invalid client_id", fmt.Sprintf("Use at most %d bytes.", jobview.MaxClientID))
@@ -113,7 +137,9 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 		// Before the commit: the worker may ask the moment it is assigned.
 		p.secrets.put(cmd.ID, req.Secrets)
 		cmd.Secrets = p.cfg.Node
-		defer p.release(user, req.Secrets)
+		if from == ownRequest {
+			defer p.release(user, req.Secrets)
+		}
 	}
 	if p.cfg.HoldEvents != nil {
 		replied := p.cfg.HoldEvents(req.ClientID, cmd.ID)
@@ -272,6 +298,9 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 		Priority: jobs.Normal, Front: req.Front, MaxWaiting: p.cfg.MaxWaiting(),
 		Models: needed, Form: graph.Form(),
 		Recipe: jobs.Recipe{Seed: facts.Seed(), Model: facts.Model, Steps: facts.Steps, Words: facts.Prompt},
+	}
+	if facts.PromptAsTyped() {
+		cmd.Recipe.Words = "" // a row cannot say that they are not the result
 	}
 	cmd.Recipe.Prints = p.cfg.Known.Prints(cmd.Models)
 	p.assignShot(ctx, user, req, cmd)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/roles/gateway/jobview"
 )
 
 // explanation describes a failure to a participant.
@@ -29,6 +30,8 @@ func explain(f *jobs.Failure, classes []string) explanation {
 	switch {
 	case fromComfyUI && strings.Contains(f.Type, "OutOfMemory"):
 		return explanation{"The GPU ran out of memory. Use a lower resolution, fewer frames or a smaller model.", message}
+	case fromComfyUI && jobview.SignInRejected(f):
+		return explanation{"A paid node needs a valid Comfy.org sign-in or API key. Open the workflow in ComfyUI, sign in to Comfy.org and run it there.", message}
 	case f.Type == "worker_lost":
 		return explanation{"The GPU machine stopped before the job finished. Retry the job. If this happens again, ask your instructor.", message}
 	case !fromComfyUI: // the workshop's own messages are written for participants
