@@ -10,6 +10,7 @@
 //	listings.go   templates' titles and thumbnails
 //	stored.go     templates added from the dashboard
 //	arrangement.go  templates' order, visibility and rehearsal results
+//	form.go       the instructor's changes to templates' forms
 //	digest.go     the table as a number
 package classroom
 

@@ -45,6 +45,12 @@ func (t *Table) Digest(d *cluster.Digest) {
 		if l.Position != 0 || l.Hidden || l.Result != (TemplateResult{}) { // absent below level 13
 			d.Int(l.Position).Bool(l.Hidden).Int(l.Result.Rehearsal).Text(string(l.Result.Version)).Bool(l.Result.Passed)
 		}
+		if l.Form != nil {
+			d.Row("template form").Text(string(l.Form.Version)).Text(l.Form.Opens)
+			for _, f := range l.Form.Fields {
+				d.Text(f.Node).Text(f.Widget).Text(f.Label).Text(f.Purpose)
+			}
+		}
 	}
 	for _, s := range t.stored {
 		d.Row("stored template").Text(s.Name).Bytes(s.Data).Int(s.Added).Int(s.Changed).Bool(s.Queued).Text(s.Origin.Catalogue).Text(s.Origin.MinComfyUI)

@@ -30,6 +30,7 @@ type Listing struct {
 	Position int64          `cbor:"5,keyasint,omitempty"` // from 1; 0 = after those that have one
 	Hidden   bool           `cbor:"6,keyasint,omitempty"`
 	Result   TemplateResult `cbor:"7,keyasint,omitzero"`
+	Form     *TemplateForm  `cbor:"8,keyasint,omitempty"` // nil if it wasn't edited
 }
 
 // SetTemplateTitle sets a template's title. An empty one restores the default.

@@ -328,6 +328,8 @@ func history(level uint32) (all []cluster.Command) {
 	do(&classroom.MarkTemplateQueued{Name: "rain", Changed: int64(len(all)+1) * 1000}, &classroom.OrderTemplates{Names: []string{"sea", "rain"}}, &classroom.OrderTemplates{Names: []string{""}})
 	do(&classroom.HideTemplate{Name: "rain", Hidden: true}, &classroom.HideTemplate{}, &classroom.SetTemplateResult{Name: "rain"})
 	do(&classroom.SetTemplateResult{Name: "rain", Result: classroom.TemplateResult{Rehearsal: 5, Version: ref, Passed: true}}, &classroom.RemoveTemplate{Name: "sea"}, &classroom.RemoveTemplate{Name: "sea"})
+	form := classroom.TemplateForm{Fields: []classroom.FormField{{Node: "1", Widget: "text", Label: "Prompt", Purpose: "text prompt"}}, Version: ref, Opens: classroom.OpensAsForm}
+	do(&classroom.SetTemplateForm{Name: "rain", Form: form}, &classroom.SetTemplateForm{Name: "rain", Form: classroom.TemplateForm{Opens: "app"}})
 	return all
 }
 

@@ -163,6 +163,7 @@ func rows() []command {
 		row[classroom.OrderTemplates](13, planClassroom, Instructor, audited(func(*Machine, *classroom.OrderTemplates) note { return note{} }, "changed the order of the templates")),
 		row[classroom.HideTemplate](13, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.HideTemplate) note { return names(c.Name).or(c.Hidden) }, "made the template %s visible", "hid the template %s")),
 		row[classroom.SetTemplateResult](13, planClassroom, Core, harmless),
+		row[classroom.SetTemplateForm](13, planClassroom, Instructor, audited(func(_ *Machine, c *classroom.SetTemplateForm) note { return names(c.Name) }, "changed the form of the template %s")),
 
 		row[takes.SetMark](6, planTakes, Core, harmless),
 		row[takes.SetNote](6, planTakes, Core, harmless),

@@ -109,9 +109,8 @@ func (g *Gateway) lastTemplate(c *web.Call) {
 // Their own names a model that no workshop needs.
 func (g *Gateway) defaultWorkflow(c *web.Call) {
 	all := g.templates.Now()
-	if first := all.ByName[all.First+".json"]; first != nil {
-		data, _ := first.WithoutKeys(g.caps.Info())
-		c.JSON(data)
+	if all.ByName[all.First+".json"] != nil {
+		c.JSON(all.Served(all.First+".json", g.caps.Info()))
 		return
 	}
 	c.Plain(fasthttp.StatusNotFound, "404: Not Found")
@@ -129,14 +128,14 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 		g.lastTemplate(c)
 		return
 	}
-	t := g.templates.Now().ByName[c.Params["file"]]
+	all := g.templates.Now()
 	if stem, ok := strings.CutSuffix(c.Params["file"], ".jpg"); ok && c.Params["pack"] == templates.Pack {
 		if shown := g.templates.Now().ByName[stem+".json"]; shown != nil {
 			g.thumbnail(c, stem, shown)
 			return
 		}
 	}
-	if c.Params["pack"] != templates.Pack || t == nil || g.templates.Now().Hidden[c.Params["file"]] {
+	if c.Params["pack"] != templates.Pack || all.ByName[c.Params["file"]] == nil || all.Hidden[c.Params["file"]] {
 		c.Plain(fasthttp.StatusNotFound, "404: Not Found")
 		return
 	}
@@ -145,8 +144,7 @@ func (g *Gateway) workflowTemplate(c *web.Call) {
 			g.log.Warn("could not record a user's first visit; the default template will open again next time", "user", c.User, "err", err)
 		}
 	}
-	data, _ := t.WithoutKeys(g.caps.Info())
-	c.JSON(data)
+	c.JSON(all.Served(c.Params["file"], g.caps.Info()))
 }
 
 // officialTemplate serves a file of ComfyUI's template catalogue, and notes a workflow so that its jobs get its name.

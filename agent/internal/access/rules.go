@@ -85,6 +85,8 @@ var routes = map[string]rule{
 
 	"POST /api/templates/read":   templates,
 	"POST /api/templates/add":    templates,
+	"GET /api/templates/form":    templates,
+	"POST /api/templates/form":   templates,
 	"POST /api/templates/hide":   templates,
 	"POST /api/templates/order":  templates,
 	"POST /api/templates/remove": templates,

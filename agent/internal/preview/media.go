@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 // Media lists a workflow's results and inputs. It is read from the names of its node types, so that it
@@ -19,50 +20,24 @@ type Media struct {
 	Files  map[string]int `json:"files"`  // how many files of each of those kinds it loads
 }
 
-var (
-	saver   = regexp.MustCompile(`(?i)save|VideoCombine`)
-	viewer  = regexp.MustCompile(`(?i)preview|ImageCompare|ShowText`)
-	loader  = regexp.MustCompile(`(?i)Load ?(Image|Video|Audio|3D)|RecordAudio|WebcamCapture`)
-	encoder = regexp.MustCompile(`(?i)TextEncode($|[^r])|TextGenerate|PrimitiveStringMultiline`)
-
-	kinds = []struct {
-		name    string
-		pattern *regexp.Regexp
-	}{
-		{"video", regexp.MustCompile(`(?i)video|animated|webm`)},
-		{"image", regexp.MustCompile(`(?i)image|svg|mask|webcam`)},
-		{"audio", regexp.MustCompile(`(?i)audio`)},
-		{"3d", regexp.MustCompile(`(?i)3d|glb`)},
-		{"text", regexp.MustCompile(`(?i)text|PreviewAny`)},
-	}
-)
+var encoder = regexp.MustCompile(`(?i)TextEncode($|[^r])|TextGenerate|PrimitiveStringMultiline`)
 
 func enabledNodes(raw []byte) ([]saved.Instance, error) {
 	nodes, err := saved.Outline(raw)
 	return slices.DeleteFunc(nodes, func(n saved.Instance) bool { return n.Disabled }), err
 }
 
-// kindOf returns the kind of media that a node type's name mentions, or "".
-func kindOf(nodeType string) string {
-	for _, kind := range kinds {
-		if kind.pattern.MatchString(nodeType) {
-			return kind.name
-		}
-	}
-	return ""
-}
-
 func mediaOf(nodes []saved.Instance) Media {
 	m := Media{Makes: []string{}, Files: map[string]int{}}
 	saves, shows := map[string]bool{}, map[string]bool{}
 	for _, n := range nodes {
-		switch kind := kindOf(n.Type); {
-		case loader.MatchString(n.Type):
-			m.Files[kind]++
-		case kind != "" && saver.MatchString(n.Type):
-			saves[kind] = true
-		case kind != "" && viewer.MatchString(n.Type):
-			shows[kind] = true
+		switch loads, saving, showing := templates.LoadedMedia(n.Type), templates.SavedMedia(n.Type), templates.ShownMedia(n.Type); {
+		case loads != "":
+			m.Files[loads]++
+		case saving != "":
+			saves[saving] = true
+		case showing != "":
+			shows[showing] = true
 		case encoder.MatchString(n.Type) || slices.ContainsFunc(n.Values, isSentence):
 			m.Prompt = true
 		}
@@ -70,9 +45,9 @@ func mediaOf(nodes []saved.Instance) Media {
 	if len(saves) == 0 { // beside a saved result, previews only show intermediate steps
 		saves = shows
 	}
-	for _, kind := range kinds {
-		if saves[kind.name] {
-			m.Makes = append(m.Makes, kind.name)
+	for _, kind := range templates.MediaKinds() {
+		if saves[kind] {
+			m.Makes = append(m.Makes, kind)
 		}
 	}
 	return m

@@ -35,6 +35,10 @@ func (s *Service) Room() ui.Room {
 	return ui.Room{
 		"POST /api/templates/read": upload(s.Read),
 		"POST /api/templates/add":  upload(s.Add),
+		"GET /api/templates/form":  s.serveForm,
+		"POST /api/templates/form": site.Asked(func(ctx context.Context, in formRequest) (struct{}, error) {
+			return struct{}{}, s.setForm(ctx, in)
+		}),
 		"POST /api/templates/hide": site.Asked(func(ctx context.Context, in hideRequest) (struct{}, error) {
 			return struct{}{}, s.hide(ctx, in.Name, in.Hidden)
 		}),

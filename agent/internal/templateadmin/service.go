@@ -1,5 +1,5 @@
 // Package templateadmin implements the Templates page: it adds, replaces, orders, hides and removes
-// templates, queues the models of added ones, and records how each fared in its rehearsal.
+// templates, edits their forms, queues the models of added ones, and records how each fared in its rehearsal.
 package templateadmin
 
 import (

@@ -72,13 +72,14 @@ func (t *Set) Shown() []string {
 	return names
 }
 
-// arranged returns a copy with Order, Hidden and First filled in. An explicit default is never hidden.
+// arranged returns a copy with Order, Hidden, First and the edited forms filled in. An explicit default is never hidden.
 func (t *Set) arranged(explicit string, listings []classroom.Listing, readiness map[string]Readiness) *Set {
 	next, explicit := *t, stem(explicit)
-	next.Hidden = map[string]bool{}
+	next.Hidden, next.forms = map[string]bool{}, map[string]*classroom.TemplateForm{}
 	position := map[string]int64{}
 	for _, l := range listings {
 		position[l.Name+".json"] = l.Position
+		next.forms[l.Name+".json"] = l.Form
 		if l.Hidden && l.Name != explicit {
 			next.Hidden[l.Name+".json"] = true
 		}

@@ -15,7 +15,7 @@ type keylessCopy struct {
 	hadKeys bool
 }
 
-// WithoutKeys returns the copy that participants receive, and whether API keys were removed from it.
+// WithoutKeys returns a copy without API keys, and whether it had any.
 func (t *Template) WithoutKeys(info *workflow.ObjectInfo) (data []byte, hadKeys bool) {
 	c := t.keyless
 	if c == nil {

@@ -20,7 +20,7 @@ func newTemplate(name string, source []byte, modified time.Time) (*Template, err
 	if err != nil {
 		return nil, err
 	}
-	t := &Template{Data: withSlashes(repaired, n), ModTime: modified, problems: problems, source: source, version: Checksum(source), needs: n, keyless: &keylessCopy{}}
+	t := &Template{Data: withSlashes(repaired, n), ModTime: modified, problems: problems, source: source, version: Checksum(source), needs: n, keyless: &keylessCopy{}, served: &servedCopy{}}
 	if len(n.classes) > 0 { // a blank canvas is the start of unrelated workflows
 		t.Data = withID(t.Data, WorkflowID(name))
 	}

@@ -35,7 +35,7 @@ func (l *Live) Refresh() *Set {
 	}
 	was := l.set.Load()
 	next := was.arranged(l.cfg.First(), l.listings, l.readiness)
-	if next.First != was.First || !slices.Equal(next.Order, was.Order) || !maps.Equal(next.Hidden, was.Hidden) {
+	if next.First != was.First || !slices.Equal(next.Order, was.Order) || !maps.Equal(next.Hidden, was.Hidden) || !maps.Equal(next.forms, was.forms) {
 		l.set.Store(next)
 	}
 	return l.set.Load()

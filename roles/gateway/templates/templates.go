@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/classroom"
 	"github.com/ahelme/comfyume/cluster/operations"
 	"github.com/ahelme/comfyume/roles/comfy/inventory"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
@@ -36,7 +37,8 @@ type Set struct {
 	Order    []string             // Names in the instructor's order
 	Hidden   map[string]bool      // those that participants don't see
 
-	sources map[string]string // see Status.Source; examples have none
+	sources map[string]string                  // see Status.Source; examples have none
+	forms   map[string]*classroom.TemplateForm // the instructor's changes
 }
 
 // Template is one of them. It never changes.
@@ -50,6 +52,7 @@ type Template struct {
 	added    int64       // when it was added from the dashboard
 	needs    needs
 	keyless  *keylessCopy
+	served   *servedCopy
 }
 
 // Model is a file that a workflow loads.

@@ -40,8 +40,7 @@ func (ud *Store) lent(u cluster.User) []lent {
 	ud.cfg.Files(func(ft *files.Table) {
 		for name, t := range templates.ByName {
 			l := lent{path: workflowsDir + "/" + name, size: int64(len(t.Data)), modified: t.ModTime.UnixMilli(), read: func() ([]byte, error) {
-				data, _ := t.WithoutKeys(ud.classes())
-				return data, nil
+				return templates.Served(name, ud.classes()), nil
 			}}
 			_, l.theirs = ft.Doc(u, l.path)
 			l.theirs = l.theirs || templates.Hidden[name]

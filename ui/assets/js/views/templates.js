@@ -12,6 +12,7 @@ import { can } from "../verbs/do.js";
 import { field, formDialog } from "../verbs/form.js";
 import { prefetch } from "../verbs/models.js";
 import { browseCatalogue } from "../verbs/template-catalogue.js";
+import { editForm } from "../verbs/template-form.js";
 import * as verbs from "../verbs/templates.js";
 import { addLinkButton, followModels, gapOf, modelsCard } from "./models.js";
 
@@ -152,6 +153,7 @@ const sources = { added: "Added here", replaced: "Replaces a file in the templat
 /** @type {(t: Template) => unknown[]} */
 const actions = (t) => [
   { words: "Edit title", run: () => editTitle(t) },
+  { words: "Edit form", run: () => editForm(t) },
   !t.hidden && { words: "Make default", run: () => verbs.setDefault(t) },
   t.default && { words: "Choose default automatically", run: () => verbs.setDefault() },
   { words: t.hidden ? "Show to participants" : "Hide from participants", run: () => verbs.setHidden(t, !t.hidden) },

@@ -1,0 +1,303 @@
+package templates
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+)
+
+// FieldRole is what a field means to the result. It is "" for any other setting.
+type FieldRole string
+
+// The roles.
+const (
+	RolePrompt     FieldRole = "prompt"
+	RoleStartImage FieldRole = "start_image"
+	RoleEndImage   FieldRole = "end_image"
+	RoleImage      FieldRole = "image" // any other image, such as a reference
+	RoleFootage    FieldRole = "footage"
+	RoleAudio      FieldRole = "audio"
+	RoleWidth      FieldRole = "width"
+	RoleHeight     FieldRole = "height"
+	RoleSize       FieldRole = "size" // an aspect ratio, or a resolution in one value
+	RoleFrames     FieldRole = "frames"
+	RoleSeconds    FieldRole = "seconds"
+	RoleSeed       FieldRole = "seed"
+	RoleNegative   FieldRole = "negative_prompt"
+)
+
+// derivedRoles are the roles in a derived form, in its order.
+var derivedRoles = []FieldRole{
+	RolePrompt, RoleStartImage, RoleEndImage, RoleImage, RoleFootage, RoleAudio, RoleWidth, RoleHeight, RoleSize, RoleFrames, RoleSeconds, RoleSeed,
+}
+
+// roleLabels are the labels that differ from their role's name.
+var roleLabels = map[FieldRole]string{RoleFrames: "Length (frames)", RoleSeconds: "Length (seconds)", RoleSize: ""}
+
+// settingRoles recognise sizes, lengths and seeds by name. Where several fields match, fact tells which decides the result.
+var settingRoles = []struct {
+	role FieldRole
+	name *regexp.Regexp
+	fact func(workflow.Facts) any
+}{
+	{RoleSeconds, regexp.MustCompile(`^(duration|seconds)( \(?(s|seconds)\)?)?$`), func(f workflow.Facts) any { return f.Frames }},
+	{RoleFrames, regexp.MustCompile(`^(length|(num|video) frames|frame count|frames number)$`), func(f workflow.Facts) any { return f.Frames }},
+	{RoleWidth, regexp.MustCompile(`^width$`), func(f workflow.Facts) any { return f.Width }},
+	{RoleHeight, regexp.MustCompile(`^height$`), func(f workflow.Facts) any { return f.Height }},
+	{RoleSize, regexp.MustCompile(`^(aspect ratio|ratio|resolution|megapixels)$`), nil},
+	{RoleSeed, regexp.MustCompile(`^(noise )?seed$`), func(f workflow.Facts) any { return append(f.Seeds, "")[0] }},
+}
+
+var (
+	promptName   = regexp.MustCompile(`^(positive |user |text )?prompt( text)?$`)
+	promptPart   = regexp.MustCompile(`^(text|string [ab])$`)
+	negativeName = regexp.MustCompile(`negative`)
+	notPrompt    = regexp.MustCompile(`system|^(delimiter|find)$`)
+	startName    = regexp.MustCompile(`\b(start|first) ?(image|frame)`)
+	endName      = regexp.MustCompile(`\b(end|last) ?(image|frame)`)
+	otherImage   = regexp.MustCompile(`\b(ref|reference|mask|pose|control|face|style)`)
+	imageInput   = regexp.MustCompile(`image|pixels|^input$|^on (true|false)$`)
+	copyNumber   = regexp.MustCompile(`_\d+$`)
+)
+
+// words turns a name such as "resize_type.frame_count_1" into "frame count".
+func words(name string) string {
+	name = copyNumber.ReplaceAllString(name[strings.LastIndexByte(name, '.')+1:], "")
+	return strings.ToLower(strings.Join(strings.Fields(strings.ReplaceAll(name, "_", " ")), " "))
+}
+
+// names returns what the workflow calls a field, the most specific first. A primitive node's
+// "value" is named by the node's title and by the inputs that it feeds.
+func (g *formGraph) names(f Field) []string {
+	names := []string{f.control.Label, f.Widget}
+	if f.Widget == "value" {
+		names = append(names, f.control.Title)
+	}
+	for _, t := range f.Targets {
+		if names = append(names, t.Input); t.Input == "value" {
+			for _, consumer := range g.consumers[t.Node] {
+				names = append(names, consumer.Input)
+			}
+		}
+	}
+	for i := range names {
+		names[i] = words(names[i])
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" || name == "value" })
+}
+
+func (g *formGraph) named(f Field, pattern *regexp.Regexp) bool {
+	return slices.ContainsFunc(g.names(f), pattern.MatchString)
+}
+
+// affects reports whether another value in a field changes one of the facts recorded for a take.
+func (g *formGraph) affects(f Field, fact func(workflow.Facts) any) bool {
+	other := rawjson.Quote(f.Value + " changed")
+	if f.Kind != KindText {
+		n, _ := strconv.ParseFloat(f.Value, 64) // anything else counts as 0
+		other = rawjson.Encode(int64(min(max(n, 0), 1e6))*2 + 64)
+	}
+	for _, output := range g.outputs {
+		if g.probes--; g.probes < 0 {
+			break
+		}
+		before, restore := fact(g.Facts(output)), g.set(f, other)
+		after := fact(g.Facts(output))
+		if restore(); before != after {
+			return true
+		}
+	}
+	return false
+}
+
+// set changes a field's value in the graph until restore is called.
+func (g *formGraph) set(f Field, value json.RawMessage) (restore func()) {
+	was := map[*workflow.Input]json.RawMessage{}
+	for _, t := range f.Targets {
+		n, ok := g.Node(t.Node)
+		for i := 0; ok && i < len(n.Inputs); i++ {
+			if in := &n.Inputs[i]; in.Name == t.Input {
+				was[in], in.Raw = in.Raw, value
+			}
+		}
+	}
+	return func() {
+		for in, raw := range was {
+			in.Raw = raw
+		}
+	}
+}
+
+// assignRoles gives every field its role and label.
+func (g *formGraph) assignRoles() {
+	g.assignPrompts()
+	g.assignFiles()
+	g.assignSettings()
+	count := map[FieldRole]int{}
+	for _, f := range g.fields {
+		count[f.Role]++
+	}
+	seen := map[string]int{}
+	for i := range g.fields {
+		f := &g.fields[i]
+		label, special := roleLabels[f.Role]
+		if !special {
+			label = words(string(f.Role))
+		}
+		switch title := strings.TrimSpace(f.control.Title); {
+		case f.Kind.IsFile() && title != "" && (count[f.Role] > 1 || f.Role == RoleImage):
+			label = strings.TrimPrefix(title, "Load ")
+		case f.Role == RolePrompt && count[f.Role] > 1 && (f.control.Label != "" || title != ""):
+			label = cmp.Or(words(f.control.Label), title)
+		case label == "":
+			label = append(g.names(*f), "value")[0]
+		}
+		f.Label = capitalise(label)
+		if f.Role == "" {
+			continue
+		}
+		if seen[f.Label]++; seen[f.Label] > 1 {
+			f.Label = fmt.Sprintf("%s %d", f.Label, seen[f.Label])
+		}
+	}
+}
+
+func (g *formGraph) assignPrompts() {
+	found := false
+	for i, f := range g.fields {
+		switch {
+		case f.Kind != KindText || g.named(f, notPrompt):
+		case g.named(f, negativeName):
+			g.fields[i].Role = RoleNegative
+		case g.affects(f, func(facts workflow.Facts) any { return fmt.Sprint(facts.Prompt, facts.OtherPrompts) }):
+			g.fields[i].Role, found = RolePrompt, true
+		case g.affects(f, func(facts workflow.Facts) any { return facts.Negative }):
+			g.fields[i].Role = RoleNegative
+		}
+	}
+	// A prompt that is rewritten or chosen while the job runs isn't among the facts.
+	for _, pattern := range []*regexp.Regexp{promptName, promptPart} {
+		if found {
+			return
+		}
+		for i, f := range g.fields {
+			if f.Kind == KindText && f.Role == "" && g.named(f, pattern) && !g.named(f, notPrompt) {
+				g.fields[i].Role, found = RolePrompt, true
+			}
+		}
+	}
+}
+
+func (g *formGraph) assignFiles() {
+	var files []*Field
+	for i := range g.fields {
+		f := &g.fields[i]
+		switch f.Kind {
+		case KindImage:
+			f.Role = g.imageRole(*f)
+		case KindVideo:
+			f.Role = RoleFootage
+		case KindAudio:
+			f.Role = RoleAudio
+			continue
+		default:
+			continue
+		}
+		files = append(files, f)
+	}
+	for _, f := range files {
+		if f.Role == "" && len(files) == 1 && g.saves(MakesVideo) {
+			f.Role = RoleStartImage
+		}
+		f.Role = cmp.Or(f.Role, RoleImage)
+	}
+}
+
+// saves reports whether an output node saves this kind of media.
+func (g *formGraph) saves(kind string) bool {
+	return slices.ContainsFunc(g.outputs, func(id string) bool {
+		n, ok := g.Node(id)
+		return ok && SavedMedia(n.ClassType) == kind
+	})
+}
+
+// imageRole reads an image's role from its node's title and the nearest inputs that it feeds, or returns "".
+func (g *formGraph) imageRole(f Field) FieldRole {
+	byName := func(name string) FieldRole {
+		switch name = words(name); {
+		case startName.MatchString(name):
+			return RoleStartImage
+		case endName.MatchString(name):
+			return RoleEndImage
+		case otherImage.MatchString(name):
+			return RoleImage
+		}
+		return ""
+	}
+	for _, name := range append([]string{f.control.Label, f.control.Title}, f.control.Sockets...) {
+		if role := byName(name); role != "" {
+			return role
+		}
+	}
+	seen := map[string]bool{}
+	for queue := []string{f.Targets[0].Node}; len(queue) > 0; queue = queue[1:] {
+		for _, t := range g.consumers[queue[0]] {
+			if role := byName(t.Input); role != "" {
+				return role
+			}
+			if !seen[t.Node] && imageInput.MatchString(words(t.Input)) {
+				seen[t.Node], queue = true, append(queue, t.Node)
+			}
+		}
+	}
+	return ""
+}
+
+func (g *formGraph) assignSettings() {
+	for _, setting := range settingRoles {
+		if setting.role == RoleSeconds && !g.saves(MakesVideo) && !g.saves(MakesAudio) {
+			continue
+		}
+		var named, deciding []*Field
+		for i := range g.fields {
+			f := &g.fields[i]
+			if f.Role == "" && slices.Contains([]FieldKind{KindInteger, KindNumber, KindChoice}, f.Kind) && g.named(*f, setting.name) {
+				named = append(named, f)
+			}
+		}
+		for _, f := range named {
+			if len(named) == 1 || setting.fact != nil && g.affects(*f, setting.fact) {
+				deciding = append(deciding, f)
+			}
+		}
+		switch {
+		case len(deciding) > 0 || len(named) == 0:
+		case setting.role == RoleSeed: // any seed gives a new result
+			deciding = named[:1]
+		case !slices.ContainsFunc(named, func(f *Field) bool { return f.Node != named[0].Node }):
+			deciding = named
+		}
+		for _, f := range deciding {
+			f.Role = setting.role
+		}
+	}
+}
+
+// derived returns the fields of a template that has no form of its own.
+func (g *formGraph) derived() (fields []Field) {
+	for _, role := range derivedRoles {
+		for _, f := range g.fields {
+			if f.Role == role {
+				fields = append(fields, f)
+			}
+		}
+	}
+	return fields
+}

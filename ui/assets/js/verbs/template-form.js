@@ -1,0 +1,88 @@
+// The dialog in which the instructor edits a template's form.
+import { el } from "../dom.js";
+import { get } from "../feed.js";
+import { button } from "../parts/button.js";
+import { toast } from "../parts/toast.js";
+import { ask, instructorOnly } from "./do.js";
+import { openDialog } from "./form.js";
+
+/** @typedef {{ node: string, widget: string, label: string, node_name?: string, value: string }} Field */
+
+/** @type {(f: Field) => string} Where a field is in the graph, and its value. */
+const describe = (f) => [f.node_name, f.value.length > 40 ? `${f.value.slice(0, 40)}…` : f.value].filter(Boolean).join(": ");
+
+/** @type {(fields: Field[]) => object[]} */
+const choices = (fields) => fields.map(({ node, widget, label }) => ({ node, widget, label }));
+
+/** editForm takes a template. */
+export const editForm = instructorOnly(async (/** @type {import("../views/templates.js").Template} */ { name, title }) => {
+  const [why, form] = await get(`api/templates/form?${new URLSearchParams({ name })}`);
+  if (why) return toast(why, { bad: true });
+  const /** @type {Field[]} */ fields = form.fields ?? [], /** @type {Field[]} */ others = form.others ?? [];
+  const before = JSON.stringify(choices(fields));
+  const list = el("ul.form-fields", { "aria-label": "Fields" });
+  const adder = el("select", { onchange: () => transfer(others, Number(adder.value), fields) });
+
+  /** @type {(from: Field[], at: number, to: Field[]) => void} */
+  function transfer(from, at, to) {
+    to.push(...from.splice(at, 1));
+    draw();
+    adder.focus();
+  }
+
+  /** @type {(at: number, by: number) => void} */
+  function move(at, by) {
+    if (!fields[at + by]) return;
+    fields.splice(at + by, 0, ...fields.splice(at, 1));
+    draw();
+    list.children[at + by].querySelector(`[data-move="${by}"]`).focus();
+  }
+
+  /** @type {(f: Field, at: number) => HTMLElement} */
+  function row(f, at) {
+    const arrow = (/** @type {string} */ way, /** @type {number} */ by) => button("", {
+      icon: "down", look: "plain", label: `Move ${f.label} ${way}`, "data-move": String(by), "aria-disabled": String(!fields[at + by]), press: () => move(at, by),
+    });
+    const label = el("input", { type: "text", value: f.label, maxlength: 60, autocomplete: "off", "aria-label": `Label of field ${at + 1}`, oninput: () => { f.label = label.value; } });
+    return el("li", label, arrow("up", -1), arrow("down", 1),
+      button("", { icon: "close", look: "plain", label: `Remove ${f.label}`, press: () => transfer(fields, at, others) }), el("span.quiet.small", describe(f)));
+  }
+
+  function draw() {
+    list.replaceChildren(...fields.map(row));
+    adder.replaceChildren(el("option", { value: "", disabled: true, selected: true }, others.length ? "Choose a setting" : "No other settings"),
+      ...others.map((f, at) => el("option", { value: String(at) }, `${f.label} (${describe(f)})`)));
+  }
+
+  const opening = (/** @type {string} */ value, /** @type {string} */ words, /** @type {string} */ hint) =>
+    el("label.choice", el("input", { type: "radio", name: "opens", value, checked: form.opens_as_form === (value === "form") }), words, el("small", hint));
+  const opens = el("div.stack", { role: "radiogroup", "aria-label": "Opens as" },
+    opening("graph", "Open as a graph", "Participants see the nodes, and can switch to the form."),
+    opening("form", "Open as a form", "Participants see these fields in ComfyUI's App Mode, and can switch to the graph."));
+
+  /** @type {(chosen: Field[]) => Promise<boolean>} */
+  async function save(chosen) {
+    const saved = await ask({ name, version: form.version, fields: choices(chosen), opens: opens.querySelector(":checked").value }, "api/templates/form");
+    if (saved) toast(`Saved the form for ${title}.`);
+    return Boolean(saved);
+  }
+
+  draw();
+  const box = openDialog({
+    title: `Edit the form for ${title}`, yes: "Save",
+    also: [form.source === "edited" && button("Reset fields", { press: async () => (await save([])) && box.close() })],
+    body: [
+      form.outdated && el("p.trouble", { "data-tone": "hold" }, "The template was replaced and no longer has all the fields you chose, so its default fields are shown."),
+      !fields.length && el("p.quiet", "No fields were found. Add them below. Some settings are listed only after a GPU that can run this template has connected."),
+      list, el("label", "Add a field", adder), opens,
+      el("p.quiet.small", "Only settings that are visible without opening a subgraph can be fields. Participants' saved copies don't change."),
+    ],
+    do: () => {
+      const changed = JSON.stringify(choices(fields)) !== before;
+      if (!changed || fields.length) return save(changed || form.source === "edited" ? fields : []);
+      toast("Add at least one field.", { bad: true });
+      return false;
+    },
+  });
+  return box;
+});
