@@ -74,7 +74,7 @@ var bounds = map[string][]string{
 	"Memory for distinguishing workflows with the same ID":   {"roles/gateway/internal/shots.maxOutlineBytes"},
 	"Saved workflow compared with jobs":                      {"roles/gateway/internal/shots.maxParsedBytes"},
 	"Wait for job histories after a restart":                 {"roles/gateway/internal/sequence.readTimeout"},
-	"Video structure read to find its duration":              {"roles/gateway/internal/clipinfo.maxBoxes", "roles/gateway/internal/clipinfo.maxElements"},
+	"Video structure read to find its duration":              {"roles/internal/mediafile.maxBoxes", "roles/internal/mediafile.maxReads"},
 	"Video structure read for faststart playback":            {"roles/gateway/internal/faststart.maxBoxes"},
 	"Files in one folder or frame pattern":                   {"roles/gateway/internal/staging.MaxFiles"},
 	"Files in one job":                                       {"roles/gateway/prompts.maxInputs"},

@@ -24,6 +24,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/jobview"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
+	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
 // own are the instructor's files, by what a workflow calls them.
@@ -103,18 +104,20 @@ func FuzzPack(f *testing.F) {
 	})
 }
 
+const pngSignature = "\x89PNG\r\n\x1a\n"
+
 func FuzzPicture(f *testing.F) {
 	f.Add([]byte(pngSignature + "\x00\x00\x00\x0btEXtworkflow\x00{}sum."))
-	f.Fuzz(func(_ *testing.T, raw []byte) { inPicture(append([]byte(pngSignature), raw...)) })
+	f.Fuzz(func(_ *testing.T, raw []byte) { web.WorkflowInPNG(append([]byte(pngSignature), raw...)) })
 }
 
 func TestWorkflowOfAPicture(t *testing.T) {
 	png := pngSignature + "\x00\x00\x00\x02IHDRxxsum." + "\x00\x00\x00\x08tEXtprompt\x00{sum." + "\x00\x00\x00\x0btEXtworkflow\x00{}sum." + "\x00\x0f\x00\x00IDAT cut off here"
-	if got := string(inPicture([]byte(png))); got != "{}" {
+	if got := string(web.WorkflowInPNG([]byte(png))); got != "{}" {
 		t.Errorf("the workflow is %q", got)
 	}
 	for _, none := range []string{"", "{}", png[:60], strings.Replace(png, "workflow", "workfl0w", 1)} {
-		if got := inPicture([]byte(none)); got != nil {
+		if got := web.WorkflowInPNG([]byte(none)); got != nil {
 			t.Errorf("%q has the workflow %q", none, got)
 		}
 	}

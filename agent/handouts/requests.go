@@ -13,6 +13,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/written"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/gateway/userdata"
+	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/ui"
 )
 
@@ -116,7 +117,7 @@ func readAsk(w http.ResponseWriter, r *http.Request) (ask, error) {
 		return ask{}, cluster.Errorf(cluster.Unauthorized, "sign in first")
 	}
 	if len(in.Picture) > 0 {
-		if in.Workflow = inPicture(in.Picture); in.Workflow == nil {
+		if in.Workflow = web.WorkflowInPNG(in.Picture); in.Workflow == nil {
 			return ask{}, cluster.Errorf(cluster.Invalid, "There is no workflow in this image. Use a PNG file saved by ComfyUI. Editing it in another app can remove the workflow.")
 		}
 	}

@@ -122,6 +122,8 @@ func (p *Pictures) playback(w http.ResponseWriter, r *http.Request) error {
 	}
 	query := url.Values{"id": {in.Get("id")}}
 	switch {
+	case in.Has("info"):
+		query.Set("info", "1")
 	case in.Has("poster"):
 		query.Set("w", strconv.Itoa(files.PosterSide))
 	case in.Has("small"):

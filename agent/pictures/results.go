@@ -184,7 +184,7 @@ func (p *Pictures) noted(ctx context.Context, u cluster.User) error {
 	return cluster.Commit(ctx, p.node.Core.Propose.As(actor), &classroom.LookAt{User: u, Results: true})
 }
 
-// file serves a file, its playback copy, its proxy or a thumbnail.
+// file serves a file, its playback copy, its proxy, a thumbnail or its description.
 func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 	q := r.URL.Query()
 	u, f, err := p.find(q.Get("id"))
@@ -196,6 +196,9 @@ func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 	h.Set("Content-Security-Policy", web.FilePolicy) // whatever it is, it runs no script
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
+	if q.Has("info") {
+		return p.Shared.ServeInfo(w, r, f)
+	}
 	if q.Has("w") {
 		most, err := strconv.Atoi(q.Get("w"))
 		if err != nil || most < 1 || most > widest {

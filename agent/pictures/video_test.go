@@ -163,6 +163,9 @@ func TestPlayerGetsTheIndexFirstAndDownloadsTheOriginal(t *testing.T) {
 			if len(played) != len(original) || strings.Index(played, "moov") > strings.Index(played, "mdat") {
 				s.Errorf("%s: the player got %d of %d bytes, with the index at %d", at, len(played), len(original), strings.Index(played, "moov"))
 			}
+			if info := s.play(at, file+"&info=1", ""); info.Header().Get("Content-Type") != "application/json" || !strings.Contains(info.Body.String(), `"kind":"video"`) {
+				s.Errorf("%s: the description is %.80q", at, info.Body)
+			}
 			if !bytes.Equal(s.play(at, file, "").Body.Bytes(), original) {
 				s.Errorf("%s: the download is not the original", at)
 			}

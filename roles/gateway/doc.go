@@ -31,7 +31,7 @@
 //	takes         what their jobs made, and what they think of it
 //	shots         (internal) which workflow a job belongs to, and its name
 //	failures      (internal) failed jobs on the desk, with Retry
-//	sequence      (internal) which files are one take, and its number; clipinfo measures a video
+//	sequence      (internal) which files are one take, and its number; clipinfo describes a file
 //	cache         (internal) what is derived from blobs, within a memory limit
 //	dailies       takes that are rendered again by night
 //	uploads       large files in parts, which go on after a break

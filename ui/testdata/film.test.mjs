@@ -15,7 +15,7 @@ function advance(ms) {
   }
 }
 
-async function load(fps = 24, duration = 10) {
+async function load(fps = 24, duration = 10, frames = undefined) {
   callbacks = [];
   const video = {
     duration, currentTime: 0, playbackRate: 1, paused: true,
@@ -24,7 +24,7 @@ async function load(fps = 24, duration = 10) {
     pause() { this.paused = true; },
   };
   const film = new Film(() => {});
-  film.take(video, undefined, Promise.resolve(fps));
+  film.take(video, undefined, Promise.resolve({ fps, frames }));
   await null;
   return { film, video };
 }
@@ -91,8 +91,23 @@ test("a comment's position leads back to its frame at every rate", async () => {
   }
 });
 
+test("audio that outlasts the video adds no frames", async () => {
+  const { film } = await load(24, 3, 48);
+  film.go(71);
+  assert.deepEqual([film.frames, film.frame, film.frameAt(2900)], [48, 47, 47]);
+});
+
+test("stepping past the last frame stays paused there", async () => {
+  const { film, video } = await load(24, 1);
+  film.go(23);
+  film.step(1);
+  video.currentTime = video.duration;
+  video.onended();
+  assert.deepEqual([film.frame, video.paused], [23, true]);
+});
+
 test("a cue waits for the length and the frame rate", async () => {
-  const { film, video } = await load(24, NaN), rate = Promise.resolve(30);
+  const { film, video } = await load(24, NaN), rate = Promise.resolve({ fps: 30 });
   film.take(video, undefined, rate);
   film.cue(2000);
   await rate;
@@ -120,7 +135,7 @@ test("a position is reached even if the seeked event never arrives", async (t) =
 
 test("adding a second clip keeps the frame rate, and one that ends first is not restarted", async () => {
   const { video: second } = await load(), { film, video } = await load(16);
-  film.take(video, second, Promise.resolve(16));
+  film.take(video, second, Promise.resolve({ fps: 16 }));
   assert.deepEqual([film.fps, film.exact], [16, true]);
   film.play();
   video.currentTime = 9.9;
@@ -133,7 +148,7 @@ test("adding a second clip keeps the frame rate, and one that ends first is not 
 async function playWithSlowSecond(start, seekTime) {
   const { video: second } = await load(), { film, video } = await load();
   film.trimsSpeed = false;
-  film.take(video, second, Promise.resolve(24));
+  film.take(video, second, Promise.resolve({ fps: 24 }));
   await null;
   let position = start, readyAt = 0;
   Object.defineProperties(second, {

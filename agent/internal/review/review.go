@@ -12,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -85,14 +86,26 @@ func (s *Service) ServeFile(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	m, err := s.store.Open(ctx, viewer(ctx), share, shared.VariantOf(query.Has))
-	if err != nil {
-		return err
+	if err == nil {
+		serve(w, r, m)
 	}
+	return err
+}
+
+// ServeInfo serves the description of a file, which need not be shared. The caller authorises the request.
+func (s *Service) ServeInfo(w http.ResponseWriter, r *http.Request, f files.File) error {
+	m, err := s.store.OpenInfo(r.Context(), f)
+	if err == nil {
+		serve(w, r, m)
+	}
+	return err
+}
+
+func serve(w http.ResponseWriter, r *http.Request, m *shared.Media) {
 	defer func() { _ = m.Close() }()
 	setHeader(w, m.Header)
 	w.Header().Set("ETag", `"`+m.ETag+`"`)
 	http.ServeContent(w, r, "", time.Time{}, m)
-	return nil
 }
 
 func setHeader(w http.ResponseWriter, header map[string]string) {

@@ -3,9 +3,6 @@
 package browser_test
 
 import (
-	"encoding/base64"
-	"fmt"
-	"os"
 	"testing"
 
 	"github.com/ahelme/comfyume/deploy/test/e2e"
@@ -40,19 +37,9 @@ func TestOvernightSizeIsWarnedOfAndReadFromTheFile(t *testing.T) {
 	p.WaitText("multiples of 64, so 216 will probably be rounded down. Use 192 or 256")
 	keep(p, "overnight-step")
 
-	for file, want := range map[string]string{
-		"testdata/frames.mp4": "96,32",
-		"../../../roles/gateway/internal/clipinfo/testdata/24-stereo.webm": "16,16",
-	} {
-		raw, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := p.Text(fmt.Sprintf(`import("./ui/desk/js/parts/head.js")
-			.then(({ head }) => head({ id: %q, blob: new Blob([Uint8Array.from(atob(%q), (c) => c.charCodeAt(0))]) }))
-			.then(({ pixels }) => String(pixels))`, file, base64.StdEncoding.EncodeToString(raw)))
-		if got != want {
-			t.Errorf("the size of %s is read as %s, want %s", file, got, want)
-		}
+	got := p.Text(`Promise.all([import("./ui/desk/js/parts/head.js"), fetch("takes").then((r) => r.json())])
+		.then(([{ head }, { takes }]) => head(takes[0])).then(({ pixels }) => String(pixels))`)
+	if got != "64,64" {
+		t.Errorf("the take's size is read as %s, want 64,64", got)
 	}
 }

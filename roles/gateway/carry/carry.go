@@ -43,16 +43,17 @@ type Carrier struct {
 	sums    parcel.Sums
 	limiter *limiter
 
-	jobs   *cache.Cache[cluster.Ref, job] // by their history
-	videos *cache.Cache[cluster.Ref, clipinfo.Info]
+	jobs  *cache.Cache[cluster.Ref, job] // by their history
+	clips *clipinfo.Cache
 }
 
-// maxCacheBytes bounds each cache of a Carrier.
+// maxCacheBytes bounds the cached jobs.
 const maxCacheBytes = 32 << 20
 
 // New makes a Carrier.
 func New(cfg Config) *Carrier {
-	return &Carrier{cfg: cfg, limiter: newLimiter(), jobs: cache.New[cluster.Ref, job](maxCacheBytes), videos: cache.New[cluster.Ref, clipinfo.Info](maxCacheBytes)}
+	open := func(ctx context.Context, ref cluster.Ref) (blob.File, error) { return cfg.Blobs.Open(ctx, ref) }
+	return &Carrier{cfg: cfg, limiter: newLimiter(), jobs: cache.New[cluster.Ref, job](maxCacheBytes), clips: clipinfo.New(open)}
 }
 
 // Home is GET /workshop/takes/home.zip: everything, the takes of only=ID,ID, all but=ID,ID, or those with a mark=star.

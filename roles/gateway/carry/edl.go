@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // timelineRates are the rates that editors offer for a timeline, in order of preference.
@@ -84,7 +85,7 @@ func timelineRate(list []packed) float64 {
 	for _, rate := range timelineRates {
 		count := 0
 		for i := range list {
-			if v := list[i].video; list[i].Mark == takes.Star && !v.Variable && math.Abs(v.Rate-rate) < 0.005 {
+			if v := list[i].video; list[i].Mark == takes.Star && !v.Variable && math.Abs(v.Rate.Float()-rate) < 0.005 {
 				count++
 			}
 		}
@@ -113,33 +114,44 @@ func lengthAt(t *packed, rate float64) (frames int64, reason string) {
 func (e event) write(b *strings.Builder, number int, at, base int64) {
 	t := e.take
 	tracks := "V"
-	if t.video.Channels == 1 {
+	if t.video.Audio.Channels == 1 {
 		tracks = "B" // video and audio 1
-	} else if t.video.Channels > 1 {
+	} else if t.video.Audio.Channels > 1 {
 		tracks = "AA/V"
 	}
 	in := e.sourceIn(base)
-	fmt.Fprintf(b, "\n%03d  AX       %-5s C        %s %s %s %s\n", number, tracks,
-		timecode(in, base), timecode(in+e.frames, base), timecode(at, base), timecode(at+e.frames, base))
+	out := in
+	out.Frame += e.frames
+	b.WriteString("\n")
+	if in.DropFrame { // applies to the source timecodes, until it is switched back
+		b.WriteString("FCM: DROP FRAME\n")
+		defer b.WriteString("FCM: NON-DROP FRAME\n")
+	}
+	fmt.Fprintf(b, "%03d  AX       %-5s C        %s %s %s %s\n", number, tracks, in, out, timecode(at, base), timecode(at+e.frames, base))
 	fmt.Fprintf(b, "* FROM CLIP NAME: %s\n* SOURCE FILE: %s/%s\n", t.Clip, path.Dir(t.Path), t.Clip)
 	if t.Note != "" {
 		fmt.Fprintf(b, "* COMMENT: %s\n", strings.Join(strings.Fields(t.Note), " "))
 	}
 }
 
-// sourceIn returns the frame at which the source starts. An editor derives the timecode of an
+// sourceIn returns the timecode at which the source starts. An editor derives the timecode of an
 // image sequence from its frame numbers.
-func (e event) sourceIn(base int64) int64 {
+func (e event) sourceIn(base int64) mediafile.Timecode {
+	if own := e.take.video.Timecode; own.Base == base {
+		return own
+	} else if own.Base > 0 { // a list has one rate, so the frames within the second are converted
+		seconds, frames := own.Label()
+		return timecode(seconds*base+(frames*base+own.Base-1)/own.Base, base)
+	}
 	frame, ok := sequence.ParseFrame(path.Base(e.take.Path))
 	if first := int64(frame.Number()); ok && first+e.frames < hoursInDay*3600*base {
-		return first
+		return timecode(first, base)
 	}
-	return 0
+	return timecode(0, base)
 }
 
-func timecode(frame, base int64) string {
-	s := frame / base
-	return fmt.Sprintf("%02d:%02d:%02d:%02d", s/3600, s/60%60, s%60, frame%base)
+func timecode(frame, base int64) mediafile.Timecode {
+	return mediafile.Timecode{Frame: frame, Base: base}
 }
 
 // formatRate writes 24, 23.976 or 29.97, and nothing for zero.

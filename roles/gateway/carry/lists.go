@@ -58,8 +58,8 @@ func takesTable(list []packed, zone cluster.TimeZone) []byte {
 		}
 		rows = append(rows, []string{
 			t.Path, spreadsheet.Text(t.Shot), number(t.Number), string(t.Mark), spreadsheet.Text(t.Note), made.UTC().Format(time.DateTime),
-			spreadsheet.Seed(t.Facts.Seed()), number(t.Facts.Steps), spreadsheet.Text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames())))), formatRate(t.video.Rate),
-			seconds, variable, number(int64(t.video.Channels)), spreadsheet.Text(t.Clip), zone.Stamp(made, time.DateTime),
+			spreadsheet.Seed(t.Facts.Seed()), number(t.Facts.Steps), spreadsheet.Text(t.Facts.Model), number(t.GPUTime / 1000), number(cmp.Or(t.video.Frames, int64(len(t.Frames())))), formatRate(t.video.Rate.Float()),
+			seconds, variable, number(int64(t.video.Audio.Channels)), spreadsheet.Text(t.Clip), zone.Stamp(made, time.DateTime),
 			spreadsheet.Seed(strings.Join(t.Facts.Seeds, " ")), spreadsheet.Text(cluster.Plain(prompt, maxPromptCell)),
 		})
 	}

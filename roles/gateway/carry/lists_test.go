@@ -6,15 +6,17 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
-	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	gatewaytakes "github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 func starred(name string, frames int64, rate float64, channels int) packed {
 	p := packed{location: location{Path: "Takes/Rain/" + name, Clip: name}}
 	p.Mark, p.Kind = takes.Star, "film"
 	if frames > 0 {
-		p.video = clipinfo.Info{Frames: frames, Seconds: float64(frames) / rate, Rate: rate, Channels: channels}
+		p.video = mediafile.Description{
+			Frames: frames, Seconds: float64(frames) / rate, Rate: mediafile.Fraction{Num: int64(rate * 1e6), Den: 1e6}, Audio: mediafile.Audio{Channels: channels},
+		}
 	}
 	return p
 }
@@ -53,6 +55,26 @@ FCM: NON-DROP FRAME
 `
 	if got := newEdit(list).Lists; len(got) != 1 || string(got[0]) != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+func TestEDLSourceStartsAtTheClipsTimecode(t *testing.T) {
+	const evening = 18*3600 + 45*60 + 23
+	for _, c := range []struct {
+		rate  float64
+		start mediafile.Timecode
+		want  string
+	}{
+		{25, mediafile.Timecode{Frame: evening*25 + 10, Base: 25}, "\n\n001  AX       V     C        18:45:23:10 18:45:25:10 01:00:00:00 01:00:02:00\n"},
+		{16, mediafile.Timecode{Frame: evening*16 + 8, Base: 16}, " 18:45:23:12 18:45:26:15 01:00:00:00 01:00:03:03\n"},
+		{30000.0 / 1001, mediafile.Timecode{Frame: 1790, Base: 30, DropFrame: true}, "\nFCM: DROP FRAME\n001  AX       V     C        00:00:59;20 00:01:01;12 01:00:00:00 01:00:01:20\n"},
+	} {
+		clip := starred("a.mp4", 50, c.rate, 0)
+		clip.video.Timecode = c.start
+		got := string(newEdit([]packed{clip}).Lists[0])
+		if !strings.Contains(got, c.want) || strings.HasSuffix(got, "FCM: NON-DROP FRAME\n") != c.start.DropFrame {
+			t.Errorf("got\n%s\nwant it to contain\n%s", got, c.want)
+		}
 	}
 }
 

@@ -6,28 +6,31 @@ import (
 	"crypto/sha256"
 	"errors"
 	"io"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
 	"github.com/ahelme/comfyume/cluster/files"
+	marks "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
-	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // packed is a take on its way, with what is read out of its job.
 type packed struct {
 	takes.Take
 	location
-	Facts   workflow.Facts // of its own save node; they replace those in the row
-	Models  []string       // that it loads
-	Lost    bool           // what made it cannot be read now
-	Missing []string       // inputs that its job loaded and that have been deleted since
-	video   clipinfo.Info  // zero if it is no video, or its length is not known
+	Facts   workflow.Facts        // of its own save node; they replace those in the row
+	Models  []string              // that it loads
+	Lost    bool                  // what made it cannot be read now
+	Missing []string              // inputs that its job loaded and that have been deleted since
+	video   mediafile.Description // zero if it is no video, or its length is not known
 }
 
 // pack lists the files: takes, their workflows and what these load; with all of it the workflows
@@ -65,8 +68,8 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 		for n, companion := range t.Companions() {
 			media = append(media, k.stored(life, p.companions[n], companion))
 		}
-		if t.Kind == "film" {
-			p.video = k.measure(life, t.File)
+		if mayMove(&t) {
+			p.video, _ = k.clips.Describe(life, t.File) // the lists say that its length is unknown
 		}
 		if d, ok := k.takeWorkflow(life, p, in); ok {
 			documents = append(documents, d)
@@ -180,28 +183,11 @@ func (k *Carrier) takeWorkflow(ctx context.Context, p *packed, in *inputs) (docu
 	return d, true
 }
 
-// measure reads a video's length. For containers such as AVI and MXF it reads the MP4 proxy.
-func (k *Carrier) measure(ctx context.Context, f files.File) clipinfo.Info {
-	for _, ref := range []cluster.Ref{f.Ref, f.Proxies.Proxy} {
-		if ref == "" {
-			continue
-		}
-		info, err := k.videos.Load(ref, func() (clipinfo.Info, int, error) {
-			blob, err := k.cfg.Blobs.Open(ctx, ref)
-			if err != nil {
-				return clipinfo.Info{}, 0, err
-			}
-			info, err := clipinfo.Read(blob, blob.Size())
-			if errors.Is(err, clipinfo.ErrUnreadable) {
-				err = nil // cached, so that the file is not scanned again
-			}
-			return info, 0, errors.Join(err, blob.Close())
-		})
-		if err == nil && info.Frames > 0 {
-			return info
-		}
-	}
-	return clipinfo.Info{}
+// mayMove reports whether a take may be a video or an animation. A PNG is rarely animated and there
+// can be thousands, so only starred ones are opened.
+func mayMove(t *takes.Take) bool {
+	ext := strings.ToLower(path.Ext(t.File.Place.Name))
+	return t.Kind == "film" || t.Frames() == nil && (ext == ".webp" || ext == ".gif" || ext == ".png" && t.Mark == marks.Star)
 }
 
 // stored is a file that the workshop keeps.

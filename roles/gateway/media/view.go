@@ -16,6 +16,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/quota"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/picture"
@@ -27,6 +28,7 @@ type Store struct {
 	cfg      Config
 	pictures picture.Readers
 	shelf    picture.Shelf // of small ones
+	clips    *clipinfo.Cache
 }
 
 // Config of a Store.
@@ -46,7 +48,10 @@ type Config struct {
 }
 
 // New makes a Store. Expire must run for old files to go.
-func New(cfg Config) *Store { return &Store{cfg: cfg} }
+func New(cfg Config) *Store {
+	open := func(ctx context.Context, ref cluster.Ref) (blob.File, error) { return cfg.Blobs.Open(ctx, ref) }
+	return &Store{cfg: cfg, clips: clipinfo.New(open)}
+}
 
 // placeOf reads a graph's or a page's way of naming a file: base may hold a
 // subfolder, folder is "" for input.
@@ -92,6 +97,8 @@ func (m *Store) View(c *web.Call) {
 	switch ch := string(a.Peek("channel")); {
 	case ch == "rgb" || ch == "a":
 		m.channel(c, f, ch)
+	case len(a.Peek("info")) > 0:
+		m.info(c, f)
 	case len(a.Peek("poster")) > 0:
 		m.poster(c, f)
 	case len(a.Peek("proxy")) > 0 && f.Proxies.Millis > 0:

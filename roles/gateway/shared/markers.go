@@ -2,7 +2,6 @@ package shared
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"mime"
@@ -11,9 +10,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
-	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/sharing"
-	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/internal/spreadsheet"
 )
 
@@ -72,32 +69,11 @@ func (s *Store) MarkersByTake(ctx context.Context, owner cluster.User) map[strin
 // markers uses the default rate, and also returns an error, if the clip cannot be opened.
 func (s *Store) markers(ctx context.Context, e *entry) (Markers, error) {
 	m := Markers{Clip: e.Title, Rate: defaultRate, Comments: s.comments(e)}
-	info, err := s.measure(ctx, &e.file)
-	if info.Rate >= 1 && !info.Variable {
-		m.Rate = info.Rate
+	info, err := s.clips.Describe(ctx, e.file)
+	if rate := info.Rate.Float(); rate >= 1 && !info.Variable {
+		m.Rate = rate
 	}
 	return m, err
-}
-
-// measure reads the proxy for containers such as AVI and MXF.
-func (s *Store) measure(ctx context.Context, f *files.File) (info clipinfo.Info, err error) {
-	for _, ref := range []cluster.Ref{f.Ref, f.Proxies.Proxy} {
-		if ref == "" || info.Frames > 0 || err != nil {
-			break
-		}
-		info, err = s.clips.Load(ref, func() (clipinfo.Info, int, error) {
-			file, err := s.open(ctx, ref)
-			if err != nil {
-				return clipinfo.Info{}, 0, err
-			}
-			info, err := clipinfo.Read(file, file.Size())
-			if errors.Is(err, clipinfo.ErrUnreadable) {
-				err = nil
-			}
-			return info, 0, errors.Join(err, file.Close())
-		})
-	}
-	return info, err
 }
 
 // frame allows for positions that were rounded down to a millisecond.

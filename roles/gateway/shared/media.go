@@ -1,7 +1,9 @@
 package shared
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/roles/gateway/internal/scrub"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
@@ -28,11 +31,12 @@ const (
 	Proxy     Variant = "proxy"
 	Poster    Variant = "poster"
 	Thumbnail Variant = "small" // the poster, or an image that is too small to have one
+	Info      Variant = "info"  // the file's description, as JSON
 )
 
 // VariantOf returns the variant that a query asks for.
 func VariantOf(has func(parameter string) bool) Variant {
-	for _, v := range []Variant{Poster, Thumbnail, Proxy, Playback} {
+	for _, v := range []Variant{Info, Poster, Thumbnail, Proxy, Playback} {
 		if has(string(v)) {
 			return v
 		}
@@ -97,6 +101,9 @@ func (s *Store) Open(ctx context.Context, viewer sharing.Person, id int64, v Var
 	if err != nil {
 		return nil, err
 	}
+	if v == Info {
+		return s.OpenInfo(ctx, e.file)
+	}
 	ref, ext := e.content(v)
 	if ref == "" {
 		return nil, errNoVariant
@@ -118,6 +125,23 @@ func (s *Store) Open(ctx context.Context, viewer sharing.Person, id int64, v Var
 		m.SectionReader = io.NewSectionReader(moved, 0, content.Size())
 	}
 	return m, nil
+}
+
+// OpenInfo returns the description of any stored file as JSON. The caller checks who may see the file.
+func (s *Store) OpenInfo(ctx context.Context, f files.File) (*Media, error) {
+	d, err := s.clips.Describe(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := json.Marshal(d)
+	if err != nil {
+		return nil, err
+	}
+	content := io.NewSectionReader(bytes.NewReader(raw), 0, int64(len(raw)))
+	return &Media{
+		SectionReader: content, Closer: io.NopCloser(content), ETag: fmt.Sprintf("%s-%d%s", f.Ref.Short(), len(raw), Info),
+		Header: map[string]string{"Content-Type": "application/json", "Cache-Control": "no-store"},
+	}, nil
 }
 
 // mediaHeader forbids caching, so that withdrawing takes effect immediately. A browser may keep a

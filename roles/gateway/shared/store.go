@@ -45,10 +45,10 @@ type Store struct {
 	staffName func(actor string) string
 
 	plans *cache.Cache[cluster.Ref, *scrub.Plan] // nil for a file that cannot be cleaned
-	clips *cache.Cache[cluster.Ref, clipinfo.Info]
+	clips *clipinfo.Cache
 }
 
-// maxCacheBytes bounds each cache of a Store.
+// maxCacheBytes bounds the plans of a Store.
 const maxCacheBytes = 4 << 20
 
 // NewStore makes a Store. staffName says how participants know a member of staff; nil keeps the actor's name.
@@ -56,7 +56,9 @@ func NewStore(tables Tables, blobs Blobs, staffName func(actor string) string) *
 	if staffName == nil {
 		staffName = func(actor string) string { return actor }
 	}
-	return &Store{tables, blobs, staffName, cache.New[cluster.Ref, *scrub.Plan](maxCacheBytes), cache.New[cluster.Ref, clipinfo.Info](maxCacheBytes)}
+	s := &Store{tables: tables, blobs: blobs, staffName: staffName, plans: cache.New[cluster.Ref, *scrub.Plan](maxCacheBytes)}
+	s.clips = clipinfo.New(s.open)
+	return s
 }
 
 // ParseID reads the ID of a share or a comment. Anything else gives 0, which nothing has.

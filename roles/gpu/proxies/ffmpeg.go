@@ -44,6 +44,8 @@ type bench struct {
 	user   *sandbox.User
 	blobs  blob.Store
 	format string
+
+	decoder string // "" lets ffmpeg choose
 }
 
 func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutput, format string) (made files.Proxies, err error) {
@@ -71,7 +73,7 @@ func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutpu
 	if strings.HasSuffix(format, "_pipe") {
 		return b.picture(ctx)
 	}
-	return b.film(ctx, of.Size)
+	return b.film(ctx, of)
 }
 
 func (b *bench) lay(ctx context.Context, ref blob.Ref) error {
@@ -130,6 +132,9 @@ func (b *bench) run(ctx context.Context, program string, how ...string) ([]byte,
 	args := []string{path, "-protocol_whitelist", "file", "-max_pixels", fmt.Sprint(picture.MaxPixels), "-f", b.format}
 	if b.format == "exr_pipe" {
 		args = append(args, "-apply_trc", "iec61966_2_1") // its light is linear; screens want sRGB
+	}
+	if b.decoder != "" {
+		args = append(args, "-c:v", b.decoder)
 	}
 	var said beginning
 	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, []string{"-i", "in"}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: &said, Err: io.Discard, LowPriority: true})

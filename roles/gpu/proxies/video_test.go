@@ -57,6 +57,9 @@ func convert(t *testing.T, name string) (poster []byte, proxy string) {
 		}
 		return content
 	}
+	if made.Proxy == "" {
+		return read(made.Poster), ""
+	}
 	proxy = filepath.Join(t.TempDir(), "proxy.mp4")
 	if err := os.WriteFile(proxy, read(made.Proxy), 0o600); err != nil {
 		t.Fatal(err)
@@ -107,6 +110,21 @@ func TestPostersAndProxiesHaveTheSourceColours(t *testing.T) {
 				t.Errorf("the proxy is tagged %s", got)
 			}
 		})
+	}
+}
+
+func TestPosterLooksLikeItsVideo(t *testing.T) {
+	for name, want := range map[string]string{"anamorphic.mp4": "42x16 red", "rotated.mp4": "16x42 red", "alpha.webm": "32x16 black"} {
+		poster, _ := convert(t, "../../../internal/mediafile/testdata/"+name)
+		img, err := jpeg.Decode(bytes.NewReader(poster))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, g, b, _ := img.At(0, 0).RGBA()
+		colour := map[[3]uint32]string{{0, 0, 0}: "black", {7, 0, 0}: "red"}[[3]uint32{r >> 13, g >> 13, b >> 13}]
+		if got := fmt.Sprintf("%dx%d %s", img.Bounds().Dx(), img.Bounds().Dy(), colour); got != want {
+			t.Errorf("%s: the poster is %s (%d, %d, %d), want %s", name, got, r>>8, g>>8, b>>8, want)
+		}
 	}
 }
 

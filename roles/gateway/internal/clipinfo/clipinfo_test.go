@@ -2,16 +2,19 @@ package clipinfo_test
 
 import (
 	"bytes"
-	"encoding/binary"
+	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/blob"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // clips are 16×16 files written by ffmpeg, with what ffprobe -count_frames reports for them.
@@ -28,23 +31,24 @@ var clips = map[string]string{
 	"variable.mkv":        "105 frames, 4.001 s, 26.243 fps, 0 channels, variable",
 }
 
-func load(t testing.TB, name string) []byte {
-	t.Helper()
-	raw, err := os.ReadFile(filepath.Join("testdata", name))
-	if err != nil {
-		t.Fatal(err)
+type memoryFile struct {
+	*bytes.Reader
+	io.Closer
+}
+
+// open takes a blob's name for a file in testdata.
+func open(_ context.Context, ref cluster.Ref) (blob.File, error) {
+	raw, err := os.ReadFile(filepath.Join("testdata", string(ref)))
+	if ref == "camera.avi" {
+		raw, err = []byte("RIFF....AVI LIST"), nil
 	}
-	return raw
+	return memoryFile{bytes.NewReader(raw), io.NopCloser(nil)}, err
 }
 
-func read(raw []byte) (clipinfo.Info, error) {
-	return clipinfo.Read(bytes.NewReader(raw), int64(len(raw)))
-}
-
-func TestRead(t *testing.T) {
+func TestDescribe(t *testing.T) {
 	for name, want := range clips {
-		info, err := read(load(t, name))
-		got := fmt.Sprintf("%d frames, %.3f s, %.3f fps, %d channels", info.Frames, info.Seconds, info.Rate, info.Channels)
+		info, err := clipinfo.New(open).Describe(t.Context(), files.File{Ref: cluster.Ref(name)})
+		got := fmt.Sprintf("%d frames, %.3f s, %.3f fps, %d channels", info.Frames, info.Seconds, info.Rate.Float(), info.Audio.Channels)
 		if info.Variable {
 			got += ", variable"
 		}
@@ -57,91 +61,30 @@ func TestRead(t *testing.T) {
 	}
 }
 
-func box(name string, parts ...[]byte) []byte {
-	body := bytes.Join(parts, nil)
-	return slices.Concat(words(uint32(len(body)+8)), []byte(name), body)
-}
-
-func words(values ...uint32) (out []byte) {
-	for _, v := range values {
-		out = binary.BigEndian.AppendUint32(out, v)
+func TestProxyGivesOnlyTiming(t *testing.T) {
+	got, err := clipinfo.New(open).Describe(t.Context(), files.File{Ref: "camera.avi", Proxies: files.Proxies{Proxy: "25-mono.mov"}})
+	want := mediafile.Description{
+		Kind: mediafile.KindVideo, Format: "avi", Frames: 50, Seconds: 2, Rate: mediafile.Fraction{Num: 25, Den: 1}, Audio: mediafile.Audio{Channels: 1},
 	}
-	return out
-}
-
-func movie(timescale uint32, table []byte) []byte {
-	return box("moov", box("trak", box("mdia",
-		box("mdhd", words(0, 0, 0, timescale, 0, 0)),
-		box("hdlr", words(0, 0), []byte("vide"), make([]byte, 13)),
-		box("minf", box("stbl", box("stts", table))))))
-}
-
-func TestRefusesWhatIsNoClip(t *testing.T) {
-	nested := box("moov")
-	for range 1000 {
-		nested = box("moov", nested)
+	if err != nil || got != want {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
-	for name, raw := range map[string][]byte{
-		"empty":              nil,
-		"text":               []byte("this is not a video"),
-		"no timescale":       movie(0, words(0, 1, 24, 1)),
-		"no duration":        movie(24, words(0, 1, 24, 0)),
-		"centuries":          movie(1, words(0, 1, 1<<31, 1<<31)),
-		"deeply nested":      nested,
-		"too many boxes":     append(bytes.Repeat(box("free"), 200_001), movie(24, words(0, 1, 24, 1))...),
-		"too many elements":  append(load(t, "variable.mkv"), bytes.Repeat([]byte{0xec, 0x80}, 1_000_000)...),
-		"Matroska, no track": []byte("\x1a\x45\xdf\xa3\x80"),
-	} {
-		if info, err := read(raw); !errors.Is(err, clipinfo.ErrUnreadable) {
-			t.Errorf("%s: got %+v, %v", name, info, err)
+}
+
+func TestFileIsReadOnceButFailuresAreRetried(t *testing.T) {
+	opened, offline := 0, errors.New("offline")
+	c := clipinfo.New(func(ctx context.Context, ref cluster.Ref) (blob.File, error) {
+		if opened++; opened == 1 {
+			return nil, offline
+		}
+		return open(ctx, ref)
+	})
+	for _, want := range []error{offline, nil, nil} {
+		if _, err := c.Describe(t.Context(), files.File{Ref: "16.mp4"}); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
 		}
 	}
-}
-
-func TestLengthIsTheSumOfAnyFrameDurations(t *testing.T) {
-	random := rand.New(rand.NewPCG(25, 1))
-	for range 500 {
-		table, frames, ticks := words(0, 1<<31), uint32(0), uint32(0) // the declared count is not trusted
-		for run := range 2 + random.Uint32N(5) {
-			count, each := 2+random.Uint32N(200), 20*(run+1)
-			table = append(table, words(count, each)...)
-			frames += count
-			ticks += count * each
-		}
-		info, err := read(movie(600, table))
-		if off := info.Seconds - float64(ticks)/600; err != nil || info.Frames != int64(frames) || !info.Variable || off*off > 1e-12 {
-			t.Fatalf("%d frames in %d ticks: got %+v, %v", frames, ticks, info, err)
-		}
+	if opened != 2 {
+		t.Errorf("the file was opened %d times, want 2", opened)
 	}
-}
-
-func checkBounds(t *testing.T, raw []byte) {
-	t.Helper()
-	info, err := read(raw)
-	sane := info.Frames > 0 && info.Seconds > 0 && info.Seconds <= 7*24*3600 && info.Rate > 0 && info.Rate <= 1000 && info.Channels >= 0
-	if sane != (err == nil) {
-		t.Fatalf("got %+v, %v for % x", info, err, raw)
-	}
-}
-
-func TestCorruptFilesGiveAnErrorOrSaneValues(t *testing.T) {
-	for name := range clips {
-		random := rand.New(rand.NewPCG(25, 2))
-		original := load(t, name)
-		for range 300 {
-			raw := slices.Clone(original)
-			for range 1 + random.IntN(20) {
-				raw[random.IntN(len(raw))] = []byte{0, 1, 0xff, byte(random.Uint32())}[random.IntN(4)]
-			}
-			checkBounds(t, raw)
-			checkBounds(t, raw[:random.IntN(len(raw))])
-		}
-	}
-}
-
-func FuzzRead(f *testing.F) {
-	for name := range clips {
-		f.Add(load(f, name))
-	}
-	f.Fuzz(checkBounds)
 }

@@ -11,6 +11,8 @@ import (
 	"encoding/binary"
 	"io"
 	"math"
+
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // maxBoxes bounds how many box headers are read. A track has about 20.
@@ -26,13 +28,13 @@ func Open(file io.ReaderAt, size int64) (io.ReaderAt, bool) {
 	}
 	v := &view{file: file, size: size, media: -1}
 	for _, b := range top {
-		switch b.kind {
+		switch b.Type {
 		case "mdat":
 			if v.media < 0 {
-				v.media = b.start
+				v.media = b.Start
 			}
 		case "moov":
-			if v.media < 0 || v.index.end != 0 {
+			if v.media < 0 || v.index.End != 0 {
 				return nil, false
 			}
 			v.index = b
@@ -45,17 +47,11 @@ func Open(file io.ReaderAt, size int64) (io.ReaderAt, bool) {
 	}
 	v.tables = p.tables
 	for _, t := range v.tables {
-		if t.width == 4 && v.index.end > math.MaxUint32 { // a moved offset might not fit
+		if t.width == 4 && v.index.End > math.MaxUint32 { // a moved offset might not fit
 			return nil, false
 		}
 	}
 	return v, true
-}
-
-// box locates a box (ISO/IEC 14496-12) in the original file.
-type box struct {
-	kind             string
-	start, body, end int64
 }
 
 // table locates a list of chunk offsets, each of width bytes, in the original file.
@@ -68,23 +64,11 @@ type parser struct {
 }
 
 // children lists the boxes that fill a range. It reports false if they do not fill it exactly.
-func (p *parser) children(at, end int64) (boxes []box, ok bool) {
-	for at < end {
-		var header [16]byte
-		p.boxes++
-		if p.boxes > maxBoxes || readFull(p.file, header[:min(end-at, 16)], at) != nil {
+func (p *parser) children(at, end int64) (boxes []mediafile.Part, ok bool) {
+	for b, err := range mediafile.Boxes(p.file, at, end) {
+		if p.boxes++; p.boxes > maxBoxes || err != nil || b.Unsized {
 			return nil, false
 		}
-		b := box{kind: string(header[4:8]), start: at, body: at + 8}
-		size := int64(binary.BigEndian.Uint32(header[:]))
-		if size == 1 {
-			size, b.body = int64(min(binary.BigEndian.Uint64(header[8:]), math.MaxInt64)), at+16
-		}
-		if size < b.body-at || size > end-at {
-			return nil, false
-		}
-		at += size
-		b.end = at
 		boxes = append(boxes, b)
 	}
 	return boxes, true
@@ -92,10 +76,10 @@ func (p *parser) children(at, end int64) (boxes []box, ok bool) {
 
 // findTables collects the chunk offset tables below a box. It reports false if the index is
 // malformed or holds other file offsets.
-func (p *parser) findTables(parent box) bool {
-	boxes, ok := p.children(parent.body, parent.end)
+func (p *parser) findTables(parent mediafile.Part) bool {
+	boxes, ok := p.children(parent.Body, parent.End)
 	for _, b := range boxes {
-		switch b.kind {
+		switch b.Type {
 		case "trak", "mdia", "minf", "stbl":
 			ok = ok && p.findTables(b)
 		case "stco":
@@ -109,15 +93,15 @@ func (p *parser) findTables(parent box) bool {
 	return ok
 }
 
-func (p *parser) addTable(b box, width int64) bool {
+func (p *parser) addTable(b mediafile.Part, width int64) bool {
 	var header [8]byte // version and flags, then the number of entries
-	if readFull(p.file, header[:], b.body) != nil {
+	if readFull(p.file, header[:], b.Body) != nil {
 		return false
 	}
-	t := table{start: b.body + 8, width: width}
+	t := table{start: b.Body + 8, width: width}
 	t.end = t.start + width*int64(binary.BigEndian.Uint32(header[4:]))
 	p.tables = append(p.tables, t)
-	return t.end <= b.end
+	return t.end <= b.End
 }
 
 func readFull(file io.ReaderAt, p []byte, at int64) error {

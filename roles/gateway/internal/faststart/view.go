@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // view reads a file as if its index had been moved to just before its first media data.
@@ -11,7 +13,7 @@ type view struct {
 	file   io.ReaderAt
 	size   int64
 	media  int64 // where the first mdat box starts in the original
-	index  box
+	index  mediafile.Part
 	tables []table
 }
 
@@ -21,7 +23,7 @@ func (v *view) ReadAt(p []byte, at int64) (n int, err error) {
 		return 0, errors.New("negative offset")
 	}
 	// The ranges of the original, in the order in which the view presents them.
-	for _, r := range [][2]int64{{0, v.media}, {v.index.start, v.index.end}, {v.media, v.index.start}, {v.index.end, v.size}} {
+	for _, r := range [][2]int64{{0, v.media}, {v.index.Start, v.index.End}, {v.media, v.index.Start}, {v.index.End, v.size}} {
 		length := r[1] - r[0]
 		if at >= length {
 			at -= length
@@ -68,8 +70,8 @@ func (v *view) moveOffset(entry []byte) {
 	var wide [8]byte
 	copy(wide[8-len(entry):], entry)
 	offset := binary.BigEndian.Uint64(wide[:])
-	if offset >= uint64(v.media) && offset < uint64(v.index.start) { //nolint:gosec // positions are not negative
-		binary.BigEndian.PutUint64(wide[:], offset+uint64(v.index.end-v.index.start)) //nolint:gosec // nor is a length
+	if offset >= uint64(v.media) && offset < uint64(v.index.Start) { //nolint:gosec // positions are not negative
+		binary.BigEndian.PutUint64(wide[:], offset+uint64(v.index.End-v.index.Start)) //nolint:gosec // nor is a length
 		copy(entry, wide[8-len(entry):])
 	}
 }

@@ -15,8 +15,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
-	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
 	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // timing is the length and speed of a video, with VideoHelperSuite's field names.
@@ -64,7 +64,7 @@ func (h *Handler) QueryVideo(c *web.Call) {
 }
 
 // inspect describes a file with ffprobe. Without ffprobe it reads the headers of the common
-// containers itself, which tells neither the codec nor whether there is transparency.
+// containers itself.
 func (h *Handler) inspect(ctx context.Context, user cluster.User, f files.File) (videoInfo, error) {
 	info, err := h.infos.Load(cacheKey{user, string(f.Ref) + extension(f)}, func() (videoInfo, int, error) {
 		const entries = "stream=codec_name,pix_fmt,width,height,avg_frame_rate,r_frame_rate:stream_tags=alpha_mode:format=duration"
@@ -90,8 +90,11 @@ func (h *Handler) readHeaders(ctx context.Context, f files.File) (_ videoInfo, e
 		return videoInfo{}, err
 	}
 	defer func() { err = errors.Join(err, content.Close()) }()
-	clip, err := clipinfo.Read(content, content.Size())
-	return videoInfo{timing: timing{clip.Rate, clip.Seconds, clip.Frames}, Size: [2]int{clip.Width, clip.Height}}, err
+	clip, err := mediafile.Describe(ctx, content, content.Size())
+	if err == nil && clip.Frames == 0 {
+		err = mediafile.ErrUnreadable
+	}
+	return videoInfo{timing: timing{clip.Rate.Float(), clip.Seconds, clip.Frames}, Size: [2]int{clip.Width, clip.Height}, Alpha: clip.Alpha}, err
 }
 
 // alphaFormat matches the names of ffmpeg's pixel formats that have an alpha channel.
@@ -117,7 +120,7 @@ func parseProbe(report []byte, ext string) (videoInfo, error) {
 		return videoInfo{}, fmt.Errorf("invalid report from ffprobe: %w", err)
 	}
 	if len(probe.Streams) == 0 {
-		return videoInfo{}, clipinfo.ErrUnreadable
+		return videoInfo{}, mediafile.ErrUnreadable
 	}
 	s, seconds := probe.Streams[0], probe.Format.Seconds
 	rate := parseRate(s.AverageRate)
@@ -125,7 +128,7 @@ func parseProbe(report []byte, ext string) (videoInfo, error) {
 		rate = parseRate(s.BaseRate)
 	}
 	if rate == 0 || s.Width <= 0 || !(seconds > 0 && seconds < 1e7) {
-		return videoInfo{}, clipinfo.ErrUnreadable
+		return videoInfo{}, mediafile.ErrUnreadable
 	}
 	codecs := map[string][]string{".mp4": {"h264"}, ".m4v": {"h264"}, ".webm": {"vp8", "vp9"}}
 	return videoInfo{

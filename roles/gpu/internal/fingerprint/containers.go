@@ -1,8 +1,10 @@
 package fingerprint
 
 import (
+	"bytes"
 	"encoding/binary"
-	"math/bits"
+
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // maxDepth bounds how deeply boxes and elements may be nested.
@@ -17,15 +19,15 @@ func (w *walker) mp4() error {
 }
 
 // boxes hashes the MP4 boxes in a range and reports whether the index (moov) is among them.
-func (w *walker) boxes(at, limit int64, depth int) (indexed bool, err error) {
-	for at < limit {
-		kind, body, end, err := w.box(at)
+func (w *walker) boxes(start, limit int64, depth int) (indexed bool, err error) {
+	for box, err := range mediafile.Boxes(w.file, start, limit) {
 		if err != nil {
 			return false, err
 		}
-		if end < body || end > limit || depth > maxDepth {
+		if box.Unsized || depth > maxDepth { // an encoder writes the size when it finishes
 			return false, errMalformed
 		}
+		kind, at, body, end := box.Type, box.Start, box.Body, box.End
 		switch kind {
 		case "moov", "trak", "mdia", "minf", "stbl":
 			indexed = indexed || kind == "moov"
@@ -47,24 +49,8 @@ func (w *walker) boxes(at, limit int64, depth int) (indexed bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		at = end
 	}
 	return indexed, nil
-}
-
-func (w *walker) box(at int64) (kind string, body, end int64, err error) {
-	head, err := w.read(at, 8)
-	if err != nil {
-		return "", 0, 0, err
-	}
-	kind, size := string(head[4:]), int64(binary.BigEndian.Uint32(head))
-	if size != 1 {
-		return kind, at + 8, at + size, nil
-	}
-	if head, err = w.read(at+8, 8); err != nil {
-		return "", 0, 0, err
-	}
-	return kind, at + 16, at + int64(min(binary.BigEndian.Uint64(head), uint64(w.size)+1)), nil
 }
 
 // IDs of Matroska elements.
@@ -88,55 +74,29 @@ func (w *walker) matroska() error {
 	return w.elements(0, w.size, 0)
 }
 
-// elements hashes the Matroska elements in a range. An unfinished file has a segment of unknown
-// size, which reads as a size beyond its end.
-func (w *walker) elements(at, limit int64, depth int) error {
-	for at < limit {
-		id, idLength, err := w.varint(at)
+// elements hashes the Matroska elements in a range. An unfinished file has a segment of unknown size.
+func (w *walker) elements(start, limit int64, depth int) error {
+	for e, err := range mediafile.Elements(w.file, start, limit) {
 		if err != nil {
 			return err
 		}
-		size, sizeLength, err := w.varint(at + idLength)
-		if err != nil {
-			return err
-		}
-		body := at + idLength + sizeLength
-		end := body + size&^(1<<(7*sizeLength))
-		if end > limit || depth > maxDepth {
+		if e.Unsized || depth > maxDepth {
 			return errMalformed
 		}
-		switch id {
+		switch e.ID {
 		case idSegment, idInfo, idTracks, idTrackEntry:
 			w.unverified = false
-			if err = w.include(at, at+idLength); err == nil {
-				err = w.elements(body, end, depth+1)
-			}
+			w.hash.Write(bytes.TrimLeft(binary.BigEndian.AppendUint64(nil, e.ID), "\x00"))
+			err = w.elements(e.Body, e.End, depth+1)
 		case idSeekHead, idCues, idTags, idVoid, idChecksum, idSegmentUID, idTrackUID, idDate:
 		default:
-			err = w.include(at, end)
+			err = w.include(e.Start, e.End)
 		}
 		if err != nil {
 			return err
 		}
-		at = end
 	}
 	return nil
-}
-
-// varint reads a Matroska integer, including the bit that marks its length.
-func (w *walker) varint(at int64) (value, length int64, err error) {
-	data, err := w.read(at, min(8, w.size-at))
-	if err != nil {
-		return 0, 0, err
-	}
-	if len(data) == 0 || bits.LeadingZeros8(data[0]) >= len(data) {
-		return 0, 0, errMalformed
-	}
-	data = data[:bits.LeadingZeros8(data[0])+1]
-	for _, b := range data {
-		value = value<<8 | int64(b)
-	}
-	return value, int64(len(data)), nil
 }
 
 // ogg leaves out each page's random stream number and its checksum.

@@ -12,6 +12,8 @@ import (
 	"errors"
 	"hash"
 	"io"
+
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // Sum describes the content of a file.
@@ -21,7 +23,7 @@ type Sum struct {
 	Complete bool
 }
 
-var errMalformed = errors.New("the file is incomplete or malformed")
+var errMalformed = mediafile.ErrMalformed
 
 // Of reads a file of the given size.
 func Of(ctx context.Context, file io.ReaderAt, size int64) (Sum, error) {
@@ -57,7 +59,7 @@ func (w *walker) format() func() error {
 	switch {
 	case err != nil: // too short for any format; a read error will occur again
 		return nil
-	case has(0, pngSignature):
+	case has(0, mediafile.PNGSignature):
 		return w.png
 	case has(0, "RIFF") && has(8, "WEBP"):
 		return w.webp

@@ -4,24 +4,22 @@ import (
 	"encoding/binary"
 	"slices"
 	"strings"
-)
 
-const pngSignature = "\x89PNG\r\n\x1a\n"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
+)
 
 // ignoredKeywords name the PNG texts that say when or by which workflow an image was saved.
 var ignoredKeywords = []string{"prompt", "workflow", "CreationTime", "Creation Time", "date:create", "date:modify", "date:timestamp"}
 
 func (w *walker) png() error {
-	for at := int64(len(pngSignature)); ; {
-		head, err := w.read(at, 8)
+	for chunk, err := range mediafile.PNGChunks(w.file, w.size) {
 		if err != nil {
 			return err
 		}
-		length, kind := int64(binary.BigEndian.Uint32(head)), string(head[4:])
-		end := at + 12 + length
+		kind, at, end := chunk.Type, chunk.Start, chunk.End
 		ignored := kind == "tIME"
 		if kind == "tEXt" || kind == "iTXt" || kind == "zTXt" || kind == "comf" { // ComfyUI uses comf in animations
-			text, err := w.read(at+8, min(length, 80))
+			text, err := w.read(chunk.Body, min(chunk.Size, 80))
 			if err != nil {
 				return err
 			}
@@ -36,8 +34,8 @@ func (w *walker) png() error {
 		if kind == "IEND" {
 			return w.include(end, w.size)
 		}
-		at = end
 	}
+	return errMalformed
 }
 
 func (w *walker) webp() error {
@@ -48,19 +46,13 @@ func (w *walker) webp() error {
 	if 8+int64(binary.LittleEndian.Uint32(head)) != w.size {
 		return errMalformed
 	}
-	for at := int64(12); at != w.size; {
-		head, err := w.read(at, 8)
+	for chunk, err := range mediafile.RIFFChunks(w.file, w.size) {
+		if err == nil && chunk.Type != "EXIF" {
+			err = w.include(chunk.Start, chunk.End)
+		}
 		if err != nil {
 			return err
 		}
-		length := int64(binary.LittleEndian.Uint32(head[4:]))
-		end := at + 8 + length + length%2
-		if string(head[:4]) != "EXIF" {
-			if err := w.include(at, end); err != nil {
-				return err
-			}
-		}
-		at = end
 	}
 	return nil
 }

@@ -9,16 +9,15 @@ import (
 	"image/color"
 	"image/draw"
 	"image/png"
-	"slices"
 	"strconv"
 
-	"github.com/abema/go-mp4"
 	"github.com/google/uuid"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy/client"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gpu/names"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
 // The users of the release check. The first owns the private files.
@@ -127,17 +126,11 @@ func (c *releaseCheck) runVideoJob(ctx context.Context, job testJob) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	handlers, err := mp4.ExtractBoxWithPayload(bytes.NewReader(result.file), nil, mp4.BoxPath{mp4.BoxTypeMoov(), mp4.BoxTypeTrak(), mp4.BoxTypeMdia(), mp4.BoxTypeHdlr()})
-	hasTrack := func(kind string) bool {
-		return slices.ContainsFunc(handlers, func(box *mp4.BoxInfoWithPayload) bool {
-			handler, ok := box.Payload.(*mp4.Hdlr)
-			return ok && string(handler.HandlerType[:]) == kind
-		})
-	}
+	video, err := mediafile.Describe(ctx, bytes.NewReader(result.file), int64(len(result.file)))
 	switch {
-	case err != nil, !hasTrack("vide"):
+	case err != nil, video.Format != "mp4", video.Kind != mediafile.KindVideo:
 		return nil, fmt.Errorf("the %s's result is not an MP4 video", job.name)
-	case !hasTrack("soun"):
+	case video.Audio.Channels == 0:
 		return nil, fmt.Errorf("the %s's result has no audio", job.name)
 	}
 	return result.file, nil

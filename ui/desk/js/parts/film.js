@@ -25,6 +25,8 @@ export class Film {
   #run = 0; // changes whenever playback starts or stops, which ends the previous animation loop
   #cue = null; // a position in milliseconds that is waiting for the length and frame rate
   #rateKnown = false;
+  #count = 0; // the frames in the file, if known
+  #stopped = false; // paused on request, so reaching the end is the result of a seek
   #waitingSince = null; // set during playback, while the lead is waiting for the second video
 
   constructor(told) {
@@ -33,27 +35,30 @@ export class Film {
     this.fps = LOOSE;
   }
 
-  /** take sets what plays; fps is a promise, for it stands in the file. */
-  take(lead, second, fps) {
+  /** take sets what plays; timing is a promise of the file's fps and frames. */
+  take(lead, second, timing) {
     this.pause();
-    if (this.lead) this.lead.onended = this.lead.onpause = this.lead.ondurationchange = null;
+    if (this.lead) this.lead.onended = this.lead.onplay = this.lead.onpause = this.lead.ondurationchange = null;
     if (lead !== this.lead) {
       Object.assign(this, { fps: LOOSE, exact: false });
       this.#rateKnown = false;
+      this.#count = 0;
     }
     Object.assign(this, { lead, second, blocked: false });
     for (const video of [lead, second]) if (video) video.onseeked = video.onloadedmetadata = () => this.settle(video);
     if (!lead) return;
     lead.onended = () => this.#ended();
+    lead.onplay = () => { this.#stopped &&= lead.paused; }; // a media key can start it too
     lead.onpause = () => this.told(this); // a media key can pause it too
     lead.ondurationchange = () => {
       this.#goToCue();
       this.told(this);
     };
-    fps.then((rate) => {
+    timing.then(({ fps: rate, frames }) => {
       if (this.lead !== lead) return;
       this.exact = Boolean(rate);
       this.fps = rate || LOOSE;
+      this.#count = frames ?? 0;
       this.#rateKnown = true;
       if (this.#cue !== null) this.#goToCue();
       else if (!this.playing) this.go(this.frame);
@@ -61,7 +66,7 @@ export class Film {
   }
 
   #ended() {
-    if (!this.lead.ended || this.#reverse) return;
+    if (!this.lead.ended || this.#stopped) return;
     this.frame = this.frames - 1;
     if (this.loop) {
       this.play(this.lead.playbackRate);
@@ -101,7 +106,8 @@ export class Film {
   }
 
   get frames() {
-    return Math.max(1, Math.round((this.lead?.duration || 0) * this.fps));
+    if (!this.lead?.duration) return 1;
+    return this.#count || Math.max(1, Math.round(this.lead.duration * this.fps));
   }
 
   get playing() {
@@ -144,7 +150,7 @@ export class Film {
     const run = this.#restart();
     if (!this.playing && this.frame >= this.frames - 1) this.go(0);
     for (const video of [lead, second]) if (video) applyWanted(video); // a slow seek must not lose the position
-    this.blocked = false;
+    this.blocked = this.#stopped = false;
     lead.playbackRate = speed;
     lead.play().catch((error) => { // the browser wants a press first, or something else is shown by now
       if (run === this.#run) this.blocked = error.name === "NotAllowedError";
@@ -215,6 +221,7 @@ export class Film {
 
   pause() {
     this.#restart();
+    this.#stopped = true;
     this.lead?.pause();
     this.second?.pause();
   }

@@ -143,7 +143,7 @@ export class Screening {
   #prepare(clip) {
     const { state, blob } = this.#preloader.get(shown(clip)) ?? {};
     if (this.#media.has(clip.id) || state !== "loaded" && state !== "stream") return;
-    const medium = new Medium({ ...clip, blob, blobURL: blob && URL.createObjectURL(blob) }, () => this.#advance(), this.#allowed.pop());
+    const medium = new Medium({ ...clip, blobURL: blob && URL.createObjectURL(blob) }, () => this.#advance(), this.#allowed.pop());
     medium.node.hidden = true;
     this.#media.set(clip.id, medium);
     this.card.before(medium.node);
@@ -172,7 +172,14 @@ export class Screening {
         this.#startupTimer = 0;
         this.#advance();
       }, startupTime);
-    } else if (!this.#options.pause) this.#schedule({ ms: durations.still, then: () => this.#finished() });
+    } else if (!this.#options.pause) this.#schedule({ ms: durations.still, then: () => this.#endImage(medium) });
+  }
+
+  /** @param {Medium} medium An image, which stays until its end if it is a longer animation. */
+  #endImage(medium) {
+    const rest = (medium.seen["duration"] ?? 0) * 1000 - durations.still;
+    if (rest > 0) this.#schedule({ ms: rest, then: () => this.#finished() });
+    else this.#finished();
   }
 
   #fail() {

@@ -88,7 +88,7 @@ export class Viewer {
   attach(lead, second) {
     const hadFocus = this.transport.contains(document.activeElement);
     if (second) second.video.muted = true;
-    this.film.take(lead?.video, second?.video, lead?.head.then((seen) => seen["fps"]));
+    this.film.take(lead?.video, second?.video, lead?.head);
     this.transport.toggleAttribute("data-still", !lead);
     this.fullButton.hidden = !document.fullscreenEnabled && !lead?.video.webkitEnterFullscreen;
     this.#drawSettings();
