@@ -178,7 +178,7 @@ func TestLimitsAreWhatTheGuideSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dirs = append(dirs, "cluster/takes", "cluster/people", "cluster/sharing", "roles/comfy/workflow", "agent/internal/classlist", "agent/roster")
+	dirs = append(dirs, "cluster/takes", "cluster/people", "cluster/sharing", "roles/comfy/workflow", "agent/internal/classlist", "agent/roster", "roles/internal/mediafile")
 	for _, file := range append(rooms, internal...) {
 		dirs = append(dirs, strings.TrimPrefix(filepath.ToSlash(filepath.Dir(file)), "../"))
 	}

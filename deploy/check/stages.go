@@ -161,6 +161,7 @@ func fuzz(j *job) error {
 	binary := filepath.Join(j.cache, "fuzz.test")
 	for _, p := range []struct{ dir, targets string }{
 		{"roles/picture", "FuzzCheck"},
+		{"roles/internal/mediafile", "FuzzDescribe FuzzParts"},
 		{"roles/gateway", "FuzzUpload"},
 		{"roles/comfy/events", "FuzzParseFrame"},
 		{"cluster/peer", "FuzzFrames FuzzGate FuzzLink FuzzVerbs"},
