@@ -78,6 +78,7 @@ func TestUnknownResultsShowTheTypedWords(t *testing.T) {
 		`RegexReplace "string":"café", "regex_pattern":"\\w+", "replace":""`:                "café",
 		`RegexReplace "string":"rain\n", "regex_pattern":"n$", "replace":""`:                "rain",
 		`RegexReplace "string":"rain", "regex_pattern":"a*", "replace":"-"`:                 "rain\n-",
+		`RegexReplace "string":"rain", "regex_pattern":"[B-𞥂]", "replace":""`:               "rain",
 		`RegexReplace "string":"rain", "regex_pattern":"a{,2}", "replace":""`:               "rain",
 	} {
 		f := promptGraph(node).graph(t, nil).Facts("save")

@@ -22,8 +22,10 @@ var (
 	sharedSyntax = regexp.MustCompile(`^(?:\(\?[ims]+\))?(?:[^\\(]|\\[[:punct:] nrtsSdDwWb]|\((?:\?:)?\(*(?:[^?\\(]|\\[[:punct:] nrtsSdDwWb]))*$`)
 	// divergentSyntax matches counts, named classes and ranges that the two read differently.
 	divergentSyntax = regexp.MustCompile(`\{,|[{,]0[0-9]|\[:|\\[sSdDwW]-[^\]]`)
-	wordEscape      = regexp.MustCompile(`\\[dDwWb]`)
-	spaceEscape     = regexp.MustCompile(`\\[sS]`)
+	// wideRange matches a range that ends beyond ASCII. Go's parser folds its case one character at a time.
+	wideRange   = regexp.MustCompile(`-[^\x00-\x7f]`)
+	wordEscape  = regexp.MustCompile(`\\[dDwWb]`)
+	spaceEscape = regexp.MustCompile(`\\[sS]`)
 )
 
 // matches are the results of a search.
@@ -50,7 +52,7 @@ func (t *tracer) search(n *Node, count int) (matches, bool) {
 	}
 	t.regexWork -= regexParseWork
 	text, pattern := s[0], s[1]
-	if !sharedSyntax.MatchString(pattern) || divergentSyntax.MatchString(pattern) {
+	if !sharedSyntax.MatchString(pattern) || divergentSyntax.MatchString(pattern) || wideRange.MatchString(pattern) {
 		return matches{}, false
 	}
 	for name, flag := range map[string]string{"case_insensitive": "(?i)", "multiline": "(?m)", "dotall": "(?s)"} {
