@@ -64,7 +64,7 @@ func newEdit(list []packed) edit {
 		// Readers refuse a comment before the first event, so the title states the rate.
 		fmt.Fprintf(&b, "TITLE: Starred clips, %s fps\nFCM: NON-DROP FRAME\n", e.Rate)
 		for n, at := 1, start; len(events) > 0 && n <= maxEvents && at+events[0].frames < end; n++ {
-			events[0].write(&b, n, at, base)
+			events[0].write(&b, n, at, rate)
 			at += events[0].frames
 			events = events[1:]
 		}
@@ -85,7 +85,7 @@ func timelineRate(list []packed) float64 {
 	for _, rate := range timelineRates {
 		count := 0
 		for i := range list {
-			if v := list[i].video; list[i].Mark == takes.Star && !v.Variable && math.Abs(v.Rate.Float()-rate) < 0.005 {
+			if v := list[i].video; list[i].Mark == takes.Star && list[i].Kind == "film" && !v.Variable && math.Abs(v.Rate.Float()-rate) < 0.005 {
 				count++
 			}
 		}
@@ -111,15 +111,15 @@ func lengthAt(t *packed, rate float64) (frames int64, reason string) {
 	return 0, "not a video or an image sequence"
 }
 
-func (e event) write(b *strings.Builder, number int, at, base int64) {
-	t := e.take
+func (e event) write(b *strings.Builder, number int, at int64, rate float64) {
+	t, base := e.take, int64(math.Round(rate))
 	tracks := "V"
 	if t.video.Audio.Channels == 1 {
 		tracks = "B" // video and audio 1
 	} else if t.video.Audio.Channels > 1 {
 		tracks = "AA/V"
 	}
-	in := e.sourceIn(base)
+	in := e.sourceIn(rate)
 	out := in
 	out.Frame += e.frames
 	b.WriteString("\n")
@@ -136,8 +136,10 @@ func (e event) write(b *strings.Builder, number int, at, base int64) {
 
 // sourceIn returns the timecode at which the source starts. An editor derives the timecode of an
 // image sequence from its frame numbers.
-func (e event) sourceIn(base int64) mediafile.Timecode {
-	if own := e.take.video.Timecode; own.Base == base {
+func (e event) sourceIn(rate float64) mediafile.Timecode {
+	base := int64(math.Round(rate))
+	isWhole := rate == float64(base) // Drop frame exists only at the fractional rates.
+	if own := e.take.video.Timecode; own.Base == base && (!own.DropFrame || !isWhole) {
 		return own
 	} else if own.Base > 0 { // a list has one rate, so the frames within the second are converted
 		seconds, frames := own.Label()

@@ -50,8 +50,7 @@ func layOut(all []takes.Take) map[string]location {
 			continue
 		}
 		name := parcel.Name(numberPrefix(t) + t.File.Place.Name)
-		if t.Kind == "film" {
-			ext := path.Ext(name)
+		if ext := path.Ext(name); t.Kind == "film" || strings.EqualFold(ext, ".webp") || strings.EqualFold(ext, ".gif") {
 			stem := strings.TrimSuffix(name, ext)
 			name = stem + clips.suffix(stem, ext) + ext
 		}

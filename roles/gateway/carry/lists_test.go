@@ -78,6 +78,15 @@ func TestEDLSourceStartsAtTheClipsTimecode(t *testing.T) {
 	}
 }
 
+func TestWholeRateHasNoDropFrameAndIgnoresAnimations(t *testing.T) {
+	camera, gif := starred("camera.mp4", 30, 30000.0/1001, 0), starred("a.gif", 25, 25, 0)
+	camera.video.Timecode, gif.Kind = mediafile.Timecode{Frame: 1790, Base: 30, DropFrame: true}, "picture"
+	got := string(newEdit([]packed{starred("a.mp4", 30, 30, 0), starred("b.mp4", 30, 30, 0), camera, gif, gif, gif}).Lists[0])
+	if !strings.Contains(got, "clips, 30 fps") || !strings.Contains(got, " 00:00:59:20 ") || strings.Contains(got, "FCM: DROP") {
+		t.Errorf("got\n%s", got)
+	}
+}
+
 func TestTimelineRate(t *testing.T) {
 	for want, rates := range map[string][]float64{"24": {16, 16, 12}, "25": {24, 25, 25}, "23.976": {23.976, 16}, "29.97": {30000.0 / 1001}} {
 		var list []packed
