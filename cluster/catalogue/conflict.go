@@ -12,16 +12,16 @@ const MaxSources = 16
 
 // Source holds templates' description of a model file, and the details of the file at their link.
 type Source struct {
-	Template string      `cbor:"1,keyasint,omitempty" json:"template"` // the first one that says so
-	Link     string      `cbor:"2,keyasint,omitempty" json:"link,omitempty"`
-	Declared cluster.Ref `cbor:"3,keyasint,omitempty" json:"declared_sha256,omitempty"` // the template's own checksum
-	Size     int64       `cbor:"4,keyasint,omitempty" json:"size,omitempty"`            // of the file at Link; 0 until it has answered
-	Found    cluster.Ref `cbor:"5,keyasint,omitempty" json:"found_sha256,omitempty"`    // the checksum that Link gives, or that of a download
+	Template string      `cbor:"1,keyasint,omitempty"` // the first one that says so
+	Link     string      `cbor:"2,keyasint,omitempty"`
+	Declared cluster.Ref `cbor:"3,keyasint,omitempty"` // the template's own checksum
+	Size     int64       `cbor:"4,keyasint,omitempty"` // of the file at Link; 0 until it has answered
+	Found    cluster.Ref `cbor:"5,keyasint,omitempty"` // the checksum that Link gives, or that of a download
 	// Overruled is set once the instructor has chosen the model's file, whatever this source says.
-	Overruled bool `cbor:"6,keyasint,omitempty" json:"overruled,omitempty"`
+	Overruled bool `cbor:"6,keyasint,omitempty"`
 	// NeedsProof is set if Link must be shown to have the model's file. Sources from before level 13 lack it,
 	// so that an upgrade doesn't block templates whose links can't be compared.
-	NeedsProof bool `cbor:"7,keyasint,omitempty" json:"-"`
+	NeedsProof bool `cbor:"7,keyasint,omitempty"`
 }
 
 // SameAs reports whether two sources give the same link and checksum.

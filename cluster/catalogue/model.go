@@ -95,7 +95,7 @@ type Model struct {
 	Remove    []cluster.NodeID `cbor:"26,keyasint,omitempty" json:"-"`                   // machines that have yet to delete it
 	Verify    int64            `cbor:"27,keyasint,omitempty" json:"-"`                   // another number: all copies are read again
 	Version   int64            `cbor:"28,keyasint,omitempty" json:"-"`                   // rises with each change
-	Sources   []Source         `cbor:"29,keyasint,omitempty" json:"sources,omitempty"`   // since level 11
+	Sources   []Source         `cbor:"29,keyasint,omitempty" json:"-"`                   // since level 11
 }
 
 // Judge says what is wrong with a copy, "" if jobs may load it. A sound file of another size is
