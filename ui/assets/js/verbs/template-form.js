@@ -79,6 +79,7 @@ export const editForm = instructorOnly(async (/** @type {import("../views/templa
     ],
     do: () => {
       const changed = JSON.stringify(choices(fields)) !== before;
+      if (!changed && !form.outdated && opens.querySelector(":checked").value === (form.opens_as_form ? "form" : "graph")) return true;
       if (!changed || fields.length) return save(changed || form.source === "edited" ? fields : []);
       toast("Add at least one field.", { bad: true });
       return false;
