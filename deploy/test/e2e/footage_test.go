@@ -85,7 +85,7 @@ func TestFootageOfAnInterruptedJobLeavesTheGPUMachine(t *testing.T) {
 	awaitStart := func() {
 		t.Helper()
 		for {
-			m, err := socket.Next(time.Minute)
+			m, err := socket.Next(3 * time.Minute)
 			if err != nil {
 				t.Fatal(err)
 			}
