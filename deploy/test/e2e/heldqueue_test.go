@@ -67,6 +67,7 @@ func renderFourJobsOnAFullDisk(t *testing.T, separate bool) {
 	const patience = 3 * time.Minute
 	disk := smallDisk(t)
 	shell(t, disk, "mount -o remount,size=1g . && mkdir state") // 8.5% of it is still enough for the log
+	shell(t, disk, "fallocate -l 600m ballast")                 // Filling all of it during a job can outlast the lease.
 	comfy, renders := diskFillingComfyUI(t, filepath.Join(disk, "filler"))
 	options := e2e.Options{Roles: "queue,gateway", Hall: e2e.Hall(t), Name: "mello", StateDir: filepath.Join(disk, "state"), SharedFrontend: true}
 	if separate {
