@@ -477,7 +477,7 @@ func (g *Gateway) Secrets(ctx context.Context, id jobs.ID) (map[string]string, b
 }
 
 // Resubmission makes the POST /prompt body that queues an ended job's workflow
-// again, for the same pages. It refuses a workflow with a paid node.
+// again, for the same pages. It returns an error if the workflow has a paid node.
 func (g *Gateway) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 	return g.prompts.Resubmission(ctx, id)
 }

@@ -18,7 +18,7 @@ var generatorPromptInputs = []string{"prompt", "model.prompt", "prompt_text", "t
 type promptText struct {
 	text     string // "" if it is only known at run time
 	enhanced bool   // a language model rewrites it before it is encoded
-	typed    bool   // text is what was typed into text nodes whose result is not known
+	typed    bool   // text holds the inputs of text nodes whose result is unknown
 }
 
 // promptTexts returns the positive or negative texts of a pass. It skips empty texts.

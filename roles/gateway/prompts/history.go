@@ -98,8 +98,8 @@ func (p *Queue) ChangeHistory(c *web.Call) {
 }
 
 // Resubmission makes the POST /prompt body that queues an ended job's workflow
-// again, for the same pages. It refuses a workflow with a paid node: only
-// its own user may spend their credentials.
+// again, for the same pages. It returns an error if the workflow has a paid node,
+// because only the job's owner may use their credentials.
 func (p *Queue) Resubmission(ctx context.Context, id jobs.ID) ([]byte, error) {
 	var row jobs.Job
 	var ok bool

@@ -13,7 +13,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// FieldRole is what a field means to the result. It is "" for any other setting.
+// FieldRole identifies a field's purpose, such as the prompt or seed. It is "" for any other setting.
 type FieldRole string
 
 // The roles.

@@ -18,7 +18,7 @@ const extras = { backups: backupCard };
 
 const failure = el("p.note", { role: "alert", "data-tone": "bad", hidden: true });
 const cards = el("div.stack");
-const page = el("div.page", failure, cards, el("p.quiet.small", "Keys and tokens are stored encrypted and are never shown again. Assistants and GPU machines can't read them."));
+const page = el("div.page", failure, cards, el("p.quiet.small", "Keys and tokens are stored encrypted and are never shown again. Assistants and GPU machines can't read them, but anyone with administrator access to a server can."));
 
 /** @type {Connection[]} */
 let connections = [];
