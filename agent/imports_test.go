@@ -91,6 +91,7 @@ func arrows() map[string][]string {
 		"roles/comfy/inventory":       {"roles/comfy", "roles/comfy/private", "roles/comfy/rawjson", "roles/comfy/workflow"},
 		"roles/comfy/client":          {"roles/comfy", "roles/comfy/events", "roles/comfy/rawjson", "roles/comfy/workflow"},
 		"roles/picture":               {},
+		"roles/mediatest":             {},
 		"roles/sketch":                {"roles/comfy", "roles/comfy/events", "roles/comfy/rawjson", "roles/comfy/validation", "roles/comfy/workflow", "roles/sketch/disk", "roles/sketch/nodes"},
 		"roles/sketch/nodes":          {"roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/picture", "roles/sketch/disk"},
 		"roles/sketch/disk":           {"roles/comfy", "roles/comfy/workflow"},
