@@ -73,4 +73,7 @@ func (j *Job) digest(d *cluster.Digest) {
 			d.Text(p)
 		}
 	}
+	if p := j.Recipe.Provenance; !p.IsZero() {
+		d.Row("provenance").Value(p)
+	}
 }

@@ -171,10 +171,13 @@ type Recipe struct {
 	Words string `cbor:"4,keyasint,omitempty"` // the first ones that were written for the models
 
 	Prints []string `cbor:"5,keyasint,omitempty"` // which file of its name each of the job's Models was
+
+	Provenance Provenance `cbor:"6,keyasint,omitzero" json:"-"` // since level 13
 }
 
 func (r Recipe) clip() Recipe {
 	r.Seed, r.Model, r.Words = cluster.Clip(r.Seed, 20), cluster.Clip(r.Model, 200), cluster.Clip(r.Words, 200)
+	r.Provenance = r.Provenance.clip()
 	return r
 }
 

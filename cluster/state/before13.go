@@ -5,6 +5,8 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/catalogue"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
@@ -34,5 +36,17 @@ func withoutNeedsProof(c *catalogue.Put) cluster.Command {
 	for i := range older.Model.Sources {
 		older.Model.Sources[i].NeedsProof = false
 	}
+	return &older
+}
+
+func withoutProvenance(c *jobs.Submit) cluster.Command {
+	older := *c
+	older.Recipe.Provenance = jobs.Provenance{}
+	return &older
+}
+
+func withoutWishProvenance(c *dailies.Ask) cluster.Command {
+	older := *c
+	older.Job.Recipe.Provenance = jobs.Provenance{}
 	return &older
 }

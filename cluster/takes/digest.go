@@ -14,6 +14,9 @@ func (t *Table) Digest(d *cluster.Digest) {
 			if k.Words != "" {
 				d.Text(k.Words)
 			}
+			if !k.Provenance.IsZero() {
+				d.Value(k.Provenance)
+			}
 		}
 	}
 }

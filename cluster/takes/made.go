@@ -49,6 +49,7 @@ func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs
 		}
 		row.Prompt, row.History, row.Shot, row.Worker, row.Price = f.Prompt, j.History, j.WorkflowID, j.Worker, j.Price
 		row.Seed, row.Model, row.Steps, row.Words = j.Recipe.Seed, j.Recipe.Model, j.Recipe.Steps, j.Recipe.Words
+		row.Provenance = j.Recipe.Provenance
 		if j.Started > 0 {
 			row.GPUTime = max(0, cmp.Or(j.GpuDone, j.Ended)-j.Started)
 		}

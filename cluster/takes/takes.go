@@ -39,6 +39,8 @@ type Take struct {
 	Price   jobs.Price       `cbor:"14,keyasint,omitzero"` // of that worker
 	Mark    Mark             `cbor:"11,keyasint,omitempty"`
 	Note    string           `cbor:"12,keyasint,omitempty"`
+
+	Provenance jobs.Provenance `cbor:"17,keyasint,omitzero" json:"-"` // of its job, since level 13
 }
 
 // Table holds the rows. Not safe for concurrent use: state.Machine locks.

@@ -1,0 +1,23 @@
+package jobs
+
+import "github.com/ahelme/comfyume/cluster"
+
+// Provenance relates a job, and later its takes, to its user's other work. Every field is optional.
+type Provenance struct {
+	// Fingerprint is the same for jobs with the same prompt, models and input file contents.
+	Fingerprint string `cbor:"1,keyasint,omitempty"`
+	Batch       string `cbor:"2,keyasint,omitempty"` // the same for jobs that were queued together on the Desk
+	Template    string `cbor:"3,keyasint,omitempty"` // the name of the template that the Desk used
+	VariedFrom  string `cbor:"4,keyasint,omitempty"` // the ID of the take that it is a variation of
+	FinalOf     string `cbor:"5,keyasint,omitempty"` // the ID of the draft that it is the overnight render of
+}
+
+// IsZero reports whether nothing is recorded.
+func (p Provenance) IsZero() bool { return p == Provenance{} }
+
+func (p Provenance) clip() Provenance {
+	return Provenance{
+		Fingerprint: cluster.Clip(p.Fingerprint, 64), Batch: cluster.Clip(p.Batch, 64), Template: cluster.Clip(p.Template, 200),
+		VariedFrom: cluster.Clip(p.VariedFrom, 64), FinalOf: cluster.Clip(p.FinalOf, 64),
+	}
+}
