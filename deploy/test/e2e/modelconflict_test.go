@@ -10,7 +10,9 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -23,7 +25,11 @@ import (
 func TestLaterTemplateDoesNotRenderWithAnotherTemplatesModel(t *testing.T) {
 	t.Parallel()
 	first, other := weightstest.Noise(1, 2000), weightstest.Noise(2, 2000)
+	var downloaded sync.Map
 	files := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Range") == "bytes=0-1999" {
+			downloaded.Store(r.URL.Path, true)
+		}
 		content := first
 		if strings.Contains(r.URL.Path, "other") {
 			content = other
@@ -71,9 +77,12 @@ func TestLaterTemplateDoesNotRenderWithAnotherTemplatesModel(t *testing.T) {
 		t.Fatal("the later template renders with the first one's model")
 	}
 	e2e.Until(t, 2*time.Minute, "the three later links have been compared", func() bool {
-		out, _ := cli(t, s.Agent, "model", "show", "tint", "--json")
-		return strings.Count(out, "found_sha256") == 3
+		return !slices.ContainsFunc([]string{"other", "another", "copy"}, func(name string) bool {
+			_, done := downloaded.Load("/" + name + ".safetensors")
+			return !done
+		})
 	})
+	s.says(t, "/copy.safetensors and can still run", "model", "show", "tint")
 	s.says(t, "/other.safetensors and can't run", "model", "show", "tint")
 	for name, want := range map[string]bool{"first": false, "copy": false, "other": true, "another": true} {
 		if got := blocked(name); got != want {
