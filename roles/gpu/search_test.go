@@ -59,6 +59,7 @@ func TestSecondSocketMadeAWorkerDeaf(t *testing.T) {
 			}
 			names = append(names, body.Client)
 			before := s.dialled()
+			s.deafen() // not between the jobs, where the worker connects again at any moment
 			s.runs(id)
 			s.accept(w, id)
 			s.say(id, sayStart, sayCached)
@@ -69,7 +70,6 @@ func TestSecondSocketMadeAWorkerDeaf(t *testing.T) {
 		}
 		b := s.bench(quick)
 		waitFor(t, "the worker to be idle", func() bool { return b.worker.Status().Phase == gpu.Idle })
-		s.deafen()
 		for i := range 2 {
 			id := b.submit(fmt.Sprintf("p-%d", i), thing, nil)
 			if row := b.ends(id); row.State != jobs.Done || row.Strikes != 0 {
@@ -78,7 +78,6 @@ func TestSecondSocketMadeAWorkerDeaf(t *testing.T) {
 			if got := b.queue.types(id); !slices.Contains(got, events.TypeExecuting) || !slices.Contains(got, events.TypeExecuted) {
 				t.Errorf("a page heard %v", got)
 			}
-			s.deafen()
 		}
 		if b.worker.Missed() != 2 {
 			t.Errorf("noticed %d times", b.worker.Missed())
