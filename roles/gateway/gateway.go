@@ -34,6 +34,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/carry"
 	"github.com/ahelme/comfyume/roles/gateway/dailies"
 	"github.com/ahelme/comfyume/roles/gateway/frontend"
+	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
@@ -206,6 +207,7 @@ type Gateway struct {
 	takes     *takes.Desk
 	shared    *shared.Handler
 	shots     *shots.Index
+	cut       *cut.Service
 	failures  *failures.Handler
 	dailies   *dailies.Desk
 	uploads   *uploads.Desk
@@ -278,6 +280,7 @@ func New(cfg Config) *Gateway {
 		Explain: g.versions.Explain, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
+	g.cut = &cut.Service{Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media}
 	g.shared = &shared.Handler{
 		Store: shared.NewStore(sharingTables(cfg.Tables), cfg.Blobs, cfg.Called), Instructor: cfg.PriorityUser, Takes: g.takes, TakeRows: cfg.Tables.Takes, History: g.reader.Made,
 		Catalogue: cfg.Tables.Catalogue, Documents: g.userdata, Media: g.media, Propose: cfg.Propose, Quotas: g.quotas,

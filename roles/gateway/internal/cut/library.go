@@ -1,0 +1,128 @@
+package cut
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"math"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
+)
+
+const stillSeconds = 3 // a still's length when it is added
+
+// source is a take or an upload.
+type source struct {
+	id, name string
+	file     files.File
+	take     *takes.Take // nil for an upload
+	shot     string      // the take's shot ID
+}
+
+// library holds one participant's takes and uploads at one moment.
+type library struct {
+	sources  map[string]*source // by ID
+	finals   map[string]*source // the newest overnight final, by its draft's ID
+	describe func(context.Context, files.File) (mediafile.Description, error)
+}
+
+func (s *Service) library(c *web.Call) *library {
+	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, describe: s.Media.Describe}
+	names := s.Shots.Of(c, c.User)
+	for _, t := range s.Takes.All(c) {
+		name := t.File.Place.Name
+		if t.Number > 0 {
+			name = fmt.Sprintf("%s, take %d", cmp.Or(names.Title(t.Shot), "Untitled shot"), t.Number)
+		}
+		lib.sources[t.ID] = &source{id: t.ID, name: name, file: t.File, take: &t, shot: names.Lookup(t.Take.Shot, t.Model).Key}
+	}
+	for _, f := range s.Media.Uploads(c.User) {
+		id := uploadID(&f)
+		lib.sources[id] = &source{id: id, name: f.Place.Name, file: f}
+	}
+	return lib
+}
+
+// uploadID changes when the name is reused for other content, as a take's ID does.
+func uploadID(f *files.File) string {
+	sum := sha256.Sum256([]byte(f.Place.Path() + "\x00" + string(f.Ref)))
+	return "u" + hex.EncodeToString(sum[:8])
+}
+
+// unusable reports whether an error from clip is about the file itself, and so won't pass.
+func unusable(err error) bool {
+	return cluster.CodeOf(err) == cluster.Invalid || cluster.CodeOf(err) == cluster.NotFound
+}
+
+// clip returns the whole of a take or an upload.
+func (l *library) clip(ctx context.Context, id string) (Clip, error) {
+	src := l.sources[id]
+	if src == nil {
+		return Clip{}, cluster.Errorf(cluster.NotFound, "This take or upload no longer exists.")
+	}
+	refuse := func(why string) (Clip, error) {
+		return Clip{}, cluster.Errorf(cluster.Invalid, "Can't add %s to the cut. %s", src.name, why)
+	}
+	if src.take != nil && src.take.Sequence != nil {
+		return refuse("Save the image sequence as a video first.")
+	}
+	d, err := l.describe(ctx, src.file)
+	if err != nil {
+		return Clip{}, err
+	}
+	s := shot{ID: id, Name: oneLine(src.name), Out: d.Frames, Rate: d.Rate, Variable: d.Variable}
+	s.Width, s.Height = d.DisplaySize()
+	switch {
+	case d.Kind == mediafile.KindImage:
+		s.Still, s.Rate, s.Out = true, stillRate, stillSeconds*stillRate.Num
+	case d.Kind == mediafile.KindAnimation && src.file.Proxies.Millis == 0:
+		return refuse("Browsers can't trim an animated image. Save it as a video first.")
+	case max(d.Rate.Num, d.Rate.Den) > maxRateTerm: // an average
+		s.Rate = mediafile.Fraction{Num: int64(math.Round(d.Rate.Float() * 1000)), Den: 1000}
+	}
+	if !s.valid() {
+		return refuse("A cut can use images, and MP4, MOV, WebM or MKV videos.")
+	}
+	c := clipOf(s)
+	c.File, c.Description = src.file, d
+	if src.take != nil {
+		c.Take = id
+	} else {
+		c.Upload = src.file.Place.Path()
+	}
+	return c, nil
+}
+
+func clipOf(s shot) Clip {
+	return Clip{Name: s.Name, Rate: s.Rate, In: s.In, Out: s.Out, Still: s.Still, saved: s}
+}
+
+// resolve finds a document's files. Of a file that exists, only the trim is taken from the document.
+func (l *library) resolve(ctx context.Context, d *document) (Timeline, error) {
+	clips := make([]Clip, len(d.Shots))
+	for i, s := range d.Shots {
+		c, err := l.clip(ctx, s.ID)
+		switch {
+		case unusable(err):
+			c = clipOf(s)
+			c.Gap = true
+		case err != nil:
+			return Timeline{}, err
+		default:
+			out := max(1, rescale(s.Out, s.Rate, c.Rate))
+			if !c.Still {
+				out = min(out, c.Out)
+			}
+			c.In, c.Out = min(rescale(s.In, s.Rate, c.Rate), out-1), out
+			c.saved.In, c.saved.Out = c.In, c.Out
+		}
+		clips[i] = c
+	}
+	return layOut(d.Title, clips), nil
+}

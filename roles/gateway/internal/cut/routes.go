@@ -1,0 +1,169 @@
+package cut
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
+)
+
+// sourceView has the fields of a take that the page needs to show and play a file.
+type sourceView struct {
+	ID      string      `json:"id"`
+	Name    string      `json:"name"`
+	File    files.Place `json:"file"`
+	Kind    string      `json:"kind"`
+	Size    int64       `json:"size"`
+	Poster  bool        `json:"poster,omitempty"`
+	Proxy   bool        `json:"proxy,omitempty"`
+	Millis  int64       `json:"length_ms,omitempty"`
+	Version string      `json:"v"`
+	Shot    string      `json:"shot_id,omitempty"`
+	Starred bool        `json:"starred,omitempty"`
+	Final   string      `json:"final,omitempty"` // the ID of its overnight final
+}
+
+type clipView struct {
+	shot
+	Frames int64 `json:"frames,omitempty"` // of the whole video
+	Start  int64 `json:"start"`
+	Length int64 `json:"length"`
+	Gap    bool  `json:"gap,omitempty"`
+}
+
+type timelineView struct {
+	Revision   string             `json:"revision"`
+	Title      string             `json:"title"`
+	Rate       mediafile.Fraction `json:"rate"`
+	Width      int                `json:"width"`
+	Height     int                `json:"height"`
+	Clips      []clipView         `json:"clips"`
+	Sources    []sourceView       `json:"sources"` // the newest first
+	MaxClips   int                `json:"max_clips"`
+	MaxMinutes int                `json:"max_minutes"`
+}
+
+func viewOf(c *Clip) clipView {
+	return clipView{c.saved, c.Description.Frames, c.Start, c.Length, c.Gap}
+}
+
+// Get is GET /workshop/cut: the caller's cut and the files that it could use. With ?starred=1 it is
+// the cut that their starred takes would give.
+func (s *Service) Get(c *web.Call) {
+	lib := s.library(c)
+	t, revision, err := s.current(c, lib)
+	if err == nil && c.QueryArgs().GetBool("starred") {
+		t, err = lib.starred(c)
+	}
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, []clipView{}, []sourceView{}, MaxClips, MaxMinutes}
+	used := map[string]bool{}
+	for i := range t.Clips {
+		out.Clips, used[t.Clips[i].saved.ID] = append(out.Clips, viewOf(&t.Clips[i])), true
+	}
+	for _, src := range slices.Backward(slices.SortedFunc(maps.Values(lib.sources), oldestFirst)) {
+		f := &src.file
+		view := sourceView{
+			ID: src.id, Name: src.name, File: f.Place, Kind: takes.KindOf(f.Place.Name), Size: f.Size, Shot: src.shot,
+			Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis, Version: media.ThumbnailVersion(c.User, f),
+			Starred: src.starred(),
+		}
+		if final := lib.finals[src.id]; final != nil {
+			view.Final = final.id
+		}
+		if used[src.id] || (view.Kind == "film" || view.Kind == "picture") && (src.take == nil || src.take.Sequence == nil) {
+			out.Sources = append(out.Sources, view)
+		}
+	}
+	c.Response.Header.Set("Cache-Control", "no-store")
+	c.Answer(out)
+}
+
+// Clip is GET /workshop/cut/clips/{id}: the whole of a take or an upload as a clip, or why it can't be one.
+func (s *Service) Clip(c *web.Call) {
+	clip, err := s.library(c).clip(c, c.Params["id"])
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Answer(viewOf(&clip))
+}
+
+// Save is POST /workshop/cut with the title, the clips, and the revision that was edited.
+func (s *Service) Save(c *web.Call) {
+	var request struct {
+		document
+		Revision string `json:"revision"`
+	}
+	if !c.Read(&request) {
+		return
+	}
+	revision, err := s.save(c, &request.document, request.Revision)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Answer(map[string]string{"revision": revision})
+}
+
+func (s *Service) save(c *web.Call, d *document, revision string) (string, error) {
+	if d.Shots == nil {
+		return "", cluster.Errorf(cluster.Invalid, "The request has no list of clips.")
+	}
+	if err := d.validate(); err != nil {
+		return "", err
+	}
+	t, err := s.library(c).resolve(c, d)
+	if err != nil {
+		return "", err
+	}
+	return s.write(c, t, revision)
+}
+
+// Add is POST /workshop/cut/add with {"ids"}. It appends the takes and uploads that aren't in the cut
+// yet, or none if one can't be used.
+func (s *Service) Add(c *web.Call) {
+	var request struct {
+		IDs []string `json:"ids"`
+	}
+	if !c.Read(&request) {
+		return
+	}
+	added, err := s.add(c, request.IDs)
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	c.Answer(map[string]int{"added": added})
+}
+
+func (s *Service) add(c *web.Call, ids []string) (added int, _ error) {
+	if len(ids) == 0 || len(ids) > MaxClips {
+		return 0, cluster.Errorf(cluster.Invalid, "Select 1 to %d takes.", MaxClips)
+	}
+	lib := s.library(c)
+	t, revision, err := s.current(c, lib)
+	if err != nil {
+		return 0, err
+	}
+	for _, id := range ids {
+		clip, err := lib.clip(c, id)
+		if err != nil {
+			return 0, err
+		}
+		if !slices.ContainsFunc(t.Clips, func(c Clip) bool { return c.saved.ID == id }) {
+			t.Clips = append(t.Clips, clip)
+			added++
+		}
+	}
+	_, err = s.write(c, t, revision)
+	return added, err
+}

@@ -1,0 +1,155 @@
+package cut
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/media"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/userdata"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
+)
+
+// documentPath starts with a dot, so ComfyUI's page doesn't list it.
+const documentPath = ".workshop/cut.json"
+
+const (
+	// MaxRequest limits a request's body and the saved document, in bytes.
+	MaxRequest = 256 << 10
+
+	defaultTitle = "My cut"
+	maxName      = 200 // bytes
+	// These keep the products in rescale and SourceFrame within 63 bits.
+	maxFrame, maxRateTerm = 1 << 23, 1 << 18
+	maxSide               = 1 << 16
+)
+
+// Service reads and saves cuts. All fields are required.
+type Service struct {
+	Documents *userdata.Store
+	Takes     *takes.Desk
+	Shots     *shots.Index
+	Media     *media.Store
+}
+
+// document is a saved cut. Its owner can also write it through /userdata, so it is validated when read.
+type document struct {
+	Title string `json:"title"`
+	Shots []shot `json:"clips"`
+}
+
+// shot is a saved clip, with enough about its file to keep its place as a gap.
+type shot struct {
+	ID       string             `json:"id"` // of a take or an upload
+	Name     string             `json:"name"`
+	In       int64              `json:"in"`
+	Out      int64              `json:"out"`
+	Rate     mediafile.Fraction `json:"rate"`
+	Variable bool               `json:"variable,omitempty"`
+	Still    bool               `json:"still,omitempty"`
+	Width    int                `json:"width"`
+	Height   int                `json:"height"`
+}
+
+func (s *shot) valid() bool {
+	return s.ID != "" && len(s.ID) <= maxName && 0 <= s.In && s.In < s.Out && s.Out <= maxFrame &&
+		min(s.Rate.Num, s.Rate.Den) > 0 && max(s.Rate.Num, s.Rate.Den) <= maxRateTerm &&
+		min(s.Width, s.Height) >= 0 && max(s.Width, s.Height) <= maxSide
+}
+
+// validate checks a document from outside, and tidies its names.
+func (d *document) validate() error {
+	if d.Title = oneLine(d.Title); d.Title == "" {
+		d.Title = defaultTitle
+	}
+	for i := range d.Shots {
+		if d.Shots[i].Name = oneLine(d.Shots[i].Name); !d.Shots[i].valid() {
+			return cluster.Errorf(cluster.Invalid, "Shot %d needs an ID, a frame rate, and an in point before its out point.", i+1)
+		}
+	}
+	return checkLimits(d.Shots)
+}
+
+func oneLine(s string) string {
+	words := strings.FieldsFunc(s, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) })
+	return strings.TrimSpace(cluster.Clip(strings.Join(words, " "), maxName))
+}
+
+// revisionOf identifies a document's contents. It is "" while nothing is saved.
+func revisionOf(raw []byte) string {
+	if raw == nil {
+		return ""
+	}
+	sum := sha256.Sum256(raw)
+	return hex.EncodeToString(sum[:8])
+}
+
+// read returns the saved cut, or nil if there is none or it is invalid.
+func (s *Service) read(ctx context.Context, u cluster.User) (_ *document, revision string, err error) {
+	raw, err := s.Documents.Contents(ctx, u, documentPath, MaxRequest)
+	var d document
+	if json.Unmarshal(raw, &d) != nil || d.validate() != nil {
+		return nil, revisionOf(raw), err
+	}
+	return &d, revisionOf(raw), err
+}
+
+var errChanged = cluster.Errorf(cluster.Conflict, "Your cut was changed in another tab or on another device.")
+
+// write saves a timeline if the saved cut still has the given revision, and returns the new one.
+// Repeating a save succeeds, because its first response may have been lost.
+func (s *Service) write(c *web.Call, t Timeline, revision string) (string, error) {
+	d := document{Title: t.Title, Shots: make([]shot, len(t.Clips))}
+	for i := range t.Clips {
+		d.Shots[i] = t.Clips[i].saved
+	}
+	if err := checkLimits(d.Shots); err != nil {
+		return "", err
+	}
+	raw, err := json.Marshal(d)
+	if err != nil {
+		return "", err
+	}
+	if len(raw) > MaxRequest {
+		return "", web.TooLarge(MaxRequest)
+	}
+	return revisionOf(raw), s.Documents.SaveIf(c, documentPath, raw, func() error {
+		_, current, err := s.read(c, c.User)
+		if err == nil && current != revision && current != revisionOf(raw) {
+			return errChanged
+		}
+		return err
+	})
+}
+
+// Timeline returns the caller's cut, made from their starred takes if they haven't saved one.
+func (s *Service) Timeline(c *web.Call) (Timeline, error) {
+	t, _, err := s.current(c, s.library(c))
+	return t, err
+}
+
+func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision string, err error) {
+	d, revision, err := s.read(c, c.User)
+	switch {
+	case err != nil:
+	case d == nil:
+		t, err = lib.starred(c)
+	default:
+		t, err = lib.resolve(c, d)
+	}
+	return t, revision, err
+}
+
+// Uses reports whether a user's saved cut has the take with an ID. It reports true if the cut can't be read now.
+func (s *Service) Uses(ctx context.Context, u cluster.User, id string) bool {
+	d, _, err := s.read(ctx, u)
+	return err != nil || d != nil && slices.ContainsFunc(d.Shots, func(s shot) bool { return s.ID == id })
+}

@@ -1,0 +1,136 @@
+// Package cut keeps each participant's cut: takes and uploads in order, trimmed, with hard cuts.
+//
+// A cut is one of the participant's documents, so it is replicated, backed up and archived with their
+// workflows. It names files by IDs that depend on their content, and is only ever resolved against
+// its owner's files. Anything else is a gap.
+//
+//	timeline.go  timing, which ui/desk/js/parts/cut-timeline.js repeats
+//	store.go     the saved document        library.go  the files that a cut can use
+//	starred.go   the first cut             routes.go   the page's requests
+package cut
+
+import (
+	"math"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
+)
+
+// Limits of a cut.
+const (
+	MaxClips   = 200
+	MaxMinutes = 30
+)
+
+const maxRate = 60 // of a timeline, in frames per second
+
+// stillRate counts a still's length, and is the rate of a cut without video.
+var stillRate = mediafile.Fraction{Num: 24, Den: 1}
+
+// Timeline is a cut with its files and timing resolved. It has the highest frame rate of its videos,
+// up to 60 fps, and the display size of the largest. Without video it has 24 fps and its first still's size.
+type Timeline struct {
+	Title         string
+	Rate          mediafile.Fraction
+	Width, Height int
+	Clips         []Clip
+}
+
+// Clip is one shot of a Timeline.
+type Clip struct {
+	Name        string
+	Take        string                // the take's ID, or "" for an upload or a gap
+	Upload      string                // the upload's path in the input folder, or ""
+	File        files.File            // File.Place.Path() is its path and File.Ref its blob; zero for a gap
+	Description mediafile.Description // zero for a gap
+
+	// Rate is the unit of In and Out: the video's own rate, or 24 fps for a still. A video with a
+	// variable rate is counted as if it had been resampled to its average rate.
+	Rate          mediafile.Fraction
+	In, Out       int64 // source frames; Out is exclusive
+	Start, Length int64 // timeline frames
+	Still         bool  // one image, held for Length
+	Gap           bool  // the file was deleted or replaced; the clip keeps its length
+
+	saved shot
+}
+
+// Frames returns the timeline's length.
+func (t Timeline) Frames() int64 {
+	if len(t.Clips) == 0 {
+		return 0
+	}
+	last := &t.Clips[len(t.Clips)-1]
+	return last.Start + last.Length
+}
+
+// SourceFrame returns the frame of a clip's file that is shown at timeline frame clip.Start+i, for i
+// from 0 to clip.Length-1. Like OpenTimelineIO, it rescales the time and rounds down. It is 0 for a still.
+func (t Timeline) SourceFrame(clip Clip, i int64) int64 {
+	if clip.Still {
+		return 0
+	}
+	return clip.In + i*clip.Rate.Num*t.Rate.Den/(clip.Rate.Den*t.Rate.Num)
+}
+
+// layOut chooses the rate and size, and places the clips. Gaps count as the clips that they were, so
+// deleting a file moves nothing.
+func layOut(title string, clips []Clip) Timeline {
+	t := Timeline{Title: title, Clips: clips}
+	for i := range clips {
+		if s := &clips[i].saved; !s.Still {
+			if rate := s.timelineRate(); rate.Float() > t.Rate.Float() {
+				t.Rate = rate
+			}
+			if s.Width*s.Height > t.Width*t.Height {
+				t.Width, t.Height = s.Width, s.Height
+			}
+		}
+	}
+	if t.Rate.Num == 0 {
+		t.Rate = stillRate
+	}
+	if t.Width == 0 && len(clips) > 0 {
+		t.Width, t.Height = clips[0].saved.Width, clips[0].saved.Height
+	}
+	if t.Width == 0 || t.Height == 0 {
+		t.Width, t.Height = 1920, 1080
+	}
+	var start int64
+	for i := range clips {
+		c := &clips[i]
+		c.Start, c.Length = start, max(1, rescale(c.Out-c.In, c.Rate, t.Rate))
+		start += c.Length
+	}
+	return t
+}
+
+// timelineRate returns the rate that a video asks of the timeline. Editors can't use a rate such as 29.41.
+func (s *shot) timelineRate() mediafile.Fraction {
+	if fps := s.Rate.Float(); s.Variable || fps > maxRate || fps < 1 {
+		return mediafile.Fraction{Num: int64(min(maxRate, max(1, math.Round(fps)))), Den: 1}
+	}
+	return s.Rate
+}
+
+// rescale converts a number of frames to another rate, rounding to the nearest frame.
+func rescale(frames int64, from, to mediafile.Fraction) int64 {
+	num, den := frames*to.Num*from.Den, to.Den*from.Num
+	return (2*num + den) / (2 * den)
+}
+
+// checkLimits refuses a cut that is too long. It opens no files.
+func checkLimits(shots []shot) error {
+	if len(shots) > MaxClips {
+		return cluster.Errorf(cluster.Invalid, "A cut can have up to %d shots.", MaxClips)
+	}
+	var seconds float64
+	for i := range shots {
+		seconds += float64(shots[i].Out-shots[i].In) / shots[i].Rate.Float()
+	}
+	if seconds > MaxMinutes*60+0.001 {
+		return cluster.Errorf(cluster.Invalid, "A cut can be up to %d minutes long.", MaxMinutes)
+	}
+	return nil
+}
