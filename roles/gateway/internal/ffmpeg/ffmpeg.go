@@ -6,10 +6,8 @@ package ffmpeg
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -20,7 +18,6 @@ import (
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
-	"github.com/ahelme/comfyume/roles/picture"
 )
 
 // Limits of one run.
@@ -80,12 +77,10 @@ type command struct {
 }
 
 func (r *Runner) run(ctx context.Context, user cluster.User, cmd command) (_ []byte, err error) {
-	program, err := exec.LookPath(cmd.program)
-	if err != nil || !sandbox.Prepared() {
-		return nil, errors.Join(ErrUnavailable, err)
+	if _, err := findProgram(cmd.program); err != nil {
+		return nil, err
 	}
-	input, err := cmd.input.arguments()
-	if err != nil {
+	if _, err := cmd.input.arguments(); err != nil {
 		return nil, err
 	}
 	release, err := cmd.limiter.acquire(ctx, user)
@@ -94,37 +89,19 @@ func (r *Runner) run(ctx context.Context, user cluster.User, cmd command) (_ []b
 	}
 	defer release()
 
-	dir, err := os.MkdirTemp("", "comfyume-preview-")
+	w, err := r.newWorkspace("", cmd.program)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	cfg := sandbox.Config{Name: cmd.program, Dir: dir, Home: dir, Out: io.Discard}
-	if err := isolate(&cfg, program); err != nil {
-		return nil, err
-	}
-	defer cfg.User.Release()
-	source, err := serveInput(ctx, r.blobs, cmd.input.Files)
-	if err != nil {
-		return nil, err
-	}
-	defer source.close()
-
+	defer func() { err = errors.Join(err, w.Close()) }()
 	script := limitScript
 	if cmd.program == "ffprobe" {
 		script += " >" + outputName
 	}
-	cfg.Env = []string{"PATH=/usr/bin:/bin", "http_proxy=" + source.proxyURL}
-	cfg.Args = slices.Concat([]string{
-		"/bin/sh", "-c", script, "sh", program, "-v", "quiet", "-threads", "2", "-max_pixels", strconv.Itoa(picture.MaxPixels),
-	}, input, cmd.output)
-	if err := execute(ctx, cfg, cmd.timeout); err != nil {
-		return nil, fmt.Errorf("%s: %w", cmd.program, err)
+	if err := w.run(ctx, &cmd.input, cmd.output, io.Discard, script, cmd.timeout); err != nil {
+		return nil, err
 	}
-	if failure := source.failure.Load(); failure != nil {
-		return nil, *failure
-	}
-	return readOutput(dir)
+	return readOutput(w.cfg.Dir)
 }
 
 // isolate keeps the program from the workshop's data, with an OS user of its own, with Landlock,
@@ -183,27 +160,36 @@ func execute(ctx context.Context, cfg sandbox.Config, timeout time.Duration) err
 	return err
 }
 
-// readOutput reads the result without trusting it: it follows no link out of dir and waits for no pipe.
+// readOutput reads the result of a run in dir.
 func readOutput(dir string) (_ []byte, err error) {
-	root, err := os.OpenRoot(dir)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, root.Close()) }()
-	f, err := root.OpenFile(outputName, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	// ffmpeg stops a little after -fs, because it finishes the cluster that it is writing.
+	f, size, err := openOutput(dir, outputName, 2*maxOutput)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	info, err := f.Stat()
-	if err != nil {
-		return nil, err
-	}
-	// ffmpeg stops a little after -fs, because it finishes the cluster that it is writing.
-	if !info.Mode().IsRegular() || info.Size() == 0 || info.Size() > 2*maxOutput {
-		return nil, errors.New("the output is empty or too large")
-	}
-	out := make([]byte, info.Size())
+	out := make([]byte, size)
 	_, err = io.ReadFull(f, out)
 	return out, err
+}
+
+// openOutput opens a result without trusting it: it follows no link out of dir and waits for no pipe.
+func openOutput(dir, name string, maxSize int64) (_ *os.File, size int64, err error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer func() { _ = root.Close() }() // nothing was written
+	f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, 0, err
+	}
+	info, err := f.Stat()
+	if err == nil && (!info.Mode().IsRegular() || info.Size() == 0 || info.Size() > maxSize) {
+		err = errors.New("the output is empty or too large")
+	}
+	if err != nil {
+		return nil, 0, errors.Join(err, f.Close())
+	}
+	return f, info.Size(), nil
 }
