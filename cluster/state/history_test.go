@@ -330,6 +330,17 @@ func history(level uint32) (all []cluster.Command) {
 	do(&classroom.SetTemplateResult{Name: "rain", Result: classroom.TemplateResult{Rehearsal: 5, Version: ref, Passed: true}}, &classroom.RemoveTemplate{Name: "sea"}, &classroom.RemoveTemplate{Name: "sea"})
 	form := classroom.TemplateForm{Fields: []classroom.FormField{{Node: "1", Widget: "text", Label: "Prompt", Purpose: "text prompt"}}, Version: ref, Opens: classroom.OpensAsForm}
 	do(&classroom.SetTemplateForm{Name: "rain", Form: form}, &classroom.SetTemplateForm{Name: "rain", Form: classroom.TemplateForm{Opens: "app"}})
+
+	// A take is moved to another shot, which is then renamed, and returns to its own.
+	s1 := id("bob", "s1")
+	shot = submit(s1, false)
+	shot.WorkflowID = "w1"
+	do(shot, &jobs.Assign{Lease: lease(s1, 1)}, &jobs.Started{Lease: lease(s1, 1)}, &files.PutOutputs{User: "bob", Prompt: "s1", Worker: "mello/0", Epoch: 1, Outputs: []files.NewOutput{out("1", "a_00001_.png")}})
+	do(&jobs.Finish{Lease: lease(s1, 1), State: jobs.Done, History: ref, Outputs: 1})
+	move := takes.Move{Paths: []string{"shots/a_00001_.png"}, Shot: "w2"}
+	do(&takes.MoveTakes{User: "bob", Moves: []takes.Move{move}, At: 5}, &takes.MoveTakes{User: "bob"})
+	do(&takes.RenameShot{User: "bob", Filters: []takes.ShotFilter{{Shot: "w1"}, {Shot: "w2"}}, Title: "Dawn", JobTitle: "Dawn"}, &takes.RenameShot{User: "bob"})
+	do(&takes.MoveTakes{User: "bob", Moves: []takes.Move{{Paths: move.Paths}}})
 	return all
 }
 

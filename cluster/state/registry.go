@@ -167,6 +167,8 @@ func rows() []command {
 
 		row[takes.SetMark](6, planTakes, Core, harmless),
 		row[takes.SetNote](6, planTakes, Core, harmless),
+		row[takes.RenameShot](13, planTakes, Core, harmless),
+		row[takes.MoveTakes](13, planTakes, Core),
 
 		row[sharing.Put](11, planSharing, Core),
 		row[sharing.Withdraw](11, planSharing, Core, audited(func(_ *Machine, c *sharing.Withdraw) note { return names().with(c.Share) }, "withdrew shared take %d")),

@@ -25,7 +25,7 @@ func (*Machine) IsSave(raw []byte) bool {
 	case *Noop:
 		return envelope.Actor == SaveProbe
 	case *files.PutDoc, *files.MoveDoc, *files.PutSettings, *files.PutInput, *files.Adopt,
-		*jobs.Submit, *jobs.Adopt, *dailies.Ask, *takes.SetMark, *takes.SetNote,
+		*jobs.Submit, *jobs.Adopt, *dailies.Ask, *takes.SetMark, *takes.SetNote, *takes.RenameShot, *takes.MoveTakes,
 		*sharing.Put, *sharing.AddComment, *sharing.MarkRead,
 		*classroom.HandOut, *classroom.Opened, *course.Restore, *course.RestorePart:
 		return true

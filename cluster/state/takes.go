@@ -47,5 +47,11 @@ func planTakes(m *Machine, cmd cluster.Command, _ string, ch *cluster.Change) (f
 		return nil, err
 	}
 	ch.Users[u] = true
-	return func() any { m.collect(jobs.ID{User: u}); return mutate() }, nil
+	return func() any {
+		m.collect(jobs.ID{User: u})
+		if c, ok := cmd.(*takes.RenameShot); ok {
+			m.jobs.Retitle(u, c.JobTitle, c.Selects) // not in ch.Jobs, or pages would announce them as just finished
+		}
+		return mutate()
+	}, nil
 }

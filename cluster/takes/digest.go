@@ -17,6 +17,9 @@ func (t *Table) Digest(d *cluster.Digest) {
 			if !k.Provenance.IsZero() {
 				d.Value(k.Provenance)
 			}
+			if k.Moved != (Placement{}) || k.ShotTitle != "" {
+				d.Value(k.Moved).Text(k.ShotTitle)
+			}
 		}
 	}
 }

@@ -37,10 +37,7 @@ func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs
 	slices.SortFunc(fresh, func(a, b *files.File) int {
 		return cmp.Or(cmp.Compare(a.Created, b.Created), cmp.Compare(a.Place.Path(), b.Place.Path()))
 	})
-	last := map[string]int64{}
-	for _, row := range t.homes[u] {
-		last[row.Shot] = max(last[row.Shot], row.Number)
-	}
+	last, titles := t.lastNumbers(u), t.shotTitles(u)
 	sequences := map[[3]string]int64{} // the number that the frames of a sequence share
 	for _, f := range fresh {
 		row, j := t.row(u, f.Place.Path()), made[f.Prompt]
@@ -49,7 +46,7 @@ func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs
 		}
 		row.Prompt, row.History, row.Shot, row.Worker, row.Price = f.Prompt, j.History, j.WorkflowID, j.Worker, j.Price
 		row.Seed, row.Model, row.Steps, row.Words = j.Recipe.Seed, j.Recipe.Model, j.Recipe.Steps, j.Recipe.Words
-		row.Provenance = j.Recipe.Provenance
+		row.Provenance, row.ShotTitle = j.Recipe.Provenance, titles[row.Shot]
 		if j.Started > 0 {
 			row.GPUTime = max(0, cmp.Or(j.GpuDone, j.Ended)-j.Started)
 		}

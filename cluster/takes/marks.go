@@ -66,6 +66,10 @@ func (t *Table) Plan(cmd cluster.Command, ft *files.Table) (mutate func() any, u
 			}
 			return n
 		}, c.User, nil
+	case *RenameShot:
+		return t.planRename(c)
+	case *MoveTakes:
+		return t.planMove(c, ft)
 	case *SetNote:
 		switch {
 		case !c.User.Valid() || len(c.Note) > MaxNote:

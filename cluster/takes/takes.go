@@ -5,6 +5,7 @@
 //
 //	takes.go  the table                          made.go    results that become takes, and go
 //	marks.go  what its owner says of a take      digest.go  the table as a number
+//	shots.go  renaming shots, moving takes
 package takes
 
 import (
@@ -41,6 +42,9 @@ type Take struct {
 	Note    string           `cbor:"12,keyasint,omitempty"`
 
 	Provenance jobs.Provenance `cbor:"17,keyasint,omitzero" json:"-"` // of its job, since level 13
+
+	Moved     Placement `cbor:"20,keyasint,omitzero" json:"-"`  // since level 13
+	ShotTitle string    `cbor:"21,keyasint,omitempty" json:"-"` // of its current shot, if that was renamed; since level 13
 }
 
 // Table holds the rows. Not safe for concurrent use: state.Machine locks.
