@@ -69,6 +69,7 @@ type matroskaReader struct {
 	frames        []int64       // timestamps of the video track, in ticks
 	packets       [2]int64      // the last two timestamps of the audio track
 	tag, timecode string
+	prompt        Part // the tag in which ComfyUI saves it
 }
 
 // readMatroska measures the video blocks themselves: the duration in the header is missing from
@@ -117,6 +118,8 @@ func (r *matroskaReader) element(e Part, start fields) {
 	case idTagString:
 		if strings.EqualFold(r.tag, "timecode") {
 			r.timecode = cmp.Or(r.timecode, string(start))
+		} else if strings.EqualFold(r.tag, "prompt") {
+			r.prompt = e
 		}
 	case idTimestamp:
 		r.cluster = int64(start.unsigned())
@@ -153,6 +156,7 @@ func (r *matroskaReader) describe() (d Description) {
 		d.PixelAspect = pixelAspect(width*float64(d.Height), height*float64(d.Width))
 	}
 	d.overrideColour(newColour(v[idPrimaries].unsigned(), v[idTransfer].unsigned(), v[idMatrix].unsigned(), v.number(idRange) == 2))
+	d.UntaggedBT601 = d.Colour == Colour{} && encodedByComfyUI(r.body(r.prompt, maxBoxBytes), "SaveWEBM")
 	r.describeTiming(&d)
 	d.Timecode = parseTimecode(r.timecode, int64(math.Round(d.Rate.Float())))
 	return d

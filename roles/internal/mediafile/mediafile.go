@@ -41,6 +41,10 @@ type Description struct {
 	Colour      Colour   `json:"colour,omitzero"`
 	Alpha       bool     `json:"alpha,omitempty"`
 
+	// UntaggedBT601 marks video that ComfyUI encoded without colour tags: Save WEBM, and Save Video in
+	// 0.29. Its matrix is BT.601, whereas players and editors assume BT.709 for HD.
+	UntaggedBT601 bool `json:"untagged_bt601,omitempty"`
+
 	Frames   int64    `json:"frames,omitempty"`   // 0 for a still image
 	Seconds  float64  `json:"seconds,omitempty"`  // of the frames; the audio may be longer
 	Rate     Fraction `json:"rate,omitzero"`      // frames per second; the average if Variable

@@ -33,6 +33,7 @@ type mp4Reader struct {
 	timescale float64
 	tracks    []*mp4Track
 	track     *mp4Track // the one whose boxes are being read
+	generated bool      // by ComfyUI, from images
 	duration  int64     // default for the samples of the current fragment
 }
 
@@ -52,6 +53,7 @@ func readMP4(s *source) (d Description) {
 	}
 	d.Kind, d.Rotation = KindVideo, t.rotation
 	d.videoEntry(t.entry)
+	d.UntaggedBT601 = r.generated && d.IsH264() && d.Colour == Colour{}
 	t.timing.describe(&d)
 	// An edit list trims a clip without re-encoding it.
 	if frames := math.Round(r.editedSeconds(t) * d.Rate.Float()); frames >= 1 && frames < float64(d.Frames) {
@@ -94,6 +96,11 @@ func (r *mp4Reader) children(start, end int64, depth int) {
 			r.children(box.Body, box.End, depth+1)
 		case "moov", "edts", "mdia", "minf", "stbl", "mvex", "moof", "traf":
 			r.children(box.Body, box.End, depth+1)
+		case "udta":
+			if depth == 2 && box.Size <= maxBoxBytes && r.parsed <= maxParsed {
+				r.parsed += box.Size
+				r.generated = encodedByComfyUI(r.body(box, box.Size), "CreateVideo")
+			}
 		case "stco":
 			r.track.firstChunk = r.body(box, 12).number(8, 4)
 		case "co64":
