@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
 )
 
@@ -33,6 +34,7 @@ type factsKey struct {
 
 type cachedFacts struct {
 	facts   workflow.Facts
+	inputs  []lineage.Input
 	retryAt time.Time // set if the history could not be read
 }
 
@@ -41,6 +43,9 @@ func (c *cachedFacts) size() int {
 	size := 768
 	for _, text := range append(c.facts.Prompts(), c.facts.OtherModels...) {
 		size += len(text)
+	}
+	for _, in := range c.inputs {
+		size += len(in.Value) + len(in.Ref)
 	}
 	return size
 }
@@ -76,7 +81,8 @@ func (d *Desk) deriveFacts(ctx context.Context, key factsKey) cachedFacts {
 	if err != nil {
 		result.retryAt = time.Now().Add(historyRetryDelay)
 	} else if g, err := workflow.ParseGraph(history.Prompt.Prompt); err == nil { // an invalid graph has no facts
-		result.facts = clipPrompts(g.Facts(outputsOf(g, &history, key.node)...))
+		outputs := outputsOf(g, &history, key.node)
+		result.facts, result.inputs = clipPrompts(g.Facts(outputs...)), lineage.Inputs(g, outputs, history.Used.Inputs)
 	}
 	d.facts.Put(key, result, result.size()+len(key.node))
 	return result

@@ -106,6 +106,8 @@ type take struct {
 	Sequence   *imageSequence `json:"sequence,omitempty"`   // File is then its first frame, and Size that of all frames
 	Companions []string       `json:"companions,omitempty"` // names of the files that were saved with it, in the subfolder of File
 
+	links
+
 	history cluster.Ref
 }
 

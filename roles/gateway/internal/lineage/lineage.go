@@ -1,0 +1,157 @@
+// Package lineage works out which takes, frames and uploads a take was made from. A job's history
+// has the name and content hash of each input, however the job was queued, so links follow content
+// and are not confused by a reused name. Only extracted frames need a record of their own.
+package lineage
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+)
+
+// The kinds of Source.
+const (
+	KindTake   = "take"   // a whole take
+	KindFrame  = "frame"  // one frame of a take or of an upload
+	KindUpload = "upload" // a whole upload
+)
+
+// Source is something that a take was made from.
+type Source struct {
+	Kind    string `json:"kind"`
+	Take    string `json:"take,omitempty"`   // its ID; empty for an upload, and for a whole take that was deleted
+	Upload  string `json:"upload,omitempty"` // its path
+	Frame   int64  `json:"frame"`            // from 0, for KindFrame
+	Millis  int64  `json:"at_ms"`            // the position of that frame in the player
+	Label   string `json:"label"`            // of the take or upload, such as "Take 3 · Harbour"
+	Deleted bool   `json:"deleted,omitempty"`
+	Value   string `json:"value,omitempty"` // the file that the workflow loads, as it names it
+}
+
+// Input is a file that a job loaded.
+type Input struct {
+	Value string
+	Ref   cluster.Ref
+}
+
+// maxInputs bounds the sources of one take, because a job can load whole folders.
+const maxInputs = 24
+
+// Inputs returns a job's files, except those that only feed other outputs. loaded has their
+// content hashes by value.
+func Inputs(g *workflow.Graph, outputs []string, loaded map[string]string) (inputs []Input) {
+	if len(loaded) == 0 {
+		return nil
+	}
+	used, feeds := g.Usage(outputs...).Nodes, map[string]bool{}
+	for _, n := range g.Nodes {
+		for _, in := range n.Inputs {
+			if value, ok := rawjson.Text(in.Raw); ok {
+				feeds[value] = feeds[value] || used[n.ID]
+			}
+		}
+	}
+	var indirect []Input // in a folder, or named by a path
+	for _, value := range slices.Sorted(maps.Keys(loaded)) {
+		in := Input{value, cluster.Ref(loaded[value])}
+		if feeding, named := feeds[value]; feeding {
+			inputs = append(inputs, in)
+		} else if !named {
+			indirect = append(indirect, in)
+		}
+	}
+	inputs = append(inputs, indirect...)
+	return slices.Clone(inputs[:min(len(inputs), maxInputs)])
+}
+
+// Take is a take as a possible source.
+type Take struct {
+	ID, Label string
+	Number    int64        // within its shot, or 0
+	Files     []files.File // one, or the frames of an image sequence in order
+}
+
+// Index resolves the inputs of one participant's takes.
+type Index struct {
+	takes   map[string]*Take
+	results map[content]result
+	stored  map[content]bool
+	records map[string][]byte
+}
+
+// content identifies a file by its name and its bytes.
+type content struct {
+	place files.Place
+	ref   cluster.Ref
+}
+
+// result is one file of a take.
+type result struct {
+	take  *Take
+	index int
+}
+
+// NewIndex indexes a participant's takes, uploads and records.
+func NewIndex(t *files.Table, user cluster.User, takes []Take) *Index {
+	x := &Index{takes: map[string]*Take{}, results: map[content]result{}, stored: map[content]bool{}, records: map[string][]byte{}}
+	for i := range takes {
+		take := &takes[i]
+		x.takes[take.ID] = take
+		for n := range take.Files {
+			x.results[content{take.Files[n].Place, take.Files[n].Ref}] = result{take, n}
+		}
+	}
+	for _, area := range []files.Area{files.Input, files.Output, files.Temp} {
+		for _, f := range t.Files(user, area) {
+			x.stored[content{f.Place, f.Ref}] = true
+		}
+	}
+	for _, listed := range t.Docs(user, Folder) {
+		doc, _ := t.Doc(user, listed.Path) // a listing has no contents
+		x.records[doc.Path] = doc.Data
+	}
+	return x
+}
+
+// Sources returns the source of each input.
+func (x *Index) Sources(inputs []Input) []Source {
+	sources := make([]Source, len(inputs))
+	for i, in := range inputs {
+		sources[i] = x.source(in)
+		sources[i].Value = in.Value
+	}
+	return sources
+}
+
+func (x *Index) source(in Input) Source {
+	place := files.PlaceOfValue(in.Value)
+	var record Record
+	if json.Unmarshal(x.records[recordPath(in.Ref)], &record) == nil {
+		return x.frame(record)
+	}
+	if r, ok := x.results[content{place, in.Ref}]; ok && len(r.take.Files) > 1 {
+		return Source{Kind: KindFrame, Take: r.take.ID, Frame: int64(r.index), Label: r.take.Label}
+	} else if ok {
+		return Source{Kind: KindTake, Take: r.take.ID, Label: r.take.Label}
+	}
+	deleted := !x.stored[content{place, in.Ref}]
+	if place.Area == files.Output {
+		return Source{Kind: KindTake, Label: place.Name, Deleted: deleted}
+	}
+	return Source{Kind: KindUpload, Upload: place.Path(), Label: place.Name, Deleted: deleted}
+}
+
+func (x *Index) frame(r Record) Source {
+	s := Source{Kind: KindFrame, Take: r.Take, Upload: r.Upload, Frame: r.Frame, Millis: r.Millis, Label: r.Label}
+	if take := x.takes[r.Take]; take != nil {
+		s.Label = take.Label
+	} else {
+		s.Deleted = !x.stored[content{files.PlaceOf(files.Input, r.Upload), r.UploadRef}]
+	}
+	return s
+}

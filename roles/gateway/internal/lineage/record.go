@@ -1,0 +1,48 @@
+package lineage
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+)
+
+// Folder holds one Record per extracted frame among its owner's documents, so that records are
+// replicated, backed up, archived and removed with the rest of that participant's work.
+const Folder = ".workshop/frames"
+
+// maxRecords leaves most of files.MaxDocs to workflows.
+const maxRecords = 2000
+
+// Record says where an extracted frame came from. It outlasts both the frame and its source.
+type Record struct {
+	Take      string      `json:"take,omitempty"`
+	Upload    string      `json:"upload,omitempty"`
+	UploadRef cluster.Ref `json:"upload_ref,omitempty"`
+	Frame     int64       `json:"frame"`
+	Millis    int64       `json:"at_ms"`
+	Label     string      `json:"label"` // of the source when the frame was extracted
+}
+
+func recordPath(frame cluster.Ref) string { return Folder + "/" + string(frame) + ".json" }
+
+// Save returns the commands that store the record of the image with the given content. At the
+// limit, they also delete the oldest record.
+func (r Record) Save(t *files.Table, user cluster.User, frame cluster.Ref) ([]cluster.Command, error) {
+	docs := t.Docs(user, Folder)
+	if slices.ContainsFunc(docs, func(d files.Doc) bool { return d.Path == recordPath(frame) }) {
+		return nil, nil
+	}
+	data, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	put := &files.PutDoc{User: user, Path: recordPath(frame), Data: data, Size: int64(len(data))}
+	if len(docs) < maxRecords {
+		return []cluster.Command{put}, t.Fits(put)
+	}
+	oldest := slices.MinFunc(docs, func(a, b files.Doc) int { return cmp.Compare(a.Created, b.Created) })
+	return []cluster.Command{&files.DeleteDoc{User: user, Path: oldest.Path}, put}, nil
+}

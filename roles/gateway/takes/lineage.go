@@ -1,0 +1,95 @@
+package takes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/lineage"
+	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// usedByBudget bounds the time spent on histories that the list of takes has not cached yet.
+const usedByBudget = 5 * time.Second
+
+// links are part of a single take's JSON, and absent from lists.
+type links struct {
+	From []lineage.Source `json:"from,omitzero"`
+	// UsedBy names the takes that were made from this one. Kind and Frame say what they used of it.
+	UsedBy []lineage.Source `json:"used_by,omitzero"`
+}
+
+// Sources returns a function that lists what each of the caller's takes was made from, including
+// what has since been deleted. all is the result of All.
+func (d *Desk) Sources(c *web.Call, all []Take) func(context.Context, Take) []lineage.Source {
+	index := d.lineageIndex(c, d.names(c), all)
+	return func(ctx context.Context, t Take) []lineage.Source { return index.Sources(d.inputs(ctx, &t, true)) }
+}
+
+// Source returns the caller's take with an ID.
+func (d *Desk) Source(c *web.Call, id string) (lineage.Take, error) {
+	names := d.names(c)
+	all, _ := d.forPage(c, names) // the take was opened from the list, which has read its history
+	if i := slices.IndexFunc(all, func(t Take) bool { return t.ID == id }); i >= 0 {
+		return asSource(c, names, &all[i]), nil
+	}
+	return lineage.Take{}, errGone
+}
+
+func asSource(c *web.Call, names *shots.List, t *Take) lineage.Take {
+	source := lineage.Take{ID: t.ID, Label: t.File.Place.Name, Number: t.Number, Files: t.Frames()}
+	if source.Files == nil {
+		source.Files = []files.File{t.File}
+	}
+	if t.Number > 0 {
+		source.Label = fmt.Sprint("Take ", t.Number)
+	}
+	if title := shown(c.User, &t.File, &t.Take, names, nil).ShotTitle; title != "" {
+		source.Label += " · " + title
+	}
+	return source
+}
+
+func (d *Desk) lineageIndex(c *web.Call, names *shots.List, all []Take) (index *lineage.Index) {
+	sources := make([]lineage.Take, len(all))
+	for i := range all {
+		sources[i] = asSource(c, names, &all[i])
+	}
+	d.cfg.Tables.Takes(func(_ *takes.Table, t *files.Table) { index = lineage.NewIndex(t, c.User, sources) })
+	return index
+}
+
+// inputs returns the files that fed a take. Unless mayRead is set, it only consults the cache.
+func (d *Desk) inputs(ctx context.Context, t *Take, mayRead bool) []lineage.Input {
+	key := factsKey{t.History, sequence.NodeOf(t.File.Item)}
+	entry, cached := d.facts.Get(key)
+	if key.history != "" && mayRead && (!cached || !entry.retryAt.IsZero() && time.Now().After(entry.retryAt)) {
+		entry = d.deriveFacts(ctx, key)
+	}
+	return entry.inputs
+}
+
+// linksOf returns the sources of a take, and the takes that it is a source of, oldest first.
+func (d *Desk) linksOf(c *web.Call, names *shots.List, all []Take, t *Take) links {
+	index := d.lineageIndex(c, names, all)
+	ctx, cancel := context.WithTimeout(c.Life, usedByBudget)
+	defer cancel()
+	out := links{From: index.Sources(d.inputs(ctx, t, true)), UsedBy: []lineage.Source{}}
+	later := slices.DeleteFunc(slices.Clone(all), func(other Take) bool { return other.ID == t.ID || other.File.Created < t.File.Created })
+	slices.SortFunc(later, func(a, b Take) int {
+		return cmp.Or(cmp.Compare(a.File.Created, b.File.Created), cmp.Compare(a.Number, b.Number), cmp.Compare(a.ID, b.ID))
+	})
+	for i := range later {
+		sources := index.Sources(d.inputs(ctx, &later[i], ctx.Err() == nil))
+		if n := slices.IndexFunc(sources, func(s lineage.Source) bool { return s.Take == t.ID }); n >= 0 {
+			out.UsedBy = append(out.UsedBy, lineage.Source{Kind: sources[n].Kind, Frame: sources[n].Frame, Take: later[i].ID, Label: asSource(c, names, &later[i]).Label})
+		}
+	}
+	return out
+}
