@@ -27,6 +27,8 @@ type Put struct {
 	Title    string       `cbor:"5,keyasint"`
 	To       Audience     `cbor:"6,keyasint"`
 	Workflow bool         `cbor:"7,keyasint,omitempty"`
+
+	AllowUncleaned bool `cbor:"8,keyasint,omitempty"` // since level 13
 }
 
 // Withdraw empties a share's audience. By is its owner, or staff who can see it.
@@ -108,6 +110,7 @@ func (c *Put) plan(t *Table, env Env) (func() any, error) {
 			row.At = env.Now
 		}
 		row.Take, row.Frames, row.Title, row.To, row.Workflow = c.Take, c.Frames, c.Title, to, c.Workflow
+		row.AllowUncleaned = c.AllowUncleaned
 		return row.ID
 	}, nil
 }

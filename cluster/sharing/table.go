@@ -82,6 +82,9 @@ type Share struct {
 	At       int64        `cbor:"9,keyasint"`            // table milliseconds
 	Comments []Comment    `cbor:"10,keyasint,omitempty"` // by ID
 	Read     int64        `cbor:"11,keyasint,omitempty"` // the newest comment that the owner has seen
+
+	// AllowUncleaned is the owner's consent to pass on files whose metadata can't be removed. Since level 13.
+	AllowUncleaned bool `cbor:"12,keyasint,omitempty"`
 }
 
 // OwnedBy reports whether p shared the take.

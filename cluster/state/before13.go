@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
+	"github.com/ahelme/comfyume/cluster/sharing"
 )
 
 // Servers below RentalDetailsLevel would drop these fields, and their tables would then differ.
@@ -48,5 +49,11 @@ func withoutProvenance(c *jobs.Submit) cluster.Command {
 func withoutWishProvenance(c *dailies.Ask) cluster.Command {
 	older := *c
 	older.Job.Recipe.Provenance = jobs.Provenance{}
+	return &older
+}
+
+func withoutUncleaned(c *sharing.Put) cluster.Command {
+	older := *c
+	older.AllowUncleaned = false
 	return &older
 }

@@ -170,7 +170,7 @@ func rows() []command {
 		row[takes.RenameShot](13, planTakes, Core, harmless),
 		row[takes.MoveTakes](13, planTakes, Core),
 
-		row[sharing.Put](11, planSharing, Core),
+		row[sharing.Put](11, planSharing, Core, below(13, withoutUncleaned)),
 		row[sharing.Withdraw](11, planSharing, Core, audited(func(_ *Machine, c *sharing.Withdraw) note { return names().with(c.Share) }, "withdrew shared take %d")),
 		row[sharing.SetPlaylist](11, planSharing, Instructor),
 		row[sharing.AddComment](11, planSharing, Core),
