@@ -27,13 +27,13 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
-	"desk":    {title: "Desk", styles: []string{"still"}, data: []string{"queue", "failures", "desk", "takes?newest=6", "templates"}},
-	"dailies": {title: "Overnight renders", styles: []string{"still"}, data: []string{"dailies", "takes"}},
+	"desk":    {title: "Desk", styles: []string{"still", "new-take"}, data: []string{"queue", "failures", "desk", "takes?newest=6", "templates"}},
+	"dailies": {title: "Overnight renders", styles: []string{"still", "new-take"}, data: []string{"dailies", "takes"}},
 	"files":   {title: "My files"},
 	"help":    {title: "Help"},
 	"shared":  {title: "Shared", styles: []string{"still", "player", "sharing"}, data: []string{"shared"}},
 	"uploads": {title: "Uploads", data: []string{"uploads"}},
-	"takes":   {title: "Takes", styles: []string{"still", "player", "sharing"}, data: []string{"takes"}},
+	"takes":   {title: "Takes", styles: []string{"still", "player", "sharing", "new-take", "variations"}, data: []string{"takes"}},
 }
 
 type page struct {

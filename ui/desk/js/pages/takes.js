@@ -1,13 +1,16 @@
 // Takes: everything that a participant's jobs have made.
-import { $, button, dialog, el, icon, link, store, toast } from "../parts/dom.js";
+import { $, button, el, icon, link, parts, store, toast } from "../parts/dom.js";
 import { downloadLink, way } from "../parts/file.js";
 import { frame } from "../parts/frame.js";
 import { get, listen, post } from "../parts/gate.js";
 import { Grid } from "../parts/grid.js";
+import { newTake, newTakeButton, runAgain } from "../parts/new-take.js";
 import { called, play, shotOf, title } from "../parts/player.js";
 import { PosterWait, adoptPosters } from "../parts/posters.js";
 import { commentsOf, isActive, shareButton, shareDialog, sharedWith, suggestedTitle, whoSeesTakes } from "../parts/sharing.js";
 import { skim, still, stillsLoaded } from "../parts/still.js";
+import { playTogether } from "../parts/variations.js";
+import { batchNotice, batchOf, finishedBatch, maxTogether } from "../parts/variations-batch.js";
 import { VideoPrefetch } from "../parts/video-prefetch.js";
 import { clock, count, day, size } from "../parts/words.js";
 
@@ -24,7 +27,7 @@ const view = { kind: "all", shot: null, find: "", order: store.get("takes.order"
 const picked = new Set(), gone = new Set(); // by id: what is selected, and what was removed a moment ago
 const lengths = new Map(); // seconds of films, as far as they were looked at
 let sharing = { mine: [], people: [] }, sharesVersion; // see GET shared
-let takes = [], space = {}, last = null, player = null;
+let takes = [], jobs = [], space = {}, last = null, player = null;
 
 // What is shown.
 
@@ -53,6 +56,7 @@ function update() {
   $("#tools").hidden = $("#home").hidden = !here.length;
   $("#nothing").hidden = list.length > 0;
   if (!list.length) $("#nothing").replaceChildren(...nothing(here.length));
+  parts($("#batch"), [["batch", finishedBatch(here, jobs), (t) => batchNotice(t, togetherButton(t))]]);
   grid.fill(groups(list), view.wide);
   deeds();
 }
@@ -61,8 +65,8 @@ const nothing = (some) => (some
   ? [el("p", "No takes match your search."), button("Show all", { press: all })]
   : [
     el("h2", "No takes yet"),
-    el("p", "Press Run in ComfyUI. Every image, video and audio file you generate appears here with its settings."),
-    link("Open ComfyUI", "../", { icon: "out", look: "main" }),
+    el("p", "Every image, video and audio file you generate appears here with its settings."),
+    link("Open ComfyUI", "../", { icon: "out" }),
   ]);
 
 function all() {
@@ -163,7 +167,9 @@ function deeds() {
   if (!list.length) return;
   bar.replaceChildren(
     el("b", { role: "status" }, `${count(list.length, "take")}, ${size(list.reduce((sum, t) => sum + t.size, 0))}`),
-    ...(list.length === 2 ? [button("Compare", { icon: "compare", look: "main", press: () => show(...list) })] : []),
+    ...(list.length === 1 && list[0].job ? [variationsButton(list[0])] : []),
+    ...(list.length > 1 && list.length <= maxTogether
+      ? [button("Compare", { icon: "compare", look: "main", press: () => (list.length === 2 ? show(...list) : together(list.toReversed())) })] : []),
     button("Star", { icon: "star", acts: true, press: () => mark(list, "star").then(clear) }),
     ...(list.length === 1 ? [shareButton(shareOf(list[0]), () => share(list[0]))] : []),
     download(list),
@@ -226,23 +232,6 @@ function remove(list) {
   });
 }
 
-/** again queues the same once more, or says what is not the same any more. */
-async function again(t, anyway = false) {
-  try {
-    await post(`takes/${encodeURIComponent(t.id)}/again`, { anyway });
-    toast("Job queued with the same settings.");
-  } catch (e) {
-    const { changed } = e.said ?? {};
-    if (!changed) {
-      toast(e.message, null, "bad");
-      return false;
-    }
-    const body = el("ul.stack", changed.map((words) => el("li", words)));
-    dialog({ title: e.message, body, yes: "Run anyway", do: () => again(t, true) });
-  }
-  return true;
-}
-
 // Notes are written while one types, a moment later.
 const unsent = new Map(), aPause = 500;
 
@@ -297,6 +286,29 @@ function shareActions(t) {
   return [shareButton(shareOf(t), () => share(t)), isActive(shareOf(t)) && el("p.quiet.small", sharedWith(shareOf(t), sharing.people))];
 }
 
+// Variations.
+
+/** @type {(t: object) => void} */
+function vary(t) {
+  player?.film.pause();
+  newTake({ take: t, mode: "variations" });
+}
+
+const variationsButton = (t) => button("Variations", { icon: "copy", acts: true, press: () => vary(t) });
+const batchWith = (t) => batchOf(t, takes.filter((one) => !gone.has(one.id)));
+const togetherButton = (t) => button("Play together", { icon: "play", press: () => together(batchWith(t)) });
+const variationActions = (t) => [t.job && variationsButton(t), batchWith(t).length > 0 && togetherButton(t)];
+
+/** @type {(list: object[]) => void} */
+function together(list) {
+  if (!list.length) return;
+  prefetch.yieldTo(list);
+  const open = () => playTogether(list, { open: show, closed: update });
+  if (!player) return open();
+  player.box.addEventListener("close", open);
+  player.close();
+}
+
 // The player.
 
 const prefetch = new VideoPrefetch(() => (player ? undefined : takes.find((t) => !gone.has(t.id))), stillsLoaded);
@@ -306,9 +318,9 @@ function show(t, other) {
   prefetch.yieldTo([t, other].filter(Boolean));
   history.replaceState(null, "", `#${[t, other].filter(Boolean).map((one) => encodeURIComponent(one.id)).join("+")}`);
   player = play(t, other, {
-    note, again, all: () => grid.items, more: (one) => get(`takes/${encodeURIComponent(one.id)}`),
+    note, again: runAgain, all: () => grid.items, more: (one) => get(`takes/${encodeURIComponent(one.id)}`),
     mark: (one, value) => mark([one], value), drop: (one) => remove([one]),
-    actions: shareActions, comments: (one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),
+    actions: (one) => [...variationActions(one), ...shareActions(one)], comments: (one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),
     closed: (one) => {
       player = null;
       history.replaceState(null, "", location.pathname + location.search);
@@ -327,6 +339,7 @@ function keys(e) {
   else if (e.ctrlKey || !t) return;
   else if (e.key === "s") toggle("star");
   else if (e.key === "x") toggle("reject");
+  else if (e.key === "v" && t.job) vary(t);
   else if (e.key === "n") {
     show(t);
     $(".player [name=note]").focus();
@@ -343,7 +356,8 @@ $("#main").replaceChildren(
   el("header.head", el("div", el("h1.far", "Takes"), el("p#many.quiet", { role: "status" }, "Loading…"), el("p.quiet", whoSeesTakes)),
     link("Download all", "takes/home.zip",
       { icon: "save", id: "home", download: true, hidden: true, title: "Download a ZIP of your takes, workflows and a contact sheet" }),
-    el("div#space.space")),
+    newTakeButton(), el("div#space.space")),
+  el("div#batch"),
   el("div#tools.tools", { role: "toolbar", "aria-label": "Filters", hidden: true },
     el("span#kinds.choices", { role: "group", "aria-label": "Filter by type" }),
     el("input", { type: "search", placeholder: "Search takes", "aria-label": "Search takes by shot, prompt, note, model or seed", oninput: (e) => {
@@ -385,6 +399,7 @@ async function read() {
     return Object.assign(was, absent, t, typed);
   });
   space = said;
+  if (takes[0]?.batch) ({ jobs } = await get("queue"));
   clearTimeout(factsTimer);
   if (said.facts_pending) factsTimer = setTimeout(() => read().catch(() => {}), 1000);
   $("#home").href = everything();
@@ -424,7 +439,10 @@ async function start() {
     return;
   }
   const asked = location.hash.slice(1).split("+").map((id) => takes.find((t) => t.id === decodeURIComponent(id))).filter(Boolean);
-  if (asked.length) show(...asked);
+  if (location.hash.startsWith("#batch+")) {
+    history.replaceState(null, "", location.pathname + location.search);
+    together(batchWith(asked[0]));
+  } else if (asked.length) show(...asked);
 }
 
 await start();

@@ -1,0 +1,127 @@
+// The controls for the settings in a take's form. input-picker.js has those for files.
+import { el } from "./dom.js";
+
+/**
+ * @typedef {object} Field An entry of fields or others in GET new.
+ * @property {string} node
+ * @property {string} widget
+ * @property {string} label
+ * @property {string} [node_name]
+ * @property {string} kind
+ * @property {string} [role]
+ * @property {string} value Numbers are text too, because seeds have 64 bits.
+ * @property {string} [min]
+ * @property {string} [max]
+ * @property {string[]} [choices]
+ * @property {number} [step] A size that is not a multiple of it may be rounded.
+ */
+
+/**
+ * @typedef {object} Control
+ * @property {Field} field
+ * @property {HTMLElement} node
+ * @property {() => string} value
+ */
+
+/** @type {(field: Field) => boolean} */
+export const isSeed = (field) => field.role === "seed" || /seed(_\d+)?$/.test(field.widget);
+
+/** @type {(field: Field) => boolean} */
+const isNumber = (field) => ["integer", "number"].includes(field.kind);
+
+/**
+ * Creates the input for a field.
+ * @param {Field} field
+ * @param {string} value
+ * @returns {HTMLInputElement} Or a select or textarea.
+ */
+export function inputFor(field, value) {
+  const name = field.role || field.widget;
+  if (field.kind === "text") return el("textarea", { name, rows: field.role === "prompt" ? 5 : 2 }, value);
+  if (isSeed(field)) return el("input", { name, value, inputmode: "numeric", pattern: "-?[0-9]+", title: "A whole number" });
+  if (isNumber(field)) return el("input", { name, value, type: "number", step: field.kind === "integer" ? 1 : "any", min: field.min, max: field.max });
+  const options = field.kind === "boolean" ? [["true", "On"], ["false", "Off"]] : [...new Set([field.value, ...field.choices ?? []])].map((choice) => [choice, choice]);
+  return el("select", { name }, options.map(([choice, text]) => el("option", { value: choice, selected: choice === value }, text)));
+}
+
+/**
+ * Warns while a width or height isn't a multiple of its step. ComfyUI accepts such a size, and rounds it.
+ * @param {HTMLInputElement} input
+ * @param {number} [step]
+ * @returns {HTMLElement | undefined}
+ */
+export function stepWarning(input, step) {
+  if (!step) return undefined;
+  const warning = el("span.quiet.small", { role: "status" });
+  input.addEventListener("input", () => {
+    const size = Number(input.value), below = size - size % step;
+    const nearest = [below, below + step].filter((n) => n > 0).join(" or ");
+    warning.textContent = size > 0 && size !== below ? `This workflow uses multiples of ${step}, so ${size} will probably be rounded down. Use ${nearest} for an exact size.` : "";
+  });
+  return warning;
+}
+
+/**
+ * Creates a labelled control. A number that is left empty keeps the workflow's value.
+ * @param {Field} field
+ * @param {object} [options]
+ * @param {string} [options.placeholder] If set, a number starts empty and shows this.
+ * @param {boolean} [options.named] Adds the node's name, to tell similar settings apart.
+ * @returns {Control & {input: HTMLInputElement}}
+ */
+export function settingControl(field, { placeholder, named } = {}) {
+  const input = inputFor(field, placeholder && isNumber(field) ? "" : field.value);
+  if (isNumber(field)) input.placeholder = placeholder ?? field.value;
+  const initial = input.value; // a textarea changes line endings
+  const node = el("label", { "data-kind": field.kind },
+    el("span", field.label, named && field.node_name && el("span.quiet", ` · ${field.node_name}`)), input, stepWarning(input, field.step));
+  return { field, input, node, value: () => (input.value === initial || isNumber(field) && !input.value ? field.value : input.value) };
+}
+
+/** Chooses how many takes to queue and, if there are settings to offer, what differs between them. */
+export class BatchControl {
+  /**
+   * @param {number[]} counts
+   * @param {number} count
+   * @param {Field[]} settings
+   */
+  constructor(counts, count, settings) {
+    this.settings = settings;
+    const onchange = () => this.#draw();
+    const name = (/** @type {Field} */ field) => [field.label, settings.some((other) => other !== field && other.label === field.label) && field.node_name].filter(Boolean).join(" · ");
+    this.counter = el("select", { name: "count", onchange }, counts.map((n) => el("option", { selected: n === count }, String(n))));
+    this.chooser = el("select", { name: "vary", onchange }, el("option", "Seed (new for each take)"), settings.map((field) => el("option", name(field))));
+    this.values = el("div.settings", { hidden: true });
+    this.countLabel = el("label", "Takes", this.counter);
+    this.varyLabel = el("label.double", "Vary", this.chooser);
+  }
+
+  get count() {
+    return Number(this.counter.value);
+  }
+
+  /** @returns {Field | undefined} The setting to vary, or nothing for new seeds. */
+  get setting() {
+    return this.settings[this.chooser.selectedIndex - 1];
+  }
+
+  /** @returns {{node: string, widget: string, values: string[]} | undefined} */
+  vary() {
+    const { setting } = this;
+    return setting && { node: setting.node, widget: setting.widget, values: this.inputs.slice(0, this.count).map((input) => input.value) };
+  }
+
+  #draw() {
+    const { setting } = this;
+    if (setting !== this.drawn) this.inputs = [];
+    this.drawn = setting;
+    this.values.hidden = !setting;
+    const others = (setting?.choices ?? ["true", "false"]).filter((choice) => choice !== setting?.value);
+    this.values.replaceChildren(...Array.from({ length: setting ? this.count : 0 }, (_, i) => {
+      const input = this.inputs[i] ??= inputFor(setting, isNumber(setting) ? "" : setting.kind === "text" ? setting.value : others[i] ?? setting.value);
+      Object.assign(input, { name: `value-${i + 1}`, required: setting.kind !== "text" });
+      if (isNumber(setting)) input.placeholder = `Now ${setting.value}`;
+      return el("label", { "data-kind": setting.kind }, `${setting.label} ${i + 1}`, input, stepWarning(input, setting.step));
+    }));
+  }
+}

@@ -1,0 +1,400 @@
+// The dialog that queues a new take, variations, the next shot or an overnight render.
+import { $, button, dialog, el, icon, link, toast } from "./dom.js";
+import { get, post } from "./gate.js";
+import { InputPicker, isFileKind, listInputs } from "./input-picker.js";
+import { BatchControl, isSeed, settingControl } from "./new-take-fields.js";
+import { called, shotOf, title } from "./player.js";
+import { about, clock, count, upper } from "./words.js";
+
+/** @typedef {import("./new-take-fields.js").Field} Field */
+/** @typedef {{file: string, title: string, thumbnail?: string, makes: string, inputs?: string[], declined?: string}} Template */
+
+/**
+ * @typedef {object} Options
+ * @property {string} [template] A template's file name.
+ * @property {any} [take] The take to start from, or its ID.
+ * @property {any[]} [takes] For overnight renders: several takes of a shot, which get the same changes.
+ * @property {{kind: string, value: string, label: string, thumbnail?: string}} [input] A file for the first field of its kind.
+ * @property {"new" | "variations" | "overnight"} [mode]
+ * @property {() => unknown} [queued] Called when something was queued.
+ */
+
+const sizeRoles = ["width", "height", "size", "frames", "seconds"];
+
+/**
+ * Opens the dialog. Without a template, take or input, it begins with the templates.
+ * @param {Options} [options]
+ */
+export function newTake(options = {}) {
+  new NewTake(options).start();
+}
+
+/** @type {() => HTMLElement} */
+export const newTakeButton = () => button("New take", { icon: "plus", look: "main", acts: true, press: () => newTake() });
+
+/**
+ * Draws templates to choose from.
+ * @param {Template[]} templates
+ * @param {(template: Template) => void} choose
+ * @returns {HTMLElement}
+ */
+export const templateTiles = (templates, choose) => el("div.tiles.templates", templates.map((template) => {
+  const { thumbnail, makes, inputs, declined } = template;
+  const placeholder = el("span.plain", icon({ video: "film", audio: "sound" }[makes] ?? "picture"));
+  const image = thumbnail && el("img", { src: thumbnail, alt: "", onerror: () => image.replaceWith(placeholder) });
+  const summary = makes && `${upper([...new Set(inputs?.length ? inputs : ["text"])].join(" and "))} to ${makes}`;
+  return el("button", { type: "button", "data-template": template.file, onclick: () => choose(template) },
+    el("div.still", image || placeholder), el("b", template.title), el("span.quiet.small", declined ? "Runs in ComfyUI only" : summary));
+}));
+
+/** @type {() => string} */
+const requestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
+
+/**
+ * Runs a take again. If it would be a copy, or can't be one, it asks first.
+ * @param {any} take
+ * @param {{anyway?: boolean, allow_repeat?: boolean}} [confirmed]
+ * @returns {Promise<boolean>} False if the request failed.
+ */
+export async function runAgain(take, confirmed = {}) {
+  try {
+    await post(`takes/${encodeURIComponent(take.id)}/again`, { allow_repeat: false, ...confirmed });
+    toast("Job queued with the same settings.");
+  } catch (error) {
+    const { changed, repeats } = error.said ?? {};
+    if (repeats) offerNewSeeds(take, error.message, () => runAgain(take, { ...confirmed, allow_repeat: true }));
+    else if (changed) {
+      const body = el("ul.stack", changed.map((/** @type {string} */ text) => el("li", text)));
+      dialog({ title: error.message, body, yes: "Run anyway", do: () => runAgain(take, { ...confirmed, anyway: true }) });
+    } else {
+      toast(error.message, null, "bad");
+      return false;
+    }
+  }
+  return true;
+}
+
+/**
+ * @param {any} take
+ * @param {string} message
+ * @param {() => unknown} queueAnyway
+ */
+function offerNewSeeds(take, message, queueAnyway) {
+  const body = { take: take.id, count: 1, new_seeds: true, request: requestID() };
+  const box = dialog({
+    title: "You already have this take", body: el("p", message), yes: "New seeds",
+    also: [button("Queue anyway", { press: () => {
+      box.close();
+      queueAnyway();
+    } })],
+    do: () => post("new", body).then(() => toast("Job queued with new seeds."), (error) => {
+      toast(error.message, null, "bad");
+      return false;
+    }),
+  });
+}
+
+class NewTake {
+  /** @type {(import("./new-take-fields.js").Control | InputPicker)[]} */
+  #controls = [];
+  /** @type {Map<string, string>} Request IDs by content, so that a request that is sent again queues nothing twice. */
+  #requests = new Map();
+  #view = 0; // changes with the content, so that a late response is ignored
+  #edited = false;
+  #busy = false;
+  /** @type {any} The response to GET new. */
+  form;
+  /** @type {{template: string} | {take: string}} */
+  source;
+  /** @type {HTMLInputElement | undefined} */
+  shotName;
+  /** @type {HTMLSelectElement | undefined} */
+  shotChoice;
+
+  /** @param {Options} options */
+  constructor(options) {
+    this.options = options;
+    this.mode = options.mode ?? "new";
+    this.content = el("div.stack", el("p.quiet", "Loading…"));
+    this.estimate = el("p.estimate", { role: "status" });
+    this.box = dialog({
+      title: { new: options.input ? "Next shot" : "New take", variations: "Variations", overnight: "Overnight render" }[this.mode],
+      body: this.content, also: [this.estimate], yes: "Queue", do: () => {
+        this.#submit();
+        return false;
+      },
+    });
+    this.box.classList.add("new-take");
+    this.yes = Object.assign($("[data-yes]", this.box), { hidden: true });
+    this.trouble = $(".trouble", this.box);
+    // Neither a stray click on the backdrop nor the second half of a double click closes it.
+    this.box.addEventListener("mousedown", (e) => e.target === this.box && (this.#edited || e.detail > 1) && e.stopImmediatePropagation(), true);
+    this.box.addEventListener("keydown", (e) => e.key === "Enter" && (e.ctrlKey || e.metaKey) && this.yes.click());
+    this.box.addEventListener("close", () => this.#pickers().forEach((picker) => picker.cancel()));
+  }
+
+  async start() {
+    const { template, take, takes, input } = this.options;
+    this.library = get("takes").then(async (list) => ({ takes: list.takes, inputs: await listInputs(list.takes) }));
+    this.library.catch(() => {}); // it is reported with the form
+    await this.#attempt(async () => {
+      if (take || takes) {
+        this.takes = takes ?? [typeof take === "string" ? await get(`takes/${encodeURIComponent(take)}`) : take];
+        return this.#showForm({ take: this.takes[0].id });
+      }
+      const { templates } = await get("new/templates");
+      this.templates = templates.filter((/** @type {Template} */ t) => !input || t.inputs?.includes(input.kind));
+      const usable = this.templates.filter((/** @type {Template} */ t) => !t.declined);
+      const file = template ?? (input && (usable.find((/** @type {Template} */ t) => t.makes === "video") ?? usable[0])?.file);
+      return file ? this.#showForm({ template: file }) : this.#showTemplates();
+    });
+  }
+
+  /** @param {() => Promise<unknown>} load */
+  async #attempt(load) {
+    try {
+      await load();
+    } catch (error) {
+      this.#replace(el("div.line", button("Try again", { icon: "retry", press: () => this.start() })));
+      this.#fail(error.message);
+    }
+  }
+
+  /** @param {...any} children */
+  #replace(...children) {
+    this.#view++;
+    this.content.replaceChildren(...children.flat().filter(Boolean));
+    this.trouble.hidden = this.yes.hidden = true;
+    this.estimate.replaceChildren();
+    this.box.removeAttribute("data-wide");
+  }
+
+  /**
+   * @param {string} message
+   * @param {...HTMLElement} actions
+   */
+  #fail(message, ...actions) {
+    if (!this.box.open) {
+      toast(message, null, "bad");
+      return;
+    }
+    this.trouble.replaceChildren(message, actions.length ? el("span.line.wrap", actions) : "");
+    this.trouble.dataset.tone = actions.length ? "hold" : "bad";
+    this.trouble.hidden = false;
+    this.trouble.scrollIntoView({ block: "nearest" });
+    actions[0]?.focus();
+  }
+
+  #pickers() {
+    return this.#controls.filter((control) => control instanceof InputPicker);
+  }
+
+  #showTemplates() {
+    const { input } = this.options;
+    if (!this.templates.length) {
+      this.#replace(el("p", `${input ? `No template takes ${input.kind} input yet` : "There are no templates yet"}. Ask your instructor to add one, or build your own workflow.`),
+        el("div.line", link("Open ComfyUI", "../", { icon: "out" })));
+      return;
+    }
+    this.#replace(el("p.quiet", "Choose a template."), templateTiles(this.templates, ({ file }) => this.#attempt(() => this.#showForm({ template: file }))));
+    this.box.toggleAttribute("data-wide", this.templates.length > 3);
+    $("button", this.content).focus();
+  }
+
+  /** @param {{template: string} | {take: string}} source */
+  async #showForm(source) {
+    const view = ++this.#view, overnight = this.mode === "overnight";
+    const [form, library] = await Promise.all([get(`new?${new URLSearchParams({ ...source, ...overnight && { overnight: "1" } })}`), this.library]);
+    if (view !== this.#view) return;
+    const name = this.takes?.length > 1 ? `${shotOf(this.takes[0])} · ${count(this.takes.length, "take")}` : this.takes ? title(this.takes[0]) : form.title;
+    const heading = el("div.line", el("h2.grow", name), this.templates?.length > 1 && button("Change template", { look: "plain", press: () => this.#showTemplates() }));
+    if (form.declined) {
+      this.#replace(heading, el("p", form.declined), el("div.line", link("Open in ComfyUI", form.open, { icon: "out", look: "main" })));
+      $("a", this.content).focus();
+      return;
+    }
+    const previous = this.#controls;
+    for (const picker of this.#pickers()) picker.cancel();
+    Object.assign(this, { source, form });
+    const onchange = () => {
+      this.#edited = true;
+      this.#summarise();
+    };
+    const body = el("div.stack", { "data-new-take": this.mode, oninput: onchange, onchange }, overnight ? this.#overnightFields() : this.#fields(library));
+    this.#fill(previous, library.inputs);
+    this.#replace(heading, body);
+    this.#summarise();
+    this.yes.hidden = false;
+    const first = $("textarea[name=prompt]", body) ?? (overnight ? $("input, select", body) : this.yes);
+    first?.focus();
+    if (first?.name === "prompt" && !this.takes && !this.#edited) first.select(); // typing replaces the template's example
+    if (first) first.scrollTop = 0;
+  }
+
+  /**
+   * @param {Field[]} fields
+   * @param {boolean} [named]
+   * @returns {HTMLElement | false}
+   */
+  #settings(fields, named = false) {
+    const placeholder = (/** @type {Field} */ field) => {
+      if (this.mode === "overnight") return `${field.value} (same as draft)`;
+      return field.role === "seed" && this.mode === "new" ? "Random" : undefined;
+    };
+    const controls = fields.map((field) => settingControl(field, { named, placeholder: placeholder(field) }));
+    this.#controls.push(...controls);
+    return controls.length > 0 && el("div.settings", controls.map((control) => control.node));
+  }
+
+  /** @param {...any} children */
+  #more(...children) {
+    return children.flat().some(Boolean) && el("details", el("summary", "More settings"), el("div.stack", children));
+  }
+
+  #overnightFields() {
+    const { fields, others } = this.form, [{ steps }] = this.takes;
+    const changeable = (/** @type {Field[]} */ list) => (list ?? []).filter((field) => ["integer", "number", "choice"].includes(field.kind) && !isSeed(field));
+    const main = changeable(fields), rest = changeable(others);
+    const fixedSteps = steps > 0 && ![...main, ...rest].some((field) => /steps/i.test(field.widget + field.label));
+    this.#controls = [];
+    return [
+      el("p", "Choose the settings to change for the final render. The seed, prompt and other settings stay the same. With most models, changing the size also changes the composition."),
+      this.#settings(main),
+      fixedSteps && el("p.quiet", `This workflow always uses ${steps} steps, so it has no Steps setting.`),
+      this.#more(this.#settings(rest, true)),
+    ];
+  }
+
+  /** @param {{takes: any[], inputs: import("./input-picker.js").Input[]}} library */
+  #fields({ takes, inputs }) {
+    const variations = this.mode === "variations";
+    const editable = (/** @type {Field[]} */ list) => (list ?? []).filter((field) => field.kind !== "other" && !(variations && isSeed(field)));
+    const fields = editable(this.form.fields), others = editable(this.form.others);
+    const isSetting = (/** @type {Field} */ field) => !isFileKind(field.kind);
+    const pickers = (/** @type {Field[]} */ list) => list.filter((field) => isFileKind(field.kind)).map((field) => {
+      const picker = new InputPicker(field, inputs, (message) => this.#fail(message));
+      this.#controls.push(picker);
+      return picker.node;
+    });
+    this.#controls = [];
+    const prompts = this.#settings(fields.filter((field) => field.role === "prompt"));
+    const files = pickers(fields), settings = this.#settings(fields.filter((field) => isSetting(field) && field.role !== "prompt"));
+    const rest = [pickers(others), this.#settings(others.filter(isSetting), true)].flat();
+    this.batch = variations ? new BatchControl([2, 3, 4], 4, [...fields, ...others].filter(isSetting)) : new BatchControl([1, 2, 3, 4], 1, []);
+    const { countLabel, varyLabel, values } = this.batch;
+    if (variations) return [prompts, el("div.settings", varyLabel, countLabel), values, this.#more(files, settings, rest)];
+    return [prompts, files, settings, el("div.settings", this.#shotFields(takes), countLabel), this.#more(rest)];
+  }
+
+  /** @param {any[]} takes */
+  #shotFields(takes) {
+    const shots = [...Map.groupBy(takes.filter((take) => take.shot_id), (take) => take.shot_id)].map(([id, [take]]) => ({ id, title: shotOf(take) }));
+    const number = Math.max(0, ...shots.map((shot) => Number(/^Shot (\d{1,6})$/.exec(shot.title)?.[1] ?? 0))) + 1;
+    this.shotName ??= el("input", { name: "shot-name", maxlength: 100, value: `Shot ${number}`, required: true });
+    this.shotChoice ??= el("select", { name: "shot" }, el("option", { value: "" }, "New shot"), shots.map((shot) => el("option", { value: shot.id }, shot.title)));
+    return [shots.length > 0 && el("label", "Shot", this.shotChoice), el("label.double", "Shot name", this.shotName)];
+  }
+
+  /**
+   * Chooses the files, and keeps the prompt and files from the previous template.
+   * @param {(import("./new-take-fields.js").Control | InputPicker)[]} previous
+   * @param {import("./input-picker.js").Input[]} inputs
+   */
+  #fill(previous, inputs) {
+    const { input } = this.options, pickers = this.#pickers();
+    const prompt = previous.find(({ field }) => field.role === "prompt"), textarea = this.#controls.find(({ field }) => field.role === "prompt")?.node.querySelector("textarea");
+    if (textarea && prompt && prompt.value() !== prompt.field.value) textarea.value = prompt.value();
+    const newestStill = inputs.find(({ media }) => media.kind === "picture" && media.mark !== "reject");
+    for (const picker of pickers) {
+      const { kind, value } = picker.field, own = inputs.find((one) => one.value === value);
+      const sameKind = (/** @type {any} */ control) => control.field.kind === kind;
+      const earlier = /** @type {InputPicker} */ (previous.filter(sameKind)[pickers.filter(sameKind).indexOf(picker)]);
+      const isFirst = picker === pickers.find(sameKind);
+      const fallback = this.takes ? { value, label: value.replace(/ \[\w+\]$/, "") } : isFirst && kind === "image" ? newestStill : undefined;
+      picker.show(earlier?.chosen ?? (isFirst && input?.kind === kind ? input : own ?? fallback));
+    }
+  }
+
+  /** Updates whatever depends on the form's values. */
+  #summarise() {
+    const { gpu_ms: ms, starts_at: startsAt, note } = this.form.estimate ?? {};
+    if (this.mode === "overnight") {
+      this.yes.textContent = "Add to overnight renders";
+      this.estimate.replaceChildren(ms ? el("span", `The draft took ${about(ms / 1000)}.`) : "");
+      return;
+    }
+    const { count: jobs, setting } = this.batch, wait = (startsAt - Date.now()) / 1000;
+    for (const { field, node } of this.#controls) node.hidden = field === setting;
+    if (this.shotName) this.shotName.parentElement.hidden = this.shotName.disabled = Boolean(this.shotChoice.value);
+    const resized = this.#controls.some((control) => sizeRoles.includes(control.field.role) && (control.field === setting || control.value() !== control.field.value));
+    const gpuTime = ms ? `${upper(about(jobs * ms / 1000))} of GPU time${resized ? " at the original size and length" : ""}` : "GPU time not known yet";
+    const start = startsAt ? (wait < 30 ? "Starts now." : `Starts at about ${clock(startsAt)}.`) : "";
+    this.estimate.replaceChildren(el("b", gpuTime), el("span", [start, note].filter(Boolean).join(" ")));
+    this.yes.textContent = jobs > 1 ? `Queue ${count(jobs, "take")}` : "Queue take";
+  }
+
+  /** @param {object} [overrides] The answer to a warning about a repeat. */
+  async #submit(overrides = {}) {
+    if (this.#busy || this.yes.hidden) return;
+    const invalid = $(":is(input, select, textarea):invalid", this.content); // an invalid number reads as "", which would mean unchanged
+    if (invalid) {
+      invalid.closest("details")?.setAttribute("open", "");
+      invalid.reportValidity();
+      return;
+    }
+    this.#busy = true;
+    this.yes.setAttribute("aria-busy", "true");
+    this.trouble.hidden = true;
+    try {
+      const view = this.#view, arrived = await Promise.all(this.#pickers().map((picker) => picker.ready));
+      if (!arrived.every(Boolean) || view !== this.#view || !this.box.open) return;
+      const message = await (this.mode === "overnight" ? this.#queueOvernight() : this.#queue(overrides));
+      this.box.close();
+      toast(message);
+    } catch (error) {
+      const answer = (/** @type {string} */ words, /** @type {object} */ choice, look) => button(words, { look, press: () => this.#submit(choice) });
+      const actions = error.said?.repeats ? [answer("New seeds", { new_seeds: true }, "main"), answer("Queue anyway", { allow_repeat: true })] : [];
+      this.#fail(error.message, ...actions);
+    } finally {
+      this.#busy = false;
+      this.yes.removeAttribute("aria-busy");
+    }
+  }
+
+  /** @returns {{node: string, widget: string, value: string}[]} Only those that were changed. */
+  #values() {
+    return this.#controls.filter((control) => !control.node.hidden && control.value() !== control.field.value)
+      .map((control) => ({ node: control.field.node, widget: control.field.widget, value: control.value() }));
+  }
+
+  /** @param {object} body */
+  async #send(body) {
+    const key = JSON.stringify(body);
+    if (!this.#requests.has(key)) this.#requests.set(key, requestID());
+    await post("new", { ...body, request: this.#requests.get(key) });
+    this.options.queued?.();
+  }
+
+  /**
+   * @param {{new_seeds?: boolean}} overrides
+   * @returns {Promise<string>} The confirmation.
+   */
+  async #queue(overrides) {
+    const { count: jobs } = this.batch, vary = this.batch.vary();
+    /** @type {any[]} */
+    const typedSeeds = this.#controls.filter((/** @type {any} */ { field, input }) => isSeed(field) && input.value !== input.defaultValue);
+    if (overrides.new_seeds) for (const { input } of typedSeeds.splice(0)) input.value = input.defaultValue;
+    const shot = this.shotName && (this.shotChoice.value ? { id: this.shotChoice.value } : { title: this.shotName.value });
+    await this.#send({ ...this.source, values: this.#values(), count: jobs, new_seeds: !vary && !typedSeeds.length, vary, shot, ...overrides });
+    return `Queued ${count(jobs, this.mode === "variations" ? "variation" : "take")}.`;
+  }
+
+  /** @returns {Promise<string>} The confirmation. If it throws, only the takes that were refused are left to queue. */
+  async #queueOvernight() {
+    const values = this.#values(), refused = new Map();
+    for (const take of this.takes) await this.#send({ take: take.id, values, count: 1, overnight: true }).catch((error) => refused.set(take, error.message));
+    if (!refused.size) return "Added to overnight renders.";
+    this.takes = [...refused.keys()];
+    throw new Error(`Couldn't add ${this.takes.map(called).join(", ")}. ${refused.get(this.takes[0])}`);
+  }
+}
