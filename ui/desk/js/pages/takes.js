@@ -27,7 +27,7 @@ const view = { kind: "all", shot: null, find: "", order: store.get("takes.order"
 const picked = new Set(), gone = new Set(); // by id: what is selected, and what was removed a moment ago
 const lengths = new Map(); // seconds of films, as far as they were looked at
 let sharing = { mine: [], people: [] }, sharesVersion; // see GET shared
-let takes = [], jobs = [], space = {}, last = null, player = null;
+let takes = [], space = {}, last = null, player = null;
 
 // What is shown.
 
@@ -56,7 +56,6 @@ function update() {
   $("#tools").hidden = $("#home").hidden = !here.length;
   $("#nothing").hidden = list.length > 0;
   if (!list.length) $("#nothing").replaceChildren(...nothing(here.length));
-  parts($("#batch"), [["batch", finishedBatch(here, jobs), (t) => batchNotice(t, togetherButton(t))]]);
   grid.fill(groups(list), view.wide);
   deeds();
 }
@@ -223,6 +222,7 @@ function remove(list) {
     for (const t of list) gone[hide ? "add" : "delete"](t.id);
     picked.clear();
     update();
+    offerBatch();
   };
   put(true);
   const removed = attempt(() => post("takes/remove", { ids: ids(list) }), () => put(false));
@@ -298,6 +298,13 @@ const variationsButton = (t) => button("Variations", { icon: "copy", acts: true,
 const batchWith = (t) => batchOf(t, takes.filter((one) => !gone.has(one.id)));
 const togetherButton = (t) => button("Play together", { icon: "play", press: () => together(batchWith(t)) });
 const variationActions = (t) => [t.job && variationsButton(t), batchWith(t).length > 0 && togetherButton(t)];
+
+/** Offers the newest takes if they are a finished batch. */
+async function offerBatch() {
+  const queue = takes[0]?.batch && await get("queue").catch(() => null);
+  const newest = queue && finishedBatch(takes.filter((t) => !gone.has(t.id)), queue.jobs);
+  parts($("#batch"), [["batch", newest, (t) => batchNotice(t, togetherButton(t))]]);
+}
 
 /** @type {(list: object[]) => void} */
 function together(list) {
@@ -399,7 +406,7 @@ async function read() {
     return Object.assign(was, absent, t, typed);
   });
   space = said;
-  if (takes[0]?.batch) ({ jobs } = await get("queue"));
+  offerBatch();
   clearTimeout(factsTimer);
   if (said.facts_pending) factsTimer = setTimeout(() => read().catch(() => {}), 1000);
   $("#home").href = everything();
@@ -452,6 +459,7 @@ listen((type, data) => {
     sharesVersion = data.shares_version;
     readShares().catch(() => (sharesVersion = null));
   }
+  if (type === "status" && takes[0]?.batch && !$("#batch").firstChild) offerBatch();
   if (!["executed", "execution_success"].includes(type)) return;
   clearTimeout(soon);
   soon = setTimeout(() => read().catch(() => {}), 1000); // what came is among the files by then

@@ -17,12 +17,12 @@ export function batchOf(take, takes) {
 }
 
 /**
- * Returns the newest take if it completes a batch.
+ * Returns the newest take if it is part of a batch, and its shot has no more jobs to run.
  * @param {any[]} takes Newest first.
- * @param {{batch?: string}[]} jobs The participant's unfinished jobs.
+ * @param {{workflow_id?: string}[]} jobs The participant's unfinished jobs.
  * @returns {any}
  */
-export const finishedBatch = (takes, jobs) => batchOf(takes[0], takes).length > 0 && !jobs.some((job) => job.batch === takes[0].batch) && takes[0];
+export const finishedBatch = (takes, jobs) => batchOf(takes[0], takes).length > 0 && !jobs.some((job) => job.workflow_id === takes[0].shot_id) && takes[0];
 
 /** @type {(take: any, action: HTMLElement) => HTMLElement} */
 export const batchNotice = (take, action) => el("div.notice.batch", { "data-tone": "go", role: "status" },
