@@ -59,9 +59,9 @@ func (g *Gateway) templateReadiness() map[string]templates.Readiness {
 	return ranks
 }
 
-// thumbnail serves a template's result from the rehearsal, or a plain colour while there is none.
+// thumbnail serves a template's result from the rehearsal, or its preview or a plain colour while there is none.
 func (g *Gateway) thumbnail(c *web.Call, name string, t *templates.Template) {
-	var body []byte
+	body := t.Preview()
 	var err error
 	if ref := t.Thumbnail(g.listings(), name); ref != "" {
 		if body, err = g.readBlob(c, ref); err != nil {

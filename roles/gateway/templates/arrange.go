@@ -109,7 +109,8 @@ func (t *Set) automaticDefault(listings []classroom.Listing, readiness map[strin
 		if len(one.needs.classes) == 0 || !CanOpen(name) {
 			continue
 		}
-		result, video := one.Result(listings, name), one.Makes() == MakesVideo
+		// The built-in video examples run only on sketch.
+		result, video := one.Result(listings, name), one.Makes() == MakesVideo && one.preview == nil
 		passed := result == operations.Passed
 		score := 0
 		for _, met := range []bool{ // each outweighs all that follow

@@ -19,7 +19,7 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-//go:embed workflows/*.json
+//go:embed workflows/*.json workflows/*.jpg
 var ownWorkflows embed.FS
 
 // Pack is the name under which a page finds the workshop's templates.
@@ -53,7 +53,11 @@ type Template struct {
 	needs    needs
 	keyless  *keylessCopy
 	served   *servedCopy
+	preview  []byte
 }
+
+// Preview returns the JPEG that comes with a built-in example, or nil.
+func (t *Template) Preview() []byte { return t.preview }
 
 // Model is a file that a workflow loads.
 type Model struct {
@@ -97,6 +101,7 @@ func own() map[string]*Template {
 		if err != nil {
 			break
 		}
+		out[path.Base(p)].preview, _ = ownWorkflows.ReadFile(stem(p) + ".jpg") // only some have one
 	}
 	if err != nil {
 		panic("templates: " + err.Error()) // they are part of the program

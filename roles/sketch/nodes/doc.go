@@ -4,5 +4,5 @@
 //	library.go  the classes, described       nodes.go    what they do
 //	images.go   pictures, read and shown     pngtext.go  workflows inside PNGs
 //	scale.go    pictures resized and cut     blend.go    pictures mixed and inverted
-//	video.go    the video and audio nodes
+//	video.go    the video and audio nodes    generate.go stand-ins for models
 package nodes

@@ -46,7 +46,7 @@ const maxSide = 16384
 func NewLibrary() *Library { return newLibrary() }
 
 func newLibrary(extra ...Class) *Library {
-	l := &Library{classes: slices.Concat(coreClasses(), videoClasses(), sketchClasses(), extra), ByName: map[string]*Class{}}
+	l := &Library{classes: slices.Concat(coreClasses(), videoClasses(), sketchClasses(), generatorClasses(), extra), ByName: map[string]*Class{}}
 	described := make([]*workflow.Class, len(l.classes))
 	for i := range l.classes {
 		c := &l.classes[i]
