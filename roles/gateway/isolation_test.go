@@ -94,6 +94,8 @@ var law = map[string]rule{
 	"GET /workflow_templates": {shared, nil}, "GET /api/workflow_templates/{pack}/{file}": {shared, nil}, "GET /templates/{file...}": {shared, nil}, "GET /docs/{file...}": {shared, nil}, "GET /workshop/templates": {shared, nil}, "GET /workshop/waiting": {own, at("/workshop/waiting")}, "GET /workshop/files": {own, at("/workshop/files")}, "POST /workshop/files": {acts, nil}, "POST /workshop/takes/mark": {acts, nil}, "POST /workshop/takes/note": {acts, nil}, "POST /workshop/takes/remove": {acts, nil}, "POST /workshop/takes/restore": {acts, nil}, "POST /workshop/takes/{take}/again": {acts, nil}, "GET /workshop/queue": {own, at("/api/workshop/queue")},
 	"GET /workshop/templates/versions": {shared, nil},
 
+	"POST /workshop/takes/move": {acts, nil}, "POST /workshop/shots/rename": {acts, nil},
+
 	"GET /workshop/failures": {own, at("/workshop/failures")}, "POST /workshop/failures/dismiss": {acts, nil}, "POST /workshop/failures/{id}/retry": {acts, nil},
 	"POST /workshop/look": {acts, nil}, "GET /workshop/class": {own, at("/api/workshop/class")}, "POST /workshop/hand": {acts, nil}, "GET /workshop/": {own, at("/workshop/")}, "POST /workshop/": {acts, nil},
 

@@ -156,6 +156,8 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/workshop/help", reads, 0, desk.Help},
 		{"POST", "/workshop/takes/mark", writes, takes.MaxAsked, g.takes.Mark},
 		{"POST", "/workshop/takes/note", writes, takes.MaxAsked, g.takes.Note},
+		{"POST", "/workshop/takes/move", writes, takes.MaxAsked, g.takes.MoveTakes},
+		{"POST", "/workshop/shots/rename", writes, takes.MaxAsked, g.takes.RenameShot},
 		{"POST", "/workshop/takes/remove", writes, takes.MaxAsked, g.takes.Remove},
 		{"POST", "/workshop/takes/restore", writes, takes.MaxAsked, g.takes.Restore},
 		{"GET", "/workshop/takes/{take}", reads, 0, g.takes.Take},

@@ -16,12 +16,19 @@ type Take struct {
 	takes.Take
 	ID   string
 	File files.File // the first frame of an image sequence
-	Shot string     // the name of the workflow that made it, "" = it has none
+	Shot string     // its shot's folder in exports: the user's title or else WorkflowName
 	Kind string     // picture, film, sound, model or other
+
+	// ShotID, ShotTitle and Number reflect renames and moves.
+	ShotID       string
+	ShotTitle    string // to show; "" if the shot has none
+	WorkflowName string // of the shot's workflow; "" if it has none
 
 	Sequence *Sequence // nil for any other take; a pointer, so that takes can be compared and used as map keys
 
 	companions *[]files.File // a pointer for the same reason
+
+	originalShot string // the stored key of the shot that made it
 }
 
 // Companions returns the files that were saved with the take, such as a workflow PNG or captions.
@@ -80,17 +87,18 @@ func newGrouper(cfg Config) *sequence.Grouper {
 func (d *Desk) results(c *web.Call, names *shots.List) (results []sequence.Result) {
 	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
 		ft.Results(c.User, func(f *files.File) {
-			results = append(results, sequence.Result{File: *f, Row: visibleRow(c, t, f.Place.Path())})
+			results = append(results, sequence.Result{File: *f, Row: storedRow(c, t, f.Place.Path())})
 		})
 		ft.Binned(c.User, func(f *files.File) {
 			// The row may belong to a newer file of the same name.
-			if row := visibleRow(c, t, f.Place.Path()); f.Prompt != "" && row.Prompt == f.Prompt {
+			if row := storedRow(c, t, f.Place.Path()); f.Prompt != "" && row.Prompt == f.Prompt {
 				results = append(results, sequence.Result{File: *f, Row: row, Removed: true})
 			}
 		})
 	})
 	for i := range results {
 		results[i].Shot = names.Lookup(results[i].Row.Shot, results[i].Row.Model).Key
+		results[i].MovedTo = names.Of(&results[i].Row).Key
 	}
 	return results
 }
@@ -99,8 +107,8 @@ func takesOf(groups []sequence.Take, names *shots.List) []Take {
 	out := make([]Take, len(groups))
 	for i, group := range groups {
 		first := &group.Results[0]
-		out[i] = Take{Take: first.Row, ID: idOf(&first.File), File: first.File, Shot: names.Lookup(first.Row.Shot, first.Row.Model).Name, Kind: KindOf(first.File.Place.Name)}
-		out[i].Number = group.Number
+		out[i] = Take{Take: first.Row, ID: idOf(&first.File), File: first.File, Kind: KindOf(first.File.Place.Name)}
+		out[i].Number, out[i].Take.Shot, out[i].originalShot = group.Number, first.Row.CurrentShot(), first.Row.Shot
 		if group.IsSequence() {
 			out[i].setFrames(group.Results)
 		}
@@ -112,6 +120,7 @@ func takesOf(groups []sequence.Take, names *shots.List) []Take {
 			out[i].companions = &companions
 		}
 	}
+	nameShots(out, names)
 	return out
 }
 

@@ -62,17 +62,24 @@ func (d *Desk) foundWithCompanions(u cluster.User, ids []string, binned bool) []
 // commit makes changes of the caller's, if they have not made too many. size is about what each
 // takes in the log.
 func (d *Desk) commit(c *web.Call, size int, cmds ...cluster.Command) {
+	if d.apply(c, size, cmds...) {
+		c.JSON([]byte("{}"))
+	}
+}
+
+// apply is commit for callers that write their own answer. It reports whether they should.
+func (d *Desk) apply(c *web.Call, size int, cmds ...cluster.Command) bool {
 	for _, cmd := range cmds {
 		if !d.cfg.Quotas.Of(c.User).Log(size) {
 			c.Fail(quota.ErrTooMany)
-			return
+			return false
 		}
 		if _, err := web.Commit(c, d.cfg.Propose, cmd); err != nil {
 			c.Fail(err)
-			return
+			return false
 		}
 	}
-	c.JSON([]byte("{}"))
+	return true
 }
 
 // Starred reports whether the owner of a file has starred it.

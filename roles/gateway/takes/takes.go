@@ -2,7 +2,7 @@
 // made it and what they think of it. It promises that a take is only ever its owner's. It
 // refuses to hold any of it: results and facts are rows, graphs are blobs.
 //
-//	takes.go  the list                shots.go  how shots are called
+//	takes.go  the list                shots.go  rename a shot, move takes
 //	marks.go  star, reject, remove    job.go    what made a take, and once more
 //	all.go    all of them, with image sequences grouped
 //	facts.go  prompt and seeds        nodes.go  the graph, for Compare
@@ -158,10 +158,10 @@ func (d *Desk) List(c *web.Call) {
 
 // shown is a file with its facts.
 func shown(owner cluster.User, f *files.File, row *takes.Take, names *shots.List, gpus map[cluster.WorkerID]string) take {
-	shot := names.Lookup(row.Shot, row.Model)
+	shot := names.Of(row)
 	t := take{
 		ID: idOf(f), File: f.Place, Kind: KindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
-		Shot: shot.Name, ShotTitle: names.Title(shot.Name), ShotID: shot.Key, Number: row.Number, Item: f.Item, history: row.History,
+		Shot: shot.Name, ShotTitle: names.TitleOf(shot), ShotID: shot.Key, Number: row.Number, Item: f.Item, history: row.History,
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
 		Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,

@@ -19,6 +19,7 @@ type Result struct {
 	File    files.File
 	Row     takes.Take
 	Shot    string // the shot that it is listed in, which may combine several values of Row.Shot
+	MovedTo string // likewise for Row.Moved.Shot
 	Removed bool   // it is in the bin, where it keeps its number
 }
 

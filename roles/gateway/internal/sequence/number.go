@@ -17,6 +17,8 @@ type JobTable interface {
 // span is a take with the lowest and highest number that the table gave its files.
 type span struct {
 	take      *Take
+	key, shot string // as stored, and as listed
+	moved     bool
 	low, high int64
 	ended     int64 // when its job ended, in milliseconds
 }
@@ -36,7 +38,11 @@ func (g *Grouper) number(u cluster.User, all []Take, extraFrames func(history cl
 	shots := map[string][]span{}
 	for i := range all {
 		first := &all[i].Results[0]
-		s := span{take: &all[i], low: first.Row.Number, high: first.Row.Number}
+		s := span{take: &all[i], key: first.Row.Shot, shot: cmp.Or(first.Shot, first.Row.Shot), low: first.Row.Number, high: first.Row.Number}
+		if to := first.Row.Moved; to.Shot != "" {
+			shots[to.Shot] = append(shots[to.Shot], span{&all[i], to.Shot, cmp.Or(first.MovedTo, to.Shot), true, to.Number, to.Number, to.At})
+			s.take = &Take{} // it still uses up a number in its original shot
+		}
 		if s.low == 0 {
 			continue
 		}
@@ -66,8 +72,8 @@ func (g *Grouper) number(u cluster.User, all []Take, extraFrames func(history cl
 			return cmp.Or(cmp.Compare(a.low, b.low), cmp.Compare(a.ended, b.ended))
 		})
 		var previous span
-		var number int64
-		for _, s := range spans {
+		var number, lastMove int64
+		for i, s := range spans {
 			gap := max(0, s.low-previous.high-1)
 			for _, j := range deleted[shot] {
 				if gap > 1 && j.ended >= previous.ended && j.ended <= s.ended {
@@ -79,6 +85,10 @@ func (g *Grouper) number(u cluster.User, all []Take, extraFrames func(history cl
 			number += gap + 1
 			s.take.Number = number
 			s.high = max(s.high, previous.high)
+			if s.moved {
+				lastMove = max(lastMove, previous.ended, s.ended)
+			}
+			spans[i].ended = max(s.ended, lastMove) // mergeShots needs them in order of time
 			previous = s
 		}
 	}
@@ -89,14 +99,13 @@ func (g *Grouper) number(u cluster.User, all []Take, extraFrames func(history cl
 // former and present ids. Each take continues from the earlier takes of the other keys.
 func mergeShots(spans []span) {
 	slices.SortFunc(spans, func(a, b span) int {
-		return cmp.Or(cmp.Compare(a.ended, b.ended), cmp.Compare(a.take.Results[0].Row.Shot, b.take.Results[0].Row.Shot), cmp.Compare(a.low, b.low))
+		return cmp.Or(cmp.Compare(a.ended, b.ended), cmp.Compare(a.key, b.key), cmp.Compare(a.low, b.low))
 	})
 	type part struct{ shot, key string }
 	highest := map[part]int64{}
 	total := map[string]int64{} // of highest, by shot
 	for _, s := range spans {
-		first := &s.take.Results[0]
-		p := part{cmp.Or(first.Shot, first.Row.Shot), first.Row.Shot}
+		p := part{s.shot, s.key}
 		others := total[p.shot] - highest[p]
 		highest[p] = max(highest[p], s.take.Number)
 		total[p.shot] = others + highest[p]

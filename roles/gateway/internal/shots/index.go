@@ -60,7 +60,13 @@ func New(cfg Config) *Index {
 // Of returns a user's shots as they are now. It must not be called while a table is being read.
 func (x *Index) Of(ctx context.Context, u cluster.User) *List {
 	x.forgetLastCourse()
-	l := newList(x.seed, x.workflows(ctx, u), x.usageOf(u))
+	workflows, r := x.workflows(ctx, u), x.recordsOf(u)
+	l := newList(x.seed, workflows, r.used)
+	l.stored, l.renamed = r.stored, map[string]string{}
+	for as, title := range r.titles {
+		key := l.Lookup(as.key, as.model).Key
+		l.renamed[key] = max(l.renamed[key], title)
+	}
 	if x.cfg.Titles != nil {
 		l.title = x.cfg.Titles()
 	}

@@ -35,7 +35,9 @@ type List struct {
 	used       map[string]usage
 	keysByName map[string]string // the key last used, by the nameKey of a workflow id and a job title
 
-	title func(name string) string // may be nil
+	title   func(name string) string // may be nil
+	stored  map[storedAs]bool        // see records
+	renamed map[string]string        // titles by key
 }
 
 func newList(seed maphash.Seed, workflows []*workflow, used map[string]usage) *List {
@@ -126,12 +128,13 @@ func (l *List) Title(name string) string {
 	return l.title(name)
 }
 
-// Titles returns the titles of the workflows in Names, by the same keys.
+// Titles returns the titles of the workflows in Names, by the same keys, and those of renamed shots.
 func (l *List) Titles() map[string]string {
 	titles := l.Names()
 	for key, name := range titles {
 		titles[key] = l.Title(name)
 	}
+	maps.Copy(titles, l.renamed)
 	return titles
 }
 
@@ -153,10 +156,17 @@ func (l *List) Lookup(key, model string) Shot {
 }
 
 // Assign returns the name of a job that is being queued and the key to store, given its extra_data and its main model.
+// The name is the shot's title if the user renamed it.
 func (l *List) Assign(extraData json.RawMessage, model string) Shot {
+	s := l.assign(extraData, model)
+	s.Name = cmp.Or(l.Renamed(l.Lookup(s.Key, model)), s.Name)
+	return s
+}
+
+func (l *List) assign(extraData json.RawMessage, model string) Shot {
 	h, id := hintOf(extraData), cluster.Clip(comfy.WorkflowID(extraData), maxKey)
 	_, known := l.used[h.Shot]
-	if h.Shot != "" && len(h.Shot) <= maxKey && (known || WorkflowID(h.Shot) == id) {
+	if h.Shot != "" && len(h.Shot) <= maxKey && (known || WorkflowID(h.Shot) == id || strings.Contains(h.Shot, newShotMark)) {
 		return Shot{h.Shot, l.Lookup(h.Shot, model).Name}
 	}
 	var candidates []*workflow

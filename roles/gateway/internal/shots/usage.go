@@ -23,27 +23,53 @@ type usage struct {
 	last  int64  // when the newest was
 }
 
-// usageOf returns an entry for each key that a job or take of the user has.
-func (x *Index) usageOf(u cluster.User) map[string]usage {
-	used := map[string]usage{}
+// records hold what a user's takes and jobs say about their shots.
+type records struct {
+	used   map[string]usage  // has an entry for each key of a job or take
+	stored map[storedAs]bool // true if it has a take or an unfinished job
+	titles map[storedAs]string
+}
+
+func (x *Index) recordsOf(u cluster.User) records {
+	r := records{map[string]usage{}, map[storedAs]bool{}, map[storedAs]string{}}
+	renamed := map[string]bool{}
 	x.cfg.Takes(func(t *takes.Table, ft *files.Table) {
-		ft.Results(u, func(f *files.File) {
+		titled := func(f *files.File) (takes.Take, storedAs) {
 			row, _ := t.Take(u, f.Place.Path())
-			used[row.Shot] = usage{}
+			as := storedAs{row.CurrentShot(), row.Model}
+			if row.ShotTitle != "" {
+				r.titles[as], renamed[as.key] = max(r.titles[as], row.ShotTitle), true
+			}
+			return row, as
+		}
+		ft.Binned(u, func(f *files.File) { titled(f) })
+		ft.Results(u, func(f *files.File) {
+			row, as := titled(f)
+			r.used[row.Shot], r.used[as.key] = usage{}, usage{}
+			if f.Origin.Role != files.RoleCompanion {
+				r.stored[as] = true
+			}
 		})
 	})
 	if x.cfg.Jobs == nil {
-		return used
+		return r
+	}
+	add := func(j *jobs.Job, open bool) {
+		if !renamed[j.WorkflowID] { // its title isn't a workflow's name
+			r.used[j.WorkflowID] = r.used[j.WorkflowID].with(j)
+		}
+		as := storedAs{j.WorkflowID, j.Recipe.Model}
+		r.stored[as] = r.stored[as] || open
 	}
 	x.cfg.Jobs(func(t *jobs.Table) {
 		for _, j := range t.Ended(u) {
-			used[j.WorkflowID] = used[j.WorkflowID].with(j)
+			add(j, false)
 		}
 		for _, j := range t.Open(u) {
-			used[j.WorkflowID] = used[j.WorkflowID].with(&j)
+			add(&j, true)
 		}
 	})
-	return used
+	return r
 }
 
 func (u usage) with(j *jobs.Job) usage {
