@@ -37,6 +37,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
+	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
 	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
 	"github.com/ahelme/comfyume/roles/gateway/internal/minversion"
 	"github.com/ahelme/comfyume/roles/gateway/internal/missingroutes"
@@ -208,6 +209,7 @@ type Gateway struct {
 	shared    *shared.Handler
 	shots     *shots.Index
 	cut       *cut.Service
+	frames    *frames.Service
 	failures  *failures.Handler
 	dailies   *dailies.Desk
 	uploads   *uploads.Desk
@@ -296,7 +298,9 @@ func New(cfg Config) *Gateway {
 	})
 	g.apiv2 = apiv2.New(apiv2.Config{Tables: cfg.Tables, Prompts: g.prompts, Reader: g.reader, Media: g.media, Turns: cfg.Turns, Subscribe: cfg.Subscribe, Holds: cfg.SignIn.Holds})
 	g.krita = &krita.Desk{Media: g.media, Known: g.caps}
-	g.vhs = vhs.New(vhs.Config{Files: cfg.Tables.Files, Blobs: cfg.Blobs, ServeFile: g.media.Whole, Converter: ffmpeg.New(cfg.Blobs), Logger: g.log})
+	converter := ffmpeg.New(cfg.Blobs) // shared, so that its limits apply to the whole gateway
+	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: converter, Quotas: g.quotas, Propose: cfg.Propose, Logger: g.log}
+	g.vhs = vhs.New(vhs.Config{Files: cfg.Tables.Files, Blobs: cfg.Blobs, ServeFile: g.media.Whole, Converter: converter, Logger: g.log})
 	g.rgthree = &rgthree.Handler{Workshop: g.caps}
 	g.missing = missingroutes.New(missingroutes.Config{
 		Jobs: cfg.Tables.Jobs, Request: g.reader.Item, Classes: g.caps.Info, Owners: g.caps.RouteOwners, Propose: cfg.Propose, Changed: func(u cluster.User) { g.hub.Refresh(u) }, Logger: g.log,

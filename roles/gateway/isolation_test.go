@@ -105,6 +105,8 @@ var law = map[string]rule{
 	"GET /workshop/takes/{take}/settings": {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/settings"} }},
 	"GET /workshop/dailies":               {own, at("/workshop/dailies")}, "POST /workshop/takes/{take}/daily": {acts, nil}, "POST /workshop/dailies/{id}/remove": {acts, nil},
 
+	"POST /workshop/frames": {acts, nil}, // TestIsolationOfFrames names another participant's take and upload
+
 	"GET /workshop/shared": {own, at("/workshop/shared")}, "GET /workshop/shared/{share}": {own, shareAt("")}, "GET /workshop/shared/{share}/media": {own, shareAt("/media")},
 	"GET /workshop/shared/{share}/markers.edl": {own, shareAt("/markers.edl")}, "GET /workshop/shared/{share}/markers.csv": {own, shareAt("/markers.csv")},
 	"GET /workshop/shared/{share}/comments": {own, shareAt("/comments")}, "POST /workshop/shared/{share}/comments": {acts, nil}, "POST /workshop/shared/{share}/comments/{comment}/remove": {acts, nil},

@@ -9,6 +9,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
+	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
@@ -165,6 +166,7 @@ func (g *Gateway) serverRoutes() []route {
 		{"POST", "/workshop/takes/{take}/again", writes, takes.MaxAsked, g.takes.Again},
 		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},
 		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},
+		{"POST", "/workshop/frames", writes, frames.MaxRequest, g.frames.Extract},
 		{"GET", "/workshop/dailies", reads, 0, desk.Page("dailies", g.dailies.List)},
 		{"POST", "/workshop/dailies/{id}/remove", writes, takes.MaxAsked, g.dailies.Withdraw},
 		{"GET", "/workshop/uploads", reads, 0, desk.Page("uploads", g.uploads.List)},

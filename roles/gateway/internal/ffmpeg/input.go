@@ -46,7 +46,7 @@ func demuxer(ext string) string {
 		return "ogg"
 	case ".aif", ".aiff":
 		return "aiff"
-	case ".avi", ".mxf", ".gif", ".wav", ".mp3", ".flac", ".aac":
+	case ".avi", ".mxf", ".gif", ".apng", ".wav", ".mp3", ".flac", ".aac":
 		return ext[1:]
 	}
 	return ""

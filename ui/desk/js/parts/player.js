@@ -1,11 +1,13 @@
 // One take at full size, or two against each other.
 import { CommentPanel } from "./comment-panel.js";
-import { $, button, el, icon, link } from "./dom.js";
+import { $, act, button, el, icon, link } from "./dom.js";
 import { address, downloadLink } from "./file.js";
 import { isWebKit } from "./film.js";
+import { lineage } from "./lineage.js";
 import { Medium } from "./medium.js";
 import { differences, facts, marked, origin } from "./differ.js";
 import { still } from "./still.js";
+import { UseFrame } from "./use-frame.js";
 import { Viewer, isTyping } from "./viewer.js";
 import { day } from "./words.js";
 
@@ -44,9 +46,10 @@ class Player {
       "aria-label": "Wipe position" });
     this.top = el("header");
     this.reel = el("nav.reel");
+    this.useFrame = new UseFrame(this.film);
     this.actions = el("div.take-actions");
     this.side = el("div.take-details");
-    this.box.append(this.top, this.viewer.node, this.reel, el("aside", this.actions, this.comments?.node, this.side));
+    this.box.append(this.top, this.viewer.node, this.reel, el("aside", this.useFrame.node, this.actions, this.comments?.node, this.side));
   }
 
   open() {
@@ -239,6 +242,7 @@ class Player {
   /** about says what made the take, or what differs between the two. */
   about() {
     const { a, b } = this;
+    this.useFrame.show(b ? null : this.medium(a), a.file.type === "input" ? a.file.filename : title(a));
     if (this.side.contains(document.activeElement) && document.activeElement.matches("textarea")) return;
     const of = (take) => facts(take, this.more.get(take), this.medium(take).seen);
     if (b) {
@@ -256,9 +260,19 @@ class Player {
       (workflow || again) && el("div.deeds", workflow && link("Open workflow", `../?${new URLSearchParams({ take: a.id })}`, { icon: "flow" }),
         again && button("Run again", { icon: "retry", title: "Run again with the same settings and seed", press: () => this.how.again(a) })),
       workflow === false && el("p.quiet", "This take's workflow isn't available. The take may have been created outside this workshop, or the machine that stores its workflow may be offline."),
+      lineage(this.more.get(a), (link) => act(this.followLink(link))),
       this.note("Note", a),
       el("dl", [...of(a), ...origin(a, this.medium(a).seen)].map(([name, words]) => [el("dt", name), el("dd", words)]), companions(a)),
       this.how.drop && button("Delete take", { icon: "bin", look: "plain", class: "button drop", press: () => this.drop() }));
+  }
+
+  /** @param {import("./lineage.js").Link} link Opens its take, paused at its frame, even if the page's filter hides that take. */
+  async followLink({ take: id, at_ms: position }) {
+    const take = this.how.all().find((one) => one.id === id) ?? await this.how.more({ id });
+    if (!this.box.open) return;
+    Object.assign(this, { a: take, b: null });
+    this.show();
+    this.film.cue(position);
   }
 
   words(name, text, other) {
@@ -317,16 +331,16 @@ class Player {
   key(e) {
     if (isTyping(e) || e.ctrlKey || e.metaKey || e.altKey) return;
     const mine = this.b && this.way === "flip" && this.flipped ? this.b : this.a;
-    const act = {
+    const action = {
       arrowup: () => this.other(-1), arrowdown: () => this.other(1), s: () => this.mark(mine, "star"), x: () => this.mark(mine, "reject"),
       c: () => this.compare(), f: this.b && !e.shiftKey && (() => this.flip()), n: () => $("textarea", this.side)?.focus(), a: () => this.comments?.focus(),
     }[e.key.toLowerCase()];
-    if (!act || e.target.type === "range" && e.key.startsWith("Arrow")) {
+    if (!action || e.target.type === "range" && e.key.startsWith("Arrow")) {
       this.viewer.key(e);
       return;
     }
     e.preventDefault();
-    act();
+    action();
   }
 }
 

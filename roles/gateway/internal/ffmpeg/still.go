@@ -1,0 +1,51 @@
+package ffmpeg
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+)
+
+// Limits of one still image.
+const (
+	stillTimeout = 90 * time.Second // for several seconds of 4K HEVC on a small server
+	maxStill     = 64 << 20         // bytes
+)
+
+// ErrTooSlow reports that a still image was not reached in time.
+var ErrTooSlow = errors.New("ffmpeg ran out of time")
+
+// Still returns the first frame that leaves a filter chain, as a PNG. Unlike Encode, it fails when
+// its time is up, because ffmpeg would otherwise deliver an earlier frame.
+func (r *Runner) Still(ctx context.Context, user cluster.User, in Input, filters string) (_ []byte, err error) {
+	release, err := r.encoders.acquire(ctx, user)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	w, err := r.NewWorkspace("")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, w.Close()) }()
+	ctx, cancel := context.WithTimeoutCause(ctx, stillTimeout, ErrTooSlow)
+	defer cancel()
+	options := []string{
+		"-nostdin", "-map", "0:v:0", "-vf", filters, "-filter_threads", "1", "-frames:v", "1", "-threads", "1",
+		"-c:v", "png", "-pred", "paeth", "-compression_level", "3", "-f", "image2pipe", "-y", outputName,
+	}
+	if err := w.Run(ctx, &in, options, io.Discard); err != nil {
+		return nil, err
+	}
+	f, size, err := w.Open(outputName, maxStill)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	image := make([]byte, size)
+	_, err = io.ReadFull(f, image)
+	return image, err
+}
