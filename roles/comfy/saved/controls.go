@@ -15,13 +15,15 @@ import (
 // Control is a widget that can be edited without opening a subgraph. App Mode can show only these.
 type Control struct {
 	// Node and Widget identify it in extra.linearData. Node is inside a subgraph if the widget was
-	// promoted by frontend 1.37.
+	// promoted by frontend 1.37. It is then "outer:inner" if an earlier node in the file has the same id.
 	Node, Widget string
 	Label        string   // its label in the workflow, or ""
 	Title        string   // its node's title, or ""
 	NodeName     string   // its node's title, subgraph name or type
 	Sockets      []string // the labels or names of the top-level inputs that its node feeds
 	Targets      []Target // never empty
+
+	node int // its index in document.all
 }
 
 // Target is an input in the result of Prompt.
@@ -45,9 +47,10 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 	// Subgraph fields and primitive nodes pass their values along links. Each value is replaced
 	// with a marker, and the conversion shows where it arrives.
 	var all []Control
-	sockets := doc.sockets()
+	sockets, owners := doc.sockets(), doc.owners()
+	promoted := map[*node][]int{} // the controls of inner nodes, which all uses of their subgraph share
 	add := func(n *node, widget string, targets ...Target) json.RawMessage {
-		c := Control{Node: string(n.ID), Widget: widget, Title: string(n.Title), NodeName: cmp.Or(string(n.Title), n.Type), Sockets: sockets[n.ID], Targets: targets}
+		c := Control{Node: string(n.ID), Widget: widget, Title: string(n.Title), NodeName: cmp.Or(string(n.Title), n.Type), Sockets: sockets[n.ID], Targets: targets, node: n.index}
 		c.Label = string(n.input(widget).Label)
 		all = append(all, c)
 		return rawjson.Quote(controlMarker + strconv.Itoa(len(all)-1))
@@ -68,12 +71,17 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 				c.Label, c.NodeName = cmp.Or(c.Label, string(f.Label)), string(cmp.Or(n.Title, g.Name))
 			}
 			for _, entry := range n.Properties.ProxyWidgets {
-				// App Mode looks for the id among the top-level nodes first.
-				if len(entry) < 2 || doc.node(entry[0]) != nil {
+				if len(entry) < 2 {
 					continue
 				}
-				if inner, widget := g.node(entry[0]), string(entry[1]); inner != nil && inner.input(widget).Link == "" {
-					add(inner, widget, Target{string(n.ID + ":" + inner.ID), widget})
+				inner, widget := g.node(entry[0]), string(entry[1])
+				if inner == nil || inner.input(widget).Link != "" || slices.ContainsFunc(promoted[inner], func(i int) bool { return all[i].Widget == widget }) {
+					continue
+				}
+				promoted[inner] = append(promoted[inner], len(all))
+				add(inner, widget)
+				if c := &all[len(all)-1]; owners[inner.ID] != inner {
+					c.Node, c.Sockets = string(n.ID+":"+inner.ID), nil
 				}
 			}
 			n.Values, n.Properties.ProxyWidgets, n.Properties.Quarantine = rawjson.List(markers), nil, nil
@@ -88,6 +96,11 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 	if m.walk(&scope{graph: &doc.graph}); m.fuel <= 0 {
 		return nil, errLoop
 	}
+	for _, p := range m.placed {
+		for _, i := range promoted[p.node] {
+			all[i].Targets = append(all[i].Targets, Target{p.id, all[i].Widget})
+		}
+	}
 	for _, nodeID := range slices.Sorted(maps.Keys(m.out)) {
 		inputs := m.out[nodeID].Inputs
 		for _, input := range slices.Sorted(maps.Keys(inputs)) {
@@ -101,6 +114,27 @@ func Controls(raw []byte, info *workflow.ObjectInfo) ([]Control, error) {
 	return slices.DeleteFunc(all, func(c Control) bool {
 		return len(c.Targets) == 0 || m.out[c.Targets[0].Node].Inputs[c.Targets[0].Input] == nil
 	}), nil
+}
+
+// owners returns the first node with each id. A page gives the others new ids when it opens the workflow.
+func (d *document) owners() map[id]*node {
+	out := map[id]*node{}
+	for _, n := range slices.Backward(d.all) {
+		out[n.ID] = n
+	}
+	return out
+}
+
+// locate returns the node that Control.Node names, or nil.
+func (d *document) locate(address string) *node {
+	if at := slices.IndexFunc(d.all, func(n *node) bool { return string(n.ID) == address }); at >= 0 {
+		return d.all[at]
+	}
+	outer, inner, _ := strings.Cut(address, ":")
+	if n := d.node(id(outer)); n != nil && d.subgraphs[n.Type] != nil {
+		return d.subgraphs[n.Type].node(id(inner))
+	}
+	return nil
 }
 
 // input returns the saved input of this name, or the zero value.
@@ -138,18 +172,23 @@ type Label struct {
 // the widget's input, so an input that wasn't saved is appended. unlabelled lists those that can't
 // have one. raw must be a valid workflow.
 func Relabel(raw []byte, labels []Label) (relabelled []byte, unlabelled []Label) {
-	byNode := map[id][]Label{}
+	doc, err := parse(raw)
+	spans := nodeSpans(raw)
+	if err != nil || len(spans) != len(doc.all) {
+		return raw, labels
+	}
+	byNode := map[*node][]Label{}
 	for _, l := range labels {
-		byNode[id(l.Node)] = append(byNode[id(l.Node)], l)
+		n := doc.locate(l.Node)
+		byNode[n] = append(byNode[n], l)
 	}
 	var edits []rawjson.Edit
-	for _, at := range nodeSpans(raw) { // top-level nodes come first
-		var n node
-		if json.Unmarshal(raw[at.Start:at.End], &n) != nil || byNode[n.ID] == nil {
+	for i, at := range spans {
+		n := doc.all[i]
+		own := byNode[n]
+		if own == nil {
 			continue
 		}
-		own := byNode[n.ID]
-		delete(byNode, n.ID)
 		var members rawjson.Object
 		var stored struct{ Inputs []rawjson.Object }
 		if PageOnly(n.Type) || json.Unmarshal(raw[at.Start:at.End], &members) != nil || json.Unmarshal(raw[at.Start:at.End], &stored) != nil {

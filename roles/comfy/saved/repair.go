@@ -93,14 +93,23 @@ func repairNode(raw []byte, n *node, g *graph) (fixed []byte, problem string) {
 	if problem != "" {
 		return nil, problem
 	}
-	object, err := rawjson.ParseObject(raw)
-	if err != nil {
+	if fixed = storeFields(raw, n, list, overrides); fixed == nil {
 		return nil, "the stored values cannot be read"
 	}
-	rawProperties, _ := object.Lookup("properties")
-	properties, err := rawjson.ParseObject(rawProperties)
+	return fixed, ""
+}
+
+// storeFields returns the JSON of a subgraph node with list, which is in the order of its fields, as its values.
+// It removes the quarantined entries that would override them. It returns nil if the node can't be read.
+func storeFields(raw []byte, n *node, list []json.RawMessage, overrides func(quarantined) bool) []byte {
+	object, err := rawjson.ParseObject(raw)
 	if err != nil {
-		return nil, "the stored values cannot be read"
+		return nil
+	}
+	rawProperties, _ := object.Lookup("properties")
+	properties, err := rawjson.ParseObject(rawjson.OrEmpty(rawProperties))
+	if err != nil {
+		return nil
 	}
 	properties.Delete("proxyWidgets")
 	if proxies := n.Properties.ProxyWidgets; slices.ContainsFunc(proxies, showsInnerWidget) {
@@ -109,7 +118,7 @@ func repairNode(raw []byte, n *node, g *graph) (fixed []byte, problem string) {
 		padding := slices.Repeat(proxyList{{ownField, placeholder}}, len(list))
 		properties.Set("proxyWidgets", rawjson.Encode(slices.Concat(padding, proxies)))
 	}
-	if overridden {
+	if quarantine := n.quarantine(); slices.ContainsFunc(quarantine, overrides) {
 		var kept []json.RawMessage
 		for _, q := range slices.DeleteFunc(quarantine, overrides) {
 			kept = append(kept, q.raw)
@@ -117,9 +126,14 @@ func repairNode(raw []byte, n *node, g *graph) (fixed []byte, problem string) {
 		properties.Set("proxyWidgetErrorQuarantine", rawjson.List(kept))
 	}
 	object.Set("properties", properties.Bytes())
+	return storeValues(object, list)
+}
+
+// storeValues returns the JSON of a node with list as its values.
+func storeValues(object rawjson.Object, list []json.RawMessage) []byte {
 	object.Set("widgets_values", rawjson.List(list))
 	object.Delete("widgets_values_named") // it may hold the values from before; a frontend writes it again
-	return object.Bytes(), ""
+	return object.Bytes()
 }
 
 // showsInnerWidget reports whether a proxyWidgets entry puts an inner node's widget on the subgraph node. The

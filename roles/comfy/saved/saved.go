@@ -3,12 +3,14 @@
 // frontend's own prompts of ComfyUI's templates (make verdicts). It refuses to run scripts: what a pack's
 // own widget would send, it cannot know.
 //
-// It also lists what a workflow uses (Outline), names the values of subgraph nodes (Layout), and repairs those
+// ExactPrompt declines a workflow unless the result is certain, and WithValues edits one. The package
+// also lists what a workflow uses (Outline), names the values of subgraph nodes (Layout), and repairs those
 // that frontends misread (Repair).
 package saved
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,8 +31,9 @@ type graph struct {
 	Inputs []slot // of a subgraph
 	Name   id
 
-	knownFields []field     // cached by fields
-	linked      map[id]bool // cached by mayBePageOnly
+	knownFields []field      // cached by fields
+	linked      map[id]bool  // cached by mayBePageOnly
+	linksByID   map[id]*link // cached by link
 }
 
 type node struct {
@@ -47,7 +50,10 @@ type node struct {
 		Quarantine   json.RawMessage `json:"proxyWidgetErrorQuarantine"`
 		ServerClass  json.RawMessage `json:"Node name for S&R"`
 		Models       json.RawMessage
+		Replaces     json.RawMessage `json:"Run widget replace on values"`
 	}
+
+	index int // in document.all
 }
 
 func (n *node) disabled() bool { return n.Mode == muted || n.Mode == bypassed }
@@ -58,6 +64,7 @@ type slot struct {
 	Link   id
 	Label  id
 	Widget json.RawMessage // set if the input is a widget
+	Links  []id            `json:"linkIds"` // of a subgraph's input
 }
 
 // id is a number or a text in the file; "" for null.
@@ -118,14 +125,23 @@ type scope struct {
 type Node struct {
 	Class  string                     `json:"class_type"`
 	Inputs map[string]json.RawMessage `json:"inputs"`
+	Meta   map[string]string          `json:"_meta,omitempty"` // ExactPrompt sets its "title"
+}
+
+// placement is a node of a prompt with its origin in the workflow.
+type placement struct {
+	id    string
+	scope *scope
+	node  *node
 }
 
 type maker struct {
 	info      *workflow.ObjectInfo
 	subgraphs map[string]*graph
 	out       map[string]Node
-	fuel      int   // a file may have loops
-	err       error // the first node whose values could not be read
+	placed    []placement // the nodes of out
+	fuel      int         // a file may have loops
+	err       error       // the first node whose values could not be read
 }
 
 var errLoop = errors.New("the workflow has a loop, or is too large")
@@ -134,6 +150,8 @@ var errLoop = errors.New("the workflow has a loop, or is too large")
 type document struct {
 	graph
 	subgraphs map[string]*graph
+	graphs    []*graph // the top, then the subgraphs in the order of the file
+	all       []*node  // their nodes, in the same order
 }
 
 func parse(raw []byte) (*document, error) {
@@ -145,8 +163,16 @@ func parse(raw []byte) (*document, error) {
 		return nil, fmt.Errorf("could not read the workflow: %s", cluster.MessageOf(written.JSONError(raw, err)))
 	}
 	doc := &document{graph: top.graph, subgraphs: map[string]*graph{}}
+	doc.graphs = []*graph{&doc.graph}
 	for _, g := range top.Definitions.Subgraphs {
 		doc.subgraphs[string(bytes.Trim(g.ID, `"`))] = &g
+		doc.graphs = append(doc.graphs, &g)
+	}
+	for _, g := range doc.graphs {
+		for i := range g.Nodes {
+			g.Nodes[i].index = len(doc.all)
+			doc.all = append(doc.all, &g.Nodes[i])
+		}
 	}
 	return doc, nil
 }
@@ -162,14 +188,19 @@ func Prompt(raw []byte, info *workflow.ObjectInfo) (map[string]Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	m, err := convert(doc, info)
+	if err != nil {
+		return nil, err
+	}
+	return m.out, nil
+}
+
+func convert(doc *document, info *workflow.ObjectInfo) (*maker, error) {
 	m := newMaker(doc, info)
 	if m.walk(&scope{graph: &doc.graph}); m.fuel <= 0 {
 		return nil, errLoop
 	}
-	if m.err != nil {
-		return nil, m.err
-	}
-	return m.out, nil
+	return m, m.err
 }
 
 // into is the inside of a node that is a subgraph, else nil.
@@ -201,7 +232,8 @@ func (m *maker) walk(s *scope) {
 				inputs[in.Name] = v
 			}
 		}
-		m.out[s.prefix+string(n.ID)] = Node{n.Type, inputs}
+		m.out[s.prefix+string(n.ID)] = Node{Class: n.Type, Inputs: inputs}
+		m.placed = append(m.placed, placement{s.prefix + string(n.ID), s, n})
 	}
 }
 
@@ -212,28 +244,44 @@ func (g *graph) node(i id) *node {
 	return nil
 }
 
-// follow is what comes over a wire: [node, slot], a value, or nil.
-func (m *maker) follow(s *scope, wire, kind id) json.RawMessage {
-	at := slices.IndexFunc(s.Links, func(l link) bool { return l.ID == wire })
-	if m.fuel--; wire == "" || at < 0 || m.fuel <= 0 {
+// link returns the link with this id, or nil.
+func (g *graph) link(wire id) *link {
+	if wire == "" {
 		return nil
 	}
-	l := s.Links[at]
+	if g.linksByID == nil {
+		g.linksByID = map[id]*link{}
+		for i := range slices.Backward(g.Links) {
+			g.linksByID[g.Links[i].ID] = &g.Links[i]
+		}
+	}
+	return g.linksByID[wire]
+}
+
+// follow is what comes over a wire: [node, slot], a value, or nil.
+func (m *maker) follow(s *scope, wire, kind id) json.RawMessage {
+	l := s.link(wire)
+	if m.fuel--; l == nil || m.fuel <= 0 {
+		return nil
+	}
 	from, out := s.node(l.From), l.FromSlot.index()
 	switch {
 	case l.From == inlet && s.outer != nil && out < len(s.Inputs):
 		m.fuel -= s.as.weight()
-		return m.given(s, s.Inputs[out].Name, kind)
+		return m.given(s, s.Inputs[out], kind)
 	case from == nil || from.Mode == muted:
 		return nil
 	case from.Type == "PrimitiveNode":
 		m.fuel -= from.weight()
 		return append(from.list(), nil)[0]
-	case from.Mode == bypassed || passesThrough(from.Type):
-		return m.follow(s, from.through(out, kind), kind)
+	case passesThrough(from.Type):
+		return m.follow(s, from.firstLink(), kind)
+	case from.Mode == bypassed:
+		in := m.bypass(from, out, kind)
+		return m.follow(s, in.Link, in.Type)
 	case setterOf(from.Type) != "":
 		if where, set := m.setter(s, from); set != nil {
-			return m.follow(where, set.through(0, kind), kind)
+			return m.follow(where, set.firstLink(), kind)
 		}
 		return nil
 	case PageOnly(from.Type):
@@ -251,40 +299,61 @@ func (m *maker) follow(s *scope, wire, kind id) json.RawMessage {
 	return nil
 }
 
-// through is the wire that a node passes on which does not run: that opposite the output if it fits, else
-// the first that does.
-func (n *node) through(out int, kind id) id {
-	fits := func(in slot) bool { return in.Type == kind || in.Type == "*" || kind == "*" || passesThrough(n.Type) }
-	if out < len(n.Inputs) && fits(n.Inputs[out]) {
-		return n.Inputs[out].Link
+func (n *node) firstLink() id {
+	if len(n.Inputs) == 0 {
+		return ""
 	}
-	if i := slices.IndexFunc(n.Inputs, fits); i >= 0 {
-		return n.Inputs[i].Link
-	}
-	return ""
+	return n.Inputs[0].Link
 }
 
 // given is what a subgraph gets at one of its inputs; nil leaves the values inside it.
-func (m *maker) given(s *scope, name string, kind id) json.RawMessage {
-	for _, in := range s.as.Inputs {
-		if in.Name != name {
-			continue
-		}
-		if v := m.follow(s.outer, in.Link, kind); v != nil {
-			return v
-		}
+func (m *maker) given(s *scope, input slot, kind id) json.RawMessage {
+	if wire := s.as.input(input.Name).Link; s.outer.link(wire) != nil {
+		return m.follow(s.outer, wire, cmp.Or(input.Type, kind))
 	}
-	if v := s.as.sentValues(s.graph)[name]; v != nil {
+	return m.fieldValue(s.as, s.graph, input.Name)
+}
+
+// fieldValue returns the value that a subgraph node shows for an input of its subgraph g, or nil. Without a stored
+// value, it shows that of the first widget that the input feeds.
+func (m *maker) fieldValue(n *node, g *graph, name string) json.RawMessage {
+	if v := n.sentValues(g)[name]; v != nil {
 		return v
 	}
-	for _, l := range s.Links { // the first widget inside stands for all that hang on this input
-		to, from := s.node(l.To), l.FromSlot.index()
-		if l.From != inlet || from >= len(s.Inputs) || s.Inputs[from].Name != name || to == nil || l.ToSlot.index() >= len(to.Inputs) {
-			continue
+	for _, fed := range g.fedBy(name) {
+		if m.fuel -= 1 + len(g.Links)/100; m.fuel <= 0 {
+			break
 		}
-		if v := m.widgets(to)[to.Inputs[l.ToSlot.index()].Name]; v != nil {
+		v := m.widgets(fed.node)[fed.input.Name]
+		if inner := m.subgraphs[fed.node.Type]; inner != nil {
+			m.fuel -= 10 // bounds the depth
+			v = m.fieldValue(fed.node, inner, fed.input.Name)
+		}
+		if v != nil {
 			return v
 		}
 	}
 	return nil
+}
+
+// nodeInput is an input with its node.
+type nodeInput struct {
+	node  *node
+	input slot
+}
+
+// fedBy lists the inputs that a subgraph's input is linked to, in the order in which they were linked.
+func (g *graph) fedBy(name string) (out []nodeInput) {
+	at := slices.IndexFunc(g.Inputs, func(in slot) bool { return in.Name == name })
+	for i := range g.Nodes {
+		for _, in := range g.Nodes[i].Inputs {
+			if l := g.link(in.Link); l != nil && l.From == inlet && l.FromSlot.index() == at {
+				out = append(out, nodeInput{&g.Nodes[i], in})
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b nodeInput) int {
+		return slices.Index(g.Inputs[at].Links, a.input.Link) - slices.Index(g.Inputs[at].Links, b.input.Link)
+	})
+	return out
 }

@@ -31,9 +31,11 @@ const maxRows = 100
 
 // widgets are a node's values by input. They are saved without names, in the order of its class's inputs.
 // If they cannot be matched to the inputs, the conversion fails.
-func (m *maker) widgets(n *node) map[string]json.RawMessage {
+func (m *maker) widgets(n *node) map[string]json.RawMessage { return m.read(n).out }
+
+func (m *maker) read(n *node) *widgetReader {
 	m.fuel -= n.weight()
-	r := widgetReader{node: n, values: n.list(), out: map[string]json.RawMessage{}}
+	r := &widgetReader{node: n, values: n.list(), out: map[string]json.RawMessage{}}
 	_ = json.Unmarshal(n.Values, &r.named) // as some packs save them
 	if class, ok := m.info.Class(n.Type); ok {
 		r.read("", class.Inputs)
@@ -42,7 +44,7 @@ func (m *maker) widgets(n *node) map[string]json.RawMessage {
 		m.err = fmt.Errorf("can't match the saved values of node %s (%s) to its input %q; open the workflow in ComfyUI and save it again",
 			cluster.Plain(string(n.ID), 100), cluster.Plain(n.Type, 100), cluster.Plain(r.unmatched, 100))
 	}
-	return r.out
+	return r
 }
 
 // widgetReader matches one node's saved values to its inputs.
@@ -52,22 +54,61 @@ type widgetReader struct {
 	named     map[string]json.RawMessage // used when values is empty
 	out       map[string]json.RawMessage
 	unmatched string // the first input whose values could not be found
+
+	widgets  []widget
+	consumed []json.RawMessage // the values that were read, with defaults for those that weren't saved
+	shifted  bool              // a page would match the values differently
+}
+
+// widget is an input that has a saved value.
+type widget struct {
+	name     string
+	spec     workflow.InputSpec
+	position int // in widgets_values
+}
+
+func (r *widgetReader) widget(name string) (widget, bool) {
+	if at := slices.IndexFunc(r.widgets, func(w widget) bool { return w.name == name }); at >= 0 {
+		return r.widgets[at], true
+	}
+	return widget{}, false
+}
+
+// inputOptions are the options of an input that decide how a page treats it.
+type inputOptions struct {
+	ForceInput, Socketless, DynamicPrompts bool
+	WidgetType                             string // the input's type unless the definition names another
+	Step, Round                            float64
+	Control                                json.RawMessage `json:"control_after_generate"`
+}
+
+func optionsOf(in workflow.InputSpec) (o inputOptions) {
+	_ = json.Unmarshal(in.Config, &o) // it may have none
+	o.WidgetType = cmp.Or(o.WidgetType, in.Type)
+	return o
+}
+
+func (o inputOptions) hasWidget() bool {
+	return !o.ForceInput && (o.Socketless || isWidget(o.WidgetType))
+}
+
+// hasControl reports whether a page adds "control after generate" below the widget of this name.
+func (o inputOptions) hasControl(name string) bool {
+	if isSet(o.Control) {
+		return string(o.Control) != "false"
+	}
+	return o.WidgetType == "INT" && (name == "seed" || name == "noise_seed")
 }
 
 func (r *widgetReader) read(prefix string, inputs []workflow.InputSpec) {
 	for _, in := range inputs {
-		var c struct {
-			ForceInput, Socketless bool
-			WidgetType             string
-		}
-		_ = json.Unmarshal(in.Config, &c) // it may have none
-		switch name := prefix + in.Name; {
-		case in.Section == workflow.Hidden, c.ForceInput:
+		switch name, o := prefix+in.Name, optionsOf(in); {
+		case in.Section == workflow.Hidden, o.ForceInput:
 		case in.Type == workflow.TypeGroup:
 			r.readRows(name, in)
 		case in.UnknownKind():
 			r.readUnknown(name)
-		case c.Socketless || isWidget(cmp.Or(c.WidgetType, in.Type)):
+		case o.hasWidget():
 			v := r.next(name, in)
 			if v == nil {
 				v = in.Initial()
@@ -80,14 +121,32 @@ func (r *widgetReader) read(prefix string, inputs []workflow.InputSpec) {
 
 // next consumes an input's value. It returns nil if none was saved.
 func (r *widgetReader) next(name string, in workflow.InputSpec) json.RawMessage {
-	v := r.named[name]
+	v, o := r.named[name], optionsOf(in)
+	r.widgets = append(r.widgets, widget{name, in, len(r.consumed)})
 	if len(r.values) > 0 {
-		v, r.values = r.values[0], r.values[1:]
+		v = r.values[0]
 	}
-	if in.Type == "INT" && len(r.values) > 0 && isControl(r.values[0]) {
-		r.values = r.values[1:]
+	r.consume(in.Initial())
+	switch expected := o.hasControl(name); {
+	case len(r.values) == 0:
+		if expected {
+			r.consume(rawjson.Quote("fixed"))
+		}
+	case isControl(r.values[0]) && (expected || in.Type == "INT"):
+		r.consume(nil)
+		r.shifted = r.shifted || !expected
+	default:
+		r.shifted = r.shifted || expected
 	}
 	return v
+}
+
+// consume moves the next value to consumed, or adds fallback if there is none.
+func (r *widgetReader) consume(fallback json.RawMessage) {
+	if len(r.values) > 0 {
+		fallback, r.values = r.values[0], r.values[1:]
+	}
+	r.consumed = append(r.consumed, fallback)
 }
 
 func (r *widgetReader) set(name string, v json.RawMessage) {

@@ -118,11 +118,17 @@ func (t *Set) withForm(file string, info *workflow.ObjectInfo) (Form, []byte, er
 	return c.form, c.data, c.err
 }
 
+// FormOf returns the form of any saved workflow, such as a take's. Its fields suit saved.WithValues.
+func FormOf(raw []byte, info *workflow.ObjectInfo) (Form, error) {
+	repaired, _ := saved.Repair(raw) // saved.ExactPrompt reports the problems
+	return readForm(repaired, info)
+}
+
 // readForm returns a workflow's own form, or else derives one.
 func readForm(raw []byte, info *workflow.ObjectInfo) (Form, error) {
 	g, err := readFormGraph(raw, info)
 	if err != nil {
-		return Form{}, cluster.Errorf(cluster.Invalid, "This template can't have a form: %v.", err)
+		return Form{}, cluster.Errorf(cluster.Invalid, "This workflow can't have a form: %v.", err)
 	}
 	own := readLinearData(raw)
 	form := Form{Fields: own.fields(g.fields), Outputs: own.outputs, Source: FormSaved, OpensAsForm: own.opensAsForm}
