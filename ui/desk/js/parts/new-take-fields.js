@@ -13,6 +13,7 @@ import { el } from "./dom.js";
  * @property {string} [min]
  * @property {string} [max]
  * @property {string[]} [choices]
+ * @property {boolean} [main] GPU time grows with it.
  * @property {number} [step] A size that is not a multiple of it may be rounded.
  */
 
@@ -24,7 +25,7 @@ import { el } from "./dom.js";
  */
 
 /** @type {(field: Field) => boolean} */
-export const isSeed = (field) => field.role === "seed" || /seed(_\d+)?$/.test(field.widget);
+export const isSeed = (field) => field.kind === "integer" && (field.role === "seed" || /seed(_\d+)?$/.test(field.widget));
 
 /** @type {(field: Field) => boolean} */
 const isNumber = (field) => ["integer", "number"].includes(field.kind);
@@ -35,7 +36,7 @@ const isNumber = (field) => ["integer", "number"].includes(field.kind);
  * @param {string} value
  * @returns {HTMLInputElement} Or a select or textarea.
  */
-export function inputFor(field, value) {
+function inputFor(field, value) {
   const name = field.role || field.widget;
   if (field.kind === "text") return el("textarea", { name, rows: field.role === "prompt" ? 5 : 2 }, value);
   if (isSeed(field)) return el("input", { name, value, inputmode: "numeric", pattern: "-?[0-9]+", title: "A whole number" });
@@ -50,7 +51,7 @@ export function inputFor(field, value) {
  * @param {number} [step]
  * @returns {HTMLElement | undefined}
  */
-export function stepWarning(input, step) {
+function stepWarning(input, step) {
   if (!step) return undefined;
   const warning = el("span.quiet.small", { role: "status" });
   input.addEventListener("input", () => {
@@ -84,16 +85,18 @@ export class BatchControl {
    * @param {number[]} counts
    * @param {number} count
    * @param {Field[]} settings
+   * @param {boolean} seeded Whether new seeds give different results.
    */
-  constructor(counts, count, settings) {
+  constructor(counts, count, settings, seeded) {
     this.settings = settings;
     const onchange = () => this.#draw();
     const name = (/** @type {Field} */ field) => [field.label, settings.some((other) => other !== field && other.label === field.label) && field.node_name].filter(Boolean).join(" · ");
     this.counter = el("select", { name: "count", onchange }, counts.map((n) => el("option", { selected: n === count }, String(n))));
-    this.chooser = el("select", { name: "vary", onchange }, el("option", "Seed (new for each take)"), settings.map((field) => el("option", name(field))));
+    this.chooser = el("select", { name: "vary", onchange }, el("option", { disabled: !seeded }, "Seed (new for each take)"), settings.map((field) => el("option", name(field))));
     this.values = el("div.settings", { hidden: true });
     this.countLabel = el("label", "Takes", this.counter);
     this.varyLabel = el("label.double", "Vary", this.chooser);
+    this.#draw();
   }
 
   get count() {

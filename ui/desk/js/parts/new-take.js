@@ -1,4 +1,5 @@
 // The dialog that queues a new take, variations, the next shot or an overnight render.
+import { setting } from "./differ.js";
 import { $, button, dialog, el, icon, link, toast } from "./dom.js";
 import { get, post } from "./gate.js";
 import { InputPicker, isFileKind, listInputs } from "./input-picker.js";
@@ -18,8 +19,6 @@ import { about, clock, count, upper } from "./words.js";
  * @property {"new" | "variations" | "overnight"} [mode]
  * @property {() => unknown} [queued] Called when something was queued.
  */
-
-const sizeRoles = ["width", "height", "size", "frames", "seconds"];
 
 /**
  * Opens the dialog. Without a template, take or input, it begins with the templates.
@@ -53,16 +52,16 @@ const requestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
 /**
  * Runs a take again. If it would be a copy, or can't be one, it asks first.
  * @param {any} take
- * @param {{anyway?: boolean, allow_repeat?: boolean}} [confirmed]
+ * @param {{anyway?: boolean, refuse_repeat?: boolean}} [confirmed]
  * @returns {Promise<boolean>} False if the request failed.
  */
 export async function runAgain(take, confirmed = {}) {
   try {
-    await post(`takes/${encodeURIComponent(take.id)}/again`, { allow_repeat: false, ...confirmed });
+    await post(`takes/${encodeURIComponent(take.id)}/again`, { refuse_repeat: true, ...confirmed });
     toast("Job queued with the same settings.");
   } catch (error) {
     const { changed, repeats } = error.said ?? {};
-    if (repeats) offerNewSeeds(take, error.message, () => runAgain(take, { ...confirmed, allow_repeat: true }));
+    if (repeats) offerNewSeeds(take, error.message, () => runAgain(take, { ...confirmed, refuse_repeat: false }));
     else if (changed) {
       const body = el("ul.stack", changed.map((/** @type {string} */ text) => el("li", text)));
       dialog({ title: error.message, body, yes: "Run anyway", do: () => runAgain(take, { ...confirmed, anyway: true }) });
@@ -92,6 +91,19 @@ function offerNewSeeds(take, message, queueAnyway) {
       return false;
     }),
   });
+}
+
+/**
+ * Loads the settings that an overnight render can change, as a form. They exclude seeds, text and files.
+ * @param {any} take
+ */
+async function overnightForm(take) {
+  const { settings } = await get(`takes/${encodeURIComponent(take.id)}/settings`);
+  const fields = (/** @type {boolean} */ main) => settings.filter((/** @type {any} */ s) => s.main === main).map((/** @type {any} */ s) => ({
+    node: s.node, widget: s.input, role: s.name, label: setting(s.name), node_name: s.of,
+    kind: s.options ? "choice" : "number", value: String(s.value), choices: s.options, step: s.step,
+  }));
+  return { fields: fields(true), others: fields(false), estimate: { gpu_ms: take.gpu_ms } };
 }
 
 class NewTake {
@@ -189,6 +201,15 @@ class NewTake {
     return this.#controls.filter((control) => control instanceof InputPicker);
   }
 
+  /** @returns {any[]} */
+  #seeds() {
+    return this.#controls.filter(({ field }) => isSeed(field));
+  }
+
+  #hasTypedSeed() {
+    return this.#seeds().some(({ input }) => input.value);
+  }
+
   #showTemplates() {
     const { input } = this.options;
     if (!this.templates.length) {
@@ -204,7 +225,7 @@ class NewTake {
   /** @param {{template: string} | {take: string}} source */
   async #showForm(source) {
     const view = ++this.#view, overnight = this.mode === "overnight";
-    const [form, library] = await Promise.all([get(`new?${new URLSearchParams({ ...source, ...overnight && { overnight: "1" } })}`), this.library]);
+    const [form, library] = await Promise.all([overnight ? overnightForm(this.takes[0]) : get(`new?${new URLSearchParams(source)}`), this.library]);
     if (view !== this.#view) return;
     const name = this.takes?.length > 1 ? `${shotOf(this.takes[0])} · ${count(this.takes.length, "take")}` : this.takes ? title(this.takes[0]) : form.title;
     const heading = el("div.line", el("h2.grow", name), this.templates?.length > 1 && button("Change template", { look: "plain", press: () => this.#showTemplates() }));
@@ -239,7 +260,7 @@ class NewTake {
   #settings(fields, named = false) {
     const placeholder = (/** @type {Field} */ field) => {
       if (this.mode === "overnight") return `${field.value} (same as draft)`;
-      return field.role === "seed" && this.mode === "new" ? "Random" : undefined;
+      return isSeed(field) ? "Random" : undefined;
     };
     const controls = fields.map((field) => settingControl(field, { named, placeholder: placeholder(field) }));
     this.#controls.push(...controls);
@@ -253,22 +274,20 @@ class NewTake {
 
   #overnightFields() {
     const { fields, others } = this.form, [{ steps }] = this.takes;
-    const changeable = (/** @type {Field[]} */ list) => (list ?? []).filter((field) => ["integer", "number", "choice"].includes(field.kind) && !isSeed(field));
-    const main = changeable(fields), rest = changeable(others);
-    const fixedSteps = steps > 0 && ![...main, ...rest].some((field) => /steps/i.test(field.widget + field.label));
+    const fixedSteps = steps > 0 && ![...fields, ...others].some((field) => field.role === "steps");
     this.#controls = [];
     return [
       el("p", "Choose the settings to change for the final render. The seed, prompt and other settings stay the same. With most models, changing the size also changes the composition."),
-      this.#settings(main),
+      this.#settings(fields, true),
       fixedSteps && el("p.quiet", `This workflow always uses ${steps} steps, so it has no Steps setting.`),
-      this.#more(this.#settings(rest, true)),
+      this.#more(this.#settings(others, true)),
     ];
   }
 
   /** @param {{takes: any[], inputs: import("./input-picker.js").Input[]}} library */
   #fields({ takes, inputs }) {
     const variations = this.mode === "variations";
-    const editable = (/** @type {Field[]} */ list) => (list ?? []).filter((field) => field.kind !== "other" && !(variations && isSeed(field)));
+    const editable = (/** @type {Field[]} */ list) => list.filter((field) => field.kind !== "other" && !(variations && isSeed(field)));
     const fields = editable(this.form.fields), others = editable(this.form.others);
     const isSetting = (/** @type {Field} */ field) => !isFileKind(field.kind);
     const pickers = (/** @type {Field[]} */ list) => list.filter((field) => isFileKind(field.kind)).map((field) => {
@@ -280,17 +299,17 @@ class NewTake {
     const prompts = this.#settings(fields.filter((field) => field.role === "prompt"));
     const files = pickers(fields), settings = this.#settings(fields.filter((field) => isSetting(field) && field.role !== "prompt"));
     const rest = [pickers(others), this.#settings(others.filter(isSetting), true)].flat();
-    this.batch = variations ? new BatchControl([2, 3, 4], 4, [...fields, ...others].filter(isSetting)) : new BatchControl([1, 2, 3, 4], 1, []);
+    const { seeded } = this.form;
+    this.batch = variations ? new BatchControl([2, 3, 4], 4, [...fields, ...others].filter(isSetting), seeded) : new BatchControl([1, 2, 3, 4], 1, [], seeded);
     const { countLabel, varyLabel, values } = this.batch;
-    if (variations) return [prompts, el("div.settings", varyLabel, countLabel), values, this.#more(files, settings, rest)];
-    return [prompts, files, settings, el("div.settings", this.#shotFields(takes), countLabel), this.#more(rest)];
+    if (variations) return [prompts, files, el("div.settings", varyLabel, countLabel), values, this.#more(settings, rest)];
+    return [prompts, files, settings, el("div.settings", this.#shotFields(takes), seeded && countLabel), this.#more(rest)];
   }
 
   /** @param {any[]} takes */
   #shotFields(takes) {
     const shots = [...Map.groupBy(takes.filter((take) => take.shot_id), (take) => take.shot_id)].map(([id, [take]]) => ({ id, title: shotOf(take) }));
-    const number = Math.max(0, ...shots.map((shot) => Number(/^Shot (\d{1,6})$/.exec(shot.title)?.[1] ?? 0))) + 1;
-    this.shotName ??= el("input", { name: "shot-name", maxlength: 100, value: `Shot ${number}`, required: true });
+    this.shotName ??= el("input", { name: "shot-name", maxlength: 100, placeholder: "Named after the prompt" });
     this.shotChoice ??= el("select", { name: "shot" }, el("option", { value: "" }, "New shot"), shots.map((shot) => el("option", { value: shot.id }, shot.title)));
     return [shots.length > 0 && el("label", "Shot", this.shotChoice), el("label.double", "Shot name", this.shotName)];
   }
@@ -305,13 +324,15 @@ class NewTake {
     const prompt = previous.find(({ field }) => field.role === "prompt"), textarea = this.#controls.find(({ field }) => field.role === "prompt")?.node.querySelector("textarea");
     if (textarea && prompt && prompt.value() !== prompt.field.value) textarea.value = prompt.value();
     const newestStill = inputs.find(({ media }) => media.kind === "picture" && media.mark !== "reject");
-    for (const picker of pickers) {
-      const { kind, value } = picker.field, own = inputs.find((one) => one.value === value);
-      const sameKind = (/** @type {any} */ control) => control.field.kind === kind;
-      const earlier = /** @type {InputPicker} */ (previous.filter(sameKind)[pickers.filter(sameKind).indexOf(picker)]);
-      const isFirst = picker === pickers.find(sameKind);
-      const fallback = this.takes ? { value, label: value.replace(/ \[\w+\]$/, "") } : isFirst && kind === "image" ? newestStill : undefined;
-      picker.show(earlier?.chosen ?? (isFirst && input?.kind === kind ? input : own ?? fallback));
+    for (const [kind, sameKind] of Map.groupBy(pickers, ({ field }) => field.kind)) {
+      const earlier = previous.filter((control) => control instanceof InputPicker).filter(({ field }) => field.kind === kind);
+      const main = sameKind.find(({ field }) => field.role === "start_image") ?? sameKind[0];
+      sameKind.forEach((picker, i) => {
+        const { value } = picker.field; // empty unless the participant has that file, or none is needed
+        const own = value ? inputs.find((one) => one.value === value) ?? { value, label: value.replace(/ \[\w+\]$/, "") } : undefined;
+        const suggested = picker === main && kind === "image" && !this.takes ? newestStill : undefined;
+        picker.show(earlier[i]?.chosen ?? (picker === main && input?.kind === kind ? input : own ?? suggested));
+      });
     }
   }
 
@@ -323,11 +344,12 @@ class NewTake {
       this.estimate.replaceChildren(ms ? el("span", `The draft took ${about(ms / 1000)}.`) : "");
       return;
     }
-    const { count: jobs, setting } = this.batch, wait = (startsAt - Date.now()) / 1000;
-    for (const { field, node } of this.#controls) node.hidden = field === setting;
+    const { count: jobs, setting: varied } = this.batch, wait = (startsAt - Date.now()) / 1000;
+    for (const { field, node } of this.#controls) node.hidden = field === varied;
     if (this.shotName) this.shotName.parentElement.hidden = this.shotName.disabled = Boolean(this.shotChoice.value);
-    const resized = this.#controls.some((control) => sizeRoles.includes(control.field.role) && (control.field === setting || control.value() !== control.field.value));
-    const gpuTime = ms ? `${upper(about(jobs * ms / 1000))} of GPU time${resized ? " at the original size and length" : ""}` : "GPU time not known yet";
+    for (const { input, field } of this.#seeds()) input.placeholder = this.#hasTypedSeed() ? field.value : "Random";
+    const costlier = this.#controls.some((control) => control.field.main && (control.field === varied || control.value() !== control.field.value));
+    const gpuTime = ms ? `${upper(about(jobs * ms / 1000))} of GPU time${costlier ? " before your changes" : ""}` : "GPU time not known yet";
     const start = startsAt ? (wait < 30 ? "Starts now." : `Starts at about ${clock(startsAt)}.`) : "";
     this.estimate.replaceChildren(el("b", gpuTime), el("span", [start, note].filter(Boolean).join(" ")));
     this.yes.textContent = jobs > 1 ? `Queue ${count(jobs, "take")}` : "Queue take";
@@ -353,17 +375,18 @@ class NewTake {
       toast(message);
     } catch (error) {
       const answer = (/** @type {string} */ words, /** @type {object} */ choice, look) => button(words, { look, press: () => this.#submit(choice) });
-      const actions = error.said?.repeats ? [answer("New seeds", { new_seeds: true }, "main"), answer("Queue anyway", { allow_repeat: true })] : [];
-      this.#fail(error.message, ...actions);
+      const actions = error.said?.repeats ? [this.form.seeded && answer("New seeds", { new_seeds: true }, "main"), answer("Queue anyway", { allow_repeat: true })] : [];
+      this.#fail(error.message, ...actions.filter(Boolean));
     } finally {
       this.#busy = false;
       this.yes.removeAttribute("aria-busy");
     }
   }
 
-  /** @returns {{node: string, widget: string, value: string}[]} Only those that were changed. */
+  /** @returns {{node: string, widget: string, value: string}[]} Those that were changed, and any seed that was typed. */
   #values() {
-    return this.#controls.filter((control) => !control.node.hidden && control.value() !== control.field.value)
+    const isSet = (/** @type {any} */ control) => (isSeed(control.field) ? control.input.value : control.value() !== control.field.value);
+    return this.#controls.filter((control) => !control.node.hidden && isSet(control))
       .map((control) => ({ node: control.field.node, widget: control.field.widget, value: control.value() }));
   }
 
@@ -381,11 +404,10 @@ class NewTake {
    */
   async #queue(overrides) {
     const { count: jobs } = this.batch, vary = this.batch.vary();
-    /** @type {any[]} */
-    const typedSeeds = this.#controls.filter((/** @type {any} */ { field, input }) => isSeed(field) && input.value !== input.defaultValue);
-    if (overrides.new_seeds) for (const { input } of typedSeeds.splice(0)) input.value = input.defaultValue;
+    if (overrides.new_seeds) for (const { input } of this.#seeds()) input.value = "";
+    this.#summarise();
     const shot = this.shotName && (this.shotChoice.value ? { id: this.shotChoice.value } : { title: this.shotName.value });
-    await this.#send({ ...this.source, values: this.#values(), count: jobs, new_seeds: !vary && !typedSeeds.length, vary, shot, ...overrides });
+    await this.#send({ ...this.source, values: this.#values(), count: jobs, new_seeds: !vary && !this.#hasTypedSeed(), vary, shot, ...overrides });
     return `Queued ${count(jobs, this.mode === "variations" ? "variation" : "take")}.`;
   }
 
