@@ -55,6 +55,7 @@ var bounds = map[string][]string{
 	"Uploaded files":                                         {"cluster/files.MaxUploads"},
 	"Files replaced or deleted in the last day":              {"roles/gateway/quota.maxReplaced"},
 	"Exports per user":                                       {"roles/gateway/carry.maxExportsPerUser"},
+	"Sources page of an export":                              {"roles/gateway/carry.maxTracedTakes", "roles/gateway/carry.maxSourceText", "roles/gateway/carry.maxSourceItems"},
 	"Exports in total":                                       {"roles/gateway/carry.maxExports"},
 	"Exports being prepared":                                 {"roles/gateway/carry.maxPreparing", "roles/gateway/carry.maxPrepareWait"},
 	"Pixels":                                                 {"roles/picture.MaxPixels"},

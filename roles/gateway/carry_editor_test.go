@@ -113,7 +113,7 @@ func TestImageSequenceIsOneTake(t *testing.T) {
 			t.Errorf("%s has %q", name, home[name])
 		}
 	}
-	const others = 6 // two workflows, the contact sheet, two tables and the EDL
+	const others = 7 // two workflows, the contact sheet, two tables and two timelines
 	if len(home) != 12+others || home["ComfyUI/user/default/workflows/Takes/Rain/001 plate.json"] != flow {
 		t.Errorf("the ZIP has %d files, or lacks the take's workflow", len(home))
 	}

@@ -17,7 +17,12 @@ import (
 // carried opens a ZIP that somebody takes home, as names with contents.
 func (w *world) carried(u cluster.User, query string) map[string]string {
 	w.t.Helper()
-	a := w.get(u, "/workshop/takes/home.zip"+query).want(w.t, 200)
+	return w.unzipped(u, "/workshop/takes/home.zip"+query)
+}
+
+func (w *world) unzipped(u cluster.User, target string) map[string]string {
+	w.t.Helper()
+	a := w.get(u, target).want(w.t, 200)
 	z, err := zip.NewReader(strings.NewReader(a.body), int64(len(a.body)))
 	if err != nil {
 		w.t.Fatal(err)

@@ -120,6 +120,7 @@ var law = map[string]rule{
 	"POST /workshop/models": {acts, nil}, "POST /workshop/models/ask": {acts, nil}, "POST /workshop/models/remove": {acts, nil},
 
 	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},
+	"GET /workshop/cut/export.zip": {own, nil},
 
 	"GET /vhs/viewvideo": {own, clipAt("/vhs/viewvideo")}, "GET /viewvideo": {own, clipAt("/viewvideo")}, "GET /vhs/viewaudio": {own, clipAt("/vhs/viewaudio")},
 	"GET /vhs/queryvideo": {own, clipAt("/vhs/queryvideo")}, "GET /vhs/getpath": {own, at("/api/vhs/getpath?path=input/")}, "GET /getpath": {own, at("/getpath?path=output/")},

@@ -148,6 +148,7 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/workshop/desk", reads, 0, desk.Page("desk", g.last.Saved)},
 		{"GET", "/workshop/takes", reads, 0, desk.Page("takes", g.takes.List)},
 		{"GET", "/workshop/takes/home.zip", reads, 0, g.carry.Home},
+		{"GET", "/workshop/cut/export.zip", reads, 0, g.carry.Editing},
 		{"GET", "/workshop/ui/{file...}", reads, 0, desk.File},
 		{"GET", "/workshop/templates", reads, 0, g.templateNeeds},
 		{"GET", "/workshop/templates/versions", reads, 0, func(c *web.Call) { c.Answer(g.versions.Report()) }},

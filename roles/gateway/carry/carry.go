@@ -2,6 +2,8 @@
 // contact sheet, lists for the edit, and a folder to copy over any ComfyUI, in which the workflows
 // open with their inputs. It promises that originals are untouched, that nothing of anybody else
 // is in it, and that it goes on after a break. It refuses to render anything.
+//
+// Export for editing is a second, smaller ZIP with only the cut: see Carrier.Editing.
 package carry
 
 import (
@@ -16,8 +18,10 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	marks "github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
 	"github.com/ahelme/comfyume/roles/gateway/internal/clipinfo"
+	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -35,6 +39,8 @@ type Config struct {
 	Blobs     blob.Store
 	Catalogue func() *catalogue.Table
 	Markers   func(context.Context, cluster.User) map[string]shared.Markers // comments by take ID; nil: there are none
+	Cut       func(*web.Call) (cut.Export, error)                           // nil: exports have no timeline
+	Known     *capabilities.Known                                           // nil: Sources says that paid services are unknown
 }
 
 // Carrier packs for everybody.
@@ -58,8 +64,43 @@ func New(cfg Config) *Carrier {
 
 // Home is GET /workshop/takes/home.zip: everything, the takes of only=ID,ID, all but=ID,ID, or those with a mark=star.
 // With until=MILLISECONDS later takes are left out, so that a download can go on while jobs end.
+// With notes=1 the timelines include private notes and comments.
 // With check=1 it only answers whether the download would be accepted now.
 func (k *Carrier) Home(c *web.Call) {
+	k.serve(c, func() (download, error) {
+		existing := k.cfg.Takes.All(c)
+		if until := int64(c.QueryArgs().GetUintOrZero("until")); until > 0 {
+			existing = slices.DeleteFunc(existing, func(t takes.Take) bool { return t.Finished() > until })
+		}
+		chosen, all := choose(c, existing)
+		if len(chosen) == 0 && !all {
+			return download{}, cluster.Errorf(cluster.NotFound, "The selected takes could not be found. Reload the page and try again.")
+		}
+		d := download{disposition: `attachment; filename="` + string(c.User) + ` takes.zip"`}
+		for _, t := range chosen {
+			for _, f := range slices.Concat([]files.File{t.File}, t.Frames(), t.Companions()) {
+				d.refs = append(d.refs, f.Ref)
+			}
+		}
+		if all {
+			for _, f := range k.cfg.Uploads(c.User) {
+				d.refs = append(d.refs, f.Ref)
+			}
+		}
+		d.files = func(ctx context.Context) ([]parcel.File, error) { return k.pack(ctx, c, chosen, layOut(existing), all) }
+		return d, nil
+	})
+}
+
+// download describes a ZIP before it is prepared.
+type download struct {
+	disposition string
+	refs        []cluster.Ref // its stored files
+	files       func(context.Context) ([]parcel.File, error)
+}
+
+// serve sends the ZIP that plan describes, or a range of it, within the limits on exports.
+func (k *Carrier) serve(c *web.Call, plan func() (download, error)) {
 	release, err := k.limiter.acquire(c.User)
 	if err != nil {
 		c.Response.Header.Set("Retry-After", "60")
@@ -72,16 +113,11 @@ func (k *Carrier) Home(c *web.Call) {
 			release()
 		}
 	}()
-	existing := k.cfg.Takes.All(c)
-	if until := int64(c.QueryArgs().GetUintOrZero("until")); until > 0 {
-		existing = slices.DeleteFunc(existing, func(t takes.Take) bool { return t.Finished() > until })
+	d, err := plan()
+	if err == nil {
+		err = k.checkReachable(c, d.refs)
 	}
-	chosen, all := choose(c, existing)
-	if len(chosen) == 0 && !all {
-		c.Fail(cluster.Errorf(cluster.NotFound, "The selected takes could not be found. Reload the page and try again."))
-		return
-	}
-	if err := k.checkReachable(c, chosen, all); err != nil {
+	if err != nil {
 		c.Fail(err)
 		return
 	}
@@ -90,13 +126,13 @@ func (k *Carrier) Home(c *web.Call) {
 		c.JSON([]byte("{}"))
 		return
 	}
-	p, err := k.prepare(c, chosen, existing, all)
+	p, err := k.prepare(c, d)
 	if err != nil {
 		c.Fail(err)
 		return
 	}
 	c.SetContentType("application/zip")
-	c.Response.Header.Set("Content-Disposition", `attachment; filename="`+string(c.User)+` takes.zip"`)
+	c.Response.Header.Set("Content-Disposition", d.disposition)
 	c.Response.Header.Set("Cache-Control", "private, no-cache")
 	if start, end, ok := c.Part(p.Mark(), p.Size()); ok {
 		c.SetBodyStream(slotBody{p.Read(c.Life, start, end), release}, int(end-start+1))
@@ -105,36 +141,25 @@ func (k *Carrier) Home(c *web.Call) {
 }
 
 // checkReachable refuses an export that would break off because the backup bucket is unreachable.
-func (k *Carrier) checkReachable(c *web.Call, chosen []takes.Take, all bool) error {
+func (k *Carrier) checkReachable(ctx context.Context, refs []cluster.Ref) error {
 	store, ok := k.cfg.Blobs.(interface {
 		CheckReachable(context.Context, []cluster.Ref) error
 	})
 	if !ok {
 		return nil
 	}
-	var refs []cluster.Ref
-	for _, t := range chosen {
-		for _, f := range slices.Concat([]files.File{t.File}, t.Frames(), t.Companions()) {
-			refs = append(refs, f.Ref)
-		}
-	}
-	if all {
-		for _, f := range k.cfg.Uploads(c.User) {
-			refs = append(refs, f.Ref)
-		}
-	}
-	return store.CheckReachable(c, refs)
+	return store.CheckReachable(ctx, refs)
 }
 
 // prepare waits for its turn and lays out the ZIP. It gives up if the client disconnects.
-func (k *Carrier) prepare(c *web.Call, chosen, existing []takes.Take, all bool) (*parcel.Parcel, error) {
+func (k *Carrier) prepare(c *web.Call, d download) (*parcel.Parcel, error) {
 	ctx, stop := c.WhileConnected()
 	defer stop()
 	done, err := k.limiter.awaitTurn(ctx)
 	var content []parcel.File
 	if err == nil {
 		defer done()
-		content, err = k.pack(ctx, c, chosen, layOut(existing), all)
+		content, err = d.files(ctx)
 	}
 	switch {
 	case ctx.Err() != nil:

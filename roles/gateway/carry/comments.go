@@ -1,21 +1,14 @@
 package carry
 
 import (
-	"context"
 	"path"
 
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/shared"
-	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
-// comments returns a marker EDL beside each take that has comments, and one CSV file with all of them.
-// An instructor who is viewing the workspace gets neither, because some comments are not meant for them.
-func (k *Carrier) comments(ctx context.Context, c *web.Call, list []packed) (out []parcel.File) {
-	if k.cfg.Markers == nil || c.ID.LooksAt() != "" {
-		return nil
-	}
-	byTake := k.cfg.Markers(ctx, c.User)
+// commentFiles returns a marker EDL beside each take that has comments, and one CSV file with all of them.
+func commentFiles(list []packed, byTake map[string]shared.Markers) (out []parcel.File) {
 	var all []shared.Markers
 	newest := int64(0)
 	for i := range list {

@@ -10,7 +10,13 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 )
+
+// reusedResult is the area of a second copy of a result that a workflow loads. ComfyUI's page reports
+// "name.png [output]" as missing unless that server made it, so exported workflows load this copy from
+// the input folder. The first copy stays in the output folder, for the workflow embedded in a take.
+const reusedResult files.Area = "reused" // sorts after the inputs, which keep their names
 
 // inputs collects the files that exported workflows load, and gives them their names in the ZIP.
 type inputs struct {
@@ -43,6 +49,11 @@ func (in *inputs) add(value string) bool {
 	}
 	if f, ok := in.find(value); ok {
 		in.packed[f.Place], in.values[value] = f, f.Place
+		if kind := takes.KindOf(f.Place.Name); f.Place.Area == files.Output && kind != "other" && kind != "model" {
+			at := f.Place
+			at.Area = reusedResult
+			in.packed[at], in.values[value] = f, at
+		}
 		return true
 	}
 	for _, f := range in.folders[value] {
@@ -60,6 +71,9 @@ func (in *inputs) assignPaths() {
 	proposed := make([]string, len(in.order))
 	for i, at := range in.order {
 		proposed[i] = string(exportedArea(at.Area)) + "/" + at.Path()
+		if at.Area == reusedResult {
+			proposed[i] = string(files.Input) + "/" + at.Name
+		}
 	}
 	in.paths, in.renamed = map[files.Place]string{}, map[string]string{}
 	for i, p := range parcel.PortablePaths(proposed) {
@@ -75,7 +89,7 @@ func (in *inputs) assignPaths() {
 	}
 	for value, at := range in.values {
 		area, name, _ := strings.Cut(in.paths[at], "/")
-		if _, annotation := workflow.SplitAnnotation(value); annotation != "" {
+		if _, annotation := workflow.SplitAnnotation(value); annotation != "" && at.Area != reusedResult {
 			name += " [" + area + "]"
 		}
 		if name != value {

@@ -16,19 +16,21 @@ import (
 )
 
 // lists are the files about the others. at is when the newest take was made.
-func lists(list []packed, at int64, zone cluster.TimeZone, model func(string) catalogue.Model) []parcel.File {
-	edit := newEdit(list)
+func lists(list []packed, t *timeline, at int64, zone cluster.TimeZone, model func(string) catalogue.Model) []parcel.File {
 	out := []parcel.File{
-		written("Contact sheet.html", at, sheet(list, edit, zone)),
+		written("Contact sheet.html", at, sheet(list, t, zone)),
 		written("Takes.csv", at, takesTable(list, zone)),
 		written("Models.csv", at, modelsTable(list, model)),
 	}
-	for i, edl := range edit.Lists {
+	for i, edl := range t.edls() {
 		name := "Starred films.edl"
 		if i > 0 {
 			name = fmt.Sprintf("Starred films %d.edl", i+1)
 		}
 		out = append(out, written(name, at, edl))
+	}
+	if len(t.events) > 0 {
+		out = append(out, written("Starred films.otio", at, t.otio()))
 	}
 	return out
 }

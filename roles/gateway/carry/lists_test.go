@@ -1,6 +1,7 @@
 package carry
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -21,6 +22,20 @@ func starred(name string, frames int64, rate float64, channels int) packed {
 	return p
 }
 
+// starredOf returns the timeline of the starred takes in a list, with their notes.
+func starredOf(list []packed) *timeline {
+	var chosen []*packed
+	var all []gatewaytakes.Take
+	for i := range list {
+		if list[i].ID = fmt.Sprint(i); list[i].Mark == takes.Star {
+			chosen, all = append(chosen, &list[i]), append(all, list[i].Take)
+		}
+	}
+	t := starredTimeline(chosen)
+	t.annotate(all, nil, true)
+	return &t
+}
+
 func TestEDLHasOneRateAndEveryClip(t *testing.T) {
 	list := []packed{
 		starred("a.mp4", 121, 24, 2), starred("b.mp4", 81, 16, 0), starred("unstarred.mp4", 9, 25, 0), starred("c.mov", 50, 25, 1),
@@ -29,6 +44,7 @@ func TestEDLHasOneRateAndEveryClip(t *testing.T) {
 	list[1].Note = "warmer\n001 light"
 	list[2].Mark = ""
 	list[5].Path, list[5].Kind, list[5].Sequence = "Takes/Rain/plate_25.exr", "picture", &gatewaytakes.Sequence{Frames: make([]files.File, 30)}
+	list[5].frames = make([]string, 30)
 	list[6].Kind = "picture"
 	const want = `TITLE: Starred clips, 24 fps
 FCM: NON-DROP FRAME
@@ -53,7 +69,7 @@ FCM: NON-DROP FRAME
 * NOT LISTED: Takes/Rain/broken.mp4 (unknown duration)
 * NOT LISTED: Takes/Rain/still.png (not a video or an image sequence)
 `
-	if got := newEdit(list).Lists; len(got) != 1 || string(got[0]) != want {
+	if got := starredOf(list).edls(); len(got) != 1 || string(got[0]) != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
@@ -71,7 +87,7 @@ func TestEDLSourceStartsAtTheClipsTimecode(t *testing.T) {
 	} {
 		clip := starred("a.mp4", 50, c.rate, 0)
 		clip.video.Timecode = c.start
-		got := string(newEdit([]packed{clip}).Lists[0])
+		got := string(starredOf([]packed{clip}).edls()[0])
 		if !strings.Contains(got, c.want) || strings.HasSuffix(got, "FCM: NON-DROP FRAME\n") != c.start.DropFrame {
 			t.Errorf("got\n%s\nwant it to contain\n%s", got, c.want)
 		}
@@ -81,7 +97,7 @@ func TestEDLSourceStartsAtTheClipsTimecode(t *testing.T) {
 func TestWholeRateHasNoDropFrameAndIgnoresAnimations(t *testing.T) {
 	camera, gif := starred("camera.mp4", 30, 30000.0/1001, 0), starred("a.gif", 25, 25, 0)
 	camera.video.Timecode, gif.Kind = mediafile.Timecode{Frame: 1790, Base: 30, DropFrame: true}, "picture"
-	got := string(newEdit([]packed{starred("a.mp4", 30, 30, 0), starred("b.mp4", 30, 30, 0), camera, gif, gif, gif}).Lists[0])
+	got := string(starredOf([]packed{starred("a.mp4", 30, 30, 0), starred("b.mp4", 30, 30, 0), camera, gif, gif, gif}).edls()[0])
 	if !strings.Contains(got, "clips, 30 fps") || !strings.Contains(got, " 00:00:59:20 ") || strings.Contains(got, "FCM: DROP") {
 		t.Errorf("got\n%s", got)
 	}
@@ -93,7 +109,7 @@ func TestTimelineRate(t *testing.T) {
 		for _, rate := range rates {
 			list = append(list, starred("a.mp4", 100, rate, 0))
 		}
-		if got := newEdit(list).Rate; got != want {
+		if got := formatRate(starredOf(list).edlRate().Float()); got != want {
 			t.Errorf("clips of %v fps get a timeline of %s, want %s", rates, got, want)
 		}
 	}
@@ -106,12 +122,12 @@ func TestEDLContinuesPastTheLimitsOfTheFormat(t *testing.T) {
 	}
 	const hour = 3600 * 24
 	list = append(list, starred("long.mp4", 12*hour, 24, 0), starred("long.mp4", 12*hour, 24, 0), starred("endless.mp4", 23*hour, 24, 0))
-	e := newEdit(list)
-	if len(e.Lists) != 3 || len(e.Omitted) != 1 {
-		t.Fatalf("got %d lists, omitted %v", len(e.Lists), e.Omitted)
+	e := starredOf(list)
+	if len(e.edls()) != 3 || len(e.omitted) != 1 {
+		t.Fatalf("got %d lists, omitted %v", len(e.edls()), e.omitted)
 	}
 	for i, want := range []int{999, 2, 1} {
-		if got := strings.Count(string(e.Lists[i]), "FROM CLIP NAME"); got != want {
+		if got := strings.Count(string(e.edls()[i]), "FROM CLIP NAME"); got != want {
 			t.Errorf("list %d has %d events, want %d", i+1, got, want)
 		}
 	}

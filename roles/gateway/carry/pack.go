@@ -26,11 +26,12 @@ import (
 type packed struct {
 	takes.Take
 	location
-	Facts   workflow.Facts        // of its own save node; they replace those in the row
-	Models  []string              // that it loads
-	Lost    bool                  // what made it cannot be read now
-	Missing []string              // inputs that its job loaded and that have been deleted since
-	video   mediafile.Description // zero if it is no video, or its length is not known
+	Facts    workflow.Facts        // of its own save node; they replace those in the row
+	Models   []string              // that it loads
+	Lost     bool                  // what made it cannot be read now
+	Missing  []string              // inputs that its job loaded and that have been deleted since
+	Replaced []string              // inputs whose names have been given to other contents since
+	video    mediafile.Description // zero if it is no video, or its length is not known
 }
 
 // pack lists the files: takes, their workflows and what these load; with all of it the workflows
@@ -98,8 +99,16 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 	known := k.cfg.Catalogue()
 	model := func(name string) catalogue.Model { return known.Loaded(c.User, name) }
 	zone := c.TimeZone.Or(time.UTC)
-	out = append(out, lists(list, newest, zone, model)...)
-	out = append(out, k.comments(ctx, c, list)...)
+	e, err := k.cut(c) // a cut that cannot be read holds up nothing else
+	t := homeTimeline(&e, list, in, all)
+	t.cutLost = all && err != nil
+	comments := k.commentsOf(ctx, c)
+	t.annotate(chosen, comments, c.QueryArgs().GetBool("notes"))
+	out = append(out, lists(list, &t, newest, zone, model)...)
+	out = append(out, commentFiles(list, comments)...)
+	if all && len(t.events) > 0 {
+		out = append(out, written(sourcesFile, newest, k.sources(ctx, c, &t, chosen, e.Names)))
+	}
 	for i := range out {
 		out[i].Modified = zone.In(out[i].Modified)
 	}
@@ -178,6 +187,8 @@ func (k *Carrier) takeWorkflow(ctx context.Context, p *packed, in *inputs) (docu
 	for _, value := range j.used {
 		if !in.add(value) {
 			p.Missing = append(p.Missing, value)
+		} else if f, ok := in.find(value); ok && string(f.Ref) != j.refs[value] {
+			p.Replaced = append(p.Replaced, value)
 		}
 	}
 	return d, true

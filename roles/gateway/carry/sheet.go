@@ -33,7 +33,7 @@ var sheetPage = template.Must(template.New("sheet").Funcs(template.FuncMap{
 }).Parse(sheetText))
 
 // sheet shows all takes on one page that needs nothing but the folders beside it.
-func sheet(list []packed, edit edit, zone cluster.TimeZone) []byte {
+func sheet(list []packed, edit *timeline, zone cluster.TimeZone) []byte {
 	type shot struct {
 		Name  string
 		Takes []packed
@@ -47,7 +47,11 @@ func sheet(list []packed, edit edit, zone cluster.TimeZone) []byte {
 		last.Takes = append(last.Takes, t)
 	}
 	var b bytes.Buffer
-	if err := sheetPage.Execute(&b, map[string]any{"Shots": shots, "Edit": edit, "Zone": zone}); err != nil {
+	data := map[string]any{"Shots": shots, "Zone": zone, "Omitted": edit.omitted, "CutLost": edit.cutLost}
+	if len(edit.events) > 0 {
+		data["Title"], data["Rate"] = edit.title, formatRate(edit.edlRate().Float())
+	}
+	if err := sheetPage.Execute(&b, data); err != nil {
 		panic(err) // the template and its data are ours
 	}
 	return b.Bytes()

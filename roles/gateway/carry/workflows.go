@@ -123,9 +123,10 @@ func (c cancellable) Read(p []byte) (int, error) {
 type job struct {
 	size       int64 // of its workflow, in bytes
 	sum        string
-	models     []string // that it loads
-	used       []string // the user's files that it loaded
-	candidates []string // strings in its workflow that may name a file or folder of the user's
+	models     []string          // that it loads
+	used       []string          // the user's files that it loaded
+	refs       map[string]string // the contents that those had
+	candidates []string          // strings in its workflow that may name a file or folder of the user's
 }
 
 // fileLike matches names with an extension, such as "a.png" or "a.png [output]".
@@ -142,7 +143,7 @@ func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
 			return job{}, 0, err
 		}
 		raw := workflowOf(entry)
-		j := job{size: int64(len(raw)), sum: checksum(raw), used: slices.Sorted(maps.Keys(entry.Used.Inputs))}
+		j := job{size: int64(len(raw)), sum: checksum(raw), used: slices.Sorted(maps.Keys(entry.Used.Inputs)), refs: entry.Used.Inputs}
 		if graph, err := workflow.ParseGraph(entry.Prompt.Prompt); err == nil {
 			j.models = graph.Models()
 		}
@@ -166,7 +167,7 @@ func (k *Carrier) jobOf(ctx context.Context, history cluster.Ref) (job, error) {
 		j.candidates = append(inPrompt, inWorkflow...)
 		slices.Sort(j.candidates)
 		j.candidates = slices.Compact(j.candidates)
-		size := 0
+		size := len(j.refs) * 2 * sha256.Size
 		for _, s := range slices.Concat(j.models, j.used, j.candidates) {
 			size += len(s)
 		}

@@ -1,9 +1,30 @@
 // Starts export downloads. A browser shows a refused download only as "failed", so the page asks first and shows the reason.
-import { el, toast } from "./dom.js";
+import { button, dialog, el, toast } from "./dom.js";
 import { get } from "./gate.js";
 
 /** @type {Element | null} The message about the last refusal, which stays until it is closed. */
 let refusal = null;
+
+/**
+ * Starts a download, or shows why the server would refuse it.
+ * @param {string} href
+ * @returns {Promise<boolean>} Whether it started.
+ */
+async function download(href) {
+  refusal?.remove();
+  const address = new URL(href, location.href);
+  address.searchParams.set("check", "1");
+  try {
+    await get(address.href);
+  } catch (error) {
+    toast(/** @type {Error} */ (error).message, null, "bad");
+    refusal = document.querySelector("#toasts > [data-tone=bad]:last-child");
+    return false;
+  }
+  el("a", { href, download: true }).click(); // not in the document, so startExport doesn't get this click
+  toast("Preparing your ZIP. The download will start shortly.");
+  return true;
+}
 
 /**
  * Handles a click on any link to the export ZIP, and ignores other clicks.
@@ -14,16 +35,22 @@ export async function startExport(event) {
   const link = event.target instanceof Element && event.target.closest('a[download][href^="takes/home.zip"]');
   if (!(link instanceof HTMLAnchorElement)) return;
   event.preventDefault();
-  refusal?.remove();
-  const address = new URL(link.href);
-  address.searchParams.set("check", "1");
-  try {
-    await get(address.href);
-  } catch (error) {
-    toast(/** @type {Error} */ (error).message, null, "bad");
-    refusal = document.querySelector("#toasts > [data-tone=bad]:last-child");
-    return;
-  }
-  el("a", { href: link.href, download: true }).click(); // not in the document, so this click doesn't come back here
-  toast("Preparing your ZIP. The download will start shortly.");
+  await download(link.href);
 }
+
+/** Opens the dialog that downloads the saved cut for an editor. */
+export function exportForEditing() {
+  const notes = el("input", { type: "checkbox" });
+  dialog({
+    title: "Export for editing",
+    body: el("div.stack",
+      el("p", "Download your cut as one ZIP: its clips, an OpenTimelineIO timeline and an EDL, with comments as markers."),
+      el("p.quiet", "The ZIP also has a Sources page, which shows your prompts and models to anyone you send it to."),
+      el("label.choice", notes, "Include private notes", el("small", "Your notes on takes, and private comments, appear in the timelines."))),
+    yes: "Download ZIP",
+    do: () => download(notes.checked ? "cut/export.zip?notes=1" : "cut/export.zip"),
+  });
+}
+
+/** @type {(press?: () => unknown) => HTMLElement} */
+export const exportButton = (press = exportForEditing) => button("Export for editing", { icon: "save", id: "export-cut", press });

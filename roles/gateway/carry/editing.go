@@ -1,0 +1,141 @@
+package carry
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
+	"github.com/ahelme/comfyume/roles/gateway/parcel"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
+)
+
+var errEmptyCut = cluster.Errorf(cluster.NotFound, "Your cut has no clips yet. Star some takes, or add them on the Cut page.")
+
+// Editing is GET /workshop/cut/export.zip: the cut's media, timelines and sources. With notes=1 the
+// timelines include private notes and comments. It takes check=1 as Home does.
+//
+// The ZIP has the layout of an OpenTimelineIO bundle, so it can be renamed to .otioz.
+func (k *Carrier) Editing(c *web.Call) {
+	k.serve(c, func() (download, error) {
+		e, err := k.cut(c)
+		if err != nil {
+			return download{}, err
+		}
+		name := parcel.Name(e.Timeline.Title + " for editing.zip")
+		d := download{disposition: mime.FormatMediaType("attachment", map[string]string{"filename": name})}
+		for _, clip := range e.Timeline.Clips {
+			if !clip.Gap {
+				d.refs = append(d.refs, clip.File.Ref)
+			}
+		}
+		if d.refs == nil {
+			return download{}, errEmptyCut
+		}
+		d.files = func(ctx context.Context) ([]parcel.File, error) { return k.packCut(ctx, c, &e) }
+		return d, nil
+	})
+}
+
+func (k *Carrier) cut(c *web.Call) (cut.Export, error) {
+	if k.cfg.Cut == nil {
+		return cut.Export{}, nil
+	}
+	return k.cfg.Cut(c)
+}
+
+func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export) ([]parcel.File, error) {
+	var used []*cut.Clip
+	paths, names := map[cluster.Ref]location{}, uniqueNames{}
+	t := timelineOf(e.Timeline, func(clip *cut.Clip) location {
+		if _, ok := paths[clip.File.Ref]; !ok {
+			stem, ext := mediaName(clip)
+			name := stem + strings.Trim(names.suffix(stem, ext), " ()") + ext
+			paths[clip.File.Ref], used = location{Path: "media/" + name, Clip: name}, append(used, clip)
+		}
+		return paths[clip.File.Ref]
+	})
+	var media []parcel.File
+	newest := int64(0)
+	for _, clip := range used {
+		f, err := k.tagged(c.Life, paths[clip.File.Ref].Path, clip)
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return nil, cluster.Errorf(cluster.Unavailable, "%s can't be read at the moment. Try again in a minute.", clip.Name)
+		}
+		media, newest = append(media, f), max(newest, clip.File.Created)
+	}
+	all := k.cfg.Takes.All(c)
+	t.annotate(all, k.commentsOf(ctx, c), c.QueryArgs().GetBool("notes"))
+	out := append([]parcel.File{
+		written("version.txt", newest, []byte("1.0.0")),
+		written("content.otio", newest, t.otio()),
+		written("Cut.edl", newest, t.edls()[0]), // a cut is within the limits of one list
+		written(sourcesFile, newest, k.sources(ctx, c, &t, all, e.Names)),
+	}, media...)
+	for i := range out {
+		out[i].Modified = c.TimeZone.Or(time.UTC).In(out[i].Modified)
+	}
+	return out, nil
+}
+
+var (
+	accents    = regexp.MustCompile(`\p{Mn}`)
+	nonLetters = regexp.MustCompile(`[^A-Za-z0-9]+`)
+)
+
+const maxMediaStem = 60 // bytes
+
+// mediaName returns a name such as "Rooftop_take_3_9f2c1a" and ".mp4", which reads the same as a
+// URL and as a path. Its last part comes from the content, so an editor can't relink to another
+// file of an earlier export, or mistake stills for a sequence.
+func mediaName(clip *cut.Clip) (stem, ext string) {
+	ascii := func(s string) string {
+		s = nonLetters.ReplaceAllString(accents.ReplaceAllString(norm.NFKD.String(s), ""), "_")
+		return strings.Trim(s[:min(len(s), maxMediaStem)], "_")
+	}
+	ext = path.Ext(clip.File.Place.Name)
+	stem = cmp.Or(ascii(strings.TrimSuffix(clip.Name, ext)), "clip")
+	return fmt.Sprintf("%s_%.6s", stem, clip.File.Ref), "." + cmp.Or(strings.ToLower(ascii(ext)), clip.Description.Format)
+}
+
+// tagged is a clip's file, with colour tags added if ComfyUI wrote none.
+func (k *Carrier) tagged(ctx context.Context, name string, clip *cut.Clip) (parcel.File, error) {
+	f := k.stored(ctx, name, clip.File)
+	if !clip.Description.UntaggedBT601 {
+		return f, nil
+	}
+	open := func() (taggedFile, error) {
+		original, err := k.cfg.Blobs.Open(ctx, clip.File.Ref)
+		if err != nil {
+			return taggedFile{}, err
+		}
+		r, err := mediafile.WithColourTags(ctx, original, original.Size(), &clip.Description)
+		if err != nil {
+			return taggedFile{}, errors.Join(err, original.Close())
+		}
+		return taggedFile{r, original}, nil
+	}
+	file, err := open()
+	if err != nil {
+		return f, err
+	}
+	f.Size, f.Mark = file.Size(), f.Mark+" tagged"
+	f.Open = func() (parcel.Contents, error) { return open() }
+	return f, file.Close()
+}
+
+type taggedFile struct {
+	*io.SectionReader
+	io.Closer
+}

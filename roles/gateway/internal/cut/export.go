@@ -1,0 +1,44 @@
+package cut
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// Export holds a cut and what an export needs to know about the takes around it.
+type Export struct {
+	Timeline Timeline
+	Saved    bool              // false if Timeline was made from the starred takes
+	Starred  []string          // the IDs of all starred takes, in the order in which their shots were begun
+	Finals   map[string]string // the ID of each draft's overnight final
+	Names    map[string]string // the name to show for each ID
+}
+
+// Export returns the caller's cut. After an error, only Timeline and Saved are missing.
+func (s *Service) Export(c *web.Call) (Export, error) {
+	lib := s.library(c)
+	e := Export{Finals: map[string]string{}, Names: map[string]string{}}
+	begun := map[string]int{} // the position of each shot
+	position := func(id string) int { return begun[cmp.Or(lib.sources[id].shot, id)] }
+	for i, src := range slices.SortedFunc(maps.Values(lib.sources), oldestFirst) {
+		e.Names[src.id] = src.name
+		if position(src.id) == 0 {
+			begun[cmp.Or(src.shot, src.id)] = i + 1
+		}
+		if src.starred() && src.file.Place.Subfolder != RenderFolder {
+			e.Starred = append(e.Starred, src.id)
+		}
+		if final := lib.finals[src.id]; final != nil {
+			e.Finals[src.id] = final.id
+		}
+	}
+	slices.SortStableFunc(e.Starred, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
+	t, revision, err := s.current(c, lib)
+	if err == nil {
+		e.Timeline, e.Saved = t, revision != ""
+	}
+	return e, err
+}
