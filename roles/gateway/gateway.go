@@ -41,6 +41,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
 	"github.com/ahelme/comfyume/roles/gateway/internal/minversion"
 	"github.com/ahelme/comfyume/roles/gateway/internal/missingroutes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/render"
 	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/internal/vhs"
@@ -210,6 +211,7 @@ type Gateway struct {
 	shots     *shots.Index
 	cut       *cut.Service
 	frames    *frames.Service
+	render    *render.Service
 	failures  *failures.Handler
 	dailies   *dailies.Desk
 	uploads   *uploads.Desk
@@ -300,6 +302,9 @@ func New(cfg Config) *Gateway {
 	g.krita = &krita.Desk{Media: g.media, Known: g.caps}
 	converter := ffmpeg.New(cfg.Blobs) // shared, so that its limits apply to the whole gateway
 	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: converter, Quotas: g.quotas, Propose: cfg.Propose, Logger: g.log}
+	g.render = render.New(render.Config{
+		Timeline: g.cut.Timeline, Frames: g.frames, Runner: converter, Blobs: cfg.Blobs, Quotas: g.quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
+	})
 	g.vhs = vhs.New(vhs.Config{Files: cfg.Tables.Files, Blobs: cfg.Blobs, ServeFile: g.media.Whole, Converter: converter, Logger: g.log})
 	g.rgthree = &rgthree.Handler{Workshop: g.caps}
 	g.missing = missingroutes.New(missingroutes.Config{
@@ -353,6 +358,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	aside.Go(func() { g.caps.Run(ctx) })
 	aside.Go(func() { g.media.Expire(ctx) })
 	aside.Go(func() { g.uploads.Expire(ctx) })
+	aside.Go(func() { g.render.Run(ctx) })
 	defer aside.Wait()
 	defer cancel()
 	served := make(chan error, 1)

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/desk"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
+	"github.com/ahelme/comfyume/roles/gateway/internal/render"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/login"
 	"github.com/ahelme/comfyume/roles/gateway/looks"
@@ -168,6 +169,9 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},
 		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},
 		{"POST", "/workshop/frames", writes, frames.MaxRequest, g.frames.Extract},
+		{"GET", "/workshop/cut/render", reads, 0, g.render.Status},
+		{"POST", "/workshop/cut/render", writes, render.MaxRequest, g.render.Start},
+		{"POST", "/workshop/cut/render/cancel", housekeeping, render.MaxRequest, g.render.Cancel},
 		{"GET", "/workshop/dailies", reads, 0, desk.Page("dailies", g.dailies.List)},
 		{"POST", "/workshop/dailies/{id}/remove", writes, takes.MaxAsked, g.dailies.Withdraw},
 		{"GET", "/workshop/uploads", reads, 0, desk.Page("uploads", g.uploads.List)},

@@ -118,20 +118,30 @@ func parseFraction(text, separator string) (f mediafile.Fraction) {
 // extract returns the image that the player shows for a frame number: the last one that starts
 // before the middle of that frame at the clip's average rate.
 func (s *Service) extract(ctx context.Context, user cluster.User, c *clip, frame int64) ([]byte, error) {
-	in := c.input
-	in.Options = []string{"-copyts"}
 	var filters []string
+	at := c.stream.Start + c.Seconds
 	if c.Frames > 1 {
-		at := c.stream.Start + c.Seconds
 		if frame != Last {
 			at = c.origin + (float64(frame)+0.5)/c.Rate.Float()
 			filters = append(filters, "settb=AVTB", fmt.Sprintf("trim=end_frame=1:end=%.6f", max(at, 1e-6)))
 		}
-		if from := at - seekMargin; c.Kind != mediafile.KindAnimation && from > c.stream.Start {
-			in.Options = append(in.Options, "-noaccurate_seek", "-seek_timestamp", "1", "-ss", fmt.Sprintf("%.6f", from))
-		}
 		// This squeezes the frames into one interval, of which fps keeps only the last.
 		filters = append(filters, "settb=AVTB", "setpts=N+1", "fps=fps=1:eof_action=pass")
+	}
+	size := "iw:ih"
+	if c.PixelAspect.Den > 0 {
+		width, height := c.DisplaySize()
+		size = fmt.Sprintf("%d:%d", width, height)
+	}
+	return s.Runner.Still(ctx, user, c.inputAt(at), strings.Join(slices.Concat(filters, c.displayFilters(size)), ","))
+}
+
+// inputAt returns the input that keeps the file's timestamps and starts somewhat before a time in seconds.
+func (c *clip) inputAt(at float64) ffmpeg.Input {
+	in := c.input
+	in.Options = []string{"-copyts"}
+	if from := at - seekMargin; c.Frames > 1 && c.Kind != mediafile.KindAnimation && from > c.stream.Start {
+		in.Options = append(in.Options, "-noaccurate_seek", "-seek_timestamp", "1", "-ss", fmt.Sprintf("%.6f", from))
 	}
 	if c.Format == "matroska" {
 		in.Options = append(in.Options, "-noautorotate") // only newer versions of ffmpeg would rotate it
@@ -139,22 +149,17 @@ func (s *Service) extract(ctx context.Context, user cluster.User, c *clip, frame
 			in.Options = append(in.Options, "-c:v", decoder)
 		}
 	}
-	return s.Runner.Still(ctx, user, in, strings.Join(slices.Concat(filters, c.displayFilters()), ","))
+	return in
 }
 
 // alphaDecoders read the alpha channel of a WebM, which ffmpeg's own decoders ignore.
 var alphaDecoders = map[string]string{"vp8": "libvpx", "vp9": "libvpx-vp9"}
 
-// displayFilters turn a decoded frame into upright 8-bit RGB with square pixels.
-func (c *clip) displayFilters() []string {
+// displayFilters turn a decoded frame into upright 8-bit RGB with square pixels. size is the scale filter's.
+func (c *clip) displayFilters(size string) []string {
 	filters := []string{c.ColourFilter()}
 	if c.Format == "matroska" {
 		filters = append(filters, slices.Repeat([]string{"transpose=clock"}, c.Rotation/90)...)
-	}
-	size := "iw:ih"
-	if c.PixelAspect.Den > 0 {
-		width, height := c.DisplaySize()
-		size = fmt.Sprintf("%d:%d", width, height)
 	}
 	return append(filters,
 		"scale="+size+":flags=bicubic+accurate_rnd+full_chroma_int",
