@@ -2,9 +2,7 @@
 // the renders beside their drafts by morning. It promises that a daily differs from its draft in the
 // named settings alone, and that what cannot run is refused now and not at night. It refuses to say
 // when one begins: that is policy/night.
-//
-//	dailies.go   the list, and taking one off it     ask.go    a draft becomes a daily
-//	settings.go  what can be changed in a graph      drawn.go  the same change in the page's workflow
+// Package newtake builds the renders.
 package dailies
 
 import (

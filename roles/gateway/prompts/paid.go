@@ -94,7 +94,11 @@ func (p *Queue) SubmitOwn(c *web.Call, body []byte) (comfy.PromptResponse, error
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
-	resp, err := p.submit(c, c.User, req, ownRequest)
+	from := ownRequest
+	if comfy.Workflow(req.ExtraData) != nil {
+		from = pageRequest
+	}
+	resp, err := p.submit(c, c.User, req, from)
 	if err == nil {
 		p.credentials.set(c.User, req.Secrets)
 	}
@@ -108,13 +112,21 @@ func (p *Queue) Repeat(ctx context.Context, user cluster.User, body []byte) (com
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
+	if err := p.addCredentials(user, req); err != nil {
+		return comfy.PromptResponse{}, err
+	}
+	return p.submit(ctx, user, req, ownRequest)
+}
+
+// addCredentials gives a request with a paid node the user's latest credentials, or refuses it.
+func (p *Queue) addCredentials(user cluster.User, req *comfy.PromptRequest) error {
 	if name := p.PaidNode(req); name != "" {
 		if req.Secrets = p.credentials.get(user); len(req.Secrets) == 0 {
-			return comfy.PromptResponse{}, cluster.Errorf(cluster.Conflict,
+			return cluster.Errorf(cluster.Conflict,
 				"The paid %s node needs your Comfy.org sign-in or API key, and the workshop doesn't have a current one. Open the workflow in ComfyUI, sign in to Comfy.org and run it there.", name)
 		}
 	}
-	return p.submit(ctx, user, req, ownRequest)
+	return nil
 }
 
 // PaidNode returns the name of a paid API node that a request would run, or "".

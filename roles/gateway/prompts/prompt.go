@@ -60,6 +60,9 @@ type Config struct {
 	Account      func(cluster.User) string                       // changes when a username passes to someone else or its sessions end
 	Logger       *slog.Logger
 	Now          func() time.Time
+
+	QueueLimit func(cluster.User) int64            // how many jobs a user may have in the queue; 0 = no limit
+	PageQueued func(context.Context, *jobs.Submit) // is told of each job that ComfyUI's page has queued
 }
 
 // New makes a Queue.
@@ -105,11 +108,12 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 }
 
 // sender says whether a request's credentials are known to be those of the job's user.
-type sender bool
+type sender int
 
 const (
-	ownRequest sender = true
-	anyRequest sender = false
+	anyRequest sender = iota
+	ownRequest
+	pageRequest // an own request with a workflow, as ComfyUI's page sends it
 )
 
 func (p *Queue) submit(ctx context.Context, user cluster.User, req *comfy.PromptRequest, from sender) (comfy.PromptResponse, error) {
@@ -133,11 +137,20 @@ func (p *Queue) submit(ctx context.Context, user cluster.User, req *comfy.Prompt
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
+	resp, err := p.enqueue(ctx, &Prepared{cmd, req, w}, from)
+	if err == nil && from == pageRequest && p.cfg.PageQueued != nil {
+		p.cfg.PageQueued(ctx, cmd)
+	}
+	return resp, err
+}
+
+func (p *Queue) enqueue(ctx context.Context, job *Prepared, from sender) (comfy.PromptResponse, error) {
+	cmd, req, w, user := job.Job, job.request, job.checked, job.Job.ID.User
 	if len(req.Secrets) > 0 {
 		// Before the commit: the worker may ask the moment it is assigned.
 		p.secrets.put(cmd.ID, req.Secrets)
 		cmd.Secrets = p.cfg.Node
-		if from == ownRequest {
+		if from != anyRequest {
 			defer p.release(user, req.Secrets)
 		}
 	}
@@ -180,15 +193,12 @@ type checked struct {
 // Prepare makes the job of a request without queueing it. Nobody will be there when it runs, so all
 // of it must be able to. Errors are those of Submit.
 func (p *Queue) Prepare(user cluster.User, req *comfy.PromptRequest) (*jobs.Submit, error) {
-	w, err := p.check(user, req)
+	req.PromptID = uuid.NewString()
+	prepared, err := p.prepareWhole(context.Background(), user, req)
 	if err != nil {
 		return nil, err
 	}
-	if len(w.nodeErrors) > 0 {
-		return nil, comfy.OutputsFailed(w.nodeErrors, nil)
-	}
-	req.PromptID = uuid.NewString()
-	return p.submitOf(context.Background(), user, req, w)
+	return prepared.Job, nil
 }
 
 // check refuses what a ComfyUI would, what is not the user's, and who has no room for results.
@@ -303,6 +313,7 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 		cmd.Recipe.Words = "" // a row cannot say that they are not the result
 	}
 	cmd.Recipe.Prints = p.cfg.Known.Prints(cmd.Models)
+	cmd.Recipe.Provenance.Fingerprint = fingerprint(graph, w.outputs, cmd)
 	p.assignShot(ctx, user, req, cmd)
 	slices.Sort(cmd.Classes)
 	cmd.Classes = slices.Compact(cmd.Classes)

@@ -31,6 +31,8 @@ type Config struct {
 
 	// MissingRoutes returns the notices about node packs' refused requests, or nil. It may be nil.
 	MissingRoutes func(cluster.User) any
+	// Repeats returns the notices about jobs that only repeat a take, or nil. It may be nil.
+	Repeats func(cluster.User) any
 	// Titles returns a function that gives the name to show for a workflow. Nil: names are shown unchanged.
 	Titles func() func(name string) string
 }
@@ -93,6 +95,7 @@ type now struct {
 	Course   courseState  `json:"course,omitzero"`
 
 	MissingRoutes any `json:"missing_routes,omitempty"`
+	Repeats       any `json:"repeats,omitempty"`
 }
 
 // courseState is the course as one participant sees it.
@@ -143,6 +146,9 @@ func (s *Seats) of(u cluster.User) now {
 	}
 	if s.cfg.MissingRoutes != nil {
 		n.MissingRoutes = s.cfg.MissingRoutes(u)
+	}
+	if s.cfg.Repeats != nil {
+		n.Repeats = s.cfg.Repeats(u)
 	}
 	current := s.cfg.Course()
 	if n.Course.Title = current.Title; current.ReadOnly(u) {

@@ -32,8 +32,10 @@ type made struct {
 }
 
 // read finds the take that a request names. What is not known of its job may stand in the picture.
-func (d *Desk) read(c *web.Call) (m made, err error) {
-	all := d.found(c.User, []string{c.Params["take"]}, false)
+func (d *Desk) read(c *web.Call) (made, error) { return d.readByID(c, c.Params["take"]) }
+
+func (d *Desk) readByID(c *web.Call, id string) (m made, err error) {
+	all := d.found(c.User, []string{id}, false)
 	if len(all) == 0 {
 		return m, errGone
 	}
@@ -136,8 +138,11 @@ type Draft struct {
 
 // Draft reads the caller's take that the route's {take} names. NotFound: it is gone, or what made it
 // was not kept; Unavailable: the machine that keeps that is away.
-func (d *Desk) Draft(c *web.Call) (Draft, error) {
-	m, err := d.read(c)
+func (d *Desk) Draft(c *web.Call) (Draft, error) { return d.DraftOf(c, c.Params["take"]) }
+
+// DraftOf is Draft for the take with this ID.
+func (d *Desk) DraftOf(c *web.Call, id string) (Draft, error) {
+	m, err := d.readByID(c, id)
 	if err != nil {
 		return Draft{}, err
 	}
@@ -159,6 +164,8 @@ func (d *Desk) Again(c *web.Call) {
 	var asked struct {
 		Anyway bool   `json:"anyway"`
 		Client string `json:"client_id"` // of the page that wants to hear of it
+
+		AllowRepeat *bool `json:"allow_repeat"` // false queues nothing if the result would be the same; nil allows it
 	}
 	if len(c.Body) > 0 && !c.Read(&asked) {
 		return
@@ -175,6 +182,17 @@ func (d *Desk) Again(c *web.Call) {
 		}))
 		return
 	}
+	var repeat *Repeat
+	if len(draft.Changed) == 0 {
+		repeat = &Repeat{Take: c.Params["take"], Label: d.Label(c, c.User, &draft.Take)}
+	}
+	if repeat != nil && asked.AllowRepeat != nil && !*asked.AllowRepeat {
+		web.JSON(c.RequestCtx, fasthttp.StatusConflict, rawjson.Encode(map[string]any{
+			"error":   comfy.ErrorDetail{Type: string(cluster.Conflict), Message: cluster.MessageOf(repeat.Refusal())},
+			"repeats": repeat,
+		}))
+		return
+	}
 	draft.Request.ClientID = asked.Client
 	body, err := draft.Request.Encode()
 	if err != nil {
@@ -186,7 +204,10 @@ func (d *Desk) Again(c *web.Call) {
 		c.Fail(err)
 		return
 	}
-	c.Answer(map[string]string{"prompt_id": queued.PromptID})
+	c.Answer(struct {
+		PromptID string  `json:"prompt_id"`
+		Repeats  *Repeat `json:"repeats,omitempty"`
+	}{queued.PromptID, repeat})
 }
 
 // changed is what a take was made of and is another now, in words.

@@ -17,6 +17,7 @@ import { followModels, models } from "./models.js";
 import { nameJobs, nameLastWork } from "./names.js";
 import { openAsked } from "./open.js";
 import { followPacks, packs } from "./packs.js";
+import { repeats } from "./repeats.js";
 import { followPosters } from "./posters.js";
 import { followTitles } from "./titles.js";
 import { followVersions, versions } from "./versions.js";
@@ -29,7 +30,7 @@ const ended = ({ course }) => (course?.read_only ? [{
   text: `This course has ended, so you can't run or save workflows. Download your work from your desk by ${calendarDay(course.last_day)}.`,
 }] : []);
 
-const parts = [ended, models, inputs, versions, packs, missingRoutes, waiting, pages, hand, signOut];
+const parts = [ended, models, inputs, versions, packs, missingRoutes, repeats, waiting, pages, hand, signOut];
 
 let now = null;
 

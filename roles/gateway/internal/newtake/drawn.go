@@ -1,4 +1,4 @@
-package dailies
+package newtake
 
 import (
 	"encoding/json"
@@ -76,9 +76,9 @@ func (d drawing) apply(edits []edit, g *workflow.Graph, extra json.RawMessage) (
 	if err != nil {
 		return nil, err
 	}
-	all.Delete("extra_pnginfo")
-	if complete {
-		all.Set("extra_pnginfo", rawjson.Object{{Key: "workflow", Value: d.workflow.Bytes()}}.Bytes())
+	if !complete {
+		return withWorkflow(all, nil).Bytes(), nil
 	}
+	all = withWorkflow(all, d.workflow.Bytes())
 	return all.Bytes(), nil
 }

@@ -1,4 +1,4 @@
-package dailies
+package newtake
 
 import (
 	"encoding/json"

@@ -1,0 +1,134 @@
+package newtake
+
+import (
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// listedTemplate is an entry of GET /workshop/new/templates.
+type listedTemplate struct {
+	File      string                `json:"file"`
+	Title     string                `json:"title"`
+	Thumbnail string                `json:"thumbnail"` // an address relative to the Desk
+	Makes     string                `json:"makes"`
+	Inputs    []templates.FieldKind `json:"inputs"` // the kind of each file that its form takes
+	Default   bool                  `json:"default"`
+	Declined  string                `json:"declined"`
+	Open      string                `json:"open"`
+
+	ready bool
+}
+
+// rank orders templates: those that the Desk can run now come first, beginning with the default.
+func (t listedTemplate) rank() int {
+	switch {
+	case t.Declined != "":
+		return 3
+	case !t.ready:
+		return 2
+	case !t.Default:
+		return 1
+	}
+	return 0
+}
+
+// List is GET /workshop/new/templates.
+func (s *Service) List(c *web.Call) {
+	list := []listedTemplate{}
+	for _, status := range s.Statuses() {
+		if status.Hidden || status.Empty {
+			continue
+		}
+		src := s.readTemplate(status)
+		t := listedTemplate{
+			File: status.Name + ".json", Title: status.Title, Makes: status.Makes, Inputs: []templates.FieldKind{},
+			Thumbnail: "../api/workflow_templates/" + templates.Pack + "/" + url.PathEscape(status.Name) + ".jpg",
+			Default:   status.Default, Declined: src.declined, Open: src.open, ready: status.Ready,
+		}
+		for _, f := range src.allFields() {
+			if f.Kind.IsFile() {
+				t.Inputs = append(t.Inputs, f.Kind)
+			}
+		}
+		list = append(list, t)
+	}
+	slices.SortStableFunc(list, func(a, b listedTemplate) int { return a.rank() - b.rank() })
+	c.Answer(map[string]any{"templates": list})
+}
+
+// form is the response of Form.
+type form struct {
+	Title    string   `json:"title"`
+	Fields   []field  `json:"fields"`
+	Others   []field  `json:"others"`
+	Declined string   `json:"declined"`
+	Open     string   `json:"open"`
+	Estimate estimate `json:"estimate"`
+}
+
+func (f *form) add(one field, main bool) {
+	if main {
+		f.Fields = append(f.Fields, one)
+	} else {
+		f.Others = append(f.Others, one)
+	}
+}
+
+// Form is GET /workshop/new?template=FILE or ?take=ID. With overnight=1, it lists what a take's final render can change.
+func (s *Service) Form(c *web.Call) {
+	src, err := s.load(c, string(c.QueryArgs().Peek("template")), string(c.QueryArgs().Peek("take")))
+	if err != nil {
+		c.Fail(err)
+		return
+	}
+	out := form{Title: src.title, Fields: []field{}, Others: []field{}, Declined: src.declined, Open: src.open}
+	switch {
+	case src.declined != "":
+	case src.draft != nil && c.QueryArgs().GetBool("overnight"):
+		if s.Prompts.PaidNode(&src.request) != "" {
+			out.Declined = cluster.MessageOf(errPaidNodes)
+			break
+		}
+		out.Estimate.GPUTime = src.draft.Take.GPUTime
+		for _, one := range src.settings() {
+			out.add(src.settingField(one), one.Main)
+		}
+	default:
+		out.Estimate = s.estimate(c.User, src)
+		for i, f := range src.allFields() {
+			missing := s.lacksFile(c.User, f, f.Value)
+			if missing {
+				f.Value = ""
+			}
+			out.add(f, missing || i < len(src.fields))
+		}
+	}
+	c.Answer(out)
+}
+
+// lacksFile reports whether a field needs a file, and value isn't one of the user's. Node packs spell an
+// optional file that isn't used "None".
+func (s *Service) lacksFile(user cluster.User, f field, value string) bool {
+	if !f.Kind.IsFile() || value == f.Value && strings.EqualFold(value, "none") {
+		return false
+	}
+	_, owned := s.Media.UserFile(user, value)
+	return !owned
+}
+
+// Settings returns the body of GET /workshop/takes/{take}/settings: what an overnight render can change.
+func (s *Service) Settings(c *web.Call, take string) (any, error) {
+	src, err := s.loadTake(c, take)
+	if err != nil {
+		return nil, err
+	}
+	if s.Prompts.PaidNode(&src.request) != "" {
+		return nil, errPaidNodes
+	}
+	return map[string]any{"settings": src.settings()}, nil
+}

@@ -1,0 +1,100 @@
+package newtake
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+)
+
+// maxSeed is the largest new seed. Browsers keep it exact, and nodes that state no limit accept it.
+const maxSeed = math.MaxInt32
+
+// seedGroup holds the seeds that have one value. They stay equal, because a workflow may depend on that.
+type seedGroup struct {
+	inputs    []workflow.InputID
+	value     json.RawMessage
+	low, high int64 // the range that all of them accept
+}
+
+func isSeedName(name string) bool { return strings.HasSuffix(strings.ToLower(name), "seed") }
+
+// seedGroups returns the seeds that affect the source's outputs, including those in primitives and subgraphs.
+func (src *source) seedGroups() (groups []seedGroup) {
+	usage := src.graph.Usage(src.outputs...)
+	formSeeds := slices.DeleteFunc(src.allFields(), func(f field) bool { return f.Role != templates.RoleSeed })
+	for _, n := range src.graph.Nodes {
+		for _, in := range n.Inputs {
+			id := workflow.InputID{Node: n.ID, Input: in.Name}
+			if _, isNumber := number(in.Raw); !isNumber || !usage.Nodes[n.ID] {
+				continue
+			}
+			inForm := slices.ContainsFunc(formSeeds, func(f field) bool { return f.feeds(id) })
+			if !inForm && !isSeedName(in.Name) && !slices.ContainsFunc(usage.Targets[id], isSeedName) {
+				continue
+			}
+			at := slices.IndexFunc(groups, func(g seedGroup) bool { return string(g.value) == string(in.Raw) })
+			if at < 0 {
+				at, groups = len(groups), append(groups, seedGroup{value: in.Raw, high: maxSeed})
+			}
+			groups[at].inputs = append(groups[at].inputs, id)
+			for _, limited := range append(src.seedsLinkedTo(n.ID), id) {
+				groups[at].narrow(src.spec(limited))
+			}
+		}
+	}
+	return slices.DeleteFunc(groups, func(g seedGroup) bool { return g.low >= g.high })
+}
+
+// seedsLinkedTo returns the seed inputs that get their value from a node.
+func (src *source) seedsLinkedTo(node string) (ids []workflow.InputID) {
+	for _, n := range src.graph.Nodes {
+		for _, in := range n.Inputs {
+			if in.Link != nil && in.Link.Node == node && isSeedName(in.Name) {
+				ids = append(ids, workflow.InputID{Node: n.ID, Input: in.Name})
+			}
+		}
+	}
+	return ids
+}
+
+func (g *seedGroup) narrow(spec workflow.InputSpec) {
+	limit := func(n *json.Number, absent int64) int64 {
+		if n == nil {
+			return absent
+		}
+		value, _ := n.Float64() // it is infinite if out of range
+		return int64(min(max(value, 0), maxSeed))
+	}
+	g.low, g.high = max(g.low, limit(spec.Min, 0)), min(g.high, limit(spec.Max, maxSeed))
+}
+
+// newSeeds returns the edits that give job number draw of a batch its seeds. They depend only on the
+// arguments, so a request that is sent again makes the same jobs.
+func (src *source) newSeeds(groups []seedGroup, batch string, draw int) (edits []edit) {
+	for i, g := range groups {
+		sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", batch, i))
+		count := g.high - g.low + 1
+		old, err := strconv.ParseInt(string(g.value), 10, 64)
+		skipOld := err == nil && old >= g.low && old <= g.high
+		if skipOld {
+			count--
+		}
+		// Consecutive seeds give unrelated results, and are distinct even in a small range.
+		seed := g.low + (int64(binary.BigEndian.Uint32(sum[:]))+int64(draw))%count
+		if skipOld && seed >= old {
+			seed++
+		}
+		for _, id := range g.inputs {
+			edits = append(edits, edit{setting{Node: id.Node, Input: id.Input, Name: "Seed", Value: g.value}, strconv.AppendInt(nil, seed, 10)})
+		}
+	}
+	return edits
+}

@@ -1,0 +1,346 @@
+package newtake
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/roles/comfy"
+	"github.com/ahelme/comfyume/roles/comfy/rawjson"
+	"github.com/ahelme/comfyume/roles/comfy/saved"
+	"github.com/ahelme/comfyume/roles/comfy/workflow"
+	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
+	"github.com/ahelme/comfyume/roles/gateway/web"
+)
+
+// source is the template or take that jobs are made from.
+type source struct {
+	title    string
+	open     string // the address that opens it in ComfyUI, relative to the Desk
+	declined string // why the Desk can't queue it; graph may then be nil
+
+	template string       // without .json; "" for a take that wasn't made from one on the Desk
+	draft    *takes.Draft // nil for a template
+
+	info    *workflow.ObjectInfo // with the user's own files and models; may be nil
+	request comfy.PromptRequest
+	graph   *workflow.Graph // of request; it is never changed
+	outputs []string        // nil means all
+
+	fields, others []field
+}
+
+// field is a value that a request can change.
+type field struct {
+	templates.Field
+	Step int  `json:"step,omitempty"` // see setting
+	Main bool `json:"main,omitempty"`
+
+	// control reports that saved.WithValues can set it. Otherwise its widget is located by its value.
+	control bool
+	// expanded reports that a take's workflow has a dynamic prompt, of which Value is the text that ran.
+	expanded bool
+}
+
+func inputID(t saved.Target) workflow.InputID {
+	return workflow.InputID{Node: t.Node, Input: t.Input}
+}
+
+func (f *field) feeds(id workflow.InputID) bool {
+	return slices.Contains(f.Targets, saved.Target{Node: id.Node, Input: id.Input})
+}
+
+func (src *source) allFields() []field { return slices.Concat(src.fields, src.others) }
+
+// fieldFor returns the field that sets an input of the prompt.
+func (src *source) fieldFor(id workflow.InputID) (field, bool) {
+	for _, f := range src.allFields() {
+		if f.feeds(id) {
+			return f, true
+		}
+	}
+	return field{}, false
+}
+
+// find returns the field with this identity, or else the one that sets this input of the prompt.
+func (src *source) find(node, widget string) (field, bool) {
+	for _, f := range src.allFields() {
+		if f.Node == node && f.Widget == widget {
+			return f, true
+		}
+	}
+	return src.fieldFor(workflow.InputID{Node: node, Input: widget})
+}
+
+// literal returns an input's value, or nil if the input is missing or linked.
+func literal(g *workflow.Graph, id workflow.InputID) json.RawMessage {
+	if n, ok := g.Node(id.Node); ok {
+		if in, ok := n.Input(id.Input); ok && in.Link == nil {
+			return in.Raw
+		}
+	}
+	return nil
+}
+
+// spec returns the definition of an input, or the zero value.
+func (src *source) spec(id workflow.InputID) (spec workflow.InputSpec) {
+	if n, ok := src.graph.Node(id.Node); ok {
+		class, _ := src.info.Class(n.ClassType)
+		spec, _ = class.Input(id.Input)
+	}
+	return spec
+}
+
+func (s *Service) load(c *web.Call, template, take string) (*source, error) {
+	switch {
+	case (template == "") == (take == ""):
+		return nil, invalid("Choose either a template or a take.")
+	case take != "":
+		return s.loadTake(c, take)
+	}
+	for _, status := range s.Statuses() {
+		if !status.Hidden && (status.Name+".json" == template || status.Name == template) {
+			src := s.readTemplate(status)
+			return src, s.personalise(c.User, src)
+		}
+	}
+	return nil, cluster.Errorf(cluster.NotFound, "This template is no longer available. Choose another one.")
+}
+
+// readTemplate returns a template as it is for every user.
+func (s *Service) readTemplate(status templates.Status) *source {
+	set, file := s.Templates(), status.Name+".json"
+	src := &source{title: status.Title, template: status.Name, info: s.Known.Info(), open: "../?shot=" + url.QueryEscape(status.Name)}
+	if templates.CanOpen(status.Name) {
+		src.open = "../?template=" + status.Name + "&source=" + templates.Pack
+	}
+	if src.info == nil {
+		src.declined = "No GPU has connected yet, so this template can only be queued from ComfyUI."
+		return src
+	}
+	form, err := set.Form(file, src.info)
+	if err != nil {
+		src.declined = cluster.MessageOf(err)
+		return src
+	}
+	flow := set.Served(file, src.info)
+	if src.graph, err = convert(flow, src.info); err != nil {
+		src.declined = cluster.MessageOf(err)
+		return src
+	}
+	src.request = comfy.PromptRequest{Prompt: src.graph.Bytes(), ExtraData: withWorkflow(nil, flow).Bytes()}
+	if i := slices.IndexFunc(form.Fields, func(f templates.Field) bool { return f.Kind == templates.KindOther }); i >= 0 {
+		src.declined = onlyInComfyUI(form.Fields[i].Label)
+	}
+	src.fields, src.others = src.usable(form.Fields, src.graph), src.usable(form.Others, src.graph)
+	return src
+}
+
+func onlyInComfyUI(label string) string { return label + " can only be edited in ComfyUI." }
+
+// loadTake starts from the prompt that ran. Its workflow only supplies the form.
+func (s *Service) loadTake(c *web.Call, id string) (*source, error) {
+	draft, err := s.Takes.DraftOf(c, id)
+	if err != nil {
+		return nil, err
+	}
+	src := &source{
+		title: s.Takes.Label(c, c.User, &draft.Take), open: "../?take=" + url.QueryEscape(id), template: draft.Take.Provenance.Template,
+		draft: &draft, info: s.Known.Info(), request: draft.Request, graph: draft.Graph, outputs: draft.Outputs,
+	}
+	if flow := comfy.Workflow(draft.Request.ExtraData); flow != nil && src.info != nil && !widgets.TooComplex(flow) {
+		flow = widgets.Reopenable(flow)
+		if form, err := templates.FormOf(flow, src.info); err == nil { // without a form, the prompt's own inputs are offered
+			converted, _ := convert(flow, src.info) // nil if only a browser can convert it
+			src.fields, src.others = src.usable(form.Fields, converted), src.usable(form.Others, converted)
+		}
+	}
+	return src, s.personalise(c.User, src)
+}
+
+// usable returns the fields whose inputs are literals of the prompt, with the prompt's values.
+// converted is the workflow's exact conversion, or nil.
+func (src *source) usable(all []templates.Field, converted *workflow.Graph) []field {
+	out := []field{}
+	for _, own := range all {
+		if own.Kind == templates.KindOther || len(own.Targets) == 0 {
+			continue
+		}
+		f, value := field{Field: own, control: converted != nil}, literal(src.graph, inputID(own.Targets[0]))
+		usable := true
+		for _, t := range f.Targets {
+			ran := literal(src.graph, inputID(t))
+			usable = usable && ran != nil && widgets.Equal(ran, value)
+			f.control = f.control && literal(converted, inputID(t)) != nil && (f.Kind == templates.KindText || widgets.Equal(literal(converted, inputID(t)), value))
+		}
+		if src.draft != nil {
+			f.Value = rawjson.Scalar(value)
+			f.expanded = f.control && f.Kind == templates.KindText && f.Value != own.Value
+		}
+		if usable {
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// personalise completes the fields with the prompt's other settings and the user's own choices.
+func (s *Service) personalise(user cluster.User, src *source) (err error) {
+	if src.declined != "" {
+		return nil
+	}
+	if src.info != nil {
+		if src.info, err = s.Known.Offered(user).Apply(src.info, src.graph.Classes()); err != nil {
+			return err
+		}
+	}
+	src.addPromptInputs()
+	settings := src.settings()
+	used := src.graph.Usage(src.outputs...).Nodes
+	for _, one := range settings {
+		if _, covered := src.fieldFor(one.id()); !covered && used[one.Node] {
+			src.others = append(src.others, src.settingField(one))
+		}
+	}
+	for _, list := range [][]field{src.fields, src.others} {
+		for i := range list {
+			f := &list[i]
+			if at := slices.IndexFunc(settings, func(one setting) bool { return f.feeds(one.id()) }); at >= 0 {
+				f.Step, f.Main = settings[at].Step, settings[at].Main
+			}
+			if spec := src.spec(inputID(f.Targets[0])); f.Kind == templates.KindChoice && spec.Options != nil {
+				f.Choices = choicesOf(spec)
+			}
+		}
+	}
+	return nil
+}
+
+// addPromptInputs adds the prompt text and the input files that the form lacks, as it does for a take
+// that was queued by a program or made with a node pack's links.
+func (src *source) addPromptInputs() {
+	text, used := src.graph.Facts(src.outputs...).Prompt, src.graph.Usage(src.outputs...).Nodes
+	hasPrompt := slices.ContainsFunc(src.allFields(), func(f field) bool { return f.Role == templates.RolePrompt })
+	for _, n := range src.graph.Nodes {
+		for _, in := range n.Inputs {
+			value, isText := rawjson.Text(in.Raw)
+			if !isText || !used[n.ID] {
+				continue
+			}
+			id, loads := workflow.InputID{Node: n.ID, Input: in.Name}, templates.FieldKind(templates.LoadedMedia(n.ClassType))
+			isFile, isPrompt := loads.IsFile() && src.spec(id).Upload != "", !hasPrompt && text != "" && value == text
+			if !isFile && !isPrompt {
+				continue
+			}
+			if _, covered := src.fieldFor(id); covered {
+				continue
+			}
+			f := src.inputField(id, string(loads), cmp.Or(n.Title, n.ClassType))
+			if isFile {
+				f.Kind, f.Choices = loads, nil
+				src.others = append(src.others, f)
+				continue
+			}
+			f.Label, f.Role, hasPrompt = "Prompt", templates.RolePrompt, true
+			src.fields = slices.Insert(src.fields, 0, f)
+		}
+	}
+}
+
+func choicesOf(spec workflow.InputSpec) (choices []string) {
+	for _, option := range spec.Options {
+		choices = append(choices, rawjson.Scalar(option))
+	}
+	return choices
+}
+
+// settings lists the numbers, models and samplers of the prompt, one for each widget.
+func (src *source) settings() []setting {
+	return onePerWidget(settingsOf(src.graph, src.outputs, src.info), drawingOf(src.request.ExtraData, src.graph))
+}
+
+func (src *source) settingField(s setting) field {
+	f := src.inputField(s.id(), strings.ReplaceAll(s.Name, "_", " "), s.Of)
+	f.Step, f.Main = s.Step, s.Main
+	return f
+}
+
+// inputField describes a literal input of the prompt that has no field in the form.
+func (src *source) inputField(id workflow.InputID, label, nodeName string) field {
+	value, spec := literal(src.graph, id), src.spec(id)
+	f := templates.Field{
+		Node: id.Node, Widget: id.Input, Label: capitalise(label), NodeName: cluster.Clip(nodeName, 100), Kind: templates.KindText,
+		Value: rawjson.Scalar(value), Targets: []saved.Target{{Node: id.Node, Input: id.Input}},
+	}
+	switch _, isNumber := number(value); {
+	case spec.Type == workflow.TypeCombo:
+		f.Kind, f.Choices = templates.KindChoice, choicesOf(spec)
+	case spec.Type == "INT":
+		f.Kind = templates.KindInteger
+	case isNumber:
+		f.Kind = templates.KindNumber
+	}
+	if spec.Min != nil {
+		f.Min = spec.Min.String()
+	}
+	if spec.Max != nil {
+		f.Max = spec.Max.String()
+	}
+	return field{Field: f}
+}
+
+// convert returns the prompt that ComfyUI's page would send for a workflow. As there, a node's inputs are in the
+// order of its definition: widgets are located by that order, and jobs of the same form share their estimates.
+func convert(flow []byte, info *workflow.ObjectInfo) (*workflow.Graph, error) {
+	nodes, err := saved.ExactPrompt(flow, info)
+	if err != nil {
+		return nil, err
+	}
+	var prompt rawjson.Object
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		n := nodes[id]
+		position := map[string]int{}
+		if class, ok := info.Class(n.Class); ok {
+			for i, in := range class.Inputs {
+				position[in.Name] = i
+			}
+		}
+		rank := func(name string) int {
+			outer, _, _ := strings.Cut(name, ".")
+			return position[outer]
+		}
+		names := slices.Sorted(maps.Keys(n.Inputs))
+		slices.SortStableFunc(names, func(a, b string) int { return rank(a) - rank(b) })
+		var inputs rawjson.Object
+		for _, name := range names {
+			inputs = append(inputs, rawjson.Object{{Key: name, Value: n.Inputs[name]}}...)
+		}
+		node := rawjson.Object{{Key: "inputs", Value: inputs.Bytes()}, {Key: "class_type", Value: rawjson.Quote(n.Class)}, {Key: "_meta", Value: rawjson.Encode(n.Meta)}}
+		prompt = append(prompt, rawjson.Object{{Key: id, Value: node.Bytes()}}...)
+	}
+	return workflow.ParseGraph(prompt.Bytes())
+}
+
+// withWorkflow sets the workflow in a prompt's extra_data, or removes it if flow is nil.
+func withWorkflow(extra rawjson.Object, flow []byte) rawjson.Object {
+	extra.Delete("extra_pnginfo")
+	if flow != nil {
+		extra.Set("extra_pnginfo", rawjson.Object{{Key: "workflow", Value: flow}}.Bytes())
+	}
+	return extra
+}
+
+func capitalise(text string) string {
+	for i := range text {
+		if i > 0 {
+			return strings.ToUpper(text[:i]) + text[i:]
+		}
+	}
+	return strings.ToUpper(text)
+}

@@ -1,0 +1,65 @@
+package takes
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/takes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+)
+
+// Repeat names the take that a job would only repeat.
+type Repeat struct {
+	Take  string `json:"take"`
+	Label string `json:"label"`
+}
+
+// Refusal returns the error for such a job.
+func (r Repeat) Refusal() error {
+	return cluster.Errorf(cluster.Conflict, "These settings would only repeat %s. Use new seeds to get a different result.", r.Label)
+}
+
+// WithFingerprint returns a user's oldest take whose job had this fingerprint. id is "" if there is none.
+func (d *Desk) WithFingerprint(u cluster.User, fingerprint string) (id string, row takes.Take) {
+	var oldest files.File
+	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
+		ft.Results(u, func(f *files.File) {
+			candidate, _ := t.Take(u, f.Place.Path())
+			if fingerprint == "" || candidate.Provenance.Fingerprint != fingerprint || f.Origin.Role == files.RoleCompanion {
+				return
+			}
+			if row.Path == "" || cmp.Or(cmp.Compare(f.Created, oldest.Created), cmp.Compare(candidate.Path, row.Path)) < 0 {
+				oldest, row = *f, candidate
+			}
+		})
+	})
+	switch {
+	case row.Path == "":
+		return "", row
+	case oldest.Origin.Role == files.RoleFrame:
+		return sequence.ID(&oldest), row
+	}
+	return idOf(&oldest), row
+}
+
+// Label names a take in a sentence, such as "Take 3 of Rain at night".
+func (d *Desk) Label(ctx context.Context, u cluster.User, row *takes.Take) string {
+	names := d.shots.Of(ctx, u)
+	return LabelOf(names.TitleOf(names.Of(row)), row)
+}
+
+// LabelOf is Label for a known shot title, which may be "".
+func LabelOf(shotTitle string, row *takes.Take) string {
+	switch number := cmp.Or(row.Moved.Number, row.Number); {
+	case number == 0:
+		return path.Base(row.Path)
+	case shotTitle == "":
+		return fmt.Sprintf("Take %d", number)
+	default:
+		return fmt.Sprintf("Take %d of %s", number, shotTitle)
+	}
+}
