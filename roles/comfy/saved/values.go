@@ -23,8 +23,8 @@ type Value struct {
 // WithValues returns a repaired workflow (see Repair) with these controls set. A page that opens the result
 // sends the same prompt every time, and ExactPrompt returns that prompt. For this reason:
 //
-//   - An integer is rounded as a page rounds it: to its widget's step, and above 2^53 to the nearest
-//     number that a page can hold.
+//   - An integer is rounded as a page rounds it: above 2^53 to the nearest number that a page can hold, and
+//     to its widget's step unless a subgraph node shows it.
 //   - Each {a|b} that a page would choose from is replaced with one option. Equal arguments give equal choices.
 //
 // Whether a file or a list's option exists is left to the validation of the prompt. Errors are Invalid.
@@ -111,17 +111,18 @@ func newEditor(raw []byte, info *workflow.ObjectInfo) (*editor, error) {
 }
 
 func (e *editor) setControl(c Control, text string) error {
-	target := e.out[c.Targets[0].Node]
+	n, target := e.doc.all[c.node], e.out[c.Targets[0].Node]
 	value := target.Inputs[c.Targets[0].Input]
 	if value == nil || text != rawjson.Scalar(value) {
+		stepped := c.node < len(e.doc.Nodes) && e.subgraphs[n.Type] == nil
 		var problem string
-		if value, problem = encodeValue(e.spec(c.Targets[0]), text); problem != "" {
+		if value, problem = encodeValue(e.spec(c.Targets[0]), text, stepped); problem != "" {
 			return cluster.Errorf(cluster.Invalid, "%.60q %s.", cmp.Or(c.Label, c.Widget), problem)
 		}
-	} else if e.changed[e.doc.all[c.node]] == nil {
+	} else if e.changed[n] == nil {
 		return nil
 	}
-	return e.set(e.doc.all[c.node], c.Widget, value)
+	return e.set(n, c.Widget, value)
 }
 
 // spec returns the definition of a target. That of a nested input depends on the node's other values.
@@ -139,10 +140,10 @@ func (e *editor) spec(t Target) workflow.InputSpec {
 }
 
 // encodeValue returns the JSON of a widget's value, or a phrase that says what is wrong with it.
-func encodeValue(spec workflow.InputSpec, text string) (value json.RawMessage, problem string) {
+func encodeValue(spec workflow.InputSpec, text string, stepped bool) (value json.RawMessage, problem string) {
 	switch kind := optionsOf(spec).WidgetType; {
 	case kind == "INT" || kind == "FLOAT":
-		return encodeNumber(spec, strings.TrimSpace(text), kind == "INT")
+		return encodeNumber(spec, strings.TrimSpace(text), kind == "INT", stepped)
 	case kind == "BOOLEAN" && (text == "true" || text == "false"):
 		return json.RawMessage(text), ""
 	case kind == "BOOLEAN":
@@ -158,7 +159,7 @@ func encodeValue(spec workflow.InputSpec, text string) (value json.RawMessage, p
 	return nil, "can only be changed in ComfyUI"
 }
 
-func encodeNumber(spec workflow.InputSpec, text string, whole bool) (value json.RawMessage, problem string) {
+func encodeNumber(spec workflow.InputSpec, text string, whole, stepped bool) (value json.RawMessage, problem string) {
 	n, ok := numberOf([]byte(text))
 	low, high := limit(spec.Min, math.Inf(-1)), limit(spec.Max, math.Inf(1))
 	switch {
@@ -173,7 +174,10 @@ func encodeNumber(spec workflow.InputSpec, text string, whole bool) (value json.
 	case !whole:
 		return pageNumber(n), ""
 	}
-	if n = nearestStep(spec, n); n > high {
+	if stepped {
+		n = nearestStep(spec, n)
+	}
+	if n > high {
 		n -= max(1, optionsOf(spec).Step)
 	}
 	if spec.Max != nil { // A page writes the largest seed as 18446744073709552000, which ComfyUI rejects.
