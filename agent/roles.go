@@ -144,6 +144,10 @@ func (a *Agent) startGateway() error {
 		Bound:    func(u cluster.User) int64 { return core.Machine.Settings().Quota(u).Bytes },
 		KeepTemp: a.options.KeepTemp, KeepOutputs: a.options.KeepOutputs,
 		MaxWaiting: a.options.MaxWaiting, MaxBody: int(a.cfg.MaxBody), UploadDir: filepath.Join(a.cfg.StateDir, "uploads"), Logger: a.cfg.Logger,
+
+		QueueLimit: func(u cluster.User) int64 { return core.Machine.Settings().Quota(u).Queued },
+		NextStart:  a.nextStart,
+		OnDemand:   a.operator.OnDemand,
 	})
 	// From here on pages get events, and workers the tokens that came with a job.
 	a.node.Hear(events.Publish)
@@ -156,6 +160,14 @@ func (a *Agent) startGateway() error {
 	a.stack.Run("templates", a.newTemplateAdmin().Run)
 	a.stack.Run("lessons", handouts.At(&a.cfg, a.node, gw).Run)
 	return nil
+}
+
+// nextStart is when a new job would start according to the leader's forecast, or 0.
+func (a *Agent) nextStart() int64 {
+	if forecast := a.node.Forecast(); forecast != nil {
+		return forecast.NextStart
+	}
+	return 0
 }
 
 // place is this node's copy of the table as a place in its history.

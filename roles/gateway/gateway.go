@@ -41,6 +41,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/h2"
 	"github.com/ahelme/comfyume/roles/gateway/internal/minversion"
 	"github.com/ahelme/comfyume/roles/gateway/internal/missingroutes"
+	"github.com/ahelme/comfyume/roles/gateway/internal/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/internal/render"
 	"github.com/ahelme/comfyume/roles/gateway/internal/rgthree"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
@@ -146,6 +147,12 @@ type Config struct {
 	// Quota refuses who may not queue more now, with TooManyQueued or TooMuchGPU. Nil:
 	// nobody is.
 	Quota func(cluster.User) error
+	// QueueLimit is how many jobs a user may have in the queue, 0 = no limit. It may be nil.
+	QueueLimit func(cluster.User) int64
+	// NextStart is when a new job would start, in milliseconds since 1970; 0 = unknown. It may be nil.
+	NextStart func() int64
+	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
+	OnDemand func() (starts, afterClass bool)
 	// Room refuses, with NoSpace or Quota, a user's new work that may store n bytes
 	// more. Nil: there is room.
 	Room func(u cluster.User, n int64) error
@@ -214,6 +221,8 @@ type Gateway struct {
 	render    *render.Service
 	failures  *failures.Handler
 	dailies   *dailies.Desk
+	newTakes  *newtake.Service
+	repeats   *newtake.Notices
 	uploads   *uploads.Desk
 	models    *ownmodels.Desk
 	packs     *ownpacks.Desk
@@ -269,7 +278,7 @@ func New(cfg Config) *Gateway {
 		keeps.Newest = cfg.Replica.Newest
 	}
 	g.userdata = userdata.New(keeps)
-	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Titles: g.workflowTitles, Shares: func(u cluster.User) string { return g.shared.Version(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, MissingRoutes: g.missingRouteNotices, Now: cfg.Now})
+	g.seats = seat.New(seat.Config{Classroom: cfg.Tables.Classroom, Files: cfg.Tables.Files, Handouts: g.userdata.Handouts, Titles: g.workflowTitles, Shares: func(u cluster.User) string { return g.shared.Version(u) }, Propose: cfg.Propose, Quotas: g.quotas, Queue: cfg.Standing, Called: cfg.Called, Name: cfg.SignIn.Called, TimeZone: g.timeZone, Course: g.course, MissingRoutes: g.missingRouteNotices, Repeats: g.repeatNotices, Now: cfg.Now})
 	g.media = media.New(media.Config{
 		Files: cfg.Tables.Files, Blobs: cfg.Blobs, Propose: cfg.Propose, Quotas: g.quotas, Take: cfg.Take, MaxUpload: cfg.MaxUpload, Bound: cfg.Bound,
 		KeepTemp: cfg.KeepTemp, KeepOutputs: cfg.KeepOutputs, Starred: g.neverExpires, Logger: g.log, Now: cfg.Now,
@@ -282,6 +291,7 @@ func New(cfg Config) *Gateway {
 		HoldEvents:   func(client string, id jobs.ID) func() { return g.hub.HoldUntilReply(client, id) },
 		PriorityUser: cfg.PriorityUser, MaxWaiting: cfg.MaxWaiting, Room: cfg.Room, Quota: cfg.Quota, GPUs: cfg.GPUs, Turns: cfg.Turns, Held: cfg.Held, Stopped: cfg.Stopped,
 		Explain: g.versions.Explain, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,
+		QueueLimit: cfg.QueueLimit, PageQueued: func(ctx context.Context, job *jobs.Submit) { g.repeats.Queued(ctx, job) },
 	})
 	g.takes = takes.New(takes.Config{Tables: cfg.Tables, Documents: g.userdata, Media: g.media, Known: g.caps, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas, Bound: cfg.Bound, Shots: g.shots})
 	g.cut = &cut.Service{Documents: g.userdata, Takes: g.takes, Shots: g.shots, Media: g.media}
@@ -291,6 +301,7 @@ func New(cfg Config) *Gateway {
 	}
 	g.failures = &failures.Handler{Tables: cfg.Tables, Jobs: g.reader, Submit: g.prompts.Repeat, Propose: cfg.Propose, Quotas: g.quotas}
 	g.dailies = &dailies.Desk{Tables: cfg.Tables, Takes: g.takes, Prompts: g.prompts, Known: g.caps, Propose: cfg.Propose, Quotas: g.quotas, Now: cfg.Now}
+	g.addNewTakes()
 	g.models = &ownmodels.Desk{Catalogue: cfg.Tables.Catalogue, Live: cfg.Models, Most: cfg.MaxUpload, Known: g.caps, Hub: hub.New(nil), Take: cfg.Take, Propose: cfg.Propose, Quotas: g.quotas}
 	g.packs = &ownpacks.Desk{Leader: cfg.Packs, Quotas: g.quotas}
 	g.uploads = &uploads.Desk{Dir: cfg.UploadDir, Most: cfg.MaxUpload, Media: g.media, Models: g.models, People: cfg.Tables.People, Quotas: g.quotas}
