@@ -46,7 +46,7 @@ func (g *Gateway) opensDesk(c *web.Call) bool {
 func (g *Gateway) neverExpires(u cluster.User, p files.Place) bool {
 	current := g.course()
 	restored, ok := current.Restoration(u)
-	return current.ReadOnly(u) || ok && g.cfg.Now().UnixMilli()-restored.At < g.cfg.KeepOutputs().Milliseconds() || g.takes.Starred(u, p)
+	return current.ReadOnly(u) || ok && g.cfg.Now().UnixMilli()-restored.At < g.cfg.KeepOutputs().Milliseconds() || g.takes.Starred(u, p) || g.cut.Uses(g.life, u, p)
 }
 
 // accountSuffix distinguishes an account from one with the same username in an earlier course. It is

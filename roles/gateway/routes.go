@@ -8,6 +8,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/apiv2"
 	"github.com/ahelme/comfyume/roles/gateway/capabilities"
 	"github.com/ahelme/comfyume/roles/gateway/desk"
+	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
 	"github.com/ahelme/comfyume/roles/gateway/internal/render"
@@ -174,6 +175,10 @@ func (g *Gateway) serverRoutes() []route {
 		{"POST", "/workshop/cut/render/cancel", housekeeping, render.MaxRequest, g.render.Cancel},
 		{"GET", "/workshop/dailies", reads, 0, desk.Page("dailies", g.dailies.List)},
 		{"POST", "/workshop/dailies/{id}/remove", writes, takes.MaxAsked, g.dailies.Withdraw},
+		{"GET", "/workshop/cut", reads, 0, desk.Page("cut", g.cut.Get)},
+		{"POST", "/workshop/cut", writes, cut.MaxRequest, g.cut.Save},
+		{"POST", "/workshop/cut/add", writes, cut.MaxRequest, g.cut.Add},
+		{"GET", "/workshop/cut/clips/{id}", reads, 0, g.cut.Clip},
 		{"GET", "/workshop/uploads", reads, 0, desk.Page("uploads", g.uploads.List)},
 		{"POST", "/workshop/uploads", writes, uploads.MaxAsked, g.uploads.Begin},
 		{"PUT", "/workshop/uploads/{id}", writes, uploads.Part, g.uploads.Put},

@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -36,23 +38,29 @@ func (s *Service) library(c *web.Call) *library {
 	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, describe: s.Media.Describe}
 	names := s.Shots.Of(c, c.User)
 	for _, t := range s.Takes.All(c) {
-		name := t.File.Place.Name
+		name, shot := t.File.Place.Name, names.Of(&t.Take)
 		if t.Number > 0 {
-			name = fmt.Sprintf("%s, take %d", cmp.Or(names.Title(t.Shot), "Untitled shot"), t.Number)
+			name = fmt.Sprintf("%s, take %d", cmp.Or(names.TitleOf(shot), "Untitled shot"), t.Number)
 		}
-		lib.sources[t.ID] = &source{id: t.ID, name: name, file: t.File, take: &t, shot: names.Lookup(t.Take.Shot, t.Model).Key}
+		lib.sources[t.ID] = &source{id: t.ID, name: name, file: t.File, take: &t, shot: shot.Key}
+	}
+	for _, src := range slices.SortedFunc(maps.Values(lib.sources), oldestFirst) {
+		// A job can save an image beside its video, and a deleted draft has no kind to compare.
+		if id := src.finalOf(); id != "" && (lib.sources[id] == nil || lib.sources[id].take.Kind == src.take.Kind) {
+			lib.finals[id] = src
+		}
 	}
 	for _, f := range s.Media.Uploads(c.User) {
-		id := uploadID(&f)
+		id := "u" + fileID(&f)
 		lib.sources[id] = &source{id: id, name: f.Place.Name, file: f}
 	}
 	return lib
 }
 
-// uploadID changes when the name is reused for other content, as a take's ID does.
-func uploadID(f *files.File) string {
+// fileID changes when the name is reused for other content. For a result, it equals the take's ID.
+func fileID(f *files.File) string {
 	sum := sha256.Sum256([]byte(f.Place.Path() + "\x00" + string(f.Ref)))
-	return "u" + hex.EncodeToString(sum[:8])
+	return hex.EncodeToString(sum[:8])
 }
 
 // unusable reports whether an error from clip is about the file itself, and so won't pass.
@@ -76,7 +84,7 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 	if err != nil {
 		return Clip{}, err
 	}
-	s := shot{ID: id, Name: oneLine(src.name), Out: d.Frames, Rate: d.Rate, Variable: d.Variable}
+	s := shot{ID: id, Name: oneLine(src.name), Shot: src.shot, Frames: d.Frames, Out: d.Frames, Rate: d.Rate, Variable: d.Variable}
 	s.Width, s.Height = d.DisplaySize()
 	switch {
 	case d.Kind == mediafile.KindImage:

@@ -25,12 +25,11 @@ type sourceView struct {
 	Version string      `json:"v"`
 	Shot    string      `json:"shot_id,omitempty"`
 	Starred bool        `json:"starred,omitempty"`
-	Final   string      `json:"final,omitempty"` // the ID of its overnight final
+	FinalOf string      `json:"final_of,omitempty"` // the draft that this is the newest overnight final of
 }
 
 type clipView struct {
 	shot
-	Frames int64 `json:"frames,omitempty"` // of the whole video
 	Start  int64 `json:"start"`
 	Length int64 `json:"length"`
 	Gap    bool  `json:"gap,omitempty"`
@@ -49,7 +48,7 @@ type timelineView struct {
 }
 
 func viewOf(c *Clip) clipView {
-	return clipView{c.saved, c.Description.Frames, c.Start, c.Length, c.Gap}
+	return clipView{c.saved, c.Start, c.Length, c.Gap}
 }
 
 // Get is GET /workshop/cut: the caller's cut and the files that it could use. With ?starred=1 it is
@@ -76,8 +75,8 @@ func (s *Service) Get(c *web.Call) {
 			Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis, Version: media.ThumbnailVersion(c.User, f),
 			Starred: src.starred(),
 		}
-		if final := lib.finals[src.id]; final != nil {
-			view.Final = final.id
+		if lib.finals[src.finalOf()] == src {
+			view.FinalOf = src.finalOf()
 		}
 		if used[src.id] || (view.Kind == "film" || view.Kind == "picture") && (src.take == nil || src.take.Sequence == nil) {
 			out.Sources = append(out.Sources, view)

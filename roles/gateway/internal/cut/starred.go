@@ -68,6 +68,14 @@ func (l *library) best(ctx context.Context, candidates []*source) (still *Clip, 
 
 func (s *source) starred() bool { return s.take != nil && s.take.Mark == takes.Star }
 
+// finalOf returns the ID of the draft that s is an overnight final of, unless its owner rejected s.
+func (s *source) finalOf() string {
+	if s.take == nil || s.take.Mark == takes.Reject || s.take.Kind != "film" && s.take.Kind != "picture" || s.take.Sequence != nil {
+		return ""
+	}
+	return s.take.Provenance.FinalOf
+}
+
 func oldestFirst(a, b *source) int {
 	return cmp.Or(cmp.Compare(a.file.Created, b.file.Created), cmp.Compare(a.file.Place.Path(), b.file.Place.Path()), cmp.Compare(a.id, b.id))
 }

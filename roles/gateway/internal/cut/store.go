@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -50,6 +51,8 @@ type document struct {
 type shot struct {
 	ID       string             `json:"id"` // of a take or an upload
 	Name     string             `json:"name"`
+	Shot     string             `json:"shot_id,omitempty"`
+	Frames   int64              `json:"frames,omitempty"` // of the whole video
 	In       int64              `json:"in"`
 	Out      int64              `json:"out"`
 	Rate     mediafile.Fraction `json:"rate"`
@@ -148,8 +151,10 @@ func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision strin
 	return t, revision, err
 }
 
-// Uses reports whether a user's saved cut has the take with an ID. It reports true if the cut can't be read now.
-func (s *Service) Uses(ctx context.Context, u cluster.User, id string) bool {
+// Uses reports whether a result is in its owner's saved cut. It reports true if the cut can't be read now.
+func (s *Service) Uses(ctx context.Context, u cluster.User, result files.Place) bool {
+	f, _ := s.Media.UserFile(u, result.Path()+" [output]")
+	id := fileID(&f)
 	d, _, err := s.read(ctx, u)
 	return err != nil || d != nil && slices.ContainsFunc(d.Shots, func(s shot) bool { return s.ID == id })
 }

@@ -1,4 +1,5 @@
 // Takes: everything that a participant's jobs have made.
+import { addToCutButton } from "../parts/cut-add.js";
 import { $, button, el, icon, link, parts, store, toast } from "../parts/dom.js";
 import { downloadLink, way } from "../parts/file.js";
 import { frame } from "../parts/frame.js";
@@ -171,6 +172,7 @@ function deeds() {
       ? [button("Compare", { icon: "compare", look: "main", press: () => (list.length === 2 ? show(...list) : together(list.toReversed())) })] : []),
     button("Star", { icon: "star", acts: true, press: () => mark(list, "star").then(clear) }),
     ...(list.length === 1 ? [shareButton(shareOf(list[0]), () => share(list[0]))] : []),
+    ...addToCutButton(list),
     download(list),
     button("Delete", { icon: "bin", acts: true, press: () => remove(list) }),
     button("Clear selection", { icon: "close", square: true, look: "plain", press: clear }));
@@ -327,7 +329,7 @@ function show(t, other) {
   player = play(t, other, {
     note, again: runAgain, all: () => grid.items, more: (one) => get(`takes/${encodeURIComponent(one.id)}`),
     mark: (one, value) => mark([one], value), drop: (one) => remove([one]),
-    actions: (one) => [...variationActions(one), ...shareActions(one)], comments: (one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),
+    actions: (one) => [...variationActions(one), ...addToCutButton([one]), ...shareActions(one)], comments: (one) => (shareOf(one) ? commentsOf(shareOf(one)) : null),
     closed: (one) => {
       player = null;
       history.replaceState(null, "", location.pathname + location.search);

@@ -1,0 +1,183 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/mediatest"
+)
+
+// awaitCut waits until the page has saved these clips, each as "name in-out start+length", and checks
+// that the server places them in the same way.
+func awaitCut(t *testing.T, p *browser.Page, c *e2e.Client, want ...string) {
+	t.Helper()
+	p.When(fmt.Sprintf(`document.querySelector(".editor")?.dataset.state === "saved" && [...document.querySelectorAll("[data-clip]")]
+		.map(({title, dataset: d}) => title + " " + d.in + "-" + d.out + " " + d.start + "+" + d.length).join("|") === %q`, strings.Join(want, "|")))
+	var saved struct {
+		Clips []struct {
+			Name                   string
+			In, Out, Start, Length int
+		}
+	}
+	c.JSON(t, "GET", "/workshop/cut", nil, &saved)
+	var got []string
+	for _, clip := range saved.Clips {
+		got = append(got, fmt.Sprintf("%s %d-%d %d+%d", clip.Name, clip.In, clip.Out, clip.Start, clip.Length))
+	}
+	if strings.Join(got, "|") != strings.Join(want, "|") {
+		t.Fatalf("the server has %q, and the page %q", got, want)
+	}
+}
+
+// awaitCutFrame waits until the paused cut is at a timeline frame and the screen shows a numbered frame.
+func awaitCutFrame(t *testing.T, p *browser.Page, frame, number int) {
+	t.Helper()
+	p.When(fmt.Sprintf(`document.querySelector(".stage").dataset.frame === "%d"`, frame))
+	path := filepath.Join(t.TempDir(), "screen.png")
+	e2e.Until(t, 2*time.Minute, fmt.Sprintf("frame %d of the cut shows %d", frame, number), func() bool {
+		p.Screenshot(path)
+		raw, err := os.ReadFile(path)
+		return err == nil && mediatest.Number(mediatest.PNG(t, raw)) == number
+	})
+}
+
+// recordCuts notes each clip's state at the moment when it is raised.
+const recordCuts = `(() => {
+	window.raised = [];
+	new MutationObserver((changes) => {
+		for (const {target} of changes.filter(({target}) => target.hasAttribute("data-front"))) {
+			const video = target.querySelector("video");
+			raised.push(video.readyState >= 2 && !video.seeking && !video.muted && video.volume === 1 ? target.ariaLabel : "not ready");
+		}
+	}).observe(document.querySelector(".stage"), {subtree: true, attributeFilter: ["data-front"]});
+	return "";
+})()`
+
+func TestCutShowsTheRightFramesAtEveryCut(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	for i, rate := range []string{"16", "24000/1001", "24"} {
+		upload(t, ann, nil, fmt.Sprintf("%c.mp4", 'a'+i), mediatest.Clip{Rate: rate, Frames: 20, First: 100 * (i + 1), AudioSeconds: 1.5}.Bytes(t))
+	}
+	p := deskPage(t, a, "cut")
+	p.WaitText("Start your cut")
+	look(t, p, "cut-empty")
+	p.ClickOn(".bin [value=Uploads]", 1)
+	p.ClickOn(`[title="Add c.mp4"]`, 1)
+	p.ClickOn(`[title="Add b.mp4"]`, 1)
+	awaitCut(t, p, ann, "c.mp4 0-20 0+20", "b.mp4 0-20 20+20")
+	p.Drag(`[title="Add a.mp4"]`, `.clip[title="c.mp4"]`, 0.1, false)
+	awaitCut(t, p, ann, "a.mp4 0-20 0+30", "c.mp4 0-20 30+20", "b.mp4 0-20 50+20")
+	p.Drag(`.clip[title="c.mp4"]`, `.clip[title="b.mp4"]`, 0.9, false)
+	awaitCut(t, p, ann, "a.mp4 0-20 0+30", "b.mp4 0-20 30+20", "c.mp4 0-20 50+20")
+
+	right := func(n int) string { return strings.Repeat(kb.ArrowRight, n) }
+	p.Type(kb.Home + right(5) + "i" + right(15) + "o")
+	p.Type(kb.ArrowDown + right(3) + "i" + right(9) + "o")
+	p.Type(kb.ArrowDown + right(7) + "i")
+	p.Drag(`.clip[title="c.mp4"] [data-edge=out]`, `.clip[title="c.mp4"]`, 9.0/13, false)
+	trimmed := []string{"a.mp4 3-14 0+17", "b.mp4 2-11 17+9", "c.mp4 7-16 26+9"}
+	awaitCut(t, p, ann, trimmed...)
+
+	p.Reload()
+	awaitCut(t, p, ann, trimmed...)
+	at := 0
+	for _, want := range [][2]int{{0, 103}, {1, 103}, {2, 104}, {16, 113}, {17, 202}, {19, 203}, {25, 209}, {26, 307}, {34, 315}} {
+		p.Type(right(want[0] - at))
+		at = want[0]
+		awaitCutFrame(t, p, at, want[1])
+	}
+	p.Type(kb.ArrowUp + kb.ArrowLeft)
+	awaitCutFrame(t, p, 25, 209)
+
+	p.Type(kb.Home)
+	awaitCutFrame(t, p, 0, 103)
+	p.Text(recordCuts)
+	p.Type(" ")
+	awaitCutFrame(t, p, 34, 315)
+	if got := p.Text(`raised.join()`); got != "Video b.mp4,Video c.mp4" {
+		t.Errorf("playback raised %s", got)
+	}
+	if p.Text(`String(document.querySelector("[data-front] video").webkitAudioDecodedByteCount > 0)`) != "true" {
+		t.Error("the last clip played no audio")
+	}
+	everywhere(t, p, "cut")
+	fitsEveryWidth(t, p, "cut")
+	if errors := p.ConsoleErrors(); len(errors) > 0 {
+		t.Errorf("console errors: %q", errors)
+	}
+}
+
+func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	ann.JSON(t, "POST", "/userdata/workflows%2FRain.json", `{"id":"rain","nodes":[]}`, nil)
+	for _, colour := range []int{0x204060, 0x806040} {
+		workflow := map[string]any{"workflow": map[string]any{"id": "rain"}}
+		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(colour, 64, "rain"), "extra_data": map[string]any{"extra_pnginfo": workflow}}, nil)
+		allEnded(t, ann)
+	}
+	var made struct{ Takes []struct{ ID string } }
+	ann.JSON(t, "GET", "/workshop/takes", nil, &made)
+	older := map[string]any{"ids": []string{made.Takes[1].ID}, "mark": "star"}
+	ann.JSON(t, "POST", "/workshop/takes/mark", older, nil)
+
+	p := deskPage(t, a, "takes")
+	p.ClickOn(`.cell[title*="ake 2"]`, 1)
+	p.Click("^Add to cut$")
+	p.WaitText("1 take added to your cut.")
+	p.Goto(a.URL + "/user001/workshop/cut")
+	one, two := "Rain, take 1 0-72 ", "Rain, take 2 0-72 "
+	awaitCut(t, p, ann, one+"0+72", two+"72+72")
+	p.Type(kb.ArrowRight, chromedp.ModifierAlt)
+	awaitCut(t, p, ann, two+"0+72", one+"72+72")
+	p.ClickOn("[data-swap]", 1)
+	awaitCut(t, p, ann, two+"0+72", two+"72+72")
+	p.Type(kb.Delete)
+	awaitCut(t, p, ann, two+"0+72")
+	p.Type("zzz", chromedp.ModifierCtrl)
+	awaitCut(t, p, ann, one+"0+72", two+"72+72")
+	p.Click("^Redo$")
+	awaitCut(t, p, ann, two+"0+72", one+"72+72")
+
+	p.Screen(390, 900, false)
+	p.ClickOn(`.clip[title="Rain, take 1"]`, 1)
+	p.Drag(`.clip[title="Rain, take 1"]`, `.clip[title="Rain, take 2"]`, 0.1, true)
+	awaitCut(t, p, ann, one+"0+72", two+"72+72")
+	p.Screen(1440, 900, false)
+
+	// Another tab saves while this one's refreshes are blocked.
+	p.Text(`(() => { const real = fetch; window.offline = true; window.fetch = (url, options) => offline && url === "cut" && !options ? Promise.reject() : real(url, options); return ""; })()`)
+	var other map[string]any
+	ann.JSON(t, "GET", "/workshop/cut", nil, &other)
+	other["title"] = "From the other tab"
+	ann.JSON(t, "POST", "/workshop/cut", other, nil)
+	p.Click("^Later$")
+	p.WaitText("Your cut was changed in another tab")
+	look(t, p, "cut-conflict")
+	p.Text(`String(offline = false)`)
+	p.Click("^Keep this version$")
+	awaitCut(t, p, ann, two+"0+72", one+"72+72")
+
+	ann.JSON(t, "POST", "/workshop/takes/remove", older, nil)
+	p.Text(`String(dispatchEvent(new Event("focus")))`)
+	p.WaitText("Rain, take 1 was deleted or replaced.")
+	awaitCut(t, p, ann, two+"0+72", one+"72+72")
+	look(t, p, "cut-gap")
+	ann.JSON(t, "POST", "/workshop/takes/restore", older, nil)
+	p.Text(`String(dispatchEvent(new Event("focus")))`)
+	p.When(`!document.querySelector("[data-gap]") && document.querySelector("[data-front] img")`)
+}

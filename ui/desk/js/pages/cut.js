@@ -1,0 +1,260 @@
+// Cut: the participant's shots in order, trimmed and played straight through.
+import { Inspector, rateLabel, sourceButton } from "../parts/cut-inspector.js";
+import { CutStore, withKey } from "../parts/cut-store.js";
+import { fps, indexAt, layOut, sourceFrame, swapped, trimmed } from "../parts/cut-timeline.js";
+import { Track } from "../parts/cut-track.js";
+import { CutVideo } from "../parts/cut-video.js";
+import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../parts/dom.js";
+import { exportButton, exportForEditing } from "../parts/exports.js";
+import { frame } from "../parts/frame.js";
+import { get, listen } from "../parts/gate.js";
+import { Viewer, isTyping } from "../parts/viewer.js";
+import { count, timecode } from "../parts/words.js";
+
+/** @typedef {import("../parts/cut-timeline.js").Clip} Clip */
+/** @typedef {import("../parts/cut-timeline.js").Source} Source */
+
+const refreshInterval = 30_000; // milliseconds
+const binPage = 48;
+const shortcuts = [
+  ["I O", "Set the shot's in or out point"], ["↑ ↓", "Previous or next cut"], ["Alt ← →", "Move the shot"], ["Delete", "Remove the shot"],
+  ["Ctrl Z", "Undo, or redo with Shift"],
+];
+/** @type {Record<string, (source: Source) => boolean>} */
+const filters = { Takes: (source) => source.file.type === "output", Starred: (source) => source.starred, Uploads: (source) => source.file.type === "input" };
+
+const cut = new CutStore(draw);
+let timeline = layOut([], new Map()), drawn = "", inspected, filter = "Takes", binSize = binPage;
+
+// Editing.
+
+const selected = () => indexAt(timeline, film.frame);
+const readOnly = () => document.body.hasAttribute("data-download-only");
+const commit = () => cut.commit();
+
+/** @param {number} position A timeline frame. */
+function seek(position) {
+  film.pause();
+  film.go(position);
+}
+
+/**
+ * Shows other clips, with the playhead on one of them. commit saves them.
+ * @param {Clip[]} clips
+ * @param {number} index
+ * @param {"in" | "out"} [edge]
+ */
+function preview(clips, index, edge = "in") {
+  if (readOnly()) return;
+  try {
+    cut.preview({ clips });
+  } catch (error) {
+    toast(error.message, null, "bad");
+    return;
+  }
+  const clip = timeline.clips[Math.min(index, clips.length - 1)];
+  if (clip) seek(edge === "in" ? clip.start : clip.start + clip.length - 1);
+}
+
+/** @type {(clips: Clip[], index: number) => void} */
+function edit(clips, index) {
+  preview(clips, index);
+  commit();
+}
+
+/** @type {(index: number, edge: "in" | "out", to: number) => void} Previews a trim to a source frame. */
+function trim(index, edge, to) {
+  const { clips } = cut.version, clip = clips[index];
+  preview(clips.with(index, edge === "in" ? trimmed(clip, to, clip.out) : trimmed(clip, clip.in, to)), index, edge);
+}
+
+/** @param {"in" | "out"} edge Set to the frame on screen, which stays in the cut. */
+function mark(edge) {
+  const clip = timeline.clips[selected()];
+  if (!clip?.source) return;
+  trim(selected(), edge, sourceFrame(timeline, clip, film.frame) + (edge === "out" ? 1 : 0));
+  commit();
+}
+
+/** @type {(from: number, before: number) => void} */
+function move(from, before) {
+  const { clips } = cut.version, to = before > from ? before - 1 : before;
+  if (clips[from] && clips[to]) edit(clips.toSpliced(from, 1).toSpliced(to, 0, clips[from]), to);
+}
+
+/** @param {number} by */
+const nudge = (by) => move(selected(), selected() + (by > 0 ? 2 : -1));
+const remove = () => edit(cut.version.clips.toSpliced(selected(), 1), selected());
+
+function resetTrim() {
+  const { clips } = cut.version, clip = clips[selected()];
+  edit(clips.with(selected(), trimmed(clip, 0, clip.frames)), selected());
+}
+
+let fetching = Promise.resolve();
+
+/** @type {(ids: string[], use: (clips: Clip[]) => void) => void} Fetches whole clips, and uses them in the order of the calls. */
+function withClips(ids, use) {
+  const clips = act(Promise.all(ids.map((id) => get(`cut/clips/${id}`))));
+  fetching = act(fetching.then(() => clips).then((found) => found && use(found)));
+}
+
+/** @type {(id: string, before?: number) => void} */
+const insert = (id, before = Infinity) => withClips([id], ([clip]) => edit(cut.version.clips.toSpliced(before, 0, withKey(clip)), before));
+
+/** @param {Map<number, string>} takes The new take's ID, by the key of the clip that it replaces. */
+function swap(takes) {
+  const keys = [...takes.keys()];
+  withClips([...takes.values()], (found) => {
+    const { clips } = cut.version, replace = (clip) => (takes.has(clip.key) ? swapped(clip, found[keys.indexOf(clip.key)]) : clip);
+    edit(clips.map(replace), clips.findIndex((clip) => takes.has(clip.key)));
+  });
+}
+
+async function startAgain() {
+  edit((await get("cut?starred=1")).clips.map(withKey), 0);
+}
+
+/** @type {(action: () => unknown) => () => unknown} Wraps an action that uses the server's copy of the cut. */
+const whenSaved = (action) => () => {
+  film.step(0);
+  return act(cut.saved().then(action));
+};
+
+// Drawing.
+
+const editor = el("div.editor", { hidden: true });
+const viewer = new Viewer(editor, { continuous: true, onChange: drawPosition, shortcuts: () => shortcuts }), { film } = viewer;
+const video = new CutVideo(viewer.stage);
+const track = new Track({ seek, move, trim, commit });
+const inspector = new Inspector({
+  mark, commit, nudge, remove, reset: resetTrim, trim: (edge, to) => trim(selected(), edge, to),
+  swap: (id) => swap(new Map([[timeline.clips[selected()].key, id]])),
+});
+const title = el("input.far", { "aria-label": "Title", maxlength: 60, "data-cut": "title", onchange: rename, onkeydown: (event) => event.key === "Enter" && viewer.focus() });
+const undo = button("Undo", { square: true, icon: "undo", acts: true, "data-cut": "undo", press: () => cut.undo() });
+const redo = button("Redo", { square: true, icon: "redo", acts: true, "data-cut": "redo", press: () => cut.redo() });
+const more = button("More actions", { square: true, icon: "more", acts: true, press: () => menu(more, [
+  { icon: "star", words: "Start again from starred takes", run: () => act(startAgain()) },
+  { icon: "bin", words: "Remove all shots", run: () => edit([], 0) },
+]) });
+
+function rename() {
+  if (title.value.trim() && !readOnly()) cut.preview({ title: title.value.trim() });
+  commit();
+  title.value = cut.version.title;
+}
+
+function draw() {
+  const { version, sources, state, limits } = cut, next = layOut(version.clips, sources);
+  const finals = new Map([...sources.values()].reverse().map((source) => [source.final_of, source.id]));
+  editor.hidden = false;
+  track.draw(next, (clip) => finals.has(clip.id));
+  if (drawn !== (drawn = JSON.stringify(next))) { // saving and refreshing must not interrupt playback
+    timeline = next;
+    video.load(timeline);
+    viewer.attach(/** @type {any} */ ({ video, head: Promise.resolve({ fps: fps(timeline.rate) }) }));
+    film.fps = fps(timeline.rate);
+    film.go(film.frame);
+  }
+  inspected = undefined;
+  drawPosition();
+  const { clips, frames, rate, width, height } = timeline;
+  if (document.activeElement !== title) title.value = version.title;
+  $("#summary").textContent = clips.length
+    ? `${count(clips.length, "shot")} · ${timecode(frames, Math.round(fps(rate)))} · ${rateLabel(rate)} · ${width} × ${height}` : "No shots yet";
+  $("#saved").textContent = { saving: "Saving…", saved: cut.revision ? "Saved" : clips.length ? "From your starred takes" : "" }[state] ?? "Not saved";
+  $("#limits").textContent = `Up to ${limits.clips} shots and ${limits.minutes} minutes. The cut uses the highest frame rate and the largest size among its videos.`;
+  Object.assign(editor.dataset, { state, shots: clips.length });
+  $("#deliver").hidden = !clips.length;
+  undo.disabled = !cut.past.length;
+  redo.disabled = !cut.future.length;
+  drawNotices(clips.filter((clip) => finals.has(clip.id)).map((clip) => [clip.key, finals.get(clip.id)]));
+  drawBin();
+}
+
+function drawPosition() {
+  const index = selected(), clip = timeline.clips[index];
+  track.show(film.frame);
+  if (clip && clip === inspected) return;
+  inspected = clip;
+  inspector.draw(clip, `Shot ${index + 1} of ${timeline.clips.length}`, [...cut.sources.values()]);
+}
+
+/** @param {[number, string][]} finals The clips that have an overnight final, as swap takes them. */
+function drawNotices(finals) {
+  const notice = (tone, shape, words, ...actions) => el("div.notice", { "data-tone": tone, role: tone === "bad" ? "alert" : "status" }, icon(shape), el("p", words), actions);
+  parts($("#notices"), [
+    ["conflict", cut.state === "conflict" || null, () => notice("bad", "alert", `${cut.problem} Your changes here aren't saved.`,
+      button("Load that version", { "data-cut": "reload", press: () => act(cut.load(true)) }),
+      button("Keep this version", { "data-cut": "overwrite", press: () => act(cut.overwrite()) }))],
+    ["failed", cut.state === "failed" && cut.problem, (problem) => notice("bad", "alert", `Your latest changes aren't saved. ${problem}`, button("Retry", { press: () => cut.save() }))],
+    ["finals", finals.length > 0 && finals, () => notice("go", "clock", `The overnight final is ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
+      button(finals.length > 1 ? "Use finals" : "Use final", { acts: true, "data-cut": "finals", press: () => swap(new Map(finals)) }))],
+  ]);
+}
+
+function drawBin() {
+  const found = [...cut.sources.values()].filter(filters[filter]);
+  for (const choice of $(".bin .choices").children) choice.ariaPressed = String(choice.value === filter);
+  keep($(".bin .sources"), found.slice(0, binSize), "id", (source) => sourceButton(source, "Add", {
+    "data-source": source.id, onclick: () => insert(source.id), onpointerdown: (event) => track.dragIn(event, (before) => insert(source.id, before)),
+  }));
+  $("#bin-empty").hidden = found.length > 0;
+  $("#bin-more").hidden = found.length <= binSize;
+}
+
+/** @type {(name: string, size: number) => void} */
+function showInBin(name, size) {
+  [filter, binSize] = [name, size];
+  drawBin();
+}
+
+/** @param {KeyboardEvent} event */
+function onKey(event) {
+  const target = /** @type {Element} */ (event.target), key = event.key.toLowerCase(), command = event.ctrlKey || event.metaKey;
+  if (isTyping(event) || target !== document.body && !target.closest("main")) return;
+  const { clips } = timeline, onSlider = target.matches("[type=range]") && target !== viewer.seek;
+  const action = command ? { z: () => (event.shiftKey ? cut.redo() : cut.undo()), y: () => cut.redo() }[key]
+    : event.altKey ? { arrowleft: () => nudge(-1), arrowright: () => nudge(1) }[key]
+      : {
+        i: () => mark("in"), o: () => mark("out"), delete: remove, backspace: remove,
+        arrowup: !onSlider && (() => seek(clips[indexAt(timeline, film.frame - 1)]?.start ?? 0)),
+        arrowdown: !onSlider && (() => seek(clips[selected() + 1]?.start ?? timeline.frames)),
+      }[key];
+  if (!action) return viewer.key(event);
+  event.preventDefault();
+  if (!event.repeat || action !== remove) action();
+}
+
+/** Picks up new takes, deleted ones, and changes from another tab. */
+async function refresh() {
+  if (document.hidden) return film.step(0); // a hidden page can't cut on time
+  const revision = cut.revision;
+  if (await cut.load().catch(() => false) && revision !== cut.revision) toast("Your cut was updated from another tab or device.");
+}
+
+frame("Cut");
+viewer.stage.append(el("div.stage-empty", el("h2", "Start your cut"), el("p.quiet", "Drag takes and uploads to the timeline, or select one to add it."), link("Star your best takes", "takes", { icon: "star" })));
+editor.append(viewer.node, track.node, inspector.node, el("section.bin", { "aria-label": "Takes and uploads", "data-acts": true },
+  el("div.choices", Object.keys(filters).map((name) => el("button", { type: "button", value: name, onclick: () => showInBin(name, binPage) }, name))),
+  el("div.sources"), el("p#bin-empty.quiet", "No videos or images here yet."), button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) })));
+$("#main").replaceChildren(
+  el("header.head", el("div", el("h1.unseen", "Cut"), title, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" }))),
+    el("div#cut-actions.line.wrap", undo, redo, more, el("div#deliver.line", { hidden: true }, exportButton(whenSaved(exportForEditing))))),
+  el("div#notices.stack"), editor, el("p#limits.quiet.small"));
+// After a click on a button, Space still plays the cut instead of pressing that button again.
+$("#main").addEventListener("click", (event) => {
+  if (event.detail && document.activeElement.matches("main button")) viewer.node.focus({ preventScroll: true });
+});
+document.addEventListener("keydown", onKey);
+addEventListener("beforeunload", (event) => cut.state !== "saved" && event.preventDefault());
+try {
+  await cut.load();
+} catch (error) {
+  $("#summary").textContent = error.message;
+}
+addEventListener("focus", refresh);
+document.addEventListener("visibilitychange", refresh);
+setInterval(refresh, refreshInterval);
+listen((type) => type === "execution_success" && refresh());

@@ -1,0 +1,152 @@
+// The cut that is being edited: its undo history, and saving it after every change.
+import { fps } from "./cut-timeline.js";
+import { get, post } from "./gate.js";
+
+/** @typedef {import("./cut-timeline.js").Clip} Clip */
+/** @typedef {{title: string, clips: Clip[]}} Version */
+
+const maxHistory = 200;
+const retryDelay = 5000; // milliseconds
+let keys = 0;
+
+/** @type {(clip: Clip) => Clip} */
+export const withKey = (clip) => ({ ...clip, key: ++keys });
+
+/** @type {(a: Version, b: Version) => boolean} */
+const same = (a, b) => a.title === b.title && a.clips.length === b.clips.length
+  && a.clips.every((clip, i) => clip.id === b.clips[i].id && clip.in === b.clips[i].in && clip.out === b.clips[i].out);
+
+export class CutStore {
+  /** @type {Version} */
+  version = { title: "", clips: [] };
+  /** @type {Map<string, import("./cut-timeline.js").Source>} The newest first. */
+  sources = new Map();
+  /** @type {Version[]} */
+  past = [];
+  /** @type {Version[]} */
+  future = [];
+  /** @type {"saved" | "saving" | "failed" | "conflict"} */
+  state = "saved";
+  /** Why the last save failed. */
+  problem = "";
+  /** Empty until the cut is first saved. */
+  revision = "";
+  limits = { clips: 0, minutes: 0 };
+  #committed = this.version; // differs from version during a drag
+  /** @type {Version | null} Sent again before anything newer, because the server may have saved it. */
+  #unconfirmed = null;
+  #saving = Promise.resolve();
+  #timer = 0;
+  #loads = 0;
+  #onChange;
+
+  /** @param {() => void} onChange */
+  constructor(onChange) {
+    this.#onChange = onChange;
+  }
+
+  /**
+   * Fetches the sources, and the saved cut unless this page has unsaved changes. Undo brings back what it replaces.
+   * @param {boolean} [discard] Replace unsaved changes too.
+   * @returns {Promise<boolean>} Whether the cut changed.
+   */
+  async load(discard = false) {
+    const before = this.version, idle = this.state === "saved" && before === this.#committed, load = ++this.#loads;
+    const saved = await get("cut");
+    if (load !== this.#loads && !discard) return false;
+    this.sources = new Map(saved.sources.map((source) => [source.id, source]));
+    this.limits = { clips: saved.max_clips, minutes: saved.max_minutes };
+    const adopt = discard || idle && this.state === "saved" && this.version === before;
+    const changed = adopt && (discard || !saved.revision || saved.revision !== this.revision) && !same(before, saved);
+    if (adopt) [this.revision, this.state, this.#unconfirmed] = [saved.revision, "saved", null];
+    if (changed) {
+      if (before.title) this.past.push(before);
+      this.version = this.#committed = { title: saved.title, clips: saved.clips.map(withKey) };
+      this.future = [];
+    }
+    this.#onChange();
+    return changed;
+  }
+
+  /**
+   * Shows a change without saving it. Throws if the cut would be over a limit.
+   * @param {Partial<Version>} change
+   */
+  preview(change) {
+    const next = { ...this.version, ...change }, { clips, minutes } = this.limits;
+    if (next.clips.length > clips) throw new Error(`A cut can have up to ${clips} shots.`);
+    const seconds = next.clips.reduce((sum, clip) => sum + (clip.out - clip.in) / fps(clip.rate), 0);
+    if (seconds > minutes * 60 + 0.001) throw new Error(`A cut can be up to ${minutes} minutes long.`);
+    this.version = next;
+    this.#onChange();
+  }
+
+  /** Saves the previewed changes as one step of the history. */
+  commit() {
+    if (same(this.version, this.#committed)) {
+      this.#committed = this.version;
+      return;
+    }
+    this.past = [...this.past.slice(1 - maxHistory), this.#committed];
+    this.future = [];
+    this.#use(this.version);
+  }
+
+  undo() {
+    this.#travel(this.past, this.future);
+  }
+
+  redo() {
+    this.#travel(this.future, this.past);
+  }
+
+  /** @type {(from: Version[], to: Version[]) => void} */
+  #travel(from, to) {
+    if (!from.length) return;
+    to.push(this.#committed);
+    this.#use(from.pop());
+  }
+
+  /** @param {Version} version */
+  #use(version) {
+    this.version = this.#committed = version;
+    if (this.state === "saved" || this.state === "failed") this.save();
+    this.#onChange();
+  }
+
+  /** Resolves a conflict by replacing the other version with this one. */
+  async overwrite() {
+    this.revision = (await get("cut")).revision;
+    this.save();
+  }
+
+  /** Saves now, unless a save is in progress. */
+  save() {
+    if (this.state === "saving") return;
+    clearTimeout(this.#timer);
+    this.state = "saving";
+    this.#saving = this.#send().finally(this.#onChange);
+    this.#onChange();
+  }
+
+  async #send() {
+    try {
+      for (let sent; sent !== this.#committed; this.#unconfirmed = null) {
+        sent = this.#unconfirmed ??= this.#committed;
+        this.revision = (await post("cut", { ...sent, revision: this.revision })).revision;
+      }
+      this.state = "saved";
+    } catch (error) {
+      this.state = error.status === 409 ? "conflict" : "failed";
+      this.problem = error.message;
+      if (!error.status || error.status >= 500) this.#timer = setTimeout(() => this.save(), retryDelay);
+      else this.#unconfirmed = null;
+    }
+  }
+
+  /** Resolves once the server has this version, and rejects if it couldn't be saved. */
+  async saved() {
+    await this.#saving;
+    if (this.state !== "saved") throw new Error(`Your latest changes aren't saved. ${this.problem}`);
+  }
+}

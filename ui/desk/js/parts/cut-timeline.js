@@ -1,0 +1,85 @@
+// A cut's timing. It must agree with roles/gateway/internal/cut/timeline.go, which exports and renders use.
+
+/** @typedef {{num: number, den: number}} Rate Frames per second. */
+
+/**
+ * @typedef {object} Clip
+ * @property {string} id Of its take or upload.
+ * @property {number} key Tells two uses of one file apart.
+ * @property {string} name
+ * @property {string} [shot_id]
+ * @property {Rate} rate
+ * @property {number} in The first source frame.
+ * @property {number} out The source frame after the last.
+ * @property {number} [frames] In the whole video.
+ * @property {boolean} [variable]
+ * @property {boolean} [still]
+ * @property {number} width
+ * @property {number} height
+ */
+
+/**
+ * @typedef {object} Source A take or an upload.
+ * @property {string} id
+ * @property {string} name
+ * @property {{type: string, filename: string}} file
+ * @property {string} kind
+ * @property {number} size
+ * @property {string} v
+ * @property {boolean} [proxy]
+ * @property {string} [shot_id]
+ * @property {boolean} [starred]
+ * @property {string} [final_of]
+ */
+
+/** @typedef {Clip & {start: number, length: number, source?: Source}} Placed In timeline frames. A gap has no source. */
+/** @typedef {{rate: Rate, frames: number, width: number, height: number, clips: Placed[]}} Timeline */
+
+const maxRate = 60;
+
+/** @type {(rate: Rate) => number} */
+export const fps = ({ num, den }) => num / den;
+
+/** @type {(frames: number, from: Rate, to: Rate) => number} */
+export const rescale = (frames, from, to) => Math.round(frames * to.num * from.den / (to.den * from.num));
+
+/** @type {(clip: Clip) => Rate} */
+function timelineRate({ rate, variable }) {
+  const usable = !variable && fps(rate) >= 1 && fps(rate) <= maxRate;
+  return usable ? rate : { num: Math.min(maxRate, Math.max(1, Math.round(fps(rate)))), den: 1 };
+}
+
+/** @type {(clips: Clip[], sources: Map<string, Source>) => Timeline} */
+export function layOut(clips, sources) {
+  const videos = clips.filter((clip) => !clip.still);
+  const [rate = { num: 24, den: 1 }] = videos.map(timelineRate).sort((a, b) => fps(b) - fps(a));
+  const [largest = clips[0]] = videos.toSorted((a, b) => b.width * b.height - a.width * a.height);
+  let frames = 0;
+  const placed = clips.map((clip) => {
+    const start = frames, length = Math.max(1, rescale(clip.out - clip.in, clip.rate, rate));
+    frames += length;
+    return { ...clip, start, length, source: sources.get(clip.id) };
+  });
+  return { rate, frames, width: largest?.width || 1920, height: largest?.height || 1080, clips: placed };
+}
+
+/** @type {(timeline: Timeline, frame: number) => number} Returns the index of the clip at a timeline frame, or -1. */
+export const indexAt = ({ clips }, frame) => clips.findLastIndex((clip) => clip.start <= frame);
+
+/** @type {(timeline: Timeline, clip: Placed, frame: number) => number} Returns the source frame at a timeline frame. */
+export const sourceFrame = ({ rate }, clip, frame) => clip.in + Math.floor((frame - clip.start) * clip.rate.num * rate.den / (clip.rate.den * rate.num));
+
+/** @type {(clip: Clip, from: number, to: number) => Clip} Sets the in and out points, within the file and at least one frame apart. */
+export function trimmed(clip, from, to) {
+  if (clip.still) return { ...clip, in: 0, out: Math.max(1, to - from) };
+  const out = Math.min(clip.frames ?? clip.out, Math.max(to, to === clip.out ? 1 : from + 1));
+  return { ...clip, in: Math.max(0, Math.min(from, out - 1)), out };
+}
+
+/** @type {(old: Clip, whole: Clip) => Clip} Replaces a clip with another take, keeping its trim in time where that take is long enough. */
+export function swapped(old, whole) {
+  const next = { ...whole, key: old.key }, from = rescale(old.in, old.rate, whole.rate), to = rescale(old.out, old.rate, whole.rate);
+  if (whole.still) return trimmed(next, from, to);
+  if (old.still || from >= whole.out) return next;
+  return trimmed(next, from, old.out === old.frames ? whole.out : to);
+}

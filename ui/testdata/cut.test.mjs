@@ -1,0 +1,25 @@
+// Trimming and swapping a cut's clips.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { pathToFileURL } from "node:url";
+
+const { swapped, trimmed } = await import(pathToFileURL(`${process.env.DESK}/js/parts/cut-timeline.js`));
+
+const video = (num, frames, from = 0, out = frames) => ({ rate: { num, den: 1 }, frames, in: from, out });
+const still = { rate: { num: 24, den: 1 }, still: true, in: 0, out: 72 };
+const points = (clip) => [clip.in, clip.out];
+
+test("a trim stays inside the file, and never moves the other point", () => {
+  const clip = video(24, 100, 20, 60);
+  assert.deepEqual([[-5, 60], [90, 60], [20, 500], [20, 3]].map(([from, to]) => points(trimmed(clip, from, to))), [[0, 60], [59, 60], [20, 100], [20, 21]]);
+  assert.deepEqual([[24, 72], [0, 500], [0, -4]].map(([from, to]) => points(trimmed(still, from, to))), [[0, 48], [0, 500], [0, 1]]);
+});
+
+test("a swap keeps the trim in time", () => {
+  assert.deepEqual(points(swapped(video(16, 80, 16, 48), video(24, 120))), [24, 72]);
+  assert.deepEqual(points(swapped(video(16, 80, 16, 48), video(24, 50))), [24, 50]);
+  assert.deepEqual(points(swapped(video(16, 80, 64, 72), video(24, 50))), [0, 50]);
+  assert.deepEqual(points(swapped(video(16, 80, 16), video(24, 200))), [24, 200]);
+  assert.deepEqual(points(swapped(video(16, 80, 16, 48), still)), [0, 48]);
+  assert.deepEqual(points(swapped(still, video(24, 120))), [0, 120]);
+});
