@@ -8,6 +8,7 @@ import { $, act, button, el, icon, keep, link, menu, parts, toast } from "../par
 import { exportButton, exportForEditing } from "../parts/exports.js";
 import { frame } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
+import { RenderPanel } from "../parts/render-cut.js";
 import { Viewer, isTyping } from "../parts/viewer.js";
 import { count, timecode } from "../parts/words.js";
 
@@ -131,6 +132,7 @@ const inspector = new Inspector({
   mark, commit, nudge, remove, reset: resetTrim, trim: (edge, to) => trim(selected(), edge, to),
   swap: (id) => swap(new Map([[timeline.clips[selected()].key, id]])),
 });
+const render = new RenderPanel(whenSaved);
 const title = el("input.far", { "aria-label": "Title", maxlength: 60, "data-cut": "title", onchange: rename, onkeydown: (event) => event.key === "Enter" && viewer.focus() });
 const undo = button("Undo", { square: true, icon: "undo", acts: true, "data-cut": "undo", press: () => cut.undo() });
 const redo = button("Redo", { square: true, icon: "redo", acts: true, "data-cut": "redo", press: () => cut.redo() });
@@ -241,8 +243,8 @@ editor.append(viewer.node, track.node, inspector.node, el("section.bin", { "aria
   el("div.sources"), el("p#bin-empty.quiet", "No videos or images here yet."), button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) })));
 $("#main").replaceChildren(
   el("header.head", el("div", el("h1.unseen", "Cut"), title, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" }))),
-    el("div#cut-actions.line.wrap", undo, redo, more, el("div#deliver.line", { hidden: true }, exportButton(whenSaved(exportForEditing))))),
-  el("div#notices.stack"), editor, el("p#limits.quiet.small"));
+    el("div#cut-actions.line.wrap", undo, redo, more, el("div#deliver.line", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))))),
+  el("div#notices.stack"), render.node, editor, el("p#limits.quiet.small"));
 // After a click on a button, Space still plays the cut instead of pressing that button again.
 $("#main").addEventListener("click", (event) => {
   if (event.detail && document.activeElement.matches("main button")) viewer.node.focus({ preventScroll: true });

@@ -1,0 +1,74 @@
+// Renders the cut on the server, and shows how far it is.
+import { act, button, el, icon, link, parts } from "./dom.js";
+import { get, post } from "./gate.js";
+import { count } from "./words.js";
+
+/**
+ * @typedef {object} Status The response to GET cut/render.
+ * @property {"" | "waiting" | "rendering" | "done" | "failed"} state
+ * @property {number} [ahead]
+ * @property {number} [frames]
+ * @property {number} [rendered]
+ * @property {string} [take]
+ * @property {string} [error]
+ */
+
+const route = "cut/render";
+const pollInterval = 1000; // milliseconds
+
+/** @type {(status: Status) => boolean} */
+const isActive = ({ state }) => state === "waiting" || state === "rendering";
+
+/** RenderPanel starts a render and follows it, also one that began before the page was opened. */
+export class RenderPanel {
+  node = el("div.stack", { "data-render": "", hidden: true });
+  /** @type {Status} */
+  #status = { state: "" };
+  #timer = 0;
+  #version = 0; // changes with each request, so that a late response is ignored
+
+  /** @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved. */
+  constructor(whenSaved) {
+    this.button = button("Render cut", { icon: "film", acts: true, "data-cut": "render", press: whenSaved(() => this.#send(route)) });
+    get(route).then((status) => this.#version === 0 && isActive(status) && this.#show(status), () => {}); // the page reports a lost connection
+  }
+
+  /** @param {string} path */
+  async #send(path) {
+    const status = await post(path, {});
+    this.#version++;
+    this.#show(status);
+  }
+
+  async #poll() {
+    const version = ++this.#version, status = await get(route).catch(() => this.#status);
+    if (version !== this.#version) return;
+    this.#show(status.state ? status : { state: "failed", error: "The render was stopped, or the server restarted. Render the cut again." });
+  }
+
+  /** @param {Status} status */
+  #show(status) {
+    this.#status = status;
+    clearTimeout(this.#timer);
+    if (isActive(status)) this.#timer = setTimeout(() => this.#poll(), pollInterval);
+    this.button.disabled = isActive(status);
+    this.node.hidden = !status.state;
+    this.node.dataset.render = status.state;
+    parts(this.node, [["status", isActive(status) ? "active" : status.state !== "" && status, () => this.#notice(status)]]);
+    if (!isActive(status)) return;
+    const { ahead, rendered = 0, frames } = status;
+    const progress = ahead ? `Waiting for ${count(ahead, "other render")}.` : `Rendering: ${Math.floor(99 * rendered / frames)}%.`;
+    this.node.querySelector("p").textContent = `${progress} You can leave this page: the result will be in Takes. Later edits aren't included.`;
+  }
+
+  /** @param {Status} status */
+  #notice(status) {
+    const close = button("Dismiss", { square: true, icon: "close", look: "plain", press: () => this.#show({ state: "" }) });
+    if (status.state === "failed") return el("div.notice", { "data-tone": "bad", role: "alert" }, icon("alert"), el("p", status.error), close);
+    if (status.state === "done") {
+      return el("div.notice", { "data-tone": "go", role: "status" }, icon("film"), el("p", "Your cut is rendered. It's now a take that you can share or download."),
+        link("Open take", `takes#${status.take}`, { look: "main" }), close);
+    }
+    return el("div.notice", icon("clock"), el("p"), button("Stop", { press: () => act(this.#send(`${route}/cancel`)) }));
+  }
+}
