@@ -11,6 +11,7 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
 	"github.com/ahelme/comfyume/roles/gateway/internal/failures"
 	"github.com/ahelme/comfyume/roles/gateway/internal/frames"
+	"github.com/ahelme/comfyume/roles/gateway/internal/newtake"
 	"github.com/ahelme/comfyume/roles/gateway/internal/render"
 	"github.com/ahelme/comfyume/roles/gateway/krita"
 	"github.com/ahelme/comfyume/roles/gateway/login"
@@ -167,6 +168,9 @@ func (g *Gateway) serverRoutes() []route {
 		{"GET", "/workshop/takes/{take}", reads, 0, g.takes.Take},
 		{"GET", "/workshop/takes/{take}/workflow", reads, 0, g.takes.Workflow},
 		{"POST", "/workshop/takes/{take}/again", writes, takes.MaxAsked, g.takes.Again},
+		{"GET", "/workshop/new/templates", reads, 0, g.newTakes.List},
+		{"GET", "/workshop/new", reads, 0, g.newTakes.Form},
+		{"POST", "/workshop/new", writes, newtake.MaxRequest, g.newTakes.Create},
 		{"GET", "/workshop/takes/{take}/settings", reads, 0, g.dailies.Settings},
 		{"POST", "/workshop/takes/{take}/daily", writes, takes.MaxAsked, g.dailies.Ask},
 		{"POST", "/workshop/frames", writes, frames.MaxRequest, g.frames.Extract},
