@@ -143,7 +143,7 @@ func arrows() map[string][]string {
 		"cluster/policy/night":        {"cluster", "cluster/dailies", "cluster/jobs", "cluster/policy"},
 		"roles/gateway/dailies":       {"cluster", "cluster/dailies", "cluster/jobs", "roles/comfy", "roles/comfy/rawjson", "roles/comfy/workflow", "roles/gateway/capabilities", "roles/gateway/prompts", "roles/gateway/quota", "roles/gateway/takes", "roles/gateway/web"},
 		"roles/gpu/proxies":           {"cluster/blob", "cluster/files", "roles/gpu/sandbox", "roles/picture"},
-		"roles/gateway/uploads":       {"cluster/people", "cluster/catalogue", "roles/gateway/ownmodels", "cluster", "cluster/files", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/web"},
+		"roles/gateway/uploads":       {"roles/gateway/takes", "cluster/people", "cluster/catalogue", "roles/gateway/ownmodels", "cluster", "cluster/files", "roles/gateway/media", "roles/gateway/quota", "roles/gateway/web"},
 		"cluster/weights":             {"cluster/catalogue"},
 		"cluster/hub/hubtest":         {},
 		"cluster/hub":                 {"cluster", "cluster/catalogue"},

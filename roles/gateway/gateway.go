@@ -312,6 +312,7 @@ func New(cfg Config) *Gateway {
 	g.apiv2 = apiv2.New(apiv2.Config{Tables: cfg.Tables, Prompts: g.prompts, Reader: g.reader, Media: g.media, Turns: cfg.Turns, Subscribe: cfg.Subscribe, Holds: cfg.SignIn.Holds})
 	g.krita = &krita.Desk{Media: g.media, Known: g.caps}
 	converter := ffmpeg.New(cfg.Blobs) // shared, so that its limits apply to the whole gateway
+	g.uploads.Thumbnails = uploads.NewThumbnails(g.media, converter)
 	g.frames = &frames.Service{Take: g.takes.Source, Files: cfg.Tables.Files, Media: g.media, Runner: converter, Quotas: g.quotas, Propose: cfg.Propose, Logger: g.log}
 	g.render = render.New(render.Config{
 		Timeline: g.cut.Timeline, Frames: g.frames, Runner: converter, Blobs: cfg.Blobs, Quotas: g.quotas, Propose: cfg.Propose, Account: g.accountVersion, Logger: g.log, Now: cfg.Now,

@@ -33,7 +33,7 @@ var pages = map[string]page{
 	"files":   {title: "My files"},
 	"help":    {title: "Help"},
 	"shared":  {title: "Shared", styles: []string{"still", "player", "sharing"}, data: []string{"shared"}},
-	"uploads": {title: "Uploads", data: []string{"uploads"}},
+	"uploads": {title: "Uploads", styles: []string{"still", "player", "new-take"}, data: []string{"uploads"}},
 	"takes":   {title: "Takes", styles: []string{"still", "player", "sharing", "new-take", "variations"}, data: []string{"takes"}},
 }
 

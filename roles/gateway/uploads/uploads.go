@@ -4,6 +4,7 @@
 // its person's space. It refuses to share parts with other gateways: there an upload begins anew.
 //
 //	uploads.go  the routes      spool.go  unfinished files on this machine's disk
+//	thumbnail.go  finished files as pages show them
 package uploads
 
 import (
@@ -33,7 +34,7 @@ const (
 	maxListed     = 200
 )
 
-// Desk answers about uploads. All exported fields are required; Expire must run for old ones to go.
+// Desk answers about uploads. All exported fields but Thumbnails are required; Expire must run for old ones to go.
 type Desk struct {
 	Dir    string // where unfinished ones lie
 	Most   int64  // bytes of one file
@@ -41,6 +42,8 @@ type Desk struct {
 	People func(func(*people.Table))
 	Models *ownmodels.Desk
 	Quotas *quota.Book
+
+	Thumbnails *Thumbnails
 
 	locks sync.Map // *sync.Mutex by cluster.User
 	last  sync.Map // the finished by cluster.User that came last: its answer may have been lost
@@ -53,16 +56,16 @@ type finished struct {
 }
 
 // List is GET /workshop/uploads: the caller's newest input files, and what is unfinished.
+// With ?thumbnail=1 it is one file's thumbnail instead.
 func (d *Desk) List(c *web.Call) {
-	type file struct {
-		Name string `json:"name"`
-		Size int64  `json:"size"`
-		At   int64  `json:"at"`
+	if d.Thumbnails != nil && c.QueryArgs().Has("thumbnail") {
+		d.Thumbnails.serve(c)
+		return
 	}
-	all, list := d.Media.Uploads(c.User), []file{}
+	all, list := d.Media.Uploads(c.User), []storedFile{}
 	slices.SortStableFunc(all, func(a, b files.File) int { return cmp.Compare(b.Created, a.Created) })
 	for _, f := range all[:min(len(all), maxListed)] {
-		list = append(list, file{f.Place.Path(), f.Size, f.Created})
+		list = append(list, describe(c.User, &f))
 	}
 	c.Answer(map[string]any{"files": list, "unfinished": d.unfinished(c.User)})
 }

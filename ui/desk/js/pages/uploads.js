@@ -1,10 +1,11 @@
 // Uploads: footage of many gigabytes, which goes on where it broke off.
-import { $, act, button, el, keep, link, toast } from "../parts/dom.js";
+import { $, act, button, el, icon, keep, link, toast } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, post } from "../parts/gate.js";
 import { folderOf, myModels, readModels } from "../parts/models.js";
 import { myPacks, readPacks } from "../parts/packs.js";
 import { send } from "../parts/send.js";
+import { still } from "../parts/still.js";
 import { clock, day, size } from "../parts/words.js";
 
 const chosen = new Set(); // in this tab: { key, name, size, stop, id, have, waits, trouble }
@@ -30,7 +31,7 @@ async function carry(file, one) {
   try {
     const { name } = await send(file, one.folder, (news) => draw(Object.assign(one, news)), one.stop.signal);
     chosen.delete(one);
-    toast(`Uploaded ${name}. To use it, press R in ComfyUI to refresh the file lists.`);
+    toast(`Uploaded ${name}. To use it in ComfyUI, press R there to refresh the file lists.`);
   } catch (e) {
     one.trouble = e.message;
   }
@@ -59,18 +60,50 @@ const coming = (u) => el("li", el("b", u.name),
   el("span.meter", { style: { "--done": (100 * u.have) / (u.size || 1) } }, el("i")),
   el(u.trouble ? "p.refused" : "p.quiet", { role: u.trouble && "alert" }, words(u)));
 
-const stored = (f) => el("li", el("b", f.name), el("span.quiet", `${size(f.size)} · ${day(f.at)}, ${clock(f.at)}`));
+/** @typedef {{id: string, name: string, kind: string, size: number, at: number, thumbnail?: string, file: {filename: string}}} Upload */
+
+/** @type {Record<string, "image" | "video" | "audio">} */
+const inputKinds = { picture: "image", film: "video", sound: "audio" };
+
+/** @param {Upload} upload */
+async function show(upload) {
+  const { play } = await import("../parts/player.js"), all = there.files.filter((f) => inputKinds[f.kind]);
+  play(all.find((f) => f.id === upload.id) ?? upload, null, { all: () => all, closed: () => {} });
+}
+
+/**
+ * Opens the New take dialog. A video is used whole if a template takes footage, and otherwise gives its last frame.
+ * @param {Upload} upload
+ */
+async function startTake({ name, kind, thumbnail }) {
+  const [{ newTake }, { templates }] = await Promise.all([import("../parts/new-take.js"), get("new/templates")]);
+  const needsFrame = kind === "film" ? !templates.some((t) => t.inputs?.includes("video")) : kind === "picture" && !/\.(png|jpe?g|webp)$/i.test(name);
+  if (needsFrame) toast(kind === "film" ? "Extracting the last frame…" : "Converting the image…");
+  const input = needsFrame ? { kind: "image", ...await post("frames", { upload: name, frame: -1 }) } : { kind: inputKinds[kind], value: name, label: name, thumbnail };
+  newTake({ input });
+}
+
+/** @param {Upload} f */
+function stored(f) {
+  const isMedia = Boolean(inputKinds[f.kind]), image = still(f);
+  if (f.kind === "film") image.append(el("span.sort", icon("play")));
+  return el("li",
+    isMedia ? el("button.open", { type: "button", "aria-label": `Open ${f.name}`, onclick: () => act(show(f)) }, image) : image,
+    el("b.cut", { title: f.name }, f.name), el("span.quiet.small", `${size(f.size)} · ${day(f.at)}, ${clock(f.at)}`),
+    isMedia && button("New take from this", { acts: true, label: `New take from this: ${f.name}`, press: () => act(startTake(f)) }));
+}
 
 function draw() {
   const left = there.unfinished.filter((u) => ![...chosen].some((c) => c.id === u.id));
   keep($("#coming"), [...chosen, ...left.map((u) => ({ ...u, key: u.id }))], "key", coming);
-  keep($("#stored"), there.files, "name", stored);
-  $("#files").hidden = !there.files.length;
 }
 
 async function read() {
   readModels();
   there = await get("uploads");
+  for (const f of there.files) Object.assign(f, { title: f.name, shot_title: "Uploads" }); // the player's heading
+  keep($("#stored"), there.files, "id", stored);
+  $("#files").hidden = !there.files.length;
   draw();
 }
 
@@ -88,7 +121,7 @@ $("#main").replaceChildren(
   myModels, myPacks,
   el("section#files.stack", { hidden: true },
     el("div.line", el("h2.grow", "Recent uploads"), link("Manage files", "files", { look: "plain" })),
-    el("ul#stored.rows")));
+    el("ul#stored")));
 addEventListener("dragover", (e) => e.preventDefault());
 addEventListener("drop", (e) => {
   e.preventDefault();

@@ -87,10 +87,25 @@ export function still(take, told = () => {}) {
   const host = el("div.still");
   if (take.length_ms) told(take.length_ms / 1000);
   if (take.poster) picture(host, take);
-  else if (take.kind === "sound" || !way(take)) host.append(plain(shapes[take.kind] ?? "copy", format(take)));
   else if (way(take) === "img") picture(host, take);
-  else film(host, take, told);
+  else if (take.file.type === "input" && !take.route && ["film", "picture"].includes(take.kind)) upload(host, take, told);
+  else withoutServer(host, take, told);
   return host;
+}
+
+/** @type {(host: HTMLElement, take: any, told: (seconds: number) => void) => void} */
+function withoutServer(host, take, told) {
+  if (take.kind === "sound" || !way(take)) host.prepend(plain(shapes[take.kind] ?? "copy", format(take)));
+  else film(host, take, told);
+}
+
+/** @type {typeof withoutServer} Uploads have no posters. The gateway makes their thumbnails if it has ffmpeg. */
+function upload(host, take, told) {
+  const img = el("img", { alt: "", decoding: "async", draggable: "false" });
+  films.want(host, () => {
+    img.src = `uploads?${new URLSearchParams({ ...take.file, thumbnail: "1", v: take.v ?? "" })}`;
+    return img.decode().then(() => host.prepend(img), () => withoutServer(host, take, told));
+  });
 }
 
 function picture(host, take) {
