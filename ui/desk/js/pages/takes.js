@@ -9,6 +9,7 @@ import { newTake, newTakeButton, runAgain } from "../parts/new-take.js";
 import { called, play, shotOf, title } from "../parts/player.js";
 import { PosterWait, adoptPosters } from "../parts/posters.js";
 import { commentsOf, isActive, shareButton, shareDialog, sharedWith, suggestedTitle, whoSeesTakes } from "../parts/sharing.js";
+import { moveTakes, renameShot } from "../parts/shot-edits.js";
 import { skim, still, stillsLoaded } from "../parts/still.js";
 import { playTogether } from "../parts/variations.js";
 import { batchNotice, batchOf, finishedBatch, maxTogether } from "../parts/variations-batch.js";
@@ -50,6 +51,7 @@ function groups(list) {
 }
 
 function update() {
+  if (view.shot !== null && !takes.some((t) => of(t) === view.shot)) view.shot = null; // its takes were moved
   const list = chosen(), here = takes.filter((t) => !gone.has(t.id));
   tools(here);
   const many = count(list.length, "take");
@@ -120,17 +122,30 @@ function cell(t) {
   const attributes = { "aria-selected": String(picked.has(t.id)), title: `${title(t)}\n${t.sequence?.name ?? t.file.filename}`, onclick: press };
   return el(t.mark === "reject" ? "div.cell.out" : "div.cell", attributes, picture,
     el("p", t.mark === "star" && icon("star"), el("b.cut", view.order === "shot" ? called(t) : title(t)),
-      el("span.quiet", view.order === "size" ? size(t.size) : clock(t.at)), t.note && icon("say"), isActive(shareOf(t)) && icon("people"), said && el("span.unseen", said)));
+      el("span.quiet", view.order === "size" ? size(t.size) : clock(t.at)), t.note && icon("say"), isActive(shareOf(t)) && icon("people"), said && el("span.unseen", said)),
+    t.prompt && el("span.prompt.cut", t.prompt));
 }
 
 function head({ head: words, items }) {
-  const [{ shot, model }] = items, open = view.order === "shot" && shot;
-  const about = [count(items.length, "take"), view.order === "shot" && model && ` · ${model}`];
-  return [el("div", { role: "gridcell" }, el("h2.cut", words), el("span.quiet.cut", about)),
-    el("span.line", { role: "gridcell" },
-      open && link("Open shot", `../?${new URLSearchParams({ shot })}`, { icon: "flow", look: "plain", "aria-label": `Open shot ${words} in ComfyUI` }),
-      button("Select all", { look: "plain", label: `Select all in ${words}`, press: () => pickAll(items) }))];
+  const [first] = items, isShot = view.order === "shot", editable = !document.body.hasAttribute("data-download-only");
+  const actions = [
+    isShot && editable && first.shot_id && { words: "Rename…", run: () => renameShot(first, reload) },
+    { words: "Select all", acts: false, run: () => pickAll(items) },
+    isShot && first.shot && { words: "Open in ComfyUI", acts: false, run: () => location.assign(shotAddress(first.shot)) },
+  ];
+  return el("div", el("h2.cut", { title: words }, words), items.length > 1 && el("span.quiet", count(items.length, "take")),
+    button(`Actions for ${words}`, { icon: "more", square: true, look: "plain", press: (e) => menu(e.currentTarget, actions) }));
 }
+
+/** Shows the takes after a shot was renamed or takes were moved. */
+async function reload() {
+  picked.clear();
+  document.body.classList.remove("picking");
+  await read();
+}
+
+/** @type {(list: any[]) => HTMLElement} */
+const moveButton = (list) => button("Move…", { acts: true, title: "Move to another shot", press: () => moveTakes(list, takes.filter((t) => !gone.has(t.id)), reload) });
 
 // What is selected, and what can be done with it.
 
@@ -173,6 +188,7 @@ function deeds() {
     button("Star", { icon: "star", acts: true, press: () => mark(list, "star").then(clear) }),
     ...(list.length === 1 ? [shareButton(shareOf(list[0]), () => share(list[0]))] : []),
     ...addToCutButton(list),
+    moveButton(list),
     download(list),
     button("Delete", { icon: "bin", acts: true, press: () => remove(list) }),
     button("Clear selection", { icon: "close", square: true, look: "plain", press: clear }));
@@ -396,7 +412,7 @@ const grid = new Grid($("#grid"), { cell, head, open: show, pick, above: (group)
 addEventListener("keydown", keys);
 
 // A list omits what is empty or unknown. That includes facts that an earlier list had wrong while they were pending.
-const absent = { mark: "", note: "", shot: "", shot_title: "", seed: undefined, seeds: undefined, prompt: undefined, model: undefined, steps: undefined };
+const absent = { n: undefined, shot_id: undefined, mark: "", note: "", shot: "", shot_title: "", seed: undefined, seeds: undefined, prompt: undefined, model: undefined, steps: undefined };
 let factsTimer = 0;
 
 /** read brings the list up to date. A take that stays is the same object: the player may show it. */

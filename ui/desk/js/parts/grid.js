@@ -1,12 +1,29 @@
 // A grid of thousands: only the rows near the window are elements.
 import { el } from "./dom.js";
 
-const HEAD = 42, TEXT = 26, GAP = 12, APART = 22; // pixels: a group's head, the line under a picture, between cells, between groups
+const HEAD = 48, TEXT = 46, GAP = 12, APART = 10; // pixels: a group's head, the lines under a picture, between cells, between groups
 const ABOVE = 112, BELOW = 80; // what the bars of the page cover
 
+/** @typedef {{head?: string, items: {id: string}[]}} Group */
+
+/** @type {(groups: Group[], cols: number) => Group[][]} Joins neighbouring groups that fit in one row together. */
+function bands(groups, cols) {
+  const all = [];
+  let free = 0;
+  for (const group of groups) {
+    if (!all.length || group.items.length > free) {
+      all.push([]);
+      free = cols;
+    }
+    all.at(-1).push(group);
+    free -= group.items.length;
+  }
+  return all;
+}
+
 /**
- * Grid shows groups of items, [{ head, items }], each item with an id. cell(item) and head(group) make elements; open
- * and pick are told what was done; above is told the group whose head has scrolled away.
+ * Grid shows groups of items, [{ head, items }], each item with an id. cell(item) and head(group) make one element each; open
+ * and pick are told what was done; above is told the group whose head has scrolled away. Small groups share a row.
  */
 export class Grid {
   constructor(root, { cell, head, open, pick, above }) {
@@ -46,10 +63,10 @@ export class Grid {
     const tall = (this.width - GAP * (this.cols - 1)) / this.cols * 9 / 16 + TEXT;
     let y = 0, first = 0;
     this.rows = [];
-    for (const group of this.groups) {
-      const end = first + group.items.length;
-      if (group.head) {
-        this.rows.push({ y, h: HEAD, group });
+    for (const band of bands(this.groups, this.cols)) {
+      const end = first + band.reduce((sum, one) => sum + one.items.length, 0), group = band.length > 1 ? null : band[0];
+      if (band[0].head) {
+        this.rows.push({ y, h: HEAD, band });
         y += HEAD;
       }
       for (; first < end; first += this.cols) {
@@ -107,8 +124,16 @@ export class Grid {
 
   make(i) {
     const row = this.rows[i], style = { top: `${row.y}px`, height: `${row.h}px` };
-    const cells = row.to ? this.items.slice(row.from, row.to).map((item, n) => this.put(item, row.from + n)) : this.head(row.group);
+    const cells = row.to ? this.items.slice(row.from, row.to).map((item, n) => this.put(item, row.from + n)) : row.band.map((group) => this.heading(group));
     return el("div", { role: "row", class: row.to ? null : "shot", "aria-rowindex": i + 1, style }, cells);
+  }
+
+  /** @type {(group: Group) => HTMLElement} Spans the columns of the group's items. */
+  heading(group) {
+    const cell = this.head(group);
+    cell.setAttribute("role", "gridcell");
+    cell.style.setProperty("grid-column", `span ${Math.min(group.items.length, this.cols)}`);
+    return cell;
   }
 
   /** put makes the cell of item k. */
