@@ -4,10 +4,13 @@ import { $, act, button, el, icon, link, parts } from "../parts/dom.js";
 import { frame } from "../parts/frame.js";
 import { get, listen, post } from "../parts/gate.js";
 import { head as fileHeader } from "../parts/head.js";
+import { newTake } from "../parts/new-take.js";
 import { called, shotOf, title } from "../parts/player.js";
 import { still } from "../parts/still.js";
-import { tonight } from "../parts/tonight.js";
 import { clock, count } from "../parts/words.js";
+
+/** @type {(takes: object[]) => void} */
+const tonight = (takes) => newTake({ takes, mode: "overnight", queued: () => act(read()) });
 
 const pathOf = ({ file }) => [file.subfolder, file.filename].filter(Boolean).join("/");
 
@@ -23,8 +26,8 @@ const head = ({ words, ids }) => el("header.head", el("div", el("h1.far", "Overn
 
 const starred = (shots) => el("section.stack", el("h2", "Starred drafts"), shots.map((takes) => el("div.shot",
   el("div.line", el("h3.grow", shotOf(takes[0])),
-    button(`Render ${count(takes.length, "take")} tonight`, { look: "main", acts: true, press: () => tonight(takes, read) })),
-  el("div.drafts", takes.map((t) => el("button", { type: "button", onclick: () => tonight([t], read) },
+    button(`Render ${count(takes.length, "take")} tonight`, { look: "main", acts: true, press: () => tonight(takes) })),
+  el("div.drafts", takes.map((t) => el("button", { type: "button", onclick: () => tonight([t]) },
     still(t), called(t)))))));
 
 const states = {
@@ -84,7 +87,7 @@ function daily({ id, draft, name, made, changes, state, why, sibling }) {
     why && el("p", why),
     el("div.line",
       result && link(draft ? "Compare" : "View", `takes#${result.id}${draft ? `+${draft.id}` : ""}`, { icon: "compare" }),
-      again && button(state === "waiting" ? "Edit" : "Queue again", { press: () => tonight([draft], read) }),
+      again && button(state === "waiting" ? "Edit" : "Queue again", { press: () => tonight([draft]) }),
       !sibling && button(state === "rendering" ? "Stop" : "Remove", { look: "plain", press: remove })));
 }
 

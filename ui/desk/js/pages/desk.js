@@ -1,24 +1,26 @@
 // The desk: where you were, what runs, what comes, what was made.
-import { $, act, el, link, parts, shot } from "../parts/dom.js";
+import { $, act, button, el, link, parts, shot } from "../parts/dom.js";
 import { failures } from "../parts/failures.js";
 import { posterOf, shown, thumbnailOf, way } from "../parts/file.js";
 import { frame } from "../parts/frame.js";
 import { get, listen } from "../parts/gate.js";
+import { newTake, newTakeButton, templateTiles } from "../parts/new-take.js";
 import { showConditions } from "../parts/page-inbox.js";
 import { PosterWait } from "../parts/posters.js";
 import { showProgress, updateProgress } from "../parts/progress.js";
 import { still } from "../parts/still.js";
+import { batchNotice, finishedBatch } from "../parts/variations-batch.js";
 import { clock, day } from "../parts/words.js";
 import { develop, running, sheet } from "../parts/work.js";
 
 // What the page is made of: each by what the gateway answers, or tells by itself.
-const now = { queue: null, seat: null, saved: null, made: null, failed: [], templates: [], cut: false };
+const now = { queue: null, seat: null, saved: null, made: null, failed: [], templates: null, cut: false };
 const asks = {
   queue: () => get("queue"),
   failed: async () => (await get("failures")).failures,
   saved: () => get("desk"),
   made: () => get("takes?newest=6"),
-  templates: () => get("templates"),
+  templates: async () => (await get("new/templates")).templates,
 };
 
 const timers = {}; // by what is asked for: when, and its timer
@@ -69,11 +71,16 @@ function draw() {
   showConditions({ queue, storage: made });
   const takes = made.takes ?? [], job = queue.jobs.find((j) => j.state === "running");
   const begins = !seat.course?.read_only && !saved.shot && !takes.length && !queue.jobs.length && !now.failed.length;
+  if (begins && !templates) {
+    now.templates = [];
+    load("templates"); // only the empty Desk shows them
+  }
   const failed = now.failed.map((j) => ({ ...j, title: named(j) }));
   parts($("#main"), [
     ["failed", failed.length > 0 && failed, (list) => failures(list, () => load("failed"))],
-    ["begin", begins && { name: seat.name, templates }, begin],
+    ["begin", begins && { name: seat.name, templates: now.templates }, begin],
     ["where", !begins && saved, whereYouWere],
+    ["batch", finishedBatch(takes, queue.jobs), (take) => batchNotice(take, link("Play together", `takes#batch+${take.id}`, { icon: "play" }))],
     ["desk", { begins }, () => el("div.desk", { "data-alone": begins }, el("div"), el("div", { "data-acts": true }))],
     ["latest", takes.length > 0 && takes, latest],
   ]);
@@ -87,25 +94,21 @@ function draw() {
 
 const whereYouWere = ({ shot: name, shot_title: title, at }) => el("header.head",
   el("div", el("p.quiet", name ? `Last saved: ${moment(at)}` : "No saved workflows yet"), el("h1.far", title || name || "Your workflow")),
-  link("Continue in ComfyUI", name ? shot(name) : "../", { icon: "out", look: "main", "data-acts": true }));
+  link("Continue in ComfyUI", name ? shot(name) : "../", { icon: "out", "data-acts": true }), newTakeButton());
 
 const moment = (at) => (day(at) === "Today" ? clock(at) : `${day(at)}, ${clock(at)}`);
 
-/** @type {(name: string) => string} ComfyUI accepts only plain names as ?template=, but every template is also a saved workflow. */
-const templateLink = (name) => (/^[\w.-]+$/.test(name) ? `../?template=${name}&source=workshop` : shot(name));
-
 const begin = ({ name, templates }) => el("section.begin",
-  el("header.head", el("div", el("h1.far", `Welcome, ${name.split(" ")[0]}`), el("p.quiet", "Choose a template to get started. You can change anything in it.")),
-    link("Open ComfyUI", "../", { icon: "out" })),
-  el("div.strip", templates.map((t) => el("a", { href: templateLink(t.name) },
-    el("span.screen", el("img", { src: `../api/workflow_templates/workshop/${encodeURIComponent(t.name)}.jpg`, alt: "" })),
-    el("b", t.title)))));
+  el("header.head", el("div", el("h1.far", `Welcome, ${name.split(" ")[0]}`), el("p.quiet", "Choose a template to get started, then describe your shot.")),
+    link("Open ComfyUI", "../", { icon: "out" }), newTakeButton()),
+  templateTiles(templates, ({ file }) => newTake({ template: file })));
 
 const about = (t) => `${t.shot_title || t.shot || "Unsaved workflow"}${t.n ? `, take ${t.n}` : ""}`;
 
 const resting = (last) => el("section.now", { "aria-labelledby": "now" },
   el("div.screen", last.id ? large(last) : el("p.quiet", "A live preview appears here while your job is running.")),
   el("div.line", el("div.grow", el("h2#now", "No jobs running"), last.id && el("p.quiet", `Latest take: ${about(last)} · ${moment(last.at)}`)),
+    last.job && button("Variations", { icon: "copy", acts: true, press: () => newTake({ take: last, mode: "variations" }) }),
     last.id && link("View take", `takes#${last.id}`, { icon: "play" })));
 
 const latest = (takes) => el("section.latest", { "aria-labelledby": "latest" },
@@ -123,7 +126,12 @@ function large(take) {
 }
 
 frame("Desk");
-for (const what of Object.keys(asks)) load(what);
+for (const what of ["queue", "failed", "saved", "made"]) load(what);
+const variationsOf = new URLSearchParams(location.search).get("variations");
+if (variationsOf) {
+  history.replaceState(null, "", location.pathname); // a reload doesn't open it again
+  newTake({ take: variationsOf, mode: "variations" });
+}
 listen((type, data) => {
   if (type === "workshop") {
     now.seat = data;

@@ -37,7 +37,7 @@ export function develop(picture) {
 /** sheet is what comes next; everybody has the numbers of the whole workshop. */
 export const sheet = ({ waits, everybody }) => el("section.sheet", { "aria-labelledby": "next" },
   el("h2#next", "Up next"),
-  el("ol", waits.length ? waits.map(row) : el("li.none", "No jobs waiting. Press Run in ComfyUI and your job will appear here with an estimated start time.")),
+  el("ol", waits.length ? waits.map(row) : el("li.none", "No jobs waiting. Jobs that you queue here or in ComfyUI appear with an estimated start time.")),
   el("p", `Start times are estimates. The workshop has ${count(everybody.running, "job")} running and ${everybody.waiting || "none"} waiting. Your jobs keep running if you close your laptop.`));
 
 /**
