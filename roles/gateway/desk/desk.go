@@ -27,7 +27,7 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 
 // pages by their address below /workshop/: the module and the style of that name are theirs.
 var pages = map[string]page{
-	"desk":    {title: "Desk", styles: []string{"still", "new-take"}, data: []string{"queue", "failures", "desk", "takes?newest=6", "templates"}},
+	"desk":    {title: "Desk", styles: []string{"still", "new-take"}, data: []string{"queue", "failures", "desk", "takes?newest=6"}},
 	"cut":     {title: "Cut", styles: []string{"still", "player"}, data: []string{"cut"}},
 	"dailies": {title: "Overnight renders", styles: []string{"still", "new-take"}, data: []string{"dailies", "takes"}},
 	"files":   {title: "My files"},
