@@ -26,7 +26,7 @@ const (
 var Orange = color.RGBA{R: 210, G: 110, B: 40, A: 255}
 
 // Clip describes a video. The zero value is one second of untagged BT.601 H.264 with B-frames in an
-// MP4 file, as ComfyUI writes it.
+// MP4 file.
 type Clip struct {
 	Rate          string     // such as "16" or "24000/1001"; default "24"
 	Frames        int        // default 24
@@ -34,6 +34,7 @@ type Clip struct {
 	Width, Height int        // default 320 by 192
 	Colour        color.RGBA // default Orange
 	BT709         bool       // encode with the BT.709 matrix, and tag the file
+	ComfyUI       bool       // add Save Video's metadata, without which an untagged clip of 720 lines or more is taken for BT.709
 	AudioSeconds  float64    // length of a 440 Hz tone; 0 means no audio
 	Filter        string     // further video filters, such as "setpts=..."
 	Args          []string   // further output options, which override the defaults
@@ -71,6 +72,9 @@ func (c Clip) File(t testing.TB) string {
 		matrix, cmp.Or(c.Width, 320), cmp.Or(c.Height, 192))
 	if !c.BT709 { // newer versions of ffmpeg would add tags
 		filter += ",setparams=colorspace=unknown:range=unknown"
+	}
+	if c.ComfyUI {
+		args = append(args, "-movflags", "use_metadata_tags", "-metadata", `prompt={"1": {"class_type": "CreateVideo"}}`)
 	}
 	if c.Filter != "" {
 		filter += "," + c.Filter

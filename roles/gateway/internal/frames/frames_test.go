@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/ffmpeg"
 	"github.com/ahelme/comfyume/roles/gateway/internal/handlertest"
@@ -108,7 +107,7 @@ func TestExtractedFrameIsTheRequestedOne(t *testing.T) {
 		"misnamed.mp4":     {mediatest.Clip{Ext: ".mkv"}, map[int]int{35: 35}},
 		"open groups.mp4":  {mediatest.Clip{Args: []string{"-x264-params", "open-gop=1:keyint=12:b-adapt=0:scenecut=0"}}, map[int]int{35: 35, 47: 47}},
 		"no index.avi":     {mediatest.Clip{Ext: ".avi", Args: []string{"-c:v", "mjpeg", "-q:v", "3"}}, ends},
-		"animated.gif":     {mediatest.Clip{Rate: "25", Ext: ".gif", Args: []string{"-c:v", "gif"}}, map[int]int{35: 35, Last: 59}},
+		"animated.gif":     {mediatest.Clip{Rate: "25", Ext: ".gif", Filter: "split[a][b];[a]palettegen[p];[b][p]paletteuse", Args: []string{"-c:v", "gif"}}, map[int]int{35: 35, Last: 59}},
 		"animated.png":     {mediatest.Clip{Rate: "25", Ext: ".apng", Args: []string{"-c:v", "apng"}}, map[int]int{35: 35, Last: 59}},
 		// Frames 30 to 59 last three times as long, so the player counts about 12 frames per second.
 		"variable.mp4": {mediatest.Clip{Filter: "setpts='if(lt(N,30),N,3*N-60)'", Args: []string{"-vsync", "passthrough", "-bf", "0"}}, map[int]int{5: 10, 31: 40, Last: 59}},
@@ -150,7 +149,7 @@ func TestLastFrameOfALongClipIsReachedBySeeking(t *testing.T) {
 func TestColoursAreKept(t *testing.T) {
 	for _, height := range []int{704, 1088} {
 		for _, tagged := range []bool{false, true} {
-			clip := mediatest.Clip{Frames: 2, Width: 1280, Height: height, BT709: tagged, Args: []string{"-movflags", "use_metadata_tags", "-metadata", "prompt={}"}}
+			clip := mediatest.Clip{Frames: 2, Width: 1280, Height: height, BT709: tagged, ComfyUI: true}
 			got := mediatest.Colour(firstFrame(t, "colour.mp4", clip.Bytes(t)))
 			t.Logf("%d lines, BT.709 %v: %v", height, tagged, got)
 			if mediatest.Distance(got, mediatest.Orange) > 3 {
@@ -211,7 +210,7 @@ func TestFrameBecomesOneUploadWithItsSource(t *testing.T) {
 		}
 	})
 	f.FreeSpace = 0
-	f.post(`{"take":"a","frame":1}`, (&cluster.Error{Code: cluster.NoSpace}).HTTPStatus())
+	f.post(`{"take":"a","frame":1}`, 507)
 }
 
 func TestLastFrameOfAnImageSequence(t *testing.T) {
