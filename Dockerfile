@@ -13,14 +13,14 @@ RUN build() { CGO_ENABLED=0 go build -trimpath -tags nodynamic -ldflags "-s -w -
     build comfyume-agent && if [ "$(go env GOARCH)" != amd64 ]; then export GOARCH=amd64 && build comfyume-agent-linux-amd64; fi
 
 FROM docker.io/library/debian:bookworm-slim AS base
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates git && rm -r /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates git ffmpeg && rm -r /var/lib/apt/lists/*
 ENV COMFYUME_STATE_DIR=/var/lib/comfyume
 ENTRYPOINT ["/usr/local/bin/comfyume-agent"]
 
 # The agent is root here, so that each ComfyUI gets a user of its own. CUDA's libraries come with PyTorch, the
 # driver from the host: for one below CUDA 13, build with --build-arg TORCH=cu128.
 FROM base AS gpu
-RUN apt-get update && apt-get install -y --no-install-recommends python3 python3-dev gcc libc6-dev libgomp1 libgl1 ffmpeg && rm -r /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends python3 python3-dev gcc libc6-dev libgomp1 libgl1 && rm -r /var/lib/apt/lists/*
 COPY --from=build /out/comfyume-agent /usr/local/bin/
 # COMFYUI should be the workshop's version (see `comfyui ls`): a container reinstalls at each start if it is not.
 ARG COMFYUI=latest

@@ -52,6 +52,7 @@ browser-wheels:
 run:
 	@echo "building bin/comfyume-agent; the first time this takes some minutes"
 	@$(MAKE) --no-print-directory all
+	@command -v ffmpeg >/dev/null || echo "To continue from a frame or render a cut, install ffmpeg: apt-get install ffmpeg, or brew install ffmpeg on a Mac." >&2
 	@mkdir -p $(STATE)
 	@exec bin/comfyume-agent --dev --state-dir $(STATE) $(RUN_ARGS)
 

@@ -79,6 +79,9 @@ func remedies() map[fault]remedy {
 		"storage-filling": {status.Warn, cure.LargerDisk},
 		"storage-full":    {status.Fail, cure.LargerDisk},
 
+		faultNoFFmpeg:         {status.Warn, cure.InstallFFmpeg},
+		faultUnisolatedFFmpeg: {status.Warn, cure.GetLandlock},
+
 		faultUnchecked:   {status.Warn, ""},
 		faultUnreached:   {status.Warn, cure.OpenAddress},
 		faultSlowDriver:  {status.Warn, cure.PersistenceMode},
@@ -131,6 +134,7 @@ func checks() []check {
 		{"models", (*patient).models},
 		{"ComfyUI", (*patient).comfyUI},
 		{"leftovers", (*patient).leftovers},
+		{"ffmpeg", (*patient).ffmpeg},
 		{checkWake, (*patient).wake},
 	}
 }

@@ -121,6 +121,7 @@ const (
 	StartComfyUI    Cure = "Start ComfyUI, or check --comfyui-url. Jobs can't run on this machine until ComfyUI responds."
 	WaitComfyUI     Cure = "Wait for ComfyUI to start. To view its log: `comfyume-agent worker log %s`"
 	FindModels      Cure = "See Setup > Templates for the missing files. To download the models: `comfyume-agent model prefetch`"
+	InstallFFmpeg   Cure = "Install ffmpeg on that machine: apt-get install ffmpeg on Debian or Ubuntu, or brew install ffmpeg on a Mac. No restart is needed."
 	FetchLFS        Cure = "Download the actual model files with git lfs pull or from the model's web page."
 	NewerFrontend   Cure = "Restart the gateways with --frontend-version=%s, or run a ComfyUI version that uses frontend %s on the GPU machines."
 	Frontend        Cure = "Restart this agent to unpack the frontend again. If the machine has no internet access, set --frontend-wheel to a downloaded copy."

@@ -70,6 +70,7 @@ func (in *Installer) Launchd(ctx context.Context, home string, uid int) (Result,
 		return Result{}, refuse("%v\nNothing was changed.", err)
 	}
 
+	in.provideFFmpeg(ctx, &cfg, in.installWithHomebrew)
 	result := Result{Config: cfg, Binary: binary}
 	if result.Changed, err = in.copyBinary(binary); err != nil {
 		return result, err
