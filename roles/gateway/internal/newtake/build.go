@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/rawjson"
 	"github.com/ahelme/comfyume/roles/comfy/saved"
@@ -39,11 +38,12 @@ func (src *source) build(edits []edit) (*comfy.PromptRequest, error) {
 		if req.ExtraData, err = drawingOf(req.ExtraData, graph).apply(located, graph, req.ExtraData); err != nil {
 			return nil, err
 		}
-		if src.draft == nil && comfy.Workflow(req.ExtraData) == nil {
-			return nil, invalid("%s", onlyInComfyUI(located[0].Name))
-		}
 		if src.draft == nil {
-			if graph, err = src.setControls(&req, graph, nil); err != nil {
+			flow := comfy.Workflow(req.ExtraData)
+			if flow == nil {
+				return nil, invalid("%s", onlyInComfyUI(located[0].Name))
+			}
+			if graph, err = convert(flow, src.info); err != nil {
 				return nil, err
 			}
 		}
@@ -104,7 +104,7 @@ func (src *source) setControls(req *comfy.PromptRequest, graph *workflow.Graph, 
 		for _, t := range f.Targets {
 			value := literal(converted, inputID(t))
 			if value == nil || graph.SetInput(t.Node, t.Input, value) != nil {
-				return nil, cluster.Errorf(cluster.Invalid, "%s", onlyInComfyUI(f.Label))
+				return nil, invalid("%s", onlyInComfyUI(f.Label))
 			}
 		}
 	}

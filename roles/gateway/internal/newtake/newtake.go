@@ -9,6 +9,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/dailies"
@@ -50,6 +51,8 @@ type Service struct {
 	NextStart func() int64
 	// OnDemand reports whether queued jobs start machines, and whether the end of class prevents that now. It may be nil.
 	OnDemand func() (starts, afterClass bool)
+
+	converted sync.Map // convertedTemplate by name
 }
 
 // Request is the body of POST /workshop/new.

@@ -40,6 +40,9 @@ func (src *source) seedGroups() (groups []seedGroup) {
 			if !inForm && !isSeedName(in.Name) && !slices.ContainsFunc(usage.Targets[id], isSeedName) {
 				continue
 			}
+			if !src.canChange(id) {
+				continue
+			}
 			at := slices.IndexFunc(groups, func(g seedGroup) bool { return string(g.value) == string(in.Raw) })
 			if at < 0 {
 				at, groups = len(groups), append(groups, seedGroup{value: in.Raw, high: maxSeed})

@@ -34,6 +34,7 @@ type source struct {
 	outputs []string        // nil means all
 
 	fields, others []field
+	located        map[workflow.InputID]widgets.Widget // of a template
 }
 
 // field is a value that a request can change.
@@ -113,24 +114,42 @@ func (s *Service) load(c *web.Call, template, take string) (*source, error) {
 	return nil, cluster.Errorf(cluster.NotFound, "This template is no longer available. Choose another one.")
 }
 
+// convertedTemplate is a cached result of convertTemplate.
+type convertedTemplate struct {
+	set *templates.Set
+	source
+}
+
 // readTemplate returns a template as it is for every user.
 func (s *Service) readTemplate(status templates.Status) *source {
-	set, file := s.Templates(), status.Name+".json"
-	src := &source{title: status.Title, template: status.Name, info: s.Known.Info(), open: "../?shot=" + url.QueryEscape(status.Name)}
-	if templates.CanOpen(status.Name) {
-		src.open = "../?template=" + status.Name + "&source=" + templates.Pack
+	set, info := s.Templates(), s.Known.Info()
+	cached, _ := s.converted.Load(status.Name)
+	entry, ok := cached.(convertedTemplate)
+	if !ok || entry.set != set || entry.info != info {
+		entry = convertedTemplate{set, convertTemplate(set, status.Name, info)}
+		s.converted.Store(status.Name, entry)
 	}
-	if src.info == nil {
+	src := entry.source
+	src.title, src.fields, src.others = status.Title, slices.Clone(src.fields), slices.Clone(src.others)
+	return &src
+}
+
+func convertTemplate(set *templates.Set, name string, info *workflow.ObjectInfo) source {
+	src := source{template: name, info: info, open: "../?shot=" + url.QueryEscape(name)}
+	if templates.CanOpen(name) {
+		src.open = "../?template=" + name + "&source=" + templates.Pack
+	}
+	if info == nil {
 		src.declined = "No GPU has connected yet, so this template can only be queued from ComfyUI."
 		return src
 	}
-	form, err := set.Form(file, src.info)
+	form, err := set.Form(name+".json", info)
 	if err != nil {
 		src.declined = cluster.MessageOf(err)
 		return src
 	}
-	flow := set.Served(file, src.info)
-	if src.graph, err = convert(flow, src.info); err != nil {
+	flow := set.Served(name+".json", info)
+	if src.graph, err = convert(flow, info); err != nil {
 		src.declined = cluster.MessageOf(err)
 		return src
 	}
@@ -139,7 +158,15 @@ func (s *Service) readTemplate(status templates.Status) *source {
 		src.declined = onlyInComfyUI(form.Fields[i].Label)
 	}
 	src.fields, src.others = src.usable(form.Fields, src.graph), src.usable(form.Others, src.graph)
+	src.located = drawingOf(src.request.ExtraData, src.graph).widgetOf
 	return src
+}
+
+// canChange reports whether an input that may have no field can be changed. A template's workflow must change with it.
+func (src *source) canChange(id workflow.InputID) bool {
+	_, inForm := src.fieldFor(id)
+	_, located := src.located[id]
+	return src.draft != nil || inForm || located
 }
 
 func onlyInComfyUI(label string) string { return label + " can only be edited in ComfyUI." }
@@ -204,7 +231,7 @@ func (s *Service) personalise(user cluster.User, src *source) (err error) {
 	settings := src.settings()
 	used := src.graph.Usage(src.outputs...).Nodes
 	for _, one := range settings {
-		if _, covered := src.fieldFor(one.id()); !covered && used[one.Node] {
+		if _, covered := src.fieldFor(one.id()); !covered && used[one.Node] && src.canChange(one.id()) {
 			src.others = append(src.others, src.settingField(one))
 		}
 	}
@@ -307,16 +334,16 @@ func convert(flow []byte, info *workflow.ObjectInfo) (*workflow.Graph, error) {
 		n := nodes[id]
 		position := map[string]int{}
 		if class, ok := info.Class(n.Class); ok {
-			for i, in := range class.Inputs {
+			for i, in := range slices.Backward(class.AllInputs()) {
 				position[in.Name] = i
 			}
 		}
-		rank := func(name string) int {
-			outer, _, _ := strings.Cut(name, ".")
-			return position[outer]
+		outer := func(name string) int {
+			first, _, _ := strings.Cut(name, ".")
+			return position[first]
 		}
 		names := slices.Sorted(maps.Keys(n.Inputs))
-		slices.SortStableFunc(names, func(a, b string) int { return rank(a) - rank(b) })
+		slices.SortStableFunc(names, func(a, b string) int { return cmp.Or(outer(a)-outer(b), position[a]-position[b]) })
 		var inputs rawjson.Object
 		for _, name := range names {
 			inputs = append(inputs, rawjson.Object{{Key: name, Value: n.Inputs[name]}}...)
