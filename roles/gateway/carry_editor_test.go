@@ -124,6 +124,10 @@ func TestImageSequenceIsOneTake(t *testing.T) {
 		t.Errorf("the contact sheet is %s", sheet)
 	}
 
+	if otio := home["Starred films.otio"]; !strings.Contains(otio, `"target_url_base": "Takes/Rain/001 plate/sh010/beauty/"`) || !strings.Contains(otio, `"name_prefix": "plate_"`) {
+		t.Errorf("the timeline is %s", otio)
+	}
+
 	const lastFrame = "/view?type=output&subfolder=sh010/beauty&filename=plate_00012_.png"
 	w.post(ann, "/workshop/takes/remove", ids).want(t, 200)
 	w.get(ann, lastFrame).want(t, 404)

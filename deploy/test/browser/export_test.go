@@ -4,7 +4,9 @@ package browser_test
 
 import (
 	"archive/zip"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/ahelme/comfyume/deploy/test/browser"
 	"github.com/ahelme/comfyume/deploy/test/e2e"
+	"github.com/ahelme/comfyume/roles/mediatest"
 )
 
 func TestRefusedExportSaysWhyAndDownloadsLater(t *testing.T) {
@@ -58,4 +61,41 @@ func TestRefusedExportSaysWhyAndDownloadsLater(t *testing.T) {
 		archive, err := zip.OpenReader(filepath.Join(downloads, "user001 takes.zip"))
 		return err == nil && archive.Close() == nil
 	})
+}
+
+func TestExportForEditing(t *testing.T) {
+	t.Parallel()
+	a := start(t, usual)
+	c := a.Client("user001")
+	keepResult(t, c, "", "harbour.mp4", mediatest.Clip{}.Bytes(t))
+	var list struct{ Takes []struct{ ID string } }
+	c.JSON(t, "GET", "/workshop/takes", nil, &list)
+	id := list.Takes[0].ID
+	p := browser.Open(t, browser.Options{URL: a.URL + "/user001/workshop/takes", User: c.User, Password: c.Pass, FrontendLabel: "export"})
+	p.WaitText("Export for editing")
+	downloads := p.SaveDownloads()
+	p.ClickOn("#export-cut", 1)
+	p.ClickOn("dialog[open] [data-yes]", 1)
+	p.WaitText("Your cut has no clips yet.")
+
+	c.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{id}, "mark": "star"}, nil)
+	c.JSON(t, "POST", "/workshop/takes/note", map[string]any{"id": id, "note": "warmer light"}, nil)
+	p.ClickOn("dialog[open] [type=checkbox]", 1)
+	keep(p, "export-for-editing")
+	p.Screen(390, 844, false)
+	keep(p, "export-for-editing-phone")
+	p.ClickOn("dialog[open] [data-yes]", 1)
+	var edl []byte
+	e2e.Until(t, 2*time.Minute, "the browser has saved the ZIP", func() bool {
+		archive, err := zip.OpenReader(filepath.Join(downloads, "My cut for editing.zip"))
+		if err != nil {
+			return false
+		}
+		edl, err = fs.ReadFile(archive, "Cut.edl")
+		return errors.Join(err, archive.Close()) == nil
+	})
+	keep(p, "export-for-editing-started")
+	if !strings.Contains(string(edl), "* COMMENT: warmer light") {
+		t.Errorf("the EDL lacks the note that was asked for:\n%s", edl)
+	}
 }

@@ -92,12 +92,14 @@ func (c *realClass) export(t *testing.T) {
 	}
 	edl := fileText(t, filepath.Join(c.home, "..", "Starred films.edl"))
 	table := fileText(t, filepath.Join(c.home, "..", "Takes.csv"))
-	for i, d := range c.drafts {
+	for _, d := range c.drafts {
 		if !strings.Contains(table, d.prompt) || !strings.Contains(table, ","+d.seed+",") {
 			t.Errorf("Takes.csv lacks %q with seed %s:\n%s", d.prompt, d.seed, table)
 		}
-		if starred := i < len(c.list); starred && d.video && !strings.Contains(edl, d.take.File.Filename) {
-			t.Errorf("the EDL lacks %s:\n%s", d.take.File.Filename, edl)
+	}
+	for _, final := range c.overnight {
+		if name := final.File.Filename; filepath.Ext(name) == ".mp4" && !strings.Contains(edl, name) {
+			t.Errorf("the EDL lacks the overnight render %s:\n%s", name, edl)
 		}
 	}
 	sheet := c.open(t, "file://"+filepath.Join(c.home, "..", "Contact%20sheet.html"))

@@ -5,7 +5,6 @@ import (
 	"context"
 	"math"
 	"path"
-	"slices"
 	"sort"
 	"strings"
 	"unicode"
@@ -136,8 +135,9 @@ func homeTimeline(e *cut.Export, list []packed, in *inputs, all bool) timeline {
 		byID[list[i].ID] = &list[i]
 	}
 	inCut := map[string]bool{}
-	for i := range e.Timeline.Clips {
-		inCut[e.Timeline.Clips[i].Take] = true
+	complete := true // the cut has all starred clips, and the ZIP all of the cut
+	for _, clip := range e.Timeline.Clips {
+		inCut[clip.Take], complete = true, complete && byID[clip.Take] != nil
 	}
 	var starred, others []*packed
 	listed := map[*packed]bool{}
@@ -148,11 +148,10 @@ func homeTimeline(e *cut.Export, list []packed, in *inputs, all bool) timeline {
 		}
 		listed[p], starred = true, append(starred, p)
 		if !inCut[id] && !inCut[p.ID] {
-			others = append(others, p)
+			others, complete = append(others, p), complete && p.Frames() == nil && p.video.Frames == 0
 		}
 	}
-	moves := func(p *packed) bool { return p.Frames() != nil || p.video.Frames > 0 }
-	if !all || len(e.Timeline.Clips) == 0 || !e.Saved && slices.ContainsFunc(others, moves) {
+	if !all || len(e.Timeline.Clips) == 0 || !e.Saved && !complete {
 		return starredTimeline(starred)
 	}
 	t := timelineOf(e.Timeline, func(c *cut.Clip) location {

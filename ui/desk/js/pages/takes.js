@@ -1,6 +1,7 @@
 // Takes: everything that a participant's jobs have made.
 import { addToCutButton } from "../parts/cut-add.js";
 import { $, button, el, icon, link, parts, store, toast } from "../parts/dom.js";
+import { exportButton } from "../parts/exports.js";
 import { downloadLink, way } from "../parts/file.js";
 import { frame } from "../parts/frame.js";
 import { get, listen, post } from "../parts/gate.js";
@@ -56,7 +57,7 @@ function update() {
   tools(here);
   const many = count(list.length, "take");
   $("#many").textContent = list.length === here.length ? many : `${list.length.toLocaleString("en")} of ${count(here.length, "take")}`;
-  $("#tools").hidden = $("#home").hidden = !here.length;
+  $("#tools").hidden = $("#home").hidden = $("#export-cut").hidden = !here.length;
   $("#nothing").hidden = list.length > 0;
   if (!list.length) $("#nothing").replaceChildren(...nothing(here.length));
   grid.fill(groups(list), view.wide);
@@ -381,7 +382,7 @@ $("#main").replaceChildren(
   el("header.head", el("div", el("h1.far", "Takes"), el("p#many.quiet", { role: "status" }, "Loading…"), el("p.quiet", whoSeesTakes)),
     link("Download all", "takes/home.zip",
       { icon: "save", id: "home", download: true, hidden: true, title: "Download a ZIP of your takes, workflows and a contact sheet" }),
-    newTakeButton(), el("div#space.space")),
+    Object.assign(exportButton(), { hidden: true }), newTakeButton(), el("div#space.space")),
   el("div#batch"),
   el("div#tools.tools", { role: "toolbar", "aria-label": "Filters", hidden: true },
     el("span#kinds.choices", { role: "group", "aria-label": "Filter by type" }),
