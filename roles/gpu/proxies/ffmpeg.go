@@ -15,14 +15,15 @@ import (
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gpu/sandbox"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 	"github.com/ahelme/comfyume/roles/picture"
 )
 
-// formats are ffmpeg's readers by a file's ending. It is never left to guess: a playlist that is
-// called film.mp4 would make it read other files.
+// formats are ffmpeg's readers by a file's described format or else its extension. It is never left to
+// guess: a playlist that is called film.mp4 would make it read other files.
 var formats = map[string]string{
-	".mp4": "mov", ".m4v": "mov", ".mov": "mov", ".webm": "matroska", ".mkv": "matroska", ".avi": "avi", ".mxf": "mxf",
-	".exr": "exr_pipe", ".dpx": "dpx_pipe", ".tif": "tiff_pipe", ".tiff": "tiff_pipe",
+	"mp4": "mov", "m4v": "mov", "mov": "mov", "matroska": "matroska", "webm": "matroska", "mkv": "matroska", "avi": "avi", "mxf": "mxf",
+	"exr": "exr_pipe", "dpx": "dpx_pipe", "tif": "tiff_pipe", "tiff": "tiff_pipe",
 }
 
 const (
@@ -45,10 +46,11 @@ type bench struct {
 	blobs  blob.Store
 	format string
 
-	decoder string // "" lets ffmpeg choose
+	input   string   // the file that ffmpeg reads
+	options []string // for reading it
 }
 
-func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutput, format string) (made files.Proxies, err error) {
+func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutput, d *mediafile.Description, format string) (made files.Proxies, err error) {
 	users, err := sandbox.FindUsers(m.user)
 	if err != nil {
 		return made, err
@@ -58,7 +60,7 @@ func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutpu
 		return made, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	b := bench{blobs: blobs, format: format}
+	b := bench{blobs: blobs, format: format, input: "in"}
 	if b.dir, err = os.OpenRoot(dir); err != nil {
 		return made, err
 	}
@@ -70,10 +72,13 @@ func (m *Maker) convert(ctx context.Context, blobs blob.Store, of files.NewOutpu
 	if err := b.lay(ctx, of.Ref); err != nil {
 		return made, err
 	}
-	if strings.HasSuffix(format, "_pipe") {
+	switch {
+	case d.Kind == mediafile.KindAnimation:
+		return b.animation(ctx, of, d)
+	case strings.HasSuffix(format, "_pipe"):
 		return b.picture(ctx)
 	}
-	return b.film(ctx, of)
+	return b.film(ctx, of, d)
 }
 
 func (b *bench) lay(ctx context.Context, ref blob.Ref) error {
@@ -107,7 +112,7 @@ func (b *bench) still(ctx context.Context, filters string) (blob.Ref, error) {
 
 // write has ffmpeg make a file, and keeps it.
 func (b *bench) write(ctx context.Context, how ...string) (blob.Ref, error) {
-	if _, err := b.run(ctx, "ffmpeg", append(how, "-nostdin", "-threads", "4", "-map_metadata", "-1", "-fs", fmt.Sprint(files.MaxProxy), "-y", "out")...); err != nil {
+	if err := b.run(ctx, io.Discard, "ffmpeg", append(how, "-nostdin", "-threads", "4", "-map_metadata", "-1", "-fs", fmt.Sprint(files.MaxProxy), "-y", "out")...); err != nil {
 		return "", err
 	}
 	f, err := b.dir.OpenFile("out", os.O_RDONLY|syscall.O_NONBLOCK, 0) // whatever was put there: no link leads out, no pipe holds us
@@ -123,29 +128,25 @@ func (b *bench) write(ctx context.Context, how ...string) (blob.Ref, error) {
 	return ref, err
 }
 
-// run returns the beginning of a program's standard output. Errors have none of it: a file's tags hold prompts.
-func (b *bench) run(ctx context.Context, program string, how ...string) ([]byte, error) {
+// run writes a program's standard output to out. Errors have none of it: a file's tags hold prompts.
+func (b *bench) run(ctx context.Context, out io.Writer, program string, how ...string) error {
 	path, err := exec.LookPath(program)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	args := []string{path, "-protocol_whitelist", "file", "-max_pixels", fmt.Sprint(picture.MaxPixels), "-f", b.format}
 	if b.format == "exr_pipe" {
 		args = append(args, "-apply_trc", "iec61966_2_1") // its light is linear; screens want sRGB
 	}
-	if b.decoder != "" {
-		args = append(args, "-c:v", b.decoder)
-	}
-	var said beginning
-	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, []string{"-i", "in"}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: &said, Err: io.Discard, LowPriority: true})
+	p, err := sandbox.Start(sandbox.Config{Name: program, Args: slices.Concat(args, b.options, []string{"-i", b.input}, how), Dir: b.dir.Name(), Home: b.dir.Name(), User: b.user, Out: out, Err: io.Discard, LowPriority: true})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer context.AfterFunc(ctx, p.Kill)()
 	if err := p.Wait(); err != nil {
-		return nil, fmt.Errorf("%s: %w", program, cmp.Or(context.Cause(ctx), err))
+		return fmt.Errorf("%s: %w", program, cmp.Or(context.Cause(ctx), err))
 	}
-	return said, nil
+	return nil
 }
 
 type beginning []byte

@@ -5,17 +5,22 @@
 //
 //	proxies.go  what is made of which file      ffmpeg.go  how, and within which bounds
 //	video.go    posters and proxies of video    tonemap.go HDR to SDR
+//	animation.go  animated WebP, PNG and GIF as video
 package proxies
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/roles/internal/mediafile"
 	"github.com/ahelme/comfyume/roles/picture"
 )
 
@@ -34,22 +39,31 @@ func New(user string) *Maker { return &Maker{user: user} }
 // Make puts them into blobs, which has the result. Of what needs or can have none it returns the zero
 // value; with an error it returns what was made before.
 func (m *Maker) Make(ctx context.Context, blobs blob.Store, of files.NewOutput) (made files.Proxies, err error) {
-	switch ending := strings.ToLower(path.Ext(of.Name)); ending {
-	case ".png", ".jpg", ".jpeg", ".webp":
-		if of.Size <= light {
-			return made, nil
-		}
-		var out bytes.Buffer
-		from := picture.Source{Size: of.Size, Open: func() (io.ReadCloser, error) { return blobs.Open(ctx, of.Ref) }}
-		if err := m.pictures.Small(ctx, "", files.PosterSide, &out, from); err != nil {
+	d := describe(ctx, blobs, of.Ref)
+	extension := strings.TrimPrefix(strings.ToLower(path.Ext(of.Name)), ".")
+	format := cmp.Or(formats[d.Format], formats[extension])
+	if (format != "" || d.Kind == mediafile.KindAnimation) && d.Kind != mediafile.KindAudio && Films() && of.Size <= maxSource {
+		if made, err = m.convert(ctx, blobs, of, &d, format); made.Poster != "" {
 			return made, err
 		}
-		made.Poster, _, err = blobs.Put(ctx, &out, int64(out.Len()))
-		return made, err
-	default:
-		if formats[ending] == "" || !Films() || of.Size > maxSource {
-			return made, nil
-		}
-		return m.convert(ctx, blobs, of, formats[ending])
 	}
+	if of.Size <= light || !slices.Contains([]string{"png", "jpg", "jpeg", "webp"}, extension) {
+		return made, err
+	}
+	var out bytes.Buffer
+	from := picture.Source{Size: of.Size, Open: func() (io.ReadCloser, error) { return blobs.Open(ctx, of.Ref) }}
+	if smallErr := m.pictures.Small(ctx, "", files.PosterSide, &out, from); smallErr != nil {
+		return made, errors.Join(err, smallErr)
+	}
+	poster, _, putErr := blobs.Put(ctx, &out, int64(out.Len()))
+	return files.Proxies{Poster: poster}, errors.Join(err, putErr)
+}
+
+// describe returns the zero Description on failure, because ffmpeg may still be able to read the file.
+func describe(ctx context.Context, blobs blob.Store, ref blob.Ref) (d mediafile.Description) {
+	if file, err := blobs.Open(ctx, ref); err == nil {
+		d, _ = mediafile.Describe(ctx, file, file.Size())
+		_ = file.Close() // it was only read
+	}
+	return d
 }

@@ -6,18 +6,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
-	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
-// videoInfo holds ffprobe's report on a video and on its own build.
+// videoInfo holds ffprobe's report on its own build, and on what a description lacks: colour tags inside
+// streams other than H.264, and the size and length of AVI and MXF.
 type videoInfo struct {
 	Streams []struct {
-		Codec     string `json:"codec_name"`
-		Pixels    string `json:"pix_fmt"`
+		Matrix    string `json:"color_space"`
 		Transfer  string `json:"color_transfer"`
 		Primaries string `json:"color_primaries"`
 		TimeBase  string `json:"time_base"`
@@ -36,61 +36,69 @@ type library struct {
 	Major int
 }
 
-func (b *bench) film(ctx context.Context, of files.NewOutput) (made files.Proxies, err error) {
-	const entries = "stream=codec_name,pix_fmt,color_transfer,color_primaries,time_base,width,height,sample_aspect_ratio:format=duration:library_version=name,major"
+// toBT709 converts a proxy to the matrix that proxyEncoding declares.
+const toBT709 = "scale=out_color_matrix=bt709:out_range=tv:flags=accurate_rnd+full_chroma_int"
+
+// toPoster converts through RGB, which gives a poster JPEG's colour matrix whichever the video has.
+const toPoster = "scale=flags=accurate_rnd+full_chroma_int,format=rgb24"
+
+var (
+	// A key frame every twelve frames makes stepping quick.
+	proxyEncoding = []string{
+		"-c:v", "libx264", "-preset", "veryfast", "-crf", "20", "-g", "12", "-pix_fmt", "yuv420p", "-colorspace", "bt709", "-color_range", "tv",
+		"-c:a", "aac", "-ac", "2", "-movflags", "+faststart", "-f", "mp4",
+	}
+	bt709Tags = []string{"-color_primaries", "bt709", "-color_trc", "bt709"}
+)
+
+func (b *bench) film(ctx context.Context, of files.NewOutput, d *mediafile.Description) (made files.Proxies, err error) {
+	const entries = "stream=color_space,color_transfer,color_primaries,time_base,width,height,sample_aspect_ratio:format=duration:library_version=name,major"
 	var info videoInfo
-	said, err := b.run(ctx, "ffprobe", "-v", "quiet", "-select_streams", "v:0", "-show_entries", entries, "-of", "json")
+	var said beginning
+	err = b.run(ctx, &said, "ffprobe", "-v", "quiet", "-select_streams", "v:0", "-show_entries", entries, "-of", "json")
 	if err != nil || json.Unmarshal(said, &info) != nil || len(info.Streams) == 0 {
 		return made, cmp.Or(err, errors.New("the file has no video stream"))
 	}
 	s := info.Streams[0]
 	toSDR := toneMap(s.Transfer, s.Primaries)
-	plays := slices.Contains([]string{"h264", "vp8", "vp9"}, s.Codec) && s.Pixels == "yuv420p" && (b.format == "mov" || b.format == "matroska")
-	needsProxy := !plays || of.Size > heavy
-	d := b.describe(ctx, of.Ref)
+	needsProxy := !d.WebCodec || of.Size > heavy
 	if d.Frames == 0 { // AVI and MXF
-		d.Width, d.Height = s.Width, s.Height
+		d.Width, d.Height, d.Seconds = s.Width, s.Height, info.Format.Seconds
 		_, _ = fmt.Sscanf(s.Aspect, "%d:%d", &d.PixelAspect.Num, &d.PixelAspect.Den) // if unknown, pixels are square
 	}
-	if decoder := alphaDecoders[s.Codec]; d.Alpha && decoder != "" && !needsProxy { // a proxy plays without alpha
+	if s.Matrix == "" && d.Height >= 720 { // as players assume
+		d.Colour.Matrix = cmp.Or(d.Colour.Matrix, 1)
+	}
+	colour := d.ColourFilter() + ","
+	if decoder := alphaDecoders[d.Codec]; d.Alpha && decoder != "" && !needsProxy { // a proxy plays without alpha
 		withAlpha := *b
-		withAlpha.decoder = decoder
-		made.Poster, _ = withAlpha.still(ctx, "format=gbrap,premultiply=inplace=1,"+posterScale(&d)+",format=rgb24") // ffmpeg may lack libvpx
+		withAlpha.options = []string{"-c:v", decoder}
+		made.Poster, _ = withAlpha.still(ctx, colour+onBlack+","+posterScale(d)+",format=rgb24") // ffmpeg may lack libvpx
 	}
 	if made.Poster == "" {
-		// Converting through RGB gives the poster JPEG's colour matrix, whichever the video has.
-		if made.Poster, err = b.still(ctx, posterScale(&d)+","+cmp.Or(toSDR, "format=rgb24")); err != nil {
+		if made.Poster, err = b.still(ctx, colour+posterScale(d)+","+cmp.Or(toSDR, toPoster)); err != nil {
 			return made, err
 		}
 	}
-	made.Millis = max(1, int64(min(info.Format.Seconds, 1e6)*1000))
+	made.Millis = millis(d.Seconds)
 	if !needsProxy {
 		return made, nil
 	}
-	picture := []string{"-vf", fit(proxySide)}
-	if toSDR != "" {
-		picture = []string{
-			"-vf", fit(proxySide) + "," + toSDR + ",scale=out_color_matrix=bt709:out_range=tv",
-			"-colorspace", "bt709", "-color_primaries", "bt709", "-color_trc", "bt709",
-		}
+	picture := []string{"-vf", colour + fit(proxySide) + "," + cmp.Or(toSDR, "null") + "," + toBT709}
+	if toSDR != "" || s.Transfer == "" {
+		picture = append(picture, bt709Tags...)
 	}
-	// A key frame every twelve frames makes stepping quick.
-	encoding := []string{"-c:v", "libx264", "-preset", "veryfast", "-crf", "20", "-g", "12", "-pix_fmt", "yuv420p", "-c:a", "aac", "-ac", "2", "-movflags", "+faststart", "-f", "mp4"}
-	made.Proxy, err = b.write(ctx, slices.Concat([]string{"-map", "0:v:0", "-map", "0:a:0?"}, picture, info.keepFrames(b.format), encoding)...)
+	made.Proxy, err = b.write(ctx, slices.Concat([]string{"-map", "0:v:0", "-map", "0:a:0?"}, picture, info.keepFrames(b.format), proxyEncoding)...)
 	return made, err
 }
 
-// alphaDecoders read the alpha channel of a WebM, which ffmpeg's own decoders ignore.
-var alphaDecoders = map[string]string{"vp8": "libvpx", "vp9": "libvpx-vp9"}
+func millis(seconds float64) int64 { return max(1, int64(math.Round(min(seconds, 1e6)*1000))) }
 
-// describe returns the zero Description on failure, because ffmpeg may still be able to read the file.
-func (b *bench) describe(ctx context.Context, ref blob.Ref) (d mediafile.Description) {
-	if file, err := b.blobs.Open(ctx, ref); err == nil {
-		d, _ = mediafile.Describe(ctx, file, file.Size())
-		_ = file.Close() // it was only read
-	}
-	return d
-}
+// onBlack shows transparent pixels as the player's background.
+const onBlack = "format=gbrap,premultiply=inplace=1"
+
+// alphaDecoders read the alpha channel of a WebM, which ffmpeg's own decoders ignore.
+var alphaDecoders = map[string]string{"V_VP8": "libvpx", "V_VP9": "libvpx-vp9"}
 
 // posterScale returns the filter that gives a poster the video's shape. Browsers ignore a JPEG's pixel aspect.
 func posterScale(d *mediafile.Description) string {

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -173,5 +174,67 @@ func TestFFmpegRunsAtLowPriority(t *testing.T) {
 	var niceness int
 	if _, err := fmt.Fscan(f, &niceness); err != nil || niceness < 10 {
 		t.Errorf("ffmpeg ran with niceness %d (error: %v), want at least 10", niceness, err)
+	}
+}
+
+// wantColour checks the middle of a file's first frame, as ffmpeg converts it by its tags.
+func wantColour(t *testing.T, what, path string) {
+	t.Helper()
+	got := output(t, "ffmpeg", path, "-frames:v", "1", "-vf", "scale=flags=accurate_rnd+full_chroma_int,format=rgb24,crop=1:1", "-f", "rawvideo", "-")
+	checkColour(t, what, got)
+}
+
+func checkColour(t *testing.T, what string, got []byte) {
+	t.Helper()
+	t.Log(what, got)
+	for i, want := range []byte{200, 60, 40} {
+		if got[i] < want-3 || got[i] > want+3 {
+			t.Errorf("%s shows %v, want 200, 60, 40", what, got)
+		}
+	}
+}
+
+func TestPosterHasTheKnownColour(t *testing.T) {
+	const folder = "../../../internal/mediafile/testdata/colour/"
+	for _, name := range []string{
+		"save-video-704.mp4", "save-video-1088.mp4", "save-webm-vp9-704.webm", "save-webm-vp9-1088.webm", "save-webm-av1-1088.webm",
+		"tagged-1088.mp4", "trimmed-footage-1080.mp4",
+	} {
+		poster, proxy := convert(t, folder+name)
+		img, err := jpeg.Decode(bytes.NewReader(poster))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, g, b, _ := img.At(100, 100).RGBA()
+		checkColour(t, "the poster of "+name, []byte{byte(r >> 8), byte(g >> 8), byte(b >> 8)})
+		if (proxy != "") != strings.Contains(name, "av1") {
+			t.Errorf("%s has the proxy %q", name, proxy)
+		} else if proxy != "" {
+			wantColour(t, "the proxy of "+name, proxy)
+		}
+	}
+}
+
+// Pillow saved these as ComfyUI does: eight frames at 8 fps, in which a white square moves one step right
+// over RGB 200, 60, 40. Frames 2 and 3 are the same, as are 6 and 7, so the files have six.
+func TestAnimationsBecomeVideos(t *testing.T) {
+	for _, name := range []string{"moving.webp", "moving-lossy.webp", "moving.png", "moving.gif"} {
+		_, proxy := convert(t, name)
+		if proxy == "" {
+			t.Fatalf("%s has no proxy", name)
+		}
+		wantColour(t, name, proxy)
+		var steps []int
+		for row := range slices.Chunk(output(t, "ffmpeg", proxy, "-vf", "crop=96:16:0:0,scale=6:1:flags=area,format=gray", "-f", "rawvideo", "-"), 6) {
+			steps = append(steps, slices.Index(row, slices.Max(row)))
+			if slices.Sort(row); row[4] > 150 {
+				t.Errorf("%s: frame %d has more than one square", name, len(steps)-1)
+			}
+		}
+		seconds := strings.TrimSpace(string(output(t, "ffprobe", proxy, "-show_entries", "format=duration", "-of", "csv=p=0")))
+		want := map[bool]string{false: "1.000000", true: "0.960000"}[name == "moving.gif"] // a GIF counts in hundredths
+		if got := fmt.Sprint(steps); got != "[0 1 2 2 3 4 5 5]" || seconds != want {
+			t.Errorf("%s: the square is at %s, over %s seconds", name, got, seconds)
+		}
 	}
 }

@@ -77,6 +77,8 @@ var h264Aspects = [][2]float64{
 // h264 reads the pixel aspect and colour from the first sequence parameter set of an AVC decoder
 // configuration. Many encoders state them only there.
 func (d *Description) h264(config fields) {
+	const baseline, high = 66, 100 // the other profiles have more bits or more chroma
+	d.WebCodec = config.number(1, 1) >= baseline && config.number(1, 1) <= high
 	sps := config.from(9)
 	sps = sps[:min(len(sps), int(config.number(6, 2)))]
 	b := &bitReader{data: bytes.ReplaceAll(sps, []byte{0, 0, 3}, []byte{0, 0})}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"image"
 	"image/jpeg"
 	"io"
 	"strings"
@@ -17,11 +18,13 @@ const PNGSignature = "\x89PNG\r\n\x1a\n"
 const maxScanned = 256 << 20
 
 // addDelay adds a frame of an animation. Browsers show a frame of 10 ms or less for 100 ms.
-func (t *timing) addDelay(seconds float64) {
+func (t *timing) addDelay(seconds float64) { t.add(1, shownFor(seconds)) }
+
+func shownFor(seconds float64) float64 {
 	if seconds <= 0.010 {
-		seconds = 0.1
+		return 0.1
 	}
-	t.add(1, seconds)
+	return seconds
 }
 
 // image completes the description of a still or animated image.
@@ -32,6 +35,7 @@ func (t *timing) image(d Description) Description {
 		d.Kind = KindAnimation
 		t.observe(t.last) // unlike a video's, it is deliberate
 		t.describe(&d)
+		d.PeakRate = fractionOf(1 / t.shortest)
 	default:
 		d.Kind = KindImage
 	}
@@ -75,7 +79,7 @@ func readWebP(s *source) (d Description) {
 		}
 		switch p := s.body(chunk, 16); {
 		case chunk.Type == "ANMF":
-			t.addDelay(float64(p.littleEndian(12, 3)) / 1000)
+			t.add(1, webpFrame(p).Seconds)
 		case d.Width > 0:
 		case chunk.Type == "VP8X":
 			d.Width, d.Height, d.Alpha = int(p.littleEndian(4, 3))+1, int(p.littleEndian(7, 3))+1, p.number(0, 1)&0x10 != 0
@@ -87,6 +91,37 @@ func readWebP(s *source) (d Description) {
 		}
 	}
 	return t.image(d)
+}
+
+// WebPFrame is a part of the canvas that a frame of an animated WebP draws on.
+type WebPFrame struct {
+	Area    image.Rectangle
+	Seconds float64
+	Blend   bool // it is drawn over the canvas, instead of replacing that part
+	Dispose bool // its area is cleared before the next frame
+	Image   Part // its pixels, as the chunks of a still WebP
+}
+
+func webpFrame(p fields) WebPFrame {
+	corner := image.Pt(2*int(p.littleEndian(0, 3)), 2*int(p.littleEndian(3, 3)))
+	return WebPFrame{
+		Area:    image.Rect(0, 0, int(p.littleEndian(6, 3))+1, int(p.littleEndian(9, 3))+1).Add(corner),
+		Seconds: shownFor(float64(p.littleEndian(12, 3)) / 1000), Blend: p.number(15, 1)&2 == 0, Dispose: p.number(15, 1)&1 != 0,
+	}
+}
+
+// WebPFrames returns the frames of an animated WebP, as far as the file is intact.
+func WebPFrames(ctx context.Context, file io.ReaderAt, size int64) (frames []WebPFrame, err error) {
+	const headerSize = 16
+	s := &source{ctx: ctx, file: file, size: size}
+	for chunk, err := range RIFFChunks(s, size) {
+		if err == nil && chunk.Type == "ANMF" && chunk.Size > headerSize {
+			f := webpFrame(s.body(chunk, headerSize))
+			f.Image = Part{Body: chunk.Body + headerSize, Size: chunk.End - chunk.Body - headerSize}
+			frames = append(frames, f)
+		}
+	}
+	return frames, s.err
 }
 
 // readGIF reports alpha only if the first frame has it: later frames use it for unchanged pixels.

@@ -68,6 +68,7 @@ type matroskaReader struct {
 	cluster       int64         // timestamp of the current cluster, in ticks
 	frames        []int64       // timestamps of the video track, in ticks
 	packets       [2]int64      // the last two timestamps of the audio track
+	profile       int64         // of VP9, from the header of a frame
 	tag, timecode string
 	prompt        Part // the tag in which ComfyUI saves it
 }
@@ -128,7 +129,7 @@ func (r *matroskaReader) element(e Part, start fields) {
 		switch time := r.cluster + int64(int16(start.number(n, 2))); {
 		case n == 0 || len(start) < n+2:
 		case r.video != nil && number == r.video[idTrackNumber].unsigned():
-			r.frames = append(r.frames, time)
+			r.frames, r.profile = append(r.frames, time), start.number(n+3, 1)&0x30
 		case r.audio != nil && number == r.audio[idTrackNumber].unsigned():
 			r.packets = [2]int64{r.packets[1], time}
 		}
@@ -149,7 +150,8 @@ func (r *matroskaReader) describe() (d Description) {
 	v := r.video
 	d.Kind, d.Codec, d.Width, d.Height = KindVideo, codecName(string(v[idCodecID])), v.number(idPixelWidth), v.number(idPixelHeight)
 	d.Alpha, d.Rotation = v.number(idAlphaMode) == 1, quarterTurns(-v[idPoseRoll].float())
-	if d.Codec == "V_MPEG4/ISO/AVC" {
+	d.WebCodec = d.Codec == "V_VP8" || d.Codec == "V_VP9" && r.profile == 0
+	if d.IsH264() {
 		d.h264(v[idCodecPrivate])
 	}
 	if width, height := float64(v[idDisplayWidth].unsigned()), float64(v[idDisplayHeight].unsigned()); width > 0 && height > 0 {

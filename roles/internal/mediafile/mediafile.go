@@ -52,6 +52,10 @@ type Description struct {
 	Timecode Timecode `json:"timecode,omitzero"`  // of the first frame
 
 	Audio Audio `json:"audio,omitzero"`
+
+	// For making proxies and previews.
+	WebCodec bool     `json:"-"` // H.264, VP8 or VP9, with 8 bits and 4:2:0 chroma, which all browsers play
+	PeakRate Fraction `json:"-"` // of an animation: the rate of its shortest frame
 }
 
 // Colour holds a file's colour tags as ITU-T H.273 code points, where 1 is BT.709. A tag that is

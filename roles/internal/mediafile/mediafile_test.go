@@ -7,6 +7,7 @@ import (
 	"math"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,6 +64,7 @@ func TestKnownValues(t *testing.T) {
 
 type probedStream struct {
 	Type          string `json:"codec_type"`
+	Codec         string `json:"codec_name"`
 	Frames        int64  `json:"nb_read_frames,string"`
 	Rate          string `json:"r_frame_rate"`
 	Aspect        string `json:"sample_aspect_ratio"`
@@ -108,9 +110,10 @@ func TestVideoEqualsFFprobe(t *testing.T) {
 		want := mediafile.Description{
 			Kind: got.Kind, Format: got.Format, Codec: got.Codec, Rate: got.Rate, Variable: strings.Contains(path, "variable"), Seconds: got.Seconds,
 			Width: v.Width, Height: v.Height, Frames: v.Frames, Timecode: got.Timecode,
-			Alpha:  strings.HasPrefix(v.Pixels, "yuva") || v.Tags.AlphaMode == "1",
-			Colour: mediafile.Colour{Primaries: codes[v.Primaries], Transfer: codes[v.Transfer], Matrix: codes[v.Matrix], FullRange: v.Range == "pc"},
-			Audio:  mediafile.Audio{Codec: got.Audio.Codec, Seconds: got.Audio.Seconds},
+			WebCodec: slices.Contains([]string{"h264", "vp8", "vp9"}, v.Codec) && slices.Contains([]string{"yuv420p", "yuvj420p"}, v.Pixels),
+			Alpha:    strings.HasPrefix(v.Pixels, "yuva") || v.Tags.AlphaMode == "1",
+			Colour:   mediafile.Colour{Primaries: codes[v.Primaries], Transfer: codes[v.Transfer], Matrix: codes[v.Matrix], FullRange: v.Range == "pc"},
+			Audio:    mediafile.Audio{Codec: got.Audio.Codec, Seconds: got.Audio.Seconds},
 		}
 		// ffprobe rounds Matroska's 60000/1001 to 19001/317.
 		if rate := fraction(t, v.Rate); !want.Variable && math.Abs(rate.Float()-got.Rate.Float()) > 1e-5 {
