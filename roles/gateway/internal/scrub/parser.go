@@ -21,6 +21,8 @@ type parser struct {
 	plan Plan
 	err  error
 
+	holes []span // of an MP4: the samples of the tracks that are removed, in order
+
 	reads    int
 	buffer   []byte
 	bufferAt int64

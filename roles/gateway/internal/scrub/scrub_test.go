@@ -23,6 +23,7 @@ import (
 
 // Every sample has this in its metadata. Those named image, animated and video, and the FLAC, MP3 and
 // Opus audio, were saved by ComfyUI 0.29, and vhs by Video Helper Suite. Pillow and ffmpeg wrote the rest.
+// phone.mov has a location tag, and the canary in the samples of a timed metadata track.
 const canary = "CANARY"
 
 type sample struct {
