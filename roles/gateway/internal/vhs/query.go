@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -31,8 +30,7 @@ type videoInfo struct {
 	Size  [2]int `json:"size"`
 	Alpha bool   `json:"alpha"`
 
-	codec           string // "" without ffprobe
-	playsInBrowsers bool
+	clip mediafile.Description // zero for a container that only ffprobe reads
 }
 
 // QueryVideo is GET /vhs/queryvideo: the size, length and frame rate of a video, and what remains
@@ -63,23 +61,26 @@ func (h *Handler) QueryVideo(c *web.Call) {
 	c.Answer(map[string]any{"source": info, "loaded": timing{rate, remaining, int64(math.RoundToEven(remaining * rate))}})
 }
 
-// inspect describes a file with ffprobe. Without ffprobe it reads the headers of the common
-// containers itself.
-func (h *Handler) inspect(ctx context.Context, user cluster.User, f files.File) (videoInfo, error) {
-	info, err := h.infos.Load(cacheKey{user, string(f.Ref) + extension(f)}, func() (videoInfo, int, error) {
-		const entries = "stream=codec_name,pix_fmt,width,height,avg_frame_rate,r_frame_rate:stream_tags=alpha_mode:format=duration"
-		report, err := h.cfg.Converter.Probe(ctx, user, inputOf(f), entries)
-		if err != nil {
-			return videoInfo{}, 0, err
-		}
-		info, err := parseProbe(report, extension(f))
-		return info, 0, err
-	})
-	if err == nil || ctx.Err() != nil {
-		return info, err
+// playsAs reports whether browsers play the video from a file with this extension.
+func (info *videoInfo) playsAs(ext string) bool {
+	if info.clip.IsH264() {
+		return info.clip.WebCodec && (ext == ".mp4" || ext == ".m4v")
 	}
-	return h.infos.Load(cacheKey{user, string(f.Ref)}, func() (videoInfo, int, error) {
+	return info.clip.WebCodec && ext == ".webm"
+}
+
+// inspect uses a file's description. Only files that it has no timing for, such as AVI, need ffprobe.
+func (h *Handler) inspect(ctx context.Context, user cluster.User, f files.File) (videoInfo, error) {
+	return h.infos.Load(cacheKey{user, string(f.Ref) + extension(f)}, func() (videoInfo, int, error) {
 		info, err := h.readHeaders(ctx, f)
+		if !errors.Is(err, mediafile.ErrUnreadable) {
+			return info, 0, err
+		}
+		const entries = "stream=pix_fmt,width,height,avg_frame_rate,r_frame_rate:format=duration"
+		report, err := h.cfg.Converter.Probe(ctx, user, inputOf(f), entries)
+		if err == nil {
+			info, err = parseProbe(report)
+		}
 		return info, 0, err
 	})
 }
@@ -94,23 +95,19 @@ func (h *Handler) readHeaders(ctx context.Context, f files.File) (_ videoInfo, e
 	if err == nil && clip.Frames == 0 {
 		err = mediafile.ErrUnreadable
 	}
-	return videoInfo{timing: timing{clip.Rate.Float(), clip.Seconds, clip.Frames}, Size: [2]int{clip.Width, clip.Height}, Alpha: clip.Alpha}, err
+	return videoInfo{timing: timing{clip.Rate.Float(), clip.Seconds, clip.Frames}, Size: [2]int{clip.Width, clip.Height}, Alpha: clip.Alpha, clip: clip}, err
 }
 
 // alphaFormat matches the names of ffmpeg's pixel formats that have an alpha channel.
 var alphaFormat = regexp.MustCompile(`^(yuva|gbrap|ya|rgba|bgra|argb|abgr)`)
 
-func parseProbe(report []byte, ext string) (videoInfo, error) {
+func parseProbe(report []byte) (videoInfo, error) {
 	var probe struct {
 		Streams []struct {
-			Codec         string `json:"codec_name"`
 			Pixels        string `json:"pix_fmt"`
 			AverageRate   string `json:"avg_frame_rate"`
 			BaseRate      string `json:"r_frame_rate"`
 			Width, Height int
-			Tags          struct {
-				AlphaMode string `json:"alpha_mode"`
-			}
 		}
 		Format struct {
 			Seconds float64 `json:"duration,string"`
@@ -130,14 +127,10 @@ func parseProbe(report []byte, ext string) (videoInfo, error) {
 	if rate == 0 || s.Width <= 0 || !(seconds > 0 && seconds < 1e7) {
 		return videoInfo{}, mediafile.ErrUnreadable
 	}
-	codecs := map[string][]string{".mp4": {"h264"}, ".m4v": {"h264"}, ".webm": {"vp8", "vp9"}}
 	return videoInfo{
 		timing: timing{rate, seconds, int64(math.RoundToEven(seconds * rate))},
 		Size:   [2]int{s.Width, s.Height},
-		Alpha:  alphaFormat.MatchString(s.Pixels) || s.Tags.AlphaMode == "1",
-
-		codec:           s.Codec,
-		playsInBrowsers: s.Pixels == "yuv420p" && slices.Contains(codecs[ext], s.Codec),
+		Alpha:  alphaFormat.MatchString(s.Pixels),
 	}, nil
 }
 

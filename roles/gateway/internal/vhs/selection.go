@@ -101,10 +101,10 @@ func (s selection) videoCommand(f files.File, info videoInfo) (ffmpeg.Input, []s
 		// Seeking a little early keeps the first frame when its timestamp was rounded down.
 		in.Options = append(in.Options, "-ss", decimal(max(0, start-0.002)))
 	}
-	if info.codec == "vp9" && info.Alpha {
+	if info.clip.Codec == "V_VP9" && info.Alpha {
 		in.Options = append(in.Options, "-c:v", "libvpx-vp9") // ffmpeg's own decoder ignores transparency
 	}
-	var filters []string
+	filters := []string{info.clip.ColourFilter()}
 	if s.forceRate > 0 {
 		filters = append(filters, "fps="+decimal(s.forceRate))
 	}
@@ -148,9 +148,12 @@ func (s selection) videoOptions(filters []string) []string {
 		filters = append(filters, fmt.Sprintf("crop='min(iw,ih*%[1]s)':'min(ih,iw/%[1]s)'", decimal(s.aspect)))
 	}
 	filters = append(filters,
-		fmt.Sprintf("scale='min(%d,iw)':'min(%d,ih)':force_original_aspect_ratio=decrease", s.width, maxHeight),
+		fmt.Sprintf("scale='min(%d,iw)':'min(%d,ih)':force_original_aspect_ratio=decrease:out_color_matrix=bt709:out_range=tv", s.width, maxHeight),
 		"format=yuv420p|yuva420p")
-	return []string{"-vf", strings.Join(filters, ","), "-c:v", "libvpx-vp9", "-deadline", "realtime", "-cpu-used", "8", "-crf", "33", "-b:v", "1M"}
+	return []string{
+		"-vf", strings.Join(filters, ","), "-colorspace", "bt709", "-color_range", "tv",
+		"-c:v", "libvpx-vp9", "-deadline", "realtime", "-cpu-used", "8", "-crf", "33", "-b:v", "1M",
+	}
 }
 
 func audioOptions() []string { return []string{"-c:a", "libopus", "-ac", "2", "-b:a", "96k"} }

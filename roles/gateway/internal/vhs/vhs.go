@@ -78,7 +78,7 @@ func (h *Handler) ViewVideo(c *web.Call) {
 	}
 	file := playable(src.files[0])
 	info, err := h.inspect(ctx, c.User, file)
-	if err == nil && (!info.playsInBrowsers || file.Size > maxUnconverted || sel.changes(info)) {
+	if err == nil && (!info.playsAs(extension(file)) || file.Size > maxUnconverted || sel.changes(info)) {
 		in, options := sel.videoCommand(file, info)
 		if h.serveEncoded(ctx, c, "video/webm", in, options) {
 			return

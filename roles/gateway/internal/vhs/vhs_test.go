@@ -312,13 +312,13 @@ func TestOnlyFiniteNumbersReachFFmpeg(t *testing.T) {
 			return fmt.Append(nil, in.Options, options), nil
 		})
 	})
-	f.store("ann", "input/clip.webm", sampleClip(t))
+	f.store("ann", "input/clip.mkv", sampleClip(t)) // browsers can't play this type, so it is always converted
 	values := []string{"", "0", "-1", "0.00001", "0.001", "2", "23.976", "1e308", "Inf", "NaN", "?", "1,movie=other", "undefined"}
 	unsafe := regexp.MustCompile(`Inf|NaN|movie|undefined|[= ]-[\d.]+[\] ]|fps=0\.0000|\d{13}`)
 	random := rand.New(rand.NewPCG(1, 2))
 	pick := func() string { return values[random.IntN(len(values))] }
 	for range 300 {
-		query := url.Values{"type": {"input"}, "filename": {"clip.webm"}, "force_size": {pick() + "x" + pick()}}
+		query := url.Values{"type": {"input"}, "filename": {"clip.mkv"}, "force_size": {pick() + "x" + pick()}}
 		for _, name := range []string{"start_time", "duration", "skip_first_frames", "select_every_nth", "frame_load_cap", "force_rate"} {
 			query.Set(name, pick())
 		}
