@@ -112,13 +112,13 @@ func (p *Pictures) of(u cluster.User) []Result {
 	return out
 }
 
-// fileKind is like kindOf, but also knows formats such as MXF and EXR by their posters.
+// fileKind is like kindOf, but also knows formats such as MXF, EXR and animated WebP by their posters.
 func fileKind(f files.File) string {
 	switch kind := kindOf(f.Place.Name); {
-	case kind != "other" || f.Proxies.Poster == "":
-		return kind
 	case f.Proxies.Millis > 0:
 		return "video"
+	case kind != "other" || f.Proxies.Poster == "":
+		return kind
 	}
 	return "image"
 }
@@ -199,6 +199,9 @@ func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 	if q.Has("info") {
 		return p.Shared.ServeInfo(w, r, f)
 	}
+	if q.Has("play") && !q.Has("proxy") {
+		return p.Shared.ServePlayback(w, r, f)
+	}
 	if q.Has("w") {
 		most, err := strconv.Atoi(q.Get("w"))
 		if err != nil || most < 1 || most > widest {
@@ -228,11 +231,7 @@ func (p *Pictures) file(w http.ResponseWriter, r *http.Request) error {
 		how = "inline"
 	}
 	h.Set("Content-Disposition", mime.FormatMediaType(how, map[string]string{"filename": name}))
-	var content io.ReaderAt = blob
-	if q.Has("play") {
-		content, _ = web.ForPlayback(name, blob, blob.Size())
-	}
-	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(content, 0, blob.Size()))
+	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(blob, 0, blob.Size()))
 	return nil
 }
 

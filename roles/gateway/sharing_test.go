@@ -294,12 +294,17 @@ func TestCopiedWorkflowIsTheRecipientsOwn(t *testing.T) {
 // copyWithInput shares a take of bob's that loaded an upload, and returns the route that copies its workflow.
 func (w *world) copyWithInput(name, content string) string {
 	w.t.Helper()
+	return "/workshop/shared/" + w.share(bob, w.takeWithInput(name, content), `{"class":true,"workflow":true}`).ID + "/copy"
+}
+
+// takeWithInput returns the ID of a take of bob's that loaded an upload.
+func (w *world) takeWithInput(name, content string) string {
+	w.t.Helper()
 	w.upload(bob, "/upload/image", part{"image", name, content}).want(w.t, 200)
-	take := w.render(takeJob{
+	return w.render(takeJob{
 		prompt: `{"1":{"class_type":"LoadImage","inputs":{"image":"` + name + `"}},"9":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"a"}}}`,
 		flow:   `{"nodes":[{"type":"LoadImage","widgets_values":["` + name + `"]}]}`,
 	})
-	return "/workshop/shared/" + w.share(bob, take, `{"class":true,"workflow":true}`).ID + "/copy"
 }
 
 func TestCopiedPhotoLosesItsMetadata(t *testing.T) {
@@ -312,7 +317,7 @@ func TestCopiedPhotoLosesItsMetadata(t *testing.T) {
 
 func TestCopiedInputsCountTowardsTheFileLimit(t *testing.T) {
 	w := openClass(t)
-	route := w.copyWithInput("mesh.glb", "mesh")
+	route := w.copyWithInput("photo.jpg", savedByComfyUI(t, "comment.jpg"))
 	w.post(eve, route, "").want(t, 200)
 	full := &files.Adopt{User: cat, Files: make([]files.File, files.MaxUploads)}
 	ref := w.put([]byte("x"))

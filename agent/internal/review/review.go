@@ -101,6 +101,15 @@ func (s *Service) ServeInfo(w http.ResponseWriter, r *http.Request, f files.File
 	return err
 }
 
+// ServePlayback serves the playback copy of a file, which need not be shared. The caller authorises the request.
+func (s *Service) ServePlayback(w http.ResponseWriter, r *http.Request, f files.File) error {
+	m, err := s.store.OpenPlayback(r.Context(), f)
+	if err == nil {
+		serve(w, r, m)
+	}
+	return err
+}
+
 func serve(w http.ResponseWriter, r *http.Request, m *shared.Media) {
 	defer func() { _ = m.Close() }()
 	setHeader(w, m.Header)

@@ -138,12 +138,17 @@ func (m *Store) Whole(c *web.Call, f files.File) {
 		c.Fail(fmt.Errorf("the file's contents are missing from storage: %s", err.Error())) // its code, NotFound, must not get out
 		return
 	}
-	serveFile(c, b, f)
+	m.serveFile(c, b, f)
 }
 
 // serveFile streams a blob, whole or the one range that was asked for: video
 // does not play without ranges.
-func serveFile(c *web.Call, b blob.File, f files.File) {
+func (m *Store) serveFile(c *web.Call, b blob.File, f files.File) {
+	content, changes, err := m.contentFor(c, b, f)
+	if err != nil {
+		c.Fail(errors.Join(err, b.Close()))
+		return
+	}
 	h := &c.Response.Header
 	ctype, inline := web.MediaType(f.Place.Name)
 	h.SetContentType(ctype)
@@ -153,8 +158,7 @@ func serveFile(c *web.Call, b blob.File, f files.File) {
 	}
 	h.Set(fasthttp.HeaderContentDisposition, kind+`; filename="`+strings.NewReplacer(`"`, "'", "\\", "_", "\r", "", "\n", "").Replace(f.Place.Name)+`"`)
 	h.Set(fasthttp.HeaderCacheControl, "private, no-cache") // kept by the page, asked about each time
-	content, etag := contentFor(c, b, f)
-	start, end, ok := c.Part(etag, b.Size())
+	start, end, ok := c.Part(f.Ref.Short()+changes, content.Size())
 	if !ok {
 		_ = b.Close()
 		return
@@ -165,20 +169,16 @@ func serveFile(c *web.Call, b blob.File, f files.File) {
 	}{io.NewSectionReader(content, start, end-start+1), b}, int(end-start+1))
 }
 
-// contentFor chooses between a file and its playback copy. Each has its own ETag, so that a browser
-// never joins ranges of both. Our players ask with play=1, which also works over plain HTTP; ComfyUI's
-// are recognised by the header that browsers send for a <video> element.
-func contentFor(c *web.Call, b blob.File, f files.File) (content io.ReaderAt, etag string) {
-	if !web.MayFaststart(f.Place.Name) {
-		return b, f.Ref.Short()
-	}
-	c.Response.Header.Set(fasthttp.HeaderVary, "Sec-Fetch-Dest")
-	if len(c.QueryArgs().Peek("play")) > 0 || string(c.Request.Header.Peek("Sec-Fetch-Dest")) == "video" {
-		if view, moved := web.ForPlayback(f.Place.Name, b, b.Size()); moved {
-			return view, f.Ref.Short() + "-faststart"
+// contentFor chooses between a file and its playback copy. Our players ask with play=1, which also works
+// over plain HTTP; ComfyUI's are recognised by the header that browsers send for a <video> element.
+func (m *Store) contentFor(c *web.Call, b blob.File, f files.File) (content *io.SectionReader, changes string, err error) {
+	if ctype, _ := web.MediaType(f.Place.Name); strings.HasPrefix(ctype, "video/") {
+		c.Response.Header.Set(fasthttp.HeaderVary, "Sec-Fetch-Dest")
+		if len(c.QueryArgs().Peek("play")) > 0 || string(c.Request.Header.Peek("Sec-Fetch-Dest")) == "video" {
+			return m.clips.ForPlayback(c.Life, f.Ref, b, b.Size())
 		}
 	}
-	return b, f.Ref.Short()
+	return io.NewSectionReader(b, 0, b.Size()), "", nil
 }
 
 // source is a file as a picture to be read.

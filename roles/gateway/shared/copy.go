@@ -71,6 +71,7 @@ type copied struct {
 	Missing       []string `json:"missing"`        // inputs that could not be passed on
 	PrivateModels []string `json:"private_models"` // the owner's, which the recipient lacks
 	KeysRemoved   bool     `json:"keys_removed,omitempty"`
+	Uncleaned     []string `json:"uncleaned,omitempty"` // those of Missing whose metadata can't be removed
 }
 
 // Copy is POST /workshop/shared/{share}/copy. It saves the workflow and its inputs as the caller's own
@@ -103,7 +104,7 @@ func (h *Handler) copy(c *web.Call, e *entry) (copied, error) {
 	for _, in := range inputs {
 		switch name, err := h.copyInput(c, e, in); {
 		case errors.Is(err, scrub.ErrUnsupported):
-			out.Missing = append(out.Missing, in.value)
+			out.Missing, out.Uncleaned = append(out.Missing, in.value), append(out.Uncleaned, in.value)
 		case err != nil:
 			return out, err
 		default:
@@ -179,10 +180,15 @@ func (h *Handler) checkRoom(u cluster.User, inputs []input, size int64) error {
 // copyInput adds an input to the caller's uploads, and returns how their workflow must name it.
 // A name that is taken by other content gets a number, as with any upload.
 func (h *Handler) copyInput(c *web.Call, e *entry, in input) (name string, err error) {
+	for _, f := range in.files { // so that no folder is copied in part
+		if err := h.Store.checkCleanable(c, f.Ref); err != nil && !e.passesOn(f, err) {
+			return "", err
+		}
+	}
 	if in.folder {
 		name = fmt.Sprintf("%s-shared-%d", parcel.Name(path.Base(in.value)), e.ID)
 		for _, f := range slices.Backward(in.files) {
-			if _, err := h.copyFile(c, f, files.PlaceOf(files.Input, name+strings.TrimPrefix(f.Place.Path(), in.value))); err != nil {
+			if _, err := h.copyFile(c, e, f, files.PlaceOf(files.Input, name+strings.TrimPrefix(f.Place.Path(), in.value))); err != nil {
 				return "", err
 			}
 		}
@@ -192,7 +198,7 @@ func (h *Handler) copyInput(c *web.Call, e *entry, in input) (name string, err e
 	if top, _, _ := strings.Cut(in.files[0].Place.Subfolder, "/"); top == "3d" {
 		to.Subfolder = top
 	}
-	if to, err = h.copyFile(c, in.files[0], to); err != nil {
+	if to, err = h.copyFile(c, e, in.files[0], to); err != nil {
 		return "", err
 	}
 	if _, area := workflow.SplitAnnotation(in.value); area != "" {
@@ -201,11 +207,17 @@ func (h *Handler) copyInput(c *web.Call, e *entry, in input) (name string, err e
 	return to.Path(), nil
 }
 
+// passesOn reports whether a file that failed to be cleaned is copied anyway. Only an upload is, and only
+// with its owner's consent.
+func (e *entry) passesOn(f files.File, err error) bool {
+	return errors.Is(err, scrub.ErrUnsupported) && f.Prompt == "" && e.AllowUncleaned
+}
+
 // copyFile removes metadata first, because an input may be a take with a workflow of its own, or a photo
-// with a location. A result that cannot be cleaned is not passed on, but an upload is.
-func (h *Handler) copyFile(c *web.Call, f files.File, to files.Place) (files.Place, error) {
+// with a location.
+func (h *Handler) copyFile(c *web.Call, e *entry, f files.File, to files.Place) (files.Place, error) {
 	file, content, err := h.Store.openClean(c, f.Ref)
-	if errors.Is(err, scrub.ErrUnsupported) && f.Prompt == "" {
+	if e.passesOn(f, err) {
 		file, content, err = h.Store.openUnchanged(c, f.Ref)
 	}
 	if err != nil {

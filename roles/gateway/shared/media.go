@@ -18,6 +18,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/sharing"
 	"github.com/ahelme/comfyume/roles/gateway/internal/scrub"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
+	"github.com/ahelme/comfyume/roles/gateway/takes"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
@@ -27,7 +28,7 @@ type Variant string
 // The variants.
 const (
 	Original  Variant = ""
-	Playback  Variant = "play" // the original, with a video's index at the front
+	Playback  Variant = "play" // the original, with a video's colour tags and its index at the front
 	Proxy     Variant = "proxy"
 	Poster    Variant = "poster"
 	Thumbnail Variant = "small" // the poster, or an image that is too small to have one
@@ -71,10 +72,16 @@ func (m *Media) Serve(c *web.Call) {
 // plainExtension keeps a file name such as "a.red fox at dawn" from showing through its extension.
 var plainExtension = regexp.MustCompile(`^\.[a-z0-9]{1,12}$`)
 
+// mayKeepMetadata reports whether the take may be served unchanged if it can't be cleaned. Its metadata
+// holds the workflow, and that of a video may also have come from the owner's footage.
+func (e *entry) mayKeepMetadata() bool {
+	return e.Workflow && (e.AllowUncleaned || takes.KindOf(e.file.Place.Name) != "film")
+}
+
 // content returns the blob and the file extension of a variant. The blob is "" if there is none.
 func (e *entry) content(v Variant) (ref cluster.Ref, ext string) {
 	proxies := e.file.Proxies
-	proxyOnly := !e.Workflow && !scrub.Supports(e.file.Place.Name)
+	proxyOnly := !e.mayKeepMetadata() && !scrub.Supports(e.file.Place.Name)
 	switch {
 	case v == Poster, v == Thumbnail && proxies.Poster != "":
 		return proxies.Poster, ".jpg"
@@ -110,7 +117,7 @@ func (s *Store) Open(ctx context.Context, viewer sharing.Person, id int64, v Var
 	}
 	file, content, err := s.openClean(ctx, ref)
 	if errors.Is(err, scrub.ErrUnsupported) {
-		if !e.Workflow || ref != e.file.Ref {
+		if !e.mayKeepMetadata() || ref != e.file.Ref {
 			return nil, cluster.Errorf(cluster.Conflict, "This file can't be shown because its metadata can't be removed.")
 		}
 		file, content, err = s.openUnchanged(ctx, ref)
@@ -121,9 +128,27 @@ func (s *Store) Open(ctx context.Context, viewer sharing.Person, id int64, v Var
 	name := s.fileName(&e, ext)
 	m := &Media{SectionReader: content, Closer: file, ETag: fmt.Sprintf("%s-%d%s", ref.Short(), content.Size(), v), Header: mediaHeader(name, v)}
 	if v == Playback || v == Proxy {
-		moved, _ := web.ForPlayback(name, content, content.Size())
-		m.SectionReader = io.NewSectionReader(moved, 0, content.Size())
+		return s.forPlayback(ctx, ref, m)
 	}
+	return m, nil
+}
+
+// OpenPlayback opens the playback copy of any stored file. The caller checks who may see the file.
+func (s *Store) OpenPlayback(ctx context.Context, f files.File) (*Media, error) {
+	file, content, err := s.openUnchanged(ctx, f.Ref)
+	if err != nil {
+		return nil, err
+	}
+	return s.forPlayback(ctx, f.Ref, &Media{SectionReader: content, Closer: file, ETag: f.Ref.Short(), Header: mediaHeader(f.Place.Name, Playback)})
+}
+
+// forPlayback turns m into its playback copy, or closes it.
+func (s *Store) forPlayback(ctx context.Context, ref cluster.Ref, m *Media) (*Media, error) {
+	content, changes, err := s.clips.ForPlayback(ctx, ref, m.SectionReader, m.Size())
+	if err != nil {
+		return nil, errors.Join(err, m.Close())
+	}
+	m.SectionReader, m.ETag = content, m.ETag+changes
 	return m, nil
 }
 

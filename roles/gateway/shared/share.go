@@ -18,6 +18,8 @@ type shareRequest struct {
 	Audience
 	Workflow bool   `json:"workflow"`
 	Title    string `json:"title"`
+
+	AllowUncleaned bool `json:"allow_uncleaned"`
 }
 
 // Share is POST /workshop/takes/{take}/share.
@@ -29,16 +31,72 @@ func (h *Handler) Share(c *web.Call) {
 	}
 }
 
-func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
+// Uncleaned is GET /workshop/takes/{take}/share. It names the files that would be passed on with their
+// metadata if the take were shared with its workflow, so that the owner can decide.
+func (h *Handler) Uncleaned(c *web.Call) {
+	names, err := h.uncleaned(c)
+	answer(c, map[string][]string{"uncleaned": names}, err)
+}
+
+func (h *Handler) uncleaned(c *web.Call) ([]string, error) {
+	take, err := h.ownTake(c)
+	if err != nil {
+		return nil, err
+	}
+	defer h.Quotas.Of(c.User).Copy()()
+	source, err := h.source(c, &entry{Share: sharing.Share{Owner: c.User}, file: take.File})
+	if err != nil {
+		return nil, err
+	}
+	var candidates []files.File
+	if takes.KindOf(take.File.Place.Name) == "film" {
+		candidates = append(candidates, take.File)
+	}
+	inputs, _ := h.inputsOf(c.User, &source)
+	for _, in := range inputs {
+		candidates = append(candidates, slices.DeleteFunc(slices.Clone(in.files), func(f files.File) bool { return f.Prompt != "" })...)
+	}
+	if len(candidates) > MaxCopiedInputs+1 { // the workflow can't be copied at all
+		candidates = candidates[:MaxCopiedInputs+1]
+	}
+	names := []string{}
+	for _, f := range candidates {
+		if err := h.Store.checkCleanable(c, f.Ref); errors.Is(err, scrub.ErrUnsupported) {
+			names = append(names, f.Place.Path())
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	return names, nil
+}
+
+// checkCleanable fails with scrub.ErrUnsupported if a blob's metadata can't be removed.
+func (s *Store) checkCleanable(ctx context.Context, ref cluster.Ref) error {
+	file, _, err := s.openClean(ctx, ref)
+	if err != nil {
+		return err
+	}
+	return file.Close()
+}
+
+func (h *Handler) ownTake(c *web.Call) (*takes.Take, error) {
 	all := h.Takes.All(c)
 	i := slices.IndexFunc(all, func(t takes.Take) bool { return t.ID == c.Params["take"] })
 	if i < 0 {
-		return View{}, cluster.Errorf(cluster.NotFound, "This take no longer exists. Reload the page.")
+		return nil, cluster.Errorf(cluster.NotFound, "This take no longer exists. Reload the page.")
 	}
-	take := &all[i]
+	return &all[i], nil
+}
+
+func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
+	take, err := h.ownTake(c)
+	if err != nil {
+		return View{}, err
+	}
 	cmd := &sharing.Put{
 		Owner: c.User, Take: take.ID, File: files.Picked{Place: take.File.Place, Ref: take.File.Ref}, Frames: int64(len(take.Frames())),
 		Title: cluster.Plain(in.Title, MaxRequest), To: sharing.Audience(in.Audience), Workflow: in.Workflow,
+		AllowUncleaned: in.Workflow && in.AllowUncleaned,
 	}
 	switch { // shot and file names can quote the prompt, so they are never the default
 	case cmd.Title != "":
@@ -47,10 +105,9 @@ func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
 	default:
 		cmd.Title = "Untitled"
 	}
-	candidate := &entry{Share: sharing.Share{Owner: c.User, Workflow: in.Workflow}, file: take.File}
+	candidate := &entry{Share: sharing.Share{Owner: c.User, Workflow: in.Workflow, AllowUncleaned: cmd.AllowUncleaned}, file: take.File}
 	var source workflowSource
 	if in.Workflow {
-		var err error
 		if source, err = h.source(c, candidate); err != nil {
 			return View{}, err
 		}
@@ -67,6 +124,9 @@ func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
 		return View{}, err
 	}
 	e, err := h.Store.find(sharing.Participant(c.User), id)
+	if err == nil && e.AllowUncleaned != cmd.AllowUncleaned {
+		err = cluster.Errorf(cluster.Conflict, "The take was shared without the files that can't be cleaned. They can be included once every server is upgraded.")
+	}
 	view := withRoute(h.Store.view(&e))
 	view.KeysRemoved = source.hadSecrets
 	return view, err
@@ -75,11 +135,7 @@ func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
 // checkShareable refuses a share that recipients could not open, or whose file would give away too much.
 func (h *Handler) checkShareable(ctx context.Context, e *entry, hasKeys bool) error {
 	if ref, _ := e.content(Original); ref != "" {
-		file, _, err := h.Store.openClean(ctx, ref)
-		if err == nil {
-			return file.Close()
-		}
-		if !errors.Is(err, scrub.ErrUnsupported) {
+		if err := h.Store.checkCleanable(ctx, ref); !errors.Is(err, scrub.ErrUnsupported) {
 			return err
 		}
 	}
@@ -88,6 +144,8 @@ func (h *Handler) checkShareable(ctx context.Context, e *entry, hasKeys bool) er
 		return cluster.Errorf(cluster.Invalid, "This file may contain its workflow, which can't be removed from this type of file. Include the workflow, or save the take as MP4, WebM or PNG.")
 	case hasKeys:
 		return cluster.Errorf(cluster.Invalid, "This take's workflow contains an API key, which can't be removed from this type of file. Save the take as MP4, WebM or PNG.")
+	case !e.mayKeepMetadata():
+		return cluster.Errorf(cluster.Invalid, "This video may show where it was filmed, and its metadata can't be removed. Select Include files that can't be cleaned to share it anyway.")
 	}
 	return nil
 }

@@ -101,6 +101,8 @@ type View struct {
 	Unread int      `json:"unread,omitempty"`
 	Latest *Comment `json:"latest,omitempty"` // the newest unread comment
 
+	AllowUncleaned bool `json:"allow_uncleaned,omitempty"` // for the owner only; see sharing.Share
+
 	KeysRemoved bool `json:"keys_removed,omitempty"` // from the workflow; set only in the response to Share
 }
 
@@ -173,7 +175,7 @@ func (s *Store) Playlist() []View {
 
 func (s *Store) view(e *entry) View {
 	v := View{
-		ID: formatID(e.ID), Kind: takes.KindOf(e.file.Place.Name), Size: e.file.Size, At: e.At, Frames: e.Frames,
+		ID: formatID(e.ID), Kind: takes.KindOfFile(&e.file), Size: e.file.Size, At: e.At, Frames: e.Frames,
 		Poster: e.file.Proxies.Poster != "", Proxy: e.file.Proxies.Proxy != "", Millis: e.file.Proxies.Millis,
 		Title: e.Title, Owner: e.Owner, OwnerName: s.name(sharing.Participant(e.Owner)), Group: "shared-" + string(e.Owner),
 		To: Audience{Instructor: e.To.Instructor, Class: e.To.Class}, Workflow: e.Workflow, Comments: len(e.Comments),
@@ -183,6 +185,7 @@ func (s *Store) view(e *entry) View {
 	if e.OwnedBy(e.viewer) {
 		unread := e.Unread()
 		v.Mine, v.Take, v.To.People, v.Unread = true, e.Take, e.To.People, len(unread)
+		v.AllowUncleaned = e.AllowUncleaned
 		if len(unread) > 0 {
 			latest := s.comment(e, &unread[len(unread)-1])
 			v.Latest = &latest

@@ -160,7 +160,7 @@ func (d *Desk) List(c *web.Call) {
 func shown(owner cluster.User, f *files.File, row *takes.Take, names *shots.List, gpus map[cluster.WorkerID]string) take {
 	shot := names.Of(row)
 	t := take{
-		ID: idOf(f), File: f.Place, Kind: KindOf(f.Place.Name), Size: f.Size, At: f.Created, Job: f.Prompt,
+		ID: idOf(f), File: f.Place, Kind: KindOfFile(f), Size: f.Size, At: f.Created, Job: f.Prompt,
 		Shot: shot.Name, ShotTitle: names.TitleOf(shot), ShotID: shot.Key, Number: row.Number, Item: f.Item, history: row.History,
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,

@@ -2,13 +2,16 @@
 package clipinfo
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/blob"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cache"
+	"github.com/ahelme/comfyume/roles/gateway/internal/faststart"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
@@ -34,19 +37,41 @@ func New(open Opener) *Cache {
 }
 
 // Describe returns the zero Description for a file that is not readable media. Containers such as
-// AVI and MXF get their timing and audio channels from their proxy, which has the same frames.
+// AVI and MXF get their timing and audio channels from their proxy, which has the same frames. So
+// does an animation, whose proxy repeats the frames that its encoder merged.
 func (c *Cache) Describe(ctx context.Context, f files.File) (mediafile.Description, error) {
 	d, err := c.load(ctx, f.Ref)
-	if d.Frames > 0 || f.Proxies.Proxy == "" || d.Kind == mediafile.KindImage {
+	if d.Frames > 0 && d.Kind != mediafile.KindAnimation || f.Proxies.Proxy == "" || d.Kind == mediafile.KindImage {
 		return d, err
 	}
 	if proxy, proxyErr := c.load(ctx, f.Proxies.Proxy); proxy.Frames == 0 {
 		err = errors.Join(err, proxyErr)
 	} else {
-		d.Kind, d.Frames, d.Seconds, d.Rate, d.Variable = proxy.Kind, proxy.Frames, proxy.Seconds, proxy.Rate, proxy.Variable
+		d.Kind, d.Frames, d.Seconds, d.Rate, d.Variable = cmp.Or(d.Kind, proxy.Kind), proxy.Frames, proxy.Seconds, proxy.Rate, proxy.Variable
 		d.Audio.Channels, err = proxy.Audio.Channels, nil
 	}
 	return d, err
+}
+
+// ForPlayback returns the bytes to give a video player: content with any missing colour tags, and with its
+// index at the front. content is the blob ref, with or without its metadata. changes is "" if the bytes are
+// the same, and is otherwise to be added to the ETag, so that a browser never joins ranges of both.
+func (c *Cache) ForPlayback(ctx context.Context, ref cluster.Ref, content io.ReaderAt, size int64) (_ *io.SectionReader, changes string, _ error) {
+	d, err := c.load(ctx, ref)
+	if err != nil {
+		return nil, "", err
+	}
+	tagged, err := mediafile.WithColourTags(ctx, content, size, &d)
+	if err != nil {
+		return nil, "", err
+	}
+	if d.UntaggedBT601 {
+		changes = "-bt601"
+	}
+	if moved, ok := faststart.Open(tagged, tagged.Size()); ok {
+		return io.NewSectionReader(moved, 0, tagged.Size()), changes + "-faststart", nil
+	}
+	return tagged, changes, nil
 }
 
 func (c *Cache) load(ctx context.Context, ref cluster.Ref) (mediafile.Description, error) {

@@ -22,6 +22,7 @@ async function copyWorkflow(share) {
     const notes = [
       copy.private_models.length > 0 && `It uses ${share.owner_name}'s own models, which weren't copied: ${copy.private_models.join(", ")}.`,
       copy.missing.length > 0 && `These input files weren't copied: ${copy.missing.join(", ")}.`,
+      copy.uncleaned?.length > 0 && `Hidden details, such as a location, can't be removed from ${copy.uncleaned.join(", ")}. Ask ${share.owner_name} to include ${copy.uncleaned.length > 1 ? "them" : "it"}.`,
       copy.keys_removed && "API keys were removed. Enter your own to run it.",
     ].filter(Boolean);
     const open = () => location.assign(shot(name));

@@ -29,7 +29,7 @@ export function facts(take, more = {}, seen = {}) {
   const requested = known.width && `${known.width} × ${known.height}`;
   const actual = seen.width && `${seen.width} × ${seen.height}`;
   // These read the same before and after the file has loaded, so that Compare shows no false difference.
-  const seconds = seen.seconds || take.length_ms / 1000, rate = Number(seen.fps || known.fps || modelRate);
+  const seconds = seen.duration || seen.seconds || take.length_ms / 1000, rate = Number(seen.fps || known.fps || modelRate);
   /** @type {(name: string, field: string) => string} */
   const label = (name, field) => (known.as_typed?.includes(field) ? `${name} (as typed)` : name);
   return [

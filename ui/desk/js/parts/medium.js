@@ -73,17 +73,11 @@ export class Medium {
     this.video = Object.assign(element, { preload: "auto", src: shown(this.take) });
     this.video.setAttribute("playsinline", "");
     if (this.take.poster) this.video.poster = posterOf(this.take);
-    const measure = () => {
-      const { duration: seconds, videoWidth: width, videoHeight: height } = element;
-      this.learn(width && !this.proxied ? { seconds, width, height } : { seconds });
-    };
     const requireSize = () => this.video && !element.videoWidth && this.unplayed();
     this.video.addEventListener("loadedmetadata", () => {
-      if (!sound && !element.videoWidth && isWebKit) {
-        element.addEventListener("resize", () => this.video && measure());
-        setTimeout(requireSize, sizeTimeout);
-      } else if (!sound) requireSize();
-      measure();
+      if (!sound && !element.videoWidth && isWebKit) setTimeout(requireSize, sizeTimeout);
+      else if (!sound) requireSize();
+      this.learn({ seconds: element.duration });
     });
     this.video.onerror = () => this.unplayed();
     this.node.append(this.video, sound ? el("p.original.heard", icon("sound"), el("b", this.take.file.filename)) : "");

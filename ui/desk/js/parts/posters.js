@@ -16,11 +16,11 @@ const second = 1000, recent = 300 * second, patience = 120 * second;
  */
 
 /**
- * A proxy arrives together with its poster. Images that a browser can show need neither.
+ * A proxy arrives together with its poster. Images that a browser can show need neither, unless they may be animated.
  * @param {Take} take
  * @returns {boolean}
  */
-const lacksPoster = (take) => !take.poster && (take.kind === "film" || take.kind === "picture" && !way(take));
+const lacksPoster = (take) => !take.poster && (take.kind === "film" || take.kind === "picture" && (!way(take) || /\.(webp|gif)$/i.test(take.file.filename)));
 
 /** Decides when to check for posters again. Some never arrive, so it gives up on each take after two minutes. */
 export class PosterWait {
@@ -58,7 +58,7 @@ export class PosterWait {
 export function adoptPosters(takes, fresh) {
   const ready = new Map(fresh.filter((take) => take.poster).map((take) => [take.id, take]));
   return takes.filter((take) => !take.poster && ready.has(take.id)).map((take) => {
-    const { poster, proxy, v, length_ms } = ready.get(take.id);
-    return Object.assign(take, { poster, proxy, v, length_ms });
+    const { kind, poster, proxy, v, length_ms } = ready.get(take.id);
+    return Object.assign(take, { kind, poster, proxy, v, length_ms });
   });
 }

@@ -10,6 +10,7 @@ import { get, post } from "./gate.js";
  * @property {string} owner_name
  * @property {{instructor: boolean, class: boolean, people?: string[]}} to
  * @property {boolean} workflow
+ * @property {boolean} [allow_uncleaned]
  * @property {number} comments
  * @property {number} at
  * @property {number} [frames]
@@ -80,7 +81,7 @@ const checkbox = (checked) => el("input", { type: "checkbox", checked });
 /** @type {(input: HTMLInputElement, label: string, hint: string) => HTMLElement} */
 const choice = (input, label, hint) => el("label.choice", input, label, el("small", hint));
 
-/** @typedef {{title: string, instructor: boolean, class: boolean, workflow: boolean, people: string[]}} ShareSettings */
+/** @typedef {{title: string, instructor: boolean, class: boolean, workflow: boolean, allow_uncleaned: boolean, people: string[]}} ShareSettings */
 
 /**
  * Applies the difference between two states of the dialog to a share as it is now.
@@ -90,7 +91,7 @@ const choice = (input, label, hint) => el("label.choice", input, label, el("smal
  * @returns {ShareSettings}
  */
 function withEdits(current, opened, saved) {
-  const kept = { title: current.title, instructor: current.to.instructor, class: current.to.class, workflow: current.workflow };
+  const kept = { title: current.title, instructor: current.to.instructor, class: current.to.class, workflow: current.workflow, allow_uncleaned: Boolean(current.allow_uncleaned) };
   for (const field of Object.keys(kept)) if (saved[field] !== opened[field]) kept[field] = saved[field];
   const added = saved.people.filter((user) => !opened.people.includes(user));
   const remaining = (current.to.people ?? []).filter((user) => saved.people.includes(user) || !opened.people.includes(user));
@@ -117,9 +118,22 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
   everyone.addEventListener("change", followClass);
   followClass();
 
+  const uncleaned = checkbox(share?.allow_uncleaned), warning = el("div.uncleaned", { role: "status", hidden: true });
+  const askAboutFiles = async () => {
+    warning.hidden = true;
+    if (!workflow.checked) return;
+    const names = await get(`takes/${encodeURIComponent(take)}/share`).then((answer) => answer.uncleaned, () => []); // they are then left out
+    const listed = names.length > 5 ? [...names.slice(0, 4), `${names.length - 4} more`] : names;
+    warning.replaceChildren(choice(uncleaned, "Include files that can't be cleaned",
+      `Hidden details, such as a location, can't be removed from ${new Intl.ListFormat("en-GB").format(listed)}. Unless you select this, ${names.length > 1 ? "they are" : "it is"} left out.`));
+    warning.hidden = !workflow.checked || names.length === 0;
+  };
+  workflow.addEventListener("change", askAboutFiles);
+  askAboutFiles();
+
   /** @type {() => ShareSettings} */
   const shown = () => ({
-    title: name.value, instructor: instructor.checked, class: everyone.checked, workflow: workflow.checked,
+    title: name.value, instructor: instructor.checked, class: everyone.checked, workflow: workflow.checked, allow_uncleaned: uncleaned.checked,
     people: classmates.filter((p) => p.box.checked).map((p) => p.user),
   });
   const opened = shown();
@@ -164,6 +178,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
         classmates.length > 0 && el("details", { open: classmates.some((p) => p.box.checked) }, el("summary", "Choose classmates"),
           el("div.classmates", classmates.map((p) => el("label.inline", p.box, el("span.cut", p.name)))))),
       choice(workflow, "Include the workflow", "They can keep a copy of the workflow, with its prompts, Note nodes and input files. Your own models, take notes and API key fields aren't included."),
+      warning,
       frames > 1 && el("p.quiet", "Only the first frame of an image sequence is shared. Save it as a video to share all of it."),
     ],
     also: isActive(share) ? [button("Withdraw", { press: () => send(() => post(`shared/${share.id}/withdraw`, {}), "Take withdrawn.") })] : [],
