@@ -150,7 +150,7 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	awaitCut(t, p, ann, two+"0+72")
 	p.Type("zzz", chromedp.ModifierCtrl)
 	awaitCut(t, p, ann, one+"0+72", two+"72+72")
-	p.Click("^Redo$")
+	p.ClickOn("[data-cut=redo]", 1)
 	awaitCut(t, p, ann, two+"0+72", one+"72+72")
 
 	p.Screen(390, 900, false)

@@ -243,7 +243,7 @@ editor.append(viewer.node, track.node, inspector.node, el("section.bin", { "aria
   el("div.sources"), el("p#bin-empty.quiet", "No videos or images here yet."), button("Show more", { id: "bin-more", press: () => showInBin(filter, binSize + binPage) })));
 $("#main").replaceChildren(
   el("header.head", el("div", el("h1.unseen", "Cut"), title, el("p.quiet", el("span#summary", "Loading…"), el("span#saved", { role: "status" }))),
-    el("div#cut-actions.line.wrap", undo, redo, more, el("div#deliver.line", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))))),
+    el("div#cut-actions.line.wrap", undo, redo, more, el("div#deliver.line.wrap", { hidden: true }, render.button, exportButton(whenSaved(exportForEditing))))),
   el("div#notices.stack"), render.node, editor, el("p#limits.quiet.small"));
 // After a click on a button, Space still plays the cut instead of pressing that button again.
 $("#main").addEventListener("click", (event) => {
