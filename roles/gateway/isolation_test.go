@@ -110,6 +110,7 @@ var law = map[string]rule{
 	"GET /workshop/shared": {own, at("/workshop/shared")}, "GET /workshop/shared/{share}": {own, shareAt("")}, "GET /workshop/shared/{share}/media": {own, shareAt("/media")},
 	"GET /workshop/shared/{share}/markers.edl": {own, shareAt("/markers.edl")}, "GET /workshop/shared/{share}/markers.csv": {own, shareAt("/markers.csv")},
 	"GET /workshop/shared/{share}/comments": {own, shareAt("/comments")}, "POST /workshop/shared/{share}/comments": {acts, nil}, "POST /workshop/shared/{share}/comments/{comment}/remove": {acts, nil},
+	"GET /workshop/takes/{take}/share":  {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/share"} }},
 	"POST /workshop/takes/{take}/share": {acts, nil}, "POST /workshop/shared/{share}/withdraw": {acts, nil}, "POST /workshop/shared/{share}/copy": {acts, nil}, "POST /workshop/shared/{share}/read": {acts, nil},
 
 	"GET /workshop/uploads": {own, at("/workshop/uploads")}, "POST /workshop/uploads": {acts, nil}, "PUT /workshop/uploads/{id}": {acts, nil},

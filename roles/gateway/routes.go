@@ -216,6 +216,7 @@ func (g *Gateway) serverRoutes() []route {
 // sharingRoutes are about takes that the user shares, or that are shared with them.
 func (g *Gateway) sharingRoutes() []route {
 	return []route{
+		{"GET", "/workshop/takes/{take}/share", reads, 0, g.shared.Uncleaned},
 		{"POST", "/workshop/takes/{take}/share", writes, shared.MaxRequest, g.shared.Share},
 		{"GET", "/workshop/shared", reads, 0, desk.Page("shared", g.shared.List)},
 		{"GET", "/workshop/shared/{share}", reads, 0, g.shared.Get},
