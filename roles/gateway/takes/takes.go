@@ -98,6 +98,11 @@ type take struct {
 
 	ShotTitle string `json:"shot_title,omitempty"` // the name to show for Shot
 
+	Template   string `json:"template,omitempty"`    // the title of the template that the Desk used
+	Batch      string `json:"batch,omitempty"`       // the same for takes that were queued together on the Desk
+	VariedFrom string `json:"varied_from,omitempty"` // a take's ID
+	FinalOf    string `json:"final_of,omitempty"`    // the ID of the draft, if this is an overnight render
+
 	Item         string   `json:"item,omitempty"`  // output node and position in its batch; the same when a job is run again
 	Seeds        []string `json:"seeds,omitempty"` // of every pass, beginning with Seed
 	OtherPrompts []string `json:"other_prompts,omitempty"`
@@ -166,6 +171,8 @@ func shown(owner cluster.User, f *files.File, row *takes.Take, names *shots.List
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
 		Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,
 		Version: media.ThumbnailVersion(owner, f),
+
+		Template: names.Title(row.Provenance.Template), Batch: row.Provenance.Batch, VariedFrom: row.Provenance.VariedFrom, FinalOf: row.Provenance.FinalOf,
 	}
 	t.setFacts(recordedFacts(row))
 	return t
