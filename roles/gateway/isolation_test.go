@@ -326,8 +326,8 @@ func (c *court) trials(route string, b belongings) (out []trial) {
 
 // payload names somebody's things in every way a body can.
 func payload(b belongings) string {
-	return fmt.Sprintf(`{"delete":[%q,%q,%q],"clear":true,"job_ids":[%[1]q,%[2]q,%[3]q],"prompt_id":%[3]q,"client_id":"tab","username":%q,"filename":%q,"prompt":%s}`,
-		b.ended, b.waiting, b.running, b.user, b.input, `{"1":{"class_type":"LoadImage","inputs":{"image":"`+b.input+`"}},"9":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"x"}}}`)
+	return fmt.Sprintf(`{"delete":[%q,%q,%q],"clear":true,"job_ids":[%[1]q,%[2]q,%[3]q],"prompt_id":%[3]q,"client_id":"tab","username":%q,"filename":%q,"take":%q,"new_seeds":true,"prompt":%s}`,
+		b.ended, b.waiting, b.running, b.user, b.input, b.take, `{"1":{"class_type":"LoadImage","inputs":{"image":"`+b.input+`"}},"9":{"class_type":"SaveImage","inputs":{"images":["1",0],"filename_prefix":"x"}}}`)
 }
 
 func (c *court) asked(k class, p string) []trial {

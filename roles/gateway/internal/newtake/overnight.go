@@ -63,6 +63,9 @@ func (s *Service) wish(c *web.Call, src *source, values []Value) (w dailies.Wish
 		return w, err
 	}
 	job, err := s.Prompts.Prepare(c.User, req)
+	if err == nil {
+		err = s.checkModelLinks(src, job)
+	}
 	if err != nil {
 		return w, describeNodeError(err)
 	}

@@ -2,6 +2,7 @@ package newtake
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -105,6 +106,9 @@ func (s *Service) prepare(c *web.Call, r *Request, result *Result, count int) (p
 		req.PromptID = jobID(result.Batch, i)
 		req.ExtraData = changeExtra(req.ExtraData, func(extra *rawjson.Object) { shots.Pin(extra, result.ShotID) })
 		p, err := s.Prompts.PrepareOwn(c, c.User, req)
+		if err == nil {
+			err = s.checkModelLinks(src, p.Job)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -124,6 +128,11 @@ func (s *Service) prepare(c *web.Call, r *Request, result *Result, count int) (p
 		prepared = append(prepared, p)
 	}
 	return prepared, s.Prompts.CheckRoomFor(c.User, len(prepared))
+}
+
+// checkModelLinks checks a job's models against the links in its source's workflow, which the job may have lost.
+func (s *Service) checkModelLinks(src *source, job *jobs.Submit) error {
+	return s.Known.CheckModelLinks(job.Models, func() json.RawMessage { return comfy.Workflow(src.request.ExtraData) })
 }
 
 // chooseShot returns the key of the shot that a request's takes belong to.
