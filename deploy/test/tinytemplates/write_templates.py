@@ -13,8 +13,8 @@ from typing import Any
 MODEL_HUB = "https://huggingface.co"
 
 # The widths, heights and frame count that the templates come with, and what each becomes.
-SMALLER = {1024: 128, 1280: 256, 720: 128, 121: 25}
-SIZE_NODES = {"EmptyImage", "PrimitiveInt"}
+SMALLER = {1024: 128, 1280: 256, 720: 128, 121: 25, 1536: 256}
+SIZE_NODES = {"EmptyImage", "PrimitiveInt", "ResizeImageMaskNode", "ResizeImagesByLongerEdge"}
 
 # The official counterpart of each workshop template, by the workshop's file name.
 OFFICIAL = {
@@ -26,14 +26,14 @@ OFFICIAL = {
 OFFICIAL_PACKAGE = "comfyui-workflow-templates-json"
 
 
-def official_templates() -> dict[str, Path]:
-    """Returns the installed official templates, by the workshop's file names."""
+def official_templates(wanted: dict[str, str]) -> dict[str, Path]:
+    """Returns the paths of installed official templates, given their file names."""
     files = importlib.metadata.files(OFFICIAL_PACKAGE) or []
     installed = {file.name: Path(str(file.locate())) for file in files}
-    missing = sorted(set(OFFICIAL.values()) - set(installed))
+    missing = sorted(set(wanted.values()) - set(installed))
     if missing:
         raise SystemExit(f"{OFFICIAL_PACKAGE} does not have {', '.join(missing)}")
-    return {name: installed[official] for name, official in OFFICIAL.items()}
+    return {name: installed[official] for name, official in wanted.items()}
 
 
 def shrink(template: dict[str, Any]) -> None:
@@ -53,10 +53,13 @@ def main() -> None:
     parser.add_argument("target", type=Path, help="the folder to write the copies into")
     parser.add_argument("server", help="the address that replaces the model hub's in every link")
     parser.add_argument("source", type=Path, nargs="?", help="the folder with the templates")
+    parser.add_argument("--official", help="the file name of one official template to copy instead")
     options = parser.parse_args()
 
-    if options.source is None:
-        paths = official_templates()
+    if options.official:
+        paths = official_templates({options.official: options.official})
+    elif options.source is None:
+        paths = official_templates(OFFICIAL)
     elif options.target.resolve() == options.source.resolve():
         parser.error("the copies need a folder of their own")
     else:

@@ -1,0 +1,137 @@
+//go:build real
+
+package browser_test
+
+import (
+	"fmt"
+	"math"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+)
+
+// The steps of TestRealFilm from the cut to the screening.
+
+type filmClip struct {
+	ID                     string
+	In, Out, Start, Length int
+}
+
+func (f *realFilm) edit(t *testing.T, p *browser.Page) {
+	p.Goto(f.api.Base + "/workshop/cut")
+	p.WaitText("From your starred takes")
+	p.Drag(`.clip[title^="The ferry"]`, `.clip[title^="Boats drift"]`, 0.1, false)
+	wait(p, `.clip[title^="The ferry"][data-start="0"]`)
+	trim := strings.Repeat(kb.ArrowRight, 4) + "i" + strings.Repeat(kb.ArrowRight, 14) + "o" + kb.ArrowDown
+	p.Type(kb.Home + strings.Repeat(trim, 3))
+	waitFor(t, p, "three trims are saved", `document.querySelector(".editor").dataset.state === "saved" &&
+		[...document.querySelectorAll("[data-clip]")].filter(({ dataset: d }) => d.in > 0 && d.out < 25).length === 3`)
+	var saved struct{ Clips []filmClip }
+	f.api.JSON(t, "GET", "/workshop/cut", nil, &saved)
+	f.cut = saved.Clips
+	for i, shot := range []int{2, 0, 1} {
+		if f.cut[i].ID != f.shots[shot].ID {
+			t.Fatalf("the cut is %+v, and the shots are %+v", f.cut, f.shots)
+		}
+	}
+	p.Type(kb.Home + " ")
+	waitFor(t, p, "the last shot has played with sound", `((front) => front?.ariaLabel.includes("Gulls") && front.querySelector("video").webkitAudioDecodedByteCount > 0)(document.querySelector("[data-front]"))`)
+	f.show(t, p, "cut")
+}
+
+// greyFrames decodes a video into small grey frames.
+func (f *realFilm) greyFrames(t *testing.T, take filmTake) (frames []string) {
+	const size = 64 * 32
+	raw := runTool(t, "ffmpeg", "-v", "error", "-i", writeTemp(t, download(t, f.api, take.File)), "-vsync", "passthrough", "-vf", "format=rgb24,scale=64:32,format=gray", "-f", "rawvideo", "-")
+	for ; len(raw) >= size; raw = raw[size:] {
+		frames = append(frames, raw[:size])
+	}
+	return frames
+}
+
+// closestFrame returns the index of the frame that differs least from a picture.
+func closestFrame(frames []string, picture string) (closest int) {
+	least := math.MaxInt
+	for i, frame := range frames {
+		sum := 0
+		for at := range len(picture) {
+			difference := int(frame[at]) - int(picture[at])
+			sum += difference * difference
+		}
+		if sum < least {
+			closest, least = i, sum
+		}
+	}
+	return closest
+}
+
+func (f *realFilm) render(t *testing.T, p *browser.Page) {
+	p.Click("^Render cut$")
+	waitFor(t, p, "the render has ended", `["done", "failed"].includes(document.querySelector("[data-render]").dataset.render)`)
+	f.show(t, p, "rendered")
+	p.Click("^Open take$")
+	take := f.newTakes(t, 1)[0]
+	rendered, last := f.greyFrames(t, take), f.cut[len(f.cut)-1]
+	if len(rendered) != last.Start+last.Length {
+		t.Fatalf("the render has %d frames, and the cut is %+v", len(rendered), f.cut)
+	}
+	for i, shot := range []int{2, 0, 1} {
+		clip, source := f.cut[i], f.greyFrames(t, f.shots[shot])
+		first, last := closestFrame(source, rendered[clip.Start]), closestFrame(source, rendered[clip.Start+clip.Length-1])
+		if first != clip.In || last != clip.Out-1 {
+			t.Errorf("the render has frames %d to %d of %+v", first, last, clip)
+		}
+	}
+	waitFor(t, p, "the render plays", playsWithAudio)
+	p.Type("k")
+	f.show(t, p, "render-in-player")
+	p.Click("^Share…$")
+	p.WaitText("for feedback and screening")
+	p.Text(`document.querySelector(".dialog [type=text]").select(), ""`)
+	p.Type(screenedTitle)
+	p.Text(`[...document.querySelectorAll(".dialog label")].find((l) => l.textContent.startsWith("Whole class")).click(), ""`)
+	f.show(t, p, "share")
+	p.ClickOn(".dialog [data-yes]", 1)
+	p.WaitText("Shared with the class")
+}
+
+func (f *realFilm) exportCut(t *testing.T, p *browser.Page) {
+	folder := f.folder(t, "editing/ComfyUI")
+	unpack(t, f.fetch(t, "/workshop/cut/export.zip"), folder)
+	pages, err := filepath.Glob(filepath.Join(folder, "..", "*Sources.html"))
+	if err != nil || len(pages) != 1 {
+		t.Fatalf("the Sources pages are %q, %v", pages, err)
+	}
+	sources := f.open(t, "file://"+pages[0])
+	for _, text := range []string{"The ferry arrives", "Gulls take off", "Boats drift", "A harbour at dawn", "ltx-2-19b-distilled", "flux-2-klein"} {
+		sources.WaitText(text)
+	}
+	sources.Screen(1440, 2400, false)
+	keep(sources, "film-sources")
+	if errors := p.ConsoleErrors(); len(errors) > 0 {
+		t.Errorf("console errors: %q", errors)
+	}
+}
+
+func (f *realFilm) screen(t *testing.T, _ *browser.Page) {
+	b := browser.NewBrowser(t)
+	board := browser.Open(t, browser.Options{URL: f.agent.URL + "/admin/", User: adminUser, Password: password(adminUser), FrontendLabel: "dashboard", Browser: b})
+	board.Screen(1440, 900, false)
+	board.ClickOn(`a[href="#screening"]`, 1)
+	board.ClickOn(`[aria-label="In playlist: `+screenedTitle+`"]`, 1)
+	board.Click("^Open projector$")
+	board.WaitText("Anyone with the link")
+	board.ClickOn(".dialog [data-yes]", 1)
+	p := b.Window(t, browser.Options{URL: f.agent.URL + "/workshop/projector/", FrontendLabel: "projector"})
+	p.WaitText("Ready")
+	p.ClickOn("[name=pause]", 1)
+	p.ClickOn(".title-card .button", 1)
+	waitFor(t, p, "the cut plays", playsWithAudio)
+	last := f.cut[len(f.cut)-1]
+	p.WaitText(fmt.Sprintf("frame %d of %[1]d", last.Start+last.Length))
+	keep(p, "film-projector")
+}
