@@ -124,6 +124,7 @@ var law = map[string]rule{
 
 	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},
 	"GET /workshop/cut/export.zip": {own, nil},
+	"GET /workshop/cut/render":     {own, at("/workshop/cut/render")}, "POST /workshop/cut/render": {acts, nil}, "POST /workshop/cut/render/cancel": {acts, nil},
 
 	"GET /vhs/viewvideo": {own, clipAt("/vhs/viewvideo")}, "GET /viewvideo": {own, clipAt("/viewvideo")}, "GET /vhs/viewaudio": {own, clipAt("/vhs/viewaudio")},
 	"GET /vhs/queryvideo": {own, clipAt("/vhs/queryvideo")}, "GET /vhs/getpath": {own, at("/api/vhs/getpath?path=input/")}, "GET /getpath": {own, at("/getpath?path=output/")},
