@@ -69,6 +69,7 @@ type form struct {
 	Declined string   `json:"declined"`
 	Open     string   `json:"open"`
 	Estimate estimate `json:"estimate"`
+	Seeded   bool     `json:"seeded"` // new seeds give different results
 }
 
 func (f *form) add(one field, main bool) {
@@ -99,7 +100,7 @@ func (s *Service) Form(c *web.Call) {
 			out.add(src.settingField(one), one.Main)
 		}
 	default:
-		out.Estimate = s.estimate(c.User, src)
+		out.Estimate, out.Seeded = s.estimate(c.User, src), len(src.seedGroups()) > 0
 		for i, f := range src.allFields() {
 			missing := s.lacksFile(c.User, f, f.Value)
 			if missing {
