@@ -17,19 +17,20 @@ import (
 // standInLabel is drawn on every generated frame, so that nobody takes it for a model's result.
 const standInLabel = "Sketch stand-in (no AI model)"
 
-// generatorClasses stand in for an image model and a video model.
+// generatorClasses stand in for an image model and a video model. They are listed as core nodes, because the Desk
+// declines workflows with nodes from a pack.
 func generatorClasses() []Class {
 	prompt := input{name: "prompt", section: workflow.Required, typ: "STRING", config: `{"default":"","multiline":true}`}
 	seed := input{name: "seed", section: workflow.Required, typ: "INT", config: `{"default":0,"min":0,"max":18446744073709551615,"control_after_generate":true}`}
 	width, height := whole("width", 384, 16, 4096), whole("height", 216, 16, 4096)
 	return []Class{
 		{
-			Name: "SketchImage", display: "Sketch: generate an image", category: "sketch", module: "custom_nodes.sketch", outputs: []string{"IMAGE"}, Run: sketchImage,
+			Name: "SketchImage", display: "Sketch: generate an image", category: "sketch", outputs: []string{"IMAGE"}, Run: sketchImage,
 			description: "Stands in for an image model. Draws a simple landscape that depends on the prompt and seed.",
 			inputs:      []input{prompt, width, height, seed},
 		},
 		{
-			Name: "SketchVideo", display: "Sketch: generate a video", category: "sketch", module: "custom_nodes.sketch", outputs: []string{"IMAGE"}, Run: sketchVideo,
+			Name: "SketchVideo", display: "Sketch: generate a video", category: "sketch", outputs: []string{"IMAGE"}, Run: sketchVideo,
 			description: "Stands in for a video model. Moves simple shapes across the start image, or across a landscape if there is none.",
 			inputs:      []input{prompt, width, height, whole("length", 48, 1, 1000), seed, {name: "start_image", section: workflow.Optional, typ: "IMAGE"}},
 		},

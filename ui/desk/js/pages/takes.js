@@ -1,6 +1,6 @@
 // Takes: everything that a participant's jobs have made.
 import { addToCutButton } from "../parts/cut-add.js";
-import { $, button, el, icon, link, parts, store, toast } from "../parts/dom.js";
+import { $, button, el, icon, link, menu, parts, shot as shotAddress, store, toast } from "../parts/dom.js";
 import { exportButton } from "../parts/exports.js";
 import { downloadLink, way } from "../parts/file.js";
 import { frame } from "../parts/frame.js";
