@@ -123,7 +123,7 @@ var law = map[string]rule{
 	"POST /workshop/models": {acts, nil}, "POST /workshop/models/ask": {acts, nil}, "POST /workshop/models/remove": {acts, nil},
 
 	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},
-	"GET /workshop/cut/export.zip": {own, nil},
+	"GET /workshop/cut/export.zip": {own, at("/workshop/cut/export.zip")},
 	"GET /workshop/cut/render":     {own, at("/workshop/cut/render")}, "POST /workshop/cut/render": {acts, nil}, "POST /workshop/cut/render/cancel": {acts, nil},
 
 	"GET /vhs/viewvideo": {own, clipAt("/vhs/viewvideo")}, "GET /viewvideo": {own, clipAt("/viewvideo")}, "GET /vhs/viewaudio": {own, clipAt("/vhs/viewaudio")},
@@ -278,6 +278,7 @@ func newCourt(t *testing.T) *court {
 	for _, u := range []cluster.User{bob, cat, eve, dan} {
 		b := c.w.settle(u)
 		c.w.upload(u, "/upload/image", part{"image", b.named + ".mp4", string(clip) + b.inside}).want(t, 200)
+		c.w.post(u, "/workshop/cut/add", idList(strings.TrimPrefix(uploadedClip(b)[0], "/workshop/cut/clips/"))).want(t, 200)
 		if u != dan {
 			b.share = c.w.share(u, b.take, `{"people":["`+string(dan)+`"],"workflow":true,"title":"`+b.inside+`"}`).ID
 			b.comment = c.w.comment(u, b.share, `{"text":"`+b.inside+`"}`)[0].ID
