@@ -37,6 +37,7 @@ type report struct {
 
 type stream struct {
 	Codec     string  `json:"codec_name"`
+	Matrix    string  `json:"color_space"`
 	Transfer  string  `json:"color_transfer"`
 	Primaries string  `json:"color_primaries"`
 	Rate      string  `json:"r_frame_rate"`
@@ -47,7 +48,7 @@ type stream struct {
 	Width, Height int
 }
 
-const reportEntries = "stream=codec_name,color_transfer,color_primaries,r_frame_rate,sample_aspect_ratio,start_time,duration,width,height:format=start_time,duration"
+const reportEntries = "stream=codec_name,color_space,color_transfer,color_primaries,r_frame_rate,sample_aspect_ratio,start_time,duration,width,height:format=start_time,duration"
 
 // clip is a stored file with everything that is needed to find a frame in it.
 type clip struct {
@@ -83,6 +84,9 @@ func (s *Service) inspect(ctx context.Context, user cluster.User, f files.File) 
 	}
 	if c.Width == 0 { // AVI, MXF and some image formats
 		c.Width, c.Height, c.PixelAspect = c.stream.Width, c.stream.Height, parseFraction(c.stream.Aspect, ":")
+	}
+	if c.stream.Matrix == "" && c.Height >= 720 && c.Kind == mediafile.KindVideo { // BT.709, as in its proxy
+		c.Colour.Matrix = cmp.Or(c.Colour.Matrix, 1)
 	}
 	if c.Frames == 0 && !ffmpeg.IsImage(c.input.Ext) {
 		c.Rate, c.Seconds = parseFraction(c.stream.Rate, "/"), cmp.Or(c.stream.Seconds, r.Format.Seconds)
