@@ -93,8 +93,8 @@ function draw() {
 }
 
 const whereYouWere = ({ shot: name, shot_title: title, at }) => el("header.head",
-  el("div", el("p.quiet", name ? `Last saved: ${moment(at)}` : "No saved workflows yet"), el("h1.far", title || name || "Your workflow")),
-  link("Continue in ComfyUI", name ? shot(name) : "../", { icon: "out", "data-acts": true }), newTakeButton());
+  el("div", name && el("p.quiet", `Last saved: ${moment(at)}`), el("h1.far", title || name || "Your desk")),
+  link(name ? "Continue in ComfyUI" : "Open ComfyUI", name ? shot(name) : "../", { icon: "out", "data-acts": true }), newTakeButton());
 
 const moment = (at) => (day(at) === "Today" ? clock(at) : `${day(at)}, ${clock(at)}`);
 
@@ -141,6 +141,7 @@ listen((type, data) => {
   if (type === "status") {
     soon("queue", atOnce);
     soon("failed", atOnce);
+    soon("made", aMoment); // a short job can end before the queue is read
     soon("saved", aMoment); // who runs a workflow may have saved it before
   }
   if (type === "workshop_progress") updateProgress(data);

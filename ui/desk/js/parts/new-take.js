@@ -41,7 +41,7 @@ export const templateTiles = (templates, choose) => el("div.tiles.templates", te
   const { thumbnail, makes, inputs, declined } = template;
   const placeholder = el("span.plain", icon({ video: "film", audio: "sound" }[makes] ?? "picture"));
   const image = thumbnail && el("img", { src: thumbnail, alt: "", onerror: () => image.replaceWith(placeholder) });
-  const summary = makes && `${upper([...new Set(inputs?.length ? inputs : ["text"])].join(" and "))} to ${makes}`;
+  const summary = makes && upper(inputs?.length ? `${[...new Set(inputs)].join(" and ")} to ${makes}` : makes);
   return el("button", { type: "button", "data-template": template.file, onclick: () => choose(template) },
     el("div.still", image || placeholder), el("b", template.title), el("span.quiet.small", declined ? "Runs in ComfyUI only" : summary));
 }));
