@@ -5,6 +5,7 @@ package browser_test
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -125,11 +126,10 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	a := start(t, usual)
 	ann := a.Client("user001")
 	ann.JSON(t, "POST", "/userdata/workflows%2FRain.json", `{"id":"rain","nodes":[]}`, nil)
-	for _, colour := range []int{0x204060, 0x806040} {
-		workflow := map[string]any{"workflow": map[string]any{"id": "rain"}}
-		ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": e2e.Inverted(colour, 64, "rain"), "extra_data": map[string]any{"extra_pnginfo": workflow}}, nil)
-		allEnded(t, ann)
-	}
+	batch, workflow := e2e.Inverted(0x806040, 64, "rain"), map[string]any{"workflow": map[string]any{"id": "rain"}}
+	batch["1"].Inputs["batch_size"] = 2
+	ann.JSON(t, "POST", "/prompt", map[string]any{"prompt": batch, "extra_data": map[string]any{"extra_pnginfo": workflow}}, nil)
+	allEnded(t, ann)
 	var made struct{ Takes []struct{ ID string } }
 	ann.JSON(t, "GET", "/workshop/takes", nil, &made)
 	older := map[string]any{"ids": []string{made.Takes[1].ID}, "mark": "star"}
@@ -180,4 +180,18 @@ func TestCutIsEditedUndoneAndNotOverwritten(t *testing.T) {
 	ann.JSON(t, "POST", "/workshop/takes/restore", older, nil)
 	p.Text(`String(dispatchEvent(new Event("focus")))`)
 	p.When(`!document.querySelector("[data-gap]") && document.querySelector("[data-front] img")`)
+
+	// Each image of the batch gets its own final.
+	changes := []map[string]any{{"node": "1", "input": "width", "value": 128}}
+	ann.JSON(t, "POST", "/workshop/takes/"+made.Takes[1].ID+"/daily", map[string]any{"changes": changes}, nil)
+	p.Type(strings.Repeat(kb.ArrowRight, 11) + "o")
+	awaitCut(t, p, ann, two+"0+72", "Rain, take 1 0-12 72+12")
+	until := time.Now().Add(8 * time.Hour).Format("15:04")
+	if out, err := exec.Command(e2e.Binary(t), "class", "dailies", "--until", until, "--state-dir", a.StateDir).CombinedOutput(); err != nil {
+		t.Fatalf("schedule the night: %v: %s", err, out)
+	}
+	p.WaitText("Overnight finals are ready for 2 shots.")
+	look(t, p, "cut-final")
+	p.Click("^Use finals$")
+	awaitCut(t, p, ann, "Rain, take 4 0-72 0+72", "Rain, take 3 0-12 72+12")
 }

@@ -6,9 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"maps"
 	"math"
-	"slices"
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
@@ -25,6 +23,7 @@ type source struct {
 	file     files.File
 	take     *takes.Take // nil for an upload
 	shot     string      // the take's shot ID
+	finalOf  string      // the ID of the draft that it is the newest overnight final of
 }
 
 // library holds one participant's takes and uploads at one moment.
@@ -44,12 +43,7 @@ func (s *Service) library(c *web.Call) *library {
 		}
 		lib.sources[t.ID] = &source{id: t.ID, name: name, file: t.File, take: &t, shot: shot.Key}
 	}
-	for _, src := range slices.SortedFunc(maps.Values(lib.sources), oldestFirst) {
-		// A job can save an image beside its video, and a deleted draft has no kind to compare.
-		if id := src.finalOf(); id != "" && (lib.sources[id] == nil || lib.sources[id].take.Kind == src.take.Kind) {
-			lib.finals[id] = src
-		}
-	}
+	lib.pairFinals()
 	for _, f := range s.Media.Uploads(c.User) {
 		id := "u" + fileID(&f)
 		lib.sources[id] = &source{id: id, name: f.Place.Name, file: f}

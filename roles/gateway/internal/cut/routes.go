@@ -25,7 +25,7 @@ type sourceView struct {
 	Version string      `json:"v"`
 	Shot    string      `json:"shot_id,omitempty"`
 	Starred bool        `json:"starred,omitempty"`
-	FinalOf string      `json:"final_of,omitempty"` // the draft that this is the newest overnight final of
+	FinalOf string      `json:"final_of,omitempty"`
 }
 
 type clipView struct {
@@ -73,10 +73,7 @@ func (s *Service) Get(c *web.Call) {
 		view := sourceView{
 			ID: src.id, Name: src.name, File: f.Place, Kind: takes.KindOf(f.Place.Name), Size: f.Size, Shot: src.shot,
 			Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis, Version: media.ThumbnailVersion(c.User, f),
-			Starred: src.starred(),
-		}
-		if lib.finals[src.finalOf()] == src {
-			view.FinalOf = src.finalOf()
+			Starred: src.starred(), FinalOf: src.finalOf,
 		}
 		if used[src.id] || (view.Kind == "film" || view.Kind == "picture") && (src.take == nil || src.take.Sequence == nil) {
 			out.Sources = append(out.Sources, view)

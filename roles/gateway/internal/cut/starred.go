@@ -68,12 +68,27 @@ func (l *library) best(ctx context.Context, candidates []*source) (still *Clip, 
 
 func (s *source) starred() bool { return s.take != nil && s.take.Mark == takes.Star }
 
-// finalOf returns the ID of the draft that s is an overnight final of, unless its owner rejected s.
-func (s *source) finalOf() string {
-	if s.take == nil || s.take.Mark == takes.Reject || s.take.Kind != "film" && s.take.Kind != "picture" || s.take.Sequence != nil {
-		return ""
+// pairFinals finds each draft's newest overnight final that wasn't rejected. An overnight job renders
+// every output of the draft's job again, so outputs are paired by their node and place in the batch.
+func (l *library) pairFinals() {
+	type output struct{ job, item string }
+	made := map[output]string{}
+	for _, src := range slices.SortedFunc(maps.Values(l.sources), oldestFirst) {
+		made[output{src.file.Prompt, src.file.Item}] = src.id
+		if src.take == nil || src.take.Mark == takes.Reject || src.take.Sequence != nil {
+			continue
+		}
+		id := src.take.Provenance.FinalOf
+		if draft := l.sources[id]; draft != nil {
+			id = made[output{draft.file.Prompt, src.file.Item}]
+		}
+		if id != "" {
+			l.finals[id] = src
+		}
 	}
-	return s.take.Provenance.FinalOf
+	for id, final := range l.finals {
+		final.finalOf = id
+	}
 }
 
 func oldestFirst(a, b *source) int {

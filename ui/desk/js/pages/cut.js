@@ -191,7 +191,7 @@ function drawNotices(finals) {
       button("Load that version", { "data-cut": "reload", press: () => act(cut.load(true)) }),
       button("Keep this version", { "data-cut": "overwrite", press: () => act(cut.overwrite()) }))],
     ["failed", cut.state === "failed" && cut.problem, (problem) => notice("bad", "alert", `Your latest changes aren't saved. ${problem}`, button("Retry", { press: () => cut.save() }))],
-    ["finals", finals.length > 0 && finals, () => notice("go", "clock", `The overnight final is ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
+    ["finals", finals.length > 0 && finals, () => notice("go", "clock", `${finals.length > 1 ? "Overnight finals are" : "An overnight final is"} ready for ${count(finals.length, "shot")}. Your trims will be kept.`,
       button(finals.length > 1 ? "Use finals" : "Use final", { acts: true, "data-cut": "finals", press: () => swap(new Map(finals)) }))],
   ]);
 }
