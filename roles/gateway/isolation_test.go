@@ -115,6 +115,9 @@ var law = map[string]rule{
 	"GET /workshop/takes/{take}/share":  {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/share"} }},
 	"POST /workshop/takes/{take}/share": {acts, nil}, "POST /workshop/shared/{share}/withdraw": {acts, nil}, "POST /workshop/shared/{share}/copy": {acts, nil}, "POST /workshop/shared/{share}/read": {acts, nil},
 
+	"GET /workshop/cut": {own, at("/workshop/cut")}, "POST /workshop/cut": {acts, nil}, "POST /workshop/cut/add": {acts, nil},
+	"GET /workshop/cut/clips/{id}": {own, uploadedClip},
+
 	"GET /workshop/uploads": {own, at("/workshop/uploads")}, "POST /workshop/uploads": {acts, nil}, "PUT /workshop/uploads/{id}": {acts, nil},
 	"POST /workshop/uploads/{id}/finish": {acts, nil}, "POST /workshop/uploads/{id}/cancel": {acts, nil},
 

@@ -122,7 +122,8 @@ export class CutVideo {
 
   #schedule() {
     delete this.#stage.dataset.frame;
-    this.#request ||= requestAnimationFrame((now) => {
+    if (this.#request) return;
+    this.#request = requestAnimationFrame((now) => {
       this.#request = 0;
       this.#update(now);
     });
