@@ -218,7 +218,7 @@ func TestPosterHasTheKnownColour(t *testing.T) {
 // Pillow saved these as ComfyUI does: eight frames at 8 fps, in which a white square moves one step right
 // over RGB 200, 60, 40. Frames 2 and 3 are the same, as are 6 and 7, so the files have six.
 func TestAnimationsBecomeVideos(t *testing.T) {
-	for _, name := range []string{"moving.webp", "moving-lossy.webp", "moving.png", "moving.gif"} {
+	for _, name := range []string{"moving.webp", "moving-lossy.webp", "moving-transparent.webp", "moving.png", "moving.gif"} {
 		_, proxy := convert(t, name)
 		if proxy == "" {
 			t.Fatalf("%s has no proxy", name)

@@ -128,7 +128,7 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
       `Hidden details, such as a location, can't be removed from ${new Intl.ListFormat("en-GB").format(listed)}. Unless you select this, ${names.length > 1 ? "they are" : "it is"} left out.`));
     warning.hidden = !workflow.checked || names.length === 0;
   };
-  workflow.addEventListener("change", askAboutFiles);
+  workflow.addEventListener("change", () => askAboutFiles().then(() => warning.scrollIntoView({ block: "nearest" })));
   askAboutFiles();
 
   /** @type {() => ShareSettings} */
