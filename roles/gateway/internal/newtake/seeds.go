@@ -28,7 +28,7 @@ func isSeedName(name string) bool { return strings.HasSuffix(strings.ToLower(nam
 
 // seedGroups returns the seeds that affect the source's outputs, including those in primitives and subgraphs.
 func (src *source) seedGroups() (groups []seedGroup) {
-	usage := src.graph.Usage(src.outputs...)
+	usage, found := src.graph.Usage(src.outputs...), 0
 	formSeeds := slices.DeleteFunc(src.allFields(), func(f field) bool { return f.Role != templates.RoleSeed })
 	for _, n := range src.graph.Nodes {
 		for _, in := range n.Inputs {
@@ -40,9 +40,10 @@ func (src *source) seedGroups() (groups []seedGroup) {
 			if !inForm && !isSeedName(in.Name) && !slices.ContainsFunc(usage.Targets[id], isSeedName) {
 				continue
 			}
-			if !src.canChange(id) {
+			if found == maxFields || !src.canChange(id) {
 				continue
 			}
+			found++
 			at := slices.IndexFunc(groups, func(g seedGroup) bool { return string(g.value) == string(in.Raw) })
 			if at < 0 {
 				at, groups = len(groups), append(groups, seedGroup{value: in.Raw, high: maxSeed})

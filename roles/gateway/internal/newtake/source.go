@@ -19,6 +19,9 @@ import (
 	"github.com/ahelme/comfyume/roles/gateway/web"
 )
 
+// maxFields limits the work for a very large workflow.
+const maxFields = 1000
+
 // source is the template or take that jobs are made from.
 type source struct {
 	title    string
@@ -61,9 +64,11 @@ func (src *source) allFields() []field { return slices.Concat(src.fields, src.ot
 
 // fieldFor returns the field that sets an input of the prompt.
 func (src *source) fieldFor(id workflow.InputID) (field, bool) {
-	for _, f := range src.allFields() {
-		if f.feeds(id) {
-			return f, true
+	for _, list := range [][]field{src.fields, src.others} {
+		for i := range list {
+			if list[i].feeds(id) {
+				return list[i], true
+			}
 		}
 	}
 	return field{}, false
@@ -262,7 +267,7 @@ func (src *source) addPromptInputs() {
 			}
 			id, loads := workflow.InputID{Node: n.ID, Input: in.Name}, templates.FieldKind(templates.LoadedMedia(n.ClassType))
 			isFile, isPrompt := loads.IsFile() && src.spec(id).Upload != "", !hasPrompt && text != "" && value == text
-			if !isFile && !isPrompt {
+			if !isFile && !isPrompt || len(src.others) >= maxFields {
 				continue
 			}
 			if _, covered := src.fieldFor(id); covered {
