@@ -49,8 +49,12 @@ func New(blobs blob.Store) *Runner {
 
 // Probe returns ffprobe's JSON report on the first video stream. entries is its -show_entries.
 func (r *Runner) Probe(ctx context.Context, user cluster.User, in Input, entries string) ([]byte, error) {
+	return r.probe(ctx, user, in, entries, probeTimeout)
+}
+
+func (r *Runner) probe(ctx context.Context, user cluster.User, in Input, entries string, timeout time.Duration) ([]byte, error) {
 	return r.run(ctx, user, command{
-		program: "ffprobe", limiter: r.probes, timeout: probeTimeout, input: in,
+		program: "ffprobe", limiter: r.probes, timeout: timeout, input: in,
 		output: []string{"-select_streams", "v:0", "-show_entries", entries, "-of", "json"},
 	})
 }

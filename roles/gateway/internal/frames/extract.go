@@ -64,13 +64,18 @@ func (s *Service) inspect(ctx context.Context, user cluster.User, f files.File) 
 		return nil, err
 	}
 	c := &clip{Description: d, input: ffmpeg.Input{Files: []cluster.Ref{f.Ref}, Ext: extension(&d, f.Place.Name)}}
+	animatedWebP := d.Kind == mediafile.KindAnimation && d.Format == "webp"
 	switch {
 	case d.Kind == mediafile.KindAudio:
 		return nil, cluster.Errorf(cluster.Invalid, "This file has only audio, so it has no frames.")
-	case d.Kind == mediafile.KindAnimation && d.Format == "webp":
+	case (animatedWebP || d.Format == "avif" || d.Format == "heif") && f.Proxies.Proxy != "": // ffmpeg can't read these
+		return s.inspect(ctx, user, files.File{Ref: f.Proxies.Proxy})
+	case d.Format == "avif" || d.Format == "heif":
+		return nil, cluster.Errorf(cluster.Invalid, "The server can't read AVIF or HEIC images. Upload a PNG or JPEG instead.")
+	case animatedWebP:
 		return nil, cluster.Errorf(cluster.Invalid, "Frames can't be extracted from an animated WebP. In ComfyUI, save the shot with the Save Video node instead.")
 	}
-	raw, err := s.Runner.Probe(ctx, user, c.input, reportEntries)
+	raw, err := s.Runner.Inspect(ctx, user, c.input, reportEntries)
 	if err != nil {
 		return nil, err
 	}

@@ -121,7 +121,7 @@ func (e *encoder) encodeClip(ctx context.Context, clip *cut.Clip, video, audio i
 	if err := e.workspace.Run(ctx, &source.Input, e.videoOptions(clip, source.Video), video); err != nil {
 		return err
 	}
-	if clip.Description.Audio.Codec != "" {
+	if audio := clip.Description.Audio; audio.Codec != "" || audio.Channels > 0 {
 		filters := append(source.Audio, fmt.Sprintf("aresample=%d:async=1:min_hard_comp=0.02:first_pts=0,apad,atrim=end_sample=%d", sampleRate, samples))
 		options := []string{"-nostdin", "-map", "0:a:0", "-af", strings.Join(filters, ","), "-ac", "2", "-f", "s16le", "pipe:1"}
 		if err := e.workspace.Run(ctx, &source.Input, options, sound); err != nil {

@@ -144,13 +144,13 @@ func (s *Service) start(c *web.Call) error {
 	return nil
 }
 
-// Cancel is POST /workshop/cut/render/cancel. It stops the caller's render, if there is one.
+// Cancel is POST /workshop/cut/render/cancel. It stops the caller's render, or forgets one that has ended.
 func (s *Service) Cancel(c *web.Call) {
 	if !c.Read(&struct{}{}) {
 		return
 	}
 	s.mu.Lock()
-	if j := s.latest[c.User]; slices.Contains(s.queue, j) {
+	if j := s.latest[c.User]; j != nil {
 		if j.cancel != nil {
 			j.cancel()
 		}
@@ -215,7 +215,7 @@ func (s *Service) explain(err error) string {
 		return errNoFFmpeg.Error()
 	case errors.Is(err, errTooSlow):
 		return errTooSlow.Error()
-	case errors.Is(err, ffmpeg.ErrBusy):
+	case errors.Is(err, ffmpeg.ErrBusy), errors.Is(err, ffmpeg.ErrTooSlow):
 		return "The server is busy with other videos. Try again in a moment."
 	}
 	s.cfg.Logger.Warn("could not render a cut", "err", err)

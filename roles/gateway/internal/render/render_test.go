@@ -189,6 +189,32 @@ func TestAudioFollowsThePicture(t *testing.T) {
 	}
 }
 
+func TestFilesThatPlayThroughAProxy(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, mediafile.Fraction{Num: 24, Den: 1})
+	clip := mediatest.Clip{Frames: 4, AudioSeconds: 1}
+	f.add("proxy", clip.Bytes(t), 1, 3)
+	f.add("proxy", clip.Bytes(t), 0, 2)
+	for i, original := range []mediatest.Clip{
+		{Frames: 4, Ext: ".webp", Args: []string{"-c:v", "libwebp_anim"}},
+		{Frames: 4, AudioSeconds: 1, Ext: ".avi", Args: []string{"-c:v", "mjpeg", "-c:a", "pcm_s16le"}},
+	} {
+		c, content := &f.timeline.Clips[i], original.Bytes(t)
+		c.File = files.File{Ref: f.Store(content), Size: int64(len(content)), Proxies: files.Proxies{Proxy: c.File.Ref}}
+		var err error
+		c.Description, err = f.service.cfg.Frames.Media.Describe(t.Context(), c.File)
+		handlertest.Check(t, err)
+	}
+	_, path := f.render()
+	if got := mediatest.Numbers(t, path); !slices.Equal(got, []int{1, 2, 0, 1}) {
+		t.Errorf("the frames are %v", got)
+	}
+	pcm := mediatest.FFmpeg(t, nil, "-ss", "0.1", "-i", path, "-f", "s8", "-")
+	if !slices.ContainsFunc(pcm, func(sample byte) bool { return int8(sample) > 4 }) {
+		t.Error("the AVI is silent")
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, mediafile.Fraction{Num: 24, Den: 1})
@@ -264,6 +290,9 @@ func TestCorruptClipIsNamed(t *testing.T) {
 	f.service.renderNext(t.Context())
 	if got := f.status("ann"); got.State != failed || !strings.Contains(got.Error, "shot 2 (Ferry)") || len(f.results()) > 0 {
 		t.Errorf("status %+v, results %+v", got, f.results())
+	}
+	if f.call("ann", f.service.Cancel, 200); f.status("ann").State != "" {
+		t.Error("the failure can't be dismissed")
 	}
 }
 

@@ -30,7 +30,7 @@ export class RenderPanel {
   /** @param {(action: () => unknown) => () => unknown} whenSaved Delays an action until the cut is saved. */
   constructor(whenSaved) {
     this.button = button("Render cut", { icon: "film", acts: true, "data-cut": "render", press: whenSaved(() => this.#send(route)) });
-    get(route).then((status) => this.#version === 0 && isActive(status) && this.#show(status), () => {}); // the page reports a lost connection
+    get(route).then((status) => this.#version === 0 && status.state !== "done" && this.#show(status), () => {}); // the page reports a lost connection
   }
 
   /** @param {string} path */
@@ -63,7 +63,7 @@ export class RenderPanel {
 
   /** @param {Status} status */
   #notice(status) {
-    const close = button("Dismiss", { square: true, icon: "close", look: "plain", press: () => this.#show({ state: "" }) });
+    const close = button("Dismiss", { square: true, icon: "close", look: "plain", press: () => act(this.#send(`${route}/cancel`)) });
     if (status.state === "failed") return el("div.notice", { "data-tone": "bad", role: "alert" }, icon("alert"), el("p", status.error), close);
     if (status.state === "done") {
       return el("div.notice", { "data-tone": "go", role: "status" }, icon("film"), el("p", "Your cut is rendered. It's now a take that you can share or download."),
