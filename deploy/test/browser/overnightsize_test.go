@@ -13,8 +13,9 @@ const withSizeStep = `(() => {
 	const { fetch } = window;
 	window.fetch = async (url, options) => {
 		const answer = await fetch(url, options);
-		if (!url.endsWith("/settings")) return answer;
-		return Response.json({ settings: (await answer.json()).settings.map((s) => ({ ...s, step: 64 })) });
+		if (!url.startsWith("new?")) return answer;
+		const form = await answer.json();
+		return Response.json({ ...form, fields: form.fields.map((field) => ({ ...field, step: 64 })) });
 	};
 	return "";
 })()`

@@ -67,7 +67,7 @@ export class InputPicker {
     this.toggle = button("Choose", { "aria-expanded": "false", hidden: !this.inputs.length, press: () => this.#expand(this.#list.hidden) });
     this.uploadButton = button("Upload", { icon: "up", press: () => file.click() });
     this.node = el("div.picker", { role: "group", "aria-label": field.label },
-      this.#preview, el("div", el("b", field.label), this.#name, el("div.line", this.toggle, this.uploadButton, file)), this.#list);
+      this.#preview, el("div", el("b", field.label), this.#name, el("div.line.wrap", this.toggle, this.uploadButton, file)), this.#list);
     this.show(undefined);
   }
 

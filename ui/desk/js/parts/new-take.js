@@ -52,16 +52,16 @@ const requestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
 /**
  * Runs a take again. If it would be a copy, or can't be one, it asks first.
  * @param {any} take
- * @param {{anyway?: boolean, refuse_repeat?: boolean}} [confirmed]
+ * @param {{anyway?: boolean, allow_repeat?: boolean}} [confirmed]
  * @returns {Promise<boolean>} False if the request failed.
  */
 export async function runAgain(take, confirmed = {}) {
   try {
-    await post(`takes/${encodeURIComponent(take.id)}/again`, { refuse_repeat: true, ...confirmed });
+    await post(`takes/${encodeURIComponent(take.id)}/again`, { allow_repeat: false, ...confirmed });
     toast("Job queued with the same settings.");
   } catch (error) {
     const { changed, repeats } = error.said ?? {};
-    if (repeats) offerNewSeeds(take, error.message, () => runAgain(take, { ...confirmed, refuse_repeat: false }));
+    if (repeats) offerNewSeeds(take, error.message, () => runAgain(take, { ...confirmed, allow_repeat: true }));
     else if (changed) {
       const body = el("ul.stack", changed.map((/** @type {string} */ text) => el("li", text)));
       dialog({ title: error.message, body, yes: "Run anyway", do: () => runAgain(take, { ...confirmed, anyway: true }) });
@@ -91,19 +91,6 @@ function offerNewSeeds(take, message, queueAnyway) {
       return false;
     }),
   });
-}
-
-/**
- * Loads the settings that an overnight render can change, as a form. They exclude seeds, text and files.
- * @param {any} take
- */
-async function overnightForm(take) {
-  const { settings } = await get(`takes/${encodeURIComponent(take.id)}/settings`);
-  const fields = (/** @type {boolean} */ main) => settings.filter((/** @type {any} */ s) => s.main === main).map((/** @type {any} */ s) => ({
-    node: s.node, widget: s.input, role: s.name, label: setting(s.name), node_name: s.of,
-    kind: s.options ? "choice" : "number", value: String(s.value), choices: s.options, step: s.step,
-  }));
-  return { fields: fields(true), others: fields(false), estimate: { gpu_ms: take.gpu_ms } };
 }
 
 class NewTake {
@@ -225,7 +212,7 @@ class NewTake {
   /** @param {{template: string} | {take: string}} source */
   async #showForm(source) {
     const view = ++this.#view, overnight = this.mode === "overnight";
-    const [form, library] = await Promise.all([overnight ? overnightForm(this.takes[0]) : get(`new?${new URLSearchParams(source)}`), this.library]);
+    const [form, library] = await Promise.all([get(`new?${new URLSearchParams(source)}${overnight ? "&overnight=1" : ""}`), this.library]);
     if (view !== this.#view) return;
     const name = this.takes?.length > 1 ? `${shotOf(this.takes[0])} · ${count(this.takes.length, "take")}` : this.takes ? title(this.takes[0]) : form.title;
     const heading = el("div.line", el("h2.grow", name), this.templates?.length > 1 && button("Change template", { look: "plain", press: () => this.#showTemplates() }));
@@ -248,8 +235,9 @@ class NewTake {
     this.yes.hidden = false;
     const first = $("textarea[name=prompt]", body) ?? (overnight ? $("input, select", body) : this.yes);
     first?.focus();
-    if (first?.name === "prompt" && !this.takes && !this.#edited) first.select(); // typing replaces the template's example
-    if (first) first.scrollTop = 0;
+    if (first?.name !== "prompt") return;
+    const isExample = !this.takes && first.value === first.defaultValue; // typing replaces it
+    first.setSelectionRange(isExample ? 0 : first.value.length, first.value.length);
   }
 
   /**
@@ -273,7 +261,11 @@ class NewTake {
   }
 
   #overnightFields() {
-    const { fields, others } = this.form, [{ steps }] = this.takes;
+    const named = (/** @type {Field} */ field) => { // as on the Overnight page
+      const role = field.label.toLowerCase().replaceAll(" ", "_");
+      return { ...field, role, label: setting(role) };
+    };
+    const fields = this.form.fields.map(named), others = this.form.others.map(named), [{ steps }] = this.takes;
     const fixedSteps = steps > 0 && ![...fields, ...others].some((field) => field.role === "steps");
     this.#controls = [];
     return [

@@ -24,8 +24,9 @@ function describeDifferences(details) {
   const valueOf = (i, name) => pairs[i].find((row) => row[0] === name)?.[2] ?? firstValues.get(name);
   return details.map((_, i) => names.map((name) => {
     const value = valueOf(i, name), other = details.map((__, j) => valueOf(j, name)).find((v) => v !== value) ?? "";
-    const ownWords = /prompt/i.test(name) && marked(value, other).filter((word) => word instanceof Element).map((word) => word.textContent).join(" ");
-    return ownWords ? `${name}: … ${ownWords}` : `${name} ${value || "none"}`;
+    const ownWords = /prompt|: Text$/i.test(name) && marked(value, other).filter((word) => word instanceof Element).map((word) => word.textContent).join(" ");
+    const short = name.replace(/: Value$/, "").split(": ").at(-1); // a node's title would push the value out of sight
+    return ownWords ? `${short}: … ${ownWords}` : `${short} ${value || "none"}`;
   }).join(" · "));
 }
 
