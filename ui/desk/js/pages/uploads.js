@@ -10,6 +10,7 @@ import { clock, day, size } from "../parts/words.js";
 
 const chosen = new Set(); // in this tab: { key, name, size, stop, id, have, waits, trouble }
 let there = { files: [], unfinished: [] }, line = Promise.resolve(), keys = 0;
+let limit = 8; // uploads shown, so that the models below stay within reach
 
 function add([...files]) {
   const models = files.filter((f) => /\.(safetensors|ckpt|pth?|gguf)$/i.test(f.name));
@@ -93,6 +94,12 @@ function stored(f) {
     isMedia && button("New take from this", { acts: true, label: `New take from this: ${f.name}`, press: () => act(startTake(f)) }));
 }
 
+function drawStored() {
+  keep($("#stored"), there.files.slice(0, limit), "id", stored);
+  $("#files").hidden = !there.files.length;
+  $("#show-all").parentElement.hidden = there.files.length <= limit;
+}
+
 function draw() {
   const left = there.unfinished.filter((u) => ![...chosen].some((c) => c.id === u.id));
   keep($("#coming"), [...chosen, ...left.map((u) => ({ ...u, key: u.id }))], "key", coming);
@@ -102,8 +109,7 @@ async function read() {
   readModels();
   there = await get("uploads");
   for (const f of there.files) Object.assign(f, { title: f.name, shot_title: "Uploads" }); // the player's heading
-  keep($("#stored"), there.files, "id", stored);
-  $("#files").hidden = !there.files.length;
+  drawStored();
   draw();
 }
 
@@ -118,10 +124,14 @@ $("#main").replaceChildren(
   el("div.drop", { "data-acts": true }, el("p", "Drop footage, images, audio or models here."), picker,
     button("Choose files", { icon: "up", look: "main", press: () => picker.click() })),
   el("ul#coming.rows", { "aria-label": "Uploads in progress" }),
-  myModels, myPacks,
   el("section#files.stack", { hidden: true },
     el("div.line", el("h2.grow", "Recent uploads"), link("Manage files", "files", { look: "plain" })),
-    el("ul#stored")));
+    el("ul#stored"),
+    el("div.line", button("Show all", { id: "show-all", press: () => {
+      limit = Infinity;
+      drawStored();
+    } }))),
+  myModels, myPacks);
 addEventListener("dragover", (e) => e.preventDefault());
 addEventListener("drop", (e) => {
   e.preventDefault();
