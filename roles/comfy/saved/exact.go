@@ -171,11 +171,7 @@ func (m *maker) checkGraph(g *graph, checked map[*graph]bool) error {
 		inner := m.subgraphs[n.Type]
 		var reason string
 		switch {
-		case n.Type == "Note" || n.Type == "MarkdownNote" || n.Type == "Reroute":
-		case n.Type == "PrimitiveNode":
-			if replaces := string(n.Properties.Replaces) == "true"; n.disabled() || len(n.list()) == 0 && g.feeds(n) || replaces && strings.Contains(n.variable(), "%") {
-				reason = "is a primitive node whose value the browser decides"
-			}
+		case slices.Contains([]string{"Note", "MarkdownNote", "Reroute", "PrimitiveNode"}, n.Type):
 		case inner != nil && n.disabled():
 			if !top && slices.ContainsFunc(inner.Nodes, func(n node) bool { return !n.disabled() }) {
 				reason = "is a disabled subgraph inside another one" // a page sends its nodes anyway
@@ -197,13 +193,12 @@ func (m *maker) checkGraph(g *graph, checked map[*graph]bool) error {
 	return nil
 }
 
-func (g *graph) feeds(n *node) bool {
-	return slices.ContainsFunc(g.Links, func(l link) bool { return l.From == n.ID })
-}
-
 // checkLinks declines a graph whose list of links disagrees with its nodes, or in which a primitive
 // node feeds anything but a widget.
 func (m *maker) checkLinks(g *graph) error {
+	if len(g.Links) > workflow.MaxNodes {
+		return unreadable(errLoop)
+	}
 	nodes := map[id]*node{}
 	for i := range g.Nodes {
 		n := &g.Nodes[i]
@@ -222,7 +217,7 @@ func (m *maker) checkLinks(g *graph) error {
 		if from != nil && from.Type == "PrimitiveNode" && l.To == outlet {
 			return decline(from, "is a primitive node that isn't linked directly to a setting")
 		}
-		if to == nil {
+		if to == nil || m.fuel <= 0 {
 			continue
 		}
 		at := slices.IndexFunc(to.Inputs, func(in slot) bool { return in.Link == l.ID })
@@ -233,6 +228,10 @@ func (m *maker) checkLinks(g *graph) error {
 		case from != nil && from.Type == "PrimitiveNode" && !to.disabled():
 			if _, isWidget := m.read(to).widget(to.Inputs[at].Name); !isWidget {
 				return decline(from, "is a primitive node that isn't linked directly to a setting")
+			}
+			replaces := string(from.Properties.Replaces) == "true" && strings.Contains(from.variable(), "%")
+			if m.fuel -= from.weight(); from.disabled() || len(from.list()) == 0 || replaces {
+				return decline(from, "is a primitive node whose value the browser decides")
 			}
 		}
 	}
@@ -296,7 +295,7 @@ func (m *maker) nodeDoubt(n *node) string {
 	class, known := m.info.Class(n.Type)
 	switch {
 	case PageOnly(n.Type) || known && !class.Core():
-		return "is from a node pack, whose scripts can change what is sent"
+		return "is from a node pack, whose scripts could change what is sent"
 	case !known:
 		return "isn't installed, or works only in the browser"
 	case scriptedClass.MatchString(n.Type):

@@ -121,13 +121,17 @@ func TestExactPromptDeclinesWhatIsUncertain(t *testing.T) {
 		"file name that the browser fills in": {single("Save", `["%date:yyyy%"]`), single("Save", `["a%Sample.seed%"]`)},
 		"rounds the value":                    {sampleFrom("10", "length"), sampleFrom("1.25", "cfg")},
 		"isn't linked directly":               {primitive(`"a"`, "Reroute", "")},
-		"damaged link":                        {flow(text, `[1,7,0,1,0]`), flow(`{"id":1,"type":"Plain","inputs":[{"name":"text","link":1}]},{"id":2,"type":"Plain"}`, `[1,1,0,2,0]`)},
-		"same number":                         {flow(text+","+text, "")},
-		"only the browser can expand":         {single("Text", `["`+strings.Repeat("{", 100)+`"]`)},
-		"disabled subgraph inside":            {flow(text+`,{"id":2,"type":"outer"}`, "", `{"id":"outer","nodes":[{"id":3,"type":"closed","mode":4}]}`, withoutField)},
-		"differs between versions":            {flow(`{"id":1,"type":"closed","properties":{"proxyWidgets":[["5","text"]]},"widgets_values":["outer"]}`, "", withoutField)},
-		"must be checked":                     {flow(`{"id":1,"type":"field","widgets_values":[7]}`, "", withField)},
-		"no nodes":                            {flow("", ""), []byte(`{"1":{"class_type":"Plain"}}`)},
+		"value the browser decides": {
+			primitive("", "Plain", "text"), bytes.Replace(primitive(`"a"`, "Plain", "text"), []byte(`"id":2`), []byte(`"id":2,"mode":2`), 1),
+			bytes.Replace(primitive(`"%date:yy%"`, "Plain", "text"), []byte(`"id":2`), []byte(`"id":2,"properties":{"Run widget replace on values":true}`), 1),
+		},
+		"damaged link":                {flow(text, `[1,7,0,1,0]`), flow(`{"id":1,"type":"Plain","inputs":[{"name":"text","link":1}]},{"id":2,"type":"Plain"}`, `[1,1,0,2,0]`)},
+		"same number":                 {flow(text+","+text, "")},
+		"only the browser can expand": {single("Text", `["`+strings.Repeat("{", 100)+`"]`)},
+		"disabled subgraph inside":    {flow(text+`,{"id":2,"type":"outer"}`, "", `{"id":"outer","nodes":[{"id":3,"type":"closed","mode":4}]}`, withoutField)},
+		"differs between versions":    {flow(`{"id":1,"type":"closed","properties":{"proxyWidgets":[["5","text"]]},"widgets_values":["outer"]}`, "", withoutField)},
+		"must be checked":             {flow(`{"id":1,"type":"field","widgets_values":[7]}`, "", withField)},
+		"no nodes":                    {flow("", ""), []byte(`{"1":{"class_type":"Plain"}}`)},
 	} {
 		for _, raw := range workflows {
 			if got := sent(raw, info); !strings.Contains(got, reason) {

@@ -320,8 +320,9 @@ func (m *maker) fieldValue(n *node, g *graph, name string) json.RawMessage {
 	if v := n.sentValues(g)[name]; v != nil {
 		return v
 	}
+	m.fuel -= (len(g.Nodes) + len(g.Links)) / 100
 	for _, fed := range g.fedBy(name) {
-		if m.fuel -= 1 + len(g.Links)/100; m.fuel <= 0 {
+		if m.fuel--; m.fuel <= 0 {
 			break
 		}
 		v := m.widgets(fed.node)[fed.input.Name]
@@ -352,8 +353,12 @@ func (g *graph) fedBy(name string) (out []nodeInput) {
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b nodeInput) int {
-		return slices.Index(g.Inputs[at].Links, a.input.Link) - slices.Index(g.Inputs[at].Links, b.input.Link)
-	})
+	if len(out) > 1 {
+		order := map[id]int{}
+		for i, wire := range g.Inputs[at].Links {
+			order[wire] = i
+		}
+		slices.SortStableFunc(out, func(a, b nodeInput) int { return order[a.input.Link] - order[b.input.Link] })
+	}
 	return out
 }

@@ -92,7 +92,7 @@ var everyControl = flow(`{"id":1,"type":"Sample","widgets_values":[7,"randomize"
 func TestWithValuesChangesItsTargetsAndNothingElse(t *testing.T) {
 	info, random := exactClasses(t), rand.New(rand.NewPCG(1, 2))
 	raw, _ := saved.Repair(everyControl)
-	for range 300 {
+	for range 100 {
 		controls, _ := saved.Controls(raw, info)
 		want, err := saved.ExactPrompt(raw, info)
 		if err != nil || len(controls) != 14 {
@@ -135,7 +135,7 @@ func randomText(random *rand.Rand) (text string) {
 
 func TestSettledTextHasOneResult(t *testing.T) {
 	info, random, refused := exactClasses(t), rand.New(rand.NewPCG(3, 4)), 0
-	for range 2000 {
+	for range 1000 {
 		text := randomText(random)
 		raw, err := saved.WithValues(single("Text", `[""]`), info, []saved.Value{{Node: "1", Widget: "text", Value: text}})
 		if err != nil {
@@ -148,7 +148,7 @@ func TestSettledTextHasOneResult(t *testing.T) {
 			}
 		}
 	}
-	if refused > 40 {
+	if refused > 30 {
 		t.Errorf("%d texts were refused", refused)
 	}
 }

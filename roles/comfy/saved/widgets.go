@@ -34,7 +34,9 @@ const maxRows = 100
 func (m *maker) widgets(n *node) map[string]json.RawMessage { return m.read(n).out }
 
 func (m *maker) read(n *node) *widgetReader {
-	m.fuel -= n.weight()
+	if m.fuel -= n.weight(); m.fuel <= 0 {
+		return &widgetReader{node: n, out: map[string]json.RawMessage{}}
+	}
 	r := &widgetReader{node: n, values: n.list(), out: map[string]json.RawMessage{}}
 	_ = json.Unmarshal(n.Values, &r.named) // as some packs save them
 	if class, ok := m.info.Class(n.Type); ok {
