@@ -81,6 +81,13 @@ var bounds = map[string][]string{
 	"Files in one job":                                       {"roles/gateway/prompts.maxInputs"},
 	"All of `input` or `output`, named as a folder":          {"roles/gateway/internal/staging.MaxFiles", "roles/gateway/internal/staging.MaxInferredBytes"},
 	"Uploads for a path that is computed while the job runs": {"roles/gateway/internal/staging.MaxFiles", "roles/gateway/internal/staging.MaxInferredBytes"},
+	"One frame":                                              {"roles/gateway/internal/ffmpeg.stillTimeout", "roles/gateway/internal/ffmpeg.maxStill"},
+	"Frames whose source is remembered":                      {"roles/gateway/internal/lineage.maxRecords"},
+	"Sources of one take":                                    {"roles/gateway/internal/lineage.maxInputs"},
+	"Length of a cut":                                        {"roles/gateway/internal/cut.MaxClips", "roles/gateway/internal/cut.MaxMinutes"},
+	"Rendered cut":                                           {"roles/gateway/internal/render.MaxMinutes", "roles/gateway/internal/render.timeLimit"},
+	"Undo":                                                   nil, // in ui/desk/js/parts/cut-store.js
+	"Clips loaded ahead of playback":                         nil, // in ui/desk/js/parts/cut-video.js
 	"Request size, except uploads":                           nil, // of settings, which the documents' own test knows
 	"Request and image memory per user":                      nil,
 	"All files":                                              nil,

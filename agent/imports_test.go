@@ -217,7 +217,7 @@ var keepers = map[string][]string{
 	"github.com/chromedp":             {"deploy/test/browser"},
 	"github.com/anishathalye":         {"deploy/test/chaos/oracle"},
 	"github.com/alecthomas/kong":      {"agent", "agent/comfyume-agent", "agent/comfyume-agent/local/comfyume-connect"},
-	"golang.org/x/image":              {"roles/picture"}, // others would unpack strangers' pictures in the agent
+	"golang.org/x/image":              {"roles/picture"}, // others would unpack strangers' pictures in the agent; see drawsText
 	"github.com/hhrutter/tiff":        {"roles/picture"},
 	"github.com/gen2brain/avif":       {"roles/picture"},
 	"image/gif":                       {"roles/picture"},
@@ -257,12 +257,17 @@ func TestArrows(t *testing.T) {
 				t.Errorf("%s may not import %s", from, to)
 			}
 			for dep, homes := range keepers {
-				if (imp == dep || strings.HasPrefix(imp, dep+"/") || strings.HasPrefix(imp, dep+"-")) && !matches(from, homes) {
+				if (imp == dep || strings.HasPrefix(imp, dep+"/") || strings.HasPrefix(imp, dep+"-")) && !matches(from, homes) && !drawsText(imp) {
 					t.Errorf("%s may not import %s: only %s may", from, imp, strings.Join(homes, ", "))
 				}
 			}
 		}
 	}
+}
+
+// drawsText reports whether a package of x/image only draws with a built-in font, and so decodes nothing.
+func drawsText(path string) bool {
+	return matches(strings.TrimPrefix(path, "golang.org/x/image/"), []string{"font", "font/basicfont", "math/fixed"})
 }
 
 // isInternal reports whether Go already limits who imports the package. Such a package needs no

@@ -86,6 +86,8 @@ func (f *realFilm) render(t *testing.T, p *browser.Page) {
 			t.Errorf("the render has frames %d to %d of %+v", first, last, clip)
 		}
 	}
+	p.WaitText(fmt.Sprint("frame 1 of ", len(rendered)))
+	p.Type("l")
 	waitFor(t, p, "the render plays", playsWithAudio)
 	p.Type("k")
 	f.show(t, p, "render-in-player")

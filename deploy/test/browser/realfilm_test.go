@@ -176,6 +176,8 @@ func (f *realFilm) makeVariations(t *testing.T, p *browser.Page) {
 		t.Errorf("the take and its four variations have %d different pictures", len(pictures))
 	}
 	p.Click("^Play together$")
+	p.WaitText(fmt.Sprint(" of ", clipFrames))
+	p.Type("l")
 	waitFor(t, p, "all four play", `[...document.querySelectorAll(".variations video")].filter((v) => v.played.length > 0).length === 4`)
 	p.Type("k3")
 	wait(p, ".variations figure:nth-child(3) .star[aria-pressed=true]")
