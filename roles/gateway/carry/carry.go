@@ -9,6 +9,7 @@ package carry
 import (
 	"cmp"
 	"context"
+	"io"
 	"slices"
 	"strings"
 
@@ -38,9 +39,10 @@ type Config struct {
 	InputFile func(u cluster.User, value string) (files.File, bool) // finds a file of theirs by a graph's way of naming it
 	Blobs     blob.Store
 	Catalogue func() *catalogue.Table
-	Markers   func(context.Context, cluster.User) map[string]shared.Markers // comments by take ID; nil: there are none
-	Cut       func(*web.Call) (cut.Export, error)                           // nil: exports have no timeline
-	Known     *capabilities.Known                                           // nil: Sources says that paid services are unknown
+	Markers   func(context.Context, cluster.User) map[string]shared.Markers            // comments by take ID; nil: there are none
+	Cut       func(*web.Call) (cut.Export, error)                                      // nil: exports have no timeline
+	OpenClean func(context.Context, cluster.Ref) (blob.File, *io.SectionReader, error) // opens a blob without its metadata; required with Cut
+	Known     *capabilities.Known                                                      // nil: Sources says that paid services are unknown
 }
 
 // Carrier packs for everybody.
@@ -97,6 +99,7 @@ type download struct {
 	disposition string
 	refs        []cluster.Ref // its stored files
 	files       func(context.Context) ([]parcel.File, error)
+	uncleaned   []string // the names of the clips that keep their metadata
 }
 
 // serve sends the ZIP that plan describes, or a range of it, within the limits on exports.
@@ -123,7 +126,9 @@ func (k *Carrier) serve(c *web.Call, plan func() (download, error)) {
 	}
 	if c.QueryArgs().GetBool("check") {
 		c.Response.Header.Set("Cache-Control", "no-store")
-		c.JSON([]byte("{}"))
+		c.Answer(struct {
+			Uncleaned []string `json:"uncleaned,omitempty"`
+		}{d.uncleaned})
 		return
 	}
 	p, err := k.prepare(c, d)

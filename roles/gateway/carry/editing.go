@@ -16,6 +16,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/roles/gateway/internal/cut"
+	"github.com/ahelme/comfyume/roles/gateway/internal/scrub"
 	"github.com/ahelme/comfyume/roles/gateway/parcel"
 	"github.com/ahelme/comfyume/roles/gateway/web"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
@@ -24,7 +25,8 @@ import (
 var errEmptyCut = cluster.Errorf(cluster.NotFound, "Your cut has no clips yet. Star some takes, or add them on the Cut page.")
 
 // Editing is GET /workshop/cut/export.zip: the cut's media, timelines and sources. With notes=1 the
-// timelines include private notes and comments. It takes check=1 as Home does.
+// timelines include private notes and comments. It takes check=1 as Home does, and then lists the
+// clips whose metadata can't be removed.
 //
 // The ZIP has the layout of an OpenTimelineIO bundle, so it can be renamed to .otioz.
 func (k *Carrier) Editing(c *web.Call) {
@@ -35,15 +37,24 @@ func (k *Carrier) Editing(c *web.Call) {
 		}
 		name := parcel.Name(e.Timeline.Title + " for editing.zip")
 		d := download{disposition: mime.FormatMediaType("attachment", map[string]string{"filename": name})}
+		media := map[cluster.Ref]parcel.File{}
 		for _, clip := range e.Timeline.Clips {
-			if !clip.Gap {
-				d.refs = append(d.refs, clip.File.Ref)
+			if clip.Gap || media[clip.File.Ref].Open != nil {
+				continue
 			}
+			f, cleaned, err := k.forEditor(c.Life, &clip)
+			if err != nil {
+				return download{}, cut.ErrUnreadable(clip.Name)
+			}
+			if !cleaned {
+				d.uncleaned = append(d.uncleaned, clip.Name)
+			}
+			media[clip.File.Ref], d.refs = f, append(d.refs, clip.File.Ref)
 		}
 		if d.refs == nil {
 			return download{}, errEmptyCut
 		}
-		d.files = func(ctx context.Context) ([]parcel.File, error) { return k.packCut(ctx, c, &e) }
+		d.files = func(ctx context.Context) ([]parcel.File, error) { return k.packCut(ctx, c, &e, media), nil }
 		return d, nil
 	})
 }
@@ -55,7 +66,7 @@ func (k *Carrier) cut(c *web.Call) (cut.Export, error) {
 	return k.cfg.Cut(c)
 }
 
-func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export) ([]parcel.File, error) {
+func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export, files map[cluster.Ref]parcel.File) []parcel.File {
 	var used []*cut.Clip
 	paths, names := map[cluster.Ref]location{}, uniqueNames{}
 	t := timelineOf(e.Timeline, func(clip *cut.Clip) location {
@@ -69,14 +80,12 @@ func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export) ([]pa
 	var media []parcel.File
 	newest := int64(0)
 	for _, clip := range used {
-		f, err := k.tagged(c.Life, paths[clip.File.Ref].Path, clip)
-		if err = cmp.Or(ctx.Err(), err); err != nil {
-			return nil, cluster.Errorf(cluster.Unavailable, "%s can't be read at the moment. Try again in a minute.", clip.Name)
-		}
+		f := files[clip.File.Ref]
+		f.Name = paths[clip.File.Ref].Path
 		media, newest = append(media, f), max(newest, clip.File.Created)
 	}
 	all := k.cfg.Takes.All(c)
-	t.annotate(all, k.commentsOf(ctx, c), c.QueryArgs().GetBool("notes"))
+	t.annotate(all, e.Drafts, k.commentsOf(ctx, c), c.QueryArgs().GetBool("notes"))
 	out := append([]parcel.File{
 		written("version.txt", newest, []byte("1.0.0")),
 		written("content.otio", newest, t.otio()),
@@ -86,7 +95,7 @@ func (k *Carrier) packCut(ctx context.Context, c *web.Call, e *cut.Export) ([]pa
 	for i := range out {
 		out[i].Modified = c.TimeZone.Or(time.UTC).In(out[i].Modified)
 	}
-	return out, nil
+	return out
 }
 
 var (
@@ -109,33 +118,37 @@ func mediaName(clip *cut.Clip) (stem, ext string) {
 	return fmt.Sprintf("%s_%.6s", stem, clip.File.Ref), "." + cmp.Or(strings.ToLower(ascii(ext)), clip.Description.Format)
 }
 
-// tagged is a clip's file, with colour tags added if ComfyUI wrote none.
-func (k *Carrier) tagged(ctx context.Context, name string, clip *cut.Clip) (parcel.File, error) {
-	f := k.stored(ctx, name, clip.File)
-	if !clip.Description.UntaggedBT601 {
-		return f, nil
-	}
-	open := func() (taggedFile, error) {
-		original, err := k.cfg.Blobs.Open(ctx, clip.File.Ref)
-		if err != nil {
-			return taggedFile{}, err
+// forEditor returns a clip's file, not yet named, with colour tags added if ComfyUI wrote none. Its
+// metadata is removed where possible, because it can hold a workflow with API keys, or a location.
+func (k *Carrier) forEditor(ctx context.Context, clip *cut.Clip) (_ parcel.File, cleaned bool, _ error) {
+	open := func() (editorFile, error) {
+		original, content, err := k.cfg.OpenClean(ctx, clip.File.Ref)
+		clean := err == nil
+		if errors.Is(err, scrub.ErrUnsupported) {
+			if original, err = k.cfg.Blobs.Open(ctx, clip.File.Ref); err == nil {
+				content = io.NewSectionReader(original, 0, original.Size())
+			}
 		}
-		r, err := mediafile.WithColourTags(ctx, original, original.Size(), &clip.Description)
 		if err != nil {
-			return taggedFile{}, errors.Join(err, original.Close())
+			return editorFile{}, err
 		}
-		return taggedFile{r, original}, nil
+		if content, err = mediafile.WithColourTags(ctx, content, content.Size(), &clip.Description); err != nil {
+			return editorFile{}, errors.Join(err, original.Close())
+		}
+		return editorFile{content, original, clean}, nil
 	}
 	file, err := open()
 	if err != nil {
-		return f, err
+		return parcel.File{}, false, err
 	}
-	f.Size, f.Mark = file.Size(), f.Mark+" tagged"
+	f := k.stored(ctx, "", clip.File)
+	f.Size, f.Mark = file.Size(), f.Mark+" for editing"
 	f.Open = func() (parcel.Contents, error) { return open() }
-	return f, file.Close()
+	return f, file.cleaned, file.Close()
 }
 
-type taggedFile struct {
+type editorFile struct {
 	*io.SectionReader
 	io.Closer
+	cleaned bool
 }

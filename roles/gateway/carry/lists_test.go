@@ -32,7 +32,7 @@ func starredOf(list []packed) *timeline {
 		}
 	}
 	t := starredTimeline(chosen)
-	t.annotate(all, nil, true)
+	t.annotate(all, nil, nil, true)
 	return &t
 }
 

@@ -103,7 +103,7 @@ func (k *Carrier) pack(ctx context.Context, c *web.Call, chosen []takes.Take, la
 	t := homeTimeline(&e, list, in, all)
 	t.cutLost = all && err != nil
 	comments := k.commentsOf(ctx, c)
-	t.annotate(chosen, comments, c.QueryArgs().GetBool("notes"))
+	t.annotate(chosen, e.Drafts, comments, c.QueryArgs().GetBool("notes"))
 	out = append(out, lists(list, &t, newest, zone, model)...)
 	out = append(out, commentFiles(list, comments)...)
 	if all && len(t.events) > 0 {

@@ -45,6 +45,7 @@ type shotSources struct {
 	Name, Timecode, Range string
 	File                  string // in the ZIP; "" for a gap
 	Upload                bool
+	Frame                 *origin       // if the upload is an extracted frame
 	Above                 *tracedTake   // its take, if an earlier shot describes it
 	Takes                 []*tracedTake // its take and those that it came from, where they first appear
 }
@@ -91,6 +92,7 @@ func (k *Carrier) sources(ctx context.Context, c *web.Call, t *timeline, all []t
 	for i := range all {
 		tr.takes[all[i].ID] = &all[i]
 	}
+	uploadSource := k.cfg.Takes.UploadSource(c, all)
 	base := max(1, int64(math.Round(t.rate.Float())))
 	shots := make([]shotSources, len(t.events))
 	for i := range t.events {
@@ -103,11 +105,17 @@ func (k *Carrier) sources(ctx context.Context, c *web.Call, t *timeline, all []t
 		if e.Still {
 			s.Range = "still"
 		}
-		if !e.Gap {
-			first := len(tr.order)
-			tr.trace(ctx, e.Take, s.Number)
-			s.Takes = tr.order[first:]
+		if e.Gap {
+			continue
 		}
+		first := len(tr.order)
+		if !s.Upload {
+			tr.trace(ctx, e.Take, s.Number)
+		} else if source := uploadSource(e.File); source.Kind == lineage.KindFrame {
+			frame := tr.origin(ctx, source, s.Number)
+			s.Frame = &frame
+		}
+		s.Takes = tr.order[first:]
 	}
 	models := map[modelLicence]bool{}
 	var paid []*tracedTake

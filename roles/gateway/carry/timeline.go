@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"path"
+	"slices"
 	"sort"
 	"strings"
 	"unicode"
@@ -179,7 +180,8 @@ func (k *Carrier) commentsOf(ctx context.Context, c *web.Call) map[string]shared
 }
 
 // annotate adds comments to the events. Notes and private comments are only added if private is set.
-func (t *timeline) annotate(all []takes.Take, comments map[string]shared.Markers, private bool) {
+// A final also gets those of its draft.
+func (t *timeline) annotate(all []takes.Take, drafts map[string]string, comments map[string]shared.Markers, private bool) {
 	notes := map[string]string{}
 	for i := range all {
 		if private && all[i].Note != "" {
@@ -191,12 +193,19 @@ func (t *timeline) annotate(all []takes.Take, comments map[string]shared.Markers
 		if e.Gap {
 			continue
 		}
-		e.note = notes[e.Take]
-		for _, c := range comments[e.Take].Comments {
-			if m, used := t.place(e, c); used && (private || !c.Private) {
-				e.markers = append(e.markers, m)
+		var texts []string
+		for id := e.Take; id != ""; id = drafts[id] {
+			if notes[id] != "" {
+				texts = append(texts, notes[id])
+			}
+			for _, c := range comments[id].Comments {
+				if m, used := t.place(e, c); used && (private || !c.Private) {
+					e.markers = append(e.markers, m)
+				}
 			}
 		}
+		e.note = strings.Join(texts, " / ")
+		slices.SortStableFunc(e.markers, func(a, b marker) int { return cmp.Compare(a.frame, b.frame) })
 	}
 }
 

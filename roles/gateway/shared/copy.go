@@ -216,7 +216,7 @@ func (e *entry) passesOn(f files.File, err error) bool {
 // copyFile removes metadata first, because an input may be a take with a workflow of its own, or a photo
 // with a location.
 func (h *Handler) copyFile(c *web.Call, e *entry, f files.File, to files.Place) (files.Place, error) {
-	file, content, err := h.Store.openClean(c, f.Ref)
+	file, content, err := h.Store.OpenClean(c, f.Ref)
 	if e.passesOn(f, err) {
 		file, content, err = h.Store.openUnchanged(c, f.Ref)
 	}

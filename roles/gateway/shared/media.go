@@ -115,7 +115,7 @@ func (s *Store) Open(ctx context.Context, viewer sharing.Person, id int64, v Var
 	if ref == "" {
 		return nil, errNoVariant
 	}
-	file, content, err := s.openClean(ctx, ref)
+	file, content, err := s.OpenClean(ctx, ref)
 	if errors.Is(err, scrub.ErrUnsupported) {
 		if !e.mayKeepMetadata() || ref != e.file.Ref {
 			return nil, cluster.Errorf(cluster.Conflict, "This file can't be shown because its metadata can't be removed.")
@@ -207,8 +207,8 @@ func (s *Store) openUnchanged(ctx context.Context, ref cluster.Ref) (blob.File, 
 	return file, io.NewSectionReader(file, 0, file.Size()), nil
 }
 
-// openClean opens a blob and its content without metadata, or fails with scrub.ErrUnsupported.
-func (s *Store) openClean(ctx context.Context, ref cluster.Ref) (blob.File, *io.SectionReader, error) {
+// OpenClean opens a blob and its content without metadata, or fails with scrub.ErrUnsupported.
+func (s *Store) OpenClean(ctx context.Context, ref cluster.Ref) (blob.File, *io.SectionReader, error) {
 	file, err := s.open(ctx, ref)
 	if err != nil {
 		return nil, nil, err

@@ -72,7 +72,7 @@ func (h *Handler) uncleaned(c *web.Call) ([]string, error) {
 
 // checkCleanable fails with scrub.ErrUnsupported if a blob's metadata can't be removed.
 func (s *Store) checkCleanable(ctx context.Context, ref cluster.Ref) error {
-	file, _, err := s.openClean(ctx, ref)
+	file, _, err := s.OpenClean(ctx, ref)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ahelme/comfyume/cluster/files"
@@ -30,6 +31,14 @@ type links struct {
 func (d *Desk) Sources(c *web.Call, all []Take) func(context.Context, Take) []lineage.Source {
 	index := d.lineageIndex(c, d.names(c), all)
 	return func(ctx context.Context, t Take) []lineage.Source { return index.Sources(d.inputs(ctx, &t, true)) }
+}
+
+// UploadSource returns a function that finds where one of the caller's uploads came from.
+func (d *Desk) UploadSource(c *web.Call, all []Take) func(files.File) lineage.Source {
+	index := sync.OnceValue(func() *lineage.Index { return d.lineageIndex(c, d.names(c), all) })
+	return func(f files.File) lineage.Source {
+		return index().Sources([]lineage.Input{{Value: f.Place.Path(), Ref: f.Ref}})[0]
+	}
 }
 
 // Source returns the caller's take with an ID.

@@ -14,13 +14,14 @@ type Export struct {
 	Saved    bool              // false if Timeline was made from the starred takes
 	Starred  []string          // the IDs of all starred takes, in the order in which their shots were begun
 	Finals   map[string]string // the ID of each draft's overnight final
+	Drafts   map[string]string // the ID of each final's draft, which is always older
 	Names    map[string]string // the name to show for each ID
 }
 
-// Export returns the caller's cut. After an error, only Timeline and Saved are missing.
+// Export returns the caller's cut. It fails if a shot's file can't be read, and then only Timeline and Saved are missing.
 func (s *Service) Export(c *web.Call) (Export, error) {
 	lib := s.library(c)
-	e := Export{Finals: map[string]string{}, Names: map[string]string{}}
+	e := Export{Drafts: lib.drafts, Finals: map[string]string{}, Names: map[string]string{}}
 	begun := map[string]int{} // the position of each shot
 	position := func(id string) int { return begun[cmp.Or(lib.sources[id].shot, id)] }
 	for i, src := range slices.SortedFunc(maps.Values(lib.sources), oldestFirst) {
@@ -37,7 +38,7 @@ func (s *Service) Export(c *web.Call) (Export, error) {
 	}
 	slices.SortStableFunc(e.Starred, func(a, b string) int { return cmp.Compare(position(a), position(b)) })
 	t, revision, err := s.current(c, lib)
-	if err == nil {
+	if err = cmp.Or(err, t.checkReadable()); err == nil {
 		e.Timeline, e.Saved = t, revision != ""
 	}
 	return e, err

@@ -30,11 +30,12 @@ type source struct {
 type library struct {
 	sources  map[string]*source // by ID
 	finals   map[string]*source // the newest overnight final, by its draft's ID
+	drafts   map[string]string  // the ID of every final's draft
 	describe func(context.Context, files.File) (mediafile.Description, error)
 }
 
 func (s *Service) library(c *web.Call) *library {
-	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, describe: s.Media.Describe}
+	lib := &library{sources: map[string]*source{}, finals: map[string]*source{}, drafts: map[string]string{}, describe: s.Media.Describe}
 	names := s.Shots.Of(c, c.User)
 	for _, t := range s.Takes.All(c) {
 		name, shot := t.File.Place.Name, names.Of(&t.Take)
@@ -43,7 +44,7 @@ func (s *Service) library(c *web.Call) *library {
 		}
 		lib.sources[t.ID] = &source{id: t.ID, name: name, file: t.File, take: &t, shot: shot.Key}
 	}
-	lib.pairFinals()
+	lib.pairFinals(s.draftPaths(c.User))
 	for _, f := range s.Media.Uploads(c.User) {
 		id := "u" + fileID(&f)
 		lib.sources[id] = &source{id: id, name: f.Place.Name, file: f}
@@ -62,6 +63,11 @@ func unusable(err error) bool {
 	return cluster.CodeOf(err) == cluster.Invalid || cluster.CodeOf(err) == cluster.NotFound
 }
 
+// ErrUnreadable returns the error for a shot whose file exists but can't be read.
+func ErrUnreadable(name string) error {
+	return cluster.Errorf(cluster.Unavailable, "%s can't be read at the moment. Try again in a minute, or leave it out of the cut.", name)
+}
+
 // clip returns the whole of a take or an upload.
 func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 	src := l.sources[id]
@@ -76,11 +82,13 @@ func (l *library) clip(ctx context.Context, id string) (Clip, error) {
 	}
 	d, err := l.describe(ctx, src.file)
 	if err != nil {
-		return Clip{}, err
+		return Clip{}, ErrUnreadable(src.name)
 	}
 	s := shot{ID: id, Name: oneLine(src.name), Shot: src.shot, Frames: d.Frames, Out: d.Frames, Rate: d.Rate, Variable: d.Variable}
 	s.Width, s.Height = d.DisplaySize()
 	switch {
+	case (d.Format == "avif" || d.Format == "heif") && src.file.Proxies.Proxy == "":
+		return refuse("The server can't render AVIF or HEIF images. Save it as PNG or JPEG first.")
 	case d.Kind == mediafile.KindImage:
 		s.Still, s.Rate, s.Out = true, stillRate, stillSeconds*stillRate.Num
 	case d.Kind == mediafile.KindAnimation && src.file.Proxies.Millis == 0:
@@ -106,7 +114,8 @@ func clipOf(s shot) Clip {
 }
 
 // resolve finds a document's files. Of a file that exists, only the trim is taken from the document.
-func (l *library) resolve(ctx context.Context, d *document) (Timeline, error) {
+// A shot whose file can't be read stays as it was saved.
+func (l *library) resolve(ctx context.Context, d *document) Timeline {
 	clips := make([]Clip, len(d.Shots))
 	for i, s := range d.Shots {
 		c, err := l.clip(ctx, s.ID)
@@ -115,7 +124,9 @@ func (l *library) resolve(ctx context.Context, d *document) (Timeline, error) {
 			c = clipOf(s)
 			c.Gap = true
 		case err != nil:
-			return Timeline{}, err
+			c = clipOf(s)
+			c.Name, c.unreadable = l.sources[s.ID].name, true
+		case !s.Still && s.In == 0 && s.Out == s.Frames: // untrimmed, so a placeholder gets its real length
 		default:
 			out := max(1, rescale(s.Out, s.Rate, c.Rate))
 			if !c.Still {
@@ -126,5 +137,5 @@ func (l *library) resolve(ctx context.Context, d *document) (Timeline, error) {
 		}
 		clips[i] = c
 	}
-	return layOut(d.Title, clips), nil
+	return layOut(d.Title, clips)
 }

@@ -56,12 +56,12 @@ func viewOf(c *Clip) clipView {
 func (s *Service) Get(c *web.Call) {
 	lib := s.library(c)
 	t, revision, err := s.current(c, lib)
-	if err == nil && c.QueryArgs().GetBool("starred") {
-		t, err = lib.starred(c)
-	}
 	if err != nil {
 		c.Fail(err)
 		return
+	}
+	if c.QueryArgs().GetBool("starred") {
+		t = lib.starred(c)
 	}
 	out := timelineView{revision, t.Title, t.Rate, t.Width, t.Height, []clipView{}, []sourceView{}, MaxClips, MaxMinutes}
 	used := map[string]bool{}
@@ -117,11 +117,7 @@ func (s *Service) save(c *web.Call, d *document, revision string) (string, error
 	if err := d.validate(); err != nil {
 		return "", err
 	}
-	t, err := s.library(c).resolve(c, d)
-	if err != nil {
-		return "", err
-	}
-	return s.write(c, t, revision)
+	return s.write(c, s.library(c).resolve(c, d), revision)
 }
 
 // Add is POST /workshop/cut/add with {"ids"}. It appends the takes and uploads that aren't in the cut

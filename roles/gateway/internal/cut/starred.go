@@ -5,8 +5,13 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/takes"
+	gatewaytakes "github.com/ahelme/comfyume/roles/gateway/takes"
 )
 
 // RenderFolder is the subfolder of the output folder for rendered cuts. Starring a take there doesn't
@@ -15,7 +20,7 @@ const RenderFolder = "cuts"
 
 // starred makes a cut with one starred take of each shot, or its overnight final, in the order in which
 // the shots were begun. It prefers a video to a still, and then the newest take.
-func (l *library) starred(ctx context.Context) (Timeline, error) {
+func (l *library) starred(ctx context.Context) Timeline {
 	var order []string
 	candidates := map[string][]*source{} // by shot, the newest first
 	for _, src := range slices.SortedFunc(maps.Values(l.sources), oldestFirst) {
@@ -39,50 +44,79 @@ func (l *library) starred(ctx context.Context) (Timeline, error) {
 		if len(clips) == MaxClips {
 			break
 		}
-		best, err := l.best(ctx, candidates[key])
-		if err != nil {
-			return Timeline{}, err
-		}
+		best := l.best(ctx, candidates[key])
 		if best != nil && checkLimits(append(saved, best.saved)) == nil {
 			clips, saved = append(clips, *best), append(saved, best.saved)
 		}
 	}
-	return layOut(defaultTitle, clips), nil
+	return layOut(defaultTitle, clips)
 }
 
 // best returns the first video, or else the first still, or nil.
-func (l *library) best(ctx context.Context, candidates []*source) (still *Clip, _ error) {
+func (l *library) best(ctx context.Context, candidates []*source) (still *Clip) {
 	for _, src := range candidates {
-		switch c, err := l.clip(ctx, src.id); {
-		case unusable(err):
-		case err != nil:
-			return nil, err
-		case !c.Still:
-			return &c, nil
-		case still == nil:
-			still = &c
+		c, err := l.clip(ctx, src.id)
+		if kind := gatewaytakes.KindOf(src.file.Place.Name); err != nil {
+			if unusable(err) || kind != "film" && kind != "picture" {
+				continue
+			}
+			c = src.placeholder(kind == "picture")
 		}
+		if !c.Still {
+			return &c
+		}
+		still = cmp.Or(still, &c)
 	}
-	return still, nil
+	return still
+}
+
+// placeholder keeps the place of a starred take whose file, and so whose length, can't be read now.
+func (s *source) placeholder(still bool) Clip {
+	frames := stillSeconds * stillRate.Num
+	c := clipOf(shot{ID: s.id, Name: oneLine(s.name), Shot: s.shot, Frames: frames, Out: frames, Rate: stillRate, Still: still})
+	c.unreadable = true
+	return c
 }
 
 func (s *source) starred() bool { return s.take != nil && s.take.Mark == takes.Star }
 
+// draftPaths returns the path of the draft of each overnight job that is still listed. Finals from
+// earlier releases don't name their draft.
+func (s *Service) draftPaths(u cluster.User) map[string]string {
+	paths := map[string]string{}
+	s.Dailies(func(t *dailies.Table, _ *jobs.Table) {
+		for _, row := range t.All() {
+			if row.Job.ID.User == u {
+				paths[row.Last().Prompt] = row.Draft
+			}
+		}
+	})
+	return paths
+}
+
 // pairFinals finds each draft's newest overnight final that wasn't rejected. An overnight job renders
 // every output of the draft's job again, so outputs are paired by their node and place in the batch.
-func (l *library) pairFinals() {
+// Those of a deleted draft are unknown, so it is only paired with a job's single output.
+func (l *library) pairFinals(draftPaths map[string]string) {
 	type output struct{ job, item string }
-	made := map[output]string{}
+	made, byPath, outputs := map[output]string{}, map[string]string{}, map[string]int{}
+	for _, src := range l.sources {
+		outputs[src.file.Prompt]++
+	}
 	for _, src := range slices.SortedFunc(maps.Values(l.sources), oldestFirst) {
-		made[output{src.file.Prompt, src.file.Item}] = src.id
-		if src.take == nil || src.take.Mark == takes.Reject || src.take.Sequence != nil {
+		f := &src.file
+		id := cmp.Or(src.take.Provenance.FinalOf, byPath[draftPaths[f.Prompt]])
+		if draft := l.sources[id]; draft != nil {
+			id = made[output{draft.file.Prompt, f.Item}]
+		} else if outputs[f.Prompt] > 1 || !strings.HasSuffix(f.Item, "/0") {
+			id = ""
+		}
+		made[output{f.Prompt, f.Item}], byPath[f.Place.Path()] = src.id, src.id
+		if id == "" {
 			continue
 		}
-		id := src.take.Provenance.FinalOf
-		if draft := l.sources[id]; draft != nil {
-			id = made[output{draft.file.Prompt, src.file.Item}]
-		}
-		if id != "" {
+		l.drafts[src.id] = id
+		if src.take.Mark != takes.Reject && src.take.Sequence == nil {
 			l.finals[id] = src
 		}
 	}

@@ -1,6 +1,7 @@
 package cut
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -10,7 +11,9 @@ import (
 	"unicode"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/dailies"
 	"github.com/ahelme/comfyume/cluster/files"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 	"github.com/ahelme/comfyume/roles/gateway/media"
 	"github.com/ahelme/comfyume/roles/gateway/takes"
@@ -39,6 +42,7 @@ type Service struct {
 	Takes     *takes.Desk
 	Shots     *shots.Index
 	Media     *media.Store
+	Dailies   func(func(*dailies.Table, *jobs.Table))
 }
 
 // document is a saved cut. Its owner can also write it through /userdata, so it is validated when read.
@@ -134,9 +138,10 @@ func (s *Service) write(c *web.Call, t Timeline, revision string) (string, error
 }
 
 // Timeline returns the caller's cut, made from their starred takes if they haven't saved one.
+// It fails if a shot's file can't be read.
 func (s *Service) Timeline(c *web.Call) (Timeline, error) {
 	t, _, err := s.current(c, s.library(c))
-	return t, err
+	return t, cmp.Or(err, t.checkReadable())
 }
 
 func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision string, err error) {
@@ -144,9 +149,9 @@ func (s *Service) current(c *web.Call, lib *library) (t Timeline, revision strin
 	switch {
 	case err != nil:
 	case d == nil:
-		t, err = lib.starred(c)
+		t = lib.starred(c)
 	default:
-		t, err = lib.resolve(c, d)
+		t = lib.resolve(c, d)
 	}
 	return t, revision, err
 }

@@ -53,7 +53,18 @@ type Clip struct {
 	Still         bool  // one image, held for Length
 	Gap           bool  // the file was deleted or replaced; the clip keeps its length
 
-	saved shot
+	saved      shot
+	unreadable bool // the file exists but can't be read now; the clip has only what was saved
+}
+
+// checkReadable returns an error that names the first shot whose file can't be read.
+func (t Timeline) checkReadable() error {
+	for i := range t.Clips {
+		if t.Clips[i].unreadable {
+			return ErrUnreadable(t.Clips[i].Name)
+		}
+	}
+	return nil
 }
 
 // Frames returns the timeline's length.

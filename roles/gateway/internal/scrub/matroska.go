@@ -3,6 +3,7 @@ package scrub
 import (
 	"encoding/binary"
 	"math/bits"
+	"regexp"
 )
 
 // Element IDs, from RFC 9559.
@@ -18,6 +19,12 @@ const (
 	idTrackType  = 0x83
 	idCluster    = 0x1f43b675
 	idCues       = 0x1c53bb6b
+	idTags       = 0x1254c367
+	idTag        = 0x7373
+	idTargets    = 0x63c0
+	idSimpleTag  = 0x67c8
+	idTagName    = 0x45a3
+	idTagString  = 0x4487
 	idVoid       = 0xec
 )
 
@@ -25,10 +32,14 @@ const (
 var matroskaChildren = map[int64][]int64{
 	0: {idHeader, idSegment},
 	// The short IDs are the timestamp and blocks of a cluster of unknown size.
-	idSegment:  {idSeekHead, idInfo, idTracks, idCluster, idCues, 0xe7, 0xa0, 0xa3},
-	idSeekHead: {idSeek},
-	idInfo:     {0x2ad7b1, 0x4489, 0x4d80, 0x5741}, // time scale, duration, and the two required program names
-	idTracks:   {idTrackEntry},
+	idSegment:   {idSeekHead, idInfo, idTracks, idCluster, idCues, idTags, 0xe7, 0xa0, 0xa3},
+	idSeekHead:  {idSeek},
+	idInfo:      {0x2ad7b1, 0x4489, 0x4d80, 0x5741}, // time scale, duration, and the two required program names
+	idTags:      {idTag},                            // only those that hold a timecode
+	idTag:       {idTargets, idSimpleTag},
+	idTargets:   {0x68ca, 0x63c5}, // level and track
+	idSimpleTag: {idTagName, idTagString},
+	idTracks:    {idTrackEntry},
 	idTrackEntry: { // number, UID, type, flags, timing, codec, video, audio and encodings; not the names
 		0xd7, 0x73c5, idTrackType, 0xb9, 0x88, 0x55aa, 0x9c, 0x23e383, 0x23314f, 0x55ee, 0x41e4,
 		0x86, 0x63a2, 0x56aa, 0x56bb, 0xe0, 0xe1, 0x6d80,
@@ -52,7 +63,8 @@ func (p *parser) elements(parent, at, limit int64) {
 			return
 		}
 		switch {
-		case !oneOf(id, matroskaChildren[parent]...), id == idSeek && !p.seeksKeptElement(body, end):
+		case !oneOf(id, matroskaChildren[parent]...), id == idSeek && !p.seeksKeptElement(body, end),
+			oneOf(id, idTags, idTag, idSimpleTag) && !p.holdsTimecode(id, body, end):
 			p.void(end - at)
 		case matroskaChildren[id] != nil:
 			p.keep(at, body)
@@ -87,11 +99,34 @@ func (p *parser) seeksKeptElement(at, limit int64) bool {
 	for at < limit && p.ok() {
 		id, body, end := p.element(at, limit)
 		if p.require(end >= body) && id == idSeekID {
-			return end == body+4 && oneOf(p.bigEndian(body, 4), matroskaChildren[idSegment]...)
+			return end == body+4 && p.bigEndian(body, 4) != idTags && oneOf(p.bigEndian(body, 4), matroskaChildren[idSegment]...)
 		}
 		at = end
 	}
 	return false
+}
+
+// timecodeTag matches a tag's name followed by its value.
+var timecodeTag = regexp.MustCompile(`^(?i:timecode)\d\d:\d\d:\d\d[:;.]\d{2,3}\x00*$`)
+
+// holdsTimecode reports whether a simple tag is a timecode, or a list of tags contains one.
+func (p *parser) holdsTimecode(parent, at, limit int64) bool {
+	const maxText = 32
+	text := ""
+	for at < limit && len(text) <= maxText && p.ok() {
+		id, body, end := p.element(at, limit)
+		switch {
+		case !p.require(end >= body), !oneOf(id, matroskaChildren[parent]...), id == idTargets:
+		case parent == idSimpleTag && end-body > maxText:
+			return false
+		case parent == idSimpleTag:
+			text += p.text(body, end-body)
+		case p.holdsTimecode(id, body, end):
+			return true
+		}
+		at = end
+	}
+	return at == limit && timecodeTag.MatchString(text)
 }
 
 // void appends a void element of the given total size, which is at least 2.

@@ -1,5 +1,5 @@
 // Starts export downloads. A browser shows a refused download only as "failed", so the page asks first and shows the reason.
-import { button, dialog, el, toast } from "./dom.js";
+import { button, dialog, el, icon, toast } from "./dom.js";
 import { get } from "./gate.js";
 
 /** @type {Element | null} The message about the last refusal, which stays until it is closed. */
@@ -8,14 +8,15 @@ let refusal = null;
 /**
  * Starts a download, or shows why the server would refuse it.
  * @param {string} href
+ * @param {(answer: {uncleaned?: string[]}) => boolean} [accept] Decides whether to go on, given the server's answer.
  * @returns {Promise<boolean>} Whether it started.
  */
-async function download(href) {
+async function download(href, accept = () => true) {
   refusal?.remove();
   const address = new URL(href, location.href);
   address.searchParams.set("check", "1");
   try {
-    await get(address.href);
+    if (!accept(await get(address.href))) return false;
   } catch (error) {
     toast(/** @type {Error} */ (error).message, null, "bad");
     refusal = document.querySelector("#toasts > [data-tone=bad]:last-child");
@@ -41,14 +42,28 @@ export async function startExport(event) {
 /** Opens the dialog that downloads the saved cut for an editor. */
 export function exportForEditing() {
   const notes = el("input", { type: "checkbox" });
+  const words = el("p"), warning = el("div.notice", { "data-tone": "bad", role: "alert", hidden: true }, icon("alert"), words);
+  /** @type {(answer: {uncleaned?: string[]}) => string} Shows which clips keep their metadata. */
+  const warn = ({ uncleaned = [] }) => {
+    warning.hidden = !uncleaned.length;
+    words.textContent = warning.hidden ? ""
+      : `Metadata can't be removed from: ${uncleaned.join("; ")}. Anyone who gets the ZIP may see an embedded workflow, API keys or a location.`;
+    return words.textContent;
+  };
+  const checked = get("cut/export.zip?check=1").then(warn, () => {}); // download reports a refusal
   dialog({
     title: "Export for editing",
     body: el("div.stack",
       el("p", "Download your cut as one ZIP: its clips, an OpenTimelineIO timeline and an EDL, with comments as markers."),
       el("p.quiet", "The ZIP also has a Sources page, which shows your prompts and models to anyone you send it to."),
+      warning,
       el("label.choice", notes, "Include private notes", el("small", "Your notes on takes, and private comments, appear in the timelines."))),
     yes: "Download ZIP",
-    do: () => download(notes.checked ? "cut/export.zip?notes=1" : "cut/export.zip"),
+    do: async () => {
+      const seen = words.textContent; // a warning that is new needs another click
+      await checked;
+      return download(notes.checked ? "cut/export.zip?notes=1" : "cut/export.zip", (answer) => ["", seen].includes(warn(answer)));
+    },
   });
 }
 
