@@ -1,0 +1,299 @@
+//go:build browser
+
+package browser_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"github.com/ahelme/comfyume/deploy/test/browser"
+	"github.com/ahelme/comfyume/deploy/test/e2e"
+)
+
+type queuedTake struct {
+	ID, Kind, Prompt, Seed, Mark, Batch string
+	ShotTitle                           string `json:"shot_title"`
+}
+
+// waitForTakes waits until the participant has n takes and no jobs, and returns the takes, newest first.
+func waitForTakes(t *testing.T, c *e2e.Client, n int) []queuedTake {
+	t.Helper()
+	var list struct{ Takes []queuedTake }
+	e2e.Until(t, 2*time.Minute, fmt.Sprint(n, " takes"), func() bool {
+		allEnded(t, c)
+		list.Takes = nil
+		c.JSON(t, "GET", "/workshop/takes", nil, &list)
+		return len(list.Takes) >= n
+	})
+	if len(list.Takes) != n {
+		t.Fatalf("there are %d takes, want %d: %+v", len(list.Takes), n, list.Takes)
+	}
+	return list.Takes
+}
+
+// emptyDesk opens the Desk once the gateway knows the GPU's nodes. Until then, it declines every template.
+func emptyDesk(t *testing.T) (*e2e.Agent, *e2e.Client, *browser.Page) {
+	t.Helper()
+	a := start(t, usual)
+	ann := a.Client("user001")
+	e2e.Until(t, 2*time.Minute, "a template has a form", func() bool {
+		var form struct{ Fields []any }
+		ann.JSON(t, "GET", "/workshop/new?template=sketch_text_to_image.json", nil, &form)
+		return len(form.Fields) > 0
+	})
+	return a, ann, deskPage(t, a, "desk")
+}
+
+// becomes waits until a JavaScript expression has a value.
+func becomes(t *testing.T, p *browser.Page, expression, want string) {
+	t.Helper()
+	got := ""
+	defer func() {
+		if got != want {
+			t.Logf("%s is %s", expression, got)
+			p.Explain()
+		}
+	}()
+	e2e.Until(t, 2*time.Minute, expression+" is "+want, func() bool {
+		got = p.Text("String(" + expression + ")")
+		return got == want
+	})
+}
+
+// onPhoneAndLaptop checks the page on a phone, and on a laptop if screenshots are kept. It leaves it at a laptop's size.
+func onPhoneAndLaptop(t *testing.T, p *browser.Page, name string) {
+	t.Helper()
+	for _, width := range []int64{390, 1440} {
+		p.Screen(width, 844, false)
+		p.When(`document.getAnimations().every((a) => a.playState !== "running" || a.effect.getTiming().iterations === Infinity)`)
+		if width == 390 || os.Getenv("COMFYUME_SCREENSHOTS") != "" {
+			look(t, p, fmt.Sprintf("new-take-%s-%d", name, width))
+		}
+	}
+}
+
+// typePrompt waits for a form, whose prompt must have the focus, and types.
+func typePrompt(t *testing.T, p *browser.Page, text string) {
+	t.Helper()
+	becomes(t, p, `document.activeElement.matches("[data-new-take] [name=prompt]")`, "true")
+	p.Type(text)
+}
+
+const (
+	framesTogether = `[...document.querySelectorAll(".variations video")].map((v) => v.seeking || !v.paused ? "moving" : Math.floor(v.currentTime * 24))`
+	audible        = `[...document.querySelectorAll(".variations video")].map((v) => v.muted ? "-" : "on")`
+)
+
+// loseFirstAnswer lets the first request for a new take reach the server, and then fails it.
+const loseFirstAnswer = `(() => {
+	const { fetch } = window;
+	window.fetch = async (url, options) => {
+		const answer = await fetch(url, options);
+		if (url !== "new") return answer;
+		window.fetch = fetch;
+		throw new TypeError("Failed to fetch");
+	};
+	return "";
+})()`
+
+func TestFromAPromptToTheNextShot(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("ffmpeg"); err != nil {
+		t.Skip("ffmpeg is not installed: the next shot was not tested")
+	}
+	a, ann, p := emptyDesk(t)
+	wait(p, "[data-template]")
+	onPhoneAndLaptop(t, p, "empty-desk")
+
+	// A template that only ComfyUI can queue says why.
+	p.ClickOn(`[data-template^=with_progress]`, 1)
+	p.WaitText("is from a node pack")
+	wait(p, `dialog a[href*="template=with_progress"]`)
+	onPhoneAndLaptop(t, p, "declined")
+	p.Click("^Cancel$")
+
+	// A still. A lost answer keeps the prompt, and trying again queues nothing twice.
+	p.ClickOn(`[data-template^=sketch_text_to_image]`, 1)
+	typePrompt(t, p, "A harbour")
+	p.Text(loseFirstAnswer)
+	p.Click("^Queue take$")
+	p.WaitText("Can't connect")
+	p.Text(`[0, 1].map(() => document.querySelector("dialog [data-yes]").click()), ""`)
+	becomes(t, p, `document.querySelector("dialog")`, "null")
+	if got := waitForTakes(t, ann, 1)[0]; got.Prompt != "A harbour" || got.ShotTitle != "A harbour" {
+		t.Errorf("the still is %+v", got)
+	}
+
+	// A video from that still, in three clicks.
+	p.WaitText("Latest take: A harbour")
+	p.Click("^New take$")
+	wait(p, "dialog [data-template]")
+	onPhoneAndLaptop(t, p, "templates")
+	p.ClickOn(`dialog [data-template^=sketch_image_to_video]`, 1)
+	typePrompt(t, p, "Boats drift")
+	becomes(t, p, `document.querySelector(".picker .chosen").textContent`, "Take 1 · A harbour")
+	wait(p, ".picker .preview img")
+	onPhoneAndLaptop(t, p, "form")
+	p.Click("^Queue take$")
+	video := waitForTakes(t, ann, 2)[0]
+
+	// Four variations, in two.
+	p.WaitText("Latest take: Boats drift")
+	p.Click("^Variations$")
+	wait(p, "[data-new-take=variations]")
+	p.WaitText("of GPU time")
+	onPhoneAndLaptop(t, p, "variations")
+	p.Click("^Queue 4 takes$")
+	batch, seeds := waitForTakes(t, ann, 6)[:4], map[string]bool{video.Seed: true}
+	slices.Reverse(batch)
+	for _, take := range batch {
+		if seeds[take.Seed] || take.Kind != "film" || take.Prompt != "Boats drift" || take.ShotTitle != "Boats drift" {
+			t.Errorf("a variation is %+v", take)
+		}
+		seeds[take.Seed] = true
+	}
+	p.WaitText("Your variations are ready")
+	onPhoneAndLaptop(t, p, "ready")
+
+	// They step and play together, and one of them is heard.
+	p.Click("^Play together$")
+	for _, take := range batch {
+		p.WaitText("Seed " + take.Seed)
+	}
+	p.WaitText(" of 48")
+	p.Type(kb.Home + strings.Repeat(kb.ArrowRight, 5))
+	becomes(t, p, framesTogether, "5,5,5,5")
+	becomes(t, p, audible, "on,-,-,-")
+	p.ClickOn(".variations .listen", 1)
+	becomes(t, p, audible, "-,-,-,on")
+	becomes(t, p, framesTogether, "5,5,5,5")
+	p.Type("l")
+	becomes(t, p, `[...document.querySelectorAll(".variations video")].every((v) => v.played.length > 0)`, "true")
+	p.Type(kb.End + "3")
+	becomes(t, p, framesTogether, "47,47,47,47")
+	e2e.Until(t, 2*time.Minute, "the third is starred", func() bool { return waitForTakes(t, ann, 6)[1].Mark == "star" })
+	onPhoneAndLaptop(t, p, "together")
+
+	// Run again offers new seeds.
+	p.ClickOn(".variations figure:nth-child(3) figcaption button:last-child", 1)
+	p.Click("^Run again$")
+	p.WaitText("You already have this take")
+	onPhoneAndLaptop(t, p, "repeat")
+	p.Click("^New seeds$")
+	if got := waitForTakes(t, ann, 7)[0]; seeds[got.Seed] {
+		t.Errorf("the new take has the old seed %s", got.Seed)
+	}
+
+	// The next shot, in two clicks from the player.
+	checkSource := func(count int, prompt string) {
+		t.Helper()
+		var next struct {
+			Prompt string
+			From   []struct{ Kind, Take string }
+		}
+		ann.JSON(t, "GET", "/workshop/takes/"+waitForTakes(t, ann, count)[0].ID, nil, &next)
+		if next.Prompt != prompt || len(next.From) != 1 || next.From[0].Kind != "frame" || next.From[0].Take != batch[2].ID {
+			t.Errorf("the next shot is %+v, want %q from a frame of %s", next, prompt, batch[2].ID)
+		}
+	}
+	p.Click("^Use this frame$")
+	typePrompt(t, p, "A ferry")
+	p.Click("^Queue take$")
+	checkSource(8, "A ferry")
+
+	// In an image field, a video means its last frame.
+	p.Goto(a.URL + "/user001/workshop/takes")
+	p.Click("^New take$")
+	p.ClickOn(`dialog [data-template^=sketch_image_to_video]`, 1)
+	typePrompt(t, p, "Gulls")
+	p.Click("^Change$")
+	p.WaitText("Last frame")
+	onPhoneAndLaptop(t, p, "picker")
+	p.ClickOn(`.picker .tiles [title^="Take 4"]`, 1)
+	p.Click("^Queue take$")
+	checkSource(9, "Gulls")
+}
+
+// chooseFile gives a file field an image, as the browser's file chooser would.
+const chooseFile = `new OffscreenCanvas(64, 64).getContext("2d").canvas.convertToBlob().then((image) => {
+	const input = document.querySelector(".picker [type=file]"), transfer = new DataTransfer();
+	transfer.items.add(new File([image], "<b>wall.png"));
+	input.files = transfer.files;
+	return String(input.dispatchEvent(new Event("change")));
+})`
+
+func TestNewTakeUploadsWarnsOfRepeatsAndVariesASetting(t *testing.T) {
+	t.Parallel()
+	a, ann, p := emptyDesk(t)
+	set := func(name, value string) {
+		p.Text(fmt.Sprintf(`Object.assign(document.querySelector("dialog [name=%s]"), { value: %q }).dispatchEvent(new Event("change", { bubbles: true })), ""`, name, value))
+	}
+
+	p.ClickOn(`[data-template^=sketch_image_to_video]`, 1)
+	typePrompt(t, p, "Rain")
+	p.Click("^Queue take$")
+	p.WaitText("Start image: choose or upload an image.")
+	p.Text(chooseFile)
+	wait(p, ".picker .preview img")
+	p.Click("^Change template$")
+	p.ClickOn(`dialog [data-template^=sketch_text_to_image]`, 1)
+	becomes(t, p, `document.querySelector("dialog [name=prompt]")?.value`, "Rain")
+	const seed = "1125899906842624"
+	set("seed", seed)
+	p.Click("^Queue take$")
+	first := waitForTakes(t, ann, 1)[0]
+	if first.Seed != seed {
+		t.Errorf("the seed is %s, want %s", first.Seed, seed)
+	}
+
+	// The same values again.
+	p.WaitText("Latest take: Rain")
+	p.Click("^New take$")
+	p.ClickOn(`dialog [data-template^=sketch_text_to_image]`, 1)
+	typePrompt(t, p, "Rain")
+	set("seed", seed)
+	p.Click("^Queue take$")
+	p.WaitText("Queue anyway")
+	onPhoneAndLaptop(t, p, "repeat-in-form")
+	p.Click("^New seeds$")
+	if got := waitForTakes(t, ann, 2)[0]; got.Seed == seed || got.Prompt != "Rain" {
+		t.Errorf("the second take is %+v", got)
+	}
+
+	// The link in ComfyUI's notice opens Variations.
+	p.Goto(a.URL + "/user001/workshop/desk?variations=" + first.ID)
+	wait(p, "[data-new-take=variations]")
+	set("vary", "Width")
+	set("count", "3")
+	for i, width := range []string{"128", "192", "256"} {
+		set(fmt.Sprint("value-", i+1), width)
+	}
+	onPhoneAndLaptop(t, p, "vary-setting")
+	p.Click("^Queue 3 takes$")
+	for _, take := range waitForTakes(t, ann, 5)[:3] {
+		if take.Seed != seed {
+			t.Errorf("varying the width changed the seed to %s", take.Seed)
+		}
+	}
+
+	// Three selected stills are compared in the same grid.
+	p.Goto(a.URL + "/user001/workshop/takes")
+	p.WaitText("Your variations are ready")
+	onPhoneAndLaptop(t, p, "takes")
+	for _, n := range []string{"2", "3", "4"} {
+		p.ClickOn(`.cell[title^="Take `+n+`"] .pick`, 1)
+	}
+	p.Click("^Compare$")
+	for _, label := range []string{"Width 128", "Width 192", "Width 256"} {
+		p.WaitText(label)
+	}
+	becomes(t, p, `[...document.querySelectorAll(".variations img")].map((img) => img.naturalWidth)`, "128,192,256")
+	onPhoneAndLaptop(t, p, "stills")
+}
