@@ -37,6 +37,9 @@ func hasTrimmedCut(a *e2e.Agent) bool {
 		Title string
 		Clips []clip
 	}
+	if code, _, _, err := a.Client("user001").Do("GET", "/view?type=input&filename=plate.mp4", nil); err != nil || code != 200 {
+		return false
+	}
 	_, _, raw, err := a.Client("user001").Do("GET", "/workshop/cut", nil)
 	return err == nil && json.Unmarshal(raw, &got) == nil && got.Title == "Rain" && slices.Equal(got.Clips, []clip{{In: 5, Out: 20}})
 }
@@ -79,6 +82,6 @@ func TestCutIsRestoredFromABackup(t *testing.T) {
 	if out, err := command(t, "backup", "restore", "--env-file="+kit, "--state-dir="+dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	b := e2e.Start(t, e2e.Options{StateDir: dir, SharedFrontend: true})
+	b := e2e.Start(t, e2e.Options{StateDir: dir, SharedFrontend: true, Args: []string{"--backup-to=" + k.spec}}) // the files come from there
 	e2e.Until(t, 2*time.Minute, "the cut is back", func() bool { return hasTrimmedCut(b) })
 }
