@@ -1,21 +1,31 @@
 package nodes
 
 import (
+	"bytes"
 	"crypto/sha256"
+	_ "embed" // for labelPNG
 	"fmt"
 	"image"
+	"image/png"
 	"math"
 	"math/rand/v2"
-
-	"golang.org/x/image/font"
-	"golang.org/x/image/font/basicfont"
-	"golang.org/x/image/math/fixed"
+	"sync"
 
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 )
 
-// standInLabel is drawn on every generated frame, so that nobody takes it for a model's result.
-const standInLabel = "Sketch stand-in (no AI model)"
+// labelPNG reads "Sketch stand-in (no AI model)". Every generated frame has it, so that nobody takes it for a model's result.
+//
+//go:embed label.png
+var labelPNG []byte
+
+var standInLabel = sync.OnceValue(func() *image.Gray {
+	decoded, err := png.Decode(bytes.NewReader(labelPNG))
+	if err != nil {
+		panic(err) // it is part of the program
+	}
+	return decoded.(*image.Gray)
+})
 
 // generatorClasses stand in for an image model and a video model. They are listed as core nodes, because the Desk
 // declines workflows with nodes from a pack.
@@ -174,14 +184,11 @@ func (m *Images) zoom(from *Images, factor, centreX, centreY float64) {
 
 // label writes standInLabel on a black bar along the bottom.
 func (m *Images) label() {
-	const barHeight = 16
-	scale := max(1, m.H/270)
-	text := image.NewAlpha(image.Rect(0, 0, m.W, barHeight))
-	(&font.Drawer{Dst: text, Src: image.Opaque, Face: basicfont.Face7x13, Dot: fixed.P(5, 12)}).DrawString(standInLabel)
-	top := m.H - barHeight*scale
+	text, scale := standInLabel(), max(1, m.H/270)
+	top := m.H - text.Rect.Dy()*scale
 	for y := max(top, m.H*3/4); y < m.H; y++ {
 		for x := range m.W {
-			level := 0.8 * float32(text.AlphaAt(x/scale, (y-top)/scale).A) / 255
+			level := 0.8 * float32(text.GrayAt(x/scale, (y-top)/scale).Y) / 255
 			m.mix(x, y, rgb{level, level, level}, 1)
 		}
 	}
