@@ -112,7 +112,7 @@ var law = map[string]rule{
 	"GET /workshop/shared": {own, at("/workshop/shared")}, "GET /workshop/shared/{share}": {own, shareAt("")}, "GET /workshop/shared/{share}/media": {own, shareAt("/media")},
 	"GET /workshop/shared/{share}/markers.edl": {own, shareAt("/markers.edl")}, "GET /workshop/shared/{share}/markers.csv": {own, shareAt("/markers.csv")},
 	"GET /workshop/shared/{share}/comments": {own, shareAt("/comments")}, "POST /workshop/shared/{share}/comments": {acts, nil}, "POST /workshop/shared/{share}/comments/{comment}/remove": {acts, nil},
-	"GET /workshop/takes/{take}/share":  {own, nil},
+	"GET /workshop/takes/{take}/share":  {own, func(b belongings) []string { return []string{"/workshop/takes/" + b.take + "/share"} }},
 	"POST /workshop/takes/{take}/share": {acts, nil}, "POST /workshop/shared/{share}/withdraw": {acts, nil}, "POST /workshop/shared/{share}/copy": {acts, nil}, "POST /workshop/shared/{share}/read": {acts, nil},
 
 	"GET /workshop/cut": {own, at("/workshop/cut")}, "POST /workshop/cut": {acts, nil}, "POST /workshop/cut/add": {acts, nil},
@@ -127,7 +127,7 @@ var law = map[string]rule{
 
 	"GET /workshop/desk": {own, at("/workshop/desk")}, "GET /workshop/takes": {own, at("/workshop/takes")}, "GET /workshop/takes/home.zip": {own, at("/workshop/takes/home.zip")}, "GET /workshop/ui/{file...}": {shared, nil},
 	"GET /workshop/cut/export.zip": {own, at("/workshop/cut/export.zip")},
-	"GET /workshop/cut/render":     {own, nil}, "POST /workshop/cut/render": {acts, nil}, "POST /workshop/cut/render/cancel": {acts, nil},
+	"GET /workshop/cut/render":     {own, at("/workshop/cut/render")}, "POST /workshop/cut/render": {acts, nil}, "POST /workshop/cut/render/cancel": {acts, nil},
 
 	"GET /vhs/viewvideo": {own, clipAt("/vhs/viewvideo")}, "GET /viewvideo": {own, clipAt("/viewvideo")}, "GET /vhs/viewaudio": {own, clipAt("/vhs/viewaudio")},
 	"GET /vhs/queryvideo": {own, clipAt("/vhs/queryvideo")}, "GET /vhs/getpath": {own, at("/api/vhs/getpath?path=input/")}, "GET /getpath": {own, at("/getpath?path=output/")},
@@ -460,7 +460,8 @@ func (c *court) belongs(b belongings) map[string]string {
 			a := c.send(l, ask{user: b.user, method: method, target: target})
 			text := a.body + fmt.Sprint(a.header)
 			counts := strings.Contains(a.body, `"queue_remaining":2`) || route == "GET /vhs/queryvideo" && strings.Contains(a.body, `"frames":81`)
-			if a.status != 200 || !strings.Contains(text, b.named) && !strings.Contains(text, b.inside) && !counts {
+			noNames := strings.Contains(a.body, `{"uncleaned":`) || route == "GET /workshop/cut/render"
+			if a.status != 200 || !strings.Contains(text, b.named) && !strings.Contains(text, b.inside) && !counts && !noNames {
 				c.t.Errorf("%s finds nothing of theirs at %s %s: %d %.200s", b.user, method, target, a.status, a.body)
 			}
 			out[method+" "+target] = a.body
