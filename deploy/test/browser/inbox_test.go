@@ -121,7 +121,7 @@ func TestInboxIsOnEveryPage(t *testing.T) {
 		p.Goto(pages + page)
 		p.WaitText(text)
 		inboxShows(t, p, "Screening in five minutes", "Paused", "Inbox 4")
-		if got := p.Text(`[...document.querySelectorAll("#top nav a")].map((a) => a.textContent).join()`); got != "Desk,Takes,Shared,Overnight,Uploads,Help" {
+		if got := p.Text(`[...document.querySelectorAll("#top nav a")].map((a) => a.textContent).join()`); got != "Desk,Takes,Cut,Shared,Overnight,Uploads,Help" {
 			t.Errorf("the navigation of %s is %s", page, got)
 		}
 		if got := p.Text(`String(document.querySelector("#inbox").offsetHeight <= 48)`); got != "true" {
