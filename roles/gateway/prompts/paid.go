@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/roles/comfy"
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/web"
@@ -98,7 +99,7 @@ func (p *Queue) SubmitOwn(c *web.Call, body []byte) (comfy.PromptResponse, error
 	if comfy.Workflow(req.ExtraData) != nil {
 		from = pageRequest
 	}
-	resp, err := p.submit(c, c.User, req, from)
+	resp, err := p.submit(c, c.User, req, from, jobs.Provenance{})
 	if err == nil {
 		p.credentials.set(c.User, req.Secrets)
 	}
@@ -108,6 +109,11 @@ func (p *Queue) SubmitOwn(c *web.Call, body []byte) (comfy.PromptResponse, error
 // Repeat is Submit for a job that its own user repeats. The body was rebuilt from history, which
 // has no credentials, so a workflow with a paid node gets the user's latest ones or is refused.
 func (p *Queue) Repeat(ctx context.Context, user cluster.User, body []byte) (comfy.PromptResponse, error) {
+	return p.Retry(ctx, user, body, jobs.Provenance{})
+}
+
+// Retry is Repeat for a job that replaces a failed one, and keeps its batch, template and source take.
+func (p *Queue) Retry(ctx context.Context, user cluster.User, body []byte, origin jobs.Provenance) (comfy.PromptResponse, error) {
 	req, err := comfy.ParsePromptRequest(body)
 	if err != nil {
 		return comfy.PromptResponse{}, err
@@ -115,7 +121,7 @@ func (p *Queue) Repeat(ctx context.Context, user cluster.User, body []byte) (com
 	if err := p.addCredentials(user, req); err != nil {
 		return comfy.PromptResponse{}, err
 	}
-	return p.submit(ctx, user, req, ownRequest)
+	return p.submit(ctx, user, req, ownRequest, origin)
 }
 
 // addCredentials gives a request with a paid node the user's latest credentials, or refuses it.

@@ -104,7 +104,7 @@ func (p *Queue) Submit(ctx context.Context, user cluster.User, body []byte) (com
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
-	return p.submit(ctx, user, req, anyRequest)
+	return p.submit(ctx, user, req, anyRequest, jobs.Provenance{})
 }
 
 // sender says whether a request's credentials are known to be those of the job's user.
@@ -116,7 +116,7 @@ const (
 	pageRequest // an own request with a workflow, as ComfyUI's page sends it
 )
 
-func (p *Queue) submit(ctx context.Context, user cluster.User, req *comfy.PromptRequest, from sender) (comfy.PromptResponse, error) {
+func (p *Queue) submit(ctx context.Context, user cluster.User, req *comfy.PromptRequest, from sender, origin jobs.Provenance) (comfy.PromptResponse, error) {
 	if len(req.ClientID) > jobview.MaxClientID {
 		// It stands in the row; a page's own is a UUID.
 		return comfy.PromptResponse{}, comfy.NewPromptError("invalid_client_id", "Invalid client_id", fmt.Sprintf("Use at most %d bytes.", jobview.MaxClientID))
@@ -137,6 +137,8 @@ func (p *Queue) submit(ctx context.Context, user cluster.User, req *comfy.Prompt
 	if err != nil {
 		return comfy.PromptResponse{}, err
 	}
+	origin.Fingerprint = cmd.Recipe.Provenance.Fingerprint
+	cmd.Recipe.Provenance = origin
 	resp, err := p.enqueue(ctx, &Prepared{cmd, req, w}, from)
 	if err == nil && from == pageRequest && p.cfg.PageQueued != nil {
 		p.cfg.PageQueued(ctx, cmd)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
@@ -84,18 +85,26 @@ func newGrouper(cfg Config) *sequence.Grouper {
 }
 
 // results returns the caller's output files, including those in the bin.
-func (d *Desk) results(c *web.Call, names *shots.List) (results []sequence.Result) {
+func (d *Desk) results(c *web.Call, names *shots.List) []sequence.Result {
+	return d.resultsOf(c.User, names, func(t *takes.Table, path string) takes.Take { return storedRow(c, t, path) })
+}
+
+// resultsOf is results for any user. Without names, shots are told apart by their stored keys.
+func (d *Desk) resultsOf(u cluster.User, names *shots.List, rowOf func(*takes.Table, string) takes.Take) (results []sequence.Result) {
 	d.cfg.Tables.Takes(func(t *takes.Table, ft *files.Table) {
-		ft.Results(c.User, func(f *files.File) {
-			results = append(results, sequence.Result{File: *f, Row: storedRow(c, t, f.Place.Path())})
+		ft.Results(u, func(f *files.File) {
+			results = append(results, sequence.Result{File: *f, Row: rowOf(t, f.Place.Path())})
 		})
-		ft.Binned(c.User, func(f *files.File) {
+		ft.Binned(u, func(f *files.File) {
 			// The row may belong to a newer file of the same name.
-			if row := storedRow(c, t, f.Place.Path()); f.Prompt != "" && row.Prompt == f.Prompt {
+			if row := rowOf(t, f.Place.Path()); f.Prompt != "" && row.Prompt == f.Prompt {
 				results = append(results, sequence.Result{File: *f, Row: row, Removed: true})
 			}
 		})
 	})
+	if names == nil {
+		return results
+	}
 	for i := range results {
 		results[i].Shot = names.Lookup(results[i].Row.Shot, results[i].Row.Model).Key
 		results[i].MovedTo = names.Of(&results[i].Row).Key

@@ -10,6 +10,7 @@ import (
 	"github.com/ahelme/comfyume/cluster/files"
 	"github.com/ahelme/comfyume/cluster/takes"
 	"github.com/ahelme/comfyume/roles/gateway/internal/sequence"
+	"github.com/ahelme/comfyume/roles/gateway/internal/shots"
 )
 
 // Repeat names the take that a job would only repeat.
@@ -49,12 +50,34 @@ func (d *Desk) WithFingerprint(u cluster.User, fingerprint string) (id string, r
 // Label names a take in a sentence, such as "Take 3 of Rain at night".
 func (d *Desk) Label(ctx context.Context, u cluster.User, row *takes.Take) string {
 	names := d.shots.Of(ctx, u)
-	return LabelOf(names.TitleOf(names.Of(row)), row)
+	return labelOf(names.TitleOf(names.Of(row)), d.listedNumber(ctx, u, names, row), row)
 }
 
-// LabelOf is Label for a known shot title, which may be "".
-func LabelOf(shotTitle string, row *takes.Take) string {
-	switch number := cmp.Or(row.Moved.Number, row.Number); {
+// QuickLabel is Label for a known shot title, which may be "". It doesn't block.
+func (d *Desk) QuickLabel(u cluster.User, shotTitle string, row *takes.Take) string {
+	cachedOnly, cancel := context.WithCancel(context.Background())
+	cancel()
+	return labelOf(shotTitle, d.listedNumber(cachedOnly, u, nil, row), row)
+}
+
+// listedNumber returns the number that the list shows for a take. The stored one counts every frame of a sequence.
+func (d *Desk) listedNumber(ctx context.Context, u cluster.User, names *shots.List, row *takes.Take) int64 {
+	groups, _ := d.grouper.GroupQuickly(ctx, u, d.resultsOf(u, names, func(t *takes.Table, path string) takes.Take {
+		stored, _ := t.Take(u, path)
+		return stored
+	}))
+	for _, group := range groups {
+		for i := range group.Results {
+			if group.Results[i].Row.Path == row.Path {
+				return group.Number
+			}
+		}
+	}
+	return 0
+}
+
+func labelOf(shotTitle string, number int64, row *takes.Take) string {
+	switch {
 	case number == 0:
 		return path.Base(row.Path)
 	case shotTitle == "":

@@ -98,6 +98,8 @@ type take struct {
 
 	ShotTitle string `json:"shot_title,omitempty"` // the name to show for Shot
 
+	TitleIsPrompt bool `json:"shot_title_is_prompt,omitempty"` // ShotTitle is the beginning of a prompt
+
 	Template   string `json:"template,omitempty"`    // the title of the template that the Desk used
 	Batch      string `json:"batch,omitempty"`       // the same for takes that were queued together on the Desk
 	VariedFrom string `json:"varied_from,omitempty"` // a take's ID
@@ -170,7 +172,7 @@ func shown(owner cluster.User, f *files.File, row *takes.Take, names *shots.List
 		GPUTime: row.GPUTime, GPU: gpus[row.Worker], Mark: row.Mark, Note: row.Note,
 		Cost: row.Price.Of(time.Duration(row.GPUTime) * time.Millisecond), Currency: row.Price.Currency,
 		Poster: f.Proxies.Poster != "", Proxy: f.Proxies.Proxy != "", Millis: f.Proxies.Millis,
-		Version: media.ThumbnailVersion(owner, f),
+		Version: media.ThumbnailVersion(owner, f), TitleIsPrompt: names.TitleIsPrompt(shot),
 
 		Template: names.Title(row.Provenance.Template), Batch: row.Provenance.Batch, VariedFrom: row.Provenance.VariedFrom, FinalOf: row.Provenance.FinalOf,
 	}

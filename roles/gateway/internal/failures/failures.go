@@ -36,7 +36,7 @@ type Tables interface {
 type Handler struct {
 	Tables  Tables
 	Jobs    *jobview.Reader
-	Submit  func(ctx context.Context, u cluster.User, body []byte) (comfy.PromptResponse, error)
+	Submit  func(ctx context.Context, u cluster.User, body []byte, origin jobs.Provenance) (comfy.PromptResponse, error)
 	Propose cluster.Proposer
 	Quotas  *quota.Book
 }
@@ -98,7 +98,7 @@ func (h *Handler) retry(c *web.Call, prompt string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	queued, err := h.Submit(c, c.User, body)
+	queued, err := h.Submit(c, c.User, body, failed[i].Recipe.Provenance)
 	if err != nil {
 		return "", err
 	}

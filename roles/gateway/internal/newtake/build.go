@@ -2,7 +2,6 @@ package newtake
 
 import (
 	"bytes"
-	"regexp"
 	"slices"
 
 	"github.com/ahelme/comfyume/roles/comfy"
@@ -11,9 +10,6 @@ import (
 	"github.com/ahelme/comfyume/roles/comfy/workflow"
 	"github.com/ahelme/comfyume/roles/gateway/internal/widgets"
 )
-
-// dynamicPrompt matches a choice such as {red|blue}, which ComfyUI's page makes at random.
-var dynamicPrompt = regexp.MustCompile(`\{[^}]*\|[^}]*\}`)
 
 // build returns the source's request with edits made in both its prompt and its workflow.
 //
@@ -59,7 +55,9 @@ func (src *source) split(edits []edit) (controls []field, located []edit, err er
 		switch {
 		case bytes.Equal(e.to, e.Value):
 		case f.control:
-			f.Value = rawjson.Scalar(e.to)
+			if f.Value = rawjson.Scalar(e.to); f.Dynamic {
+				f.Value = escapeTyped(f.Value)
+			}
 			controls = append(controls, f)
 		case dynamicPrompt.Match(e.to):
 			return nil, nil, invalid("Only ComfyUI can choose between options such as {red|blue} in this workflow. Remove them from %s, or open it in ComfyUI.", e.Name)
@@ -74,6 +72,9 @@ func (src *source) split(edits []edit) (controls []field, located []edit, err er
 	}
 	for _, f := range src.allFields() {
 		if f.expanded && len(edits) > 0 && !slices.ContainsFunc(controls, func(c field) bool { return c.Node == f.Node && c.Widget == f.Widget }) {
+			if f.Dynamic {
+				f.Value = braceEscaper.Replace(f.Value)
+			}
 			controls = append(controls, f)
 		}
 	}

@@ -59,8 +59,8 @@ func (s *Service) editsFor(user cluster.User, src *source, r *Request, batch str
 	switch {
 	case variesSeed:
 		return edits, nil
-	case r.NewSeeds, !varies && i > 0:
-	case src.draft == nil && !typedSeed:
+	case !varies && i > 0:
+	case r.NewSeeds, src.draft == nil && !typedSeed:
 		draw = 0 // values of one setting are compared with one seed
 	default:
 		return edits, nil

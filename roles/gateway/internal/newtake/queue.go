@@ -146,7 +146,11 @@ func (s *Service) chooseShot(c *web.Call, src *source, r *Request, edits []edit)
 	}
 	list := s.Shots.Of(c, c.User)
 	if r.Shot.ID == "" {
-		return list.NewShot(comfy.WorkflowID(src.request.ExtraData), cmp.Or(title, firstWords(src.promptText(edits)), src.title)).Key, nil
+		id := comfy.WorkflowID(src.request.ExtraData)
+		if words := firstWords(src.promptText(edits)); title == "" && words != "" {
+			return list.NewShotFromPrompt(id, words).Key, nil
+		}
+		return list.NewShot(id, cmp.Or(title, src.title)).Key, nil
 	}
 	if _, exists := list.Find(r.Shot.ID); !exists {
 		return "", cluster.Errorf(cluster.NotFound, "That shot no longer exists. Choose another, or start a new shot.")

@@ -117,7 +117,7 @@ func (n *Notices) Of(user cluster.User) (current []Notice) {
 		queued := n.Service.isQueued(user, notice.fingerprint, jobs.ID{}) // first, because the job may become a take meanwhile
 		id, row := n.Service.Takes.WithFingerprint(user, notice.fingerprint)
 		if id != notice.Take {
-			notice.Repeat = takes.Repeat{Take: id, Label: takes.LabelOf(cmp.Or(row.ShotTitle, notice.shotTitle), &row)}
+			notice.Repeat = takes.Repeat{Take: id, Label: n.Service.Takes.QuickLabel(user, cmp.Or(row.ShotTitle, notice.shotTitle), &row)}
 		}
 		if id != "" || queued {
 			current = append(current, notice)

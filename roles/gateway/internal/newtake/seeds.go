@@ -26,9 +26,10 @@ type seedGroup struct {
 
 func isSeedName(name string) bool { return strings.HasSuffix(strings.ToLower(name), "seed") }
 
-// seedGroups returns the seeds that affect the source's outputs, including those in primitives and subgraphs.
+// seedGroups returns the seeds that affect any output of the job, including those in primitives and subgraphs.
+// All outputs run again, so a branch that kept its seed would only repeat itself.
 func (src *source) seedGroups() (groups []seedGroup) {
-	usage, found := src.graph.Usage(src.outputs...), 0
+	usage, found := src.graph.Usage(src.request.PartialExecutionTargets...), 0
 	formSeeds := slices.DeleteFunc(src.allFields(), func(f field) bool { return f.Role != templates.RoleSeed })
 	for _, n := range src.graph.Nodes {
 		for _, in := range n.Inputs {

@@ -45,6 +45,10 @@ type field struct {
 	templates.Field
 	Step int  `json:"step,omitempty"` // see setting
 	Main bool `json:"main,omitempty"`
+	// WidgetStep is set if an integer is rounded to Min plus the nearest multiple of it, as in ComfyUI.
+	WidgetStep float64 `json:"widget_step,omitempty"`
+	// Dynamic reports that ComfyUI's page removes comments and braces from this text, and picks from {a|b}.
+	Dynamic bool `json:"dynamic,omitempty"`
 
 	// control reports that saved.WithValues can set it. Otherwise its widget is located by its value.
 	control bool
@@ -211,9 +215,21 @@ func (src *source) usable(all []templates.Field, converted *workflow.Graph) []fi
 			usable = usable && ran != nil && widgets.Equal(ran, value)
 			f.control = f.control && literal(converted, inputID(t)) != nil && (f.Kind == templates.KindText || widgets.Equal(literal(converted, inputID(t)), value))
 		}
+		if first := inputID(f.Targets[0]); f.control && !strings.Contains(first.Node, ":") { // a subgraph's field does neither
+			var config struct {
+				Step           float64
+				DynamicPrompts bool
+			}
+			_ = json.Unmarshal(src.spec(first).Config, &config) // it may have none
+			f.Dynamic = f.Kind == templates.KindText && config.DynamicPrompts
+			if f.Kind == templates.KindInteger && config.Step > 1 {
+				f.WidgetStep = config.Step
+			}
+		}
 		if src.draft != nil {
 			f.Value = rawjson.Scalar(value)
-			f.expanded = f.control && f.Kind == templates.KindText && f.Value != own.Value
+			f.expanded = f.control && f.Kind == templates.KindText && f.Value != own.Value &&
+				(dynamicPrompt.MatchString(own.Value) || f.Value != rawjson.Scalar(literal(converted, inputID(f.Targets[0]))))
 		}
 		if usable {
 			out = append(out, f)
@@ -300,6 +316,9 @@ func (src *source) settings() []setting {
 func (src *source) settingField(s setting) field {
 	f := src.inputField(s.id(), strings.ReplaceAll(s.Name, "_", " "), s.Of)
 	f.Step, f.Main = s.Step, s.Main
+	if control, ok := src.fieldFor(s.id()); ok {
+		f.WidgetStep = control.WidgetStep
+	}
 	return f
 }
 

@@ -16,6 +16,9 @@ import (
 // creating the shot needs no command of its own.
 const newShotMark = copyMark + "shot-"
 
+// fromPromptMark replaces newShotMark if the first title is the beginning of a prompt.
+const fromPromptMark = newShotMark + "auto-"
+
 // storedAs is a key and a main model with which takes or jobs are stored.
 type storedAs struct{ key, model string }
 
@@ -31,6 +34,11 @@ func (l *List) OwnTitle(s Shot) string {
 		return s.Name
 	}
 	return l.Renamed(s)
+}
+
+// TitleIsPrompt reports whether a shot's title quotes a prompt, which other participants must not see.
+func (l *List) TitleIsPrompt(s Shot) bool {
+	return l.Renamed(s) == "" && strings.Contains(s.Key, fromPromptMark)
 }
 
 // TitleOf returns the title to show for a shot, or "" if it has none.
@@ -75,15 +83,34 @@ func (l *List) TitleInUse(title, except string) bool {
 }
 
 // NewShot returns a shot without takes, for the workflow with this id, which may be "". Jobs join it through Pin.
-// The title is cleaned and shortened, and numbered if another shot has it.
+// The title is cleaned and shortened, and numbered if another shot has it as its title or name.
 func (l *List) NewShot(workflowID, title string) Shot {
+	return l.newShot(workflowID, newShotMark, title)
+}
+
+// NewShotFromPrompt is NewShot for a title that was taken from a prompt.
+func (l *List) NewShotFromPrompt(workflowID, words string) Shot {
+	return l.newShot(workflowID, fromPromptMark, words)
+}
+
+// nameInUse reports whether a shot with takes or unfinished jobs has this name, which it keeps when it is renamed.
+func (l *List) nameInUse(name string) bool {
+	for as, inUse := range l.stored {
+		if inUse && l.Lookup(as.key, as.model).Name == name {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *List) newShot(workflowID, mark, title string) Shot {
 	base := cmp.Or(cluster.Plain(title, takes.MaxShotTitle), "Untitled shot")
 	title = base
-	for n := 2; l.TitleInUse(title, ""); n++ {
+	for n := 2; l.TitleInUse(title, "") || l.nameInUse(title); n++ {
 		suffix := fmt.Sprint(" ", n)
 		title = cluster.Plain(base, takes.MaxShotTitle-len(suffix)) + suffix
 	}
-	return Shot{nameKey(cluster.Clip(WorkflowID(workflowID), 40)+newShotMark+rand.Text()[:10], title), title}
+	return Shot{nameKey(cluster.Clip(WorkflowID(workflowID), 40)+mark+rand.Text()[:10], title), title}
 }
 
 // CleanTitle returns a title that a user typed as one line of visible text, which may be empty.

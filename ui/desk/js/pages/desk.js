@@ -79,7 +79,7 @@ function draw() {
   parts($("#main"), [
     ["failed", failed.length > 0 && failed, (list) => failures(list, () => load("failed"))],
     ["begin", begins && { name: seat.name, templates: now.templates }, begin],
-    ["where", !begins && saved, whereYouWere],
+    ["where", !begins && { ...saved, latestShot: takes[0]?.shot_title }, whereYouWere],
     ["batch", finishedBatch(takes, queue.jobs), (take) => batchNotice(take, link("Play together", `takes#batch+${take.id}`, { icon: "play" }))],
     ["desk", { begins }, () => el("div.desk", { "data-alone": begins }, el("div"), el("div", { "data-acts": true }))],
     ["latest", takes.length > 0 && takes, latest],
@@ -92,8 +92,8 @@ function draw() {
   if (!$(".now .progress[aria-valuenow]")) document.title = `${job ? named(job) : "Desk"} · ComfyuME`;
 }
 
-const whereYouWere = ({ shot: name, shot_title: title, at }) => el("header.head",
-  el("div", name && el("p.quiet", `Last saved: ${moment(at)}`), el("h1.far", title || name || "Your desk")),
+const whereYouWere = ({ shot: name, shot_title: title, at, latestShot }) => el("header.head",
+  el("div", name && el("p.quiet", `Last saved: ${moment(at)}`), el("h1.far", title || name || latestShot || "Your desk")),
   link(name ? "Continue in ComfyUI" : "Open ComfyUI", name ? shot(name) : "../", { icon: "out", "data-acts": true }), newTakeButton());
 
 const moment = (at) => (day(at) === "Today" ? clock(at) : `${day(at)}, ${clock(at)}`);

@@ -15,6 +15,8 @@ import { el } from "./dom.js";
  * @property {string[]} [choices]
  * @property {boolean} [main] GPU time grows with it.
  * @property {number} [step] A size that is not a multiple of it may be rounded.
+ * @property {number} [widget_step] A number is rounded to min plus the nearest multiple of it.
+ * @property {boolean} [dynamic] ComfyUI removes comments from this text, and picks from {a|b}.
  */
 
 /**
@@ -28,7 +30,7 @@ import { el } from "./dom.js";
 export const isSeed = (field) => field.kind === "integer" && (field.role === "seed" || /seed(_\d+)?$/.test(field.widget));
 
 /** @type {(field: Field) => boolean} */
-const isNumber = (field) => ["integer", "number"].includes(field.kind);
+export const isNumber = (field) => ["integer", "number"].includes(field.kind);
 
 /**
  * Creates the input for a field.
@@ -46,19 +48,46 @@ function inputFor(field, value) {
 }
 
 /**
- * Warns while a width or height isn't a multiple of its step. ComfyUI accepts such a size, and rounds it.
+ * Says how a number will be rounded: first by its widget, as in ComfyUI, and then perhaps by the model.
+ * @param {Field} field
+ * @param {string} text
+ * @returns {string} Or "".
+ */
+function roundingWarning({ step, widget_step: widgetStep, min, max, value }, text) {
+  const typed = Number(text);
+  if (!(typed > 0)) return "";
+  let used = typed;
+  if (widgetStep && text !== value) {
+    const offset = Number(min ?? 0) % widgetStep;
+    used = Math.round((typed - offset) / widgetStep) * widgetStep + offset;
+    if (used > Number(max)) used -= widgetStep;
+  }
+  const rounded = used === typed ? "" : `${typed} will be rounded to ${used}.`;
+  if (!step || used % step === 0) return rounded;
+  const below = used - used % step, nearest = [below, below + step].filter((n) => n > 0).join(" or ");
+  return `${rounded} This workflow uses multiples of ${step}, so ${used} will probably be rounded down. Use ${nearest} for an exact size.`.trim();
+}
+
+/** @type {(text: string) => string} Says what ComfyUI will leave out of a dynamic prompt, or "". */
+const promptWarning = (text) => [
+  /\{[^}]*\|[^]*\}/.test(text.replace(/\\./g, "")) && "ComfyUI picks one option from braces that contain |. Type \\| to keep them as text.",
+  /\/\/|\/\*[^]*\*\//.test(text) && "ComfyUI leaves out the rest of a line after //, and text between /* and */.",
+].filter(Boolean).join(" ");
+
+/**
+ * Warns while the value that will be used differs from the one that was typed.
  * @param {HTMLInputElement} input
- * @param {number} [step]
+ * @param {Field} field
  * @returns {HTMLElement | undefined}
  */
-function stepWarning(input, step) {
-  if (!step) return undefined;
+function changeWarning(input, field) {
+  if (!field.step && !field.widget_step && !field.dynamic) return undefined;
   const warning = el("span.quiet.small", { role: "status" });
   input.addEventListener("input", () => {
-    const size = Number(input.value), below = size - size % step;
-    const nearest = [below, below + step].filter((n) => n > 0).join(" or ");
-    warning.textContent = size > 0 && size !== below ? `This workflow uses multiples of ${step}, so ${size} will probably be rounded down. Use ${nearest} for an exact size.` : "";
+    warning.textContent = field.dynamic ? promptWarning(input.value) : roundingWarning(field, input.value);
+    warning.hidden = !warning.textContent;
   });
+  warning.hidden = true;
   return warning;
 }
 
@@ -75,7 +104,7 @@ export function settingControl(field, { placeholder, named } = {}) {
   if (isNumber(field)) input.placeholder = placeholder ?? field.value;
   const initial = input.value; // a textarea changes line endings
   const node = el("label", { "data-kind": field.kind },
-    el("span", field.label, named && field.node_name && el("span.quiet", ` · ${field.node_name}`)), input, stepWarning(input, field.step));
+    el("span", field.label, named && field.node_name && el("span.quiet", ` · ${field.node_name}`)), input, changeWarning(input, field));
   return { field, input, node, value: () => (input.value === initial || isNumber(field) && !input.value ? field.value : input.value) };
 }
 
@@ -124,7 +153,7 @@ export class BatchControl {
       const input = this.inputs[i] ??= inputFor(setting, isNumber(setting) ? "" : setting.kind === "text" ? setting.value : others[i] ?? setting.value);
       Object.assign(input, { name: `value-${i + 1}`, required: setting.kind !== "text" });
       if (isNumber(setting)) input.placeholder = `Now ${setting.value}`;
-      return el("label", { "data-kind": setting.kind }, `${setting.label} ${i + 1}`, input, stepWarning(input, setting.step));
+      return el("label", { "data-kind": setting.kind }, `${setting.label} ${i + 1}`, input, changeWarning(input, setting));
     }));
   }
 }

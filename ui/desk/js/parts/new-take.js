@@ -3,7 +3,7 @@ import { setting } from "./differ.js";
 import { $, button, dialog, el, icon, link, toast } from "./dom.js";
 import { get, post } from "./gate.js";
 import { InputPicker, isFileKind, listInputs } from "./input-picker.js";
-import { BatchControl, isSeed, settingControl } from "./new-take-fields.js";
+import { BatchControl, isNumber, isSeed, settingControl } from "./new-take-fields.js";
 import { called, shotOf, title } from "./player.js";
 import { about, clock, count, upper } from "./words.js";
 
@@ -49,6 +49,9 @@ export const templateTiles = (templates, choose) => el("div.tiles.templates", te
 /** @type {() => string} */
 const requestID = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
 
+/** @type {(error: any, seeded: boolean) => string} The message of an error, without advice to use new seeds if there are none. */
+const repeatWarning = ({ message, said }, seeded) => (said?.repeats && !seeded ? `These settings would only repeat ${said.repeats.label}.` : message);
+
 /**
  * Runs a take again. If it would be a copy, or can't be one, it asks first.
  * @param {any} take
@@ -61,7 +64,7 @@ export async function runAgain(take, confirmed = {}) {
     toast("Job queued with the same settings.");
   } catch (error) {
     const { changed, repeats } = error.said ?? {};
-    if (repeats) offerNewSeeds(take, error.message, () => runAgain(take, { ...confirmed, allow_repeat: true }));
+    if (repeats) await offerNewSeeds(take, error, () => runAgain(take, { ...confirmed, allow_repeat: true }));
     else if (changed) {
       const body = el("ul.stack", changed.map((/** @type {string} */ text) => el("li", text)));
       dialog({ title: error.message, body, yes: "Run anyway", do: () => runAgain(take, { ...confirmed, anyway: true }) });
@@ -75,13 +78,19 @@ export async function runAgain(take, confirmed = {}) {
 
 /**
  * @param {any} take
- * @param {string} message
+ * @param {any} refusal
  * @param {() => unknown} queueAnyway
  */
-function offerNewSeeds(take, message, queueAnyway) {
+async function offerNewSeeds(take, refusal, queueAnyway) {
+  const { seeded } = await get(`new?take=${encodeURIComponent(take.id)}`).catch(() => ({ seeded: true }));
+  const warning = { title: "You already have this take", body: el("p", repeatWarning(refusal, seeded)) };
+  if (!seeded) {
+    dialog({ ...warning, yes: "Queue anyway", do: queueAnyway });
+    return;
+  }
   const body = { take: take.id, count: 1, new_seeds: true, request: requestID() };
   const box = dialog({
-    title: "You already have this take", body: el("p", message), yes: "New seeds",
+    ...warning, yes: "New seeds",
     also: [button("Queue anyway", { press: () => {
       box.close();
       queueAnyway();
@@ -314,7 +323,10 @@ class NewTake {
   #fill(previous, inputs) {
     const { input } = this.options, pickers = this.#pickers();
     const prompt = previous.find(({ field }) => field.role === "prompt"), textarea = this.#controls.find(({ field }) => field.role === "prompt")?.node.querySelector("textarea");
-    if (textarea && prompt && prompt.value() !== prompt.field.value) textarea.value = prompt.value();
+    if (textarea && prompt && prompt.value() !== prompt.field.value) {
+      textarea.value = prompt.value();
+      textarea.dispatchEvent(new Event("input")); // updates its warning
+    }
     const newestStill = inputs.find(({ media }) => media.kind === "picture" && media.mark !== "reject");
     for (const [kind, sameKind] of Map.groupBy(pickers, ({ field }) => field.kind)) {
       const earlier = previous.filter((control) => control instanceof InputPicker).filter(({ field }) => field.kind === kind);
@@ -368,16 +380,17 @@ class NewTake {
     } catch (error) {
       const answer = (/** @type {string} */ words, /** @type {object} */ choice, look) => button(words, { look, press: () => this.#submit(choice) });
       const actions = error.said?.repeats ? [this.form.seeded && answer("New seeds", { new_seeds: true }, "main"), answer("Queue anyway", { allow_repeat: true })] : [];
-      this.#fail(error.message, ...actions.filter(Boolean));
+      this.#fail(repeatWarning(error, this.form.seeded), ...actions.filter(Boolean));
     } finally {
       this.#busy = false;
       this.yes.removeAttribute("aria-busy");
     }
   }
 
-  /** @returns {{node: string, widget: string, value: string}[]} Those that were changed, and any seed that was typed. */
+  /** @returns {{node: string, widget: string, value: string}[]} Those that were changed, and any number that was typed in a field that starts empty. */
   #values() {
-    const isSet = (/** @type {any} */ control) => (isSeed(control.field) ? control.input.value : control.value() !== control.field.value);
+    const startsEmpty = (/** @type {Field} */ field) => isSeed(field) || this.mode === "overnight" && isNumber(field); // other drafts may differ from the first
+    const isSet = (/** @type {any} */ control) => (startsEmpty(control.field) ? control.input.value : control.value() !== control.field.value);
     return this.#controls.filter((control) => !control.node.hidden && isSet(control))
       .map((control) => ({ node: control.field.node, widget: control.field.widget, value: control.value() }));
   }
@@ -386,7 +399,10 @@ class NewTake {
   async #send(body) {
     const key = JSON.stringify(body);
     if (!this.#requests.has(key)) this.#requests.set(key, requestID());
-    await post("new", { ...body, request: this.#requests.get(key) });
+    await post("new", { ...body, request: this.#requests.get(key) }).catch((error) => {
+      if (error.status === 400 && !error.said?.jobs) this.#requests.delete(key); // the same ID would get the same refusal
+      throw error;
+    });
     this.options.queued?.();
   }
 

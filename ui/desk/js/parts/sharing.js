@@ -24,12 +24,12 @@ import { get, post } from "./gate.js";
 export const whoSeesTakes = "Classmates can't see your takes until you share them. Your instructor and assistants can.";
 
 /**
- * Suggests a title that names the take's shot. The dialog shows it before anyone else sees it.
- * @param {{n?: number, shot?: string, shot_title?: string}} take
+ * Suggests a title that names the take's shot, unless that would show the prompt. The dialog shows it before anyone else sees it.
+ * @param {{n?: number, shot?: string, shot_title?: string, shot_title_is_prompt?: boolean}} take
  * @returns {string}
  */
-export function suggestedTitle({ n, shot, shot_title: title = shot }) {
-  const name = [...(title ?? "").replace(/^Class\/\d+ /, "")].slice(0, 80).join("");
+export function suggestedTitle({ n, shot, shot_title: title = shot, shot_title_is_prompt: isPrompt }) {
+  const name = isPrompt ? "" : [...(title ?? "").replace(/^Class\/\d+ /, "")].slice(0, 80).join("");
   if (!n) return name;
   return name ? `${name}, take ${n}` : `Take ${n}`;
 }
