@@ -123,10 +123,11 @@ export function shareDialog({ take, title, frames, share, people, changed }) {
     warning.hidden = true;
     if (!workflow.checked) return;
     const names = await get(`takes/${encodeURIComponent(take)}/share`).then((answer) => answer.uncleaned, () => []); // they are then left out
+    if (names.length === 0) return;
     const listed = names.length > 5 ? [...names.slice(0, 4), `${names.length - 4} more`] : names;
     warning.replaceChildren(choice(uncleaned, "Include files that can't be cleaned",
       `Hidden details, such as a location, can't be removed from ${new Intl.ListFormat("en-GB").format(listed)}. Unless you select this, ${names.length > 1 ? "they are" : "it is"} left out.`));
-    warning.hidden = !workflow.checked || names.length === 0;
+    warning.hidden = !workflow.checked;
   };
   workflow.addEventListener("change", () => askAboutFiles().then(() => warning.scrollIntoView({ block: "nearest" })));
   askAboutFiles();
