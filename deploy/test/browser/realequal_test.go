@@ -43,7 +43,7 @@ func TestRealDeskPromptsEqualThePage(t *testing.T) {
 	for name, raw := range all {
 		addEmptyModels(t, baseDir, raw)
 		// Without their links, nothing is downloaded, and no two templates disagree about a model's source.
-		raw = bytes.ReplaceAll(raw, []byte("https://"), nil)
+		raw = []byte(strings.NewReplacer(`"url"`, `"unused"`, `"hash"`, `"unused_hash"`, "https://", "").Replace(string(raw)))
 		if err := os.WriteFile(filepath.Join(templateDir, name+".json"), raw, 0o600); err != nil {
 			t.Fatal(err)
 		}
