@@ -146,9 +146,25 @@ func queueFromDesk(t *testing.T, c *e2e.Client, name string) (deskJob, error) {
 	if err := json.Unmarshal(queue.Pending[0][2], &job.prompt); err != nil {
 		t.Fatal(err)
 	}
+	if !slices.ContainsFunc(fields, func(f templates.Field) bool {
+		return f.Role == templates.RoleSeed || strings.HasSuffix(f.Widget, "seed")
+	}) {
+		job.values = append(job.values, seedsOf(job.prompt)...) // the page gets those that the Desk drew
+	}
 	job.workflow = comfy.Workflow(queue.Pending[0][3])
 	c.JSON(t, "POST", "/queue", map[string]bool{"clear": true}, nil)
 	return job, nil
+}
+
+func seedsOf(prompt map[string]saved.Node) (seeds []saved.Value) {
+	for id, n := range prompt {
+		for name, raw := range n.Inputs {
+			if strings.HasSuffix(name, "seed") && workflow.ParseLink(raw) == nil {
+				seeds = append(seeds, saved.Value{Node: id, Widget: name, Value: string(raw)})
+			}
+		}
+	}
+	return seeds
 }
 
 // convertWithAllChanged also changes the settings that aren't on the form. Its prompt needn't be valid.
