@@ -67,7 +67,7 @@ func TestExportForEditing(t *testing.T) {
 	t.Parallel()
 	a := start(t, usual)
 	c := a.Client("user001")
-	keepResult(t, c, "", "harbour.mp4", mediatest.Clip{}.Bytes(t))
+	keepResult(t, c, "", "harbour.mp4", append(mediatest.Clip{}.Bytes(t), "\xff\xff\xff\xffjunk"...)) // playable, but it can't be cleaned
 	var list struct{ Takes []struct{ ID string } }
 	c.JSON(t, "GET", "/workshop/takes", nil, &list)
 	id := list.Takes[0].ID
@@ -81,6 +81,8 @@ func TestExportForEditing(t *testing.T) {
 	c.JSON(t, "POST", "/workshop/takes/mark", map[string]any{"ids": []string{id}, "mark": "star"}, nil)
 	c.JSON(t, "POST", "/workshop/takes/note", map[string]any{"id": id, "note": "warmer light"}, nil)
 	p.ClickOn("dialog[open] [type=checkbox]", 1)
+	p.ClickOn("dialog[open] [data-yes]", 1)
+	p.WaitText("Metadata can't be removed from: harbour.mp4")
 	keep(p, "export-for-editing")
 	p.Screen(390, 844, false)
 	keep(p, "export-for-editing-phone")

@@ -42,7 +42,7 @@ export async function startExport(event) {
 /** Opens the dialog that downloads the saved cut for an editor. */
 export function exportForEditing() {
   const notes = el("input", { type: "checkbox" });
-  const words = el("p"), warning = el("div.notice", { "data-tone": "bad", role: "alert", hidden: true }, icon("alert"), words);
+  const words = el("p"), warning = el("div.notice", { "data-tone": "bad", role: "status", hidden: true }, icon("alert"), words);
   /** @type {(answer: {uncleaned?: string[]}) => string} Shows which clips keep their metadata. */
   const warn = ({ uncleaned = [] }) => {
     warning.hidden = !uncleaned.length;
