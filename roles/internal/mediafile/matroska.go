@@ -80,7 +80,7 @@ func readMatroska(s *source) Description {
 	r := matroskaReader{source: s, tick: 0.001, track: matroskaTrack{}}
 	for at := int64(0); at < s.size && s.require(r.tracks <= maxTracks); {
 		e, start, err := partAt(s, at, s.size, elementHeader)
-		if err != nil {
+		if err != nil || s.headerOnly && e.ID == idCluster {
 			break
 		}
 		at = e.Body
@@ -144,7 +144,7 @@ func (r *matroskaReader) describe() (d Description) {
 			d.Audio.SampleRate = int(rate)
 		}
 	}
-	if len(r.frames) == 0 {
+	if r.video == nil || len(r.frames) == 0 && !r.headerOnly {
 		return d
 	}
 	v := r.video
@@ -159,6 +159,9 @@ func (r *matroskaReader) describe() (d Description) {
 	}
 	d.overrideColour(newColour(v[idPrimaries].unsigned(), v[idTransfer].unsigned(), v[idMatrix].unsigned(), v.number(idRange) == 2))
 	d.UntaggedBT601 = d.Colour == Colour{} && encodedByComfyUI(r.body(r.prompt, maxBoxBytes), "SaveWEBM")
+	if r.headerOnly {
+		return d
+	}
 	r.describeTiming(&d)
 	d.Timecode = parseTimecode(r.timecode, int64(math.Round(d.Rate.Float())))
 	return d

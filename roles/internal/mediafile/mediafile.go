@@ -134,7 +134,16 @@ var formats = []struct {
 // Describe inspects a file of the given size. Errors other than ErrUnreadable come from ctx or from
 // reading, and say nothing about the content.
 func Describe(ctx context.Context, file io.ReaderAt, size int64) (Description, error) {
-	s := &source{ctx: ctx, file: io.NewSectionReader(file, 0, size), size: size}
+	return describeSource(&source{ctx: ctx, file: io.NewSectionReader(file, 0, size), size: size})
+}
+
+// DescribeHeader is like Describe, but leaves out the timing of a Matroska file, which takes a read for
+// every block. The result is enough for WithColourTags.
+func DescribeHeader(ctx context.Context, file io.ReaderAt, size int64) (Description, error) {
+	return describeSource(&source{ctx: ctx, file: io.NewSectionReader(file, 0, size), size: size, headerOnly: true})
+}
+
+func describeSource(s *source) (Description, error) {
 	head := s.read(0, 36)
 	var d Description
 	for _, f := range formats {
@@ -197,6 +206,8 @@ type source struct {
 	size  int64
 	reads int
 	err   error
+
+	headerOnly bool // see DescribeHeader
 }
 
 // ReadAt implements io.ReaderAt.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/ahelme/comfyume/cluster"
@@ -86,5 +87,29 @@ func TestFileIsReadOnceButFailuresAreRetried(t *testing.T) {
 	}
 	if opened != 2 {
 		t.Errorf("the file was opened %d times, want 2", opened)
+	}
+}
+
+type countingFile struct {
+	memoryFile
+	reads int
+}
+
+func (f *countingFile) ReadAt(p []byte, at int64) (int, error) {
+	f.reads++
+	return f.memoryFile.ReadAt(p, at)
+}
+
+func TestPlaybackDoesNotScanTheBlocks(t *testing.T) {
+	raw, err := os.ReadFile("../../../internal/mediafile/testdata/colour/save-webm-vp9-1088.webm")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const blocks, block = 1000, "\xa3\x85\x81\x00\x00\x00\x00"
+	raw = append(raw, strings.Repeat(block, blocks)...)
+	file := &countingFile{memoryFile: memoryFile{bytes.NewReader(raw), io.NopCloser(nil)}}
+	c := clipinfo.New(func(context.Context, cluster.Ref) (blob.File, error) { return file, nil })
+	if _, changes, err := c.ForPlayback(t.Context(), "long.webm", file, file.Size()); err != nil || changes != "-bt601" || file.reads >= blocks {
+		t.Errorf("got %q, %v after %d reads", changes, err, file.reads)
 	}
 }
