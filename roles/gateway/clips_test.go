@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ahelme/comfyume/cluster/state"
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
@@ -45,14 +46,50 @@ func TestUploadThatCannotBeCleanedNeedsItsOwnersConsent(t *testing.T) {
 	}
 }
 
-func TestVideoTakeThatCannotBeCleanedNeedsItsOwnersConsent(t *testing.T) {
+func TestTakeThatCannotBeCleanedNeedsItsOwnersConsent(t *testing.T) {
 	w := openClass(t)
-	take := w.render(takeJob{name: "drone.mp4", content: savedByComfyUI(t, "unsupported/subtitles.mp4")})
-	if got := w.get(bob, "/workshop/takes/"+take+"/share").want(t, 200).body; !strings.Contains(got, "drone.mp4") {
-		t.Errorf("the owner is asked about %s", got)
+	for _, name := range []string{"drone.mp4", "photo.heic", "photo.avif", "scan.tiff", "camcorder.mts", "tape.mpg", "memo.aiff"} {
+		take := w.render(takeJob{name: name, content: savedByComfyUI(t, "unsupported/subtitles.mp4")})
+		if got := w.get(bob, "/workshop/takes/"+take+"/share").want(t, 200).body; !strings.Contains(got, name) {
+			t.Errorf("%s: the owner is asked about %s", name, got)
+		}
+		w.post(bob, "/workshop/takes/"+take+"/share", `{"class":true,"workflow":true}`).want(t, 400)
+		w.get(cat, "/workshop/"+w.share(bob, take, `{"class":true,"workflow":true,"allow_uncleaned":true}`).Route).want(t, 200)
 	}
-	w.post(bob, "/workshop/takes/"+take+"/share", `{"class":true,"workflow":true}`).want(t, 400)
-	w.get(cat, "/workshop/"+w.share(bob, take, `{"class":true,"workflow":true,"allow_uncleaned":true}`).Route).want(t, 200)
+}
+
+func TestProxyDoesNotExcuseAKeyInTheOriginal(t *testing.T) {
+	w := openClass(t)
+	take := w.render(takeJob{name: "master.mxf", content: embedded, proxies: w.taggedProxies(), flow: `{"nodes":[{"widgets_values":{"api_key":"0123456789"}}]}`})
+	if got := w.post(bob, "/workshop/takes/"+take+"/share", `{"class":true,"workflow":true}`).want(t, 400).body; !strings.Contains(got, "API key") {
+		t.Errorf("the refusal is %s", got)
+	}
+	w.share(bob, take, `{"class":true}`)
+}
+
+func TestConsentThatCannotBeStoredSharesNothing(t *testing.T) {
+	w := open(t, options{visited: true})
+	w.do(&state.SetLevel{Level: 12})
+	take := w.render(takeJob{name: "photo.heic", content: embedded})
+	w.post(bob, "/workshop/takes/"+take+"/share", `{"class":true,"workflow":true,"allow_uncleaned":true}`).want(t, 409)
+	if mine := w.shares(bob).Mine; len(mine) > 0 {
+		t.Errorf("the refused share was stored: %+v", mine)
+	}
+}
+
+func TestCopiedVideoKeepsItsColours(t *testing.T) {
+	for _, name := range []string{"save-video-1088.mp4", "save-webm-vp9-1088.webm"} {
+		raw, err := os.ReadFile("../internal/mediafile/testdata/colour/" + name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w := openClass(t)
+		w.post(cat, w.copyWithInput(name, string(raw)), "").want(t, 200)
+		got := w.get(cat, "/view?type=input&filename="+name).want(t, 200).body
+		if d, err := mediafile.Describe(t.Context(), strings.NewReader(got), int64(len(got))); err != nil || d.Colour.Matrix != 6 || strings.Contains(got, "class_type") {
+			t.Errorf("the copy of %s has a prompt or no tags: %+v, %v", name, d, err)
+		}
+	}
 }
 
 func TestOnlyPlayersGetColourTags(t *testing.T) {

@@ -214,7 +214,7 @@ func TestFilesThatCannotBeCleanedFailClosed(t *testing.T) {
 	for _, name := range []string{"mesh.glb", "corrupt.png"} {
 		take := w.render(takeJob{name: name, content: embedded + " is in this file"})
 		w.post(bob, "/workshop/takes/"+take+"/share", `{"class":true}`).want(t, 400)
-		id := w.share(bob, take, `{"class":true,"workflow":true}`).ID
+		id := w.share(bob, take, fmt.Sprintf(`{"class":true,"workflow":true,"allow_uncleaned":%t}`, name != "mesh.glb")).ID
 		w.get(cat, "/workshop/shared/"+id+"/media").want(t, 200)
 		w.post(bob, "/workshop/takes/"+take+"/share", `{"class":true}`).want(t, 400)
 	}

@@ -214,7 +214,7 @@ func (e *entry) passesOn(f files.File, err error) bool {
 }
 
 // copyFile removes metadata first, because an input may be a take with a workflow of its own, or a photo
-// with a location.
+// with a location. A video then needs colour tags, because only its metadata showed how it was encoded.
 func (h *Handler) copyFile(c *web.Call, e *entry, f files.File, to files.Place) (files.Place, error) {
 	file, content, err := h.Store.OpenClean(c, f.Ref)
 	if e.passesOn(f, err) {
@@ -223,6 +223,8 @@ func (h *Handler) copyFile(c *web.Call, e *entry, f files.File, to files.Place) 
 	if err != nil {
 		return to, err
 	}
-	to, err = h.Media.Enter(c, files.PutInput{Place: to, Size: content.Size()}, content)
+	if content, _, err = h.Store.clips.WithColourTags(c, f.Ref, content, content.Size()); err == nil {
+		to, err = h.Media.Enter(c, files.PutInput{Place: to, Size: content.Size()}, content)
+	}
 	return to, errors.Join(err, file.Close())
 }

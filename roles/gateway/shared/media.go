@@ -72,10 +72,14 @@ func (m *Media) Serve(c *web.Call) {
 // plainExtension keeps a file name such as "a.red fox at dawn" from showing through its extension.
 var plainExtension = regexp.MustCompile(`^\.[a-z0-9]{1,12}$`)
 
+// mayHoldLocation reports whether a take's metadata may have come from a camera or recorder. That includes
+// files of unknown kinds, such as HEIC photos and camcorder video.
+func mayHoldLocation(f files.File) bool { return takes.KindOf(f.Place.Name) != "model" }
+
 // mayKeepMetadata reports whether the take may be served unchanged if it can't be cleaned. Its metadata
-// holds the workflow, and that of a video may also have come from the owner's footage.
+// holds the workflow.
 func (e *entry) mayKeepMetadata() bool {
-	return e.Workflow && (e.AllowUncleaned || takes.KindOf(e.file.Place.Name) != "film")
+	return e.Workflow && (e.AllowUncleaned || !mayHoldLocation(e.file))
 }
 
 // content returns the blob and the file extension of a variant. The blob is "" if there is none.

@@ -49,7 +49,7 @@ func (h *Handler) uncleaned(c *web.Call) ([]string, error) {
 		return nil, err
 	}
 	var candidates []files.File
-	if takes.KindOf(take.File.Place.Name) == "film" {
+	if mayHoldLocation(take.File) {
 		candidates = append(candidates, take.File)
 	}
 	inputs, _ := h.inputsOf(c.User, &source)
@@ -105,6 +105,9 @@ func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
 	default:
 		cmd.Title = "Untitled"
 	}
+	if cmd.AllowUncleaned && !h.Store.keepsConsent(cmd) {
+		return View{}, cluster.Errorf(cluster.Conflict, "Files that can't be cleaned can only be included once every server is upgraded. Nothing was changed.")
+	}
 	candidate := &entry{Share: sharing.Share{Owner: c.User, Workflow: in.Workflow, AllowUncleaned: cmd.AllowUncleaned}, file: take.File}
 	var source workflowSource
 	if in.Workflow {
@@ -124,16 +127,32 @@ func (h *Handler) share(c *web.Call, in *shareRequest) (View, error) {
 		return View{}, err
 	}
 	e, err := h.Store.find(sharing.Participant(c.User), id)
-	if err == nil && e.AllowUncleaned != cmd.AllowUncleaned {
-		err = cluster.Errorf(cluster.Conflict, "The take was shared without the files that can't be cleaned. They can be included once every server is upgraded.")
-	}
 	view := withRoute(h.Store.view(&e))
 	view.KeysRemoved = source.hadSecrets
 	return view, err
 }
 
+// keepsConsent reports whether the agreed data format would store cmd's AllowUncleaned.
+func (s *Store) keepsConsent(cmd *sharing.Put) bool {
+	machine, ok := s.tables.(interface {
+		Fit(cluster.Command) cluster.Command
+	})
+	if !ok {
+		return true
+	}
+	fitted, ok := machine.Fit(cmd).(*sharing.Put)
+	return ok && fitted.AllowUncleaned
+}
+
 // checkShareable refuses a share that recipients could not open, or whose file would give away too much.
 func (h *Handler) checkShareable(ctx context.Context, e *entry, hasKeys bool) error {
+	if hasKeys { // even with a proxy, because an older gateway serves the original with the workflow
+		if err := h.Store.checkCleanable(ctx, e.file.Ref); errors.Is(err, scrub.ErrUnsupported) {
+			return cluster.Errorf(cluster.Invalid, "This take's workflow contains an API key, which can't be removed from this type of file. Save the take as MP4, WebM or PNG.")
+		} else if err != nil {
+			return err
+		}
+	}
 	if ref, _ := e.content(Original); ref != "" {
 		if err := h.Store.checkCleanable(ctx, ref); !errors.Is(err, scrub.ErrUnsupported) {
 			return err
@@ -142,10 +161,8 @@ func (h *Handler) checkShareable(ctx context.Context, e *entry, hasKeys bool) er
 	switch {
 	case !e.Workflow:
 		return cluster.Errorf(cluster.Invalid, "This file may contain its workflow, which can't be removed from this type of file. Include the workflow, or save the take as MP4, WebM or PNG.")
-	case hasKeys:
-		return cluster.Errorf(cluster.Invalid, "This take's workflow contains an API key, which can't be removed from this type of file. Save the take as MP4, WebM or PNG.")
 	case !e.mayKeepMetadata():
-		return cluster.Errorf(cluster.Invalid, "This video may show where it was filmed, and its metadata can't be removed. Select Include files that can't be cleaned to share it anyway.")
+		return cluster.Errorf(cluster.Invalid, "This file may show where it was made, and its metadata can't be removed. Select Include files that can't be cleaned to share it anyway.")
 	}
 	return nil
 }
