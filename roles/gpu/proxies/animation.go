@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"image"
 	"image/draw"
+	"image/jpeg"
 	"io"
 	"math"
 	"slices"
@@ -16,8 +17,14 @@ import (
 	"github.com/ahelme/comfyume/roles/internal/mediafile"
 )
 
-// maxCanvas bounds the pixels of an animated WebP, whose frames are composed in this process.
-const maxCanvas = 4096 * 4096
+// Limits of an animated WebP, whose frames are composed in this process.
+const (
+	maxCanvas         = 4096 * 4096 // pixels
+	maxComposedPixels = 1 << 30     // of all frames
+	maxComposedBytes  = 512 << 20   // in the temporary folder
+)
+
+var errAnimationTooLarge = errors.New("the animation is too large to convert")
 
 // animation makes a video of an animated image, because browsers can't pause or step through those. Encoders
 // merge identical frames, so the video has the rate of the shortest frame and repeats the longer ones.
@@ -45,11 +52,11 @@ func (b *bench) animation(ctx context.Context, of files.NewOutput, d *mediafile.
 	return made, err
 }
 
-// composeWebP replaces the input with its frames as raw video. ffmpeg decodes only still WebP images, so it
-// is given the part that each frame draws as one of those.
+// composeWebP replaces the input with its frames as JPEG images, because raw ones would take gigabytes. ffmpeg
+// decodes only still WebP images, so it is given the part that each frame draws as one of those.
 func (b *bench) composeWebP(ctx context.Context, of files.NewOutput, d *mediafile.Description, rate float64) (err error) {
-	if pixels := float64(d.Width) * float64(d.Height); pixels > maxCanvas || 4*pixels*d.Seconds*rate > maxSource {
-		return errors.New("the animation is too large to convert")
+	if pixels := float64(d.Width) * float64(d.Height); pixels > maxCanvas || pixels*d.Seconds*rate > maxComposedPixels {
+		return errAnimationTooLarge
 	}
 	file, err := b.blobs.Open(ctx, of.Ref)
 	if err != nil {
@@ -72,24 +79,23 @@ func (b *bench) composeWebP(ctx context.Context, of files.NewOutput, d *mediafil
 	if err = errors.Join(err, stills.Close()); err != nil {
 		return err
 	}
-	raw, err := b.dir.Create("raw")
+	composed, err := b.dir.Create("composed")
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, raw.Close()) }()
+	defer func() { err = errors.Join(err, composed.Close()) }()
 	if err := b.user.Own(b.dir.Name()); err != nil {
 		return err
 	}
 	bounds := image.Rect(0, 0, d.Width, d.Height)
-	c := &compositor{frames: frames, rate: rate, out: raw, canvas: image.NewNRGBA(bounds), part: image.NewNRGBA(bounds)}
+	c := &compositor{ctx: ctx, frames: frames, rate: rate, out: composed, room: maxComposedBytes, canvas: image.NewRGBA(bounds), part: image.NewNRGBA(bounds)}
 	b.format, b.input = "webp_pipe", "stills"
 	// Padding gives every part the same size.
 	filters := fmt.Sprintf("scale=flags=accurate_rnd+full_chroma_int,format=rgba,pad=%d:%d", d.Width, d.Height)
 	if err := b.run(ctx, c, "ffmpeg", "-nostdin", "-vf", filters, "-f", "rawvideo", "-"); err != nil || c.err != nil || len(c.frames) > 0 {
 		return errors.Join(errors.New("could not decode every frame of the animation"), err, c.err)
 	}
-	b.format, b.input = "rawvideo", "raw"
-	b.options = []string{"-pixel_format", "rgba", "-video_size", fmt.Sprintf("%dx%d", d.Width, d.Height), "-framerate", fmt.Sprint(rate)}
+	b.format, b.input, b.options = "jpeg_pipe", "composed", []string{"-framerate", fmt.Sprint(rate)}
 	return nil
 }
 
@@ -106,18 +112,21 @@ func stillWebP(file io.ReaderAt, f mediafile.WebPFrame) io.Reader {
 
 // compositor takes the decoded parts of an animated WebP, and writes whole frames at a constant rate.
 type compositor struct {
-	frames       []mediafile.WebPFrame // still to come
-	rate         float64
-	out          io.Writer
-	canvas, part *image.NRGBA
-	filled       int     // bytes of part
-	due          float64 // frames that are owed to out
-	err          error
+	ctx    context.Context
+	frames []mediafile.WebPFrame // still to come
+	rate   float64
+	out    io.Writer
+	room   int         // bytes that out may still get
+	canvas *image.RGBA // premultiplied, so its JPEG is on black
+	part   *image.NRGBA
+	filled int     // bytes of part
+	due    float64 // frames that are owed to out
+	err    error
 }
 
 // Write implements io.Writer. It takes everything, as the sandbox requires, and keeps an error in c.err.
 func (c *compositor) Write(p []byte) (int, error) {
-	for rest := p; len(rest) > 0 && len(c.frames) > 0; {
+	for rest := p; len(rest) > 0 && len(c.frames) > 0 && c.err == nil; {
 		n := copy(c.part.Pix[c.filled:], rest)
 		rest, c.filled = rest[n:], c.filled+n
 		if c.filled == len(c.part.Pix) {
@@ -129,28 +138,30 @@ func (c *compositor) Write(p []byte) (int, error) {
 }
 
 func (c *compositor) draw(f mediafile.WebPFrame) {
-	area := f.Area.Intersect(c.canvas.Rect)
-	for y := range area.Dy() {
-		row := c.part.Pix[y*c.part.Stride:][:4*area.Dx()]
-		to := c.canvas.Pix[c.canvas.PixOffset(area.Min.X, area.Min.Y+y):]
-		if !f.Blend {
-			copy(to, row)
-			continue
-		}
-		for x := 0; x < len(row); x += 4 {
-			switch row[x+3] {
-			case 0:
-			case 0xff:
-				copy(to[x:], row[x:x+4])
-			default: // image/draw is too slow for whole frames of this type
-				draw.Draw(c.canvas, image.Rect(0, 0, 1, 1).Add(area.Min).Add(image.Pt(x/4, y)), c.part, image.Pt(x/4, y), draw.Over)
-			}
-		}
+	area, op := f.Area.Intersect(c.canvas.Rect), draw.Src
+	if f.Blend {
+		op = draw.Over
 	}
-	for c.due += f.Seconds * c.rate; c.due >= 0.5 && c.err == nil; c.due-- {
-		_, c.err = c.out.Write(c.canvas.Pix)
+	draw.Draw(c.canvas, area, c.part, image.Point{}, op)
+	var encoded bytes.Buffer
+	if c.due += f.Seconds * c.rate; c.due >= 0.5 {
+		c.err = jpeg.Encode(&encoded, c.canvas, &jpeg.Options{Quality: 95})
+	}
+	for ; c.due >= 0.5 && c.err == nil; c.due-- {
+		c.err = c.emit(encoded.Bytes())
 	}
 	if f.Dispose {
 		draw.Draw(c.canvas, area, image.Transparent, image.Point{}, draw.Src)
 	}
+}
+
+func (c *compositor) emit(frame []byte) error {
+	if err := c.ctx.Err(); err != nil {
+		return err
+	}
+	if c.room -= len(frame); c.room < 0 {
+		return errAnimationTooLarge
+	}
+	_, err := c.out.Write(frame)
+	return err
 }
