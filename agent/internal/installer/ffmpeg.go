@@ -15,14 +15,14 @@ import (
 const ffmpegTimeout = 15 * time.Minute
 
 // provideFFmpeg installs ffmpeg on a gateway or GPU machine that lacks it. The workshop runs without
-// it, so a failure is only reported.
+// it and finds it without a restart, so the service is started first and a failure is only reported.
 func (in *Installer) provideFFmpeg(ctx context.Context, cfg *config.Config, install func(context.Context) error) {
 	if !cfg.Has(cluster.Gateway) && !cfg.Has(cluster.GPU) || in.hasFFmpeg(ctx) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, ffmpegTimeout)
 	defer cancel()
-	in.say("Installing ffmpeg. This can take a few minutes.")
+	in.say("The service is running. Installing ffmpeg, which can take a few minutes.")
 	if err := install(ctx); err != nil {
 		in.say("Note: could not install ffmpeg: %v\nWithout it, participants can't continue from a frame or render a cut. %s", err, cure.InstallFFmpeg.Say())
 	}

@@ -25,6 +25,9 @@ func TestInstallProvidesFFmpeg(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t)
 			m.system.Run = func(ctx context.Context, program string, args ...string) (string, error) {
+				if slices.Contains(args, "ffmpeg") && !m.active {
+					t.Error("the service waits for ffmpeg")
+				}
 				out, err := m.run(ctx, program, args...)
 				if slices.Contains(tc.failing, program) {
 					return "", errors.New("exit status 100")

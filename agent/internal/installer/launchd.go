@@ -70,7 +70,6 @@ func (in *Installer) Launchd(ctx context.Context, home string, uid int) (Result,
 		return Result{}, refuse("%v\nNothing was changed.", err)
 	}
 
-	in.provideFFmpeg(ctx, &cfg, in.installWithHomebrew)
 	result := Result{Config: cfg, Binary: binary}
 	if result.Changed, err = in.copyBinary(binary); err != nil {
 		return result, err
@@ -101,10 +100,14 @@ func (in *Installer) Launchd(ctx context.Context, home string, uid int) (Result,
 	}
 	if healthy && !modifiedSince(systemd.StartedAt(cfg.StateDir), binary, secretsPath, plistPath(home)) {
 		in.say("The launchd job is already running with these settings.")
-		return result, nil
+	} else {
+		result.Changed = true
+		if err := in.restartJob(ctx, home, uid, cfg.StateDir); err != nil {
+			return result, err
+		}
 	}
-	result.Changed = true
-	return result, in.restartJob(ctx, home, uid, cfg.StateDir)
+	in.provideFFmpeg(ctx, &cfg, in.installWithHomebrew)
+	return result, nil
 }
 
 func (in *Installer) planLaunchd(ctx context.Context, flags map[string]string, secretsPath string, installed bool) (s *settings, cfg config.Config, healthy bool, err error) {

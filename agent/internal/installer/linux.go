@@ -49,8 +49,10 @@ func (in *Installer) Systemd(ctx context.Context) (Result, error) {
 	if len(p.settings.kept) > 0 {
 		in.say("Keeping the existing settings for %s", strings.Join(p.settings.kept, ", "))
 	}
-	in.provideFFmpeg(ctx, &p.config, in.installWithApt)
 	changed, err := in.apply(ctx, p)
+	if err == nil {
+		in.provideFFmpeg(ctx, &p.config, in.installWithApt)
+	}
 	for _, note := range p.notes {
 		in.say("Note: %s", note)
 	}
