@@ -130,7 +130,7 @@ func (a *Agent) startGateway() error {
 	gw := gateway.New(gateway.Config{
 		Node: a.self.ID, Listener: a.door, Tables: core.Machine, Replica: place{core}, Propose: core.Scheduler.Admit(), Watch: func() live.Watcher { return core.Machine.Watch() },
 		Blobs: core.Mirror, Subscribe: subscribe, Tell: a.node.Links.Tell, SignIn: a.sign, Named: a.named(), Frontend: r.files, Online: a.cfg.FrontendOnline,
-		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, Admin: r.admin, AdminFile: ui.IsPublic, Health: r.healthz, IsToken: a.site.IsToken,
+		TemplateDir: a.options.TemplateDir, DefaultTemplate: a.options.FirstTemplate, OmitSketchExamples: !a.cfg.Dev, Admin: r.admin, AdminFile: ui.IsPublic, Health: r.healthz, IsToken: a.site.IsToken,
 		PriorityUser: config.OwnName(instructor),
 		TimeZone:     core.Machine.TimeZone,
 		Course:       core.Machine.Course,

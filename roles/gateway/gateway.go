@@ -108,6 +108,8 @@ type Config struct {
 	// TemplateDir is the folder of the workshop's workflows now, "" = none; DefaultTemplate the
 	// name of the one that opens first, "" = the usual one. Nil: "".
 	TemplateDir, DefaultTemplate func() string
+	// OmitSketchExamples leaves out the built-in templates that real GPUs cannot run.
+	OmitSketchExamples bool
 	// Instructors may not look into participants' ComfyUI. PriorityUser is the person as
 	// whom they work in one of their own; its jobs get instructor priority.
 	PriorityUser cluster.User
@@ -258,6 +260,7 @@ func New(cfg Config) *Gateway {
 	}
 	g := &Gateway{cfg: cfg, log: cfg.Logger.With("component", "gateway"), problems: problems.New(cfg.Logger.With("component", "gateway"), cfg.Now)}
 	given := templates.Config{Dir: cfg.TemplateDir, First: cfg.DefaultTemplate, Readiness: g.templateReadiness, Node: cfg.Node, Blobs: cfg.Blobs, Propose: cfg.Propose, Logger: g.log}
+	given.OmitSketchExamples = cfg.OmitSketchExamples
 	if cfg.Replica != nil {
 		given.Classroom = cfg.Tables.Classroom
 	}

@@ -21,6 +21,8 @@ type Config struct {
 	First func() string // name of the workflow that opens first, "" = the usual one; nil: that
 	// Readiness ranks the templates of the current Set by name, for the automatic default. It may be nil.
 	Readiness func() map[string]Readiness
+	// OmitSketchExamples leaves out the built-in examples that run only on sketch.
+	OmitSketchExamples bool
 
 	// What the gateways share. Classroom nil: there is no other one.
 	Node      cluster.NodeID
@@ -125,6 +127,9 @@ func (l *Live) publish() {
 		}
 	}
 	sources := l.withStored(all)
+	if len(all) == 0 {
+		all = examples(l.cfg.OmitSketchExamples)
+	}
 	l.set.Store(newSet(all, sources).arranged(l.cfg.First(), l.listings, l.readiness))
 }
 

@@ -68,14 +68,19 @@ type Model struct {
 // templateName is what pages accept in their address: no space, no slash.
 var templateName = regexp.MustCompile(`^[a-zA-Z0-9_.-]+$`)
 
-// newSet makes a Set; of none it is the small ones of this package. It still has to be arranged.
-func newSet(all map[string]*Template, sources map[string]string) *Set {
-	if len(all) == 0 {
-		all = map[string]*Template{}
-		for name, template := range parsedOwn() {
+// examples returns copies of the built-in templates.
+func examples(omitSketch bool) map[string]*Template {
+	all := map[string]*Template{}
+	for name, template := range parsedOwn() {
+		if !omitSketch || !slices.ContainsFunc(template.needs.classes, func(class string) bool { return strings.HasPrefix(class, "Sketch") }) {
 			all[name] = new(*template)
 		}
 	}
+	return all
+}
+
+// newSet makes a Set. It still has to be arranged.
+func newSet(all map[string]*Template, sources map[string]string) *Set {
 	t := &Set{ByName: all, Names: slices.Sorted(maps.Keys(all)), Files: map[string][]string{}, sources: sources}
 	raw := make([][]byte, len(t.Names))
 	for i, name := range t.Names {
