@@ -59,7 +59,8 @@ export function exportForEditing() {
       warning,
       el("label.choice", notes, "Include private notes", el("small", "Your notes on takes, and private comments, appear in the timelines."))),
     yes: "Download ZIP",
-    do: async () => {
+    do: async (box) => {
+      box.querySelector(".trouble").hidden = true; // the last refusal
       const seen = words.textContent; // a warning that is new needs another click
       await checked;
       return download(notes.checked ? "cut/export.zip?notes=1" : "cut/export.zip", (answer) => ["", seen].includes(warn(answer)));
