@@ -2,6 +2,8 @@ package cure
 
 // Advice about renting GPUs, and about the leader's periodic tasks.
 const (
+	UpgradeForTargetWait Cure = "A target wait requires this version on every machine. Upgrade the others first."
+
 	VerdaCredentials Cure = "Connect Verda on the Connections page."
 	CheckRenting     Cure = "The workshop will keep trying. Check your balance and quota in the Verda console, or add more GPU types in the renting settings."
 	CheckScaling     Cure = "The workshop will keep trying. Check the deployment's minimum replica count in the Verda console, and set it to 0 if nobody needs a GPU."

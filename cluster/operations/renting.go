@@ -36,6 +36,8 @@ type RentingSettings struct {
 	Flags []string `cbor:"9,keyasint,omitempty" json:"flags"`
 	// Image is the Verda image to rent. If it is empty, one is chosen for each type.
 	Image string `cbor:"10,keyasint,omitempty" json:"image"`
+	// TargetWait is the wait, in seconds, above which extra machines are rented. 0 rents none.
+	TargetWait int64 `cbor:"11,keyasint,omitempty" json:"target_wait_seconds"`
 }
 
 // MaxRented limits the rows of Renting.Machines. Only deleted machines are dropped, oldest first.
@@ -103,6 +105,7 @@ const (
 	ForJobs      Reason = "jobs"
 	ForOvernight Reason = "overnight"
 	ForAdmin     Reason = "admin"
+	ForWait      Reason = "wait" // jobs would wait longer than the target
 )
 
 // Why a machine is released.
@@ -122,6 +125,7 @@ const (
 	ReleasedFewerPlanned Reason = "fewer-planned" // the timetable now asks for fewer machines
 	ReleasedInterrupted  Reason = "interrupted"   // it timed out after an outage of the server
 	ReleasedDiskFull     Reason = "disk-full"     // the queue is held, or its results waited too long for space
+	ReleasedNotNeeded    Reason = "not-needed"    // the other machines can meet the target wait, or it no longer applies
 	ReleasedNoStock      Reason = "no-stock"
 	ReleasedRefused      Reason = "refused"
 	ReleasedNotCreated   Reason = "not-created" // the request's outcome was unknown, and no machine appeared

@@ -15,7 +15,7 @@ import (
 
 func withoutImage(c *operations.SetRenting) cluster.Command {
 	older := *c
-	older.Image = ""
+	older.Image, older.TargetWait = "", 0
 	return &older
 }
 

@@ -13,7 +13,7 @@ import (
 func TestRentalDetailsWaitForTheirLevel(t *testing.T) {
 	for _, c := range []struct{ full, older cluster.Command }{
 		{
-			&operations.SetRenting{RentingSettings: operations.RentingSettings{On: true, Image: "24.04.cuda13.0"}},
+			&operations.SetRenting{RentingSettings: operations.RentingSettings{On: true, Image: "24.04.cuda13.0", TargetWait: 180}},
 			&operations.SetRenting{RentingSettings: operations.RentingSettings{On: true}},
 		},
 		{

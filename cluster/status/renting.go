@@ -19,6 +19,21 @@ type Renting struct {
 	Balance  Sums            `json:"balance"` // prepaid; empty if unknown
 	Checked  int64           `json:"checked"` // when the account was last read; 0 = never
 	Problems []Problem       `json:"problems"`
+	// TargetNote says why the target wait can't add machines at present.
+	TargetNote string `json:"target_note,omitempty"`
+	// Extra is set while waits are long, no target wait is set, and another machine would help.
+	Extra *ExtraMachine `json:"extra,omitempty"`
+}
+
+// ExtraMachine is a machine that the instructor could rent to shorten the waits.
+type ExtraMachine struct {
+	Type        string     `json:"type"`
+	Spot        bool       `json:"spot"`
+	Price       jobs.Price `json:"price"`
+	WaitWithout int64      `json:"wait_without_minutes"`
+	WaitWith    int64      `json:"wait_with_minutes"`
+	Setup       int64      `json:"setup_minutes"`
+	KeepUntil   int64      `json:"keep_until"`
 }
 
 // WantedMachine is a machine that the capacity controller wants.
