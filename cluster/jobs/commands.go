@@ -82,6 +82,7 @@ type Finish struct {
 	Outputs     int64       `cbor:"5,keyasint"`
 	Previewable int64       `cbor:"6,keyasint"`
 	Preview     []byte      `cbor:"7,keyasint,omitempty"` // JSON, at most MaxPreview
+	Phases      Phases      `cbor:"8,keyasint,omitzero"`  // since level 13
 }
 
 // Finished answers a Finish.

@@ -76,4 +76,7 @@ func (j *Job) digest(d *cluster.Digest) {
 	if p := j.Recipe.Provenance; !p.IsZero() {
 		d.Row("provenance").Value(p)
 	}
+	if !j.Phases.IsZero() {
+		d.Row("phases").Value(j.Phases)
+	}
 }

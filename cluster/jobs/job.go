@@ -161,6 +161,8 @@ type Job struct {
 	// Restored marks a job from an archived course, since level 12. It is in its user's history, but
 	// not in the current course's totals, recent jobs or costs.
 	Restored bool `cbor:"44,keyasint,omitempty" json:"-"`
+
+	Phases Phases `cbor:"45,keyasint,omitzero" json:"-"` // as its worker measured them, since level 13
 }
 
 // Recipe is what people ask of a result later, read out of the graph when it was queued.

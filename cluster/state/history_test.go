@@ -341,6 +341,11 @@ func history(level uint32) (all []cluster.Command) {
 	do(&takes.MoveTakes{User: "bob", Moves: []takes.Move{move}, At: 5}, &takes.MoveTakes{User: "bob"})
 	do(&takes.RenameShot{User: "bob", Filters: []takes.ShotFilter{{Shot: "w1"}, {Shot: "w2"}}, Title: "Dawn", JobTitle: "Dawn"}, &takes.RenameShot{User: "bob"})
 	do(&takes.MoveTakes{User: "bob", Moves: []takes.Move{{Paths: move.Paths}}})
+
+	// A job's phases are stored within bounds.
+	timed := id("bob", "timed")
+	do(submit(timed, false), &jobs.Assign{Lease: lease(timed, 1)}, &jobs.Started{Lease: lease(timed, 1)})
+	do(&jobs.Finish{Lease: lease(timed, 1), State: jobs.Done, History: ref, Phases: jobs.Phases{Loading: 3, Sampling: 1 << 60, Other: -1}})
 	return all
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
 	"github.com/ahelme/comfyume/cluster/operations"
 )
 
@@ -23,6 +24,7 @@ type Plan struct {
 	RentedHours  RentedHours         `json:"rented_hours"`
 	Costs        Costs               `json:"costs"`
 	Renting      Renting             `json:"renting"`
+	GPUTime      GPUTime             `json:"gpu_time"`
 
 	RentCheck     *RentCheck     `json:"rent_check,omitempty"`     // nil if there has been none
 	CheckEstimate *CheckEstimate `json:"check_estimate,omitempty"` // only in the answer to VerbEstimateCheck
@@ -91,6 +93,8 @@ type Run struct {
 	operations.Run
 	Words string `json:"words"`
 	Cure  string `json:"cure,omitempty"`
+
+	Phases jobs.Phases `json:"phases,omitzero"` // they add up to Millis; zero if not measured
 }
 
 // Sizing is the last class as it would have gone on some GPUs. Waits are milliseconds.

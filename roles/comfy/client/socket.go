@@ -30,6 +30,8 @@ var ErrSocketClosed = errors.New("the WebSocket is closed")
 type Event struct {
 	Message *events.Message
 	Frame   *events.Frame
+
+	Received time.Time // set by a reader that queues events for later
 }
 
 // Socket is one connection to a server's /ws. Events come in the server's order.
