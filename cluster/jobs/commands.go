@@ -41,6 +41,8 @@ type Submit struct {
 	Form   string   `cbor:"15,keyasint,omitempty"`
 	// Since level 6.
 	Recipe Recipe `cbor:"16,keyasint,omitzero"`
+	// Since level 13.
+	PaidOnly bool `cbor:"17,keyasint,omitempty"`
 }
 
 // MaxBody is the largest compressed body a row may hold, in bytes.
@@ -57,6 +59,7 @@ type Accepted struct {
 // Assign gives a waiting job to a worker. Epoch must be one above the row's.
 type Assign struct {
 	Lease Lease `cbor:"1,keyasint"`
+	NoGPU bool  `cbor:"2,keyasint,omitempty"` // see Job; no worker is marked below level 13
 }
 
 // Started says that the worker has begun executing.

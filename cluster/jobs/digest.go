@@ -58,6 +58,9 @@ func (j *Job) digest(d *cluster.Digest) {
 	if j.Preempted || j.Urgent {
 		d.Row("now").Bool(j.Preempted).Bool(j.Urgent)
 	}
+	if j.PaidOnly || j.NoGPU {
+		d.Row("paid").Text(string(j.ID.User)).Text(j.ID.Prompt).Bool(j.PaidOnly).Bool(j.NoGPU)
+	}
 	if j.Restored {
 		d.Row("restored").Text(string(j.ID.User)).Text(j.ID.Prompt)
 	}

@@ -162,6 +162,11 @@ type Job struct {
 	// not in the current course's totals, recent jobs or costs.
 	Restored bool `cbor:"44,keyasint,omitempty" json:"-"`
 
+	// PaidOnly marks a job that calls a paid service and needs no local model. NoGPU is set if its
+	// newest attempt went to a worker for such jobs, and so uses no GPU time. Both are from level 13.
+	PaidOnly bool `cbor:"50,keyasint,omitempty" json:"-"`
+	NoGPU    bool `cbor:"51,keyasint,omitempty" json:"-"`
+
 	Phases Phases `cbor:"45,keyasint,omitzero" json:"-"` // as its worker measured them, since level 13
 }
 

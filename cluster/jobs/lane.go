@@ -14,6 +14,7 @@ type Lane struct {
 	Priority Priority
 	Classes  []string // node classes
 	Models   []string // model files
+	PaidOnly bool
 	load     string
 	behind   ID // a job that waits for another one's turn is in nobody's way
 	jobs     queue
@@ -40,7 +41,7 @@ func (t *Table) Lanes(f func(*Lane)) {
 
 func (a *account) lane(j *Job) int {
 	return slices.IndexFunc(a.lanes, func(l *Lane) bool {
-		return l.Priority == j.Priority && l.behind == j.Behind && slices.Equal(l.Models, j.Models) && slices.Equal(l.Classes, j.Classes)
+		return l.Priority == j.Priority && l.behind == j.Behind && l.PaidOnly == j.PaidOnly && slices.Equal(l.Models, j.Models) && slices.Equal(l.Classes, j.Classes)
 	})
 }
 
@@ -48,7 +49,7 @@ func (a *account) enter(j *Job) {
 	at := a.lane(j)
 	if at < 0 {
 		at = len(a.lanes)
-		a.lanes = append(a.lanes, &Lane{User: j.ID.User, Priority: j.Priority, Classes: j.Classes, Models: j.Models, load: j.LoadKey(), behind: j.Behind, jobs: line.By(byTurn)})
+		a.lanes = append(a.lanes, &Lane{User: j.ID.User, Priority: j.Priority, Classes: j.Classes, Models: j.Models, PaidOnly: j.PaidOnly, load: j.LoadKey(), behind: j.Behind, jobs: line.By(byTurn)})
 	}
 	a.lanes[at].jobs.Add(j)
 }

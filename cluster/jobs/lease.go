@@ -1,6 +1,10 @@
 package jobs
 
-import "github.com/ahelme/comfyume/cluster"
+import (
+	"slices"
+
+	"github.com/ahelme/comfyume/cluster"
+)
 
 // Claim is a worker asking for work.
 type Claim struct {
@@ -16,11 +20,26 @@ type Claim struct {
 	Holds []Lease `cbor:"21,keyasint,omitempty" json:"holds,omitempty"`
 	// Shared is the worker's GPU if other workers use it too, and its memory can be measured.
 	Shared *SharedGPU `cbor:"23,keyasint,omitempty" json:"shared,omitempty"`
+
+	// The scheduler sets the next two fields. They are not encoded, so a machine cannot set them.
+
+	// PaidOnly limits the worker to jobs that only call a paid service.
+	PaidOnly bool `cbor:"-" json:"-"`
+	// PaidWorkers are the available PaidOnly workers. A GPU leaves them the jobs that they can run.
+	PaidWorkers []Claim `cbor:"-" json:"-"`
 }
 
-// Can reports whether the claiming worker has every class the job needs, and a
-// GPU on which it has not run out of memory yet.
+// AnyCan reports whether one of the workers can run the job.
+func AnyCan(workers []Claim, j *Job) bool {
+	return slices.ContainsFunc(workers, func(c Claim) bool { return c.Can(j) })
+}
+
+// Can reports whether the job is for this kind of worker, and the worker has every class that it
+// needs and a GPU on which it has not run out of memory yet.
 func (c Claim) Can(j *Job) bool {
+	if c.PaidOnly && !j.PaidOnly || j.PaidOnly && AnyCan(c.PaidWorkers, j) {
+		return false
+	}
 	for _, m := range j.NoRoom {
 		if !c.Memory.Roomier(m) {
 			return false

@@ -76,7 +76,7 @@ func (c *Submit) plan(t *Table, now int64) (func() any, []ID, error) {
 			ID: c.ID, Seq: t.seq, Order: int64(t.seq), Number: a.number, State: Pending, ClientID: c.ClientID,
 			BodyHash: c.BodyHash, Body: c.Body, Inputs: c.Inputs, Classes: c.Classes, WorkflowID: cluster.Clip(c.WorkflowID, 200),
 			Title: cluster.Clip(c.Title, 200), Priority: c.Priority, APINodes: c.APINodes, Secrets: c.Secrets, Created: now,
-			Models: c.Models, Form: cluster.Clip(c.Form, 64), Recipe: c.Recipe.clip(),
+			Models: c.Models, Form: cluster.Clip(c.Form, 64), Recipe: c.Recipe.clip(), PaidOnly: c.PaidOnly,
 		}
 		t.insert(j)
 		if c.Front {
@@ -101,7 +101,7 @@ func (c *Assign) plan(t *Table, now int64) (func() any, []ID, error) {
 		t.move(j, func(j *Job) {
 			j.retire()
 			j.State, j.Worker, j.Epoch, j.Assigned = Assigned, c.Lease.Worker, c.Lease.Epoch, now
-			j.Reason, j.NotBefore = "", 0
+			j.Reason, j.NotBefore, j.NoGPU = "", 0, c.NoGPU
 		})
 		return nil
 	}, []ID{j.ID}, nil

@@ -38,7 +38,9 @@ func (t *Table) Began(u cluster.User) int64 {
 // in milliseconds, as far as their rows are kept.
 func (t *Table) HadSince(u cluster.User, since, now int64) (had int64) {
 	t.sinceThen(u, since, func(j *Job) {
-		had += max(0, cmp.Or(j.GpuDone, j.Ended, now)-max(j.Started, since))
+		if !j.NoGPU {
+			had += max(0, cmp.Or(j.GpuDone, j.Ended, now)-max(j.Started, since))
+		}
 	})
 	return had
 }
@@ -92,7 +94,7 @@ func fade(used, minutes int64) int64 {
 
 // charge settles what the running attempt of j has had.
 func (t *Table) charge(j *Job, now int64) {
-	if j.Started == 0 || j.Form == "" || j.Priority == Overnight {
+	if j.Started == 0 || j.Form == "" || j.Priority == Overnight || j.NoGPU {
 		return
 	}
 	a := t.account(j.ID.User)

@@ -25,6 +25,8 @@ type Node struct {
 	// Key is the public half of the ed25519 key with which a core node signs
 	// sessions and sign-in links, so that every gateway can check them.
 	Key []byte `cbor:"9,keyasint,omitempty" json:"key,omitempty"`
+	// PaidOnly lists the workers that SetPaidOnly has marked. The list is replaced, never changed.
+	PaidOnly []cluster.WorkerID `cbor:"10,keyasint,omitempty" json:"paid_only,omitempty"`
 }
 
 // Core reports whether the node holds the table.
@@ -45,7 +47,7 @@ const (
 
 // PutNode enters a node, or what changed of it. A node that had left is back.
 type PutNode struct {
-	Node Node `cbor:"1,keyasint"` // its times and its drain are the table's own
+	Node Node `cbor:"1,keyasint"` // its times, its drain and PaidOnly are the table's own
 }
 
 // LeaveNode marks a node as gone for good: it is taken out of the log's
@@ -86,6 +88,8 @@ func (t *nodes) plan(cmd cluster.Command, now int64, actor string, level uint32)
 	switch c := cmd.(type) {
 	case *PutNode:
 		return t.put(c, now, level)
+	case *SetPaidOnly:
+		return t.setPaidOnly(c)
 	case *LeaveNode:
 		n, ok := t.rows[c.ID]
 		if !ok {
@@ -132,9 +136,9 @@ func (t *nodes) put(c *PutNode, now int64, level uint32) (func() any, error) {
 		if !known && len(t.rows) >= maxNodes {
 			t.forget()
 		}
-		n.Joined, n.Changed, n.Left, n.Drain = now, now, 0, nil
+		n.Joined, n.Changed, n.Left, n.Drain, n.PaidOnly = now, now, 0, nil, nil
 		if known {
-			n.Joined, n.Drain = old.Joined, old.Drain
+			n.Joined, n.Drain, n.PaidOnly = old.Joined, old.Drain, old.PaidOnly
 		}
 		t.rows[n.ID] = &n
 		return nil
@@ -177,6 +181,9 @@ func (t *nodes) digest(d *cluster.Digest) {
 		}
 		if n.Drain != nil {
 			d.Int(n.Drain.At).Text(n.Drain.Actor)
+		}
+		for _, w := range n.PaidOnly {
+			d.Text(string(w))
 		}
 	}
 }

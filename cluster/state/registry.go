@@ -65,6 +65,7 @@ func rows() []command {
 		row[PutNode](1, planNodes, Worker, harmless),
 		row[LeaveNode](1, planNodes, Worker, audited(func(m *Machine, c *LeaveNode) note { return names(m.nodeName(c.ID)) }, "removed machine %s")),
 		row[DrainNode](1, planNodes, Instructor, audited(func(m *Machine, c *DrainNode) note { return names(m.nodeName(c.ID)).or(c.Undo) }, "paused new jobs on machine %s", "resumed jobs on machine %s")),
+		row[SetPaidOnly](13, planNodes, Instructor, audited(func(_ *Machine, c *SetPaidOnly) note { return names(string(c.Worker)).or(c.Undo) }, "reserved worker %s for paid services", "made worker %s a GPU again")),
 		row[Acted](1, planActed, Instructor, below(codes, (*Acted).spelled), audited(func(_ *Machine, c *Acted) note { return c.note() }, actedWords...)),
 
 		row[SetMode](1, planSettings, Instructor, audited(func(_ *Machine, c *SetMode) note { return names(c.Mode) }, "set the queue order to %s")),
@@ -86,7 +87,7 @@ func rows() []command {
 		row[PutConnection](13, planConnections, Instructor, audited(noteConnection, "saved the %s connection", "created and downloaded a new recovery kit")),
 		row[RemoveConnection](13, planConnections, Instructor, audited(func(_ *Machine, c *RemoveConnection) note { return names(c.Name) }, "removed the %s connection")),
 
-		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), below(13, withoutProvenance), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
+		row[jobs.Submit](1, planJobs, Core, harmless, below(2, withoutForm), below(6, withoutRecipe), below(13, withoutProvenance), below(13, withoutPaidOnly), audited(func(_ *Machine, c *jobs.Submit) note { return names(c.ID.String()) }, "queued job %s")),
 		row[jobs.Assign](1, planJobs, Core, harmless),
 		row[jobs.Started](1, planJobs, Worker, harmless, below(4, withoutPrice)),
 		row[jobs.GpuDone](1, planJobs, Worker, harmless),

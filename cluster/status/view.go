@@ -91,6 +91,16 @@ type View struct {
 	Templates []Template `json:"templates"`
 	// Connections are the outside services that can be set up on the Connections page.
 	Connections []Connection `json:"connections,omitempty"`
+	// PaidWorkers only run jobs that call a paid service. They are not GPUs, so Workers leaves them out.
+	PaidWorkers []Worker `json:"paid_workers"`
+	// PaidOnGPUs is what such jobs have used on GPUs in the last 24 hours.
+	PaidOnGPUs PaidUse `json:"paid_on_gpus"`
+}
+
+// PaidUse is the GPU time and cost of some jobs that only called a paid service.
+type PaidUse struct {
+	Jobs int  `json:"jobs"`
+	Used Used `json:"used"`
 }
 
 // Template is one of the workshop's workflows.
@@ -410,6 +420,8 @@ const (
 	StartWorker   Verb = "start-worker"
 	FreeWorker    Verb = "free-worker"    // let it give the GPU's memory back
 	ReleaseWorker Verb = "release-worker" // out of quarantine
+	PaidWorker    Verb = "paid-worker"    // reserve it for jobs that only call a paid service
+	GPUWorker     Verb = "gpu-worker"     // undo that
 	AllowPack     Verb = "allow-pack"     // pages get the files of Pack, in the form whose digest begins with Form
 	ForbidPack    Verb = "forbid-pack"
 	SayText       Verb = "say"     // Text to Users
@@ -425,7 +437,7 @@ const (
 func Verbs() []Verb {
 	return []Verb{
 		CancelJob, RetryJob, FrontJobs, DisablePerson, EnablePerson, SignOutPerson, PauseQueue, ResumeQueue, SetMode, NowJobs, MoveJobs, UnmoveJobs, SetClass, SetQuota, SetDisk, BoostPerson, DrainNode, UndrainNode, ForgetNode,
-		RestartWorker, StopWorker, StartWorker, FreeWorker, ReleaseWorker, AllowPack, ForbidPack, SayText, UnsayText, LowerHand, RecallHandout, SetLesson, SetLooks, PlanDailies,
+		RestartWorker, StopWorker, StartWorker, FreeWorker, ReleaseWorker, PaidWorker, GPUWorker, AllowPack, ForbidPack, SayText, UnsayText, LowerHand, RecallHandout, SetLesson, SetLooks, PlanDailies,
 	}
 }
 
@@ -461,7 +473,7 @@ func (v View) Filled() View {
 	v.Schema = SchemaVersion
 	v.Head.Degraded, v.Head.Pauses, v.Log.Servers = list(v.Head.Degraded), list(v.Head.Pauses), list(v.Log.Servers)
 	v.Nodes, v.Workers, v.Queue, v.Recent = list(v.Nodes), list(v.Workers), list(v.Queue), list(v.Recent)
-	v.Attention, v.People, v.Audit = list(v.Attention), list(v.People), list(v.Audit)
+	v.Attention, v.People, v.Audit, v.PaidWorkers = list(v.Attention), list(v.People), list(v.Audit), list(v.PaidWorkers)
 	v.Packs, v.Templates, v.Classroom = list(v.Packs), append([]Template{}, v.Templates...), v.Classroom.filled() // others may read the same rows
 	for i := range v.Templates {
 		v.Templates[i].Runs = list(v.Templates[i].Runs)

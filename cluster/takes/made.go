@@ -47,7 +47,7 @@ func (t *Table) Collect(u cluster.User, prompt string, ft *files.Table, jt *jobs
 		row.Prompt, row.History, row.Shot, row.Worker, row.Price = f.Prompt, j.History, j.WorkflowID, j.Worker, j.Price
 		row.Seed, row.Model, row.Steps, row.Words = j.Recipe.Seed, j.Recipe.Model, j.Recipe.Steps, j.Recipe.Words
 		row.Provenance, row.ShotTitle = j.Recipe.Provenance, titles[row.Shot]
-		if j.Started > 0 {
+		if j.Started > 0 && !j.NoGPU {
 			row.GPUTime = max(0, cmp.Or(j.GpuDone, j.Ended)-j.Started)
 		}
 		if row.Shot == "" || f.Origin.Role == files.RoleCompanion { // files have roles since level 8
