@@ -206,7 +206,7 @@ func history(level uint32) (all []cluster.Command) {
 		do(&operations.SetSoftware{Software: operations.Software{Trial: "0.29.0"}, Name: "0.29.0"}, &operations.SetRehearsal{Rehearsal: operations.Rehearsal{Began: 1}},
 			&operations.SetTimetable{Timetable: operations.Timetable{Steps: []operations.Step{{ID: 1, At: 5, Do: operations.End}}}})
 	}
-	price, paid := jobs.Price{Hour: 36e6, Currency: "EUR"}, id("bob", "paid")
+	price, paid := jobs.Price{Hour: 36e6, Currency: "EUR"}, id("ann", "paid")
 	do(&operations.SetBudget{Budget: operations.Budget{Amount: 9, Currency: "EUR"}}, &operations.Meter{Rentals: []operations.Rental{{Node: "n2", Until: 9, Price: price}}})
 	do(submit(paid, false), &jobs.Assign{Lease: lease(paid, 1)}, &jobs.Started{Lease: lease(paid, 1), Price: price}, &jobs.Requeue{Lease: lease(paid, 1)})
 	do(&jobs.Assign{Lease: lease(paid, 2)}, &jobs.Started{Lease: lease(paid, 2), Price: price}, &jobs.Finish{Lease: lease(paid, 2), State: jobs.Done, History: ref})
@@ -350,7 +350,7 @@ func history(level uint32) (all []cluster.Command) {
 	// A machine cannot mark its own worker for paid services. The instructor can, and a job runs there.
 	cpu := state.Node{Member: cluster.Member{ID: "cpu", Name: "cpu"}, PaidOnly: []cluster.WorkerID{"cpu/1"}}
 	do(&state.PutNode{Node: cpu}, &state.SetPaidOnly{Node: "cpu", Worker: "cpu/0"}, &state.SetPaidOnly{Node: "cpu", Worker: "mello/0"}, &state.PutNode{Node: cpu})
-	do(&jobs.Submit{ID: id("bob", "paid"), BodyHash: "h", Body: []byte("b"), APINodes: true, PaidOnly: true}, &jobs.Assign{Lease: jobs.Lease{Job: id("bob", "paid"), Worker: "cpu/0", Epoch: 1}, NoGPU: true})
+	do(&jobs.Submit{ID: id("bob", "service"), BodyHash: "h", Body: []byte("b"), APINodes: true, PaidOnly: true}, &jobs.Assign{Lease: jobs.Lease{Job: id("bob", "service"), Worker: "cpu/0", Epoch: 1}, NoGPU: true})
 	do(&state.SetPaidOnly{Node: "cpu", Worker: "cpu/0", Undo: true})
 	return all
 }
