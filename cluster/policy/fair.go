@@ -3,32 +3,9 @@ package policy
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/ahelme/comfyume/cluster/jobs"
 )
-
-// Bounds are how far fair lets loaded models bend the order of turns.
-type Bounds struct {
-	// Ahead is how much more GPU time than the one whose turn it is a user may
-	// have had whose job goes first because its models are loaded; 0 = 50 s (60 reached the same
-	// medians and, with staging, a longest wait of 852 s in the worst of 30 seeds).
-	Ahead time.Duration
-	// Deferred is how long a job whose turn it is may be passed over so; 0 = 100 s.
-	Deferred time.Duration
-	// Guard is how long a user with something to do should at most go without a
-	// start; 0 = 20 min. Their next job goes first after two thirds of it: what
-	// runs then has to end, and models may have to be loaded.
-	Guard time.Duration
-}
-
-func (b Bounds) filled() Bounds {
-	return Bounds{
-		Ahead:    cmp.Or(b.Ahead, 50*time.Second),
-		Deferred: cmp.Or(b.Deferred, 100*time.Second),
-		Guard:    cmp.Or(b.Guard, 20*time.Minute),
-	}
-}
 
 // chargeRunning adds to each user's use what their jobs at work are expected to
 // need: else a user could fill every GPU before the first job is settled. It also
@@ -61,7 +38,7 @@ func (r *round) chargeRunning() {
 func waitsSince(h *head) int64 { return max(h.began, h.job.Created) }
 
 func (r *round) starves(h *head) bool {
-	return h.running == 0 && r.view.Now-waitsSince(h) >= r.bounds.Guard.Milliseconds()*2/3
+	return h.running == 0 && r.view.Now-waitsSince(h) >= r.boundsFor(h).Guard.Milliseconds()*2/3
 }
 
 // fairer compares two heads of one rank.
@@ -76,13 +53,17 @@ func (r *round) fairer(a, b *head, rank int) int {
 // have to be loaded: a job whose models an idle worker has, of a user who is not
 // far ahead. It returns h itself and its worker when there is none.
 func (r *round) warmer(h *head, at int) (*head, int) {
-	if !r.cold(r.idle[at], h.load) || r.rank(h) < starved || !r.patient(h) {
+	if !r.cold(r.idle[at], h.load) || r.rank(h) < starved || !r.patient(h, r.boundsFor(h)) {
 		return h, at
 	}
-	limit := h.used + r.bounds.Ahead.Microseconds()
+	since, passed := r.view.Passed[h.job.ID]
 	where := -1
 	k := r.first(func(k *head) bool {
-		if k.used > limit || r.rank(k) != usual {
+		b := r.boundsFor(h)
+		if passed && k.job.Created > since {
+			b = r.view.Bounds.widened(0) // later arrivals don't prolong a long batch, so that its forecast end holds
+		}
+		if k.used > h.used+b.Ahead.Microseconds() || r.rank(k) != usual || !r.patient(h, b) {
 			return false
 		}
 		i := r.chooseAmong(k, func(c jobs.Claim) bool { return !r.cold(c, k.load) && r.may(c, h.job) })
@@ -102,8 +83,8 @@ func (r *round) warmer(h *head, at int) (*head, int) {
 
 // patient reports whether h may still be passed over: for a while, and for as
 // long again while a worker at work has its models and will soon be free.
-func (r *round) patient(h *head) bool {
-	limit := r.bounds.Deferred.Milliseconds()
+func (r *round) patient(h *head, b Bounds) bool {
+	limit := b.Deferred.Milliseconds()
 	since, passed := r.view.Passed[h.job.ID]
 	waited := int64(0)
 	if passed {

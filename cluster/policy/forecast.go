@@ -76,13 +76,14 @@ func (f *Forecast) tell(id jobs.ID, t jobs.Turn) { f.Told = append(f.Told, Told{
 // Look works out what will happen if nobody queues anything more. What is held up
 // keeps the place that it will have when it goes on.
 func Look(v View) *Forecast {
-	f := play(v)
+	r := newRound(&v)
+	r.deriveBounds() // held jobs are placed with the same bounds as the others
+	f := play(v, r.bounds)
 	if !slices.ContainsFunc(f.Told, func(t Told) bool { return t.Start == 0 }) {
 		return f
 	}
-	known, r := f.Turns(), newRound(&v)
-	all := v.workers()
-	f.Told = play(v.free()).Told
+	known, all := f.Turns(), v.workers()
+	f.Told = play(v.free(), r.bounds).Told
 	for i := range f.Told {
 		t := &f.Told[i]
 		turn, ok := known[t.Job]
@@ -113,7 +114,7 @@ func (v View) free() View {
 func (v *View) workers() []jobs.Claim { return slices.Concat(v.Idle, v.Busy, v.Soon) }
 
 // play lets the workers take what the policy gives them, one after the other.
-func play(v View) *Forecast {
+func play(v View, b Bounds) *Forecast {
 	f := &Forecast{Now: v.Now}
 	passed := map[jobs.ID]int64{}
 	for id, at := range v.Passed {
@@ -121,6 +122,7 @@ func play(v View) *Forecast {
 	}
 	v.Passed = passed
 	r := newRound(&v)
+	r.bounds = b
 	pool := append(slices.Clone(r.idle), r.busy...)
 	r.begun(f)
 	r.givenNow(f)
@@ -215,6 +217,7 @@ func (r *round) givenNow(f *Forecast) {
 
 // collect enters every lane, whoever can have its jobs.
 func (r *round) collect() {
+	r.deriveBounds()
 	r.view.Jobs.Lanes(func(l *jobs.Lane) {
 		p := r.person(l.User)
 		h := &head{person: p, load: l.LoadKey(), next: l.Walk()}

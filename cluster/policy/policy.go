@@ -10,6 +10,7 @@
 //	round.go     one decision, in every mode: whose turn, on which worker
 //	mode.go      only the names of the modes
 //	fair.go      whose turn it is in the order fair
+//	bounds.go    how far fair groups jobs by model, given the load
 //	class.go     what the class does, limits of a user, running jobs to stop
 //	stage.go     the next job, given while the worker still runs one
 //	vram.go      which jobs fit together on a GPU that several workers share
@@ -56,7 +57,7 @@ type View struct {
 	// Passed says since when a job was passed over for others whose models were
 	// loaded (see Decision.Passed). Nil means that none was.
 	Passed  map[jobs.ID]int64
-	Bounds  Bounds // of fair; zero fields have the standard values
+	Bounds  Bounds // of fair; zero fields follow the load
 	Class   Class
 	Boosted map[cluster.User]bool     // their jobs go before others'
 	Limits  func(cluster.User) Limits // nil: nobody is bounded

@@ -11,7 +11,7 @@ import (
 // round is one decision on its way.
 type round struct {
 	view     *View
-	bounds   Bounds
+	bounds   Bounds       // set by deriveBounds
 	idle     []jobs.Claim // left
 	busy     []jobs.Claim // at work, those that were given a job in this round among them
 	people   map[cluster.User]*person
@@ -49,7 +49,7 @@ type head struct {
 }
 
 func newRound(v *View) *round {
-	r := &round{view: v, bounds: v.Bounds.filled(), people: map[cluster.User]*person{}, loaded: map[cluster.WorkerID]string{}, freeAt: map[cluster.WorkerID]int64{}, given: map[jobs.ID]bool{}}
+	r := &round{view: v, people: map[cluster.User]*person{}, loaded: map[cluster.WorkerID]string{}, freeAt: map[cluster.WorkerID]int64{}, given: map[jobs.ID]bool{}}
 	r.vram = newVRAM(v)
 	r.ask(v.Idle)
 	for _, list := range [][]jobs.Claim{v.Busy, v.Soon} {
@@ -121,6 +121,7 @@ func (r *round) person(u cluster.User) *person {
 
 // enter collects the lanes and what is at work.
 func (r *round) enter() {
+	r.deriveBounds()
 	r.view.Jobs.Lanes(func(l *jobs.Lane) {
 		p := r.person(l.User)
 		if !slices.ContainsFunc(r.idle, func(c jobs.Claim) bool { return r.view.can(c, &jobs.Job{Classes: l.Classes, Models: l.Models}) }) {

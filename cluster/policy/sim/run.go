@@ -150,7 +150,7 @@ func (w *world) ends() {
 		for n, p := range w.Scenario.People {
 			if c := &w.people[n]; p.Name == j.User {
 				if c.open--; c.open == 0 && p.Loop {
-					c.at = w.now + think(w.rand)
+					c.at = w.now + w.Scenario.think(w.rand)
 				}
 			}
 		}

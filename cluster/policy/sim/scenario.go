@@ -4,6 +4,7 @@
 // refuses to know the log, the network and real time.
 //
 //	scenario.go  who queues what
+//	class.go     a three-hour class and its figures
 //	run.go       a scenario, played
 //	figures.go   what a run is judged by
 //	line.go      the figures in words
@@ -11,6 +12,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 
@@ -28,7 +30,7 @@ type Person struct {
 	Name  cluster.User
 	At    int64 // when they begin, milliseconds
 	Batch int   // jobs queued at a time
-	Loop  bool  // they queue again, 20 to 60 s after the last of a batch is done
+	Loop  bool  // they queue again after the last of a batch is done; see Scenario.Think
 	Work  []Work
 }
 
@@ -39,18 +41,15 @@ type Scenario struct {
 	Swap   int64 // ms to load another model
 	Length int64 // ms
 	People []Person
+	// Think is the mean pause before a person who loops queues again, in milliseconds; 0 = 40 s.
+	// Each pause is between half and one and a half times as long.
+	Think int64
 }
 
 const (
 	second = int64(1000)
 	minute = 60 * second
 	hour   = 60 * minute
-)
-
-// Think is how long a person who loops looks at a result, in milliseconds.
-const (
-	thinkLeast = 20 * second
-	thinkMost  = 60 * second
 )
 
 var (
@@ -80,4 +79,7 @@ func Scenarios() []Scenario {
 
 func user(i int) cluster.User { return cluster.User(fmt.Sprintf("user%03d", i+1)) }
 
-func think(r *rand.Rand) int64 { return thinkLeast + r.Int64N(thinkMost-thinkLeast+1) }
+func (s Scenario) think(r *rand.Rand) int64 {
+	mean := cmp.Or(s.Think, 40*second)
+	return mean/2 + r.Int64N(mean+1)
+}

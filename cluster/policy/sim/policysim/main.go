@@ -1,5 +1,6 @@
 // Command policysim prints how each queue mode serves the three scenarios:
-// medians over many seeds, then the worst of them. With -trace it plays one seed
+// medians over many seeds, then the worst of them. It then plays a three-hour class on
+// one to three GPUs, and fails if that misses a goal. With -trace it plays one seed
 // and writes every arrival, assignment, start and end, for policycheck.
 package main
 
@@ -33,6 +34,10 @@ func main() {
 		err = one(*trace, *seed)
 	} else {
 		all(*seed, *seeds, policy.Mode(*mode), b)
+		if *mode == "" || policy.Mode(*mode) == policy.Fair {
+			printClasses(b)
+			err = checkGoals(b)
+		}
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
