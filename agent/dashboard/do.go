@@ -89,6 +89,8 @@ func (v *Core) Do(ctx context.Context, actor string, a status.Action) error {
 		return cluster.Commit(ctx, p, &state.SetMode{Mode: string(mode)})
 	case status.RestartWorker, status.StopWorker, status.StartWorker, status.FreeWorker, status.ReleaseWorker:
 		return v.commandWorker(ctx, p, actor, a)
+	case status.PaidWorker, status.GPUWorker:
+		return v.setPaidOnly(ctx, p, a.Worker, a.Verb == status.GPUWorker)
 	case status.AllowPack:
 		return v.allowPack(ctx, actor, a)
 	case status.ForbidPack:

@@ -15,6 +15,7 @@ type Ledger struct {
 	mu   sync.Mutex
 	made time.Time
 	used map[cluster.User]status.Used
+	paid status.PaidUse
 
 	counted time.Time
 	disk    map[cluster.User]int64
@@ -43,7 +44,7 @@ func (l *Ledger) disks(table func(func(*files.Table)), all []status.Person, now 
 func gpuTime(j *jobs.Job, now int64) time.Duration {
 	end := now
 	switch {
-	case j.Started == 0:
+	case j.Started == 0, j.NoGPU:
 		return 0
 	case j.GpuDone > 0:
 		end = j.GpuDone
@@ -60,12 +61,16 @@ func (l *Ledger) People(each func(func(*jobs.Job) bool), now time.Time) map[clus
 	if now.Sub(l.made) < ledgerEvery {
 		return l.used
 	}
-	l.made, l.used = now, map[cluster.User]status.Used{}
+	l.made, l.used, l.paid = now, map[cluster.User]status.Used{}, status.PaidUse{}
 	each(func(j *jobs.Job) bool {
 		if d := gpuTime(j, now.UnixMilli()); d > 0 && !j.Restored {
 			u := l.used[j.ID.User]
 			u.Add(d.Milliseconds(), j.Price.Of(d), j.Price.Currency)
 			l.used[j.ID.User] = u
+			if j.PaidOnly && j.Ended > now.Add(-24*time.Hour).UnixMilli() {
+				l.paid.Jobs++
+				l.paid.Used.Add(d.Milliseconds(), j.Price.Of(d), j.Price.Currency)
+			}
 		}
 		return true
 	})

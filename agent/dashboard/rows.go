@@ -54,7 +54,7 @@ func queued(t *jobs.Table, known []people.Person, workers []status.Worker, up bo
 		r.Blocked = turn.Worker == "" && turn.Reason != ""
 		if j.Reason == jobs.Because(jobs.WhyFreshStart) && turn.Reason == r.Reason {
 			r.Blocked = false
-		} else if !up && turn.Reason != status.LeftOverReason {
+		} else if !up && turn.Reason != status.LeftOverReason && (!j.PaidOnly || turn.Worker == "") {
 			r.Reason, r.Start = "No GPU is online. This job will start when one connects.", 0
 		} else if r.Reason == "" {
 			r.Reason = turn.Reason

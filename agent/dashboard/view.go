@@ -53,7 +53,8 @@ func (v *Core) View() status.View {
 	m := v.Node.Core.Machine
 	out.Head = v.head(log, all)
 	out.Nodes = v.nodes(log, all)
-	out.Workers = v.workers(all)
+	workers := v.workers(all)
+	out.Workers, out.PaidWorkers = splitPaid(workers, m.PaidOnly())
 	templates, lacks := reports.TemplatesSaid(all, now)
 	out.Templates = withMissingLinks(templates, m.Catalogue())
 	addTitles(out.Templates, m)
@@ -70,7 +71,7 @@ func (v *Core) View() status.View {
 		for u, n := range h.Sockets {
 			online[u] += n
 		}
-		up = up || slices.ContainsFunc(h.Workers, reports.Answers)
+		up = up || slices.ContainsFunc(v.Node.GPUsOf(h), reports.Answers)
 	}
 	var known []people.Person
 	m.People(func(t *people.Table) { known = t.People() })
@@ -84,7 +85,7 @@ func (v *Core) View() status.View {
 	m.Jobs(func(t *jobs.Table) {
 		c := t.Count()
 		out.Counts = status.Counts{Waiting: c.Waiting, Running: c.Running, Done: c.Done, Failed: c.Failed, Cancelled: c.Cancelled}
-		out.Queue, out.More, load = queued(t, known, out.Workers, up, forecast)
+		out.Queue, out.More, load = queued(t, known, workers, up, forecast)
 		for _, j := range t.Recent(status.MaxRecent, nil) {
 			out.Recent = append(out.Recent, Row(&j))
 		}
@@ -93,6 +94,7 @@ func (v *Core) View() status.View {
 	v.copies(log, out.Queue, out.Recent)
 	out.People = grid(known, online, load, last)
 	used := v.ledger.People(func(f func(*jobs.Job) bool) { m.Jobs(func(t *jobs.Table) { t.Rows(f) }) }, now)
+	out.PaidOnGPUs = v.ledger.paidOnGPUs()
 	disks := v.ledger.disks(m.Files, out.People, now)
 	set := m.Settings()
 	for i := range out.People {

@@ -25,7 +25,7 @@ func World(n *node.Node) dispatch.World {
 		w.HasToken = func(l hub.Link) bool { return l.Tokens && (*hasToken)(l.URL) }
 	}
 	for _, row := range m.Nodes() {
-		if w.Drained[row.ID] = row.Drain != nil || row.Left > 0; row.Left > 0 {
+		if w.Drained[row.ID] = row.Drain != nil || row.Left > 0 || n.NoGPU(row); row.Left > 0 {
 			continue
 		}
 		w.Offline[row.ID] = n.Gone(row.ID)

@@ -95,9 +95,10 @@ func (s *Node) Numbers() []cluster.WorkerID {
 	for _, n := range s.Core.Machine.Nodes() {
 		machines[n.Name] = machines[n.Name] || n.Left == 0
 	}
+	paid := s.Core.Machine.PaidOnly()
 	left := func(id cluster.WorkerID) bool {
 		machine, _, _ := strings.Cut(string(id), "/")
-		return !machines[machine] || models.EnvironmentOf(id) >= 0
+		return !machines[machine] || models.EnvironmentOf(id) >= 0 || paid[id] != ""
 	}
 	var was, here []cluster.WorkerID
 	for _, w := range s.Workers() {

@@ -253,6 +253,7 @@ func (c *Core) rules() queue.Rules {
 	set := c.Machine.Settings()
 	r := queue.Rules{
 		Models:   *c.Machine.Catalogue(),
+		PaidOnly: c.Machine.PaidOnly(),
 		Mode:     cmp.Or(policy.Mode(set.Mode), policy.Default),
 		Paused:   policy.Pause{Users: map[cluster.User]bool{}, Workers: map[cluster.WorkerID]bool{}, Inputs: c.inputs.Unreachable()},
 		Draining: map[cluster.NodeID]bool{}, Kinds: map[cluster.WorkerID]string{}, Boosted: map[cluster.User]bool{},

@@ -21,7 +21,7 @@ func (s *Node) Gpus() (n int) {
 		if now.Sub(h.At) > freshReport {
 			continue
 		}
-		for _, w := range h.Workers {
+		for _, w := range s.GPUsOf(h) {
 			if reports.AtHand(w, now) {
 				n++
 			}
@@ -66,7 +66,7 @@ func (s *Node) Turns(u cluster.User) map[jobs.ID]jobs.Turn {
 // of that machine. The job that begins there keeps it, since the machine may go.
 func (s *Node) Price(id cluster.WorkerID) jobs.Price {
 	for _, h := range s.Reports.List() {
-		if slices.ContainsFunc(h.Workers, func(w status.Worker) bool { return w.ID == id }) {
+		if gpus := s.GPUsOf(h); slices.ContainsFunc(gpus, func(w status.Worker) bool { return w.ID == id }) {
 			ledger := s.Core.Machine.Operations().Ledger
 			p := ledger.Last(h.Member.ID).Price
 			if p.Currency == "" && h.Bill != nil { // it has just come
@@ -75,7 +75,7 @@ func (s *Node) Price(id cluster.WorkerID) jobs.Price {
 			if p.Currency == "" && h.Replica {
 				p = ledger.ReplicaPrice()
 			}
-			return jobs.Price{Hour: p.Hour / int64(len(h.Workers)), Currency: p.Currency}
+			return jobs.Price{Hour: p.Hour / int64(len(gpus)), Currency: p.Currency}
 		}
 	}
 	return jobs.Price{}
@@ -103,7 +103,7 @@ func (c *Core) OpenJobs() (n int) {
 	return n
 }
 
-// Workers are those of all nodes, as they said last.
+// Workers are the GPUs of all nodes, as they said last.
 func (s *Node) Workers() (out []status.Worker) {
 	for _, h := range s.Reports.List() {
 		if s.Core != nil {
@@ -111,7 +111,7 @@ func (s *Node) Workers() (out []status.Worker) {
 				continue // Its last report outlives it.
 			}
 		}
-		for _, w := range h.Workers {
+		for _, w := range s.GPUsOf(h) {
 			if time.Since(h.At) > reports.Fresh {
 				w.State, w.Since, w.Detail = reports.WorkerSilent, h.At.UnixMilli(), "machine "+h.Member.Name+" is not responding"
 			}

@@ -82,7 +82,7 @@ func Look(v View) *Forecast {
 	if !slices.ContainsFunc(f.Told, func(t Told) bool { return t.Start == 0 }) {
 		return f
 	}
-	known, all := f.Turns(), v.workers()
+	known, all := f.Turns(), gpus(v.workers())
 	f.Told = play(v.free(), r.bounds).Told
 	for i := range f.Told {
 		t := &f.Told[i]
@@ -105,13 +105,18 @@ func (v View) free() View {
 	if v.Class.Mode != Demo {
 		v.Class = Class{}
 	}
-	if len(v.workers()) == 0 {
-		v.Idle = []jobs.Claim{{Worker: "a GPU"}}
+	if all := v.workers(); len(gpus(all)) == 0 {
+		v.Idle = append(slices.Clone(v.Idle), jobs.Claim{Worker: "a GPU", PaidWorkers: all})
 	}
 	return v
 }
 
 func (v *View) workers() []jobs.Claim { return slices.Concat(v.Idle, v.Busy, v.Soon) }
+
+// gpus leaves out the workers that are reserved for paid services.
+func gpus(all []jobs.Claim) []jobs.Claim {
+	return slices.DeleteFunc(slices.Clone(all), func(c jobs.Claim) bool { return c.PaidOnly })
+}
 
 // play lets the workers take what the policy gives them, one after the other.
 func play(v View, b Bounds) *Forecast {
@@ -286,7 +291,7 @@ func roughly(ms int64) string {
 // stuck says of what has no turn why it has none.
 func (r *round) stuck(f *Forecast) {
 	known := f.Turns()
-	all := r.view.workers()
+	all := gpus(r.view.workers())
 	r.view.Jobs.Waiting(func(j *jobs.Job) bool {
 		if _, told := known[j.ID]; !told && len(f.Told) < MaxForecast {
 			run, _ := r.view.expect(j, "", false)

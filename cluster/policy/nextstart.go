@@ -73,7 +73,7 @@ func (r *round) probe(workers []jobs.Claim) *head {
 	t := r.view.Jobs
 	j := &jobs.Job{State: jobs.Pending, Priority: jobs.Normal, Created: r.view.Now, Order: math.MaxInt64, Seq: math.MaxUint64}
 	typical := func(o *jobs.Job) bool {
-		return o.Priority != jobs.Overnight && slices.ContainsFunc(workers, func(c jobs.Claim) bool { return r.view.can(c, o) })
+		return o.Priority != jobs.Overnight && !o.PaidOnly && slices.ContainsFunc(workers, func(c jobs.Claim) bool { return r.view.can(c, o) })
 	}
 	candidates := t.Recent(1, func(o *jobs.Job) bool { return o.State == jobs.Done && typical(o) })
 	for _, o := range append(candidates, t.Active()...) {

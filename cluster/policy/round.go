@@ -124,7 +124,9 @@ func (r *round) enter() {
 	r.deriveBounds()
 	r.view.Jobs.Lanes(func(l *jobs.Lane) {
 		p := r.person(l.User)
-		if !slices.ContainsFunc(r.idle, func(c jobs.Claim) bool { return r.view.can(c, &jobs.Job{Classes: l.Classes, Models: l.Models}) }) {
+		if !slices.ContainsFunc(r.idle, func(c jobs.Claim) bool {
+			return r.view.can(c, &jobs.Job{Classes: l.Classes, Models: l.Models, PaidOnly: l.PaidOnly && c.PaidOnly})
+		}) {
 			return
 		}
 		h := &head{person: p, load: l.LoadKey(), next: l.Walk()}

@@ -52,7 +52,7 @@ func (s *Scheduler) reserve(c *jobs.Submit) (grant, bool) {
 			return
 		}
 		view, byWorker := s.view(t, rules)
-		if a, ok := policy.Admit(view, jobs.Job{ID: c.ID, Classes: c.Classes, Models: c.Models, Form: c.Form, Priority: c.Priority}); ok {
+		if a, ok := policy.Admit(view, jobs.Job{ID: c.ID, Classes: c.Classes, Models: c.Models, Form: c.Form, Priority: c.Priority, PaidOnly: c.PaidOnly}); ok {
 			g = byWorker[a.Lease.Worker].grant(a.Lease)
 		}
 	})
@@ -72,7 +72,7 @@ func (s *Scheduler) waited() bool {
 func (s *Scheduler) admit(ctx context.Context, c *jobs.Submit, g grant) (cluster.Outcome, error) {
 	// The loop passed over the claim while it was set aside.
 	defer s.wake()
-	out, err := s.propose.Propose(ctx, c, &jobs.Assign{Lease: g.lease})
+	out, err := s.propose.Propose(ctx, c, g.assign())
 	if err == nil {
 		if acc, ok := s.accepted(c); ok {
 			s.settle(g)

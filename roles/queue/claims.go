@@ -39,12 +39,15 @@ func (c *claim) refuse(err error) {
 type grant struct {
 	claim *claim
 	lease jobs.Lease
+	noGPU bool
 }
+
+func (g grant) assign() *jobs.Assign { return &jobs.Assign{Lease: g.lease, NoGPU: g.noGPU} }
 
 // grant sets the claim aside for a job. The lock is held.
 func (c *claim) grant(l jobs.Lease) grant {
 	c.inFlight, c.lease = true, l
-	return grant{claim: c, lease: l}
+	return grant{claim: c, lease: l, noGPU: c.PaidOnly}
 }
 
 // Claim waits until there is a job for the worker. It returns the job, ctx's
@@ -135,7 +138,7 @@ func (s *Scheduler) dispatch(ctx context.Context) {
 func (s *Scheduler) commit(ctx context.Context, grants []grant) {
 	cmds := make([]cluster.Command, len(grants))
 	for i, g := range grants {
-		cmds[i] = &jobs.Assign{Lease: g.lease}
+		cmds[i] = g.assign()
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -173,6 +176,7 @@ func (s *Scheduler) decide() []grant {
 // The lock is held.
 func (s *Scheduler) view(t *jobs.Table, rules Rules) (policy.View, map[cluster.WorkerID]*claim) {
 	held := holding(t)
+	s.markPaid(rules, held)
 	v := policy.View{Jobs: t, Now: time.Now().UnixMilli(), Mode: rules.Mode, Paused: rules.Paused, Draining: rules.Draining, Passed: s.memory.Passed(), Kinds: rules.Kinds, Class: rules.Class, Boosted: rules.Boosted, Limits: rules.Limits}
 	v.Listed = func(model string) bool { return s.listed(model) || rules.Models.Wanted(model) }
 	v.LacksFile = rules.lacksFile

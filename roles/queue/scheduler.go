@@ -97,7 +97,8 @@ type Rules struct {
 	Mode     policy.Mode // "" = fifo
 	Paused   policy.Pause
 	Draining map[cluster.NodeID]bool
-	Kinds    map[cluster.WorkerID]string // what GPU the workers have, for estimates; nil = all the same
+	PaidOnly map[cluster.WorkerID]cluster.NodeID // workers that are reserved for paid services, with their machines
+	Kinds    map[cluster.WorkerID]string         // what GPU the workers have, for estimates; nil = all the same
 	Class    policy.Class
 	Boosted  map[cluster.User]bool
 	Limits   func(cluster.User) policy.Limits // nil: nobody is bounded

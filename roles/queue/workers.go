@@ -73,6 +73,7 @@ func (s *Scheduler) roomier(id jobs.ID, m jobs.Memory) bool {
 	if !found || j.Strikes+1 >= jobs.MaxStrikes {
 		return false
 	}
+	s.markPaid(rules, held)
 	j.NoRoom = append(slices.Clone(j.NoRoom), m)
 	now := time.Now()
 	for id, w := range s.workers {

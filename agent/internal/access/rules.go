@@ -155,6 +155,8 @@ var actions = map[status.Verb]rule{
 	status.StartWorker:   machines,
 	status.FreeWorker:    machines,
 	status.ReleaseWorker: machines,
+	status.PaidWorker:    machines,
+	status.GPUWorker:     machines,
 	status.AllowPack:     software,
 	status.ForbidPack:    software,
 }

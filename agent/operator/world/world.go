@@ -43,9 +43,15 @@ type Machine struct {
 	ResultsWaiting int64
 }
 
-// Ready are its workers that take jobs.
+// GPUs returns its workers, except those that are reserved for paid services.
+func (m Machine) GPUs() []status.Worker { return reports.GPUs(m.PaidOnly, m.Workers) }
+
+// NoGPU reports whether all its workers are reserved for paid services.
+func (m Machine) NoGPU() bool { return len(m.PaidOnly) > 0 && len(m.GPUs()) == 0 }
+
+// Ready are its GPUs that take jobs.
 func (m Machine) Ready() []status.Worker {
-	return slices.DeleteFunc(slices.Clone(m.Workers), func(w status.Worker) bool { return !m.Here || m.Drain != nil || !reports.Answers(w) })
+	return slices.DeleteFunc(m.GPUs(), func(w status.Worker) bool { return !m.Here || m.Drain != nil || !reports.Answers(w) })
 }
 
 // Available are its ready workers or, if it has none, those whose ComfyUI is starting.
@@ -53,7 +59,7 @@ func (m Machine) Available() []status.Worker {
 	if ready := m.Ready(); len(ready) > 0 || !m.Here || m.Drain != nil {
 		return ready
 	}
-	return slices.DeleteFunc(slices.Clone(m.Workers), func(w status.Worker) bool { return !reports.AtHand(w, time.Now()) })
+	return slices.DeleteFunc(m.GPUs(), func(w status.Worker) bool { return !reports.AtHand(w, time.Now()) })
 }
 
 // Now is in milliseconds since 1970.

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -133,6 +134,46 @@ func (p *Queue) addCredentials(user cluster.User, req *comfy.PromptRequest) erro
 		}
 	}
 	return nil
+}
+
+// mediaTypes are the outputs that a built-in node can have without loading or running a model.
+var mediaTypes = []string{"IMAGE", "MASK", "VIDEO", "AUDIO", "SVG", "STRING", "INT", "FLOAT", "BOOLEAN", "COMBO", "*", "COMFY_MATCHTYPE_V3"}
+
+// needsNoGPU reports whether all classes are ComfyUI's own API nodes, or built-in nodes that only
+// handle media and plain values. A node pack never qualifies: it may load a model without naming one.
+func needsNoGPU(classes []string, info *workflow.ObjectInfo) bool {
+	other := func(output json.RawMessage) bool {
+		var name string
+		return json.Unmarshal(output, &name) != nil || !slices.Contains(mediaTypes, name)
+	}
+	for _, name := range classes {
+		class, known := info.Class(name)
+		if !known {
+			return false
+		}
+		module, _, _ := strings.Cut(class.PythonModule, ".")
+		builtIn := module == "nodes" || module == "comfy_extras"
+		if module != "comfy_api_nodes" && (!builtIn || slices.ContainsFunc(class.Outputs, other)) {
+			return false
+		}
+	}
+	return true
+}
+
+// hasPaidTurn reports whether a waiting job only calls a paid service and has a worker to wait for.
+// It then starts even if every GPU is offline or stopped.
+func hasPaidTurn(j *jobs.Job, turn jobs.Turn) bool { return j.PaidOnly && turn.Worker != "" }
+
+// onlyPaidTurns reports whether a user has waiting jobs, and hasPaidTurn holds for all of them.
+func (p *Queue) onlyPaidTurns(u cluster.User) bool {
+	var open []jobs.Job
+	p.cfg.Tables.Jobs(func(t *jobs.Table) { open = t.Open(u) })
+	open = slices.DeleteFunc(open, func(j jobs.Job) bool { return j.State != jobs.Pending })
+	if len(open) == 0 || !open[0].PaidOnly || p.cfg.Turns == nil {
+		return false
+	}
+	turns := p.cfg.Turns(u)
+	return !slices.ContainsFunc(open, func(j jobs.Job) bool { return !hasPaidTurn(&j, turns[j.ID]) })
 }
 
 // PaidNode returns the name of a paid API node that a request would run, or "".

@@ -200,6 +200,7 @@ func (p *Queue) Prepare(user cluster.User, req *comfy.PromptRequest) (*jobs.Subm
 	if err != nil {
 		return nil, err
 	}
+	prepared.Job.PaidOnly = false // Overnight renders only go to GPUs.
 	return prepared.Job, nil
 }
 
@@ -325,6 +326,7 @@ func (p *Queue) submitOf(ctx context.Context, user cluster.User, req *comfy.Prom
 			cmd.APINodes = true
 		}
 	}
+	cmd.PaidOnly = cmd.APINodes && len(cmd.Models) == 0 && needsNoGPU(graph.Classes(), info)
 	cmd.Classes = slices.Sorted(slices.Values(append(cmd.Classes, routing...)))
 	if user == p.cfg.PriorityUser {
 		cmd.Priority = jobs.Instructor

@@ -52,7 +52,7 @@ func (p *Queue) waitingOf(c *web.Call) waitingList {
 				turn := turns[j.ID]
 				w.State, w.Position, w.Start, w.Reason = "waiting", turn.Position, turn.Start, turn.Reason
 				w.Wait, w.Load, w.Run = turn.Wait(now)/1000, (turn.Load+999)/1000, (turn.Run+999)/1000
-				if held != "" {
+				if held != "" && (held != out.Stopped || !hasPaidTurn(&j, turn)) {
 					w.Start, w.Wait, w.Reason = 0, 0, held
 				}
 				if j.State == jobs.Held {
@@ -120,8 +120,11 @@ const waitsForGPU = "Queued. This job will start when a GPU comes online. You ca
 // HoldsUp is what keeps every job of a user from beginning, in words for their page: no
 // GPU, or a pause with its reason.
 func (p *Queue) HoldsUp(u cluster.User) string {
-	stopped := p.stopped()
-	if stopped == "" && !p.gpuThere() {
+	stopped, gpu := p.stopped(), p.gpuThere()
+	if (stopped != "" || !gpu) && p.onlyPaidTurns(u) {
+		stopped, gpu = "", true
+	}
+	if stopped == "" && !gpu {
 		return waitsForGPU
 	}
 	if why := cmp.Or(p.held(u), stopped); why != "" {

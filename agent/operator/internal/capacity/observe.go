@@ -35,6 +35,7 @@ func observe(w *world.World) *observation {
 	o.QueueHeld = w.FullDisks != nil && w.FullDisks() != ""
 	scaled, _ := o.table.Renting.ScaledDeployment()
 	o.Scaled = scaled != "" && scaled != w.WakeDeployment
+	o.members = slices.DeleteFunc(o.members, func(m world.Machine) bool { return m.NoGPU() && !o.isRented(m) })
 	o.readTimetable()
 	w.Dailies(func(d *dailies.Table, t *jobs.Table) {
 		t.Held(func(j *jobs.Job) bool {
@@ -44,7 +45,7 @@ func observe(w *world.World) *observation {
 			}
 			// A job that is finishing on a drained machine needs no other.
 			drained := slices.ContainsFunc(o.members, func(m world.Machine) bool { return m.Name == name && m.Drain != nil })
-			if j.Priority != jobs.Overnight && !drained && !o.isLeaving(name) {
+			if j.Priority != jobs.Overnight && !j.NoGPU && !drained && !o.isLeaving(name) {
 				o.countJob(o.isLeftOver(j))
 			}
 			return true
@@ -203,4 +204,4 @@ func (o *observation) allReported(leadsSince int64) bool {
 }
 
 // works reports whether a machine's ComfyUI answers, whether or not the machine is drained.
-func works(m world.Machine) bool { return m.Here && slices.ContainsFunc(m.Workers, reports.Answers) }
+func works(m world.Machine) bool { return m.Here && slices.ContainsFunc(m.GPUs(), reports.Answers) }

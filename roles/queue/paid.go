@@ -1,0 +1,60 @@
+package queue
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster/jobs"
+)
+
+// paidOnly reports whether a worker is reserved for paid services. A claim has no machine if this
+// leader has only heard the worker report on a job.
+func (r *Rules) paidOnly(c *jobs.Claim) bool {
+	node, marked := r.PaidOnly[c.Worker]
+	return marked && (c.Node == node || c.Node == "")
+}
+
+// paidWorkers returns the reserved workers that are online and not paused. One counts as online for
+// a lease's duration after it was last heard, so that a reconnection rents no GPU. The lock is held.
+func (s *Scheduler) paidWorkers(rules Rules, held holders) (out []jobs.Claim) {
+	for id, node := range rules.PaidOnly {
+		w := s.workers[id]
+		if w == nil || !rules.paidOnly(&w.claim) || rules.Paused.Workers[id] || rules.Draining[node] {
+			continue
+		}
+		if s.waits(id) || held.has(id) || time.Since(w.seen) < s.ttl {
+			c := w.claim
+			c.PaidOnly, c.PaidWorkers = true, nil
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// markPaid updates PaidOnly and PaidWorkers in every claim. The lock is held.
+func (s *Scheduler) markPaid(rules Rules, held holders) {
+	available := s.paidWorkers(rules, held)
+	mark := func(c *jobs.Claim) {
+		c.PaidOnly, c.PaidWorkers = rules.paidOnly(c), nil
+		if !c.PaidOnly {
+			c.PaidWorkers = available
+		}
+	}
+	for _, c := range s.claims {
+		mark(&c.Claim)
+	}
+	for _, w := range s.workers {
+		mark(&w.claim)
+	}
+}
+
+// withoutPaid removes the jobs that one of the reserved workers can run.
+func withoutPaid(t *jobs.Table, ids []jobs.ID, reserved []jobs.Claim) []jobs.ID {
+	if len(reserved) == 0 {
+		return ids
+	}
+	return slices.DeleteFunc(ids, func(id jobs.ID) bool {
+		j, _ := t.Job(id)
+		return jobs.AnyCan(reserved, &j)
+	})
+}

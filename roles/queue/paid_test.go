@@ -1,0 +1,127 @@
+package queue_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ahelme/comfyume/cluster"
+	"github.com/ahelme/comfyume/cluster/jobs"
+	"github.com/ahelme/comfyume/cluster/policy"
+	"github.com/ahelme/comfyume/roles/queue"
+)
+
+func paidJob(prompt string, classes ...string) *jobs.Submit {
+	job := submit(prompt, classes...)
+	job.APINodes, job.PaidOnly, job.Form = true, true, "paid"
+	return job
+}
+
+// reserveCPU returns rules that reserve the worker "cpu" for paid services.
+func reserveCPU() queue.Rules {
+	return queue.Rules{Mode: policy.Fair, PaidOnly: map[cluster.WorkerID]cluster.NodeID{"cpu": "node-cpu"}}
+}
+
+func (p *stage) wantRunnable(prompts ...string) {
+	p.t.Helper()
+	var got []string
+	for _, id := range p.s.Runnable() {
+		got = append(got, id.Prompt)
+	}
+	if !slices.Equal(got, prompts) {
+		p.t.Errorf("a GPU would be rented for %v, want %v", got, prompts)
+	}
+}
+
+func TestPaidJobsWaitForTheReservedWorkerAndRentNothing(t *testing.T) {
+	play(t, func(p *stage) {
+		p.obey(reserveCPU())
+		gpu, cpu := p.claim("gpu"), p.claim("cpu")
+		p.accepts(paidJob("p1"), 1)
+		first := cpu.gets("p1")
+		p.started(first)
+		p.do(paidJob("p2"))
+		p.work(first, 60)
+		gpu.waits()
+		p.wantRunnable()
+		if err := p.finish(first); err != nil {
+			t.Fatal(err)
+		}
+		p.pass(5 * time.Second) // It takes a moment to ask again.
+		gpu.waits()
+		p.claim("cpu").gets("p2")
+		p.machine.Jobs(func(table *jobs.Table) {
+			user, now := id("p1").User, time.Now().UnixMilli()
+			if had, used := table.HadSince(user, 0, now), table.Used(user, now); had != 0 || used != 0 {
+				t.Errorf("the job counts as %d ms of the quota and %d µs of the fair share", had, used)
+			}
+		})
+		if !p.row("p2").NoGPU {
+			t.Error("the second job counts as GPU time")
+		}
+	})
+}
+
+func TestReservedWorkerRunsNothingElseAndIsNoGPU(t *testing.T) {
+	play(t, func(p *stage) {
+		p.obey(reserveCPU())
+		cpu := p.claim("cpu")
+		p.accepts(submit("local"), 1)
+		p.star("ann", "draft")
+		p.dusk(time.Hour, 0)
+		p.pass(10 * time.Minute)
+		cpu.waits()
+		p.wantRunnable("local")
+		f := p.s.Forecast()
+		if f.NextStart != 0 || len(f.Told) != 1 || f.Told[0].Start != 0 || !strings.HasPrefix(f.Told[0].Reason, "No GPU is online") {
+			t.Errorf("the forecast is %+v", f)
+		}
+		p.do(paidJob("paid"))
+		cpu.gets("paid")
+	})
+}
+
+func TestPaidJobsUseAGPUWithoutAnAvailableWorker(t *testing.T) {
+	for name, prepare := range map[string]func(*stage, *queue.Rules){
+		"never connected": func(*stage, *queue.Rules) {},
+		"lacks the node":  func(p *stage, _ *queue.Rules) { p.claim("cpu", "Other") },
+		"went offline": func(p *stage, _ *queue.Rules) {
+			p.claim("cpu").hangUp()
+			p.pass(time.Minute)
+		},
+		"paused": func(p *stage, r *queue.Rules) {
+			r.Paused.Workers = map[cluster.WorkerID]bool{"cpu": true}
+			p.claim("cpu")
+		},
+		"drained": func(p *stage, r *queue.Rules) {
+			r.Draining = map[cluster.NodeID]bool{"node-cpu": true}
+			p.claim("cpu")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			play(t, func(p *stage) {
+				rules := reserveCPU()
+				prepare(p, &rules)
+				p.obey(rules)
+				p.do(paidJob("p1", "Paid"))
+				p.wantRunnable("p1")
+				p.claim("gpu").gets("p1")
+				if p.row("p1").NoGPU {
+					t.Error("the job does not count as GPU time")
+				}
+			})
+		})
+	}
+}
+
+func TestAMachineCannotReserveItself(t *testing.T) {
+	play(t, func(p *stage) {
+		p.obey(reserveCPU())
+		gpu := p.claim("gpu")
+		p.askWith(jobs.Claim{Worker: "other", Node: "node-other", PaidOnly: true})
+		p.askWith(jobs.Claim{Worker: "cpu", Node: "another machine with that name"})
+		p.do(paidJob("p1"))
+		gpu.gets("p1")
+	})
+}
