@@ -85,7 +85,7 @@ func (r *round) demand() (cycle, cost int64) {
 	next := map[cluster.User]*jobs.Job{}
 	forms, loads := map[string]bool{}, map[string]bool{}
 	r.view.Jobs.Lanes(func(l *jobs.Lane) {
-		if l.Priority == jobs.Overnight {
+		if l.Priority == jobs.Overnight || l.PaidOnly && len(gpus(workers)) < len(workers) {
 			return
 		}
 		if l.LoadKey() != "" {
