@@ -390,7 +390,7 @@ func (a *Agent) report() reports.Report {
 	}
 	if g := a.roles.gateway.Load(); g != nil {
 		r.Sockets, r.Troubles, r.Door, r.DoorUntil = g.Sockets(), a.roles.troubles(), a.webAddress(), a.webUntil()
-		r.Templates, r.Lacks = a.roles.templates()
+		r.Templates, r.Lacks = a.roles.templates(a.node.Core.Machine.PaidOnly())
 		r.Frontend, r.Described = a.roles.files.Version(), dashboard.DescribedBy(g)
 		r.Loaded = g.LoadedDefinitions()
 	}

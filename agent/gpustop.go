@@ -24,7 +24,7 @@ func (a *Agent) whyGPUsStopped() string {
 		if n, _ := m.Node(h.Member.ID); n.Drain != nil {
 			gpu.DrainedBy = n.Drain.Actor
 		}
-		for _, w := range h.Workers {
+		for _, w := range a.node.GPUsOf(h) {
 			if reports.AtHand(w, now) {
 				_, gpu.Paused = settings.Paused(state.PauseWorker(w.ID))
 				all = append(all, gpu)

@@ -3,6 +3,7 @@ package agent
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/ahelme/comfyume/agent/internal/access"
@@ -11,6 +12,7 @@ import (
 	"github.com/ahelme/comfyume/agent/site"
 	"github.com/ahelme/comfyume/cluster"
 	"github.com/ahelme/comfyume/cluster/status"
+	"github.com/ahelme/comfyume/roles/gateway/templates"
 )
 
 // open puts in place what the gateway shows of this node.
@@ -63,14 +65,16 @@ func (r *roles) verifyFrontend(zone cluster.TimeZone) (string, error) {
 const compareEvery = 5 * time.Second
 
 // templates are the workshop's with the workers that can run them, and what single
-// workers lack.
-func (r *roles) templates() ([]status.Template, []reports.Lack) {
+// workers lack. Workers that are reserved for paid services are not compared.
+func (r *roles) templates(paid map[cluster.WorkerID]cluster.NodeID) ([]status.Template, []reports.Lack) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	g := r.gateway.Load()
 	if set := g.TemplateSet(); set != r.comparedSet || time.Since(r.compared) >= compareEvery {
 		r.comparedSet = set
 		each, known := g.LackingAt()
+		each = slices.DeleteFunc(each, func(l templates.WorkerLacks) bool { return paid[l.Worker] != "" })
+		known = slices.DeleteFunc(known, func(id cluster.WorkerID) bool { return paid[id] != "" })
 		r.compared = time.Now()
 		r.able, r.lacking = reports.Compare(g.Templates(), each, known)
 	}

@@ -154,7 +154,7 @@ func (a *API) job(w http.ResponseWriter, r *http.Request) {
 	}
 	out := JobReport{Schema: status.SchemaVersion, Job: dashboard.Row(&j), Epoch: j.Epoch, Client: j.ClientID}
 	if j.State == jobs.Running || j.State == jobs.Storing {
-		dashboard.SetProgress(&out.Job, v.Workers, &j)
+		dashboard.SetProgress(&out.Job, slices.Concat(v.Workers, v.PaidWorkers), &j)
 	}
 	for _, p := range j.Past {
 		out.Past = append(out.Past, string(p.Worker))

@@ -104,7 +104,7 @@ func (s *scoped) check(v status.View) error {
 	switch {
 	case kind == "user" && !slices.ContainsFunc(v.People, func(p status.Person) bool { return string(p.Name) == name }):
 		return &exit{exitNotFound, fmt.Sprintf("user %q not found; %s", name, cure.SeeUsers.Say())}
-	case kind == "worker" && !slices.ContainsFunc(v.Workers, func(w status.Worker) bool { return string(w.ID) == name }):
+	case kind == "worker" && !slices.ContainsFunc(slices.Concat(v.Workers, v.PaidWorkers), func(w status.Worker) bool { return string(w.ID) == name }):
 		return &exit{exitNotFound, fmt.Sprintf("GPU %q not found; %s", name, cure.SeeWorkers.Say())}
 	}
 	return nil

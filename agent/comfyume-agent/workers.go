@@ -23,12 +23,27 @@ type workerCommands struct {
 	Start   workerAct  `cmd:"" help:"Start ComfyUI on a stopped GPU."`
 	Free    workerAct  `cmd:"" help:"Free memory on an idle GPU."`
 	Release workerAct  `cmd:"" help:"Return a quarantined GPU to service so it accepts jobs again."`
+
+	PaidOnly workerPaidOnly `cmd:"" help:"Reserve a worker, such as a ComfyUI on a CPU, for jobs that only call a paid service. It receives participants' Comfy.org keys."`
+}
+
+type workerPaidOnly struct {
+	named
+	Undo bool `help:"Use it as a GPU again."`
+}
+
+func (w *workerPaidOnly) Run(ctx context.Context, c *client) error {
+	act := workerAct{w.named, status.PaidWorker, "%s now only runs jobs that call a paid service, and receives participants' Comfy.org keys with them"}
+	if w.Undo {
+		act.verb, act.done = status.GPUWorker, "%s is a GPU again, and can run any job"
+	}
+	return act.Run(ctx, c)
 }
 
 type workerList struct{}
 
 func (*workerList) Run(c *client, v status.View) error {
-	return c.show(map[string]any{"workers": v.Workers}, func(w io.Writer) {
+	return c.show(map[string]any{"workers": v.Workers, "paid_workers": v.PaidWorkers}, func(w io.Writer) {
 		screen.Notes(c.err, v)
 		screen.Workers(w, v.Workers)
 		for _, k := range v.Workers {
@@ -36,6 +51,7 @@ func (*workerList) Run(c *client, v status.View) error {
 				fmt.Fprintf(w, "%s: %s\n", k.ID, k.Detail)
 			}
 		}
+		screen.PaidServices(w, v)
 	})
 }
 

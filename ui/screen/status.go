@@ -38,6 +38,7 @@ func Status(out io.Writer, v status.View) error {
 		return err
 	}
 	Workers(w, v.Workers)
+	PaidServices(w, v)
 	if err := w.Flush(); err != nil {
 		return err
 	}

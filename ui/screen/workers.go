@@ -9,6 +9,7 @@ import (
 
 	"github.com/ahelme/comfyume/cluster/status"
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 )
 
 // Workers writes one line per ComfyUI process.
@@ -30,6 +31,16 @@ func Workers(w io.Writer, all []status.Worker) {
 			load, heat = fmt.Sprintf("%d%%", k.Load), fmt.Sprintf("%d C", k.Heat)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.ID, k.State, Dash(k.ComfyUI), Dash(k.Device), vram, load, heat, resident(k.Models), swaps(k), job)
+	}
+}
+
+// PaidServices writes the workers that are reserved for paid services, and the GPU time that such jobs have used.
+func PaidServices(w io.Writer, v status.View) {
+	for _, k := range v.PaidWorkers {
+		fmt.Fprintf(w, "%s (paid services only): %s\n", k.ID, strings.TrimSuffix(k.State+", "+k.Detail, ", "))
+	}
+	if use := v.PaidOnGPUs; use.Jobs > 0 {
+		fmt.Fprintf(w, "%s that only called a paid service used %s of GPU time in the last 24 hours\n", english.Plural(use.Jobs, "job", ""), Age(use.Used.GPU))
 	}
 }
 

@@ -7,7 +7,7 @@ const staleAfter = 5000;
 
 /** view is the node's (status.View in cluster/status), without head until the first word. */
 export const view = {
-  head: null, counts: {}, nodes: [], workers: [], queue: [], more: 0, recent: [], attention: [], people: [], audit: [],
+  head: null, counts: {}, nodes: [], workers: [], paid_workers: [], queue: [], more: 0, recent: [], attention: [], people: [], audit: [],
   log: { servers: [] }, backups: [], packs: [], templates: [], classroom: { handouts: [], said: [], dailies: { until: 0 } },
 };
 
@@ -48,7 +48,7 @@ const still = (w) => {
   delete w.at;
 };
 
-const arrange = { queue: apart, recent: named, workers: still };
+const arrange = { queue: apart, recent: named, workers: still, paid_workers: still };
 
 /** take puts what has come into the view: whole sections, and single rows of lists. It returns the names of what is to be drawn. */
 function take(sections = {}, rows = {}) {

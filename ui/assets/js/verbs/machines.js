@@ -106,6 +106,18 @@ export const begin = can((w) => act(ofWorker("start-worker", w), `Starting Comfy
 export const free = can((w) => act(ofWorker("free-worker", w), `Freeing memory on ${w.name}. The next job will reload its models.`));
 export const release = can((w) => act(ofWorker("release-worker", w), `${w.name} is back in service.`));
 
+/** @type {(w: { id: string, name: string, node: string }) => unknown} Reserves a worker for jobs that only call a paid service. */
+export const reserveForPaid = can((w) => dialog({
+  title: `Use ${w.name} for paid services only?`, yes: "Use for paid services",
+  do: () => act(ofWorker("paid-worker", w), `${w.id} now only runs jobs that call a paid service.`),
+  body: el("div.stack",
+    el("p", "Jobs that only call a paid service will run here instead of on a GPU. It won't run any other jobs or count as a GPU."),
+    el("p", `${w.node} will receive participants' Comfy.org keys, which can spend their credits. Only choose a machine that you control.`)),
+}));
+
+/** @type {(w: { id: string }) => unknown} Lets a reserved worker run any job again. */
+export const useAsGpu = can((w) => act(ofWorker("gpu-worker", w), `${w.id} is a GPU again, and can run any job.`, ofWorker("paid-worker", w)));
+
 /** drain keeps a whole machine from new jobs, or lets it have them again. */
 export const drain = can((n) => {
   const [hold, back] = ["drain", "undrain"].map((verb) => ({ verb, node: n.id }));

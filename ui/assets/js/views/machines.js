@@ -17,15 +17,16 @@ import { downloadDiagnostics } from "../verbs/diagnostics.js";
 import * as verbs from "../verbs/machines.js";
 import { setPrice } from "../verbs/plan.js";
 import { showStorage } from "../verbs/storage.js";
-import { bytes, money, since, span, upper } from "../words.js";
+import { bytes, count, money, since, span, upper } from "../words.js";
 import { fixByAdvice } from "./fixes.js";
 import { drawRenting, rentingCard } from "./renting.js";
 
 export const title = "Machines";
 
-const lists = Object.fromEntries(["facts", "problems", "gpus"].map((name) => [name, el("ul.list")]));
+const lists = Object.fromEntries(["facts", "problems", "gpus", "paid"].map((name) => [name, el("ul.list")]));
 lists.facts.className = "facts";
 lists.gpus.className = "gpu-cards";
+lists.paid.className = "gpu-cards";
 
 const dash = () => el("span.quiet", "–");
 const roles = { gateway: "web server", queue: "queue", gpu: "GPU", backup: "backups" };
@@ -66,8 +67,9 @@ const nodeActs = (n) => [
   ...(["dead", "silent", "left"].includes(n.state) ? ["-", { icon: "close", words: "Remove permanently", danger: true, run: () => verbs.forget(n) }] : []),
 ];
 
-function gpuActs(w, held) {
-  if (w.state === "not here" || w.state === "silent") return [];
+function gpuActs(w, held, paid) {
+  const role = paid ? { icon: "gauge", words: "Use as a GPU", run: () => verbs.useAsGpu(w) } : { icon: "gauge", words: "Use for paid services only", run: () => verbs.reserveForPaid(w) };
+  if (w.state === "not here" || w.state === "silent") return paid ? [role] : [];
   const stopped = w.state === "stopped";
   return [
     w.state === "takes no jobs" && { icon: "check", words: "Return to service", run: () => verbs.release(w) },
@@ -76,7 +78,8 @@ function gpuActs(w, held) {
     w.ours && !stopped && { icon: "retry", words: "Restart ComfyUI", hint: w.job && "The running job will start over.", run: () => verbs.restart(w) },
     w.ours && !stopped && { icon: "close", words: "Stop ComfyUI", run: () => verbs.stop(w) },
     w.ours && stopped && { icon: "play", words: "Start ComfyUI", run: () => verbs.begin(w) },
-    w.state === "idle" && { icon: "gauge", words: "Free GPU memory", run: () => verbs.free(w) },
+    w.state === "idle" && !paid && { icon: "gauge", words: "Free GPU memory", run: () => verbs.free(w) },
+    role,
   ];
 }
 
@@ -85,11 +88,25 @@ const meter = (percent, name, tone, words) => el("div.when", progress(percent, n
 const diagnosticsButton = () => button("Diagnostic file", { look: "plain", press: downloadDiagnostics });
 const problems = section("Needs attention", lists.problems, diagnosticsButton());
 
+const paidNote = el("p.quiet");
+const paidServices = section("Paid services", el("div.stack", paidNote, lists.paid));
+
+/** @type {() => string} Says where jobs that only call a paid service run, and what they have cost on GPUs. */
+function describePaid() {
+  const { jobs = 0, used = { gpu: 0 } } = view.paid_on_gpus ?? {};
+  const cost = Object.entries(used.cost ?? {}).map(([currency, amount]) => showMoney(amount, currency, plan?.costs?.display)).join(" and ");
+  const spent = jobs ? `In the last 24 hours, ${count(jobs, "job")} that only called a paid service used ${span(used.gpu)} of GPU time${cost && `, costing ${cost}`}. ` : "";
+  return spent + (view.paid_workers.length
+    ? "Jobs that only call a paid service run here, with participants' Comfy.org keys. While no worker here can take them, they use a GPU."
+    : "To keep these jobs off the GPUs, connect a ComfyUI that runs on a CPU and choose “Use for paid services only” in its menu.");
+}
+
 export function mount(main) {
   const add = button("Add a GPU machine", { icon: "plus", acts: true, press: verbs.addMachine });
   main.replaceChildren(el("div.page",
     lists.facts, problems,
     section("GPUs", lists.gpus, add),
+    paidServices,
     rentingCard,
     section("All machines", nodes, diagnosticsButton())));
   draw();
@@ -101,13 +118,18 @@ const fill = (name, ...how) => fillList(lists[name], ...how);
 export function draw() {
   const at = now();
   const ago = (time) => (time ? since(at - time) : "");
-  const gpus = view.workers.map((w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) }));
+  const cardOf = (w) => ({ id: w.id, w: still(w), s: gpuState(view, w), held: Boolean(pauseOf(view, `worker/${w.id}`)), price: priceOf(view, w) });
+  const gpus = view.workers.map(cardOf);
   const wrong = workshopProblems(view).map((a) => ({ ...a, text: describeProblem(view, a.what) }));
   drawRenting();
   fill("facts", facts(view, at, plan?.costs), "name", fact);
   fill("problems", wrong, "what", problem, "");
   problems.hidden = !wrong.length;
   fill("gpus", gpus, "id", gpuCard, "No GPU machines yet. Participants can edit workflows, but their jobs stay queued.");
+  const unstopped = { ...view, head: { ...view.head, stopped: null } }; // These workers run while the GPUs are stopped.
+  fill("paid", view.paid_workers.map((w) => ({ ...cardOf(w), s: gpuState(unstopped, w), paid: true })), "id", gpuCard, "");
+  paidNote.textContent = describePaid();
+  paidServices.hidden = !view.paid_workers.length && !view.paid_on_gpus?.jobs;
   nodes.fill(view.nodes.map((n) => ({ ...withCost(n), ago: ago(n.seen) })));
 }
 
@@ -121,8 +143,8 @@ const problem = (a) =>
   el("li", { "data-tone": a.level === "fail" ? "bad" : "hold" }, el("span.tone", icon("alert")), el("div.grow", el("b", a.text), advice(a.cure)),
     el("span.line.wrap.fixes", isStorageProblem(view, a) ? button("Free up space", { press: showStorage }) : fixByAdvice({ ...a, check: "dashboard", node: "" })));
 
-function gpuCard({ w, s, held, price }) {
-  const rows = [
+function gpuCard({ w, s, held, price, paid }) {
+  const rows = paid ? [["ComfyUI", w.comfyui || "Unknown"]] : [
     ["Memory", w.vram ? `${w.vram_free} of ${Math.round(w.vram / 1e9)} GB free` : "Unknown"],
     w.heat >= 0 && ["Temperature", `${w.heat} °C`],
     w.load >= 0 && ["Utilisation", `${w.load}%`],
@@ -132,7 +154,7 @@ function gpuCard({ w, s, held, price }) {
     ["ComfyUI", w.comfyui || "Unknown"],
   ].filter(Boolean);
   return el("li.gpu-card", { "data-tone": s.tone },
-    el("div.line", el("span.dot"), el("b", w.name || w.id), el("span.quiet.grow.cut", w.device || w.node), more(w.name || w.id, gpuActs(w, held))),
+    el("div.line", el("span.dot"), el("b", w.name || w.id), el("span.quiet.grow.cut", w.device || w.node), more(w.name || w.id, gpuActs(w, held, paid))),
     el("div.line", el("span.cut.grow", s.words), s.until && until(s.until)),
     s.job ? jobProgress(s.job, w.name || w.id) : progress(0, w.name || w.id, s.tone),
     el("dl", rows.map(([name, value]) => el("div", el("dt", name), el("dd.cut", { title: value }, value)))));
